@@ -320,7 +320,7 @@ func (s *Server) getClusterDigest(x *exchange) error {
 }
 
 func (s *Server) finalizeVersion(x *exchange, in *wire.FinaliseRequest) error {
-	record, err := s.config.Engine.FinaliseVersion(x.r.Context(), &x.call, in.Version)
+	record, err := s.config.Engine.FinalizeVersion(x.r.Context(), &x.call, in.Version)
 	if err != nil {
 		return err
 	}

@@ -105,7 +105,7 @@ func (f *fixture) replaceMasterKeyTwice() {
 		}
 		f.Apply(command.ActivateMasterKey{Generation: generation, At: at})
 		for _, m := range f.State.View().Members() {
-			f.Apply(command.CoverDisk{Generation: generation, Node: m.ID})
+			f.Apply(command.RecordDiskGeneration{Generation: generation, Node: m.ID})
 		}
 	}
 	f.Clock.Advance(time.Hour) // a replaced master key cannot be retired immediately

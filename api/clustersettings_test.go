@@ -174,7 +174,7 @@ func TestClusterSettingsLockOutNoOperator(t *testing.T) {
 func TestSettingsRecordIsAuthenticated(t *testing.T) {
 	t.Parallel()
 	var hsm derive.HSM
-	n := enginetest.New(t, func(c *engine.Config) { hsm = c.Vault })
+	n := enginetest.New(t, func(c *engine.Config) { hsm = c.HSM })
 	n.Check(n.Engine.InitializeSettings(t.Context(), n.Call(), clustersettings.Values{"metrics.token": "hunter2"}))
 	record := *n.State.View().ClusterSettings()
 	if values, err := fleet.OpenSettings(t.Context(), hsm, &record); err != nil || values["metrics.token"] != "hunter2" {

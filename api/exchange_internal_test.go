@@ -36,19 +36,19 @@ type testServer struct {
 
 // recordingHSM retains the last plaintext it returned, so that tests can check that it is zeroized.
 type recordingHSM struct {
-	engine.Vault
+	engine.HSM
 	plaintext []byte
 }
 
 func (h *recordingHSM) DecryptGCM(ctx context.Context, blob, sealed, associated []byte) (_ []byte, err error) {
-	h.plaintext, err = h.Vault.DecryptGCM(ctx, blob, sealed, associated)
+	h.plaintext, err = h.HSM.DecryptGCM(ctx, blob, sealed, associated)
 	return h.plaintext, err
 }
 
 func newTestServer(tb testing.TB) *testServer {
 	tb.Helper()
 	s := &testServer{hsm: new(recordingHSM)}
-	s.node = enginetest.New(tb, func(c *engine.Config) { s.hsm.Vault, c.Vault = c.Vault, s.hsm })
+	s.node = enginetest.New(tb, func(c *engine.Config) { s.hsm.HSM, c.HSM = c.HSM, s.hsm })
 	app := s.node.CreateApplication(enginetest.TenantID, "shop", engine.ContextSpec{Name: "user-pii"})
 	verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: s.node.Engine, Now: s.node.Clock.Now})
 	s.node.Check(err)

@@ -26,7 +26,7 @@ func (s *Server) containApplication(x *exchange, in *wire.ApplicationIncident) e
 }
 
 func (s *Server) containUser(x *exchange, in *wire.PersonIncident) error {
-	plan, err := s.config.Engine.ContainPerson(x.r.Context(), &x.call, in.User, iam.UserIncident{
+	plan, err := s.config.Engine.ContainUser(x.r.Context(), &x.call, in.User, iam.UserIncident{
 		Offboard: in.Left, Revoke: in.RevokeApplications, RevokeKeys: in.RevokeKeys, NewOwner: in.HandOverTo,
 	}, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)

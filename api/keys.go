@@ -18,7 +18,7 @@ import (
 const keysPath = "/api/v1/keys"
 
 func (s *Server) listKeys(x *exchange) error {
-	return respondList(x, "keys", s.config.Engine.Keys, loading[*keys.Object](wireKey), "prefix")
+	return respondList(x, "keys", s.config.Engine.Keys, loading[*keys.NamedKey](wireKey), "prefix")
 }
 
 func (s *Server) getKey(x *exchange) error {
@@ -90,7 +90,7 @@ func wireKey(info engine.KeyInfo) wire.Key {
 
 // keyFIPS reports the FIPS status of a key's algorithm and implementation. For an HSM-protected key it never reports a
 // validated module, because the node cannot determine whether the HSM is FIPS-validated.
-func keyFIPS(o *keys.Object) wire.KeyFIPS {
+func keyFIPS(o *keys.NamedKey) wire.KeyFIPS {
 	row, _ := algs.Lookup(o.Algorithm)
 	if o.Protection == keys.HSM {
 		row.Runs = algs.RunsHSM
@@ -162,7 +162,7 @@ func (x *exchange) respondPublicKey(v *keys.Version) error {
 	return x.respond(resp)
 }
 
-func keyStatus(o *keys.Object) string {
+func keyStatus(o *keys.NamedKey) string {
 	if o.Disabled {
 		return "disabled"
 	}

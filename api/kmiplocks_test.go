@@ -13,9 +13,9 @@ import (
 const showKMIPKey = "GET " + kmipObjects + "/id-1"
 
 // changeKMIPKey changes the object id-1 as a client would.
-func (f *fixture) changeKMIPKey(change func(*entity.Object)) {
+func (f *fixture) changeKMIPKey(change func(*entity.KMIPObject)) {
 	record := f.tenant().KMIPObject("id-1")
-	o := record.Object.Clone()
+	o := record.KMIP.Clone()
 	change(o)
 	f.Apply(command.UpdateKMIPObject{Secret: record.SecretRef, Object: *o, At: f.Clock.Now().UnixMilli()})
 }
@@ -31,7 +31,7 @@ func (f *fixture) expectWithout(request, text string) {
 func TestRecoveringADestroyedObjectKeepsItsLocks(t *testing.T) {
 	t.Parallel()
 	f := newKMIPObjectFixture(t)
-	f.changeKMIPKey(func(o *entity.Object) { o.Sensitive, o.Attributes = true, nil })
+	f.changeKMIPKey(func(o *entity.KMIPObject) { o.Sensitive, o.Attributes = true, nil })
 	f.mustRun(destroyKMIPKey)
 	f.expectResponse(recoverKMIPKey, 200, `"state":"active"`, `"sensitive":true`, `"cause":"sensitive"`, `"cause":"attributes"`)
 	f.expectResponse(recoverKMIPKey, 409, "already recovered", "kmip object unlock")
@@ -46,8 +46,8 @@ func TestUndoShowsTheValuesThatItReplaces(t *testing.T) {
 	attribute := func(name, kind, value string) entity.ObjectAttribute {
 		return entity.ObjectAttribute{Name: name, Value: []byte("\x42\x00\x0b" + kind + "\x00\x00\x00\x04" + value + "\x00\x00\x00\x00")}
 	}
-	f.changeKMIPKey(func(o *entity.Object) { o.Attributes = append(o.Attributes, attribute("x-salt", "\x08", "aaaa")) })
-	f.changeKMIPKey(func(o *entity.Object) {
+	f.changeKMIPKey(func(o *entity.KMIPObject) { o.Attributes = append(o.Attributes, attribute("x-salt", "\x08", "aaaa")) })
+	f.changeKMIPKey(func(o *entity.KMIPObject) {
 		o.Names[0].Value, o.Links = "renamed", nil
 		o.Attributes = []entity.ObjectAttribute{attribute("x-host", "\x07", "esx2"), attribute("x-salt", "\x08", "bbbb")}
 	})
@@ -65,7 +65,7 @@ func TestRecoveryNamesTheObjectThatTookAName(t *testing.T) {
 	t.Parallel()
 	const conflict = `"name_conflicts":[{"name":"pool-a","object":"id-3"}]`
 	for name, free := range map[string]func(*fixture){
-		"renamed":   func(f *fixture) { f.changeKMIPKey(func(o *entity.Object) { o.Names[0].Value = "renamed" }) },
+		"renamed":   func(f *fixture) { f.changeKMIPKey(func(o *entity.KMIPObject) { o.Names[0].Value = "renamed" }) },
 		"destroyed": func(f *fixture) { f.mustRun(destroyKMIPKey) },
 	} {
 		t.Run(name, func(t *testing.T) {

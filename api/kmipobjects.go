@@ -125,7 +125,7 @@ func wireKMIPObject(d kmipobjects.Details) wire.KMIPObject {
 }
 
 // wireKMIPLists returns the names, links and other attributes of an object, which may be nil.
-func wireKMIPLists(o *entity.Object, text func(entity.ObjectAttribute) string) (list []wire.KMIPAttribute) {
+func wireKMIPLists(o *entity.KMIPObject, text func(entity.ObjectAttribute) string) (list []wire.KMIPAttribute) {
 	if o == nil {
 		return nil
 	}

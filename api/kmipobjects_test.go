@@ -29,7 +29,7 @@ var kmipObjectOperations = map[string]operation{
 	"recoverKMIPObject": {prepare: withKMIPObjects, setup: []string{destroyKMIPKey}, request: recoverKMIPKey},
 	"unlockKMIPObject": {prepare: func(f *fixture) {
 		withKMIPObjects(f)
-		f.changeKMIPKey(func(o *entity.Object) { o.Sensitive = true })
+		f.changeKMIPKey(func(o *entity.KMIPObject) { o.Sensitive = true })
 	}, request: unlockKMIPKey},
 	"destroyKMIPObjects": {prepare: withKMIPObjects, request: destroyArray, then: []string{"GET " + kmipObjects + "?state=destroyed"}},
 }

@@ -120,7 +120,7 @@ func (s *Server) setKeyRotation(x *exchange, in *wire.KeyRotation) error {
 func wireVersion(info engine.VersionInfo) wire.Version {
 	v, u := info.Record, info.Usage
 	return wire.Version{
-		KeyID: v.ID, Version: v.Number, Context: v.Context, Key: v.Object, State: v.State.String(), Active: info.Active,
+		KeyID: v.ID, Version: v.Number, Context: v.Context, Key: v.KeyName, State: v.State.String(), Active: info.Active,
 		Algorithm: string(v.Algorithm), Imported: v.Imported, CreatedAt: formatUnixMilli(v.CreatedAt),
 		DeactivatedAt: formatOptionalTime(v.DeactivatedAt), DestroyAt: formatOptionalTime(v.DestroyAt),
 		DestroyedAt: formatOptionalTime(v.DestroyedAt), Reason: v.Reason, Protected: u.Protected,

@@ -59,7 +59,7 @@ func TestKeyRotationIsStored(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.mustRun(lifecycleOperations["setKeyRotation"].request)
-	if days := f.tenant().Object("invoices").RotationDays; days != 30 {
+	if days := f.tenant().NamedKey("invoices").RotationDays; days != 30 {
 		t.Errorf("the key rotates every %d days", days)
 	}
 }

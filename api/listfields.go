@@ -69,16 +69,16 @@ var listDeclarations = []any{
 		withTime("updated_at", func(e secrets.Entry) int64 { return e.UpdatedAt }),
 	newList[kmipobjects.Listed]().
 		searching(func(o kmipobjects.Listed, s substring) bool {
-			return s.in(o.Record.Path) || slices.ContainsFunc(o.Record.Object.Names, func(n entity.ObjectName) bool { return s.in(n.Value) })
+			return s.in(o.Record.Path) || slices.ContainsFunc(o.Record.KMIP.Names, func(n entity.ObjectName) bool { return s.in(n.Value) })
 		}).
 		withText("store", func(o kmipobjects.Listed) string { return o.Record.Store }).
-		withText("type", func(o kmipobjects.Listed) string { return o.Record.Object.Type.String() }).
+		withText("type", func(o kmipobjects.Listed) string { return o.Record.KMIP.Type.String() }).
 		withTime("created_at", func(o kmipobjects.Listed) int64 { return o.Record.CreatedAt }),
 	newList[*entity.Approval]().
 		withTime("created_at", func(a *entity.Approval) int64 { return a.CreatedAt }).
 		withTime("expires_at", func(a *entity.Approval) int64 { return a.ExpiresAt }),
 	&listFields[engine.VersionInfo]{order: func(v engine.VersionInfo) sortKey {
-		return sortKey{Text: v.Record.Object + " " + v.Record.Context, Number: -int64(v.Record.Number)}
+		return sortKey{Text: v.Record.KeyName + " " + v.Record.Context, Number: -int64(v.Record.Number)}
 	}},
 }
 

@@ -19,7 +19,7 @@ func planRoutes(l Limits) []route {
 }
 
 func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {
-	return respondAs(x, problem.OperationPlan)(s.config.Engine.PlanAct(x.r.Context(), &x.call, in.Act, in.Target))
+	return respondAs(x, problem.OperationPlan)(s.config.Engine.PlanAction(x.r.Context(), &x.call, in.Act, in.Target))
 }
 
 var errPlanTarget = codec.InvalidField(wire.PlanHeader, "refers to a plan for a different target")

@@ -233,7 +233,7 @@ func newSite(tb testing.TB, options ...func(*engine.Config)) *site {
 func newSiteWith(tb testing.TB, keyTimeout time.Duration, options ...func(*engine.Config)) *site {
 	tb.Helper()
 	s := &site{sealing: make(chan struct{})}
-	s.fixture = newUnstartedFixture(tb, append(options, func(c *engine.Config) { c.Ledger = siteState{c.Ledger, s} })...)
+	s.fixture = newUnstartedFixture(tb, append(options, func(c *engine.Config) { c.Store = siteState{c.Store, s} })...)
 	s.listen(func(c *api.Config) {
 		c.Vault, c.KMIP = &api.VaultConfig{TransitMounts: []string{"transit"}}, &api.KMIPConfig{TLS: api.KMIPTLSConfig(c.TLS.GetCertificate)}
 		c.Sealing, c.Standby = s.sealing, s.standby.Load

@@ -100,7 +100,7 @@ func (f *restrictionFixture) populate() {
 	f.array = client.Application
 	f.certificate, err = tls.X509KeyPair(certfile.EncodePEM(client.Certificate), private)
 	f.Check(err)
-	draft := entity.Object{ObjectMaterial: entity.ObjectMaterial{
+	draft := entity.KMIPObject{ObjectMaterial: entity.ObjectMaterial{
 		Type: entity.ObjectSymmetricKey, Algorithm: entity.ObjectAES, Length: 256,
 	}}
 	draft.ActivationAt, draft.ProtectStopAt = enginetest.Start, enginetest.Start+time.Minute.Milliseconds()

@@ -187,7 +187,7 @@ func protocolOperations(tb testing.TB, records int) (*enginetest.Node, []protoco
 			return failureOf(e.ReadSecret(ctx, call(), secrets.Ref{Store: statetest.Cellar, Path: name}, 0))
 		}},
 		{"kmip-create", func(name string) error {
-			return failureOf(e.CreateObject(ctx, call(), entity.Object{
+			return failureOf(e.CreateObject(ctx, call(), entity.KMIPObject{
 				ObjectMaterial: entity.ObjectMaterial{Algorithm: entity.ObjectAES, Length: 256},
 				Names:          []entity.ObjectName{{Value: name}},
 			}))

@@ -259,7 +259,7 @@ func conflictingState(s *statusTest, r *http.Request) {
 		return
 	}
 	s.mustRun("POST /api/v1/key-versions/" + s.tenant().Context("user-pii").ActiveKey + "/suspend")
-	for _, key := range s.tenant().Objects() {
+	for _, key := range s.tenant().NamedKeys() {
 		s.mustRun("POST /api/v1/keys/" + key.Name + "/disable")
 	}
 }

@@ -21,7 +21,7 @@ import (
 
 // Compile-time checks of the interfaces that connect the node's components.
 var (
-	_ engine.Vault       = (*hsm.Token)(nil)
+	_ engine.HSM         = (*hsm.Token)(nil)
 	_ usecase.Store      = clusterAdapter{}
 	_ fleet.Nodes        = (*cluster.Node)(nil)
 	_ usecase.View       = viewAdapter{}

@@ -67,7 +67,7 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 		if generation := n.newestGeneration(); generation != active {
 			active = generation
 			n.log.Info("new master key is active", "generation", generation)
-			if err := n.engine.RunDuties(ctx); err != nil { // keys may be due for rotation
+			if err := n.engine.RunTasks(ctx); err != nil { // keys may be due for rotation
 				n.log.Warn("periodic task failed; retrying", "error", err)
 			}
 		}

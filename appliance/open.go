@@ -254,13 +254,13 @@ func (n *node) openEngine() error {
 		Now: host.Now, Clock: n.clock,
 		Log: n.log.With("part", "engine"), RelyingParty: n.config().SignIn.RelyingPartyID(),
 
-		Vault: n.hsm, Keys: n.hsmOps.MasterKeys(), Masters: n.hsmOps.MasterKeys(),
-		Resident: n.hsm, KeepsKeys: n.hsm.GeneratesResidentKeys(), KeyPeers: n.peers, Stores: storeAdapter{n.stores},
-		TokenCalls: max(1, n.hsm.Sessions()*3/4), Grace: n.cfg.HSM.GracePeriod(),
+		HSM: n.hsm, Keys: n.hsmOps.MasterKeys(), Masters: n.hsmOps.MasterKeys(),
+		Resident: n.hsm, KeepsKeys: n.hsm.GeneratesResidentKeys(), KeyPeers: n.peers, KeyStores: storeAdapter{n.stores},
+		HSMCalls: max(1, n.hsm.Sessions()*3/4), Grace: n.cfg.HSM.GracePeriod(),
 		CachedKeys: n.cfg.Keys.Cached, CacheIdle: n.cfg.Keys.Idle,
 		DestroyMinimum: engineDestroyMinimum(n.cfg.Keys.MinimumDestroyWait()),
 
-		Ledger: clusterAdapter{n.cluster}, Nodes: n.cluster, Standalone: n.standalone(), Facts: n.allFacts,
+		Store: clusterAdapter{n.cluster}, Nodes: n.cluster, Standalone: n.standalone(), Facts: n.allFacts,
 		FIPSNodes: fipsNodes{n.peers, n}, Settings: n.settingsNodes,
 		Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,
 		Authority: n.pki.CABytes, NewAuthority: n.pki.NewAPICA, ClientCA: n.pki,

@@ -22,7 +22,7 @@ const (
 	flushTimeout = 5 * time.Second
 )
 
-// runPeriodicTasks commits key usage counts and runs the tasks that are due (see engine.Engine.RunDuties) on every
+// runPeriodicTasks commits key usage counts and runs the tasks that are due (see engine.Engine.RunTasks) on every
 // tick. Failed tasks are retried on a later tick. Tasks that exceeded a round's time budget continue between ticks.
 func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 	for {
@@ -65,7 +65,7 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 }
 
 func (n *node) runDuties(ctx context.Context) {
-	if err := n.engine.RunDuties(ctx); n.isNewFailure("duties", err) {
+	if err := n.engine.RunTasks(ctx); n.isNewFailure("duties", err) {
 		n.log.Warn("periodic task failed; retrying", "error", err)
 	}
 }

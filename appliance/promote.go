@@ -137,7 +137,7 @@ func (n *node) missingKeys(ctx context.Context, view *cluster.View) (missing []s
 			tenant = t.Name
 		}
 		if err := n.testHSMKey(ctx, tenant, v); err != nil {
-			missing = append(missing, fmt.Sprintf("version %d of key %s of tenant %s (%v)", v.Number, v.Object, tenant, err))
+			missing = append(missing, fmt.Sprintf("version %d of key %s of tenant %s (%v)", v.Number, v.KeyName, tenant, err))
 		}
 	}
 	return missing

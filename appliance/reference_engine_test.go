@@ -86,7 +86,7 @@ func TestReferenceDerivations(t *testing.T) {
 	}
 
 	must(e.CreateKey(ctx, user, engine.KeySpec{Name: "row-mac", Context: "user-pii", Algorithm: "HMAC-SHA256"}))
-	v = nodes.View().Tenant(tenant).ObjectVersions("row-mac")[0]
+	v = nodes.View().Tenant(tenant).NamedKeyVersions("row-mac")[0]
 	aad := join(part(tenant), part(v.ID), uint32Bytes(int(v.Number)), part("HMAC-SHA256"))
 	blob := expand(derive(join(part("cryptoserve/1/key-seal"), part(tenant))), join(part("cryptoserve/seal/1"), part(string(v.Sealed[1:33]))), 32)
 	key := must(gcm(blob).Open(nil, v.Sealed[33:45], v.Sealed[45:], join([]byte{1}, aad)))
@@ -119,7 +119,7 @@ func referenceEngine(t *testing.T) (*hsm.Token, *engine.Engine, *cluster.Node) {
 	closing(node.Close)
 	log := must(audit.Open(audit.Config{Dir: filepath.Join(dir, "audit"), Node: "node_1", SegmentBytes: 4 << 20}))
 	closing(log.Close)
-	e := must(engine.New(engine.Config{Vault: token, Ledger: clusterAdapter{node}, Audit: log}))
+	e := must(engine.New(engine.Config{HSM: token, Store: clusterAdapter{node}, Audit: log}))
 	t.Cleanup(e.Close)
 	must(0, e.CreateCluster(ctx, e.ApplianceCall("r", ""), entity.Cluster{ID: "cluster_1", MasterKCV: token.MasterKCV()}))
 	return token, e, node

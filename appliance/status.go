@@ -322,7 +322,7 @@ func (n *node) watchState(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			n.engine.Tend()
+			n.engine.MaintainCaches()
 			n.peers.SaveMembers()
 			if err := n.peers.SaveCredentialHash(); n.isNewFailure("credential hash", err) {
 				n.log.Warn("failed to cache the hash of the force-new credential; retrying", "error", err)

@@ -222,7 +222,7 @@ func TestInvariant04CutOffNode(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g := newTestCluster(t, 3)
 			cut := g.follower()
-			mustPropose(t, cut, command.FinaliseVersion{Version: 4},
+			mustPropose(t, cut, command.FinalizeVersion{Version: 4},
 				command.AddClientKey{Tenant: "ten-a", Application: "app-1", Key: key})
 			g.net.Isolate(cut.cfg.NodeID)
 			began := time.Now()

@@ -217,7 +217,7 @@ func mayForward(from string, once command.Once) bool {
 		return c.Node == from
 	case command.LoseMasterKey:
 		return c.Node == from
-	case command.CoverDisk:
+	case command.RecordDiskGeneration:
 		return c.Node == from
 	case command.RecordCheckpoint:
 		return c.Log.Node == from

@@ -50,7 +50,7 @@ func (d *commandGenerator) ofMembers() command.Command {
 	case 1:
 		return command.RemoveMember{ID: id, At: d.from + 1}
 	case 2:
-		return command.FinaliseVersion{Version: uint32(choose(d.t, "version", 3))}
+		return command.FinalizeVersion{Version: uint32(choose(d.t, "version", 3))}
 	case 3:
 		return command.ResetMembers{Survivor: id, At: d.from + 1}
 	case 4:
@@ -164,7 +164,7 @@ func newCommandGenerator(t *rapid.T, v *state.View) *commandGenerator {
 	if context := drawRecord(d, "context", v.Tenant(d.tenant).Contexts()); context != nil {
 		d.context = context.Name
 	}
-	if object := drawRecord(d, "object", v.Tenant(d.tenant).Objects()); object != nil {
+	if object := drawRecord(d, "object", v.Tenant(d.tenant).NamedKeys()); object != nil {
 		d.context, d.object = object.Context, object.Name
 	}
 	return d
@@ -182,8 +182,8 @@ func drawRecord[R any](d *commandGenerator, label string, records []*R) *R {
 func (d *commandGenerator) existing() {
 	if k := drawRecord(d, "version", d.v.Tenant(d.tenant).Versions()); k != nil {
 		d.context, d.key = k.Context, k.ID
-		if k.Object != "" {
-			d.object = k.Object
+		if k.KeyName != "" {
+			d.object = k.KeyName
 		}
 	}
 }
@@ -256,7 +256,7 @@ func (d *commandGenerator) creation() command.Command {
 
 func (d *commandGenerator) ofKeys() command.Command {
 	number := uint32(0)
-	if o := d.v.Tenant(d.tenant).Object(d.object); o != nil {
+	if o := d.v.Tenant(d.tenant).NamedKey(d.object); o != nil {
 		number = o.Versions
 	}
 	switch choose(d.t, "key command", 12) + 1 {
@@ -267,7 +267,7 @@ func (d *commandGenerator) ofKeys() command.Command {
 		}
 		return c
 	case 2:
-		return command.RotateKey{Version: statetest.NewObjectVersion(d.tenant, d.context, d.object, d.next(number), d.key)}
+		return command.RotateKey{Version: statetest.NewNamedKeyVersion(d.tenant, d.context, d.object, d.next(number), d.key)}
 	case 3:
 		return command.SetKeyDisabled{Tenant: d.tenant, Name: d.object, Disabled: d.bool("disabled")}
 	case 4:
@@ -293,7 +293,7 @@ func (d *commandGenerator) ofKeys() command.Command {
 	case 9:
 		c := command.SetMinimumVersion{Tenant: d.tenant, Context: d.context, Minimum: uint32(d.number("minimum", 3))}
 		if d.bool("of an object") {
-			c.Object = d.object
+			c.KeyName = d.object
 		}
 		return c
 	case 10:

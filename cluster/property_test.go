@@ -158,11 +158,11 @@ func checkRules(t *rapid.T, v *state.View) {
 		for _, c := range tenant.Contexts() {
 			checkOwner(t, c.Name, c.ActiveKey, c.Versions, tenant.ContextVersions(c.Name))
 		}
-		for _, o := range tenant.Objects() {
+		for _, o := range tenant.NamedKeys() {
 			if err := o.Validate(); err != nil {
 				t.Fatal(err)
 			}
-			checkOwner(t, o.Name, o.ActiveKey, o.Versions, tenant.ObjectVersions(o.Name))
+			checkOwner(t, o.Name, o.ActiveKey, o.Versions, tenant.NamedKeyVersions(o.Name))
 		}
 		for _, a := range tenant.Approvals() {
 			checkApproval(t, tenant, a)
@@ -249,7 +249,7 @@ func checkVersion(t *rapid.T, tenant *state.TenantView, k *keys.Version) {
 	if k.State == keys.Destroyed && (len(k.Salt)+len(k.Sealed)+len(k.Wrapped) != 0 || k.DestroyedAt == 0) {
 		t.Fatalf("a destroyed version holds material: %+v", k)
 	}
-	if tenant.Context(k.Context) == nil || k.Object != "" && tenant.Object(k.Object) == nil {
+	if tenant.Context(k.Context) == nil || k.KeyName != "" && tenant.NamedKey(k.KeyName) == nil {
 		t.Fatalf("a version of nothing: %+v", k)
 	}
 }

@@ -139,7 +139,7 @@ func TestRestoreKeepsDestroyedKeys(t *testing.T) {
 func clusterOfThreeAt5(t testing.TB, adapt func(*Config)) *testCluster {
 	t.Helper()
 	g := newTestClusterWith(t, 3, adapt)
-	mustPropose(t, g.leader(), command.FinaliseVersion{Version: 5})
+	mustPropose(t, g.leader(), command.FinalizeVersion{Version: 5})
 	for _, n := range g.nodes {
 		if err := n.Barrier(testContext(t)); err != nil {
 			t.Fatal(err)
@@ -177,13 +177,13 @@ func TestRestoreWithUnreachableFollower(t *testing.T) {
 				g := newTestCluster(t, 3)
 				leader, absent := g.leader(), g.follower()
 				via := g.other(leader, absent)
-				mustPropose(t, absent, command.FinaliseVersion{Version: finalized})
+				mustPropose(t, absent, command.FinalizeVersion{Version: finalized})
 				g.net.Isolate(absent.cfg.NodeID)
 				if err := via.Barrier(testContext(t)); err != nil {
 					t.Fatal(err)
 				}
 				if finalized < 5 {
-					mustPropose(t, via, command.FinaliseVersion{Version: 5}) // as Fleet.RestoreBackup does
+					mustPropose(t, via, command.FinalizeVersion{Version: 5}) // as Fleet.RestoreBackup does
 				}
 				if err := restore(t, via, lostSite(t, 2, 2), nil); err != nil {
 					t.Fatal(err)

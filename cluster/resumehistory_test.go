@@ -17,7 +17,7 @@ func nextVersion(n *Node) uint32 { return n.View().Tenant("ten-a").Context("appl
 func loseRotation(t *testing.T, protocol uint32) (g *testCluster, lost uint32) {
 	t.Helper()
 	g = seededCluster(t, 3)
-	mustPropose(t, g.leader(), command.FinaliseVersion{Version: protocol})
+	mustPropose(t, g.leader(), command.FinalizeVersion{Version: protocol})
 	one := g.nodes[nodeID(1)]
 	g.crash(one)
 	copied := copyDir(t, one.cfg.Dir)
@@ -121,7 +121,7 @@ func TestInvariant16ResumeWithLossStartsHistory(t *testing.T) {
 			if n.View().Cluster().Since5() || nextVersion(n) != lost {
 				t.Fatal("the resume changed a cluster at protocol version 4")
 			}
-			mustPropose(t, n, command.FinaliseVersion{Version: 5})
+			mustPropose(t, n, command.FinalizeVersion{Version: 5})
 			g.assertNumberReserved(n, lost)
 		})
 	})

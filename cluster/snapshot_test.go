@@ -136,7 +136,7 @@ func TestSnapshotOfEveryTable(t *testing.T) {
 	for _, m := range f.view.Load().ActiveMembers() {
 		statetest.MustApply(t, f.db, state.Apply, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 5})
 	}
-	statetest.MustApply(t, f.db, state.Apply, command.FinaliseVersion{Version: 5}, statetest.NewTenant("ten-c"),
+	statetest.MustApply(t, f.db, state.Apply, command.FinalizeVersion{Version: 5}, statetest.NewTenant("ten-c"),
 		command.DeleteUser{Tenant: "ten-a", User: statetest.UserID("ten-a", 4)},
 		command.ScheduleTenantDeletion{Tenant: "ten-c", At: 70, Wait: 10}, command.DeleteTenant{Tenant: "ten-c", At: 80},
 		command.DeleteOrphanedKey{Label: "cs-key-0123456789abcdef01234567"},

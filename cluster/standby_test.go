@@ -24,7 +24,7 @@ func newStandbyCluster(t *testing.T, voters int) (*testCluster, *Node) {
 		c.Outside = marks[c.NodeID]
 	})
 	leader := g.leader()
-	mustPropose(t, leader, command.FinaliseVersion{Version: 4})
+	mustPropose(t, leader, command.FinalizeVersion{Version: 4})
 	standby := g.start(standbyNode, true)
 	j := statetest.NewJoin(standbyNode, 2, statetest.ExpiryTime)
 	j.Join.Node, j.Join.CommandVersion, j.Join.Standby = nodeID(standbyNode), command.LatestVersion(), true

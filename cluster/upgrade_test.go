@@ -99,14 +99,14 @@ func TestUpgrade(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustPropose(t, n, statetest.NewMember("node-1")) // a member that runs an old release
-		if _, err := n.Propose(testContext(t), command.FinaliseVersion{Version: 2}); !errors.Is(err, fault.Conflict) {
+		if _, err := n.Propose(testContext(t), command.FinalizeVersion{Version: 2}); !errors.Is(err, fault.Conflict) {
 			t.Fatal(err)
 		}
-		mustPropose(t, n, command.UpdateMember{ID: "node-1", Address: "node-1.example.com:8444", CommandVersion: 2}, command.FinaliseVersion{Version: 2})
+		mustPropose(t, n, command.UpdateMember{ID: "node-1", Address: "node-1.example.com:8444", CommandVersion: 2}, command.FinalizeVersion{Version: 2})
 		if err := n.checkCommandVersion(statetest.ByOwner(second)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.Propose(testContext(t), command.FinaliseVersion{Version: 1}); !errors.Is(err, fault.Conflict) {
+		if _, err := n.Propose(testContext(t), command.FinalizeVersion{Version: 1}); !errors.Is(err, fault.Conflict) {
 			t.Fatalf("back: %v", err)
 		}
 	})
@@ -120,7 +120,7 @@ func TestOutdatedNodeStops(t *testing.T) {
 		n := mustOpen(t, cfg)
 		later := command.LatestVersion() + 1
 		mustPropose(t, n, statetest.NewCluster(), statetest.Changed(statetest.NewMember("node-1"), func(c *command.AddMember) { c.Member.CommandVersion = later }))
-		if _, err := n.Propose(testContext(t), command.FinaliseVersion{Version: later}); err != nil && fault.Of(err) != fault.LedgerUnavailable {
+		if _, err := n.Propose(testContext(t), command.FinalizeVersion{Version: later}); err != nil && fault.Of(err) != fault.LedgerUnavailable {
 			t.Fatal(err)
 		}
 		stopped := func(err error) {
@@ -134,7 +134,7 @@ func TestOutdatedNodeStops(t *testing.T) {
 		stopped(openFails(t, cfg))
 		f := testFSM(t)
 		statetest.MustApply(t, f.db, state.Apply, statetest.NewCluster(), statetest.Changed(statetest.NewMember("node-1"), func(c *command.AddMember) { c.Member.CommandVersion = later }),
-			command.FinaliseVersion{Version: later})
+			command.FinalizeVersion{Version: later})
 		f.publish(effects{applied: 9})
 		stopped(roundTrip(t, f).failure())
 	})

@@ -17,9 +17,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// PlanAct previews a destructive operation: it returns the effects that the named operation (see package impact) would
+// PlanAction previews a destructive operation: it returns the effects that the named operation (see package impact) would
 // have on target, without performing it. The caller must be authorized for the operation itself.
-func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
+func (e *Engine) PlanAction(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
 	r := c.Begin(rbac.PlanAction)
 	r.Resource = target
 	if i := strings.Index(target, "pkcs11:"); i >= 0 {
@@ -44,7 +44,7 @@ func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target stri
 }
 
 // CheckPlan verifies that a destructive operation still has the effects that the user confirmed. The seen argument is
-// the digest of the plan that PlanAct returned. If the plan now has a different digest, CheckPlan returns an
+// the digest of the plan that PlanAction returned. If the plan now has a different digest, CheckPlan returns an
 // *impact.PlanChangedError. The operation itself performs all other checks.
 func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Action, seen string) error {
 	act, target, err := impact.ParseDigest(seen)

@@ -114,7 +114,7 @@ func TestActionPlans(t *testing.T) {
 		if !ok || want.says == "" {
 			continue
 		}
-		p, err := w.engine.PlanAct(ctx, callOf(owner.Subject), a.Name, want.target)
+		p, err := w.engine.PlanAction(ctx, callOf(owner.Subject), a.Name, want.target)
 		if err != nil || !strings.Contains(effects(p), want.says) || p.Name == "" || strings.Contains(effects(p), "%!") {
 			t.Errorf("%s: %v: %+v, want %q", a.Name, err, p, want.says)
 			continue
@@ -126,11 +126,11 @@ func TestActionPlans(t *testing.T) {
 		if err := w.engine.CheckPlan(ctx, callOf(owner.Subject), a.Action, p.Digest()); err != nil {
 			t.Errorf("%s is another a second later: %v", a.Name, err)
 		}
-		if _, err := w.engine.PlanAct(ctx, callOf(bob.Subject), a.Name, want.target); !errors.Is(err, fault.Forbidden) && !rbac.UserMay([]entity.Role{entity.Developer}, a.Action) {
+		if _, err := w.engine.PlanAction(ctx, callOf(bob.Subject), a.Name, want.target); !errors.Is(err, fault.Forbidden) && !rbac.UserMay([]entity.Role{entity.Developer}, a.Action) {
 			t.Errorf("%s is told to who may not do it: %v", a.Name, err)
 		}
 	}
-	if p, err := w.engine.PlanAct(ctx, callOf(owner.Subject), "key.suspend", version); err != nil || !strings.Contains(effects(p), w.app.Name+" used this version in the last 30 days: 3 calls") {
+	if p, err := w.engine.PlanAction(ctx, callOf(owner.Subject), "key.suspend", version); err != nil || !strings.Contains(effects(p), w.app.Name+" used this version in the last 30 days: 3 calls") {
 		t.Errorf("%v: %+v", err, p)
 	}
 }
@@ -141,7 +141,7 @@ func TestStalePlanIsRejected(t *testing.T) {
 	a := newAppFixture(t)
 	ctx := t.Context()
 	plan := func() *impact.Plan {
-		p, err := a.engine.PlanAct(ctx, callOf(a.admin), "context.disable", "open")
+		p, err := a.engine.PlanAction(ctx, callOf(a.admin), "context.disable", "open")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -167,10 +167,10 @@ func TestStalePlanIsRejected(t *testing.T) {
 	if err := check(rbac.DeleteContext, plan().Digest()); !errors.Is(err, fault.Malformed) {
 		t.Errorf("the plan of another act: %v", err)
 	}
-	if _, err := a.engine.PlanAct(ctx, callOf(a.admin), "incident.person", "x"); !errors.Is(err, fault.Malformed) {
+	if _, err := a.engine.PlanAction(ctx, callOf(a.admin), "incident.person", "x"); !errors.Is(err, fault.Malformed) {
 		t.Errorf("an act with a plan of its own: %v", err)
 	}
-	if _, err := a.engine.PlanAct(ctx, callOf(a.admin), "context.disable", "elsewhere"); !errors.Is(err, fault.NotFound) {
+	if _, err := a.engine.PlanAction(ctx, callOf(a.admin), "context.disable", "elsewhere"); !errors.Is(err, fault.NotFound) {
 		t.Errorf("no such context: %v", err)
 	}
 }
@@ -181,7 +181,7 @@ func TestPlansOfOwnApplications(t *testing.T) {
 	a := newAppFixture(t)
 	others := a.create(a.admin, iam.ApplicationSpec{Name: "other", Grants: fullGrants("open")})
 	plan := func(act, target string) error {
-		_, err := a.engine.PlanAct(t.Context(), callOf(a.developer), act, target)
+		_, err := a.engine.PlanAction(t.Context(), callOf(a.developer), act, target)
 		return err
 	}
 	for act, more := range map[string]string{"application.disable": "", "application.revoke-grant": "/open"} {
@@ -211,7 +211,7 @@ func TestPlanReportsAnIncompleteListOfCallers(t *testing.T) {
 		"timed out": {SearchResult: audit.SearchResult{Next: 7, Reached: time.Unix(1<<33, 0)}},
 	} {
 		found = result
-		p, err := w.engine.PlanAct(t.Context(), callOf(owner.Subject), "key.suspend", version)
+		p, err := w.engine.PlanAction(t.Context(), callOf(owner.Subject), "key.suspend", version)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -185,7 +185,7 @@ func (e *Engine) adoptionCommand(a *impact.Adoption, spec AdoptSpec) (command.Co
 		return command.RotateKey{Version: *v}, v, nil
 	}
 	o.ActiveKey, o.Versions = v.ID, 1
-	return command.CreateKey{Object: *o, Version: *v}, v, nil
+	return command.CreateKey{NamedKey: *o, Version: *v}, v, nil
 }
 
 // adoptionConflicts explains each conflict. The texts do not name the other key, which may belong to another tenant.
@@ -197,11 +197,11 @@ var adoptionConflicts = map[keys.AdoptionConflict]string{
 }
 
 // adoptingKey returns the adopted key that spec describes, or a new record without versions if there is none.
-func (e *Engine) adoptingKey(tenantID string, spec KeySpec) (*keys.Object, error) {
+func (e *Engine) adoptingKey(tenantID string, spec KeySpec) (*keys.NamedKey, error) {
 	if !keys.ValidName(spec.Name) {
 		return nil, errKeyName
 	}
-	o := e.store.View().Tenant(tenantID).Object(spec.Name)
+	o := e.store.View().Tenant(tenantID).NamedKey(spec.Name)
 	switch {
 	case o == nil:
 		// newNamedKey would check an HSM-protected key against the node's own HSM, which does not hold this key.

@@ -49,7 +49,7 @@ func adoptAs(t *testing.T, n *enginetest.Node, spec engine.AdoptSpec) (engine.Ad
 func TestAdoptionPlanBindsThePublicKey(t *testing.T) {
 	n, _ := newAdoptionNode(t)
 	plan := func() string {
-		p, err := n.Engine.PlanAct(t.Context(), enginetest.UserCall(adopter), "key.adopt", "pki/pkcs11:object=ca")
+		p, err := n.Engine.PlanAction(t.Context(), enginetest.UserCall(adopter), "key.adopt", "pki/pkcs11:object=ca")
 		n.Check(err)
 		return p.Digest()
 	}
@@ -71,7 +71,7 @@ func TestAdoptionPlanDoesNotAuditAPIN(t *testing.T) {
 	n, _ := newAdoptionNode(t)
 	for _, scheme := range []string{"pkcs11:", "PKCS11:", ""} {
 		target := "absent/" + scheme + "object=ca?pin-value=hunter2"
-		if _, err := n.Engine.PlanAct(t.Context(), enginetest.UserCall(adopter), "key.adopt", target); err == nil {
+		if _, err := n.Engine.PlanAction(t.Context(), enginetest.UserCall(adopter), "key.adopt", target); err == nil {
 			t.Errorf("%s was accepted", target)
 		}
 		records := n.Audit.Records()
@@ -90,18 +90,18 @@ func TestAdoptionNeedsAnOperatorAndAnApproval(t *testing.T) {
 	}
 	done, err := adoptAs(t, n, adoptSpec("ca"))
 	n.Check(err)
-	if done.Approval == nil || n.State.View().Tenant(enginetest.TenantID).Object("ca") != nil {
+	if done.Approval == nil || n.State.View().Tenant(enginetest.TenantID).NamedKey("ca") != nil {
 		t.Fatal("the key was adopted without approval")
 	}
 	_, err = n.Engine.DecideApproval(t.Context(), enginetest.UserCall(adoptApprover), done.Approval.ID, true, "")
 	n.Check(err)
-	if o := n.State.View().Tenant(enginetest.TenantID).Object("ca"); o == nil || !o.Adopted {
+	if o := n.State.View().Tenant(enginetest.TenantID).NamedKey("ca"); o == nil || !o.Adopted {
 		t.Errorf("after the approval, the key is %+v", o)
 	}
 }
 
 func TestStoreIsHiddenFromOtherTenants(t *testing.T) {
-	n, _ := newAdoptionNode(t, func(c *engine.Config) { c.Stores = &enginetest.Stores{Tenant: "acme"} })
+	n, _ := newAdoptionNode(t, func(c *engine.Config) { c.KeyStores = &enginetest.Stores{Tenant: "acme"} })
 	n.AddUser(entity.User{ID: adoptApprover, Name: "adam", Roles: []entity.Role{entity.Admin}})
 	n.Apply(command.CreateTenant{Tenant: entity.Tenant{
 		ID: "tenant_0000000000000002", Name: "acme", Status: entity.Enabled, CreatedAt: enginetest.Start,
@@ -193,7 +193,7 @@ func (s *hangingStores) SignDigest(
 
 func TestHangingStoreLeavesTheHSMQueueFree(t *testing.T) {
 	stores := &hangingStores{entered: make(chan struct{}, 1)}
-	n, app := newAdoptionNode(t, func(c *engine.Config) { c.Stores, c.TokenCalls = stores, 1 })
+	n, app := newAdoptionNode(t, func(c *engine.Config) { c.KeyStores, c.HSMCalls = stores, 1 })
 	_, err := adoptAs(t, n, adoptSpec("ca"))
 	n.Check(err)
 	_, err = n.Engine.CreateKey(t.Context(), enginetest.UserCall(adopter),

@@ -97,7 +97,7 @@ func (e *Engine) DiscoverKeys(ctx context.Context, c *usecase.Call, tenant, stor
 			k, spki, err := e.locateAdopted(t.Name, v)
 			name := entity.Withheld
 			if visible {
-				name = v.Object
+				name = v.KeyName
 			}
 			if err == nil && k.Store == store && !slices.Contains(adopted[string(spki)], name) {
 				adopted[string(spki)] = append(adopted[string(spki)], name)

@@ -66,7 +66,7 @@ func TestHoldCoversOnlyItsPeriod(t *testing.T) {
 func TestNodeThatMayNotKnowHoldsRemovesNothing(t *testing.T) {
 	t.Parallel()
 	l := &fencedStore{cut: never, caughtUp: never}
-	w := newFixture(t, func(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l })
+	w := newFixture(t, func(c *engine.Config) { l.Store, c.Store = c.Store, l })
 	if got := w.holdOn(1, 2); got != "" {
 		t.Fatalf("%s keeps them", got)
 	}
@@ -136,7 +136,7 @@ func TestHoldsRefuse(t *testing.T) {
 		_, err := w.engine.SetAuditHold(t.Context(), auditor, &spec)
 		wantError(t, err, fault.Malformed, says)
 	}
-	before := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
+	before := newFixture(t, func(c *engine.Config) { c.Store = &version2Store{c.Store} })
 	_, err := before.engine.SetAuditHold(t.Context(), before.userNamed("ann", entity.Owner), &auditquery.HoldSpec{Name: "a", Reason: "r", From: november(1)})
 	wantError(t, err, fault.Conflict, "finalise")
 }

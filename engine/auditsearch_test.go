@@ -34,7 +34,7 @@ func (s *fakeAuditLogs) use(c *engine.Config) {
 func TestInvariant04SearchLongerThanALease(t *testing.T) {
 	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
-	w := newFixture(t, s.use, func(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l })
+	w := newFixture(t, s.use, func(c *engine.Config) { l.Store, c.Store = c.Store, l })
 	auditor := w.userNamed("ann", entity.Auditor, entity.Admin)
 	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
 		l.mu.Lock()
@@ -65,11 +65,11 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 func TestInvariant04PlanLongerThanALease(t *testing.T) {
 	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
-	w := newFixture(t, s.use, func(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l })
+	w := newFixture(t, s.use, func(c *engine.Config) { l.Store, c.Store = c.Store, l })
 	admin := w.userNamed("ann", entity.Admin)
 	version := w.mustEncrypt("user-pii", "secret", "").KeyID
 	plan := func() error {
-		_, err := w.engine.PlanAct(t.Context(), callOf(admin.Subject), "key.suspend", version)
+		_, err := w.engine.PlanAction(t.Context(), callOf(admin.Subject), "key.suspend", version)
 		return err
 	}
 	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
@@ -139,7 +139,7 @@ func TestSearchesAreBounded(t *testing.T) {
 	refused(eve)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err := w.engine.PlanAct(ctx, callOf(eve.Subject), "key.suspend", used); err != nil || searched.Load() != 2 {
+	if _, err := w.engine.PlanAction(ctx, callOf(eve.Subject), "key.suspend", used); err != nil || searched.Load() != 2 {
 		t.Errorf("a plan: %v, after %d searches", err, searched.Load())
 	}
 	close(end)

@@ -29,7 +29,7 @@ type plan struct {
 	// encrypting with it.
 	defaultSuite    suite
 	defaultSuiteErr error
-	namedKey        *keys.Object // nil if the action uses the context key
+	namedKey        *keys.NamedKey // nil if the action uses the context key
 	// Key versions numbered below minVersion cannot be used. If allowCompromised is true, the subject may use versions
 	// marked as compromised to decrypt or verify existing data.
 	minVersion       uint32
@@ -186,31 +186,31 @@ func (e *Engine) compileKeyPlan(s *rbac.Subject, action rbac.Action, name string
 	if err != nil {
 		return nil, err
 	}
-	object := tenant.Object(name)
+	key := tenant.NamedKey(name)
 	// A key in a context for which the application has no grant must look like a missing key.
-	hidden := object == nil || !rbac.ApplicationMay(s, app, rbac.ReadKey, object.Context)
+	hidden := key == nil || !rbac.ApplicationMay(s, app, rbac.ReadKey, key.Context)
 	if hidden && rbac.WithinPrefixGrant(s, app, action, name) {
 		return nil, notFoundInGrant("key", name)
 	}
-	if hidden || !rbac.ApplicationMay(s, app, action, object.Context) {
+	if hidden || !rbac.ApplicationMay(s, app, action, key.Context) {
 		return nil, deniedWithKey(s, action, name)
 	}
-	context := tenant.Context(object.Context)
+	context := tenant.Context(key.Context)
 	switch {
 	case context == nil || context.Status != entity.Enabled:
 		return nil, fault.New(fault.Forbidden, "engine.authorize", "the key's context is disabled; ask an administrator to enable it")
-	case object.Disabled:
+	case key.Disabled:
 		return nil, fault.New(fault.KeyState, "engine.authorize", "the key is disabled; ask an administrator to enable it")
 	}
-	active := tenant.Version(object.ActiveKey)
+	active := tenant.Version(key.ActiveKey)
 	if active == nil {
 		return nil, fault.New(fault.Internal, "engine.authorize", "the key has no active version")
 	}
 	grant := app.GrantIn(context)
 	p := &plan{
 		epoch: epoch, tenant: tenant, context: context, active: active, counter: e.counters.forVersion(active),
-		namedKey:         object,
-		minVersion:       object.MinimumVersion,
+		namedKey:         key,
+		minVersion:       key.MinimumVersion,
 		allowCompromised: grant.Compromised, budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
 	e.attachPolicies(p, app, action, epoch)

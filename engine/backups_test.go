@@ -148,7 +148,7 @@ func newTargets(t *testing.T) ([]fleet.BackupTarget, string) {
 func newBackupFixture(t *testing.T, targets []fleet.BackupTarget, path string, options ...option) *backupFixture {
 	k := &backupFixture{archive: &archive{}, targets: targets, path: path}
 	k.fixture = newFixture(t, func(c *engine.Config) {
-		k.archive.ledger = c.Ledger.(*spyStore)
+		k.archive.ledger = c.Store.(*spyStore)
 		c.Archive, c.Targets, c.Program, c.NodeID = k.archive, k.targets, "1.0.0", "node_1"
 		for _, o := range options {
 			o(c)
@@ -359,7 +359,7 @@ func newEmptyNode(t testing.TB, id string, key sensitive.Bytes, targets []fleet.
 	})
 	k := &backupFixture{fixture: w, archive: &archive{ledger: w.store}, targets: targets}
 	config := engine.Config{
-		Vault: w.hsm, Ledger: w.store, Audit: w.audit, Now: w.now, Archive: k.archive, Targets: targets, Program: "1.0.0", NodeID: "node_9",
+		HSM: w.hsm, Store: w.store, Audit: w.audit, Now: w.now, Archive: k.archive, Targets: targets, Program: "1.0.0", NodeID: "node_9",
 	}
 	for _, o := range options {
 		o(&config)
@@ -498,7 +498,7 @@ func TestScheduledBackups(t *testing.T) {
 	}
 	round := func(after time.Duration) (backups, rehearsals, failed int) {
 		k.clock.Add(int64(after))
-		if err := k.engine.RunDuties(t.Context()); err != nil {
+		if err := k.engine.RunTasks(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		k.engine.WaitBackground()

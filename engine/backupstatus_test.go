@@ -210,7 +210,7 @@ func TestNoTriggeredBackupsBeforeVersion4(t *testing.T) {
 	k := newBackupFixture(t, targets, path)
 	k.scheduleEvery(120)
 	old, err := engine.New(engine.Config{
-		Vault: k.hsm, Ledger: version3Store{k.store}, Audit: k.audit, Now: k.now, Archive: k.archive, Targets: targets,
+		HSM: k.hsm, Store: version3Store{k.store}, Audit: k.audit, Now: k.now, Archive: k.archive, Targets: targets,
 		Program: "1.4.0~rc1", NodeID: "node_1",
 	})
 	if err != nil {

@@ -45,11 +45,11 @@ func (a *appFixture) encryptStreamAs(node *engine.Engine, s *rbac.Subject, midwa
 }
 
 func (a *appFixture) containUser(user *rbac.Subject, in iam.UserIncident) error {
-	plan, err := a.engine.ContainPerson(a.t.Context(), callOf(a.owner), user.ID, in, "")
+	plan, err := a.engine.ContainUser(a.t.Context(), callOf(a.owner), user.ID, in, "")
 	if err != nil {
 		return err
 	}
-	return errorOf(a.engine.ContainPerson(a.t.Context(), callOf(a.owner), user.ID, in, plan.Digest()))
+	return errorOf(a.engine.ContainUser(a.t.Context(), callOf(a.owner), user.ID, in, plan.Digest()))
 }
 
 // TestInvariant04ClientKeysEnd gives an application two client keys, one added by its creator and one by an
@@ -60,7 +60,7 @@ func TestInvariant04ClientKeysEnd(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
 	ctx := t.Context()
-	second, err := engine.New(engine.Config{Vault: a.hsm, Ledger: a.store, Audit: a.audit, Now: a.now})
+	second, err := engine.New(engine.Config{HSM: a.hsm, Store: a.store, Audit: a.audit, Now: a.now})
 	a.check(err)
 	defer second.Close()
 	rotate := func(in iam.Rotation) func(string, *rbac.Subject) error {
@@ -177,7 +177,7 @@ func TestClientKeyLimit(t *testing.T) {
 func TestClientKeysRequireVersion4(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	earlier, err := engine.New(engine.Config{Vault: a.hsm, Ledger: version3Store{a.store}, Audit: a.audit, Now: a.now})
+	earlier, err := engine.New(engine.Config{HSM: a.hsm, Store: version3Store{a.store}, Audit: a.audit, Now: a.now})
 	a.check(err)
 	defer earlier.Close()
 	ctx, key := t.Context(), newClientKeySpec(1)

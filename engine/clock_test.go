@@ -96,7 +96,7 @@ func (l unfinalizedStore) Propose(ctx context.Context, c command.Command) (comma
 	return l.Store.Propose(ctx, c)
 }
 
-func unfinalized(c *engine.Config) { c.Ledger = unfinalizedStore{c.Ledger} }
+func unfinalized(c *engine.Config) { c.Store = unfinalizedStore{c.Store} }
 
 // Whatever the clock does, a 30-day waiting period lasts 30 days.
 func TestWaitingPeriodsSurviveClockErrors(t *testing.T) {
@@ -200,7 +200,7 @@ func TestUntrustedClockPrunesNoBackups(t *testing.T) {
 	t.Parallel()
 	targets, path := newTargets(t)
 	g := newClockFixture(t, func(c *engine.Config) {
-		c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*spyStore)}, targets, "1.0"
+		c.Archive, c.Targets, c.Program = &archive{ledger: c.Store.(*spyStore)}, targets, "1.0"
 	})
 	schedule := entity.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 1}
 	if _, err := g.engine.SetBackupSchedule(t.Context(), g.operator(), schedule); err != nil {

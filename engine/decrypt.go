@@ -320,7 +320,7 @@ func (p *plan) version(id string) *keys.Version {
 // ciphertext header is untrusted, so it is checked against the stored version.
 func unusableCause(v *keys.Version, p *plan, f *envelope.Frame) fault.Cause {
 	switch {
-	case v == nil || v.Context != p.context.Name || v.Object != "":
+	case v == nil || v.Context != p.context.Name || v.KeyName != "":
 		return causeKey
 	case !p.mayProcess(v):
 		return causeKeyState

@@ -19,7 +19,7 @@ type edits struct {
 	session     func(*entity.Session)
 	family      func(*entity.RefreshFamily)
 	version     func(*keys.Version)
-	object      func(*keys.Object)
+	object      func(*keys.NamedKey)
 	policies    func([]*entity.Policy) []*entity.Policy
 	joins       func([]*entity.Join) []*entity.Join
 }
@@ -46,8 +46,8 @@ func newEditedFixture(t *testing.T) (*fixture, *editedStore) {
 	t.Helper()
 	l := &editedStore{}
 	w := newFixture(t, func(c *engine.Config) {
-		l.Store = c.Ledger
-		c.Ledger = l
+		l.Store = c.Store
+		c.Store = l
 	})
 	return w, l
 }
@@ -132,12 +132,12 @@ func (v editedTenant) Version(id string) *keys.Version {
 	return edited(v.TenantView.Version(id), v.edits.version)
 }
 
-func (v editedTenant) Object(name string) *keys.Object {
-	return edited(v.TenantView.Object(name), v.edits.object)
+func (v editedTenant) Object(name string) *keys.NamedKey {
+	return edited(v.TenantView.NamedKey(name), v.edits.object)
 }
 
-func (v editedTenant) ObjectVersions(name string) []*keys.Version {
-	list := v.TenantView.ObjectVersions(name)
+func (v editedTenant) NamedKeyVersions(name string) []*keys.Version {
+	list := v.TenantView.NamedKeyVersions(name)
 	for i := range list {
 		list[i] = edited(list[i], v.edits.version)
 	}

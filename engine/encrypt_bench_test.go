@@ -19,7 +19,7 @@ func BenchmarkEncrypt(b *testing.B) {
 	}{{"one node", math.MaxInt64}, {"several nodes", 1 << 62}} {
 		b.Run(c.name, func(b *testing.B) {
 			w := newFixture(b, func(cfg *engine.Config) {
-				cfg.Ledger = leasedStore{cfg.Ledger, c.lease}
+				cfg.Store = leasedStore{cfg.Store, c.lease}
 				cfg.Audit = instantLog{}
 			})
 			in := engine.EncryptRequest{Context: "user-pii", Plaintext: make([]byte, 1024), Dst: make([]byte, 0, 4096)}

@@ -28,8 +28,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Vault is the engine's interface to the HSM. Its methods return fault.HSMUnavailable while the HSM is unavailable.
-type Vault interface {
+// HSM is the engine's interface to the HSM. Its methods return fault.HSMUnavailable while the HSM is unavailable.
+type HSM interface {
 	// ExpandWith returns n bytes (1 to 8160) of HKDF-Expand-SHA256 output (RFC 5869 section 2.3), computed in the HSM.
 	// The PRK is the master key with the given generation number.
 	//
@@ -75,10 +75,10 @@ type Vault interface {
 
 // Config configures an Engine. Vault, Ledger and Audit are required.
 type Config struct {
-	Vault  Vault
-	Ledger usecase.Store
-	Audit  usecase.AuditLog
-	Log    *slog.Logger // nil disables logging
+	HSM   HSM
+	Store usecase.Store
+	Audit usecase.AuditLog
+	Log   *slog.Logger // nil disables logging
 	// NodeID is this node's ID. Nodes and Keys are required for other nodes to join the cluster.
 	NodeID string
 	Nodes  fleet.Nodes
@@ -93,8 +93,8 @@ type Config struct {
 	Resident  ResidentStore
 	KeepsKeys bool
 	KeyPeers  KeyPeers
-	// Stores gives access to the key stores. If it is nil, no keys can be adopted.
-	Stores KeyStores
+	// KeyStores gives access to the key stores. If it is nil, no keys can be adopted.
+	KeyStores KeyStores
 	// Archive and Targets are required for backups; target names must be unique. Program is the software version.
 	Archive fleet.Archive
 	Targets []fleet.BackupTarget
@@ -139,9 +139,9 @@ type Config struct {
 	// DestroyMinimum is the minimum waiting period before a key version is destroyed (default seven days). A negative
 	// value removes the minimum, for development.
 	DestroyMinimum time.Duration
-	// TokenCalls is the maximum number of concurrent HSM calls on behalf of clients (default 6). It should be less than
+	// HSMCalls is the maximum number of concurrent HSM calls on behalf of clients (default 6). It should be less than
 	// the number of HSM sessions.
-	TokenCalls int
+	HSMCalls int
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
 	// Clock protects irreversible operations, such as key destruction, from jumps of the system clock. It must read the
@@ -171,7 +171,7 @@ type Engine struct {
 	store    usecase.Store
 	log      *slog.Logger
 	now      func() time.Time
-	hsm      Vault
+	hsm      HSM
 	stores   storeSet
 	fips     algs.Policy
 	plans    *otter.Cache[planKey, *plan]
@@ -198,7 +198,7 @@ type Engine struct {
 
 // New validates c, applies its defaults and returns an Engine.
 func New(c Config) (*Engine, error) {
-	if c.Vault == nil || c.Ledger == nil || c.Audit == nil {
+	if c.HSM == nil || c.Store == nil || c.Audit == nil {
 		return nil, errors.New("engine: Config.Vault, Config.Ledger and Config.Audit are required")
 	}
 	if c.Grace < 0 || c.CachedKeys < 0 || c.CacheIdle < 0 {
@@ -226,14 +226,14 @@ func New(c Config) (*Engine, error) {
 		return nil, err
 	}
 	observer := &inventory.Observer{AuditLog: c.Audit}
-	base := usecase.New(c.Ledger, observer, c.Log, c.Now, c.RelyingParty)
+	base := usecase.New(c.Store, observer, c.Log, c.Now, c.RelyingParty)
 	base.Guard = c.Clock
-	hsm := queuedHSM{c.Vault, quota.NewQueue(quota.HSMWork(), 0, int64(cmp.Or(c.TokenCalls, defaultHSMCalls)))}
+	hsm := queuedHSM{c.HSM, quota.NewQueue(quota.HSMWork(), 0, int64(cmp.Or(c.HSMCalls, defaultHSMCalls)))}
 	fips := algs.Policy{Mode: c.FIPS, ValidatedOnly: c.ValidatedOnly, Enforced: fips140.Enforced()}
 	e := &Engine{
-		Admission: usecase.NewAdmission(base), base: base, store: c.Ledger, log: c.Log, now: c.Now,
+		Admission: usecase.NewAdmission(base), base: base, store: c.Store, log: c.Log, now: c.Now,
 		hsm: hsm, fips: fips, plans: plans, policyCache: cache,
-		stores:         newStoreSet(c.Stores),
+		stores:         newStoreSet(c.KeyStores),
 		minDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
 	}
 	e.Manager = iam.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword, c.ClientCA, e.createDefaultContext)

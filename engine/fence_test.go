@@ -52,8 +52,8 @@ func newFencedFixture(t *testing.T) (*fixture, *fencedStore) {
 	l := &fencedStore{cut: never, caughtUp: never}
 	w := newFixture(t, func(c *engine.Config) {
 		withCluster(t, c)
-		l.Store = c.Ledger
-		c.Ledger = l
+		l.Store = c.Store
+		c.Store = l
 	})
 	return w, l
 }
@@ -343,14 +343,14 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"AdoptKey", "CreateTenant", "ImportKey", "ImportLegacy", "InviteOwner", "Login", "Logout", "RedeemDevice", "ResetPassword", "RestoreTenant",
 		"RecoverAccess", "RemovePasskey", "RemovePasskeys", "ResumeVersion", "RevokeToken", "RevokeTokens", "RotateContext", "RotateKey", "RotateRefresh", "RotateTokens",
 		"SetApplicationStatus", "SetContextDisabled", "SetContextMinimum", "SetKeyDisabled", "SetKeyMinimum", "SetKeyRotation",
-		"ApproveJoin", "DenyJoin", "DropJoinInvitation", "FinaliseVersion", "InviteMember", "RemoveMember", "TransferLeadership",
+		"ApproveJoin", "DenyJoin", "DropJoinInvitation", "FinalizeVersion", "InviteMember", "RemoveMember", "TransferLeadership",
 		"RequestJoin", "CompleteJoin", "AnnounceMember", "CreateBackup", "RehearseBackup", "RestoreBackup", "SetBackupSchedule", "SetCustodians",
 		"RotateMasterKey", "CancelRotation", "WaiveStandbys", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",
 		"SetTenantStatus", "SetUserDisabled", "FinishPasskeyLogin", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
 		"Preauthorize", "PreauthorizeTarget", "PreauthorizeTransit", // the operation authorizes again after reading the body
 		"FindSecretStore", // likewise
 		"CreateUnversionedStore", "RemoveSecret",
-		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans go through the Raft log
+		"ContainApplication", "ContainUser", "ContainNode", "ContainRecovered", // their plans go through the Raft log
 		"CreateTransitKey", "RotateTransitKey", "ConfigureTransitKey", "TrimTransitKey", "DeleteTransitKey",
 		"UpgradeNode", "RestartNode", "ShutdownCluster", "SwitchOver",
 		"ChangeClusterSettings", "AdoptClusterSettings", "ApproveClusterSettings", "RejectClusterSettings",
@@ -430,7 +430,7 @@ func TestRevokingASessionOfAnotherNode(t *testing.T) {
 	session := w.userNamed("ann", entity.Owner).Subject.Session
 	lagging := &laggingStore{fencedStore: l}
 	lagging.behind = true
-	e, err := engine.New(engine.Config{Vault: w.hsm, Ledger: lagging, Audit: w.audit})
+	e, err := engine.New(engine.Config{HSM: w.hsm, Store: lagging, Audit: w.audit})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -508,8 +508,8 @@ func TestOneNodeReadsNoClock(t *testing.T) {
 	l := &singleNodeStore{t: t}
 	w := newFixture(t, func(c *engine.Config) {
 		withCluster(t, c)
-		l.Store = c.Ledger
-		c.Ledger = l
+		l.Store = c.Store
+		c.Store = l
 	})
 	useCases := w.localUseCases(t)
 	delete(useCases, "HSMKeys") // waits for a barrier on purpose, so that a new key is never listed as an orphan

@@ -102,7 +102,7 @@ func withCluster(t *testing.T, c *engine.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*spyStore)}, []fleet.BackupTarget{{Name: "local", Storage: legacyContextKey}}, "1.0.0"
+	c.Archive, c.Targets, c.Program = &archive{ledger: c.Store.(*spyStore)}, []fleet.BackupTarget{{Name: "local", Storage: legacyContextKey}}, "1.0.0"
 }
 
 // addClusterReadUseCases adds the reads by operators and joining nodes, and the requests that a joining node retries.
@@ -361,7 +361,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	record("Version", func() (any, error) {
 		return e.Version(ctx, call(), w.store.View().Tenant(w.tenant).Context("user-pii").ActiveKey)
 	})
-	record("PlanAct", func() (any, error) { return e.PlanAct(ctx, call(), "context.rotate", "user-pii") })
+	record("PlanAction", func() (any, error) { return e.PlanAction(ctx, call(), "context.rotate", "user-pii") })
 	record("Context", func() (any, error) { return e.Context(ctx, call(), "user-pii") })
 	record("Credentials", func() (any, error) { return e.Credentials(ctx, call(), other.Subject.ID) })
 	record("User", func() (any, error) { return e.User(ctx, call(), other.Subject.ID) })

@@ -43,7 +43,7 @@ func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
 		}
 	}
 
-	strict, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, FIPS: algs.Enabled})
+	strict, err := engine.New(engine.Config{HSM: w.hsm, Store: w.store, Audit: w.audit, FIPS: algs.Enabled})
 	if err != nil {
 		t.Fatal(err)
 	}

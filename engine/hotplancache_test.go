@@ -45,7 +45,7 @@ func TestHotPlansAreReleased(t *testing.T) {
 	if n := w.engine.HotPlans(); n != 1 {
 		t.Errorf("%d plans are warm after three calls of a kind", n)
 	}
-	w.engine.Tend()
+	w.engine.MaintainCaches()
 	if n := w.engine.HotPlans(); n != 0 {
 		t.Errorf("%d plans are warm a second later", n)
 	}

@@ -97,7 +97,7 @@ func TestBackupReportsNameExcludedKeys(t *testing.T) {
 // version returns the active version of a named key.
 func (c *residentCluster) version(name string) *keys.Version {
 	tenant := c.State.View().Tenant(enginetest.TenantID)
-	return tenant.Version(tenant.Object(name).ActiveKey)
+	return tenant.Version(tenant.NamedKey(name).ActiveKey)
 }
 
 // publicKey returns the SubjectPublicKeyInfo of a named key's active version.
@@ -190,7 +190,7 @@ func TestAdoptedKeyDecrypts(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	stores, ctx := new(rsaStores), t.Context()
-	n, app := newAdoptionNode(t, func(c *engine.Config) { c.Stores = stores })
+	n, app := newAdoptionNode(t, func(c *engine.Config) { c.KeyStores = stores })
 	var err error
 	stores.key = testkeys.RSA(2048, 0)
 	stores.spki, err = x509.MarshalPKIXPublicKey(stores.key.Public())
@@ -254,7 +254,7 @@ func TestAdoptionRequiresProtocolVersion4(t *testing.T) {
 	n.AddUser(entity.User{ID: adopter, Name: "olga", Roles: []entity.Role{entity.Operator, entity.Owner}})
 	n.CreateApplication(enginetest.TenantID, "signer", engine.ContextSpec{Name: "signing"})
 	applied := n.State.Applied()
-	_, planned := n.Engine.PlanAct(t.Context(), enginetest.UserCall(adopter), "key.adopt", "pki/pkcs11:object=ca")
+	_, planned := n.Engine.PlanAction(t.Context(), enginetest.UserCall(adopter), "key.adopt", "pki/pkcs11:object=ca")
 	_, adopted := adoptAs(t, n, adoptSpec("ca"))
 	for _, err := range []error{planned, adopted} {
 		if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "cluster finalise 4") {
@@ -264,7 +264,7 @@ func TestAdoptionRequiresProtocolVersion4(t *testing.T) {
 	if n.State.Applied() != applied {
 		t.Error("a command was proposed that members with protocol version 3 cannot apply")
 	}
-	_, err := n.Engine.FinaliseVersion(t.Context(), enginetest.UserCall(adopter), 4)
+	_, err := n.Engine.FinalizeVersion(t.Context(), enginetest.UserCall(adopter), 4)
 	n.Check(err)
 	_, err = adoptAs(t, n, adoptSpec("ca"))
 	n.Check(err)
@@ -278,12 +278,12 @@ func TestAutomaticRotationOfHSMOnlyKeys(t *testing.T) {
 	w.rotatesMasterKeys()
 	sealed := w.newKey(algs.ECDSAP256, keys.Host)
 	add := func(name string, blob []byte, days uint16) {
-		o := *w.store.View().Tenant(w.tenant).Object(sealed)
+		o := *w.store.View().Tenant(w.tenant).NamedKey(sealed)
 		v := *w.version(o.ActiveKey)
 		v.ID = keys.NewID(v.Context, [8]byte{name[0]})
-		v.Object, v.Sealed, v.Wrapped = name, nil, blob
+		v.KeyName, v.Sealed, v.Wrapped = name, nil, blob
 		o.Name, o.ActiveKey, o.Protection, o.Adopted, o.RotationDays = name, v.ID, keys.HSM, v.Adopted(), days
-		w.propose(command.CreateKey{Object: o, Version: v})
+		w.propose(command.CreateKey{NamedKey: o, Version: v})
 	}
 	add("resident", keys.NewResident(), 0)
 	add("scheduled", keys.NewResident(), 30)
@@ -292,7 +292,7 @@ func TestAutomaticRotationOfHSMOnlyKeys(t *testing.T) {
 		t.Helper()
 		w.mustRunTasks()
 		for i, name := range []string{sealed, "resident", "scheduled", "adopted"} {
-			if got := w.store.View().Tenant(w.tenant).Object(name).Versions; got != want[i] {
+			if got := w.store.View().Tenant(w.tenant).NamedKey(name).Versions; got != want[i] {
 				t.Errorf("key %s has %d versions, want %d", name, got, want[i])
 			}
 		}

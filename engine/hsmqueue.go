@@ -26,7 +26,7 @@ func (e *Engine) awaitGeneration(ctx context.Context, name algs.Name) (end func(
 // queuedHSM limits the number of concurrent HSM calls on behalf of clients and schedules them fairly. The limit leaves
 // some HSM sessions free for the node's TLS handshakes and for deriving uncached data keys.
 type queuedHSM struct {
-	Vault
+	HSM
 
 	queue *quota.Queue
 }
@@ -42,31 +42,31 @@ func withSlot[T any](ctx context.Context, v queuedHSM, work func() (T, error)) (
 }
 
 func (v queuedHSM) Random(ctx context.Context, n int) ([]byte, error) {
-	return withSlot(ctx, v, func() ([]byte, error) { return v.Vault.Random(ctx, n) })
+	return withSlot(ctx, v, func() ([]byte, error) { return v.HSM.Random(ctx, n) })
 }
 
 func (v queuedHSM) SignDigest(
 	ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, digest []byte,
 ) ([]byte, error) {
-	return withSlot(ctx, v, func() ([]byte, error) { return v.Vault.SignDigest(ctx, name, blob, public, hash, digest) })
+	return withSlot(ctx, v, func() ([]byte, error) { return v.HSM.SignDigest(ctx, name, blob, public, hash, digest) })
 }
 
 func (v queuedHSM) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (sensitive.Bytes, error) {
-	return withSlot(ctx, v, func() (sensitive.Bytes, error) { return v.Vault.Agree(ctx, name, blob, peer) })
+	return withSlot(ctx, v, func() (sensitive.Bytes, error) { return v.HSM.Agree(ctx, name, blob, peer) })
 }
 
 func (v queuedHSM) DecryptOAEP(ctx context.Context, name algs.Name, blob, ciphertext, label []byte) ([]byte, error) {
-	return withSlot(ctx, v, func() ([]byte, error) { return v.Vault.DecryptOAEP(ctx, name, blob, ciphertext, label) })
+	return withSlot(ctx, v, func() ([]byte, error) { return v.HSM.DecryptOAEP(ctx, name, blob, ciphertext, label) })
 }
 
 func (v queuedHSM) EncryptGCM(ctx context.Context, blob, plaintext, associated []byte) ([]byte, error) {
-	return withSlot(ctx, v, func() ([]byte, error) { return v.Vault.EncryptGCM(ctx, blob, plaintext, associated) })
+	return withSlot(ctx, v, func() ([]byte, error) { return v.HSM.EncryptGCM(ctx, blob, plaintext, associated) })
 }
 
 func (v queuedHSM) DecryptGCM(ctx context.Context, blob, sealed, associated []byte) ([]byte, error) {
-	return withSlot(ctx, v, func() ([]byte, error) { return v.Vault.DecryptGCM(ctx, blob, sealed, associated) })
+	return withSlot(ctx, v, func() ([]byte, error) { return v.HSM.DecryptGCM(ctx, blob, sealed, associated) })
 }
 
 func (v queuedHSM) MAC(ctx context.Context, name algs.Name, blob, message []byte) ([]byte, error) {
-	return withSlot(ctx, v, func() ([]byte, error) { return v.Vault.MAC(ctx, name, blob, message) })
+	return withSlot(ctx, v, func() ([]byte, error) { return v.HSM.MAC(ctx, name, blob, message) })
 }

@@ -14,7 +14,7 @@ import (
 
 // slowHSM takes a second for each call.
 type slowHSM struct {
-	Vault
+	HSM
 
 	mu     sync.Mutex
 	served []string

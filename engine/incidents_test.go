@@ -33,7 +33,7 @@ func TestPersonIncident(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
 	contain := func(by *rbac.Subject, in iam.UserIncident, seen string) (*incident.Plan, error) {
-		return a.engine.ContainPerson(t.Context(), callOf(by), a.developer.ID, in, seen)
+		return a.engine.ContainUser(t.Context(), callOf(by), a.developer.ID, in, seen)
 	}
 	left := iam.UserIncident{Offboard: true, Revoke: true, NewOwner: a.other.ID}
 	plan, err := contain(a.admin, left, "")
@@ -71,7 +71,7 @@ func TestPersonIncident(t *testing.T) {
 		"to one who may not":        {a.owner, a.other.ID, iam.UserIncident{NewOwner: a.viewer.ID}, fault.Malformed},
 	} {
 		for _, seen := range []string{"", usecase.AnyPlan} {
-			if _, err := a.engine.ContainPerson(t.Context(), callOf(c.by), c.id, c.in, seen); fault.Of(err) != c.want {
+			if _, err := a.engine.ContainUser(t.Context(), callOf(c.by), c.id, c.in, seen); fault.Of(err) != c.want {
 				t.Errorf("%s, %q: %v", name, seen, err)
 			}
 		}
@@ -174,7 +174,7 @@ func TestIncidentForDeletedUser(t *testing.T) {
 	n.Apply(command.DeleteUser{Tenant: enginetest.TenantID, User: "user_ivy3"}, command.CreateApplication{Application: entity.Application{
 		ID: "app_old", Tenant: enginetest.TenantID, Name: "old", Status: entity.Enabled, CreatedBy: "user_forgotten",
 	}})
-	plan, err := n.Engine.ContainPerson(ctx, enginetest.UserCall("user_owner"), "eve", iam.UserIncident{Revoke: true}, usecase.AnyPlan)
+	plan, err := n.Engine.ContainUser(ctx, enginetest.UserCall("user_owner"), "eve", iam.UserIncident{Revoke: true}, usecase.AnyPlan)
 	n.Check(err)
 	if !slices.Equal(listed(plan.Unchanged, "access tokens"), []string{"shop (" + app.ID + ")"}) ||
 		!slices.Equal(listed(plan.FollowUps, "do not recognize"), []string{"ivy (user_ivy)"}) {
@@ -191,7 +191,7 @@ func TestIncidentForDeletedUser(t *testing.T) {
 		{"user_admin", "user_eve", fault.Forbidden},
 		{"user_admin", "user_forgotten", fault.Forbidden},
 	} {
-		_, err := n.Engine.ContainPerson(ctx, enginetest.UserCall(c.by), c.who, iam.UserIncident{Revoke: true}, usecase.AnyPlan)
+		_, err := n.Engine.ContainUser(ctx, enginetest.UserCall(c.by), c.who, iam.UserIncident{Revoke: true}, usecase.AnyPlan)
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s for %s: got %v, want %v", c.by, c.who, err, c.want)
 		}
@@ -205,10 +205,10 @@ func TestIncidentPlanIgnoresActivityOfOtherUsers(t *testing.T) {
 	n.AddUser(entity.User{ID: "user_owner", Name: "owner", Roles: []entity.Role{entity.Owner}})
 	n.AddUser(entity.User{ID: "user_eve", Name: "eve", Roles: []entity.Role{entity.Admin}})
 	n.AddUser(entity.User{ID: "user_ivy", Name: "ivy", PasswordBy: "user_eve", Roles: []entity.Role{entity.Admin}})
-	plan, err := n.Engine.ContainPerson(ctx, owner, "user_eve", iam.UserIncident{}, "")
+	plan, err := n.Engine.ContainUser(ctx, owner, "user_eve", iam.UserIncident{}, "")
 	n.Check(err)
 	n.Check(second(n.Engine.CreateApplication(ctx, enginetest.UserCall("user_ivy"), iam.ApplicationSpec{Name: "shop"})))
-	done, err := n.Engine.ContainPerson(ctx, enginetest.UserCall("user_owner"), "user_eve", iam.UserIncident{}, plan.Digest())
+	done, err := n.Engine.ContainUser(ctx, enginetest.UserCall("user_owner"), "user_eve", iam.UserIncident{}, plan.Digest())
 	if err != nil || len(listed(done.Unchanged, "access tokens")) != 1 {
 		t.Errorf("%+v, %v", done, err)
 	}

@@ -99,7 +99,7 @@ func TestFIPSCheckMatchesEnforcement(t *testing.T) {
 	w.app = w.newApplication(w.tenant, "all", contexts...)
 	for _, validatedOnly := range []bool{false, true} {
 		strict, err := engine.New(engine.Config{
-			Vault: w.hsm, Ledger: w.store, Audit: w.audit, FIPS: algs.Enabled, ValidatedOnly: validatedOnly,
+			HSM: w.hsm, Store: w.store, Audit: w.audit, FIPS: algs.Enabled, ValidatedOnly: validatedOnly,
 		})
 		w.check(err)
 		defer strict.Close()
@@ -161,7 +161,7 @@ func TestFIPSCheck(t *testing.T) {
 	// The node tells the operator why the login fails, but not the caller.
 	var log bytes.Buffer
 	strict, err := engine.New(engine.Config{
-		Vault: w.hsm, Ledger: w.store, Audit: w.audit, FIPS: algs.Enabled, Log: slog.New(slog.NewTextHandler(&log, nil)),
+		HSM: w.hsm, Store: w.store, Audit: w.audit, FIPS: algs.Enabled, Log: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	w.check(err)
 	_, err = strict.Login(ctx, callFrom("192.0.2.1:1"), &iam.LoginRequest{

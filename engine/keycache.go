@@ -66,7 +66,7 @@ func (h *cachedKey[K]) release() {
 // longer than the grace period.
 type keyCache[K destroyer] struct {
 	cache *otter.Cache[string, *cachedKey[K]]
-	hsm   Vault
+	hsm   HSM
 	grace time.Duration
 	now   func() time.Time
 
@@ -84,7 +84,7 @@ func newKeyCache[K destroyer](c Config) (*keyCache[K], error) {
 	if c.CacheIdle == 0 {
 		c.CacheIdle = defaultCacheIdle
 	}
-	k := &keyCache[K]{hsm: c.Vault, grace: c.Grace, now: c.Now, capacity: c.CachedKeys}
+	k := &keyCache[K]{hsm: c.HSM, grace: c.Grace, now: c.Now, capacity: c.CachedKeys}
 	var err error
 	k.cache, err = otter.New(&otter.Options[string, *cachedKey[K]]{
 		MaximumSize:      c.CachedKeys,
@@ -203,10 +203,10 @@ func (c *keyCache[K]) sweep(begin bool, ended func(keyOwner) bool) {
 	}
 }
 
-// Tend performs the engine's frequent housekeeping; the appliance calls it every second. It evicts cached keys whose
+// MaintainCaches performs the engine's frequent housekeeping; the appliance calls it every second. It evicts cached keys whose
 // version is no longer usable. If the HSM has been down for longer than the grace period, it evicts all keys. It also
 // writes summary audit records for rate limit denials that were not audited individually.
-func (e *Engine) Tend() {
+func (e *Engine) MaintainCaches() {
 	e.updateCoarseNow()
 	e.hotPlans.reset()
 	e.dropStalePlans()
@@ -225,7 +225,7 @@ func (e *Engine) evictKey(keyID string) {
 	e.decryptionKeys.evict(keyID)
 }
 
-// sweepDuration is how long Tend keeps checking the key caches for unusable keys after a write that may have changed
+// sweepDuration is how long MaintainCaches keeps checking the key caches for unusable keys after a write that may have changed
 // key states. One check is not enough, because an operation authorized before the write may add a key to a cache later.
 // sweepDuration must therefore exceed the duration of any operation.
 const sweepDuration = 2 * time.Minute
@@ -278,8 +278,8 @@ func mayCache(v *keys.Version) bool {
 
 // minVersionOf returns the minimum version set on v's context or named key.
 func minVersionOf(tenant usecase.TenantView, v *keys.Version) uint32 {
-	if v.Object != "" {
-		if o := tenant.Object(v.Object); o != nil {
+	if v.KeyName != "" {
+		if o := tenant.NamedKey(v.KeyName); o != nil {
 			return o.MinimumVersion
 		}
 	} else if c := tenant.Context(v.Context); c != nil {

@@ -9,13 +9,13 @@ import (
 	"cryptoserve/engine/sensitive"
 )
 
-type availableHSM struct{ Vault }
+type availableHSM struct{ HSM }
 
 func (availableHSM) DownSince() (time.Time, bool) { return time.Time{}, false }
 
 func emptyKeyCache(t *testing.T, size int) *keyCache[sensitive.Bytes] {
 	t.Helper()
-	c, err := newKeyCache[sensitive.Bytes](Config{Vault: availableHSM{}, CachedKeys: size, Now: time.Now})
+	c, err := newKeyCache[sensitive.Bytes](Config{HSM: availableHSM{}, CachedKeys: size, Now: time.Now})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -107,11 +107,11 @@ type ImportRequest struct {
 // ImportKey imports a wrapped key. If a named key that matches spec already exists, the imported key becomes its new
 // version. Otherwise ImportKey creates a named key.
 func (e *Engine) ImportKey(ctx context.Context, c *usecase.Call, spec KeySpec, in ImportRequest) (KeyInfo, error) {
-	fill := func(o *keys.Object, v *keys.Version) (string, error) {
+	fill := func(o *keys.NamedKey, v *keys.Version) (string, error) {
 		return in.Import, e.importMaterial(ctx, o, v, in)
 	}
 	if c.Subject != nil && keys.ValidName(spec.Name) {
-		if o := e.store.View().Tenant(c.Subject.Tenant).Object(spec.Name); o != nil && specMatchesKey(o, spec) {
+		if o := e.store.View().Tenant(c.Subject.Tenant).NamedKey(spec.Name); o != nil && specMatchesKey(o, spec) {
 			return e.addKeyVersion(ctx, c, rbac.ImportKey, spec.Name, fill)
 		}
 	}
@@ -119,14 +119,14 @@ func (e *Engine) ImportKey(ctx context.Context, c *usecase.Call, spec KeySpec, i
 }
 
 // specMatchesKey reports whether spec describes the existing named key o.
-func specMatchesKey(o *keys.Object, spec KeySpec) bool {
+func specMatchesKey(o *keys.NamedKey, spec KeySpec) bool {
 	return o.Algorithm == algs.Canonical(spec.Algorithm) && o.Context == spec.Context &&
 		(spec.Purpose == keys.PurposeUnknown || spec.Purpose == o.Purpose) &&
 		(spec.Protection == keys.ProtectionUnknown || spec.Protection == o.Protection)
 }
 
 // importMaterial unwraps the key in an import request and stores it in v.
-func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Version, in ImportRequest) error {
+func (e *Engine) importMaterial(ctx context.Context, o *keys.NamedKey, v *keys.Version, in ImportRequest) error {
 	row, ok := algs.Lookup(o.Algorithm)
 	if !ok {
 		return fault.New(fault.AlgorithmDisallowed, "engine.key", "this node does not support the key's algorithm")

@@ -30,7 +30,7 @@ func (e *Engine) checkKeysOn(ctx context.Context, node string) string {
 			case err != nil:
 				fail("did not finish the test of its HSM keys")
 			case result.Problem != "":
-				fail(fmt.Sprintf("cannot use version %d of key %s of tenant %s (%s)", v.Number, v.Object,
+				fail(fmt.Sprintf("cannot use version %d of key %s of tenant %s (%s)", v.Number, v.KeyName,
 					e.tenantName(v.Tenant), result.Problem))
 			}
 		})

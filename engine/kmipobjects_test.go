@@ -31,17 +31,17 @@ func TestKMIPWritesRecordValues(t *testing.T) {
 	})
 	w.check(err)
 	call := func() *usecase.Call { return callOf(subject(app)) }
-	draft := entity.Object{ObjectMaterial: entity.ObjectMaterial{
+	draft := entity.KMIPObject{ObjectMaterial: entity.ObjectMaterial{
 		Type: entity.ObjectSymmetricKey, Algorithm: entity.ObjectAES, Length: 128,
 	}}
 	material := []byte("sixteen byte key")
 	w.check(errorOf(e.CreateObject(ctx, call(), draft)))
 	key, err := e.RegisterObject(ctx, call(), draft, material)
 	w.check(err)
-	w.check(errorOf(e.UpdateObject(ctx, call(), key.ID, func(o *entity.Object) error { o.ProtectStopAt = 1; return nil })))
-	w.check(errorOf(e.UpdateObject(ctx, call(), key.ID, func(o *entity.Object) error { o.Sensitive = true; return nil })))
+	w.check(errorOf(e.UpdateObject(ctx, call(), key.ID, func(o *entity.KMIPObject) error { o.ProtectStopAt = 1; return nil })))
+	w.check(errorOf(e.UpdateObject(ctx, call(), key.ID, func(o *entity.KMIPObject) error { o.Sensitive = true; return nil })))
 	w.clock.Add(int64(8 * 24 * time.Hour))
-	w.check(e.RunDuties(ctx))
+	w.check(e.RunTasks(ctx))
 	w.check(e.ActivateObject(ctx, call(), key.ID))
 	w.check(errorOf(e.RekeyObject(ctx, call(), key.ID, kmipobjects.Rekey{})))
 	w.check(e.RevokeObject(ctx, call(), key.ID, kmipobjects.Revocation{Code: 1}))

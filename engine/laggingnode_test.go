@@ -76,7 +76,7 @@ func newLaggingNode(t *testing.T) (*fixture, *engine.Engine, *frozenStore) {
 	t.Helper()
 	w := newFixture(t)
 	l := &frozenStore{Store: w.store}
-	e, err := engine.New(engine.Config{Vault: w.hsm, Ledger: l, Audit: w.audit, Now: w.now})
+	e, err := engine.New(engine.Config{HSM: w.hsm, Store: l, Audit: w.audit, Now: w.now})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -421,7 +421,7 @@ func (v unreadableView) DiskKeyError() error {
 func TestUnreadableKeyIsNotReportedMissing(t *testing.T) {
 	t.Parallel()
 	l := &unreadableStore{}
-	w := newFixture(t, func(c *engine.Config) { l.Store = c.Ledger; c.Ledger = l })
+	w := newFixture(t, func(c *engine.Config) { l.Store = c.Store; c.Store = l })
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general")
 	o := readUpstreamSample(t)

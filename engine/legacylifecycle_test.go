@@ -85,7 +85,7 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	}
 	w.clock.Add(int64(8 * day))
 	for range 2 {
-		if err := w.engine.RunDuties(ctx); err != nil || w.hsm.legacyDropped.Load() != 2 {
+		if err := w.engine.RunTasks(ctx); err != nil || w.hsm.legacyDropped.Load() != 2 {
 			t.Errorf("%v, %d objects of destroyed master keys were removed from the token", err, w.hsm.legacyDropped.Load())
 		}
 	}
@@ -187,7 +187,7 @@ func TestInvariant17ImportLosesNoKey(t *testing.T) {
 	}
 	w.clock.Store(int64(400 * day))
 	for range 2 {
-		if err := errors.Join(w.engine.FlushUsage(ctx), w.engine.RunDuties(ctx), opens()); err != nil {
+		if err := errors.Join(w.engine.FlushUsage(ctx), w.engine.RunTasks(ctx), opens()); err != nil {
 			t.Fatalf("after the destruction of the replacement: %v", err)
 		}
 		w.clock.Add(int64(400 * day))

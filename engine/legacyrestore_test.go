@@ -41,7 +41,7 @@ func TestLegacyKeysMoveToRestoredImport(t *testing.T) {
 	}
 	w.clock.Store(int64(400 * day))
 	for range 2 {
-		w.check(w.engine.RunDuties(t.Context()))
+		w.check(w.engine.RunTasks(t.Context()))
 	}
 	if w.store.View().Tenant(w.tenant).LegacyMaster(old) != nil {
 		t.Error("the earlier import is not destroyed")

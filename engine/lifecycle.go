@@ -29,8 +29,8 @@ var errNoVersion = fault.New(fault.NotFound, "engine.lifecycle", "key version no
 
 func (e *Engine) versionInfo(tenant usecase.TenantView, v *keys.Version) VersionInfo {
 	info := VersionInfo{Record: e.displayed(v), Shreddable: true, Usage: e.usage(tenant, v.ID)}
-	if v.Object != "" {
-		o := tenant.Object(v.Object)
+	if v.KeyName != "" {
+		o := tenant.NamedKey(v.KeyName)
 		info.Active, info.Shreddable = o != nil && o.ActiveKey == v.ID, !v.Adopted()
 		return info
 	}

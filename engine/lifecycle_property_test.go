@@ -120,10 +120,10 @@ func (m *lifecycleModel) time(t *rapid.T) {
 		}
 	}
 	m.w.clock.Add(int64(time.Second))
-	if err := m.w.engine.RunDuties(m.w.t.Context()); err != nil {
+	if err := m.w.engine.RunTasks(m.w.t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	m.w.engine.Tend()
+	m.w.engine.MaintainCaches()
 }
 
 func (m *lifecycleModel) check(t *rapid.T) {

@@ -101,7 +101,7 @@ func TestVersionStateTransitions(t *testing.T) {
 					case "rotate":
 						w.rotate("user-pii")
 					case "duties":
-						err = w.engine.RunDuties(t.Context())
+						err = w.engine.RunTasks(t.Context())
 					default:
 						err = acts[b](id)
 					}
@@ -365,7 +365,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 	}
 	for _, p := range []keys.Protection{keys.Host, keys.HSM} {
 		name := w.newKey(algs.ECDSAP256, p)
-		ids[name] = w.store.View().Tenant(w.tenant).Object(name).ActiveKey
+		ids[name] = w.store.View().Tenant(w.tenant).NamedKey(name).ActiveKey
 		if _, err := w.engine.RotateKey(t.Context(), w.owner(), name); err != nil {
 			t.Fatal(err)
 		}
@@ -379,7 +379,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 			t.Errorf("%s: %+v", name, out)
 		}
 	}
-	if err := w.engine.RunDuties(t.Context()); err != nil {
+	if err := w.engine.RunTasks(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for name, id := range ids {
@@ -478,7 +478,7 @@ func TestKeysLeaveTheCaches(t *testing.T) {
 		if name == "context" {
 			return w.activeKey("user-pii")
 		}
-		return w.store.View().Tenant(w.tenant).Object(name).ActiveKey
+		return w.store.View().Tenant(w.tenant).NamedKey(name).ActiveKey
 	}
 	acts := w.versionOperations(w.owner)
 	for name, use := range uses {
@@ -504,11 +504,11 @@ func TestKeysLeaveTheCaches(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustUse()
-		w.engine.Tend()
+		w.engine.MaintainCaches()
 		cached("swept", 1)
 		// Simulate a change made on another node.
 		w.propose(command.SetVersionState{Tenant: w.tenant, Key: id(name), State: keys.Suspended, At: 1})
-		w.engine.Tend()
+		w.engine.MaintainCaches()
 		cached("suspended elsewhere", 0)
 		if err := acts["resume"](id(name)); err != nil {
 			t.Fatal(err)
@@ -540,7 +540,7 @@ func TestKeyBelowTheMinimumLeavesTheCaches(t *testing.T) {
 		if err := w.engine.SetContextMinimum(t.Context(), w.owner(), "user-pii", minimum); err != nil {
 			t.Fatal(err)
 		}
-		w.engine.Tend()
+		w.engine.MaintainCaches()
 		_, err := w.decrypt("user-pii", frame, "")
 		if minimum == 2 && (!errors.Is(err, fault.DecryptFailed) || w.engine.Cached(old) != 0) || minimum == 0 && err != nil {
 			t.Errorf("with a minimum of %d: %v, %d keys in memory", minimum, err, w.engine.Cached(old))

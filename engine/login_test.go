@@ -250,7 +250,7 @@ func TestLoginFlood(t *testing.T) {
 	for i := range 10_000 {
 		if i%1000 == 0 {
 			w.skipAhead(time.Second)
-			w.engine.Tend()
+			w.engine.MaintainCaches()
 		}
 		c := callFrom("192.0.2.1")
 		_, err := w.login(c, "first", fmt.Sprintf("user %d", i), "wrong horse battery")
@@ -269,7 +269,7 @@ func TestLoginFlood(t *testing.T) {
 		}
 	}
 	w.skipAhead(time.Second)
-	w.engine.Tend()
+	w.engine.MaintainCaches()
 	// The limit is a burst of 100 plus one every 30 seconds. The clock was advanced by 11 seconds.
 	passed := time.Since(began) + 11*time.Second
 	allowed := 101 + int(passed/(30*time.Second))

@@ -282,10 +282,10 @@ func newFixture(t testing.TB, options ...option) *fixture {
 		}
 	})
 	config := engine.Config{
-		Stores:  &enginetest.Stores{Tenant: "first"},
-		Trails:  func(context.Context, *audit.Query, string, map[string]uint64) []auditquery.NodeResult { return nil },
-		Work:    func(context.Context, *audit.UsageQuery) []auditquery.NodeUsage { return nil },
-		Extents: func(context.Context, time.Time, time.Time) []auditquery.NodeExtent { return nil },
+		KeyStores: &enginetest.Stores{Tenant: "first"},
+		Trails:    func(context.Context, *audit.Query, string, map[string]uint64) []auditquery.NodeResult { return nil },
+		Work:      func(context.Context, *audit.UsageQuery) []auditquery.NodeUsage { return nil },
+		Extents:   func(context.Context, time.Time, time.Time) []auditquery.NodeExtent { return nil },
 		Lines: func(_ context.Context, _ string, q audit.LinesQuery) ([]byte, bool, error) {
 			if q.Tenant == "" { // AttestAudit reads its own record
 				return []byte("{}\n"), true, nil
@@ -293,7 +293,7 @@ func newFixture(t testing.TB, options ...option) *fixture {
 			return nil, true, nil
 		},
 		Signed: signedLogs{},
-		Vault:  w.hsm, Ledger: w.store, Audit: w.audit, Grace: time.Minute,
+		HSM:    w.hsm, Store: w.store, Audit: w.audit, Grace: time.Minute,
 		Now: w.now, VerifyPassword: w.verifyPassword,
 	}
 	for _, o := range options {

@@ -118,7 +118,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	c.addMemberWith(2, spki)
 	before := c.mustEncrypt("user-pii", "old", "")
 	invoices := c.newKey(algs.Ed25519, keys.Host)
-	sealed := c.store.Node.View().Tenant(c.tenant).ObjectVersions(invoices)[0]
+	sealed := c.store.Node.View().Tenant(c.tenant).NamedKeyVersions(invoices)[0]
 	private, err := derive.Unseal(t.Context(), c.hsm, derive.OwnerOf(sealed), sealed.Sealed)
 	if err != nil {
 		t.Fatal(err)
@@ -194,7 +194,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 			t.Errorf("%s still protects under generation %d", context.Name, v.MasterKey())
 		}
 	}
-	if v := tenant.Version(tenant.Object(invoices).ActiveKey); v.MasterKey() != 2 {
+	if v := tenant.Version(tenant.NamedKey(invoices).ActiveKey); v.MasterKey() != 2 {
 		t.Errorf("the key still protects under generation %d", v.MasterKey())
 	}
 	first := map[string]int{}
@@ -211,7 +211,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 		t.Errorf("the key that was sealed anew is under generation %d and opens as another one: %v", again.MasterKey(), err)
 	}
 	after := c.mustEncrypt("user-pii", "new", "")
-	c.engine.Tend()
+	c.engine.MaintainCaches()
 	for want, frame := range map[string][]byte{"old": before.Ciphertext, "new": after.Ciphertext} {
 		if out, err := c.decrypt("user-pii", frame, ""); err != nil || string(out.Plaintext) != want {
 			t.Errorf("%q opens as %q, %v", want, out.Plaintext, err)
@@ -245,7 +245,7 @@ func retires(t *testing.T, c *clusterFixture, step func(), propose func(command.
 	}
 	refused(2, "data-key (deactivated), 2 disk")
 	for n := 1; n <= 2; n++ {
-		propose(command.CoverDisk{Generation: 3, Node: member(n)})
+		propose(command.RecordDiskGeneration{Generation: 3, Node: member(n)})
 	}
 	tenant := c.store.Node.View().Tenant(c.tenant)
 	for _, v := range tenant.Versions() {
@@ -318,7 +318,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 		for _, one := range of.Contexts() {
 			list = append(list, of.Version(one.ActiveKey).MasterKey())
 		}
-		for _, o := range of.Objects() {
+		for _, o := range of.NamedKeys() {
 			list = append(list, of.Version(o.ActiveKey).MasterKey())
 		}
 		slices.Sort(list)
@@ -344,7 +344,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 		}
 	}
 	after := encrypt("new")
-	c.engine.Tend()
+	c.engine.MaintainCaches()
 	for want, frame := range map[string][]byte{"old": before, "new": after} {
 		out, err := c.engine.Decrypt(t.Context(), call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: frame})
 		if err != nil || string(out.Plaintext) != want {
@@ -404,8 +404,8 @@ func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
 	testenv.Slow(t)
 	shown := &retiredKeyStore{}
 	c := newClusterFixture(t, func(cfg *engine.Config) {
-		shown.Store = cfg.Ledger
-		cfg.Masters, cfg.Ledger = &hsmMasterKeys{}, shown
+		shown.Store = cfg.Store
+		cfg.Masters, cfg.Store = &hsmMasterKeys{}, shown
 	})
 	c.rotatesMasterKeys()
 	for n := range 13 {
@@ -465,7 +465,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 	a := &archive{}
 	var elsewhere []fleet.BackupTarget
 	c := newClusterFixture(t, func(cfg *engine.Config) {
-		a.ledger = cfg.Ledger.(*spyStore)
+		a.ledger = cfg.Store.(*spyStore)
 		cfg.Masters, cfg.Archive, cfg.Targets, cfg.Program = &hsmMasterKeys{}, a, targets[:1], "1.0.0"
 		cfg.Elsewhere = func(context.Context) []fleet.BackupTarget { return elsewhere }
 	})
@@ -543,7 +543,7 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 	targets, _ := newTargets(t)
 	a := &archive{}
 	c := newClusterFixture(t, func(cfg *engine.Config) {
-		a.ledger = cfg.Ledger.(*spyStore)
+		a.ledger = cfg.Store.(*spyStore)
 		cfg.Archive, cfg.Targets, cfg.Program = a, targets, "1.0.0"
 	})
 	check := entity.KeyCheckValues{Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret..")}
@@ -598,7 +598,7 @@ func TestRetirementFindsBackupsAfterAClockJump(t *testing.T) {
 	targets, _ := newTargets(t)
 	a := &archive{}
 	c := newClusterFixture(t, func(cfg *engine.Config) {
-		a.ledger = cfg.Ledger.(*spyStore)
+		a.ledger = cfg.Store.(*spyStore)
 		cfg.Masters, cfg.Archive, cfg.Targets, cfg.Program = &hsmMasterKeys{}, a, targets[:1], "1.0.0"
 	})
 	c.rotatesMasterKeys()

@@ -362,12 +362,12 @@ func TestDigests(t *testing.T) {
 	}
 }
 
-func TestFinaliseVersion(t *testing.T) {
+func TestFinalizeVersion(t *testing.T) {
 	t.Parallel()
 	c := newClusterFixture(t)
 	c.addMember(2)
 	finalise := func(version uint32) error {
-		_, err := c.engine.FinaliseVersion(t.Context(), c.operator, version)
+		_, err := c.engine.FinalizeVersion(t.Context(), c.operator, version)
 		return err
 	}
 	newest := command.LatestVersion()
@@ -402,7 +402,7 @@ func TestClusterPermissions(t *testing.T) {
 			return err
 		},
 		"transfer": func(call *usecase.Call) error { return c.engine.TransferLeadership(ctx, call, "x") },
-		"finalise": func(call *usecase.Call) error { _, err := c.engine.FinaliseVersion(ctx, call, 9); return err },
+		"finalise": func(call *usecase.Call) error { _, err := c.engine.FinalizeVersion(ctx, call, 9); return err },
 	}
 	callers := map[string]*usecase.Call{
 		"nobody": {}, "application": c.call(), "owner": c.userNamed("o", entity.Owner), "backup": c.userNamed("b", entity.Backup),

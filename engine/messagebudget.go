@@ -52,7 +52,7 @@ const budgetLookback = 16
 // dropBefore discards the message budgets of the versions that precede v in its context key or named key.
 func (m *messageBudgets) dropBefore(tenant usecase.TenantView, v *keys.Version) {
 	left := budgetLookback
-	for old := range tenant.VersionsBelow(v.Context, v.Object, v.Number) {
+	for old := range tenant.VersionsBelow(v.Context, v.KeyName, v.Number) {
 		m.byKey.Delete(old.ID)
 		if left--; left == 0 {
 			return
@@ -113,8 +113,8 @@ func (e *Engine) rotateByCount(ctx context.Context, v *keys.Version) {
 	defer cancel()
 	call := e.ApplianceCall("rotation-by-count", v.Tenant)
 	var err error
-	if v.Object != "" {
-		_, err = e.rotateKey(ctx, call, v.Object, v.ID)
+	if v.KeyName != "" {
+		_, err = e.rotateKey(ctx, call, v.KeyName, v.ID)
 	} else {
 		_, err = e.rotateContext(ctx, call, v.Context, v.ID)
 	}
@@ -126,8 +126,8 @@ func (e *Engine) rotateByCount(ctx context.Context, v *keys.Version) {
 // isActive reports whether v is the active version of its context or named key.
 func (e *Engine) isActive(v *keys.Version) bool {
 	tenant := e.store.View().Tenant(v.Tenant)
-	if v.Object != "" {
-		o := tenant.Object(v.Object)
+	if v.KeyName != "" {
+		o := tenant.NamedKey(v.KeyName)
 		return o != nil && o.ActiveKey == v.ID
 	}
 	c := tenant.Context(v.Context)

@@ -28,7 +28,7 @@ type KeySpec struct {
 
 // KeyInfo is a named key with its versions, newest first.
 type KeyInfo struct {
-	Record   *keys.Object
+	Record   *keys.NamedKey
 	Versions []*keys.Version
 	// Warnings is set only by operations that create a version.
 	Warnings []string
@@ -37,7 +37,7 @@ type KeyInfo struct {
 // CreateKey creates a named key and its first version in the caller's tenant.
 func (e *Engine) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (KeyInfo, error) {
 	creation := keyCreation{engine: e, call: c}
-	info, err := e.addKey(ctx, c, rbac.CreateKey, spec, func(o *keys.Object, v *keys.Version) (string, error) {
+	info, err := e.addKey(ctx, c, rbac.CreateKey, spec, func(o *keys.NamedKey, v *keys.Version) (string, error) {
 		return "", creation.generate(ctx, o, v)
 	})
 	return creation.finish(ctx, info, err)
@@ -46,7 +46,7 @@ func (e *Engine) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (
 // addKey creates a named key. The fill callback must set the key material of the first version. If the material comes
 // from a pending key import, the callback returns the ID of that import.
 func (e *Engine) addKey(
-	ctx context.Context, c *usecase.Call, action rbac.Action, spec KeySpec, fill func(*keys.Object, *keys.Version) (string, error),
+	ctx context.Context, c *usecase.Call, action rbac.Action, spec KeySpec, fill func(*keys.NamedKey, *keys.Version) (string, error),
 ) (KeyInfo, error) {
 	r := c.Begin(action)
 	r.Context, r.Resource, r.Algorithm = spec.Context, spec.Name, spec.Algorithm
@@ -67,7 +67,7 @@ func (e *Engine) addKey(
 		}
 		r.KeyID = v.ID
 		info = KeyInfo{Record: o, Versions: []*keys.Version{v}}
-		return command.CreateKey{Object: *o, Version: *v, Import: used}, nil
+		return command.CreateKey{NamedKey: *o, Version: *v, Import: used}, nil
 	})
 	if err != nil {
 		return KeyInfo{}, err
@@ -76,7 +76,7 @@ func (e *Engine) addKey(
 }
 
 // newNamedKey creates the record of a named key, without a version.
-func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.Object, error) {
+func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.NamedKey, error) {
 	if !entity.ValidContextName(spec.Context) {
 		return nil, errContextName
 	}
@@ -91,7 +91,7 @@ func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.Object, error
 	if err := e.base.CheckDescription("description", spec.Description, "", keys.DescriptionMax); err != nil {
 		return nil, err
 	}
-	o := &keys.Object{
+	o := &keys.NamedKey{
 		Tenant: tenantID, Name: spec.Name, Context: spec.Context, Description: spec.Description, Purpose: spec.Purpose,
 		Algorithm: row.Name, Protection: spec.Protection, CreatedAt: e.now().UnixMilli(),
 	}
@@ -121,21 +121,21 @@ func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.Object, error
 	if c := tenant.Context(spec.Context); c == nil {
 		return nil, fault.New(fault.NotFound, "engine.key", "context not found")
 	}
-	if tenant.Object(spec.Name) != nil {
+	if tenant.NamedKey(spec.Name) != nil {
 		return nil, fault.New(fault.Conflict, "engine.key", "a key with this name already exists")
 	}
 	return o, nil
 }
 
-func (e *Engine) newNamedKeyVersion(o *keys.Object, number uint32) *keys.Version {
+func (e *Engine) newNamedKeyVersion(o *keys.NamedKey, number uint32) *keys.Version {
 	return &keys.Version{
-		ID: newKeyID(o.Context), Tenant: o.Tenant, Context: o.Context, Object: o.Name, Number: number, State: keys.Active,
+		ID: newKeyID(o.Context), Tenant: o.Tenant, Context: o.Context, KeyName: o.Name, Number: number, State: keys.Active,
 		Algorithm: o.Algorithm, CreatedAt: e.now().UnixMilli(), WithHMACKey: storesHMACKey(e.transitPropertiesOf(o).Type),
 	}
 }
 
 // generateKeyMaterial generates the key of a version.
-func (e *Engine) generateKeyMaterial(ctx context.Context, o *keys.Object, v *keys.Version) error {
+func (e *Engine) generateKeyMaterial(ctx context.Context, o *keys.NamedKey, v *keys.Version) error {
 	row, ok := algs.Lookup(o.Algorithm)
 	if !ok {
 		return fault.New(fault.AlgorithmDisallowed, "engine.key", "this node does not support the key's algorithm")
@@ -187,7 +187,7 @@ func (e *Engine) RotateKey(ctx context.Context, c *usecase.Call, name string) (K
 // rotation fails.
 func (e *Engine) rotateKey(ctx context.Context, c *usecase.Call, name, from string) (KeyInfo, error) {
 	creation := keyCreation{engine: e, call: c}
-	info, err := e.addKeyVersion(ctx, c, rbac.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
+	info, err := e.addKeyVersion(ctx, c, rbac.RotateKey, name, func(o *keys.NamedKey, v *keys.Version) (string, error) {
 		if from != "" && o.ActiveKey != from {
 			return "", errAlreadyRotated
 		}
@@ -197,7 +197,7 @@ func (e *Engine) rotateKey(ctx context.Context, c *usecase.Call, name, from stri
 }
 
 func (e *Engine) addKeyVersion(
-	ctx context.Context, c *usecase.Call, action rbac.Action, name string, fill func(*keys.Object, *keys.Version) (string, error),
+	ctx context.Context, c *usecase.Call, action rbac.Action, name string, fill func(*keys.NamedKey, *keys.Version) (string, error),
 ) (KeyInfo, error) {
 	r := c.Begin(action)
 	r.Resource = name
@@ -230,11 +230,11 @@ func (e *Engine) addKeyVersion(
 	return e.keyInfo(e.store.View().Tenant(v.Tenant), name), nil
 }
 
-func (e *Engine) namedKey(tenant, name string) (*keys.Object, error) {
+func (e *Engine) namedKey(tenant, name string) (*keys.NamedKey, error) {
 	if !keys.ValidName(name) {
 		return nil, errKeyName
 	}
-	o := e.store.View().Tenant(tenant).Object(name)
+	o := e.store.View().Tenant(tenant).NamedKey(name)
 	if o == nil {
 		return nil, fault.New(fault.NotFound, "engine.key", "key not found")
 	}
@@ -265,8 +265,8 @@ func (e *Engine) SetKeyDisabled(ctx context.Context, c *usecase.Call, name strin
 
 // keyInfo returns a named key with its versions. Record is nil if the key was deleted.
 func (e *Engine) keyInfo(tenant usecase.TenantView, name string) KeyInfo {
-	info := KeyInfo{Record: tenant.Object(name)}
-	for _, v := range tenant.ObjectVersions(name) {
+	info := KeyInfo{Record: tenant.NamedKey(name)}
+	for _, v := range tenant.NamedKeyVersions(name) {
 		info.Versions = append(info.Versions, e.displayed(v))
 	}
 	return info
@@ -284,7 +284,7 @@ func (e *Engine) displayed(v *keys.Version) *keys.Version {
 }
 
 // ListedKey is a named key in a list.
-type ListedKey = usecase.Lazy[*keys.Object, KeyInfo]
+type ListedKey = usecase.Lazy[*keys.NamedKey, KeyInfo]
 
 // Keys lists the named keys that the subject may use, sorted by name.
 func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ListedKey], error) {
@@ -301,20 +301,20 @@ func (e *Engine) keys(c *usecase.Call, part usecase.Range) (usecase.List[ListedK
 	if err != nil {
 		return nil, err
 	}
-	candidates := tenant.ObjectsIn(part)
+	candidates := tenant.NamedKeysIn(part)
 	if c.Subject.Kind == rbac.KindApplication { // visibleKeys has found it in this view
-		candidates = tenant.ObjectCandidates(tenant.Application(c.Subject.ID), part)
+		candidates = tenant.NamedKeyCandidates(tenant.Application(c.Subject.ID), part)
 	}
-	return usecase.LazyList(usecase.ListOf(candidates, func(o *keys.Object) string {
+	return usecase.LazyList(usecase.ListOf(candidates, func(o *keys.NamedKey) string {
 		if !visible(o) {
 			return ""
 		}
 		return o.Name
-	}), func(o *keys.Object) KeyInfo { return e.keyInfo(tenant, o.Name) }), nil
+	}), func(o *keys.NamedKey) KeyInfo { return e.keyInfo(tenant, o.Name) }), nil
 }
 
 // visibleKeys returns a filter for the named keys that the subject may see.
-func (e *Engine) visibleKeys(c *usecase.Call, action rbac.Action) (func(*keys.Object) bool, usecase.TenantView, error) {
+func (e *Engine) visibleKeys(c *usecase.Call, action rbac.Action) (func(*keys.NamedKey) bool, usecase.TenantView, error) {
 	s := c.Subject
 	if s == nil {
 		return nil, nil, usecase.ErrNotAuthenticated
@@ -326,13 +326,13 @@ func (e *Engine) visibleKeys(c *usecase.Call, action rbac.Action) (func(*keys.Ob
 	tenant := view.Tenant(s.Tenant)
 	if s.Kind != rbac.KindApplication {
 		_, err := e.base.AuthorizeUser(c, action)
-		return func(*keys.Object) bool { return true }, tenant, err
+		return func(*keys.NamedKey) bool { return true }, tenant, err
 	}
 	app, err := usecase.CurrentApplication(view, tenant, s)
 	if err != nil {
 		return nil, nil, err
 	}
-	return func(o *keys.Object) bool { return rbac.ApplicationMay(s, app, rbac.ReadKey, o.Context) }, tenant, nil
+	return func(o *keys.NamedKey) bool { return rbac.ApplicationMay(s, app, rbac.ReadKey, o.Context) }, tenant, nil
 }
 
 // Key returns a named key. It returns fault.NotFound both if the key does not exist and if the subject may not see it.
@@ -347,7 +347,7 @@ func (e *Engine) Key(_ context.Context, c *usecase.Call, name string) (KeyInfo, 
 		if !keys.ValidName(name) {
 			return KeyInfo{}, errKeyName
 		}
-		o := tenant.Object(name)
+		o := tenant.NamedKey(name)
 		if o == nil || !visible(o) {
 			return KeyInfo{}, fault.New(fault.NotFound, "engine.key", "key not found")
 		}

@@ -94,7 +94,7 @@ func (e *Engine) keyPlan(
 }
 
 // keyAlgorithm returns the row for using a named key with an algorithm, if the FIPS policy allows that.
-func (e *Engine) keyAlgorithm(o *keys.Object, name algs.Name, use algs.Use) (algs.Row, error) {
+func (e *Engine) keyAlgorithm(o *keys.NamedKey, name algs.Name, use algs.Use) (algs.Row, error) {
 	row, ok := algs.Lookup(name)
 	if !ok {
 		return row, fault.New(fault.AlgorithmDisallowed, "engine.key", "this node does not support the key's algorithm")
@@ -219,12 +219,12 @@ func (p *plan) candidates(keyID string) ([]*keys.Version, error) {
 	}
 	if keyID != "" {
 		v := p.tenant.Version(keyID)
-		if v == nil || v.Context != p.context.Name || v.Object != p.transitKey().objectName() {
+		if v == nil || v.Context != p.context.Name || v.KeyName != p.transitKey().keyName() {
 			return nil, fault.New(fault.NotFound, "engine.key", "key version not found")
 		}
 		return p.processable([]*keys.Version{v})
 	}
-	return p.processable(p.tenant.ObjectVersions(p.namedKey.Name))
+	return p.processable(p.tenant.NamedKeyVersions(p.namedKey.Name))
 }
 
 func (p *plan) processable(list []*keys.Version) ([]*keys.Version, error) {

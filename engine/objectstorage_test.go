@@ -27,7 +27,7 @@ func (w *fixture) destroyedObject(material string) (entity.SecretRef, func() *us
 	})
 	w.check(err)
 	call := func() *usecase.Call { return callOf(subject(app)) }
-	draft := entity.Object{ObjectMaterial: entity.ObjectMaterial{Type: entity.ObjectOpaque}}
+	draft := entity.KMIPObject{ObjectMaterial: entity.ObjectMaterial{Type: entity.ObjectOpaque}}
 	o, err := w.engine.RegisterObject(ctx, call(), draft, []byte(material))
 	w.check(err)
 	w.check(w.engine.DestroyObject(ctx, call(), o.ID))
@@ -65,7 +65,7 @@ func TestKMIPObjectIsErasedAfterTheWaitingPeriod(t *testing.T) {
 		w.check(err)
 		erased, stored := elapsed > 7*day, w.store.View().Tenant(w.tenant).SecretVersion(ref.Store, ref.Path, 1)
 		if o.State != entity.ObjectDestroyed || o.Erased != erased || (stored == nil) != erased || (o.Digest == nil) != erased {
-			t.Errorf("after %v: %+v", elapsed, o.Object)
+			t.Errorf("after %v: %+v", elapsed, o.KMIPObject)
 		}
 		if _, _, err := w.engine.GetObject(t.Context(), call(), ref.Path); !errors.Is(err, kmipobjects.ErrDestroyed) {
 			t.Errorf("after %v, reading it returns %v", elapsed, err)

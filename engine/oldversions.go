@@ -71,7 +71,7 @@ func (e *Engine) listOldVersionsInUse(
 func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) iter.Seq[VersionInfo] {
 	return func(yield func(VersionInfo) bool) {
 		var newer *keys.Version
-		for v := range tenant.VersionsBelow(at.context, at.object, 0) {
+		for v := range tenant.VersionsBelow(at.context, at.keyName, 0) {
 			info := e.versionInfo(tenant, v)
 			since := v.DeactivatedAt
 			if since == 0 && newer != nil {
@@ -87,14 +87,14 @@ func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) ite
 
 // usageCursor is a position in the KeyUsage list, which has context keys first and named keys second.
 type usageCursor struct {
-	context, object string
-	number          uint32
+	context, keyName string
+	number           uint32
 }
 
 // String formats the cursor as "context/NAME/NUMBER" or "key/NAME/NUMBER".
 func (p usageCursor) String() string {
-	if p.object != "" {
-		return fmt.Sprintf("key/%s/%d", p.object, p.number)
+	if p.keyName != "" {
+		return fmt.Sprintf("key/%s/%d", p.keyName, p.number)
 	}
 	return fmt.Sprintf("context/%s/%d", p.context, p.number)
 }
@@ -114,7 +114,7 @@ func parseUsageCursor(cursor string) (p usageCursor, err error) {
 	case parts[0] == "context":
 		return usageCursor{context: parts[1], number: uint32(number)}, nil
 	case parts[0] == "key":
-		return usageCursor{object: parts[1], number: uint32(number)}, nil
+		return usageCursor{keyName: parts[1], number: uint32(number)}, nil
 	}
 	return p, usecase.ErrCursor
 }
@@ -122,27 +122,27 @@ func parseUsageCursor(cursor string) (p usageCursor, err error) {
 // before reports whether the context key or named key of cursor p sorts before that of cursor q. It ignores version
 // numbers.
 func (p usageCursor) before(q usageCursor) bool {
-	if (p.object == "") != (q.object == "") {
-		return p.object == ""
+	if (p.keyName == "") != (q.keyName == "") {
+		return p.keyName == ""
 	}
-	if p.object != "" {
-		return p.object < q.object
+	if p.keyName != "" {
+		return p.keyName < q.keyName
 	}
 	return p.context < q.context
 }
 
 // sameKey reports whether cursors p and q refer to the same context key or named key.
 func (p usageCursor) sameKey(q usageCursor) bool {
-	return p.object == q.object && (p.object != "" || p.context == q.context)
+	return p.keyName == q.keyName && (p.keyName != "" || p.context == q.context)
 }
 
 // keyCursors yields a cursor for a context's own key and for each of its named keys. If name is empty, it covers all
 // contexts.
 func keyCursors(tenant usecase.TenantView, name string) iter.Seq[usageCursor] {
 	return func(yield func(usageCursor) bool) {
-		contexts, objects := tenant.ContextsIn(usecase.Range{}), tenant.ObjectsIn(usecase.Range{})
+		contexts, objects := tenant.ContextsIn(usecase.Range{}), tenant.NamedKeysIn(usecase.Range{})
 		if c := tenant.Context(name); c != nil {
-			contexts, objects = slices.Values([]*entity.Context{c}), slices.Values(tenant.ObjectsInContext(name))
+			contexts, objects = slices.Values([]*entity.Context{c}), slices.Values(tenant.NamedKeysInContext(name))
 		} else if name != "" {
 			return
 		}
@@ -152,7 +152,7 @@ func keyCursors(tenant usecase.TenantView, name string) iter.Seq[usageCursor] {
 			}
 		}
 		for o := range objects {
-			if !yield(usageCursor{context: o.Context, object: o.Name}) {
+			if !yield(usageCursor{context: o.Context, keyName: o.Name}) {
 				return
 			}
 		}
@@ -165,7 +165,7 @@ func keysWithOldVersions(tenant usecase.TenantView) map[usageCursor]bool {
 	found := map[usageCursor]bool{}
 	for _, v := range tenant.Versions() {
 		if v.Number != 1 || v.Shadowed || v.State != keys.Active {
-			found[usageCursor{context: v.Context, object: v.Object}] = true
+			found[usageCursor{context: v.Context, keyName: v.KeyName}] = true
 		}
 	}
 	return found

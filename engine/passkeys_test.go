@@ -314,7 +314,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	}
 
 	// A node without a DNS name neither accepts nor requires passkeys. This is the recovery path when no passkey works.
-	e, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, Now: w.now})
+	e, err := engine.New(engine.Config{HSM: w.hsm, Store: w.store, Audit: w.audit, Now: w.now})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -116,7 +116,7 @@ func TestPlansCountPatternGrants(t *testing.T) {
 		{"application.revoke-grant", w.app.ID + "/pay*", "2 contexts", "No other application"},
 		{"application.revoke-grant", w.app.ID + "/kv/pay/*", "these secrets", ""},
 	} {
-		plan, err := w.engine.PlanAct(t.Context(), callOf(w.owner), c.action, c.target)
+		plan, err := w.engine.PlanAction(t.Context(), callOf(w.owner), c.action, c.target)
 		w.must(err)
 		if text := effects(plan); !strings.Contains(text, c.says) || c.omits != "" && strings.Contains(text, c.omits) {
 			t.Errorf("%s of %s: %s", c.action, c.target, text)
@@ -138,7 +138,7 @@ func TestOnlyAdministratorsChangePatternGrants(t *testing.T) {
 	grant := iam.ApplicationChange{PrefixGrants: &prefixes, SecretGrants: &paths}
 	wantError(t, w.change(developer, grant), fault.Forbidden, "only administrators")
 
-	earlier, err := engine.New(engine.Config{Vault: w.hsm, Ledger: version3Store{w.store}, Audit: w.audit, Now: w.now})
+	earlier, err := engine.New(engine.Config{HSM: w.hsm, Store: version3Store{w.store}, Audit: w.audit, Now: w.now})
 	w.must(err)
 	defer earlier.Close()
 	wantError(t, errorOf(earlier.ChangeApplication(ctx, callOf(w.owner), w.app.ID, grant)), fault.Conflict, "cluster finalise")

@@ -57,7 +57,7 @@ type tenantScan struct {
 	lastResealFailure storedKeyID
 }
 
-// RunDuties runs one round of periodic tasks. The leader:
+// RunTasks runs one round of periodic tasks. The leader:
 //
 //   - rotates keys that are due by age or usage;
 //   - destroys key versions and deletes tenants whose waiting period is over;
@@ -68,7 +68,7 @@ type tenantScan struct {
 //
 // Each command specifies the state it expects, so if two nodes both believe that they are the leader, the second
 // command is rejected. A failed task does not stop the others. If the time budget ends first, TasksRemain returns true.
-func (e *Engine) RunDuties(ctx context.Context) error {
+func (e *Engine) RunTasks(ctx context.Context) error {
 	e.tasks.mu.Lock()
 	defer e.tasks.mu.Unlock()
 	e.updateCoarseNow()
@@ -85,7 +85,7 @@ func (e *Engine) RunDuties(ctx context.Context) error {
 	return errors.Join(append(errs, e.purgeDisk(ctx), e.dropLegacyObjects(ctx), e.deleteHSMKeys(ctx))...)
 }
 
-// TasksRemain reports whether the last call of RunDuties ran out of time, so that the next should follow promptly.
+// TasksRemain reports whether the last call of RunTasks ran out of time, so that the next should follow promptly.
 func (e *Engine) TasksRemain() bool { return e.tasks.unfinished.Load() }
 
 // Backlog returns the progress of the work that the latest round found and has not completed. It reads no records, and

@@ -31,7 +31,7 @@ func (w *fixture) editContext(context string, change func(*entity.Context)) {
 	w.propose(command.ChangeContext{Context: next})
 }
 
-func (w *fixture) runTasks() error { return w.engine.RunDuties(w.t.Context()) }
+func (w *fixture) runTasks() error { return w.engine.RunTasks(w.t.Context()) }
 
 func (w *fixture) mustRunTasks() {
 	w.t.Helper()
@@ -69,7 +69,7 @@ func TestRotationByAge(t *testing.T) {
 			list = append(list, tenant.Context(c).Versions)
 		}
 		for _, o := range []string{rotated, never, off} {
-			list = append(list, tenant.Object(o).Versions)
+			list = append(list, tenant.NamedKey(o).Versions)
 		}
 		return list
 	}
@@ -122,7 +122,7 @@ func TestRotationByCount(t *testing.T) {
 func (w *fixture) secondEngine() *engine.Engine {
 	w.t.Helper()
 	e, err := engine.New(engine.Config{
-		Vault: w.hsm, Ledger: w.store, Audit: w.audit, DestroyMinimum: -1,
+		HSM: w.hsm, Store: w.store, Audit: w.audit, DestroyMinimum: -1,
 		Now: func() time.Time { return time.Now().Add(time.Duration(w.clock.Load())) },
 	})
 	if err != nil {
@@ -177,7 +177,7 @@ func TestTwoLeaders(t *testing.T) {
 	var both sync.WaitGroup
 	for _, e := range []*engine.Engine{w.engine, other} {
 		both.Go(func() {
-			if err := e.RunDuties(t.Context()); err != nil {
+			if err := e.RunTasks(t.Context()); err != nil {
 				t.Error(err)
 			}
 		})
@@ -185,8 +185,8 @@ func TestTwoLeaders(t *testing.T) {
 	both.Wait()
 	w.store.onPropose, w.audit.onAppend = nil, nil
 	tenant := w.store.View().Tenant(w.tenant)
-	if tenant.Context("user-pii").Versions != 2 || tenant.Object(key).Versions != 2 || w.version(old).State != keys.Destroyed {
-		t.Errorf("versions %d and %d, state %s", tenant.Context("user-pii").Versions, tenant.Object(key).Versions, w.version(old).State)
+	if tenant.Context("user-pii").Versions != 2 || tenant.NamedKey(key).Versions != 2 || w.version(old).State != keys.Destroyed {
+		t.Errorf("versions %d and %d, state %s", tenant.Context("user-pii").Versions, tenant.NamedKey(key).Versions, w.version(old).State)
 	}
 	if done.Load() != 3 || refused.Load() != 3 {
 		t.Errorf("%d acts done, %d refused", done.Load(), refused.Load())
@@ -221,8 +221,8 @@ func TestOnlyLeaderRunsTasks(t *testing.T) {
 	t.Parallel()
 	follower := &followerStore{}
 	w := newFixture(t, func(c *engine.Config) {
-		follower.Store = c.Ledger
-		c.Ledger = follower
+		follower.Store = c.Store
+		c.Store = follower
 	})
 	w.editContext("user-pii", func(r *entity.Context) { r.RotationDays = 1 })
 	w.clock.Store(int64(2 * day))

@@ -19,7 +19,7 @@ func TestRestoreListsMissingMasterKeys(t *testing.T) {
 	t.Parallel()
 	targets, _ := newTargets(t)
 	c := newClusterFixture(t, func(cfg *engine.Config) {
-		cfg.Archive, cfg.Targets, cfg.Program = &archive{ledger: cfg.Ledger.(*spyStore)}, targets, "1.0.0"
+		cfg.Archive, cfg.Targets, cfg.Program = &archive{ledger: cfg.Store.(*spyStore)}, targets, "1.0.0"
 	})
 	check := entity.KeyCheckValues{
 		Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret.."),

@@ -121,7 +121,7 @@ func (l *version2Store) Propose(ctx context.Context, c command.Command) (command
 func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	w := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
+	w := newFixture(t, func(c *engine.Config) { c.Store = &version2Store{c.Store} })
 	w.account(w.tenant, "ann", entity.Owner, entity.Operator)
 	propose := func(c command.Command) {
 		t.Helper()

@@ -43,7 +43,7 @@ func (w *fixture) restart() {
 	w.t.Helper()
 	w.engine.Close()
 	var err error
-	w.engine, err = engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, Now: w.now})
+	w.engine, err = engine.New(engine.Config{HSM: w.hsm, Store: w.store, Audit: w.audit, Now: w.now})
 	w.check(err)
 	w.t.Cleanup(w.engine.Close)
 }

@@ -63,7 +63,7 @@ func TestDeveloperCannotRemoveConcurrentBudget(t *testing.T) {
 	a, limited := newAppFixture(t), fullGrants("open")
 	limited[0].Budget = &entity.Budget{Records: 10, Seconds: 60}
 	limit := command.ChangeApplication{Tenant: a.tenant, Application: a.mine.ID, Grants: limited, Before: a.mine.Grants}
-	e, err := engine.New(engine.Config{Vault: a.hsm, Ledger: overtakenStore{a.store, limit}, Audit: a.audit, Now: a.now})
+	e, err := engine.New(engine.Config{HSM: a.hsm, Store: overtakenStore{a.store, limit}, Audit: a.audit, Now: a.now})
 	a.check(err)
 	defer e.Close()
 	_, err = e.ChangeApplication(t.Context(), callOf(a.developer), a.mine.ID, iam.ApplicationChange{Grants: a.mine.Grants, Before: limited})

@@ -48,7 +48,7 @@ type keyCreation struct {
 }
 
 // generate generates the key of v. It is called again if a rotation was rejected because of a concurrent one.
-func (k *keyCreation) generate(ctx context.Context, o *keys.Object, v *keys.Version) error {
+func (k *keyCreation) generate(ctx context.Context, o *keys.NamedKey, v *keys.Version) error {
 	e := k.engine
 	k.discard(ctx)
 	k.call.MayHaveCommitted = false

@@ -66,7 +66,7 @@ func newResidentCluster(t *testing.T) *residentCluster {
 	c := &residentCluster{t: t, hsm: token, faults: faults}
 	var second engine.Config
 	c.Node = enginetest.New(t, func(config *engine.Config) {
-		config.Vault, config.Resident, config.KeepsKeys, config.KeyPeers = token, token, true, c
+		config.HSM, config.Resident, config.KeepsKeys, config.KeyPeers = token, token, true, c
 		second = *config
 	})
 	c.AddMember(2)
@@ -133,7 +133,7 @@ func TestResidentKeyCreationCleansUp(t *testing.T) {
 	_, err = c.create("unknown")
 	c.require(err, fault.LedgerUnavailable, 2)
 	c.State.FailWrites(nil)
-	c.require(c.Engine.RunDuties(t.Context()), fault.Unknown, 2)
+	c.require(c.Engine.RunTasks(t.Context()), fault.Unknown, 2)
 	orphans := c.orphans()
 	if len(orphans) != 1 || orphans[0].Creator != keys.ThisCluster {
 		t.Fatalf("orphans: %+v", orphans)
@@ -166,12 +166,12 @@ func TestResidentKeysAreVerifiedAndDeleted(t *testing.T) {
 	c.Check(err)
 	_, err = c.Engine.DestroyVersion(t.Context(), c.owner(), id, "unused", nil)
 	c.Check(err)
-	c.require(c.Engine.RunDuties(t.Context()), fault.Unknown, 2)
+	c.require(c.Engine.RunTasks(t.Context()), fault.Unknown, 2)
 	c.Clock.Advance(8 * 24 * time.Hour)
-	if c.require(c.Engine.RunDuties(t.Context()), fault.Unknown, 1); len(c.State.View().KeyDeletions()) != 1 {
+	if c.require(c.Engine.RunTasks(t.Context()), fault.Unknown, 1); len(c.State.View().KeyDeletions()) != 1 {
 		t.Error("the deletion record did not wait for the second node")
 	}
-	if c.require(c.second.RunDuties(t.Context()), fault.Unknown, 1); len(c.State.View().KeyDeletions()) != 0 {
+	if c.require(c.second.RunTasks(t.Context()), fault.Unknown, 1); len(c.State.View().KeyDeletions()) != 0 {
 		t.Error("the deletion record remains after every node has confirmed it")
 	}
 

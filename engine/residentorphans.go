@@ -52,7 +52,7 @@ func (e *Engine) LocalHSMKeys(ctx context.Context) NodeHSMKeys {
 	for _, f := range e.failedVersions(view) {
 		v := f.version
 		out.Unusable = append(out.Unusable, UnusableKey{
-			Tenant: view.Tenant(v.Tenant).Record().Name, Key: v.Object, KeyID: v.ID, Version: int(v.Number),
+			Tenant: view.Tenant(v.Tenant).Record().Name, Key: v.KeyName, KeyID: v.ID, Version: int(v.Number),
 			Problem: f.problem,
 		})
 	}

@@ -64,7 +64,7 @@ func (e *Engine) VerifyHSMKeys(ctx context.Context) {
 			// An outage of the main HSM has its own finding and reveals nothing about the key.
 		default:
 			if failed[v.ID] == "" {
-				e.log.Error("HSM key failed verification", "tenant", v.Tenant, "key", v.Object, "key_id", v.ID, "error", err)
+				e.log.Error("HSM key failed verification", "tenant", v.Tenant, "key", v.KeyName, "key_id", v.ID, "error", err)
 			}
 			failed[v.ID] = describeProblem(err)
 		}

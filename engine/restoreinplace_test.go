@@ -46,7 +46,7 @@ func (k *backupFixture) rejectsRestore(id string, in fleet.RestoreSpec, kind fau
 
 func TestRestoreOnFollower(t *testing.T) {
 	t.Parallel()
-	k := newRecoveryFixture(t, func(c *engine.Config) { c.Ledger = &followerStore{Store: c.Ledger} })
+	k := newRecoveryFixture(t, func(c *engine.Config) { c.Store = &followerStore{Store: c.Store} })
 	backup := k.create("local").Backup
 	newer := k.newApplication(k.tenant, "newer", "user-pii")
 	k.check(second(k.restore(backup, fleet.RestoreSpec{Force: true})))
@@ -68,7 +68,7 @@ func (l version4Store) Propose(ctx context.Context, c command.Command) (command.
 
 func newVersion4Fixture(t *testing.T) *backupFixture {
 	t.Helper()
-	k := newRecoveryFixture(t, func(c *engine.Config) { c.Ledger = version4Store{c.Ledger} })
+	k := newRecoveryFixture(t, func(c *engine.Config) { c.Store = version4Store{c.Store} })
 	k.addSelf("node_1", 5)
 	return k
 }
@@ -81,7 +81,7 @@ func TestRestoreFinalizesVersion5(t *testing.T) {
 		t.Helper()
 		found, err := k.engine.RehearseBackup(ctx, operator, backup, "")
 		k.check(err)
-		plan, err := k.engine.PlanAct(ctx, operator, string(rbac.RestoreBackup), backup)
+		plan, err := k.engine.PlanAction(ctx, operator, string(rbac.RestoreBackup), backup)
 		k.check(err)
 		if planned := strings.Contains(fmt.Sprint(plan.Effects), "finalizes cluster protocol version 5"); planned != want ||
 			(found.Report.Finalizes == 5) != want || k.store.View().Cluster().Since5() == want {

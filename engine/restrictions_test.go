@@ -50,7 +50,7 @@ func TestFIPSModeRotatesNoUnapprovedKey(t *testing.T) {
 	t.Parallel()
 	w := newTransitKeyFixture(t)
 	ctx := t.Context()
-	strict, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, Now: w.now, FIPS: algs.Enabled})
+	strict, err := engine.New(engine.Config{HSM: w.hsm, Store: w.store, Audit: w.audit, Now: w.now, FIPS: algs.Enabled})
 	w.check(err)
 	defer strict.Close()
 	for _, c := range []struct {
@@ -67,7 +67,7 @@ func TestFIPSModeRotatesNoUnapprovedKey(t *testing.T) {
 		manual := second(strict.RotateContext(ctx, w.appliance(w.tenant), c.spec.Name))
 		vault := second(strict.RotateTransitKey(ctx, w.call(), c.spec.Name))
 		w.skipAhead(25 * time.Hour)
-		automatic := strict.RunDuties(ctx)
+		automatic := strict.RunTasks(ctx)
 		if n := w.rotations(c.spec.Name); n != c.versions ||
 			!errors.Is(manual, c.want) || !errors.Is(vault, c.want) || !errors.Is(automatic, c.want) {
 			t.Errorf("%s has %d versions: %v; %v; %v", c.spec.Name, n, manual, vault, automatic)

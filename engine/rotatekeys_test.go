@@ -40,7 +40,7 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 			w.newContext(other, hybrid)
 			disabled, suspended := w.newKey(algs.Ed25519, keys.Host), w.newKey(algs.HMACSHA256, keys.Host)
 			w.skipAhead(-c.created)
-			version := w.store.View().Tenant(w.tenant).Object(suspended).ActiveKey
+			version := w.store.View().Tenant(w.tenant).NamedKey(suspended).ActiveKey
 			w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "hybrid", Status: entity.Disabled})
 			w.propose(command.SetKeyDisabled{Tenant: w.tenant, Name: disabled, Disabled: true})
 			w.propose(command.SetTenantStatus{Tenant: other, Status: entity.Disabled})
@@ -60,7 +60,7 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 				own, theirs := w.store.View().Tenant(w.tenant), w.store.View().Tenant(other)
 				got := [4]uint32{
 					own.Context("hybrid").Versions, theirs.Context("hybrid").Versions,
-					own.Object(disabled).Versions, own.Object(suspended).Versions,
+					own.NamedKey(disabled).Versions, own.NamedKey(suspended).Versions,
 				}
 				if got != want {
 					t.Errorf("versions %v, want %v", got, want)

@@ -70,7 +70,7 @@ func (k *rotationCheck) contextDue(c *entity.Context) bool {
 		k.replaced != nil && k.replaced(active)
 }
 
-func (k *rotationCheck) keyDue(o *keys.Object) bool {
+func (k *rotationCheck) keyDue(o *keys.NamedKey) bool {
 	if o == nil {
 		return false
 	}
@@ -80,7 +80,7 @@ func (k *rotationCheck) keyDue(o *keys.Object) bool {
 	}
 	active := k.tenant.Version(o.ActiveKey)
 	if c := k.tenant.Context(o.Context); scheduled && c != nil && c.Status == entity.Enabled &&
-		k.dueByAge(active, TransitKey{Context: c, Object: o}.RotationPeriod()) && !active.Adopted() {
+		k.dueByAge(active, TransitKey{Context: c, NamedKey: o}.RotationPeriod()) && !active.Adopted() {
 		return true
 	}
 	return k.replaced != nil && k.replaced(active)
@@ -117,7 +117,7 @@ func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant str
 			fast = append(fast, c)
 		}
 	}
-	for o := range k.tenant.ObjectsIn(entity.Span{}) {
+	for o := range k.tenant.NamedKeysIn(entity.Span{}) {
 		switch {
 		case !k.keyDue(o):
 		case o.Protection == keys.HSM || isSlowAlgorithm(o.Algorithm) || strings.HasPrefix(string(o.Algorithm), "RSA"):
@@ -149,9 +149,9 @@ func (r *taskRound) rotation(ctx context.Context, tenant string, record any) tas
 			}
 			return err
 		}
-	case *keys.Object:
+	case *keys.NamedKey:
 		name, rotate = "key "+key.Name, func(k *rotationCheck) (err error) {
-			if k.keyDue(k.tenant.Object(key.Name)) {
+			if k.keyDue(k.tenant.NamedKey(key.Name)) {
 				_, err = e.rotateKey(ctx, e.base.PeriodicCall(tenant), key.Name, key.ActiveKey)
 			}
 			return err

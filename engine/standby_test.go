@@ -81,7 +81,7 @@ func TestExistingKeysWaitForStandby(t *testing.T) {
 			check := func(wantVersions int, wantGeneration uint32) {
 				t.Helper()
 				c.mustRunTasks()
-				versions := c.store.Node.View().Tenant(c.tenant).ObjectVersions(invoices)
+				versions := c.store.Node.View().Tenant(c.tenant).NamedKeyVersions(invoices)
 				if len(versions) != wantVersions || versions[0].MasterKey() != wantGeneration {
 					t.Fatalf("%d versions, the first under generation %d", len(versions), versions[0].MasterKey())
 				}
@@ -142,7 +142,7 @@ func TestLaterStandbyIsAwaited(t *testing.T) {
 func (c *clusterFixture) rotateWithoutStandby(spec fleet.RotationSpec) {
 	c.t.Helper()
 	c.rotatesMasterKeys()
-	c.propose(command.FinaliseVersion{Version: 5})
+	c.propose(command.FinalizeVersion{Version: 5})
 	c.addMember(2)
 	c.propose(command.SetStandby{Members: []string{member(2)}, Standby: true})
 	if _, err := c.engine.RotateMasterKey(c.t.Context(), c.operator, spec); err != nil {

@@ -114,7 +114,7 @@ func TestHybridStreamsRequireVersion4(t *testing.T) {
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "quantum", QuantumSafe: true})
 	w.app = w.newApplication(w.tenant, "files", "quantum", "user-pii")
-	earlier, err := engine.New(engine.Config{Vault: w.hsm, Ledger: version3Store{w.store}, Audit: w.audit})
+	earlier, err := engine.New(engine.Config{HSM: w.hsm, Store: version3Store{w.store}, Audit: w.audit})
 	w.check(err)
 	defer earlier.Close()
 	for context, want := range map[string]fault.Kind{"quantum": fault.AlgorithmDisallowed, "user-pii": fault.Unknown} {

@@ -45,7 +45,7 @@ func TestSwitchOver(t *testing.T) {
 	c.fixture = newFixture(t, func(cfg *engine.Config) {
 		cfg.NodeID, cfg.Nodes, cfg.Keys = "node_1", nodes, c.giver
 		// The fixture's only real node loses its lease when it is demoted. It then stands in for the new voter.
-		cfg.Ledger = leasedStore{Store: cfg.Ledger, lease: math.MaxInt64}
+		cfg.Store = leasedStore{Store: cfg.Store, lease: math.MaxInt64}
 	})
 	nodes.view, c.operator = c.store.View, c.userNamed("operator", entity.Operator)
 	for n := range 3 {
@@ -119,7 +119,7 @@ func TestSwitchOverComparesSettings(t *testing.T) {
 	c := &clusterFixture{giver: &fakeKeyTransfer{}}
 	c.fixture = newFixture(t, func(cfg *engine.Config) {
 		cfg.NodeID, cfg.Nodes, cfg.Keys = "node_1", nodes, c.giver
-		cfg.Ledger = leasedStore{Store: cfg.Ledger, lease: math.MaxInt64}
+		cfg.Store = leasedStore{Store: cfg.Store, lease: math.MaxInt64}
 		cfg.Facts = func(context.Context) []fleet.NodeInfo {
 			return []fleet.NodeInfo{
 				{ID: member(1), Settings: report(1, "true")}, {ID: member(2), Settings: standby},

@@ -107,7 +107,7 @@ func (d *deposableStore) Leads() bool { return !d.deposed.Load() }
 func TestFormerLeaderHasNoBacklog(t *testing.T) {
 	t.Parallel()
 	store := &deposableStore{}
-	w := newFixture(t, func(c *engine.Config) { store.Store, c.Ledger = c.Ledger, store })
+	w := newFixture(t, func(c *engine.Config) { store.Store, c.Store = c.Store, store })
 	w.newDailyKeys(w.tenant, 1)
 	w.clock.Store(int64(2 * day))
 	w.engine.LimitTasks(0)
@@ -211,7 +211,7 @@ func (l *largeStore) Compact(context.Context) error {
 func TestLargeStatesArePurgedLessOften(t *testing.T) {
 	t.Parallel()
 	l := &largeStore{}
-	w := newFixture(t, func(c *engine.Config) { l.spyStore, c.Ledger = c.Ledger.(*spyStore), l })
+	w := newFixture(t, func(c *engine.Config) { l.spyStore, c.Store = c.Store.(*spyStore), l })
 	for _, step := range []struct {
 		at   time.Duration
 		want int

@@ -235,7 +235,7 @@ func TestDeletionOfATenant(t *testing.T) {
 	if len(records) != 2 || records[1].Action != string(rbac.PurgeTenant) || records[1].Result != audit.Success || records[1].Resource != w.tenant {
 		t.Errorf("recorded %+v", records)
 	}
-	w.engine.Tend() // once a second
+	w.engine.MaintainCaches() // once a second
 	if cached == 0 || w.engine.CachedKeys() != 0 {
 		t.Errorf("%d keys were in memory, and %d are", cached, w.engine.CachedKeys())
 	}

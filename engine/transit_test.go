@@ -233,7 +233,7 @@ func TestTransitEncryptRestrictions(t *testing.T) {
 		key              string
 		encrypt, decrypt bool
 	}{{"t-aes", true, true}, {"t-index", false, true}, {"t-chacha", false, false}} {
-		strict, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, FIPS: algs.Enabled})
+		strict, err := engine.New(engine.Config{HSM: w.hsm, Store: w.store, Audit: w.audit, FIPS: algs.Enabled})
 		w.check(err)
 		in := w.transitSealed(engine.TransitRequest{Key: c.key, Context: []byte("c")})
 		_, encryptErr := strict.TransitEncrypt(ctx, w.call(), &in)

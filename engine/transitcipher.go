@@ -21,7 +21,7 @@ import (
 // version determines the body of a ciphertext: the transit format, the output of a named key, or a native frame.
 
 // isFramed reports whether the version's ciphertexts are in a native format, which has a header.
-func isFramed(v *keys.Version) bool { return !v.TransitFormat && v.Object == "" }
+func isFramed(v *keys.Version) bool { return !v.TransitFormat && v.KeyName == "" }
 
 // formatOf returns the format of new ciphertexts under v, or 0 for a named key.
 func (p *plan) formatOf(v *keys.Version) int {
@@ -50,7 +50,7 @@ var oaepOf = map[algs.Name]algs.Name{
 // only one purpose (SP 800-57 part 1, section 5.2), so an RSA signing key also encrypts only if it is a transit key,
 // whose clients expect both.
 func (k TransitKey) encryptionAlgorithm() algs.Name {
-	if k.Object == nil || k.Object.Purpose == keys.PurposeEncrypt {
+	if k.NamedKey == nil || k.NamedKey.Purpose == keys.PurposeEncrypt {
 		return k.Algorithm()
 	}
 	if k.Properties().Type != "" {
@@ -159,7 +159,7 @@ func (e *Engine) openTransit(
 		return o, err
 	}
 	// If the cluster lost a version and reused its number, a restore keeps both, and either may be the right one.
-	for other := range p.tenant.VersionsBelow(v.Context, v.Object, v.Number+1) {
+	for other := range p.tenant.VersionsBelow(v.Context, v.KeyName, v.Number+1) {
 		if other.Number != v.Number {
 			break
 		}

@@ -70,7 +70,7 @@ func (w *fixture) storeTransitKey(name string, t entity.TransitKey, versions ...
 		v = newVersion(i+1, t.Type.Algorithm())
 		v.Imported, v.Public, v.TransitFormat = !known.generated, known.public, t.Type.Symmetric()
 		if !v.TransitFormat {
-			v.Object = name
+			v.KeyName = name
 		}
 		if i < len(versions)-1 {
 			v.State, v.DeactivatedAt = keys.Deactivated, v.CreatedAt
@@ -80,7 +80,7 @@ func (w *fixture) storeTransitKey(name string, t entity.TransitKey, versions ...
 	}
 	if !t.Type.Symmetric() {
 		row, _ := algs.Lookup(v.Algorithm)
-		cmd.Object = &keys.Object{
+		cmd.NamedKey = &keys.NamedKey{
 			Tenant: w.tenant, Name: name, Context: name, Purpose: keys.PurposeOf(row), Algorithm: row.Name,
 			Protection: keys.Host, ActiveKey: v.ID, Versions: v.Number,
 		}

@@ -150,7 +150,7 @@ func (e *Engine) planTransitCreation(
 		return res, nil, err
 	}
 	key.Context.Transit.DeletionAllowed = in.DeletionAllowed
-	cmd := command.CreateTransitKey{Context: *key.Context, Object: key.Object}
+	cmd := command.CreateTransitKey{Context: *key.Context, NamedKey: key.NamedKey}
 	if cmd.Versions, err = e.sealTransitVersions(ctx, key, versions); err != nil {
 		return res, nil, err
 	}
@@ -158,7 +158,7 @@ func (e *Engine) planTransitCreation(
 	res = TransitImportResult{
 		Created: true, Added: versionNumbers(versions), Minimum: max(min(in.Minimum, active.Number), versions[0].number),
 	}
-	if o := cmd.Object; o != nil {
+	if o := cmd.NamedKey; o != nil {
 		o.ActiveKey, o.Versions, o.MinimumVersion = active.ID, active.Number, res.Minimum
 		if cmd.ContextVersion, err = e.newVersion(ctx, key.Context, 1); err != nil {
 			return res, nil, err

@@ -204,7 +204,7 @@ func TestTransitImportInFIPSMode(t *testing.T) {
 	w := newImportFixture(t)
 	w.imports(w.request("old", entity.TransitChaCha20, 1, 1), "{true [1] [] [] 1}")
 	restart := func(config engine.Config) {
-		config.Vault, config.Ledger, config.Audit, config.Now, config.FIPS = w.hsm, w.store, w.audit, w.now, algs.Enabled
+		config.HSM, config.Store, config.Audit, config.Now, config.FIPS = w.hsm, w.store, w.audit, w.now, algs.Enabled
 		var err error
 		w.engine, err = engine.New(config)
 		w.check(err)

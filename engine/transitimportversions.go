@@ -158,11 +158,11 @@ func (e *Engine) sealTransitVersions(ctx context.Context, key TransitKey, list [
 	for i := range list {
 		plain, v := &list[i], &records[i]
 		*v = keys.Version{
-			ID: newKeyID(key.Context.Name), Tenant: key.Context.Tenant, Context: key.Context.Name, Object: key.objectName(),
+			ID: newKeyID(key.Context.Name), Tenant: key.Context.Tenant, Context: key.Context.Name, KeyName: key.keyName(),
 			Number: plain.number, State: keys.Active, Algorithm: key.Algorithm(), CreatedAt: plain.createdAt,
 			Public: plain.public, Imported: true,
 		}
-		if key.Object == nil {
+		if key.NamedKey == nil {
 			v.TransitFormat, v.Bits = true, uint16(8*len(plain.key)) // #nosec G115 -- 16 or 32 bytes
 		}
 		if i+1 < len(list) {
@@ -188,9 +188,9 @@ func (e *Engine) checkTransitImport(key TransitKey) error {
 		return err
 	}
 	switch tenant := e.store.View().Tenant(key.Context.Tenant).Record(); {
-	case key.Context.Status != entity.Enabled || key.Object != nil && key.Object.Disabled:
+	case key.Context.Status != entity.Enabled || key.NamedKey != nil && key.NamedKey.Disabled:
 		return fault.New(fault.KeyState, "engine.import", "the key is disabled; enable it first")
-	case key.Object != nil:
+	case key.NamedKey != nil:
 		return nil
 	case tenant != nil && tenant.EffectiveSettings().ForbidTransitFormat:
 		return fault.New(fault.AlgorithmDisallowed, "engine.import", "the tenant forbids the transit ciphertext format, "+

@@ -11,8 +11,8 @@ import (
 
 // TransitKey is a key as the Vault-compatible API sees it: a context's own key, or a named key.
 type TransitKey struct {
-	Context *entity.Context // its grants control access to the key
-	Object  *keys.Object    // nil for the context's own key
+	Context  *entity.Context // its grants control access to the key
+	NamedKey *keys.NamedKey  // nil for the context's own key
 }
 
 // findTransitKey returns the key with the given name, which may have been deleted (Context.TransitDeleted). Its Context
@@ -25,42 +25,42 @@ func findTransitKey(tenant usecase.TenantView, name string) TransitKey {
 	if c != nil && c.Transit != nil && c.Transit.Type.Symmetric() {
 		return TransitKey{Context: c}
 	}
-	switch o := tenant.Object(name); {
+	switch o := tenant.NamedKey(name); {
 	case o != nil && c == nil:
-		return TransitKey{Context: tenant.Context(o.Context), Object: o}
+		return TransitKey{Context: tenant.Context(o.Context), NamedKey: o}
 	case o != nil && o.Context == name:
-		return TransitKey{Context: c, Object: o}
+		return TransitKey{Context: c, NamedKey: o}
 	}
 	return TransitKey{Context: c}
 }
 
 // Name returns the key's name.
 func (k TransitKey) Name() string {
-	if k.Object != nil {
-		return k.Object.Name
+	if k.NamedKey != nil {
+		return k.NamedKey.Name
 	}
 	return k.Context.Name
 }
 
-// objectName returns the name of the named key, or "" for a context's own key.
-func (k TransitKey) objectName() string {
-	if k.Object != nil {
-		return k.Object.Name
+// keyName returns the name of the named key, or "" for a context's own key.
+func (k TransitKey) keyName() string {
+	if k.NamedKey != nil {
+		return k.NamedKey.Name
 	}
 	return ""
 }
 
 // Algorithm returns the algorithm of the key's new versions.
 func (k TransitKey) Algorithm() algs.Name {
-	if k.Object != nil {
-		return k.Object.Algorithm
+	if k.NamedKey != nil {
+		return k.NamedKey.Algorithm
 	}
 	return k.Context.Algorithm
 }
 
 // Properties returns the key's transit properties. They are zero for a native key.
 func (k TransitKey) Properties() entity.TransitKey {
-	if t := k.Context.Transit; t != nil && k.Name() == k.Context.Name && t.Type.Symmetric() == (k.Object == nil) {
+	if t := k.Context.Transit; t != nil && k.Name() == k.Context.Name && t.Type.Symmetric() == (k.NamedKey == nil) {
 		return *t
 	}
 	return entity.TransitKey{}
@@ -68,40 +68,40 @@ func (k TransitKey) Properties() entity.TransitKey {
 
 // ActiveKey returns the ID of the active version.
 func (k TransitKey) ActiveKey() string {
-	if k.Object != nil {
-		return k.Object.ActiveKey
+	if k.NamedKey != nil {
+		return k.NamedKey.ActiveKey
 	}
 	return k.Context.ActiveKey
 }
 
 // Latest returns the number of the newest version.
 func (k TransitKey) Latest() uint32 {
-	if k.Object != nil {
-		return k.Object.Versions
+	if k.NamedKey != nil {
+		return k.NamedKey.Versions
 	}
 	return k.Context.Versions
 }
 
 // reserved returns the highest version number that a recovery has set aside.
 func (k TransitKey) reserved() uint32 {
-	if k.Object != nil {
-		return k.Object.Reserved
+	if k.NamedKey != nil {
+		return k.NamedKey.Reserved
 	}
 	return k.Context.Reserved
 }
 
 // Minimum returns the number of the oldest version that may be used. It is at least 1.
 func (k TransitKey) Minimum() uint32 {
-	if k.Object != nil {
-		return max(1, k.Object.MinimumVersion)
+	if k.NamedKey != nil {
+		return max(1, k.NamedKey.MinimumVersion)
 	}
 	return max(1, k.Context.MinimumVersion)
 }
 
 // lowestMinimum returns the number to which an application may lower Minimum.
 func (k TransitKey) lowestMinimum() uint32 {
-	if k.Object != nil {
-		return keys.LowestMinimum(k.Object.MinimumVersion, k.Object.MinimumFloor)
+	if k.NamedKey != nil {
+		return keys.LowestMinimum(k.NamedKey.MinimumVersion, k.NamedKey.MinimumFloor)
 	}
 	return keys.LowestMinimum(k.Context.MinimumVersion, k.Context.MinimumFloor)
 }
@@ -112,32 +112,32 @@ func (k TransitKey) MinEncryption() uint32 { return k.Properties().MinEncryption
 // RotationPeriod returns the age at which the key is rotated automatically, or 0.
 func (k TransitKey) RotationPeriod() time.Duration {
 	t := k.Properties()
-	if k.Object != nil {
-		return t.RotationPeriod(k.Object.RotationDays)
+	if k.NamedKey != nil {
+		return t.RotationPeriod(k.NamedKey.RotationDays)
 	}
 	return t.RotationPeriod(k.Context.RotationDays)
 }
 
 // version returns the key's version with the given number, or nil.
 func (k TransitKey) version(tenant usecase.TenantView, number uint32) *keys.Version {
-	return tenant.VersionNumbered(k.Context.Name, k.objectName(), number)
+	return tenant.VersionNumbered(k.Context.Name, k.keyName(), number)
 }
 
 // newestBelow returns the highest version number of the key that is below the given one, or 0.
 func (k TransitKey) newestBelow(tenant usecase.TenantView, number uint32) uint32 {
-	for v := range tenant.VersionsBelow(k.Context.Name, k.objectName(), number) {
+	for v := range tenant.VersionsBelow(k.Context.Name, k.keyName(), number) {
 		return v.Number
 	}
 	return 0
 }
 
 // transitPropertiesOf returns the transit properties of a named key. They are zero for a native key.
-func (e *Engine) transitPropertiesOf(o *keys.Object) entity.TransitKey {
+func (e *Engine) transitPropertiesOf(o *keys.NamedKey) entity.TransitKey {
 	c := e.store.View().Tenant(o.Tenant).Context(o.Context)
 	if c == nil {
 		return entity.TransitKey{}
 	}
-	return TransitKey{Context: c, Object: o}.Properties()
+	return TransitKey{Context: c, NamedKey: o}.Properties()
 }
 
 // storesHMACKey reports whether the stored versions of a transit key of type t include an HMAC key. A key of type hmac

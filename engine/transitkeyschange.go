@@ -113,7 +113,7 @@ func checkManageable(tenant usecase.TenantView, k TransitKey) error {
 	if k.Properties().Type == "" {
 		return errNativeKey
 	}
-	if k.Context.Status != entity.Enabled || k.Object != nil && k.Object.Disabled {
+	if k.Context.Status != entity.Enabled || k.NamedKey != nil && k.NamedKey.Disabled {
 		return fault.New(fault.KeyState, opTransitKey, "the key is disabled; ask an administrator to enable it")
 	}
 	if v := tenant.Version(k.ActiveKey()); v != nil && v.State == keys.Suspended {
@@ -135,7 +135,7 @@ func (e *Engine) RotateTransitKey(ctx context.Context, c *usecase.Call, name str
 		case k.Latest() >= k.reserved()+maxApplicationRotations:
 			return nil, fault.New(fault.Conflict, opTransitKey, "the key has "+strconv.Itoa(maxApplicationRotations)+
 				" versions, the most that an application can create; use another key, or ask an administrator to rotate it")
-		case k.Object == nil:
+		case k.NamedKey == nil:
 			v, err := e.nextVersion(ctx, k.Context)
 			if err != nil {
 				return nil, err
@@ -146,8 +146,8 @@ func (e *Engine) RotateTransitKey(ctx context.Context, c *usecase.Call, name str
 		if err := e.base.CheckVersionQuota(c.Subject, 1); err != nil {
 			return nil, err
 		}
-		v := e.newNamedKeyVersion(k.Object, k.Object.NextVersion())
-		if err := e.generateKeyMaterial(ctx, k.Object, v); err != nil {
+		v := e.newNamedKeyVersion(k.NamedKey, k.NamedKey.NextVersion())
+		if err := e.generateKeyMaterial(ctx, k.NamedKey, v); err != nil {
 			return nil, err
 		}
 		w.record.KeyID, w.record.Algorithm = v.ID, string(v.Algorithm)
@@ -186,7 +186,7 @@ func (e *Engine) TrimTransitKey(ctx context.Context, c *usecase.Call, name strin
 // key if the number is 0. It appends the IDs of those versions to ids.
 func (e *Engine) transitDestruction(w *transitWrite, below uint32, ids *[]string) (command.Command, error) {
 	k := w.key
-	for v := range w.tenant.VersionsBelow(k.Context.Name, k.objectName(), below) {
+	for v := range w.tenant.VersionsBelow(k.Context.Name, k.keyName(), below) {
 		if v.State == keys.Suspended {
 			return nil, errSuspendedVersion(v)
 		}
@@ -234,7 +234,7 @@ func (e *Engine) DeleteTransitKey(ctx context.Context, c *usecase.Call, name str
 // Deleting the transit key would block the rotation of that key, and its use through the Vault-compatible API.
 func sharesContext(tenant usecase.TenantView, k TransitKey) bool {
 	for v := range tenant.VersionsInContext(k.Context.Name) {
-		if v.Object != "" && v.Object != k.objectName() && v.State != keys.Destroyed {
+		if v.KeyName != "" && v.KeyName != k.keyName() && v.State != keys.Destroyed {
 			return true
 		}
 	}

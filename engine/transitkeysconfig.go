@@ -23,7 +23,7 @@ type TransitKeyConfig struct {
 func (e *Engine) ConfigureTransitKey(ctx context.Context, c *usecase.Call, name string, in TransitKeyConfig) (TransitKeyInfo, error) {
 	return e.changeTransitKey(ctx, c, rbac.ConfigureTransitKey, name, func(w *transitWrite) (command.Command, error) {
 		k := w.key
-		cmd := command.ConfigureTransitKey{Tenant: k.Context.Tenant, Context: k.Context.Name, Object: k.objectName()}
+		cmd := command.ConfigureTransitKey{Tenant: k.Context.Tenant, Context: k.Context.Name, KeyName: k.keyName()}
 		unchanged, decryption, encryption := cmd, k.Minimum(), k.MinEncryption()
 		if m := in.MinDecryptionVersion; m != nil && max(*m, 1) != decryption {
 			cmd.Minimum, decryption = m, max(*m, 1)
@@ -62,7 +62,7 @@ func checkMinimums(k *TransitKeyInfo, decryption, encryption uint32) error {
 	switch {
 	case decryption < k.lowestMinimum():
 		noun := "context"
-		if k.Object != nil {
+		if k.NamedKey != nil {
 			noun = "key"
 		}
 		return fault.New(fault.Forbidden, opTransitKey, fmt.Sprintf("only an administrator can lower "+

@@ -94,7 +94,7 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 	}
 	if !t.Type.Symmetric() {
 		row, _ := algs.Lookup(t.Type.Algorithm())
-		return TransitKey{Context: c, Object: &keys.Object{
+		return TransitKey{Context: c, NamedKey: &keys.NamedKey{
 			Tenant: tenantID, Name: spec.Name, Context: spec.Name, Purpose: keys.PurposeOf(row), Algorithm: row.Name,
 			Protection: keys.Host, CreatedAt: now, RotationDays: days,
 		}}, nil
@@ -113,7 +113,7 @@ func (e *Engine) newTransitRecords(tenantID string, spec TransitKeySpec) (Transi
 // checkTransitRoom checks the quotas for a new transit key before its key is generated.
 func (e *Engine) checkTransitRoom(c *usecase.Call, app *entity.Application, k TransitKey) error {
 	view := e.store.View()
-	if err := view.RoomForTransitKey(app, k.Context.Name); err != nil || k.Object == nil {
+	if err := view.RoomForTransitKey(app, k.Context.Name); err != nil || k.NamedKey == nil {
 		return err
 	}
 	const versions = 2 // of the named key and of its context
@@ -139,14 +139,14 @@ func (e *Engine) generateTransitKey(ctx context.Context, k TransitKey) (command.
 		return command.CreateTransitKey{}, err
 	}
 	k.Context.ActiveKey, k.Context.Versions = own.ID, 1
-	if k.Object == nil {
+	if k.NamedKey == nil {
 		return command.CreateTransitKey{Context: *k.Context, Versions: []keys.Version{*own}}, nil
 	}
-	v := e.newNamedKeyVersion(k.Object, 1)
+	v := e.newNamedKeyVersion(k.NamedKey, 1)
 	v.WithHMACKey = storesHMACKey(k.Properties().Type)
 	if err := e.generateHostKey(ctx, v, k.Properties().KeyBytes); err != nil {
 		return command.CreateTransitKey{}, err
 	}
-	k.Object.ActiveKey, k.Object.Versions = v.ID, 1
-	return command.CreateTransitKey{Context: *k.Context, Versions: []keys.Version{*v}, Object: k.Object, ContextVersion: own}, nil
+	k.NamedKey.ActiveKey, k.NamedKey.Versions = v.ID, 1
+	return command.CreateTransitKey{Context: *k.Context, Versions: []keys.Version{*v}, NamedKey: k.NamedKey, ContextVersion: own}, nil
 }

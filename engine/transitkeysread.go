@@ -42,9 +42,9 @@ func (i *TransitKeyInfo) Latest() uint32 { return i.active }
 func transitKeyInfo(tenant usecase.TenantView, k TransitKey) TransitKeyInfo {
 	info := TransitKeyInfo{
 		TransitKey: k, Type: transitTypeOf(k), Encrypts: k.encryptionAlgorithm() != "",
-		Signs: k.Object != nil && k.Object.Purpose == keys.PurposeSign,
+		Signs: k.NamedKey != nil && k.NamedKey.Purpose == keys.PurposeSign,
 	}
-	for v := range tenant.VersionsBelow(k.Context.Name, k.objectName(), 0) {
+	for v := range tenant.VersionsBelow(k.Context.Name, k.keyName(), 0) {
 		info.Imported, info.Oldest = info.Imported || v.Imported, v.Number
 		if v.Number >= k.Minimum() || v.State != keys.Destroyed && v.DestroyAt == 0 {
 			info.Available = v.Number
@@ -138,7 +138,7 @@ func (e *Engine) ListTransitKeys(_ context.Context, c *usecase.Call, part usecas
 // transitNames iterates over the sorted names of the contexts and named keys that app might see, without duplicates.
 func transitNames(tenant usecase.TenantView, app *entity.Application, part usecase.Range) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		next, stop := iter.Pull(tenant.ObjectCandidates(app, part))
+		next, stop := iter.Pull(tenant.NamedKeyCandidates(app, part))
 		defer stop()
 		o, more := next()
 		for c := range tenant.ContextsGrantedTo(app, part) {

@@ -65,7 +65,7 @@ func (e *Engine) transitPlanFor(c *usecase.Call, action rbac.Action, name string
 		return nil, deniedInContext(c.Subject, action, name) // the same error as for a missing key
 	case key.Context.TransitDeleted():
 		return nil, ErrNoTransitKey
-	case key.Object != nil:
+	case key.NamedKey != nil:
 		return e.keyPlanFor(c, action.OnNamedKey(), name)
 	case missing: // the key was created between the two lookups
 		return e.planFor(c, action, name)
@@ -75,7 +75,7 @@ func (e *Engine) transitPlanFor(c *usecase.Call, action rbac.Action, name string
 }
 
 // transitKey returns the key that p authorizes.
-func (p *plan) transitKey() TransitKey { return TransitKey{Context: p.context, Object: p.namedKey} }
+func (p *plan) transitKey() TransitKey { return TransitKey{Context: p.context, NamedKey: p.namedKey} }
 
 // unsupportedByKey returns the error for an operation that the key's type does not support.
 func unsupportedByKey(p *plan, operation, fix string) error {

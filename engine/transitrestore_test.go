@@ -40,7 +40,7 @@ func (w *fixture) useTransitKeys() (check func()) {
 	}
 	return func() {
 		w.t.Helper()
-		restarted, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, Now: w.now}) // no cached keys
+		restarted, err := engine.New(engine.Config{HSM: w.hsm, Store: w.store, Audit: w.audit, Now: w.now}) // no cached keys
 		w.check(err)
 		defer restarted.Close()
 		e = restarted

@@ -165,7 +165,7 @@ func TestTransitSignatureVariants(t *testing.T) {
 	w.storeTransitKey("t-rsa", entity.TransitKey{Type: entity.TransitRSA2048}, pair)
 	public, err := x509.ParsePKCS1PublicKey(pair.public)
 	w.check(err)
-	strict, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, FIPS: algs.Enabled})
+	strict, err := engine.New(engine.Config{HSM: w.hsm, Store: w.store, Audit: w.audit, FIPS: algs.Enabled})
 	w.check(err)
 	defer strict.Close()
 	unhashed := func(input []byte) engine.TransitSignRequest {

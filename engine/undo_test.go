@@ -83,7 +83,7 @@ func TestInvariant17ShorterWaitingPeriodSparesRunningOnes(t *testing.T) {
 	}
 	n.AddKMIPObject("array", "id", enginetest.KMIPKey())
 	record := n.State.View().Tenant(enginetest.TenantID).KMIPObject("id")
-	locked := *record.Object
+	locked := *record.KMIP
 	locked.Sensitive = true
 	n.Apply(wait(1, 30), command.UpdateKMIPObject{Secret: record.SecretRef, Object: locked, At: enginetest.Start},
 		command.DestroyKMIPObject{Secret: record.SecretRef, At: enginetest.Start, Wait: 30 * day.Milliseconds()}, wait(2, 1))

@@ -88,7 +88,7 @@ func TestRestartOutlastsTheLease(t *testing.T) {
 	t.Parallel()
 	l := &fencedStore{cut: never, caughtUp: never}
 	c := newClusterFixture(t, func(cfg *engine.Config) {
-		l.Store, cfg.Ledger = cfg.Ledger, l
+		l.Store, cfg.Store = cfg.Store, l
 		cfg.Restart = func(context.Context, string, string, bool) error {
 			l.mu.Lock()
 			defer l.mu.Unlock()

@@ -117,7 +117,7 @@ func (e *Engine) countProcess(v *keys.Version) {
 	e.counters.forVersion(v).addProcess(at)
 }
 
-// maxCoarseLag is the expected maximum age of coarseNow in milliseconds: the one-second Tend interval plus a margin.
+// maxCoarseLag is the expected maximum age of coarseNow in milliseconds: the one-second MaintainCaches interval plus a margin.
 const maxCoarseLag = 5000
 
 // updateCoarseNow refreshes the timestamp used for key usage. Reading the clock on every use would cost more than the

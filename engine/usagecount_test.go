@@ -168,7 +168,7 @@ func TestUsageOfManyVersions(t *testing.T) {
 	if _, err := w.engine.DestroyVersion(t.Context(), w.owner(), first, "r", &now); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.engine.RunDuties(t.Context()); err != nil {
+	if err := w.engine.RunTasks(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	counted := w.engine.UsageCounters()
@@ -204,12 +204,12 @@ func TestConcurrentUsageCounts(t *testing.T) {
 	}
 }
 
-// TestUseJustAfterRotation checks a use that happens before the next Tend, whose coarse timestamp precedes the rotation.
+// TestUseJustAfterRotation checks a use that happens before the next MaintainCaches, whose coarse timestamp precedes the rotation.
 func TestUseJustAfterRotation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	frame, old := w.mustEncrypt("user-pii", "x", "").Ciphertext, w.activeKey("user-pii")
-	w.engine.Tend()
+	w.engine.MaintainCaches()
 	w.clock.Store(int64(100 * time.Millisecond))
 	w.rotate("user-pii")
 	if _, err := w.decrypt("user-pii", frame, ""); err != nil {
@@ -259,12 +259,12 @@ func TestOldVersionsInUse(t *testing.T) {
 		t.Errorf("nothing old was used, and the report has %v", got)
 	}
 	w.clock.Store(int64(2 * time.Second))
-	w.engine.Tend()
+	w.engine.MaintainCaches()
 	if _, err := w.engine.ResumeVersion(t.Context(), w.owner(), second, ""); err != nil {
 		t.Fatal(err)
 	}
 	w.clock.Store(int64(3 * time.Second))
-	w.engine.Tend()
+	w.engine.MaintainCaches()
 	for c, frame := range frames {
 		if _, err := w.decrypt(c, frame, ""); err != nil {
 			t.Fatalf("%s: %v", c, err)
@@ -284,7 +284,7 @@ func TestOldVersionsInUse(t *testing.T) {
 
 // BenchmarkCountUse measures the per-request cost of usage counting. The target is at most 50 ns.
 func BenchmarkCountUse(b *testing.B) {
-	e, err := engine.New(engine.Config{Vault: &spyHSM{Token: sharedHSM}, Ledger: benchStore{}, Audit: &spyAuditLog{}})
+	e, err := engine.New(engine.Config{HSM: &spyHSM{Token: sharedHSM}, Store: benchStore{}, Audit: &spyAuditLog{}})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -314,7 +314,7 @@ func versionConditions() []versionCondition {
 		}
 	}
 	minimum := edits{
-		context: func(c *entity.Context) { c.MinimumVersion = 2 }, object: func(o *keys.Object) { o.MinimumVersion = 2 },
+		context: func(c *entity.Context) { c.MinimumVersion = 2 }, object: func(o *keys.NamedKey) { o.MinimumVersion = 2 },
 	}
 	with := func(version func(*keys.Version)) edits { return edits{version: version, application: permitted} }
 	return []versionCondition{

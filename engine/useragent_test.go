@@ -56,7 +56,7 @@ func TestUserAgentIsRecorded(t *testing.T) {
 // cannot open a log with this field.
 func TestUserAgentNeedsVersion3(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
+	w := newFixture(t, func(c *engine.Config) { c.Store = &version2Store{c.Store} })
 	if got := w.recordedAgent("curl"); got != "" {
 		t.Errorf("before version 3 is finalised the record has %q", got)
 	}
@@ -64,7 +64,7 @@ func TestUserAgentNeedsVersion3(t *testing.T) {
 		command.AddMember{Member: entity.Member{
 			ID: "node_1", Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: entity.MemberActive, CommandVersion: 3, JoinedAt: 1,
 		}},
-		command.FinaliseVersion{Version: 3},
+		command.FinalizeVersion{Version: 3},
 	} {
 		if _, err := w.store.Propose(t.Context(), c); err != nil {
 			t.Fatal(err)

@@ -57,7 +57,7 @@ func TestRebuiltSiteReusesNoVersionNumber(t *testing.T) {
 		k.check(second(k.engine.RotateKey(ctx, k.owner(), "invoices")))
 		numbers := map[string]uint32{
 			"secret": written.Number, "context": k.rotate("user-pii").Version.Number,
-			"named key": k.store.View().Tenant(k.tenant).Object("invoices").Versions,
+			"named key": k.store.View().Tenant(k.tenant).NamedKey("invoices").Versions,
 		}
 		for _, name := range []string{"t-aes", "t-pair"} {
 			info, err := k.engine.RotateTransitKey(ctx, k.call(), name)

@@ -16,7 +16,7 @@ import (
 func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.ListVersions)
 	r.Context = name
-	list, err := e.versions(c, part, func(tenant usecase.TenantView) (context, object string, err error) {
+	list, err := e.versions(c, part, func(tenant usecase.TenantView) (context, keyName string, err error) {
 		if !entity.ValidContextName(name) {
 			return "", "", errContextName
 		}
@@ -35,11 +35,11 @@ func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string
 func (e *Engine) KeyVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.ListVersions)
 	r.Resource = name
-	list, err := e.versions(c, part, func(tenant usecase.TenantView) (context, object string, err error) {
+	list, err := e.versions(c, part, func(tenant usecase.TenantView) (context, keyName string, err error) {
 		if !keys.ValidName(name) {
 			return "", "", errKeyName
 		}
-		o := tenant.Object(name)
+		o := tenant.NamedKey(name)
 		if o == nil {
 			return "", "", fault.New(fault.NotFound, "engine.lifecycle", "key not found")
 		}
@@ -66,7 +66,7 @@ func (e *Engine) Version(_ context.Context, c *usecase.Call, keyID string) (Vers
 
 // versions authorizes the call and lists a key's versions, newest first, with version numbers as cursors.
 func (e *Engine) versions(
-	c *usecase.Call, part usecase.Range, find func(usecase.TenantView) (context, object string, err error),
+	c *usecase.Call, part usecase.Range, find func(usecase.TenantView) (context, keyName string, err error),
 ) (usecase.List[VersionInfo], error) {
 	if _, err := e.base.AuthorizeUser(c, rbac.ListVersions); err != nil {
 		return nil, err
@@ -79,11 +79,11 @@ func (e *Engine) versions(
 		}
 	}
 	tenant := e.store.View().Tenant(c.Subject.Tenant)
-	context, object, err := find(tenant)
+	context, keyName, err := find(tenant)
 	if err != nil {
 		return nil, err
 	}
-	return usecase.MapList(usecase.ListOf(tenant.VersionsBelow(context, object, uint32(below)), func(v *keys.Version) string {
+	return usecase.MapList(usecase.ListOf(tenant.VersionsBelow(context, keyName, uint32(below)), func(v *keys.Version) string {
 		return strconv.FormatUint(uint64(v.Number), 10)
 	}), func(v *keys.Version) VersionInfo { return e.versionInfo(tenant, v) }), nil
 }
@@ -113,7 +113,7 @@ func (e *Engine) SetKeyMinimum(ctx context.Context, c *usecase.Call, name string
 			return nil, err
 		}
 		r.Context = o.Context
-		return command.SetMinimumVersion{Tenant: o.Tenant, Context: o.Context, Object: o.Name, Minimum: minimum}, nil
+		return command.SetMinimumVersion{Tenant: o.Tenant, Context: o.Context, KeyName: o.Name, Minimum: minimum}, nil
 	})
 }
 

@@ -82,7 +82,7 @@ type attributeResponse struct {
 
 // editAttribute updates one attribute of an object. edit returns the instance for the response, and may run repeatedly.
 func (r *request) editAttribute(ctx context.Context, id string, name kmip.AttributeName, need access,
-	edit func(*attribute, *entity.Object) (instance, error),
+	edit func(*attribute, *entity.KMIPObject) (instance, error),
 ) (any, error) {
 	id, err := objectID(ctx, id)
 	if err != nil {
@@ -93,7 +93,7 @@ func (r *request) editAttribute(ctx context.Context, id string, name kmip.Attrib
 		return nil, err
 	}
 	var edited instance
-	_, err = r.engine.UpdateObject(ctx, r.call, id, func(o *entity.Object) (err error) {
+	_, err = r.engine.UpdateObject(ctx, r.call, id, func(o *entity.KMIPObject) (err error) {
 		edited, err = edit(&a, o)
 		return err
 	})
@@ -108,7 +108,7 @@ func addAttribute(ctx context.Context, r *request, p *payloads.AddAttributeReque
 		return nil, invalidField("the server assigns the Attribute Index of a new attribute; omit it")
 	}
 	return r.editAttribute(ctx, p.UniqueIdentifier, p.Attribute.AttributeName, modifiable,
-		func(a *attribute, o *entity.Object) (instance, error) {
+		func(a *attribute, o *entity.KMIPObject) (instance, error) {
 			in := instance{a.nextIndex(o), p.Attribute.AttributeValue}
 			// VAST Data adds the Operation Policy Name again after it has created a key with it.
 			if old, exists := a.instance(o, in.index); exists && (a.name != operationPolicyName || old.value != in.value) {
@@ -121,9 +121,9 @@ func addAttribute(ctx context.Context, r *request, p *payloads.AddAttributeReque
 
 func modifyAttribute(ctx context.Context, r *request, p *payloads.ModifyAttributeRequestPayload) (any, error) {
 	return r.editAttribute(ctx, p.UniqueIdentifier, p.Attribute.AttributeName, modifiable,
-		func(a *attribute, o *entity.Object) (instance, error) {
+		func(a *attribute, o *entity.KMIPObject) (instance, error) {
 			in := instance{indexOf(p.Attribute.AttributeIndex), p.Attribute.AttributeValue}
-			if len(a.instances(kmipobjects.Object{Object: o})) == 0 {
+			if len(a.instances(kmipobjects.Object{KMIPObject: o})) == 0 {
 				return in, invalidField("the object has no attribute %.64q; use AddAttribute", a.name)
 			}
 			if _, exists := a.instance(o, in.index); !exists {
@@ -140,7 +140,7 @@ func modifyAttribute(ctx context.Context, r *request, p *payloads.ModifyAttribut
 
 func deleteAttribute(ctx context.Context, r *request, p *payloads.DeleteAttributeRequestPayload) (any, error) {
 	return r.editAttribute(ctx, p.UniqueIdentifier, p.AttributeName, deletable,
-		func(a *attribute, o *entity.Object) (instance, error) {
+		func(a *attribute, o *entity.KMIPObject) (instance, error) {
 			in, exists := a.instance(o, indexOf(p.AttributeIndex))
 			if !exists {
 				return in, a.errNoInstance(indexOf(p.AttributeIndex))

@@ -32,7 +32,7 @@ type attribute struct {
 	// get and set access an attribute that has a field in the record; get returns nil if it has no value. If get is nil,
 	// the instances are in one of the record's lists; see instances.go.
 	get func(kmipobjects.Object) any
-	set func(*entity.Object, any) error
+	set func(*entity.KMIPObject, any) error
 }
 
 // generator describes the source of generated keys.
@@ -48,7 +48,7 @@ var attributes = []attribute{
 	{
 		name: kmip.AttributeNameObjectType, access: initial,
 		get: func(o kmipobjects.Object) any { return kmip.ObjectType(o.Type) },
-		set: typed(func(o *entity.Object, t kmip.ObjectType) error {
+		set: typed(func(o *entity.KMIPObject, t kmip.ObjectType) error {
 			if t != kmip.ObjectType(o.Type) {
 				return invalidField("the Object Type attribute differs from the type of the object; omit it")
 			}
@@ -60,12 +60,12 @@ var attributes = []attribute{
 		get: func(o kmipobjects.Object) any {
 			return when(o.Algorithm != 0, kmip.CryptographicAlgorithm(o.Algorithm))
 		},
-		set: assign(func(o *entity.Object, a kmip.CryptographicAlgorithm) { o.Algorithm = entity.ObjectAlgorithm(a) }),
+		set: assign(func(o *entity.KMIPObject, a kmip.CryptographicAlgorithm) { o.Algorithm = entity.ObjectAlgorithm(a) }),
 	},
 	{
 		name: kmip.AttributeNameCryptographicLength, access: initial,
 		get: func(o kmipobjects.Object) any { return when(o.Length != 0, signed(o.Length)) },
-		set: typed(func(o *entity.Object, length int32) error {
+		set: typed(func(o *entity.KMIPObject, length int32) error {
 			if length < 0 {
 				return invalidField("the Cryptographic Length must not be negative")
 			}
@@ -89,17 +89,17 @@ var attributes = []attribute{
 		get: func(o kmipobjects.Object) any {
 			return when(o.UsageMask != 0 || cryptographic(o), kmip.CryptographicUsageMask(signed(o.UsageMask)))
 		},
-		set: assign(func(o *entity.Object, mask kmip.CryptographicUsageMask) { o.UsageMask = unsigned(mask) }),
+		set: assign(func(o *entity.KMIPObject, mask kmip.CryptographicUsageMask) { o.UsageMask = unsigned(mask) }),
 	},
 	{name: kmip.AttributeNameLeaseTime, get: func(o kmipobjects.Object) any { return when(cryptographic(o), kmipobjects.LeaseTime) }},
 	{name: kmip.AttributeNameState, get: func(o kmipobjects.Object) any {
 		return when(o.Type != entity.ObjectTemplate, kmip.State(o.State))
 	}},
 	{name: kmip.AttributeNameInitialDate, get: func(o kmipobjects.Object) any { return date(o.CreatedAt) }},
-	clientDate(kmip.AttributeNameActivationDate, func(o *entity.Object) *int64 { return &o.ActivationAt }),
-	clientDate(kmip.AttributeNameProcessStartDate, func(o *entity.Object) *int64 { return &o.ProcessStartAt }),
-	clientDate(kmip.AttributeNameProtectStopDate, func(o *entity.Object) *int64 { return &o.ProtectStopAt }),
-	clientDate(kmip.AttributeNameDeactivationDate, func(o *entity.Object) *int64 { return &o.DeactivationAt }),
+	clientDate(kmip.AttributeNameActivationDate, func(o *entity.KMIPObject) *int64 { return &o.ActivationAt }),
+	clientDate(kmip.AttributeNameProcessStartDate, func(o *entity.KMIPObject) *int64 { return &o.ProcessStartAt }),
+	clientDate(kmip.AttributeNameProtectStopDate, func(o *entity.KMIPObject) *int64 { return &o.ProtectStopAt }),
+	clientDate(kmip.AttributeNameDeactivationDate, func(o *entity.KMIPObject) *int64 { return &o.DeactivationAt }),
 	{name: kmip.AttributeNameDestroyDate, get: func(o kmipobjects.Object) any { return date(o.DestroyedAt) }},
 	{name: kmip.AttributeNameCompromiseOccurrenceDate, get: func(o kmipobjects.Object) any { return date(o.CompromiseOccurredAt) }},
 	{name: kmip.AttributeNameCompromiseDate, get: func(o kmipobjects.Object) any { return date(o.CompromisedAt) }},
@@ -112,7 +112,7 @@ var attributes = []attribute{
 	{
 		name: kmip.AttributeNameFresh, since: 1, access: initial,
 		get: func(o kmipobjects.Object) any { return when(cryptographic(o), o.Fresh) },
-		set: typed(func(_ *entity.Object, fresh bool) error {
+		set: typed(func(_ *entity.KMIPObject, fresh bool) error {
 			if !fresh {
 				return invalidField("a new object is always fresh; omit the attribute Fresh")
 			}
@@ -132,7 +132,7 @@ var attributes = []attribute{
 			if o.Generated {
 				return date(o.CreatedAt)
 			}
-			return firstStored(o.Object, kmip.AttributeNameOriginalCreationDate)
+			return firstStored(o.KMIPObject, kmip.AttributeNameOriginalCreationDate)
 		},
 	},
 	{
@@ -141,7 +141,7 @@ var attributes = []attribute{
 			if o.Generated {
 				return generator
 			}
-			return firstStored(o.Object, kmip.AttributeNameRandomNumberGenerator)
+			return firstStored(o.KMIPObject, kmip.AttributeNameRandomNumberGenerator)
 		},
 	},
 	{name: kmip.AttributeNamePKCS_12FriendlyName, since: 4, access: deletable},
@@ -150,13 +150,13 @@ var attributes = []attribute{
 	{
 		name: kmip.AttributeNameSensitive, since: 4, access: modifiable,
 		get: func(o kmipobjects.Object) any { return o.Sensitive },
-		set: assign(func(o *entity.Object, sensitive bool) { o.Sensitive = sensitive }),
+		set: assign(func(o *entity.KMIPObject, sensitive bool) { o.Sensitive = sensitive }),
 	},
 	{name: kmip.AttributeNameAlwaysSensitive, since: 4, byName: true, get: func(o kmipobjects.Object) any { return o.AlwaysSensitive }},
 	{
 		name: kmip.AttributeNameExtractable, since: 4, access: modifiable, byName: true,
 		get: func(o kmipobjects.Object) any { return !o.NotExtractable },
-		set: assign(func(o *entity.Object, extractable bool) { o.NotExtractable = !extractable }),
+		set: assign(func(o *entity.KMIPObject, extractable bool) { o.NotExtractable = !extractable }),
 	},
 	{name: kmip.AttributeNameNeverExtractable, since: 4, byName: true, get: func(o kmipobjects.Object) any { return o.NeverExtractable }},
 }
@@ -220,11 +220,11 @@ func digest(o kmipobjects.Object) any {
 	})
 }
 
-func clientDate(name kmip.AttributeName, field func(*entity.Object) *int64) attribute {
+func clientDate(name kmip.AttributeName, field func(*entity.KMIPObject) *int64) attribute {
 	return attribute{
 		name: name, access: modifiable,
-		get: func(o kmipobjects.Object) any { return date(*field(o.Object)) },
-		set: typed(func(o *entity.Object, t time.Time) (err error) {
+		get: func(o kmipobjects.Object) any { return date(*field(o.KMIPObject)) },
+		set: typed(func(o *entity.KMIPObject, t time.Time) (err error) {
 			*field(o), err = storedDate(t)
 			return err
 		}),
@@ -251,12 +251,12 @@ func when[V any](present bool, value V) any {
 }
 
 // typed adapts a setter to the value's type, which the library chooses by the attribute's name.
-func typed[V any](set func(*entity.Object, V) error) func(*entity.Object, any) error {
-	return func(o *entity.Object, value any) error { return set(o, value.(V)) }
+func typed[V any](set func(*entity.KMIPObject, V) error) func(*entity.KMIPObject, any) error {
+	return func(o *entity.KMIPObject, value any) error { return set(o, value.(V)) }
 }
 
-func assign[V any](set func(*entity.Object, V)) func(*entity.Object, any) error {
-	return typed(func(o *entity.Object, value V) error {
+func assign[V any](set func(*entity.KMIPObject, V)) func(*entity.KMIPObject, any) error {
+	return typed(func(o *entity.KMIPObject, value V) error {
 		set(o, value)
 		return nil
 	})

@@ -70,7 +70,7 @@ func multiPart(correlation []byte, first, last *bool) bool {
 // Cryptographic Parameters attribute.
 func cipherFor(given *kmip.CryptographicParameters, iv []byte) func(kmipobjects.Object) (kmipobjects.Cipher, error) {
 	return func(o kmipobjects.Object) (kmipobjects.Cipher, error) {
-		p, stored := firstStored(o.Object, kmip.AttributeNameCryptographicParameters).(kmip.CryptographicParameters)
+		p, stored := firstStored(o.KMIPObject, kmip.AttributeNameCryptographicParameters).(kmip.CryptographicParameters)
 		switch {
 		case given != nil:
 			p = *given

@@ -49,7 +49,7 @@ var curveLengths = map[kmip.RecommendedCurve]uint32{
 	kmip.RecommendedCurveP_256: 256, kmip.RecommendedCurveP_384: 384, kmip.RecommendedCurveP_521: 521,
 }
 
-func (r *request) keyPairDraft(ctx context.Context, t kmip.ObjectType, common, own *kmip.TemplateAttribute) (entity.Object, error) {
+func (r *request) keyPairDraft(ctx context.Context, t kmip.ObjectType, common, own *kmip.TemplateAttribute) (entity.KMIPObject, error) {
 	o, err := r.draft(ctx, t, common, own)
 	if err != nil {
 		return o, err

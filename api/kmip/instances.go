@@ -42,14 +42,14 @@ func (a *attribute) instances(o kmipobjects.Object) []instance {
 			all = append(all, instance{l.Index, kmip.Link{LinkType: kmip.LinkType(l.Type), LinkedObjectIdentifier: l.ID}})
 		}
 	default:
-		return storedInstances(o.Object, a.name)
+		return storedInstances(o.KMIPObject, a.name)
 	}
 	return all
 }
 
 // instance returns the instance with the given index.
-func (a *attribute) instance(o *entity.Object, index uint32) (instance, bool) {
-	for _, in := range a.instances(kmipobjects.Object{Object: o}) {
+func (a *attribute) instance(o *entity.KMIPObject, index uint32) (instance, bool) {
+	for _, in := range a.instances(kmipobjects.Object{KMIPObject: o}) {
 		if in.index == index {
 			return in, true
 		}
@@ -58,9 +58,9 @@ func (a *attribute) instance(o *entity.Object, index uint32) (instance, bool) {
 }
 
 // nextIndex returns the index for a new instance.
-func (a *attribute) nextIndex(o *entity.Object) (next uint32) {
+func (a *attribute) nextIndex(o *entity.KMIPObject) (next uint32) {
 	if a.multiple {
-		for _, in := range a.instances(kmipobjects.Object{Object: o}) {
+		for _, in := range a.instances(kmipobjects.Object{KMIPObject: o}) {
 			next = max(next, in.index+1)
 		}
 	}
@@ -68,7 +68,7 @@ func (a *attribute) nextIndex(o *entity.Object) (next uint32) {
 }
 
 // put adds or replaces an instance.
-func (a *attribute) put(o *entity.Object, in instance) error {
+func (a *attribute) put(o *entity.KMIPObject, in instance) error {
 	if a.set != nil {
 		return a.set(o, in.value)
 	}
@@ -94,7 +94,7 @@ func (a *attribute) put(o *entity.Object, in instance) error {
 }
 
 // remove deletes an instance of a deletable attribute.
-func (a *attribute) remove(o *entity.Object, index uint32) {
+func (a *attribute) remove(o *entity.KMIPObject, index uint32) {
 	switch a.name {
 	case kmip.AttributeNameName:
 		o.Names = slices.DeleteFunc(o.Names, func(n entity.ObjectName) bool { return n.Index == index })
@@ -115,7 +115,7 @@ func (a *attribute) wire(in instance) kmip.Attribute {
 }
 
 // store adds or replaces an instance in Object.Attributes. The stored value is the TTLV item Attribute Value.
-func store(o *entity.Object, name kmip.AttributeName, in instance) {
+func store(o *entity.KMIPObject, name kmip.AttributeName, in instance) {
 	stored := entity.ObjectAttribute{Index: in.index, Name: string(name), Value: encodeValue(in.value)}
 	o.Attributes = replaceOrAppend(o.Attributes, stored, isInstance(name, in.index))
 }
@@ -123,7 +123,7 @@ func store(o *entity.Object, name kmip.AttributeName, in instance) {
 func encodeValue(value any) []byte { return encode(latestVersion, kmip.TagAttributeValue, value, 0) }
 
 // storedInstances decodes the instances of an attribute in Object.Attributes.
-func storedInstances(o *entity.Object, name kmip.AttributeName) []instance {
+func storedInstances(o *entity.KMIPObject, name kmip.AttributeName) []instance {
 	var all []instance
 	for _, stored := range o.Attributes {
 		if stored.Name != string(name) {
@@ -142,7 +142,7 @@ func storedInstances(o *entity.Object, name kmip.AttributeName) []instance {
 }
 
 // firstStored returns the first value of an attribute in Object.Attributes, or nil.
-func firstStored(o *entity.Object, name kmip.AttributeName) any {
+func firstStored(o *entity.KMIPObject, name kmip.AttributeName) any {
 	if all := storedInstances(o, name); len(all) > 0 {
 		return all[0].value
 	}

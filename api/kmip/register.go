@@ -37,7 +37,7 @@ func register(ctx context.Context, r *request, p *payloads.RegisterRequestPayloa
 }
 
 // materialOf returns the material of a managed object, and adds its description to o.
-func (r *request) materialOf(o *entity.Object, object kmip.Object) ([]byte, error) {
+func (r *request) materialOf(o *entity.KMIPObject, object kmip.Object) ([]byte, error) {
 	switch v := object.(type) {
 	case *kmip.SymmetricKey:
 		return r.keyMaterial(o, &v.KeyBlock)
@@ -62,7 +62,7 @@ func (r *request) materialOf(o *entity.Object, object kmip.Object) ([]byte, erro
 	}
 }
 
-func (r *request) keyMaterial(o *entity.Object, block *kmip.KeyBlock) ([]byte, error) {
+func (r *request) keyMaterial(o *entity.KMIPObject, block *kmip.KeyBlock) ([]byte, error) {
 	if block.KeyValue == nil {
 		return nil, invalidField("the Key Block has no Key Value; objects without key material are not supported")
 	}
@@ -95,7 +95,7 @@ func (r *request) keyMaterial(o *entity.Object, block *kmip.KeyBlock) ([]byte, e
 func differ[V ~uint32](a, b V) bool { return a != 0 && b != 0 && a != b }
 
 // describeCertificate sets the attributes that the server derives from a certificate. It does not validate it.
-func describeCertificate(o *entity.Object, der []byte) {
+func describeCertificate(o *entity.KMIPObject, der []byte) {
 	store(o, kmip.AttributeNameCertificateLength, instance{value: int32(len(der))}) // #nosec G115 -- bounded by the request size
 	c, err := x509.ParseCertificate(der)
 	if err != nil {

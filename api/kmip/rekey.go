@@ -20,7 +20,7 @@ func rekey(ctx context.Context, r *request, p *payloads.RekeyRequestPayload) (an
 	}
 	// Load and validate the attributes first, because the engine may edit the draft repeatedly.
 	var lists [][]kmip.Attribute
-	given := entity.Object{ObjectMaterial: entity.ObjectMaterial{Type: entity.ObjectSymmetricKey}}
+	given := entity.KMIPObject{ObjectMaterial: entity.ObjectMaterial{Type: entity.ObjectSymmetricKey}}
 	err = r.eachList(ctx, p.TemplateAttribute, func(list []kmip.Attribute, version kmip.ProtocolVersion) error {
 		lists = append(lists, list)
 		return apply(&given, list, version)
@@ -32,7 +32,7 @@ func rekey(ctx context.Context, r *request, p *payloads.RekeyRequestPayload) (an
 		return nil, invalidMessage("the request has both an Offset and a date that the Offset determines; omit one of them")
 	}
 	id, err = r.engine.RekeyObject(ctx, r.call, id, kmipobjects.Rekey{
-		Offset: p.Offset, Edit: func(o *entity.Object) error { return applyToInherited(o, lists) },
+		Offset: p.Offset, Edit: func(o *entity.KMIPObject) error { return applyToInherited(o, lists) },
 	})
 	if err != nil {
 		return nil, err
@@ -47,14 +47,14 @@ var originAttributes = []kmip.AttributeName{
 }
 
 // applyToInherited sets the attributes of a replacement key. It does not repeat an instance that the key has inherited.
-func applyToInherited(o *entity.Object, lists [][]kmip.Attribute) error {
+func applyToInherited(o *entity.KMIPObject, lists [][]kmip.Attribute) error {
 	o.Attributes = slices.DeleteFunc(o.Attributes, func(a entity.ObjectAttribute) bool {
 		return slices.Contains(originAttributes, kmip.AttributeName(a.Name))
 	})
 	inherited := func(given kmip.Attribute) bool {
 		a, _ := attributeNamed(given.AttributeName, latestVersion)
 		encoded := encodeValue(given.AttributeValue)
-		return a.multiple && a.anyInstance(func(v any) bool { return bytes.Equal(encodeValue(v), encoded) })(kmipobjects.Object{Object: o})
+		return a.multiple && a.anyInstance(func(v any) bool { return bytes.Equal(encodeValue(v), encoded) })(kmipobjects.Object{KMIPObject: o})
 	}
 	for _, list := range lists {
 		if err := apply(o, slices.DeleteFunc(slices.Clone(list), inherited), latestVersion); err != nil {

@@ -26,8 +26,8 @@ type template struct{ Attribute []kmip.Attribute }
 
 // draft returns a new object with the attributes of the given structures, which may be nil. For an attribute with a
 // single instance, later structures take precedence, and explicit attributes take precedence over templates.
-func (r *request) draft(ctx context.Context, t kmip.ObjectType, sources ...*kmip.TemplateAttribute) (entity.Object, error) {
-	o := entity.Object{ObjectMaterial: entity.ObjectMaterial{Type: entity.ObjectType(t)}}
+func (r *request) draft(ctx context.Context, t kmip.ObjectType, sources ...*kmip.TemplateAttribute) (entity.KMIPObject, error) {
+	o := entity.KMIPObject{ObjectMaterial: entity.ObjectMaterial{Type: entity.ObjectType(t)}}
 	for _, source := range sources {
 		err := r.eachList(ctx, source, func(list []kmip.Attribute, version kmip.ProtocolVersion) error { return apply(&o, list, version) })
 		if err != nil {
@@ -61,7 +61,7 @@ func (r *request) eachList(
 }
 
 // apply sets the initial attributes of a new object.
-func apply(o *entity.Object, list []kmip.Attribute, version kmip.ProtocolVersion) error {
+func apply(o *entity.KMIPObject, list []kmip.Attribute, version kmip.ProtocolVersion) error {
 	if len(list)+len(o.Attributes) > maxRequestAttributes {
 		return invalidField("the object has too many attributes; use at most %d", entity.MaxObjectAttributes)
 	}
@@ -103,7 +103,7 @@ func (r *request) loadTemplate(ctx context.Context, name string) ([]kmip.Attribu
 }
 
 // prepareTemplate returns the material of a new template. As in KMIP 1.0, a Name inside it names the template itself.
-func (r *request) prepareTemplate(o *entity.Object, list []kmip.Attribute) ([]byte, error) {
+func (r *request) prepareTemplate(o *entity.KMIPObject, list []kmip.Attribute) ([]byte, error) {
 	var names []kmip.Attribute
 	for _, given := range list {
 		if _, err := writableAttribute(given.AttributeName, r.version, initial); err != nil {

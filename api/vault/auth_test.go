@@ -96,7 +96,7 @@ func TestTokenRenewal(t *testing.T) {
 	f.do("PUT", renewSelf, "").want(403)
 
 	f.Clock.Advance(2 * time.Hour)
-	f.Check(f.Engine.RunDuties(t.Context()))
+	f.Check(f.Engine.RunTasks(t.Context()))
 	if f.State.View().OpaqueToken(record.Hash) != nil {
 		t.Error("the expired token was not purged")
 	}

@@ -58,10 +58,10 @@ func pilotBackup(t *testing.T, token *hsm.Token, wrapping []byte, names ...strin
 			blob = append(keys.NewResident(), make([]byte, 8)...)
 		}
 		v := keys.Version{
-			ID: keys.NewID("macs", [8]byte{byte(i)}), Tenant: enginetest.TenantID, Context: "macs", Object: name, Number: 1,
+			ID: keys.NewID("macs", [8]byte{byte(i)}), Tenant: enginetest.TenantID, Context: "macs", KeyName: name, Number: 1,
 			State: keys.Active, Algorithm: algs.HMACSHA256, Wrapped: blob, CreatedAt: enginetest.Start,
 		}
-		n.Apply(command.CreateKey{Version: v, Object: keys.Object{
+		n.Apply(command.CreateKey{Version: v, NamedKey: keys.NamedKey{
 			Tenant: v.Tenant, Name: name, Context: v.Context, Purpose: keys.PurposeMAC, Algorithm: v.Algorithm,
 			Protection: keys.HSM, ActiveKey: v.ID, Versions: 1, CreatedAt: v.CreatedAt,
 		}})

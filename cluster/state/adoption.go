@@ -11,7 +11,7 @@ import (
 )
 
 // checkAdoption validates a new version of a named key if either of them is adopted.
-func checkAdoption(txn *memdb.Txn, o *keys.Object, v *keys.Version) command.Outcome {
+func checkAdoption(txn *memdb.Txn, o *keys.NamedKey, v *keys.Version) command.Outcome {
 	if !o.Adopted && !v.Adopted() {
 		return accepted
 	}
@@ -37,7 +37,7 @@ func (v *View) HSMOnlyVersions() (list []keys.TenantVersion) {
 		list = append(list, keys.TenantVersion{TenantName: name, Version: k})
 	}
 	slices.SortFunc(list, func(a, b keys.TenantVersion) int {
-		return cmp.Or(cmp.Compare(a.TenantName, b.TenantName), cmp.Compare(a.Version.Object, b.Version.Object),
+		return cmp.Or(cmp.Compare(a.TenantName, b.TenantName), cmp.Compare(a.Version.KeyName, b.Version.KeyName),
 			cmp.Compare(a.Version.Number, b.Version.Number))
 	})
 	return list

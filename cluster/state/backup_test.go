@@ -170,7 +170,7 @@ func TestRehearsalFinds(t *testing.T) {
 			drop(txn, tableContexts, first[entity.Context](txn, tableContexts, indexID, "ten-a", statetest.Orchard))
 		}, "is granted context orchard"},
 		"key": {func(txn *memdb.Txn) {
-			drop(txn, tableObjects, first[keys.Object](txn, tableObjects, indexID, "ten-a", statetest.Press))
+			drop(txn, tableNamedKeys, first[keys.NamedKey](txn, tableNamedKeys, indexID, "ten-a", statetest.Press))
 		}, "belongs to key press"},
 		"application": {func(txn *memdb.Txn) {
 			drop(txn, tableApplications, first[entity.Application](txn, tableApplications, indexID, statetest.AppID("ten-a")))

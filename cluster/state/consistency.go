@@ -100,7 +100,7 @@ func (c *consistencyChecker) requireTenant(id, what string) *TenantView {
 
 func (c *consistencyChecker) checkSecret(s *entity.Secret) {
 	store, v := secretStoreOf(c.view.txn, s.Tenant, s.Store), secretVersionOf(c.view.txn, s.SecretRef, 1)
-	switch o := s.Object; {
+	switch o := s.KMIP; {
 	case store == nil:
 		c.problem("secret %s belongs to a store that does not exist", s.Name())
 	case store.KMIP != (o != nil):
@@ -130,13 +130,13 @@ func (c *consistencyChecker) checkContext(r *entity.Context) {
 	c.checkVersions("context "+r.Name, r.ActiveKey, r.Versions, r.Reserved, t.ContextVersions(r.Name))
 }
 
-func (c *consistencyChecker) checkNamedKey(r *keys.Object) {
+func (c *consistencyChecker) checkNamedKey(r *keys.NamedKey) {
 	c.checkValid(r.Validate())
 	t := c.requireTenant(r.Tenant, "key "+r.Name)
 	if t.Context(r.Context) == nil {
 		c.problem("key %s of tenant %s is in context %s, which does not exist", r.Name, r.Tenant, r.Context)
 	}
-	c.checkVersions("key "+r.Name, r.ActiveKey, r.Versions, r.Reserved, t.ObjectVersions(r.Name))
+	c.checkVersions("key "+r.Name, r.ActiveKey, r.Versions, r.Reserved, t.NamedKeyVersions(r.Name))
 }
 
 // checkVersions verifies that the active version of a context or named key exists, and that there is a version for
@@ -172,8 +172,8 @@ func (c *consistencyChecker) checkVersion(v *keys.Version) {
 	if t.Context(v.Context) == nil {
 		c.problem("key version %s belongs to context %s, which does not exist", v.ID, v.Context)
 	}
-	if v.Object != "" && t.Object(v.Object) == nil {
-		c.problem("key version %s belongs to key %s, which does not exist", v.ID, v.Object)
+	if v.KeyName != "" && t.NamedKey(v.KeyName) == nil {
+		c.problem("key version %s belongs to key %s, which does not exist", v.ID, v.KeyName)
 	}
 }
 

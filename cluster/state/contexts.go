@@ -150,8 +150,8 @@ func checkUnreferenced(txn *memdb.Txn, c *entity.Context) command.Outcome {
 // named keys.
 func dropContext(txn *memdb.Txn, c *entity.Context, versions []*keys.Version) {
 	dropVersions(txn, versions)
-	for _, o := range (&View{txn: txn}).Tenant(c.Tenant).ObjectsInContext(c.Name) {
-		drop(txn, tableObjects, o)
+	for _, o := range (&View{txn: txn}).Tenant(c.Tenant).NamedKeysInContext(c.Name) {
+		drop(txn, tableNamedKeys, o)
 	}
 	drop(txn, tableContexts, c)
 }
@@ -212,16 +212,16 @@ func checkNewVersion(txn *memdb.Txn, ctx *entity.Context, v *keys.Version, numbe
 	return accepted
 }
 
-// checkNewActiveVersion validates a new active key version. The "object" argument identifies the named key that owns
+// checkNewActiveVersion validates a new active key version. The "keyName" argument identifies the named key that owns
 // the version. It is empty if the context itself owns the version.
 func checkNewActiveVersion(
-	txn *memdb.Txn, v *keys.Version, tenant, context, object string, algorithm algs.Name, number uint32,
+	txn *memdb.Txn, v *keys.Version, tenant, context, keyName string, algorithm algs.Name, number uint32,
 ) command.Outcome {
 	if err := v.Validate(); err != nil {
 		return rejection(fault.Malformed, "the key version is not valid")
 	}
 	switch {
-	case v.Tenant != tenant || v.Context != context || v.Object != object || !strings.HasPrefix(v.ID, keys.IDPrefix(context)):
+	case v.Tenant != tenant || v.Context != context || v.KeyName != keyName || !strings.HasPrefix(v.ID, keys.IDPrefix(context)):
 		return rejection(fault.Malformed, "the key version belongs to something else")
 	case !validKey(v.Tenant):
 		return rejection(fault.Malformed, "the tenant has no valid id")
@@ -244,10 +244,10 @@ func checkNewActiveVersion(
 // reservedOf returns the highest reserved version number of the context or named key that v belongs to.
 func reservedOf(txn *memdb.Txn, v *keys.Version) uint32 {
 	tenant := (&View{txn: txn}).Tenant(v.Tenant)
-	if o := tenant.Object(v.Object); o != nil {
+	if o := tenant.NamedKey(v.KeyName); o != nil {
 		return o.Reserved
 	}
-	if c := tenant.Context(v.Context); c != nil && v.Object == "" {
+	if c := tenant.Context(v.Context); c != nil && v.KeyName == "" {
 		return c.Reserved
 	}
 	return 0

@@ -215,11 +215,11 @@ func TestDeleteContextWhenEmpty(t *testing.T) {
 	// The context of the same name in ten-b does not block the deletion.
 	mustApply(t, db, remove)
 	a, b := tenantA(db), NewView(db, 0).Tenant("ten-b")
-	if a.Context(statetest.Orchard) != nil || a.Object(statetest.Press) != nil || len(a.Versions()) != 2 || a.Usage(statetest.OrchardKey(1, 1)) != nil || a.Usage(statetest.OrchardKey(1, 3)) != nil {
+	if a.Context(statetest.Orchard) != nil || a.NamedKey(statetest.Press) != nil || len(a.Versions()) != 2 || a.Usage(statetest.OrchardKey(1, 1)) != nil || a.Usage(statetest.OrchardKey(1, 3)) != nil {
 		t.Fatal("something of the context stays")
 	}
-	if a.Context("orchard-two") == nil || a.Object("other") == nil || a.Usage(statetest.KeyID("orchard-two", 1)) == nil || b.Context(statetest.Orchard) == nil ||
-		b.Object(statetest.Press) == nil || len(b.Versions()) != 3 || b.Usage(statetest.OrchardKey(2, 1)) == nil {
+	if a.Context("orchard-two") == nil || a.NamedKey("other") == nil || a.Usage(statetest.KeyID("orchard-two", 1)) == nil || b.Context(statetest.Orchard) == nil ||
+		b.NamedKey(statetest.Press) == nil || len(b.Versions()) != 3 || b.Usage(statetest.OrchardKey(2, 1)) == nil {
 		t.Fatal("something of another context went")
 	}
 }

@@ -64,8 +64,8 @@ func intruderCertificate(application string, n byte) command.SetApplicationKey {
 	}
 }
 
-func containIntruder(deleted bool) command.ContainPerson {
-	return command.ContainPerson{Tenant: "ten-a", User: intruder, NotBefore: 100, Keys: true, Deleted: deleted}
+func containIntruder(deleted bool) command.ContainUser {
+	return command.ContainUser{Tenant: "ten-a", User: intruder, NotBefore: 100, Keys: true, Deleted: deleted}
 }
 
 func TestRestoreRevivesNoRevokedCertificate(t *testing.T) {
@@ -124,7 +124,7 @@ func TestCredentialsFromVersion4HaveAnUnknownIssuer(t *testing.T) {
 	if !slices.Equal(unknown, []*credential.Kind{credential.RefreshToken, credential.Certificate, credential.SigningKey}) {
 		t.Errorf("%d kinds have an unknown issuer, want refresh tokens, signing keys and certificates", len(unknown))
 	}
-	mustApply(t, db, command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), NotBefore: 100, Keys: true})
+	mustApply(t, db, command.ContainUser{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), NotBefore: 100, Keys: true})
 	if a := tenantA(db).Application(appA); len(a.PublicKey)+len(a.Certificate) > 0 {
 		t.Error("a response for the application's creator left a key with an unknown issuer")
 	}
@@ -144,7 +144,7 @@ func TestDeletedUsers(t *testing.T) {
 		t.Error("the latest deleted user did not replace the oldest")
 	}
 	mustApply(t, db, statetest.NewTenant("ten-b"))
-	foreign := command.ContainPerson{Tenant: "ten-b", User: statetest.UserID("ten-a", 4), Deleted: true}
+	foreign := command.ContainUser{Tenant: "ten-b", User: statetest.UserID("ten-a", 4), Deleted: true}
 	for _, out := range applyAll(t, db, foreign, containIntruder(false)) {
 		if out.Refused != fault.NotFound {
 			t.Errorf("got %+v, want a missing user", out)
@@ -159,7 +159,7 @@ func TestRestoreOfDeletedUserRevivesNoRevokedPassword(t *testing.T) {
 		password, passkey bool
 	}{
 		"only deleted":     {[]command.Command{deletion}, true, true},
-		"incident first":   {[]command.Command{command.ContainPerson{Tenant: "ten-a", User: intruder}, deletion}, false, false},
+		"incident first":   {[]command.Command{command.ContainUser{Tenant: "ten-a", User: intruder}, deletion}, false, false},
 		"incident later":   {[]command.Command{deletion, containIntruder(true)}, false, false},
 		"password changed": {[]command.Command{command.SetPassword{Tenant: "ten-a", User: intruder, Password: "new"}, deletion}, false, true},
 		"passkey removed":  {[]command.Command{command.RemovePasskey{Tenant: "ten-a", User: intruder, Passkey: "phone"}, deletion}, true, false},

@@ -45,7 +45,7 @@ func markedDeleted(txn *memdb.Txn, tenant, id string) bool {
 // A context or named key always gets one, like its versions, because another site may have only other versions of it.
 func markIfUnseen(txn *memdb.Txn, t *table, record any) {
 	h := historyOf(txn)
-	if h != nil && (!h.saw(t.stampsOf(record).Born) || t.name == tableContexts || t.name == tableObjects) {
+	if h != nil && (!h.saw(t.stampsOf(record).Born) || t.name == tableContexts || t.name == tableNamedKeys) {
 		put(txn, tableDeleted, &deletedRecord{Tenant: t.tenantOf(record), Version: tombstoneID(t, record)})
 	}
 }

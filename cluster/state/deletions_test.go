@@ -75,7 +75,7 @@ func TestInvariant06RestoreKeepsDeletedKeysDestroyed(t *testing.T) {
 		"context name reused": {again},
 		"key name reused": {
 			statetest.NewContext("ten-a", "other", statetest.KeyID("other", 1)),
-			statetest.Changed(statetest.NewKey("ten-a", "other", statetest.Press, newNamed), func(c *command.CreateKey) { c.Object.CreatedAt++ }),
+			statetest.Changed(statetest.NewKey("ten-a", "other", statetest.Press, newNamed), func(c *command.CreateKey) { c.NamedKey.CreatedAt++ }),
 		},
 		"imported again": {
 			again,
@@ -118,8 +118,8 @@ func TestInvariant06RestoreKeepsDeletedKeysDestroyed(t *testing.T) {
 				if c := now.Context(statetest.Orchard); c != nil && after.Context(c.Name) != c {
 					t.Errorf("the newer context became %+v", after.Context(c.Name))
 				}
-				if o := now.Object(statetest.Press); o != nil && after.Object(o.Name) != o {
-					t.Errorf("the newer named key became %+v", after.Object(o.Name))
+				if o := now.NamedKey(statetest.Press); o != nil && after.NamedKey(o.Name) != o {
+					t.Errorf("the newer named key became %+v", after.NamedKey(o.Name))
 				}
 			})
 		}

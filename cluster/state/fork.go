@@ -52,7 +52,7 @@ func (f *fork) chargeVersion(v *keys.Version) {
 	c := f.from.Tenant(v.Tenant).Context(v.Context)
 	selectable := v.State == keys.Deactivated && v.TransitFormat && v.Leased > 0 && f.from.Cluster().Since5() // by key_version
 	if (v.State == keys.Active || v.State == keys.Suspended || selectable) &&
-		(v.Leased > 0 || v.Object == "" && c != nil && c.CountsMessages()) {
+		(v.Leased > 0 || v.KeyName == "" && c != nil && c.CountsMessages()) {
 		v.Leased = charge(v.Leased)
 	}
 }
@@ -76,8 +76,8 @@ func forkHistory(txn *memdb.Txn, before *history, id uint64, at int64) {
 	}
 }
 
-// forkOnce ignores a history that the state has seen, because starting it again would reuse its stamps.
-func forkOnce(txn *memdb.Txn, c command.StartHistory) command.Outcome {
+// startHistory ignores a history that the state has seen, because starting it again would reuse its stamps.
+func startHistory(txn *memdb.Txn, c command.StartHistory) command.Outcome {
 	before := historyOf(txn)
 	if before == nil || c.History == 0 || c.At <= 0 {
 		return rejection(fault.Malformed, "a new history needs an ID, a time and cluster protocol version 5")

@@ -101,7 +101,7 @@ func TestGuardedApplies(t *testing.T) {
 		statetest.ByOwner(command.CancelApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, User: statetest.UserID("ten-a", 1), At: 60}),
 	)
 	v := NewView(db, 0)
-	if !v.Tenant("ten-a").Object(statetest.Press).Disabled || !v.Tenant("ten-b").Object(statetest.Press).Disabled {
+	if !v.Tenant("ten-a").NamedKey(statetest.Press).Disabled || !v.Tenant("ten-b").NamedKey(statetest.Press).Disabled {
 		t.Fatal("a guarded command did nothing")
 	}
 	// The guard accepts any revision that matches the user record.
@@ -109,7 +109,7 @@ func TestGuardedApplies(t *testing.T) {
 		command.SetUserRoles{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Roles: []entity.Role{entity.Owner}},
 		statetest.ByOwner(command.SetKeyDisabled{Tenant: "ten-a", Name: statetest.Press}, func(g *command.Guarded) { g.Revision = 1 }),
 	)
-	if NewView(db, 0).Tenant("ten-a").Object(statetest.Press).Disabled {
+	if NewView(db, 0).Tenant("ten-a").NamedKey(statetest.Press).Disabled {
 		t.Fatal("a guarded command of a changed user did nothing")
 	}
 }
@@ -151,7 +151,7 @@ func TestChangesPermissions(t *testing.T) {
 		command.RequestClusterSettings{},
 		command.SetStandby{}, command.BeginRestore{}, command.FinishRestore{},
 		command.DeleteOrphanedKey{}, command.ConfirmKeyDeletions{},
-		command.PrepareAuthority{}, command.UseAuthority{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.CoverDisk{},
+		command.PrepareAuthority{}, command.UseAuthority{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.RecordDiskGeneration{},
 	} {
 		harmless[reflect.TypeOf(c)] = true
 	}

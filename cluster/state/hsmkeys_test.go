@@ -15,7 +15,7 @@ import (
 // hsmKey returns the command that creates HSM-protected key number n with the given blob.
 func hsmKey(n int, blob []byte) command.CreateKey {
 	c := statetest.NewKey("ten-a", "hsm", "hsm-"+string(rune('a'+n)), statetest.KeyID("hsm", n))
-	c.Object.Protection, c.Version.Sealed, c.Version.Wrapped = keys.HSM, nil, blob
+	c.NamedKey.Protection, c.Version.Sealed, c.Version.Wrapped = keys.HSM, nil, blob
 	return c
 }
 
@@ -87,7 +87,7 @@ func TestKeyDeletionsFollowDestruction(t *testing.T) {
 	mustApply(t, db, hsmKey(2, twice), hsmKey(3, twice))
 	edit(db, func(txn *memdb.Txn) {
 		c := hsmKey(4, adoptedBlob)
-		put(txn, tableObjects, &c.Object)
+		put(txn, tableNamedKeys, &c.NamedKey)
 		put(txn, tableVersions, &c.Version)
 	})
 	backup := takeBackup(t, db)

@@ -52,7 +52,7 @@ func containApplication(txn *memdb.Txn, c command.ContainApplication) command.Ou
 	})
 }
 
-func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
+func containUser(txn *memdb.Txn, c command.ContainUser) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	heir := userOf(txn, c.Tenant, c.Heir)
 	var deleted *entity.DeletedUser

@@ -132,10 +132,10 @@ func TestRevokeAccessToken(t *testing.T) {
 	}
 }
 
-func TestContainPersonHandsOver(t *testing.T) {
+func TestContainUserHandsOver(t *testing.T) {
 	db := finalizedWorld(t)
 	one, three := statetest.UserID("ten-a", 1), statetest.UserID("ten-a", 3)
-	mustApply(t, db, command.ContainPerson{Tenant: "ten-a", User: one, Left: true, NotBefore: 300, Heir: three})
+	mustApply(t, db, command.ContainUser{Tenant: "ten-a", User: one, Left: true, NotBefore: 300, Heir: three})
 	a, u := NewView(db, 0).Application(statetest.AppID("ten-a")), tenantA(db).User(one)
 	if a.CreatedBy != three || a.NotBefore != 300 || NewView(db, 0).RefreshFamily(statetest.FamilyID("ten-a")) != nil {
 		t.Fatalf("%+v", a)
@@ -144,9 +144,9 @@ func TestContainPersonHandsOver(t *testing.T) {
 		t.Fatalf("%+v", u)
 	}
 	assertRejections(t, map[string]rejectionCase{
-		"unknown":    {command.ContainPerson{Tenant: "ten-a", User: "none"}, fault.NotFound, "does not exist", nil},
-		"last owner": {command.ContainPerson{Tenant: "ten-a", User: one}, fault.Conflict, "no owner left", []command.Command{deletionOf(2)}},
-		"to himself": {command.ContainPerson{Tenant: "ten-a", User: one, Heir: one}, fault.Conflict, "the same person", nil},
-		"to nobody":  {command.ContainPerson{Tenant: "ten-a", User: one, Heir: "none"}, fault.Conflict, "no enabled user", nil},
+		"unknown":    {command.ContainUser{Tenant: "ten-a", User: "none"}, fault.NotFound, "does not exist", nil},
+		"last owner": {command.ContainUser{Tenant: "ten-a", User: one}, fault.Conflict, "no owner left", []command.Command{deletionOf(2)}},
+		"to himself": {command.ContainUser{Tenant: "ten-a", User: one, Heir: one}, fault.Conflict, "the same person", nil},
+		"to nobody":  {command.ContainUser{Tenant: "ten-a", User: one, Heir: "none"}, fault.Conflict, "no enabled user", nil},
 	})
 }

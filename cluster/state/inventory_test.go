@@ -22,7 +22,7 @@ func TestKeyInventoryCoversEveryKind(t *testing.T) {
 		missing int
 	}{
 		{tableVersions, &keys.Version{ID: "a", Tenant: "t", Context: "c", State: keys.Active}, 1},
-		{tableVersions, &keys.Version{ID: "b", Tenant: "t", Context: "c", Object: "named", State: keys.Active}, 1},
+		{tableVersions, &keys.Version{ID: "b", Tenant: "t", Context: "c", KeyName: "named", State: keys.Active}, 1},
 		{tableVersions, &keys.Version{ID: "a", Tenant: "t", Context: "c", State: keys.Destroyed}, 0},
 		{tableMasters, &keys.LegacyMaster{Number: 1, Tenant: "t", Wrapped: make([]byte, 40)}, 1},
 		{tableLegacy, &keys.LegacyKey{Tenant: "t", KeyID: "1", Context: "c", Master: 1}, 1},

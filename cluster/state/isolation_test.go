@@ -74,8 +74,8 @@ func TestTenantViewIsolates(t *testing.T) {
 // keys.
 func TestVersionsByOwner(t *testing.T) {
 	a := tenantA(world(t))
-	if len(a.Versions()) != 3 || len(a.ContextVersions(statetest.Orchard)) != 2 || len(a.ObjectVersions(statetest.Press)) != 1 {
-		t.Fatalf("%d, %d, %d", len(a.Versions()), len(a.ContextVersions(statetest.Orchard)), len(a.ObjectVersions(statetest.Press)))
+	if len(a.Versions()) != 3 || len(a.ContextVersions(statetest.Orchard)) != 2 || len(a.NamedKeyVersions(statetest.Press)) != 1 {
+		t.Fatalf("%d, %d, %d", len(a.Versions()), len(a.ContextVersions(statetest.Orchard)), len(a.NamedKeyVersions(statetest.Press)))
 	}
 }
 

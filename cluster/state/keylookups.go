@@ -59,7 +59,7 @@ func (t *TenantView) ResidentCount() int {
 func (t *TenantView) AdoptedVersions() []*keys.Version {
 	list := all[keys.Version](t.view.txn, tableVersions, indexHSMOnly, "adopted", t.id)
 	slices.SortStableFunc(list, func(a, b *keys.Version) int {
-		return cmp.Or(cmp.Compare(a.Context, b.Context), cmp.Compare(a.Object, b.Object), cmp.Compare(a.Number, b.Number))
+		return cmp.Or(cmp.Compare(a.Context, b.Context), cmp.Compare(a.KeyName, b.KeyName), cmp.Compare(a.Number, b.Number))
 	})
 	return list
 }
@@ -69,33 +69,33 @@ func (t *TenantView) VersionsInContext(name string) iter.Seq[*keys.Version] {
 	return scan[keys.Version](t.view.txn, tableVersions, indexContext, entity.Span{}, t.id, name)
 }
 
-// objectContextKey omits the named key of a transit key, which has the name of its context.
-func objectContextKey(o *keys.Object) []string {
+// namedKeyContextKey omits the named key of a transit key, which has the name of its context.
+func namedKeyContextKey(o *keys.NamedKey) []string {
 	if o.Name == o.Context {
 		return notIndexed
 	}
 	return []string{o.Tenant, o.Context}
 }
 
-// ObjectsInContext returns the named keys in a context, in order of name.
-func (t *TenantView) ObjectsInContext(name string) []*keys.Object {
-	list := all[keys.Object](t.view.txn, tableObjects, indexContext, t.id, name)
-	if o := t.Object(name); o != nil && o.Context == name {
+// NamedKeysInContext returns the named keys in a context, in order of name.
+func (t *TenantView) NamedKeysInContext(name string) []*keys.NamedKey {
+	list := all[keys.NamedKey](t.view.txn, tableNamedKeys, indexContext, t.id, name)
+	if o := t.NamedKey(name); o != nil && o.Context == name {
 		list = append(list, o)
-		slices.SortFunc(list, func(a, b *keys.Object) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortFunc(list, func(a, b *keys.NamedKey) int { return cmp.Compare(a.Name, b.Name) })
 	}
 	return list
 }
 
-// ObjectNamesInContext returns the first names of ObjectsInContext and its length, without visiting the other keys.
-func (t *TenantView) ObjectNamesInContext(name string, limit int) (names []string, total int) {
-	total = countKeys(t.view.txn, tableObjects, indexContext, "", t.id, name)
-	for o := range scanTenant[keys.Object](t.view.txn, tableObjects, indexContext, t.id, name) {
+// KeyNamesInContext returns the first names of NamedKeysInContext and its length, without visiting the other keys.
+func (t *TenantView) KeyNamesInContext(name string, limit int) (names []string, total int) {
+	total = countKeys(t.view.txn, tableNamedKeys, indexContext, "", t.id, name)
+	for o := range scanTenant[keys.NamedKey](t.view.txn, tableNamedKeys, indexContext, t.id, name) {
 		if names = append(names, o.Name); len(names) >= limit {
 			break
 		}
 	}
-	if o := t.Object(name); o != nil && o.Context == name {
+	if o := t.NamedKey(name); o != nil && o.Context == name {
 		names, total = append(names, name), total+1
 		slices.Sort(names)
 	}
@@ -147,27 +147,27 @@ func (t *TenantView) ContextsGrantedTo(a *entity.Application, s entity.Span) ite
 	}
 }
 
-// maxSortedObjects limits the named keys that ObjectCandidates sorts, because it does so for each page of a list.
-const maxSortedObjects = 1000
+// maxSortedNamedKeys limits the named keys that NamedKeyCandidates sorts, because it does so for each page of a list.
+const maxSortedNamedKeys = 1000
 
-// ObjectCandidates is like ObjectsIn, but may omit the named keys that an application's grants do not cover.
-func (t *TenantView) ObjectCandidates(a *entity.Application, s entity.Span) iter.Seq[*keys.Object] {
-	var list []*keys.Object
-	count := func(index, start string) int { return countKeys(t.view.txn, tableObjects, index, start, t.id) }
+// NamedKeyCandidates is like NamedKeysIn, but may omit the named keys that an application's grants do not cover.
+func (t *TenantView) NamedKeyCandidates(a *entity.Application, s entity.Span) iter.Seq[*keys.NamedKey] {
+	var list []*keys.NamedKey
+	count := func(index, start string) int { return countKeys(t.view.txn, tableNamedKeys, index, start, t.id) }
 	for _, start := range grantedRanges(a, "") {
-		if len(list)+count(indexContext, start)+count(indexID, start) > maxSortedObjects {
-			return t.ObjectsIn(s)
+		if len(list)+count(indexContext, start)+count(indexID, start) > maxSortedNamedKeys {
+			return t.NamedKeysIn(s)
 		}
 		if name, exact := strings.CutSuffix(start, "\x00"); exact {
-			list = append(list, t.ObjectsInContext(name)...)
+			list = append(list, t.NamedKeysInContext(name)...)
 			continue
 		}
-		for _, index := range []string{indexContext, indexID} { // see objectContextKey
-			list = slices.AppendSeq(list, scan[keys.Object](t.view.txn, tableObjects, index, entity.Span{Prefix: start}, t.id))
+		for _, index := range []string{indexContext, indexID} { // see namedKeyContextKey
+			list = slices.AppendSeq(list, scan[keys.NamedKey](t.view.txn, tableNamedKeys, index, entity.Span{Prefix: start}, t.id))
 		}
 	}
-	list = slices.DeleteFunc(list, func(o *keys.Object) bool { return o.Name <= s.After || !strings.HasPrefix(o.Name, s.Prefix) })
-	slices.SortFunc(list, func(a, b *keys.Object) int { return cmp.Compare(a.Name, b.Name) })
+	list = slices.DeleteFunc(list, func(o *keys.NamedKey) bool { return o.Name <= s.After || !strings.HasPrefix(o.Name, s.Prefix) })
+	slices.SortFunc(list, func(a, b *keys.NamedKey) int { return cmp.Compare(a.Name, b.Name) })
 	return slices.Values(slices.Compact(list))
 }
 

@@ -12,11 +12,11 @@ import (
 )
 
 func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
-	o, v := c.Object, c.Version
+	o, v := c.NamedKey, c.Version
 	if o.Validate() != nil || tooLongBeforeVersion3(txn, o.Description) || !since4(txn) && !entity.ValidPlainName(o.Name) {
 		return rejection(fault.Malformed, "the key is not valid")
 	}
-	if out := checkNewObjectVersion(txn, &o, &v, 1); out.Refused != 0 {
+	if out := checkNewNamedKeyVersion(txn, &o, &v, 1); out.Refused != 0 {
 		return out
 	}
 	switch {
@@ -24,22 +24,22 @@ func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
 		return rejection(fault.Malformed, "the key does not name its first version, closes it, or begins disabled")
 	case first[entity.Context](txn, tableContexts, indexID, o.Tenant, o.Context) == nil:
 		return rejection(fault.NotFound, "the context does not exist")
-	case first[keys.Object](txn, tableObjects, indexID, o.Tenant, o.Name) != nil:
+	case first[keys.NamedKey](txn, tableNamedKeys, indexID, o.Tenant, o.Name) != nil:
 		return rejection(fault.Conflict, "a key with this name exists already")
 	}
-	if out := checkQuota(txn, tableObjects, o.Tenant, ""); out.Refused != 0 {
+	if out := checkQuota(txn, tableNamedKeys, o.Tenant, ""); out.Refused != 0 {
 		return out
 	}
 	if out := consumeImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
 		return out
 	}
-	put(txn, tableObjects, &o)
+	put(txn, tableNamedKeys, &o)
 	put(txn, tableVersions, &v)
 	return accepted
 }
 
-// checkNewObjectVersion validates a version that is about to become a named key's active version.
-func checkNewObjectVersion(txn *memdb.Txn, o *keys.Object, v *keys.Version, number uint32) command.Outcome {
+// checkNewNamedKeyVersion validates a version that is about to become a named key's active version.
+func checkNewNamedKeyVersion(txn *memdb.Txn, o *keys.NamedKey, v *keys.Version, number uint32) command.Outcome {
 	if out := checkNewActiveVersion(txn, v, o.Tenant, o.Context, o.Name, o.Algorithm, number); out.Refused != 0 {
 		return out
 	}
@@ -89,28 +89,28 @@ func pendingImport(txn *memdb.Txn, tenant, id string, protection keys.Protection
 
 func rotateKey(txn *memdb.Txn, c command.RotateKey) command.Outcome {
 	v := c.Version
-	o := first[keys.Object](txn, tableObjects, indexID, v.Tenant, v.Object)
+	o := first[keys.NamedKey](txn, tableNamedKeys, indexID, v.Tenant, v.KeyName)
 	if o == nil {
 		return rejection(fault.NotFound, "the key does not exist")
 	}
-	if out := checkNewObjectVersion(txn, o, &v, o.NextVersion()); out.Refused != 0 {
+	if out := checkNewNamedKeyVersion(txn, o, &v, o.NextVersion()); out.Refused != 0 {
 		return out
 	}
 	if out := consumeImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
 		return out
 	}
 	deactivate(txn, o.ActiveKey, v.CreatedAt)
-	replace(txn, tableObjects, o, func(n *keys.Object) { n.ActiveKey, n.Versions = v.ID, v.Number })
+	replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.ActiveKey, n.Versions = v.ID, v.Number })
 	put(txn, tableVersions, &v)
 	return accepted
 }
 
 func setKeyDisabled(txn *memdb.Txn, c command.SetKeyDisabled) command.Outcome {
-	o := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Name)
+	o := first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.Name)
 	if o == nil {
 		return rejection(fault.NotFound, "the key does not exist")
 	}
-	return replace(txn, tableObjects, o, func(n *keys.Object) { n.Disabled = c.Disabled })
+	return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.Disabled = c.Disabled })
 }
 
 // Limits on pending imports per tenant and per user. At the limit, a new import evicts an old one. Before protocol

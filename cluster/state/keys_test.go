@@ -33,7 +33,7 @@ func withMaster(change func(*keys.LegacyMaster)) command.ImportLegacy {
 }
 
 func objectRotation(number uint32, key int) command.RotateKey {
-	return command.RotateKey{Version: statetest.NewObjectVersion("ten-a", "apple", "seal", number, statetest.KeyID("apple", key))}
+	return command.RotateKey{Version: statetest.NewNamedKeyVersion("ten-a", "apple", "seal", number, statetest.KeyID("apple", key))}
 }
 
 func TestApplyRefusesKeys(t *testing.T) {
@@ -48,16 +48,16 @@ func TestApplyRefusesKeys(t *testing.T) {
 		"key: id of a context's": {statetest.NewKey("ten-a", "apple", "other", statetest.KeyID("apple", 3)), fault.Conflict},
 		"key: no context":        {statetest.NewKey("ten-a", "pear", "other", statetest.KeyID("pear", 30)), fault.NotFound},
 		"key: no tenant":         {statetest.NewKey("ten-z", "apple", "other", statetest.KeyID("apple", 30)), fault.NotFound},
-		"key: begins disabled":   {statetest.Changed(fresh, func(c *command.CreateKey) { c.Object.Disabled = true }), fault.Malformed},
-		"key: two versions":      {statetest.Changed(fresh, func(c *command.CreateKey) { c.Object.Versions = 2 }), fault.Malformed},
-		"key: other active":      {statetest.Changed(fresh, func(c *command.CreateKey) { c.Object.ActiveKey = statetest.KeyID("apple", 31) }), fault.Malformed},
+		"key: begins disabled":   {statetest.Changed(fresh, func(c *command.CreateKey) { c.NamedKey.Disabled = true }), fault.Malformed},
+		"key: two versions":      {statetest.Changed(fresh, func(c *command.CreateKey) { c.NamedKey.Versions = 2 }), fault.Malformed},
+		"key: other active":      {statetest.Changed(fresh, func(c *command.CreateKey) { c.NamedKey.ActiveKey = statetest.KeyID("apple", 31) }), fault.Malformed},
 		"key: bad name":          {statetest.NewKey("ten-a", "apple", "No", statetest.KeyID("apple", 30)), fault.Malformed},
-		"key: wrong purpose":     {statetest.Changed(fresh, func(c *command.CreateKey) { c.Object.Purpose = keys.PurposeMAC }), fault.Malformed},
+		"key: wrong purpose":     {statetest.Changed(fresh, func(c *command.CreateKey) { c.NamedKey.Purpose = keys.PurposeMAC }), fault.Malformed},
 		"key: other algorithm":   {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Algorithm = algs.ECDSAP256 }), fault.Malformed},
-		"key: other protection":  {statetest.Changed(fresh, func(c *command.CreateKey) { c.Object.Protection = keys.HSM }), fault.Malformed},
+		"key: other protection":  {statetest.Changed(fresh, func(c *command.CreateKey) { c.NamedKey.Protection = keys.HSM }), fault.Malformed},
 		"key: no material":       {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Sealed = nil }), fault.Malformed},
 		"key: other context":     {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Context = statetest.SecretContext }), fault.Malformed},
-		"key: other object":      {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Object = "seal" }), fault.Malformed},
+		"key: other object":      {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.KeyName = "seal" }), fault.Malformed},
 		"key: leased":            {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Leased = 1 }), fault.Malformed},
 		"key: number 2":          {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Number = 2 }), fault.Conflict},
 		"key: imported, no pair": {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Imported = true }), fault.Malformed},
@@ -65,15 +65,15 @@ func TestApplyRefusesKeys(t *testing.T) {
 		"key: unknown pair":      {statetest.Changed(statetest.Imported(fresh), func(c *command.CreateKey) { c.Import = statetest.ImportTwo }), fault.NotFound},
 		"key: expired pair":      {statetest.Changed(statetest.Imported(fresh), func(c *command.CreateKey) { c.Version.CreatedAt = 5001 }), fault.Conflict},
 		"key: pair of the token": {statetest.Changed(statetest.Imported(fresh), func(c *command.CreateKey) {
-			c.Object.Protection, c.Object.Algorithm, c.Version.Algorithm = keys.HSM, algs.ECDSAP256, algs.ECDSAP256
+			c.NamedKey.Protection, c.NamedKey.Algorithm, c.Version.Algorithm = keys.HSM, algs.ECDSAP256, algs.ECDSAP256
 			c.Version.Wrapped, c.Version.Sealed = c.Version.Sealed, nil
 		}), fault.Conflict},
 		"context: version of a key": {statetest.Changed(statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), func(c *command.CreateContext) {
-			c.Version.Object, c.Version.Sealed, c.Version.Salt = "seal", statetest.Fill(9, 1), nil
+			c.Version.KeyName, c.Version.Sealed, c.Version.Salt = "seal", statetest.Fill(9, 1), nil
 		}), fault.Malformed},
 		"rotate key: same number":   {objectRotation(1, 30), fault.Conflict},
 		"rotate key: too high":      {objectRotation(3, 30), fault.Conflict},
-		"rotate key: unknown":       {statetest.Changed(objectRotation(2, 30), func(c *command.RotateKey) { c.Version.Object = "none" }), fault.NotFound},
+		"rotate key: unknown":       {statetest.Changed(objectRotation(2, 30), func(c *command.RotateKey) { c.Version.KeyName = "none" }), fault.NotFound},
 		"rotate key: other tenant":  {statetest.Changed(objectRotation(2, 30), func(c *command.RotateKey) { c.Version.Tenant = "ten-b" }), fault.NotFound},
 		"rotate key: unknown pair":  {statetest.Changed(objectRotation(2, 30), func(c *command.RotateKey) { c.Import, c.Version.Imported = statetest.ImportTwo, true }), fault.NotFound},
 		"legacy: no tenant's id":    {command.ImportLegacy{}, fault.Malformed},
@@ -130,17 +130,17 @@ func TestKeysLiveAndRotate(t *testing.T) {
 	}
 	v := NewView(db, 0)
 	a, b := v.Tenant("ten-a"), v.Tenant("ten-b")
-	o := a.Object("seal")
-	if o == nil || !o.Disabled || o.Versions != 2 || o.ActiveKey != statetest.KeyID("apple", 21) || len(a.Objects()) != 1 {
+	o := a.NamedKey("seal")
+	if o == nil || !o.Disabled || o.Versions != 2 || o.ActiveKey != statetest.KeyID("apple", 21) || len(a.NamedKeys()) != 1 {
 		t.Fatalf("%+v", o)
 	}
 	if old := a.Version(statetest.KeyID("apple", 20)); old.State != keys.Deactivated || old.DeactivatedAt != 2000 {
 		t.Fatalf("the version before: %+v", old)
 	}
-	if len(a.ObjectVersions("seal")) != 2 || len(a.ObjectVersions("sea")) != 0 || len(a.ObjectVersions("apple")) != 0 {
+	if len(a.NamedKeyVersions("seal")) != 2 || len(a.NamedKeyVersions("sea")) != 0 || len(a.NamedKeyVersions("apple")) != 0 {
 		t.Fatal("the versions of the key are wrong")
 	}
-	if b.Object("seal") != nil || len(b.Objects()) != 0 || len(b.ObjectVersions("seal")) != 0 || b.Import(statetest.ImportOne) != nil ||
+	if b.NamedKey("seal") != nil || len(b.NamedKeys()) != 0 || len(b.NamedKeyVersions("seal")) != 0 || b.Import(statetest.ImportOne) != nil ||
 		b.LegacyKey(statetest.LegacyOne) != nil || b.LegacyMaster(1) != nil || len(b.LegacyMasters()) != 0 {
 		t.Fatal("a tenant finds what belongs to another")
 	}
@@ -293,7 +293,7 @@ func TestImportedKeysUsedBeforeTheyWereCounted(t *testing.T) {
 			for _, m := range NewView(db, 0).ActiveMembers() {
 				mustApply(t, db, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 3})
 			}
-			mustApply(t, db, statetest.ByOwner(command.FinaliseVersion{Version: 3}, func(g *command.Guarded) { g.At = upgraded }))
+			mustApply(t, db, statetest.ByOwner(command.FinalizeVersion{Version: 3}, func(g *command.Guarded) { g.At = upgraded }))
 			edit(db, func(txn *memdb.Txn) {
 				out := destroyLegacy(txn, command.DestroyLegacy{Tenant: "ten-a", Master: 1, At: c.at, Wait: wait, Reason: "over"})
 				if out.Refused != c.want {

@@ -41,9 +41,9 @@ func versionKind() recordKind[keys.Version] {
 		number: 4, name: tableVersions, recovery: versionRecovery(),
 		id: func(r *keys.Version) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[keys.Version]{
-			// r.Object is the name of a named key, or empty for a version of the context's own key.
+			// r.KeyName is the name of a named key, or empty for a version of the context's own key.
 			indexContext: {of: func(r *keys.Version) []string {
-				return []string{r.Tenant, r.Context, r.Object, numberKey(r.Number)}
+				return []string{r.Tenant, r.Context, r.KeyName, numberKey(r.Number)}
 			}},
 			indexLabel:       {optional: true, of: func(r *keys.Version) []string { return []string{hsmLabel(r)} }},
 			indexHSMOnly:     {optional: true, of: hsmOnlyKey},
@@ -67,13 +67,13 @@ func versionKind() recordKind[keys.Version] {
 	}
 }
 
-func namedKeyKind() recordKind[keys.Object] {
-	return recordKind[keys.Object]{
-		number: 9, name: tableObjects, recovery: namedKeyRecovery(),
-		id:             func(r *keys.Object) []string { return []string{r.Tenant, r.Name} },
-		indexes:        secondaryIndexes[keys.Object]{indexContext: {optional: true, of: objectContextKey}},
-		display:        func(r *keys.Object) (string, string) { return "key", r.Name },
-		owner:          func(r *keys.Object) (string, string) { return r.Tenant, "" },
+func namedKeyKind() recordKind[keys.NamedKey] {
+	return recordKind[keys.NamedKey]{
+		number: 9, name: tableNamedKeys, recovery: namedKeyRecovery(),
+		id:             func(r *keys.NamedKey) []string { return []string{r.Tenant, r.Name} },
+		indexes:        secondaryIndexes[keys.NamedKey]{indexContext: {optional: true, of: namedKeyContextKey}},
+		display:        func(r *keys.NamedKey) (string, string) { return "key", r.Name },
+		owner:          func(r *keys.NamedKey) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{noun: "keys"},
 		check:          (*consistencyChecker).checkNamedKey,

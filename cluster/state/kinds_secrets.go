@@ -48,7 +48,7 @@ func secretKind() recordKind[entity.Secret] {
 			indexErased:      {optional: true, of: erasedKey},
 		},
 		display: func(r *entity.Secret) (string, string) {
-			if r.Object != nil {
+			if r.KMIP != nil {
 				return "KMIP object", r.Name()
 			}
 			return "secret", r.Name()
@@ -88,7 +88,7 @@ func secretVersionKind() recordKind[entity.SecretVersion] {
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{count: countSecretVersion},
 		check: func(c *consistencyChecker, r *entity.SecretVersion) {
-			if s := secretOf(c.view.txn, r.SecretRef); s == nil || r.Number > s.Versions || r.KMIP != (s.Object != nil) {
+			if s := secretOf(c.view.txn, r.SecretRef); s == nil || r.Number > s.Versions || r.KMIP != (s.KMIP != nil) {
 				c.problem("version %d of secret %s is unknown to its secret", r.Number, r.Name())
 			}
 		},

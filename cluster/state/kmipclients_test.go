@@ -39,7 +39,7 @@ func afterVersion4(t *testing.T, commands ...command.Command) (list []command.Co
 	for _, m := range NewView(world(t), 0).ActiveMembers() {
 		list = append(list, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 4})
 	}
-	return append(append(list, command.FinaliseVersion{Version: 4}), commands...)
+	return append(append(list, command.FinalizeVersion{Version: 4}), commands...)
 }
 
 func TestKMIPClientRejections(t *testing.T) {

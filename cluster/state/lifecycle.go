@@ -22,8 +22,8 @@ func versionOf(txn *memdb.Txn, tenant, id string) *keys.Version {
 
 // activeKey returns the ID of the active version of the context or named key that v belongs to.
 func activeKey(txn *memdb.Txn, v *keys.Version) string {
-	if v.Object != "" {
-		if o := first[keys.Object](txn, tableObjects, indexID, v.Tenant, v.Object); o != nil {
+	if v.KeyName != "" {
+		if o := first[keys.NamedKey](txn, tableNamedKeys, indexID, v.Tenant, v.KeyName); o != nil {
 			return o.ActiveKey
 		}
 		return ""
@@ -97,15 +97,15 @@ func destroyVersion(txn *memdb.Txn, c command.DestroyVersion) command.Outcome {
 }
 
 func setMinimumVersion(txn *memdb.Txn, c command.SetMinimumVersion) command.Outcome {
-	if c.Object != "" {
-		o := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Object)
+	if c.KeyName != "" {
+		o := first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.KeyName)
 		if o == nil {
 			return rejection(fault.NotFound, "the key does not exist")
 		}
 		if c.Minimum > o.Versions {
 			return rejection(fault.Conflict, "the key has no such version")
 		}
-		return replace(txn, tableObjects, o, func(n *keys.Object) { n.MinimumVersion, n.MinimumFloor = c.Minimum, 0 })
+		return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.MinimumVersion, n.MinimumFloor = c.Minimum, 0 })
 	}
 	before := first[entity.Context](txn, tableContexts, indexID, c.Tenant, c.Context)
 	switch {
@@ -147,9 +147,9 @@ func dropUsage(txn *memdb.Txn, key string) {
 }
 
 func setKeyRotation(txn *memdb.Txn, c command.SetKeyRotation) command.Outcome {
-	o := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Name)
+	o := first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.Name)
 	if o == nil {
 		return rejection(fault.NotFound, "the key does not exist")
 	}
-	return replace(txn, tableObjects, o, func(n *keys.Object) { n.RotationDays = c.Days })
+	return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.RotationDays = c.Days })
 }

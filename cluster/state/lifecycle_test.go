@@ -46,7 +46,7 @@ func TestLifecycleRefuses(t *testing.T) {
 	scheduled := []command.Command{noApprovals, statetest.Destruction("ten-a", old)}
 	const none, notDue, asAsked = "key version does not exist", "not due to be destroyed", "already as asked"
 	minimum := func(context, object string, n uint32) command.SetMinimumVersion {
-		return command.SetMinimumVersion{Tenant: "ten-a", Context: context, Object: object, Minimum: n}
+		return command.SetMinimumVersion{Tenant: "ten-a", Context: context, KeyName: object, Minimum: n}
 	}
 	assertRejections(t, map[string]rejectionCase{
 		"state: unknown version":  {changeState(statetest.OrchardKey(9, 9), keys.Suspended), fault.NotFound, none, nil},
@@ -56,7 +56,7 @@ func TestLifecycleRefuses(t *testing.T) {
 		"state: the same":         {changeState(active, keys.Active), fault.KeyState, "cannot become", nil},
 		"state: destroyed":        {changeState(old, keys.Destroyed), fault.KeyState, "cannot become", nil},
 		"resume: replaced":        {changeState(active, keys.Active), fault.KeyState, "another version protects", []command.Command{changeState(active, keys.Suspended), changeOrchard(withVersion)}},
-		"resume: replaced object": {changeState(object, keys.Active), fault.KeyState, "another version protects", []command.Command{changeState(object, keys.Suspended), command.RotateKey{Version: statetest.NewObjectVersion("ten-a", statetest.Orchard, statetest.Press, 2, statetest.OrchardKey(1, 9))}}},
+		"resume: replaced object": {changeState(object, keys.Active), fault.KeyState, "another version protects", []command.Command{changeState(object, keys.Suspended), command.RotateKey{Version: statetest.NewNamedKeyVersion("ten-a", statetest.Orchard, statetest.Press, 2, statetest.OrchardKey(1, 9))}}},
 
 		"schedule: unknown version": {schedule(func(c *command.ScheduleDestruction) { c.Key = statetest.OrchardKey(9, 9) }), fault.NotFound, none, free},
 		"schedule: of ten-b":        {statetest.Destruction("ten-a", statetest.OrchardKey(2, 1)), fault.NotFound, none, free},
@@ -85,7 +85,7 @@ func TestLifecycleRefuses(t *testing.T) {
 		"minimum: key, none so high": {minimum(statetest.Orchard, statetest.Press, 2), fault.Conflict, "no such version", nil},
 		"rotation: no key":           {command.SetKeyRotation{Tenant: "ten-a", Name: "none", Days: 1}, fault.NotFound, "key does not exist", nil},
 		"key: closes its version": {statetest.Changed(statetest.NewKey("ten-a", statetest.Orchard, "other", statetest.OrchardKey(1, 9)), func(c *command.CreateKey) {
-			c.Object.MinimumVersion = 2
+			c.NamedKey.MinimumVersion = 2
 		}), fault.Malformed, "closes it", nil},
 		"key: version due to end": {statetest.Changed(statetest.NewKey("ten-a", statetest.Orchard, "other", statetest.OrchardKey(1, 9)), func(c *command.CreateKey) {
 			c.Version.DestroyAt = 1
@@ -230,7 +230,7 @@ func TestDestructionOfEachKind(t *testing.T) {
 		c.Context.Derivation, c.Version.Salt = entity.Deterministic, nil
 	})
 	wrapped := statetest.NewKey("ten-a", statetest.Orchard, "wrapped", statetest.OrchardKey(1, 8))
-	wrapped.Object.Protection, wrapped.Version.Wrapped, wrapped.Version.Sealed = keys.HSM, wrapped.Version.Sealed, nil
+	wrapped.NamedKey.Protection, wrapped.Version.Wrapped, wrapped.Version.Sealed = keys.HSM, wrapped.Version.Sealed, nil
 	for name, key := range map[string]string{
 		"salted": statetest.OrchardKey(1, 2), "deterministic": statetest.KeyID("pear", 9), "sealed": statetest.OrchardKey(1, 3), "wrapped": statetest.OrchardKey(1, 8),
 	} {
@@ -274,17 +274,17 @@ func TestMinimumVersionAndRotation(t *testing.T) {
 	if got := *tenantA(db).Context(statetest.Orchard); !reflect.DeepEqual(got, want) {
 		t.Fatalf("%+v", got)
 	}
-	object := *tenantA(db).Object(statetest.Press)
-	mustApply(t, db, command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Object: statetest.Press, Minimum: 1},
+	object := *tenantA(db).NamedKey(statetest.Press)
+	mustApply(t, db, command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, KeyName: statetest.Press, Minimum: 1},
 		command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard}, command.SetKeyRotation{Tenant: "ten-a", Name: statetest.Press, Days: 30})
 	object.MinimumVersion, object.RotationDays = 1, 30
-	if got := *tenantA(db).Object(statetest.Press); !reflect.DeepEqual(got, object) {
+	if got := *tenantA(db).NamedKey(statetest.Press); !reflect.DeepEqual(got, object) {
 		t.Fatalf("%+v", got)
 	}
 	if got := tenantA(db).Context(statetest.Orchard).MinimumVersion; got != 0 {
 		t.Fatalf("the minimum of the context is %d", got)
 	}
-	if b := NewView(db, 0).Tenant("ten-b"); b.Context(statetest.Orchard).MinimumVersion != 0 || b.Object(statetest.Press).RotationDays != 0 {
+	if b := NewView(db, 0).Tenant("ten-b"); b.Context(statetest.Orchard).MinimumVersion != 0 || b.NamedKey(statetest.Press).RotationDays != 0 {
 		t.Fatal("another tenant's key changed")
 	}
 }

@@ -75,7 +75,7 @@ func TestBulkReadsEqualLookups(t *testing.T) {
 			tenant := rapid.SampledFrom([]string{"t", "tt"}).Draw(t, "tenant")
 			insert(txn, tableApplications, &entity.Application{ID: n, Tenant: tenant, Name: n, CreatedBy: "u"})
 			insert(txn, tableRefresh, &entity.RefreshFamily{ID: n, Tenant: tenant, Application: name.Draw(t, "application")})
-			insert(txn, tableObjects, &keys.Object{Tenant: tenant, Name: n, Context: name.Draw(t, "context")})
+			insert(txn, tableNamedKeys, &keys.NamedKey{Tenant: tenant, Name: n, Context: name.Draw(t, "context")})
 			insert(txn, tableUsage, &keys.Usage{Key: n, Tenant: tenant, Protected: 7})
 		}
 		v, asked := ViewInTxn(txn, 0).Tenant("t"), name.Draw(t, "asked")
@@ -90,9 +90,9 @@ func TestBulkReadsEqualLookups(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("selected %v, want %v", got, want)
 		}
-		objects := v.ObjectsInContext(asked)
-		names, total := v.ObjectNamesInContext(asked, 2)
-		if total != len(objects) || !slices.EqualFunc(names, objects[:min(total, 2)], func(n string, o *keys.Object) bool { return n == o.Name }) {
+		objects := v.NamedKeysInContext(asked)
+		names, total := v.KeyNamesInContext(asked, 2)
+		if total != len(objects) || !slices.EqualFunc(names, objects[:min(total, 2)], func(n string, o *keys.NamedKey) bool { return n == o.Name }) {
 			t.Errorf("wrong keys: %v of %d", names, total)
 		}
 		if n := v.ProtectedCounts()[asked]; (n == 7) != (v.Usage(asked) != nil) {
@@ -120,17 +120,17 @@ func TestCandidatesIncludeEveryMatch(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		txn := New().Txn(true)
 		for _, n := range rapid.SliceOfNDistinct(name, 1, 10, rapid.ID).Draw(t, "records") {
-			insert(txn, tableObjects, &keys.Object{Tenant: "t", Name: n, Context: name.Draw(t, "context")})
+			insert(txn, tableNamedKeys, &keys.NamedKey{Tenant: "t", Name: n, Context: name.Draw(t, "context")})
 			insert(txn, tableBindings, &entity.WorkloadBinding{Tenant: "t", ID: n, Issuer: "i", Subject: subject.Draw(t, "bound")})
 		}
 		v, span := ViewInTxn(txn, 0).Tenant("t"), entity.Span{Prefix: prefix.Draw(t, "prefix"), After: prefix.Draw(t, "after")}
 		a := statetest.NewApplication("t", "app", name.Draw(t, "grant")).Application
 		a.PrefixGrants = []entity.PrefixGrant{{Prefix: prefix.Draw(t, "granted prefix")}}
-		ungranted := func(o *keys.Object) bool {
+		ungranted := func(o *keys.NamedKey) bool {
 			_, granted := a.EffectiveGrant(o.Context)
 			return !granted
 		}
-		got, want := slices.Collect(v.ObjectCandidates(&a, span)), slices.Collect(v.ObjectsIn(span))
+		got, want := slices.Collect(v.NamedKeyCandidates(&a, span)), slices.Collect(v.NamedKeysIn(span))
 		if !slices.Equal(slices.DeleteFunc(got, ungranted), slices.DeleteFunc(want, ungranted)) {
 			t.Error("wrong named keys")
 		}

@@ -103,7 +103,7 @@ func dropMasterKey(txn *memdb.Txn, c command.DropMasterKey) command.Outcome {
 }
 
 // recordDiskGeneration records that a member has re-encrypted its disk under a master key generation.
-func recordDiskGeneration(txn *memdb.Txn, c command.CoverDisk) command.Outcome {
+func recordDiskGeneration(txn *memdb.Txn, c command.RecordDiskGeneration) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
 	case m == nil || m.RetiredAt != 0:

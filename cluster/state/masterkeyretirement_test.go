@@ -17,7 +17,7 @@ func secondReplaced() []command.Command {
 	return []command.Command{
 		beginSecond, makeSecond, activateSecond,
 		command.BeginMasterKey{Generation: 3, Maker: joinedMember(), At: 70}, third, command.ActivateMasterKey{Generation: 3, At: 80},
-		command.CoverDisk{Generation: 3, Node: joinedMember()},
+		command.RecordDiskGeneration{Generation: 3, Node: joinedMember()},
 	}
 }
 

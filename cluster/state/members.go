@@ -139,7 +139,7 @@ func activeMembers(txn *memdb.Txn) []*entity.Member {
 	return active
 }
 
-func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome {
+func finalizeVersion(txn *memdb.Txn, c command.FinalizeVersion) command.Outcome {
 	members := activeMembers(txn)
 	switch {
 	case c.Version == 0:
@@ -156,7 +156,7 @@ func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome 
 	}
 	setProtocolVersion(txn, c.Version)
 	if since5(txn) && historyOf(txn) == nil {
-		startHistory(txn)
+		ensureHistory(txn)
 		releaseErasedPaths(txn)
 	}
 	return accepted

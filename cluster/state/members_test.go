@@ -67,10 +67,10 @@ func TestMembersRefuse(t *testing.T) {
 		"remove: the last, of two":      {remove, fault.Conflict, "last active", gone},
 		"remove: twice":                 {command.RemoveMember{ID: statetest.JoinNodeID(3), At: 61}, fault.Conflict, "removed before", gone},
 		"remove: no time":               {command.RemoveMember{ID: statetest.JoinNodeID(3)}, fault.Malformed, "no time", joinRemainingNodes()},
-		"finalise: 0":                   {command.FinaliseVersion{}, fault.Malformed, "no version 0", nil},
-		"finalise: not known":           {command.FinaliseVersion{Version: 2}, fault.Conflict, "does not know", nil},
-		"finalise: back": {command.FinaliseVersion{Version: 1}, fault.Conflict, "newer version", []command.Command{
-			statetest.Changed(update, func(c *command.UpdateMember) { c.CommandVersion = 2 }), command.FinaliseVersion{Version: 2},
+		"finalise: 0":                   {command.FinalizeVersion{}, fault.Malformed, "no version 0", nil},
+		"finalise: not known":           {command.FinalizeVersion{Version: 2}, fault.Conflict, "does not know", nil},
+		"finalise: back": {command.FinalizeVersion{Version: 1}, fault.Conflict, "newer version", []command.Command{
+			statetest.Changed(update, func(c *command.UpdateMember) { c.CommandVersion = 2 }), command.FinalizeVersion{Version: 2},
 		}},
 		"reset: unknown": {command.ResetMembers{Survivor: "node-9", At: 60}, fault.NotFound, "does not exist", nil},
 		"reset: removed": {command.ResetMembers{Survivor: statetest.JoinNodeID(3), At: 60}, fault.Conflict, "was removed", gone},
@@ -81,7 +81,7 @@ func TestMembersRefuse(t *testing.T) {
 func TestFinalizeWithoutMembers(t *testing.T) {
 	db := New()
 	mustApply(t, db, statetest.NewCluster())
-	if out := applyAll(t, db, command.FinaliseVersion{Version: 2})[0]; out.Refused != fault.Conflict {
+	if out := applyAll(t, db, command.FinalizeVersion{Version: 2})[0]; out.Refused != fault.Conflict {
 		t.Fatalf("%+v", out)
 	}
 }
@@ -91,7 +91,7 @@ func TestMembersLive(t *testing.T) {
 	mustApply(t, db, joinRemainingNodes()...)
 	mustApply(t, db,
 		command.UpdateMember{ID: joinedMember(), Address: "192.0.2.9:8444", API: "192.0.2.9:8443", CommandVersion: 2, Program: "2.0"},
-		command.RemoveMember{ID: statetest.JoinNodeID(3), At: 60}, command.FinaliseVersion{Version: 2})
+		command.RemoveMember{ID: statetest.JoinNodeID(3), At: 60}, command.FinalizeVersion{Version: 2})
 	v := NewView(db, 0)
 	m, gone := v.Member(joinedMember()), v.Member(statetest.JoinNodeID(3))
 	if m.Address != "192.0.2.9:8444" || m.CommandVersion != 2 || m.Name == "" || gone.Status != entity.MemberRemoved || gone.RemovedAt != 60 ||
@@ -99,7 +99,7 @@ func TestMembersLive(t *testing.T) {
 		t.Fatalf("%+v, %+v, %+v", m, gone, v.Cluster())
 	}
 	// Both commands are idempotent, because the caller may have to retry them.
-	mustApply(t, db, command.FinaliseVersion{Version: 2}, command.ResetMembers{Survivor: joinedMember(), At: 70})
+	mustApply(t, db, command.FinalizeVersion{Version: 2}, command.ResetMembers{Survivor: joinedMember(), At: 70})
 	if v := NewView(db, 0); v.Member(statetest.JoinNodeID(3)).RemovedAt != 60 || len(v.ActiveMembers()) != 1 {
 		t.Fatal("a removed member was removed again")
 	}

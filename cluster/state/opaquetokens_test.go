@@ -64,7 +64,7 @@ func TestTokenRevocation(t *testing.T) {
 	ownKey := managedKey("own", true)
 	ownKey.SealedKey = nil
 	person := func(n int, notBefore int64) command.Command {
-		return command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", n), NotBefore: notBefore}
+		return command.ContainUser{Tenant: "ten-a", User: statetest.UserID("ten-a", n), NotBefore: notBefore}
 	}
 	for name, tt := range map[string]struct {
 		command command.Command

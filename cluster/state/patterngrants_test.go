@@ -71,7 +71,7 @@ func commandsToFinalize4(t *testing.T) []command.Command {
 	for _, m := range NewView(world(t), 0).ActiveMembers() {
 		finalize = append(finalize, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 4})
 	}
-	return append(finalize, command.FinaliseVersion{Version: 4})
+	return append(finalize, command.FinalizeVersion{Version: 4})
 }
 
 func TestRestoreKeepsNarrowedPatternGrants(t *testing.T) {

@@ -93,7 +93,7 @@ func TestRecordCounts(t *testing.T) {
 			}
 			switch table {
 			case tableApplications, tableBindings, tableSecrets, tableSecretVersions:
-			case tableContexts, tableVersions, tableObjects, tableUsers, tableTokens, tableSecretStores, tableIssuers:
+			case tableContexts, tableVersions, tableNamedKeys, tableUsers, tableTokens, tableSecretStores, tableIssuers:
 				creator = ""
 			case tableTenants:
 				tenant = ""

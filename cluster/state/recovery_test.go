@@ -35,7 +35,7 @@ func TestLastOperatorStays(t *testing.T) {
 		"gives the role away": rolesOf(1, entity.Owner),
 		"is disabled":         statusOf(1, entity.Disabled),
 		"is deleted":          deletionOf(1),
-		"has left":            command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Left: true},
+		"has left":            command.ContainUser{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Left: true},
 	}
 	for beside, other := range others {
 		for way, c := range ways {
@@ -106,7 +106,7 @@ func TestRecoveryIsSeen(t *testing.T) {
 		t.Error("the word of a recovered operator counts at once, or never")
 	}
 	end := func(user string, at int64) command.Outcome {
-		return applyAll(t, db, command.ContainPerson{Tenant: "ten-a", User: user, Left: true, RecoveredAt: at})[0]
+		return applyAll(t, db, command.ContainUser{Tenant: "ten-a", User: user, Left: true, RecoveredAt: at})[0]
 	}
 	if end(statetest.UserID("ten-a", 1), at+2).Refused == 0 || end(back.ID, at+week).Refused == 0 {
 		t.Error("somebody else is ended as if they had come in by a recovery, or long after one")

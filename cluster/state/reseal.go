@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// resealKeys replaces stored keys with copies that the proposer encrypted under a newer master key. It skips keys that
+// replaceSealedKeys replaces stored keys with copies that the proposer encrypted under a newer master key. It skips keys that
 // have changed since the proposer read them.
-func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
+func replaceSealedKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	if c.At <= 0 {
 		return rejection(fault.Malformed, "the keys were sealed anew at no time")
 	}

@@ -77,8 +77,8 @@ func TestInvariant16TwoRestoresReviveNothing(t *testing.T) {
 	mustApply(t, db, command.DeleteApplication{Tenant: "ten-a", Application: "deleted"},
 		command.SetApplicationStatus{Tenant: "ten-a", Application: "disabled", Status: entity.Disabled},
 		command.ContainApplication{Tenant: "ten-a", Application: "contained", NotBefore: 70},
-		command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", 30), Left: true, NotBefore: 70},
-		command.ContainPerson{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Heir: statetest.UserID("ten-a", 2)})
+		command.ContainUser{Tenant: "ten-a", User: statetest.UserID("ten-a", 30), Left: true, NotBefore: 70},
+		command.ContainUser{Tenant: "ten-a", User: statetest.UserID("ten-a", 1), Heir: statetest.UserID("ten-a", 2)})
 	db = restoredDB(t, newer, restoredDB(t, older, db))
 	tenant := tenantA(db)
 	if tenant.Application("deleted").Status == entity.Enabled || tenant.Application("disabled").Status == entity.Enabled ||

@@ -50,24 +50,24 @@ func contextRecovery() recovery[entity.Context] {
 	}
 }
 
-func namedKeyRecovery() recovery[keys.Object] {
-	return recovery[keys.Object]{
+func namedKeyRecovery() recovery[keys.NamedKey] {
+	return recovery[keys.NamedKey]{
 		class:     classKeyOwner,
-		stamps:    func(r *keys.Object) *stamp.Set { return &r.Stamps },
-		createdAt: func(r *keys.Object) int64 { return r.CreatedAt },
-		same:      func(a, b *keys.Object) bool { return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt },
-		unmove:    func(r *keys.Object) { r.Name = cmp.Or(r.FormerName, r.Name) },
-		trace: func(in *side, r *keys.Object) bool {
+		stamps:    func(r *keys.NamedKey) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *keys.NamedKey) int64 { return r.CreatedAt },
+		same:      func(a, b *keys.NamedKey) bool { return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt },
+		unmove:    func(r *keys.NamedKey) { r.Name = cmp.Or(r.FormerName, r.Name) },
+		trace: func(in *side, r *keys.NamedKey) bool {
 			tenant := in.other.Tenant(r.Tenant)
 			if c := tenant.Context(r.Context); c == nil || besideTransitKey(c, r.Name) { // nil if alignKeyNames moved it
-				return anyMarkedDeleted(in, tenant.ObjectVersions(r.Name))
+				return anyMarkedDeleted(in, tenant.NamedKeyVersions(r.Name))
 			}
 			return anyMarkedDeleted(in, tenant.ContextVersions(r.Context))
 		},
 		lost:    restoreNamedKey,
 		both:    mergeNamedKey,
-		revoked: ignore[keys.Object], // its versions are scheduled for destruction
-		forked:  func(f *fork, r *keys.Object) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
+		revoked: ignore[keys.NamedKey], // its versions are scheduled for destruction
+		forked:  func(f *fork, r *keys.NamedKey) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
 	}
 }
 
@@ -92,11 +92,11 @@ func versionRecovery() recovery[keys.Version] {
 // version is written together with its key.
 func numberIsCounted(txn *memdb.Txn, old, next *keys.Version) bool {
 	tenant := (&View{txn: txn}).Tenant(next.Tenant)
-	c, o := tenant.Context(next.Context), tenant.Object(next.Object)
+	c, o := tenant.Context(next.Context), tenant.NamedKey(next.KeyName)
 	switch {
 	case old != nil || next.State == keys.Active:
 		return true
-	case next.Object != "":
+	case next.KeyName != "":
 		return o == nil || next.Number <= o.Versions
 	default:
 		return c == nil || next.Number <= c.Versions
@@ -127,7 +127,7 @@ func contextNumbers(c *entity.Context) keyNumbers {
 	return keyNumbers{c.Tenant, &c.ActiveKey, &c.Versions, &c.Reserved, &c.MinimumVersion, &c.MinimumFloor}
 }
 
-func namedKeyNumbers(o *keys.Object) keyNumbers {
+func namedKeyNumbers(o *keys.NamedKey) keyNumbers {
 	return keyNumbers{o.Tenant, &o.ActiveKey, &o.Versions, &o.Reserved, &o.MinimumVersion, &o.MinimumFloor}
 }
 
@@ -204,7 +204,7 @@ func (p *planner) mergeNumbers(here, there keyNumbers, o order, mayActivate bool
 	}
 	minimum := *here.minimum
 	// The two sides may have used different ranges of numbers, so block only the versions that the backup has blocked.
-	for v := range p.backup.Tenant(here.tenant).VersionsBelow(later.Context, later.Object, max(*there.minimum, 1)) {
+	for v := range p.backup.Tenant(here.tenant).VersionsBelow(later.Context, later.KeyName, max(*there.minimum, 1)) {
 		if o.lostChanges() && p.cluster.Tenant(here.tenant).Version(v.ID) != nil {
 			minimum = max(minimum, v.Number+1)
 			break
@@ -315,7 +315,7 @@ func (p *planner) restrictContext(next, backup *entity.Context, o order) {
 // activeNumber returns the number of a transit key's active version, which the current step may be adding.
 func (p *planner) activeNumber(c *entity.Context) uint32 {
 	tenant, id := p.result.Tenant(c.Tenant), c.ActiveKey
-	if o := tenant.Object(c.Name); o != nil && !c.Transit.Type.Symmetric() {
+	if o := tenant.NamedKey(c.Name); o != nil && !c.Transit.Type.Symmetric() {
 		id = o.ActiveKey
 	}
 	if v := cmp.Or(tenant.Version(id), p.backup.Tenant(c.Tenant).Version(id)); v != nil {
@@ -335,11 +335,11 @@ func (p *planner) keepsVersionOf(c *entity.Context) bool {
 	})
 }
 
-func restoreNamedKey(p *planner, r *keys.Object) {
-	t := tablesByName[tableObjects]
+func restoreNamedKey(p *planner, r *keys.NamedKey) {
+	t := tablesByName[tableNamedKeys]
 	context, gone := p.backupContext(r.Tenant, r.Context), p.isGone(tableContexts, r.Tenant, r.Context)
 	orphan := gone && besideTransitKey(context, r.Name)
-	switch current := p.result.Tenant(r.Tenant).Object(r.Name); {
+	switch current := p.result.Tenant(r.Tenant).NamedKey(r.Name); {
 	case orphan && current == nil:
 		p.restoreOrphan(r)
 	case orphan:
@@ -354,26 +354,26 @@ func restoreNamedKey(p *planner, r *keys.Object) {
 			p.blocksInBackup(active)&^blocksOf(p.result, active)&contextDisabled != 0 {
 			next.Disabled = true
 		}
-		if p.addKey(tableObjects, &next, r.Tenant, r.ActiveKey); next.Disabled != r.Disabled && !p.isGone(tableObjects, r.Tenant, r.Name) {
+		if p.addKey(tableNamedKeys, &next, r.Tenant, r.ActiveKey); next.Disabled != r.Disabled && !p.isGone(tableNamedKeys, r.Tenant, r.Name) {
 			p.note(&p.plan.Kept, t, r, "remains unusable: it is disabled, because its context is disabled in the backup")
 		}
 	case current.Context != r.Context || current.Algorithm != r.Algorithm || current.Protection != r.Protection:
 		p.skipKey(t, r, "is not restored, because a key of another kind has its name")
 	default:
 		next := *current
-		p.shareName(tableObjects, current, &next, namedKeyNumbers(&next), namedKeyNumbers(r))
-		p.noteLostBlocks(p.backup.Tenant(r.Tenant).ObjectVersions(r.Name))
+		p.shareName(tableNamedKeys, current, &next, namedKeyNumbers(&next), namedKeyNumbers(r))
+		p.noteLostBlocks(p.backup.Tenant(r.Tenant).NamedKeyVersions(r.Name))
 	}
 }
 
-func mergeNamedKey(p *planner, current, backup *keys.Object, o order) {
+func mergeNamedKey(p *planner, current, backup *keys.NamedKey, o order) {
 	numbered, next := *current, *current
 	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
 	activation := p.mergeNumbers(namedKeyNumbers(&next), namedKeyNumbers(backup), o, true)
 	if p.applies(o) {
 		next.Disabled = backup.Disabled || next.Disabled && o != rolledBack
 	}
-	p.mergedKey(tableObjects, current, &numbered, &next, backup, o, activation)
+	p.mergedKey(tableNamedKeys, current, &numbered, &next, backup, o, activation)
 }
 
 // addingVersion returns the write that adds a lost version, as its key's active version or only for decryption.
@@ -390,7 +390,7 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && p.blocksInBackup(v)&^blocksOf(p.result, v) != 0 {
 		next.State, next.Reason = keys.Suspended, "blocked in a restored backup"
 	}
-	next.Shadowed = tenant.VersionNumbered(v.Context, v.Object, v.Number) != nil
+	next.Shadowed = tenant.VersionNumbered(v.Context, v.KeyName, v.Number) != nil
 	return p.adding(tableVersions, &next)
 }
 
@@ -404,7 +404,7 @@ const (
 )
 
 func blocksOf(in *View, v *keys.Version) (found blocks) {
-	c, o := in.Tenant(v.Tenant).Context(v.Context), in.Tenant(v.Tenant).Object(v.Object)
+	c, o := in.Tenant(v.Tenant).Context(v.Context), in.Tenant(v.Tenant).NamedKey(v.KeyName)
 	if c != nil && c.Status != entity.Enabled {
 		found |= contextDisabled
 	}
@@ -421,9 +421,9 @@ func blocksOf(in *View, v *keys.Version) (found blocks) {
 const retiredMasterKey = "is not restored, because its master key was retired"
 
 func restoreVersion(p *planner, v *keys.Version) {
-	contextGone := p.isGone(tableContexts, v.Tenant, v.Context) && !besideTransitKey(p.backupContext(v.Tenant, v.Context), v.Object)
+	contextGone := p.isGone(tableContexts, v.Tenant, v.Context) && !besideTransitKey(p.backupContext(v.Tenant, v.Context), v.KeyName)
 	switch {
-	case contextGone || p.isGone(tableObjects, v.Tenant, v.Object):
+	case contextGone || p.isGone(tableNamedKeys, v.Tenant, v.KeyName):
 		if v.State == keys.Destroyed { // another backup may have the version in a key that can be restored
 			p.mark(v.Tenant, tombstoneID(tablesByName[tableVersions], v))
 		}

@@ -41,7 +41,7 @@ func TestInvariant06MistakenRestoreIsUndone(t *testing.T) {
 		return command.RotateContext{Version: statetest.NewVersion("ten-a", statetest.Orchard, number, statetest.KeyID(statetest.Orchard, id))}
 	}
 	press := func(number uint32, id int) command.Command {
-		return command.RotateKey{Version: statetest.NewObjectVersion("ten-a", statetest.Orchard, statetest.Press, number, statetest.KeyID(statetest.Orchard, id))}
+		return command.RotateKey{Version: statetest.NewNamedKeyVersion("ten-a", statetest.Orchard, statetest.Press, number, statetest.KeyID(statetest.Orchard, id))}
 	}
 	since(db)
 	old := backupOf(db)

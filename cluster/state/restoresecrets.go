@@ -126,7 +126,7 @@ func secretRecovery() recovery[entity.Secret] {
 		lost: func(p *planner, r *entity.Secret) {
 			switch {
 			case p.isGone(tableSecretStores, r.Tenant, r.Store):
-			case r.Object != nil:
+			case r.KMIP != nil:
 				p.restoreObject(r)
 			case secretOf(p.txn, r.SecretRef) == nil:
 				p.addAs("", p.adding(tableSecrets, r), p.addingNewest(r, r)...)
@@ -140,7 +140,7 @@ func secretRecovery() recovery[entity.Secret] {
 		both: func(p *planner, current, backup *entity.Secret, o order) {
 			switch {
 			case p.isGone(tableSecretStores, backup.Tenant, backup.Store):
-			case current.Object != nil:
+			case current.KMIP != nil:
 				p.mergeObject(current, backup, o)
 			default:
 				p.mergeSecret(current, backup, o)
@@ -154,7 +154,7 @@ func secretRecovery() recovery[entity.Secret] {
 		},
 		newer: (*planner).keepObject,
 		forked: func(f *fork, r *entity.Secret) {
-			if r.Object == nil {
+			if r.KMIP == nil {
 				r.Erasures = erasedVersions(f.from.txn, r)
 				r.Reserved = f.reserve(r.Versions, r.Reserved)
 				r.Erased = r.Removed && !hasSecretVersions(f.from.txn, r.SecretRef) // a backup may predate the field
@@ -164,7 +164,7 @@ func secretRecovery() recovery[entity.Secret] {
 }
 
 func sameSecret(a, b *entity.Secret) bool {
-	return a.Stamps.Born == b.Stamps.Born && (a.Object == nil) == (b.Object == nil)
+	return a.Stamps.Born == b.Stamps.Born && (a.KMIP == nil) == (b.KMIP == nil)
 }
 
 // addingNewest returns the write that adds a secret's newest version, if that was lost. It must be applied with the

@@ -57,7 +57,7 @@ func (p *planner) alignKeyNames() (displaced []*entity.Context) {
 			txn = p.backup.fork()
 		}
 		t := (&View{txn: txn}).Tenant(c.Tenant)
-		if t.Context(c.Name) != c || t.Context(name) != nil || t.Object(name) != nil && ownNamedKey(txn, c) != nil {
+		if t.Context(c.Name) != c || t.Context(name) != nil || t.NamedKey(name) != nil && ownNamedKey(txn, c) != nil {
 			return
 		}
 		if moved := renameKey(txn, c, name); c.FormerName == "" {
@@ -159,20 +159,20 @@ func (p *planner) restrictSuccessor(c *entity.Context) {
 
 // besideTransitKey reports whether a named key only shares the context c, which may be nil, with a transit key.
 func besideTransitKey(c *entity.Context, object string) bool {
-	return c != nil && c.Transit != nil && !ofTransitKey(c, &keys.Version{Object: object})
+	return c != nil && c.Transit != nil && !ofTransitKey(c, &keys.Version{KeyName: object})
 }
 
 // restoreOrphan restores a lost named key whose context was erased with a transit key. An application can cause that
 // erasure, so it must not cost an administrator's key. The key returns disabled, because the grants may differ now.
-func (p *planner) restoreOrphan(r *keys.Object) {
-	t := tablesByName[tableObjects]
+func (p *planner) restoreOrphan(r *keys.NamedKey) {
+	t := tablesByName[tableNamedKeys]
 	if p.result.Tenant(r.Tenant).Context(r.Context) == nil {
 		p.skipKey(t, r, "is not restored, because its context is gone; create a context with the same name, and repeat the restore")
 		return
 	}
 	next := *r
 	next.Disabled = true
-	if p.addKey(tableObjects, &next, r.Tenant, r.ActiveKey); !p.isGone(tableObjects, r.Tenant, r.Name) {
+	if p.addKey(tableNamedKeys, &next, r.Tenant, r.ActiveKey); !p.isGone(tableNamedKeys, r.Tenant, r.Name) {
 		p.note(&p.plan.Kept, t, r, "remains unusable: it is disabled, because its context was replaced; check the grants, then enable it")
 	}
 }
@@ -282,7 +282,7 @@ func newReferences(w write) (names []string) {
 	switch r := w.next.(type) {
 	case *keys.Version:
 		return []string{r.Context}
-	case *keys.Object:
+	case *keys.NamedKey:
 		return []string{r.Context}
 	case *keys.LegacyKey:
 		return []string{r.Context}

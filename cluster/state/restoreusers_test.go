@@ -88,7 +88,7 @@ func TestRestoreKeepsTheLegacySchedule(t *testing.T) {
 	for _, m := range NewView(world(t), 0).ActiveMembers() {
 		setup = append(setup, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 4})
 	}
-	setup = append(setup, command.FinaliseVersion{Version: 4})
+	setup = append(setup, command.FinalizeVersion{Version: 4})
 	destroy := command.DestroyLegacy{Tenant: "ten-a", Master: 1, At: 1 << 40, Wait: 5, Reason: "over"}
 	after, _ := restoredAfter(t, setup, []command.Command{destroy})
 	if !after.Tenant("ten-a").LegacyMaster(1).Scheduled() {

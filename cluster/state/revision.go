@@ -4,7 +4,7 @@ package state
 // such as those of usage counts and tokens, are absent.
 var keyTables = [...]string{
 	tableCluster, tableMembers, tableMasterKeys, tableCustodians, tableTenants, tableUsers, tableApplications,
-	tableContexts, tableObjects, tableVersions, tableImports, tableSecretStores, tableSecrets, tableSecretVersions,
+	tableContexts, tableNamedKeys, tableVersions, tableImports, tableSecretStores, tableSecrets, tableSecretVersions,
 	tableMasters, tableLegacy, tableDiskKeys, tableTombstones, tableCounts,
 }
 

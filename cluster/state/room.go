@@ -13,7 +13,7 @@ const opRoom = "state.room"
 
 // RoomForNamedKey checks that a tenant may have another named key.
 func (v *View) RoomForNamedKey(tenant string) error {
-	return checkQuota(v.txn, tableObjects, tenant, "").Err(opRoom)
+	return checkQuota(v.txn, tableNamedKeys, tenant, "").Err(opRoom)
 }
 
 // RoomForTransitKey checks that an application may create the context of a transit key.

@@ -111,7 +111,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(requestApproval, noEffects),
 		ruleFor(decideApproval, changesAndRevokes),
 		ruleFor(cancelApproval, noEffects),
-		ruleFor(func(*memdb.Txn, command.Tick) command.Outcome { return accepted }, noEffects), // affects only leases and barriers
+		ruleFor(tick, noEffects),
 		ruleFor(addMember, changesCluster),
 		ruleFor(createJoinInvitation, noEffects),
 		ruleFor(dropJoinInvitation, noEffects),
@@ -131,7 +131,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(restoreRecords, changesAndRevokes),
 		ruleFor(finishRestore, noEffects),
 		ruleFor(resetMembers, changesAndRevokes|changesCluster),
-		ruleFor(forkOnce, changesPermissions),
+		ruleFor(startHistory, changesPermissions),
 		ruleFor(dropImport, noEffects),
 		ruleFor(destroyLegacy, changesAndRevokes|removesKeys),
 		ruleFor(cancelLegacyDestruction, changesPermissions),
@@ -190,11 +190,14 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(destroyKMIPObjects, revokesPermissions),
 		ruleFor(recoverKMIPObject, noEffects),
 		ruleFor(expireKMIPLocks, noEffects),
-		ruleFor(resealKeysUnlessAwaited, changesPermissions|removesKeys), // cached decisions contain the old encrypted key
+		ruleFor(resealKeys, changesPermissions|removesKeys), // cached decisions contain the old encrypted key
 	} {
 		rules[r.commandType] = r
 	}
 }
+
+// tick changes no record. It affects only leases and barriers.
+func tick(*memdb.Txn, command.Tick) command.Outcome { return accepted }
 
 func ruleFor[C command.Command](apply func(*memdb.Txn, C) command.Outcome, effects effect) rule {
 	return rule{reflect.TypeFor[C](), func(txn *memdb.Txn, c command.Command) command.Outcome { return apply(txn, c.(C)) }, effects}

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"os"
+	"strings"
 	"testing"
 
 	"cryptoserve/cluster/state/statetest"
@@ -32,7 +34,7 @@ func TestRevokesPermissions(t *testing.T) {
 		command.DeleteApplication{}, command.RevokeRefresh{}, command.SetUserRoles{}, command.DeleteUser{}, command.SetPassword{},
 		command.EndSession{}, command.EndSessions{}, command.PutPolicy{}, command.DeletePolicy{}, command.ChangeContext{},
 		command.DeleteContext{}, command.DestroyVersion{}, command.SetMinimumVersion{}, command.RemoveMember{}, command.ResetMembers{},
-		command.RemovePasskey{}, command.RevokeAccess{}, command.ContainApplication{}, command.ContainPerson{}, command.ContainNode{},
+		command.RemovePasskey{}, command.RevokeAccess{}, command.ContainApplication{}, command.ContainUser{}, command.ContainNode{},
 		command.RemoveClientKey{}, command.SetIssuerKeys{}, command.DeleteIssuer{}, command.DeleteBinding{},
 		command.RevokeCredential{},
 	} {
@@ -49,6 +51,20 @@ func TestRevokesPermissions(t *testing.T) {
 	} {
 		if RevokesPermissions(c) {
 			t.Errorf("%T waits", c)
+		}
+	}
+}
+
+// TestRulesAreNamedAfterTheirCommands lets a search for a command's name find its rule.
+func TestRulesAreNamedAfterTheirCommands(t *testing.T) {
+	source, err := os.ReadFile("rules.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind := range rules {
+		name := strings.ToLower(kind.Name()[:1]) + kind.Name()[1:]
+		if !strings.Contains(string(source), "ruleFor("+name+",") {
+			t.Errorf("the rule for %s has another name, want %s", kind, name)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func TestScanVersions(t *testing.T) {
 	for _, key := range [][2]string{{"pii", ""}, {"pii", "sign"}, {"pii-2", ""}} {
 		for n := uint32(1); n <= 12; n++ {
 			put(txn, tableVersions, &keys.Version{
-				ID: fmt.Sprintf("key_%s_%s_%d", key[0], key[1], n), Tenant: "ten-a", Context: key[0], Object: key[1], Number: n,
+				ID: fmt.Sprintf("key_%s_%s_%d", key[0], key[1], n), Tenant: "ten-a", Context: key[0], KeyName: key[1], Number: n,
 			})
 		}
 	}
@@ -73,7 +73,7 @@ func TestScanVersions(t *testing.T) {
 	for below := uint32(0); below <= 14; below++ {
 		got := []uint32{}
 		for v := range view.VersionsBelow("pii", "sign", below) {
-			if v.Object != "sign" {
+			if v.KeyName != "sign" {
 				t.Fatalf("%+v", v)
 			}
 			got = append(got, v.Number)

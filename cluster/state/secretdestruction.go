@@ -34,7 +34,7 @@ func nextSecretDue(txn *memdb.Txn, tenant string, at int64) *entity.SecretVersio
 func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestruction) command.Outcome {
 	s, whole := secretOf(txn, c.Secret), len(c.Versions) == 0
 	switch {
-	case s == nil || s.Object != nil:
+	case s == nil || s.KMIP != nil:
 		return secretNotFound
 	case !validWait(c.At, c.Wait) || !validReason(txn, c.Reason):
 		return secretInvalid

@@ -77,7 +77,7 @@ func besidePrefix(r entity.SecretRef) string {
 func exchangePaths(txn *memdb.Txn, writes []write) bool {
 	holder, _ := writes[0].old.(*entity.Secret)
 	lost, _ := writes[1].old.(*entity.Secret)
-	if holder == nil || lost == nil || holder.Object != nil || lost.Tenant != holder.Tenant || lost.Store != holder.Store {
+	if holder == nil || lost == nil || holder.KMIP != nil || lost.Tenant != holder.Tenant || lost.Store != holder.Store {
 		return false
 	}
 	aside := asideRef(holder, lost.CreatedAt)
@@ -127,7 +127,7 @@ func secretBornAt(txn *memdb.Txn, r entity.SecretRef, s *entity.Secret) *entity.
 	if found := secretOf(txn, r); found != nil && sameSecret(found, s) {
 		return found
 	}
-	if s.Object != nil {
+	if s.KMIP != nil {
 		return nil
 	}
 	return first[entity.Secret](txn, tableSecrets, indexMoved+"_prefix", r.Tenant, r.Store, birthKey(s.Stamps), r.Path)

@@ -170,7 +170,7 @@ func setSecretMetadata(txn *memdb.Txn, c command.SetSecretMetadata) command.Outc
 func setSecretDeleted(txn *memdb.Txn, c command.SetSecretDeleted) command.Outcome {
 	s := secretOf(txn, c.Secret)
 	switch {
-	case s == nil || s.Removed || s.Object != nil:
+	case s == nil || s.Removed || s.KMIP != nil:
 		return secretNotFound
 	case c.At <= 0:
 		return secretInvalid

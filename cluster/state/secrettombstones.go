@@ -64,7 +64,7 @@ func evictSecretTombstone(txn *memdb.Txn, tenant string) {
 // secretEvicted reports whether a state has erased one of the other state's secrets, which may be nil, and kept no
 // tombstone. Every version of the secret that the state has seen and lacks is then erased.
 func secretEvicted(in *side, s *entity.Secret) bool {
-	if s == nil || s.Object != nil || s.Stamps.Born.IsZero() || !in.saw(s.Stamps.Born) {
+	if s == nil || s.KMIP != nil || s.Stamps.Born.IsZero() || !in.saw(s.Stamps.Born) {
 		return false
 	}
 	store := secretStoreOf(in.txn, s.Tenant, s.Store)

@@ -117,8 +117,8 @@ func TestCredentialRevocation(t *testing.T) {
 		second  bool // the credential that user 4 issued stays valid
 	}{
 		"revoke":          {command.RevokeCredential{Tenant: "ten-a", User: userA(robot), Hash: credentialHash(1)}, true},
-		"issuer incident": {command.ContainPerson{Tenant: "ten-a", User: userA(3)}, true},
-		"own incident":    {command.ContainPerson{Tenant: "ten-a", User: userA(robot)}, false},
+		"issuer incident": {command.ContainUser{Tenant: "ten-a", User: userA(3)}, true},
+		"own incident":    {command.ContainUser{Tenant: "ten-a", User: userA(robot)}, false},
 		"disable":         {command.SetUserStatus{Tenant: "ten-a", User: userA(robot), Status: entity.Disabled}, false},
 	} {
 		db := worldWithRobot(t)
@@ -146,7 +146,7 @@ func TestIncidentRevokesIndirectCredentials(t *testing.T) {
 			mustApply(t, db, command.DeleteUser{Tenant: "ten-a", User: userA(robot)})
 		}
 		for _, user := range []int{4, 3} { // only user 3 held a credential of the first service user
-			mustApply(t, db, command.ContainPerson{Tenant: "ten-a", User: userA(user)})
+			mustApply(t, db, command.ContainUser{Tenant: "ten-a", User: userA(user)})
 			if valid := NewView(db, 60).Session(credentialHash(2)) != nil; valid != (user == 4) {
 				t.Errorf("issuer deleted: %t, incident for user %d: credential valid: %t", deleted, user, valid)
 			}
@@ -161,7 +161,7 @@ func TestIncidentWithdrawsApprovalsBeforeItClosesRequests(t *testing.T) {
 	mustApply(t, db, statetest.NewRequest("ten-a", id, userA(robot), 2, entity.ActionDestroyKey,
 		statetest.Destruction("ten-a", statetest.OrchardKey(1, 1))),
 		vote(4, 200, func(c *command.DecideApproval) { c.ID = id }), issueToRobot(4, 2),
-		command.ContainPerson{Tenant: "ten-a", User: userA(4)})
+		command.ContainUser{Tenant: "ten-a", User: userA(4)})
 	if a := tenantA(db).Approval(id); a.State != entity.ApprovalCanceled || len(a.Decisions) > 0 {
 		t.Errorf("%+v", a)
 	}

@@ -18,8 +18,8 @@ func awaitsStandby(txn *memdb.Txn, generation uint32) bool {
 	return since5(txn) && len(masterKeyOf(txn, generation).AwaitedStandbys(activeMembers(txn))) > 0
 }
 
-// resealKeysUnlessAwaited is resealKeys, but rejects the command while a standby lacks a generation that it uses.
-func resealKeysUnlessAwaited(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
+// replaceSealedKeys is replaceSealedKeys, but rejects the command while a standby lacks a generation that it uses.
+func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	checked := uint32(1)
 	for _, k := range c.Keys {
 		generation, _ := keys.SealedUnder(k.Sealed)
@@ -28,7 +28,7 @@ func resealKeysUnlessAwaited(txn *memdb.Txn, c command.ResealKeys) command.Outco
 		}
 		checked = generation
 	}
-	return resealKeys(txn, c)
+	return replaceSealedKeys(txn, c)
 }
 
 // waiveStandbys ends the wait for those of the named standbys that a master key generation still awaits.

@@ -19,7 +19,7 @@ const (
 	tableUsers        = "users"
 	tableSessions     = "sessions"
 	tableRefresh      = "refresh"
-	tableObjects      = "objects"
+	tableNamedKeys    = "objects"
 	tableImports      = "imports"
 	tableMasters      = "masters"
 	tableLegacy       = "legacy"

@@ -16,9 +16,9 @@ func (t *TenantView) ContextsIn(s entity.Span) iter.Seq[*entity.Context] {
 	return scan[entity.Context](t.view.txn, tableContexts, indexID, s, t.id)
 }
 
-// ObjectsIn iterates over the tenant's named keys in order of name.
-func (t *TenantView) ObjectsIn(s entity.Span) iter.Seq[*keys.Object] {
-	return scan[keys.Object](t.view.txn, tableObjects, indexID, s, t.id)
+// NamedKeysIn iterates over the tenant's named keys in order of name.
+func (t *TenantView) NamedKeysIn(s entity.Span) iter.Seq[*keys.NamedKey] {
+	return scan[keys.NamedKey](t.view.txn, tableNamedKeys, indexID, s, t.id)
 }
 
 // ApplicationsIn iterates over the tenant's applications in order of ID.
@@ -51,32 +51,32 @@ func (t *TenantView) ImportsIn(s entity.Span) iter.Seq[*keys.Import] {
 	return scan[keys.Import](t.view.txn, tableImports, indexID, s, t.id)
 }
 
-// VersionsBelow iterates over the versions of a named key, newest first. If the object argument is empty, it iterates
+// VersionsBelow iterates over the versions of a named key, newest first. If the keyName argument is empty, it iterates
 // over the versions of the context's own key. It yields only versions below the given number, or all versions if that
 // number is 0.
-func (t *TenantView) VersionsBelow(context, object string, number uint32) iter.Seq[*keys.Version] {
+func (t *TenantView) VersionsBelow(context, keyName string, number uint32) iter.Seq[*keys.Version] {
 	return func(yield func(*keys.Version) bool) {
 		from := numberKey(number)
 		if number == 0 {
 			from = ":" // sorts after all digits
 		}
-		found, err := t.view.txn.ReverseLowerBound(tableVersions, indexContext, t.id, context, object, from)
+		found, err := t.view.txn.ReverseLowerBound(tableVersions, indexContext, t.id, context, keyName, from)
 		if err != nil {
 			panic(fmt.Sprintf("cluster: seek key versions: %v", err)) // the schema is fixed
 		}
 		for next := found.Next(); next != nil; next = found.Next() {
 			v := next.(*keys.Version)
-			if v.Tenant != t.id || v.Context != context || v.Object != object || !yield(v) {
+			if v.Tenant != t.id || v.Context != context || v.KeyName != keyName || !yield(v) {
 				return
 			}
 		}
 	}
 }
 
-// VersionNumbered returns the version of a named key with the given number, or nil. If object is empty, it uses the
+// VersionNumbered returns the version of a named key with the given number, or nil. If keyName is empty, it uses the
 // context's own key.
-func (t *TenantView) VersionNumbered(context, object string, number uint32) (found *keys.Version) {
-	for v := range t.VersionsBelow(context, object, number+1) {
+func (t *TenantView) VersionNumbered(context, keyName string, number uint32) (found *keys.Version) {
+	for v := range t.VersionsBelow(context, keyName, number+1) {
 		if v.Number != number {
 			break
 		}
@@ -88,8 +88,8 @@ func (t *TenantView) VersionNumbered(context, object string, number uint32) (fou
 }
 
 // contextOf returns the context of a named key, or "" if the key does not exist.
-func (t *TenantView) contextOf(object string) string {
-	if o := t.Object(object); o != nil {
+func (t *TenantView) contextOf(keyName string) string {
+	if o := t.NamedKey(keyName); o != nil {
 		return o.Context
 	}
 	return ""

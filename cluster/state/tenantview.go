@@ -57,18 +57,18 @@ func (t *TenantView) Applications() []*entity.Application {
 	return all[entity.Application](t.view.txn, tableApplications, indexTenant, t.id)
 }
 
-// Object returns a named key, or nil.
-func (t *TenantView) Object(name string) *keys.Object {
-	return first[keys.Object](t.view.txn, tableObjects, indexID, t.id, name)
+// NamedKey returns a named key, or nil.
+func (t *TenantView) NamedKey(name string) *keys.NamedKey {
+	return first[keys.NamedKey](t.view.txn, tableNamedKeys, indexID, t.id, name)
 }
 
-// Objects returns the tenant's named keys in order of name.
-func (t *TenantView) Objects() []*keys.Object {
-	return all[keys.Object](t.view.txn, tableObjects, indexID+"_prefix", t.id)
+// NamedKeys returns the tenant's named keys in order of name.
+func (t *TenantView) NamedKeys() []*keys.NamedKey {
+	return all[keys.NamedKey](t.view.txn, tableNamedKeys, indexID+"_prefix", t.id)
 }
 
-// ObjectVersions returns the versions of a named key, newest first.
-func (t *TenantView) ObjectVersions(name string) []*keys.Version {
+// NamedKeyVersions returns the versions of a named key, newest first.
+func (t *TenantView) NamedKeyVersions(name string) []*keys.Version {
 	return slices.Collect(t.VersionsBelow(t.contextOf(name), name, 0))
 }
 

@@ -21,7 +21,7 @@ var (
 const transitDeletionReason = "the transit key was deleted"
 
 func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcome {
-	ctx, o := c.Context, c.Object
+	ctx, o := c.Context, c.NamedKey
 	if ctx.Transit == nil || ctx.Transit.Deleted || ctx.Validate() != nil || len(c.Versions) == 0 ||
 		(o == nil) != ctx.Transit.Type.Symmetric() || (o == nil) != (c.ContextVersion == nil) ||
 		ctx.Transit.DerivesKeyPairs() && !since5(txn) {
@@ -49,10 +49,10 @@ func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcom
 
 // addTransitKey validates and stores the records of a transit key whose name is free. ctx replaces c.Context.
 func addTransitKey(txn *memdb.Txn, ctx entity.Context, c command.CreateTransitKey) command.Outcome {
-	o := c.Object
+	o := c.NamedKey
 	own := &c.Versions[len(c.Versions)-1]
 	if o != nil {
-		if out := checkTransitObject(txn, &ctx, o, own); out.Refused != 0 {
+		if out := checkTransitNamedKey(txn, &ctx, o, own); out.Refused != 0 {
 			return out
 		}
 		own = c.ContextVersion
@@ -77,26 +77,26 @@ func addTransitKey(txn *memdb.Txn, ctx entity.Context, c command.CreateTransitKe
 	put(txn, tableContexts, &ctx)
 	clearDefaultPending(txn, &ctx)
 	if o != nil {
-		put(txn, tableObjects, o)
+		put(txn, tableNamedKeys, o)
 		put(txn, tableVersions, own)
 	}
 	return accepted
 }
 
-// checkTransitObject validates the named key of a new transit key.
-func checkTransitObject(txn *memdb.Txn, ctx *entity.Context, o *keys.Object, active *keys.Version) command.Outcome {
+// checkTransitNamedKey validates the named key of a new transit key.
+func checkTransitNamedKey(txn *memdb.Txn, ctx *entity.Context, o *keys.NamedKey, active *keys.Version) command.Outcome {
 	if o.Validate() != nil || o.Tenant != ctx.Tenant || o.Name != ctx.Name || o.Context != ctx.Name ||
 		o.Algorithm != ctx.Transit.Type.Algorithm() || o.Protection != keys.Host || o.Disabled || o.Adopted ||
 		o.ActiveKey != active.ID || o.Versions != active.Number || o.MinimumVersion > active.Number {
 		return transitKeyInvalid
 	}
-	return checkQuota(txn, tableObjects, o.Tenant, "")
+	return checkQuota(txn, tableNamedKeys, o.Tenant, "")
 }
 
 // checkTransitVersions validates consecutive new versions of a transit key, of which the first has the given number.
 // The named key o is nil for a symmetric key type.
 func checkTransitVersions(
-	txn *memdb.Txn, ctx *entity.Context, o *keys.Object, list []keys.Version, number uint32,
+	txn *memdb.Txn, ctx *entity.Context, o *keys.NamedKey, list []keys.Version, number uint32,
 ) command.Outcome {
 	seen := map[string]bool{}
 	for i, v := range list {
@@ -110,7 +110,7 @@ func checkTransitVersions(
 		var out command.Outcome
 		switch {
 		case o != nil:
-			out = checkNewObjectVersion(txn, o, &v, number)
+			out = checkNewNamedKeyVersion(txn, o, &v, number)
 		case v.Imported && v.TransitFormat && ctx.Format == entity.FormatTransit:
 			out = checkNewActiveVersion(txn, &v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number)
 		default:
@@ -132,7 +132,7 @@ func putVersions(txn *memdb.Txn, list []keys.Version) {
 
 // transitKeyOf returns the records of a transit key that has not been deleted. The named key is nil for a symmetric key
 // type.
-func transitKeyOf(txn *memdb.Txn, tenant, name string) (*entity.Context, *keys.Object, command.Outcome) {
+func transitKeyOf(txn *memdb.Txn, tenant, name string) (*entity.Context, *keys.NamedKey, command.Outcome) {
 	ctx := first[entity.Context](txn, tableContexts, indexID, tenant, name)
 	switch {
 	case ctx == nil || ctx.Transit == nil || ctx.Transit.Deleted:
@@ -140,7 +140,7 @@ func transitKeyOf(txn *memdb.Txn, tenant, name string) (*entity.Context, *keys.O
 	case ctx.Transit.Type.Symmetric():
 		return ctx, nil, accepted
 	}
-	o := first[keys.Object](txn, tableObjects, indexID, tenant, name)
+	o := first[keys.NamedKey](txn, tableNamedKeys, indexID, tenant, name)
 	if o == nil || o.Context != name {
 		return nil, nil, transitKeyNotFound
 	}
@@ -174,7 +174,7 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 	}
 	deactivate(txn, previous, newer[0].CreatedAt)
 	if o != nil {
-		return replace(txn, tableObjects, o, func(n *keys.Object) {
+		return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) {
 			n.ActiveKey, n.Versions, n.MinimumVersion = last.ID, last.Number, max(n.MinimumVersion, c.Minimum)
 			namedKeyNumbers(n).raiseFloor(c.Minimum)
 		})
@@ -189,13 +189,13 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 // versions. The source of an import dictates the numbers, so such versions are added, but only for decryption. Numbers
 // are reserved only from protocol version 5 on.
 func checkGapVersions(
-	txn *memdb.Txn, ctx *entity.Context, o *keys.Object, list []keys.Version, newest uint32,
+	txn *memdb.Txn, ctx *entity.Context, o *keys.NamedKey, list []keys.Version, newest uint32,
 ) ([]keys.Version, command.Outcome) {
 	tenant, previous := (&View{txn: txn}).Tenant(ctx.Tenant), uint32(0)
 	for ; len(list) > 0; list = list[1:] {
 		v := list[0]
 		if !v.Imported || v.State != keys.Deactivated || v.Number <= previous || v.Number > min(newest, reservedOf(txn, &v)) ||
-			tenant.VersionNumbered(v.Context, v.Object, v.Number) != nil {
+			tenant.VersionNumbered(v.Context, v.KeyName, v.Number) != nil {
 			break
 		}
 		if slices.ContainsFunc(list[1:], func(other keys.Version) bool { return other.ID == v.ID }) {
@@ -215,10 +215,10 @@ func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.
 		return transitKeyNotFound
 	}
 	ctx := *before
-	var o keys.Object
+	var o keys.NamedKey
 	numbers, days := contextNumbers(&ctx), &ctx.RotationDays
-	if c.Object != "" {
-		found := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Object)
+	if c.KeyName != "" {
+		found := first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.KeyName)
 		if found == nil || found.Context != c.Context {
 			return transitKeyNotFound
 		}
@@ -245,8 +245,8 @@ func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.
 		ctx.Revision++ // a concurrent ChangeContext must not undo this change
 	}
 	put(txn, tableContexts, &ctx)
-	if c.Object != "" {
-		put(txn, tableObjects, &o)
+	if c.KeyName != "" {
+		put(txn, tableNamedKeys, &o)
 	}
 	return accepted
 }
@@ -303,7 +303,7 @@ func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcom
 }
 
 // trimTransitKey schedules the destruction of the versions below c.Below. The named key is nil for a symmetric key type.
-func trimTransitKey(txn *memdb.Txn, ctx *entity.Context, o *keys.Object, c command.DeleteTransitKey) command.Outcome {
+func trimTransitKey(txn *memdb.Txn, ctx *entity.Context, o *keys.NamedKey, c command.DeleteTransitKey) command.Outcome {
 	minimum, object := ctx.MinimumVersion, ""
 	if o != nil {
 		minimum, object = o.MinimumVersion, o.Name
@@ -324,13 +324,13 @@ func trimTransitKey(txn *memdb.Txn, ctx *entity.Context, o *keys.Object, c comma
 // ofTransitKey reports whether a version in the context of a transit key belongs to that key, and not to a named key that
 // only shares the context.
 func ofTransitKey(c *entity.Context, v *keys.Version) bool {
-	return v.Object == "" || v.Object == c.Name && !c.Transit.Type.Symmetric()
+	return v.KeyName == "" || v.KeyName == c.Name && !c.Transit.Type.Symmetric()
 }
 
 // undeleteTransitKey makes a deleted transit key visible again after the destruction of its version v was canceled.
 func undeleteTransitKey(txn *memdb.Txn, v *keys.Version) {
 	ctx := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
-	if ctx == nil || !ctx.TransitDeleted() || v.Object != "" && v.Object != ctx.Name {
+	if ctx == nil || !ctx.TransitDeleted() || v.KeyName != "" && v.KeyName != ctx.Name {
 		return
 	}
 	replace(txn, tableContexts, ctx, func(n *entity.Context) {
@@ -347,7 +347,7 @@ func checkTransitVersion(txn *memdb.Txn, v *keys.Version) command.Outcome {
 		return rejection(fault.Malformed, "the key version is not valid")
 	case ctx != nil && ctx.TransitDeleted():
 		return transitKeyDeleted
-	case ctx != nil && ctx.FormerName != "" && v.Object != "" && (v.Object != ctx.Name || ownNamedKey(txn, ctx) == nil):
+	case ctx != nil && ctx.FormerName != "" && v.KeyName != "" && (v.KeyName != ctx.Name || ownNamedKey(txn, ctx) == nil):
 		return asideNameUsed // another named key would not move with the context
 	}
 	return accepted

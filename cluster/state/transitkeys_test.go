@@ -44,7 +44,7 @@ func TestTransitKeyRules(t *testing.T) {
 		func(c *command.CreateTransitKey) { c.Context.Transit = nil },
 		func(c *command.CreateTransitKey) { c.Context.Format = 4 },
 		func(c *command.CreateTransitKey) { c.Context.MinimumVersion = 6 },
-		func(c *command.CreateTransitKey) { c.Object = &keys.Object{} },
+		func(c *command.CreateTransitKey) { c.NamedKey = &keys.NamedKey{} },
 	} {
 		requireRefused(t, db, statetest.Changed(importedTransitKey(4, 5), change), fault.Malformed)
 	}
@@ -74,7 +74,7 @@ func TestTransitFieldsNeedVersion4(t *testing.T) {
 		statetest.NewContext("ten-c", long, statetest.KeyID(long[:64], 1)),
 		statetest.NewKey("ten-c", "c", "Upper", statetest.KeyID("c", 2)),
 		statetest.Changed(statetest.NewKey("ten-c", "c", "rsa", statetest.KeyID("c", 3)), func(c *command.CreateKey) {
-			c.Object.Algorithm, c.Version.Algorithm = algs.RSA2048, algs.RSA2048
+			c.NamedKey.Algorithm, c.Version.Algorithm = algs.RSA2048, algs.RSA2048
 		}),
 		statetest.Changed(statetest.NewPolicy("ten-c", "p"), func(c *command.PutPolicy) { c.Policy.Contexts = []string{long} }),
 	} {

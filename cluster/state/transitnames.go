@@ -29,8 +29,8 @@ func deletedTransitKey(txn *memdb.Txn, tenant, name string) *entity.Context {
 }
 
 // ownNamedKey returns the named key of a transit key whose type is not symmetric, and otherwise nil.
-func ownNamedKey(txn *memdb.Txn, c *entity.Context) *keys.Object {
-	o := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Name)
+func ownNamedKey(txn *memdb.Txn, c *entity.Context) *keys.NamedKey {
+	o := first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.Name)
 	if o == nil || o.Context != c.Name || c.Transit == nil || c.Transit.Type.Symmetric() {
 		return nil
 	}
@@ -43,12 +43,12 @@ func ownVersions(txn *memdb.Txn, c *entity.Context) []*keys.Version {
 	if ownNamedKey(txn, c) == nil {
 		return tenant.ContextVersions(c.Name)
 	}
-	return slices.Concat(tenant.ContextVersions(c.Name), tenant.ObjectVersions(c.Name))
+	return slices.Concat(tenant.ContextVersions(c.Name), tenant.NamedKeyVersions(c.Name))
 }
 
 func nameIsFree(txn *memdb.Txn, tenant, name string) bool {
 	t := (&View{txn: txn}).Tenant(tenant)
-	return t.Context(name) == nil && t.Object(name) == nil
+	return t.Context(name) == nil && t.NamedKey(name) == nil
 }
 
 // outOfService reports whether an administrator has disabled a transit key or suspended one of its versions.
@@ -63,7 +63,7 @@ func checkSetAside(txn *memdb.Txn, c *entity.Context) command.Outcome {
 	switch {
 	case outOfService(txn, c):
 		return rejection(fault.KeyState, "the deleted key with this name is disabled or suspended; ask an administrator to lift that")
-	case !nameIsFree(txn, c.Tenant, c.AsideName()), first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Name) != ownNamedKey(txn, c):
+	case !nameIsFree(txn, c.Tenant, c.AsideName()), first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.Name) != ownNamedKey(txn, c):
 		return transitNameTaken
 	}
 	return accepted
@@ -100,8 +100,8 @@ func renameKey(txn *memdb.Txn, c *entity.Context, name string) *entity.Context {
 	}
 	for _, v := range ownVersions(txn, c) {
 		amend(txn, tableVersions, v, func(n *keys.Version) {
-			if n.Context, n.FormerContext = name, former(v.CreatedIn()); n.Object != "" {
-				n.Object = name
+			if n.Context, n.FormerContext = name, former(v.CreatedIn()); n.KeyName != "" {
+				n.KeyName = name
 			}
 		})
 	}
@@ -110,7 +110,7 @@ func renameKey(txn *memdb.Txn, c *entity.Context, name string) *entity.Context {
 	if o := ownNamedKey(txn, c); o != nil {
 		moved := *o
 		moved.Name, moved.Context, moved.FormerName = name, name, next.FormerName
-		swap(txn, tableObjects, o, &moved)
+		swap(txn, tableNamedKeys, o, &moved)
 	}
 	swap(txn, tableContexts, c, &next)
 	return &next

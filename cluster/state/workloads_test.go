@@ -78,7 +78,7 @@ func TestContainUserRemovesBindings(t *testing.T) {
 	binding := statetest.NewBinding("ten-a", "by-user", "other")
 	binding.Binding.CreatedBy = user
 	mustApply(t, db, statetest.User("ten-a", 9, entity.Admin), binding,
-		command.ContainPerson{Tenant: "ten-a", User: user, NotBefore: 100})
+		command.ContainUser{Tenant: "ten-a", User: user, NotBefore: 100})
 	if left := NewView(db, 0).Tenant("ten-a").IssuerBindings("issuer-ten-a"); len(left) != 1 || left[0].CreatedBy != "" {
 		t.Errorf("remaining bindings: %+v", left)
 	}

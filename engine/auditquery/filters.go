@@ -56,8 +56,8 @@ func coverVariants(q *audit.Query) {
 // and adds the versions of a named key. It returns a warning if there may be more such subjects.
 func (s *Queries) resolveFilters(ctx context.Context, user *entity.User, q *audit.Query) (warnings []string) {
 	tenant := s.base.Store.View().Tenant(q.Tenant)
-	if q.KeyID != "" && tenant.Object(q.KeyID) != nil {
-		for _, v := range tenant.ObjectVersions(q.KeyID) {
+	if q.KeyID != "" && tenant.NamedKey(q.KeyID) != nil {
+		for _, v := range tenant.NamedKeyVersions(q.KeyID) {
 			q.KeyVersions = append(q.KeyVersions, v.ID)
 		}
 	}
@@ -164,7 +164,7 @@ func (s *Queries) rejectUnknown(ctx context.Context, q *audit.Query) error {
 			"the name of a context in your tenant",
 		},
 		{
-			"key_id", q.KeyID, tenant.Version(q.KeyID) != nil || tenant.Object(q.KeyID) != nil || tenant.LegacyKey(q.KeyID) != nil,
+			"key_id", q.KeyID, tenant.Version(q.KeyID) != nil || tenant.NamedKey(q.KeyID) != nil || tenant.LegacyKey(q.KeyID) != nil,
 			audit.Query{KeyID: q.KeyID}, "a key version ID or the name of a key in your tenant",
 		},
 	} {

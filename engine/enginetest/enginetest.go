@@ -85,7 +85,7 @@ func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
 	guard, err := clock.Open(clock.Config{Wall: n.Clock.Now, Monotonic: n.Clock.uptime})
 	n.Check(err)
 	config := engine.Config{
-		Vault: vault, Ledger: n.State, Audit: n.Audit, Now: n.Clock.Now, Clock: guard, Grace: time.Minute,
+		HSM: vault, Store: n.State, Audit: n.Audit, Now: n.Clock.Now, Clock: guard, Grace: time.Minute,
 		NodeID: NodeID, RelyingParty: RelyingParty, VerifyPassword: verifyWithoutRehash, Program: "1.0",
 		Archive: archive{n.State}, Targets: []fleet.BackupTarget{{Name: "local", Storage: target}},
 		Resident: orphanStore{vault},
@@ -93,7 +93,7 @@ func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
 	config.ClientCA, err = SharedCA()
 	n.Check(err)
 	n.Stores = new(Stores)
-	config.Stores = n.Stores
+	config.KeyStores = n.Stores
 	n.Peers.configure(&config)
 	n.Audit.configure(&config)
 	for _, option := range options {

@@ -6,7 +6,7 @@ import (
 )
 
 // AddKMIPObject stores an object with a fixed ID, and creates its store if necessary. Its material cannot be decrypted.
-func (n *Node) AddKMIPObject(store, id string, o entity.Object) {
+func (n *Node) AddKMIPObject(store, id string, o entity.KMIPObject) {
 	now := n.Clock.Now().UnixMilli()
 	if n.State.View().Tenant(TenantID).SecretStore(store) == nil {
 		n.Apply(command.CreateSecretStore{Store: entity.SecretStore{
@@ -20,8 +20,8 @@ func (n *Node) AddKMIPObject(store, id string, o entity.Object) {
 }
 
 // KMIPKey returns the metadata of an active AES-256 key with the given names.
-func KMIPKey(names ...string) entity.Object {
-	o := entity.Object{State: entity.ObjectActive, UsageMask: 0b1100, ObjectMaterial: entity.ObjectMaterial{
+func KMIPKey(names ...string) entity.KMIPObject {
+	o := entity.KMIPObject{State: entity.ObjectActive, UsageMask: 0b1100, ObjectMaterial: entity.ObjectMaterial{
 		Type: entity.ObjectSymmetricKey, Algorithm: entity.ObjectAES, Length: 256, Generated: true, Digest: []byte("digest"),
 	}}
 	for _, name := range names {

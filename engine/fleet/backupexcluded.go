@@ -46,7 +46,7 @@ func (k ExcludedKey) String() string {
 
 func excludedKey(tv keys.TenantVersion, visible func(tenant string) bool) ExcludedKey {
 	v := tv.Version
-	k := ExcludedKey{Tenant: tv.TenantName, Key: v.Object, KeyID: v.ID, Version: v.Number}
+	k := ExcludedKey{Tenant: tv.TenantName, Key: v.KeyName, KeyID: v.ID, Version: v.Number}
 	if !visible(v.Tenant) {
 		k.Key, k.KeyID = entity.Withheld, usecase.WithholdIDNames(v.ID)
 	}

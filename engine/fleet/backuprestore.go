@@ -170,7 +170,7 @@ func (f *Fleet) prepareRestore(
 	home, err := f.localTarget(dest)
 	if err == nil && finalize != 0 {
 		if err = f.registerStandalone(ctx); err == nil {
-			_, err = propose(command.FinaliseVersion{Version: finalize})
+			_, err = propose(command.FinalizeVersion{Version: finalize})
 		}
 	}
 	if err != nil || len(f.replica.View().Tenants()) == 0 {
@@ -226,7 +226,7 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 	}
 	if m.Cluster != cluster.ID && !report.Plan.Resumes {
 		for _, t := range view.Tenants() {
-			if v := view.Tenant(t.ID); len(v.Applications())+len(v.Objects()) > 0 {
+			if v := view.Tenant(t.ID); len(v.Applications())+len(v.NamedKeys()) > 0 {
 				return conflict("this cluster is in use: tenant %s has applications or keys, which would remain "+
 					"alongside those from the backup. Users and applications that are newer than the backup would be "+
 					"disabled. Rehearse the backup to review the changes, or force the restore (--force)", t.Name)

@@ -312,7 +312,7 @@ func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *entity.
 func (f *Fleet) ReportDiskSealed(ctx context.Context, generation uint32) error {
 	for _, m := range f.replica.View().MasterKeys() {
 		if h := m.Holder(f.config.NodeID); m.Generation == generation && m.Held(f.config.NodeID) && !h.Covers {
-			return f.proposeTransferStep(ctx, m, f.config.NodeID, "disk-sealed", command.CoverDisk{Generation: generation, Node: f.config.NodeID})
+			return f.proposeTransferStep(ctx, m, f.config.NodeID, "disk-sealed", command.RecordDiskGeneration{Generation: generation, Node: f.config.NodeID})
 		}
 	}
 	return nil

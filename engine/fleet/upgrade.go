@@ -172,9 +172,9 @@ func outdatedMembers(view usecase.View, version uint32) (old []string) {
 	return old
 }
 
-// FinaliseVersion switches the cluster to a protocol version, which every node must support. Afterward, releases that
+// FinalizeVersion switches the cluster to a protocol version, which every node must support. Afterward, releases that
 // do not support the version can no longer run in the cluster.
-func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version uint32) (*entity.Cluster, error) {
+func (f *Fleet) FinalizeVersion(ctx context.Context, c *usecase.Call, version uint32) (*entity.Cluster, error) {
 	r := c.Begin(rbac.FinalizeVersion)
 	r.Resource = fmt.Sprint(version)
 	err := f.base.ChangeAs(ctx, c, &r, rbac.FinalizeVersion, func(*entity.User) (command.Command, error) {
@@ -192,7 +192,7 @@ func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version ui
 				"not all nodes support this protocol version: "+strings.Join(old, ", ")+
 					"; upgrade those nodes first")
 		}
-		return command.FinaliseVersion{Version: version}, nil
+		return command.FinalizeVersion{Version: version}, nil
 	})
 	if err != nil {
 		return nil, err

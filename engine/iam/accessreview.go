@@ -67,7 +67,7 @@ var (
 
 // permissionsOn returns the permissions that apply to a context or, if k is not nil, to one of its named keys. Only a
 // transit key can be managed, whatever the grant.
-func permissionsOn(c *entity.Context, k *keys.Object) []permission {
+func permissionsOn(c *entity.Context, k *keys.NamedKey) []permission {
 	list, transit := contextPermissions, c != nil && c.Transit != nil && !c.TransitDeleted()
 	if k != nil {
 		list, transit = keyPermissions[k.Purpose], transit && k.Name == c.Name && !c.Transit.Type.Symmetric()
@@ -113,9 +113,9 @@ func (r *reviewer) review() bool {
 			return false
 		}
 		r.addGrantees(r.tenant.ContextGrantees(q.Context), entity.Target{Context: q.Context}, permissionsOn(c, nil))
-		r.Keys, r.KeyCount = r.tenant.ObjectNamesInContext(q.Context, q.Limit)
+		r.Keys, r.KeyCount = r.tenant.KeyNamesInContext(q.Context, q.Limit)
 	case q.Key != "":
-		k := r.tenant.Object(q.Key)
+		k := r.tenant.NamedKey(q.Key)
 		if k == nil {
 			return false
 		}

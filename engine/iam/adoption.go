@@ -31,7 +31,7 @@ func adoptionDetails(v *keys.Version) []string {
 	k, _ := keys.ParseAdopted(v.Wrapped)
 	spki, _ := keyenc.MarshalSPKI(v.Algorithm, v.Public) // was parsed from this encoding
 	return []string{
-		fmt.Sprintf("version %d of key %s in context %s, algorithm %s", v.Number, v.Object, v.Context, v.Algorithm),
+		fmt.Sprintf("version %d of key %s in context %s, algorithm %s", v.Number, v.KeyName, v.Context, v.Algorithm),
 		"key store: " + k.Store, "URI: " + k.URI,
 		"SHA-256 fingerprint of the public key: " + keys.Fingerprint(spki),
 		fmt.Sprintf("extractable: %t, generated in this HSM: %t", k.Extractable, k.Local),

@@ -104,7 +104,7 @@ func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string
 		}
 		if v := adoptedVersion(found); v != nil { // the tenant's audit log must show which key pair was approved
 			k, _ := keys.ParseAdopted(v.Wrapped)
-			r.Resource, r.KeyID = id+" "+usecase.AdoptionResource(v.Object, k.Store, k.URI), v.ID
+			r.Resource, r.KeyID = id+" "+usecase.AdoptionResource(v.KeyName, k.Store, k.URI), v.ID
 			c.KeepName(r.Resource)
 		}
 		if r.Cause = string(found.Act); !approve {

@@ -39,7 +39,7 @@ func (p *Manager) prepareGrants(ctx context.Context, c *usecase.Call, user *enti
 // key, or stand in for a key that an application is allowed to create.
 func mayCreateDefault(tenant usecase.TenantView) bool {
 	const name = classify.DefaultName
-	if t := tenant.Record(); t == nil || !t.DefaultPending || tenant.Context(name) != nil || tenant.Object(name) != nil {
+	if t := tenant.Record(); t == nil || !t.DefaultPending || tenant.Context(name) != nil || tenant.NamedKey(name) != nil {
 		return false
 	}
 	return !slices.ContainsFunc(tenant.ContextGrantees(name), func(a *entity.Application) bool {

@@ -33,7 +33,7 @@ func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id st
 	})
 }
 
-// UserIncident holds the options for ContainPerson. NewOwner, if set, is the ID of the user who takes over the affected
+// UserIncident holds the options for ContainUser. NewOwner, if set, is the ID of the user who takes over the affected
 // user's applications.
 type UserIncident struct {
 	Offboard, Revoke bool
@@ -42,16 +42,16 @@ type UserIncident struct {
 	NewOwner   string
 }
 
-// ContainPerson revokes a user's credentials, sessions, and pending invitations and approvals. If the "seen" argument
+// ContainUser revokes a user's credentials, sessions, and pending invitations and approvals. If the "seen" argument
 // is empty, it changes nothing and returns a plan that describes what would be revoked. To carry out the plan, call it
 // again and pass the plan's digest in "seen".
 //
 // For a deleted user, "id" may also be the name.
-func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in UserIncident, seen string) (*incident.Plan, error) {
+func (p *Manager) ContainUser(ctx context.Context, c *usecase.Call, id string, in UserIncident, seen string) (*incident.Plan, error) {
 	return p.base.RunIncidentPlan(ctx, c, rbac.ContainUser, id, seen,
 		func(actor *entity.User) (*incident.Plan, command.Command, error) {
 			view, now := p.store.View(), p.now()
-			u, deleted, err := findPerson(view, c.Tenant(), id, now.UnixMilli())
+			u, deleted, err := findIncidentUser(view, c.Tenant(), id, now.UnixMilli())
 			if err != nil {
 				return nil, nil, err
 			}
@@ -72,7 +72,7 @@ func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string,
 					return nil, nil, err
 				}
 			}
-			cmd := command.ContainPerson{
+			cmd := command.ContainUser{
 				Tenant: u.Tenant, User: u.ID, Left: in.Offboard, Heir: in.NewOwner, Keys: in.RevokeKeys, Deleted: deleted,
 			}
 			if in.Revoke || in.RevokeKeys {
@@ -87,7 +87,7 @@ var errResponseNeedsVersion5 = fault.New(fault.Conflict, "engine.incident", "a r
 	"individually, or upgrade all nodes and run 'cryptoserve cluster finalise 5'")
 
 // personOf returns the input for the plan of a command.
-func personOf(view usecase.View, u *entity.User, cmd *command.ContainPerson) *incident.Person {
+func personOf(view usecase.View, u *entity.User, cmd *command.ContainUser) *incident.Person {
 	who := &incident.Person{
 		User: u, Deleted: cmd.Deleted, Cluster: view, Tenant: view.Tenant(u.Tenant),
 		Response: credential.ForUser(credential.In(view), u, credential.Options{Applications: cmd.NotBefore > 0, Keys: cmd.Keys}),
@@ -98,9 +98,9 @@ func personOf(view usecase.View, u *entity.User, cmd *command.ContainPerson) *in
 	return who
 }
 
-// findPerson finds a user by ID, or a deleted user by ID or name. A deleted user whom the tenant does not remember is
+// findIncidentUser finds a user by ID, or a deleted user by ID or name. A deleted user whom the tenant does not remember is
 // found by ID, as long as a credential or an application refers to that ID.
-func findPerson(view usecase.View, tenant, ref string, now int64) (u *entity.User, deleted bool, err error) {
+func findIncidentUser(view usecase.View, tenant, ref string, now int64) (u *entity.User, deleted bool, err error) {
 	t := view.Tenant(tenant)
 	if u = t.User(ref); u != nil {
 		return u, false, nil
@@ -151,7 +151,7 @@ func (p *Manager) ContainRecovered(
 				return nil, nil, err
 			}
 			c.AffectAs(u.Tenant, u.ID)
-			cmd := command.ContainPerson{
+			cmd := command.ContainUser{
 				Tenant: u.Tenant, User: u.ID, Left: true, NotBefore: now.Add(TokenLeeway).UnixMilli(), RecoveredAt: now.UnixMilli(),
 				Keys: view.Cluster().Since5(),
 			}

@@ -62,7 +62,7 @@ func (p *Manager) RecoverAccess(
 				strings.Join(old, ", ")+"; install this release on them, start it once with 'cryptoserved serve', "+
 				"and retry")
 		}
-		return append(list, command.FinaliseVersion{Version: 3}), nil // must come second: it takes its timestamp from the invitation
+		return append(list, command.FinalizeVersion{Version: 3}), nil // must come second: it takes its timestamp from the invitation
 	})
 	if err != nil {
 		return nil, err

@@ -126,7 +126,7 @@ func (t Tenant) contextKeys(from entity.Span) usecase.List[Key] {
 
 func (t Tenant) namedKeys(from entity.Span) usecase.List[Key] {
 	return func(yield func(string, Key) bool) {
-		for o := range t.ObjectsIn(from) {
+		for o := range t.NamedKeysIn(from) {
 			of := owner{KindKey, o.Name, o.Protection, o.ActiveKey, o.MinimumVersion, !o.Disabled && t.enabled(o.Context)}
 			if !t.versions(&of, t.VersionsBelow(o.Context, o.Name, 0), yield) {
 				return

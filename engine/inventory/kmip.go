@@ -29,7 +29,7 @@ func (t Tenant) kmipKeys(from entity.Span) usecase.List[Key] {
 			}
 			counts := map[group]int{}
 			for record := range t.SecretsIn(store.Name, entity.Span{}) {
-				if o := record.Object; !o.Destroyed() && (o.Type == entity.ObjectSymmetricKey || o.Type == entity.ObjectPrivateKey) {
+				if o := record.KMIP; !o.Destroyed() && (o.Type == entity.ObjectSymmetricKey || o.Type == entity.ObjectPrivateKey) {
 					counts[group{o.Algorithm, o.Length, o.StateAt(t.Now), o.Generated}]++
 				}
 			}

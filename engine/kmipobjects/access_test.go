@@ -178,7 +178,7 @@ type follower struct {
 	onPropose func() error
 }
 
-func (l *follower) install(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l }
+func (l *follower) install(c *engine.Config) { l.Store, c.Store = c.Store, l }
 func (*follower) Lease() int64               { return 1 }
 func (l *follower) Expired(int64) bool       { return l.expired }
 

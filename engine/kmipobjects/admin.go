@@ -22,16 +22,16 @@ type Details struct {
 	Locks []entity.ObjectLock
 	// Restores and Replaces hold the names, links and attributes that undoing the locks would add and remove. They and
 	// Conflicts are not set in a list.
-	Restores, Replaces *entity.Object
+	Restores, Replaces *entity.KMIPObject
 	Conflicts          []NameConflict
 	// Replaced holds those that an undo has just removed, and is otherwise nil.
-	Replaced *entity.Object
+	Replaced *entity.KMIPObject
 }
 
 func detailsOf(tenant usecase.TenantView, record *entity.Secret, now int64) Details {
 	d := Details{Object: describe(record, now), Locks: record.CurrentLocks()}
-	metadata := *record.Object
-	metadata.Digest, d.Object.Object = nil, &metadata
+	metadata := *record.KMIP
+	metadata.Digest, d.Object.KMIPObject = nil, &metadata
 	if metadata.Destroyed() {
 		if v := tenant.SecretVersion(record.Store, record.Path, materialVersion); v != nil {
 			d.EraseAt, d.Reason = v.DestroyAt, v.Reason
@@ -98,7 +98,7 @@ func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, 
 					span.After = afterID
 				}
 				for record := range tenant.SecretsIn(store.Name, span) {
-					o := record.Object
+					o := record.KMIP
 					if o.Erased || !slices.Contains(states, o.StateAt(now)) || r.Prefix != "" && !slices.ContainsFunc(o.Names, hasPrefix) {
 						continue
 					}
@@ -124,8 +124,8 @@ func (s *Service) findForUser(c *usecase.Call, id string) (Details, error) {
 		return Details{}, errUnknownObject
 	}
 	d, undone := detailsOf(tenant, record, s.now()), record.Unlocked()
-	d.Restores, d.Replaces = undone.ListsWithout(record.Object), record.Object.ListsWithout(undone)
-	d.Conflicts = nameConflicts(tenant, record, slices.Concat(record.Object.Names, d.Restores.Names))
+	d.Restores, d.Replaces = undone.ListsWithout(record.KMIP), record.KMIP.ListsWithout(undone)
+	d.Conflicts = nameConflicts(tenant, record, slices.Concat(record.KMIP.Names, d.Restores.Names))
 	return d, nil
 }
 

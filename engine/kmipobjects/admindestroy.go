@@ -83,7 +83,7 @@ func (s *Service) DestroyKMIPObjects(ctx context.Context, c *usecase.Call, store
 		}
 		live, newest := 0, int64(0)
 		for record := range tenant.SecretsIn(store, entity.Span{}) {
-			if !record.Object.Destroyed() {
+			if !record.KMIP.Destroyed() {
 				live, newest = live+1, max(newest, record.CreatedAt)
 			}
 		}

@@ -84,14 +84,14 @@ func (s *Service) recoverObject(ctx context.Context, c *usecase.Call, id string,
 	r := c.Begin(rbac.RecoverKMIPObject)
 	r.Resource = id
 	var before Details
-	var replaced *entity.Object
+	var replaced *entity.KMIPObject
 	c.TraceAlso(func(w command.Write) []audit.Change {
 		old, _ := w.Old.(*entity.Secret)
 		next, _ := w.New.(*entity.Secret)
 		if old == nil || next == nil || before.Destroyed() {
 			return nil
 		}
-		replaced = old.Object.ListsWithout(next.Object)
+		replaced = old.KMIP.ListsWithout(next.KMIP)
 		return replacedValues(old, replaced, text)
 	})
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RecoverKMIPObject, func(user *entity.User) (_ command.Command, err error) {
@@ -121,7 +121,7 @@ func (s *Service) recoverObject(ctx context.Context, c *usecase.Call, id string,
 }
 
 // replacedValues describes the links and attributes that an undo removed from an object. Package diff lists the names.
-func replacedValues(of *entity.Secret, replaced *entity.Object, text AttributeText) (changes []audit.Change) {
+func replacedValues(of *entity.Secret, replaced *entity.KMIPObject, text AttributeText) (changes []audit.Change) {
 	add := func(name, value string) {
 		changes = append(changes, audit.Change{Object: "kmip-object", ID: of.Name(), Field: "replaced." + name, Old: value})
 	}

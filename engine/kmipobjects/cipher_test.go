@@ -92,7 +92,7 @@ func TestCBC(t *testing.T) {
 // rsaPair registers a fixed RSA key for encryption and returns the identifiers.
 func (f *fixture) rsaPair() (private, public string) {
 	key := testkeys.RSA(2048, 0)
-	usable := func(o *entity.Object) { o.UsageMask = 0x4 | 0x8 }
+	usable := func(o *entity.KMIPObject) { o.UsageMask = 0x4 | 0x8 }
 	first, err := f.register(asymmetric(entity.ObjectPrivateKey, entity.ObjectRSA, 0), x509.MarshalPKCS1PrivateKey(key), active, usable)
 	f.Check(err)
 	second, err := f.register(
@@ -168,9 +168,9 @@ func TestStateAndUsageOfKeys(t *testing.T) {
 	f.Check(f.destroy(id))
 	allows(id, kmipobjects.ErrDestroyed, kmipobjects.ErrDestroyed)
 
-	allows(f.key(active, func(o *entity.Object) { o.UsageMask = 0x4 }), nil, kmipobjects.ErrUsage)
-	allows(f.key(active, func(o *entity.Object) { o.UsageMask = 0x8 }), kmipobjects.ErrUsage, nil)
-	id = f.key(active, func(o *entity.Object) { o.ProcessStartAt, o.ProtectStopAt = f.now()+hour, f.now()+hour })
+	allows(f.key(active, func(o *entity.KMIPObject) { o.UsageMask = 0x4 }), nil, kmipobjects.ErrUsage)
+	allows(f.key(active, func(o *entity.KMIPObject) { o.UsageMask = 0x8 }), kmipobjects.ErrUsage, nil)
+	id = f.key(active, func(o *entity.KMIPObject) { o.ProcessStartAt, o.ProtectStopAt = f.now()+hour, f.now()+hour })
 	allows(id, nil, kmipobjects.ErrUsage)
 	f.Clock.Advance(time.Hour)
 	allows(id, kmipobjects.ErrUsage, nil)
@@ -217,7 +217,7 @@ func TestFIPSModeVerifiesRegisteredKeys(t *testing.T) {
 	strict.Check(err)
 	const private, public = entity.ObjectPrivateKey, entity.ObjectPublicKey
 	for name, c := range map[string]struct {
-		draft    entity.Object
+		draft    entity.KMIPObject
 		material []byte
 		want     error
 	}{

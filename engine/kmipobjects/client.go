@@ -76,10 +76,10 @@ func (cl client) find(r *audit.Record, id string) (*entity.Secret, error) {
 			continue
 		}
 		record := cl.Secret(g.Store, id)
-		if record == nil || record.Object == nil || record.Path != id {
+		if record == nil || record.KMIP == nil || record.Path != id {
 			continue
 		}
-		r.Algorithm = algorithmName(&record.Object.ObjectMaterial)
+		r.Algorithm = algorithmName(&record.KMIP.ObjectMaterial)
 		if !cl.may(g.Store, id) {
 			return nil, usecase.PermissionDenied(cl.subject, cl.action, "on object "+strconv.Quote(id))
 		}
@@ -133,7 +133,7 @@ func (s *Service) changeAudited(
 	}
 	return s.commit(ctx, c, r, action, found.SecretRef, func(tenant usecase.TenantView) (command.Command, error) {
 		record := tenant.Secret(found.Store, id)
-		if record == nil || record.Object == nil {
+		if record == nil || record.KMIP == nil {
 			return nil, ErrNotFound
 		}
 		return build(tenant, record)

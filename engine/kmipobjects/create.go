@@ -30,18 +30,18 @@ const (
 
 // newObject is an object that is not stored yet.
 type newObject struct {
-	entity.Object
+	entity.KMIPObject
 	id       string
 	material sensitive.Bytes
 }
 
 // fromDraft returns a new object with those fields of the draft that a client may choose.
-func fromDraft(draft *entity.Object) *newObject {
+func fromDraft(draft *entity.KMIPObject) *newObject {
 	o := &newObject{id: newID()}
 	o.Type, o.Algorithm, o.Length, o.Format, o.Subtype = draft.Type, draft.Algorithm, draft.Length, draft.Format, draft.Subtype
 	o.State, o.UsageMask, o.Fresh = entity.ObjectPreActive, draft.UsageMask, true
 	o.AlwaysSensitive, o.NeverExtractable = draft.Sensitive, draft.NotExtractable
-	copyClientFields(&o.Object, draft.Clone())
+	copyClientFields(&o.KMIPObject, draft.Clone())
 	return o
 }
 
@@ -55,7 +55,7 @@ func newID() string {
 }
 
 // addLink adds a link with the next free index.
-func addLink(o *entity.Object, linkType uint32, id string) {
+func addLink(o *entity.KMIPObject, linkType uint32, id string) {
 	var index uint32
 	for _, l := range o.Links {
 		index = max(index, l.Index+1)
@@ -64,7 +64,7 @@ func addLink(o *entity.Object, linkType uint32, id string) {
 }
 
 // CreateObject generates a symmetric key with the draft's algorithm, length and attributes.
-func (s *Service) CreateObject(ctx context.Context, c *usecase.Call, draft entity.Object) (Object, error) {
+func (s *Service) CreateObject(ctx context.Context, c *usecase.Call, draft entity.KMIPObject) (Object, error) {
 	key := fromDraft(&draft)
 	key.Type = cmp.Or(key.Type, entity.ObjectSymmetricKey)
 	created, err := s.create(ctx, c, rbac.KMIPCreate, func(ctx context.Context) error { return s.generateSymmetric(ctx, key) }, key)
@@ -73,19 +73,19 @@ func (s *Service) CreateObject(ctx context.Context, c *usecase.Call, draft entit
 
 // CreateObjectPair generates a key pair and stores both keys atomically, each with a link to the other.
 func (s *Service) CreateObjectPair(
-	ctx context.Context, c *usecase.Call, privateDraft, publicDraft entity.Object,
+	ctx context.Context, c *usecase.Call, privateDraft, publicDraft entity.KMIPObject,
 ) (private, public Object, err error) {
 	first, second := fromDraft(&privateDraft), fromDraft(&publicDraft)
 	first.Type, second.Type = entity.ObjectPrivateKey, entity.ObjectPublicKey
-	addLink(&first.Object, linkPublicKey, second.id)
-	addLink(&second.Object, linkPrivateKey, first.id)
+	addLink(&first.KMIPObject, linkPublicKey, second.id)
+	addLink(&second.KMIPObject, linkPrivateKey, first.id)
 	generate := func(ctx context.Context) error { return s.generatePair(ctx, first, second) }
 	created, err := s.create(ctx, c, rbac.KMIPCreate, generate, first, second)
 	return created[0], created[1], err
 }
 
 // RegisterObject stores an object whose material the client supplies.
-func (s *Service) RegisterObject(ctx context.Context, c *usecase.Call, draft entity.Object, material []byte) (Object, error) {
+func (s *Service) RegisterObject(ctx context.Context, c *usecase.Call, draft entity.KMIPObject, material []byte) (Object, error) {
 	o := fromDraft(&draft)
 	created, err := s.create(ctx, c, rbac.KMIPRegister, func(context.Context) error {
 		if len(material) > entity.MaxSecretBytes {
@@ -150,15 +150,15 @@ func (s *Service) encryptNew(ctx context.Context, c *usecase.Call, store string,
 	err := s.config.Encrypt(ctx, &v, o.material.Reveal())
 	digest := sha256.Sum256(o.material.Reveal())
 	if o.Digest = digest[:]; o.Type != entity.ObjectTemplate {
-		settle(&o.Object, now)
+		settle(&o.KMIPObject, now)
 	}
-	return command.NewKMIPObject{Version: v, Object: o.Object}, err
+	return command.NewKMIPObject{Version: v, Object: o.KMIPObject}, err
 }
 
 func describeNew(n *command.NewKMIPObject) Object {
 	v := &n.Version
 	return describe(&entity.Secret{
-		SecretRef: v.SecretRef, CreatedAt: v.CreatedAt, UpdatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, Object: n.Object.Clone(),
+		SecretRef: v.SecretRef, CreatedAt: v.CreatedAt, UpdatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, KMIP: n.Object.Clone(),
 	}, v.CreatedAt)
 }
 
@@ -177,10 +177,10 @@ func (s *Service) admitCreation(ctx context.Context, c *usecase.Call, action rba
 	}
 	records := make([]*entity.Secret, len(list))
 	for i, o := range list {
-		if err := checkRecord(&o.Object); err != nil {
+		if err := checkRecord(&o.KMIPObject); err != nil {
 			return store, err
 		}
-		records[i] = &entity.Secret{SecretRef: entity.SecretRef{Tenant: c.Tenant(), Store: store, Path: o.id}, Object: &o.Object}
+		records[i] = &entity.Secret{SecretRef: entity.SecretRef{Tenant: c.Tenant(), Store: store, Path: o.id}, KMIP: &o.KMIPObject}
 	}
 	return store, explainConflict(s.base.Store.View().RoomForKMIPObjects(records))
 }

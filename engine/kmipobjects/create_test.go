@@ -50,11 +50,11 @@ func TestCreate(t *testing.T) {
 	f.fails(errorOf(f.create(draft(entity.ObjectSecretData, entity.ObjectAES, 256))), fault.Malformed)
 	f.fails(errorOf(f.create(symmetric(entity.ObjectAES, 256), named("a\nb"))), fault.Malformed)
 
-	o := f.describe(f.key(func(o *entity.Object) {
+	o := f.describe(f.key(func(o *entity.KMIPObject) {
 		o.State, o.CompromisedAt, o.AlwaysSensitive = entity.ObjectActive, 1, true
 	}))
 	if o.State != entity.ObjectPreActive || o.CompromisedAt != 0 || o.AlwaysSensitive {
-		t.Errorf("the client chose fields that the server sets: %+v", o.Object)
+		t.Errorf("the client chose fields that the server sets: %+v", o.KMIPObject)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestRegister(t *testing.T) {
 	x509Draft := draft(entity.ObjectCertificate, 0, 0)
 	x509Draft.Subtype = 1
 	for name, c := range map[string]struct {
-		draft    entity.Object
+		draft    entity.KMIPObject
 		material []byte
 		want     error
 	}{
@@ -141,7 +141,7 @@ func TestRegister(t *testing.T) {
 	}
 }
 
-func asymmetric(t entity.ObjectType, algorithm entity.ObjectAlgorithm, length uint32) entity.Object {
+func asymmetric(t entity.ObjectType, algorithm entity.ObjectAlgorithm, length uint32) entity.KMIPObject {
 	d := draft(t, algorithm, length)
 	d.Format = 3 // PKCS #1
 	return d

@@ -24,7 +24,7 @@ const hour = int64(time.Hour / time.Millisecond)
 
 // spyHSM counts key derivations.
 type spyHSM struct {
-	engine.Vault
+	engine.HSM
 	calls    int
 	onExpand func()
 }
@@ -33,7 +33,7 @@ func (h *spyHSM) ExpandWith(ctx context.Context, generation uint32, info []byte,
 	if h.calls++; h.onExpand != nil {
 		h.onExpand()
 	}
-	return h.Vault.ExpandWith(ctx, generation, info, n)
+	return h.HSM.ExpandWith(ctx, generation, info, n)
 }
 
 // fixture has the KMIP store "db" and a client that may read and write it.
@@ -51,7 +51,7 @@ func newFixture(t *testing.T, options ...func(*engine.Config)) *fixture {
 	return f.as("writer", grant("db", true, true))
 }
 
-func (h *spyHSM) install(c *engine.Config) { h.Vault, c.Vault = c.Vault, h }
+func (h *spyHSM) install(c *engine.Config) { h.HSM, c.HSM = c.HSM, h }
 
 // otherNode returns a node with a copy of the state and empty caches.
 func (f *fixture) otherNode(options ...func(*engine.Config)) *fixture {
@@ -103,23 +103,23 @@ func (f *fixture) fails(err, want error) {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-func draft(t entity.ObjectType, algorithm entity.ObjectAlgorithm, length uint32) entity.Object {
-	return entity.Object{ObjectMaterial: entity.ObjectMaterial{Type: t, Algorithm: algorithm, Length: length}}
+func draft(t entity.ObjectType, algorithm entity.ObjectAlgorithm, length uint32) entity.KMIPObject {
+	return entity.KMIPObject{ObjectMaterial: entity.ObjectMaterial{Type: t, Algorithm: algorithm, Length: length}}
 }
 
-func symmetric(algorithm entity.ObjectAlgorithm, length uint32) entity.Object {
+func symmetric(algorithm entity.ObjectAlgorithm, length uint32) entity.KMIPObject {
 	return draft(entity.ObjectSymmetricKey, algorithm, length)
 }
 
-type edit = func(*entity.Object)
+type edit = func(*entity.KMIPObject)
 
 func named(name string) edit {
-	return func(o *entity.Object) { o.Names = []entity.ObjectName{{Value: name}} }
+	return func(o *entity.KMIPObject) { o.Names = []entity.ObjectName{{Value: name}} }
 }
 
-func active(o *entity.Object) { o.ActivationAt = enginetest.Start }
+func active(o *entity.KMIPObject) { o.ActivationAt = enginetest.Start }
 
-func (f *fixture) create(d entity.Object, edits ...edit) (kmipobjects.Object, error) {
+func (f *fixture) create(d entity.KMIPObject, edits ...edit) (kmipobjects.Object, error) {
 	for _, e := range edits {
 		e(&d)
 	}
@@ -134,7 +134,7 @@ func (f *fixture) key(edits ...edit) string {
 	return o.ID
 }
 
-func (f *fixture) register(d entity.Object, material []byte, edits ...edit) (kmipobjects.Object, error) {
+func (f *fixture) register(d entity.KMIPObject, material []byte, edits ...edit) (kmipobjects.Object, error) {
 	for _, e := range edits {
 		e(&d)
 	}
@@ -172,7 +172,7 @@ func (f *fixture) isIn(id string, want entity.ObjectState) {
 }
 
 func (f *fixture) update(id string, e edit) error {
-	return errorOf(f.Engine.UpdateObject(f.t.Context(), f.call(), id, func(o *entity.Object) error { e(o); return nil }))
+	return errorOf(f.Engine.UpdateObject(f.t.Context(), f.call(), id, func(o *entity.KMIPObject) error { e(o); return nil }))
 }
 
 func (f *fixture) activate(id string) error {

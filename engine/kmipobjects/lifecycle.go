@@ -20,19 +20,19 @@ import (
 // edit commits the changes that the function makes to a copy of an object's metadata. The copy's state is the effective
 // one, so a transition that a date caused becomes permanent.
 func (s *Service) edit(
-	ctx context.Context, c *usecase.Call, action rbac.Action, id string, change func(o *entity.Object, createdAt, now int64) error,
+	ctx context.Context, c *usecase.Call, action rbac.Action, id string, change func(o *entity.KMIPObject, createdAt, now int64) error,
 ) (Object, error) {
 	var result Object
 	err := s.changeObject(ctx, c, action, id, func(tenant usecase.TenantView, record *entity.Secret) (command.Command, error) {
 		next, now := *record, s.now()
-		next.Object, next.UpdatedAt = record.Object.Clone(), now
-		settle(next.Object, now)
-		if err := change(next.Object, record.CreatedAt, now); err != nil {
+		next.KMIP, next.UpdatedAt = record.KMIP.Clone(), now
+		settle(next.KMIP, now)
+		if err := change(next.KMIP, record.CreatedAt, now); err != nil {
 			return nil, err
 		}
-		settle(next.Object, now)
+		settle(next.KMIP, now)
 		result = describe(&next, now)
-		return s.updateCommand(tenant, record.SecretRef, next.Object, now)
+		return s.updateCommand(tenant, record.SecretRef, next.KMIP, now)
 	})
 	if err != nil {
 		return Object{}, err
@@ -42,7 +42,7 @@ func (s *Service) edit(
 
 // updateCommand returns the command that replaces an object's metadata.
 func (s *Service) updateCommand(
-	tenant usecase.TenantView, ref entity.SecretRef, next *entity.Object, now int64,
+	tenant usecase.TenantView, ref entity.SecretRef, next *entity.KMIPObject, now int64,
 ) (command.UpdateKMIPObject, error) {
 	cmd := command.UpdateKMIPObject{Secret: ref, Object: *next, At: now}
 	wait, err := s.config.DestroyWait(tenant.Record().EffectiveSettings(), nil)
@@ -53,14 +53,14 @@ func (s *Service) updateCommand(
 }
 
 // settle records the state that the dates imply, so that it no longer depends on a node's clock.
-func settle(o *entity.Object, now int64) {
+func settle(o *entity.KMIPObject, now int64) {
 	if !o.Destroyed() {
 		o.State = o.StateAt(now)
 	}
 }
 
 // requireState fails unless a settled object is in one of the states. The rule completes the error message.
-func requireState(o *entity.Object, rule string, states ...entity.ObjectState) error {
+func requireState(o *entity.KMIPObject, rule string, states ...entity.ObjectState) error {
 	switch {
 	case o.Destroyed():
 		return ErrDestroyed
@@ -81,7 +81,7 @@ func stateError(state entity.ObjectState, rule string) error {
 
 // ActivateObject makes a pre-active object active.
 func (s *Service) ActivateObject(ctx context.Context, c *usecase.Call, id string) error {
-	_, err := s.edit(ctx, c, rbac.KMIPActivate, id, func(o *entity.Object, _, now int64) error {
+	_, err := s.edit(ctx, c, rbac.KMIPActivate, id, func(o *entity.KMIPObject, _, now int64) error {
 		err := requireState(o, "only a pre-active object can be activated", entity.ObjectPreActive)
 		o.State, o.ActivationAt = entity.ObjectActive, now
 		return err
@@ -102,7 +102,7 @@ type Revocation struct {
 // RevokeObject deactivates an object or marks it as compromised, which is possible even after its destruction. Repeating
 // a revocation succeeds and keeps the first dates.
 func (s *Service) RevokeObject(ctx context.Context, c *usecase.Call, id string, why Revocation) error {
-	_, err := s.edit(ctx, c, rbac.KMIPRevoke, id, func(o *entity.Object, createdAt, now int64) error {
+	_, err := s.edit(ctx, c, rbac.KMIPRevoke, id, func(o *entity.KMIPObject, createdAt, now int64) error {
 		o.RevocationCode, o.RevocationMessage = why.Code, why.Message
 		if why.Compromised {
 			return compromise(o, cmp.Or(why.OccurredAt, createdAt), now)
@@ -117,7 +117,7 @@ func (s *Service) RevokeObject(ctx context.Context, c *usecase.Call, id string, 
 	return err
 }
 
-func compromise(o *entity.Object, occurredAt, now int64) error {
+func compromise(o *entity.KMIPObject, occurredAt, now int64) error {
 	switch {
 	case o.Erased:
 		return ErrDestroyed
@@ -133,8 +133,8 @@ func compromise(o *entity.Object, occurredAt, now int64) error {
 // concurrent write. It may change the names, the links, the attributes without a field of their own, and the dates that
 // the state allows. It may restrict the export of the material, but only an owner can lift a restriction; see
 // RecoverKMIPObject.
-func (s *Service) UpdateObject(ctx context.Context, c *usecase.Call, id string, edit func(*entity.Object) error) (Object, error) {
-	return s.edit(ctx, c, rbac.KMIPUpdate, id, func(o *entity.Object, _, now int64) error {
+func (s *Service) UpdateObject(ctx context.Context, c *usecase.Call, id string, edit func(*entity.KMIPObject) error) (Object, error) {
+	return s.edit(ctx, c, rbac.KMIPUpdate, id, func(o *entity.KMIPObject, _, now int64) error {
 		if o.Destroyed() {
 			return ErrDestroyed
 		}
@@ -146,7 +146,7 @@ func (s *Service) UpdateObject(ctx context.Context, c *usecase.Call, id string, 
 	})
 }
 
-func checkUpdate(old entity.Object, next *entity.Object, now int64) error {
+func checkUpdate(old entity.KMIPObject, next *entity.KMIPObject, now int64) error {
 	if old.Sensitive && !next.Sensitive || old.NotExtractable && !next.NotExtractable {
 		return detailed(ErrReadOnly, "a client cannot make a sensitive or non-extractable object exportable again; "+
 			"'cryptoserve kmip object show' reports whether an owner can")
@@ -180,7 +180,7 @@ func checkUpdate(old entity.Object, next *entity.Object, now int64) error {
 }
 
 // copyClientFields copies the fields that a client may both set at creation and change later.
-func copyClientFields(to, from *entity.Object) {
+func copyClientFields(to, from *entity.KMIPObject) {
 	to.ActivationAt, to.DeactivationAt = from.ActivationAt, from.DeactivationAt
 	to.ProcessStartAt, to.ProtectStopAt = from.ProcessStartAt, from.ProtectStopAt
 	to.Sensitive, to.NotExtractable = from.Sensitive, from.NotExtractable
@@ -197,7 +197,7 @@ var errNeedsApproval = fault.Wrap(fault.Forbidden, op, "this tenant requires app
 // DestroyObject makes an object's material unavailable immediately, and erases it after the tenant's waiting period.
 func (s *Service) DestroyObject(ctx context.Context, c *usecase.Call, id string) error {
 	return s.changeObject(ctx, c, rbac.KMIPDestroy, id, func(tenant usecase.TenantView, record *entity.Secret) (command.Command, error) {
-		switch o := record.Object; {
+		switch o := record.KMIP; {
 		case o.Destroyed():
 			return nil, ErrDestroyed
 		case o.StateAt(s.now()) == entity.ObjectActive:
@@ -207,7 +207,7 @@ func (s *Service) DestroyObject(ctx context.Context, c *usecase.Call, id string)
 		}
 		wait, err := s.config.DestroyWait(tenant.Record().EffectiveSettings(), nil)
 		return command.DestroyKMIPObject{
-			Secret: record.SecretRef, Revision: record.Object.Revision, Wait: wait,
+			Secret: record.SecretRef, Revision: record.KMIP.Revision, Wait: wait,
 			At: s.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli(),
 		}, err
 	})

@@ -24,7 +24,7 @@ func TestStates(t *testing.T) {
 	f.Clock.Advance(time.Hour)
 	f.Check(f.revoke(id, false))
 	if o := f.describe(id); o.State != entity.ObjectDeactivated || o.DeactivationAt != enginetest.Start {
-		t.Errorf("after two revocations: %+v", o.Object)
+		t.Errorf("after two revocations: %+v", o.KMIPObject)
 	}
 	f.fails(f.activate(id), kmipobjects.ErrState)
 	f.material(id)
@@ -53,19 +53,19 @@ func TestStates(t *testing.T) {
 
 func TestDates(t *testing.T) {
 	f := newFixture(t)
-	id := f.key(func(o *entity.Object) { o.ActivationAt, o.DeactivationAt = f.now()+2*hour, f.now()+2*hour })
+	id := f.key(func(o *entity.KMIPObject) { o.ActivationAt, o.DeactivationAt = f.now()+2*hour, f.now()+2*hour })
 	f.isIn(id, entity.ObjectPreActive)
-	f.Check(f.update(id, func(o *entity.Object) { o.ActivationAt -= hour }))
+	f.Check(f.update(id, func(o *entity.KMIPObject) { o.ActivationAt -= hour }))
 	f.Clock.Advance(time.Hour)
 	f.isIn(id, entity.ObjectActive)
 	f.fails(f.destroy(id), kmipobjects.ErrState)
-	f.fails(f.update(id, func(o *entity.Object) { o.ActivationAt += hour }), kmipobjects.ErrState)
-	f.fails(f.update(id, func(o *entity.Object) { o.DeactivationAt = 0 }), kmipobjects.ErrReadOnly)
-	f.Check(f.update(id, func(o *entity.Object) { o.ProtectStopAt = f.now() }))
-	f.fails(f.update(id, func(o *entity.Object) { o.ProtectStopAt += hour }), kmipobjects.ErrState)
+	f.fails(f.update(id, func(o *entity.KMIPObject) { o.ActivationAt += hour }), kmipobjects.ErrState)
+	f.fails(f.update(id, func(o *entity.KMIPObject) { o.DeactivationAt = 0 }), kmipobjects.ErrReadOnly)
+	f.Check(f.update(id, func(o *entity.KMIPObject) { o.ProtectStopAt = f.now() }))
+	f.fails(f.update(id, func(o *entity.KMIPObject) { o.ProtectStopAt += hour }), kmipobjects.ErrState)
 	f.Clock.Advance(time.Hour)
 	f.isIn(id, entity.ObjectDeactivated)
-	f.fails(f.update(id, func(o *entity.Object) { o.DeactivationAt += hour }), kmipobjects.ErrState)
+	f.fails(f.update(id, func(o *entity.KMIPObject) { o.DeactivationAt += hour }), kmipobjects.ErrState)
 
 	f.Check(f.update(id, named("retired")))
 	f.Clock.Advance(-2 * time.Hour)
@@ -77,10 +77,10 @@ func TestUpdate(t *testing.T) {
 	f.key(named("taken"))
 	id := f.key()
 	for _, e := range []edit{
-		func(o *entity.Object) { o.State = entity.ObjectActive },
-		func(o *entity.Object) { o.UsageMask |= 1 },
-		func(o *entity.Object) { o.Length = 128 },
-		func(o *entity.Object) { o.NeverExtractable = true },
+		func(o *entity.KMIPObject) { o.State = entity.ObjectActive },
+		func(o *entity.KMIPObject) { o.UsageMask |= 1 },
+		func(o *entity.KMIPObject) { o.Length = 128 },
+		func(o *entity.KMIPObject) { o.NeverExtractable = true },
 	} {
 		f.fails(f.update(id, e), kmipobjects.ErrReadOnly)
 	}
@@ -94,19 +94,19 @@ func TestUpdate(t *testing.T) {
 
 func TestExportRestrictionsArePermanent(t *testing.T) {
 	f := newFixture(t)
-	for want, set := range map[error]func(*entity.Object, bool){
-		kmipobjects.ErrSensitive:      func(o *entity.Object, v bool) { o.Sensitive = v },
-		kmipobjects.ErrNotExtractable: func(o *entity.Object, v bool) { o.NotExtractable = v },
+	for want, set := range map[error]func(*entity.KMIPObject, bool){
+		kmipobjects.ErrSensitive:      func(o *entity.KMIPObject, v bool) { o.Sensitive = v },
+		kmipobjects.ErrNotExtractable: func(o *entity.KMIPObject, v bool) { o.NotExtractable = v },
 	} {
-		restrict := func(o *entity.Object) { set(o, true) }
+		restrict := func(o *entity.KMIPObject) { set(o, true) }
 		born, later := f.key(active, restrict), f.key(active)
 		f.Check(f.update(later, restrict))
 		for _, id := range []string{born, later} {
-			f.fails(f.update(id, func(o *entity.Object) { set(o, false) }), kmipobjects.ErrReadOnly)
+			f.fails(f.update(id, func(o *entity.KMIPObject) { set(o, false) }), kmipobjects.ErrReadOnly)
 			f.fails(errorOf(f.get(id)), want)
 			f.Check(errorOf(f.encrypt(id, gcm, kmipobjects.Message{})))
 			if o := f.describe(id); (o.AlwaysSensitive || o.NeverExtractable) != (id == born) {
-				t.Errorf("%+v", o.Object)
+				t.Errorf("%+v", o.KMIPObject)
 			}
 		}
 	}
@@ -117,7 +117,7 @@ func (f *fixture) raceWith(id string, e edit) {
 	f.State.OnPropose(func(context.Context) error {
 		f.State.OnPropose(nil)
 		record := f.State.View().Tenant(enginetest.TenantID).Secret("db", id)
-		next := record.Object.Clone()
+		next := record.KMIP.Clone()
 		e(next)
 		f.Apply(command.UpdateKMIPObject{Secret: record.SecretRef, Object: *next, At: f.now()})
 		return nil
@@ -128,14 +128,14 @@ func TestConcurrentWrites(t *testing.T) {
 	f := newFixture(t)
 	id := f.key()
 	add := func(name string) edit {
-		return func(o *entity.Object) { o.Attributes = append(o.Attributes, entity.ObjectAttribute{Name: name}) }
+		return func(o *entity.KMIPObject) { o.Attributes = append(o.Attributes, entity.ObjectAttribute{Name: name}) }
 	}
 	f.raceWith(id, add("x-theirs"))
 	f.Check(f.update(id, add("x-ours")))
 	if got := f.describe(id).Attributes; len(got) != 2 {
 		t.Errorf("the attributes are %v", got)
 	}
-	f.raceWith(id, func(o *entity.Object) { o.State = entity.ObjectActive })
+	f.raceWith(id, func(o *entity.KMIPObject) { o.State = entity.ObjectActive })
 	f.fails(f.destroy(id), kmipobjects.ErrState)
 }
 

@@ -113,7 +113,7 @@ func (q Query) candidates(tenant usecase.TenantView, store string) iter.Seq[*ent
 }
 
 func (q Query) matches(record *entity.Secret, now int64) bool {
-	return record != nil && record.Object != nil && !record.Object.Destroyed() &&
-		(q.Name == "" || slices.ContainsFunc(record.Object.Names, func(n entity.ObjectName) bool { return n.Value == q.Name })) &&
+	return record != nil && record.KMIP != nil && !record.KMIP.Destroyed() &&
+		(q.Name == "" || slices.ContainsFunc(record.KMIP.Names, func(n entity.ObjectName) bool { return n.Value == q.Name })) &&
 		(q.Match == nil || q.Match(describe(record, now)))
 }

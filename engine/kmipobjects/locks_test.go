@@ -10,9 +10,9 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-func markSensitive(o *entity.Object) { o.Sensitive = true }
+func markSensitive(o *entity.KMIPObject) { o.Sensitive = true }
 
-func notExtractable(o *entity.Object) { o.NotExtractable = true }
+func notExtractable(o *entity.KMIPObject) { o.NotExtractable = true }
 
 // recoverAs recovers an object as a new user with the given role.
 func (f *fixture) recoverAs(name string, role entity.Role, id string) error {
@@ -48,13 +48,13 @@ func TestInvariant17LockExpiresUnlessDestructionsNeedApproval(t *testing.T) {
 	early, late := f.key(), f.key(named("disk"))
 	f.Check(f.update(early, markSensitive))
 	f.settings(entity.Settings{Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}}})
-	f.Check(f.update(late, func(o *entity.Object) { o.Sensitive, o.Names = true, nil }))
+	f.Check(f.update(late, func(o *entity.KMIPObject) { o.Sensitive, o.Names = true, nil }))
 	for _, step := range []struct {
 		elapsed     time.Duration
 		early, late int
 	}{{6 * 24 * time.Hour, 1, 2}, {2 * 24 * time.Hour, 0, 1}} {
 		f.Clock.Advance(step.elapsed)
-		f.Check(f.Engine.RunDuties(t.Context()))
+		f.Check(f.Engine.RunTasks(t.Context()))
 		tenant := f.State.View().Tenant(enginetest.TenantID)
 		if a, b := tenant.KMIPObject(early).Locks, tenant.KMIPObject(late).Locks; len(a) != step.early || len(b) != step.late {
 			t.Errorf("after another %v, the locks are %+v and %+v", step.elapsed, a, b)

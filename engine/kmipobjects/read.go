@@ -112,7 +112,7 @@ func (s *Service) findUsable(ctx context.Context, c *usecase.Call, r *audit.Reco
 	if err != nil {
 		return cl, Object{}, err
 	}
-	if record.Object.Destroyed() {
+	if record.KMIP.Destroyed() {
 		return cl, Object{}, ErrDestroyed
 	}
 	o := describe(record, s.now())

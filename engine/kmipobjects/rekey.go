@@ -18,7 +18,7 @@ type Rekey struct {
 	// Offset is the time until the replacement's activation. Its other dates keep their distance from that date.
 	Offset *time.Duration
 	// Edit changes the replacement's draft, and is called again after a concurrent write.
-	Edit func(*entity.Object) error
+	Edit func(*entity.KMIPObject) error
 }
 
 var errRekeyNeedsVersion5 = fault.New(fault.Conflict, op, "ReKey requires cluster protocol version 5; upgrade all nodes, "+
@@ -51,7 +51,7 @@ func (s *Service) rekeyCommand(
 	if err := s.checkReplaceable(tenant, old); err != nil {
 		return cmd, err
 	}
-	now, replaced := s.now(), old.Object.Clone()
+	now, replaced := s.now(), old.KMIP.Clone()
 	replaced.Names = nil
 	replaced.Links = slices.DeleteFunc(replaced.Links, func(l entity.ObjectLink) bool { return l.Type == linkReplacement })
 	addLink(replaced, linkReplacement, id)
@@ -77,13 +77,13 @@ func (s *Service) checkReplaceable(tenant usecase.TenantView, old *entity.Secret
 	switch {
 	case !s.base.Store.View().Cluster().Since5():
 		return errRekeyNeedsVersion5
-	case old.Object.Destroyed():
+	case old.KMIP.Destroyed():
 		return ErrDestroyed
-	case old.Object.Type != entity.ObjectSymmetricKey:
+	case old.KMIP.Type != entity.ObjectSymmetricKey:
 		return detailed(ErrUsage, "only a symmetric key can be rekeyed; create or register a new object instead")
 	}
-	for _, l := range old.Object.Links {
-		if next := tenant.Secret(old.Store, l.ID); l.Type == linkReplacement && next != nil && !next.Object.Destroyed() {
+	for _, l := range old.KMIP.Links {
+		if next := tenant.Secret(old.Store, l.ID); l.Type == linkReplacement && next != nil && !next.KMIP.Destroyed() {
 			return detailed(ErrState, "the key was already replaced by "+l.ID+"; rekey that key instead")
 		}
 	}
@@ -92,7 +92,7 @@ func (s *Service) checkReplaceable(tenant usecase.TenantView, old *entity.Secret
 
 // replacementOf returns the replacement of a key, without material.
 func (how Rekey) replacementOf(old *entity.Secret, now int64) (*newObject, error) {
-	draft := old.Object.Clone()
+	draft := old.KMIP.Clone()
 	draft.Links = []entity.ObjectLink{{ID: old.Path, Type: linkReplaced}}
 	if how.Offset != nil {
 		moveActivation(draft, now+how.Offset.Milliseconds())
@@ -103,11 +103,11 @@ func (how Rekey) replacementOf(old *entity.Secret, now int64) (*newObject, error
 		}
 	}
 	key := fromDraft(draft)
-	return key, checkRecord(&key.Object)
+	return key, checkRecord(&key.KMIPObject)
 }
 
 // moveActivation sets the activation date. If there was one, the other dates move by as much.
-func moveActivation(o *entity.Object, to int64) {
+func moveActivation(o *entity.KMIPObject, to int64) {
 	const lastDate = 253_402_300_799_000 // the end of the year 9999, which clients use to mean never
 	for _, date := range []*int64{&o.ProcessStartAt, &o.ProtectStopAt, &o.DeactivationAt} {
 		if *date != 0 && o.ActivationAt != 0 {

@@ -16,7 +16,7 @@ import (
 
 // rekeyDuring rekeys a key, and calls concurrent once between reading the key and committing.
 func (f *fixture) rekeyDuring(id string, concurrent func()) (string, error) {
-	return f.Engine.RekeyObject(f.t.Context(), f.call(), id, kmipobjects.Rekey{Edit: func(*entity.Object) error {
+	return f.Engine.RekeyObject(f.t.Context(), f.call(), id, kmipobjects.Rekey{Edit: func(*entity.KMIPObject) error {
 		concurrent()
 		concurrent = func() {}
 		return nil
@@ -25,7 +25,7 @@ func (f *fixture) rekeyDuring(id string, concurrent func()) (string, error) {
 
 func TestRekeyAfterAConcurrentWrite(t *testing.T) {
 	f := newFixture(t)
-	other := f.otherNode(func(c *engine.Config) { c.Ledger = f.State })
+	other := f.otherNode(func(c *engine.Config) { c.Store = f.State })
 	old := f.key(named("disk"))
 	id, err := f.rekeyDuring(old, func() { f.Check(other.update(old, markSensitive)) })
 	f.Check(err)
@@ -61,7 +61,7 @@ func (s version4) Propose(ctx context.Context, c command.Command) (command.Outco
 }
 
 func TestRekeyNeedsVersion5(t *testing.T) {
-	f := newFixture(t, func(c *engine.Config) { c.Ledger = version4{c.Ledger} })
+	f := newFixture(t, func(c *engine.Config) { c.Store = version4{c.Store} })
 	if _, err := f.rekeyDuring(f.key(), func() {}); err == nil || !strings.Contains(err.Error(), "finalise 5") {
 		t.Errorf("got %v, want the advice to finalize the upgrade", err)
 	}

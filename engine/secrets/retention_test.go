@@ -57,7 +57,7 @@ func TestPruningIsADestruction(t *testing.T) {
 	f.write(db, "four")
 	for range 2 {
 		f.Clock.Advance(4 * 24 * time.Hour)
-		f.Check(f.Engine.RunDuties(ctx))
+		f.Check(f.Engine.RunTasks(ctx))
 	}
 	f.reads(2, "two")
 	f.reads(3, "three")

@@ -30,7 +30,7 @@ var db = secrets.Ref{Store: "kv", Path: "shop/db"}
 
 // spyHSM counts key derivations and simulates an outage.
 type spyHSM struct {
-	engine.Vault
+	engine.HSM
 	calls    int
 	onExpand func()
 	down     time.Time
@@ -40,12 +40,12 @@ func (h *spyHSM) ExpandWith(ctx context.Context, generation uint32, info []byte,
 	if h.calls++; h.onExpand != nil {
 		h.onExpand()
 	}
-	return h.Vault.ExpandWith(ctx, generation, info, n)
+	return h.HSM.ExpandWith(ctx, generation, info, n)
 }
 
 func (h *spyHSM) DownSince() (time.Time, bool) { return h.down, !h.down.IsZero() }
 
-func (h *spyHSM) install(c *engine.Config) { h.Vault, c.Vault = c.Vault, h }
+func (h *spyHSM) install(c *engine.Config) { h.HSM, c.HSM = c.HSM, h }
 
 // fixture has the store "kv", an application that may read and write all of it, and the owner "ann".
 type fixture struct {
@@ -213,7 +213,7 @@ func TestDeleteAndDestroy(t *testing.T) {
 	f.reads(1, secrets.ErrUnreadable)
 	for _, want := range []int{2, 1} { // after four days and after eight
 		f.Clock.Advance(4 * 24 * time.Hour)
-		f.Check(f.Engine.RunDuties(ctx))
+		f.Check(f.Engine.RunTasks(ctx))
 		if n := len(f.stored()); n != want {
 			t.Errorf("%d versions are stored, want %d", n, want)
 		}
@@ -348,7 +348,7 @@ func TestReadsUseTheCachedKey(t *testing.T) {
 	f := newFixture(t)
 	f.write(db, "one")
 	calls := f.hsm.calls
-	f.Engine.Tend()
+	f.Engine.MaintainCaches()
 	if f.reads(0, "one"); f.hsm.calls != calls {
 		t.Error("a read called the HSM")
 	}
@@ -413,6 +413,6 @@ func TestReadsAreNeverStale(t *testing.T) {
 	behind := f.State.Snapshot()
 	f.write(db, "two")
 	write := command.PutSecret{Version: *f.stored()[1], Replaces: 1}
-	f.Node = enginetest.Open(t, behind, func(c *engine.Config) { c.Ledger = &follower{c.Ledger, func() { f.Apply(write) }} })
+	f.Node = enginetest.Open(t, behind, func(c *engine.Config) { c.Store = &follower{c.Store, func() { f.Apply(write) }} })
 	f.reads(0, "two")
 }

@@ -175,7 +175,7 @@ func (f *nameFinder) exists(name string) bool {
 	for range t.SecretStoresIn(entity.Span{Prefix: name + "/"}) {
 		return true
 	}
-	return t.Context(name) != nil || t.Object(name) != nil || t.Version(name) != nil || t.SecretStore(name) != nil ||
+	return t.Context(name) != nil || t.NamedKey(name) != nil || t.Version(name) != nil || t.SecretStore(name) != nil ||
 		t.KMIPObject(name) != nil || t.UserNamed(name) != nil || t.Policy(name) != nil || t.IssuerNamed(name) != nil ||
 		view.Member(name) != nil || strings.HasPrefix(name, "key_") && t.LegacyKeyUniformTime(name) != nil ||
 		slices.ContainsFunc(view.AuditHolds(), func(h *entity.AuditHold) bool { return h.Tenant == f.tenant && h.Name == name })

@@ -103,7 +103,7 @@ func TestAuditLogNamesExistingSecrets(t *testing.T) {
 		s.names(name, false, func() error { return errorOf(s.Engine.ReadSecret(ctx, s.app, ref, 7)) })
 		s.names(name, false, func() error { return errorOf(s.Engine.ReadSecret(ctx, s.nobody, ref, 0)) })
 		s.names(name, false, s.reject(name, fault.Malformed))
-		s.names(name, true, func() error { return errorOf(s.Engine.PlanAct(ctx, owner(), "secret.destroy", name+"@all")) })
+		s.names(name, true, func() error { return errorOf(s.Engine.PlanAction(ctx, owner(), "secret.destroy", name+"@all")) })
 		s.names(name, true, func() error { return s.Engine.DeleteSecretVersions(ctx, s.app, ref, nil) })
 	}
 	const dir = "tenants/01HZX3K9Q7m2Rv8T"
@@ -131,7 +131,7 @@ func TestAuditLogNamesOtherExistingObjects(t *testing.T) {
 	s.names(key, false, func() error {
 		return errorOf(s.Engine.Sign(ctx, s.nobody, &engine.SignRequest{Key: key, Message: []byte("m")}))
 	})
-	version := s.State.View().Tenant(enginetest.TenantID).Object(key).ActiveKey
+	version := s.State.View().Tenant(enginetest.TenantID).NamedKey(key).ActiveKey
 	s.names(version, true, func() error { return errorOf(s.Engine.SuspendVersion(ctx, owner(), version, "test")) })
 	s.names(transit, true, func() error {
 		return errorOf(s.Engine.CreateTransitKey(ctx, s.app, engine.TransitKeySpec{Name: transit}))

@@ -135,11 +135,11 @@ type TenantView interface {
 	// Contexts returns the tenant's contexts, sorted by name.
 	Contexts() []*entity.Context
 	Version(keyID string) *keys.Version
-	Object(name string) *keys.Object
-	// Objects returns the tenant's named keys, sorted by name. ObjectVersions returns a named key's versions, newest
+	NamedKey(name string) *keys.NamedKey
+	// NamedKeys returns the tenant's named keys, sorted by name. NamedKeyVersions returns a named key's versions, newest
 	// first.
-	Objects() []*keys.Object
-	ObjectVersions(name string) []*keys.Version
+	NamedKeys() []*keys.NamedKey
+	NamedKeyVersions(name string) []*keys.Version
 	Import(id string) *keys.Import
 	// LegacyKey returns a key imported from upstream CryptoServe. LegacyKeyUniformTime does the same, but its timing
 	// does not reveal whether the key exists.
@@ -171,8 +171,8 @@ type TenantView interface {
 	// versions, unordered.
 	ContextVersions(context string) []*keys.Version
 	Versions() []*keys.Version
-	// VersionNumbered returns a version of a named key by number. If object is empty, it uses the context's own key.
-	VersionNumbered(context, object string, number uint32) *keys.Version
+	// VersionNumbered returns a version of a named key by number. If keyName is empty, it uses the context's own key.
+	VersionNumbered(context, keyName string, number uint32) *keys.Version
 	Usage(keyID string) *keys.Usage
 	ProtectedCounts() map[string]uint64 // by key ID
 	Policy(name string) *entity.Policy
@@ -198,11 +198,11 @@ type TenantView interface {
 type TenantLookups interface {
 	// ContextsGrantedTo is like ContextsIn for the contexts that an application's grants and prefix grants cover.
 	ContextsGrantedTo(a *entity.Application, s entity.Span) iter.Seq[*entity.Context]
-	// ObjectCandidates is like ObjectsIn, but may omit the named keys that an application's grants do not cover.
-	ObjectCandidates(a *entity.Application, s entity.Span) iter.Seq[*keys.Object]
+	// NamedKeyCandidates is like NamedKeysIn, but may omit the named keys that an application's grants do not cover.
+	NamedKeyCandidates(a *entity.Application, s entity.Span) iter.Seq[*keys.NamedKey]
 	VersionsInContext(name string) iter.Seq[*keys.Version] // including those of named keys
-	ObjectsInContext(name string) []*keys.Object           // sorted by name
-	ObjectNamesInContext(name string, limit int) (names []string, total int)
+	NamedKeysInContext(name string) []*keys.NamedKey       // sorted by name
+	KeyNamesInContext(name string, limit int) (names []string, total int)
 	AdoptedVersions() []*keys.Version
 	ResidentCount() int
 	// PrivilegedUsers returns the owners, administrators and operators, and the users whose accounts derive from an
@@ -254,7 +254,7 @@ type TenantSecrets interface {
 // unique. Each iterator seeks to the start of the given span and reads lazily.
 type TenantLists interface {
 	ContextsIn(s entity.Span) iter.Seq[*entity.Context]
-	ObjectsIn(s entity.Span) iter.Seq[*keys.Object]
+	NamedKeysIn(s entity.Span) iter.Seq[*keys.NamedKey]
 	ApplicationsIn(s entity.Span) iter.Seq[*entity.Application]
 	UsersIn(s entity.Span) iter.Seq[*entity.User]
 	PoliciesIn(s entity.Span) iter.Seq[*entity.Policy]
@@ -262,10 +262,10 @@ type TenantLists interface {
 	ApprovalsIn(s entity.Span) iter.Seq[*entity.Approval]
 	ImportsIn(s entity.Span) iter.Seq[*keys.Import]
 	IssuersIn(s entity.Span) iter.Seq[*entity.WorkloadIssuer]
-	// VersionsBelow iterates over the versions of a named key, newest first. If the "object" argument is empty, it uses
+	// VersionsBelow iterates over the versions of a named key, newest first. If the "keyName" argument is empty, it uses
 	// the context's own key instead. It yields only versions below the given version number, or all versions if that
 	// number is 0.
-	VersionsBelow(context, object string, number uint32) iter.Seq[*keys.Version]
+	VersionsBelow(context, keyName string, number uint32) iter.Seq[*keys.Version]
 }
 
 // Store is the engine's interface to the replicated state.

@@ -86,7 +86,7 @@ func (p *planner) checkKey(path string, k Key) {
 		return
 	}
 	row, _ := algs.Lookup(algs.Name(k.Algorithm))
-	record := keys.Object{
+	record := keys.NamedKey{
 		Tenant: p.caller.TenantID, Name: k.Name, Context: k.Context, Algorithm: row.Name, Purpose: keys.PurposeOf(row),
 		Protection: keys.ParseProtection(k.Protection),
 	}

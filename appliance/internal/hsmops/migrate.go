@@ -187,7 +187,7 @@ func listBackupKeys(view *state.View) ([]backupKey, error) {
 			}
 			k := backupKey{
 				hsm.WrappedKey{Algorithm: v.Algorithm, Blob: v.Wrapped},
-				fmt.Sprintf("key %s version %d of tenant %s", v.Object, v.Number, t.Name),
+				fmt.Sprintf("key %s version %d of tenant %s", v.KeyName, v.Number, t.Name),
 				"this version cannot decrypt, sign or compute MACs",
 			}
 			if len(v.Public) > 0 {

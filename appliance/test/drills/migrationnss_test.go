@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 )
@@ -25,7 +26,7 @@ func newNSS(t *testing.T) hsm.Config {
 		t.Fatalf("create an NSS database: %v\n%s", err, &log)
 	}
 	module, parameters, _ := strings.Cut(string(out), "\n")
-	return hsm.Config{Module: module, Parameters: parameters, TokenLabel: hsmtest.Label, PIN: secret.New([]byte("1234"))}
+	return hsm.Config{Module: module, Parameters: parameters, TokenLabel: hsmtest.Label, PIN: sensitive.New([]byte("1234"))}
 }
 
 func TestMigrationToNSS(t *testing.T) {

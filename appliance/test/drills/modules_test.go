@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 )
@@ -30,7 +31,7 @@ func TestThreeModules(t *testing.T) {
 		}
 		c := hsm.Config{
 			Module: os.Getenv("MODULE_" + kind), Parameters: os.Getenv("PARAMETERS_" + kind), TokenLabel: hsmtest.Label,
-			PIN: secret.New([]byte(os.Getenv("PKCS11_PIN"))),
+			PIN: sensitive.New([]byte(os.Getenv("PKCS11_PIN"))),
 		}
 		profile := ""
 		if i == 0 {

@@ -38,13 +38,13 @@ func fillConsole(b *testing.B, node *cluster.Node, tenant string) []string {
 			CreatedAt: now - int64(i), Grants: []entity.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true}},
 		}}
 	})
-	proposeAll(ctx, b, node, scaleKeys-len(before.Objects()), func(i int) command.Command {
+	proposeAll(ctx, b, node, scaleKeys-len(before.NamedKeys()), func(i int) command.Command {
 		name := fmt.Sprintf("bench-%06d", i)
 		v := keys.Version{
-			ID: keys.NewID("user-pii", number(i)), Tenant: tenant, Context: "user-pii", Object: name, Number: 1, State: keys.Active,
+			ID: keys.NewID("user-pii", number(i)), Tenant: tenant, Context: "user-pii", KeyName: name, Number: 1, State: keys.Active,
 			Algorithm: algs.Ed25519, Public: public, Sealed: make([]byte, 93), CreatedAt: now,
 		}
-		return command.CreateKey{Version: v, Object: keys.Object{
+		return command.CreateKey{Version: v, NamedKey: keys.NamedKey{
 			Tenant: tenant, Name: name, Context: "user-pii", Purpose: keys.PurposeSign, Algorithm: algs.Ed25519, Protection: keys.Host,
 			ActiveKey: v.ID, Versions: 1, CreatedAt: now,
 		}}

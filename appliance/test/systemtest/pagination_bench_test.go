@@ -139,10 +139,10 @@ func fillLists(b *testing.B, node *cluster.Node, tenant string) {
 	proposeAll(ctx, b, node, manyRecords, func(i int) command.Command {
 		name := fmt.Sprintf("bench-%05d", i)
 		v := keys.Version{
-			ID: keys.NewID("user-pii", number(i)), Tenant: tenant, Context: "user-pii", Object: name, Number: 1, State: keys.Active,
+			ID: keys.NewID("user-pii", number(i)), Tenant: tenant, Context: "user-pii", KeyName: name, Number: 1, State: keys.Active,
 			Algorithm: algs.Ed25519, Public: public, Sealed: make([]byte, 93), CreatedAt: now,
 		}
-		return command.CreateKey{Version: v, Object: keys.Object{
+		return command.CreateKey{Version: v, NamedKey: keys.NamedKey{
 			Tenant: tenant, Name: name, Context: "user-pii", Purpose: keys.PurposeSign, Algorithm: algs.Ed25519, Protection: keys.Host,
 			ActiveKey: v.ID, Versions: 1, CreatedAt: now,
 		}}

@@ -142,7 +142,7 @@ var clusterCommands = []generator{
 	func(g *gen) command.Command {
 		generation, node := g.masterKey((*entity.MasterKey).Live).Generation, g.member().ID
 		return oneOf[command.Command](g.world, command.LoseMasterKey{Generation: generation, Node: node},
-			command.CoverDisk{Generation: generation, Node: node}, command.WaiveStandbys{Generation: generation, Standbys: []string{node}})
+			command.RecordDiskGeneration{Generation: generation, Node: node}, command.WaiveStandbys{Generation: generation, Standbys: []string{node}})
 	},
 	func(g *gen) command.Command {
 		m := g.member()
@@ -168,7 +168,7 @@ var clusterCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		return oneOf[command.Command](g.world, command.Tick{}, statetest.NewSchedule(1),
-			statetest.NewCustodians(fmt.Sprintf("%08d", g.next()), ""), command.FinaliseVersion{Version: 5})
+			statetest.NewCustodians(fmt.Sprintf("%08d", g.next()), ""), command.FinalizeVersion{Version: 5})
 	},
 	func(g *gen) command.Command {
 		return command.Once{ID: [16]byte(g.bytes()), After: g.site.index, Command: statetest.Encoded(setUserStatus(g))}

@@ -13,7 +13,7 @@ import (
 var contextNames = []string{"apple", "apricot", "pear"}
 
 func (g *gen) context() *entity.Context { return pick[entity.Context](g, "contexts") }
-func (g *gen) key() *keys.Object        { return pick[keys.Object](g, "objects") }
+func (g *gen) key() *keys.NamedKey      { return pick[keys.NamedKey](g, "objects") }
 
 func (g *gen) transitKey() *entity.Context {
 	return pick(g, "contexts", func(c *entity.Context) bool { return c.Transit != nil && !c.Transit.Deleted })
@@ -34,8 +34,8 @@ func (g *gen) contextVersion(c *entity.Context, number uint32) keys.Version {
 	return v
 }
 
-func (g *gen) keyVersion(o *keys.Object, number uint32) keys.Version {
-	v := statetest.NewObjectVersion(o.Tenant, o.Context, o.Name, number, statetest.KeyID(o.Context, g.next()))
+func (g *gen) keyVersion(o *keys.NamedKey, number uint32) keys.Version {
+	v := statetest.NewNamedKeyVersion(o.Tenant, o.Context, o.Name, number, statetest.KeyID(o.Context, g.next()))
 	v.CreatedAt, v.Sealed = g.now, g.sealed(o.Tenant)
 	return v
 }
@@ -56,8 +56,8 @@ func createContext(g *gen) command.Command {
 
 func (g *gen) newKey(tenant, context, name string) command.CreateKey {
 	c := statetest.NewKey(tenant, context, name, "")
-	c.Version = g.keyVersion(&c.Object, 1)
-	c.Object.ActiveKey, c.Object.CreatedAt = c.Version.ID, g.now
+	c.Version = g.keyVersion(&c.NamedKey, 1)
+	c.NamedKey.ActiveKey, c.NamedKey.CreatedAt = c.Version.ID, g.now
 	return c
 }
 
@@ -78,7 +78,7 @@ func (g *gen) newTransitKey(c entity.Context) command.Command {
 		return command.CreateTransitKey{Context: c, Versions: []keys.Version{v}}
 	}
 	key := g.newKey(c.Tenant, c.Name, c.Name)
-	return command.CreateTransitKey{Context: c, Versions: []keys.Version{key.Version}, Object: &key.Object, ContextVersion: &v}
+	return command.CreateTransitKey{Context: c, Versions: []keys.Version{key.Version}, NamedKey: &key.NamedKey, ContextVersion: &v}
 }
 
 func changeContext(g *gen) command.Command {
@@ -179,7 +179,7 @@ var keyCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		v := g.version()
-		return command.SetMinimumVersion{Tenant: v.Tenant, Context: v.Context, Object: v.Object, Minimum: v.Number}
+		return command.SetMinimumVersion{Tenant: v.Tenant, Context: v.Context, KeyName: v.KeyName, Minimum: v.Number}
 	},
 	func(g *gen) command.Command {
 		id, bits := g.version().ID, g.IntN(28)

@@ -11,7 +11,7 @@ func (g *gen) store(kmip bool) *entity.SecretStore {
 }
 
 func (g *gen) secret() *entity.Secret {
-	return pick(g, "secrets", func(s *entity.Secret) bool { return s.Object == nil })
+	return pick(g, "secrets", func(s *entity.Secret) bool { return s.KMIP == nil })
 }
 
 func (g *gen) secretVersion() *entity.SecretVersion {
@@ -20,7 +20,7 @@ func (g *gen) secretVersion() *entity.SecretVersion {
 
 func (g *gen) object(destroyed bool) *entity.Secret {
 	return pick(g, "secrets", func(s *entity.Secret) bool {
-		return s.Object != nil && !s.Object.Erased && s.Object.Destroyed() == destroyed
+		return s.KMIP != nil && !s.KMIP.Erased && s.KMIP.Destroyed() == destroyed
 	})
 }
 
@@ -111,7 +111,7 @@ func rekeyObject(g *gen) command.Command {
 
 func updateObject(g *gen) command.Command {
 	s := g.object(false)
-	o := s.Object.Clone()
+	o := s.KMIP.Clone()
 	switch g.IntN(3) {
 	case 0:
 		o.State = min(o.State+1, entity.ObjectCompromised)

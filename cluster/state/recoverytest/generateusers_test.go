@@ -82,14 +82,14 @@ var userCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		u := g.user()
-		return command.ContainPerson{
+		return command.ContainUser{
 			Tenant: u.Tenant, User: u.ID, Left: g.coin(), NotBefore: oneOf(g.world, 0, g.now), Heir: oneOf(g.world, "", g.userOf(u.Tenant)),
 			Keys: g.site.since5() && g.coin(),
 		}
 	},
 	func(g *gen) command.Command {
 		d := pick[entity.DeletedUser](g, "deletedusers")
-		return command.ContainPerson{Tenant: d.Tenant, User: d.ID, NotBefore: g.now, Keys: g.coin(), Deleted: true}
+		return command.ContainUser{Tenant: d.Tenant, User: d.ID, NotBefore: g.now, Keys: g.coin(), Deleted: true}
 	},
 	func(g *gen) command.Command {
 		u := g.user()

@@ -75,7 +75,7 @@ func (w *world) restoreAny(s *site) {
 
 func (w *world) finalize(s *site) {
 	if !s.since5() {
-		w.mustSubmit(s, command.FinaliseVersion{Version: 5})
+		w.mustSubmit(s, command.FinalizeVersion{Version: 5})
 	}
 }
 

@@ -89,7 +89,7 @@ func describe(record any) (d description) {
 		d.describeApplication(r)
 	case *entity.Context:
 		d.describeContext(r)
-	case *keys.Object:
+	case *keys.NamedKey:
 		d.is(r.Tenant, "key", cmp.Or(r.FormerName, r.Name), number(r.CreatedAt))
 		d.allow("is enabled", !r.Disabled)
 		d.allowNumbers(r.MinimumVersion)
@@ -112,7 +112,7 @@ func describe(record any) (d description) {
 		d.allow("is readable", r.DeletedAt == 0 && r.DestroyAt == 0)
 		d.allow("stays readable", r.DeletedAt == 0 && r.DestroyAt == 0 && r.ExpiresAt == 0)
 	case *entity.Secret:
-		if o := r.Object; o != nil && !o.Erased {
+		if o := r.KMIP; o != nil && !o.Erased {
 			d.is(r.Tenant, r.Path)
 			d.allow("is not deactivated", o.State < entity.ObjectDeactivated)
 			d.allow("is not compromised", o.State < entity.ObjectCompromised)
@@ -202,8 +202,8 @@ var algorithms = []algs.Name{algs.AES256GCM, algs.AES128GCM, algs.ChaCha20Poly13
 
 // keyOf returns the subject of the context or named key that has a version.
 func keyOf(view *state.View, v *keys.Version) string {
-	if v.Object != "" {
-		return describe(view.Tenant(v.Tenant).Object(v.Object)).subject
+	if v.KeyName != "" {
+		return describe(view.Tenant(v.Tenant).NamedKey(v.KeyName)).subject
 	}
 	return describe(view.Tenant(v.Tenant).Context(v.Context)).subject
 }

@@ -97,10 +97,10 @@ func (r *restoration) checkObjectNames(before, after *facts) {
 	for _, s := range recordsOf[entity.Secret](r.backup.facts) {
 		tenant := after.Tenant(s.Tenant)
 		now := tenant.KMIPObject(s.Path)
-		if s.Object == nil || now == nil || now.Object.Destroyed() || before.Tenant(s.Tenant).KMIPObject(s.Path) != nil {
+		if s.KMIP == nil || now == nil || now.KMIP.Destroyed() || before.Tenant(s.Tenant).KMIPObject(s.Path) != nil {
 			continue
 		}
-		for _, name := range s.Object.Names {
+		for _, name := range s.KMIP.Names {
 			if len(slices.Collect(tenant.KMIPObjectsNamed(now.Store, name.Value))) == 0 {
 				r.failf("KMIP object %s lost the name %s, which no other object has", s.Path, name.Value)
 			}
@@ -167,7 +167,7 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 func (r *restoration) noteLeftOut(after *facts, event int) {
 	for _, d := range r.backup.facts.subjects {
 		switch d.record.(type) {
-		case *entity.Context, *keys.Object, *keys.Version, *keys.LegacyMaster, *entity.SecretVersion, *entity.Approval:
+		case *entity.Context, *keys.NamedKey, *keys.Version, *keys.LegacyMaster, *entity.SecretVersion, *entity.Approval:
 			if !after.has(d.subject) {
 				r.leftOut[d.subject] = append(r.leftOut[d.subject], event)
 			}
@@ -185,7 +185,7 @@ func (r *restoration) returnsScheduled(d *description, knew knowledge) bool {
 			ref = v.SecretRef
 		}
 	case *entity.Secret:
-		if v.Stamps.Born.IsZero() && v.Object.Destroyed() {
+		if v.Stamps.Born.IsZero() && v.KMIP.Destroyed() {
 			ref = v.SecretRef
 		}
 	}
@@ -261,7 +261,7 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 		return anyIn(r.revoked[p], r.unstamped) && !r.backup.facts.has(p.subject) && r.reports(versionName(record)+" is kept, although")
 	case *keys.LegacyMaster: // nothing shows whether its destruction was canceled or lost
 		return anyIn(r.revoked[p], r.unstamped)
-	case *keys.Object:
+	case *keys.NamedKey:
 		return r.needsNoMinimum(p, after, d.tenant, record.Context, record.Name, record.ActiveKey)
 	}
 	return false
@@ -286,7 +286,7 @@ func (r *restoration) needsNoMinimum(p permit, after *facts, tenant, context, ob
 		switch key := then.record.(type) {
 		case *entity.Context:
 			context = key.Name
-		case *keys.Object:
+		case *keys.NamedKey:
 			context, object = key.Context, key.Name
 		}
 	}
@@ -391,7 +391,7 @@ type keyNumbers struct {
 }
 
 func numbersOf(f *facts, v *keys.Version) keyNumbers {
-	if o := f.Tenant(v.Tenant).Object(v.Object); o != nil {
+	if o := f.Tenant(v.Tenant).NamedKey(v.KeyName); o != nil {
 		return keyNumbers{o.ActiveKey, o.MinimumVersion, o.NextVersion()}
 	}
 	c := f.Tenant(v.Tenant).Context(v.Context)
@@ -413,7 +413,7 @@ func (w *world) checkKeys(before, after *facts, b *backup) {
 		}
 		was, is := numbersOf(before, old), numbersOf(after, v)
 		switch {
-		case before.Tenant(v.Tenant).VersionNumbered(old.Context, old.Object, v.Number).ID != t.VersionNumbered(v.Context, v.Object, v.Number).ID:
+		case before.Tenant(v.Tenant).VersionNumbered(old.Context, old.KeyName, v.Number).ID != t.VersionNumbered(v.Context, v.KeyName, v.Number).ID:
 			w.failf("the number of %s names another version", v.ID)
 		case is.minimum < was.minimum || is.next < was.next || v.Leased < old.Leased:
 			w.failf("the minimum version, next number or message count of %s went back", v.ID)
@@ -488,8 +488,8 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}]
 		case *keys.Version:
 			excused = gone(v.ID, keyOf(from.View, v)) || contextGone(t, v.Context) || retired(v.MasterKey()) ||
-				r.reports(firstName(v.Object)+" is not restored, because a key of another kind") ||
-				v.Object != "" && activeRetired(t, firstName(v.Object), numbersOf(from, v).active)
+				r.reports(firstName(v.KeyName)+" is not restored, because a key of another kind") ||
+				v.KeyName != "" && activeRetired(t, firstName(v.KeyName), numbersOf(from, v).active)
 		case *entity.SecretVersion:
 			generation, _ := keys.SealedUnder(v.Sealed)
 			excused = gone(d.subject) || r.storeDeleted(t.SecretStore(v.Store), knew) || retired(generation) ||

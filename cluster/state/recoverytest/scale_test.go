@@ -23,7 +23,7 @@ var proportionalCommands = map[string]string{
 	"StartHistory":       "reserves version numbers in every key and secret",
 	"ResetMembers":       "starts a new history",
 	"ContainNode":        "revokes every session",
-	"ContainPerson":      "judges every credential by the rules that also produce the incident report",
+	"ContainUser":        "judges every credential by the rules that also produce the incident report",
 	"RetireMasterKey":    "verifies that no record needs the key before it is destroyed",
 }
 

@@ -235,7 +235,7 @@ func (c *scenario) keyOfDisabledContext() {
 	if c.must(err); plan.Skipped.Count != 0 {
 		c.failf("the plan lists a key that returns disabled as usable: %+v", plan)
 	}
-	if c.merge(b, a); !b.view().Tenant(c.tenant).Objects()[0].Disabled {
+	if c.merge(b, a); !b.view().Tenant(c.tenant).NamedKeys()[0].Disabled {
 		c.failf("the key is usable in the enabled context of the same name")
 	}
 }
@@ -250,7 +250,7 @@ func (c *scenario) conflictingHandOver() {
 	heir.User.Roles = []entity.Role{entity.Owner, entity.Operator}
 	c.mustSubmit(a, heir)
 	b, certificate := c.promote(a, false), statetest.Fill(32, 1)
-	c.mustSubmit(a, command.ContainPerson{Tenant: c.tenant, User: old.CreatedBy, NotBefore: c.now, Heir: heir.User.ID})
+	c.mustSubmit(a, command.ContainUser{Tenant: c.tenant, User: old.CreatedBy, NotBefore: c.now, Heir: heir.User.ID})
 	c.mustSubmit(a, command.SetApplicationKey{Tenant: c.tenant, Application: old.ID, KeyID: "new", Certificate: certificate})
 	c.do(b, func(g *gen) command.Command {
 		rival := g.newApplication(c.tenant)
@@ -270,10 +270,10 @@ func (c *scenario) restoredFormerOwner() {
 	heir.User.Roles = []entity.Role{entity.Owner, entity.Operator}
 	c.mustSubmit(a, heir)
 	old, b := c.snapshot(a), c.promote(a, false)
-	c.mustSubmit(a, command.ContainPerson{Tenant: c.tenant, User: owner, Left: true, Heir: heir.User.ID})
+	c.mustSubmit(a, command.ContainUser{Tenant: c.tenant, User: owner, Left: true, Heir: heir.User.ID})
 	c.mustSubmit(a, command.DeleteUser{Tenant: c.tenant, User: owner})
 	c.restore(a, old, false, false)
-	c.mustSubmit(b, command.ContainPerson{Tenant: c.tenant, User: heir.User.ID, NotBefore: c.now})
+	c.mustSubmit(b, command.ContainUser{Tenant: c.tenant, User: heir.User.ID, NotBefore: c.now})
 	setStatus(b, entity.Disabled)
 	setStatus(b, entity.Enabled)
 	c.merge(b, a)
@@ -520,7 +520,7 @@ func (c *scenario) evictedTombstones() {
 		c.must(c.restoreSteps(b, c.snapshot(a), steps, func() {}))
 	}
 	objects := recordsOf[entity.Secret](factsOf(b.view()))
-	if len(objects) != 4 || slices.ContainsFunc(objects, func(s *entity.Secret) bool { return s.Object.Destroyed() }) {
+	if len(objects) != 4 || slices.ContainsFunc(objects, func(s *entity.Secret) bool { return s.KMIP.Destroyed() }) {
 		c.failf("some of the %d objects are destroyed, want 4 usable ones", len(objects))
 	}
 }
@@ -713,9 +713,9 @@ func (c *scenario) blockedInDisabledKey() {
 		c.do(s, func(g *gen) command.Command { return g.newKey(c.tenant, context.Name, "press") })
 	}
 	c.merge(b, a)
-	key := a.view().Tenant(c.tenant).Object("press")
+	key := a.view().Tenant(c.tenant).NamedKey("press")
 	c.do(a, func(g *gen) command.Command { return command.RotateKey{Version: g.keyVersion(key, 2)} })
-	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: context.Name, Object: key.Name, Minimum: 2})
+	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: context.Name, KeyName: key.Name, Minimum: 2})
 	c.mustSubmit(b, command.SetKeyDisabled{Tenant: c.tenant, Name: key.Name, Disabled: true})
 	plan, err := c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
 	if c.must(err); plan.Skipped.Count != 1 {

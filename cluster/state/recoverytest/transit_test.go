@@ -153,7 +153,7 @@ func (c *scenario) loseNamedKey(version uint32, name string) {
 	b := c.promote(a, version < 5)
 	c.do(a, func(g *gen) command.Command { return g.newKey(c.tenant, "pear", name) })
 	c.do(a, func(g *gen) command.Command {
-		return command.RotateKey{Version: g.keyVersion(a.view().Tenant(c.tenant).Object(name), 2)}
+		return command.RotateKey{Version: g.keyVersion(a.view().Tenant(c.tenant).NamedKey(name), 2)}
 	})
 	if version < 5 {
 		c.finalize(b)
@@ -168,7 +168,7 @@ func (c *scenario) loseNamedKey(version uint32, name string) {
 	key := c.createTransitKey(b)
 	c.merge(b, a)
 	c.requireAlone(b, "pear", key)
-	if t := b.view().Tenant(c.tenant); len(t.ObjectVersions(name)) != 2 || !t.Object(name).Disabled {
+	if t := b.view().Tenant(c.tenant); len(t.NamedKeyVersions(name)) != 2 || !t.NamedKey(name).Disabled {
 		c.failf("the named key did not return complete and disabled")
 	}
 }
@@ -180,7 +180,7 @@ func (c *scenario) lostDisabling() {
 		context.Name, context.Transit = "pear", &entity.TransitKey{Type: entity.TransitEd25519, DeletionAllowed: true}
 		v := g.contextVersion(&context, 1)
 		context.ActiveKey = v.ID
-		return command.CreateTransitKey{Context: context, Versions: []keys.Version{key.Version}, Object: &key.Object, ContextVersion: &v}
+		return command.CreateTransitKey{Context: context, Versions: []keys.Version{key.Version}, NamedKey: &key.NamedKey, ContextVersion: &v}
 	})
 	b := c.promote(a, false)
 	c.mustSubmit(a, command.SetKeyDisabled{Tenant: c.tenant, Name: "pear", Disabled: true})

@@ -37,20 +37,20 @@ func Rotation(number uint32, key int) command.RotateContext {
 // LeaseOne reserves one encryption from the message budget of the key version that Seed creates for the context "apple".
 var LeaseOne = command.LeaseUsage{Key: KeyID("apple", 3), Count: 1}
 
-func NewObjectVersion(tenant, context, object string, number uint32, id string) keys.Version {
+func NewNamedKeyVersion(tenant, context, object string, number uint32, id string) keys.Version {
 	return keys.Version{
-		ID: id, Tenant: tenant, Context: context, Object: object, Number: number, State: keys.Active, Algorithm: algs.Ed25519,
+		ID: id, Tenant: tenant, Context: context, KeyName: object, Number: number, State: keys.Active, Algorithm: algs.Ed25519,
 		CreatedAt: int64(number) * 1000, Public: Fill(32, 9), Sealed: Fill(93, byte(number)), // #nosec G115 -- test values fit in a byte
 	}
 }
 
 func NewKey(tenant, context, name, id string) command.CreateKey {
 	return command.CreateKey{
-		Object: keys.Object{
+		NamedKey: keys.NamedKey{
 			Tenant: tenant, Name: name, Context: context, Purpose: keys.PurposeSign, Algorithm: algs.Ed25519, Protection: keys.Host,
 			ActiveKey: id, Versions: 1, CreatedAt: 1000,
 		},
-		Version: NewObjectVersion(tenant, context, name, 1, id),
+		Version: NewNamedKeyVersion(tenant, context, name, 1, id),
 	}
 }
 

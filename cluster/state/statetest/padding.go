@@ -43,7 +43,7 @@ func (p Padding) addKeys(name string, add func(table string, record any)) {
 	c.Context.Transit = &entity.TransitKey{Type: entity.TransitAES256, CreatedBy: p.Application}
 	add("contexts", &c.Context)
 	add("versions", &c.Version)
-	add("objects", &k.Object)
+	add("objects", &k.NamedKey)
 	add("versions", &k.Version)
 	add("usage", &keys.Usage{Key: c.Version.ID, Tenant: p.Tenant, Protected: 1})
 
@@ -51,7 +51,7 @@ func (p Padding) addKeys(name string, add func(table string, record any)) {
 	s.Store, o.Version.Store, o.Version.KMIP = p.Store, p.KMIPStore, true
 	add("secrets", &entity.Secret{SecretRef: s.SecretRef, Versions: 1})
 	add("secretversions", &s)
-	add("secrets", &entity.Secret{SecretRef: o.Version.SecretRef, Versions: 1, Object: &o.Object})
+	add("secrets", &entity.Secret{SecretRef: o.Version.SecretRef, Versions: 1, KMIP: &o.Object})
 	add("secretversions", &o.Version)
 }
 

@@ -46,8 +46,8 @@ type Tenant interface {
 	Context(name string) *entity.Context
 	ContextsGrantedTo(a *entity.Application, s entity.Span) iter.Seq[*entity.Context]
 	ContextVersions(name string) []*keys.Version
-	Object(name string) *keys.Object
-	ObjectVersions(name string) []*keys.Version
+	NamedKey(name string) *keys.NamedKey
+	NamedKeyVersions(name string) []*keys.Version
 	Version(keyID string) *keys.Version
 	Usage(keyID string) *keys.Usage
 	ProtectedCounts() map[string]uint64

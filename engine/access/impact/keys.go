@@ -26,7 +26,7 @@ var keyOperations = []Operation{
 	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onContext(func(f *Facts, c *entity.Context, _ string) []Effect {
 		return f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name))
 	})},
-	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		if k.Adopted {
 			return []Effect{effect("The request will be rejected because the key is adopted. To rotate it, adopt " +
 				"another key pair under the same name.")}
@@ -34,13 +34,13 @@ var keyOperations = []Operation{
 		return []Effect{effect("New operations use a new key version. Applications that store the public key need " +
 			"the new one. Older versions can still verify and decrypt existing data.")}
 	})},
-	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		return append([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
 			"The key is available to %s.",
-			countAndList(f.grantedApplications(k.Context, anyGrant), "application", "applications"))}, f.lastUseEffects(f.Tenant.ObjectVersions(k.Name))...)
+			countAndList(f.grantedApplications(k.Context, anyGrant), "application", "applications"))}, f.lastUseEffects(f.Tenant.NamedKeyVersions(k.Name))...)
 	})},
-	{Action: rbac.SetMinimumVersion, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
-		return f.minimumVersionEffects(f.Tenant.ObjectVersions(k.Name))
+	{Action: rbac.SetMinimumVersion, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
+		return f.minimumVersionEffects(f.Tenant.NamedKeyVersions(k.Name))
 	})},
 	{Action: rbac.SuspendVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return append([]Effect{effect("The version cannot be used until it is resumed. No data is lost.")}, f.versionMessageKeyEffects(v)...)
@@ -81,9 +81,9 @@ func onContext(effects func(f *Facts, c *entity.Context, use string) []Effect) f
 	}
 }
 
-func onKey(effects func(*Facts, *keys.Object) []Effect) func(*Facts, string) (*Plan, error) {
+func onKey(effects func(*Facts, *keys.NamedKey) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, name string) (*Plan, error) {
-		k := f.Tenant.Object(name)
+		k := f.Tenant.NamedKey(name)
 		if k == nil {
 			return nil, notFound("key")
 		}
@@ -170,7 +170,7 @@ func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 // versionMessageKeyEffects warns that message keys already issued in v's context stay usable. It returns nil for a
 // version of a named key, because only context keys have message keys.
 func (f *Facts) versionMessageKeyEffects(v *keys.Version) []Effect {
-	if v.Object != "" {
+	if v.KeyName != "" {
 		return nil
 	}
 	return f.messageKeyEffects(v.Context)
@@ -179,9 +179,9 @@ func (f *Facts) versionMessageKeyEffects(v *keys.Version) []Effect {
 // activeVersionEffects warns that new data cannot be protected if v is the active version.
 func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 	of, active := "context "+v.Context, ""
-	if v.Object != "" {
-		of = "key " + v.Object
-		if k := f.Tenant.Object(v.Object); k != nil {
+	if v.KeyName != "" {
+		of = "key " + v.KeyName
+		if k := f.Tenant.NamedKey(v.KeyName); k != nil {
 			active = k.ActiveKey
 		}
 	} else if c := f.Tenant.Context(v.Context); c != nil {
@@ -231,7 +231,7 @@ func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 func deleteTransitKeyEffects(f *Facts, c *entity.Context, use string) []Effect {
 	versions := f.Tenant.ContextVersions(c.Name)
 	if c.Transit != nil && !c.Transit.Type.Symmetric() {
-		versions = slices.Concat(versions, f.Tenant.ObjectVersions(c.Name))
+		versions = slices.Concat(versions, f.Tenant.NamedKeyVersions(c.Name))
 	}
 	protected := uint64(0)
 	for _, v := range versions {

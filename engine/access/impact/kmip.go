@@ -41,12 +41,12 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 	createdThrough := command.ImpactOf(f.request).CreatedThrough
 	for record := range f.Tenant.SecretsIn(store, entity.Span{}) {
 		switch {
-		case record.Object.Destroyed():
+		case record.KMIP.Destroyed():
 		case f.request != nil && (record.CreatedAt > createdThrough || live == command.MaxDestroyedObjects):
 			spared++
 		default:
 			live++
-			if record.Object.StateAt(f.Now.UnixMilli()) == entity.ObjectActive {
+			if record.KMIP.StateAt(f.Now.UnixMilli()) == entity.ObjectActive {
 				active++
 			}
 		}
@@ -74,12 +74,12 @@ func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {
 		return nil, notFound("KMIP object")
 	}
 	var names []string
-	for _, name := range record.Object.Names {
+	for _, name := range record.KMIP.Names {
 		names = append(names, strconv.Quote(name.Value)) // a client chose it
 	}
-	state := record.Object.StateAt(f.Now.UnixMilli())
+	state := record.KMIP.StateAt(f.Now.UnixMilli())
 	p := newPlan(id, f.kmipErasureEffect("the object"),
-		effect("The object has the type %s, the state %s and %s.", record.Object.Type, state, countAndList(names, "name", "names")),
+		effect("The object has the type %s, the state %s and %s.", record.KMIP.Type, state, countAndList(names, "name", "names")),
 		f.kmipReadersEffect(record.Store))
 	p.Effects = append(p.Effects, f.kmipCallerEffects(Use{Target: id}, "this object")...)
 	if state == entity.ObjectActive {

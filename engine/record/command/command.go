@@ -89,9 +89,9 @@ type LeaseUsage struct {
 // ActiveKey must refer to it. Import, if set, is the ID of the pending import that the command consumes; a used or
 // unknown ID is rejected.
 type CreateKey struct {
-	Object  keys.Object  `cbor:"1,keyasint"`
-	Version keys.Version `cbor:"2,keyasint"`
-	Import  string       `cbor:"3,keyasint,omitempty"`
+	NamedKey keys.NamedKey `cbor:"1,keyasint"`
+	Version  keys.Version  `cbor:"2,keyasint"`
+	Import   string        `cbor:"3,keyasint,omitempty"`
 }
 
 // Approval implements Approvable.
@@ -104,7 +104,7 @@ func (c CreateKey) Approval() (entity.ApprovalAction, string) {
 
 // Impact implements Approvable.
 func (c CreateKey) Impact() Impact {
-	return Impact{Operation: "key.adopt", Target: c.Version.Object, Adopted: &c.Version}
+	return Impact{Operation: "key.adopt", Target: c.Version.KeyName, Adopted: &c.Version}
 }
 
 // RotateKey makes Version the active version of its named key, as RotateContext does for a context.
@@ -123,7 +123,7 @@ func (c RotateKey) Approval() (entity.ApprovalAction, string) {
 
 // Impact implements Approvable.
 func (c RotateKey) Impact() Impact {
-	return Impact{Operation: "key.adopt", Target: c.Version.Object, Adopted: &c.Version}
+	return Impact{Operation: "key.adopt", Target: c.Version.KeyName, Adopted: &c.Version}
 }
 
 // SetKeyDisabled disables or enables a named key. The states of its versions are unchanged.

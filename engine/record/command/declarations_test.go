@@ -23,12 +23,12 @@ var notAuthored = map[string]string{
 	"records no author": `
 		ActivateMasterKey AddMember AddPasskey AddTransitVersions AskMasterKey BeginMasterKey BeginRestore
 		CancelLegacyDestruction CancelRotation ChangeApplication ChangeContext ChangeSettings CompleteJoin
-		ConfigureTransitKey ConfirmKeyDeletions ContainApplication ContainNode ContainPerson CoverDisk CreateCluster
+		ConfigureTransitKey ConfirmKeyDeletions ContainApplication ContainNode ContainUser RecordDiskGeneration CreateCluster
 		CreateContext CreateDevice CreateKey CreateSession CreateTenant CreateTransitKey CreateUser
 		ConfigureSecretStore
 		DeleteApplication DeleteBinding DeleteContext DeleteIssuer DeleteOrphanedKey DeletePolicy DeleteSecretStore
 		DeleteTenant DeleteTransitKey DeleteUser DestroyKMIPObject DestroyKMIPObjects DestroyLegacy DestroyVersion
-		DropImport DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinaliseVersion
+		DropImport DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinalizeVersion
 		FinishRestore GiveMasterKey HoldMasterKey ImportLegacy LeaseUsage LoseMasterKey MarkKMIPObjectRead MergeUsage
 		PostponeDeletions PrepareAuthority PurgeOpaqueTokens PutPolicy RecordCheckpoint RecoverKMIPObject RedeemDevice
 		ReleaseAuditHold RemoveClientKey RemoveMember RemovePasskey RenewKMIPCertificate RenewOpaqueToken RequestJoin
@@ -61,12 +61,12 @@ var notApprovable = map[string]string{
 	"has no approval rule": `
 		AcceptInvitation ActivateMasterKey AddClientKey AddMember AddPasskey AddTransitVersions AskMasterKey
 		BeginMasterKey CancelLegacyDestruction CancelRotation ChangeApplication ChangeContext CompleteJoin
-		ConfigureTransitKey ConfirmKeyDeletions ContainApplication ContainNode ContainPerson CoverDisk
+		ConfigureTransitKey ConfirmKeyDeletions ContainApplication ContainNode ContainUser RecordDiskGeneration
 		CreateApplication CreateBinding CreateCluster CreateContext CreateDevice CreateImport CreateInvitation
 		CreateIssuer CreateJoinInvitation CreateKMIPObjects CreateOpaqueToken CreateRefresh CreateSecretStore ConfigureSecretStore
 		CreateServiceUser CreateSession CreateTenant CreateTransitKey CreateUser DecideDevice DecideJoin
 		DeleteApplication DeleteBinding DeleteIssuer DeleteOrphanedKey DeletePolicy DeleteUser DropImport
-		DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinaliseVersion
+		DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinalizeVersion
 		GiveMasterKey HoldMasterKey IssueCredential LeaseUsage LoseMasterKey MarkKMIPObjectRead
 		MergeUsage PostponeDeletions PrepareAuthority PurgeOpaqueTokens PutPolicy PutSecret RecordBackup
 		RecordCheckpoint RecoverKMIPObject RedeemDevice ReleaseAuditHold RemoveClientKey RemoveMember RemovePasskey
@@ -152,7 +152,7 @@ func TestEveryCommandDeclaresItsWaitingPeriod(t *testing.T) {
 }
 
 func TestCancellationsAndGeneratedKeysNeedNoApproval(t *testing.T) {
-	generated := keys.Version{Tenant: tenantID, Object: "signer"}
+	generated := keys.Version{Tenant: tenantID, KeyName: "signer"}
 	for _, c := range []Command{
 		ScheduleDestruction{Tenant: tenantID, Cancel: true}, ScheduleTenantDeletion{Tenant: tenantID, Cancel: true},
 		ScheduleSecretDestruction{Secret: secretRef, Cancel: true}, CreateKey{Version: generated}, RotateKey{Version: generated},

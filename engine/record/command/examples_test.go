@@ -62,14 +62,14 @@ var examples = [len(kinds)]Command{
 	94: PostponeDeletions{Until: 1791622400000, By: 864000000},
 	10: LeaseUsage{Key: "key_user-pii_0123456789abcdef", Count: 1 << 20},
 	11: CreateKey{
-		Object: keys.Object{
+		NamedKey: keys.NamedKey{
 			Tenant: "ten_0123456789abcdef", Name: "invoices", Context: "user-pii", Purpose: keys.PurposeSign,
 			Algorithm: algs.Ed25519, Protection: keys.Host, Disabled: true, ActiveKey: "key_user-pii_00112233445566aa", Versions: 1,
 			CreatedAt: 1760000000009, Description: "signs invoices",
 		},
 		Version: keys.Version{
 			ID: "key_user-pii_00112233445566aa", Tenant: "ten_0123456789abcdef", Context: "user-pii", Number: 1, State: keys.Active,
-			Algorithm: algs.Ed25519, CreatedAt: 1760000000009, Object: "invoices", Public: fill(32, 12), Sealed: fill(93, 13),
+			Algorithm: algs.Ed25519, CreatedAt: 1760000000009, KeyName: "invoices", Public: fill(32, 12), Sealed: fill(93, 13),
 			Imported: true,
 		},
 		Import: "import_0123456789abcdef",
@@ -77,7 +77,7 @@ var examples = [len(kinds)]Command{
 	12: RotateKey{
 		Version: keys.Version{
 			ID: "key_user-pii_00112233445566bb", Tenant: "ten_0123456789abcdef", Context: "user-pii", Number: 2, State: keys.Active,
-			Algorithm: algs.ECDSAP256, CreatedAt: 1760000000010, Object: "invoices", Public: fill(91, 14), Wrapped: fill(160, 15),
+			Algorithm: algs.ECDSAP256, CreatedAt: 1760000000010, KeyName: "invoices", Public: fill(91, 14), Wrapped: fill(160, 15),
 		},
 		Import: "import_0123456789abcdef",
 	},
@@ -163,7 +163,7 @@ var examples = [len(kinds)]Command{
 		Version: &keys.Version{
 			ID: "key_user-pii_00112233445566cc", Tenant: tenantID, Context: "user-pii", Number: 4, State: keys.Compromised,
 			Algorithm: algs.AES256GCM, Bits: 256, Salt: fill(32, 35), CreatedAt: 1760000000024, DeactivatedAt: 1760000000025,
-			Leased: 9, Object: "invoices", Public: fill(32, 36), Sealed: fill(93, 37), Wrapped: fill(40, 38), Imported: true,
+			Leased: 9, KeyName: "invoices", Public: fill(32, 36), Sealed: fill(93, 37), Wrapped: fill(40, 38), Imported: true,
 			DestroyAt: 1760000000026, DestroyedAt: 1760000000027, Reason: "seen in a public place",
 		},
 	},
@@ -176,7 +176,7 @@ var examples = [len(kinds)]Command{
 		Tenant: tenantID, Key: "key_user-pii_0123456789abcdef", At: 1760000000029, Wait: 604800000, Cancel: true, Reason: "still needed",
 	},
 	47: DestroyVersion{Tenant: tenantID, Key: "key_user-pii_0123456789abcdef", At: 1760604800029},
-	48: SetMinimumVersion{Tenant: tenantID, Context: "user-pii", Object: "invoices", Minimum: 2},
+	48: SetMinimumVersion{Tenant: tenantID, Context: "user-pii", KeyName: "invoices", Minimum: 2},
 	49: MergeUsage{[]keys.Usage{
 		{
 			Key: "key_user-pii_0123456789abcdef", Tenant: tenantID, Protected: 1000, Processed: 2000, LastProtect: 1760000000030,
@@ -209,7 +209,7 @@ var examples = [len(kinds)]Command{
 	63: UpdateMember{
 		ID: "node_0123456789abcdef", Address: "192.0.2.1:8444", API: "192.0.2.1:8443", CommandVersion: 2, Program: "1.2.4",
 	},
-	64: FinaliseVersion{Version: 2},
+	64: FinalizeVersion{Version: 2},
 	65: SetBackupSchedule{entity.BackupSchedule{
 		EveryMinutes: 60, Target: "local", Keep: 7, Days: 8, Weeks: 9, Months: 10, RehearseMinutes: 1440, Revision: 2,
 	}},
@@ -255,7 +255,7 @@ var examples = [len(kinds)]Command{
 		Token: [32]byte(fill(32, 60)), Tenant: tenantID, Application: applicationID, ExpiresAt: 1760003600046,
 	}},
 	71: ContainApplication{Tenant: tenantID, Application: applicationID, NotBefore: 1760000000047, Disable: true},
-	72: ContainPerson{
+	72: ContainUser{
 		Tenant: tenantID, User: userID, Left: true, NotBefore: 1760000000048, Heir: "usr_fedcba9876543210",
 	},
 	73: ContainNode{Member: "node-2", At: 1760000000049, Keep: [32]byte(fill(32, 61))},
@@ -277,7 +277,7 @@ var examples = [len(kinds)]Command{
 	}}},
 	83: RetireMasterKey{Generation: 2, By: "usr_0123456789abcdef", At: 1760000000054},
 	84: DropMasterKey{Generation: 2, Node: "node-2"},
-	85: CoverDisk{Generation: 2, Node: "node-2"},
+	85: RecordDiskGeneration{Generation: 2, Node: "node-2"},
 	86: AddPasskey{Tenant: tenantID, User: userID, Passkey: fullPasskey, Session: [32]byte(fill(32, 71)), First: true},
 	87: UsePasskey{
 		Tenant: tenantID, User: userID, Passkey: fullPasskey.ID, Answer: fullPasskey.Answers[0], Counter: 8, Session: passkeySession,
@@ -323,14 +323,14 @@ var examples = [len(kinds)]Command{
 	118: PurgeOpaqueTokens{Tenant: tenantID, Before: 1760000000096},
 	109: SetStandby{Members: []string{"node_0123456789abcdef"}, Standby: true},
 	110: CreateTransitKey{
-		Context: fullTransitContext, Versions: []keys.Version{fullTransitVersion}, Object: &fullTransitObject,
+		Context: fullTransitContext, Versions: []keys.Version{fullTransitVersion}, NamedKey: &fullTransitNamedKey,
 		ContextVersion: &fullTransitVersion,
 	},
 	111: AddTransitVersions{
 		Tenant: tenantID, Name: "Orders_1", Versions: []keys.Version{fullTransitVersion}, Minimum: 2,
 	},
 	112: ConfigureTransitKey{
-		Tenant: tenantID, Context: "Orders_1", Object: "Orders_1", Minimum: new(uint32(2)), RotationDays: new(uint16(30)),
+		Tenant: tenantID, Context: "Orders_1", KeyName: "Orders_1", Minimum: new(uint32(2)), RotationDays: new(uint16(30)),
 		DeletionAllowed: new(true),
 	},
 	113: DeleteTransitKey{Tenant: tenantID, Name: "Orders_1", At: 1760000000110, Wait: 86400000},
@@ -405,7 +405,7 @@ var fullSecretVersion = entity.SecretVersion{
 	CreatedBy: applicationID, DeletedAt: 1760000000093, DestroyAt: 1760000000094, Reason: "leaked", KMIP: true,
 }
 
-var fullKMIPObject = entity.Object{
+var fullKMIPObject = entity.KMIPObject{
 	ObjectMaterial: entity.ObjectMaterial{
 		Type: entity.ObjectSymmetricKey, Algorithm: entity.ObjectAES, Length: 256, Format: 1, Subtype: 1,
 		Digest: fill(32, 120), Generated: true,
@@ -431,7 +431,7 @@ var fullPatterns = entity.PatternGrants{
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
 var extendedExamples = map[string]Command{
 	"ConfigureTransitKey-5": ConfigureTransitKey{
-		Tenant: tenantID, Context: "Orders_1", Object: "Orders_1", Minimum: new(uint32(2)), RotationDays: new(uint16(1)),
+		Tenant: tenantID, Context: "Orders_1", KeyName: "Orders_1", Minimum: new(uint32(2)), RotationDays: new(uint16(1)),
 		DeletionAllowed: new(true), MinEncryption: new(uint32(3)), RotationSeconds: 43200,
 	},
 	"DeleteTransitKey-trim": DeleteTransitKey{Tenant: tenantID, Name: "Orders_1", At: 1760000000110, Wait: 86400000, Below: 2},
@@ -669,13 +669,13 @@ var extendedExamples = map[string]Command{
 		CreatedAt: 1760000000007, ExpiresAt: 1760000600007, Previous: fill(32, 10), ClientKey: "ck_1",
 		PreviousExpiresAt: 1760000500007, Unsaved: true, IssuedBy: userID,
 	}},
-	"ContainPerson-deleted": func() Command {
-		c := example[ContainPerson]()
+	"ContainUser-deleted": func() Command {
+		c := example[ContainUser]()
 		c.RecoveredAt, c.Keys, c.Deleted = 1760000000047, true, true
 		return c
 	}(),
-	"ContainPerson-recovered": func() Command {
-		c := example[ContainPerson]()
+	"ContainUser-recovered": func() Command {
+		c := example[ContainUser]()
 		c.RecoveredAt = 1760000000054
 		return c
 	}(),
@@ -734,26 +734,26 @@ var extendedExamples = map[string]Command{
 	}},
 	"ChangeSettings-transit": ChangeSettings{Tenant: tenantID, Settings: fullTransitSettings},
 	"CreateKey-adopted": CreateKey{
-		Object: keys.Object{
+		NamedKey: keys.NamedKey{
 			Tenant: tenantID, Name: "ca", Context: "user-pii", Purpose: keys.PurposeSign, Algorithm: algs.ECDSAP256,
 			Protection: keys.HSM, Disabled: true, ActiveKey: "key_user-pii_00112233445566aa", Versions: 1,
 			CreatedAt: 1760000000038, Description: "issuing CA", MinimumVersion: 1, RotationDays: 365, Adopted: true,
 		},
 		Version: keys.Version{
 			ID: "key_user-pii_00112233445566aa", Tenant: tenantID, Context: "user-pii", Number: 1, State: keys.Active,
-			Algorithm: algs.ECDSAP256, CreatedAt: 1760000000038, Object: "ca", Public: fill(65, 39),
+			Algorithm: algs.ECDSAP256, CreatedAt: 1760000000038, KeyName: "ca", Public: fill(65, 39),
 			Wrapped: keys.AdoptedKey{Store: "pki", URI: "pkcs11:object=ca", Local: true}.Blob(),
 		},
 	},
 	"CreateKey-rotated": CreateKey{
-		Object: keys.Object{
+		NamedKey: keys.NamedKey{
 			Tenant: tenantID, Name: "invoices", Context: "user-pii", Purpose: keys.PurposeSign, Algorithm: algs.Ed25519,
 			Protection: keys.Host, Disabled: true, ActiveKey: "key_user-pii_00112233445566aa", Versions: 1, CreatedAt: 1760000000038,
 			Description: "signs invoices", MinimumVersion: 1, RotationDays: 365,
 		},
 		Version: keys.Version{
 			ID: "key_user-pii_00112233445566aa", Tenant: tenantID, Context: "user-pii", Number: 1, State: keys.Active,
-			Algorithm: algs.Ed25519, CreatedAt: 1760000000038, Object: "invoices", Public: fill(32, 39), Sealed: fill(93, 40),
+			Algorithm: algs.Ed25519, CreatedAt: 1760000000038, KeyName: "invoices", Public: fill(32, 39), Sealed: fill(93, 40),
 			Imported: true,
 		},
 		Import: "import_0123456789abcdef",

@@ -18,7 +18,7 @@ type ContainApplication struct {
 	Disable     bool   `cbor:"4,keyasint,omitempty"`
 }
 
-// ContainPerson responds to a user's compromise or departure. It revokes all of the user's credentials (sessions,
+// ContainUser responds to a user's compromise or departure. It revokes all of the user's credentials (sessions,
 // approved device logins, password and passkeys) and their pending invitations and approvals. The optional fields
 // extend this:
 //
@@ -30,7 +30,7 @@ type ContainApplication struct {
 //   - Heir is the ID of the user who takes over those applications.
 //   - RecoveredAt is when the access recovery that created the user was found to be unauthorized. It allows the
 //     command even if the user is the tenant's last owner.
-type ContainPerson struct {
+type ContainUser struct {
 	Tenant    string `cbor:"1,keyasint"`
 	User      string `cbor:"2,keyasint"`
 	Left      bool   `cbor:"3,keyasint,omitempty"`

@@ -59,12 +59,12 @@ type DestroyVersion struct {
 	At     int64  `cbor:"3,keyasint"`
 }
 
-// SetMinimumVersion blocks the use of key versions below Minimum. The Object field selects a named key; if it is empty,
+// SetMinimumVersion blocks the use of key versions below Minimum. The KeyName field selects a named key; if it is empty,
 // the command applies to the context's own key. Minimum cannot exceed the newest version number.
 type SetMinimumVersion struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Context string `cbor:"2,keyasint"`
-	Object  string `cbor:"3,keyasint,omitempty"`
+	KeyName string `cbor:"3,keyasint,omitempty"`
 	Minimum uint32 `cbor:"4,keyasint"`
 }
 

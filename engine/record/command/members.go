@@ -95,9 +95,9 @@ type UpdateMember struct {
 	Name string `cbor:"20,keyasint,omitempty"`
 }
 
-// FinaliseVersion enables a cluster protocol version. It is rejected if an active member does not support the version
+// FinalizeVersion enables a cluster protocol version. It is rejected if an active member does not support the version
 // or a newer one is already finalized.
-type FinaliseVersion struct {
+type FinalizeVersion struct {
 	Version uint32 `cbor:"1,keyasint"`
 }
 

@@ -14,10 +14,10 @@ type CreateTransitKey struct {
 	// Versions are the versions of the transit key, oldest first. Their numbers are consecutive and start above 1 only
 	// if they are imported. The last one is active, and the others are deactivated.
 	Versions []keys.Version `cbor:"2,keyasint"`
-	// Object is the named key, and ContextVersion the first version of the context's own key. Both are nil for a
+	// NamedKey is the named key, and ContextVersion the first version of the context's own key. Both are nil for a
 	// symmetric type.
-	Object         *keys.Object  `cbor:"3,keyasint,omitempty"`
-	ContextVersion *keys.Version `cbor:"4,keyasint,omitempty"`
+	NamedKey       *keys.NamedKey `cbor:"3,keyasint,omitempty"`
+	ContextVersion *keys.Version  `cbor:"4,keyasint,omitempty"`
 }
 
 // AddTransitVersions appends imported versions to a transit key. Versions is as in CreateTransitKey, and
@@ -29,12 +29,12 @@ type AddTransitVersions struct {
 	Minimum  uint32         `cbor:"4,keyasint,omitempty"`
 }
 
-// ConfigureTransitKey changes the settings that are not nil. The Object field selects a named key in the context; if it
+// ConfigureTransitKey changes the settings that are not nil. The KeyName field selects a named key in the context; if it
 // is empty, the command applies to the context's own key. Minimum must be at least keys.LowestMinimum.
 type ConfigureTransitKey struct {
 	Tenant          string  `cbor:"1,keyasint"`
 	Context         string  `cbor:"2,keyasint"`
-	Object          string  `cbor:"3,keyasint,omitempty"`
+	KeyName         string  `cbor:"3,keyasint,omitempty"`
 	Minimum         *uint32 `cbor:"4,keyasint,omitempty"`
 	RotationDays    *uint16 `cbor:"5,keyasint,omitempty"`
 	DeletionAllowed *bool   `cbor:"6,keyasint,omitempty"`

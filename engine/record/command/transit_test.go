@@ -18,7 +18,7 @@ var (
 			Type: entity.TransitAES256, Derived: true, Convergent: true, DeletionAllowed: true, Deleted: true, KeyBytes: 64, CreatedBy: applicationID,
 		},
 	}
-	fullTransitObject = keys.Object{
+	fullTransitNamedKey = keys.NamedKey{
 		Tenant: tenantID, Name: "Orders_1", Context: "Orders_1", Purpose: keys.PurposeSign, Algorithm: algs.Ed25519,
 		Protection: keys.Host, Disabled: true, ActiveKey: "key_Orders_1_0123456789abcdef", Versions: 3, CreatedAt: 1760000000100,
 		Description: "orders", MinimumVersion: 2, RotationDays: 90, Adopted: true,
@@ -26,7 +26,7 @@ var (
 	fullTransitVersion = keys.Version{
 		ID: "key_Orders_1_0123456789abcdef", Tenant: tenantID, Context: "Orders_1", Number: 3, State: keys.Active,
 		Algorithm: algs.AES256GCM, Bits: 256, Salt: fill(32, 100), CreatedAt: 1760000000100, DeactivatedAt: 1760000000101,
-		Leased: 1 << 20, Object: "Orders_1", Public: fill(32, 101), Sealed: fill(125, 102), Wrapped: fill(40, 103), Imported: true,
+		Leased: 1 << 20, KeyName: "Orders_1", Public: fill(32, 101), Sealed: fill(125, 102), Wrapped: fill(40, 103), Imported: true,
 		DestroyAt: 1760000000102, DestroyedAt: 1760000000103, Reason: "retired", Hash: algs.SHA256, Generation: 2, Origin: 1,
 		TransitFormat: true, WithHMACKey: true,
 	}

@@ -49,7 +49,7 @@ func describeKeys(record any) *object {
 	switch r := record.(type) {
 	case *entity.Context:
 		return keyContext(r)
-	case *keys.Object:
+	case *keys.NamedKey:
 		return namedKey(r)
 	case *keys.Version:
 		return keyVersion(r)

@@ -36,15 +36,15 @@ var fields = []struct {
 	{entity.WorkloadBinding{}, "", "ID Tenant CreatedBy CreatedAt"},
 	{entity.SecretStore{}, "", "Tenant Name ID CreatedAt CreatedBy PrunedThrough MergedIDs Retention.MaxVersionsSet"},
 	{entity.Secret{}, "Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough Locks LocksDueAt FirstPath Erased Retention.MaxVersionsSet"},
-	{entity.Object{}, "ObjectMaterial.Digest Links Attributes", "Revision ObjectMaterial.Format ObjectMaterial.Subtype Fresh " +
+	{entity.KMIPObject{}, "ObjectMaterial.Digest Links Attributes", "Revision ObjectMaterial.Format ObjectMaterial.Subtype Fresh " +
 		"AlwaysSensitive NeverExtractable Names.Index Names.Type Names.Shared"},
 	{entity.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy KMIP"},
 	{entity.Policy{}, "", "Tenant Name CreatedAt UpdatedAt"},
 	{entity.Approval{}, "Command", "ID Tenant Act Revision CreatedAt DecidedAt Decisions.At Decisions.Reason"},
 	{entity.AuditHold{}, "Reason", "ID Tenant Name At"},
 	{entity.Context{}, "", "Transit.CreatedBy Tenant Name Versions CreatedAt Revision"},
-	{keys.Object{}, "", "Tenant Name Versions CreatedAt"},
-	{keys.Version{}, "Salt Sealed Wrapped", "ID Tenant Context Object Number Bits CreatedAt DeactivatedAt Leased Hash " +
+	{keys.NamedKey{}, "", "Tenant Name Versions CreatedAt"},
+	{keys.Version{}, "Salt Sealed Wrapped", "ID Tenant Context KeyName Number Bits CreatedAt DeactivatedAt Leased Hash " +
 		"Generation Origin WithHMACKey"},
 	{keys.Import{}, "Sealed Wrapped", "ID Tenant Public Hash CreatedAt CreatedBy"},
 	{keys.LegacyMaster{}, "KCV Wrapped", "Number Tenant CreatedAt"},
@@ -73,7 +73,7 @@ func fill(v reflect.Value, path, vary string, n int) (paths []string) {
 		number = n
 	}
 	switch kind := v.Kind(); {
-	case v.Type() == reflect.TypeFor[*entity.Object]():
+	case v.Type() == reflect.TypeFor[*entity.KMIPObject]():
 		return nil // a KMIP object has its own entry in fields
 	case kind == reflect.Struct:
 		for i := range v.NumField() {
@@ -113,8 +113,8 @@ func TestEveryFieldIsClassified(t *testing.T) {
 		sample := func(vary string, n int) (any, []string) {
 			v := reflect.New(reflect.TypeOf(c.record))
 			paths := fill(v.Elem(), "", vary, n)
-			if o, ok := v.Interface().(*entity.Object); ok {
-				return &entity.Secret{Object: o}, paths
+			if o, ok := v.Interface().(*entity.KMIPObject); ok {
+				return &entity.Secret{KMIP: o}, paths
 			}
 			return v.Interface(), paths
 		}
@@ -163,7 +163,7 @@ func TestNamesAreNotRedacted(t *testing.T) {
 	for _, record := range []any{
 		&entity.Secret{SecretRef: ref},
 		&entity.SecretVersion{SecretRef: ref},
-		&entity.Secret{SecretRef: ref, Object: &entity.Object{Names: []entity.ObjectName{{Value: name}}}},
+		&entity.Secret{SecretRef: ref, KMIP: &entity.KMIPObject{Names: []entity.ObjectName{{Value: name}}}},
 		&entity.OpaqueToken{Name: name},
 	} {
 		if got := fmt.Sprint(Of([]command.Write{{New: record}})); !strings.Contains(got, name) || strings.Contains(got, "withheld") {
@@ -184,7 +184,7 @@ func TestCredentialsInNamesAreWithheld(t *testing.T) {
 		for _, record := range []any{
 			&entity.Secret{SecretRef: ref},
 			&entity.SecretVersion{SecretRef: ref},
-			&entity.Secret{SecretRef: ref, Object: &entity.Object{Names: []entity.ObjectName{{Value: name}, {Value: "next"}}}},
+			&entity.Secret{SecretRef: ref, KMIP: &entity.KMIPObject{Names: []entity.ObjectName{{Value: name}, {Value: "next"}}}},
 			&entity.OpaqueToken{Name: name},
 			&entity.Application{Name: name},
 			&entity.User{Name: name},

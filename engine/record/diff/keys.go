@@ -78,7 +78,7 @@ func classification(o *object, l *classify.Layers) {
 	o.mark("search_required", a.SearchRequired)
 }
 
-func namedKey(k *keys.Object) *object {
+func namedKey(k *keys.NamedKey) *object {
 	o := newObject("key", k.Tenant, k.Name, k.Name)
 	o.flag("disabled", k.Disabled)
 	o.note("description", k.Description)
@@ -96,7 +96,7 @@ func namedKey(k *keys.Object) *object {
 }
 
 func keyVersion(v *keys.Version) *object {
-	o := newObject("key-version", v.Tenant, v.ID, fmt.Sprintf("%s v%d", cmp.Or(v.Object, v.Context), v.Number))
+	o := newObject("key-version", v.Tenant, v.ID, fmt.Sprintf("%s v%d", cmp.Or(v.KeyName, v.Context), v.Number))
 	set(o, "state", v.State)
 	o.note("reason", v.Reason)
 	set(o, "algorithm", v.Algorithm)

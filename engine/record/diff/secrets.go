@@ -17,7 +17,7 @@ func describeSecrets(record any) *object {
 		o.mark("unversioned", r.Unversioned)
 		return o
 	case *entity.Secret:
-		if r.Object != nil {
+		if r.KMIP != nil {
 			return describeKMIPObject(r)
 		}
 		o := newObject("secret", r.Tenant, r.Name(), "")

@@ -73,13 +73,13 @@ type Secret struct {
 	// Versions at that time: applications no longer see the versions up to it.
 	Removed        bool   `cbor:"10,keyasint,omitempty"`
 	RemovedThrough uint32 `cbor:"11,keyasint,omitempty"`
-	// Object is set if and only if the store is a KMIP store. Labels, RequireCAS and Removed are then unused.
-	Object *Object `cbor:"12,keyasint,omitempty"`
+	// KMIP is set if and only if the store is a KMIP store. Labels, RequireCAS and Removed are then unused.
+	KMIP *KMIPObject `cbor:"12,keyasint,omitempty"`
 	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
 	// Erasures is kept once Reserved is set, because a missing version may then never have existed; see ErasedNumbers.
 	Erasures Numbers `cbor:"41,keyasint,omitempty" since:"5"`
-	// Locks are the changes to Object that an owner can undo, and LocksDueAt is when the next of them expires, or 0.
+	// Locks are the changes to KMIP that an owner can undo, and LocksDueAt is when the next of them expires, or 0.
 	// The state machine assigns both.
 	Locks      []ObjectLock `cbor:"42,keyasint,omitempty" since:"5"`
 	LocksDueAt int64        `cbor:"43,keyasint,omitempty" since:"5"`

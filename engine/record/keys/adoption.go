@@ -30,7 +30,7 @@ func (v *Version) AdoptionConflict(existing *Version) AdoptionConflict {
 		return OtherPurpose
 	case existing.State == Compromised:
 		return KnownCompromised
-	case existing.State == Active && existing.Tenant == v.Tenant && existing.Object == v.Object &&
+	case existing.State == Active && existing.Tenant == v.Tenant && existing.KeyName == v.KeyName &&
 		bytes.Equal(existing.Wrapped, v.Wrapped):
 		return AlreadyActive
 	default:

@@ -8,4 +8,4 @@ package keys
 func NextNumber(newest, reserved uint32) uint32 { return max(newest, reserved) + 1 }
 
 // NextVersion returns the number of the key's next version.
-func (o *Object) NextVersion() uint32 { return NextNumber(o.Versions, o.Reserved) }
+func (o *NamedKey) NextVersion() uint32 { return NextNumber(o.Versions, o.Reserved) }

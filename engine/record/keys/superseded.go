@@ -8,8 +8,8 @@ import (
 
 // VersionIndex finds the key versions of one tenant.
 type VersionIndex interface {
-	VersionNumbered(context, object string, number uint32) *Version
-	VersionsBelow(context, object string, number uint32) iter.Seq[*Version]
+	VersionNumbered(context, keyName string, number uint32) *Version
+	VersionsBelow(context, keyName string, number uint32) iter.Seq[*Version]
 }
 
 // Superseded reports whether v was deactivated by the creation of its successor, not by an administrator or a restore.
@@ -18,10 +18,10 @@ func (v *Version) Superseded(index VersionIndex) bool {
 	if v.State != Deactivated {
 		return false
 	}
-	next := index.VersionNumbered(v.Context, v.Object, v.Number+1)
+	next := index.VersionNumbered(v.Context, v.KeyName, v.Number+1)
 	if next == nil { // a recovery may have left a gap
 		_ = sort.Search(math.MaxInt32, func(n int) bool {
-			for newest := range index.VersionsBelow(v.Context, v.Object, uint32(n)+1) { // #nosec G115 -- n has 31 bits
+			for newest := range index.VersionsBelow(v.Context, v.KeyName, uint32(n)+1) { // #nosec G115 -- n has 31 bits
 				if newest.Number > v.Number {
 					next = newest
 				}

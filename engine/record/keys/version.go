@@ -45,8 +45,8 @@ type Version struct {
 	// format 3 and the transit format, which use the key directly with random nonces, and never exceeds
 	// GCMRandomNonceLimit.
 	Leased uint64 `cbor:"11,keyasint,omitempty"`
-	// Object is the named key that the version belongs to, or empty for a context's own key.
-	Object string `cbor:"12,keyasint,omitempty"`
+	// KeyName is the named key that the version belongs to, or empty for a context's own key.
+	KeyName string `cbor:"12,keyasint,omitempty"`
 	// Public is the public key in its algorithm's encoding (see packages signature and kem). The private or secret key
 	// is in one of two fields. The Sealed field holds a key encrypted in software, under the key that protects the
 	// tenant's stored keys. The Wrapped field holds a key wrapped by the HSM. All three fields are empty if the key is
@@ -148,14 +148,14 @@ func (v *Version) Validate() error {
 	if !ok || row.ReadOnly {
 		return fmt.Errorf("key version %s has unsupported algorithm %q", v.ID, v.Algorithm)
 	}
-	if v.TransitFormat && (v.Object != "" || row.Class != algs.ClassAEAD || v.Bits != row.KeyBits) {
+	if v.TransitFormat && (v.KeyName != "" || row.Class != algs.ClassAEAD || v.Bits != row.KeyBits) {
 		return fmt.Errorf("key version %s cannot use the transit format", v.ID)
 	}
 	if v.State == Destroyed {
 		return v.validateDestroyed()
 	}
-	if v.Object != "" {
-		return v.validateObject()
+	if v.KeyName != "" {
+		return v.validateNamed()
 	}
 	return v.validateContext(row)
 }
@@ -206,11 +206,11 @@ func (v *Version) validateContext(row algs.Row) error {
 	return v.validateSizes()
 }
 
-// validateObject validates a version of a named key.
-func (v *Version) validateObject() error {
+// validateNamed validates a version of a named key.
+func (v *Version) validateNamed() error {
 	switch {
-	case !ValidName(v.Object):
-		return fmt.Errorf("key version %s belongs to a key with the invalid name %q", v.ID, v.Object)
+	case !ValidName(v.KeyName):
+		return fmt.Errorf("key version %s belongs to a key with the invalid name %q", v.ID, v.KeyName)
 	case (len(v.Sealed) == 0) == (len(v.Wrapped) == 0):
 		return fmt.Errorf("key version %s must have either a sealed or a wrapped key", v.ID)
 	case len(v.Salt) != 0:

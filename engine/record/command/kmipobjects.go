@@ -18,7 +18,7 @@ type CreateKMIPObjects struct {
 // NewKMIPObject is an object together with its material, which is version 1 of a secret that does not exist yet.
 type NewKMIPObject struct {
 	Version entity.SecretVersion `cbor:"1,keyasint"`
-	Object  entity.Object        `cbor:"2,keyasint"`
+	Object  entity.KMIPObject    `cbor:"2,keyasint"`
 }
 
 // UpdateKMIPObject replaces an object's metadata. It is a conflict unless Object.Revision is the current revision. It
@@ -26,9 +26,9 @@ type NewKMIPObject struct {
 // record a compromise. From protocol version 5 on, a change that makes the object unobtainable leaves a
 // entity.ObjectLock.
 type UpdateKMIPObject struct {
-	Secret entity.SecretRef `cbor:"1,keyasint"`
-	Object entity.Object    `cbor:"2,keyasint"`
-	At     int64            `cbor:"3,keyasint"`
+	Secret entity.SecretRef  `cbor:"1,keyasint"`
+	Object entity.KMIPObject `cbor:"2,keyasint"`
+	At     int64             `cbor:"3,keyasint"`
 	// UndoUntil is the earliest time at which such a lock may expire.
 	UndoUntil int64 `cbor:"4,keyasint,omitempty" since:"5"`
 }

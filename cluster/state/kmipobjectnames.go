@@ -31,10 +31,10 @@ func (objectNameIndexer) FromArgs(args ...any) ([]byte, error) {
 
 // liveNames returns the names that a secret holds. It holds none if it is nil, not a KMIP object or destroyed.
 func liveNames(s *entity.Secret) []entity.ObjectName {
-	if s == nil || s.Object == nil || s.Object.Destroyed() {
+	if s == nil || s.KMIP == nil || s.KMIP.Destroyed() {
 		return nil
 	}
-	return s.Object.Names
+	return s.KMIP.Names
 }
 
 func kmipObjectsNamed(txn *memdb.Txn, tenant, store, name string) iter.Seq[*entity.Secret] {
@@ -62,7 +62,7 @@ func keyPair(a, b entity.ObjectType) bool {
 func excludes(other, s *entity.Secret, name entity.ObjectName) bool {
 	exclusive := func(n entity.ObjectName) bool { return n.Value == name.Value && !n.Shared }
 	return !name.Shared && slices.ContainsFunc(liveNames(other), exclusive) &&
-		other.Path != s.Path && !keyPair(other.Object.Type, s.Object.Type)
+		other.Path != s.Path && !keyPair(other.KMIP.Type, s.KMIP.Type)
 }
 
 // nameTaken reports whether one of the objects in txn keeps s from having a name.
@@ -104,10 +104,10 @@ func checkObjectNames(txn *memdb.Txn, s *entity.Secret) command.Outcome {
 // freeNames returns the names of a KMIP object, with its identifier appended to those that are taken. It omits a name
 // that is then still taken, or too long.
 func freeNames(s *entity.Secret, taken func(entity.ObjectName) bool) (names []entity.ObjectName) {
-	for _, name := range s.Object.Names {
+	for _, name := range s.KMIP.Names {
 		if taken(name) {
 			name.Value += " (" + s.Path + ")"
-			own := slices.ContainsFunc(s.Object.Names, func(n entity.ObjectName) bool { return n.Value == name.Value })
+			own := slices.ContainsFunc(s.KMIP.Names, func(n entity.ObjectName) bool { return n.Value == name.Value })
 			if own || taken(name) || len(name.Value) > entity.MaxObjectText {
 				continue
 			}

@@ -12,7 +12,7 @@ import (
 // pruned reports whether a state may have dropped the tombstone of a KMIP object.
 func pruned(in *View, s *entity.Secret) bool {
 	store := secretStoreOf(in.txn, s.Tenant, s.Store)
-	return s.Object != nil && store != nil && s.CreatedAt <= store.PrunedThrough
+	return s.KMIP != nil && store != nil && s.CreatedAt <= store.PrunedThrough
 }
 
 func (p *planner) restoreObject(backup *entity.Secret) {
@@ -46,26 +46,26 @@ func (p *planner) withFreeNames(s *entity.Secret) *entity.Secret {
 	if !slices.ContainsFunc(liveNames(s), taken) {
 		return s
 	}
-	next := withObject(s, s.Object, s.UpdatedAt)
-	next.Object.Names = freeNames(s, taken)
+	next := withObject(s, s.KMIP, s.UpdatedAt)
+	next.KMIP.Names = freeNames(s, taken)
 	return next
 }
 
 // destroyedObject returns an object as destroyed, and schedules the erasure of its material.
 func (p *planner) destroyedObject(s *entity.Secret, material *entity.SecretVersion) *entity.Secret {
-	if s.Object.Destroyed() {
+	if s.KMIP.Destroyed() {
 		return s
 	}
 	p.scheduleSecretVersion(material)
-	next := withObject(s, s.Object, p.At)
-	next.Object.DestroyedAt = p.At
+	next := withObject(s, s.KMIP, p.At)
+	next.KMIP.DestroyedAt = p.At
 	return next
 }
 
 // mergeObject applies the lost changes of an object. It never undoes a revocation, a destruction or an export
 // restriction.
 func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
-	now, then := current.Object, backup.Object
+	now, then := current.KMIP, backup.KMIP
 	if current.Stamps.Last().IsZero() && backup.Stamps.Last().IsZero() && o == diverged { // revisions predate stamps
 		if o = backupOlder; then.Revision > now.Revision {
 			o = backupNewer
@@ -91,7 +91,7 @@ func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
 			object = *withRevocationOf(&object, then)
 		}
 	}
-	next.Object = &object
+	next.KMIP = &object
 	merged := p.withFreeNames(&next)
 	if !now.Erased {
 		p.mergeLocks(current, backup, merged)
@@ -99,8 +99,8 @@ func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
 	if o == backupNewer && !then.Erased && len(current.Locks) > 0 && (now.Sensitive && !then.Sensitive || now.NotExtractable && !then.NotExtractable) {
 		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, "remains locked, although the backup shows an undo; recover it again")
 	}
-	if merged.Object.Revision = now.Revision; p.differs(merged, current) {
-		merged.Object.Revision++
+	if merged.KMIP.Revision = now.Revision; p.differs(merged, current) {
+		merged.KMIP.Revision++
 	}
 	if !now.Destroyed() && (then.Erased || o.lostChanges() && then.Destroyed()) {
 		p.destroyObject(current, merged)
@@ -112,13 +112,13 @@ func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
 // keepObject reports an object that only the cluster has, if the backup's state may have erased it without a trace. Other
 // secrets are reported by version.
 func (p *planner) keepObject(current *entity.Secret) {
-	if pruned(p.backup.View, current) && !current.Object.Destroyed() && current.Stamps.Born.IsZero() && !p.cluster.saw(current.Stamps.Born) {
+	if pruned(p.backup.View, current) && !current.KMIP.Destroyed() && current.Stamps.Born.IsZero() && !p.cluster.saw(current.Stamps.Born) {
 		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, "is kept, although it may have been erased before the backup")
 	}
 }
 
 func (p *planner) revokeObject(current *entity.Secret) {
-	if current.Object != nil && !current.Object.Destroyed() {
+	if current.KMIP != nil && !current.KMIP.Destroyed() {
 		p.destroyObject(current, current)
 	}
 }

@@ -19,17 +19,17 @@ var (
 
 // kmipObjectOf returns the secret of a KMIP object, even if it is a tombstone, or nil.
 func kmipObjectOf(txn *memdb.Txn, r entity.SecretRef) *entity.Secret {
-	if s := secretOf(txn, r); s != nil && s.Object != nil {
+	if s := secretOf(txn, r); s != nil && s.KMIP != nil {
 		return s
 	}
 	return nil
 }
 
 // withObject returns a copy of a secret that holds the next revision of its object.
-func withObject(s *entity.Secret, o *entity.Object, at int64) *entity.Secret {
+func withObject(s *entity.Secret, o *entity.KMIPObject, at int64) *entity.Secret {
 	next, object := *s, *o
-	object.Revision = s.Object.Revision + 1
-	next.Object, next.UpdatedAt = &object, at
+	object.Revision = s.KMIP.Revision + 1
+	next.KMIP, next.UpdatedAt = &object, at
 	return &next
 }
 
@@ -69,7 +69,7 @@ func newKMIPObject(n command.NewKMIPObject) *entity.Secret {
 	v, o := n.Version, n.Object
 	o.Revision = 1
 	return &entity.Secret{
-		SecretRef: v.SecretRef, Versions: 1, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, UpdatedAt: v.CreatedAt, Object: &o,
+		SecretRef: v.SecretRef, Versions: 1, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, UpdatedAt: v.CreatedAt, KMIP: &o,
 	}
 }
 
@@ -88,7 +88,7 @@ func checkNewKMIPObject(txn *memdb.Txn, s *entity.Secret, v *entity.SecretVersio
 	case !store.KMIP:
 		return secretStoreKind
 	case entity.CheckSecretPath(s.Store, s.Path) != nil || !validKey(s.CreatedBy) || s.CreatedAt <= 0,
-		v.Number != 1 || !validNewSecretVersion(v), s.Object.Check() != nil || s.Object.Destroyed() || s.Object.Erased:
+		v.Number != 1 || !validNewSecretVersion(v), s.KMIP.Check() != nil || s.KMIP.Destroyed() || s.KMIP.Erased:
 		return kmipObjectInvalid
 	case secretOf(txn, s.SecretRef) != nil || !mayProtect(txn, s.Tenant, generation):
 		return kmipObjectChanged
@@ -114,19 +114,19 @@ func updatedKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) (s, next *ent
 	switch {
 	case s == nil:
 		return nil, nil, kmipObjectNotFound
-	case o.Revision != s.Object.Revision:
+	case o.Revision != s.KMIP.Revision:
 		return nil, nil, kmipObjectChanged
-	case c.At <= 0 || o.Check() != nil || o.State < s.Object.State || !reflect.DeepEqual(o.ObjectMaterial, s.Object.ObjectMaterial),
-		o.DestroyedAt != s.Object.DestroyedAt || o.Erased != s.Object.Erased,
+	case c.At <= 0 || o.Check() != nil || o.State < s.KMIP.State || !reflect.DeepEqual(o.ObjectMaterial, s.KMIP.ObjectMaterial),
+		o.DestroyedAt != s.KMIP.DestroyedAt || o.Erased != s.KMIP.Erased,
 		o.Destroyed() && o.State != entity.ObjectCompromised:
 		return nil, nil, kmipObjectInvalid
 	case o.Erased:
 		o = o.Tombstone()
 	case o.Destroyed():
-		o = withRevocationOf(s.Object, o)
+		o = withRevocationOf(s.KMIP, o)
 	}
 	next = withObject(s, o, c.At)
-	next.Object.Fresh = o.Fresh && s.Object.Fresh // MarkKMIPObjectRead keeps the revision
+	next.KMIP.Fresh = o.Fresh && s.KMIP.Fresh // MarkKMIPObjectRead keeps the revision
 	recordLocks(txn, s, next, c)
 	return s, next, checkObjectNames(txn, next)
 }
@@ -137,13 +137,13 @@ func rekeyKMIPObject(txn *memdb.Txn, c command.RekeyKMIPObject) command.Outcome 
 		return out
 	}
 	s, material := newKMIPObject(c.Replacement), c.Replacement.Version
-	if s.Tenant != old.Tenant || s.Store != old.Store || old.Object.Destroyed() || len(replaced.Object.Names) > 0 ||
-		old.Object.Type != entity.ObjectSymmetricKey || s.Object.Type != entity.ObjectSymmetricKey {
+	if s.Tenant != old.Tenant || s.Store != old.Store || old.KMIP.Destroyed() || len(replaced.KMIP.Names) > 0 ||
+		old.KMIP.Type != entity.ObjectSymmetricKey || s.KMIP.Type != entity.ObjectSymmetricKey {
 		return kmipObjectInvalid
 	}
 	for _, out := range []command.Outcome{
 		checkNewKMIPObject(txn, s, &material),
-		checkObjectNames(txn, &entity.Secret{SecretRef: old.SecretRef, Object: s.Object}), // the old key's names are free
+		checkObjectNames(txn, &entity.Secret{SecretRef: old.SecretRef, KMIP: s.KMIP}), // the old key's names are free
 		checkObjectQuota(txn, s.SecretRef, 1, objectBytes(s)+material.Size+objectBytes(replaced)-objectBytes(old)),
 	} {
 		if out.Refused != 0 {
@@ -156,7 +156,7 @@ func rekeyKMIPObject(txn *memdb.Txn, c command.RekeyKMIPObject) command.Outcome 
 }
 
 // withRevocationOf returns a copy of o with the state of another revision, and with the dates and reason of that state.
-func withRevocationOf(o, other *entity.Object) *entity.Object {
+func withRevocationOf(o, other *entity.KMIPObject) *entity.KMIPObject {
 	next := *o
 	next.State, next.ActivationAt, next.DeactivationAt = other.State, other.ActivationAt, other.DeactivationAt
 	next.CompromisedAt, next.CompromiseOccurredAt = other.CompromisedAt, other.CompromiseOccurredAt
@@ -169,9 +169,9 @@ func markKMIPObjectRead(txn *memdb.Txn, c command.MarkKMIPObjectRead) command.Ou
 	if s == nil {
 		return kmipObjectNotFound
 	}
-	o := *s.Object
+	o := *s.KMIP
 	o.Fresh = false
-	return amend(txn, tableSecrets, s, func(n *entity.Secret) { n.Object = &o })
+	return amend(txn, tableSecrets, s, func(n *entity.Secret) { n.KMIP = &o })
 }
 
 // mayWriteObjects reports whether an application's grants cover all KMIP objects that a command writes. The target of a

@@ -66,7 +66,7 @@ func TestObjectThatARestoreDestroysKeepsItsDates(t *testing.T) {
 	mustApply(t, there, updateObject("a", 1, compromiseObject), destroyObject("a"), shredDue)
 	db := restoredDB(t, takeBackup(t, there), here)
 	mustApply(t, db, recoverObject("a"))
-	if o := tenantA(db).KMIPObject("a").Object; o.State != entity.ObjectCompromised || o.ActivationAt == 0 {
+	if o := tenantA(db).KMIPObject("a").KMIP; o.State != entity.ObjectCompromised || o.ActivationAt == 0 {
 		t.Errorf("recovered %+v", o)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-func validObject() Object {
-	return Object{
+func validObject() NamedKey {
+	return NamedKey{
 		Tenant: "t", Name: "invoices", Context: "user-pii", Purpose: PurposeSign, Algorithm: algs.Ed25519, Protection: Host,
 	}
 }
@@ -18,19 +18,19 @@ func TestObjectValidate(t *testing.T) {
 	if err := o.Validate(); err != nil {
 		t.Fatal(err)
 	}
-	for name, breakIt := range map[string]func(*Object){
-		"no tenant":          func(o *Object) { o.Tenant = "" },
-		"no context":         func(o *Object) { o.Context = "" },
-		"name":               func(o *Object) { o.Name = "-a" },
-		"algorithm":          func(o *Object) { o.Algorithm = "DES" },
-		"a hash":             func(o *Object) { o.Algorithm = algs.SHA256 },
-		"read only":          func(o *Object) { o.Algorithm = algs.AES256XTS },
-		"no purpose":         func(o *Object) { o.Purpose = PurposeUnknown },
-		"other purpose":      func(o *Object) { o.Purpose = PurposeKEM },
-		"no protection":      func(o *Object) { o.Protection = ProtectionUnknown },
-		"unknown protection": func(o *Object) { o.Protection = 3 },
-		"data on the host":   func(o *Object) { o.Algorithm, o.Purpose = algs.AES256GCM, PurposeEncrypt },
-		"description":        func(o *Object) { o.Description = strings.Repeat("x", DescriptionMax+1) },
+	for name, breakIt := range map[string]func(*NamedKey){
+		"no tenant":          func(o *NamedKey) { o.Tenant = "" },
+		"no context":         func(o *NamedKey) { o.Context = "" },
+		"name":               func(o *NamedKey) { o.Name = "-a" },
+		"algorithm":          func(o *NamedKey) { o.Algorithm = "DES" },
+		"a hash":             func(o *NamedKey) { o.Algorithm = algs.SHA256 },
+		"read only":          func(o *NamedKey) { o.Algorithm = algs.AES256XTS },
+		"no purpose":         func(o *NamedKey) { o.Purpose = PurposeUnknown },
+		"other purpose":      func(o *NamedKey) { o.Purpose = PurposeKEM },
+		"no protection":      func(o *NamedKey) { o.Protection = ProtectionUnknown },
+		"unknown protection": func(o *NamedKey) { o.Protection = 3 },
+		"data on the host":   func(o *NamedKey) { o.Algorithm, o.Purpose = algs.AES256GCM, PurposeEncrypt },
+		"description":        func(o *NamedKey) { o.Description = strings.Repeat("x", DescriptionMax+1) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := validObject()
@@ -80,7 +80,7 @@ func TestVersionMaterial(t *testing.T) {
 	object := func(change func(*Version)) Version {
 		v := Version{
 			ID: NewID("user-pii", [8]byte{1}), Tenant: "t", Context: "user-pii", Number: 1, State: Active, Algorithm: algs.Ed25519,
-			Object: "invoices", Public: []byte{1}, Sealed: []byte{2},
+			KeyName: "invoices", Public: []byte{1}, Sealed: []byte{2},
 		}
 		change(&v)
 		return v
@@ -99,7 +99,7 @@ func TestVersionMaterial(t *testing.T) {
 		"both":                        {object(func(v *Version) { v.Wrapped = []byte{3} }), false},
 		"neither":                     {object(func(v *Version) { v.Sealed = nil }), false},
 		"a salt too":                  {object(func(v *Version) { v.Salt = make([]byte, SaltBytes) }), false},
-		"impossible name":             {object(func(v *Version) { v.Object = "-a" }), false},
+		"impossible name":             {object(func(v *Version) { v.KeyName = "-a" }), false},
 		"too much":                    {object(func(v *Version) { v.Sealed = make([]byte, maxSecret+1) }), false},
 		"too much public":             {object(func(v *Version) { v.Public = make([]byte, maxPublic+1) }), false},
 		"context: derived":            {context(func(*Version) {}), true},

@@ -16,9 +16,9 @@ func destroyKMIPObject(txn *memdb.Txn, c command.DestroyKMIPObject) command.Outc
 		return kmipObjectNotFound
 	case !validObjectDestruction(txn, c.At, c.Wait, c.Reason):
 		return kmipObjectInvalid
-	case c.Revision != 0 && c.Revision != s.Object.Revision:
+	case c.Revision != 0 && c.Revision != s.KMIP.Revision:
 		return kmipObjectChanged
-	case s.Object.Destroyed():
+	case s.KMIP.Destroyed():
 		return rejection(fault.KeyState, "the KMIP object is already destroyed")
 	}
 	scheduleErasure(txn, s, c.At, c.Wait, c.Reason)
@@ -31,7 +31,7 @@ func destroyKMIPObjects(txn *memdb.Txn, c command.DestroyKMIPObjects) command.Ou
 	}
 	var live []*entity.Secret
 	for s := range scan[entity.Secret](txn, tableSecrets, indexID, entity.Span{}, c.Tenant, c.Store) {
-		if s.Object != nil && !s.Object.Destroyed() && s.CreatedAt <= c.CreatedThrough {
+		if s.KMIP != nil && !s.KMIP.Destroyed() && s.CreatedAt <= c.CreatedThrough {
 			if live = append(live, s); len(live) == command.MaxDestroyedObjects {
 				break
 			}
@@ -52,8 +52,8 @@ func validObjectDestruction(txn *memdb.Txn, at, wait int64, reason string) bool 
 
 // scheduleErasure destroys a live object. The destruction changes no quota count.
 func scheduleErasure(txn *memdb.Txn, s *entity.Secret, at, wait int64, reason string) {
-	next, v := withObject(s, s.Object, at), *secretVersionOf(txn, s.SecretRef, 1)
-	next.Object.DestroyedAt, v.DestroyAt, v.Reason = at, at+wait, reason
+	next, v := withObject(s, s.KMIP, at), *secretVersionOf(txn, s.SecretRef, 1)
+	next.KMIP.DestroyedAt, v.DestroyAt, v.Reason = at, at+wait, reason
 	put(txn, tableSecrets, next)
 	put(txn, tableSecretVersions, &v)
 }
@@ -66,13 +66,13 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 		return kmipObjectNotFound
 	case c.At <= 0:
 		return kmipObjectInvalid
-	case !s.Object.Destroyed() && (!c.Unlock || len(s.Locks) == 0) || s.Object.Erased:
+	case !s.KMIP.Destroyed() && (!c.Unlock || len(s.Locks) == 0) || s.KMIP.Erased:
 		return rejection(fault.Conflict, "the KMIP object is not scheduled for erasure")
 	}
-	next := withObject(s, s.Object, c.At)
+	next := withObject(s, s.KMIP, c.At)
 	taken := func(name entity.ObjectName) bool { return nameTaken(txn, s, name) }
 	if c.Unlock {
-		next.Object = next.Unlocked()
+		next.KMIP = next.Unlocked()
 		next.SetLocks(locksOfTakenNames(s, taken))
 	} else {
 		locks := s.CurrentLocks()
@@ -81,10 +81,10 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 		}
 		next.SetLocks(locks)
 	}
-	next.Object.DestroyedAt = 0
-	next.Object.Names = freeNames(next, taken)
+	next.KMIP.DestroyedAt = 0
+	next.KMIP.Names = freeNames(next, taken)
 	recount(txn, tableSecrets, s, next)
-	if !s.Object.Destroyed() {
+	if !s.KMIP.Destroyed() {
 		return accepted
 	}
 	v := secretVersionOf(txn, s.SecretRef, 1)
@@ -93,15 +93,15 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 
 // tombstoneKey is the index key that orders a tenant's erased KMIP objects by the time of their destruction.
 func tombstoneKey(s *entity.Secret) []string {
-	if s.Object == nil || !s.Object.Erased {
+	if s.KMIP == nil || !s.KMIP.Erased {
 		return []string{""}
 	}
-	return []string{s.Tenant, fmt.Sprintf("%019d", s.Object.DestroyedAt)}
+	return []string{s.Tenant, fmt.Sprintf("%019d", s.KMIP.DestroyedAt)}
 }
 
 // erasedObject returns what remains of a destroyed object. It keeps a restore from bringing the material back.
 func erasedObject(s *entity.Secret) *entity.Secret {
-	next := withObject(s, s.Object.Tombstone(), s.UpdatedAt)
+	next := withObject(s, s.KMIP.Tombstone(), s.UpdatedAt)
 	next.SetLocks(nil)
 	return next
 }

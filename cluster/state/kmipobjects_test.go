@@ -43,16 +43,16 @@ func createPair(private, public string) command.CreateKMIPObjects {
 }
 
 // updateObject replaces a revision of an object with a changed form of createObject(id, names...).
-func updateObject(id string, revision uint64, change func(*entity.Object), names ...string) command.UpdateKMIPObject {
+func updateObject(id string, revision uint64, change func(*entity.KMIPObject), names ...string) command.UpdateKMIPObject {
 	o := createObject(id, names...).Objects[0].Object
 	o.Revision = revision
 	change(&o)
 	return command.UpdateKMIPObject{Secret: inShed(id), Object: o, At: 25}
 }
 
-func unchangedObject(*entity.Object) {}
+func unchangedObject(*entity.KMIPObject) {}
 
-func compromiseObject(o *entity.Object) {
+func compromiseObject(o *entity.KMIPObject) {
 	o.State, o.CompromisedAt = entity.ObjectCompromised, 25
 }
 
@@ -77,17 +77,17 @@ func describeShed(v *View) string {
 	var list []string
 	tenant := v.Tenant("ten-a")
 	for s := range tenant.SecretsIn(statetest.Shed, entity.Span{}) {
-		if s.Object == nil {
+		if s.KMIP == nil {
 			list = append(list, s.Path+" secret")
 			continue
 		}
-		text := fmt.Sprint(s.Path, " ", s.Object.StateAt(100))
-		for _, name := range s.Object.Names {
+		text := fmt.Sprint(s.Path, " ", s.KMIP.StateAt(100))
+		for _, name := range s.KMIP.Names {
 			if slices.Contains(slices.Collect(tenant.KMIPObjectsNamed(statetest.Shed, name.Value)), s) {
 				text += " " + name.Value
 			}
 		}
-		if s.Object.Erased {
+		if s.KMIP.Erased {
 			text += " erased"
 		}
 		list = append(list, text)
@@ -97,7 +97,7 @@ func describeShed(v *View) string {
 
 func TestKMIPObjectCommands(t *testing.T) {
 	shared := func(n *command.NewKMIPObject) { n.Object.Names[0].Shared = true }
-	lateCompromise := func(o *entity.Object) { compromiseObject(o); o.DestroyedAt = 30 }
+	lateCompromise := func(o *entity.KMIPObject) { compromiseObject(o); o.DestroyedAt = 30 }
 	longName := strings.Repeat("n", entity.MaxObjectText)
 	for want, commands := range map[string][]command.Command{
 		"a active disk, priv active tls, pub active tls": {createPair("tls", "tls")},
@@ -135,7 +135,7 @@ func TestKMIPObjectRejections(t *testing.T) {
 	with := func(more ...command.Command) []command.Command {
 		return append([]command.Command{noApprovals, createShed, createObject("a", "disk")}, more...)
 	}
-	update := func(change func(*entity.Object)) command.Command { return updateObject("a", 1, change) }
+	update := func(change func(*entity.KMIPObject)) command.Command { return updateObject("a", 1, change) }
 	create := func(change func(*command.NewKMIPObject)) command.Command { return changedObject("b", change) }
 	intoShed := statetest.Changed(writeDB(1), func(c *command.PutSecret) { c.Version.Store = statetest.Shed })
 	stale := statetest.Changed(destroyObject("a"), func(c *command.DestroyKMIPObject) { c.Revision = 1 })
@@ -162,12 +162,12 @@ func TestKMIPObjectRejections(t *testing.T) {
 		"unknown master key": {create(func(n *command.NewKMIPObject) {
 			n.Version.Sealed = append(keys.Mark(7), n.Version.Sealed...)
 		}), fault.Conflict, "concurrently", with()},
-		"large attribute": {update(func(o *entity.Object) {
+		"large attribute": {update(func(o *entity.KMIPObject) {
 			o.Attributes = []entity.ObjectAttribute{{Name: "x", Value: make([]byte, entity.MaxObjectAttributeBytes)}}
 		}), fault.Malformed, "not valid", with()},
 		"stale update":     {update(compromiseObject), fault.Conflict, "concurrently", with(update(unchangedObject))},
 		"stale destroy":    {stale, fault.Conflict, "concurrently", with(update(unchangedObject))},
-		"material changed": {update(func(o *entity.Object) { o.Length = 128 }), fault.Malformed, "not valid", with()},
+		"material changed": {update(func(o *entity.KMIPObject) { o.Length = 128 }), fault.Malformed, "not valid", with()},
 		"state reverted":   {updateObject("a", 2, unchangedObject), fault.Malformed, "not valid", with(update(compromiseObject))},
 		"update recovers":  {updateObject("a", 2, compromiseObject), fault.Malformed, "not valid", with(destroyObject("a"))},
 		"destroyed twice":  {destroyObject("a"), fault.KeyState, "already", with(destroyObject("a"))},
@@ -184,7 +184,7 @@ func TestKMIPObjectRejections(t *testing.T) {
 func TestReadOfKMIPObjectSurvivesAnUpdate(t *testing.T) {
 	db := objectWorld(t)
 	mustApply(t, db, command.MarkKMIPObjectRead{Secret: inShed("a")}, updateObject("a", 1, compromiseObject))
-	if tenantA(db).KMIPObject("a").Object.Fresh {
+	if tenantA(db).KMIPObject("a").KMIP.Fresh {
 		t.Error("the object is fresh again")
 	}
 }
@@ -211,7 +211,7 @@ func TestKMIPObjectQuotas(t *testing.T) {
 			db := objectWorld(t)
 			setRecordCount(db, count, scope.tenant, scope.store, room)
 			mustApply(t, db, createObject("b"))
-			mustApply(t, db, updateObject("b", 1, func(o *entity.Object) { compromiseObject(o); o.RevocationMessage = "leaked" }))
+			mustApply(t, db, updateObject("b", 1, func(o *entity.KMIPObject) { compromiseObject(o); o.RevocationMessage = "leaked" }))
 			mustApply(t, db, destroyObject("b"), recoverObject("b"), destroyObject("b"))
 			if out := applyAll(t, db, createObject("c"))[0]; out.Cause != command.CauseQuota || !strings.HasPrefix(out.Detail, "the "+scope.name) {
 				t.Errorf("%s of the %s: %+v", count, scope.name, out)
@@ -307,9 +307,9 @@ func TestRestoreOfKMIPObjects(t *testing.T) {
 
 func TestRestoreNeverMakesAKMIPObjectExportable(t *testing.T) {
 	here, there := objectWorld(t), objectWorld(t)
-	mustApply(t, here, updateObject("a", 1, func(o *entity.Object) { o.Sensitive, o.NotExtractable = true, true }))
+	mustApply(t, here, updateObject("a", 1, func(o *entity.KMIPObject) { o.Sensitive, o.NotExtractable = true, true }))
 	mustApply(t, there, updateObject("a", 1, unchangedObject), updateObject("a", 2, unchangedObject))
-	o := restoreConsistently(t, takeBackup(t, there), NewView(here, 60)).Tenant("ten-a").KMIPObject("a").Object
+	o := restoreConsistently(t, takeBackup(t, there), NewView(here, 60)).Tenant("ten-a").KMIPObject("a").KMIP
 	if !o.Sensitive || !o.NotExtractable {
 		t.Errorf("restored %+v", o)
 	}

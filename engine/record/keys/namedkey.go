@@ -97,15 +97,15 @@ func ParseProtection(name string) Protection {
 // NameMax is the maximum length of a named key's name.
 const NameMax = 128
 
-var objectName = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}$`)
+var keyName = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}$`)
 
 // ValidName reports whether name is a valid name for a named key. The rule is the same as for contexts. Before cluster
 // protocol version 4, the name must also satisfy entity.ValidPlainName.
-func ValidName(name string) bool { return objectName.MatchString(name) }
+func ValidName(name string) bool { return keyName.MatchString(name) }
 
-// Object is a named key. It belongs to a context, whose grants control access to it, and has versions, one of which is
+// NamedKey is a named key. It belongs to a context, whose grants control access to it, and has versions, one of which is
 // active. Its name is unique in the tenant. Records are never modified in place.
-type Object struct {
+type NamedKey struct {
 	Tenant      string     `cbor:"1,keyasint"`
 	Name        string     `cbor:"2,keyasint"`
 	Context     string     `cbor:"3,keyasint"`
@@ -146,7 +146,7 @@ func LowestMinimum(minimum, floor uint32) uint32 {
 const DescriptionMax = 256
 
 // Validate returns an error for the first invalid field.
-func (o *Object) Validate() error {
+func (o *NamedKey) Validate() error {
 	row, ok := algs.Lookup(o.Algorithm)
 	switch {
 	case o.Tenant == "" || o.Context == "":

@@ -17,7 +17,7 @@ func NewKMIPStore(tenant, id string) command.CreateSecretStore {
 
 // NewKMIPObject returns the creation of an active AES key in Shed.
 func NewKMIPObject(tenant, id string, names ...string) command.CreateKMIPObjects {
-	n := command.NewKMIPObject{Version: NewSecret(tenant, id, 1).Version, Object: entity.Object{
+	n := command.NewKMIPObject{Version: NewSecret(tenant, id, 1).Version, Object: entity.KMIPObject{
 		ObjectMaterial: entity.ObjectMaterial{
 			Type: entity.ObjectSymmetricKey, Algorithm: entity.ObjectAES, Length: 256, Format: 1, Digest: Fill(32, 2),
 		},
@@ -33,7 +33,7 @@ func NewKMIPObject(tenant, id string, names ...string) command.CreateKMIPObjects
 // Rekey returns the command that replaces a KMIP object with a new one, which takes its names.
 func Rekey(old *entity.Secret, id string) command.RekeyKMIPObject {
 	n := NewKMIPObject(old.Tenant, id).Objects[0]
-	replaced := command.UpdateKMIPObject{Secret: old.SecretRef, Object: *old.Object, At: n.Version.CreatedAt}
-	n.Version.Store, n.Object.Names, replaced.Object.Names = old.Store, old.Object.Names, nil
+	replaced := command.UpdateKMIPObject{Secret: old.SecretRef, Object: *old.KMIP, At: n.Version.CreatedAt}
+	n.Version.Store, n.Object.Names, replaced.Object.Names = old.Store, old.KMIP.Names, nil
 	return command.RekeyKMIPObject{Replaced: replaced, Replacement: n}
 }

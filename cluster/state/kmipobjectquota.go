@@ -28,14 +28,14 @@ const listEntryBytes = 32
 // objectBytes returns the number of bytes that an object's metadata counts against the quotas. It omits the revocation
 // message, so that a full store cannot prevent a revocation.
 func objectBytes(s *entity.Secret) int {
-	n := listBytes(s.Object)
+	n := listBytes(s.KMIP)
 	for i := range s.Locks {
 		n += listBytes(s.Locks[i].Lists())
 	}
 	return n
 }
 
-func listBytes(o *entity.Object) int {
+func listBytes(o *entity.KMIPObject) int {
 	return o.ListBytes() + listEntryBytes*(len(o.Names)+len(o.Links)+len(o.Attributes))
 }
 
@@ -47,9 +47,9 @@ func adjustObjectCounts(txn *memdb.Txn, record any, by int) bool {
 	}
 	s, ok := record.(*entity.Secret)
 	switch {
-	case !ok || s.Object == nil:
+	case !ok || s.KMIP == nil:
 		return false
-	case s.Object.Erased:
+	case s.KMIP.Erased:
 		addToCounts(txn, countKMIPTombstones, s.Tenant, "", by)
 	default:
 		addToCounts(txn, countKMIPObjects, s.Tenant, s.Store, by)

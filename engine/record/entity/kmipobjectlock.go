@@ -40,10 +40,10 @@ type ObjectLock struct {
 type lockRule struct {
 	cause LockCause
 	// locks reports whether a change at the given time has this effect.
-	locks func(old, next *Object, at int64) bool
+	locks func(old, next *KMIPObject, at int64) bool
 	// keep, if set, stores previous values. undo reverts the change, and replaces lists instead of modifying them.
-	keep func(l *ObjectLock, old *Object)
-	undo func(o *Object, l *ObjectLock)
+	keep func(l *ObjectLock, old *KMIPObject)
+	undo func(o *KMIPObject, l *ObjectLock)
 }
 
 // UsageDecrypt is the Decrypt bit of Object.UsageMask.
@@ -52,50 +52,50 @@ const UsageDecrypt = 0x08
 var lockRules = []lockRule{
 	{
 		cause: LockSensitive,
-		locks: func(old, next *Object, _ int64) bool { return next.Sensitive && !old.Sensitive },
-		undo:  func(o *Object, _ *ObjectLock) { o.Sensitive = false },
+		locks: func(old, next *KMIPObject, _ int64) bool { return next.Sensitive && !old.Sensitive },
+		undo:  func(o *KMIPObject, _ *ObjectLock) { o.Sensitive = false },
 	},
 	{
 		cause: LockNotExtractable,
-		locks: func(old, next *Object, _ int64) bool { return next.NotExtractable && !old.NotExtractable },
-		undo:  func(o *Object, _ *ObjectLock) { o.NotExtractable = false },
+		locks: func(old, next *KMIPObject, _ int64) bool { return next.NotExtractable && !old.NotExtractable },
+		undo:  func(o *KMIPObject, _ *ObjectLock) { o.NotExtractable = false },
 	},
 	{
 		cause: LockProcessStart,
-		locks: func(old, next *Object, at int64) bool {
+		locks: func(old, next *KMIPObject, at int64) bool {
 			return next.UsageMask&UsageDecrypt != 0 && next.ProcessStartAt > max(old.ProcessStartAt, at)
 		},
-		keep: func(l *ObjectLock, old *Object) { l.ProcessStartAt = old.ProcessStartAt },
-		undo: func(o *Object, l *ObjectLock) { o.ProcessStartAt = l.ProcessStartAt },
+		keep: func(l *ObjectLock, old *KMIPObject) { l.ProcessStartAt = old.ProcessStartAt },
+		undo: func(o *KMIPObject, l *ObjectLock) { o.ProcessStartAt = l.ProcessStartAt },
 	},
 	{
 		// A revocation is never undone. With an activation date, the key decrypts like any other revoked key.
 		cause: LockNeverActivated,
-		locks: func(old, next *Object, _ int64) bool { return next.neverDecrypts() && !old.neverDecrypts() },
-		undo:  func(o *Object, l *ObjectLock) { o.ActivationAt = cmp.Or(o.ActivationAt, l.At) },
+		locks: func(old, next *KMIPObject, _ int64) bool { return next.neverDecrypts() && !old.neverDecrypts() },
+		undo:  func(o *KMIPObject, l *ObjectLock) { o.ActivationAt = cmp.Or(o.ActivationAt, l.At) },
 	},
 	{
 		// Locate matches any attribute, and Decrypt reads the Cryptographic Parameters.
 		cause: LockAttributes,
-		locks: func(old, next *Object, _ int64) bool { return !next.hasListsOf(old) },
-		keep:  func(l *ObjectLock, old *Object) { l.setLists(old) },
-		undo: func(o *Object, l *ObjectLock) {
+		locks: func(old, next *KMIPObject, _ int64) bool { return !next.hasListsOf(old) },
+		keep:  func(l *ObjectLock, old *KMIPObject) { l.setLists(old) },
+		undo: func(o *KMIPObject, l *ObjectLock) {
 			all := l.Lists().withListsOf(o)
 			o.Names, o.Links, o.Attributes = all.Names, all.Links, all.Attributes
 		},
 	},
 }
 
-func (o *Object) neverDecrypts() bool {
+func (o *KMIPObject) neverDecrypts() bool {
 	return o.UsageMask&UsageDecrypt != 0 && o.State > ObjectActive && o.ActivationAt == 0
 }
 
 // Lists returns an object that has only the previous names, links and attributes.
-func (l *ObjectLock) Lists() *Object {
-	return &Object{Names: l.Names, Links: l.Links, Attributes: l.Attributes}
+func (l *ObjectLock) Lists() *KMIPObject {
+	return &KMIPObject{Names: l.Names, Links: l.Links, Attributes: l.Attributes}
 }
 
-func (l *ObjectLock) setLists(o *Object) {
+func (l *ObjectLock) setLists(o *KMIPObject) {
 	l.Names, l.Links, l.Attributes = o.Names, o.Links, o.Attributes
 }
 
@@ -129,23 +129,23 @@ func earliestUntil(locks []ObjectLock) (until int64) {
 // LocksAfter returns the locks of a KMIP object after it changes to next at the given time. The function returns the
 // Until field for each cause that the change has, or false if the change gets no lock. A repeated change keeps the
 // earliest previous values and the later deadline. A lock whose change was reverted is dropped.
-func (s *Secret) LocksAfter(next *Object, at int64, until func(LockCause) (int64, bool)) (locks []ObjectLock) {
+func (s *Secret) LocksAfter(next *KMIPObject, at int64, until func(LockCause) (int64, bool)) (locks []ObjectLock) {
 	current := s.CurrentLocks()
 	for _, rule := range lockRules {
 		l := ObjectLock{Cause: rule.cause, At: at}
 		i := slices.IndexFunc(current, func(l ObjectLock) bool { return l.Cause == rule.cause })
 		end, allowed := until(rule.cause)
-		switch changed := allowed && rule.locks(s.Object, next, at); {
+		switch changed := allowed && rule.locks(s.KMIP, next, at); {
 		case changed && i >= 0:
 			if l = current[i]; l.Until != 0 && (end == 0 || end > l.Until) {
 				l.Until = end
 			}
 			if rule.cause == LockAttributes { // the object may have gained some since
-				l.setLists(l.Lists().withListsOf(s.Object))
+				l.setLists(l.Lists().withListsOf(s.KMIP))
 			}
 		case changed:
 			if l.Until = end; rule.keep != nil {
-				rule.keep(&l, s.Object)
+				rule.keep(&l, s.KMIP)
 			}
 		case i >= 0:
 			l = current[i]
@@ -161,8 +161,8 @@ func (s *Secret) LocksAfter(next *Object, at int64, until func(LockCause) (int64
 }
 
 // Unlocked returns a copy of a KMIP object in which the changes that its locks record are undone.
-func (s *Secret) Unlocked() *Object {
-	o := *s.Object
+func (s *Secret) Unlocked() *KMIPObject {
+	o := *s.KMIP
 	for _, l := range s.Locks {
 		for _, rule := range lockRules {
 			if rule.cause == l.Cause {
@@ -174,14 +174,14 @@ func (s *Secret) Unlocked() *Object {
 }
 
 // hasListsOf reports whether o has every name, link and attribute value of another object, at any index.
-func (o *Object) hasListsOf(other *Object) bool {
+func (o *KMIPObject) hasListsOf(other *KMIPObject) bool {
 	return containsAll(o.Names, other.Names, sameName) &&
 		containsAll(o.Links, other.Links, sameLink) && containsAll(o.Attributes, other.Attributes, sameAttribute)
 }
 
 // ListsWithout returns an object that has only those names, links and attribute values of o that another object lacks.
-func (o *Object) ListsWithout(other *Object) *Object {
-	return &Object{
+func (o *KMIPObject) ListsWithout(other *KMIPObject) *KMIPObject {
+	return &KMIPObject{
 		Names: without(o.Names, other.Names, sameName), Links: without(o.Links, other.Links, sameLink),
 		Attributes: without(o.Attributes, other.Attributes, sameAttribute),
 	}
@@ -208,7 +208,7 @@ func containsAll[E any](list, wanted []E, same func(a, b E) bool) bool {
 // withListsOf returns a copy of o to which the names, links and attributes of another object are added, as far as the
 // limits allow. A name or link whose index is taken gets a free one. An attribute may allow only one instance, so it
 // is omitted instead.
-func (o *Object) withListsOf(other *Object) *Object {
+func (o *KMIPObject) withListsOf(other *KMIPObject) *KMIPObject {
 	all := o.Clone()
 	for _, n := range other.Names {
 		if len(all.Names) < MaxObjectNames && !slices.ContainsFunc(all.Names, func(e ObjectName) bool { return e.Value == n.Value }) {

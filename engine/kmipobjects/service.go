@@ -42,13 +42,13 @@ type Object struct {
 	CreatedAt, UpdatedAt int64
 	CreatedBy            string
 	// Object is the stored record, which must not be modified.
-	*entity.Object
+	*entity.KMIPObject
 }
 
 func describe(record *entity.Secret, now int64) Object {
 	return Object{
-		Store: record.Store, ID: record.Path, State: record.Object.StateAt(now), CreatedAt: record.CreatedAt,
-		UpdatedAt: record.UpdatedAt, CreatedBy: record.CreatedBy, Object: record.Object,
+		Store: record.Store, ID: record.Path, State: record.KMIP.StateAt(now), CreatedAt: record.CreatedAt,
+		UpdatedAt: record.UpdatedAt, CreatedBy: record.CreatedBy, KMIPObject: record.KMIP,
 	}
 }
 
@@ -85,7 +85,7 @@ func detailed(err *fault.Error, detail string) error { return fault.Wrap(err.Kin
 func malformed(detail string) error { return fault.New(fault.Malformed, op, detail) }
 
 // checkRecord rejects metadata that the state machine would reject, with a message that names the limit.
-func checkRecord(o *entity.Object) error {
+func checkRecord(o *entity.KMIPObject) error {
 	if err := o.Check(); err != nil {
 		return malformed("the object " + err.Error())
 	}

@@ -21,9 +21,9 @@ const (
 	maxObjectDigest = 64
 )
 
-// Object is the metadata of a KMIP object, which is a secret in a KMIP store. The secret's path is the object's unique
+// KMIPObject is the metadata of a KMIP object, which is a secret in a KMIP store. The secret's path is the object's unique
 // identifier, and its only version holds the material. Times are in Unix milliseconds, and 0 means unset.
-type Object struct {
+type KMIPObject struct {
 	// Revision counts the writes to the object. The state machine assigns it.
 	Revision uint64 `cbor:"1,keyasint,omitempty"`
 
@@ -103,10 +103,10 @@ type ObjectAttribute struct {
 }
 
 // Destroyed reports whether the object's destruction is scheduled or complete.
-func (o *Object) Destroyed() bool { return o.DestroyedAt != 0 }
+func (o *KMIPObject) Destroyed() bool { return o.DestroyedAt != 0 }
 
 // StateAt returns the state that clients see at the given time.
-func (o *Object) StateAt(now int64) ObjectState {
+func (o *KMIPObject) StateAt(now int64) ObjectState {
 	reached := func(date int64) bool { return date != 0 && date <= now }
 	switch {
 	case o.Destroyed() && o.State == ObjectCompromised:
@@ -123,21 +123,21 @@ func (o *Object) StateAt(now int64) ObjectState {
 }
 
 // Clone returns a copy whose lists can be modified. It shares the digest and the attribute values.
-func (o *Object) Clone() *Object {
+func (o *KMIPObject) Clone() *KMIPObject {
 	c := *o
 	c.Names, c.Links, c.Attributes = slices.Clone(o.Names), slices.Clone(o.Links), slices.Clone(o.Attributes)
 	return &c
 }
 
 // Tombstone returns what remains of a destroyed object after its material is erased.
-func (o *Object) Tombstone() *Object {
-	return &Object{
+func (o *KMIPObject) Tombstone() *KMIPObject {
+	return &KMIPObject{
 		Revision: o.Revision, ObjectMaterial: ObjectMaterial{Type: o.Type}, State: o.State, DestroyedAt: o.DestroyedAt, Erased: true,
 	}
 }
 
 // ListBytes returns the total size of the names, links and attributes.
-func (o *Object) ListBytes() int {
+func (o *KMIPObject) ListBytes() int {
 	n := o.attributeBytes()
 	for _, name := range o.Names {
 		n += len(name.Value)
@@ -148,7 +148,7 @@ func (o *Object) ListBytes() int {
 	return n
 }
 
-func (o *Object) attributeBytes() (n int) {
+func (o *KMIPObject) attributeBytes() (n int) {
 	for _, a := range o.Attributes {
 		n += len(a.Name) + len(a.Value)
 	}
@@ -156,7 +156,7 @@ func (o *Object) attributeBytes() (n int) {
 }
 
 // Check returns an error that completes the sentence "the object ..." if the object cannot be stored.
-func (o *Object) Check() error {
+func (o *KMIPObject) Check() error {
 	switch {
 	case o.Type == 0 || o.State < ObjectPreActive || o.State > ObjectCompromised || len(o.Digest) > maxObjectDigest:
 		return errors.New("must have a valid type, state and digest")

@@ -30,7 +30,7 @@ func undoDeadline(txn *memdb.Txn, tenant string, cause entity.LockCause, at, lea
 // recordLocks sets the locks of the record that an update writes.
 func recordLocks(txn *memdb.Txn, old, next *entity.Secret, c command.UpdateKMIPObject) {
 	if since5(txn) {
-		next.SetLocks(old.LocksAfter(next.Object, c.At, func(cause entity.LockCause) (int64, bool) {
+		next.SetLocks(old.LocksAfter(next.KMIP, c.At, func(cause entity.LockCause) (int64, bool) {
 			return undoDeadline(txn, old.Tenant, cause, c.At, c.UndoUntil), true
 		}))
 	}
@@ -50,7 +50,7 @@ func locksOfTakenNames(s *entity.Secret, taken func(entity.ObjectName) bool) (lo
 // mergeLocks sets the locks of the record that a restore writes. The cluster may be using the object, so a lost
 // restriction gets a new waiting period, even if it was permanent in the backup.
 func (p *planner) mergeLocks(current, backup, merged *entity.Secret) {
-	merged.SetLocks(current.LocksAfter(merged.Object, p.At, func(cause entity.LockCause) (int64, bool) {
+	merged.SetLocks(current.LocksAfter(merged.KMIP, p.At, func(cause entity.LockCause) (int64, bool) {
 		i := slices.IndexFunc(backup.Locks, func(l entity.ObjectLock) bool { return l.Cause == cause })
 		if i >= 0 && backup.Locks[i].Until == 0 {
 			return 0, true

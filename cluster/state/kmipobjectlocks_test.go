@@ -20,17 +20,17 @@ func lockWorld(t *testing.T) *memdb.MemDB {
 }
 
 // changeA updates the object "a" at the given time.
-func changeA(t *testing.T, db *memdb.MemDB, at int64, change func(*entity.Object)) {
+func changeA(t *testing.T, db *memdb.MemDB, at int64, change func(*entity.KMIPObject)) {
 	t.Helper()
-	o := tenantA(db).KMIPObject("a").Object.Clone()
+	o := tenantA(db).KMIPObject("a").KMIP.Clone()
 	change(o)
 	mustApply(t, db, command.UpdateKMIPObject{Secret: inShed("a"), Object: *o, At: at})
 }
 
-func makeSensitive(o *entity.Object) { o.Sensitive = true }
+func makeSensitive(o *entity.KMIPObject) { o.Sensitive = true }
 
-func renameTo(names ...string) func(*entity.Object) {
-	return func(o *entity.Object) { o.Names = createObject("a", names...).Objects[0].Object.Names }
+func renameTo(names ...string) func(*entity.KMIPObject) {
+	return func(o *entity.KMIPObject) { o.Names = createObject("a", names...).Objects[0].Object.Names }
 }
 
 // requireLocks compares the locks of "a", each as its cause and the start of its waiting period.
@@ -66,7 +66,7 @@ func TestEachLockHasItsOwnWaitingPeriod(t *testing.T) {
 	requireLocks(t, db, "attributes 350")
 	mustApply(t, db, createObject("b", "disk"), unlockA)
 	requireShed(t, db, "a active disk (a) tape vm, b active disk")
-	if !tenantA(db).KMIPObject("a").Object.Sensitive {
+	if !tenantA(db).KMIPObject("a").KMIP.Sensitive {
 		t.Error("an expired lock was undone")
 	}
 }
@@ -82,7 +82,7 @@ func TestInvariant17FurtherChangesDoNotDisplaceWhatALockKeeps(t *testing.T) {
 		t.Error("the previous names do not count against the quota")
 	}
 	mustApply(t, db, unlockA)
-	if o := tenantA(db).KMIPObject("a").Object; o.Names[0].Value != "disk" || o.Check() != nil {
+	if o := tenantA(db).KMIPObject("a").KMIP; o.Names[0].Value != "disk" || o.Check() != nil {
 		t.Errorf("the names are %v", o.Names)
 	}
 	changeA(t, db, 100, renameTo("disk"))
@@ -120,7 +120,7 @@ func TestInvariant17RecoveryKeepsALockUndoable(t *testing.T) {
 		db := restoreOver(here, b, 500)
 		requireLocks(t, db, "sensitive 500")
 		mustApply(t, db, unlockA)
-		if db = restoreOver(db, b, 600); tenantA(db).KMIPObject("a").Object.Sensitive {
+		if db = restoreOver(db, b, 600); tenantA(db).KMIPObject("a").KMIP.Sensitive {
 			t.Error("repeating the restore reversed the undo")
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 // describeKMIPObject omits the digest, which would let a reader of the log guess a password.
 func describeKMIPObject(s *entity.Secret) *object {
-	o, k := newObject("kmip-object", s.Tenant, s.Name(), ""), s.Object
+	o, k := newObject("kmip-object", s.Tenant, s.Name(), ""), s.KMIP
 	set(o, "type", k.Type)
 	set(o, "algorithm", k.Algorithm)
 	set(o, "length", k.Length)
