@@ -175,13 +175,13 @@ WITHSERVERS = TEST_SERVERS='$(SERVERS)' PATH="$(SERVERS)/usr/sbin:$(SERVERS)/usr
 enterprise: deps ## Test against third-party load balancers and directory servers, which it downloads; needs root
 	@tools/unpack.sh '$(SERVERS)' haproxy nginx libnginx-mod-stream slapd
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise ./appliance/test/proxytest
-	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise ./api/signin/ldap
+	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise ./api/server/signin/ldap
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise -run '^TestLDAP' ./appliance/test/systemtest
 
 samba: ## Test Active Directory login against a Samba domain controller, which it downloads; needs root, not run in CI
 	@tools/package/deps.sh ip:iproute2
 	@tools/unpack.sh '$(SERVERS)-samba' samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
-	TEST_SERVERS='$(SERVERS)-samba' $(TEST) -count=1 -v -tags samba -run '^TestSamba$$' ./api/signin/ldap
+	TEST_SERVERS='$(SERVERS)-samba' $(TEST) -count=1 -v -tags samba -run '^TestSamba$$' ./api/server/signin/ldap
 
 kubernetes:
 	micromamba create --quiet --yes --prefix "$(CURDIR)/.cache/kubernetes" --override-channels --channel conda-forge \
@@ -193,7 +193,7 @@ workload: deps kubernetes ## Test workload identity against kube-apiserver, whic
 	$(KUBERNETESTEST) -run '^TestKubernetes' ./appliance/test/systemtest
 
 clients-vault: deps client-programs ## Record Vault's responses and compare the appliance with them; needs root and micromamba
-	$(INMEMORY) $(TEST) -count=1 -v -run '^TestDifferential$$' ./api/vault -args -vault '$(CLIENTS)/conda/bin/vault'
+	$(INMEMORY) $(TEST) -count=1 -v -run '^TestDifferential$$' ./api/server/vault -args -vault '$(CLIENTS)/conda/bin/vault'
 
 clients-kms: deps kubernetes ## Test the KMS plugin with kube-apiserver, which it installs with micromamba
 	$(KUBERNETESTEST) -run '^TestKMSPlugin$$' ./appliance/test/systemtest
@@ -211,7 +211,7 @@ clients-kmip: deps ## Test KMIP with PyKMIP and libmongocrypt, which it installs
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{bson:python3-bson,kmip:python3-pykmip} \
 		"/usr/lib/$$(gcc -print-multiarch)/libmongocrypt.so.0:libmongocrypt0"
 	$(KMIPTEST) -run '^Test(PyKMIP|Libmongocrypt)'
-	$(INMEMORY) $(TEST) -count=1 -v -run '^TestOASIS$$' ./api/kmip
+	$(INMEMORY) $(TEST) -count=1 -v -run '^TestOASIS$$' ./api/server/kmip
 
 client-programs:
 	@tools/package/deps.sh curl jq npm openssl ansible-playbook:ansible \
@@ -243,8 +243,8 @@ fmt: ## Format all Go files
 generate: deps ## Regenerate the API types, the clients and the manual's reference tables
 	$(GO) generate ./api/wire
 	python3 api/python/generate.py
-	$(TEST) -count=1 -short -p 1 ./appliance ./appliance/config ./api/internal/problem ./tools/cryptoserve \
-		./appliance/cmd/cryptoserved ./api/vault -args -update-reference
+	$(TEST) -count=1 -short -p 1 ./appliance ./appliance/config ./api/server/internal/problem ./tools/cryptoserve \
+		./appliance/cmd/cryptoserved ./api/server/vault -args -update-reference
 	$(TEST) -count=1 ./appliance/metrics -args -update
 
 vectors: deps ## Run the published test vectors and print a summary

@@ -4,9 +4,9 @@ import (
 	"context"
 	"io"
 
-	"cryptoserve/api"
-	"cryptoserve/api/auth"
-	"cryptoserve/api/signin"
+	"cryptoserve/api/server"
+	"cryptoserve/api/server/auth"
+	"cryptoserve/api/server/signin"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/state"
 	"cryptoserve/engine"
@@ -21,17 +21,17 @@ import (
 
 // Compile-time checks of the interfaces that connect the node's components.
 var (
-	_ engine.HSM         = (*hsm.Token)(nil)
-	_ usecase.Store      = clusterAdapter{}
-	_ fleet.Nodes        = (*cluster.Node)(nil)
-	_ usecase.View       = viewAdapter{}
-	_ usecase.TenantView = (*cluster.TenantView)(nil)
-	_ usecase.AuditLog   = (*audit.Log)(nil)
-	_ api.Authenticator  = (*auth.Verifier)(nil)
-	_ api.TokenIssuer    = (*auth.Issuer)(nil)
-	_ api.SignIn         = (*signin.SignIn)(nil)
-	_ auth.Authority     = (*engine.Engine)(nil)
-	_ auth.Directory     = (*engine.Engine)(nil)
+	_ engine.HSM           = (*hsm.Token)(nil)
+	_ usecase.Store        = clusterAdapter{}
+	_ fleet.Nodes          = (*cluster.Node)(nil)
+	_ usecase.View         = viewAdapter{}
+	_ usecase.TenantView   = (*cluster.TenantView)(nil)
+	_ usecase.AuditLog     = (*audit.Log)(nil)
+	_ server.Authenticator = (*auth.Verifier)(nil)
+	_ server.TokenIssuer   = (*auth.Issuer)(nil)
+	_ server.SignIn        = (*signin.SignIn)(nil)
+	_ auth.Authority       = (*engine.Engine)(nil)
+	_ auth.Directory       = (*engine.Engine)(nil)
 )
 
 // clusterAdapter adapts a cluster node to usecase.Store. It returns the node's read-only views of the replicated state

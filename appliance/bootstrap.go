@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/console"
 	"cryptoserve/appliance/internal/datadir"
@@ -32,7 +32,7 @@ const setupCodeLifetime = 24 * time.Hour
 // ends that state.
 type bootstrapState struct {
 	state     wire.State
-	setup     api.Setup
+	setup     server.Setup
 	unseal    func(context.Context, *wire.UnsealRequest) error
 	done      <-chan struct{}
 	accepting *sync.WaitGroup // done once the bootstrap server stops accepting; may be nil
@@ -55,8 +55,8 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 	if err != nil {
 		return err
 	}
-	code := new(api.SetupCode)
-	server, err := api.NewClosed(api.ClosedConfig{
+	code := new(server.SetupCode)
+	server, err := server.NewClosed(server.ClosedConfig{
 		State: mode.state, Code: code, Setup: mode.setup, Unseal: mode.unseal, Log: n.log.With("part", "setup"),
 		Pages: mode.pages(certificate.Leaf, n.log),
 		TLS:   tlsConfig, ProxyProtocol: proxyProtocol, Vault: n.config().Vault.Enabled,
@@ -171,7 +171,7 @@ func (s *bootstrapState) pages(
 // publishSetupCodes issues a new setup code every setupCodeLifetime until ctx is canceled. After a reload, it
 // republishes the same code with the current certificates, because 'init' and 'unseal' trust only those.
 func (n *node) publishSetupCodes(
-	ctx context.Context, codes *api.SetupCode, access wire.SetupAccess, certificates *pki.BootstrapCertificates,
+	ctx context.Context, codes *server.SetupCode, access wire.SetupAccess, certificates *pki.BootstrapCertificates,
 	reloaded <-chan struct{}, out io.Writer, mode bootstrapState,
 ) error {
 	access.Fingerprint = entity.FormatFingerprint(sha256.Sum256(certificates.Temporary.Leaf.Raw))

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/health"
@@ -35,7 +35,7 @@ func TestSetupCodeInNoLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	mode := bootstrapState{state: health.Unprovisioned, setup: &setupServer{}, next: "cryptoserve init"}
-	if err := n.publishSetupCodes(ctx, new(api.SetupCode), wire.SetupAccess{Server: "https://node"}, &pki.BootstrapCertificates{Temporary: certificate}, nil, journal, mode); err != nil {
+	if err := n.publishSetupCodes(ctx, new(server.SetupCode), wire.SetupAccess{Server: "https://node"}, &pki.BootstrapCertificates{Temporary: certificate}, nil, journal, mode); err != nil {
 		t.Fatal(err)
 	}
 	said, err := os.ReadFile(journal.Name())
@@ -65,7 +65,7 @@ func TestReloadRepublishesSetupFile(t *testing.T) {
 	defer stop()
 	reloaded, done := make(chan struct{}), make(chan error, 1)
 	go func() {
-		done <- n.publishSetupCodes(ctx, new(api.SetupCode), wire.SetupAccess{},
+		done <- n.publishSetupCodes(ctx, new(server.SetupCode), wire.SetupAccess{},
 			&pki.BootstrapCertificates{Temporary: temporary}, reloaded, io.Discard, bootstrapState{state: health.Unprovisioned})
 	}()
 	reload := func() {

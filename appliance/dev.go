@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/api/auth"
+	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"

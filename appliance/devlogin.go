@@ -5,8 +5,8 @@ import (
 	"os"
 	"strings"
 
-	"cryptoserve/api"
-	"cryptoserve/api/auth"
+	"cryptoserve/api/server"
+	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
@@ -36,7 +36,7 @@ func (n *node) ensureDevPassword(ctx context.Context, owner *entity.User) error 
 	if err != nil {
 		return err
 	}
-	plain := api.Readable()
+	plain := server.Readable()
 	hash, err := password.Hash(ctx, mode.Choose(algs.Argon2id), []byte(plain), nil)
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/api/auth"
+	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/usecase"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/api/auth"
+	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/api/join"
+	"cryptoserve/api/server/join"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
@@ -125,7 +125,7 @@ func (r *joinRun) running() (running, unreported bool) {
 	return r.err == nil, r.err != nil && !r.reported
 }
 
-// JoinCluster implements api.Setup.
+// JoinCluster implements server.Setup.
 func (s *setupServer) JoinCluster(ctx context.Context, in *wire.JoinCluster) (wire.JoinProgress, error) {
 	run, err := s.findOrStartJoin(ctx, in)
 	if err != nil {

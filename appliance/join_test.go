@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/api/join"
+	"cryptoserve/api/server/join"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"

@@ -7,7 +7,7 @@ import (
 	"net"
 	"sync"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/appliance/internal/tlscheck"
 	"cryptoserve/engine/record/entity"
 )
@@ -65,16 +65,16 @@ func (n *node) kmipAddress() string {
 }
 
 // kmipConfig returns the settings of the KMIP port, or nil if it is disabled.
-func (n *node) kmipConfig(c *Config) *api.KMIPConfig {
+func (n *node) kmipConfig(c *Config) *server.KMIPConfig {
 	if c.KMIP.Listen == "" {
 		return nil
 	}
-	settings := api.KMIPTLSConfig(func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	settings := server.KMIPTLSConfig(func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		_ = n.awaitSettings(hello.Context()) // the service name may have changed
 		return n.pki.KMIP().GetCertificate(hello)
 	})
 	tlscheck.Watch(settings, n.rememberTLSClient)
-	return &api.KMIPConfig{TLS: settings, Version: Version, LegacyTLS: n.allowsLegacyTLS, CRL: n.pki.KMIP().CRL}
+	return &server.KMIPConfig{TLS: settings, Version: Version, LegacyTLS: n.allowsLegacyTLS, CRL: n.pki.KMIP().CRL}
 }
 
 // allowsLegacyTLS also checks the process, which stays in FIPS mode until it restarts.

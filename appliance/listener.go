@@ -9,8 +9,8 @@ import (
 	"net"
 	"time"
 
-	"cryptoserve/api"
 	"cryptoserve/api/localnode"
+	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
@@ -90,13 +90,13 @@ func (a *apiListener) reclaim() error {
 // state; only the source of the certificates differs.
 func (n *node) transportSettings(
 	getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
-) (*tls.Config, *api.ProxyProtocol, error) {
+) (*tls.Config, *server.ProxyProtocol, error) {
 	if n.proxyProtocol == nil { // otherwise keep the list, which a reload may have changed while the node was sealed
 		senders, err := n.config().ProxyProtocolNetworks()
 		if err != nil {
 			return nil, nil, err
 		}
-		n.proxyProtocol = api.NewProxyProtocol(senders, n.log.With("part", "api"))
+		n.proxyProtocol = server.NewProxyProtocol(senders, n.log.With("part", "api"))
 	}
 	return n.tlsSettings(&n.config().TLS, getCertificate), n.proxyProtocol, nil
 }
@@ -104,7 +104,7 @@ func (n *node) transportSettings(
 func (n *node) tlsSettings(
 	c *config.TLSConfig, getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
 ) *tls.Config {
-	settings := api.NewTLSSessions(api.TLSConfig(c.Allow12, requestsCertificates(c), getCertificate))
+	settings := server.NewTLSSessions(server.TLSConfig(c.Allow12, requestsCertificates(c), getCertificate))
 	tlscheck.Watch(settings, n.rememberTLSClient)
 	return settings
 }
@@ -120,7 +120,7 @@ func (n *node) prepareTLS(next *Config) (commit, abort func(), err error) {
 		return nil, nil, nil
 	}
 	settings := n.tlsSettings(&next.TLS, n.pki.Server().GetCertificate)
-	return n.onServer(func(s *api.Server) { s.SetTLS(settings) }), nil, nil
+	return n.onServer(func(s *server.Server) { s.SetTLS(settings) }), nil, nil
 }
 
 // prepareProxies prepares the proxies and proxy_protocol settings.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fleet"
@@ -39,7 +39,7 @@ func (l *liveConfig) enter(p phase) {
 
 // onServer returns a commit function that calls change, or nil unless the API server is running. The caller must hold
 // n.live.mu.
-func (n *node) onServer(change func(*api.Server)) func() {
+func (n *node) onServer(change func(*server.Server)) func() {
 	if n.live.phase != phaseServing {
 		return nil
 	}
@@ -148,15 +148,15 @@ func (n *node) prepareRetention(next *Config) (commit, abort func(), err error) 
 }
 
 func (n *node) prepareVault(next *Config) (commit, abort func(), err error) {
-	return n.onServer(func(s *api.Server) { s.SetVault(vaultConfig(next)) }), nil, nil
+	return n.onServer(func(s *server.Server) { s.SetVault(vaultConfig(next)) }), nil, nil
 }
 
 // vaultConfig returns the settings of the Vault-compatible API, or nil if it is disabled.
-func vaultConfig(c *Config) *api.VaultConfig {
+func vaultConfig(c *Config) *server.VaultConfig {
 	if !c.Vault.Enabled {
 		return nil
 	}
-	return &api.VaultConfig{TransitMounts: c.Vault.Mounts()}
+	return &server.VaultConfig{TransitMounts: c.Vault.Mounts()}
 }
 
 func (n *node) prepareLimits(next *Config) (commit, abort func(), err error) {
@@ -169,8 +169,8 @@ func (n *node) prepareLimits(next *Config) (commit, abort func(), err error) {
 	return commit, nil, nil
 }
 
-func apiLimits(c *config.LimitsConfig) api.Limits {
-	return api.Limits{Connections: c.Connections, Streams: c.Streams, RequestMemory: c.RequestMemoryBytes}
+func apiLimits(c *config.LimitsConfig) server.Limits {
+	return server.Limits{Connections: c.Connections, Streams: c.Streams, RequestMemory: c.RequestMemoryBytes}
 }
 
 // prepareDiscovery keeps the cached keys of the issuers whose settings are unchanged.

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/api"
-	"cryptoserve/api/signin"
+	"cryptoserve/api/server"
+	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/engine/access/rbac"
@@ -198,7 +198,7 @@ func liveKMIP(l liveNode) {
 	connect("127.0.0.2:0")
 	l.expectClosed(previous)
 	l.await("three open connections", func() bool {
-		return slices.ContainsFunc(l.apiServer.Held(), func(h api.Held) bool {
+		return slices.ContainsFunc(l.apiServer.Held(), func(h server.Held) bool {
 			return h.Resource == "kmip_connections" && h.Held == 3
 		})
 	})

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/access/rbac"
@@ -77,7 +77,7 @@ func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
 	}
 	n.socket.Store(&path)
 	server := &http.Server{
-		Handler: mux, ReadTimeout: socketTimeout, IdleTimeout: socketTimeout, ErrorLog: api.ServerLog(n.log),
+		Handler: mux, ReadTimeout: socketTimeout, IdleTimeout: socketTimeout, ErrorLog: server.ServerLog(n.log),
 	}
 	go func() {
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/api/auth"
+	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"

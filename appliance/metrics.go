@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/metrics"
@@ -49,7 +49,7 @@ func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
 	log := n.log.With("part", "metrics")
 	settings := func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		_ = n.awaitSettings(hello.Context()) // as for a scrape
-		return api.TLSConfig(n.config().TLS.Allow12, false, n.pki.Server().GetCertificate), nil
+		return server.TLSConfig(n.config().TLS.Allow12, false, n.pki.Server().GetCertificate), nil
 	}
 	scrape := func(w http.ResponseWriter, r *http.Request) {
 		_ = n.awaitSettings(r.Context()) // a node that cannot get them must still be monitored
@@ -57,8 +57,8 @@ func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
 	}
 	s := &http.Server{
 		Handler:   http.HandlerFunc(scrape),
-		TLSConfig: api.TLSConfig(false, false, n.pki.Server().GetCertificate),
-		ErrorLog:  api.ServerLog(log), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
+		TLSConfig: server.TLSConfig(false, false, n.pki.Server().GetCertificate),
+		ErrorLog:  server.ServerLog(log), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
 		IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
 	}
 	s.TLSConfig.GetConfigForClient = settings
@@ -66,7 +66,7 @@ func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
 	var ended sync.WaitGroup
 	for _, l := range listeners {
 		ended.Go(func() {
-			err := s.ServeTLS(api.Bounded(l, metricsConnections), "", "")
+			err := s.ServeTLS(server.Bounded(l, metricsConnections), "", "")
 			if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 				log.Error("metrics server failed", "error", err)
 			}
@@ -79,7 +79,7 @@ func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
 }
 
 // readMetrics takes a snapshot of the node's metrics.
-func (n *node) readMetrics(server *api.Server) *metrics.Snapshot {
+func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 	now, state := host.Now(), n.state()
 	r := &metrics.Snapshot{
 		Version: Version, State: state.State, Findings: n.findings(&state), HSM: n.hsm.Status(), HSMStats: n.hsm.Work(),

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"cryptoserve/api"
-	"cryptoserve/api/auth"
+	"cryptoserve/api/server"
+	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/auditing"
 	"cryptoserve/appliance/internal/datadir"
@@ -84,8 +84,8 @@ type node struct {
 	upgrades      upgradeState
 	reloadSignals chan os.Signal
 	// A reload changes the trusted proxies of these two. Each is nil until the node first needs it.
-	proxyProtocol *api.ProxyProtocol
-	apiServer     *api.Server
+	proxyProtocol *server.ProxyProtocol
+	apiServer     *server.Server
 
 	addressWarnings atomic.Pointer[[]*config.Problem] // nil until watchAddresses has run
 

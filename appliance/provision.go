@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
@@ -288,7 +288,7 @@ func (n *node) createOwners(
 		return nil, "", err
 	}
 	for _, name := range in.Owners {
-		owner := wire.FirstOwner{Name: name, Password: api.Readable()}
+		owner := wire.FirstOwner{Name: name, Password: server.Readable()}
 		user, err := n.engine.CreateUser(ctx, call(), iam.UserSpec{
 			Name: name, Roles: initialRoles(), Password: []byte(owner.Password),
 		})

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/console"
 	"cryptoserve/appliance/internal/host"
@@ -188,7 +188,7 @@ func waitFor(goroutines *sync.WaitGroup, timeout time.Duration) error {
 
 // startServer creates the API server and the retention worker from the configuration in effect, and opens the KMIP and
 // metrics ports. The caller must call closePorts, even after an error.
-func (n *node) startServer() (server *api.Server, err error) {
+func (n *node) startServer() (server *server.Server, err error) {
 	n.live.mu.Lock()
 	defer n.live.mu.Unlock()
 	if server, err = n.newAPIServer(); err != nil {
@@ -219,7 +219,7 @@ func (n *node) closePorts() {
 }
 
 // newAPIServer returns the API server of the open node. The caller must hold n.live.mu.
-func (n *node) newAPIServer() (*api.Server, error) {
+func (n *node) newAPIServer() (*server.Server, error) {
 	c, signIn := n.config(), &n.signIn.settings
 	proxies, err := c.ProxyNetworks()
 	if err != nil {
@@ -229,7 +229,7 @@ func (n *node) newAPIServer() (*api.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := api.Config{
+	cfg := server.Config{
 		Proxies: proxies, Now: host.Now, Engine: n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state,
 		Health: n.health, Ready: n.ready, Standby: n.cluster.Standby, Sealing: n.seal.done(),
 		Stopped: n.stopped, Refuses: n.refusal, AwaitSettings: n.awaitSettings, Log: n.log.With("part", "api"),
@@ -242,7 +242,7 @@ func (n *node) newAPIServer() (*api.Server, error) {
 		cfg.LogFiles = n.signer.File
 	}
 	cfg.Pages = func(api http.Handler) (http.Handler, error) { return console.New(api, n.log.With("part", "console")) }
-	return api.New(cfg)
+	return server.New(cfg)
 }
 
 // shutdownNodes stops the given nodes, this one last, and returns an error for each that did not acknowledge.

@@ -44,7 +44,7 @@ func (n *node) replicatedSettings() *entity.ClusterSettings {
 	return cached.record
 }
 
-// awaitSettings implements api.Config.AwaitSettings.
+// awaitSettings implements server.Config.AwaitSettings.
 func (n *node) awaitSettings(ctx context.Context) (recheck func(caughtUp bool) error) {
 	for waited := time.Duration(0); n.engine.HasLease(); waited += settingsPoll { // the lease covers only later reads
 		record, a := n.replicatedSettings(), n.appliedSettings()
@@ -86,7 +86,7 @@ func (n *node) stoppedBySettings() bool {
 	return n.lacksFIPS() || !sameSettings(a.inEffect, a.record)
 }
 
-// refusal implements api.Config.Refuses. Operators keep their access, so that they can correct the setting.
+// refusal implements server.Config.Refuses. Operators keep their access, so that they can correct the setting.
 func (n *node) refusal(action rbac.Action) error {
 	if n.lacksFIPS() && !rbac.UserMay([]entity.Role{entity.Operator}, action) {
 		return errLacksFIPS

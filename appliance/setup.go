@@ -24,7 +24,7 @@ import (
 // setupTimeout limits the time to provision a node. Some HSMs take a minute to generate a key.
 const setupTimeout = 5 * time.Minute
 
-// setupServer implements api.Setup for an unprovisioned node.
+// setupServer implements server.Setup for an unprovisioned node.
 type setupServer struct {
 	cfg  Config
 	ctx  context.Context //nolint:containedctx // process lifetime, not request lifetime
@@ -77,7 +77,7 @@ func (n *node) awaitSetup(ctx context.Context, out io.Writer) (*node, error) {
 	return s.provisioned, err
 }
 
-// SetupPlace implements api.Setup.
+// SetupPlace implements server.Setup.
 func (s *setupServer) SetupPlace(context.Context) (wire.SetupPlace, error) {
 	written, err := s.cfg.FileSettings()
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *setupServer) SetupPlace(context.Context) (wire.SetupPlace, error) {
 	}, nil
 }
 
-// CheckFirstRun implements api.Setup.
+// CheckFirstRun implements server.Setup.
 func (s *setupServer) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (wire.FirstRunCheck, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,7 +97,7 @@ func (s *setupServer) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (wir
 	return wire.FirstRunCheck{Notes: checked.Notes}, err
 }
 
-// FirstRun implements api.Setup.
+// FirstRun implements server.Setup.
 func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.FirstRunRecord, error) {
 	request, err := json.Marshal(in)
 	if err != nil {
@@ -184,7 +184,7 @@ func (n *node) reopenProvisioned(ctx context.Context) (*node, error) {
 	return next, nil
 }
 
-// ConfirmFirstRun implements api.Setup. It makes the provisioned node permanent.
+// ConfirmFirstRun implements server.Setup. It makes the provisioned node permanent.
 func (s *setupServer) ConfirmFirstRun(ctx context.Context, in *wire.ConfirmFirstRun) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

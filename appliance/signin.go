@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/api"
-	"cryptoserve/api/passkey"
-	"cryptoserve/api/signin"
+	"cryptoserve/api/server"
+	"cryptoserve/api/server/passkey"
+	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/iam"
@@ -23,7 +23,7 @@ type signInState struct {
 	// key encrypts the login state that is stored in the browser. It is derived when it is first needed, and is the same
 	// on every node.
 	key       sensitive.Bytes
-	settings  api.SignInConfig
+	settings  server.SignInConfig
 	providers *signin.SignIn // the latest that were in effect, which know the used states; may be nil
 	changed   chan struct{}  // tells watchDirectories to reread the list; does not change once the node is open
 }
@@ -77,7 +77,7 @@ func (n *node) prepareProviders(ctx context.Context, c *config.SignInConfig) (co
 			return nil, fmt.Errorf("sign_in.base_url: %w", err)
 		}
 	}
-	settings, providers := api.SignInConfig{Rules: c.Rules(), BaseURL: c.BaseURL}, state.providers
+	settings, providers := server.SignInConfig{Rules: c.Rules(), BaseURL: c.BaseURL}, state.providers
 	if c.RelyingPartyID() != "" {
 		if settings.Passkeys, err = passkey.New(c.BaseURL, state.key, nil); err != nil {
 			return nil, fmt.Errorf("sign_in.base_url: %w", err)

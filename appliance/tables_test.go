@@ -70,10 +70,10 @@ func TestDerivationsAreDocumented(t *testing.T) {
 	compareSets(t, "docs/reference/keys.md", "label", documented, coded, 20)
 }
 
-// TestSignInCausesAreDocumented compares the causes in docs/operate/sso.md with the constants of api/signin, api/passkey and engine/iam.
+// TestSignInCausesAreDocumented compares the causes in docs/operate/sso.md with the constants of api/server/signin, api/server/passkey and engine/iam.
 func TestSignInCausesAreDocumented(t *testing.T) {
 	coded := map[string]bool{}
-	for _, f := range slices.Concat(sources(t, "../api/signin"), sources(t, "../api/passkey"), sources(t, "../engine/iam")) {
+	for _, f := range slices.Concat(sources(t, "../api/server/signin"), sources(t, "../api/server/passkey"), sources(t, "../engine/iam")) {
 		ast.Inspect(f, func(n ast.Node) bool {
 			v, ok := n.(*ast.ValueSpec)
 			if !ok {

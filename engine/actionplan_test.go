@@ -93,9 +93,9 @@ func TestActionPlans(t *testing.T) {
 		"cluster.switchover": {"", "stop serving"}, "node.restart": {"", "transfers leadership"},
 		"cluster.transfer": {"", "Writes pause"}, "cluster.finalise": {"", "roll back"}, "cluster.master-key-rotate": {"", "keeps serving"},
 		"key.adopt":     {"", ""},                                            // needs a key store; see TestAdoptionPlanBindsThePublicKey
-		"secret.delete": {}, "secret.destroy": {}, "secret-store.delete": {}, // see TestSecretPlans in package api
-		"kmip-object.destroy": {}, "kmip-object.destroy-all": {}, // see TestPlansAccountForKMIPObjects in package api
-		"approval.decide":           {}, // see TestApproverSeesTheImpactOfEveryCommand in package api
+		"secret.delete": {}, "secret.destroy": {}, "secret-store.delete": {}, // see TestSecretPlans in package server
+		"kmip-object.destroy": {}, "kmip-object.destroy-all": {}, // see TestPlansAccountForKMIPObjects in package server
+		"approval.decide":           {}, // see TestApproverSeesTheImpactOfEveryCommand in package server
 		"cluster.orphan-delete":     {"", "permanently"},
 		"cluster.master-key-waive":  {"", "unusable"},
 		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "permanently deletes"}, "backup.restore": {"backup_1", "Lost records come back"}, "settings.change": {"", "application"},

@@ -34,7 +34,7 @@ func TestEveryChangeRecordsValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	var all []byte
-	for _, name := range append(files, "../api/testdata/operations.golden") {
+	for _, name := range append(files, "../api/server/testdata/operations.golden") {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 
 const directoryPassword = "directory password"
 
-// fakeDirectory has one user, who logs in as "bob" or "bob@corp". The tests of api/signin/ldap use real servers.
+// fakeDirectory has one user, who logs in as "bob" or "bob@corp". The tests of api/server/signin/ldap use real servers.
 type fakeDirectory struct {
 	user     iam.DirectoryUser
 	outage   error

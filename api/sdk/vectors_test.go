@@ -66,7 +66,7 @@ func readVectors(t testing.TB) vectors {
 }
 
 // TestVectors checks the SDK's decryption, encryption and digests against the server's vectors. The test that the
-// server decrypts SDK output is in package api: tests here may only use the standard library, because 'go mod tidy'
+// server decrypts SDK output is in package server: tests here may only use the standard library, because 'go mod tidy'
 // resolves their imports.
 func TestVectors(t *testing.T) {
 	v := readVectors(t)
@@ -105,7 +105,7 @@ func TestVectors(t *testing.T) {
 	for _, h := range v.Hashes {
 		got, err := Hash(h.Data, strings.ToUpper(h.Algorithm))
 		if h.Algorithm == "blake2b" {
-			if !errors.Is(err, errNotLinked) { // covered by the test in package api
+			if !errors.Is(err, errNotLinked) { // covered by the test in package server
 				t.Errorf("%s, %v", got, err)
 			}
 			continue

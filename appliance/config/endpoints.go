@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/url"
 
-	"cryptoserve/api/signin"
+	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/internal/tlscheck"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/api/signin/ldap"
+	"cryptoserve/api/server/signin/ldap"
 	"cryptoserve/engine/iam"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/api"
-	"cryptoserve/api/passkey"
-	"cryptoserve/api/signin"
+	"cryptoserve/api/server"
+	"cryptoserve/api/server/passkey"
+	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
@@ -188,7 +188,7 @@ func (c *SignInConfig) build(
 	key sensitive.Bytes, files func(*ProviderConfig) (sensitive.Bytes, *x509.CertPool, error),
 ) (*signin.SignIn, error) {
 	cfg := signin.Config{
-		Key: key, Callback: func(provider string) string { return c.BaseURL + api.CallbackPath + provider },
+		Key: key, Callback: func(provider string) string { return c.BaseURL + server.CallbackPath + provider },
 	}
 	for i := range c.Providers {
 		p := &c.Providers[i]

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"cryptoserve/api/auth"
-	"cryptoserve/api/signin"
+	"cryptoserve/api/server/auth"
+	"cryptoserve/api/server/signin"
 )
 
 // WorkloadIdentityConfig configures how the node obtains the keys of workload token issuers.

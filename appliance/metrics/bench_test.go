@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/hsm"
 )
 
@@ -15,7 +15,7 @@ import (
 func BenchmarkScrape(b *testing.B) {
 	r := &Snapshot{}
 	for i := range 150 {
-		t := api.Traffic{Route: strconv.Itoa(i), Refused: map[string]uint64{"forbidden": 1, "rate-limited": 2}}
+		t := server.Traffic{Route: strconv.Itoa(i), Refused: map[string]uint64{"forbidden": 1, "rate-limited": 2}}
 		if i < 28 {
 			t.Operation = t.Route
 		}

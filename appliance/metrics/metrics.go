@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
@@ -42,10 +42,10 @@ type Snapshot struct {
 	// Lease is the time left on the node's lease. It is math.MaxInt64 in a single-node cluster, which needs no lease.
 	Lease        time.Duration
 	Cluster      Cluster
-	Traffic      []api.Traffic
-	KMIP         api.KMIPTraffic
-	SignIns      []api.SignIns
-	Quotas       []api.Held
+	Traffic      []server.Traffic
+	KMIP         server.KMIPTraffic
+	SignIns      []server.SignIns
+	Quotas       []server.Held
 	Certificates []Certificate
 	KeyCaches    []engine.KeyCacheStats
 	Disks        []Disk

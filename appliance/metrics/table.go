@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/engine"
@@ -152,7 +152,7 @@ var table = []Metric{
 		}
 	}},
 	{"refusals_total", counter, []string{"code"}, "Failed requests and failed batch items by error code.", func(r *Snapshot, s emitter) {
-		for _, code := range api.ProblemCodes() {
+		for _, code := range server.ProblemCodes() {
 			sum := uint64(0)
 			for i := range r.Traffic {
 				sum += r.Traffic[i].Refused[code] + r.Traffic[i].FailedItems[code]

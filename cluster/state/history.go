@@ -123,8 +123,8 @@ func historyBefore5(c *entity.Cluster, index uint64) *history {
 	return &history{Seen: v, Unstamped: v}
 }
 
-// ensureHistory begins the first history of a cluster that has just been finalized at protocol version 5.
-func ensureHistory(txn *memdb.Txn) {
+// startFirstHistory begins the first history of a cluster that has just been finalized at protocol version 5.
+func startFirstHistory(txn *memdb.Txn) {
 	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
 	id := []any{"finalized", cluster.ID, cluster.TimesForced}
 	for _, m := range activeMembers(txn) { // distinguishes two sites that were forced from the same cluster

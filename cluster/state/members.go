@@ -156,7 +156,7 @@ func finalizeVersion(txn *memdb.Txn, c command.FinalizeVersion) command.Outcome 
 	}
 	setProtocolVersion(txn, c.Version)
 	if since5(txn) && historyOf(txn) == nil {
-		ensureHistory(txn)
+		startFirstHistory(txn)
 		releaseErasedPaths(txn)
 	}
 	return accepted

@@ -41,7 +41,7 @@ var (
 func (b *Backup) Plan(current *View, o entity.RestoreOptions) (entity.RestorePlan, error) {
 	txn := current.fork()
 	if historyOf(txn) == nil {
-		ensureHistory(txn)
+		startFirstHistory(txn)
 	}
 	resumes := historyOf(txn).Restore != 0 && historyOf(txn).Restoring == b.Digest
 	beginRestore(txn, b.begin())

@@ -22,7 +22,7 @@ func finalized(v *View) *memdb.MemDB {
 	if historyOf(v.txn) == nil {
 		edit(db, func(txn *memdb.Txn) {
 			setProtocolVersion(txn, 5)
-			ensureHistory(txn)
+			startFirstHistory(txn)
 		})
 	}
 	return db

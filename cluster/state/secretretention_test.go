@@ -62,7 +62,7 @@ func TestDestructionSparesANewSecretAtItsPath(t *testing.T) {
 	db, stale, again := worldAtProtocol(t, 5), removeDB(1), writeDB(1)
 	stale.SecretCreatedAt = again.Version.CreatedAt
 	again.Version.CreatedAt++
-	edit(db, ensureHistory)
+	edit(db, startFirstHistory)
 	mustApply(t, db, noApprovals, writeDB(1), stale)
 	before := NewView(db, 50).KeyInventory()
 	mustApply(t, db, again)

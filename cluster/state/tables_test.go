@@ -15,7 +15,7 @@ func FuzzItems(f *testing.F) {
 	mustApply(f, db, statetest.NewCheckpoint(10))
 	edit(db, func(txn *memdb.Txn) {
 		copyAuditMemberships(txn, txn, 50, nil)
-		ensureHistory(txn)
+		startFirstHistory(txn)
 		addClusterSettings(txn)
 		rememberUser(txn, *entity.ForgottenUser("ten-a", "usr-gone"))
 		rememberUser(txn, *entity.ForgottenUser("ten-b", "usr-left"))

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/api/auth"
+	"cryptoserve/api/server/auth"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"

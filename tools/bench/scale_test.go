@@ -189,7 +189,7 @@ func (s *bench) scaleMisses(b *testing.B, records int) {
 // scalePackages runs the benchmarks of single commands and data operations, which choose their own sizes.
 func (s *bench) scalePackages(b *testing.B, _ int) {
 	cmd := exec.CommandContext(b.Context(), "tools/gotest.sh", "-run=^$", "-bench=^BenchmarkScale", "-benchtime=100x",
-		"-timeout=30m", "./cluster/state/...", "./api")
+		"-timeout=30m", "./cluster/state/...", "./api/server")
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.source, os.Stdout, os.Stderr
 	fatalIf(b, cmd.Run())
 	b.ReportMetric(0, "ns/op")

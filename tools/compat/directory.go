@@ -7,7 +7,7 @@ import (
 
 	ber "github.com/go-asn1-ber/asn1-ber"
 
-	"cryptoserve/api/signin/ldap/ldaptest"
+	"cryptoserve/api/server/signin/ldap/ldaptest"
 )
 
 // directoryUser is the only entry of the mock directory.

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"testing"
 
-	"cryptoserve/api/passkey/passkeytest"
+	"cryptoserve/api/server/passkey/passkeytest"
 )
 
 const passkeyOrigin = "https://keys.example.org" // #nosec G101 -- a URL

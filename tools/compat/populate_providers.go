@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"cryptoserve/api/signin/signintest"
+	"cryptoserve/api/server/signin/signintest"
 )
 
 // providerSettings continues the sign_in section of a configuration file.

@@ -24,10 +24,10 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	kmsapi "k8s.io/kms/apis/v2"
 
-	"cryptoserve/api"
-	"cryptoserve/api/auth"
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
+	"cryptoserve/api/server"
+	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
@@ -107,7 +107,7 @@ func apiHandler(n *enginetest.Node, now func() time.Time) http.Handler {
 	n.Check(err)
 	tokens, err := auth.NewIssuer(n.Engine, n.Clock.Now)
 	n.Check(err)
-	server, err := api.New(api.Config{
+	server, err := server.New(server.Config{
 		Engine: n.Engine, Auth: verifier, Tokens: tokens, Now: n.Clock.Now, Log: slog.New(slog.DiscardHandler),
 		State: func() wire.State { return wire.State{State: wire.StateOperational} }, Ready: func() error { return nil },
 		TLS: &tls.Config{MinVersion: tls.VersionTLS13},

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/api"
-	"cryptoserve/api/auth"
 	"cryptoserve/api/client"
+	"cryptoserve/api/server"
+	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
@@ -46,7 +46,7 @@ func newTenant(t *testing.T) *tenant {
 	n.Check(err)
 	tokens, err := auth.NewIssuer(n.Engine, n.Clock.Now)
 	n.Check(err)
-	handler, err := api.New(api.Config{
+	handler, err := server.New(server.Config{
 		Engine: n.Engine, Auth: verifier, Tokens: tokens, Now: n.Clock.Now, Log: slog.New(slog.DiscardHandler),
 		State: func() wire.State { return wire.State{State: wire.StateOperational} }, Ready: func() error { return nil },
 		TLS: &tls.Config{MinVersion: tls.VersionTLS13},

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/api"
+	"cryptoserve/api/server"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/hsm"
 )
@@ -20,7 +20,7 @@ type Activity struct {
 }
 
 // Watch starts recording the activity of an API server and an HSM.
-func (a *Activity) Watch(server *api.Server, token *hsm.Token) {
+func (a *Activity) Watch(server *server.Server, token *hsm.Token) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.totals = func() fleet.MinuteActivity { return sumCryptoTraffic(server.Traffic(), token.Work()) }
@@ -54,10 +54,10 @@ func (a *Activity) Sample(now time.Time) []fleet.MinuteActivity {
 }
 
 // sumCryptoTraffic totals the cryptographic requests and the HSM calls.
-func sumCryptoTraffic(traffic []api.Traffic, work hsm.Work) (m fleet.MinuteActivity) {
+func sumCryptoTraffic(traffic []server.Traffic, work hsm.Work) (m fleet.MinuteActivity) {
 	for i := range traffic {
 		t := &traffic[i]
-		if !strings.Contains(t.Route, api.CryptoPath) {
+		if !strings.Contains(t.Route, server.CryptoPath) {
 			continue
 		}
 		m.Answered += t.Answered

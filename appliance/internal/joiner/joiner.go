@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/api/join"
+	"cryptoserve/api/server/join"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/api/join"
+	"cryptoserve/api/server/join"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 )

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"cryptoserve/api/join"
+	"cryptoserve/api/server/join"
 	"cryptoserve/appliance/internal/hsmops"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"

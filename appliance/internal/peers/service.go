@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cryptoserve/api/join"
+	"cryptoserve/api/server/join"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/cluster"

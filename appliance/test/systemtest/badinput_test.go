@@ -44,7 +44,7 @@ func parts(t *testing.T, token string) (header, claims map[string]any) {
 	return header, claims
 }
 
-// TestForgedTokens tries the attacks of RFC 8725 on a running node; api/auth has the full table.
+// TestForgedTokens tries the attacks of RFC 8725 on a running node; api/server/auth has the full table.
 func TestForgedTokens(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

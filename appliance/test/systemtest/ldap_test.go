@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/api/signin/ldap/ldaptest"
+	"cryptoserve/api/server/signin/ldap/ldaptest"
 	"cryptoserve/api/wire"
 )
 

@@ -1,0 +1,236 @@
+package server
+
+import (
+	"cmp"
+	"net/http"
+	"time"
+
+	"cryptoserve/api/server/auth"
+	"cryptoserve/api/server/internal/codec"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
+	"cryptoserve/engine/record/entity"
+)
+
+const (
+	usersPath       = "/api/v1/users"
+	sessionsPath    = "/api/v1/sessions"
+	invitationsPath = "/api/v1/invitations"
+)
+
+func accountRoutes(l Limits) []route {
+	user := usersPath + "/:user"
+	return append(append(signInRoutes(l), passkeyRoutes(l)...),
+		writeRoute(l, http.MethodPost, "/api/v1/auth/logout", rbac.Logout, withoutBody((*Server).logout)),
+		getRoute(l, "/api/v1/session", rbac.WhoAmI, (*Server).whoAmI),
+		listRoute(l, sessionsPath, rbac.ListSessions, (*Server).listSessions),
+		deleteRoute(l, sessionsPath+"/:session", rbac.EndSession, (*Server).endSession),
+		writeRoute(l, http.MethodPut, "/api/v1/account/password", rbac.ChangePassword, (*Server).changePassword),
+		getRoute(l, "/api/v1/roles", rbac.ListRoles, (*Server).listRoles),
+		listRoute(l, usersPath, rbac.ListUsers, (*Server).listUsers),
+		writeRoute(l, http.MethodPost, usersPath, rbac.CreateUser, withBody((*Server).createUser)),
+		getRoute(l, user, rbac.ReadUser, (*Server).getUser),
+		deleteRoute(l, user, rbac.DeleteUser, (*Server).deleteUser),
+		writeRoute(l, http.MethodPut, user+"/roles", rbac.ChangeRoles, withBody((*Server).setUserRoles)),
+		writeRoute(l, http.MethodPost, user+"/disable", rbac.DisableUser, setUserDisabled(true)),
+		writeRoute(l, http.MethodPost, user+"/enable", rbac.EnableUser, setUserDisabled(false)),
+		writeRoute(l, http.MethodPost, user+"/password", rbac.ResetPassword, (*Server).resetPassword),
+		writeRoute(l, http.MethodPost, user+"/end-sessions", rbac.EndUserSessions,
+			withoutBody((*Server).endUserSessions)),
+		getRoute(l, user+"/credentials", rbac.ListCredentials, (*Server).listCredentials),
+		withSecretResponse(writeRoute(l, http.MethodPost, user+"/credentials", rbac.IssueCredential,
+			withBody((*Server).issueCredential))),
+		writeRoute(l, http.MethodPost, user+"/credentials/revoke", rbac.RevokeCredential,
+			withBody((*Server).revokeCredential)),
+		listRoute(l, invitationsPath, rbac.ListInvitations, (*Server).listInvitations),
+		withSecretResponse(writeRoute(l, http.MethodPost, invitationsPath, rbac.CreateInvitation,
+			withBody((*Server).createInvitation))),
+		deleteRoute(l, invitationsPath+"/:invitation", rbac.DropInvitation, (*Server).deleteInvitation),
+	)
+}
+
+func wireUser(u *entity.User) wire.User {
+	out := wire.User{
+		ID: u.ID, Name: u.Name, Email: u.Email, DisplayName: u.DisplayName, Roles: toStrings(u.Roles),
+		Status: u.Status.String(), HasPassword: u.Password != "", Passkeys: len(u.Passkeys), Issuer: u.Issuer,
+		CreatedAt: formatUnixMilli(u.CreatedAt), Service: u.Service, Departed: u.Departed,
+	}
+	return out
+}
+
+// parseRoles converts role names without checking them. The engine validates them.
+func parseRoles(names []string) []entity.Role {
+	roles := make([]entity.Role, 0, len(names))
+	for _, name := range names {
+		roles = append(roles, entity.Role(name))
+	}
+	return roles
+}
+
+func wireSession(s *entity.Session, current [32]byte) wire.Session {
+	return wire.Session{
+		ID: iam.SessionID(s.Hash), Provider: s.Provider, Source: s.Source, CreatedAt: formatUnixMilli(s.CreatedAt),
+		LastSeenAt: formatUnixMilli(s.LastSeen()), ExpiresAt: formatUnixMilli(s.ExpiresAt), Current: s.Hash == current,
+		Passkey: s.Passkey,
+	}
+}
+
+func (s *Server) logout(x *exchange) error {
+	if err := s.config.Engine.Logout(x.r.Context(), &x.call); err != nil {
+		return err
+	}
+	x.setSessionCookie("", time.Time{})
+	return x.respondEmpty(nil)
+}
+
+func (s *Server) whoAmI(x *exchange) error {
+	self, err := s.config.Engine.WhoAmI(x.r.Context(), &x.call)
+	if err != nil {
+		return err
+	}
+	return x.respond(wire.WhoAmIResponse{
+		Server: cmp.Or(s.serviceURL(), "https://"+s.publicHost(x.r)), KMIPServers: s.kmipServers(x.r),
+		CACertificates: string(s.config.Engine.KMIPTrust()), // both ports have the same CA
+
+		User: wireUser(self.User), Tenant: self.Tenant.Name, TenantID: self.Tenant.ID,
+		Session: wireSession(self.Record, self.Record.Hash), Actions: toStrings(self.Actions),
+		PasskeyNeeded: string(self.Needs), PasskeyAddress: s.passkeyOrigin(), Features: s.features(self.Tenant),
+	})
+}
+
+// features returns the optional features that are enabled on this node, or for which the tenant has a store.
+func (s *Server) features(t *entity.Tenant) (list []string) {
+	has := s.config.Engine.StoreKinds(t)
+	if has.HSM {
+		list = append(list, wire.FeatureKeyStores)
+	}
+	if has.KMIP || s.kmip.Load() != nil {
+		list = append(list, wire.FeatureKMIP)
+	}
+	if has.KeyValue || s.vault.Load() != nil {
+		list = append(list, wire.FeatureSecrets)
+	}
+	return list
+}
+
+func (s *Server) listSessions(x *exchange) error {
+	return respondList(x, "sessions", s.config.Engine.Sessions, func(session *entity.Session) wire.Session {
+		return wireSession(session, x.call.Subject.Session)
+	})
+}
+
+func (s *Server) endSession(x *exchange) error {
+	return x.respondEmpty(s.config.Engine.EndSession(x.r.Context(), &x.call, x.params.ByName("session")))
+}
+
+var changePasswordFields = []codec.Field{
+	{Name: "current", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
+	{Name: "new", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
+}
+
+// changePassword decodes the passwords into buffers that are zeroized after the request.
+func (s *Server) changePassword(x *exchange) error {
+	if err := x.decoder.DecodeFields(x.body, changePasswordFields); err != nil {
+		return err
+	}
+	v := &x.decoder.Values
+	return x.respondEmpty(s.config.Engine.ChangePassword(x.r.Context(), &x.call, v[0].Bytes, v[1].Bytes))
+}
+
+func (s *Server) listRoles(x *exchange) error {
+	list, err := s.config.Engine.Roles(x.r.Context(), &x.call)
+	if err != nil {
+		return err
+	}
+	resp := wire.RolesResponse{Roles: make([]wire.Role, 0, len(list))}
+	for _, r := range list {
+		resp.Roles = append(resp.Roles, wire.Role{Role: string(r.Role), Actions: toStrings(r.Actions)})
+	}
+	return x.respond(resp)
+}
+
+func (s *Server) listUsers(x *exchange) error {
+	return respondList(x, "users", s.config.Engine.Users, wireUser, "prefix")
+}
+
+func (s *Server) getUser(x *exchange) error {
+	return x.respondUser(s.config.Engine.User(x.r.Context(), &x.call, x.params.ByName("user")))
+}
+
+func (x *exchange) respondUser(u *entity.User, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case u == nil: // deleted concurrently
+		return errUserNotFound
+	}
+	return x.respond(wireUser(u))
+}
+
+func (s *Server) createUser(x *exchange, in *wire.CreateUserRequest) error {
+	u, err := s.config.Engine.CreateUser(x.r.Context(), &x.call, iam.UserSpec{
+		Name: in.Name, Email: in.Email, Roles: parseRoles(in.Roles), Password: []byte(in.Password), Service: in.Service,
+	})
+	if err != nil {
+		return err
+	}
+	x.setCreated(usersPath + "/" + u.ID)
+	return x.respond(wireUser(u))
+}
+
+func (s *Server) deleteUser(x *exchange) error {
+	return x.respondEmpty(s.config.Engine.DeleteUser(x.r.Context(), &x.call, x.params.ByName("user")))
+}
+
+func (s *Server) setUserRoles(x *exchange, in *wire.RolesRequest) error {
+	return x.respondUser(s.config.Engine.SetUserRoles(x.r.Context(), &x.call, x.params.ByName("user"),
+		parseRoles(in.Roles)))
+}
+
+func setUserDisabled(disabled bool) handler {
+	return withoutBody(func(s *Server, x *exchange) error {
+		return x.respondUser(s.config.Engine.SetUserDisabled(x.r.Context(), &x.call, x.params.ByName("user"), disabled))
+	})
+}
+
+var passwordFields = []codec.Field{{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax}}
+
+func (s *Server) resetPassword(x *exchange) error {
+	if err := x.decoder.DecodeFields(x.body, passwordFields); err != nil {
+		return err
+	}
+	return x.respondEmpty(s.config.Engine.ResetPassword(x.r.Context(), &x.call, x.params.ByName("user"),
+		x.decoder.Values[0].Bytes))
+}
+
+func (s *Server) endUserSessions(x *exchange) error {
+	return x.respondEmpty(s.config.Engine.EndUserSessions(x.r.Context(), &x.call, x.params.ByName("user")))
+}
+
+func wireInvitation(i *entity.Invitation) wire.Invitation {
+	return wire.Invitation{
+		ID: i.ID, Email: i.Email, Roles: toStrings(i.Roles), CreatedBy: i.CreatedBy,
+		CreatedAt: formatUnixMilli(i.CreatedAt), ExpiresAt: formatUnixMilli(i.ExpiresAt),
+	}
+}
+
+func (s *Server) listInvitations(x *exchange) error {
+	return respondList(x, "invitations", s.config.Engine.Invitations, wireInvitation)
+}
+
+func (s *Server) createInvitation(x *exchange, in *wire.CreateInvitationRequest) error {
+	code, hash := auth.NewInviteCode()
+	i, err := s.config.Engine.CreateInvitation(x.r.Context(), &x.call, iam.InvitationSpec{
+		Email: in.Email, Roles: parseRoles(in.Roles), Hash: hash,
+	})
+	if err != nil {
+		return err
+	}
+	x.setCreated(invitationsPath + "/" + i.ID)
+	return x.respond(wire.InvitationResponse{Invitation: wireInvitation(i), Code: code, Server: s.serviceURL()})
+}
+
+func (s *Server) deleteInvitation(x *exchange) error {
+	return x.respondEmpty(s.config.Engine.DropInvitation(x.r.Context(), &x.call, x.params.ByName("invitation")))
+}

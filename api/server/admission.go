@@ -1,0 +1,67 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"cryptoserve/api/server/auth"
+	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/usecase"
+)
+
+// applicant supplies the steps of admission that depend on the protocol. exchange implements it for the REST API and the
+// Vault-compatible API, and kmipItem for KMIP.
+type applicant interface {
+	// verifyCredential authenticates the request against this node's current state.
+	verifyCredential() (*rbac.Subject, error)
+	// preauthorize denies a request whose input is expensive to read or decode, if its subject lacks the permission.
+	preauthorize(ctx context.Context) error
+	// reserveRequest charges the request to the subject's memory quota.
+	reserveRequest() error
+}
+
+// admit is the admission pipeline of every authenticated request, on every protocol. The request's input is decoded only
+// after it succeeds. The engine then authorizes the decoded operation, runs its remaining checks, and only then queues
+// for expensive work.
+//
+// The rate limit precedes authorization, so that it also limits the denials that a subject can cause.
+func (s *Server) admit(ctx context.Context, call *usecase.Call, action rbac.Action, a applicant) (err error) {
+	if err := s.checkServing(call); err != nil {
+		return err
+	}
+	if s.config.Refuses != nil {
+		if err := s.config.Refuses(action); err != nil {
+			return err
+		}
+	}
+	if call.Subject, err = s.authenticate(ctx, call, a); err != nil {
+		return err
+	}
+	if err := s.config.Engine.Admit(call, action); err != nil {
+		return err
+	}
+	if err := a.preauthorize(ctx); err != nil {
+		return err
+	}
+	return a.reserveRequest()
+}
+
+// authenticate returns the subject of a request. An unknown credential is looked up a second time, because another node
+// may have just created it.
+func (s *Server) authenticate(ctx context.Context, call *usecase.Call, a applicant) (*rbac.Subject, error) {
+	subject, err := a.verifyCredential()
+	if !auth.IsUnknownCredential(err) {
+		return subject, err
+	}
+	if err := s.config.Engine.RetryCredential(ctx, call, err); err != nil {
+		return nil, err
+	}
+	return a.verifyCredential()
+}
+
+// workContext returns the context for an admitted request that may queue for the HSM, password hashing or other slow
+// work. The queues charge the request's caller.
+func workContext(ctx context.Context, call *usecase.Call, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(quota.WithCaller(ctx, call.Caller()), timeout)
+}

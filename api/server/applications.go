@@ -1,0 +1,144 @@
+package server
+
+import (
+	"encoding/hex"
+	"net/http"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
+	"cryptoserve/engine/record/entity"
+)
+
+const applicationsPath = "/api/v1/applications"
+
+func applicationRoutes(l Limits) []route {
+	one := applicationsPath + "/:application"
+	register := withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath+"/sdk/register",
+		rbac.RegisterApplication, withBody((*Server).registerApplication)))
+	register.exact, register.sdkCookie = true, true
+	revoke := writeRoute(l, http.MethodPost, "/api/v1/auth/revoke", rbac.RevokeToken, withBody((*Server).revokeToken))
+	revoke.access = accessPublic
+	return []route{
+		listRoute(l, applicationsPath, rbac.ListApplications, (*Server).listApplications),
+		withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath, rbac.CreateApplication,
+			withBody((*Server).createApplication))),
+		register,
+		getRoute(l, one, rbac.ReadApplication, (*Server).getApplication),
+		writeRoute(l, http.MethodPut, one, rbac.ChangeApplication, withBody((*Server).updateApplication)),
+		writeRoute(l, http.MethodPost, one+"/disable", rbac.DisableApplication,
+			setApplicationStatus(entity.Disabled)),
+		writeRoute(l, http.MethodPost, one+"/enable", rbac.EnableApplication,
+			setApplicationStatus(entity.Enabled)),
+		writeRoute(l, http.MethodDelete, one, rbac.DeleteApplication, withoutBody((*Server).deleteApplication)),
+		getRoute(l, one+"/tokens", rbac.ReadTokens, (*Server).getApplicationTokens),
+		withSecretResponse(writeRoute(l, http.MethodPost, one+"/tokens/rotate", rbac.RotateTokens,
+			withOptionalBody((*Server).rotateTokens))),
+		writeRoute(l, http.MethodPost, one+"/tokens/revoke", rbac.RevokeTokens, withoutBody((*Server).revokeTokens)),
+		withSecretResponse(writeRoute(l, http.MethodPost, one+"/client-keys", rbac.AddClientKey,
+			withBody((*Server).addClientKey))),
+		writeRoute(l, http.MethodPost, one+"/client-keys/remove", rbac.RemoveClientKey,
+			withBody((*Server).removeClientKey)),
+		listRoute(l, "/api/v1/access", rbac.ListApplications, (*Server).reviewAccess),
+		getRoute(l, "/api/v1/auth/application", rbac.ReadOwnApplication, (*Server).getCurrentApplication),
+		writeRoute(l, http.MethodPost, "/api/v1/auth/verify", rbac.VerifyToken, withBody((*Server).verifyToken)),
+		revoke,
+	}
+}
+
+func (s *Server) listApplications(x *exchange) error {
+	return respondList(x, "applications", s.config.Engine.Applications, wireApplication, "prefix")
+}
+
+func (s *Server) getApplication(x *exchange) error {
+	return respondAs(x, wireApplication)(s.config.Engine.ReadApplication(x.r.Context(), &x.call,
+		x.params.ByName("application")))
+}
+
+func wireApplication(a *entity.Application) wire.Application {
+	out := wire.Application{
+		ID: a.ID, Name: a.Name, Team: a.Team, Environment: a.Environment, Description: a.Description,
+		Status: a.Status.String(), Grants: make([]wire.Grant, 0, len(a.Grants)), KeyID: a.KeyID, PublicKey: a.PublicKey,
+		KeptHere: len(a.SealedKey) > 0, CertificateKey: hex.EncodeToString(a.Certificate), CreatedBy: a.CreatedBy,
+		CreatedAt: formatUnixMilli(a.CreatedAt), TokensRevokedAt: formatOptionalTime(a.NotBefore),
+		TenantID: a.Tenant, ClientKeys: wireClientKeys(a),
+	}
+	for _, g := range a.Grants {
+		out.Grants = append(out.Grants, wireGrant(g))
+	}
+	for _, g := range a.PrefixGrants {
+		out.PrefixGrants = append(out.PrefixGrants, wirePrefixGrant(g))
+	}
+	for _, g := range a.SecretGrants {
+		out.SecretGrants = append(out.SecretGrants, wire.SecretGrant(g))
+	}
+	return out
+}
+
+func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationRequest) error {
+	clientKey, err := parseClientKey(in.ClientKey)
+	if err != nil {
+		return err
+	}
+	key, err := x.parseApplicationKey(&in.ApplicationKey)
+	if err != nil {
+		return err
+	}
+	app, err := s.config.Engine.CreateApplication(x.r.Context(), &x.call, iam.ApplicationSpec{
+		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description,
+		Grants: parseGrants(in.Grants), PrefixGrants: *parsePrefixGrants(&in.PrefixGrants),
+		SecretGrants: *parseSecretGrants(&in.SecretGrants), Key: key, ClientKey: clientKey, Keyless: in.Keyless,
+	})
+	if err != nil {
+		return err
+	}
+	return x.respondApplicationWithTokens(app, clientKey, http.StatusCreated)
+}
+
+// respondApplicationWithTokens responds with an application and its initial tokens, if it has any. clientKey is the
+// client key in the request, or nil.
+func (x *exchange) respondApplicationWithTokens(
+	app *entity.Application, clientKey *iam.ClientKeySpec, status int,
+) error {
+	resp := wire.IssuedApplication{
+		Application: wireApplication(app), ClientKeyID: clientKey.IDIn(app), Servers: x.server.serverURLs(),
+	}
+	if len(app.SealedKey) > 0 && app.Status == entity.Enabled {
+		t, err := x.server.config.Tokens.Issue(x.r.Context(), &x.call, app, resp.ClientKeyID)
+		if err != nil {
+			return err
+		}
+		resp.IssuedTokens = wire.IssuedTokens{
+			AccessToken: t.Access, TokenType: "bearer", ExpiresAt: formatTime(t.AccessExpires), RefreshToken: t.Refresh,
+			RefreshExpiresAt: formatTime(t.RefreshExpires),
+		}
+	}
+	if status == http.StatusCreated {
+		x.setCreated(applicationsPath + "/" + app.ID)
+	}
+	return x.respond(resp)
+}
+
+func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationRequest) error {
+	change := iam.ApplicationChange{
+		Team: in.Team, Description: in.Description, Grants: parseGrants(in.Grants),
+		PrefixGrants: parsePrefixGrants(in.PrefixGrants), PrefixGrantsBefore: parsePrefixGrants(in.PreviousPrefixGrants),
+		SecretGrants: parseSecretGrants(in.SecretGrants), SecretGrantsBefore: parseSecretGrants(in.PreviousSecretGrants),
+	}
+	if in.PreviousGrants != nil {
+		change.Before = parseGrants(*in.PreviousGrants)
+	}
+	return respondAs(x, wireApplication)(s.config.Engine.ChangeApplication(x.r.Context(), &x.call,
+		x.params.ByName("application"), change))
+}
+
+func setApplicationStatus(status entity.Status) handler {
+	return withoutBody(func(s *Server, x *exchange) error {
+		return respondAs(x, wireApplication)(s.config.Engine.SetApplicationStatus(x.r.Context(), &x.call,
+			x.params.ByName("application"), status))
+	})
+}
+
+func (s *Server) deleteApplication(x *exchange) error {
+	return x.respondEmpty(s.config.Engine.DeleteApplication(x.r.Context(), &x.call, x.params.ByName("application")))
+}

@@ -1,0 +1,76 @@
+package server
+
+import (
+	"net/http"
+	"time"
+
+	"cryptoserve/api/server/internal/problem"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/iam"
+	"cryptoserve/engine/record/entity"
+)
+
+// wireApproval converts an approval request to its wire type. An expired request is still stored as pending, so
+// wireApproval detects expiry by comparing the request's expiry time with now.
+func wireApproval(a *entity.Approval, now time.Time) wire.Approval {
+	out := wire.Approval{
+		ID: a.ID, Act: string(a.Act), Resource: a.Resource, State: a.State.String(), Required: int(a.Required),
+		Details: []string{}, Decisions: make([]wire.ApprovalDecision, 0, len(a.Decisions)), Requester: a.Requester,
+		Reason: a.Reason, CreatedAt: formatUnixMilli(a.CreatedAt), ExpiresAt: formatUnixMilli(a.ExpiresAt),
+		DecidedAt: formatOptionalTime(a.DecidedAt),
+	}
+	if a.State == entity.ApprovalPending && a.ExpiresAt <= now.UnixMilli() {
+		out.State = "expired"
+	}
+	out.Details = append(out.Details, iam.ApprovalDetails(a)...)
+	for _, d := range a.Decisions {
+		out.Decisions = append(out.Decisions, wire.ApprovalDecision{
+			User: d.User, At: formatUnixMilli(d.At), Approve: d.Approve, Reason: d.Reason,
+		})
+	}
+	return out
+}
+
+func (x *exchange) respondApproval(a *entity.Approval, err error) error {
+	if err != nil {
+		return err
+	}
+	return x.respond(wireApproval(a, x.server.config.Now()))
+}
+
+// respondPendingApproval responds with 202 Accepted for an operation that awaits approval.
+func (x *exchange) respondPendingApproval(a *entity.Approval) error {
+	x.setCreated(approvalsPath + "/" + a.ID)
+	x.status = http.StatusAccepted
+	return x.respond(wireApproval(a, x.server.config.Now()))
+}
+
+func (s *Server) listApprovals(x *exchange) error {
+	return respondList(x, "approvals", s.config.Engine.Approvals, func(a *entity.Approval) wire.Approval {
+		return wireApproval(a, s.config.Now())
+	})
+}
+
+func (s *Server) getApproval(x *exchange) error {
+	a, plan, err := s.config.Engine.Approval(x.r.Context(), &x.call, x.params.ByName("approval"))
+	if err != nil {
+		return err
+	}
+	out := wireApproval(a, s.config.Now())
+	if plan != nil {
+		r, p := plan.Requested, problem.OperationPlan(plan)
+		out.Impact = &wire.ApprovalImpact{Act: r.Operation, Target: r.Target, Applies: r.Applies, Effects: p.Effects, Plan: p.Plan}
+	}
+	return x.respond(out)
+}
+
+func decideApproval(approve bool) handler {
+	return withBody(func(s *Server, x *exchange, in *wire.DecisionRequest) error {
+		return x.respondApproval(s.config.Engine.DecideApproval(x.r.Context(), &x.call, x.params.ByName("approval"),
+			approve, in.Reason))
+	})
+}
+
+func (s *Server) cancelApproval(x *exchange) error {
+	return x.respondApproval(s.config.Engine.CancelApproval(x.r.Context(), &x.call, x.params.ByName("approval")))
+}

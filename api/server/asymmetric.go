@@ -1,0 +1,71 @@
+package server
+
+import (
+	"cryptoserve/api/wire"
+	"cryptoserve/engine"
+)
+
+// Handlers for key encapsulation, key agreement and encryption with named keys.
+
+func (s *Server) encapsulate(x *exchange, in *wire.EncapsulateRequest) error {
+	res, err := s.config.Engine.Encapsulate(x.r.Context(), &x.call, in.Key)
+	if err != nil {
+		return err
+	}
+	m := x.newObjectWriter(len(res.Ciphertext) + len(res.SharedSecret))
+	m.Binary("ciphertext", res.Ciphertext)
+	m.Secret("shared_secret", res.SharedSecret)
+	m.Text("key_id", res.KeyID)
+	m.Text("algorithm", res.Algorithm)
+	m.Warnings(res.Warnings)
+	x.out = m.End()
+	return nil
+}
+
+func (s *Server) decapsulate(x *exchange, in *wire.DecapsulateRequest) error {
+	res, err := s.config.Engine.Decapsulate(x.r.Context(), &x.call, engine.KeyUse{Key: in.Key, KeyID: in.KeyID},
+		in.Ciphertext)
+	return x.respondSecret("shared_secret", &res, err)
+}
+
+func (s *Server) agree(x *exchange, in *wire.AgreeRequest) error {
+	res, err := s.config.Engine.Agree(x.r.Context(), &x.call, &engine.AgreeRequest{
+		KeyUse: engine.KeyUse{Key: in.Key, KeyID: in.KeyID}, Peer: in.PeerPublicKey, PeerPEM: in.PeerPublicKeyPEM,
+		Salt: in.Salt, Info: in.Info, Bytes: in.Bytes,
+	})
+	return x.respondSecret("derived_key", &res, err)
+}
+
+func (s *Server) keyEncrypt(x *exchange, in *wire.KeyEncryptRequest) error {
+	res, err := s.config.Engine.KeyEncrypt(x.r.Context(), &x.call, &engine.KeyEncryptRequest{
+		Key: in.Key, Plaintext: in.Plaintext, Info: in.Info, AssociatedData: in.AssociatedData,
+	})
+	if err != nil {
+		return err
+	}
+	return x.respond(wire.KeyEncryptResponse{
+		Ciphertext: res.Ciphertext, KeyID: res.KeyID, Algorithm: res.Algorithm, Warnings: res.Warnings,
+	})
+}
+
+func (s *Server) keyDecrypt(x *exchange, in *wire.KeyDecryptRequest) error {
+	res, err := s.config.Engine.KeyDecrypt(x.r.Context(), &x.call, &engine.KeyDecryptRequest{
+		Key: in.Key, KeyID: in.KeyID, Ciphertext: in.Ciphertext, Info: in.Info, AssociatedData: in.AssociatedData,
+	})
+	return x.respondSecret("plaintext", &res, err)
+}
+
+// respondSecret writes a wire.DecapsulateResponse, wire.AgreeResponse or wire.KeyDecryptResponse. name is the JSON
+// field that holds the secret.
+func (x *exchange) respondSecret(name string, res *engine.SecretResult, err error) error {
+	if err != nil {
+		return err
+	}
+	m := x.newObjectWriter(len(res.Secret))
+	m.Secret(name, res.Secret)
+	m.Text("key_id", res.KeyID)
+	m.Text("algorithm", res.Algorithm)
+	m.Warnings(res.Warnings)
+	x.out = m.End()
+	return nil
+}

@@ -1,0 +1,160 @@
+package server
+
+import (
+	"strings"
+	"time"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
+)
+
+func auditRoutes(l Limits) []route {
+	return []route{
+		listRoute(l, "/api/v1/audit", rbac.SearchAudit, (*Server).searchAudit),
+		listRoute(l, "/api/v1/audit/usage", rbac.SearchAudit, (*Server).getAuditUsage),
+		listRoute(l, "/api/v1/audit/logs", rbac.SearchAudit, (*Server).listAuditLogs),
+		listRoute(l, "/api/v1/audit/attestation", rbac.AttestAudit, (*Server).getAuditAttestation),
+		listRoute(l, "/api/v1/audit/lines", rbac.SearchAudit, (*Server).getAuditLines),
+	}
+}
+
+func (s *Server) searchAudit(x *exchange) error {
+	query, err := parseAuditSearch(x.r.URL.RawQuery)
+	if err != nil {
+		return err
+	}
+	found, err := s.config.Engine.SearchAudit(x.r.Context(), &x.call, query)
+	if err != nil {
+		return err
+	}
+	resp := wire.AuditResponse{
+		Records: make([]wire.AuditRecord, len(found.Records)), Missing: wireMissingLogs(found.Missing),
+	}
+	for i := range found.Records {
+		resp.Records[i] = wireAuditRecord(&found.Records[i])
+	}
+	if !found.Reached.IsZero() {
+		resp.SearchedTo = formatUnixMilli(found.Reached.UnixMilli())
+	}
+	if !found.Since.IsZero() {
+		resp.Since = formatUnixMilli(found.Since.UnixMilli())
+	}
+	resp.Next, resp.Absent, resp.Warnings = found.Next, found.Absent, found.Warnings
+	return x.respond(resp)
+}
+
+func wireAuditRecord(e *audit.Entry) wire.AuditRecord {
+	r := wire.AuditRecord{
+		Version: e.Version, Sequence: e.Sequence, Synced: e.Synced, Previous: e.Previous, Time: e.Time, Node: e.Node,
+		RequestID: e.RequestID, Tenant: e.Tenant, Subject: e.Subject, Kind: e.Kind, Source: e.Source,
+		Workload: e.Workload, UserAgent: e.UserAgent, Credential: e.Credential, Action: e.Action, Resource: e.Resource,
+		Context: e.Context, KeyID: e.KeyID, Algorithm: e.Algorithm, Format: e.Format, In: e.In, Out: e.Out,
+		Items: e.Items, Result: e.Result, Code: e.Code, Cause: e.Cause, Policies: e.Policies,
+		CommitIndex: e.CommitIndex, LatencyUS: e.LatencyUS, Hash: e.Hash,
+	}
+	for _, c := range e.Changes {
+		r.Changes = append(r.Changes, wire.AuditChange(c))
+	}
+	return r
+}
+
+func wireMissingLogs(parts []auditquery.NodeResult) []wire.AuditMissing {
+	missing := make([]wire.AuditMissing, 0, len(parts))
+	for i := range parts {
+		missing = append(missing, wire.AuditMissing{Node: parts[i].Node, Reason: parts[i].Problem})
+	}
+	return missing
+}
+
+func (s *Server) getAuditUsage(x *exchange) error {
+	query, subjects := new(auditquery.UsageRequest), ""
+	err := parseQuery(x.r.URL.RawQuery, &queryParams{
+		limit: &query.Limit,
+		texts: map[string]*string{"month": &query.Month, "after": &query.After, "subjects": &subjects},
+		flags: map[string]*bool{"tenants": &query.Tenants, "recent": &query.Recent},
+	})
+	if err != nil {
+		return err
+	}
+	if subjects != "" {
+		query.Subjects = strings.Split(subjects, ",")
+	}
+	found, err := s.config.Engine.AuditUsage(x.r.Context(), &x.call, query)
+	if err != nil {
+		return err
+	}
+	resp := wire.AuditUsageResponse{
+		Usage: make([]wire.AuditUsage, 0, len(found.Rows)), Missing: wireMissingLogs(found.Missing),
+		More: wire.More{Next: found.Next},
+	}
+	for i := range found.Rows {
+		row := &found.Rows[i]
+		resp.Usage = append(resp.Usage, wire.AuditUsage{
+			Month: row.Month, Tenant: row.Tenant, TenantName: row.TenantName, Subject: row.Subject, Name: row.Name,
+			Action: row.Action, Calls: row.Calls, Items: row.Items, Refused: row.Refused, FailedItems: row.FailedItems,
+		})
+	}
+	if !found.Since.IsZero() {
+		resp.Since = formatUnixMilli(found.Since.UnixMilli())
+	}
+	return x.respond(resp)
+}
+
+func (s *Server) listAuditLogs(x *exchange) error {
+	var from, to time.Time
+	if err := parseQuery(x.r.URL.RawQuery, &queryParams{times: map[string]*time.Time{"from": &from, "to": &to}}); err != nil {
+		return err
+	}
+	parts, err := s.config.Engine.AuditExtents(x.r.Context(), &x.call, from, to)
+	if err != nil {
+		return err
+	}
+	resp := wire.AuditLogsResponse{Logs: []wire.AuditLog{}, Missing: []wire.AuditMissing{}}
+	for i := range parts {
+		if p := &parts[i]; p.Problem != "" {
+			resp.Missing = append(resp.Missing, wire.AuditMissing{Node: p.Node, Reason: p.Problem})
+		} else {
+			resp.Logs = append(resp.Logs, wire.AuditLog{Node: p.Node, First: p.First, Last: p.Last})
+		}
+	}
+	return x.respond(resp)
+}
+
+// ndjson is the media type for newline-delimited JSON, which has no registered type.
+var ndjson = []string{"application/x-ndjson"}
+
+func (s *Server) getAuditLines(x *exchange) error {
+	query := auditquery.LinesRequest{Version3: parsesOnlyVersion3(x.r)}
+	err := parseQuery(x.r.URL.RawQuery, &queryParams{
+		texts:   map[string]*string{"node": &query.Node},
+		numbers: map[string]*uint64{"after": &query.After, "last": &query.Last},
+	})
+	if err != nil {
+		return err
+	}
+	lines, err := s.config.Engine.AuditLines(x.r.Context(), &x.call, query)
+	if err == nil {
+		err = x.reserveBody(int64(len(lines)))
+	}
+	if err != nil {
+		return err
+	}
+	x.contentType, x.out = ndjson, lines
+	return nil
+}
+
+func parseAuditSearch(raw string) (*auditquery.SearchRequest, error) {
+	w := new(auditquery.SearchRequest)
+	return w, parseQuery(raw, &queryParams{
+		limit: &w.Limit,
+		texts: map[string]*string{
+			"receipt": &w.Receipt, "request_id": &w.RequestID, "subject": &w.Subject, "action": &w.Action,
+			"context": &w.Context, "key_id": &w.KeyID, "result": &w.Result, "code": &w.Code, "after": &w.After,
+			"category": &w.Category,
+		},
+		times: map[string]*time.Time{"from": &w.From, "to": &w.To},
+		flags: map[string]*bool{"changes": &w.Changes, "missed": &w.Missed, "exact_action": &w.ExactAction},
+	})
+}

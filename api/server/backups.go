@@ -1,0 +1,246 @@
+package server
+
+import (
+	"io"
+	"net/http"
+	"time"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/entity"
+)
+
+const (
+	backupsPath        = "/api/v1/backups"
+	backupSchedulePath = "/api/v1/backup-schedule"
+	// backupTimeout is the time limit for backup operations, which read or write the entire replicated state. It also
+	// replaces the connection's read and write timeouts for these requests.
+	backupTimeout = 30 * time.Minute
+)
+
+func backupRoutes(l Limits) []route {
+	list := withBackupTimeout(getRoute(l, backupsPath, rbac.ListBackups, (*Server).listBackups))
+	return []route{
+		list,
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath, rbac.CreateBackup,
+			withOptionalBody((*Server).createBackup))),
+		{
+			method: http.MethodGet, path: backupsPath + "/:backup", action: rbac.ReadBackup,
+			access: accessAuthenticated, handle: (*Server).downloadBackup, streams: true,
+		},
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/rehearse", rbac.RehearseBackup,
+			withOptionalBody((*Server).rehearseBackup))),
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/restore", rbac.RestoreBackup,
+			withBody((*Server).restoreBackup))),
+		getRoute(l, backupSchedulePath, rbac.ListBackups, (*Server).getBackupSchedule),
+		writeRoute(l, http.MethodPut, backupSchedulePath, rbac.SetBackupSchedule,
+			withBody((*Server).setBackupSchedule)),
+	}
+}
+
+// withBackupTimeout extends a route's timeout and its connection deadlines to backupTimeout.
+func withBackupTimeout(r route) route {
+	handle := r.handle
+	r.timeout = backupTimeout
+	r.handle = func(s *Server, x *exchange) error {
+		control, end := http.NewResponseController(x.w), time.Now().Add(backupTimeout)
+		// Only test response writers, which do not support deadlines, return errors here.
+		_ = control.SetReadDeadline(end)
+		_ = control.SetWriteDeadline(end.Add(time.Minute))
+		return handle(s, x)
+	}
+	return r
+}
+
+func (s *Server) listBackups(x *exchange) error {
+	list, err := s.config.Engine.ListBackups(x.r.Context(), &x.call)
+	if err != nil {
+		return err
+	}
+	resp := wire.Backups{
+		Targets: make([]wire.BackupTarget, 0, len(list.Targets)), Backups: make([]wire.Backup, 0, len(list.Backups)),
+		Runs: make([]wire.BackupRun, 0, len(list.Runs)),
+	}
+	for _, t := range list.Targets {
+		resp.Targets = append(resp.Targets, wire.BackupTarget(t))
+	}
+	for i := range list.Backups {
+		resp.Backups = append(resp.Backups, wireBackup(&list.Backups[i]))
+	}
+	for _, r := range list.Runs {
+		resp.Runs = append(resp.Runs, wireBackupRun(r))
+	}
+	if list.Schedule != nil {
+		schedule := wireSchedule(list.Schedule)
+		resp.Schedule = &schedule
+	}
+	if list.Problem != nil {
+		resp.Problem = list.Problem.String()
+	}
+	return x.respond(resp)
+}
+
+func wireBackup(b *fleet.BackupInfo) wire.Backup {
+	out := wire.Backup{
+		ID: b.ID, Target: b.Target, Node: b.Node, Bytes: b.Bytes, StoredAt: formatUnixMilli(b.Stored.UnixMilli()),
+		Problem: b.Problem,
+	}
+	if b.Manifest != nil {
+		m := wireManifest(b.Manifest)
+		out.Manifest = &m
+	}
+	if b.Rehearsed != nil {
+		out.RehearsedAt, out.RehearsalFailed = formatUnixMilli(b.Rehearsed.At), b.Rehearsed.Failed
+	}
+	return out
+}
+
+func wireManifest(m *backup.Manifest) wire.BackupManifest {
+	return wire.BackupManifest{
+		ClusterID: m.Cluster, NodeID: m.Node, CreatedAt: formatUnixMilli(m.CreatedAt.UnixMilli()), Index: m.Index,
+		Term: m.Term, Records: m.Records, StateDigest: m.StateDigest.String(), MasterKCV: m.MasterKCV.String(),
+		ProgramVersion: m.Program, CommandVersion: m.Commands,
+	}
+}
+
+func wireBackupRun(r *entity.BackupRun) wire.BackupRun {
+	out := wire.BackupRun{
+		ID: r.ID, Kind: "backup", State: "done", Backup: r.Backup, Target: r.Target, Node: r.Node,
+		At: formatUnixMilli(r.At), TookMS: r.Took, Bytes: r.Bytes, Index: r.Index, Scheduled: r.Scheduled,
+		Reason: r.Failed,
+	}
+	switch {
+	case r.Restore:
+		out.Kind = "restore"
+	case r.Rehearse:
+		out.Kind = "rehearsal"
+	}
+	switch {
+	case r.Pending:
+		out.State = "running"
+	case r.Failed != "":
+		out.State = "failed"
+	}
+	return out
+}
+
+func (s *Server) createBackup(x *exchange, in *wire.CreateBackupRequest) error {
+	run, err := s.config.Engine.CreateBackup(x.r.Context(), &x.call, in.Target)
+	if err != nil {
+		return err
+	}
+	x.setCreated(backupsPath + "/" + run.Backup)
+	resp := wireBackupRun(run)
+	if excluded := wireExcludedKeys(s.config.Engine.ExcludedKeys(x.call.Subject)); len(excluded) > 0 {
+		resp.ExcludedKeys = &excluded
+	}
+	if words, safe := s.config.Engine.HSMRedundancy(x.r.Context()); !safe {
+		resp.Warning = words
+	}
+	return x.respond(resp)
+}
+
+// downloadBackup streams a backup file. As with other streams, a trailer marks the response as complete.
+func (s *Server) downloadBackup(x *exchange) error {
+	if !x.r.ProtoAtLeast(1, 1) {
+		return errStreamOverHTTP10
+	}
+	if err := x.readBody(); err != nil { // rejects any request body
+		return err
+	}
+	release, err := x.acquireStreamSlot()
+	if err != nil {
+		return err
+	}
+	defer release()
+	t := &transfer{x: x, control: http.NewResponseController(x.w), idle: s.config.Limits.StreamIdle}
+	t.body.SetEOF()
+	x.transfer = t
+	return s.config.Engine.ReadBackup(x.r.Context(), &x.call, x.params.ByName("backup"), "", func(int64) (io.Writer, error) {
+		h := x.w.Header()
+		h["Trailer"] = streamTrailer
+		x.contentType = applicationOctetStream
+		x.setCommonHeaders(h, make([]string, 1))
+		t.started = true
+		t.extendDeadlines()
+		x.w.WriteHeader(x.status)
+		return t, t.control.Flush()
+	})
+}
+
+func (s *Server) rehearseBackup(x *exchange, in *wire.RehearseBackupRequest) error {
+	found, err := s.config.Engine.RehearseBackup(x.r.Context(), &x.call, x.params.ByName("backup"), in.Target)
+	if err != nil {
+		return err
+	}
+	resp := wireReport(&found.Manifest, &found.Report)
+	resp.TookMS, resp.Tokens = found.Run.Took, found.HSMRedundancy
+	return x.respond(resp)
+}
+
+func wireReport(m *backup.Manifest, r *fleet.StateReport) wire.BackupReport {
+	out := wire.BackupReport{
+		Backup: m.ID, Manifest: wireManifest(m), Records: r.Records, Tables: make([]wire.BackupTable, 0, len(r.Tables)),
+		ProblemsFound: len(r.MissingMasterKeys) + r.ProblemCount,
+		Problems:      append(append([]string{}, r.MissingMasterKeys...), r.Problems...),
+	}
+	for _, t := range r.Tables {
+		out.Tables = append(out.Tables, wire.BackupTable(t))
+	}
+	p := &r.Plan
+	out.Added, out.AddedFound, out.Changed, out.ChangedFound = p.Added.Lines, p.Added.Count, p.Changed.Lines, p.Changed.Count
+	out.Kept, out.KeptFound, out.Skipped, out.SkippedFound = p.Kept.Lines, p.Kept.Count, p.Skipped.Lines, p.Skipped.Count
+	out.FinalizesVersion = int(r.Finalizes)
+	out.ExcludedKeys = wireExcludedKeys(r.Excluded)
+	return out
+}
+
+func wireExcludedKeys(list []fleet.ExcludedKey) (out []wire.ExcludedKey) {
+	for _, k := range list {
+		out = append(out, wire.ExcludedKey{
+			Tenant: k.Tenant, Key: k.Key, KeyID: k.KeyID, Version: int(k.Version), Label: k.Label, Store: k.Store,
+			URI: k.URI, State: k.State, Problem: k.Problem, Description: k.String(),
+		})
+	}
+	return out
+}
+
+func (s *Server) restoreBackup(x *exchange, in *wire.RestoreBackupRequest) error {
+	done, err := s.config.Engine.RestoreBackup(x.r.Context(), &x.call, x.params.ByName("backup"), fleet.RestoreSpec{
+		Target: in.Target, Force: in.Force, NewCluster: in.NewCluster, Reason: in.Reason,
+	})
+	if err != nil {
+		return err
+	}
+	resp := wireReport(&done.Manifest, &done.Report)
+	resp.Before, resp.Replaced, resp.TookMS = done.Before, done.Replaced, time.Since(x.call.Start).Milliseconds()
+	return x.respond(resp)
+}
+
+func wireSchedule(s *entity.BackupSchedule) wire.BackupSchedule {
+	return wire.BackupSchedule{
+		EveryMinutes: s.EveryMinutes, Target: s.Target, Keep: s.Keep, Days: s.Days, Weeks: s.Weeks, Months: s.Months,
+		RehearseMinutes: s.RehearseMinutes, Revision: s.Revision,
+	}
+}
+
+// getBackupSchedule returns the backup schedule, or an empty one if none is set.
+func (s *Server) getBackupSchedule(x *exchange) error {
+	schedule, err := s.config.Engine.BackupSchedule(x.r.Context(), &x.call)
+	if err != nil {
+		return err
+	}
+	if schedule == nil {
+		schedule = &entity.BackupSchedule{}
+	}
+	return x.respond(wireSchedule(schedule))
+}
+
+func (s *Server) setBackupSchedule(x *exchange, in *wire.BackupSchedule) error {
+	return respondAs(x, wireSchedule)(s.config.Engine.SetBackupSchedule(x.r.Context(), &x.call, entity.BackupSchedule{
+		EveryMinutes: in.EveryMinutes, Target: in.Target, Keep: in.Keep, Days: in.Days, Weeks: in.Weeks,
+		Months: in.Months, RehearseMinutes: in.RehearseMinutes, Revision: in.Revision,
+	}))
+}

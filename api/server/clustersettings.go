@@ -1,0 +1,125 @@
+package server
+
+import (
+	"encoding/json"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/clustersettings"
+)
+
+const clusterSettingsPath = clusterPath + "/settings"
+
+func clusterSettingsRoutes(l Limits) []route {
+	return []route{
+		getRoute(l, clusterSettingsPath, rbac.ReadClusterSettings, (*Server).getClusterSettings),
+		writeRoute(l, http.MethodPatch, clusterSettingsPath, rbac.ChangeClusterSettings,
+			withBody((*Server).changeClusterSettings)),
+		writeRoute(l, http.MethodPost, clusterSettingsPath+"/adopt", rbac.AdoptClusterSettings,
+			withOptionalBody((*Server).adoptClusterSettings)),
+		writeRoute(l, http.MethodPost, clusterSettingsPath+"/approve", rbac.ApproveClusterSettings,
+			withBody((*Server).approveClusterSettings)),
+		writeRoute(l, http.MethodPost, clusterSettingsPath+"/reject", rbac.RejectClusterSettings,
+			withBody((*Server).rejectClusterSettings)),
+	}
+}
+
+func (s *Server) getClusterSettings(x *exchange) error {
+	status, err := s.config.Engine.ClusterSettings(x.r.Context(), &x.call)
+	if err != nil {
+		return err
+	}
+	out := wire.ClusterSettings{Revision: wireRevision(status.Revision), ChangedBy: status.ChangedBy}
+	if err := json.Unmarshal(status.Values.Encode(), &out.Values); err != nil { // replaces each json.Number
+		return err
+	}
+	if status.Revision > 0 {
+		out.ChangedAt = formatUnixMilli(status.ChangedAt)
+	}
+	for _, k := range clustersettings.Keys {
+		out.Keys = append(out.Keys, wire.SettingKey{Name: k.Name, Summary: k.Summary, List: k.List, Restart: k.Restart})
+	}
+	for _, q := range status.Quotas {
+		out.Quotas = append(out.Quotas, wire.RecordQuota{
+			Name: q.Setting(), Limit: int64(q.Limit), Default: int64(q.Default), Used: int64(q.Used),
+			NearlyFull: q.NearlyFull(), Tenant: q.Tenant, Subject: q.Subject,
+		})
+	}
+	for _, n := range status.Nodes {
+		node := wire.NodeSettings{ID: n.ID, Name: n.Name, Reachable: n.Reachable, Reported: n.Report != nil}
+		if r := n.Report; r != nil {
+			node.Revision = wireRevision(r.Revision)
+			node.Overridden, node.Pending, node.Rejected = r.Overridden, r.Pending, r.Rejected
+		}
+		out.Nodes = append(out.Nodes, node)
+	}
+	for _, d := range status.Differences {
+		difference := wire.SettingDifference{Key: d.Key}
+		for _, node := range slices.Sorted(maps.Keys(d.Values)) {
+			difference.Nodes = append(difference.Nodes, wire.SettingOnNode{Node: node, Value: d.Values[node]})
+		}
+		out.Differences = append(out.Differences, difference)
+	}
+	if r := status.Request; r != nil {
+		out.Request = &wire.PendingSettings{
+			ID: r.ID, RequestedBy: r.RequestedBy, RequestedAt: formatUnixMilli(r.RequestedAt),
+			ExpiresAt: formatUnixMilli(r.ExpiresAt), Changes: wireFieldChanges(r.Changes), Approvers: r.Approvers,
+		}
+	}
+	return x.respond(out)
+}
+
+func (s *Server) changeClusterSettings(x *exchange, in *wire.ChangeClusterSettingsRequest) error {
+	return respondAs(x, wireSettingsChange)(s.config.Engine.ChangeClusterSettings(x.r.Context(), &x.call, in.Set, in.Unset,
+		settingsOptions(in.Revision, in.DryRun, in.Confirm)))
+}
+
+func (s *Server) adoptClusterSettings(x *exchange, in *wire.AdoptClusterSettingsRequest) error {
+	return respondAs(x, wireSettingsChange)(s.config.Engine.AdoptClusterSettings(x.r.Context(), &x.call, in.Node,
+		settingsOptions(in.Revision, in.DryRun, in.Confirm)))
+}
+
+func (s *Server) approveClusterSettings(x *exchange, in *wire.ApproveClusterSettingsRequest) error {
+	return respondAs(x, wireSettingsChange)(s.config.Engine.ApproveClusterSettings(x.r.Context(), &x.call, in.Request,
+		settingsOptions(nil, in.DryRun, in.Confirm)))
+}
+
+func (s *Server) rejectClusterSettings(x *exchange, in *wire.RejectClusterSettingsRequest) error {
+	return x.respondEmpty(s.config.Engine.RejectClusterSettings(x.r.Context(), &x.call, in.Request))
+}
+
+func settingsOptions(revision *uint32, dryRun, confirm bool) fleet.SettingsOptions {
+	o := fleet.SettingsOptions{DryRun: dryRun, Confirm: confirm}
+	if revision != nil {
+		o.Revision = new(uint64(*revision))
+	}
+	return o
+}
+
+func wireRevision(n uint64) uint32 { return uint32(min(n, math.MaxUint32)) }
+
+func wireSettingsChange(c *fleet.SettingsChange) wire.ClusterSettingsChange {
+	out := wire.ClusterSettingsChange{
+		Outcome: string(c.Outcome), Revision: wireRevision(c.Revision), Changes: wireFieldChanges(c.Changes),
+		Warnings: c.Warnings, NeedsApproval: c.NeedsApproval, Approvers: c.Approvers, Request: c.Request, Skipped: c.Skipped,
+	}
+	for _, n := range c.Nodes {
+		out.Nodes = append(out.Nodes, wire.NodeSettingsCheck{
+			ID: n.ID, Name: n.Name, Checked: n.Checked, Overridden: n.Overridden, Restart: n.Restart,
+		})
+	}
+	return out
+}
+
+func wireFieldChanges(changes []clustersettings.FieldChange) []wire.SettingChange {
+	list := make([]wire.SettingChange, len(changes))
+	for i, c := range changes {
+		list[i] = wire.SettingChange{Field: c.Field, Before: c.Before, After: c.After}
+	}
+	return list
+}

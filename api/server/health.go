@@ -1,0 +1,74 @@
+package server
+
+import (
+	"errors"
+	"net/http"
+
+	"cryptoserve/api"
+	"cryptoserve/api/server/internal/codec"
+	"cryptoserve/api/server/internal/conn"
+	"cryptoserve/api/server/internal/problem"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/fault"
+)
+
+// live is the liveness probe. It only reports that the process is running, so that an HSM outage does not cause a
+// supervisor to restart the node.
+func (s *Server) live(x *exchange) error { return x.respond(wire.Health{Status: "ok"}) }
+
+// ready reports whether the node can serve requests.
+func (s *Server) ready(x *exchange) error {
+	err := s.config.Ready()
+	if err == nil && !s.draining.Load() {
+		return x.respond(wire.Health{Status: "ok"})
+	}
+	resp := wire.Health{Status: "unavailable"}
+	var why *fault.Error
+	switch {
+	case errors.As(err, &why):
+		resp.Reason = why.Detail
+	case err == nil:
+		resp.Reason = "the node is shutting down"
+	}
+	x.status = http.StatusServiceUnavailable
+	x.w.Header()["Retry-After"] = problem.DefaultRetryAfter
+	return x.respond(resp)
+}
+
+// getState returns the node's state with human-readable reasons and next steps.
+func (s *Server) getState(x *exchange) error {
+	return x.respond(s.health())
+}
+
+// health returns the node's state, including all findings that require operator action.
+func (s *Server) health() wire.State {
+	read := s.config.State
+	if s.config.Health != nil {
+		read = s.config.Health
+	}
+	state := read()
+	if state.Reasons == nil {
+		state.Reasons = []wire.Reason{}
+	}
+	return state
+}
+
+// OpenAPI returns the document that describes this API, in YAML. The caller must not change it.
+func OpenAPI() []byte { return api.Document }
+
+func (s *Server) getOpenAPI(x *exchange) error {
+	x.out, x.outShared = api.Document, true
+	x.contentType = conn.ApplicationYAML
+	return nil
+}
+
+var openAPIJSON = codec.LazyJSON(api.Document)
+
+func (s *Server) getOpenAPIJSON(x *exchange) error {
+	document, err := openAPIJSON()
+	if err != nil {
+		return err
+	}
+	x.out, x.outShared = document, true
+	return nil
+}

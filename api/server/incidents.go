@@ -1,0 +1,50 @@
+package server
+
+import (
+	"cryptoserve/api/server/internal/problem"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/incident"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
+)
+
+const incidentsPath = "/api/v1/incidents"
+
+func incidentRoutes(l Limits) []route {
+	return []route{
+		writeRoute(l, "POST", incidentsPath+"/application", rbac.ContainApplication,
+			withBody((*Server).containApplication)),
+		writeRoute(l, "POST", incidentsPath+"/person", rbac.ContainUser, withBody((*Server).containUser)),
+		writeRoute(l, "POST", incidentsPath+"/node", rbac.ContainNode, withBody((*Server).containNode)),
+		writeRoute(l, "POST", incidentsPath+"/recovery", rbac.ContainRecovered, withBody((*Server).containRecovered)),
+	}
+}
+
+func (s *Server) containApplication(x *exchange, in *wire.ApplicationIncident) error {
+	plan, err := s.config.Engine.ContainApplication(x.r.Context(), &x.call, in.Application, in.Disable, in.Plan)
+	return x.respondIncidentPlan(plan, in.Plan != "", err)
+}
+
+func (s *Server) containUser(x *exchange, in *wire.PersonIncident) error {
+	plan, err := s.config.Engine.ContainUser(x.r.Context(), &x.call, in.User, iam.UserIncident{
+		Offboard: in.Left, Revoke: in.RevokeApplications, RevokeKeys: in.RevokeKeys, NewOwner: in.HandOverTo,
+	}, in.Plan)
+	return x.respondIncidentPlan(plan, in.Plan != "", err)
+}
+
+func (s *Server) containNode(x *exchange, in *wire.NodeIncident) error {
+	plan, err := s.config.Engine.ContainNode(x.r.Context(), &x.call, in.Node, in.Force, in.Plan)
+	return x.respondIncidentPlan(plan, in.Plan != "", err)
+}
+
+func (s *Server) containRecovered(x *exchange, in *wire.RecoveryIncident) error {
+	plan, err := s.config.Engine.ContainRecovered(x.r.Context(), &x.call, in.Who, in.Plan)
+	return x.respondIncidentPlan(plan, in.Plan != "", err)
+}
+
+func (x *exchange) respondIncidentPlan(plan *incident.Plan, done bool, err error) error {
+	if err != nil {
+		return err
+	}
+	return x.respond(problem.IncidentPlan(plan, done))
+}

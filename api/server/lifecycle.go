@@ -1,0 +1,130 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/usecase"
+)
+
+const (
+	versionsPath = "/api/v1/key-versions"
+	usagePath    = "/api/v1/key-usage"
+)
+
+func lifecycleRoutes(l Limits) []route {
+	act := func(name string, action rbac.Action, handle handler) route {
+		return writeRoute(l, http.MethodPost, versionsPath+"/:version/"+name, action, handle)
+	}
+	return []route{
+		listRoute(l, contextsPath+"/:context/versions", rbac.ListVersions, (*Server).listContextVersions),
+		listRoute(l, keysPath+"/:key/versions", rbac.ListVersions, (*Server).listKeyVersions),
+		listRoute(l, usagePath, rbac.KeyUsage, (*Server).listKeyUsage),
+		getRoute(l, versionsPath+"/:version", rbac.ListVersions, (*Server).getVersion),
+		act("suspend", rbac.SuspendVersion, versionChange((*engine.Engine).SuspendVersion)),
+		act("resume", rbac.ResumeVersion, versionChange((*engine.Engine).ResumeVersion)),
+		act("deactivate", rbac.DeactivateVersion, versionChange((*engine.Engine).DeactivateVersion)),
+		act("compromise", rbac.CompromiseVersion, withBody((*Server).compromiseVersion)),
+		act("destroy", rbac.DestroyVersion, withBody((*Server).destroyVersion)),
+		act("cancel-destroy", rbac.CancelDestruction, versionChange((*engine.Engine).CancelDestruction)),
+		writeRoute(l, http.MethodPut, contextsPath+"/:context/minimum-version", rbac.SetMinimumVersion,
+			withBody((*Server).setContextMinimumVersion)),
+		writeRoute(l, http.MethodPut, keysPath+"/:key/minimum-version", rbac.SetMinimumVersion,
+			withBody((*Server).setKeyMinimumVersion)),
+		writeRoute(l, http.MethodPut, keysPath+"/:key/rotation", rbac.SetKeyRotation,
+			withBody((*Server).setKeyRotation)),
+	}
+}
+
+func (s *Server) getVersion(x *exchange) error {
+	return respondAs(x, wireVersion)(s.config.Engine.Version(x.r.Context(), &x.call, x.params.ByName("version")))
+}
+
+func (s *Server) listContextVersions(x *exchange) error {
+	return x.respondVersions(s.config.Engine.ContextVersions, x.params.ByName("context"))
+}
+
+func (s *Server) listKeyVersions(x *exchange) error {
+	return x.respondVersions(s.config.Engine.KeyVersions, x.params.ByName("key"))
+}
+
+// listKeyUsage lists key usage, optionally for one context.
+func (s *Server) listKeyUsage(x *exchange) error {
+	return x.respondVersions(s.config.Engine.KeyUsage, "", "context")
+}
+
+// respondVersions responds with a page of key versions, which it obtains from the "use" callback. name identifies a
+// context or a named key. If name is empty, the "context" query parameter is used instead.
+func (x *exchange) respondVersions(
+	use func(context.Context, *usecase.Call, string, usecase.Range) (usecase.List[engine.VersionInfo], error),
+	name string, extraParams ...string,
+) error {
+	p, err := x.parsePage(extraParams...)
+	if err != nil {
+		return err
+	}
+	return respondPage(x, &p, "versions", func(ctx context.Context, c *usecase.Call, part usecase.Range) (usecase.List[engine.VersionInfo], error) {
+		return use(ctx, c, cmp.Or(name, p.context), part)
+	}, wireVersion)
+}
+
+// versionChange returns a handler that changes the state of a key version. The request may include a reason.
+func versionChange(
+	act func(*engine.Engine, context.Context, *usecase.Call, string, string) (engine.VersionInfo, error),
+) handler {
+	return withOptionalBody(func(s *Server, x *exchange, in *wire.VersionChangeRequest) error {
+		return respondAs(x, wireVersion)(act(s.config.Engine, x.r.Context(), &x.call, x.params.ByName("version"),
+			in.Reason))
+	})
+}
+
+func (s *Server) compromiseVersion(x *exchange, in *wire.CompromiseRequest) error {
+	return respondAs(x, wireVersion)(s.config.Engine.CompromiseVersion(x.r.Context(), &x.call,
+		x.params.ByName("version"), in.Reason))
+}
+
+func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
+	out, err := s.config.Engine.DestroyVersion(x.r.Context(), &x.call, x.params.ByName("version"), in.Reason,
+		in.WaitDays)
+	switch {
+	case err != nil:
+		return err
+	case out.Approval != nil:
+		return x.respondPendingApproval(out.Approval)
+	}
+	resp := wire.DestroyResponse{Version: wireVersion(out.Version), Warnings: out.Warnings}
+	if resp.Warnings == nil {
+		resp.Warnings = []string{}
+	}
+	return x.respond(resp)
+}
+
+func (s *Server) setContextMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
+	return x.respondOrError(in,
+		s.config.Engine.SetContextMinimum(x.r.Context(), &x.call, x.params.ByName("context"), in.Version))
+}
+
+func (s *Server) setKeyMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
+	return x.respondOrError(in,
+		s.config.Engine.SetKeyMinimum(x.r.Context(), &x.call, x.params.ByName("key"), in.Version))
+}
+
+func (s *Server) setKeyRotation(x *exchange, in *wire.KeyRotation) error {
+	return x.respondOrError(in, s.config.Engine.SetKeyRotation(x.r.Context(), &x.call, x.params.ByName("key"), in.Days))
+}
+
+func wireVersion(info engine.VersionInfo) wire.Version {
+	v, u := info.Record, info.Usage
+	return wire.Version{
+		KeyID: v.ID, Version: v.Number, Context: v.Context, Key: v.KeyName, State: v.State.String(), Active: info.Active,
+		Algorithm: string(v.Algorithm), Imported: v.Imported, CreatedAt: formatUnixMilli(v.CreatedAt),
+		DeactivatedAt: formatOptionalTime(v.DeactivatedAt), DestroyAt: formatOptionalTime(v.DestroyAt),
+		DestroyedAt: formatOptionalTime(v.DestroyedAt), Reason: v.Reason, Protected: u.Protected,
+		Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
+		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable, Storage: info.Record.Storage(),
+	}
+}

@@ -1,0 +1,117 @@
+package server
+
+import (
+	"cryptoserve/api/server/internal/codec"
+	"cryptoserve/api/server/internal/problem"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine"
+)
+
+func signRequest(in *wire.SignRequest) engine.SignRequest {
+	return engine.SignRequest{
+		Key: in.Key, Message: in.Message, Prehashed: in.Prehashed, Hash: in.Hash, Format: in.SignatureFormat,
+		Context: in.SignatureContext,
+	}
+}
+
+// resolveKeyName uses the "key_id" field as the key name if the "key" field is absent, as upstream CryptoServe clients
+// expect.
+func resolveKeyName(key, keyID *string) error {
+	if *key == "" {
+		*key, *keyID = *keyID, ""
+	}
+	if *key == "" {
+		return codec.MissingField("key")
+	}
+	return nil
+}
+
+func (s *Server) sign(x *exchange, in *wire.SignRequest) error {
+	if err := resolveKeyName(&in.Key, &in.KeyID); err != nil {
+		return err
+	}
+	request := signRequest(in)
+	res, err := s.config.Engine.Sign(x.r.Context(), &x.call, &request)
+	if err != nil {
+		return err
+	}
+	return x.respond(wire.SignResponse{
+		Signature: res.Signature, JWS: res.JWS, KeyID: res.KeyID, Version: res.Version, Algorithm: res.Algorithm,
+		Warnings: res.Warnings,
+	})
+}
+
+func (s *Server) verify(x *exchange, in *wire.VerifyRequest) error {
+	if err := resolveKeyName(&in.Key, &in.KeyID); err != nil {
+		return err
+	}
+	res, err := s.config.Engine.Verify(x.r.Context(), &x.call, &engine.VerifyRequest{
+		SignRequest: signRequest(&in.SignRequest), Signature: in.Signature, JWS: in.JWS, KeyID: in.KeyID,
+	})
+	if err != nil {
+		return err
+	}
+	return x.respondVerification(&res)
+}
+
+func (x *exchange) respondVerification(res *engine.VerifyResult) error {
+	x.recordVerification(res.Valid)
+	return x.respond(wire.VerifyResponse{
+		Valid: res.Valid, KeyID: res.KeyID, Algorithm: res.Algorithm, Warnings: res.Warnings,
+	})
+}
+
+func macRequest(in *wire.MACRequest) engine.MACRequest {
+	return engine.MACRequest{
+		Key: in.Key, Message: in.Message, Customization: in.Customization, OutputBytes: in.OutputBytes,
+		Version: in.Version,
+	}
+}
+
+func (s *Server) mac(x *exchange, in *wire.MACRequest) error {
+	request := macRequest(in)
+	res, err := s.config.Engine.MAC(x.r.Context(), &x.call, &request)
+	if err != nil {
+		return err
+	}
+	return x.respond(wire.MACResponse{
+		MAC: res.MAC, KeyID: res.KeyID, Version: res.Version, Algorithm: res.Algorithm, Warnings: res.Warnings,
+	})
+}
+
+func (s *Server) macBatch(x *exchange, in *wire.BatchMACRequest) error {
+	items := make([]engine.BatchItem, len(in.Items))
+	for i := range in.Items {
+		items[i].Data = in.Items[i].Message
+	}
+	res, err := s.config.Engine.MACBatch(x.r.Context(), &x.call, &engine.MACBatchRequest{
+		Key: in.Key, Version: in.Version, Customization: in.Customization, OutputBytes: in.OutputBytes, Items: items,
+	})
+	if err != nil {
+		return err
+	}
+	x.recordItems(&res.BatchResult)
+	results := make([]wire.BatchMACResult, len(res.Items))
+	for i := range res.Items {
+		results[i] = wire.BatchMACResult{Reference: in.Items[i].Reference, MAC: res.Items[i].Data}
+		if err := res.Items[i].Err; err != nil {
+			p := problem.Of(err)
+			results[i].Error = &wire.ItemError{Code: p.Code, Detail: p.Detail}
+		}
+	}
+	failed := res.Failed()
+	return x.respond(wire.BatchMACResponse{
+		Results: results, KeyID: res.KeyID, Version: res.Version, Algorithm: res.Algorithm,
+		Succeeded: len(results) - failed, Failed: failed, Warnings: res.Warnings,
+	})
+}
+
+func (s *Server) verifyMAC(x *exchange, in *wire.MACVerifyRequest) error {
+	res, err := s.config.Engine.VerifyMAC(x.r.Context(), &x.call, &engine.MACVerifyRequest{
+		MACRequest: macRequest(&in.MACRequest), MAC: in.MAC, KeyID: in.KeyID,
+	})
+	if err != nil {
+		return err
+	}
+	return x.respondVerification(&res)
+}

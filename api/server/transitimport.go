@@ -1,0 +1,33 @@
+package server
+
+import (
+	"cryptoserve/api/wire"
+	"cryptoserve/engine"
+	"cryptoserve/engine/record/entity"
+)
+
+func (s *Server) importTransitKey(x *exchange, in *wire.TransitImportRequest) error {
+	request := engine.TransitImport{
+		Import: x.params.ByName("import"), Name: in.Name, Type: entity.TransitType(in.Type), Derived: in.Derived,
+		Convergent: in.ConvergentEncryption, DeletionAllowed: in.DeletionAllowed, Minimum: in.MinDecryptionVersion,
+		DryRun: in.DryRun,
+	}
+	for _, v := range in.Versions {
+		version := engine.TransitImportVersion{Number: v.Version, WrappedKey: v.WrappedKey, WrappedHMACKey: v.WrappedHMACKey}
+		if v.CreatedAt != "" {
+			var err error
+			if version.CreatedAt, err = parseTime("created_at", v.CreatedAt); err != nil {
+				return err
+			}
+		}
+		request.Versions = append(request.Versions, version)
+	}
+	res, err := s.config.Engine.ImportTransitKey(x.r.Context(), &x.call, &request)
+	if err != nil {
+		return err
+	}
+	return x.respond(wire.TransitImportResponse{
+		Created: res.Created, Added: res.Added, Unchanged: res.Unchanged, Skipped: res.Skipped,
+		MinDecryptionVersion: res.Minimum,
+	})
+}
