@@ -1,4 +1,4 @@
-# Configuration of `make lint`. Only the listed linters run. tools/lint.sh supplies the build tags.
+# Configuration of `make lint`. Only the listed linters run. tools/dev/lint.sh supplies the build tags.
 version: "2"
 
 run:
@@ -73,7 +73,7 @@ linters:
       - path: _test\.go$
         linters: [forbidigo]
         text: apply must
-      - path: ^tools/testenv/
+      - path: ^tools/dev/testenv/
         linters: [forbidigo]
       # Tests write scratch files and run commands with variable arguments.
       - path: _test\.go$

@@ -34,7 +34,7 @@ deps: ## Install SoftHSM2 if it is missing
 
 # Only the cluster tests need these tools.
 netdeps:
-	@tools/netdeps.sh
+	@tools/dev/netdeps.sh
 
 # The slow tests create keys with OpenSC's pkcs11-tool. If it cannot be installed, they skip, or fail if CI is set.
 opensc:
@@ -68,13 +68,13 @@ CLUSTERDIR ?= .cluster
 cluster: deps build ## Run a three-node development cluster in .cluster
 	@exec tools/cluster.sh $(CLUSTERDIR)
 
-# Tests choose their own tier: see tools/testenv. Suites that need other programs are behind build tags and have a target each.
-TEST := tools/gotest.sh
+# Tests choose their own tier: see tools/dev/testenv. Suites that need other programs are behind build tags and have a target each.
+TEST := tools/dev/gotest.sh
 # Many tests mostly wait, so test more packages at once than a small host has cores.
 TESTJOBS ?= $(shell cores=$$(getconf _NPROCESSORS_ONLN); echo $$((cores > 4 ? cores : 4)))
 TIER = $(GOVARS) $(TEST) -p $(TESTJOBS) -timeout $(TESTTIMEOUT)
 # HSMs and logs call fsync thousands of times, so keep TMPDIR in memory. GOTMPDIR would override it. Load tests stay on disk.
-INMEMORY := env -u GOTMPDIR TMPDIR=$$(tools/testdir.sh) TEST_DISK_DIR=$${GOTMPDIR:-$${TMPDIR:-/tmp}}
+INMEMORY := env -u GOTMPDIR TMPDIR=$$(tools/dev/testdir.sh) TEST_DISK_DIR=$${GOTMPDIR:-$${TMPDIR:-/tmp}}
 
 # A cached result would add nothing to the file TEST_DEFERRED; see test-deferred.
 test: deps ## Run the short tests; needs no privileges
@@ -88,40 +88,40 @@ test-integration: deps netdeps opensc ## Run the slow tests too; those that lack
 test-deferred: deps netdeps opensc ## Run only the tests that `make test` skipped or shortened, and listed in the file TEST_DEFERRED
 	@test -s "$${TEST_DEFERRED:?set it to the absolute path of a new file, and run make test first}" || \
 		{ echo "$$TEST_DEFERRED lists no tests; run make test with the same TEST_DEFERRED first" >&2; exit 1; }
-	$(INMEMORY) $(TIER) -exec '$(CURDIR)/tools/deferred.sh' ./appliance/test/systemtest $$(cut -f 1 "$$TEST_DEFERRED" | sort -u)
+	$(INMEMORY) $(TIER) -exec '$(CURDIR)/tools/dev/deferred.sh' ./appliance/test/systemtest $$(cut -f 1 "$$TEST_DEFERRED" | sort -u)
 
 # By default, every process that is built with the race detector sleeps for a second when it exits.
 test-race: deps netdeps opensc ## Run the tests of concurrent packages with the race detector, except those that are marked as sequential
-	packages=$$(tools/concurrent.sh); $(INMEMORY) TEST_SKIP_SEQUENTIAL=1 GORACE="atexit_sleep_ms=0 $${GORACE:-}" $(TIER) -race $$packages
+	packages=$$(tools/dev/concurrent.sh); $(INMEMORY) TEST_SKIP_SEQUENTIAL=1 GORACE="atexit_sleep_ms=0 $${GORACE:-}" $(TIER) -race $$packages
 
 test-tokens: deps ## Run the HSM conformance suite on other PKCS#11 modules, such as NSS and a software TPM; needs Debian 12
 	@sh hsm/hsmtest/testdata/tokens/run.sh
 
 witnesses: deps build ## Test the audit log against third-party witnesses and verifiers
-	cd tools/witnesses && $(GO) build -o ../../.cache/witnesses/ tool
+	cd tools/dev/witnesses && $(GO) build -o ../../.cache/witnesses/ tool
 	$(TEST) -count=1 -v -tags witnesses ./engine/audit/witness -args -witnesses '$(abspath .cache/witnesses)'
-	cd tools/witnesses && $(GO) test -count=1 -v . -args -cryptoserved '$(abspath bin/cryptoserved)' -fsck '$(abspath .cache/witnesses/fsck)'
+	cd tools/dev/witnesses && $(GO) test -count=1 -v . -args -cryptoserved '$(abspath bin/cryptoserved)' -fsck '$(abspath .cache/witnesses/fsck)'
 
 race: deps netdeps opensc ## Run all tests with the race detector, including the sequential ones
 	$(INMEMORY) $(TEST) -race -timeout 1h ./...
 
 compat: deps netdeps ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,sqlalchemy:python3-sqlalchemy}
-	@$(GOVARS) $(GO) run -trimpath ./tools/compat/cmd/compat
+	@$(GOVARS) $(GO) run -trimpath ./tools/dev/compat/cmd/compat
 
 bin/columnreader:
-	$(GOVARS) $(GO) -C tools/columnreader build -trimpath -o '$(abspath $@)' .
+	$(GOVARS) $(GO) -C tools/dev/columnreader build -trimpath -o '$(abspath $@)' .
 
 # The Go side of the Python SDK's ciphertext matrix test.
 .PHONY: bin/sdkdriver
 bin/sdkdriver:
-	$(GOVARS) $(GO) build -trimpath -o $@ ./tools/sdkdriver
+	$(GOVARS) $(GO) build -trimpath -o $@ ./tools/dev/sdkdriver
 
 python: deps build bin/columnreader bin/sdkdriver ## Lint and test the Python SDK, and build its wheel in .cache/python
-	@tools/python.sh .cache/python
+	@tools/dev/python.sh .cache/python
 
 openapi: deps build ## Lint the OpenAPI documents, and call a node through a generated TypeScript client
-	@tools/openapi/run.sh .cache/openapi
+	@tools/dev/openapi/run.sh .cache/openapi
 
 # Seed of the fault schedule (0 picks a random one) and run time.
 SEED    ?= 0
@@ -158,7 +158,7 @@ e2e: deps ## Test the quick start and the console in a browser, and save screens
 	@tools/package/deps.sh chromium curl jq /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx} \
 		/usr/lib/python3/dist-packages/wheel:python3-wheel /usr/share/python-wheels:python3-venv
 	$(TEST) -count=1 -tags e2e ./appliance/test/doctest
-	@tools/axe.sh .cache/axe
+	@tools/dev/axe.sh .cache/axe
 	$(if $(PICTURES),@mkdir -p '$(PICTURES)')
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e ./appliance/test/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
 
@@ -173,14 +173,14 @@ WITHSERVERS = TEST_SERVERS='$(SERVERS)' PATH="$(SERVERS)/usr/sbin:$(SERVERS)/usr
 	LD_LIBRARY_PATH="$(SERVERS)/usr/lib/$$(gcc -print-multiarch)"
 
 enterprise: deps ## Test against third-party load balancers and directory servers, which it downloads; needs root
-	@tools/unpack.sh '$(SERVERS)' haproxy nginx libnginx-mod-stream slapd
+	@tools/dev/unpack.sh '$(SERVERS)' haproxy nginx libnginx-mod-stream slapd
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise ./appliance/test/proxytest
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise ./api/server/signin/ldap
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise -run '^TestLDAP' ./appliance/test/systemtest
 
 samba: ## Test Active Directory login against a Samba domain controller, which it downloads; needs root, not run in CI
 	@tools/package/deps.sh ip:iproute2
-	@tools/unpack.sh '$(SERVERS)-samba' samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
+	@tools/dev/unpack.sh '$(SERVERS)-samba' samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
 	TEST_SERVERS='$(SERVERS)-samba' $(TEST) -count=1 -v -tags samba -run '^TestSamba$$' ./api/server/signin/ldap
 
 kubernetes:
@@ -199,7 +199,7 @@ clients-kms: deps kubernetes ## Test the KMS plugin with kube-apiserver, which i
 	$(KUBERNETESTEST) -run '^TestKMSPlugin$$' ./appliance/test/systemtest
 
 CLIENTS    := $(CURDIR)/.cache/clients
-CLIENTTEST := $(GO) -C tools/clients test -trimpath -count=1 -v -timeout $(TESTTIMEOUT)
+CLIENTTEST := $(GO) -C tools/dev/clients test -trimpath -count=1 -v -timeout $(TESTTIMEOUT)
 KMIPTEST   := $(INMEMORY) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags clients ./appliance/test/systemtest
 
 clients-short: deps build ## Test the Vault-compatible API with hvac and third-party Go libraries, and KMIP with PyKMIP
@@ -216,8 +216,8 @@ clients-kmip: deps ## Test KMIP with PyKMIP and libmongocrypt, which it installs
 client-programs:
 	@tools/package/deps.sh curl jq npm openssl ansible-playbook:ansible \
 		/usr/lib/python3/dist-packages/{castellan:python3-castellan,hvac:python3-hvac,kmip:python3-pykmip}
-	@tools/unpack.sh '$(SERVERS)' mariadb-server-core mariadb-client-core mariadb-plugin-hashicorp-key-management
-	@tools/unpack.sh '$(SERVERS)-ceph' radosgw ceph-mon ceph-osd
+	@tools/dev/unpack.sh '$(SERVERS)' mariadb-server-core mariadb-client-core mariadb-plugin-hashicorp-key-management
+	@tools/dev/unpack.sh '$(SERVERS)-ceph' radosgw ceph-mon ceph-osd
 	micromamba create --quiet --yes --prefix '$(CLIENTS)/conda' --override-channels --channel conda-forge \
 		vault=2.0.1 cosign=3.0.4 opentofu=1.11.5 terraform-provider-vault=5.9.0 nodejs=22
 	npm install --silent --ignore-scripts --prefix '$(CLIENTS)' node-vault@0.12.0 @litehex/node-vault@1.1.4
@@ -226,7 +226,7 @@ WITHCLIENTS = export PATH="$(CLIENTS)/conda/bin:$$PATH" NODE_PATH='$(CLIENTS)/no
 
 clients-installed: deb build client-programs ## Run the Vault clients and PyKMIP against the installed package; needs root and micromamba
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps
-	$(GO) -C tools/clients test -trimpath -c -o '$(abspath bin)/clients.test' .
+	$(GO) -C tools/dev/clients test -trimpath -c -o '$(abspath bin)/clients.test' .
 	$(WITHCLIENTS) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e,clients -run '^TestThirdPartyClients$$' \
 		./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
 
@@ -235,10 +235,10 @@ clients: deps build client-programs clients-vault clients-kmip clients-kms clien
 
 lint: ## Lint all Go modules and shell scripts
 	@tools/package/deps.sh shellcheck
-	@$(GOVARS) tools/lint.sh --timeout $(LINTTIMEOUT)
+	@$(GOVARS) tools/dev/lint.sh --timeout $(LINTTIMEOUT)
 
 fmt: ## Format all Go files
-	$(GOVARS) $(GO) run -trimpath -modfile=tools/lint/go.mod github.com/golangci/golangci-lint/v2/cmd/golangci-lint fmt
+	$(GOVARS) $(GO) run -trimpath -modfile=tools/dev/lint/go.mod github.com/golangci/golangci-lint/v2/cmd/golangci-lint fmt
 
 generate: deps ## Regenerate the API types, the clients and the manual's reference tables
 	$(GO) generate ./api/wire
@@ -248,24 +248,24 @@ generate: deps ## Regenerate the API types, the clients and the manual's referen
 	$(TEST) -count=1 ./appliance/metrics -args -update
 
 vectors: deps ## Run the published test vectors and print a summary
-	@$(GO) run -trimpath ./tools/vectors ./engine/... ./hsm/...
+	@$(GO) run -trimpath ./tools/dev/vectors ./engine/... ./hsm/...
 
 # Data size for bigfile and longlog.
 BYTES ?= 5368709120
 
 bigfile: deps build ## Encrypt and decrypt BYTES (5 GiB) within 200 MiB of memory
-	@tools/bigfile.sh .cache/bigfile 127.0.0.1:18543 $(BYTES)
+	@tools/dev/bigfile.sh .cache/bigfile 127.0.0.1:18543 $(BYTES)
 
 longlog: deps ## Write BYTES (5 GiB) of audit log to a 128 MiB disk and verify it; needs root
 	$(TEST) -count=1 -v -timeout 0 ./appliance/test/systemtest -args -longlog -log $(BYTES)
 
 bin/bench: deps build
-	$(TEST) -c -o bin/bench ./tools/bench
+	$(TEST) -c -o bin/bench ./tools/dev/bench
 	mkdir -p .cache # not /tmp, which may be in memory and would hide the cost of fsync
 
 # The comparison with the targets runs last, because it is the summary and can fail.
 bench: bin/bench ## Benchmark against a bare Go server, write bench.txt and fail on a large regression
-	tools/benchmarks.sh node
+	tools/dev/benchmarks.sh node
 	bin/bench --dir .cache --out bench.txt $(BENCHFLAGS)
 
 bench-short: bin/bench ## Smoke-test the benchmark
@@ -281,24 +281,24 @@ bench-scale: bin/bench ## Measure large states, beside the Vault binary VAULT if
 	bin/bench --dir .cache --only scale --scale '$(SCALE)' --vault '$(VAULT)' --slice 1s $(BENCHFLAGS)
 
 bench-cluster: deps netdeps ## Measure failover time, revocation latency, and follower and standby overhead; needs root
-	tools/benchmarks.sh cluster
+	tools/dev/benchmarks.sh cluster
 
 ROWS ?= 100000
 
 bench-columns: deps build bin/columnreader ## Benchmark encrypted columns on PostgreSQL with ROWS (100000) rows
-	@tools/python.sh .cache/python -s --rows $(ROWS) tests/test_column_migration.py::test_acceptance tests/bench_columns.py
+	@tools/dev/python.sh .cache/python -s --rows $(ROWS) tests/test_column_migration.py::test_acceptance tests/bench_columns.py
 
 bench-hsm: deps ## Measure startup, TLS handshakes and signing with an HSM that takes 20 ms per call
-	tools/benchmarks.sh hsm
+	tools/dev/benchmarks.sh hsm
 
 # Duration of each abuse scenario.
 SECONDS ?= 60
 
 abuse: deps build ## Overload a node from one address and measure the service to other clients
-	$(GO) run ./tools/abuse --daemon bin/cryptoserved --dir .cache --seconds $(SECONDS)
+	$(GO) run ./tools/dev/abuse --daemon bin/cryptoserved --dir .cache --seconds $(SECONDS)
 
 fuzz: deps ## Run every fuzz target for FUZZTIME (10s)
-	@tools/fuzz.sh $(FUZZTIME)
+	@tools/dev/fuzz.sh $(FUZZTIME)
 
 clean: ## Remove build output; keeps .dev and .signing
 	rm -rf bin dist .cache bench.txt

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestLegalHoldOutlastsRetention checks that audit records under a legal hold are kept past the retention period and

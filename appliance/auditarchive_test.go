@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/audit/archive"
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/auditquery"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // expectDamageStopsRetention truncates the oldest archive file, which must overlap span, and restores it afterward.

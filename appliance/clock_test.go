@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // A wrong clock shows in the status on every start, including the first one without guard state, until it is corrected.

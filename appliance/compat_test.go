@@ -22,7 +22,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
-	"cryptoserve/tools/compat"
+	"cryptoserve/tools/dev/compat"
 )
 
 // TestCompatReleasedNodesOpen starts a node on the data directory of each released version and checks its responses to

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/tools/compat"
+	"cryptoserve/tools/dev/compat"
 )
 
 // emptyTables gives the reason for each table that has no record in the data of the newest release. The only valid
@@ -59,7 +59,7 @@ func TestCompatDataCoversEveryTable(t *testing.T) {
 	for _, table := range report.Tables {
 		switch _, excepted := emptyTables[table.Name]; {
 		case table.Records == 0 && !excepted:
-			t.Errorf("table %s has no record in %s; extend the recorder in tools/compat, or explain it in emptyTables", table.Name, newest)
+			t.Errorf("table %s has no record in %s; extend the recorder in tools/dev/compat, or explain it in emptyTables", table.Name, newest)
 		case table.Records > 0 && excepted:
 			t.Errorf("table %s has records in %s; remove it from emptyTables", table.Name, newest)
 		}

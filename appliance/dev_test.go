@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestDevConfigOfALaterStart checks that a restart uses the configuration file written during initial setup, and that

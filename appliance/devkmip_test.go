@@ -16,7 +16,7 @@ import (
 	"github.com/ovh/kmip-go/ttlv"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestDevKMIP checks that the files of 'dev --kmip' work, survive a restart, and are replaced if they are lost.

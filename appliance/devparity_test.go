@@ -12,7 +12,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/setup"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // differingFields returns the paths of the exported fields in which two values differ.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInvariantsAreDocumented checks that docs/security/assurance.md lists exactly the invariant tests in the source,

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInvariant03ForceNew checks that forcing a new cluster writes an audit record before any change and another with

@@ -16,7 +16,7 @@ import (
 
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/client"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // The CLI and the console support every API operation except those listed here, each with a reason.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestGoProgramsFindTheSDK follows the installation steps in docs/develop/go-sdk.md against a local Git repository and

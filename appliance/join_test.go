@@ -12,7 +12,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestJoinedButDidNotOpen covers a node that joined a cluster but then failed to start. Repeating the join command must

@@ -23,7 +23,7 @@ import (
 	"cryptoserve/appliance/finding"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestEveryLiveKeyHasOneComponent(t *testing.T) {

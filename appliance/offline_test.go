@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestWriteAuthority checks that the CA certificate can be exported on the node's host, and that an expired certificate

@@ -146,7 +146,7 @@ func TestPackageBuildKeepsExistingFiles(t *testing.T) {
 
 func TestBigfileKeepsExistingFiles(t *testing.T) {
 	dir, checkUnchanged := populated(t, map[string]string{"notes": "a", "node/ca.pem": "b", "plain": "c"})
-	if out, err := exec.Command("../tools/bigfile.sh", dir, "not an address").CombinedOutput(); err == nil {
+	if out, err := exec.Command("../tools/dev/bigfile.sh", dir, "not an address").CombinedOutput(); err == nil {
 		t.Fatalf("the script accepted an invalid address:\n%s", out)
 	}
 	checkUnchanged()

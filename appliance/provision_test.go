@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // An unconfirmed setup leaves its keys in the operator's HSM. A retry on the same node must reuse those keys, and setup

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/softhsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // backUpAndClose returns the file of a new backup of n, and stops n.

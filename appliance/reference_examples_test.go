@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // example is a worked example from the manual. It is a fenced block whose first line gives the kind, which selects how

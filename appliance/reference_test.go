@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestRestoreCreatesNewCluster checks that restoring a backup with the original HSM creates a new cluster with the

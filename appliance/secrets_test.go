@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInvariant02NoFileHoldsAKey encrypts data on a node, takes a snapshot, derives the keys that the node used, and

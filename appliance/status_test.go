@@ -14,7 +14,7 @@ import (
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestEveryReasonCodeIsRegistered checks that every status reason and notice code in the source is listed in

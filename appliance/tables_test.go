@@ -16,7 +16,7 @@ import (
 
 	"cryptoserve/appliance/metrics"
 	"cryptoserve/hsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // The tests in this file compare tables in the manual, such as derivation labels, login failure causes and HSM

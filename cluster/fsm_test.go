@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestEpochIsNeverAheadOfTheView reads the epoch and then the view, as the engine does, while entries are applied. The

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // withKeysOnDisk returns a node whose imported keys are offloaded to disk, and a backup taken before the import.

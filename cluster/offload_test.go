@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // importedKeys is the number of keys that importMany imports. They take 2.4 MB, or 37 snapshot frames.

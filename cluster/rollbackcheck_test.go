@@ -16,7 +16,7 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // crash stops a node abruptly, as a power failure would.

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInvariant04DemotedNode demotes a partitioned voter, which therefore keeps serving until its lease expires.

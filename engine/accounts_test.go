@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestUserManagementPermissions checks, for each pair of roles, that a caller cannot manage a user who has a role that

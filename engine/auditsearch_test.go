@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // fakeAuditLogs fakes the nodes' audit logs with a search function that the test supplies.

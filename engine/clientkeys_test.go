@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // newClientKeySpec returns the same client key for the same number.

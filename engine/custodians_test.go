@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // deriveOnly simulates an HSM that cannot wrap keys.

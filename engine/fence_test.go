@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // fencedStore wraps the real store to simulate a node in a multi-node cluster, with expiring leases and possibly stale

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func (w *fixture) inventory(c *usecase.Call, after string) (cursors []string, list []inventory.Key) {

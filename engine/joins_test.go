@@ -21,7 +21,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // fakeKeyTransfer hands out keys as a token does: wrapped with RSA-OAEP for the joiner. The transfer between real tokens is tested where they

@@ -18,8 +18,8 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // importKey imports a key as a caller would, and returns the error.

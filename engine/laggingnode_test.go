@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // frozenStore simulates a lagging node. It has a lease but serves a frozen state until the next barrier.

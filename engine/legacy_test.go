@@ -25,7 +25,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // upstreamSample is the upstream CryptoServe deployment in testdata/original.json.

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInvariant06WhatWasEncryptedStaysReadable applies random key lifecycle operations. After each one, every frame

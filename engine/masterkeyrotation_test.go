@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // fakeHSM is a fleet.MasterKeyStore that holds check values only.

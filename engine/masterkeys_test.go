@@ -27,7 +27,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // hsmMasterKeys implements fleet.MasterKeyStore on the real HSM. Key transfer between HSMs is faked.

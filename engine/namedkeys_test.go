@@ -20,8 +20,8 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 func keyName(name algs.Name, p keys.Protection) string {

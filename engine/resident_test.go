@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/usecase"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // residentCluster is two engines that share a replicated state and a simulated Luna HSM.

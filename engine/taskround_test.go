@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // newDailyKeys creates contexts that are rotated daily, named daily-000 and so on.

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/format/transit"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var (

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // knownVersion is a transit key version whose material a test knows.

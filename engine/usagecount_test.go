@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // committedUsage returns a version's usage from the replicated state, with the identifying fields cleared.

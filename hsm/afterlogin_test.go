@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestAfterLogin checks that the AfterLogin hook runs when the token is opened and again on recovery.

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/hsm/internal/subprocess"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestChangePIN checks that ChangePIN sets the new PIN, and that a failure matches ErrPINKept only if the PIN is

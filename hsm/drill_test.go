@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestDrill(t *testing.T) {

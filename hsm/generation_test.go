@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/internal/p11/p11test"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // expandWith returns 32 bytes derived from the master key of a generation.

@@ -11,7 +11,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/hsm/internal/p11/p11test"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // Each PKCS#11 call is made to fail with each class of error during every operation. Neither the log nor any error may

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // editedModule changes the results of C_GetTokenInfo and C_Login.

@@ -19,10 +19,10 @@ import (
 	"time"
 	"unsafe"
 
-	"cryptoserve/tools/testenv"
-
 	"github.com/miekg/pkcs11"
 	"golang.org/x/sys/unix"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // maskedKey represents a key as two XOR shares, so that the key itself is never in this process's memory.

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/internal/p11/p11test"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // custodianCopy returns a recovery key and one generation wrapped under it. All three keys have the given value.

@@ -22,7 +22,7 @@ import (
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/hsm/internal/subprocess"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // lostModule is the error returned by a call when the helper process has exited.

@@ -14,7 +14,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11/p11test"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // Clusters store the key check values of wrapping keys, so the value must be stable whether or not the HSM can import

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestProvisionRefusesExistingLabels(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11/p11test"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // openJoiner opens a token that is prepared to receive the cluster keys.

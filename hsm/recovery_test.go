@@ -17,7 +17,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11/p11test"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestInvariant05TokenDirectoryGoesAndComesBack(t *testing.T) {

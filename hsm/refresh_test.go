@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/internal/p11"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // cachingModule hides objects until the next C_Initialize, like a module that caches the token's content.

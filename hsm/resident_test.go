@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/internal/p11"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // residentFixture is a provisioned derive-only HSM.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // TestRewrap rewraps the keys of a transfer under a different RSA key and OAEP hash.

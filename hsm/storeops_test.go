@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestStoreOAEP uses a key that OpenSC's pkcs11-tool generated. It decrypts with SHA-1, the only OAEP hash that

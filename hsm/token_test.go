@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestProvisionThenLoad(t *testing.T) {

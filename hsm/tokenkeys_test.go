@@ -26,7 +26,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // tokenKey is a key returned by GenerateKey.

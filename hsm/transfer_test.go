@@ -31,8 +31,8 @@ import (
 	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/softhsm"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // childVariable is the environment variable that makes the test binary run one of the functions in children instead of

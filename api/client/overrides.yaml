@@ -1,4 +1,4 @@
-# Where the methods in methods_gen.go depart from the defaults of tools/apigen. Keys are operation IDs.
+# Where the methods in methods_gen.go depart from the defaults of tools/dev/apigen. Keys are operation IDs.
 #
 # By default an operation becomes one method, named after its ID without a leading "list" or "read". It takes the path
 # parameter and the request body, and returns the response: only an error if that is empty, and a Changed if status 202

@@ -17,7 +17,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/audit"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func (t *tenant) RecordDigest(_ context.Context, digest [sha256.Size]byte) (string, error) {

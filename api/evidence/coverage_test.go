@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // rehash updates the manifest's digests, as anyone who handles an export can.

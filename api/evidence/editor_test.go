@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // draft is an export in memory, which an editor without keys modifies.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func (a *fakeAppliance) export(t testing.TB, e Export) string {

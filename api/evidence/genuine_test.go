@@ -34,7 +34,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestGenuineExportsAreNeverTampered takes clusters through random joins, removals, switchovers, restores and outages.

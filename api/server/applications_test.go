@@ -26,7 +26,7 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 const (

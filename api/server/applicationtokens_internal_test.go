@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/iam"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // opensslCSR was generated from an Ed25519 key by OpenSSL 3.0: openssl req -new -key key.pem -subj

@@ -9,7 +9,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestBatch sends items of all kinds: with and without a reference, empty, with associated data, and one that fails.

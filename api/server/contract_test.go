@@ -14,7 +14,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"cryptoserve/api/server"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // The tests in this file keep the OpenAPI documents usable with third-party tools. `make openapi` runs those tools.

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/credential"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // This file has the matrix of credential kinds and ways to revoke them. Each cell presents a real credential before and

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestServiceIndicator runs indicator_test.go against the module version of a release. It shares the compiled packages

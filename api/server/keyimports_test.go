@@ -22,7 +22,7 @@ import (
 	"cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // operation shows how to call an operation of the OpenAPI document successfully, starting from the seed.

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestPlanHeader checks that a write with an outdated plan is rejected without effect and returns the current plan.

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/engine"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // paddedEncrypt returns a valid encrypt body padded to size bytes.

@@ -28,7 +28,7 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // restrictedContext has an algorithm that FIPS mode rejects.

@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // paddingRecords exceeds the number of records that any operation visits without a scan.

@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"cryptoserve/api/client"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // forBrowsers lists the browser-only operations, which the SDKs omit.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/sdk"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestSDKBatchWithStreams checks that streams keep their positions in a batch, and that a damaged one fails alone.

@@ -5,4 +5,4 @@
 // methods of package client. After changing either document, run 'go generate ./api/wire'.
 package wire
 
-//go:generate go run cryptoserve/tools/apigen ..
+//go:generate go run cryptoserve/tools/dev/apigen ..

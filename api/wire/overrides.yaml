@@ -1,4 +1,4 @@
-# Where the types in types_gen.go depart from the defaults of tools/apigen. The released Go API predates the generator
+# Where the types in types_gen.go depart from the defaults of tools/dev/apigen. The released Go API predates the generator
 # and must not change; a new schema normally needs no entry.
 #
 # By default a schema with properties becomes a struct of the same name, with its fields in document order. An optional

@@ -11,7 +11,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"cryptoserve/appliance/finding"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // newPapers runs a key ceremony and returns its directory and the text of each share sheet.

@@ -34,8 +34,8 @@ import (
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
-
 	"github.com/anishathalye/porcupine"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // simDuration is how long each cluster is simulated for.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
-
 	"github.com/anishathalye/porcupine"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // model is a step-by-step model of a Raft cluster of three or five nodes that stores a few values. Between steps, a

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var orchardGrant = []entity.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true}}

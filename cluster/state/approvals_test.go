@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // vote returns a user's approval of the request in statetest.FullTenant. In that request, user 1 of ten-a asks to

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
-
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // logFixture is a log directory and the expected contents of its entries.

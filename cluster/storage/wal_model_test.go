@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
-
 	"github.com/hashicorp/raft"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // modelStore compares a store's log with an in-memory list after each step, and after simulated crashes before and

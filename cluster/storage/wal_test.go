@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"testing"
 
-	"cryptoserve/tools/testenv"
-
 	"github.com/hashicorp/raft"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // crashImage is the directory of a crashed node and the entries that were durable.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestSilence(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestClientsRefused checks that both member protocols reject every invalid client certificate and accept the valid one.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // After a failed write or sync, the log rejects all appends and touches no files until it is reopened.

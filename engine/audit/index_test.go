@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // variedRecord returns record n of a log in which every searchable field has several values, some of them rare.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var lifeBytes = flag.Int64("life", 64<<20, "how many bytes of records TestLogOutlivesItsDisk writes")

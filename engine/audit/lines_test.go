@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // linesOf returns all pages of Log.Lines for a query.

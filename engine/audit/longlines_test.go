@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // countingReader counts what is read from it.

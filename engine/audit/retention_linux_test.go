@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // Packing and removing leave the processor to the service: a hundredth of one. Only rests take time here, so that a busy machine

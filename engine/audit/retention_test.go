@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/clock"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // testStart is the time of the first record in these tests. A record follows each hour.

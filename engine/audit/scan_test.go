@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // builtLog is a hand-built segment of node-1, so that tests know which records shared a sync.

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // searchFixture writes a log of several segments, some compressed, and returns its directory. Record n is from hour n.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // A tamper is one way to change a log of four segments.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/sys/atomicfile"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var _ Target = (*Directory)(nil)

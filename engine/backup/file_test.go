@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func testKey(fill byte) sensitive.Bytes { return sensitive.New(bytes.Repeat([]byte{fill}, 32)) }

@@ -25,7 +25,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var _ Target = (*S3)(nil)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 type ceremony struct {

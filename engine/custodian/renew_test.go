@@ -11,8 +11,8 @@ import (
 
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // A migrated cluster has a first generation with wrapping keys and a later one without. Rewrap keeps all of these keys,

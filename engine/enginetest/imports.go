@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // HostImportID is the ID of the import that HostImport returns.

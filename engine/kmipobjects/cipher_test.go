@@ -23,8 +23,8 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 var plaintext = []byte("thirteen byte")

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 var uuid = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)

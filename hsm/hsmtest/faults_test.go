@@ -20,7 +20,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // faultyHSM is a token used to inject a fault into each PKCS#11 call in turn.

@@ -25,7 +25,7 @@ import (
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // keySelection selects the algorithms that a suite tests.

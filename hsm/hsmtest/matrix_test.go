@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/hsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var update = flag.Bool("update", false, "rewrite the support matrix in the manual")

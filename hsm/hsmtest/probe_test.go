@@ -9,7 +9,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/hsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func probe(t *testing.T, c hsm.Config) (report hsm.Report, text string) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cryptoserve/hsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestSoftHSM(t *testing.T) {

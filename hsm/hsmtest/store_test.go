@@ -25,7 +25,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // openStore opens the token of c as a store. It uses c.PIN unless readPIN is set.

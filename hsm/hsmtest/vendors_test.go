@@ -9,7 +9,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/hsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func vendorNamed(name string) Vendor {

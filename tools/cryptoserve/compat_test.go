@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/client"
-	"cryptoserve/tools/compat"
+	"cryptoserve/tools/dev/compat"
 )
 
 // TestCompatCommandLine requires every command, flag and exit code of the released CLIs.

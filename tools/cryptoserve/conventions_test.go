@@ -16,7 +16,7 @@ import (
 	"cryptoserve/appliance/cmd/cmdtest"
 	"cryptoserve/appliance/cmd/cmdutil"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestFlagAndArgumentRules(t *testing.T) {

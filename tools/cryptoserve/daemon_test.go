@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/appliance/test/programs"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestDaemon runs the sessions of testdata/daemon against a real node with a SoftHSM2 token.

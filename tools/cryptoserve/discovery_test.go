@@ -18,7 +18,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestSavedLoginFollowsTheCluster logs in to a node and loses it. The service name is down throughout.

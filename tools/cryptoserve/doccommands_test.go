@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/test/doctest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestDocumentedCommandsExist(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/crypto/keywrap"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 const goodToken = "eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJkZW1vIn0.Z29vZA"

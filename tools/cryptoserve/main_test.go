@@ -17,7 +17,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestMain(m *testing.M) {

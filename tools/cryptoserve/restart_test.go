@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // restartingCluster is a fake cluster of a leader, a follower and a standby.

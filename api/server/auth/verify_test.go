@@ -16,7 +16,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestVerifyGoodToken(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/ovh/kmip-go/ttlv"
 
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestOASIS runs the mandatory test cases of the profiles Symmetric Key Lifecycle (SKLC), Symmetric Key Foundry for

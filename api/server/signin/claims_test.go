@@ -8,7 +8,7 @@ import (
 	"cryptoserve/api/server/signin"
 	"cryptoserve/api/server/signin/signintest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestGroupsWhereProvidersPutThem covers groups given as a list, under a nested path, as object keys, or outside the

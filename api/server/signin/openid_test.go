@@ -14,8 +14,8 @@ import (
 	"cryptoserve/api/server/signin"
 	"cryptoserve/api/server/signin/signintest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // TestSignIn runs the full flow through a browser with each ID token signature algorithm.

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/server/signin/signintest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestAuthorizationRequest checks the parameters of the redirect to the provider.

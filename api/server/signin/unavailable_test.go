@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/api/server/signin"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func wantUnavailable(t *testing.T, err error, cause fault.Cause) {

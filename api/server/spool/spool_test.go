@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // fakeQuota limits the size of a queue.

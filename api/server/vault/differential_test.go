@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/vault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance"
-	"cryptoserve/tools/compat"
+	"cryptoserve/tools/dev/compat"
 )
 
 // TestCompatCommandLine checks that every command, flag and exit code of the released versions still exists.

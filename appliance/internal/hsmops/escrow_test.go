@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // After a restart, the unfinished identity file may come from a snapshot of a host whose setup was confirmed later.

@@ -18,8 +18,8 @@ import (
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // To wrap a node's keys for another HSM, the security officer must log in while user sessions are open.

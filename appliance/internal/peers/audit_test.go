@@ -21,7 +21,7 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/audit"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestSearchResultFitsIntoAMessage checks that a node can respond to a peer's audit search even if its log has many

@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster/transport"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // shiftClock offsets the appliance clock for the rest of the test.

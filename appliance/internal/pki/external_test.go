@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/sys/certfile"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // issueExternal returns a PEM certificate for key, issued by an external CA.

@@ -21,7 +21,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 func init() { generateRSAKey = func() (crypto.Signer, error) { return testkeys.RSA(2048, 0), nil } }

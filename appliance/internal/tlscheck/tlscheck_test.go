@@ -17,7 +17,7 @@ import (
 
 	ber "github.com/go-asn1-ber/asn1-ber"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // issue returns a loopback certificate from a CA with a key on the given curve, and that CA as a pool and in PEM.

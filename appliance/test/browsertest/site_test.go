@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	axeFile  = flag.String("axe", "", "the file axe.min.js, which finds what people with disabilities stumble over; from tools/axe.sh")
+	axeFile  = flag.String("axe", "", "the file axe.min.js, which finds what people with disabilities stumble over; from tools/dev/axe.sh")
 	pictures = flag.String("pictures", "", "a folder for the pictures of all pages")
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestBudgetOverTheCluster exhausts an application's decryption budget on one node and checks that another node soon

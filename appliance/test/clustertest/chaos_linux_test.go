@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
-
 	"github.com/anishathalye/porcupine"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // runBriefChaos injects each listed fault about once within a few seconds.

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
-
 	"github.com/anishathalye/porcupine"
 	"pgregory.net/rapid"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 const checkTimeout = 10 * time.Second

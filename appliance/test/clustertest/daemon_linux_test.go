@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
-
 	"github.com/anishathalye/porcupine"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // daemonCluster is a Cluster that consists of a single real node.

@@ -29,7 +29,7 @@ import (
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInvariant01JoinShowsNoMasterKey creates a cluster on an HSM with known keys and joins two nodes to it. It

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
-
 	"golang.org/x/sys/unix"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // Network is an isolated Ethernet that consists of a bridge and one network namespace per host. The test has its own

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // startEchoServers starts a toy server on each host of the network.

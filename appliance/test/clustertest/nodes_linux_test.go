@@ -16,7 +16,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // realCluster is a cluster of three daemons, each with its own HSM, disk and network namespace, joined through the

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // startToy starts a toy server in the test's own network namespace.

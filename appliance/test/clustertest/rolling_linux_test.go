@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/compat"
+	"cryptoserve/tools/dev/compat"
 )
 
 // rollingChange is a cluster whose nodes are upgraded or rolled back one at a time.

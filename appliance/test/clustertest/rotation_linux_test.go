@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestMasterKeyRotatesUnderLoad rotates the master key of a three-node cluster and the key of every context under load,

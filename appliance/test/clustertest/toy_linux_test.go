@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestMain runs the test binary as a toy node if its first argument is "toy".

@@ -14,7 +14,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/tools/compat"
+	"cryptoserve/tools/dev/compat"
 )
 
 // TestCompatRollingUpgrade upgrades three nodes of each release one at a time under load, rolls one back, finalizes the

@@ -17,7 +17,7 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 	"github.com/ovh/kmip-go/ttlv"
 
-	"cryptoserve/tools/compat"
+	"cryptoserve/tools/dev/compat"
 )
 
 // adapterClients are a client of the Vault-compatible API and a KMIP client, with credentials from the release. In each

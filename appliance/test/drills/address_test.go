@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/test/programs"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestAddressChangeWhilePeerIsDown starts one of two surviving nodes at a new address, and then starts the other, which

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"cryptoserve/softhsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // drill is a disaster recovery scenario. It starts with a populated three-node site and ends when the site serves again.

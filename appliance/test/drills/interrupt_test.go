@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInterruptedRunbooks simulates a power failure at each step of the long-running runbook commands, and then repeats

@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // newHSMFunc returns an initialized, empty HSM that cannot wrap keys.

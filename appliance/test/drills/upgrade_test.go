@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/record/command"
-	"cryptoserve/tools/compat"
+	"cryptoserve/tools/dev/compat"
 )
 
 // buildPreviousRelease builds the daemon of the previous release.

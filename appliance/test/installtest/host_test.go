@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var packages = flag.String("packages", "", "the folder of the packages and their apt repository, from make deb")

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestThirdPartyClients runs the tests of tools/clients, and PyKMIP, against an installed node. The clients run outside the
+// TestThirdPartyClients runs the tests of tools/dev/clients, and PyKMIP, against an installed node. The clients run outside the
 // container, in its network namespace. `make clients-installed` installs them.
 func TestThirdPartyClients(t *testing.T) {
 	m := newLab(t).start("n1", "10.78.0.1")
@@ -45,5 +45,5 @@ cryptoserve secret store create secret`)
 	outside(`/usr/bin/python3 "$ROOT/appliance/test/systemtest/testdata/pykmip_calls.py" lifecycle`)
 
 	// The recovery test starts its own nodes.
-	outside(`cd "$ROOT/tools/clients"; clients.test -test.v -test.skip Recovery -installed -programs "$ROOT/bin"`)
+	outside(`cd "$ROOT/tools/dev/clients"; clients.test -test.v -test.skip Recovery -installed -programs "$ROOT/bin"`)
 }

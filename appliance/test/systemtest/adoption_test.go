@@ -14,7 +14,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const adoptionsPath = "/api/v1/key-adoptions"

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestAuditSearch finds an audit record by the receipt in the response, and checks that each tenant sees only its own

@@ -21,7 +21,7 @@ import (
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // walker is a caller that exercises every route.

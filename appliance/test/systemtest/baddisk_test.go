@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestFirstRunOnABadDisk runs initial setup on a disk that is full, is read-only, or has a directory owned by another

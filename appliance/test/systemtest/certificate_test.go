@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // testCA is an external CA with a root and an issuing intermediate.

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestThreeNodeCluster is the cluster smoke test of the short tier: three daemons on loopback, each with its own HSM,

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // run runs cryptoserved until it exits and returns its output and exit code.

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // browser is a console client without JavaScript.

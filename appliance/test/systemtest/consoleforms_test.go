@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestConsoleForms covers what the browser test of the everyday tasks does not: rejections, and the absence of JavaScript.

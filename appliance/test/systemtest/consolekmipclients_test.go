@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var downloadLinks = regexp.MustCompile(`href="data:application/octet-stream;base64,([^"]+)" download="([^"]+)"`)

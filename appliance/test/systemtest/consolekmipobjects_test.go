@@ -15,7 +15,7 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 	"github.com/ovh/kmip-go/ttlv"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestConsoleKMIPObjects unlocks, destroys and recovers a key whose name needs escaping, and checks the effect on its client.

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestConsoleObjectPages compares what the pages of objects state with what applications can do and did.

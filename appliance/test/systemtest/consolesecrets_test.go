@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestConsoleSecrets manages a secret whose path needs escaping, using only the links on the pages.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/console"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestConsoleFormsWithoutTarget(t *testing.T) {

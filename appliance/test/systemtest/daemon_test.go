@@ -25,7 +25,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // binary is the path of the daemon, which is built once for all tests.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestDev covers a new user's first steps: start, encrypt, decrypt, refresh, rotate and restart. It is the end-to-end

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestDoctor runs the doctor command while the node is running and after it has stopped.

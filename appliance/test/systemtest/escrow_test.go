@@ -16,7 +16,7 @@ import (
 	"cryptoserve/appliance/test/programs"
 	"cryptoserve/engine/backup"
 	"cryptoserve/hsm/hsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // newVendorHost returns a host with its own simulated HSM. All daemons that the test starts afterward use that HSM.

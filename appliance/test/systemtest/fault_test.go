@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestHSMUnavailable removes the SoftHSM2 token directory while the daemon is running, and then restores it.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // acceptsX25519 reports whether the node completes a handshake that Go's FIPS mode forbids.

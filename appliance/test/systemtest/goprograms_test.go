@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/sdk"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // localCluster is a three-node cluster run by tools/cluster.sh, with the home directory of a developer who is logged in

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/sdk"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // hintReader follows hints in a shell. A developer is logged in.

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm/softhsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // writeTokenConfig writes a configuration file that specifies only the PKCS#11 token. It also sets SOFTHSM2_CONF for

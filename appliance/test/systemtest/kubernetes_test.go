@@ -26,7 +26,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/sdk"
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // kubernetes is a kube-apiserver on loopback that issues service account tokens with its own URL as the issuer.

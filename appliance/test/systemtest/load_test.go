@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // acknowledged is a successful encryption: its plaintext, ciphertext and request ID.

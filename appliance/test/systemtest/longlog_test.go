@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var logBytes = flag.Int64("log", 48<<20, "how many bytes of audit log TestNodeOutlivesItsAuditDisk writes")

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const masterKeysPath = "/api/v1/cluster/master-keys"

@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/metrics"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // metricsURL returns the URL of the node's metrics endpoint.
@@ -116,7 +116,7 @@ func TestMetrics(t *testing.T) {
 	if t.Failed() {
 		t.Log(text)
 	}
-	testenv.Require(t, testenv.HasPrograms("promtool")) // tools/promtool.sh installs it
+	testenv.Require(t, testenv.HasPrograms("promtool")) // tools/dev/promtool.sh installs it
 	check := exec.Command("promtool", "check", "metrics")
 	check.Stdin = strings.NewReader(text)
 	if out, err := check.CombinedOutput(); err != nil {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // codeBlocks returns the blocks of code in a section of a page in docs, each a list of lines.

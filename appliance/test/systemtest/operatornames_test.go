@@ -16,7 +16,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestOperatorSeesNoTenantNames gives everything in two tenants a recognizable name, and looks for those names in every

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestChangePIN changes the PIN of a node's PKCS#11 token and simulates a power failure between each pair of steps.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestReload checks that a configuration reload is applied completely or not at all.

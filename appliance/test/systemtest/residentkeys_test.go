@@ -14,7 +14,7 @@ import (
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // joinWithHSM joins a node whose HSM already holds the master key, and starts it.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestSeal seals a node whose PIN is in a file, and checks that it stays sealed across a restart until an operator

@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const clusterSettingsPath = "/api/v1/cluster/settings"

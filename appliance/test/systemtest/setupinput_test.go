@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInvalidSetupInput gives an invalid value for each setup answer in turn. Each error must name the answer and the

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"cryptoserve/api/client"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func (f *freshHost) read(path string) string {

@@ -19,7 +19,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // installer is a browser without JavaScript that runs initial setup. It trusts the certificates that it was given.

@@ -14,7 +14,7 @@ import (
 
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestSilentNode freezes one of three nodes, and then requests every read route and console page from another.

@@ -21,7 +21,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/audit"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestAuditSinks forwards the audit log to an HTTPS collector, a file, and a collector that never responds.

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/hsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // newSlowNode sets up a node on a derive-only HSM that takes 20 ms per call and holds keys of another application. It

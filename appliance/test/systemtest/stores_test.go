@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/hsm/hsmtest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // storeHelpers counts the daemon's key store helper processes.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/test/programs"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // tourTimeout is far above what the tour takes.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/release"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestUpgrade replaces the binary of a running node. The node must reject incompatible binaries and keep serving.

@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const (

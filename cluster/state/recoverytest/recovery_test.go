@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var (

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // proportionalCommands lists the commands that may visit all of a tenant's records, with the reason.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func app(name string) *Caller { return &Caller{Subject: name, Creator: "maker of " + name} }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // bombs are rules that would use excessive time or memory. Each must be rejected at compile time.

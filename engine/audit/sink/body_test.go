@@ -20,7 +20,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestBodies(t *testing.T) {

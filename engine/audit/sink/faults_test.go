@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // taken counts the records that a test collector has received.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestCollectorRefusesForAWhile uses a collector that rejects large batches and has a temporary outage. All records

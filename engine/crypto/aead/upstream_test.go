@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/xts"
 	"pgregory.net/rapid"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // originalKeys lists the constructions with the lengths of key that each takes.

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // vector is one case of AEAD or of a cipher mode, as Wycheproof writes it and as our files of RFC and SP vectors do.

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // raw is the agreement whose keys an ECIES algorithm has: it stands for a token that holds the private key.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const fipsChild = "CRYPTOSERVE_KEM_FIPS_CHILD"

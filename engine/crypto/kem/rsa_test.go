@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // TestRSAKeysMustFit offers each size of key to each algorithm, and keys whose parts are wrong.

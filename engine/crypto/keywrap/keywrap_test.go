@@ -20,8 +20,8 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 var testKey = sync.OnceValue(func() *rsa.PrivateKey { return testkeys.RSA(minBits, 0) })

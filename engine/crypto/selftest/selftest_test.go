@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/crypto/signature"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var update = flag.Bool("update", false, "add the answers of algorithms that have none; existing ones never change")

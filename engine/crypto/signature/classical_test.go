@@ -16,7 +16,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 // TestEd25519SmallOrderIsRefused shows why: a signature that nobody's key made verifies under such a key.

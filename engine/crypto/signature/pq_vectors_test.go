@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var mldsaNames = map[string]algs.Name{"44": algs.MLDSA44, "65": algs.MLDSA65, "87": algs.MLDSA87}

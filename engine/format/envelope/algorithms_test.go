@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/crypto/aead"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func randomBytes(n int) []byte {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // entries returns every way to decrypt a whole stream.

@@ -11,10 +11,10 @@ import (
 	"os"
 	"testing"
 
-	"cryptoserve/engine/crypto/vectortest"
-
-	"cryptoserve/tools/testenv"
 	"github.com/tink-crypto/tink-go/v2/streamingaead/subtle"
+
+	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func tink(t testing.TB, l layout) *subtle.AESGCMHKDF {

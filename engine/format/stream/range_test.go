@@ -9,10 +9,10 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/engine/fault"
-
-	"cryptoserve/tools/testenv"
 	"pgregory.net/rapid"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // ranges are the ways to open a range.

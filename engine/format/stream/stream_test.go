@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var (

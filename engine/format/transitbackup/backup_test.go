@@ -24,7 +24,7 @@ import (
 
 	"cryptoserve/engine/format/transitbackup"
 	"cryptoserve/engine/sys/userfile"
-	"cryptoserve/tools/testkeys"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 type object = map[string]any

@@ -17,7 +17,7 @@ import (
 
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm/internal/p11"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // talk returns a client whose helper process is simulated by peer, and a channel that receives the error when the

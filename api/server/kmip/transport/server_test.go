@@ -18,7 +18,7 @@ import (
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/fault"
-	"cryptoserve/tools/testenv"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // wantElapsed checks how far do advances the clock of the synctest bubble.

@@ -30,7 +30,7 @@ end() {
 }
 trap 'end; rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
-../../tools/gotest.sh -tags realtoken -c -o "$work/test" .
+../../tools/dev/gotest.sh -tags realtoken -c -o "$work/test" .
 # shellcheck disable=SC2048 # token names have no spaces
 for t in ${*:-softhsm nss nss-fips p11-kit caml-crush tpm2}; do
 	settings=$(sh "testdata/tokens/$t.sh" up "$work/$t")
@@ -51,10 +51,10 @@ if [ $# = 0 ]; then
 		export "MODULE_$(echo $t | tr -d -)=$PKCS11_MODULE" "PARAMETERS_$(echo $t | tr -d -)=${PKCS11_PARAMETERS-}"
 		unset PKCS11_PARAMETERS
 	done
-	PKCS11_PIN=1234 ../../tools/gotest.sh -count=1 -tags realtoken -run '^TestThreeModules$' ../../appliance/test/drills || failed="$failed cluster"
+	PKCS11_PIN=1234 ../../tools/dev/gotest.sh -count=1 -tags realtoken -run '^TestThreeModules$' ../../appliance/test/drills || failed="$failed cluster"
 	end
 	echo "== migration and custodian recovery on NSS"
-	../../tools/gotest.sh -count=1 -tags realtoken -run 'NSS$' ../../appliance/test/drills || failed="$failed migration"
+	../../tools/dev/gotest.sh -count=1 -tags realtoken -run 'NSS$' ../../appliance/test/drills || failed="$failed migration"
 fi
 printf '\nhsm probe verdicts and test results:\n'
 sed -n 's/^.*: verdict on /  /p' "$work/all"

@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Runs the Go benchmarks that start real daemons: tools/dev/benchmarks.sh node|cluster|hsm
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+
+# bench PACKAGE PATTERN ITERATIONS TIMEOUT
+bench() { tools/dev/gotest.sh -run '^$' -bench "$2" -benchtime "$3x" -timeout "$4" "./appliance/test/$1"; }
+
+case ${1:-} in
+node)
+	bench systemtest 'Scale|Imported|Pages|Site' 5 1h
+	;;
+cluster)
+	bench clustertest 'Revoke|FollowerCost' 1 10m
+	bench clustertest Failover 20 10m
+	bench clustertest FrozenNode 5 10m
+	bench clustertest Standby 4 10m
+	;;
+hsm)
+	bench systemtest SlowHSM 3 20m
+	bench ../../hsm/hsmtest 'ResidentSign|StoreSign' 10 10m
+	;;
+*)
+	echo "usage: tools/dev/benchmarks.sh node|cluster|hsm" >&2
+	exit 2
+	;;
+esac

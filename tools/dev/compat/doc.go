@@ -1,0 +1,39 @@
+// Package compat checks that the current source is compatible with the interfaces and stored data of each release.
+//
+// testdata has one directory per released cluster protocol version (command.LatestVersion at that release): v2
+// for 1.0.0, v3 for 1.1.0 and v4 for 1.2.0. Each contains:
+//
+//   - commit: the release's commit, from which tests build its daemon, CLI and SDKs.
+//   - node.tar.gz: a node's data directory with its SoftHSM2 store and a backup, and a manifest of recorded requests
+//     and responses. From v3 on, the archive holds the state after a crash rather than a clean stop. It then also
+//     includes rotated and per-tenant master keys, key custodians' shares, a signed audit log and an export of that
+//     log. From v4 on, every table of the replicated state has a record, and the archive includes a standby, an
+//     evidence pack, the output of 'cryptoserve export', imported transit keys, a key store with adopted keys, and an
+//     OpenID Connect user and an LDAP user with their sessions. The archived configuration names no identity provider.
+//   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes.
+//   - config.yaml: a configuration file that sets every configuration key.
+//
+// Each request in the manifest reads a stored object, uses a key or presents a credential, through the REST API, the
+// Vault-compatible API or KMIP. Values that differ between two runs of the release itself, such as times and random
+// values, are not compared. A test that needs the recorded tokens or certificates sets the clocks of the node and the
+// client to Manifest.MadeAt. The other tests run at the current date, and use only passwords and tokens that do not
+// expire. The data has no resident keys, which a node creates only on an HSM that cannot wrap keys.
+//
+// The clients directory holds applications written against the released SDKs. The tests run them with both the released
+// and the current SDKs, using credential files written by either version.
+//
+// Tests that build or start released binaries need the build tag compat, which `make compat` sets. The exception is
+// the upgrade-rollback drill, which runs with the other drills. Each release's source and binaries are created once and
+// kept in cryptoserve-compat in the user's cache directory, which is safe to delete between runs.
+//
+// breaks.txt lists the deliberate incompatibilities with their reasons; `make compat` prints it.
+//
+// # Adding a release
+//
+//  1. Extend populate_*.go with the release's new records and credentials, and run tools/dev/release-data.sh. Existing
+//     testdata directories never change.
+//  2. Add the new keys to config.yaml. Tests in package appliance report a missing key or an empty table.
+//  3. In cluster/state, run TestReleasedSchemaIsFrozen with -write-schema, move the lines of rejections.golden to the
+//     file of released rejections, empty unreleasedTables, and update frozen_test.go.
+//  4. Open the next protocol version in engine/record/command/kinds.go.
+package compat

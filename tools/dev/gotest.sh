@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# Runs go test with the compiler settings of a release: tools/dev/gotest.sh [FLAG...] PACKAGE...
+#
+# The tests then exercise the Go Cryptographic Module that ships, and share compiled packages with `make build`, with
+# `make lint` (which runs vet) and with other clones. That module starts in FIPS mode, which a node leaves unless
+# fips.mode is enabled. The linker flag does the same for the test binary; GODEBUG would also reach its child processes.
+set -euo pipefail
+
+export GOFIPS140=${FIPS140:-v1.0.0}
+exec "${GO:-go}" test -trimpath -vet=off -ldflags=-X=runtime.godebugDefault=fips140=off "$@"

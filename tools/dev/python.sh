@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# Lints, builds and tests the Python SDK with Debian's packages, against bin/cryptoserved: tools/dev/python.sh DIR
+#
+# The tests run twice: with Debian's Pydantic 1 and SQLAlchemy 1.4, and with version 2 of both from conda-forge.
+# The wheel and the mypy cache are left in DIR. Any further arguments are passed to pytest.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+
+mkdir -p "$1"
+dir=$(cd "$1" && pwd)
+python=/usr/bin/python3
+packages=/usr/lib/python3/dist-packages
+tools/package/deps.sh black flake8 mypy py.test-3:python3-pytest "$python:python3" \
+	"$packages"/{cryptography:python3-cryptography,httpx:python3-httpx,pip:python3-pip,pydantic:python3-pydantic} \
+	"$packages"/{setuptools:python3-setuptools,sqlalchemy:python3-sqlalchemy,wheel:python3-wheel,yaml:python3-yaml} \
+	"$packages"/{alembic:python3-alembic,asyncpg:python3-asyncpg,greenlet:python3-greenlet,psycopg2:python3-psycopg2} \
+	"$(compgen -G '/usr/lib/postgresql/*/bin/initdb' | tail -n 1 || echo initdb):postgresql"
+
+cd api/python
+$python generate.py --check
+black --quiet --check .
+flake8
+mypy --cache-dir "$dir/mypy"
+# The scripts that drive third-party clients follow the same style.
+scripts=(../../tools/dev/clients/testdata/*.py ../../appliance/test/systemtest/testdata/*.py)
+black --quiet --check --config pyproject.toml "${scripts[@]}"
+flake8 "${scripts[@]}"
+
+# Build from a copy, to keep build artifacts out of the work tree.
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/source"
+cp -r LICENSE pyproject.toml src "$work/source"
+$python -m pip wheel --quiet --no-build-isolation --no-deps --wheel-dir "$work" "$work/source"
+cp "$work"/*.whl "$dir"
+$python -m zipfile --extract "$work"/*.whl "$work/wheel"
+cmp ../../LICENSE "$(find "$work/wheel" -name LICENSE)"
+$python -m venv --without-pip --system-site-packages "$work/venv"
+"$work/venv/bin/python" -m pip install --quiet --no-index --no-deps "$work"/*.whl
+
+# The tests mostly wait, so run both environments concurrently.
+conda_tests() {
+	if ! command -v micromamba >/dev/null; then
+		echo "micromamba is not in PATH, so Pydantic 2 and SQLAlchemy 2 were NOT tested"
+		[ "${CI:-}" != true ]
+		return
+	fi
+	micromamba create --quiet --yes --prefix "$work/conda" --override-channels --channel conda-forge \
+		python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx pip pytest pyyaml alembic greenlet psycopg
+	"$work/conda/bin/python" -m pip install --quiet --no-index --no-deps --root-user-action ignore "$work"/*.whl
+	"$work/conda/bin/python" -m pytest -p no:cacheprovider "$@"
+}
+conda_tests "${@:2}" >"$work/conda.log" 2>&1 &
+status=0
+"$work/venv/bin/python" -m pytest -p no:cacheprovider "${@:2}" || status=$?
+wait $! || status=$?
+cat "$work/conda.log"
+exit "$status"
