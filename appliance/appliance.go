@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/release"
@@ -28,7 +29,7 @@ func init() { Version = Version[:min(len(Version), entity.NodeNameMax)] }
 
 // Serve runs a node until ctx is canceled. An unprovisioned node first waits for initial setup or a join. Serve writes
 // "ready https://ADDR" to out once the node accepts requests. SIGHUP reloads the configuration.
-func Serve(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) (err error) {
+func Serve(ctx context.Context, cfg config.Config, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log}
 	defer func() { err = host.WithAdvice(errors.Join(err, n.Close()), cfg.DataDir) }()
 	n.reloadSignals = make(chan os.Signal, 1)

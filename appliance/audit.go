@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/auditing"
 	"cryptoserve/engine/access/rbac"
@@ -76,7 +77,7 @@ func (n *node) startSinks() error {
 	return nil
 }
 
-func (n *node) prepareSinks(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareSinks(next *config.Config) (commit, abort func(), err error) {
 	if !n.live.sinks {
 		return nil, nil, nil
 	}
@@ -84,11 +85,11 @@ func (n *node) prepareSinks(next *Config) (commit, abort func(), err error) {
 	return commit, nil, err
 }
 
-func (n *node) prepareArchive(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareArchive(next *config.Config) (commit, abort func(), err error) {
 	return func() { n.selectArchive(next) }, nil, nil
 }
 
-func (n *node) selectArchive(c *Config) {
+func (n *node) selectArchive(c *config.Config) {
 	n.archive.Set(c.Audit.Archive, n.currentBackupTargets(), n.audit)
 }
 

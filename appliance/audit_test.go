@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
@@ -22,8 +23,8 @@ import (
 func TestLegalHoldOutlastsRetention(t *testing.T) {
 	testenv.Slow(t)
 	testenv.HeavyUnderRace(t)
-	n := newDevNode(t, func(c *Config) {
-		c.Audit = AuditConfig{Durability: "relaxed", SegmentBytes: 640 << 10, Keep: 24 * time.Hour}
+	n := newDevNode(t, func(c *config.Config) {
+		c.Audit = config.AuditConfig{Durability: "relaxed", SegmentBytes: 640 << 10, Keep: 24 * time.Hour}
 	})
 	view := n.cluster.View()
 	user := view.Tenant(view.Tenants()[0].ID).Users()[0]

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/archive"
 	"cryptoserve/engine/audit/checkpoint"
@@ -27,7 +28,7 @@ func expectDamageStopsRetention(l liveNode, target string, span audit.Span) {
 
 func TestArchivedAuditLogSurvivesSiteLoss(t *testing.T) {
 	testenv.Slow(t)
-	share := BackupTargetConfig{Name: "share", Directory: t.TempDir()}
+	share := config.BackupTargetConfig{Name: "share", Directory: t.TempDir()}
 	var want archive.Check
 	var dataDir string
 	if !t.Run("site", func(t *testing.T) {
@@ -48,11 +49,13 @@ func TestArchivedAuditLogSurvivesSiteLoss(t *testing.T) {
 		l.must(err)
 
 		span := audit.Span{First: 1, Last: want.Receipt.Sequence}
-		l.apply(func(c *Config) { c.Audit.Archive = share.Name })
+		l.apply(func(c *config.Config) { c.Audit.Archive = share.Name })
 		if list := l.auditFindings(); len(list) == 0 || list[0].Code != "audit-archive-behind" || !l.archive.Needed(span) {
 			t.Errorf("a node without the target reports %v, or may delete its records", list)
 		}
-		l.apply(func(c *Config) { c.Backup.Targets = append([]BackupTargetConfig{share}, c.Backup.Targets...) })
+		l.apply(func(c *config.Config) {
+			c.Backup.Targets = append([]config.BackupTargetConfig{share}, c.Backup.Targets...)
+		})
 		l.await("the upload", func() bool { return !l.archive.Needed(span) })
 		if l.archive.OffHost(time.Now()) {
 			t.Error("a local directory counts as a copy off the host")

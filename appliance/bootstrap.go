@@ -17,6 +17,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/console"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
@@ -134,7 +135,7 @@ func (n *node) reloadDuringBootstrap(
 
 // reloadListener rereads the configuration file and applies the certificate files, the proxies and the log level.
 func (n *node) reloadListener(certificates *pki.BootstrapCertificates) error {
-	next, err := Load(n.cfg.File())
+	next, err := config.Load(n.cfg.File())
 	if err != nil {
 		return err
 	}

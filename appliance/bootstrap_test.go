@@ -14,6 +14,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/pki"
@@ -22,7 +23,7 @@ import (
 // TestSetupCodeInNoLog checks that a node prints the path of the setup code file but not the code, because its output
 // goes to the widely readable system journal.
 func TestSetupCodeInNoLog(t *testing.T) {
-	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+	n := &node{cfg: config.Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	certificate, err := pki.TemporaryCertificate(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +57,7 @@ func TestSetupCodeInNoLog(t *testing.T) {
 }
 
 func TestReloadRepublishesSetupFile(t *testing.T) {
-	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+	n := &node{cfg: config.Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	temporary, err := pki.TemporaryCertificate(nil)
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -15,7 +16,7 @@ import (
 func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
 	testenv.Slow(t)
 	testenv.HeavyUnderRace(t)
-	n := newDevNode(t, func(*Config) {})
+	n := newDevNode(t, func(*config.Config) {})
 	cfg := n.cfg
 	reported := func(n *node) bool {
 		return slices.ContainsFunc(n.health().Reasons, func(r wire.Reason) bool { return r.Code == "clock-untrusted" })

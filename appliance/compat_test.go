@@ -19,6 +19,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
@@ -111,7 +112,7 @@ type served struct {
 // serveAt starts the node in dir with its clock set to from.
 func serveAt(t *testing.T, dir string, from time.Time) served {
 	t.Helper()
-	cfg, err := Load(filepath.Join(dir, datadir.ConfigFile))
+	cfg, err := config.Load(filepath.Join(dir, datadir.ConfigFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +169,7 @@ func TestCompatConfigurationLoads(t *testing.T) {
 		if err := os.WriteFile(path, released, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cfg, err := Load(path)
+		cfg, err := config.Load(path)
 		if err != nil {
 			t.Error(err)
 			continue

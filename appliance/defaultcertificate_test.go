@@ -10,6 +10,8 @@ import (
 	"encoding/pem"
 	"net"
 	"time"
+
+	"cryptoserve/appliance/config"
 )
 
 // liveDefaultCertificate checks which certificate a client gets that connects by IP address.
@@ -33,7 +35,7 @@ func liveDefaultCertificate(l liveNode) {
 	}
 	certificateFile, keyFile := write("CERTIFICATE", der), write("PRIVATE KEY", key)
 	for _, setting := range []string{"cluster", "external"} {
-		l.apply(func(c *Config) {
+		l.apply(func(c *config.Config) {
 			c.TLS.CertificateFile, c.TLS.KeyFile, c.TLS.DefaultCertificate = certificateFile, keyFile, setting
 		})
 		settings := l.clientTLS()

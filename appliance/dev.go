@@ -135,9 +135,9 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 
 // load reads the configuration file of a provisioned directory. If the file is missing, load recreates it from the
 // given Config. The addresses and audit durability in d override the file for this run only and are not saved.
-func (d DevConfig) load(fresh Config) (Config, error) {
+func (d DevConfig) load(fresh config.Config) (config.Config, error) {
 	path := fresh.Dir().Path(datadir.ConfigFile)
-	c, err := Load(path)
+	c, err := config.Load(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		fresh.Audit.Searchable, fresh.Audit.Keep = 0, 0 // the lost file may have disabled retention
 		return fresh, fresh.Write(path)
@@ -153,12 +153,12 @@ func (d DevConfig) load(fresh Config) (Config, error) {
 		return c, fmt.Errorf("%s was written for another directory (data_dir: %s); correct its paths, or delete it to "+
 			"generate a new one", path, c.DataDir)
 	}
-	d.override(&c)
+	d.Override(&c)
 	return c, c.Validate()
 }
 
-// override applies the flags that take precedence over the configuration file.
-func (d DevConfig) override(c *Config) {
+// Override applies the flags that take precedence over the configuration file.
+func (d DevConfig) Override(c *config.Config) {
 	c.Override("listen", &c.Listen, d.Listen)
 	c.Override("audit.durability", &c.Audit.Durability, d.Audit)
 	c.Override("cluster.listen", &c.Cluster.Listen, d.Cluster)
@@ -170,8 +170,8 @@ func (d DevConfig) override(c *Config) {
 }
 
 // initialConfig returns the configuration that the first start saves.
-func (d DevConfig) initialConfig() (Config, error) {
-	c := Default()
+func (d DevConfig) initialConfig() (config.Config, error) {
+	c := config.Default()
 	dir, err := filepath.Abs(d.Dir)
 	if err != nil {
 		return c, err
@@ -341,6 +341,6 @@ func (n *node) writeDevCredentials(ctx context.Context, address string) error {
 }
 
 // devBackups returns a backup target inside the development directory.
-func devBackups(dir string) BackupConfig {
-	return BackupConfig{Targets: []BackupTargetConfig{{Name: "local", Directory: filepath.Join(dir, "backups")}}}
+func devBackups(dir string) config.BackupConfig {
+	return config.BackupConfig{Targets: []config.BackupTargetConfig{{Name: "local", Directory: filepath.Join(dir, "backups")}}}
 }

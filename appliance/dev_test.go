@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -33,7 +34,7 @@ func TestDevConfigOfALaterStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	restart := func(d DevConfig) (Config, error) {
+	restart := func(d DevConfig) (config.Config, error) {
 		t.Helper()
 		fresh, err := d.initialConfig()
 		if err != nil {
@@ -82,7 +83,7 @@ func TestDevConfigOfALaterStart(t *testing.T) {
 	if c, err = restart(DevConfig{Dir: dir, Listen: "127.0.0.1:2"}); err != nil || c.HSM.Sessions != 0 || c.Audit.Keep != 0 {
 		t.Errorf("without the file: loaded %+v, %v", c, err)
 	}
-	if _, err := Load(path); err != nil {
+	if _, err := config.Load(path); err != nil {
 		t.Errorf("the file was not written anew: %v", err)
 	}
 }
@@ -110,7 +111,7 @@ func TestWrittenConfigLoads(t *testing.T) {
 	if err := c.Write(path); err != nil {
 		t.Fatal(err)
 	}
-	back, err := Load(path)
+	back, err := config.Load(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +134,7 @@ func TestOnlyNewNodesRemoveAuditRecords(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "config.yaml")
 	writeTestFile(t, path, "version: 1\ndata_dir: /d\nhsm:\n  pin_file: /p\naudit:\n  durability: strict\n  segment_bytes: 16777216\n")
-	old, err := Load(path)
+	old, err := config.Load(path)
 	if err != nil || old.Audit.Searchable != 0 || old.Audit.Keep != 0 {
 		t.Errorf("a node of before has %+v, %v", old.Audit, err)
 	}

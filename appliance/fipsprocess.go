@@ -3,6 +3,7 @@ package appliance
 import (
 	"os"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/crypto/algs"
 )
@@ -15,7 +16,7 @@ func InitProcess() error { return host.InitProcess() }
 
 // FollowFIPSMode returns a *RestartError if Go's FIPS mode, and with it the TLS restrictions, does not match the
 // configuration. Call it before anything that must not be repeated, such as reading standard input.
-func FollowFIPSMode(cfg *Config) error {
+func FollowFIPSMode(cfg *config.Config) error {
 	if restart := fipsRestart(cfg); restart != nil {
 		return restart
 	}
@@ -25,7 +26,7 @@ func FollowFIPSMode(cfg *Config) error {
 // setupFIPSVariable is set in the environment of an unprovisioned node that has restarted to be set up in FIPS mode.
 const setupFIPSVariable = "CRYPTOSERVE_SETUP_IN_FIPS_MODE"
 
-func fipsRestart(cfg *Config) *RestartError {
+func fipsRestart(cfg *config.Config) *RestartError {
 	mode, err := cfg.FIPS.EffectiveMode()
 	if err != nil || isPipe(cfg.File()) { // validation reports the error
 		return nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/access/rbac"
@@ -22,7 +23,7 @@ import (
 
 // ForceNew turns a stopped node into a single-node cluster after a permanent quorum loss. It requires the credential
 // that was written when the cluster was created, and fails if a majority of the members is reachable.
-func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Writer, log *slog.Logger) error {
+func ForceNew(ctx context.Context, cfg config.Config, credentialFile string, out io.Writer, log *slog.Logger) error {
 	check := func(n *node, view *cluster.View) error { return n.checkForceNew(ctx, view) }
 	recovered, effects, err := forceNew(ctx, cfg, credentialFile, log, check)
 	if err != nil {
@@ -49,7 +50,7 @@ func recoveryEffects(before *entity.Cluster) string {
 // state to the "check" callback, and changes nothing if the callback returns an error. It also returns the text of
 // recoveryEffects.
 func forceNew(
-	ctx context.Context, cfg Config, credentialFile string, log *slog.Logger, check func(*node, *cluster.View) error,
+	ctx context.Context, cfg config.Config, credentialFile string, log *slog.Logger, check func(*node, *cluster.View) error,
 ) (_ *cluster.Recovered, effects string, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, "", err

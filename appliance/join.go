@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/api/server/join"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/joiner"
@@ -22,17 +23,17 @@ import (
 // Join adds a node with an empty data directory to the cluster that issued the invitation code. It prints the
 // fingerprint for an operator to compare, waits for approval, and returns when the node is ready to start. An
 // interrupted join resumes if it is rerun with the same code.
-func Join(ctx context.Context, cfg Config, method, code string, out io.Writer, log *slog.Logger) error {
+func Join(ctx context.Context, cfg config.Config, method, code string, out io.Writer, log *slog.Logger) error {
 	return joinWith(ctx, cfg, method, code, false, out, log)
 }
 
 // JoinStandby is like Join, but adds the node as a standby, which replicates the state without voting or serving.
-func JoinStandby(ctx context.Context, cfg Config, method, code string, out io.Writer, log *slog.Logger) error {
+func JoinStandby(ctx context.Context, cfg config.Config, method, code string, out io.Writer, log *slog.Logger) error {
 	return joinWith(ctx, cfg, method, code, true, out, log)
 }
 
 func joinWith(
-	ctx context.Context, cfg Config, method, code string, standby bool, out io.Writer, log *slog.Logger,
+	ctx context.Context, cfg config.Config, method, code string, standby bool, out io.Writer, log *slog.Logger,
 ) (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -206,7 +207,7 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 }
 
 // openJoined opens a node that has just joined, using the settings from the latest request.
-func (s *setupServer) openJoined(cfg Config, settings json.RawMessage) (err error) {
+func (s *setupServer) openJoined(cfg config.Config, settings json.RawMessage) (err error) {
 	n := &node{cfg: cfg, log: s.node.log}
 	if n.identity, err = cfg.Dir().ReadIdentity(); err == nil {
 		n.identity.Settings = settings

@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/api/server/join"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
 	"cryptoserve/tools/dev/testenv"
@@ -27,7 +28,7 @@ func TestJoinedButDidNotOpen(t *testing.T) {
 	if err := errors.Join(made.Close(), cfg.Write(path)); err != nil {
 		t.Fatal(err)
 	}
-	cfg, err := Load(path)
+	cfg, err := config.Load(path)
 	if err != nil {
 		t.Fatal(err)
 	}

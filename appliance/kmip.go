@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"cryptoserve/api/server"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/tlscheck"
 	"cryptoserve/engine/record/entity"
 )
@@ -15,7 +16,7 @@ import (
 // prepareKMIP opens, moves or closes the KMIP port. A move keeps the open connections, because many clients never
 // reconnect. Unlike the API port, it is closed while the node is unprovisioned, sealed or restarting, so that clients
 // try their next server.
-func (n *node) prepareKMIP(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareKMIP(next *config.Config) (commit, abort func(), err error) {
 	server := n.apiServer
 	bound := func(listeners []net.Listener) {
 		n.pki.KMIP().Configure(next.KMIPEndpoint(listeners))
@@ -47,7 +48,7 @@ func (n *node) prepareKMIP(next *Config) (commit, abort func(), err error) {
 
 // previousKMIPAddress returns the address to try first if kmip.listen allows any port, or "". The certificate's CRL
 // distribution point has the port, so another port would change the certificate.
-func (n *node) previousKMIPAddress(c *Config) string {
+func (n *node) previousKMIPAddress(c *config.Config) string {
 	if name, port, _ := net.SplitHostPort(c.KMIP.Listen); port == "0" {
 		if port = n.pki.KMIP().StoredPort(); port != "" {
 			return net.JoinHostPort(name, port)
@@ -65,7 +66,7 @@ func (n *node) kmipAddress() string {
 }
 
 // kmipConfig returns the settings of the KMIP port, or nil if it is disabled.
-func (n *node) kmipConfig(c *Config) *server.KMIPConfig {
+func (n *node) kmipConfig(c *config.Config) *server.KMIPConfig {
 	if c.KMIP.Listen == "" {
 		return nil
 	}

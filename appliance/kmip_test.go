@@ -12,6 +12,8 @@ import (
 	"github.com/ovh/kmip-go"
 	"github.com/ovh/kmip-go/payloads"
 	"github.com/ovh/kmip-go/ttlv"
+
+	"cryptoserve/appliance/config"
 )
 
 func liveKMIPTLS(l liveNode) {
@@ -40,7 +42,9 @@ func liveKMIPTLS(l liveNode) {
 	const cbc, staticRSA, gcm = tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA,
 		tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256
 
-	l.apply(func(c *Config) { c.KMIP.Listen, c.KMIP.AllowLegacyTLS, c.TLS.Allow12 = "127.0.0.1:0", true, true })
+	l.apply(func(c *config.Config) {
+		c.KMIP.Listen, c.KMIP.AllowLegacyTLS, c.TLS.Allow12 = "127.0.0.1:0", true, true
+	})
 	modern, err := dial(l.kmipAddress(), cbc, gcm)
 	l.must(err)
 	state := modern.ConnectionState()
@@ -58,7 +62,7 @@ func liveKMIPTLS(l liveNode) {
 		l.t.Error("the API accepts a legacy cipher suite")
 	}
 
-	l.apply(func(c *Config) { c.KMIP.AllowLegacyTLS = false })
+	l.apply(func(c *config.Config) { c.KMIP.AllowLegacyTLS = false })
 	if _, err := dial(l.kmipAddress(), cbc, staticRSA); err == nil {
 		l.t.Error("a legacy cipher suite is accepted without the setting")
 	}

@@ -114,7 +114,7 @@ func requestsCertificates(c *config.TLSConfig) bool {
 }
 
 // prepareTLS prepares tls.allow_tls12 and tls.client_certificates.
-func (n *node) prepareTLS(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareTLS(next *config.Config) (commit, abort func(), err error) {
 	c := &n.config().TLS
 	if c.Allow12 == next.TLS.Allow12 && requestsCertificates(c) == requestsCertificates(&next.TLS) {
 		return nil, nil, nil
@@ -124,7 +124,7 @@ func (n *node) prepareTLS(next *Config) (commit, abort func(), err error) {
 }
 
 // prepareProxies prepares the proxies and proxy_protocol settings.
-func (n *node) prepareProxies(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareProxies(next *config.Config) (commit, abort func(), err error) {
 	proxies, err := next.ProxyNetworks()
 	if err != nil {
 		return nil, nil, err

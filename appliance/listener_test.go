@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/health"
 )
@@ -17,7 +18,7 @@ import (
 // loading the login page, waits for the provisioned node. The setup server would drop the connection or ask for the
 // setup code.
 func TestListenerIsHandedOverAfterSetup(t *testing.T) {
-	cfg, log := Config{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}, slog.New(slog.DiscardHandler)
+	cfg, log := config.Config{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}, slog.New(slog.DiscardHandler)
 	n, made := &node{cfg: cfg, log: log}, &node{cfg: cfg, log: log, identity: datadir.NewIdentity()}
 	s := &setupServer{cfg: cfg, ctx: t.Context(), node: n, provisioned: made, done: make(chan struct{})}
 	said, out := io.Pipe()

@@ -15,10 +15,10 @@ import (
 
 // liveConfig is the configuration in effect on a running node.
 type liveConfig struct {
-	mu      sync.Mutex             // held from prepareConfig until its commit or abort
-	current atomic.Pointer[Config] // nil until the first commit
-	phase   phase                  // guarded by mu
-	sinks   bool                   // guarded by mu; the node forwards its audit log
+	mu      sync.Mutex                    // held from prepareConfig until its commit or abort
+	current atomic.Pointer[config.Config] // nil until the first commit
+	phase   phase                         // guarded by mu
+	sinks   bool                          // guarded by mu; the node forwards its audit log
 }
 
 // phase is the part of a node's life that decides what a new configuration can affect.
@@ -54,7 +54,7 @@ type component struct {
 	keys []string // the settings and sections that it applies, from config.LiveKeys
 	// prepare does everything that can fail, and changes nothing that a client can observe. Its errors start with the
 	// key. The caller then calls either commit or abort; each is nil if it has nothing to do.
-	prepare func(next *Config) (commit, abort func(), err error)
+	prepare func(next *config.Config) (commit, abort func(), err error)
 }
 
 // components returns the node's components in the order in which they commit.
@@ -87,7 +87,7 @@ func (n *node) components() []component {
 
 // config returns the configuration in effect, which the caller must not modify. It differs from n.cfg, the
 // configuration that the node started with, only in config.LiveKeys.
-func (n *node) config() *Config {
+func (n *node) config() *config.Config {
 	if c := n.live.current.Load(); c != nil {
 		return c
 	}
@@ -97,7 +97,7 @@ func (n *node) config() *Config {
 // prepareConfig prepares an open node for the settings in a validated configuration, and ignores those that require a
 // restart. Its errors start with the key. Unless it fails, the caller must call either commit or abort, and other calls
 // wait until then. Neither can fail, and abort leaves the node unchanged.
-func (n *node) prepareConfig(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareConfig(next *config.Config) (commit, abort func(), err error) {
 	n.live.mu.Lock()
 	if n.live.phase == phaseClosed {
 		n.live.mu.Unlock()
@@ -125,16 +125,16 @@ func (n *node) prepareConfig(next *Config) (commit, abort func(), err error) {
 	return func() { finish(commits) }, func() { finish(aborts) }, nil
 }
 
-func (n *node) prepareLog(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareLog(next *config.Config) (commit, abort func(), err error) {
 	return func() { host.SetLogLevel(n.log, next.Log.Level) }, nil, nil
 }
 
-func (n *node) prepareCertificates(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareCertificates(next *config.Config) (commit, abort func(), err error) {
 	commit, err = n.pki.PrepareServer(next.ServerConfig())
 	return commit, nil, err
 }
 
-func (n *node) prepareRetention(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareRetention(next *config.Config) (commit, abort func(), err error) {
 	if n.retention == nil {
 		return nil, nil, nil // serve creates it
 	}
@@ -147,19 +147,19 @@ func (n *node) prepareRetention(next *Config) (commit, abort func(), err error) 
 	return commit, nil, nil
 }
 
-func (n *node) prepareVault(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareVault(next *config.Config) (commit, abort func(), err error) {
 	return n.onServer(func(s *server.Server) { s.SetVault(vaultConfig(next)) }), nil, nil
 }
 
 // vaultConfig returns the settings of the Vault-compatible API, or nil if it is disabled.
-func vaultConfig(c *Config) *server.VaultConfig {
+func vaultConfig(c *config.Config) *server.VaultConfig {
 	if !c.Vault.Enabled {
 		return nil
 	}
 	return &server.VaultConfig{TransitMounts: c.Vault.Mounts()}
 }
 
-func (n *node) prepareLimits(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareLimits(next *config.Config) (commit, abort func(), err error) {
 	if n.live.phase != phaseServing {
 		return nil, nil, nil
 	}
@@ -174,7 +174,7 @@ func apiLimits(c *config.LimitsConfig) server.Limits {
 }
 
 // prepareDiscovery keeps the cached keys of the issuers whose settings are unchanged.
-func (n *node) prepareDiscovery(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareDiscovery(next *config.Config) (commit, abort func(), err error) {
 	current := &n.config().WorkloadIdentity
 	if config.Unchanged(n.config(), next, &next.WorkloadIdentity, current) {
 		return nil, nil, nil
@@ -193,7 +193,7 @@ func (n *node) prepareDiscovery(next *Config) (commit, abort func(), err error) 
 }
 
 // prepareBackupTargets opens the targets that are new or changed.
-func (n *node) prepareBackupTargets(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareBackupTargets(next *config.Config) (commit, abort func(), err error) {
 	var targets []fleet.BackupTarget
 	current := n.currentBackupTargets()
 	for i, t := range next.Backup.Targets {

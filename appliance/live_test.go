@@ -71,7 +71,7 @@ func serveLive(t *testing.T, n *node) liveNode {
 func TestSettingsApplyWithoutRestart(t *testing.T) {
 	testenv.Slow(t)
 	l := liveNode{node: newDevNode(t), t: t}
-	l.apply(func(c *Config) { c.Limits.Streams = 9 }) // before the node serves
+	l.apply(func(c *config.Config) { c.Limits.Streams = 9 }) // before the node serves
 	l = serveLive(t, l.node)
 	for name, test := range map[string]func(liveNode){
 		"vault": liveVault, "kmip": liveKMIP, "single sign-on": liveSSO, "directory": liveDirectory, "sinks": liveSinks,
@@ -81,7 +81,7 @@ func TestSettingsApplyWithoutRestart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l, before := l, *l.config()
 			l.t = t
-			defer l.apply(func(c *Config) { *c = before })
+			defer l.apply(func(c *config.Config) { *c = before })
 			test(l)
 		})
 	}
@@ -94,13 +94,13 @@ func (l liveNode) must(err error) {
 	}
 }
 
-func (l liveNode) prepareEdit(edit func(*Config)) (commit, abort func(), err error) {
+func (l liveNode) prepareEdit(edit func(*config.Config)) (commit, abort func(), err error) {
 	next := *l.config()
 	edit(&next)
 	return l.prepareConfig(&next)
 }
 
-func (l liveNode) apply(edit func(*Config)) {
+func (l liveNode) apply(edit func(*config.Config)) {
 	l.t.Helper()
 	commit, _, err := l.prepareEdit(edit)
 	l.must(err)
@@ -170,11 +170,11 @@ func (l liveNode) expectClosed(address string) {
 }
 
 func liveVault(l liveNode) {
-	l.apply(func(c *Config) { c.Vault.Enabled = true })
+	l.apply(func(c *config.Config) { c.Vault.Enabled = true })
 	l.expect(l.address, "/v1/sys/mounts", l.session, http.StatusOK, `"transit/"`)
-	l.apply(func(c *Config) { c.Vault.TransitMounts = []string{"team/keys"} })
+	l.apply(func(c *config.Config) { c.Vault.TransitMounts = []string{"team/keys"} })
 	l.expect(l.address, "/v1/sys/mounts", l.session, http.StatusOK, `"team/keys/"`)
-	l.apply(func(c *Config) { c.Vault.Enabled = false })
+	l.apply(func(c *config.Config) { c.Vault.Enabled = false })
 	l.expect(l.address, "/v1/sys/mounts", l.session, http.StatusBadRequest, "disabled")
 }
 
@@ -183,7 +183,7 @@ func liveKMIP(l liveNode) {
 	client, err := tls.LoadX509KeyPair(l.cfg.Dir().Path(devKMIPCertificateFile), l.cfg.Dir().Path(devKMIPKeyFile))
 	l.must(err)
 	connect := func(listen string) *tls.Conn {
-		l.apply(func(c *Config) { c.KMIP.Listen = listen })
+		l.apply(func(c *config.Config) { c.KMIP.Listen = listen })
 		settings := l.clientTLS()
 		settings.Certificates = []tls.Certificate{client}
 		c, err := tls.Dial("tcp", l.kmipAddress(), settings)
@@ -203,7 +203,7 @@ func liveKMIP(l liveNode) {
 		})
 	})
 	previous = l.kmipAddress()
-	l.apply(func(c *Config) { c.KMIP.Listen = "" })
+	l.apply(func(c *config.Config) { c.KMIP.Listen = "" })
 	l.expectClosed(previous)
 	if _, err := io.ReadAll(first); errors.Is(err, os.ErrDeadlineExceeded) || l.kmipAddress() != "" {
 		l.t.Errorf("KMIP is still served at %q: %v", l.kmipAddress(), err)
@@ -217,8 +217,8 @@ func liveAllOrNothing(l liveNode) {
 	defer taken.Close()
 	_, port, _ := net.SplitHostPort(taken.Addr().String())
 	free, before := "127.0.0.3:"+port, l.config()
-	edit := func(kmip string) func(*Config) {
-		return func(c *Config) { c.Vault.Enabled, c.Metrics.Listen, c.KMIP.Listen = true, free, kmip }
+	edit := func(kmip string) func(*config.Config) {
+		return func(c *config.Config) { c.Vault.Enabled, c.Metrics.Listen, c.KMIP.Listen = true, free, kmip }
 	}
 	_, abort, err := l.prepareEdit(edit(taken.Addr().String()))
 	if err == nil {
@@ -246,7 +246,7 @@ func liveSSO(l liveNode) {
 		ClientSecretFile: l.secretFile("client secret"),
 	}}}
 	const providers = "/api/v1/auth/providers"
-	l.apply(func(c *Config) { c.SignIn = settings })
+	l.apply(func(c *config.Config) { c.SignIn = settings })
 	l.expect(l.address, providers, "", http.StatusOK, "/auth/login/hub")
 	l.expect(l.address, providers, "", http.StatusOK, settings.BaseURL)
 	to, state, err := l.signIn.providers.Begin(l.t.Context(), "hub", signin.BeginOptions{})
@@ -262,9 +262,9 @@ func liveSSO(l liveNode) {
 		}
 	}
 	finish(signin.CauseDenied)
-	l.apply(func(c *Config) { c.SignIn = config.SignInConfig{} })
+	l.apply(func(c *config.Config) { c.SignIn = config.SignInConfig{} })
 	l.expect(l.address, providers, "", http.StatusOK, `"providers":[]`)
-	l.apply(func(c *Config) { c.SignIn = settings })
+	l.apply(func(c *config.Config) { c.SignIn = settings })
 	finish(signin.CauseReplay)
 }
 
@@ -281,20 +281,20 @@ func liveDirectory(l liveNode) {
 			return f.Code == "directory-unavailable"
 		})
 	}
-	l.apply(func(c *Config) { c.SignIn.Providers = []config.ProviderConfig{provider} })
+	l.apply(func(c *config.Config) { c.SignIn.Providers = []config.ProviderConfig{provider} })
 	l.await("the first check of the directory", unavailable)
 	first := l.engine.Directories()[0]
-	l.apply(func(c *Config) { c.SignIn.BaseURL = "https://keys.example.org" })
+	l.apply(func(c *config.Config) { c.SignIn.BaseURL = "https://keys.example.org" })
 	if l.engine.Directories()[0] != first || !unavailable() {
 		l.t.Error("an unchanged directory lost its outage state")
 	}
 	provider.CheckInterval = time.Hour
-	l.apply(func(c *Config) { c.SignIn.Providers = []config.ProviderConfig{provider} })
+	l.apply(func(c *config.Config) { c.SignIn.Providers = []config.ProviderConfig{provider} })
 	if d := l.engine.Directories()[0]; d.CheckInterval != time.Hour {
 		l.t.Errorf("the check interval is %v", d.CheckInterval)
 	}
 	l.await("the first check of the changed directory", unavailable)
-	l.apply(func(c *Config) { c.SignIn.Providers = nil })
+	l.apply(func(c *config.Config) { c.SignIn.Providers = nil })
 	if unavailable() {
 		l.t.Error("a removed directory is reported")
 	}
@@ -305,7 +305,7 @@ func liveSinks(l liveNode) {
 	for _, name := range []string{"first", "second"} {
 		path := filepath.Join(l.t.TempDir(), name)
 		l.must(l.recordOperation(rbac.SealNode, audit.Record{Source: name + "-before"}, nil))
-		l.apply(func(c *Config) { c.Audit.Sinks = []config.SinkConfig{{Name: "copy", Kind: "file", Path: path}} })
+		l.apply(func(c *config.Config) { c.Audit.Sinks = []config.SinkConfig{{Name: "copy", Kind: "file", Path: path}} })
 		l.must(l.recordOperation(rbac.SealNode, audit.Record{Source: name + "-after"}, nil))
 		l.await("delivery", func() bool { return l.sinks.Status()[0].Waiting == 0 })
 		paths = append(paths, path)
@@ -314,7 +314,7 @@ func liveSinks(l liveNode) {
 	if !l.sinks.Needed(future, false) {
 		l.t.Error("retention ignores the new sink")
 	}
-	l.apply(func(c *Config) { c.Audit.Sinks = nil })
+	l.apply(func(c *config.Config) { c.Audit.Sinks = nil })
 	if l.sinks.Needed(future, false) || len(l.sinks.Status()) > 0 {
 		l.t.Error("the removed sink remains")
 	}
@@ -328,8 +328,8 @@ func liveSinks(l liveNode) {
 
 func liveBackup(l liveNode) {
 	local := l.engine.BackupTargets()[0]
-	l.apply(func(c *Config) {
-		c.Backup.Targets = append([]BackupTargetConfig{{Name: "added", Directory: l.t.TempDir()}}, c.Backup.Targets...)
+	l.apply(func(c *config.Config) {
+		c.Backup.Targets = append([]config.BackupTargetConfig{{Name: "added", Directory: l.t.TempDir()}}, c.Backup.Targets...)
 	})
 	l.expect(l.address, "/api/v1/backups", l.session, http.StatusOK, `"name":"added"`)
 	if targets := l.currentBackupTargets(); len(targets) != 2 || targets[1] != local {
@@ -340,7 +340,7 @@ func liveBackup(l liveNode) {
 func liveDiscovery(l liveNode) {
 	const issuer = "https://issuer.example.org" // contacted only for a token
 	for _, list := range [][]config.DiscoveryConfig{{{Issuer: issuer}}, nil} {
-		l.apply(func(c *Config) { c.WorkloadIdentity.Discovery = list })
+		l.apply(func(c *config.Config) { c.WorkloadIdentity.Discovery = list })
 		if got := l.verifier.Discoverable(issuer); got != (list != nil) {
 			l.t.Errorf("with %v, the issuer is discoverable: %v", list, got)
 		}
@@ -348,13 +348,13 @@ func liveDiscovery(l liveNode) {
 }
 
 func liveMetrics(l liveNode) {
-	l.apply(func(c *Config) { c.Metrics.Listen = "127.0.0.1:0" })
+	l.apply(func(c *config.Config) { c.Metrics.Listen = "127.0.0.1:0" })
 	address := l.metricsPort.listeners[0].Addr().String()
 	l.expect(address, "/metrics", "", http.StatusOK, "cryptoserve_")
-	l.apply(func(c *Config) { c.Metrics.TokenFile = l.secretFile("scraper-token") })
+	l.apply(func(c *config.Config) { c.Metrics.TokenFile = l.secretFile("scraper-token") })
 	l.expect(address, "/metrics", "", http.StatusUnauthorized, "")
 	l.expect(address, "/metrics", "scraper-token", http.StatusOK, "cryptoserve_")
-	l.apply(func(c *Config) { c.Metrics = config.MetricsConfig{} })
+	l.apply(func(c *config.Config) { c.Metrics = config.MetricsConfig{} })
 	l.expectClosed(address)
 }
 
@@ -367,7 +367,7 @@ func liveLimits(l liveNode) {
 		}
 	}
 	expect(4096, 192<<20, 9)
-	l.apply(func(c *Config) { c.Limits = config.LimitsConfig{Connections: 16, RequestMemoryBytes: 64 << 20} })
+	l.apply(func(c *config.Config) { c.Limits = config.LimitsConfig{Connections: 16, RequestMemoryBytes: 64 << 20} })
 	expect(16, 64<<20, 256)
 }
 
@@ -400,7 +400,7 @@ func liveTLS(l liveNode) {
 		allow12      bool
 		certificates string
 	}{{true, "off"}, {true, "request"}, {false, "off"}} {
-		l.apply(func(c *Config) { c.TLS.Allow12, c.TLS.ClientCertificates = step.allow12, step.certificates })
+		l.apply(func(c *config.Config) { c.TLS.Allow12, c.TLS.ClientCertificates = step.allow12, step.certificates })
 		accepted, asked := probe(tls.VersionTLS12)
 		if accepted != step.allow12 || asked != (step.certificates == "request") {
 			l.t.Errorf("%v: TLS 1.2 is accepted: %v, a certificate is requested: %v", step, accepted, asked)

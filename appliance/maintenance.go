@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server/auth"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"
@@ -26,7 +27,7 @@ import (
 //
 // An interrupted change is completed by repeating the call or by the next start of the node. A rejected PIN is never
 // tried twice.
-func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
+func ChangePIN(cfg config.Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
 	if !cfg.HSM.LogsIn() {
 		return errors.New("the HSM has no PIN to change because hsm.login is false")
 	}
@@ -92,7 +93,7 @@ const custodiansTimeout = 5 * time.Minute
 // SetCustodians wraps the cluster's keys under the recovery key from a key ceremony, replacing any previous ceremony.
 // The server process on this host must be stopped. The change is committed through the Raft log, so it requires a
 // quorum.
-func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, log *slog.Logger) (err error) {
+func SetCustodians(ctx context.Context, cfg config.Config, file string, out io.Writer, log *slog.Logger) (err error) {
 	c, err := ceremony.Read(file)
 	if err != nil {
 		return err
@@ -135,7 +136,7 @@ const recoverTimeout = 30 * time.Second
 // stopped node and needs no login: access to the data directory, the HSM and the PIN is sufficient. The change is
 // committed through the Raft log, so it requires a quorum.
 func RecoverAccess(
-	ctx context.Context, cfg Config, tenant string, roles []string, out, notes io.Writer, log *slog.Logger,
+	ctx context.Context, cfg config.Config, tenant string, roles []string, out, notes io.Writer, log *slog.Logger,
 ) (err error) {
 	given := make([]entity.Role, len(roles))
 	for i, role := range roles {

@@ -5,11 +5,13 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"cryptoserve/appliance/config"
 )
 
 // TestRecoverAccessGivesTwoRoles checks that RecoverAccess rejects an unsupported role before it opens the node.
 func TestRecoverAccessGivesTwoRoles(t *testing.T) {
-	err := RecoverAccess(t.Context(), Config{}, "default", []string{"owner", "viewer"}, io.Discard, io.Discard, slog.New(slog.DiscardHandler))
+	err := RecoverAccess(t.Context(), config.Config{}, "default", []string{"owner", "viewer"}, io.Discard, io.Discard, slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "--role viewer") {
 		t.Errorf("got %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/metrics"
@@ -22,7 +23,7 @@ import (
 const metricsConnections = 64
 
 // prepareMetrics opens, moves or closes the Prometheus endpoint, and replaces its token.
-func (n *node) prepareMetrics(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareMetrics(next *config.Config) (commit, abort func(), err error) {
 	server := n.apiServer
 	c := metrics.Config{
 		Log: n.log.With("part", "metrics"),

@@ -35,7 +35,7 @@ import (
 
 // node is a running node. Its components are listed in the order in which they are opened.
 type node struct {
-	cfg      Config // as the node started; see the config method
+	cfg      config.Config // as the node started; see the config method
 	live     liveConfig
 	settings settingsState
 	identity *datadir.Identity

@@ -4,10 +4,12 @@ import (
 	"log/slog"
 	"path/filepath"
 	"testing"
+
+	"cryptoserve/appliance/config"
 )
 
 // newDevNode returns a newly provisioned development node in a temporary directory.
-func newDevNode(t *testing.T, change ...func(*Config)) *node {
+func newDevNode(t *testing.T, change ...func(*config.Config)) *node {
 	t.Helper()
 	cfg, err := DevConfig{Dir: filepath.Join(t.TempDir(), "D"), Listen: "127.0.0.1:0"}.initialConfig()
 	if err != nil {

@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/offline"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -19,16 +21,16 @@ func TestWriteAuthority(t *testing.T) {
 	testenv.Slow(t)
 	n := newDevNode(t)
 	var out bytes.Buffer
-	if err := WriteAuthority(n.cfg, &out); err != nil || !bytes.Equal(out.Bytes(), n.pki.Server().CAPEM()) {
+	if err := offline.WriteAuthority(n.cfg, &out); err != nil || !bytes.Equal(out.Bytes(), n.pki.Server().CAPEM()) {
 		t.Errorf("%v: it prints %q", err, &out)
 	}
 	expired := n.pki.CACertificate().NotAfter.Add(time.Hour)
 	host.Now = func() time.Time { return expired }
 	t.Cleanup(func() { host.Now = time.Now })
-	if err := WriteAuthority(n.cfg, io.Discard); err == nil || !strings.Contains(err.Error(), "start the node to renew") {
+	if err := offline.WriteAuthority(n.cfg, io.Discard); err == nil || !strings.Contains(err.Error(), "start the node to renew") {
 		t.Errorf("one that has ended: %v", err)
 	}
-	if err := WriteAuthority(Config{DataDir: t.TempDir()}, io.Discard); !errors.Is(err, datadir.ErrUnprovisioned) {
+	if err := offline.WriteAuthority(config.Config{DataDir: t.TempDir()}, io.Discard); !errors.Is(err, datadir.ErrUnprovisioned) {
 		t.Errorf("an empty directory: %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/crypto/selftest"
@@ -21,7 +22,7 @@ func TestSelfTestComesFirst(t *testing.T) {
 	runKnownAnswerTests = func() error { return wrong }
 	defer func() { runKnownAnswerTests = selftest.Run }()
 	dir := filepath.Join(t.TempDir(), "node")
-	cfg := Default()
+	cfg := config.Default()
 	cfg.DataDir, cfg.HSM.PINFile = dir, filepath.Join(dir, "none")
 	starts := map[string]func() error{
 		"dev": func() error {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
@@ -88,7 +89,7 @@ func TestMinimumDestroyWait(t *testing.T) {
 		"development":       {&none, "/t", -1},
 		"development, hour": {&hour, "/t", hour},
 	} {
-		cfg := Default()
+		cfg := config.Default()
 		cfg.Keys.DestroyMinimum, cfg.HSM.SoftHSMDir, cfg.HSM.PINFile = c.configured, c.soft, "/pin"
 		err := cfg.Validate()
 		if refused := err != nil && strings.Contains(err.Error(), "keys.destroy_minimum"); refused != (c.want == 0) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/crypto/keyenc"
@@ -34,7 +35,7 @@ var errAlreadyPromoted = errors.New("this node is already the only member")
 
 // Promote turns a stopped standby into a single-node cluster after the loss of the primary site. It works like ForceNew,
 // but first reports what may be lost, and fails if any primary node is reachable.
-func Promote(ctx context.Context, cfg Config, o PromoteOptions, out io.Writer, log *slog.Logger) error {
+func Promote(ctx context.Context, cfg config.Config, o PromoteOptions, out io.Writer, log *slog.Logger) error {
 	check := func(n *node, view *cluster.View) error { return n.checkPromotion(ctx, view, o, out) }
 	recovered, effects, err := forceNew(ctx, cfg, o.CredentialFile, log, check)
 	var result string

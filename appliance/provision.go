@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
@@ -307,7 +308,7 @@ const firstBackupTimeout = 8 * time.Second
 // failure appears in the node's status. Setup does not wait for a backup to a target inside the data directory, because
 // that backup would be lost along with the keys.
 func (n *node) firstBackup(ctx context.Context) {
-	outside := func(t BackupTargetConfig) bool { return !t.Inside(n.cfg.DataDir) }
+	outside := func(t config.BackupTargetConfig) bool { return !t.Inside(n.cfg.DataDir) }
 	if !slices.ContainsFunc(n.config().Backup.Targets, outside) {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/sensitive"
@@ -23,7 +24,7 @@ func TestSetupRetryUsesOnlyItsOwnKeys(t *testing.T) {
 	const pin = "31415926"
 	module, store := softhsmtest.New(t)
 	softhsmtest.Setenv(t, store.Env()) // the operator's own SOFTHSM2_CONF
-	cfg := Config{HSM: HSMConfig{Module: module, TokenLabel: "t", PINFile: filepath.Join(t.TempDir(), "pin")}}
+	cfg := config.Config{HSM: config.HSMConfig{Module: module, TokenLabel: "t", PINFile: filepath.Join(t.TempDir(), "pin")}}
 	err := errors.Join(hsm.InitToken(module, "t", sensitive.New([]byte("87654321")), sensitive.New([]byte(pin))),
 		os.WriteFile(cfg.HSM.PINFile, []byte(pin), 0o600))
 	if err != nil {

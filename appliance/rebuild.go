@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster"
@@ -14,7 +15,7 @@ import (
 
 // Rebuild sets aside the replicated state of a node that has stopped because it diverged. The node must not be running.
 // At its next start, it receives the state from the other nodes.
-func Rebuild(cfg Config, out io.Writer) (err error) {
+func Rebuild(cfg config.Config, out io.Writer) (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}

@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/ceremony"
+	"cryptoserve/appliance/offline"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/softhsm"
@@ -53,19 +55,19 @@ func TestCustodianRecovery(t *testing.T) {
 	writeTestFile(t, path, "version: 1\nlisten: 127.0.0.1:0\ndata_dir: "+dir+"\nhsm: {softhsm_dir: "+dir+"/token}\n"+
 		"audit: {segment_bytes: 4194304}\n")
 	writeTestFile(t, pinFile, "the-old-pin\n")
-	cfg, err := Load(path)
+	cfg, err := config.Load(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if err := Recover(t.Context(), cfg, file, strings.NewReader(shares[0]), io.Discard, log); err == nil {
+	if err := offline.Recover(t.Context(), cfg, file, strings.NewReader(shares[0]), io.Discard, log); err == nil {
 		t.Fatal("one of two shares was enough")
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 2 {
 		t.Errorf("a failed recovery left %v, want only the lock and the PIN file: %v", entries, err)
 	}
 
-	if err := Recover(t.Context(), cfg, file, strings.NewReader(shares[0]+shares[1]), io.Discard, log); err != nil {
+	if err := offline.Recover(t.Context(), cfg, file, strings.NewReader(shares[0]+shares[1]), io.Discard, log); err != nil {
 		t.Fatal(err)
 	}
 	if pin, err := os.ReadFile(pinFile); err != nil || string(pin) != "the-old-pin\n" {
@@ -74,7 +76,7 @@ func TestCustodianRecovery(t *testing.T) {
 
 	// A marker left by an interrupted attempt must not cause an HSM that holds keys to be deleted.
 	writeTestFile(t, filepath.Join(dir, "token.unfinished"), "")
-	if err := Recover(t.Context(), cfg, file, &bytes.Buffer{}, io.Discard, log); err != nil {
+	if err := offline.Recover(t.Context(), cfg, file, &bytes.Buffer{}, io.Discard, log); err != nil {
 		t.Fatal(err)
 	}
 	if kept, err := softhsm.HasObjects(cfg.HSM.SoftHSMDir); err != nil || !kept {
@@ -84,7 +86,7 @@ func TestCustodianRecovery(t *testing.T) {
 	if err := Restore(t.Context(), cfg, file, io.Discard, log); err != nil {
 		t.Fatal(err)
 	}
-	if cfg, err = Load(path); err != nil {
+	if cfg, err = config.Load(path); err != nil {
 		t.Fatal(err)
 	}
 	n := &node{cfg: cfg, log: log}

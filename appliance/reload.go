@@ -36,12 +36,12 @@ func (n *node) reload() {
 
 // applyConfig applies a new configuration file together with the cluster settings. It fails if the file changes a
 // setting that requires a restart, or makes a cluster setting unusable.
-func (n *node) applyConfig(file *Config) error {
+func (n *node) applyConfig(file *config.Config) error {
 	n.settings.mu.Lock()
 	defer n.settings.mu.Unlock()
 	next := *n.appliedSettings()
 	next.file = file.Own()
-	return n.applySettings(next, func(wanted *Config, rejected map[string]error) error {
+	return n.applySettings(next, func(wanted *config.Config, rejected map[string]error) error {
 		for section, err := range rejected {
 			if next.rejected[section] == nil && next.rejected[allSections] == nil {
 				return fmt.Errorf("nothing was reloaded because the file does not work with the cluster settings: %s",

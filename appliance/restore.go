@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
@@ -31,14 +32,14 @@ const restoreTimeout = 30 * time.Minute
 // The "from" argument is a file path, the ID of a backup in a configured target, or empty for the newest backup. The
 // data directory must not contain a node. An interrupted restore starts over. The new cluster keeps the old CA, so
 // clients continue to trust it.
-func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *slog.Logger) (err error) {
+func Restore(ctx context.Context, cfg config.Config, from string, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log, adoptHSM: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	settings, err := n.cfg.PrepareRecovery()
 	if err != nil {
 		return err
 	}
-	n.cfg.Cluster = ClusterConfig{} // no cluster port during the restore
+	n.cfg.Cluster = config.ClusterConfig{} // no cluster port during the restore
 	id, file, err := backupSource(from)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
@@ -51,7 +52,7 @@ func TestRestoreCreatesNewCluster(t *testing.T) {
 	if !bytes.Contains(out.Bytes(), []byte(id)) || !bytes.Contains(out.Bytes(), []byte(recoveryEffects(record))) {
 		t.Errorf("it says %q", &out)
 	}
-	cfg.Cluster = ClusterConfig{}
+	cfg.Cluster = config.ClusterConfig{}
 	n := &node{cfg: cfg, log: log}
 	defer func() {
 		if err := n.Close(); err != nil {

@@ -199,7 +199,7 @@ func (n *node) startServer() (server *server.Server, err error) {
 	if err := n.openRetention(); err != nil {
 		return nil, err
 	}
-	for _, prepare := range []func(*Config) (commit, abort func(), err error){n.prepareMetrics, n.prepareKMIP} {
+	for _, prepare := range []func(*config.Config) (commit, abort func(), err error){n.prepareMetrics, n.prepareKMIP} {
 		commit, _, err := prepare(n.config())
 		if err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
@@ -43,8 +44,8 @@ type settingsState struct {
 
 // appliedSettings is the immutable result of applying a configuration file and the cluster settings.
 type appliedSettings struct {
-	file      *Config                 // without cluster settings
-	wanted    *Config                 // with them, as after a restart
+	file      *config.Config          // without cluster settings
+	wanted    *config.Config          // with them, as after a restart
 	record    *entity.ClusterSettings // nil if the cluster has none
 	inEffect  *entity.ClusterSettings // record, or an earlier one if the node could apply nothing of it
 	belowFIPS bool                    // the process runs with fewer FIPS restrictions than record requires
@@ -172,7 +173,7 @@ func (n *node) applyRecord(ctx context.Context, record *entity.ClusterSettings) 
 	values, err := fleet.OpenSettings(ctx, n.hsm, record)
 	if err == nil {
 		next.values = values
-		err = n.applySettings(next, func(*Config, map[string]error) error { return nil })
+		err = n.applySettings(next, func(*config.Config, map[string]error) error { return nil })
 	}
 	if err != nil {
 		next.rejected = map[string]error{allSections: err}
@@ -183,7 +184,7 @@ func (n *node) applyRecord(ctx context.Context, record *entity.ClusterSettings) 
 // applySettings puts next.file into effect with the usable part of next.values, unless the function accept rejects
 // the result. If it fails, nothing has changed. The caller holds n.settings.mu.
 func (n *node) applySettings(
-	next appliedSettings, accept func(wanted *Config, rejected map[string]error) error,
+	next appliedSettings, accept func(wanted *config.Config, rejected map[string]error) error,
 ) error {
 	unread := next.rejected[allSections]
 	wanted, rejected := next.file.WithUsable(next.values, n.tryConfig)
@@ -205,7 +206,7 @@ func (n *node) applySettings(
 }
 
 // tryConfig reports why the node could not apply a configuration.
-func (n *node) tryConfig(next *Config) error {
+func (n *node) tryConfig(next *config.Config) error {
 	_, abort, err := n.prepareConfig(next)
 	if err == nil {
 		abort()
@@ -214,7 +215,7 @@ func (n *node) tryConfig(next *Config) error {
 }
 
 // publishSettings records and logs the result of applying settings.
-func (n *node) publishSettings(next appliedSettings, wanted *Config) {
+func (n *node) publishSettings(next appliedSettings, wanted *config.Config) {
 	next.wanted, next.at, next.belowFIPS = wanted, time.Now(), n.cfg.BelowFIPS(next.file, next.record)
 	next.report = clustersettings.Report{
 		Revision: next.record.CurrentRevision(), Visible: n.config().Visible(), Overridden: wanted.Overridden(),

@@ -26,7 +26,7 @@ const setupTimeout = 5 * time.Minute
 
 // setupServer implements server.Setup for an unprovisioned node.
 type setupServer struct {
-	cfg  Config
+	cfg  config.Config
 	ctx  context.Context //nolint:containedctx // process lifetime, not request lifetime
 	node *node           // holds the data directory lock
 

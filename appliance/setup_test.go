@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/joiner"
 	"cryptoserve/appliance/internal/setup"
@@ -22,7 +23,7 @@ func TestSetupAndJoinRejectImpossibleClock(t *testing.T) {
 	before := host.Now
 	host.Now = func() time.Time { return time.Unix(0, 0) }
 	t.Cleanup(func() { host.Now = before })
-	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+	n := &node{cfg: config.Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	n.cfg.Cluster.Listen = "127.0.0.1:0"
 	request := joiner.Config{Node: n.cfg, Method: entity.JoinWrap, Out: io.Discard, Log: n.log}
 	if err := joiner.Run(t.Context(), request); err == nil || !strings.Contains(err.Error(), "1970-01-01T00:00:00Z") {

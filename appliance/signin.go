@@ -44,7 +44,7 @@ func (n *node) openSignIn(ctx context.Context) error {
 	return nil
 }
 
-func (n *node) prepareSignIn(next *Config) (commit, abort func(), err error) {
+func (n *node) prepareSignIn(next *config.Config) (commit, abort func(), err error) {
 	if config.Unchanged(n.config(), next, next.SignIn, n.config().SignIn) {
 		return nil, nil, nil
 	}
@@ -102,7 +102,7 @@ func (n *node) prepareProviders(ctx context.Context, c *config.SignInConfig) (co
 
 // nextDirectories returns the directories in next. One whose settings are unchanged is the current one, which knows
 // whether it is unavailable and when it last confirmed each user.
-func (n *node) nextDirectories(next *Config) ([]*iam.DirectoryProvider, error) {
+func (n *node) nextDirectories(next *config.Config) ([]*iam.DirectoryProvider, error) {
 	list, err := next.SignIn.Directories()
 	if err != nil {
 		return nil, err

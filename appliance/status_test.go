@@ -53,8 +53,8 @@ func TestBackupFindingsOfANode(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	share := t.TempDir()
-	n := newDevNode(t, func(c *Config) {
-		c.Backup.Targets = append(c.Backup.Targets, BackupTargetConfig{Name: "share", Directory: share})
+	n := newDevNode(t, func(c *config.Config) {
+		c.Backup.Targets = append(c.Backup.Targets, config.BackupTargetConfig{Name: "share", Directory: share})
 	})
 	want := func(state string, codes ...string) {
 		t.Helper()
@@ -100,7 +100,7 @@ func TestUnavailableKeyStoreFinding(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "missing")
-	n := newDevNode(t, func(c *Config) {
+	n := newDevNode(t, func(c *config.Config) {
 		c.HSM.Stores = []config.StoreConfig{
 			{Name: "acme-pki", Module: missing, Token: "pki", PINFile: missing, Tenants: []string{"default"}},
 		}

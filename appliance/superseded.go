@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/access/rbac"
@@ -50,7 +51,7 @@ func rejectSuperseded(dir datadir.Dir) error {
 
 // Reinstate lets a stopped node serve again although another member was promoted. The node ignores that promotion from
 // now on, but a later one stops it again.
-func Reinstate(cfg Config, out io.Writer, log *slog.Logger) (err error) {
+func Reinstate(cfg config.Config, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if n.identity, err = cfg.Dir().ReadIdentity(); err != nil {

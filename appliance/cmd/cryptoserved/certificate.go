@@ -5,10 +5,10 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
-
 	"golang.org/x/term"
 
-	"cryptoserve/appliance"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/offline"
 )
 
 // certificateCommand groups the commands for API certificates issued by an external CA.
@@ -19,7 +19,7 @@ func certificateCommand() *cobra.Command {
 }
 
 func certificateRequestCommand() *cobra.Command {
-	var o appliance.RequestOptions
+	var o offline.RequestOptions
 	c := withConfig(&cobra.Command{
 		Use:   "request --config FILE",
 		Short: "Print a certificate signing request",
@@ -30,11 +30,11 @@ The node can be running. The same request can be reused for every renewal.
 Set tls.subject in the configuration file to add attributes such as O and C. The key in the
 HSM is ECDSA P-256. If your CA requires another type, --key-type generates a software key.`,
 		Example: "  cryptoserved certificate request --config /etc/cryptoserve/config.yaml > node-1.csr",
-	}, func(c *cobra.Command, config appliance.Config) error {
+	}, func(c *cobra.Command, config config.Config) error {
 		if (o.KeyType == "") != (o.KeyFile == "") {
 			return usageError{errors.New("--key-type and --key-out must be used together")}
 		}
-		return appliance.WriteRequest(config, o, c.OutOrStdout(), c.ErrOrStderr())
+		return offline.WriteRequest(config, o, c.OutOrStdout(), c.ErrOrStderr())
 	})
 	c.Flags().StringVar(&o.KeyType, "key-type", "",
 		"generate a software key of this `TYPE`: ecdsa-p256, ecdsa-p384, rsa-2048, rsa-3072 or rsa-4096")
@@ -44,7 +44,7 @@ HSM is ECDSA P-256. If your CA requires another type, --key-type generates a sof
 
 func certificateInstallCommand() *cobra.Command {
 	var file string
-	var o appliance.InstallOptions
+	var o offline.InstallOptions
 	c := &cobra.Command{
 		Use:   "install --config FILE CERTIFICATE...",
 		Short: "Install an API certificate from an external CA",
@@ -63,7 +63,7 @@ one stays in use. Run this command with sudo or as the service account.`,
 				return err
 			}
 			o.Files, o.Prompt = args, func() (string, error) { return promptPassword(c) }
-			return appliance.InstallCertificate(config, o, c.OutOrStdout())
+			return offline.InstallCertificate(config, o, c.OutOrStdout())
 		},
 	}
 	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")

@@ -10,6 +10,9 @@ import (
 
 	"cryptoserve/appliance"
 	"cryptoserve/appliance/cmd/cmdutil"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/offline"
 	"cryptoserve/engine/audit"
 )
 
@@ -86,8 +89,8 @@ func exactArgs(n int) cobra.PositionalArgs {
 }
 
 // loadConfig loads a configuration file and applies its FIPS mode to the process.
-func loadConfig(file string) (appliance.Config, error) {
-	config, err := appliance.Load(file)
+func loadConfig(file string) (config.Config, error) {
+	config, err := config.Load(file)
 	if err != nil {
 		return config, err
 	}
@@ -95,7 +98,7 @@ func loadConfig(file string) (appliance.Config, error) {
 }
 
 // withConfig adds a required --config flag to c and calls run with the loaded configuration.
-func withConfig(c *cobra.Command, run func(c *cobra.Command, config appliance.Config) error) *cobra.Command {
+func withConfig(c *cobra.Command, run func(c *cobra.Command, config config.Config) error) *cobra.Command {
 	var file string
 	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
 	c.Args = exactArgs(0)
@@ -126,8 +129,8 @@ SIGHUP reloads the configuration file. docs/reference/configuration.md marks the
 settings that can be reloaded. If the file is invalid or any other setting has changed,
 nothing is applied.`,
 		Example: "  cryptoserved serve --config /etc/cryptoserve/config.yaml",
-	}, func(c *cobra.Command, config appliance.Config) error {
-		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
+	}, func(c *cobra.Command, config config.Config) error {
+		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
 		if err != nil {
 			return err
 		}
@@ -183,7 +186,7 @@ production.`,
 			if d.Config != "" && !c.Flags().Changed("listen") {
 				d.Listen = "" // use the address in the file
 			}
-			log, err := appliance.NewLog(c.ErrOrStderr(), level)
+			log, err := host.NewLog(c.ErrOrStderr(), level)
 			if err != nil {
 				return usageError{err}
 			}
@@ -238,7 +241,7 @@ If the command is interrupted, run it again with the same code.
 			if err != nil {
 				return err
 			}
-			log, err := appliance.NewLog(c.ErrOrStderr(), level)
+			log, err := host.NewLog(c.ErrOrStderr(), level)
 			if err != nil {
 				return usageError{err}
 			}
@@ -279,7 +282,7 @@ again. Then start the node with 'cryptoserved serve' and join the other nodes.`,
 			if err != nil {
 				return err
 			}
-			log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
+			log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
 			if err != nil {
 				return err
 			}
@@ -307,11 +310,11 @@ never acknowledged may take effect.
 Destroy the data directories of the other nodes before they can restart, or they will
 continue as the old cluster.`,
 		Example: "  cryptoserved cluster force-new --config /etc/cryptoserve/config.yaml --credential /media/usb/force-new.credential",
-	}, func(c *cobra.Command, config appliance.Config) error {
+	}, func(c *cobra.Command, config config.Config) error {
 		if credential == "" {
 			return usageError{errors.New("--credential FILE is required")}
 		}
-		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
+		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
 		if err != nil {
 			return err
 		}
@@ -332,8 +335,8 @@ CA certificate that your client trusts has expired. You do not need to stop the 
 The certificate is not secret. If the node's copy has expired, the node renews it on
 startup.`,
 		Example: "  cryptoserved cluster ca --config /etc/cryptoserve/config.yaml > ca.pem",
-	}, func(c *cobra.Command, config appliance.Config) error {
-		return appliance.WriteAuthority(config, c.OutOrStdout())
+	}, func(c *cobra.Command, config config.Config) error {
+		return offline.WriteAuthority(config, c.OutOrStdout())
 	})
 }
 
@@ -355,8 +358,8 @@ approver.
 This command also finalizes a pending upgrade, after which nodes cannot be rolled back.`,
 		Example: `  cryptoserved recover-access --config /etc/cryptoserve/config.yaml
   cryptoserved recover-access --config /etc/cryptoserve/config.yaml --tenant payments --role owner`,
-	}, func(c *cobra.Command, config appliance.Config) error {
-		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
+	}, func(c *cobra.Command, config config.Config) error {
+		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
 		if err != nil {
 			return err
 		}
@@ -384,7 +387,7 @@ The exit code is 0 if no problems are found and 1 otherwise.`,
 			if file == "" {
 				return usageError{errors.New("--config FILE is required")}
 			}
-			return appliance.Examine(c.Context(), file, c.OutOrStdout())
+			return offline.Examine(c.Context(), file, appliance.Version, c.OutOrStdout())
 		},
 	}
 	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
@@ -404,8 +407,8 @@ On a new HSM, it also briefly creates persistent objects labeled cs-probe. With 
 stop the node first.
 
 The exit code is 0 if the HSM is usable, 1 if it is not and 3 if it rejected the PIN.`,
-	}, func(c *cobra.Command, config appliance.Config) error {
-		return appliance.ProbeToken(c.Context(), config, c.OutOrStdout())
+	}, func(c *cobra.Command, config config.Config) error {
+		return offline.ProbeToken(c.Context(), config, c.OutOrStdout())
 	})
 }
 
@@ -417,12 +420,12 @@ func hsmDrillCommand() *cobra.Command {
 its sessions or login. Print the time to detect and recover from each. Nothing in the
 HSM is changed. Use a test HSM or a maintenance window. With SoftHSM2, stop the node
 first.`,
-	}, func(c *cobra.Command, config appliance.Config) error {
-		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
+	}, func(c *cobra.Command, config config.Config) error {
+		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
 		if err != nil {
 			return err
 		}
-		return appliance.DrillToken(c.Context(), config, c.OutOrStdout(), log)
+		return offline.DrillToken(c.Context(), config, c.OutOrStdout(), log)
 	})
 }
 

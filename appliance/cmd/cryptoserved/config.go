@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/appliance"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/offline"
 )
 
 func configCheckCommand() *cobra.Command {
@@ -20,7 +22,7 @@ that other hosts cannot reach, go to standard error and do not change the exit c
 command changes nothing and does not use the PIN.`,
 		Args: exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := appliance.CheckConfig(c.Context(), args[0], c.ErrOrStderr()); err != nil {
+			if err := offline.CheckConfig(c.Context(), args[0], c.ErrOrStderr()); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(c.OutOrStdout(), args[0]+": ok")
@@ -61,9 +63,14 @@ service account.`,
 				return usageError{errors.New("--output must be table or json")}
 			}
 			if shareable {
-				return appliance.ShareConfig(d.Config, c.OutOrStdout())
+				return offline.ShareConfig(d.Config, c.OutOrStdout())
 			}
-			return appliance.ShowConfig(d, output == "json", c.OutOrStdout(), c.ErrOrStderr())
+			cfg, err := config.Parse(d.Config)
+			if err != nil {
+				return err
+			}
+			d.Override(&cfg)
+			return offline.ShowConfig(&cfg, output == "json", c.OutOrStdout(), c.ErrOrStderr())
 		},
 	}
 	c.Flags().StringVar(&d.Config, "config", "", "configuration `FILE`, instead of the argument")

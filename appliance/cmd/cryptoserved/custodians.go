@@ -7,6 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/appliance"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/offline"
 )
 
 // custodiansCommand groups the key ceremony commands.
@@ -37,9 +40,9 @@ use a node's host, and keep the host offline until it has been powered off.`,
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if from != "" {
-				return appliance.RenewCustodians(c.Context(), needed, shares, args[0], from, c.InOrStdin(), c.OutOrStdout())
+				return offline.RenewCustodians(c.Context(), needed, shares, args[0], from, c.InOrStdin(), c.OutOrStdout())
 			}
-			return appliance.NewCustodians(needed, shares, args[0], c.OutOrStdout())
+			return offline.NewCustodians(needed, shares, args[0], c.OutOrStdout())
 		},
 	}
 	c.Flags().IntVar(&shares, "shares", 5, "number of custodians, at most 16")
@@ -59,7 +62,7 @@ host.`,
 		Example: "  cryptoserved custodians check /media/usb/b.csbackup",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return appliance.CheckShare(c.Context(), append(args, "")[0], c.InOrStdin(), c.OutOrStdout())
+			return offline.CheckShare(c.Context(), append(args, "")[0], c.InOrStdin(), c.OutOrStdout())
 		},
 	}
 }
@@ -122,7 +125,7 @@ from all networks until it has been powered off.`,
 			if err != nil {
 				return err
 			}
-			return appliance.Recover(c.Context(), config, args[0], c.InOrStdin(), c.OutOrStdout(), log)
+			return offline.Recover(c.Context(), config, args[0], c.InOrStdin(), c.OutOrStdout(), log)
 		},
 	}
 	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
@@ -131,13 +134,13 @@ from all networks until it has been powered off.`,
 
 // loadConfigAndLog loads the configuration and creates a logger, for commands that take arguments and therefore cannot
 // use withConfig.
-func loadConfigAndLog(c *cobra.Command, file string) (config appliance.Config, log *slog.Logger, err error) {
+func loadConfigAndLog(c *cobra.Command, file string) (config config.Config, log *slog.Logger, err error) {
 	if file == "" {
 		return config, nil, usageError{errors.New("--config FILE is required")}
 	}
 	if config, err = loadConfig(file); err != nil {
 		return config, nil, err
 	}
-	log, err = appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
+	log, err = host.NewLog(c.ErrOrStderr(), config.Log.Level)
 	return config, log, err
 }

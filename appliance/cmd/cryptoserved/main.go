@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/appliance"
 	"cryptoserve/appliance/cmd/cmdutil"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/service"
 	"cryptoserve/engine/sys/atomicfile"
 )
@@ -70,7 +71,7 @@ func main() {
 		if os.Getenv(restartVariable) != "" {
 			os.Exit(exitUpgrade)
 		}
-		err = appliance.RunInstalled()
+		err = host.RunInstalled()
 	}
 	if err == nil {
 		return

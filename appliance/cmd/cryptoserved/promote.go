@@ -6,6 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/appliance"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/host"
 )
 
 func promoteCommand() *cobra.Command {
@@ -24,11 +26,11 @@ Recent keys and revocations may be lost. All other nodes, including other standb
 removed and can rejoin only with empty data directories.`,
 		Example: "  cryptoserved cluster promote --config /etc/cryptoserve/config.yaml " +
 			"--credential /media/usb/force-new.credential --primary-is-fenced",
-	}, func(c *cobra.Command, config appliance.Config) error {
+	}, func(c *cobra.Command, config config.Config) error {
 		if options.CredentialFile == "" {
 			return usageError{errors.New("--credential FILE is required")}
 		}
-		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
+		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
 		if err != nil {
 			return err
 		}
@@ -52,8 +54,8 @@ be stopped. Run the command on enough nodes of the previous cluster to form a qu
 The reinstated cluster lacks the new cluster's keys and revocations, so keep clients away
 from one of the two. A later promotion stops the node again.`,
 		Example: "  cryptoserved cluster reinstate --config /etc/cryptoserve/config.yaml",
-	}, func(c *cobra.Command, config appliance.Config) error {
-		log, err := appliance.NewLog(c.ErrOrStderr(), config.Log.Level)
+	}, func(c *cobra.Command, config config.Config) error {
+		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
 		if err != nil {
 			return err
 		}

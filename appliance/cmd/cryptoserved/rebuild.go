@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/appliance"
+	"cryptoserve/appliance/config"
 )
 
 func rebuildCommand() *cobra.Command {
@@ -17,7 +18,7 @@ It keeps its identity, HSM and audit log.
 The previous state stays in the data directory, because it may hold keys that the other
 nodes lack.`,
 		Example: "  cryptoserved cluster rebuild --config /etc/cryptoserve/config.yaml",
-	}, func(c *cobra.Command, config appliance.Config) error {
+	}, func(c *cobra.Command, config config.Config) error {
 		return appliance.Rebuild(config, c.OutOrStdout())
 	})
 }
