@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"cryptoserve/engine/access/limit"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -232,3 +234,32 @@ func deniedInContext(s *rbac.Subject, action rbac.Action, name string) error {
 func deniedWithKey(s *rbac.Subject, action rbac.Action, name string) error {
 	return usecase.PermissionDenied(s, action, `with key "`+name+`"`)
 }
+
+// describeKey adds p's key to the audit record of an action that can use a context's key or a named key.
+func (p *plan) describeKey(action rbac.Action, r *audit.Record) {
+	if r.Context = p.context.Name; p.namedKey != nil {
+		r.Resource = cmp.Or(r.Resource, p.namedKey.Name) // a rewrap records the previous key version instead
+		if action == rbac.Encrypt || action == rbac.Decrypt {
+			r.Action = string(p.key.action)
+		}
+	}
+}
+
+// versionSelector chooses the key version that protects new data.
+type versionSelector interface {
+	// Version returns the version, if its state and format allow it to protect new data.
+	Version(p *plan) (*keys.Version, error)
+	// Requested returns the number of the version that the caller asked for, or 0, and whether callers can ask for one.
+	Requested() (number uint32, selectable bool)
+}
+
+// activeVersion selects the active version.
+type activeVersion struct{}
+
+// Version implements versionSelector.
+func (activeVersion) Version(p *plan) (*keys.Version, error) {
+	return p.active, requireProtect(p.active)
+}
+
+// Requested implements versionSelector.
+func (activeVersion) Requested() (number uint32, selectable bool) { return 0, false }

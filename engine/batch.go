@@ -29,15 +29,6 @@ type BatchRequest struct {
 	Usage     string
 	Items     []BatchItem
 	Dst       []byte // the results are appended to Dst[:0]; may be nil
-
-	transit []transitParams // one per item; nil for a native request
-}
-
-func (in *BatchRequest) transitOf(i int) *transitParams {
-	if in.transit == nil {
-		return nil
-	}
-	return &in.transit[i]
 }
 
 // BatchItemResult is the result for one item. Err is the error that the equivalent single operation would return.
@@ -102,22 +93,43 @@ func (b *BatchResult) zeroize() {
 // EncryptBatch encrypts all items with the same key version and writes one audit record with an entry per item. A
 // failed item does not fail the others.
 func (e *Engine) EncryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest) (BatchResult, error) {
-	return e.batch(ctx, c, rbac.EncryptBatch, in, e.encryptBatch)
+	return e.EncryptBatchWith(ctx, c, native{e}.forItem, in)
+}
+
+// EncryptBatchWith is EncryptBatch for any scheme.
+func (e *Engine) EncryptBatchWith(ctx context.Context, c *usecase.Call, schemes Schemes, in *BatchRequest) (BatchResult, error) {
+	return e.batch(ctx, c, rbac.EncryptBatch, in, func(r *audit.Record) (BatchResult, error) {
+		return e.encryptBatch(ctx, c, schemes, in, r)
+	})
 }
 
 // DecryptBatch decrypts all items and writes one audit record with an entry per item. A failed item does not fail the
 // others.
 func (e *Engine) DecryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest) (BatchResult, error) {
-	return e.batch(ctx, c, rbac.DecryptBatch, in, e.decryptBatch)
+	return e.DecryptBatchWith(ctx, c, native{e}.forItem, in)
+}
+
+// DecryptBatchWith is DecryptBatch for any scheme.
+func (e *Engine) DecryptBatchWith(ctx context.Context, c *usecase.Call, schemes Schemes, in *BatchRequest) (BatchResult, error) {
+	return e.batch(ctx, c, rbac.DecryptBatch, in, func(r *audit.Record) (BatchResult, error) {
+		return e.decryptBatch(ctx, c, schemes, in, r)
+	})
 }
 
 // RewrapBatch rewraps each item, as Rewrap does.
 func (e *Engine) RewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequest) (BatchResult, error) {
-	return e.batch(ctx, c, rbac.RewrapBatch, in, e.rewrapBatch)
+	return e.RewrapBatchWith(ctx, c, native{e}.forItem, in)
+}
+
+// RewrapBatchWith is RewrapBatch for any scheme.
+func (e *Engine) RewrapBatchWith(ctx context.Context, c *usecase.Call, schemes Schemes, in *BatchRequest) (BatchResult, error) {
+	return e.batch(ctx, c, rbac.RewrapBatch, in, func(r *audit.Record) (BatchResult, error) {
+		return e.rewrapBatch(ctx, c, schemes, in, r)
+	})
 }
 
 // batchFunc processes all items of a batch.
-type batchFunc func(context.Context, *usecase.Call, *BatchRequest, *audit.Record) (BatchResult, error)
+type batchFunc func(*audit.Record) (BatchResult, error)
 
 // batch checks the size of a batch, runs the operation and writes the audit record.
 func (e *Engine) batch(
@@ -132,14 +144,14 @@ func (e *Engine) batch(
 	err := checkBatch(in)
 	if err == nil {
 		err = e.base.RetryIfChanged(ctx, c, &r, func() (err error) {
-			if out, err = operate(ctx, c, in, &r); err == nil {
+			if out, err = operate(&r); err == nil {
 				err = out.policyDenial()
 			}
 			return err
 		})
 	}
 	if err == nil {
-		err = e.retryItems(ctx, c, in, &out, &r, operate)
+		err = e.retryItems(ctx, c, &out, &r, operate)
 	}
 	if err == nil {
 		recordItems(&r, in, &out)
@@ -155,7 +167,7 @@ func (e *Engine) batch(
 // It waits for this node to catch up with the Raft log and, if the state has changed, reruns the batch. It reruns every
 // item, because the successful items were also evaluated against the old state.
 func (e *Engine) retryItems(
-	ctx context.Context, c *usecase.Call, in *BatchRequest, out *BatchResult, r *audit.Record, operate batchFunc,
+	ctx context.Context, c *usecase.Call, out *BatchResult, r *audit.Record, operate batchFunc,
 ) error {
 	refused := slices.IndexFunc(out.Items, func(i BatchItemResult) bool { return usecase.DependsOnRecords(i.Err) })
 	if refused < 0 {
@@ -174,7 +186,7 @@ func (e *Engine) retryItems(
 	}
 	c.BeginRetry()
 	out.zeroize()
-	if *out, err = operate(ctx, c, in, r); err != nil {
+	if *out, err = operate(r); err != nil {
 		return err
 	}
 	return out.policyDenial()
@@ -226,9 +238,9 @@ func isItemError(err error) bool {
 	}
 }
 
-func (e *Engine) encryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest, r *audit.Record) (BatchResult, error) {
+func (e *Engine) encryptBatch(ctx context.Context, c *usecase.Call, schemes Schemes, in *BatchRequest, r *audit.Record) (BatchResult, error) {
 	for restart := range maxRestarts {
-		p, err := e.authorizeData(c, rbac.EncryptBatch, in.Context, in.transit != nil, r)
+		p, err := authorizeData(schemes(0), c, rbac.EncryptBatch, in.Context, r)
 		if err != nil {
 			return BatchResult{}, err
 		}
@@ -237,11 +249,11 @@ func (e *Engine) encryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 				return BatchResult{}, err
 			}
 		}
-		chosen, err := e.encryptionSuite(p, in.Algorithm, in.Usage, in.transit != nil)
+		chosen, err := schemes(0).Suite(p, in.Algorithm, in.Usage)
 		if err != nil {
 			return BatchResult{}, err
 		}
-		out, err := e.encryptItems(p.withCaller(ctx, c), p, chosen, in, r)
+		out, err := e.encryptItems(p.withCaller(ctx, c), schemes, p, chosen, in, r)
 		if errors.Is(err, errSuperseded) {
 			continue
 		}
@@ -251,7 +263,7 @@ func (e *Engine) encryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 		if err := e.base.RenewLease(ctx, c, p.strict()); err != nil {
 			return BatchResult{}, err
 		}
-		again, err := e.recheckItems(c, p, chosen.row, in, &out, r)
+		again, err := e.recheckItems(c, schemes, p, chosen.row, in, &out, r)
 		if err != nil {
 			return BatchResult{}, err
 		}
@@ -283,13 +295,13 @@ func (e *Engine) countItems(p *plan, items []BatchItemResult) {
 // recheckItems confirms that each encryption in a batch is still allowed (see recheckEncrypt). If a new policy denies
 // an item, or its key version has become unusable, only that item fails.
 func (e *Engine) recheckItems(
-	c *usecase.Call, p *plan, row algs.Row, in *BatchRequest, out *BatchResult, r *audit.Record,
+	c *usecase.Call, schemes Schemes, p *plan, row algs.Row, in *BatchRequest, out *BatchResult, r *audit.Record,
 ) (again bool, err error) {
 	if e.store.Epoch() == p.epoch {
 		return false, nil
 	}
 	for i := range in.Items {
-		again, err = e.recheckEncrypt(c, rbac.EncryptBatch, p, row, in.transitOf(i), len(in.Items[i].Data), r)
+		again, err = e.recheckEncrypt(c, rbac.EncryptBatch, p, row, schemes(i), len(in.Items[i].Data), r)
 		switch o := &out.Items[i]; {
 		case again || err != nil && !isItemError(err):
 			return again, err
@@ -304,9 +316,10 @@ func (e *Engine) recheckItems(
 var errBatchCanceled = fault.New(fault.Unavailable, "engine.batch", "the request was canceled or timed out")
 
 func (e *Engine) encryptItems(
-	ctx context.Context, p *plan, chosen suite, in *BatchRequest, r *audit.Record,
+	ctx context.Context, schemes Schemes, p *plan, chosen suite, in *BatchRequest, r *audit.Record,
 ) (BatchResult, error) {
 	var m encrypter
+	var current uint32   // the requested version for which m was created
 	var versionErr error // why m cannot be used
 	defer m.release()
 	out := BatchResult{Items: make([]BatchItemResult, len(in.Items)), Warnings: chosen.warnings}
@@ -316,11 +329,12 @@ func (e *Engine) encryptItems(
 		if ctx.Err() != nil {
 			return out, errBatchCanceled
 		}
-		item, t := &in.Items[i], in.transitOf(i)
-		if i == 0 || t != nil && t.version != in.transit[i-1].version {
+		item, scheme := &in.Items[i], schemes(i)
+		if number, selectable := scheme.Requested(); i == 0 || number != current {
+			current = number
 			m.release()
-			m, versionErr = e.newEncrypter(ctx, p, chosen.row, t)
-			if versionErr != nil && (t == nil || !isItemError(versionErr)) {
+			m, versionErr = e.newEncrypter(ctx, p, chosen.row, scheme)
+			if versionErr != nil && (!selectable || !isItemError(versionErr)) {
 				return out, versionErr
 			}
 			if err := m.shareMessageKey(); err != nil {
@@ -335,7 +349,7 @@ func (e *Engine) encryptItems(
 		var frame []byte
 		if err == nil {
 			out.Warnings = mergeWarnings(out.Warnings, policyWarnings)
-			frame, err = m.encrypt(ctx, dst, item.Data, item.AssociatedData, t)
+			frame, err = scheme.Encrypt(ctx, m, dst, item.Data, item.AssociatedData)
 		}
 		switch {
 		case err == nil:
@@ -363,8 +377,8 @@ func (b *BatchResult) split(dst []byte, ends []int) {
 	}
 }
 
-func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest, r *audit.Record) (BatchResult, error) {
-	p, err := e.authorizeData(c, rbac.DecryptBatch, in.Context, in.transit != nil, r)
+func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, schemes Schemes, in *BatchRequest, r *audit.Record) (BatchResult, error) {
+	p, err := authorizeData(schemes(0), c, rbac.DecryptBatch, in.Context, r)
 	if err != nil {
 		return BatchResult{}, err
 	}
@@ -391,9 +405,9 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 		out.Dst = growZeroizing(out.Dst, len(item.Data))
 		one := DecryptRequest{
 			Context: in.Context, Ciphertext: item.Data, AssociatedData: item.AssociatedData, Dst: out.Dst[len(out.Dst):],
-			transit: in.transitOf(i),
 		}
-		o, err := e.open(ctx, c, rbac.DecryptBatch, p, &one, r)
+		o, unmet, err := schemes(i).Decrypt(ctx, c, rbac.DecryptBatch, p, one, r.Policies)
+		r.Policies = unmet
 		if err != nil && !isItemError(err) {
 			out.zeroize()
 			return BatchResult{}, err

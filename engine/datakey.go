@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
@@ -17,8 +18,6 @@ type DataKeyRequest struct {
 	Context        string
 	AssociatedData []byte
 	Bytes          int // 16, 24, 32 or 64; 0 means 32
-
-	transit *transitParams
 }
 
 // DataKeyResult holds a generated data key. Wrapped is the key as a ciphertext that Decrypt accepts. Plaintext is nil
@@ -33,6 +32,17 @@ const defaultDataKeyBytes = 32
 // DataKey generates a data key. If the "plaintext" argument is false, it returns only the wrapped key, which an
 // application with decrypt permission can unwrap later.
 func (e *Engine) DataKey(ctx context.Context, c *usecase.Call, in *DataKeyRequest, plaintext bool) (DataKeyResult, error) {
+	var invalid error
+	if !slices.Contains([]int{0, 16, 24, 32, 64}, in.Bytes) {
+		invalid = fault.BadField("bytes", "must be 16, 24, 32 or 64")
+	}
+	return e.DataKeyWith(ctx, c, native{e}, in, plaintext, invalid)
+}
+
+// DataKeyWith is DataKey for any scheme. The caller checks in.Bytes; if invalid is not nil, it is audited and returned.
+func (e *Engine) DataKeyWith(
+	ctx context.Context, c *usecase.Call, scheme Scheme, in *DataKeyRequest, plaintext bool, invalid error,
+) (DataKeyResult, error) {
 	action := rbac.DataKeyWrapped
 	if plaintext {
 		action = rbac.DataKey
@@ -41,24 +51,19 @@ func (e *Engine) DataKey(ctx context.Context, c *usecase.Call, in *DataKeyReques
 	r.Context = in.Context
 	var out DataKeyResult
 	err := e.base.RetryIfChanged(ctx, c, &r, func() error {
-		n := cmp.Or(in.Bytes, defaultDataKeyBytes)
-		switch {
-		case n == 16 || n == 32 || n == 64:
-		case in.transit != nil:
-			return fault.BadField("bits", "must be 128, 256 or 512")
-		case n != 24:
-			return fault.BadField("bytes", "must be 16, 24, 32 or 64")
+		if invalid != nil {
+			return invalid
 		}
 		// Authorize before using the HSM's random number generator.
-		if _, err := e.authorizeData(c, action, in.Context, in.transit != nil, &r); err != nil {
+		if _, err := authorizeData(scheme, c, action, in.Context, &r); err != nil {
 			return err
 		}
-		key, err := e.hsm.Random(quota.WithCaller(ctx, c.Caller()), n)
+		key, err := e.hsm.Random(quota.WithCaller(ctx, c.Caller()), cmp.Or(in.Bytes, defaultDataKeyBytes))
 		if err != nil {
 			return err
 		}
-		wrapped, err := e.encrypt(ctx, c, action, &EncryptRequest{
-			Context: in.Context, Plaintext: key, AssociatedData: in.AssociatedData, transit: in.transit,
+		wrapped, err := e.encrypt(ctx, c, scheme, action, &EncryptRequest{
+			Context: in.Context, Plaintext: key, AssociatedData: in.AssociatedData,
 		}, &r)
 		if err != nil || !plaintext {
 			clear(key)

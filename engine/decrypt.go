@@ -24,8 +24,6 @@ type DecryptRequest struct {
 	Dst            []byte // the plaintext is appended to Dst[:0]; may be nil
 	// Input, if not nil, owns Ciphertext and AssociatedData. Decrypt wipes it before it writes the audit record.
 	Input Wiper
-
-	transit *transitParams
 }
 
 // DecryptResult holds the plaintext. Rewrap is set if the ciphertext should be re-encrypted, because it does not use
@@ -62,11 +60,16 @@ var errInvalidFrame = decryptFailed(causeFrame)
 //   - fault.ContextMismatch, if the ciphertext belongs to another context in which the subject may decrypt.
 //   - fault.AlgorithmNotApproved, if the FIPS mode does not allow its algorithm.
 func (e *Engine) Decrypt(ctx context.Context, c *usecase.Call, in *DecryptRequest) (DecryptResult, error) {
+	return e.DecryptWith(ctx, c, native{e}, in)
+}
+
+// DecryptWith is Decrypt for any scheme.
+func (e *Engine) DecryptWith(ctx context.Context, c *usecase.Call, scheme Scheme, in *DecryptRequest) (DecryptResult, error) {
 	r := c.Begin(rbac.Decrypt)
 	r.Context, r.In = in.Context, len(in.Ciphertext)
 	var out DecryptResult
 	err := e.base.RetryIfChanged(ctx, c, &r, func() (err error) {
-		out, err = e.decrypt(ctx, c, rbac.Decrypt, in, &r)
+		out, err = e.decrypt(ctx, c, scheme, rbac.Decrypt, in, &r)
 		return err
 	})
 	if in.Input != nil {
@@ -81,9 +84,9 @@ func (e *Engine) Decrypt(ctx context.Context, c *usecase.Call, in *DecryptReques
 
 // decrypt decrypts one ciphertext for an action and fills in the audit record.
 func (e *Engine) decrypt(
-	ctx context.Context, c *usecase.Call, action rbac.Action, in *DecryptRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, scheme Scheme, action rbac.Action, in *DecryptRequest, r *audit.Record,
 ) (DecryptResult, error) {
-	p, o, err := e.decryptFrame(ctx, c, action, in, r)
+	p, o, err := e.decryptFrame(ctx, c, scheme, action, in, r)
 	if err != nil {
 		return DecryptResult{}, err
 	}
@@ -102,9 +105,9 @@ func (e *Engine) decrypt(
 // decryptFrame authorizes the call, checks limits and policies, and decrypts one ciphertext. The caller must not
 // release the plaintext until recheckDecrypt has confirmed that the permission still holds.
 func (e *Engine) decryptFrame(
-	ctx context.Context, c *usecase.Call, action rbac.Action, in *DecryptRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, scheme Scheme, action rbac.Action, in *DecryptRequest, r *audit.Record,
 ) (*plan, decryptedFrame, error) {
-	p, err := e.authorizeData(c, action, in.Context, in.transit != nil, r)
+	p, err := authorizeData(scheme, c, action, in.Context, r)
 	if err != nil {
 		return nil, decryptedFrame{}, err
 	}
@@ -116,8 +119,8 @@ func (e *Engine) decryptFrame(
 			return nil, decryptedFrame{}, err
 		}
 	}
-	o, err := e.open(ctx, c, action, p, in, r)
-	r.KeyID, r.Algorithm, r.Format = o.keyID, string(o.row.Name), o.frame.Format
+	o, unmet, err := scheme.Decrypt(ctx, c, action, p, *in, r.Policies)
+	r.KeyID, r.Algorithm, r.Format, r.Policies = o.keyID, string(o.row.Name), o.frame.Format, unmet
 	return p, o, err
 }
 
@@ -137,16 +140,6 @@ type decryptedFrame struct {
 // version or format.
 func (o *decryptedFrame) needsRewrap(p *plan) bool {
 	return o.legacy || o.keyID != p.active.ID || o.frame.Format != int(p.context.Format)
-}
-
-// open decrypts a native or transit ciphertext under the authorization decision p.
-func (e *Engine) open(
-	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, in *DecryptRequest, r *audit.Record,
-) (decryptedFrame, error) {
-	if in.transit != nil {
-		return e.openTransit(ctx, c, action, p, in, r)
-	}
-	return e.openFrame(ctx, c, action, p, in, r)
 }
 
 // openFrame parses and decrypts a ciphertext under the authorization decision p. It adds any policy violations to the

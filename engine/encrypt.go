@@ -26,8 +26,6 @@ type EncryptRequest struct {
 	Dst            []byte // the ciphertext is appended to Dst[:0]; may be nil
 	// Input, if not nil, owns Plaintext and AssociatedData. Encrypt wipes it before it writes the audit record.
 	Input Wiper
-
-	transit *transitParams
 }
 
 // Wiper zeroizes and releases the buffers of a request. An operation calls it as soon as it has finished reading them,
@@ -50,14 +48,19 @@ const maxRestarts = 3
 
 // Encrypt encrypts a plaintext with the active key version of a context.
 func (e *Engine) Encrypt(ctx context.Context, c *usecase.Call, in *EncryptRequest) (EncryptResult, error) {
+	return e.EncryptWith(ctx, c, native{e}, in)
+}
+
+// EncryptWith is Encrypt for any scheme.
+func (e *Engine) EncryptWith(ctx context.Context, c *usecase.Call, scheme Scheme, in *EncryptRequest) (EncryptResult, error) {
 	r := c.Begin(rbac.Encrypt)
 	r.Context, r.In = in.Context, len(in.Plaintext)
 	var out EncryptResult
 	err := e.base.RetryIfChanged(ctx, c, &r, func() (err error) {
-		out, err = e.encrypt(ctx, c, rbac.Encrypt, in, &r)
+		out, err = e.encrypt(ctx, c, scheme, rbac.Encrypt, in, &r)
 		return err
 	})
-	if in.Input != nil && !errors.Is(err, ErrNoTransitKey) { // the caller may create the key and retry
+	if in.Input != nil {
 		in.Input.Wipe()
 	}
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -70,10 +73,10 @@ var errKeyChanging = fault.New(fault.Unavailable, "engine.encrypt", "the key was
 
 // encrypt encrypts one message for an action and fills in the audit record.
 func (e *Engine) encrypt(
-	ctx context.Context, c *usecase.Call, action rbac.Action, in *EncryptRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, scheme Scheme, action rbac.Action, in *EncryptRequest, r *audit.Record,
 ) (EncryptResult, error) {
 	for restart := range maxRestarts {
-		w, err := e.encryptMessage(ctx, c, action, in, restart == 0, r)
+		w, err := e.encryptMessage(ctx, c, scheme, action, in, restart == 0, r)
 		if errors.Is(err, errSuperseded) {
 			continue
 		}
@@ -83,7 +86,7 @@ func (e *Engine) encrypt(
 		if err := e.base.RenewLease(ctx, c, w.plan.strict()); err != nil {
 			return EncryptResult{}, err
 		}
-		again, err := e.recheckEncrypt(c, action, w.plan, w.row, in.transit, len(in.Plaintext), r)
+		again, err := e.recheckEncrypt(c, action, w.plan, w.row, scheme, len(in.Plaintext), r)
 		if err != nil {
 			return EncryptResult{}, err
 		}
@@ -110,9 +113,9 @@ type encryptedMessage struct {
 // version is no longer active. If the "spend" argument is true, the message counts against the context's rate limit.
 // Callers pass true only on the first attempt, so that a retry is not counted again.
 func (e *Engine) encryptMessage(
-	ctx context.Context, c *usecase.Call, action rbac.Action, in *EncryptRequest, spend bool, r *audit.Record,
+	ctx context.Context, c *usecase.Call, scheme Scheme, action rbac.Action, in *EncryptRequest, spend bool, r *audit.Record,
 ) (w encryptedMessage, err error) {
-	p, err := e.authorizeData(c, action, in.Context, in.transit != nil, r)
+	p, err := authorizeData(scheme, c, action, in.Context, r)
 	if err != nil {
 		return w, err
 	}
@@ -121,7 +124,7 @@ func (e *Engine) encryptMessage(
 			return w, err
 		}
 	}
-	chosen, err := e.encryptionSuite(p, in.Algorithm, in.Usage, in.transit != nil)
+	chosen, err := scheme.Suite(p, in.Algorithm, in.Usage)
 	if err != nil {
 		return w, err
 	}
@@ -130,11 +133,11 @@ func (e *Engine) encryptMessage(
 		return w, err
 	}
 	ctx = p.withCaller(ctx, c)
-	m, err := e.newEncrypter(ctx, p, chosen.row, in.transit)
+	m, err := e.newEncrypter(ctx, p, chosen.row, scheme)
 	if err != nil {
 		return w, err
 	}
-	frame, err := m.encrypt(ctx, in.Dst[:0], in.Plaintext, in.AssociatedData, in.transit)
+	frame, err := scheme.Encrypt(ctx, m, in.Dst[:0], in.Plaintext, in.AssociatedData)
 	m.release()
 	return encryptedMessage{p, m.v, chosen.row, frame, m.params.Format, mergeWarnings(chosen.warnings, policyWarnings)}, err
 }
@@ -189,17 +192,17 @@ func (e *Engine) recheckProtect(
 	return now.active.ID != p.active.ID || !now.active.Allows(keys.Protect, false), nil
 }
 
-// recheckEncrypt is like recheckProtect, and also confirms that a transit request may still use its key version.
+// recheckEncrypt is like recheckProtect, and also confirms that the request may still use a key version that it selected.
 func (e *Engine) recheckEncrypt(
-	c *usecase.Call, action rbac.Action, p *plan, row algs.Row, t *transitParams, size int, r *audit.Record,
+	c *usecase.Call, action rbac.Action, p *plan, row algs.Row, choice versionSelector, size int, r *audit.Record,
 ) (again bool, err error) {
 	again, err = e.recheckProtect(c, action, p, row, size, r)
-	if again || err != nil || t == nil || e.store.Epoch() == p.epoch {
+	if _, selectable := choice.Requested(); again || err != nil || !selectable || e.store.Epoch() == p.epoch {
 		return again, err
 	}
 	now, err := e.reauthorize(c, action, p)
 	if err == nil {
-		_, err = now.encryptingVersion(t)
+		_, err = choice.Version(now)
 	}
 	return false, err
 }
@@ -224,9 +227,9 @@ type encrypter struct {
 	gcm    cipher.AEAD                 // set by shareMessageKey for the transit format
 }
 
-// newEncrypter returns an encrypter for the active key version, or for the version that a transit request selects.
-func (e *Engine) newEncrypter(ctx context.Context, p *plan, row algs.Row, t *transitParams) (encrypter, error) {
-	v, err := p.encryptingVersion(t)
+// newEncrypter returns an encrypter for the selected key version.
+func (e *Engine) newEncrypter(ctx context.Context, p *plan, row algs.Row, choice versionSelector) (encrypter, error) {
+	v, err := choice.Version(p)
 	if err != nil {
 		return encrypter{}, err
 	}
@@ -259,14 +262,11 @@ func (m *encrypter) release() {
 	}
 }
 
-// encrypt encrypts a message and appends the ciphertext to dst. It returns errSuperseded if the key version is no
+// encrypt appends a ciphertext in a native format to dst. It returns errSuperseded if the key version is no
 // longer active.
-func (m *encrypter) encrypt(ctx context.Context, dst, plaintext, associated []byte, t *transitParams) ([]byte, error) {
+func (m *encrypter) encrypt(ctx context.Context, dst, plaintext, associated []byte) ([]byte, error) {
 	if err := checkPlaintextSize(m.row, uint64(len(plaintext))); err != nil {
 		return nil, err
-	}
-	if !isFramed(m.v) {
-		return m.encryptUnframed(ctx, dst, plaintext, associated, t)
 	}
 	if m.params.Format == 3 {
 		if err := m.engine.spendMessage(ctx, m.v); err != nil {

@@ -107,7 +107,7 @@ func (e *Engine) MACBatch(ctx context.Context, c *usecase.Call, in *MACBatchRequ
 	shared := MACRequest{Key: in.Key, Version: in.Version, Customization: in.Customization, OutputBytes: in.OutputBytes}
 	var out MACBatchResult
 	_, err := e.batch(ctx, c, rbac.MACBatch, &BatchRequest{Items: in.Items},
-		func(ctx context.Context, c *usecase.Call, _ *BatchRequest, r *audit.Record) (_ BatchResult, err error) {
+		func(r *audit.Record) (_ BatchResult, err error) {
 			r.Resource = in.Key
 			if most := maxMACBatchBytes / len(in.Items); in.OutputBytes > most {
 				return BatchResult{}, fault.BadField("output_bytes", fmt.Sprintf("must be at most %d in a batch of "+

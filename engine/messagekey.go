@@ -213,7 +213,7 @@ func (e *Engine) newMessageKey(
 	if err != nil {
 		return issuedKey{}, err
 	}
-	m, err := e.newEncrypter(ctx, p, row, nil)
+	m, err := e.newEncrypter(ctx, p, row, activeVersion{})
 	if err != nil {
 		return issuedKey{}, err
 	}

@@ -21,7 +21,7 @@ func (e *Engine) protectWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name string, purpose keys.Purpose,
 	work func(ctx context.Context, p *plan, row algs.Row, warnings []string) error,
 ) error {
-	return e.protectWith(ctx, c, r, action, e.namedKeyFinder(c, action, name, purpose, algs.Protect), nil, work)
+	return e.protectWith(ctx, c, r, action, e.namedKeyFinder(c, action, name, purpose, algs.Protect), activeVersion{}, work)
 }
 
 // keyFinder authorizes a call and returns its key, with an algorithm that the FIPS policy allows.
@@ -31,9 +31,9 @@ func (e *Engine) namedKeyFinder(c *usecase.Call, action rbac.Action, name string
 	return func() (*plan, algs.Row, error) { return e.keyPlan(c, action, name, purpose, use) }
 }
 
-// protectWith is protectWithKey for the key that find returns. A transit request can select another version with t.
+// protectWith is protectWithKey for the key that find returns and the version that choice selects.
 func (e *Engine) protectWith(
-	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, find keyFinder, t *transitParams,
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, find keyFinder, choice versionSelector,
 	work func(ctx context.Context, p *plan, row algs.Row, warnings []string) error,
 ) error {
 	ctx = quota.WithCaller(ctx, c.Caller())
@@ -48,7 +48,7 @@ func (e *Engine) protectWith(
 					return err
 				}
 			}
-			v, err := p.encryptingVersion(t)
+			v, err := choice.Version(p)
 			if err != nil {
 				return err
 			}
@@ -63,7 +63,7 @@ func (e *Engine) protectWith(
 			if err := e.base.RenewLease(ctx, c, p.strict()); err != nil {
 				return err
 			}
-			again, err := e.recheckEncrypt(c, action, p, row, t, r.In, r)
+			again, err := e.recheckEncrypt(c, action, p, row, choice, r.In, r)
 			if err != nil {
 				return err
 			}

@@ -83,7 +83,7 @@ func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
 
 // usesOfItems is usesOf for a batch.
 func (p *useDecoder) usesOfItems(r *audit.Entry, action rbac.Action) (all [][]loggedUse) {
-	// A transit batch has a resource only if it used a named key. See authorizeTransit.
+	// A transit batch has a resource only if it used a named key. See describeKey.
 	namedKey, algorithms := r.Resource != "", p.algorithmsOf(r)
 	if namedKey {
 		action = action.OnNamedKey()

@@ -15,16 +15,19 @@ type RewrapRequest struct {
 	Ciphertext     []byte
 	AssociatedData []byte
 	Dst            []byte
-
-	transit *transitParams
 }
 
 // Rewrap decrypts a ciphertext and encrypts the plaintext with the context's active key version. No plaintext leaves
 // the engine.
 func (e *Engine) Rewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest) (EncryptResult, error) {
+	return e.RewrapWith(ctx, c, native{e}, in)
+}
+
+// RewrapWith is Rewrap for any scheme.
+func (e *Engine) RewrapWith(ctx context.Context, c *usecase.Call, scheme Scheme, in *RewrapRequest) (EncryptResult, error) {
 	r := c.Begin(rbac.Rewrap)
 	r.Context, r.In = in.Context, len(in.Ciphertext)
-	out, err := e.rewrap(ctx, c, rbac.Rewrap, in, &r)
+	out, err := e.rewrap(ctx, c, scheme, rbac.Rewrap, in, &r)
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return EncryptResult{}, err
 	}
@@ -32,10 +35,10 @@ func (e *Engine) Rewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest)
 }
 
 func (e *Engine) rewrap(
-	ctx context.Context, c *usecase.Call, action rbac.Action, in *RewrapRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, scheme Scheme, action rbac.Action, in *RewrapRequest, r *audit.Record,
 ) (EncryptResult, error) {
-	plain, err := e.decrypt(ctx, c, action, &DecryptRequest{
-		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData, transit: in.transit,
+	plain, err := e.decrypt(ctx, c, scheme, action, &DecryptRequest{
+		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData,
 	}, r)
 	defer clear(plain.Plaintext)
 	if err == nil {
@@ -45,8 +48,8 @@ func (e *Engine) rewrap(
 		return EncryptResult{}, err
 	}
 	r.Resource = plain.KeyID // the previous key version
-	out, err := e.encrypt(ctx, c, action, &EncryptRequest{
-		Context: in.Context, Plaintext: plain.Plaintext, AssociatedData: in.AssociatedData, Dst: in.Dst, transit: in.transit,
+	out, err := e.encrypt(ctx, c, scheme, action, &EncryptRequest{
+		Context: in.Context, Plaintext: plain.Plaintext, AssociatedData: in.AssociatedData, Dst: in.Dst,
 	}, r)
 	out.Warnings = mergeWarnings(out.Warnings, plain.Warnings)
 	return out, err
@@ -62,8 +65,8 @@ type rewrappedItem struct {
 
 // rewrapBatch re-encrypts all items first and only then rechecks their permissions, so that one read lease covers all
 // the rechecks.
-func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequest, r *audit.Record) (BatchResult, error) {
-	p, err := e.authorizeData(c, rbac.RewrapBatch, in.Context, in.transit != nil, r)
+func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, schemes Schemes, in *BatchRequest, r *audit.Record) (BatchResult, error) {
+	p, err := authorizeData(schemes(0), c, rbac.RewrapBatch, in.Context, r)
 	if err != nil {
 		return BatchResult{}, err
 	}
@@ -74,7 +77,7 @@ func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequ
 			return out, errBatchCanceled
 		}
 		work[i].record.Policies = r.Policies
-		err := e.rewrapItem(ctx, c, in.request(i), &work[i])
+		err := e.rewrapItem(ctx, c, schemes(i), in.request(i), &work[i])
 		r.Policies = work[i].record.Policies
 		if err != nil && !isItemError(err) {
 			return out, err
@@ -89,7 +92,7 @@ func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequ
 		w.record.Policies = r.Policies
 		var res EncryptResult
 		if item.Err == nil {
-			res, item.Err = e.finishRewrap(ctx, c, in.request(i), w)
+			res, item.Err = e.finishRewrap(ctx, c, schemes(i), in.request(i), w)
 		}
 		r.Policies = w.record.Policies
 		if item.Err != nil && !isItemError(item.Err) {
@@ -107,23 +110,22 @@ func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequ
 func (in *BatchRequest) request(i int) *RewrapRequest {
 	return &RewrapRequest{
 		Context: in.Context, Ciphertext: in.Items[i].Data, AssociatedData: in.Items[i].AssociatedData,
-		transit: in.transitOf(i),
 	}
 }
 
 // rewrapItem decrypts and re-encrypts one item.
-func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequest, w *rewrappedItem) error {
+func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, scheme Scheme, in *RewrapRequest, w *rewrappedItem) error {
 	var err error
-	w.decryptPlan, w.decrypted, err = e.decryptFrame(ctx, c, rbac.RewrapBatch, &DecryptRequest{
-		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData, transit: in.transit,
+	w.decryptPlan, w.decrypted, err = e.decryptFrame(ctx, c, scheme, rbac.RewrapBatch, &DecryptRequest{
+		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData,
 	}, &w.record)
 	defer clear(w.decrypted.plaintext)
 	for restart := range maxRestarts {
 		if err != nil {
 			return err
 		}
-		w.encrypted, err = e.encryptMessage(ctx, c, rbac.RewrapBatch, &EncryptRequest{
-			Context: in.Context, Plaintext: w.decrypted.plaintext, AssociatedData: in.AssociatedData, transit: in.transit,
+		w.encrypted, err = e.encryptMessage(ctx, c, scheme, rbac.RewrapBatch, &EncryptRequest{
+			Context: in.Context, Plaintext: w.decrypted.plaintext, AssociatedData: in.AssociatedData,
 		}, restart == 0, &w.record)
 		if !errors.Is(err, errSuperseded) {
 			return err
@@ -135,12 +137,12 @@ func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequ
 
 // finishRewrap rechecks an item's decryption and encryption. If the key was rotated meanwhile, it rewraps the item
 // again.
-func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest, w *rewrappedItem) (EncryptResult, error) {
+func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, scheme Scheme, in *RewrapRequest, w *rewrappedItem) (EncryptResult, error) {
 	action := rbac.RewrapBatch
 	if err := e.recheckDecrypt(c, action, w.decryptPlan, &w.decrypted, len(in.Ciphertext), &w.record); err != nil {
 		return EncryptResult{}, err
 	}
-	again, err := e.recheckEncrypt(c, action, w.encrypted.plan, w.encrypted.row, in.transit, len(w.decrypted.plaintext), &w.record)
+	again, err := e.recheckEncrypt(c, action, w.encrypted.plan, w.encrypted.row, scheme, len(w.decrypted.plaintext), &w.record)
 	if err != nil {
 		return EncryptResult{}, err
 	}
@@ -150,7 +152,7 @@ func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRe
 		if err := e.base.ConfirmLease(c); err != nil {
 			return EncryptResult{}, err
 		}
-		return e.rewrap(ctx, c, action, in, &w.record)
+		return e.rewrap(ctx, c, scheme, action, in, &w.record)
 	}
 	e.countDecrypt(&w.decrypted)
 	w.encrypted.warnings = mergeWarnings(w.encrypted.warnings, w.decrypted.warnings)

@@ -240,7 +240,7 @@ func (e *Engine) decryptUnsegmented(
 	}
 	var got DecryptResult
 	err = e.base.RetryIfChanged(ctx, c, r, func() (err error) {
-		got, err = e.decrypt(ctx, c, rbac.DecryptStream, &DecryptRequest{
+		got, err = e.decrypt(ctx, c, native{e}, rbac.DecryptStream, &DecryptRequest{
 			Context: in.Context, Ciphertext: frame, AssociatedData: in.AssociatedData,
 		}, r)
 		return err

@@ -4,19 +4,12 @@ import (
 	"context"
 	"slices"
 
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/transit"
 	"cryptoserve/engine/usecase"
 )
 
-// The operations in this file serve the Vault-compatible API. They run the native operations with transitParams, and
-// convert ciphertexts from and to the text form vault:vN:BASE64.
-
-// transitParams holds the additional parameters of a transit request. A nil pointer marks a native request.
-type transitParams struct {
-	context []byte // derivation context; unrelated to the appliance's contexts
-	version uint32 // key version to encrypt with; 0 selects the active one
-	source  uint32 // key version that the ciphertext names; 0 if its text form is invalid
-}
+// The operations in this file convert ciphertexts from and to the text form vault:vN:BASE64.
 
 // TransitRequest describes a plaintext or ciphertext for a transit key.
 type TransitRequest struct {
@@ -39,17 +32,6 @@ type TransitResult struct {
 	Public   []byte // the public key for a signature by a derived key
 }
 
-func (in *TransitRequest) params() *transitParams {
-	return &transitParams{context: in.Context, version: in.Version}
-}
-
-// parse returns the body of a ciphertext in text form and sets t.source. An invalid text fails later, like any other
-// ciphertext, so that the call is still authorized and audited.
-func (t *transitParams) parse(text []byte) (body []byte) {
-	t.source, body, _ = transit.Standard.Parse(text)
-	return body
-}
-
 // result converts the outcome of an encryption.
 func (in *TransitRequest) result(out EncryptResult, err error) (TransitResult, error) {
 	if err != nil {
@@ -62,18 +44,19 @@ func (in *TransitRequest) result(out EncryptResult, err error) (TransitResult, e
 
 // TransitEncrypt is like Encrypt for a transit key.
 func (e *Engine) TransitEncrypt(ctx context.Context, c *usecase.Call, in *TransitRequest) (TransitResult, error) {
-	return in.result(e.Encrypt(ctx, c, &EncryptRequest{
-		Context: in.Key, Plaintext: in.Data, AssociatedData: in.AssociatedData, Input: in.Input, transit: in.params(),
+	t := e.newMessage(in)
+	return in.result(e.EncryptWith(ctx, c, t, &EncryptRequest{
+		Context: in.Key, Plaintext: in.Data, AssociatedData: in.AssociatedData, Input: t,
 	}))
 }
 
 // TransitDecrypt is like Decrypt for a transit key. Every failure that depends on the ciphertext or its key version is
 // fault.DecryptFailed, unless a policy or the FIPS mode rejects the algorithm.
 func (e *Engine) TransitDecrypt(ctx context.Context, c *usecase.Call, in *TransitRequest) (TransitResult, error) {
-	t := in.params()
+	t := e.newMessage(in)
 	body := t.parse(in.Data)
-	out, err := e.Decrypt(ctx, c, &DecryptRequest{
-		Context: in.Key, Ciphertext: body, AssociatedData: in.AssociatedData, Dst: in.Dst, Input: in.Input, transit: t,
+	out, err := e.DecryptWith(ctx, c, t, &DecryptRequest{
+		Context: in.Key, Ciphertext: body, AssociatedData: in.AssociatedData, Dst: in.Dst, Input: in.Input,
 	})
 	if err != nil {
 		return TransitResult{}, err
@@ -83,9 +66,9 @@ func (e *Engine) TransitDecrypt(ctx context.Context, c *usecase.Call, in *Transi
 
 // TransitRewrap is like Rewrap for a transit key.
 func (e *Engine) TransitRewrap(ctx context.Context, c *usecase.Call, in *TransitRequest) (TransitResult, error) {
-	t := in.params()
+	t := e.newMessage(in)
 	body := t.parse(in.Data)
-	return in.result(e.Rewrap(ctx, c, &RewrapRequest{Context: in.Key, Ciphertext: body, AssociatedData: in.AssociatedData, transit: t}))
+	return in.result(e.RewrapWith(ctx, c, t, &RewrapRequest{Context: in.Key, Ciphertext: body, AssociatedData: in.AssociatedData}))
 }
 
 // TransitDataKey is like DataKey for a transit key. The data key has 128, 256 or 512 bits; 0 selects 256. It ignores
@@ -93,11 +76,12 @@ func (e *Engine) TransitRewrap(ctx context.Context, c *usecase.Call, in *Transit
 func (e *Engine) TransitDataKey(
 	ctx context.Context, c *usecase.Call, in *TransitRequest, bits int, plaintext bool,
 ) (key []byte, wrapped TransitResult, err error) {
-	request := DataKeyRequest{Context: in.Key, AssociatedData: in.AssociatedData, Bytes: bits / 8, transit: in.params()}
-	if bits%8 != 0 {
-		request.Bytes = -1 // DataKey rejects and audits the request
+	request := DataKeyRequest{Context: in.Key, AssociatedData: in.AssociatedData, Bytes: bits / 8}
+	var invalid error
+	if !slices.Contains([]int{0, 128, 256, 512}, bits) {
+		invalid = fault.BadField("bits", "must be 128, 256 or 512")
 	}
-	out, err := e.DataKey(ctx, c, &request, plaintext)
+	out, err := e.DataKeyWith(ctx, c, e.newMessage(in), &request, plaintext, invalid)
 	wrapped, err = in.result(out.Wrapped, err)
 	return out.Plaintext, wrapped, err
 }
@@ -117,22 +101,22 @@ type TransitBatchRequest struct {
 	Dst   []byte // the results are appended to Dst[:0]; may be nil
 }
 
-// native returns the equivalent native request. If ciphertexts is set, the items are ciphertexts in text form.
-func (in *TransitBatchRequest) native(ciphertexts bool) *BatchRequest {
-	n := len(in.Items)
-	out := &BatchRequest{Context: in.Key, Items: make([]BatchItem, n), transit: make([]transitParams, n)}
+// batchOf returns a batch's items and their schemes. If ciphertexts is set, the items are ciphertexts in text form.
+func (e *Engine) batchOf(in *TransitBatchRequest, ciphertexts bool) (*BatchRequest, Schemes) {
+	out := &BatchRequest{Context: in.Key, Items: make([]BatchItem, len(in.Items))}
+	messages := make([]message, len(in.Items))
 	for i, item := range in.Items {
-		out.transit[i] = transitParams{context: item.Context, version: item.Version}
+		messages[i] = message{engine: e, context: item.Context, requestedVersion: requestedVersion(item.Version)}
 		if ciphertexts {
-			item.Data = out.transit[i].parse(item.Data)
+			item.Data = messages[i].parse(item.Data)
 		}
 		out.Items[i] = BatchItem{Data: item.Data, AssociatedData: item.AssociatedData}
 	}
-	return out
+	return out, func(i int) Scheme { return &messages[i] }
 }
 
 // toText replaces the data of each successful item by its text form, which it appends to dst[:0].
-func (b *BatchResult) toText(dst []byte) {
+func toText(b *BatchResult, dst []byte) {
 	size := 0
 	for i := range b.Items {
 		size += transit.Standard.MaxLength(len(b.Items[i].Data))
@@ -148,26 +132,28 @@ func (b *BatchResult) toText(dst []byte) {
 
 // TransitEncryptBatch is like EncryptBatch for a transit key.
 func (e *Engine) TransitEncryptBatch(ctx context.Context, c *usecase.Call, in *TransitBatchRequest) (BatchResult, error) {
-	request, size := in.native(false), 0
+	request, schemes := e.batchOf(in, false)
+	size := 0
 	for i := range in.Items {
 		size += len(in.Items[i].Data) + transit.Overhead
 	}
 	request.Dst = make([]byte, 0, size)
-	out, err := e.EncryptBatch(ctx, c, request)
-	out.toText(in.Dst)
+	out, err := e.EncryptBatchWith(ctx, c, schemes, request)
+	toText(&out, in.Dst)
 	return out, err
 }
 
 // TransitDecryptBatch is like DecryptBatch for a transit key.
 func (e *Engine) TransitDecryptBatch(ctx context.Context, c *usecase.Call, in *TransitBatchRequest) (BatchResult, error) {
-	request := in.native(true)
+	request, schemes := e.batchOf(in, true)
 	request.Dst = in.Dst
-	return e.DecryptBatch(ctx, c, request)
+	return e.DecryptBatchWith(ctx, c, schemes, request)
 }
 
 // TransitRewrapBatch is like RewrapBatch for a transit key.
 func (e *Engine) TransitRewrapBatch(ctx context.Context, c *usecase.Call, in *TransitBatchRequest) (BatchResult, error) {
-	out, err := e.RewrapBatch(ctx, c, in.native(true))
-	out.toText(in.Dst)
+	request, schemes := e.batchOf(in, true)
+	out, err := e.RewrapBatchWith(ctx, c, schemes, request)
+	toText(&out, in.Dst)
 	return out, err
 }

@@ -17,8 +17,41 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// This file holds the steps in which encrypting and decrypting differ for a transit request. The record of the key
+// message is the encryption.Scheme of a transit request, and holds the parameters of one message. The record of the key
 // version determines the body of a ciphertext: the transit format, the output of a named key, or a native frame.
+type message struct {
+	requestedVersion
+
+	engine  *Engine
+	context []byte // derivation context; unrelated to the appliance's contexts
+	source  uint32 // key version that the ciphertext names; 0 if its text form is invalid
+	input   Wiper  // may be nil
+	missing bool   // the latest authorization found no key
+}
+
+func (e *Engine) newMessage(in *TransitRequest) *message {
+	return &message{requestedVersion: requestedVersion(in.Version), engine: e, context: in.Context, input: in.Input}
+}
+
+// parse returns the body of a ciphertext in text form and sets t.source. An invalid text fails later, like any other
+// ciphertext, so that the call is still authorized and audited.
+func (t *message) parse(text []byte) (body []byte) {
+	t.source, body, _ = transit.Standard.Parse(text)
+	return body
+}
+
+// Wipe keeps the input if the key is missing, because the caller may create the key and retry.
+func (t *message) Wipe() {
+	if t.input != nil && !t.missing {
+		t.input.Wipe()
+	}
+}
+
+func (t *message) Authorize(c *usecase.Call, action rbac.Action, name string) (*plan, error) {
+	p, err := t.engine.authorizeTransit(c, action, name)
+	t.missing = errors.Is(err, ErrNoTransitKey)
+	return p, err
+}
 
 // isFramed reports whether the version's ciphertexts are in a native format, which has a header.
 func isFramed(v *keys.Version) bool { return !v.TransitFormat && v.KeyName == "" }
@@ -76,17 +109,16 @@ func (p *plan) withCaller(ctx context.Context, c *usecase.Call) context.Context 
 	return quota.WithCaller(ctx, c.Caller())
 }
 
-// encryptionSuite is like chooseSuite, but also serves transit requests, which cannot select an algorithm.
-func (e *Engine) encryptionSuite(p *plan, algorithm, usage string, isTransit bool) (suite, error) {
+// Suite ignores its options, because a transit request cannot select an algorithm.
+func (t *message) Suite(p *plan, _, _ string) (suite, error) {
+	e := t.engine
 	switch {
-	case !isTransit:
-		return e.chooseSuite(p, algorithm, usage)
 	case p.namedKey != nil:
 		row, err := e.namedKeyCipher(p, algs.Protect)
-		return suite{row, e.fipsWarnings(row)}, err
+		return suite{row: row, warnings: e.fipsWarnings(row)}, err
 	case p.transitKey().Properties().Convergent:
 		warnings := mergeWarnings(p.defaultSuite.warnings, e.fipsWarnings(algs.Convergent))
-		return suite{p.defaultSuite.row, warnings}, cmp.Or(p.defaultSuiteErr, e.checkFIPS(algs.Convergent, algs.Protect))
+		return suite{row: p.defaultSuite.row, warnings: warnings}, cmp.Or(p.defaultSuiteErr, e.checkFIPS(algs.Convergent, algs.Protect))
 	default:
 		return p.defaultSuite, p.defaultSuiteErr
 	}
@@ -95,37 +127,23 @@ func (e *Engine) encryptionSuite(p *plan, algorithm, usage string, isTransit boo
 var errEncryptForbiddenFormat = algorithmDisallowed("the tenant forbids the transit format for new ciphertexts; rotate " +
 	"the key to switch it to format 4, or use another key if this one is derived")
 
-// encryptingVersion returns the key version that encrypts or signs a message, if its state and format allow that.
-func (p *plan) encryptingVersion(t *transitParams) (v *keys.Version, err error) {
-	switch {
-	case t == nil:
-		return p.active, requireProtect(p.active)
-	case t.version == 0 || t.version == p.active.Number:
-		v, err = p.active, requireActive(p.active)
-	default:
-		v, err = p.olderVersion(t.version)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if v.TransitFormat && p.tenant.Record().EffectiveSettings().ForbidTransitFormat {
-		return nil, errEncryptForbiddenFormat
-	}
-	return v, nil
-}
-
 var errOAEPAssociatedData = fault.BadField("associated_data", "is not supported by RSA keys")
 
-// encryptUnframed encrypts a message with a named key or in the transit format.
-func (m *encrypter) encryptUnframed(ctx context.Context, dst, plaintext, associated []byte, t *transitParams) ([]byte, error) {
+func (t *message) Encrypt(ctx context.Context, m encrypter, dst, plaintext, associated []byte) ([]byte, error) {
+	if isFramed(m.v) {
+		return m.encrypt(ctx, dst, plaintext, associated)
+	}
+	if err := checkPlaintextSize(m.row, uint64(len(plaintext))); err != nil {
+		return nil, err
+	}
 	if !m.v.TransitFormat {
 		if oaepOf[m.v.Algorithm] != "" && len(associated) != 0 {
 			return nil, errOAEPAssociatedData
 		}
-		body, err := m.engine.keyEncrypt(ctx, m.v, m.row, &KeyEncryptRequest{Plaintext: plaintext, AssociatedData: associated})
+		body, err := t.engine.keyEncrypt(ctx, m.v, m.row, &KeyEncryptRequest{Plaintext: plaintext, AssociatedData: associated})
 		return append(dst, body...), err
 	}
-	if err := m.engine.spendTransitMessage(ctx, m.plan, m.v); err != nil {
+	if err := t.engine.spendTransitMessage(ctx, m.plan, m.v); err != nil {
 		return nil, err
 	}
 	if m.gcm != nil {
@@ -134,23 +152,39 @@ func (m *encrypter) encryptUnframed(ctx context.Context, dst, plaintext, associa
 	return wrapEncryptError(m.plan.transitFormat(m.v).Seal(dst, m.dek.key.Reveal(), t.context, plaintext, associated))
 }
 
+func (t *message) Decrypt(
+	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, in DecryptRequest, unmet string,
+) (o decryptedFrame, _ string, err error) {
+	r := audit.Record{Policies: unmet}
+	o, err = t.engine.openTransit(ctx, c, action, p, &decryption{in, t.context, t.source}, &r)
+	return o, r.Policies, err
+}
+
+// decryption is a ciphertext with the parameters of its message.
+type decryption struct {
+	DecryptRequest
+
+	context []byte
+	source  uint32
+}
+
 // openTransit is like openFrame for a transit request. Any grant allows reading a key's version numbers, so the time
 // that a failure takes need not hide whether the version exists.
 func (e *Engine) openTransit(
-	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, in *DecryptRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, in *decryption, r *audit.Record,
 ) (o decryptedFrame, err error) {
 	if p.namedKey != nil {
 		o.row, err = e.namedKeyCipher(p, algs.Process)
 	} else {
-		err = p.transitFormat(p.active).CheckContext(in.transit.context)
+		err = p.transitFormat(p.active).CheckContext(in.context)
 	}
 	if err != nil {
 		return o, err
 	}
-	if in.transit.source == 0 {
+	if in.source == 0 {
 		return o, errInvalidFrame
 	}
-	v, err := p.numberedVersion(in.transit.source)
+	v, err := p.numberedVersion(in.source)
 	if err != nil {
 		return o, cmp.Or(e.base.RequireReadable(), decryptFailed(causeKey))
 	}
@@ -175,7 +209,7 @@ func (e *Engine) openTransit(
 
 // openTransitVersion decrypts a transit ciphertext with one key version. For a named key, row is its cipher.
 func (e *Engine) openTransitVersion(
-	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, v *keys.Version, row algs.Row, in *DecryptRequest,
+	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, v *keys.Version, row algs.Row, in *decryption,
 	r *audit.Record,
 ) (o decryptedFrame, err error) {
 	o.row = row
@@ -186,7 +220,7 @@ func (e *Engine) openTransitVersion(
 		if f, err := envelope.Parse(in.Ciphertext); err != nil || f.KeyID != v.ID || !p.context.KnownAs(f.Context) || f.OriginalHybrid {
 			return o, errInvalidFrame
 		}
-		return e.openFrame(ctx, c, action, p, in, r)
+		return e.openFrame(ctx, c, action, p, &in.DecryptRequest, r)
 	case v.TransitFormat:
 		o.row, _ = algs.Lookup(v.Algorithm)
 		if err := e.checkFIPS(o.row, algs.Process); err != nil {
@@ -202,14 +236,14 @@ func (e *Engine) openTransitVersion(
 }
 
 // decryptUnframed decrypts a ciphertext of a named key or in the transit format.
-func (e *Engine) decryptUnframed(ctx context.Context, c *usecase.Call, p *plan, o *decryptedFrame, in *DecryptRequest) ([]byte, error) {
+func (e *Engine) decryptUnframed(ctx context.Context, c *usecase.Call, p *plan, o *decryptedFrame, in *decryption) ([]byte, error) {
 	if o.version.TransitFormat {
 		key, err := e.dekFor(ctx, p, o.version)
 		if err != nil {
 			return nil, err
 		}
 		defer key.release()
-		plaintext, err := p.transitFormat(o.version).Open(in.Dst[:0], key.key.Reveal(), in.transit.context, in.Ciphertext, in.AssociatedData)
+		plaintext, err := p.transitFormat(o.version).Open(in.Dst[:0], key.key.Reveal(), in.context, in.Ciphertext, in.AssociatedData)
 		if err != nil {
 			return nil, decryptFailed(causeTag)
 		}

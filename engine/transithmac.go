@@ -43,10 +43,11 @@ func (e *Engine) transitMACKey(c *usecase.Call, action rbac.Action, in *TransitH
 	var isMACKey, isNative bool // set by find
 	find := func() (*plan, algs.Row, error) {
 		r.Resource = in.Key
-		p, err := e.authorizeTransit(c, action, in.Key, r)
+		p, err := e.authorizeTransit(c, action, in.Key)
 		if err != nil {
 			return nil, algs.Row{}, err
 		}
+		p.describeKey(action, r)
 		isMACKey = p.namedKey != nil && p.namedKey.Purpose == keys.PurposeMAC
 		isNative = isMACKey && p.transitKey().Properties().Type == ""
 		row, err := e.hmacAlgorithm(p, isNative, in.Hash, use)
@@ -115,11 +116,11 @@ func (e *Engine) TransitHMACBatch(ctx context.Context, c *usecase.Call, in *Tran
 		items[i].Data = input
 	}
 	out, err := e.batch(ctx, c, rbac.MACBatch, &BatchRequest{Items: items},
-		func(ctx context.Context, c *usecase.Call, _ *BatchRequest, r *audit.Record) (BatchResult, error) {
+		func(r *audit.Record) (BatchResult, error) {
 			out, err := e.macItems(ctx, c, rbac.MACBatch, e.transitMACKey(c, rbac.MACBatch, in, algs.Protect, r), items, r)
 			return out.BatchResult, err
 		})
-	out.toText(nil)
+	toText(&out, nil)
 	return out, err
 }
 

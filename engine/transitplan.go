@@ -1,11 +1,9 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -13,18 +11,8 @@ import (
 // ErrNoTransitKey means that the caller has a grant for the name, but no key has that name.
 var ErrNoTransitKey = fault.New(fault.NotFound, "engine.transit", "key not found; create it first")
 
-// authorizeData authorizes an encryption or decryption. A native request names a context, and a transit request names
-// a transit key.
-func (e *Engine) authorizeData(c *usecase.Call, action rbac.Action, name string, transit bool, r *audit.Record) (*plan, error) {
-	if transit {
-		return e.authorizeTransit(c, action, name, r)
-	}
-	return e.authorize(c, action, name)
-}
-
-// authorizeTransit is like authorize for a transit key, which is a context's own key or a named key. It adds the key to
-// the audit record.
-func (e *Engine) authorizeTransit(c *usecase.Call, action rbac.Action, name string, r *audit.Record) (*plan, error) {
+// authorizeTransit is like authorize for a transit key, which is a context's own key or a named key.
+func (e *Engine) authorizeTransit(c *usecase.Call, action rbac.Action, name string) (*plan, error) {
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
@@ -32,12 +20,6 @@ func (e *Engine) authorizeTransit(c *usecase.Call, action rbac.Action, name stri
 	p, err := e.transitPlanFor(c, action, name)
 	if err := e.base.CheckLease(c, lease, p.strict(), err); err != nil {
 		return nil, err
-	}
-	if r.Context = p.context.Name; p.namedKey != nil {
-		r.Resource = cmp.Or(r.Resource, name) // a rewrap records the previous key version instead
-		if action == rbac.Encrypt || action == rbac.Decrypt {
-			r.Action = string(p.key.action)
-		}
 	}
 	return p, nil
 }

@@ -96,10 +96,11 @@ func (in *TransitSignRequest) variant(p *plan) algs.Variant {
 // transitSigningKey finds a transit key that signs.
 func (e *Engine) transitSigningKey(c *usecase.Call, action rbac.Action, in *TransitSignRequest, use algs.Use, r *audit.Record) keyFinder {
 	return func() (*plan, algs.Row, error) {
-		p, err := e.authorizeTransit(c, action, in.Key, r)
+		p, err := e.authorizeTransit(c, action, in.Key)
 		if err != nil {
 			return nil, algs.Row{}, err
 		}
+		p.describeKey(action, r)
 		if p.namedKey == nil || p.namedKey.Purpose != keys.PurposeSign {
 			return nil, algs.Row{}, unsupportedByKey(p, "signatures", "use an ECDSA, Ed25519 or RSA key")
 		}
@@ -128,9 +129,9 @@ func (e *Engine) TransitSign(ctx context.Context, c *usecase.Call, in *TransitSi
 	r := c.Begin(rbac.Sign)
 	r.Resource, r.In = in.Key, len(in.Input)
 	var out TransitResult
-	find, t := e.transitSigningKey(c, rbac.Sign, in, algs.Protect, &r), &transitParams{version: in.Version}
+	find, t := e.transitSigningKey(c, rbac.Sign, in, algs.Protect, &r), requestedVersion(in.Version)
 	err := e.protectWith(ctx, c, &r, rbac.Sign, find, t, func(ctx context.Context, p *plan, _ algs.Row, warnings []string) error {
-		v, err := p.encryptingVersion(t)
+		v, err := t.Version(p)
 		if err != nil {
 			return err
 		}

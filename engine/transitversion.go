@@ -17,8 +17,29 @@ func unselectable(number uint32, reason string) error {
 		"omit key_version", number, reason))
 }
 
+// requestedVersion is the key_version of a request. 0 selects the active version.
+type requestedVersion uint32
+
+func (n requestedVersion) Requested() (number uint32, selectable bool) { return uint32(n), true }
+
+// Version returns the key version that encrypts or signs a message, if its state and format allow that.
+func (n requestedVersion) Version(p *plan) (v *keys.Version, err error) {
+	if n == 0 || uint32(n) == p.active.Number {
+		v, err = p.active, requireActive(p.active)
+	} else {
+		v, err = olderVersion(p, uint32(n))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if v.TransitFormat && p.tenant.Record().EffectiveSettings().ForbidTransitFormat {
+		return nil, errEncryptForbiddenFormat
+	}
+	return v, nil
+}
+
 // olderVersion returns the version with a number other than the active one's, if it may protect new data.
-func (p *plan) olderVersion(number uint32) (*keys.Version, error) {
+func olderVersion(p *plan, number uint32) (*keys.Version, error) {
 	key := p.transitKey()
 	v, err := p.lookupVersion(number)
 	switch {
