@@ -9,9 +9,11 @@ import (
 	"cryptoserve/api/server/signin"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/state"
-	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/authn"
+	"cryptoserve/engine/backups"
+	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -21,17 +23,17 @@ import (
 
 // Compile-time checks of the interfaces that connect the node's components.
 var (
-	_ engine.HSM           = (*hsm.Token)(nil)
+	_ keyring.HSM          = (*hsm.Token)(nil)
 	_ usecase.Store        = clusterAdapter{}
-	_ fleet.Nodes          = (*cluster.Node)(nil)
+	_ nodes.Raft           = (*cluster.Node)(nil)
 	_ usecase.View         = viewAdapter{}
 	_ usecase.TenantView   = (*cluster.TenantView)(nil)
 	_ usecase.AuditLog     = (*audit.Log)(nil)
 	_ server.Authenticator = (*auth.Verifier)(nil)
 	_ server.TokenIssuer   = (*auth.Issuer)(nil)
 	_ server.SignIn        = (*signin.SignIn)(nil)
-	_ auth.Authority       = (*engine.Engine)(nil)
-	_ auth.Directory       = (*engine.Engine)(nil)
+	_ auth.Authority       = (*authn.Service)(nil)
+	_ auth.Directory       = (*authn.Service)(nil)
 )
 
 // clusterAdapter adapts a cluster node to usecase.Store. It returns the node's read-only views of the replicated state
@@ -69,19 +71,19 @@ type backupAdapter struct {
 }
 
 // Take captures this node's latest replicated state for a backup.
-func (a backupAdapter) Take() (*fleet.StateBackup, error) {
+func (a backupAdapter) Take() (*backups.StateBackup, error) {
 	b, err := a.cluster.Backup()
 	if err != nil {
 		return nil, err
 	}
-	return &fleet.StateBackup{
+	return &backups.StateBackup{
 		Cluster: b.Cluster, Index: b.Index, Term: b.Term, Digest: b.Digest, Records: b.Records, Write: b.Write,
 		KeyInventory: b.View().KeyInventory,
 	}, nil
 }
 
 // Read loads the replicated state from a backup without applying it.
-func (a backupAdapter) Read(r io.Reader) (fleet.LoadedState, error) {
+func (a backupAdapter) Read(r io.Reader) (backups.LoadedState, error) {
 	s, err := a.cluster.ReadBackup(r)
 	if err != nil {
 		return nil, err
@@ -95,14 +97,14 @@ type backupState struct {
 	state   *state.Backup
 }
 
-func (b backupState) Report() fleet.StateReport {
+func (b backupState) Report() backups.StateReport {
 	found := b.state.Report()
-	report := fleet.StateReport{
+	report := backups.StateReport{
 		Cluster: found.Cluster, Index: found.Index, Term: found.Term, Digest: found.Digest, Records: found.Records,
 		Problems: found.Problems, ProblemCount: found.Found,
 	}
 	for _, t := range found.Tables {
-		report.Tables = append(report.Tables, fleet.TableCount(t))
+		report.Tables = append(report.Tables, backups.TableCount(t))
 	}
 	return report
 }

@@ -46,8 +46,8 @@ func (n *node) addressFindings() (list []finding.Finding) {
 			})
 		}
 	}
-	if name := n.cfg.Cluster.Name; name != "" && n.engine.HasLease() {
-		if err := n.engine.CheckMemberName(n.identity.NodeID, name); err != nil {
+	if name := n.cfg.Cluster.Name; name != "" && n.engine.Admission.HasLease() {
+		if err := n.engine.Nodes.CheckMemberName(n.identity.NodeID, name); err != nil {
 			list = append(list, finding.Finding{
 				Code: "name-not-applied", Detail: "The node keeps its previous name: " + err.Error() + ".",
 				NextStep: "Resolve the cause or change cluster.name, and restart the node.",

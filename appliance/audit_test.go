@@ -29,11 +29,11 @@ func TestLegalHoldOutlastsRetention(t *testing.T) {
 	view := n.cluster.View()
 	user := view.Tenant(view.Tenants()[0].ID).Users()[0]
 	session := entity.Session{Hash: [32]byte{1}, User: user.ID, Tenant: user.Tenant, CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli()}
-	if err := n.engine.StartSession(t.Context(), n.engine.ApplianceCall("test", user.Tenant), session); err != nil {
+	if err := n.engine.Users.StartSession(t.Context(), n.engine.Admission.ApplianceCall("test", user.Tenant), session); err != nil {
 		t.Fatal(err)
 	}
-	call := &usecase.Call{Subject: n.engine.SessionSubject(session.Hash)}
-	if _, err := n.engine.SetAuditHold(t.Context(), call, &auditquery.HoldSpec{Name: "case-17", Reason: "a court asked", From: time.Now().Add(-time.Hour)}); err != nil {
+	call := &usecase.Call{Subject: n.engine.Authn.SessionSubject(session.Hash)}
+	if _, err := n.engine.Audit.SetAuditHold(t.Context(), call, &auditquery.HoldSpec{Name: "case-17", Reason: "a court asked", From: time.Now().Add(-time.Hour)}); err != nil {
 		t.Fatal(err)
 	}
 	items := make([]audit.Item, audit.MaxItems)
@@ -85,7 +85,7 @@ func TestLegalHoldOutlastsRetention(t *testing.T) {
 	if !firstIsThere() {
 		t.Fatal("held records are gone")
 	}
-	if err := n.engine.ReleaseAuditHold(t.Context(), call, "case-17"); err != nil {
+	if err := n.engine.Audit.ReleaseAuditHold(t.Context(), call, "case-17"); err != nil {
 		t.Fatal(err)
 	}
 	keepUntil("the removal", func() bool { return !firstIsThere() })

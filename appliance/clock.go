@@ -7,7 +7,7 @@ import (
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/clock"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 )
 
 const (
@@ -59,7 +59,7 @@ func (n *node) syncClock(ctx context.Context) {
 		return
 	}
 	if n.clock.Read().Gap().Abs() > clock.MaxSkew || n.peers.ClockAhead(clock.MaxSkew) {
-		n.engine.SyncClock(ctx)
+		n.engine.Membership.SyncClock(ctx)
 	}
 }
 
@@ -94,7 +94,7 @@ func (n *node) watchClock(ctx context.Context) {
 }
 
 // clockFinding returns the finding for an untrusted clock, or nil.
-func (n *node) clockFinding() *fleet.Problem {
+func (n *node) clockFinding() *nodes.Problem {
 	r := n.clock.Read()
 	// A member that was down or has just joined must compare its time with the other nodes before it reports a clock
 	// problem.

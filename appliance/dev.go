@@ -18,10 +18,11 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/users"
 	"cryptoserve/hsm"
 )
 
@@ -272,14 +273,14 @@ func (n *node) populateDev(ctx context.Context) error {
 		return err
 	}
 	var grants []entity.Grant
-	for _, spec := range engine.DefaultContexts() {
+	for _, spec := range contexts.DefaultContexts() {
 		grants = append(grants, entity.Grant{Context: spec.Name, Encrypt: true, Decrypt: true})
 	}
-	app := iam.ApplicationSpec{Name: devApplication, Team: "default", Environment: "development", Grants: grants}
-	if _, err := n.engine.CreateApplication(ctx, call(), app); err != nil {
+	app := applications.ApplicationSpec{Name: devApplication, Team: "default", Environment: "development", Grants: grants}
+	if _, err := n.engine.Applications.CreateApplication(ctx, call(), app); err != nil {
 		return err
 	}
-	_, err = n.engine.CreateUser(ctx, call(), iam.UserSpec{Name: devUser, Roles: initialRoles()})
+	_, err = n.engine.Users.CreateUser(ctx, call(), users.UserSpec{Name: devUser, Roles: initialRoles()})
 	return err
 }
 
@@ -301,7 +302,7 @@ func (n *node) writeDevCredentials(ctx context.Context, address string) error {
 		return errors.New("development application " + devApplication + " or user " + devUser + " not found; use 'cryptoserved serve' for this data directory")
 	}
 	app, owner := tenant.Applications()[a], tenant.Users()[u]
-	call := n.engine.ApplianceCall("dev-start", tenants[i].ID)
+	call := n.engine.Admission.ApplianceCall("dev-start", tenants[i].ID)
 
 	files := map[string][]byte{"ca.pem": n.pki.Server().CAPEM()}
 	switch access, _, err := n.issuer.IssueAccess(ctx, app); {
@@ -324,7 +325,7 @@ func (n *node) writeDevCredentials(ctx context.Context, address string) error {
 	}
 	session, hash := auth.NewSessionToken()
 	now := time.Now()
-	err := n.engine.StartSession(ctx, call, entity.Session{
+	err := n.engine.Users.StartSession(ctx, call, entity.Session{
 		Hash: hash, User: owner.ID, Tenant: owner.Tenant, CreatedAt: now.UnixMilli(),
 		ExpiresAt: now.Add(devSession).UnixMilli(),
 	})

@@ -6,8 +6,8 @@ import (
 	"crypto/ed25519"
 
 	"cryptoserve/api/credentials"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
@@ -22,7 +22,7 @@ func (n *node) devCredentials(
 ) ([]byte, error) {
 	file := credentials.App{
 		AppID: app.ID, AppName: app.Name, Environment: app.Environment, Server: "https://" + address,
-		CA: string(n.pki.Server().CAPEM()), Servers: n.engine.ServerURLs(n.config().ServiceURL()),
+		CA: string(n.pki.Server().CAPEM()), Servers: n.engine.Applications.ServerURLs(n.config().ServiceURL()),
 	}
 	var keyID string
 	switch key, err := n.devClientKey(ctx, call, app); {
@@ -56,6 +56,6 @@ func (n *node) devClientKey(
 		return nil, err
 	}
 	key.ID, key.Application, key.Tenant = entity.ClientKeyID(public), app.ID, app.Tenant
-	_, err = n.engine.AddClientKey(ctx, call, app.ID, iam.ClientKeySpec{PublicKey: public, Name: "cryptoserved dev"})
+	_, err = n.engine.Applications.AddClientKey(ctx, call, app.ID, applications.ClientKeySpec{PublicKey: public, Name: "cryptoserved dev"})
 	return key, err
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/certfile"
 )
@@ -28,14 +28,14 @@ const devKMIPRenewal = 30 * 24 * time.Hour
 // it is enrolled, because clients have copies.
 func (n *node) writeDevKMIPClient(ctx context.Context) error {
 	tenant := n.cluster.View().TenantNamed(initialTenant) // writeDevCredentials has found it
-	call := n.engine.ApplianceCall("dev-start", tenant.ID)
+	call := n.engine.Admission.ApplianceCall("dev-start", tenant.ID)
 	certificateFile, keyFile := n.cfg.Dir().Path(devKMIPCertificateFile), n.cfg.Dir().Path(devKMIPKeyFile)
 	if old, err := tls.LoadX509KeyPair(certificateFile, keyFile); err == nil {
-		if app := n.engine.ApplicationByCertificate(sha256.Sum256(old.Leaf.RawSubjectPublicKeyInfo)); app != nil {
+		if app := n.engine.Authn.ApplicationByCertificate(sha256.Sum256(old.Leaf.RawSubjectPublicKeyInfo)); app != nil {
 			if host.Now().Add(devKMIPRenewal).Before(old.Leaf.NotAfter) {
 				return nil
 			}
-			client, err := n.engine.RenewKMIPClient(ctx, call, app.ID, iam.KMIPCredential{})
+			client, err := n.engine.Applications.RenewKMIPClient(ctx, call, app.ID, applications.KMIPCredential{})
 			if err != nil {
 				return err
 			}
@@ -44,9 +44,9 @@ func (n *node) writeDevKMIPClient(ctx context.Context) error {
 	}
 	// An application has one key. If the first client's key is in another node's directory, or lost, a further client
 	// shares its store.
-	enrollment := iam.KMIPEnrollment{Name: devKMIPName}
+	enrollment := applications.KMIPEnrollment{Name: devKMIPName}
 	if n.cluster.View().Tenant(tenant.ID).SecretStore(devKMIPName) != nil {
-		enrollment = iam.KMIPEnrollment{Name: devKMIPName + "-" + strings.ToLower(rand.Text()[:8]), Store: devKMIPName}
+		enrollment = applications.KMIPEnrollment{Name: devKMIPName + "-" + strings.ToLower(rand.Text()[:8]), Store: devKMIPName}
 	}
 	key, request, err := certfile.NewClientKey(certfile.P256, enrollment.Name)
 	if err != nil {
@@ -54,7 +54,7 @@ func (n *node) writeDevKMIPClient(ctx context.Context) error {
 	}
 	defer clear(key)
 	enrollment.CSR = request
-	client, err := n.engine.EnrollKMIPClient(ctx, call, enrollment)
+	client, err := n.engine.Applications.EnrollKMIPClient(ctx, call, enrollment)
 	if err != nil {
 		return err
 	}

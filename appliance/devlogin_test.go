@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"cryptoserve/api/server/auth"
-	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -58,9 +58,9 @@ func TestDevLogin(t *testing.T) {
 	if !bytes.Equal(read(path), first) {
 		t.Error("a restart changed the password")
 	}
-	login := &iam.LoginRequest{Name: devUser, Password: first}
+	login := &users.LoginRequest{Name: devUser, Password: first}
 	_, login.Session = auth.NewSessionToken()
-	if _, err := n.engine.Login(t.Context(), &usecase.Call{Source: "127.0.0.1"}, login); err != nil {
+	if _, err := n.engine.Users.Login(t.Context(), &usecase.Call{Source: "127.0.0.1"}, login); err != nil {
 		t.Errorf("login: %v", err)
 	}
 }
@@ -69,10 +69,10 @@ func TestOnlyDevNodesAcceptASingleOperator(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	n := newDevNode(t)
-	if list := n.engine.Notices(); len(list) > 0 {
+	if list := n.engine.Membership.Notices(); len(list) > 0 {
 		t.Errorf("development node has notices %+v", list)
 	}
-	if list := n.engine.LocalClusterStatus(t.Context()).Notices; len(list) > 0 {
+	if list := n.engine.Membership.LocalClusterStatus(t.Context()).Notices; len(list) > 0 {
 		t.Errorf("development cluster status has notices %+v", list)
 	}
 	if err := n.Close(); err != nil {
@@ -88,9 +88,9 @@ func TestOnlyDevNodesAcceptASingleOperator(t *testing.T) {
 		t.Fatal(err)
 	}
 	production.awaitQuorum(t.Context())
-	if list := production.engine.Notices(); !slices.ContainsFunc(list, isOneOperator) {
+	if list := production.engine.Membership.Notices(); !slices.ContainsFunc(list, isOneOperator) {
 		t.Errorf("production node has notices %+v, want one-operator", list)
 	}
 }
 
-func isOneOperator(n fleet.Notice) bool { return n.Code == "one-operator" }
+func isOneOperator(n nodes.Notice) bool { return n.Code == "one-operator" }

@@ -9,8 +9,9 @@ import (
 
 	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/config"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/usecase"
@@ -37,10 +38,10 @@ func enableDevVault(c *config.VaultConfig) {
 // token that does not expire. The token of an earlier start is kept while it is valid, because clients have copies.
 func (n *node) writeDevVaultToken(ctx context.Context) error {
 	tenant := n.cluster.View().TenantNamed(initialTenant) // writeDevCredentials has found it
-	call := func() *usecase.Call { return n.engine.ApplianceCall("dev-start", tenant.ID) }
+	call := func() *usecase.Call { return n.engine.Admission.ApplianceCall("dev-start", tenant.ID) }
 	records := n.cluster.View().Tenant(tenant.ID)
 	if records.SecretStore(devVaultStore) == nil {
-		if _, err := n.engine.CreateSecretStore(ctx, call(), devVaultStore); err != nil {
+		if _, err := n.engine.Secrets.CreateSecretStore(ctx, call(), devVaultStore); err != nil {
 			return err
 		}
 	}
@@ -52,7 +53,7 @@ func (n *node) writeDevVaultToken(ctx context.Context) error {
 	}
 	if app == nil {
 		var err error
-		app, err = n.engine.CreateApplication(ctx, call(), iam.ApplicationSpec{
+		app, err = n.engine.Applications.CreateApplication(ctx, call(), applications.ApplicationSpec{
 			Name: devVaultApplication, Team: "default", Environment: "development",
 			PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: devVaultKeys}},
 			SecretGrants: []entity.SecretGrant{{Store: devVaultStore, Path: "*", Read: true, Write: true}},
@@ -68,8 +69,8 @@ func (n *node) writeDevVaultToken(ctx context.Context) error {
 		}
 	}
 	token, hash := auth.NewOpaqueToken()
-	spec := iam.OpaqueTokenSpec{Name: "cryptoserved dev", Hash: hash}
-	if _, err := n.engine.IssueOpaqueToken(ctx, call(), app.ID, spec); err != nil {
+	spec := authn.OpaqueTokenSpec{Name: "cryptoserved dev", Hash: hash}
+	if _, err := n.engine.Authn.IssueOpaqueToken(ctx, call(), app.ID, spec); err != nil {
 		return err
 	}
 	return atomicfile.Replace(path, []byte(token+"\n"))

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/appliance/internal/tlscheck"
-	"cryptoserve/engine"
+	"cryptoserve/engine/compliance"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/inventory"
 )
@@ -26,7 +26,7 @@ type fipsNodes struct {
 }
 
 // CheckHost reports whether this node could start in FIPS mode, and which of its TLS peers would then fail.
-func (f fipsNodes) CheckHost(ctx context.Context, q engine.FIPSQuery) (issues []inventory.Issue, failed []string) {
+func (f fipsNodes) CheckHost(ctx context.Context, q compliance.FIPSQuery) (issues []inventory.Issue, failed []string) {
 	if _, err := host.CheckFIPSAfterRestart(algs.Enabled, q.ValidatedOnly); err != nil {
 		problem, fix, _ := strings.Cut(err.Error(), "; ")
 		issues = append(issues, inventory.Issue{

@@ -16,7 +16,7 @@ func (n *node) watchIssuers(ctx context.Context) {
 	tick := time.NewTicker(issuerCheckInterval)
 	defer tick.Stop()
 	for {
-		if n.engine.HasLease() {
+		if n.engine.Admission.HasLease() {
 			n.verifier.CheckIssuers()
 		}
 		select {

@@ -86,7 +86,7 @@ func (n *node) allowsLegacyTLS(ctx context.Context) bool {
 
 // currentMembers implements pki.Config.Members.
 func (n *node) currentMembers() (list []*entity.Member, current bool) {
-	if !n.engine.HasLease() && !n.cluster.Replicating() {
+	if !n.engine.Admission.HasLease() && !n.cluster.Replicating() {
 		return nil, false
 	}
 	return n.cluster.View().Members(), true

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/finding"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // directoryRetryInterval is the longest time between checks of an unavailable directory.
@@ -18,9 +18,9 @@ const directoryRetryInterval = 15 * time.Second
 func (n *node) watchDirectories(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	watched := map[*iam.DirectoryProvider]context.CancelFunc{}
+	watched := map[*users.DirectoryProvider]context.CancelFunc{}
 	for {
-		current := n.engine.Directories()
+		current := n.engine.Users.Directories()
 		for d, stop := range watched {
 			if !slices.Contains(current, d) {
 				stop()
@@ -45,7 +45,7 @@ func (n *node) watchDirectories(ctx context.Context) {
 
 // watchDirectory starts a check twice per interval, so that a change takes effect within the interval even though a
 // check takes time. It also starts one when this node becomes the leader, which alone acts on the results.
-func (n *node) watchDirectory(ctx context.Context, d *iam.DirectoryProvider) {
+func (n *node) watchDirectory(ctx context.Context, d *users.DirectoryProvider) {
 	tick := time.NewTicker(min(time.Second, d.CheckInterval/10))
 	defer tick.Stop()
 	var last time.Time
@@ -55,9 +55,9 @@ func (n *node) watchDirectory(ctx context.Context, d *iam.DirectoryProvider) {
 		if failed || d.Unavailable() || d.Misconfigured() {
 			period = min(period, directoryRetryInterval)
 		}
-		if leads := n.cluster.Leads(); n.engine.HasLease() && (time.Since(last) >= period || leads && !led) {
+		if leads := n.cluster.Leads(); n.engine.Admission.HasLease() && (time.Since(last) >= period || leads && !led) {
 			last, led = time.Now(), leads
-			err := n.engine.CheckDirectory(ctx, d)
+			err := n.engine.Users.CheckDirectory(ctx, d)
 			failed = err != nil
 			if ctx.Err() == nil && n.isNewFailure("directory "+d.Name, err) {
 				n.log.Warn("failed to apply changes from the directory; retrying", "provider", d.Name, "error", err)
@@ -73,24 +73,24 @@ func (n *node) watchDirectory(ctx context.Context, d *iam.DirectoryProvider) {
 
 // directoryFindings returns the findings about directories. They name no provider, because every tenant sees them.
 func (n *node) directoryFindings() (list []finding.Finding) {
-	add := func(applies func(*iam.DirectoryProvider) bool, f finding.Finding) {
-		if slices.ContainsFunc(n.engine.Directories(), applies) {
+	add := func(applies func(*users.DirectoryProvider) bool, f finding.Finding) {
+		if slices.ContainsFunc(n.engine.Users.Directories(), applies) {
 			list = append(list, f)
 		}
 	}
-	add((*iam.DirectoryProvider).Unavailable, finding.Finding{
+	add((*users.DirectoryProvider).Unavailable, finding.Finding{
 		Code: "directory-unavailable",
 		Detail: "An LDAP directory is unavailable on this node, or returns none of its users. They cannot log in, " +
 			"and their sessions are revoked when the outage grace period ends.",
 		NextStep: "See the node's log for the cause. Local users can still log in.",
 	})
-	add((*iam.DirectoryProvider).Misconfigured, finding.Finding{
+	add((*users.DirectoryProvider).Misconfigured, finding.Finding{
 		Code: "directory-misconfigured",
 		Detail: "The tenant, a mapped group or the users of an LDAP directory cannot be found. Users may lose roles " +
 			"or be unable to log in.",
 		NextStep: "See the node's log for the setting. Correct it, or restore the service account's permissions.",
 	})
-	add((*iam.DirectoryProvider).Incomplete, finding.Finding{
+	add((*users.DirectoryProvider).Incomplete, finding.Finding{
 		Code:     "directory-check-incomplete",
 		Detail:   "The last check of an LDAP directory did not cover every user, so removals may take effect late.",
 		NextStep: "See the node's log. If the check timed out, raise check_interval or use a closer server.",

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/backups"
 )
 
 // liveConfig is the configuration in effect on a running node.
@@ -194,10 +194,10 @@ func (n *node) prepareDiscovery(next *config.Config) (commit, abort func(), err 
 
 // prepareBackupTargets opens the targets that are new or changed.
 func (n *node) prepareBackupTargets(next *config.Config) (commit, abort func(), err error) {
-	var targets []fleet.BackupTarget
+	var targets []backups.BackupTarget
 	current := n.currentBackupTargets()
 	for i, t := range next.Backup.Targets {
-		open := slices.IndexFunc(current, func(c fleet.BackupTarget) bool { return c.Name == t.Name })
+		open := slices.IndexFunc(current, func(c backups.BackupTarget) bool { return c.Name == t.Name })
 		if open >= 0 && config.Unchanged(n.config(), next, t, n.config().Backup.Targets...) {
 			targets = append(targets, current[open])
 			continue
@@ -212,12 +212,12 @@ func (n *node) prepareBackupTargets(next *config.Config) (commit, abort func(), 
 	}
 	return func() {
 		n.backupTargets.Store(&targets)
-		n.engine.SetBackupTargets(targets)
+		n.engine.Backups.SetBackupTargets(targets)
 	}, nil, nil
 }
 
 // currentBackupTargets returns the open backup targets, in the order of backup.targets.
-func (n *node) currentBackupTargets() []fleet.BackupTarget {
+func (n *node) currentBackupTargets() []backups.BackupTarget {
 	if targets := n.backupTargets.Load(); targets != nil {
 		return *targets
 	}

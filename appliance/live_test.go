@@ -283,14 +283,14 @@ func liveDirectory(l liveNode) {
 	}
 	l.apply(func(c *config.Config) { c.SignIn.Providers = []config.ProviderConfig{provider} })
 	l.await("the first check of the directory", unavailable)
-	first := l.engine.Directories()[0]
+	first := l.engine.Users.Directories()[0]
 	l.apply(func(c *config.Config) { c.SignIn.BaseURL = "https://keys.example.org" })
-	if l.engine.Directories()[0] != first || !unavailable() {
+	if l.engine.Users.Directories()[0] != first || !unavailable() {
 		l.t.Error("an unchanged directory lost its outage state")
 	}
 	provider.CheckInterval = time.Hour
 	l.apply(func(c *config.Config) { c.SignIn.Providers = []config.ProviderConfig{provider} })
-	if d := l.engine.Directories()[0]; d.CheckInterval != time.Hour {
+	if d := l.engine.Users.Directories()[0]; d.CheckInterval != time.Hour {
 		l.t.Errorf("the check interval is %v", d.CheckInterval)
 	}
 	l.await("the first check of the changed directory", unavailable)
@@ -327,7 +327,7 @@ func liveSinks(l liveNode) {
 }
 
 func liveBackup(l liveNode) {
-	local := l.engine.BackupTargets()[0]
+	local := l.engine.Backups.BackupTargets()[0]
 	l.apply(func(c *config.Config) {
 		c.Backup.Targets = append([]config.BackupTargetConfig{{Name: "added", Directory: l.t.TempDir()}}, c.Backup.Targets...)
 	})

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/tenants"
 )
 
 // ChangePIN changes the HSM PIN of a stopped node and updates the PIN file. The "next" argument is the path of a file
@@ -124,9 +124,9 @@ func SetCustodians(ctx context.Context, cfg config.Config, file string, out io.W
 // setCustodians commits the result of a key ceremony to the replicated state. SetCustodians and initial setup both use
 // it.
 func (n *node) setCustodians(ctx context.Context, c *entity.Custodians) (*entity.Custodians, error) {
-	call := n.engine.ApplianceCall("custodians", "")
+	call := n.engine.Admission.ApplianceCall("custodians", "")
 	call.Source = "local"
-	return n.engine.SetCustodians(ctx, call, c)
+	return n.engine.MasterKeys.SetCustodians(ctx, call, c)
 }
 
 // recoverTimeout limits how long RecoverAccess waits for the other nodes.
@@ -140,7 +140,7 @@ func RecoverAccess(
 ) (err error) {
 	given := make([]entity.Role, len(roles))
 	for i, role := range roles {
-		if given[i] = entity.Role(role); !slices.Contains(iam.RecoveryRoles, given[i]) {
+		if given[i] = entity.Role(role); !slices.Contains(tenants.RecoveryRoles, given[i]) {
 			return fmt.Errorf("--role %s: only the operator and owner roles can be recovered; use them to invite "+
 				"other users", role)
 		}
@@ -160,9 +160,9 @@ func RecoverAccess(
 			"cluster force-new --help'")
 	}
 	code, hash := auth.NewInviteCode()
-	call := n.engine.ApplianceCall("recover-access", "")
+	call := n.engine.Admission.ApplianceCall("recover-access", "")
 	call.Source = "local"
-	invitation, err := n.engine.RecoverAccess(ctx, call, tenant, given, hash)
+	invitation, err := n.engine.Tenants.RecoverAccess(ctx, call, tenant, given, hash)
 	if err != nil {
 		return err
 	}

@@ -45,9 +45,9 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 				return
 			}
 			step, cancel := context.WithTimeout(ctx, rotationStepTimeout)
-			n.engine.ReconcileMasterKeys(step)
+			n.engine.MasterKeys.ReconcileMasterKeys(step)
 			if !time.Now().Before(retryAt) { // report on every tick, in case the HSM lost and regained the master key
-				err := errors.Join(n.hsmOps.SaveGenerations(), n.engine.ReportDiskSealed(step, rekeyed))
+				err := errors.Join(n.hsmOps.SaveGenerations(), n.engine.MasterKeys.ReportDiskSealed(step, rekeyed))
 				if err != nil {
 					n.log.Warn("failed to record which master key encrypts the data directory; retrying", "error", err)
 					retryAt = time.Now().Add(rekeyRetry)
@@ -67,7 +67,7 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 		if generation := n.newestGeneration(); generation != active {
 			active = generation
 			n.log.Info("new master key is active", "generation", generation)
-			if err := n.engine.RunTasks(ctx); err != nil { // keys may be due for rotation
+			if err := n.engine.Periodic.RunTasks(ctx); err != nil { // keys may be due for rotation
 				n.log.Warn("periodic task failed; retrying", "error", err)
 			}
 		}
@@ -98,7 +98,7 @@ func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 	if err := n.cluster.Cover(ctx, generation, key); err != nil {
 		return err
 	}
-	return n.engine.ReportDiskSealed(ctx, generation)
+	return n.engine.MasterKeys.ReportDiskSealed(ctx, generation)
 }
 
 // storageKey derives the storage key from the given master key generation. The storage key encrypts the node's state on
@@ -124,7 +124,7 @@ const masterKeyWait = 5 * time.Minute
 // awaitMasterKeys waits until the HSM has all master keys in use; a node that has just joined is still receiving them.
 // After masterKeyWait, startup continues with the keys that are available.
 func (n *node) awaitMasterKeys(ctx context.Context) {
-	for wait := time.Now().Add(masterKeyWait); n.engine.AwaitsMasterKey() && ctx.Err() == nil &&
+	for wait := time.Now().Add(masterKeyWait); n.engine.MasterKeys.AwaitsMasterKey() && ctx.Err() == nil &&
 		time.Now().Before(wait); {
 		select {
 		case <-ctx.Done():

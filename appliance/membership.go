@@ -55,7 +55,7 @@ func (n *node) announceMember(ctx context.Context) {
 		if before := n.cluster.View().Member(self.ID); before != nil && n.cfg.Cluster.Name == "" {
 			self.Name = before.Name // only cluster.name renames a node; a new hostname does not
 		}
-		err := n.engine.AnnounceMember(ctx, n.engine.ApplianceCall("start", ""), self)
+		err := n.engine.Nodes.AnnounceMember(ctx, n.engine.Admission.ApplianceCall("start", ""), self)
 		if err == nil || fault.Of(err) == fault.Forbidden {
 			if err != nil {
 				n.log.Error("cluster does not recognize this node", "error", err)

@@ -13,7 +13,6 @@ import (
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/metrics"
-	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
@@ -88,7 +87,7 @@ func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 		Traffic: server.Traffic(), SignIns: server.SignIns(), Quotas: server.Held(), KMIP: server.KMIPTraffic(),
 		Cluster: metrics.Cluster{FaultTolerance: -1},
 	}
-	r.KeyCaches = engine.KeyCaches(n.engine)
+	r.KeyCaches = n.engine.Keyring.KeyCaches()
 	r.Stores, r.StoresUnavailable = n.countStores()
 	mode, err := n.cfg.FIPS.EffectiveMode()
 	r.FIPS = err == nil && mode == algs.Enabled
@@ -120,10 +119,10 @@ func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 	view := n.cluster.View()
 	r.Records = n.recordCounts.Read(func() metrics.Records {
 		counted := metrics.CountRecords(view, now)
-		counted.DecryptUsed = n.engine.BudgetUsed()
+		counted.DecryptUsed = n.engine.Admission.BudgetUsed()
 		return counted
 	})
-	r.Backups.LastSuccess, r.Backups.LastRehearsal = health.BackupTimes(n.engine.BackupStatus(), view.BackupRuns())
+	r.Backups.LastSuccess, r.Backups.LastRehearsal = health.BackupTimes(n.engine.Backups.BackupStatus(), view.BackupRuns())
 	for _, j := range view.Joins() {
 		if j.State == entity.JoinWaiting && j.ExpiresAt > now.UnixMilli() {
 			r.JoinsWaiting++

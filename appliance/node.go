@@ -25,9 +25,11 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/clock"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/inventory"
+	"cryptoserve/engine/membership"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
@@ -56,10 +58,10 @@ type node struct {
 	hsm           *hsm.Token
 	pki           *pki.Manager
 	peers         *peers.Service
-	backupTargets atomic.Pointer[[]fleet.BackupTarget]
+	backupTargets atomic.Pointer[[]backups.BackupTarget]
 	auditLogs     *peers.AuditLogs // reads the audit logs of all members
 	settingsNodes *peers.Settings
-	allFacts      func(context.Context) []fleet.NodeInfo
+	allFacts      func(context.Context) []nodes.NodeInfo
 	tlsClients    inventory.Recent[tlscheck.Client] // those that would fail in FIPS mode
 	signer        *auditing.Signer
 	storageKeys   map[uint32]sensitive.Bytes // by master key generation, except the first
@@ -90,12 +92,12 @@ type node struct {
 	addressWarnings atomic.Pointer[[]*config.Problem] // nil until watchAddresses has run
 
 	// Results of the background tasks.
-	clusterStatus atomic.Pointer[fleet.ClusterStatus] // nil while unknown
-	fileProblem   atomic.Pointer[fleet.Problem]       // secret files or CA files are unusable
-	reloadFailure atomic.Pointer[fleet.Problem]       // why the last reload failed
-	socket        atomic.Pointer[string]              // path of the local socket; nil for none
-	clockSynced   atomic.Bool                         // this node's time has been compared with its peers'
-	failing       sync.Map                            // periodic tasks that failed in their last run
+	clusterStatus atomic.Pointer[membership.ClusterStatus] // nil while unknown
+	fileProblem   atomic.Pointer[nodes.Problem]            // secret files or CA files are unusable
+	reloadFailure atomic.Pointer[nodes.Problem]            // why the last reload failed
+	socket        atomic.Pointer[string]                   // path of the local socket; nil for none
+	clockSynced   atomic.Bool                              // this node's time has been compared with its peers'
+	failing       sync.Map                                 // periodic tasks that failed in their last run
 	activity      health.Activity
 	recordCounts  metrics.RecordsCache
 

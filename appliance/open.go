@@ -14,8 +14,17 @@ import (
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/backups"
+	"cryptoserve/engine/compliance"
 	"cryptoserve/engine/crypto/selftest"
+	"cryptoserve/engine/hsmkeys"
+	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/membership"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/settings"
 )
 
 // prepare validates the configuration, hardens the process, locks the data directory, runs the self-tests and reads the
@@ -250,31 +259,43 @@ func (n *node) openEngine() error {
 	}
 
 	n.engine, err = engine.New(engine.Config{
-		NodeID: n.identity.NodeID, Program: Version, FIPS: mode, ValidatedOnly: n.cfg.FIPS.ValidatedOnly,
-		Now: host.Now, Clock: n.clock,
-		Log: n.log.With("part", "engine"), RelyingParty: n.config().SignIn.RelyingPartyID(),
-
-		HSM: n.hsm, Keys: n.hsmOps.MasterKeys(), Masters: n.hsmOps.MasterKeys(),
-		Resident: n.hsm, KeepsKeys: n.hsm.GeneratesResidentKeys(), KeyPeers: n.peers, KeyStores: storeAdapter{n.stores},
-		HSMCalls: max(1, n.hsm.Sessions()*3/4), Grace: n.cfg.HSM.GracePeriod(),
-		CachedKeys: n.cfg.Keys.Cached, CacheIdle: n.cfg.Keys.Idle,
-		DestroyMinimum: engineDestroyMinimum(n.cfg.Keys.MinimumDestroyWait()),
-
-		Store: clusterAdapter{n.cluster}, Nodes: n.cluster, Standalone: n.standalone(), Facts: n.allFacts,
-		FIPSNodes: fipsNodes{n.peers, n}, Settings: n.settingsNodes,
-		Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,
-		Authority: n.pki.CABytes, NewAuthority: n.pki.NewAPICA, ClientCA: n.pki,
-
-		Archive: backupAdapter{n.cluster, n.hsm}, Targets: n.currentBackupTargets(), Elsewhere: n.peers.RemoteBackups,
-
-		Audit: n.audit, Signed: n.signer, Witnesses: n.cfg.Audit.WitnessKeys(),
-		Trails: n.auditLogs.Search, Work: n.auditLogs.Usage, Extents: n.auditLogs.Extents, Lines: n.auditLogs.Lines,
+		FIPS: mode, ValidatedOnly: n.cfg.FIPS.ValidatedOnly, Now: host.Now, Clock: n.clock,
+		Log: n.log.With("part", "engine"), RelyingParty: n.config().SignIn.RelyingPartyID(), HSM: n.hsm,
+		DestroyMinimum: engineDestroyMinimum(n.cfg.Keys.MinimumDestroyWait()), Store: clusterAdapter{n.cluster},
+		AuditLog: n.audit,
+		Nodes: nodes.Config{
+			ID: n.identity.NodeID, Keys: n.hsmOps.MasterKeys(), MasterKeys: n.hsmOps.MasterKeys(), Raft: n.cluster,
+			Standalone: n.standalone(), Info: n.allFacts, Authority: n.pki.CABytes,
+		},
+		Backups: backups.Config{
+			Version: Version, Archive: backupAdapter{n.cluster, n.hsm}, Targets: n.currentBackupTargets(),
+			RemoteTargets: n.peers.RemoteBackups,
+		},
+		HSMKeys: hsmkeys.Config{
+			Resident: n.hsm, KeepsKeys: n.hsm.GeneratesResidentKeys(), Peers: n.peers,
+			KeyStores: storeAdapter{n.stores},
+		},
+		Keyring: keyring.Config{
+			HSMCalls: max(1, n.hsm.Sessions()*3/4), Grace: n.cfg.HSM.GracePeriod(), CachedKeys: n.cfg.Keys.Cached,
+			CacheIdle: n.cfg.Keys.Idle,
+		},
+		Compliance: compliance.Config{Nodes: fipsNodes{n.peers, n}},
+		Settings:   settings.Config{Nodes: n.settingsNodes},
+		Membership: membership.Config{
+			Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,
+			NewAuthority: n.pki.NewAPICA,
+		},
+		Applications: applications.Config{ClientCA: n.pki},
+		Audit: auditquery.Config{
+			Signed: n.signer, Witnesses: n.cfg.Audit.WitnessKeys(), Search: n.auditLogs.Search,
+			Usage: n.auditLogs.Usage, Extents: n.auditLogs.Extents, Lines: n.auditLogs.Lines,
+		},
 	})
 	if err != nil {
 		return err
 	}
 	if n.dev {
-		n.engine.SetDevelopment()
+		n.engine.Membership.SetDevelopment()
 	}
 	n.onClose(closerFunc(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
@@ -288,16 +309,16 @@ func (n *node) openEngine() error {
 	if err != nil {
 		return err
 	}
-	n.engine.SetDirectories(directories)
-	n.issuer, err = auth.NewIssuer(n.engine, host.Now)
+	n.engine.Users.SetDirectories(directories)
+	n.issuer, err = auth.NewIssuer(n.engine.Authn, host.Now)
 	if err != nil {
 		return err
 	}
-	workloads := &auth.WorkloadConfig{Directory: n.engine, FIPS: mode, Log: n.log.With("part", "auth")}
+	workloads := &auth.WorkloadConfig{Directory: n.engine.Authn, FIPS: mode, Log: n.log.With("part", "auth")}
 	if workloads.Discovery, err = n.config().WorkloadIdentity.Open(); err != nil {
 		return err
 	}
-	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{Directory: n.engine, Now: host.Now, Workloads: workloads})
+	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{Directory: n.engine.Authn, Now: host.Now, Workloads: workloads})
 	if err != nil {
 		return err
 	}

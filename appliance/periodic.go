@@ -33,7 +33,7 @@ func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 			n.activity.Sample(host.Now())
 			n.runPeriodicRound(ctx)
 		case <-time.After(backlogPause): // polled, because a master key rotation also starts a round
-			if n.engine.TasksRemain() && !n.peers.Superseded() {
+			if n.engine.Periodic.TasksRemain() && !n.peers.Superseded() {
 				round, cancel := context.WithTimeout(ctx, periodicTimeout)
 				n.runDuties(round)
 				cancel()
@@ -57,7 +57,7 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 		n.log.Error("failed to write node identity file", "error", err)
 	}
 	if n.usesCurrent("sign_in") {
-		if err := n.engine.EndOrphanedSessions(ctx); n.isNewFailure("orphaned sessions", err) {
+		if err := n.engine.Users.EndOrphanedSessions(ctx); n.isNewFailure("orphaned sessions", err) {
 			n.log.Warn("failed to revoke sessions of a directory that is no longer configured; retrying", "error", err)
 		}
 	}
@@ -65,7 +65,7 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 }
 
 func (n *node) runDuties(ctx context.Context) {
-	if err := n.engine.RunTasks(ctx); n.isNewFailure("duties", err) {
+	if err := n.engine.Periodic.RunTasks(ctx); n.isNewFailure("duties", err) {
 		n.log.Warn("periodic task failed; retrying", "error", err)
 	}
 }
@@ -74,13 +74,13 @@ func (n *node) runDuties(ctx context.Context) {
 func (n *node) factsWithBacklog(ctx context.Context) peers.Facts {
 	f := n.facts(ctx)
 	if n.pki.Server() != nil { // if so, n.engine is already set
-		f.Backlog = n.engine.Backlog()
+		f.Backlog = n.engine.Periodic.Backlog()
 	}
 	return f
 }
 
 func (n *node) flushUsage(ctx context.Context) {
-	if err := n.engine.FlushUsage(ctx); n.isNewFailure("usage", err) {
+	if err := n.engine.Keyring.FlushUsage(ctx); n.isNewFailure("usage", err) {
 		n.log.Warn("failed to commit key usage counts; they are lost if the node stops before a retry succeeds",
 			"error", err)
 	}
@@ -102,8 +102,8 @@ func (n *node) isNewFailure(task string, err error) bool {
 func (n *node) verifyHSMKeys(ctx context.Context) {
 	for {
 		wait := min(time.Second, periodicInterval)
-		if n.engine.HasLease() || n.cluster.Replicating() {
-			n.engine.VerifyHSMKeys(ctx)
+		if n.engine.Admission.HasLease() || n.cluster.Replicating() {
+			n.engine.HSMKeys.VerifyHSMKeys(ctx)
 			wait = periodicInterval
 		}
 		select {

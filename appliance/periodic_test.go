@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"cryptoserve/appliance/config"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -27,24 +27,24 @@ func TestPeriodicTasks(t *testing.T) {
 	encrypt := func() {
 		t.Helper()
 		s := &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}
-		if _, err := n.engine.Encrypt(t.Context(), &usecase.Call{Subject: s}, &engine.EncryptRequest{Context: "user-pii"}); err != nil {
+		if _, err := n.engine.Encryption.Encrypt(t.Context(), &usecase.Call{Subject: s}, &encryption.EncryptRequest{Context: "user-pii"}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	encrypt()
-	if _, err := n.engine.RotateContext(t.Context(), n.engine.ApplianceCall("test", app.Tenant), "user-pii"); err != nil {
+	if _, err := n.engine.Contexts.RotateContext(t.Context(), n.engine.Admission.ApplianceCall("test", app.Tenant), "user-pii"); err != nil {
 		t.Fatal(err)
 	}
 	owner := tenant.Users()[0]
 	session := entity.Session{
 		Hash: [32]byte{1}, User: owner.ID, Tenant: owner.Tenant, CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli(),
 	}
-	if err := n.engine.StartSession(t.Context(), n.engine.ApplianceCall("test", owner.Tenant), session); err != nil {
+	if err := n.engine.Users.StartSession(t.Context(), n.engine.Admission.ApplianceCall("test", owner.Tenant), session); err != nil {
 		t.Fatal(err)
 	}
 	now := 0
-	call := &usecase.Call{Subject: n.engine.SessionSubject(session.Hash)}
-	if _, err := n.engine.DestroyVersion(t.Context(), call, old, "test", &now); err != nil {
+	call := &usecase.Call{Subject: n.engine.Authn.SessionSubject(session.Hash)}
+	if _, err := n.engine.KeyVersions.DestroyVersion(t.Context(), call, old, "test", &now); err != nil {
 		t.Fatal(err)
 	}
 

@@ -17,12 +17,12 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/setup"
-	"cryptoserve/engine"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 )
 
 // provision creates the HSM keys and the cluster for a first node with a new identity, and calls populate to create the
@@ -68,13 +68,13 @@ func (n *node) createCluster(ctx context.Context) error {
 	if !n.dev {
 		cluster.Backups = n.config().DefaultBackupSchedule()
 	}
-	if err := n.engine.CreateCluster(ctx, n.engine.ApplianceCall("first-run", ""), cluster); err != nil {
+	if err := n.engine.Nodes.CreateCluster(ctx, n.engine.Admission.ApplianceCall("first-run", ""), cluster); err != nil {
 		return err
 	}
 	if n.peers.Standalone() {
 		return nil
 	}
-	return n.engine.AnnounceMember(ctx, n.engine.ApplianceCall("first-run", ""), n.memberRecord())
+	return n.engine.Nodes.AnnounceMember(ctx, n.engine.Admission.ApplianceCall("first-run", ""), n.memberRecord())
 }
 
 // clearUnfinished removes the Raft log and the given SoftHSM2 files that an interrupted setup created.
@@ -134,13 +134,13 @@ func initialRoles() []entity.Role {
 // createInitialTenant creates the first tenant and its contexts. The returned function creates a usecase.Call in that
 // tenant whose caller is the appliance itself rather than a user.
 func (n *node) createInitialTenant(ctx context.Context) (func() *usecase.Call, error) {
-	tenant, err := n.engine.CreateInitialTenant(ctx, n.engine.ApplianceCall("first-run", ""), initialTenant)
+	tenant, err := n.engine.Tenants.CreateInitialTenant(ctx, n.engine.Admission.ApplianceCall("first-run", ""), initialTenant)
 	if err != nil {
 		return nil, err
 	}
-	call := func() *usecase.Call { return n.engine.ApplianceCall("first-run", tenant.ID) }
-	for _, spec := range engine.DefaultContexts() {
-		if _, err := n.engine.CreateContext(ctx, call(), spec); err != nil {
+	call := func() *usecase.Call { return n.engine.Admission.ApplianceCall("first-run", tenant.ID) }
+	for _, spec := range contexts.DefaultContexts() {
+		if _, err := n.engine.Contexts.CreateContext(ctx, call(), spec); err != nil {
 			return nil, err
 		}
 	}
@@ -168,8 +168,8 @@ func (n *node) provisionFirstNode(
 	var first string
 	err = n.provision(ctx, func(ctx context.Context) (err error) {
 		if len(checked.Cluster) > 0 {
-			call := n.engine.ApplianceCall("first-run", "")
-			if err := n.engine.InitializeSettings(ctx, call, checked.Cluster); err != nil {
+			call := n.engine.Admission.ApplianceCall("first-run", "")
+			if err := n.engine.Settings.InitializeSettings(ctx, call, checked.Cluster); err != nil {
 				return err
 			}
 		}
@@ -209,7 +209,7 @@ func (n *node) provisionFirstNode(
 	if n.peers.Standalone() {
 		return record, nil
 	}
-	invitation, code, err := n.engine.InviteFirst(ctx, n.engine.ApplianceCall("first-run", ""), first)
+	invitation, code, err := n.engine.Membership.InviteFirst(ctx, n.engine.Admission.ApplianceCall("first-run", ""), first)
 	if err != nil {
 		return record, err
 	}
@@ -290,7 +290,7 @@ func (n *node) createOwners(
 	}
 	for _, name := range in.Owners {
 		owner := wire.FirstOwner{Name: name, Password: server.Readable()}
-		user, err := n.engine.CreateUser(ctx, call(), iam.UserSpec{
+		user, err := n.engine.Users.CreateUser(ctx, call(), users.UserSpec{
 			Name: name, Roles: initialRoles(), Password: []byte(owner.Password),
 		})
 		if err != nil {
@@ -313,7 +313,7 @@ func (n *node) firstBackup(ctx context.Context) {
 		return
 	}
 	select {
-	case <-n.engine.RunBackupSchedule(host.Now(), true):
+	case <-n.engine.Backups.RunBackupSchedule(host.Now(), true):
 	case <-time.After(firstBackupTimeout):
 	case <-ctx.Done():
 	}

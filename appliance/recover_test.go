@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/offline"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/softhsm"
 	"cryptoserve/tools/dev/testenv"
@@ -21,14 +21,14 @@ import (
 // backUpAndClose returns the file of a new backup of n, and stops n.
 func backUpAndClose(t *testing.T, n *node) string {
 	t.Helper()
-	run, err := n.engine.CreateBackup(t.Context(), n.engine.ApplianceCall("test", ""), "")
+	run, err := n.engine.Backups.CreateBackup(t.Context(), n.engine.Admission.ApplianceCall("test", ""), "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	return filepath.Join(n.cfg.Backup.Targets[0].Directory, backup.FileName(run.Backup))
+	return filepath.Join(n.cfg.Backup.Targets[0].Directory, backupfile.FileName(run.Backup))
 }
 
 func writeTestFile(t *testing.T, path, text string) {

@@ -13,13 +13,18 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/keyops"
+	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
 )
@@ -47,16 +52,16 @@ func TestReferenceDerivations(t *testing.T) {
 	}()
 	ctx := t.Context()
 	token, e, nodes := referenceEngine(t)
-	appliance := e.ApplianceCall("r", "")
-	tenant := must(e.CreateInitialTenant(ctx, appliance, "first")).ID
+	appliance := e.Admission.ApplianceCall("r", "")
+	tenant := must(e.Tenants.CreateInitialTenant(ctx, appliance, "first")).ID
 	appliance.Subject.Tenant = tenant
-	must(e.CreateContext(ctx, appliance, engine.ContextSpec{Name: "user-pii"}))
-	app := must(e.CreateApplication(ctx, appliance, iam.ApplicationSpec{
+	must(e.Contexts.CreateContext(ctx, appliance, contexts.ContextSpec{Name: "user-pii"}))
+	app := must(e.Applications.CreateApplication(ctx, appliance, applications.ApplicationSpec{
 		Name: "demo", Grants: []entity.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true}},
 	}))
-	owner := must(e.CreateUser(ctx, appliance, iam.UserSpec{Name: "owner", Roles: []entity.Role{entity.Owner}}))
+	owner := must(e.Users.CreateUser(ctx, appliance, users.UserSpec{Name: "owner", Roles: []entity.Role{entity.Owner}}))
 	session := entity.Session{Hash: [32]byte{1}, User: owner.ID, Tenant: tenant, ExpiresAt: 1 << 50, CreatedAt: time.Now().UnixMilli()}
-	must(0, e.StartSession(ctx, appliance, session))
+	must(0, e.Users.StartSession(ctx, appliance, session))
 	user := &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindUser, ID: owner.ID, Tenant: tenant, Session: session.Hash}}
 	call := &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: tenant, Credential: app.KeyID}}
 	derive := func(info []byte) []byte {
@@ -64,7 +69,7 @@ func TestReferenceDerivations(t *testing.T) {
 		return bytes.Clone(key.Reveal())
 	}
 
-	frame := must(e.Encrypt(ctx, call, &engine.EncryptRequest{Context: "user-pii", Plaintext: []byte("plain"), AssociatedData: []byte("row 7")})).Ciphertext
+	frame := must(e.Encryption.Encrypt(ctx, call, &encryption.EncryptRequest{Context: "user-pii", Plaintext: []byte("plain"), AssociatedData: []byte("row 7")})).Ciphertext
 	n := 2 + int(binary.BigEndian.Uint16(frame))
 	var header struct {
 		Context    string `json:"ctx"`
@@ -85,12 +90,12 @@ func TestReferenceDerivations(t *testing.T) {
 		t.Fatalf("opened %q", plaintext)
 	}
 
-	must(e.CreateKey(ctx, user, engine.KeySpec{Name: "row-mac", Context: "user-pii", Algorithm: "HMAC-SHA256"}))
+	must(e.NamedKeys.CreateKey(ctx, user, namedkeys.KeySpec{Name: "row-mac", Context: "user-pii", Algorithm: "HMAC-SHA256"}))
 	v = nodes.View().Tenant(tenant).NamedKeyVersions("row-mac")[0]
 	aad := join(part(tenant), part(v.ID), uint32Bytes(int(v.Number)), part("HMAC-SHA256"))
 	blob := expand(derive(join(part("cryptoserve/1/key-seal"), part(tenant))), join(part("cryptoserve/seal/1"), part(string(v.Sealed[1:33]))), 32)
 	key := must(gcm(blob).Open(nil, v.Sealed[33:45], v.Sealed[45:], join([]byte{1}, aad)))
-	tag := must(e.MAC(ctx, call, &engine.MACRequest{Key: "row-mac", Message: []byte("message")})).MAC
+	tag := must(e.KeyOps.MAC(ctx, call, &keyops.MACRequest{Key: "row-mac", Message: []byte("message")})).MAC
 	if !bytes.Equal(tag, mac(key, []byte("message"))) {
 		t.Fatal("the stored key is not the one that makes the codes")
 	}
@@ -119,8 +124,8 @@ func referenceEngine(t *testing.T) (*hsm.Token, *engine.Engine, *cluster.Node) {
 	closing(node.Close)
 	log := must(audit.Open(audit.Config{Dir: filepath.Join(dir, "audit"), Node: "node_1", SegmentBytes: 4 << 20}))
 	closing(log.Close)
-	e := must(engine.New(engine.Config{HSM: token, Store: clusterAdapter{node}, Audit: log}))
+	e := must(engine.New(engine.Config{HSM: token, Store: clusterAdapter{node}, AuditLog: log}))
 	t.Cleanup(e.Close)
-	must(0, e.CreateCluster(ctx, e.ApplianceCall("r", ""), entity.Cluster{ID: "cluster_1", MasterKCV: token.MasterKCV()}))
+	must(0, e.Nodes.CreateCluster(ctx, e.Admission.ApplianceCall("r", ""), entity.Cluster{ID: "cluster_1", MasterKCV: token.MasterKCV()}))
 	return token, e, node
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"cryptoserve/appliance/config"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 )
 
 // reload rereads the configuration file and applies it atomically: nothing changes if any setting is invalid or
@@ -22,7 +22,7 @@ func (n *node) reload() {
 	}
 	if err != nil {
 		n.log.Error("failed to reload configuration; keeping previous settings", "error", err)
-		n.reloadFailure.Store(&fleet.Problem{
+		n.reloadFailure.Store(&nodes.Problem{
 			Code:   "configuration-not-taken",
 			Detail: "The configuration reload failed. The node is still using the previous settings.",
 			NextStep: "See the node's log for the cause. Correct the configuration file and reload, or restart the node if the " +

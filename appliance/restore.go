@@ -17,9 +17,9 @@ import (
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
@@ -62,7 +62,7 @@ func Restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 	if err := n.openForRestore(ctx); err != nil {
 		return err
 	}
-	s, err := n.engine.ReadSiteBackup(ctx, id, file)
+	s, err := n.engine.Backups.ReadSiteBackup(ctx, id, file)
 	if rejected, ok := errors.AsType[*fault.Error](err); ok && rejected.Kind == fault.Conflict {
 		return errors.New(rejected.Detail) // the cause only repeats the detail
 	}
@@ -100,7 +100,7 @@ func Restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 
 // writeProblems lists the master keys that are missing from the HSM, the keys that the backup does not contain, and the
 // inconsistent records in the backup.
-func writeProblems(out io.Writer, r *fleet.StateReport) error {
+func writeProblems(out io.Writer, r *backups.StateReport) error {
 	for _, missing := range r.MissingMasterKeys {
 		if _, err := fmt.Fprintln(out, "WARNING:", missing); err != nil {
 			return err
@@ -108,7 +108,7 @@ func writeProblems(out io.Writer, r *fleet.StateReport) error {
 	}
 	for _, k := range r.Excluded {
 		prefix := "WARNING: not in the backup:"
-		if k.State == fleet.KeyVerified {
+		if k.State == backups.KeyVerified {
 			prefix = "not in the backup:"
 		}
 		if _, err := fmt.Fprintln(out, prefix, k); err != nil {
@@ -202,8 +202,8 @@ func (n *node) openForRestore(ctx context.Context) error {
 
 // backupSource interprets the BACKUP argument of the restore command. It returns the backup ID, which is empty to
 // select the newest backup. If the argument names a file, it also returns a backup target that reads that file.
-func backupSource(from string) (id string, file *fleet.BackupTarget, err error) {
-	if from == "" || backup.ValidID(from) {
+func backupSource(from string) (id string, file *backups.BackupTarget, err error) {
+	if from == "" || backupfile.ValidID(from) {
 		return from, nil, nil
 	}
 	m, err := ceremony.ReadManifest(from)
@@ -211,12 +211,12 @@ func backupSource(from string) (id string, file *fleet.BackupTarget, err error) 
 		return "", nil, fmt.Errorf("%w; specify a backup file that this user can read, or the ID of a backup in "+
 			"backup.targets", err)
 	}
-	return m.ID, &fleet.BackupTarget{Name: "file", Storage: backupFile{path: from}}, nil
+	return m.ID, &backups.BackupTarget{Name: "file", Storage: backupFile{path: from}}, nil
 }
 
 // backupFile is a read-only backup target that consists of a single file.
 type backupFile struct {
-	backup.Target
+	backupfile.Target
 	path string
 }
 
@@ -224,7 +224,7 @@ type backupFile struct {
 func (f backupFile) Get(context.Context, string) (io.ReadCloser, error) { return os.Open(f.path) }
 
 // restoreSite creates the cluster from the backup's state and writes the identity, after which the node can start.
-func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
+func (n *node) restoreSite(ctx context.Context, s *backups.SiteBackup) error {
 	if err := n.clock.Rewind(s.Manifest.CreatedAt); err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 	if cluster.Migrated && !old.Migrated {
 		cluster.MigratedFrom = old.ID
 	}
-	if err := n.engine.RestoreSite(ctx, n.engine.ApplianceCall("restore", ""), s, cluster); err != nil {
+	if err := n.engine.Backups.RestoreSite(ctx, n.engine.Admission.ApplianceCall("restore", ""), s, cluster); err != nil {
 		return err
 	}
 	if err := n.openCertificates(); err != nil { // verifies that the HSM can unwrap the CA key

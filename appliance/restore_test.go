@@ -12,8 +12,8 @@ import (
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/backup"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -22,7 +22,7 @@ import (
 func TestRestoreCreatesNewCluster(t *testing.T) {
 	t.Parallel()
 	old := newDevNode(t)
-	run, err := old.engine.CreateBackup(t.Context(), old.engine.ApplianceCall("test", ""), "")
+	run, err := old.engine.Backups.CreateBackup(t.Context(), old.engine.Admission.ApplianceCall("test", ""), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestRestoreCreatesNewCluster(t *testing.T) {
 	if err := Restore(t.Context(), old.cfg, "", &out, log); err == nil {
 		t.Error("a node was restored over another one")
 	}
-	whole, err := os.ReadFile(filepath.Join(cfg.Backup.Targets[0].Directory, backup.FileName(id)))
+	whole, err := os.ReadFile(filepath.Join(cfg.Backup.Targets[0].Directory, backupfile.FileName(id)))
 	truncated := filepath.Join(t.TempDir(), "truncated")
 	if err != nil || os.WriteFile(truncated, whole[:len(whole)-1], 0o600) != nil {
 		t.Fatal("cannot copy the backup:", err)
@@ -76,7 +76,7 @@ func TestRestoreCreatesNewCluster(t *testing.T) {
 
 // TestRestoreWritesProblems checks that a restore reports missing master keys and inconsistent records.
 func TestRestoreWritesProblems(t *testing.T) {
-	for want, report := range map[string]fleet.StateReport{
+	for want, report := range map[string]backups.StateReport{
 		"":                                   {},
 		"WARNING: generation 2 is missing\n": {MissingMasterKeys: []string{"generation 2 is missing"}},
 		"the backup has 2 inconsistent records:\n  a has no key\n  b has no tenant\n": {ProblemCount: 2, Problems: []string{"a has no key", "b has no tenant"}},

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 )
 
 // fileCheckInterval is how often the node checks that its secret files and CA files are still usable.
@@ -36,11 +36,11 @@ func (n *node) watchFiles(ctx context.Context) {
 }
 
 // unusableFilesFinding names settings but no paths, because findings are served without authentication.
-func unusableFilesFinding(settings []string) *fleet.Problem {
+func unusableFilesFinding(settings []string) *nodes.Problem {
 	if len(settings) == 0 {
 		return nil
 	}
-	return &fleet.Problem{
+	return &nodes.Problem{
 		Code: "configuration-not-taken",
 		Detail: "The files in these settings are missing, invalid or have unsafe permissions: " +
 			strings.Join(settings, ", ") + ".",

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/derive"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/format/lp"
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/record/keys"
@@ -48,7 +48,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 	}
 	for _, c := range n.cluster.View().Tenant(tenant).Contexts() {
 		call := &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: tenant, Credential: app.KeyID}}
-		out, err := n.engine.Encrypt(t.Context(), call, &engine.EncryptRequest{Context: c.Name, Plaintext: []byte("x")})
+		out, err := n.engine.Encryption.Encrypt(t.Context(), call, &encryption.EncryptRequest{Context: c.Name, Plaintext: []byte("x")})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +66,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 	expand("storage key", derive.Info("storage", n.identity.ClusterID))
 	expand("key-seal key", derive.Info("key-seal", tenant))
 	expand("refresh-token key", derive.Info("refresh-token"))
-	if signer, _, err := n.engine.AccessSigner(t.Context(), app.ID); err != nil {
+	if signer, _, err := n.engine.Authn.AccessSigner(t.Context(), app.ID); err != nil {
 		t.Fatal(err)
 	} else {
 		secrets["private key of the application"] = seedOf(t, signer)

@@ -76,7 +76,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.peers.WatchSharedHSM(background, n.cfg.Dir(), n.allFacts) })
 	loops.Go(func() { n.peers.WatchPreviousCluster(background) })
 	loops.Go(func() { n.peers.RelaySupersession(background) })
-	loops.Go(func() { n.signer.Watch(background, n.auditLogs, n.engine.HasLease) })
+	loops.Go(func() { n.signer.Watch(background, n.auditLogs, n.engine.Admission.HasLease) })
 	loops.Go(func() { n.peers.ShareBudgets(background) })
 	served := make(chan error, len(listeners))
 	var serving sync.WaitGroup

@@ -13,9 +13,9 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/settings"
 )
 
 const (
@@ -71,7 +71,7 @@ func sameSettings(a, b *entity.ClusterSettings) bool {
 // the basis of a setting must check this first.
 func (n *node) usesCurrent(section string) bool {
 	a := n.appliedSettings()
-	return n.engine.HasLease() && sameSettings(a.record, n.cluster.View().ClusterSettings()) &&
+	return n.engine.Admission.HasLease() && sameSettings(a.record, n.cluster.View().ClusterSettings()) &&
 		a.rejected[section] == nil && a.rejected[allSections] == nil
 }
 
@@ -114,7 +114,7 @@ func (n *node) syncSettings(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := n.appliedSettings()
-	record, known := a.record, n.engine.HasLease() || n.cluster.Replicating()
+	record, known := a.record, n.engine.Admission.HasLease() || n.cluster.Replicating()
 	if known { // otherwise, the replica may be older than the node's copy
 		record = n.cluster.View().ClusterSettings()
 	}
@@ -170,7 +170,7 @@ func (n *node) applyRecord(ctx context.Context, record *entity.ClusterSettings) 
 	defer cancel()
 	next := *n.appliedSettings()
 	next.record, next.rejected = record, nil
-	values, err := fleet.OpenSettings(ctx, n.hsm, record)
+	values, err := settings.OpenSettings(ctx, n.hsm, record)
 	if err == nil {
 		next.values = values
 		err = n.applySettings(next, func(*config.Config, map[string]error) error { return nil })

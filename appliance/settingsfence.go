@@ -46,7 +46,7 @@ func (n *node) replicatedSettings() *entity.ClusterSettings {
 
 // awaitSettings implements server.Config.AwaitSettings.
 func (n *node) awaitSettings(ctx context.Context) (recheck func(caughtUp bool) error) {
-	for waited := time.Duration(0); n.engine.HasLease(); waited += settingsPoll { // the lease covers only later reads
+	for waited := time.Duration(0); n.engine.Admission.HasLease(); waited += settingsPoll { // the lease covers only later reads
 		record, a := n.replicatedSettings(), n.appliedSettings()
 		if sameSettings(a.inEffect, record) {
 			return nil
@@ -66,7 +66,7 @@ func (n *node) awaitSettings(ctx context.Context) (recheck func(caughtUp bool) e
 // recheckSettings returns the check for a request that started with the given settings while the node had no lease.
 func (n *node) recheckSettings(used *entity.ClusterSettings) func(caughtUp bool) error {
 	return func(caughtUp bool) error {
-		if (caughtUp || n.engine.HasLease()) && !sameSettings(used, n.replicatedSettings()) {
+		if (caughtUp || n.engine.Admission.HasLease()) && !sameSettings(used, n.replicatedSettings()) {
 			return errOldSettings
 		}
 		return nil

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/users"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -50,9 +50,9 @@ func TestRequestsUseTheCurrentSettings(t *testing.T) {
 	// A request that a node without a lease has routed with older settings writes nothing once the node catches up.
 	tenant := l.cluster.View().Tenants()[0].ID
 	for used, want := range map[*entity.ClusterSettings]error{&good: errOldSettings, l.replicatedSettings(): nil} {
-		call, before := l.engine.ApplianceCall("test", tenant), len(l.cluster.View().Tenant(tenant).Users())
+		call, before := l.engine.Admission.ApplianceCall("test", tenant), len(l.cluster.View().Tenant(tenant).Users())
 		call.Recheck = l.recheckSettings(used)
-		_, err := l.engine.CreateUser(t.Context(), call, iam.UserSpec{Name: fmt.Sprint("user-", used.Revision), Roles: []entity.Role{entity.Auditor}})
+		_, err := l.engine.Users.CreateUser(t.Context(), call, users.UserSpec{Name: fmt.Sprint("user-", used.Revision), Roles: []entity.Role{entity.Auditor}})
 		if written := len(l.cluster.View().Tenant(tenant).Users()) > before; !errors.Is(err, want) || written != (want == nil) {
 			t.Errorf("with revision %d: written %t, error %v, want %v", used.Revision, written, err, want)
 		}
@@ -75,7 +75,7 @@ func TestNodeWithoutTheClustersFIPSModeServesOnlyOperators(t *testing.T) {
 	encrypt(http.StatusOK, "ciphertext")
 
 	// This process cannot enter FIPS mode, so the setting is stored as if the node had been down during the change.
-	l.must(l.engine.InitializeSettings(t.Context(), l.engine.ApplianceCall("test", ""), map[string]any{"fips.mode": "enabled"}))
+	l.must(l.engine.Settings.InitializeSettings(t.Context(), l.engine.Admission.ApplianceCall("test", ""), map[string]any{"fips.mode": "enabled"}))
 	encrypt(http.StatusServiceUnavailable, "FIPS")
 	l.expect(l.address, "/health/ready", "", http.StatusServiceUnavailable, "FIPS")
 	l.expect(l.address, "/api/v1/cluster/settings", l.session, http.StatusOK, "fips.mode")

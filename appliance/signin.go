@@ -11,8 +11,8 @@ import (
 	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/users"
 )
 
 // signInKeyTimeout limits how long a change of sign_in waits for the HSM.
@@ -59,8 +59,8 @@ func (n *node) prepareSignIn(next *config.Config) (commit, abort func(), err err
 		return nil, nil, err
 	}
 	return func() {
-		n.engine.SetRelyingParty(next.SignIn.RelyingPartyID())
-		n.engine.SetDirectories(directories)
+		n.engine.Users.SetRelyingParty(next.SignIn.RelyingPartyID())
+		n.engine.Users.SetDirectories(directories)
 		commitProviders()
 		select {
 		case n.signIn.changed <- struct{}{}:
@@ -102,16 +102,16 @@ func (n *node) prepareProviders(ctx context.Context, c *config.SignInConfig) (co
 
 // nextDirectories returns the directories in next. One whose settings are unchanged is the current one, which knows
 // whether it is unavailable and when it last confirmed each user.
-func (n *node) nextDirectories(next *config.Config) ([]*iam.DirectoryProvider, error) {
+func (n *node) nextDirectories(next *config.Config) ([]*users.DirectoryProvider, error) {
 	list, err := next.SignIn.Directories()
 	if err != nil {
 		return nil, err
 	}
-	for _, current := range n.engine.Directories() {
+	for _, current := range n.engine.Users.Directories() {
 		unchanged := func(p config.ProviderConfig) bool {
 			return p.Name == current.Name && config.Unchanged(n.config(), next, p, n.config().SignIn.Providers...)
 		}
-		i := slices.IndexFunc(list, func(d *iam.DirectoryProvider) bool { return d.Name == current.Name })
+		i := slices.IndexFunc(list, func(d *users.DirectoryProvider) bool { return d.Name == current.Name })
 		if i >= 0 && slices.ContainsFunc(next.SignIn.Providers, unchanged) {
 			list[i] = current
 		}

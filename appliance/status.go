@@ -19,7 +19,8 @@ import (
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/hsm"
 )
 
@@ -47,7 +48,7 @@ func (n *node) state() wire.State {
 // local components, not whether the node's replicated state is current.
 func (n *node) notReadyReason() string {
 	if n.upgrades.leaving.Load() {
-		return fleet.ReasonRestarting
+		return membership.ReasonRestarting
 	}
 	if token := n.hsm.Status(); token.Down {
 		return "its HSM is unavailable"
@@ -59,7 +60,7 @@ func (n *node) notReadyReason() string {
 		return "its certificate cannot be renewed"
 	}
 	if n.pki.Server() != nil { // if so, n.engine is already set
-		if n.engine.AwaitsMasterKey() {
+		if n.engine.MasterKeys.AwaitsMasterKey() {
 			return "its HSM is missing a master key; see 'cryptoserve cluster master-key'"
 		}
 	}
@@ -74,7 +75,7 @@ func (n *node) unusableKeys() int {
 	if n.pki.Server() == nil { // n.engine is not set yet
 		return 0
 	}
-	return n.engine.UnusableKeyCount()
+	return n.engine.HSMKeys.UnusableKeyCount()
 }
 
 // clusterWatchInterval is how often a node polls the status of the other members. leaseWatchInterval is how often a
@@ -86,8 +87,8 @@ const (
 
 // knownCluster returns the last polled status of the members, or nil if their status is unknown. A status that was
 // polled without a lease is out of date once the node holds one.
-func (n *node) knownCluster() *fleet.ClusterStatus {
-	if !n.polledWithLease.Load() && n.engine.HasLease() {
+func (n *node) knownCluster() *membership.ClusterStatus {
+	if !n.polledWithLease.Load() && n.engine.Admission.HasLease() {
 		return nil
 	}
 	return n.clusterStatus.Load()
@@ -96,8 +97,8 @@ func (n *node) knownCluster() *fleet.ClusterStatus {
 // pollCluster updates the status of the members.
 func (n *node) pollCluster(ctx context.Context) {
 	n.clusterPoll.Do(ctx, func(ctx context.Context) {
-		leased := n.engine.HasLease()
-		n.clusterStatus.Store(n.engine.LocalClusterStatus(ctx))
+		leased := n.engine.Admission.HasLease()
+		n.clusterStatus.Store(n.engine.Membership.LocalClusterStatus(ctx))
 		n.polledWithLease.Store(leased)
 	})
 }
@@ -106,7 +107,7 @@ func (n *node) pollCluster(ctx context.Context) {
 // as healthy until the next periodic check.
 func (n *node) refreshStatus() {
 	var checks sync.WaitGroup
-	checks.Go(n.engine.RefreshBackupStatus)
+	checks.Go(n.engine.Backups.RefreshBackupStatus)
 	if len(n.cluster.View().ActiveMembers()) > 1 && !n.isolatedStandby() && !n.peers.Superseded() {
 		n.pollCluster(context.Background()) // other requests share the result, so this one must not cancel it
 	}
@@ -116,7 +117,7 @@ func (n *node) refreshStatus() {
 func (n *node) watchCluster(ctx context.Context) {
 	for {
 		n.pollCluster(ctx)
-		n.engine.WatchRotation(ctx)
+		n.engine.MasterKeys.WatchRotation(ctx)
 		installed, _ := n.upgrades.installed.Version(ctx, Version) // ignore the error; an upgrade attempt reports it
 		n.upgrades.installedVersion.Store(&installed)
 		if !n.awaitClusterPoll(ctx, n.polledWithLease.Load()) {
@@ -138,7 +139,7 @@ func (n *node) awaitClusterPoll(ctx context.Context, leased bool) bool {
 		case <-due:
 			return true
 		case <-check:
-			if n.engine.HasLease() {
+			if n.engine.Admission.HasLease() {
 				return true
 			}
 		case <-ctx.Done():
@@ -151,16 +152,16 @@ func (n *node) awaitClusterPoll(ctx context.Context, leased bool) bool {
 func (n *node) conditions() health.Conditions {
 	now := host.Now()
 	c := health.Conditions{
-		Current:      n.engine.HasLease(),
+		Current:      n.engine.Admission.HasLease(),
 		RejectedBy:   n.peers.RejectedBy(),
 		Notices:      n.notices(),
-		Backups:      n.engine.BackupProblem(),
+		Backups:      n.engine.Backups.BackupProblem(),
 		SplitBrain:   n.peers.SplitBrainFinding(time.Now()),
 		Superseded:   n.peers.SupersededFinding(),
 		Certificates: n.pki.Finding(now),
 		Clock:        n.clockFinding(),
-		MasterKey:    n.engine.MissingMasterKey(),
-		Rotation:     n.engine.StalledRotation(),
+		MasterKey:    n.engine.MasterKeys.MissingMasterKey(),
+		Rotation:     n.engine.MasterKeys.StalledRotation(),
 		Reload:       cmp.Or(n.reloadFailure.Load(), n.fileProblem.Load()),
 		AuditLog:     n.signer.TamperFinding(),
 		Unsigned:     n.signer.UnsignedFinding(),
@@ -168,7 +169,7 @@ func (n *node) conditions() health.Conditions {
 		PreviousCA:   n.pki.PreviousCANotice(now),
 	}
 	if c.Current {
-		c.Upgrade = n.engine.Upgrade()
+		c.Upgrade = n.engine.Membership.Upgrade()
 	} else {
 		c.Dialed = n.dialedAddresses()
 	}
@@ -180,11 +181,11 @@ func (n *node) conditions() health.Conditions {
 
 // notices returns the cluster-wide notices. A node without a lease reports none, because its replica may be empty or
 // out of date.
-func (n *node) notices() []fleet.Notice {
-	if !n.engine.HasLease() {
+func (n *node) notices() []nodes.Notice {
+	if !n.engine.Admission.HasLease() {
 		return nil
 	}
-	return n.engine.Notices()
+	return n.engine.Membership.Notices()
 }
 
 // unitStatus returns the text that 'systemctl status' shows. It starts with "serving" only if the readiness probe
@@ -220,7 +221,7 @@ func (n *node) ready() error {
 	if n.cluster.Standby() {
 		return fault.New(fault.Unavailable, "appliance.ready", health.Standby)
 	}
-	if !n.engine.HasLease() {
+	if !n.engine.Admission.HasLease() {
 		return fault.New(fault.StaleReplica, "appliance.ready", health.NoQuorum)
 	}
 	if err := n.settingsReadiness(); err != nil {
@@ -229,7 +230,7 @@ func (n *node) ready() error {
 	if s := n.state(); s.State == wire.StateFailed {
 		return fault.New(fault.Unavailable, "appliance.ready", s.Reasons[0].Detail)
 	}
-	if missing := n.engine.MissingMasterKey(); missing != nil && n.engine.AwaitsMasterKey() {
+	if missing := n.engine.MasterKeys.MissingMasterKey(); missing != nil && n.engine.MasterKeys.AwaitsMasterKey() {
 		return fault.New(fault.Unavailable, "appliance.ready", missing.Detail)
 	}
 	return nil
@@ -264,15 +265,15 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	if free, _, err := audit.Space(n.cfg.DataDir); err == nil {
 		list = append(list, finding.CheckDisk(uint64(max(free, 0)))...)
 	}
-	if n.engine.HasLease() { // without a lease, the replica may lack the latest backup records
-		list = append(list, health.BackupFindings(n.engine.BackupStatus(), n.dev)...)
-		list = append(list, finding.CheckFIPS(n.engine.BlockedByFIPS())...)
+	if n.engine.Admission.HasLease() { // without a lease, the replica may lack the latest backup records
+		list = append(list, health.BackupFindings(n.engine.Backups.BackupStatus(), n.dev)...)
+		list = append(list, finding.CheckFIPS(n.engine.Compliance.BlockedByFIPS())...)
 	}
 	list = append(list, memoryFindings(host.ReadMemory())...)
 	list = append(list, n.settingsFindings()...)
 	list = append(list, n.addressFindings()...)
 	list = append(list, finding.CheckExportable(n.hsm.Unexportable())...)
-	if p := n.engine.UnusableKeysFinding(); p != nil {
+	if p := n.engine.HSMKeys.UnusableKeysFinding(); p != nil {
 		list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
 	}
 	finding.Sort(list)
@@ -296,15 +297,15 @@ func (n *node) health() wire.State {
 		})
 	}
 	view := n.cluster.View()
-	healthy := health.Describe(n.knownCluster(), view.Members(), n.engine.BackupStatus(), view.BackupRuns())
+	healthy := health.Describe(n.knownCluster(), view.Members(), n.engine.Backups.BackupStatus(), view.BackupRuns())
 	if n.cluster.Standby() {
 		healthy = "This standby is replicating."
 	}
 	if n.dev {
 		healthy += " Development mode."
 	}
-	state.Summary = finding.Summary(list, healthy) + health.DescribeBacklog(n.engine.Backlog())
-	if !n.engine.HasLease() && !n.cluster.Standby() && n.stopped() == nil {
+	state.Summary = finding.Summary(list, healthy) + health.DescribeBacklog(n.engine.Periodic.Backlog())
+	if !n.engine.Admission.HasLease() && !n.cluster.Standby() && n.stopped() == nil {
 		state.Summary += " The status of users, upgrades and backups is unknown until the node reaches a quorum."
 	}
 	return state
@@ -322,7 +323,7 @@ func (n *node) watchState(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			n.engine.MaintainCaches()
+			n.engine.Periodic.MaintainCaches()
 			n.peers.SaveMembers()
 			if err := n.peers.SaveCredentialHash(); n.isNewFailure("credential hash", err) {
 				n.log.Warn("failed to cache the hash of the force-new credential; retrying", "error", err)
@@ -355,7 +356,7 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 	f.Certificates, f.Activity, f.State = n.pki.Validities(), n.activity.Sample(host.Now()), hsmState(n.hsm)
 	f.Installed, _ = n.upgrades.installed.Version(ctx, Version) // ignore the error; an upgrade attempt reports it
 	if n.pki.Server() != nil {                                  // if so, n.engine is already set
-		f.MasterKeyProblem = n.engine.MasterKeyProblem()
+		f.MasterKeyProblem = n.engine.MasterKeys.MasterKeyProblem()
 	}
 	f.Clock, f.Process = new(n.clock.Read()), n.process()
 	f.Settings = localSettings{n}.Report()
@@ -364,9 +365,9 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 }
 
 // hsmState returns the HSM's cached status without calling the HSM.
-func hsmState(t *hsm.Token) *fleet.HSMState {
+func hsmState(t *hsm.Token) *nodes.HSMState {
 	work, profile := t.Work(), t.Profile()
-	s := &fleet.HSMState{
+	s := &nodes.HSMState{
 		Profile: profile.Name, Keys: string(hsm.KeysFull), Responsive: !t.Status().Down, Busy: work.Busy,
 		Open: work.Sessions, Unsupported: []string{},
 	}

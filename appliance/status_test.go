@@ -21,7 +21,8 @@ import (
 // finding.Kinds. An unlisted code would have no rank, no metric and no alert.
 func TestEveryReasonCodeIsRegistered(t *testing.T) {
 	found := map[string]bool{}
-	for _, pattern := range []string{"*.go", "finding/*.go", "internal/*/*.go", "../engine/fleet/*.go"} {
+	for _, pattern := range []string{"*.go", "finding/*.go", "internal/*/*.go", "../engine/membership/*.go",
+		"../engine/backups/*.go", "../engine/masterkeys/*.go", "../engine/nodes/*.go", "../engine/settings/*.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)
@@ -77,18 +78,18 @@ func TestBackupFindingsOfANode(t *testing.T) {
 	if _, err := n.cluster.Propose(t.Context(), command.SetBackupSchedule{Schedule: *schedule}); err != nil || schedule.Target != "share" {
 		t.Fatalf("%+v, %v", schedule, err)
 	}
-	<-n.engine.RunBackupSchedule(host.Now(), true)
+	<-n.engine.Backups.RunBackupSchedule(host.Now(), true)
 	want("operational", "backup-on-host")
 
-	targets := n.engine.BackupTargets()
-	n.engine.SetBackupTargets(nil) // as if it had joined without the share
+	targets := n.engine.Backups.BackupTargets()
+	n.engine.Backups.SetBackupTargets(nil) // as if it had joined without the share
 	want("operational", "backup-target-missing")
-	n.engine.SetBackupTargets(targets)
+	n.engine.Backups.SetBackupTargets(targets)
 
 	if err := errors.Join(os.RemoveAll(share), os.Mkdir(share, 0o700)); err != nil { // as if it were unmounted
 		t.Fatal(err)
 	}
-	<-n.engine.RunBackupSchedule(host.Now(), true)
+	<-n.engine.Backups.RunBackupSchedule(host.Now(), true)
 	want("degraded", "backup-failed", "keys-not-backed-up")
 	if left, err := os.ReadDir(share); err != nil || len(left) != 0 {
 		t.Errorf("the mount point holds %v: %v", left, err)

@@ -4,16 +4,16 @@ import (
 	"context"
 
 	"cryptoserve/appliance/internal/hsmops"
-	"cryptoserve/engine"
+	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/record/keys"
 )
 
 // storeAdapter exposes the key stores to the engine.
 type storeAdapter struct{ *hsmops.Stores }
 
-func (a storeAdapter) Status() (list []engine.StoreStatus) {
+func (a storeAdapter) Status() (list []hsmkeys.StoreStatus) {
 	for _, s := range a.States() {
-		list = append(list, engine.StoreStatus{Name: s.Name, Tenants: a.Tenants(s.Name), Err: s.Err})
+		list = append(list, hsmkeys.StoreStatus{Name: s.Name, Tenants: a.Tenants(s.Name), Err: s.Err})
 	}
 	return list
 }

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 )
 
@@ -38,9 +38,9 @@ type upgradeState struct {
 var processID = sync.OnceValue(rand.Text)
 
 // process describes this process to the other members.
-func (n *node) process() *fleet.Process {
+func (n *node) process() *nodes.Process {
 	u := &n.upgrades
-	return &fleet.Process{
+	return &nodes.Process{
 		ID: processID(), Ready: u.started.Load() && !u.leaving.Load() && n.ready() == nil, Scraped: n.scraped.Load(),
 	}
 }
@@ -129,9 +129,9 @@ func (n *node) restartSelf(
 	switch {
 	case interrupt || !votes:
 	case serves:
-		err = n.engine.MayRestart(ctx)
+		err = n.engine.Membership.MayRestart(ctx)
 	default:
-		err = n.engine.MayRestartUnfit(ctx)
+		err = n.engine.Membership.MayRestartUnfit(ctx)
 	}
 	if err == nil && !n.peers.Standalone() && n.cluster.Leads() {
 		if err = n.cluster.TransferLeadership(ctx, ""); interrupt {

@@ -13,17 +13,17 @@ import (
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/state/statetest"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/dev/testenv"
 )
 
-func manifestOf(b *state.Backup) backup.Manifest {
+func manifestOf(b *state.Backup) backupfile.Manifest {
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
-	return backup.Manifest{
-		ID: backup.NewID(at, [8]byte{1}), Cluster: b.Cluster, Node: "node-1", CreatedAt: at, Index: b.Index, Term: b.Term,
+	return backupfile.Manifest{
+		ID: backupfile.NewID(at, [8]byte{1}), Cluster: b.Cluster, Node: "node-1", CreatedAt: at, Index: b.Index, Term: b.Term,
 		StateDigest: b.Digest[:], Records: b.Records, MasterKCV: statetest.Fill(8, 1), Program: "1.0.0", Commands: 1,
 	}
 }
@@ -157,14 +157,14 @@ func TestSealedBackup(t *testing.T) {
 		}
 		var file bytes.Buffer
 		key := sensitive.New(statetest.Fill(32, 9))
-		_, err = backup.Write(&file, key, manifestOf(b), b.Write)
+		_, err = backupfile.Write(&file, key, manifestOf(b), b.Write)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if bytes.Contains(file.Bytes(), []byte(statetest.Orchard)) || bytes.Contains(file.Bytes(), statetest.Fill(keys.SaltBytes, 1)) {
 			t.Fatal("a name or a salt can be read")
 		}
-		m, body, err := backup.Open(bytes.NewReader(file.Bytes()), key)
+		m, body, err := backupfile.Open(bytes.NewReader(file.Bytes()), key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -173,11 +173,11 @@ func TestSealedBackup(t *testing.T) {
 			t.Fatalf("%+v, %+v, %v", m, r, err)
 		}
 		// A truncated backup must be rejected even if all of its records can be read.
-		_, body, err = backup.Open(bytes.NewReader(file.Bytes()[:file.Len()-1]), key)
+		_, body, err = backupfile.Open(bytes.NewReader(file.Bytes()[:file.Len()-1]), key)
 		if err == nil {
 			_, err = rehearse(body)
 		}
-		if !errors.Is(err, backup.ErrDamaged) {
+		if !errors.Is(err, backupfile.ErrDamaged) {
 			t.Fatalf("a cut backup: %v", err)
 		}
 	})

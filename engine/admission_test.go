@@ -10,9 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -20,109 +21,103 @@ import (
 )
 
 // admitted makes n calls, checks the errors of the rejected ones, and returns the number admitted.
-func (w *fixture) admitted(n int, call func(i int) *usecase.Call) int {
-	w.t.Helper()
+func admitted(w *testbed.Fixture, n int, call func(i int) *usecase.Call) int {
+	w.T.Helper()
 	passed := 0
 	for i := range n {
-		err := w.engine.Admit(call(i), rbac.Encrypt)
+		err := w.Engine.Admission.Admit(call(i), rbac.Encrypt)
 		var limited *fault.Error
 		switch {
 		case err == nil:
 			passed++
 		case !errors.As(err, &limited) || limited.Kind != fault.RateLimited || limited.RetryAfter <= 0:
-			w.t.Fatalf("refused with %v", err)
+			w.T.Fatalf("refused with %v", err)
 		}
 	}
 	return passed
 }
 
-// freezeClock stops the fixture's clock so that the test controls elapsed time.
-func (w *fixture) freezeClock() { w.frozen.Store(w.now().UnixNano()) }
-
-// advance moves the frozen clock forward by d.
-func (w *fixture) advance(d time.Duration) { w.frozen.Add(int64(d)) }
-
 func TestLimitsOfAddressesAndSubjects(t *testing.T) {
-	w := newFixture(t)
-	other := w.newApplication(w.tenant, "other", "user-pii")
-	w.freezeClock()
+	w := testbed.New(t)
+	other := w.NewApplication(w.Tenant, "other", "user-pii")
+	w.FreezeClock()
 	from := func(app *entity.Application, source string) func(int) *usecase.Call {
 		return func(int) *usecase.Call {
-			c := callOf(subject(app))
+			c := testbed.CallOf(testbed.Subject(app))
 			c.Source = source
 			return c
 		}
 	}
-	mine := from(w.app, "192.0.2.1:1000")
-	if n := w.admitted(1000, mine); n != 1000 {
+	mine := from(w.App, "192.0.2.1:1000")
+	if n := admitted(w, 1000, mine); n != 1000 {
 		t.Fatalf("%d of 1000 without limits", n)
 	}
-	w.setSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 2, Burst: 10} })
-	if n := w.admitted(50, mine); n != 10 {
+	w.SetSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 2, Burst: 10} })
+	if n := admitted(w, 50, mine); n != 10 {
 		t.Errorf("%d of 50, want a burst of 10", n)
 	}
-	if n := w.admitted(50, from(other, "192.0.2.1:1000")); n != 10 {
+	if n := admitted(w, 50, from(other, "192.0.2.1:1000")); n != 10 {
 		t.Errorf("%d of 50 of another application, want 10", n)
 	}
-	w.advance(3 * time.Second)
-	if n := w.admitted(50, mine); n != 6 {
+	w.Advance(3 * time.Second)
+	if n := admitted(w, 50, mine); n != 6 {
 		t.Errorf("%d of 50 after 3 s, want 6", n)
 	}
-	if got := w.audit.last.Load(); got.Code != fault.RateLimited.Code() {
+	if got := w.Audit.Last.Load(); got.Code != fault.RateLimited.Code() {
 		t.Errorf("the record is %+v", got)
 	}
 
-	w.setSettings(func(s *entity.Settings) {
+	w.SetSettings(func(s *entity.Settings) {
 		s.SubjectRate, s.AddressRate = entity.Rate{}, entity.Rate{PerSecond: 1, Burst: 5}
 	})
-	port := func(i int) *usecase.Call { return from(w.app, "192.0.2.1:"+strconv.Itoa(1000+i))(i) }
-	if n := w.admitted(50, port); n != 5 {
+	port := func(i int) *usecase.Call { return from(w.App, "192.0.2.1:"+strconv.Itoa(1000+i))(i) }
+	if n := admitted(w, 50, port); n != 5 {
 		t.Errorf("%d of 50 of one address, want 5", n)
 	}
-	v6 := func(i int) *usecase.Call { return from(w.app, "[2001:db8::"+strconv.Itoa(i+1)+"]:1000")(i) }
-	if n := w.admitted(50, v6); n != 5 {
+	v6 := func(i int) *usecase.Call { return from(w.App, "[2001:db8::"+strconv.Itoa(i+1)+"]:1000")(i) }
+	if n := admitted(w, 50, v6); n != 5 {
 		t.Errorf("%d of 50 of one /64, want 5", n)
 	}
-	if n := w.admitted(50, func(i int) *usecase.Call { return from(w.app, "198.51.100."+strconv.Itoa(i)+":9")(i) }); n != 50 {
+	if n := admitted(w, 50, func(i int) *usecase.Call { return from(w.App, "198.51.100."+strconv.Itoa(i)+":9")(i) }); n != 50 {
 		t.Errorf("%d of 50 of as many addresses", n)
 	}
 }
 
 // Rejections by a rate limit are audited once per second, with a count of the suppressed records.
 func TestLimitedCallsDoNotFillTheAuditLog(t *testing.T) {
-	w := newFixture(t)
-	w.setSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 1, Burst: 1} })
-	w.freezeClock()
-	before := w.audit.all.Load()
-	w.admitted(1000, func(int) *usecase.Call { return w.call() })
-	if n := w.audit.all.Load() - before; n != 1 {
+	w := testbed.New(t)
+	w.SetSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 1, Burst: 1} })
+	w.FreezeClock()
+	before := w.Audit.All.Load()
+	admitted(w, 1000, func(int) *usecase.Call { return w.Call() })
+	if n := w.Audit.All.Load() - before; n != 1 {
 		t.Errorf("%d records of 999 refusals in no time, want 1", n)
 	}
-	w.advance(time.Second)
-	w.admitted(2, func(int) *usecase.Call { return w.call() })
-	if got := w.audit.last.Load(); got.Cause != "limited, 999 times" || got.Resource != "subject" {
+	w.Advance(time.Second)
+	admitted(w, 2, func(int) *usecase.Call { return w.Call() })
+	if got := w.Audit.Last.Load(); got.Cause != "limited, 999 times" || got.Resource != "subject" {
 		t.Errorf("the record says %q of %q", got.Cause, got.Resource)
 	}
 }
 
 // Unauthenticated requests are always rejected, but produce a bounded number of audit records.
 func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
-	w := newFixture(t)
-	w.freezeClock()
+	w := testbed.New(t)
+	w.FreezeClock()
 	denial := fault.New(fault.Unauthenticated, "test", "no")
-	before := w.audit.all.Load()
+	before := w.Audit.All.Load()
 	for range 10_000 {
 		c := &usecase.Call{Source: "192.0.2.7:1"}
 		// The caller gets the real error regardless of other traffic from the same address.
-		if err := w.engine.Reject(t.Context(), c, rbac.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
+		if err := w.Engine.Admission.Reject(t.Context(), c, rbac.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
 			t.Fatal(err)
 		}
 	}
-	if n := w.audit.all.Load() - before; n > 201 {
+	if n := w.Audit.All.Load() - before; n > 201 {
 		t.Errorf("%d records", n)
 	}
 	c := &usecase.Call{Source: "192.0.2.8:1"}
-	if err := w.engine.Reject(t.Context(), c, rbac.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
+	if err := w.Engine.Admission.Reject(t.Context(), c, rbac.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
 		t.Errorf("another address: %v", err)
 	}
 }
@@ -131,30 +126,30 @@ func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 func TestLimitOfAContext(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	w := newFixture(t)
-	useCases := w.useCases(t, subject(w.app))
-	w.setSettings(func(s *entity.Settings) { s.ContextRate = entity.Rate{PerSecond: 1, Burst: 10} })
-	w.freezeClock()
+	w := testbed.New(t)
+	useCases := w.UseCases(t, testbed.Subject(w.App))
+	w.SetSettings(func(s *entity.Settings) { s.ContextRate = entity.Rate{PerSecond: 1, Burst: 10} })
+	w.FreezeClock()
 	for range 10 {
-		if _, err := w.encrypt("user-pii", "p", ""); err != nil {
+		if _, err := w.Encrypt("user-pii", "p", ""); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, u := range useCases {
-		_, err := u.run()
-		if keyless := u.free || u.name == "read a key"; errors.Is(err, fault.RateLimited) == keyless {
-			t.Errorf("%s in a context that has had its share: %v", u.name, err)
+		_, err := u.Run()
+		if keyless := u.Free || u.Name == "read a key"; errors.Is(err, fault.RateLimited) == keyless {
+			t.Errorf("%s in a context that has had its share: %v", u.Name, err)
 		}
 	}
-	if _, err := w.encrypt("payment-data", "p", ""); err != nil {
+	if _, err := w.Encrypt("payment-data", "p", ""); err != nil {
 		t.Errorf("another context: %v", err)
 	}
-	w.advance(5 * time.Second)
-	out, err := w.engine.EncryptBatch(t.Context(), w.call(), &engine.BatchRequest{Context: "user-pii", Items: items("a", "b", "c", "d", "e", "f")})
+	w.Advance(5 * time.Second)
+	out, err := w.Engine.Encryption.EncryptBatch(t.Context(), w.Call(), &encryption.BatchRequest{Context: "user-pii", Items: testbed.Items("a", "b", "c", "d", "e", "f")})
 	if !errors.Is(err, fault.RateLimited) {
 		t.Errorf("six items when there is room for five: %+v, %v", out, err)
 	}
-	if _, err := w.engine.EncryptBatch(t.Context(), w.call(), &engine.BatchRequest{Context: "user-pii", Items: items("a", "b", "c", "d", "e")}); err != nil {
+	if _, err := w.Engine.Encryption.EncryptBatch(t.Context(), w.Call(), &encryption.BatchRequest{Context: "user-pii", Items: testbed.Items("a", "b", "c", "d", "e")}); err != nil {
 		t.Errorf("five items: %v", err)
 	}
 }
@@ -163,13 +158,13 @@ func TestLimitOfAContext(t *testing.T) {
 func TestDecryptBudget(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	w := newFixture(t)
-	frame := w.mustEncrypt("user-pii", strings.Repeat("p", 100), "").Ciphertext
-	useCases := w.useCases(t, subject(w.app))
-	w.setSettings(func(s *entity.Settings) { s.Budget = &entity.Budget{Records: 3, Seconds: 3600} })
-	w.freezeClock()
+	w := testbed.New(t)
+	frame := w.MustEncrypt("user-pii", strings.Repeat("p", 100), "").Ciphertext
+	useCases := w.UseCases(t, testbed.Subject(w.App))
+	w.SetSettings(func(s *entity.Settings) { s.Budget = &entity.Budget{Records: 3, Seconds: 3600} })
+	w.FreezeClock()
 	for i := range 5 {
-		_, err := w.decrypt("user-pii", frame, "")
+		_, err := w.Decrypt("user-pii", frame, "")
 		if want := i >= 3; errors.Is(err, fault.RateLimited) != want || !want && err != nil {
 			t.Errorf("record %d: %v", i, err)
 		}
@@ -178,30 +173,30 @@ func TestDecryptBudget(t *testing.T) {
 		"decrypt a batch": true, "decrypt a stream": true, "decapsulate": true, "agree": true, "decrypt with a key": true,
 	}
 	for _, u := range useCases {
-		if _, err := u.run(); errors.Is(err, fault.RateLimited) != shows[u.name] {
-			t.Errorf("%s when the budget is spent: %v", u.name, err)
+		if _, err := u.Run(); errors.Is(err, fault.RateLimited) != shows[u.Name] {
+			t.Errorf("%s when the budget is spent: %v", u.Name, err)
 		}
 	}
-	w.advance(2 * time.Hour)
-	if _, err := w.decrypt("user-pii", frame, ""); err != nil {
+	w.Advance(2 * time.Hour)
+	if _, err := w.Decrypt("user-pii", frame, ""); err != nil {
 		t.Errorf("in the next window: %v", err)
 	}
 
 	// A grant has a budget of its own, in bytes of ciphertext.
 	grants := []entity.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true, Budget: &entity.Budget{Bytes: uint64(len(frame)) * 2, Seconds: 60}}}
-	w.propose(command.ChangeApplication{Tenant: w.tenant, Application: w.app.ID, Grants: grants, Before: w.app.Grants})
-	w.advance(2 * time.Minute)
+	w.Propose(command.ChangeApplication{Tenant: w.Tenant, Application: w.App.ID, Grants: grants, Before: w.App.Grants})
+	w.Advance(2 * time.Minute)
 	for i := range 3 {
-		if _, err := w.decrypt("user-pii", frame, ""); errors.Is(err, fault.RateLimited) != (i == 2) {
+		if _, err := w.Decrypt("user-pii", frame, ""); errors.Is(err, fault.RateLimited) != (i == 2) {
 			t.Errorf("frame %d of a grant with a budget of two: %v", i, err)
 		}
 	}
 	// A long stream is aborted when the budget runs out.
-	streamed := w.encryptStream("user-pii", pattern(1<<20), "")
+	streamed := w.EncryptStream("user-pii", testbed.Pattern(1<<20), "")
 	var out bytes.Buffer
-	w.advance(2 * time.Minute)
-	err := w.engine.DecryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(streamed),
-		func(engine.StreamInfo) (io.Writer, error) { return &out, nil })
+	w.Advance(2 * time.Minute)
+	err := w.Engine.Encryption.DecryptStream(t.Context(), w.Call(), &encryption.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(streamed),
+		func(encryption.StreamInfo) (io.Writer, error) { return &out, nil })
 	if !errors.Is(err, fault.RateLimited) || out.Len() > 2*len(frame) {
 		t.Errorf("%d bytes of a stream, %v", out.Len(), err)
 	}
@@ -210,28 +205,28 @@ func TestDecryptBudget(t *testing.T) {
 // TestRateLimitsDoNotBlockSettingsRepair uses settings that an older version accepted: a burst with no rate, which
 // blocks all requests once the burst is spent.
 func TestRateLimitsDoNotBlockSettingsRepair(t *testing.T) {
-	w := newFixture(t)
+	w := testbed.New(t)
 	none := entity.Rate{Burst: 1}
-	stored := w.settings(func(s *entity.Settings) { s.AddressRate, s.SubjectRate, s.ContextRate = none, none, none })
+	stored := w.Settings(func(s *entity.Settings) { s.AddressRate, s.SubjectRate, s.ContextRate = none, none, none })
 	stored.Revision++
-	if _, err := w.store.Node.Propose(t.Context(), command.ChangeSettings{Tenant: w.tenant, Settings: stored}); err != nil {
+	if _, err := w.Store.Node.Propose(t.Context(), command.ChangeSettings{Tenant: w.Tenant, Settings: stored}); err != nil {
 		t.Fatal(err)
 	}
-	if n := w.admitted(50, func(int) *usecase.Call { return w.call() }); n != 50 {
+	if n := admitted(w, 50, func(int) *usecase.Call { return w.Call() }); n != 50 {
 		t.Errorf("%d of 50 with a burst and no rate", n)
 	}
-	_, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(func(*entity.Settings) {}), "")
+	_, err := w.Engine.Tenants.ChangeSettings(t.Context(), w.Owner(), w.Settings(func(*entity.Settings) {}), "")
 	if !errors.Is(err, fault.Malformed) {
 		t.Errorf("a burst without a rate: %v", err)
 	}
 
-	w.setSettings(func(s *entity.Settings) {
+	w.SetSettings(func(s *entity.Settings) {
 		s.AddressRate, s.SubjectRate, s.ContextRate = entity.Rate{PerSecond: 1, Burst: 1}, entity.Rate{PerSecond: 1, Burst: 1}, entity.Rate{}
 	})
-	w.freezeClock()
-	owner := w.owner()
+	w.FreezeClock()
+	owner := w.Owner()
 	for _, action := range []rbac.Action{rbac.ListUsers, rbac.ListUsers, rbac.ReadSettings, rbac.ChangeSettings, rbac.ReadSettings} {
-		err := w.engine.Admit(owner, action)
+		err := w.Engine.Admission.Admit(owner, action)
 		if slices.Contains([]rbac.Action{rbac.ReadSettings, rbac.ChangeSettings}, action) && err != nil {
 			t.Errorf("%s: %v", action, err)
 		}

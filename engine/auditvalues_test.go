@@ -5,12 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
-	"sync"
 	"testing"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/audit"
+	"cryptoserve/engine/internal/testbed"
 )
 
 // withoutValues lists the mutating actions that record no old and new values, and why.
@@ -26,13 +24,18 @@ var withoutValues = map[rbac.Action]string{
 }
 
 // TestEveryChangeRecordsValues checks that some test sees old and new values for each mutating action: the golden file
-// of the API, or for the remaining actions, a test that calls expectValues.
+// of the API, or for the remaining actions, a test that calls ExpectValues.
 func TestEveryChangeRecordsValues(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("*_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
+	services, err := filepath.Glob("*/*_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files = append(files, services...)
 	var all []byte
 	for _, name := range append(files, "../api/server/testdata/operations.golden") {
 		text, err := os.ReadFile(name)
@@ -46,43 +49,18 @@ func TestEveryChangeRecordsValues(t *testing.T) {
 		seen[string(m[1])] = true
 	}
 	for _, action := range rbac.MutatingNames() {
-		tested := seen[action] || bytes.Contains(all, []byte(`defer expectValues(t, "`+action+`")`))
+		tested := seen[action] || bytes.Contains(all, []byte(`defer testbed.ExpectValues(t, "`+action+`")`))
 		if reason := withoutValues[rbac.Action(action)]; tested == (reason != "") {
 			t.Errorf("%s: values tested: %v; reason for recording none: %q", action, tested, reason)
 		}
 	}
 }
 
-// actionsWithValues has a key for each action that has recorded values in any test.
-var actionsWithValues sync.Map
-
-func noteValues(r *audit.Record) {
-	if len(r.Changes) > 0 && r.Action == string(rbac.ChangeValues) {
-		actionsWithValues.Store(r.Cause, true)
-	} else if len(r.Changes) > 0 {
-		actionsWithValues.Store(r.Action, true)
-	}
-}
-
-func expectValues(t *testing.T, action string) {
-	t.Helper()
-	if _, ok := actionsWithValues.Load(action); !ok && !t.Skipped() {
-		t.Errorf("%s recorded no old and new values", action)
-	}
-}
-
-// mainRecords removes the records that only hold further values of a change, and the copies for other tenants.
-func mainRecords(records []audit.Record) []audit.Record {
-	return slices.DeleteFunc(records, func(r audit.Record) bool {
-		return r.Action == string(rbac.ChangeValues) || r.Kind == audit.ExternalUserKind
-	})
-}
-
 // TestNoValuesBeforeVersion4 checks that a released node could still open the log.
 func TestNoValuesBeforeVersion4(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, unfinalized)
-	records := w.records(func() { w.rotate("user-pii") })
+	w := testbed.New(t, testbed.Unfinalized)
+	records := w.Records(func() { w.Rotate("user-pii") })
 	if len(records) != 2 || records[1].Changes != nil || records[1].CommitIndex != 0 {
 		t.Errorf("recorded %+v", records)
 	}

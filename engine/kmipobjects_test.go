@@ -4,7 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -13,37 +14,37 @@ import (
 
 func TestKMIPWritesRecordValues(t *testing.T) {
 	t.Parallel()
-	defer expectValues(t, "kmip.create")
-	defer expectValues(t, "kmip.register")
-	defer expectValues(t, "kmip.rekey")
-	defer expectValues(t, "kmip.update")
-	defer expectValues(t, "kmip.activate")
-	defer expectValues(t, "kmip.revoke")
-	defer expectValues(t, "kmip.destroy")
-	defer expectValues(t, "kmip-object.locks-expire")
-	w := newFixture(t)
-	ctx, e := t.Context(), w.engine
-	w.check(errorOf(w.store.Propose(ctx, command.CreateSecretStore{Store: entity.SecretStore{
-		Tenant: w.tenant, Name: "array", ID: "store_array", CreatedAt: 1, CreatedBy: "setup", KMIP: true,
+	defer testbed.ExpectValues(t, "kmip.create")
+	defer testbed.ExpectValues(t, "kmip.register")
+	defer testbed.ExpectValues(t, "kmip.rekey")
+	defer testbed.ExpectValues(t, "kmip.update")
+	defer testbed.ExpectValues(t, "kmip.activate")
+	defer testbed.ExpectValues(t, "kmip.revoke")
+	defer testbed.ExpectValues(t, "kmip.destroy")
+	defer testbed.ExpectValues(t, "kmip-object.locks-expire")
+	w := testbed.New(t)
+	ctx, e := t.Context(), w.Engine
+	w.Check(testbed.ErrorOf(w.Store.Propose(ctx, command.CreateSecretStore{Store: entity.SecretStore{
+		Tenant: w.Tenant, Name: "array", ID: "store_array", CreatedAt: 1, CreatedBy: "setup", KMIP: true,
 	}})))
-	app, err := e.CreateApplication(ctx, w.appliance(w.tenant), iam.ApplicationSpec{
+	app, err := e.Applications.CreateApplication(ctx, w.Appliance(w.Tenant), applications.ApplicationSpec{
 		Name: "array", SecretGrants: []entity.SecretGrant{{Store: "array", Path: "*", Read: true, Write: true}},
 	})
-	w.check(err)
-	call := func() *usecase.Call { return callOf(subject(app)) }
+	w.Check(err)
+	call := func() *usecase.Call { return testbed.CallOf(testbed.Subject(app)) }
 	draft := entity.KMIPObject{ObjectMaterial: entity.ObjectMaterial{
 		Type: entity.ObjectSymmetricKey, Algorithm: entity.ObjectAES, Length: 128,
 	}}
 	material := []byte("sixteen byte key")
-	w.check(errorOf(e.CreateObject(ctx, call(), draft)))
-	key, err := e.RegisterObject(ctx, call(), draft, material)
-	w.check(err)
-	w.check(errorOf(e.UpdateObject(ctx, call(), key.ID, func(o *entity.KMIPObject) error { o.ProtectStopAt = 1; return nil })))
-	w.check(errorOf(e.UpdateObject(ctx, call(), key.ID, func(o *entity.KMIPObject) error { o.Sensitive = true; return nil })))
-	w.clock.Add(int64(8 * 24 * time.Hour))
-	w.check(e.RunTasks(ctx))
-	w.check(e.ActivateObject(ctx, call(), key.ID))
-	w.check(errorOf(e.RekeyObject(ctx, call(), key.ID, kmipobjects.Rekey{})))
-	w.check(e.RevokeObject(ctx, call(), key.ID, kmipobjects.Revocation{Code: 1}))
-	w.check(e.DestroyObject(ctx, call(), key.ID))
+	w.Check(testbed.ErrorOf(e.KMIP.CreateObject(ctx, call(), draft)))
+	key, err := e.KMIP.RegisterObject(ctx, call(), draft, material)
+	w.Check(err)
+	w.Check(testbed.ErrorOf(e.KMIP.UpdateObject(ctx, call(), key.ID, func(o *entity.KMIPObject) error { o.ProtectStopAt = 1; return nil })))
+	w.Check(testbed.ErrorOf(e.KMIP.UpdateObject(ctx, call(), key.ID, func(o *entity.KMIPObject) error { o.Sensitive = true; return nil })))
+	w.Clock.Add(int64(8 * 24 * time.Hour))
+	w.Check(e.Periodic.RunTasks(ctx))
+	w.Check(e.KMIP.ActivateObject(ctx, call(), key.ID))
+	w.Check(testbed.ErrorOf(e.KMIP.RekeyObject(ctx, call(), key.ID, kmipobjects.Rekey{})))
+	w.Check(e.KMIP.RevokeObject(ctx, call(), key.ID, kmipobjects.Revocation{Code: 1}))
+	w.Check(e.KMIP.DestroyObject(ctx, call(), key.ID))
 }

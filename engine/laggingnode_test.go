@@ -12,14 +12,21 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/authn"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/keyops"
+	"cryptoserve/engine/keyuse"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -72,11 +79,11 @@ func (l *frozenStore) Propose(ctx context.Context, c command.Command) (command.O
 }
 
 // newLaggingNode returns a fixture and a second node in its cluster whose state can be frozen.
-func newLaggingNode(t *testing.T) (*fixture, *engine.Engine, *frozenStore) {
+func newLaggingNode(t *testing.T) (*testbed.Fixture, *engine.Engine, *frozenStore) {
 	t.Helper()
-	w := newFixture(t)
-	l := &frozenStore{Store: w.store}
-	e, err := engine.New(engine.Config{HSM: w.hsm, Store: l, Audit: w.audit, Now: w.now})
+	w := testbed.New(t)
+	l := &frozenStore{Store: w.Store}
+	e, err := engine.New(engine.Config{HSM: w.HSM, Store: l, AuditLog: w.Audit, Now: w.Now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,131 +109,131 @@ func requireTrue(is bool, err error) error {
 }
 
 // staleDataCases returns the cases for data and key operations.
-func (w *fixture) staleDataCases(t *testing.T) map[string]staleCase {
+func staleDataCases(w *testbed.Fixture, t *testing.T) map[string]staleCase {
 	t.Helper()
 	ctx, plaintext := t.Context(), []byte("secret")
 	var old, frame, streamed []byte
 	rotated := func() error {
-		old = w.mustEncrypt("user-pii", "other", "").Ciphertext
-		w.rotate("user-pii")
-		frame = w.mustEncrypt("user-pii", "secret", "").Ciphertext
+		old = w.MustEncrypt("user-pii", "other", "").Ciphertext
+		w.Rotate("user-pii")
+		frame = w.MustEncrypt("user-pii", "secret", "").Ciphertext
 		return nil
 	}
 	encrypt := func(context string) func(*engine.Engine) error {
 		return func(e *engine.Engine) error {
-			_, err := e.Encrypt(ctx, w.call(), &engine.EncryptRequest{Context: context, Plaintext: plaintext})
+			_, err := e.Encryption.Encrypt(ctx, w.Call(), &encryption.EncryptRequest{Context: context, Plaintext: plaintext})
 			return err
 		}
 	}
-	signing, macs, kems := w.newKey(algs.Ed25519, keys.Host), w.newKey(algs.HMACSHA256, keys.Host), w.newKey(algs.MLKEM768, keys.Host)
-	var signed engine.SignResult
-	var mac engine.MACResult
-	var secret engine.EncapsulateResult
+	signing, macs, kems := w.NewKey(algs.Ed25519, keys.Host), w.NewKey(algs.HMACSHA256, keys.Host), w.NewKey(algs.MLKEM768, keys.Host)
+	var signed keyops.SignResult
+	var mac keyops.MACResult
+	var secret keyops.EncapsulateResult
 	verify := func(id *string) func(*engine.Engine) error {
 		return func(e *engine.Engine) error {
-			got, err := e.Verify(ctx, w.call(), &engine.VerifyRequest{
-				SignRequest: engine.SignRequest{Key: signing, Message: plaintext}, Signature: signed.Signature, KeyID: *id,
+			got, err := e.KeyOps.Verify(ctx, w.Call(), &keyops.VerifyRequest{
+				SignRequest: keyops.SignRequest{Key: signing, Message: plaintext}, Signature: signed.Signature, KeyID: *id,
 			})
 			return requireTrue(got.Valid, err)
 		}
 	}
 	sign := func() (err error) {
-		if _, err = w.engine.RotateKey(ctx, w.owner(), signing); err == nil {
-			signed, err = w.engine.Sign(ctx, w.call(), &engine.SignRequest{Key: signing, Message: plaintext})
+		if _, err = w.Engine.NamedKeys.RotateKey(ctx, w.Owner(), signing); err == nil {
+			signed, err = w.Engine.KeyOps.Sign(ctx, w.Call(), &keyops.SignRequest{Key: signing, Message: plaintext})
 		}
 		return err
 	}
 	grant := func(context string) error {
-		w.newContext(w.tenant, engine.ContextSpec{Name: context})
-		spec := iam.ApplicationChange{Before: w.app.Grants, Grants: append(slices.Clip(w.app.Grants), entity.Grant{Context: context, Encrypt: true, Decrypt: true})}
-		app, err := w.engine.ChangeApplication(ctx, w.owner(), w.app.ID, spec)
+		w.NewContext(w.Tenant, contexts.ContextSpec{Name: context})
+		spec := applications.ApplicationChange{Before: w.App.Grants, Grants: append(slices.Clip(w.App.Grants), entity.Grant{Context: context, Encrypt: true, Decrypt: true})}
+		app, err := w.Engine.Applications.ChangeApplication(ctx, w.Owner(), w.App.ID, spec)
 		if err == nil {
-			w.app = app
+			w.App = app
 		}
 		return err
 	}
 	return map[string]staleCase{
 		"decrypt after a rotation": {rotated, func(e *engine.Engine) error {
-			got, err := e.Decrypt(ctx, w.call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: frame})
+			got, err := e.Encryption.Decrypt(ctx, w.Call(), &encryption.DecryptRequest{Context: "user-pii", Ciphertext: frame})
 			return requireTrue(bytes.Equal(got.Plaintext, plaintext), err)
 		}},
 		"decrypt an item of a batch": {rotated, func(e *engine.Engine) error {
-			got, err := e.DecryptBatch(ctx, w.call(), &engine.BatchRequest{Context: "user-pii", Items: []engine.BatchItem{
+			got, err := e.Encryption.DecryptBatch(ctx, w.Call(), &encryption.BatchRequest{Context: "user-pii", Items: []encryption.BatchItem{
 				{Data: []byte("no frame")}, {Data: frame}, {Data: old},
 			}})
 			return requireTrue(err == nil && got.Failed() == 1 && got.Items[0].Err != nil && string(got.Items[1].Data) == "secret" &&
 				string(got.Items[2].Data) == "other", err)
 		}},
 		"decrypt a stream": {func() error {
-			w.rotate("user-pii")
-			streamed = w.encryptStream("user-pii", plaintext, "")
+			w.Rotate("user-pii")
+			streamed = w.EncryptStream("user-pii", plaintext, "")
 			return nil
 		}, func(e *engine.Engine) error {
 			var out bytes.Buffer
-			err := e.DecryptStream(ctx, w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(streamed), beginInto(&out, new(engine.StreamInfo)))
+			err := e.Encryption.DecryptStream(ctx, w.Call(), &encryption.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(streamed), testbed.BeginInto(&out, new(encryption.StreamInfo)))
 			return requireTrue(out.String() == "secret", err)
 		}},
 		"decrypt a frame where a stream may come": {rotated, func(e *engine.Engine) error {
 			var out bytes.Buffer
-			err := e.DecryptStream(ctx, w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(frame), beginInto(&out, new(engine.StreamInfo)))
+			err := e.Encryption.DecryptStream(ctx, w.Call(), &encryption.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(frame), testbed.BeginInto(&out, new(encryption.StreamInfo)))
 			return requireTrue(out.String() == "secret", err)
 		}},
 		"encrypt with a new grant": {func() error { return grant("new-1") }, encrypt("new-1")},
 		"encrypt a stream with a new grant": {func() error { return grant("new-2") }, func(e *engine.Engine) error {
-			return e.EncryptStream(ctx, w.call(), &engine.StreamRequest{Context: "new-2", Length: -1}, bytes.NewReader(plaintext), beginInto(new(bytes.Buffer), new(engine.StreamInfo)))
+			return e.Encryption.EncryptStream(ctx, w.Call(), &encryption.StreamRequest{Context: "new-2", Length: -1}, bytes.NewReader(plaintext), testbed.BeginInto(new(bytes.Buffer), new(encryption.StreamInfo)))
 		}},
 		"a data key with a new grant": {func() error { return grant("new-3") }, func(e *engine.Engine) error {
-			_, err := e.DataKey(ctx, w.call(), &engine.DataKeyRequest{Context: "new-3"}, true)
+			_, err := e.Encryption.DataKey(ctx, w.Call(), &encryption.DataKeyRequest{Context: "new-3"}, true)
 			return err
 		}},
 		"a batch with a new grant": {func() error { return grant("new-4") }, func(e *engine.Engine) error {
-			_, err := e.EncryptBatch(ctx, w.call(), &engine.BatchRequest{Context: "new-4", Items: items("a")})
+			_, err := e.Encryption.EncryptBatch(ctx, w.Call(), &encryption.BatchRequest{Context: "new-4", Items: testbed.Items("a")})
 			return err
 		}},
 		"verify by a new version":               {sign, verify(new(string))},
 		"verify by a new version that is named": {sign, func(e *engine.Engine) error { return verify(&signed.KeyID)(e) }},
 		"verify a code by a new version": {func() (err error) {
-			if _, err = w.engine.RotateKey(ctx, w.owner(), macs); err == nil {
-				mac, err = w.engine.MAC(ctx, w.call(), &engine.MACRequest{Key: macs, Message: plaintext})
+			if _, err = w.Engine.NamedKeys.RotateKey(ctx, w.Owner(), macs); err == nil {
+				mac, err = w.Engine.KeyOps.MAC(ctx, w.Call(), &keyops.MACRequest{Key: macs, Message: plaintext})
 			}
 			return err
 		}, func(e *engine.Engine) error {
-			got, err := e.VerifyMAC(ctx, w.call(), &engine.MACVerifyRequest{MACRequest: engine.MACRequest{Key: macs, Message: plaintext}, MAC: mac.MAC})
+			got, err := e.KeyOps.VerifyMAC(ctx, w.Call(), &keyops.MACVerifyRequest{MACRequest: keyops.MACRequest{Key: macs, Message: plaintext}, MAC: mac.MAC})
 			return requireTrue(got.Valid, err)
 		}},
 		"decapsulate with the newest version": {func() (err error) {
-			if _, err = w.engine.RotateKey(ctx, w.owner(), kems); err == nil {
-				secret, err = w.engine.Encapsulate(ctx, w.call(), kems)
+			if _, err = w.Engine.NamedKeys.RotateKey(ctx, w.Owner(), kems); err == nil {
+				secret, err = w.Engine.KeyOps.Encapsulate(ctx, w.Call(), kems)
 			}
 			return err
 		}, func(e *engine.Engine) error {
-			got, err := e.Decapsulate(ctx, w.call(), engine.KeyUse{Key: kems}, secret.Ciphertext)
+			got, err := e.KeyOps.Decapsulate(ctx, w.Call(), keyuse.KeyVersion{Key: kems}, secret.Ciphertext)
 			return requireTrue(bytes.Equal(got.Secret, secret.SharedSecret), err)
 		}},
-		"hash with a new application": {func() error { w.app = w.newApplication(w.tenant, "new", "user-pii"); return nil }, func(e *engine.Engine) error {
-			_, err := e.Hash(ctx, w.call(), "", plaintext, 0)
+		"hash with a new application": {func() error { w.App = w.NewApplication(w.Tenant, "new", "user-pii"); return nil }, func(e *engine.Engine) error {
+			_, err := e.KeyOps.Hash(ctx, w.Call(), "", plaintext, 0)
 			return err
 		}},
 	}
 }
 
 // staleRecordCases returns the cases for existing and prospective users.
-func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
+func staleRecordCases(w *testbed.Fixture, t *testing.T) map[string]staleCase {
 	t.Helper()
 	ctx, number := t.Context(), 0
-	owner := w.userNamed("anna", entity.Owner).Subject
+	owner := w.UserNamed("anna", entity.Owner).Subject
 	name := ""
 	create := func() error {
 		number++
 		name = fmt.Sprintf("made-%d", number)
-		w.newContext(w.tenant, engine.ContextSpec{Name: name})
+		w.NewContext(w.Tenant, contexts.ContextSpec{Name: name})
 		return nil
 	}
 	// asks issues the request the same way as the API.
 	asks := func(action rbac.Action, ask func(*engine.Engine, *usecase.Call) error) func(*engine.Engine) error {
 		return func(e *engine.Engine) error {
-			c := callOf(owner)
-			if err := e.CatchUp(ctx, c, action); err != nil {
+			c := testbed.CallOf(owner)
+			if err := e.Admission.CatchUp(ctx, c, action); err != nil {
 				return err
 			}
 			return ask(e, c)
@@ -235,7 +242,7 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 	var session, code, device, family [32]byte
 	return map[string]staleCase{
 		"list contexts": {create, asks(rbac.ListContexts, func(e *engine.Engine, c *usecase.Call) error {
-			list, err := e.Contexts(ctx, c, usecase.Range{})
+			list, err := e.Contexts.Contexts(ctx, c, usecase.Range{})
 			if err != nil {
 				return err
 			}
@@ -247,62 +254,62 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 			return errNegativeResult
 		})},
 		"show a context": {create, asks(rbac.ListContexts, func(e *engine.Engine, c *usecase.Call) error {
-			_, err := e.Context(ctx, c, name)
+			_, err := e.Contexts.Context(ctx, c, name)
 			return err
 		})},
 		"rotate a new context": {create, asks(rbac.RotateContext, func(e *engine.Engine, c *usecase.Call) error {
-			_, err := e.RotateContext(ctx, c, name)
+			_, err := e.Contexts.RotateContext(ctx, c, name)
 			return err
 		})},
 		"read settings": {func() error {
-			w.setSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 7, Burst: 7} })
+			w.SetSettings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 7, Burst: 7} })
 			return nil
 		}, asks(rbac.ReadSettings, func(e *engine.Engine, c *usecase.Call) error {
-			s, err := e.Settings(ctx, c)
+			s, err := e.Tenants.Settings(ctx, c)
 			return requireTrue(err == nil && s.SubjectRate.Burst == 7, err)
 		})},
 		"use a new session": {func() error {
-			session = w.signedIn(w.account(w.tenant, "ben", entity.Viewer)).Subject.Session
+			session = w.SignedIn(w.Account(w.Tenant, "ben", entity.Viewer)).Subject.Session
 			return nil
 		},
 			func(e *engine.Engine) error {
-				if s := e.SessionSubject(session); s != nil {
+				if s := e.Authn.SessionSubject(session); s != nil {
 					return errors.New("the node is not behind")
 				}
-				if err := e.RetryCredential(ctx, callFrom("192.0.2.1"), errNegativeResult); err != nil {
+				if err := e.Admission.RetryCredential(ctx, testbed.CallFrom("192.0.2.1"), errNegativeResult); err != nil {
 					return err
 				}
-				return requireTrue(e.SessionSubject(session) != nil, nil)
+				return requireTrue(e.Authn.SessionSubject(session) != nil, nil)
 			}},
-		"sign in as a new user": {func() error { w.account(w.tenant, "carl", entity.Viewer); return nil }, func(e *engine.Engine) error {
-			_, err := e.Login(ctx, callFrom("192.0.2.2"), &iam.LoginRequest{Tenant: "first", Name: "carl", Password: []byte(goodPassword), Session: randomHash()})
+		"sign in as a new user": {func() error { w.Account(w.Tenant, "carl", entity.Viewer); return nil }, func(e *engine.Engine) error {
+			_, err := e.Users.Login(ctx, testbed.CallFrom("192.0.2.2"), &users.LoginRequest{Tenant: "first", Name: "carl", Password: []byte(testbed.GoodPassword), Session: testbed.RandomHash()})
 			return err
 		}},
 		"take a new invitation": {func() error {
-			code = randomHash()
-			_, err := w.engine.CreateInvitation(ctx, callOf(owner), iam.InvitationSpec{Hash: code, Roles: []entity.Role{entity.Viewer}})
+			code = testbed.RandomHash()
+			_, err := w.Engine.Users.CreateInvitation(ctx, testbed.CallOf(owner), users.InvitationSpec{Hash: code, Roles: []entity.Role{entity.Viewer}})
 			return err
 		}, func(e *engine.Engine) error {
-			_, err := e.AcceptInvitation(ctx, callFrom("192.0.2.3"), &iam.AcceptRequest{
-				Invitation: code, Name: "dora", Password: []byte(goodPassword), Session: randomHash(),
+			_, err := e.Users.AcceptInvitation(ctx, testbed.CallFrom("192.0.2.3"), &users.AcceptRequest{
+				Invitation: code, Name: "dora", Password: []byte(testbed.GoodPassword), Session: testbed.RandomHash(),
 			})
 			return err
 		}},
 		"redeem a code that was approved": {func() error {
 			var d *entity.Device
-			d, device = w.newDevice()
-			_, err := w.engine.DecideDevice(ctx, callOf(owner), d.UserCode, true)
+			d, device = w.NewDevice()
+			_, err := w.Engine.Users.DecideDevice(ctx, testbed.CallOf(owner), d.UserCode, true)
 			return err
 		}, func(e *engine.Engine) error {
-			_, err := e.RedeemDevice(ctx, callFrom("192.0.2.9"), device, randomHash())
+			_, err := e.Users.RedeemDevice(ctx, testbed.CallFrom("192.0.2.9"), device, testbed.RandomHash())
 			return err
 		}},
 		"refresh a new token": {func() error {
-			family = randomHash()
-			return w.engine.StartRefresh(ctx, w.appliance(w.tenant), w.family(w.app, "fam_new", family))
+			family = testbed.RandomHash()
+			return w.Engine.Authn.StartRefresh(ctx, w.Appliance(w.Tenant), w.Family(w.App, "fam_new", family))
 		}, func(e *engine.Engine) error {
-			return e.RotateRefresh(ctx, callFrom("192.0.2.4"), iam.RefreshRotation{
-				Family: "fam_new", Presented: family, Next: randomHash(), ExpiresAt: time.Now().Add(time.Hour),
+			return e.Authn.RotateRefresh(ctx, testbed.CallFrom("192.0.2.4"), authn.RefreshRotation{
+				Family: "fam_new", Presented: family, Next: testbed.RandomHash(), ExpiresAt: time.Now().Add(time.Hour),
 			})
 		}},
 	}
@@ -315,7 +322,7 @@ func TestLaggingNodeDoesNotDenyFalsely(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	w, e, l := newLaggingNode(t)
-	for _, questions := range []map[string]staleCase{w.staleDataCases(t), w.staleRecordCases(t)} {
+	for _, questions := range []map[string]staleCase{staleDataCases(w, t), staleRecordCases(w, t)} {
 		for name, q := range questions {
 			t.Run(name, func(t *testing.T) {
 				l.freeze()
@@ -324,7 +331,7 @@ func TestLaggingNodeDoesNotDenyFalsely(t *testing.T) {
 					t.Fatal(err)
 				}
 				var err error
-				records := w.records(func() { err = q.ask(e) })
+				records := w.Records(func() { err = q.ask(e) })
 				if err != nil {
 					t.Error(err)
 				}
@@ -349,15 +356,15 @@ func TestLaggingNodeDoesNotDenyFalsely(t *testing.T) {
 func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 	t.Parallel()
 	w, e, l := newLaggingNode(t)
-	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
-	other := w.mustEncrypt("payment-data", "secret", "").Ciphertext
+	frame := w.MustEncrypt("user-pii", "secret", "").Ciphertext
+	other := w.MustEncrypt("payment-data", "secret", "").Ciphertext
 	changed := func(at int) []byte {
 		b := bytes.Clone(frame)
 		b[(at+len(b))%len(b)] ^= 1
 		return b
 	}
-	unknown := bytes.Replace(frame, []byte(w.activeKey("user-pii")), []byte(w.activeKey("user-pii")[:len(w.activeKey("user-pii"))-1]+"x"), 1)
-	stream := w.encryptStream("user-pii", []byte("secret"), "")
+	unknown := bytes.Replace(frame, []byte(w.ActiveKey("user-pii")), []byte(w.ActiveKey("user-pii")[:len(w.ActiveKey("user-pii"))-1]+"x"), 1)
+	stream := w.EncryptStream("user-pii", []byte("secret"), "")
 	stream[len(stream)-1] ^= 1
 	for name, bad := range map[string][]byte{
 		"no frame": []byte("no frame"), "tag": changed(-1), "other context": other, "unknown key": unknown, "stream": stream,
@@ -366,9 +373,9 @@ func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 			l.barriers.Store(0)
 			var err error
 			if streams {
-				err = e.DecryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(bad), beginInto(new(bytes.Buffer), new(engine.StreamInfo)))
+				err = e.Encryption.DecryptStream(t.Context(), w.Call(), &encryption.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(bad), testbed.BeginInto(new(bytes.Buffer), new(encryption.StreamInfo)))
 			} else {
-				_, err = e.Decrypt(t.Context(), w.call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: bad})
+				_, err = e.Encryption.Decrypt(t.Context(), w.Call(), &encryption.DecryptRequest{Context: "user-pii", Ciphertext: bad})
 			}
 			if k := fault.Of(err); k != fault.DecryptFailed && k != fault.ContextMismatch || l.barriers.Load() != 1 {
 				t.Errorf("%s, as a stream %v: %v after %d waits", name, streams, err, l.barriers.Load())
@@ -376,11 +383,11 @@ func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 		}
 	}
 	l.barriers.Store(0)
-	if _, err := e.Decrypt(t.Context(), w.call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: frame}); err != nil || l.barriers.Load() != 0 {
+	if _, err := e.Encryption.Decrypt(t.Context(), w.Call(), &encryption.DecryptRequest{Context: "user-pii", Ciphertext: frame}); err != nil || l.barriers.Load() != 0 {
 		t.Errorf("a success: %v after %d waits", err, l.barriers.Load())
 	}
 	l.cutOff.Store(true)
-	if _, err := e.Decrypt(t.Context(), w.call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: changed(-1)}); fault.Of(err) != fault.StaleReplica {
+	if _, err := e.Encryption.Decrypt(t.Context(), w.Call(), &encryption.DecryptRequest{Context: "user-pii", Ciphertext: changed(-1)}); fault.Of(err) != fault.StaleReplica {
 		t.Errorf("when no leader answers: %v", err)
 	}
 }
@@ -388,16 +395,16 @@ func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 // An operation that is retried after a stale read counts against limits only once.
 func TestASecondAttemptIsNotCountedTwice(t *testing.T) {
 	w, e, l := newLaggingNode(t)
-	w.freezeClock()
-	w.setSettings(func(s *entity.Settings) {
+	w.FreezeClock()
+	w.SetSettings(func(s *entity.Settings) {
 		s.ContextRate = entity.Rate{PerSecond: 1, Burst: 2}
 		s.Budget = &entity.Budget{Records: 2, Seconds: 3600}
 	})
 	for i := range 3 {
 		l.freeze()
-		w.rotate("user-pii")
-		frame := w.mustEncryptElsewhere("user-pii")
-		_, err := e.Decrypt(t.Context(), w.call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: frame})
+		w.Rotate("user-pii")
+		frame := mustEncryptElsewhere(w, "user-pii")
+		_, err := e.Encryption.Decrypt(t.Context(), w.Call(), &encryption.DecryptRequest{Context: "user-pii", Ciphertext: frame})
 		if want := i == 2; (fault.Of(err) == fault.RateLimited) != want || err != nil != want {
 			t.Errorf("decryption %d of 2 that are allowed: %v", i+1, err)
 		}
@@ -405,11 +412,11 @@ func TestASecondAttemptIsNotCountedTwice(t *testing.T) {
 }
 
 // mustEncryptElsewhere encrypts on a separate node, which has its own rate limits.
-func (w *fixture) mustEncryptElsewhere(context string) []byte {
-	w.t.Helper()
-	out, err := w.secondEngine().Encrypt(w.t.Context(), w.call(), &engine.EncryptRequest{Context: context, Plaintext: []byte("secret")})
+func mustEncryptElsewhere(w *testbed.Fixture, context string) []byte {
+	w.T.Helper()
+	out, err := w.SecondEngine().Encryption.Encrypt(w.T.Context(), w.Call(), &encryption.EncryptRequest{Context: context, Plaintext: []byte("secret")})
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	return out.Ciphertext
 }
@@ -417,10 +424,10 @@ func (w *fixture) mustEncryptElsewhere(context string) []byte {
 // An address that keeps presenting unknown credentials is soon rejected without a barrier.
 func TestUnknownCredentialBarriersAreLimited(t *testing.T) {
 	w, e, l := newLaggingNode(t)
-	w.freezeClock()
+	w.FreezeClock()
 	const many = 1000
 	for range many {
-		if err := e.RetryCredential(t.Context(), callFrom("192.0.2.1"), errNegativeResult); err != nil && !errors.Is(err, errNegativeResult) {
+		if err := e.Admission.RetryCredential(t.Context(), testbed.CallFrom("192.0.2.1"), errNegativeResult); err != nil && !errors.Is(err, errNegativeResult) {
 			t.Fatal(err)
 		}
 	}

@@ -4,30 +4,32 @@ import (
 	"errors"
 	"testing"
 
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/users"
 )
 
 // No new record can be named like an ID, which a command would resolve to a different record.
 func TestNamesCannotLookLikeIDs(t *testing.T) {
 	t.Parallel()
-	w, ctx := newFixture(t), t.Context()
-	owner := w.owner().Subject.ID
-	user := iam.UserSpec{Name: owner, Roles: []entity.Role{entity.Viewer}}
-	hold := &auditquery.HoldSpec{Name: "hold_0123456789abcdef", Reason: "test", From: w.now()}
+	w, ctx := testbed.New(t), t.Context()
+	owner := w.Owner().Subject.ID
+	user := users.UserSpec{Name: owner, Roles: []entity.Role{entity.Viewer}}
+	hold := &auditquery.HoldSpec{Name: "hold_0123456789abcdef", Reason: "test", From: w.Now()}
 	for what, err := range map[string]error{
-		"application":  errorOf(w.engine.CreateApplication(ctx, w.owner(), iam.ApplicationSpec{Name: w.app.ID})),
-		"registration": errorOf(w.engine.RegisterApplication(ctx, w.owner(), iam.RegisterSpec{Name: w.app.ID})),
-		"user":         errorOf(w.engine.CreateUser(ctx, w.owner(), user)),
-		"audit hold":   errorOf(w.engine.SetAuditHold(ctx, w.owner(), hold)),
+		"application":  testbed.ErrorOf(w.Engine.Applications.CreateApplication(ctx, w.Owner(), applications.ApplicationSpec{Name: w.App.ID})),
+		"registration": testbed.ErrorOf(w.Engine.Applications.RegisterApplication(ctx, w.Owner(), applications.RegisterSpec{Name: w.App.ID})),
+		"user":         testbed.ErrorOf(w.Engine.Users.CreateUser(ctx, w.Owner(), user)),
+		"audit hold":   testbed.ErrorOf(w.Engine.Audit.SetAuditHold(ctx, w.Owner(), hold)),
 	} {
 		if !errors.Is(err, fault.Malformed) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	info, err := w.signIn(func(i *iam.Identity) { i.Email, i.Name, i.Roles = "", owner, user.Roles })
+	info, err := w.SignIn(func(i *users.Identity) { i.Email, i.Name, i.Roles = "", owner, user.Roles })
 	if err != nil || info.User.Name == owner {
 		t.Errorf("user of an identity provider: %+v, %v", info.User, err)
 	}

@@ -6,9 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/namedkeys"
+	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
@@ -16,27 +19,27 @@ import (
 // TestStoredTextReadsAsItIs submits the same strings to every description field that a caller can set.
 func TestStoredTextReadsAsItIs(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t)
+	w := testbed.New(t)
 	ctx := t.Context()
 	places := map[string]func(text string) error{
 		"context": func(text string) error {
-			_, err := w.engine.CreateContext(ctx, w.owner(), engine.ContextSpec{Name: "described-" + randomText(), Description: text})
+			_, err := w.Engine.Contexts.CreateContext(ctx, w.Owner(), contexts.ContextSpec{Name: "described-" + randomText(), Description: text})
 			return err
 		},
 		"key": func(text string) error {
-			_, err := w.engine.CreateKey(ctx, w.owner(), engine.KeySpec{
+			_, err := w.Engine.NamedKeys.CreateKey(ctx, w.Owner(), namedkeys.KeySpec{
 				Name: "described-" + randomText(), Context: "user-pii", Algorithm: string(algs.HMACSHA256), Description: text,
 			})
 			return err
 		},
 		"policy": func(text string) error {
-			_, err := w.engine.CreatePolicy(ctx, w.owner(), engine.PolicySpec{
+			_, err := w.Engine.Policies.CreatePolicy(ctx, w.Owner(), policies.PolicySpec{
 				Name: "described-" + randomText(), Expression: "true", Message: text, Enforcement: entity.EnforceWarn,
 			})
 			return err
 		},
 		"reason": func(text string) error {
-			_, err := w.engine.ChangeSettings(ctx, w.owner(), w.settings(func(*entity.Settings) {}), text)
+			_, err := w.Engine.Tenants.ChangeSettings(ctx, w.Owner(), w.Settings(func(*entity.Settings) {}), text)
 			return err
 		},
 	}
@@ -57,19 +60,19 @@ func TestStoredTextReadsAsItIs(t *testing.T) {
 // TestTextThatIsStoredStays updates another field of a context whose stored description would no longer pass validation.
 func TestTextThatIsStoredStays(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t)
+	w := testbed.New(t)
 	const old = "two\nlines "
-	now := *w.store.Node.View().Tenant(w.tenant).Context("user-pii")
+	now := *w.Store.Node.View().Tenant(w.Tenant).Context("user-pii")
 	now.Description, now.Revision = old, now.Revision+1
-	if _, err := w.store.Node.Propose(t.Context(), command.ChangeContext{Context: now}); err != nil {
+	if _, err := w.Store.Node.Propose(t.Context(), command.ChangeContext{Context: now}); err != nil {
 		t.Fatal(err)
 	}
-	spec := engine.ContextChange{ContextSpec: engine.ContextSpec{Description: old, SelfService: true}, Revision: now.Revision}
-	if _, err := w.engine.ChangeContext(t.Context(), w.owner(), "user-pii", spec); err != nil {
+	spec := contexts.ContextChange{ContextSpec: contexts.ContextSpec{Description: old, SelfService: true}, Revision: now.Revision}
+	if _, err := w.Engine.Contexts.ChangeContext(t.Context(), w.Owner(), "user-pii", spec); err != nil {
 		t.Errorf("with its old description: %v", err)
 	}
 	spec.Description, spec.Revision = "two\nother lines", now.Revision+1
-	if _, err := w.engine.ChangeContext(t.Context(), w.owner(), "user-pii", spec); !errors.Is(err, fault.Malformed) {
+	if _, err := w.Engine.Contexts.ChangeContext(t.Context(), w.Owner(), "user-pii", spec); !errors.Is(err, fault.Malformed) {
 		t.Errorf("with another one of that kind: %v", err)
 	}
 }

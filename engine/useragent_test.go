@@ -6,24 +6,26 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
 
 // recordedAgent encrypts with the given User-Agent and returns the value in the audit record.
-func (w *fixture) recordedAgent(agent string) string {
-	w.t.Helper()
-	c := w.call()
+func recordedAgent(w *testbed.Fixture, agent string) string {
+	w.T.Helper()
+	c := w.Call()
 	c.UserAgent = agent
-	if _, err := w.engine.Encrypt(w.t.Context(), c, &engine.EncryptRequest{Context: "user-pii", Plaintext: []byte("x")}); err != nil {
-		w.t.Fatal(err)
+	if _, err := w.Engine.Encryption.Encrypt(w.T.Context(), c, &encryption.EncryptRequest{Context: "user-pii", Plaintext: []byte("x")}); err != nil {
+		w.T.Fatal(err)
 	}
-	return w.audit.last.Load().UserAgent
+	return w.Audit.Last.Load().UserAgent
 }
 
 func TestUserAgentIsRecorded(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t)
+	w := testbed.New(t)
 	const (
 		browser = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/131.0.0.0 Safari/537.36 Edg/131.0.0.0"
 		token   = "eyJhbGciOiJFZERTQSIsInR5cCI6IkpXVCJ9.eyJzdWIiOiJhcHBfMSJ9.c2lnbmF0dXJl"
@@ -40,13 +42,13 @@ func TestUserAgentIsRecorded(t *testing.T) {
 		"a token longer than a look": {strings.Repeat(token, 10), "…"},
 	} {
 		for range 2 { // the second call hits the cache
-			if got := w.recordedAgent(c.sent); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" || strings.Contains(got, token[:40]) {
+			if got := recordedAgent(w, c.sent); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" || strings.Contains(got, token[:40]) {
 				t.Errorf("%s: recorded as %q", name, got)
 			}
 		}
 	}
 	for i := range 1000 { // more agents than the cache holds
-		if name := fmt.Sprint("program-", i); w.recordedAgent(name) != name {
+		if name := fmt.Sprint("program-", i); recordedAgent(w, name) != name {
 			t.Fatalf("%s was recorded as another", name)
 		}
 	}
@@ -56,8 +58,8 @@ func TestUserAgentIsRecorded(t *testing.T) {
 // cannot open a log with this field.
 func TestUserAgentNeedsVersion3(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, func(c *engine.Config) { c.Store = &version2Store{c.Store} })
-	if got := w.recordedAgent("curl"); got != "" {
+	w := testbed.New(t, func(c *engine.Config) { c.Store = &testbed.Version2Store{c.Store} })
+	if got := recordedAgent(w, "curl"); got != "" {
 		t.Errorf("before version 3 is finalised the record has %q", got)
 	}
 	for _, c := range []command.Command{
@@ -66,11 +68,11 @@ func TestUserAgentNeedsVersion3(t *testing.T) {
 		}},
 		command.FinalizeVersion{Version: 3},
 	} {
-		if _, err := w.store.Propose(t.Context(), c); err != nil {
+		if _, err := w.Store.Propose(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := w.recordedAgent("curl"); got != "curl" {
+	if got := recordedAgent(w, "curl"); got != "curl" {
 		t.Errorf("afterwards it has %q", got)
 	}
 }

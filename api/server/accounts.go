@@ -9,8 +9,8 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/users"
 )
 
 const (
@@ -70,14 +70,14 @@ func parseRoles(names []string) []entity.Role {
 
 func wireSession(s *entity.Session, current [32]byte) wire.Session {
 	return wire.Session{
-		ID: iam.SessionID(s.Hash), Provider: s.Provider, Source: s.Source, CreatedAt: formatUnixMilli(s.CreatedAt),
+		ID: users.SessionID(s.Hash), Provider: s.Provider, Source: s.Source, CreatedAt: formatUnixMilli(s.CreatedAt),
 		LastSeenAt: formatUnixMilli(s.LastSeen()), ExpiresAt: formatUnixMilli(s.ExpiresAt), Current: s.Hash == current,
 		Passkey: s.Passkey,
 	}
 }
 
 func (s *Server) logout(x *exchange) error {
-	if err := s.config.Engine.Logout(x.r.Context(), &x.call); err != nil {
+	if err := s.config.Engine.Users.Logout(x.r.Context(), &x.call); err != nil {
 		return err
 	}
 	x.setSessionCookie("", time.Time{})
@@ -85,13 +85,13 @@ func (s *Server) logout(x *exchange) error {
 }
 
 func (s *Server) whoAmI(x *exchange) error {
-	self, err := s.config.Engine.WhoAmI(x.r.Context(), &x.call)
+	self, err := s.config.Engine.Users.WhoAmI(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
 	return x.respond(wire.WhoAmIResponse{
 		Server: cmp.Or(s.serviceURL(), "https://"+s.publicHost(x.r)), KMIPServers: s.kmipServers(x.r),
-		CACertificates: string(s.config.Engine.KMIPTrust()), // both ports have the same CA
+		CACertificates: string(s.config.Engine.Applications.KMIPTrust()), // both ports have the same CA
 
 		User: wireUser(self.User), Tenant: self.Tenant.Name, TenantID: self.Tenant.ID,
 		Session: wireSession(self.Record, self.Record.Hash), Actions: toStrings(self.Actions),
@@ -101,7 +101,7 @@ func (s *Server) whoAmI(x *exchange) error {
 
 // features returns the optional features that are enabled on this node, or for which the tenant has a store.
 func (s *Server) features(t *entity.Tenant) (list []string) {
-	has := s.config.Engine.StoreKinds(t)
+	has := s.config.Engine.HSMKeys.StoreKinds(t)
 	if has.HSM {
 		list = append(list, wire.FeatureKeyStores)
 	}
@@ -115,18 +115,18 @@ func (s *Server) features(t *entity.Tenant) (list []string) {
 }
 
 func (s *Server) listSessions(x *exchange) error {
-	return respondList(x, "sessions", s.config.Engine.Sessions, func(session *entity.Session) wire.Session {
+	return respondList(x, "sessions", s.config.Engine.Users.Sessions, func(session *entity.Session) wire.Session {
 		return wireSession(session, x.call.Subject.Session)
 	})
 }
 
 func (s *Server) endSession(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.EndSession(x.r.Context(), &x.call, x.params.ByName("session")))
+	return x.respondEmpty(s.config.Engine.Users.EndSession(x.r.Context(), &x.call, x.params.ByName("session")))
 }
 
 var changePasswordFields = []codec.Field{
-	{Name: "current", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
-	{Name: "new", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
+	{Name: "current", Kind: codec.Secret, Required: true, Max: users.PasswordMax},
+	{Name: "new", Kind: codec.Secret, Required: true, Max: users.PasswordMax},
 }
 
 // changePassword decodes the passwords into buffers that are zeroized after the request.
@@ -135,11 +135,11 @@ func (s *Server) changePassword(x *exchange) error {
 		return err
 	}
 	v := &x.decoder.Values
-	return x.respondEmpty(s.config.Engine.ChangePassword(x.r.Context(), &x.call, v[0].Bytes, v[1].Bytes))
+	return x.respondEmpty(s.config.Engine.Users.ChangePassword(x.r.Context(), &x.call, v[0].Bytes, v[1].Bytes))
 }
 
 func (s *Server) listRoles(x *exchange) error {
-	list, err := s.config.Engine.Roles(x.r.Context(), &x.call)
+	list, err := s.config.Engine.Users.Roles(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -151,11 +151,11 @@ func (s *Server) listRoles(x *exchange) error {
 }
 
 func (s *Server) listUsers(x *exchange) error {
-	return respondList(x, "users", s.config.Engine.Users, wireUser, "prefix")
+	return respondList(x, "users", s.config.Engine.Users.Users, wireUser, "prefix")
 }
 
 func (s *Server) getUser(x *exchange) error {
-	return x.respondUser(s.config.Engine.User(x.r.Context(), &x.call, x.params.ByName("user")))
+	return x.respondUser(s.config.Engine.Users.User(x.r.Context(), &x.call, x.params.ByName("user")))
 }
 
 func (x *exchange) respondUser(u *entity.User, err error) error {
@@ -169,7 +169,7 @@ func (x *exchange) respondUser(u *entity.User, err error) error {
 }
 
 func (s *Server) createUser(x *exchange, in *wire.CreateUserRequest) error {
-	u, err := s.config.Engine.CreateUser(x.r.Context(), &x.call, iam.UserSpec{
+	u, err := s.config.Engine.Users.CreateUser(x.r.Context(), &x.call, users.UserSpec{
 		Name: in.Name, Email: in.Email, Roles: parseRoles(in.Roles), Password: []byte(in.Password), Service: in.Service,
 	})
 	if err != nil {
@@ -180,32 +180,32 @@ func (s *Server) createUser(x *exchange, in *wire.CreateUserRequest) error {
 }
 
 func (s *Server) deleteUser(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DeleteUser(x.r.Context(), &x.call, x.params.ByName("user")))
+	return x.respondEmpty(s.config.Engine.Users.DeleteUser(x.r.Context(), &x.call, x.params.ByName("user")))
 }
 
 func (s *Server) setUserRoles(x *exchange, in *wire.RolesRequest) error {
-	return x.respondUser(s.config.Engine.SetUserRoles(x.r.Context(), &x.call, x.params.ByName("user"),
+	return x.respondUser(s.config.Engine.Users.SetUserRoles(x.r.Context(), &x.call, x.params.ByName("user"),
 		parseRoles(in.Roles)))
 }
 
 func setUserDisabled(disabled bool) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
-		return x.respondUser(s.config.Engine.SetUserDisabled(x.r.Context(), &x.call, x.params.ByName("user"), disabled))
+		return x.respondUser(s.config.Engine.Users.SetUserDisabled(x.r.Context(), &x.call, x.params.ByName("user"), disabled))
 	})
 }
 
-var passwordFields = []codec.Field{{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax}}
+var passwordFields = []codec.Field{{Name: "password", Kind: codec.Secret, Required: true, Max: users.PasswordMax}}
 
 func (s *Server) resetPassword(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, passwordFields); err != nil {
 		return err
 	}
-	return x.respondEmpty(s.config.Engine.ResetPassword(x.r.Context(), &x.call, x.params.ByName("user"),
+	return x.respondEmpty(s.config.Engine.Users.ResetPassword(x.r.Context(), &x.call, x.params.ByName("user"),
 		x.decoder.Values[0].Bytes))
 }
 
 func (s *Server) endUserSessions(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.EndUserSessions(x.r.Context(), &x.call, x.params.ByName("user")))
+	return x.respondEmpty(s.config.Engine.Users.EndUserSessions(x.r.Context(), &x.call, x.params.ByName("user")))
 }
 
 func wireInvitation(i *entity.Invitation) wire.Invitation {
@@ -216,12 +216,12 @@ func wireInvitation(i *entity.Invitation) wire.Invitation {
 }
 
 func (s *Server) listInvitations(x *exchange) error {
-	return respondList(x, "invitations", s.config.Engine.Invitations, wireInvitation)
+	return respondList(x, "invitations", s.config.Engine.Users.Invitations, wireInvitation)
 }
 
 func (s *Server) createInvitation(x *exchange, in *wire.CreateInvitationRequest) error {
 	code, hash := auth.NewInviteCode()
-	i, err := s.config.Engine.CreateInvitation(x.r.Context(), &x.call, iam.InvitationSpec{
+	i, err := s.config.Engine.Users.CreateInvitation(x.r.Context(), &x.call, users.InvitationSpec{
 		Email: in.Email, Roles: parseRoles(in.Roles), Hash: hash,
 	})
 	if err != nil {
@@ -232,5 +232,5 @@ func (s *Server) createInvitation(x *exchange, in *wire.CreateInvitationRequest)
 }
 
 func (s *Server) deleteInvitation(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DropInvitation(x.r.Context(), &x.call, x.params.ByName("invitation")))
+	return x.respondEmpty(s.config.Engine.Users.DropInvitation(x.r.Context(), &x.call, x.params.ByName("invitation")))
 }

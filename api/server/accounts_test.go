@@ -2,7 +2,7 @@ package server_test
 
 import (
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 const (
@@ -21,7 +21,7 @@ var accountOperations = map[string]operation{
 	"whoAmI":       {request: "GET /api/v1/session", token: sessionToken(dave), contains: whoIsDave},
 	"listSessions": {request: "GET /api/v1/sessions"},
 	"endSession": {
-		request: "DELETE /api/v1/sessions/" + iam.SessionID(enginetest.SessionHash(alice)),
+		request: "DELETE /api/v1/sessions/" + users.SessionID(enginetest.SessionHash(alice)),
 		then:    []string{"GET /api/v1/session"},
 	},
 	"changePassword": {
@@ -65,7 +65,7 @@ var accountOperations = map[string]operation{
 
 var whoIsDave = []string{
 	`{"user":{"id":"user_4","name":"dave",`, `"tenant":"default","tenant_id":"<tenant>",`, `"current":true`,
-	`"session":{"id":"` + iam.SessionID(enginetest.SessionHash(dave)), `"application.create",`,
+	`"session":{"id":"` + users.SessionID(enginetest.SessionHash(dave)), `"application.create",`,
 	`"passkey_needed":"add","passkey_address":"` + passkeyOrigin + `"`,
 }
 

@@ -38,7 +38,7 @@ func (s *Server) admit(ctx context.Context, call *usecase.Call, action rbac.Acti
 	if call.Subject, err = s.authenticate(ctx, call, a); err != nil {
 		return err
 	}
-	if err := s.config.Engine.Admit(call, action); err != nil {
+	if err := s.config.Engine.Admission.Admit(call, action); err != nil {
 		return err
 	}
 	if err := a.preauthorize(ctx); err != nil {
@@ -54,7 +54,7 @@ func (s *Server) authenticate(ctx context.Context, call *usecase.Call, a applica
 	if !auth.IsUnknownCredential(err) {
 		return subject, err
 	}
-	if err := s.config.Engine.RetryCredential(ctx, call, err); err != nil {
+	if err := s.config.Engine.Admission.RetryCredential(ctx, call, err); err != nil {
 		return nil, err
 	}
 	return a.verifyCredential()

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/transit"
 )
 
 // refusal is a request that must be rejected before its expensive work starts.
@@ -25,13 +25,13 @@ type refusal struct {
 
 func refusals(s *site) []refusal {
 	reader := s.newReader()
-	if _, err := s.Engine.CreateUnversionedStore(s.tb.Context(), s.Call(), "team/old"); err != nil {
+	if _, err := s.Engine.Secrets.CreateUnversionedStore(s.tb.Context(), s.Call(), "team/old"); err != nil {
 		s.tb.Fatal(err)
 	}
-	limited := s.newCaller(enginetest.TenantID, iam.ApplicationSpec{
+	limited := s.newCaller(enginetest.TenantID, applications.ApplicationSpec{
 		Name: "limited", PrefixGrants: []entity.PrefixGrant{{Prefix: "own-", Encrypt: true, Manage: true, MaxKeys: 1}},
 		SecretGrants: []entity.SecretGrant{{Store: "kv", Path: "own", Write: true}, {Store: "team/old", Path: "own", Write: true}},
-	}, iam.KMIPEnrollment{})
+	}, applications.KMIPEnrollment{})
 	rest, vault, kmip := protocols["REST"], protocols["Vault"], protocols["KMIP"]
 	s.allows(vault.create(s, limited, "own-first", false))
 	s.allows(kmip.create(s, s.owner, "taken", false))
@@ -115,7 +115,7 @@ func TestKeyVersionQuota(t *testing.T) {
 	s.allows(s.send(s.owner.session, "POST /api/v1/contexts/shared/rotate", ""))
 	s.rejects(s.send(s.owner.session, "POST /api/v1/contexts/shared/rotate", ""), "2000000 key versions")
 	s.rejects(s.send(s.owner.session, "POST /api/v1/contexts", `{"name":"new"}`), "2000000 key versions")
-	_, err := s.Engine.RotateContext(t.Context(), s.Call(), "shared")
+	_, err := s.Engine.Contexts.RotateContext(t.Context(), s.Call(), "shared")
 	s.allows(err)
 	s.allows(s.send(s.owner.token, "POST /v1/transit/keys/transit", "")) // it exists
 }
@@ -127,13 +127,13 @@ func TestLongVaultResponses(t *testing.T) {
 	const paths, versions = 600, 800 // both take more than one chunk
 	s.addSecrets(paths)
 	for range versions {
-		_, err := s.Engine.WriteSecret(t.Context(), callOf(s.owner.app), secrets.Ref{Store: "kv", Path: "db"}, []byte("{}"), nil)
+		_, err := s.Engine.Secrets.WriteSecret(t.Context(), callOf(s.owner.app), secrets.Ref{Store: "kv", Path: "db"}, []byte("{}"), nil)
 		s.Check(err)
 	}
-	_, err := s.Engine.CreateTransitKey(t.Context(), callOf(s.owner.app), engine.TransitKeySpec{Name: "signer", Type: "ecdsa-p256"})
+	_, err := s.Engine.Transit.CreateKey(t.Context(), callOf(s.owner.app), transit.KeySpec{Name: "signer", Type: "ecdsa-p256"})
 	s.Check(err)
 	for range 299 {
-		_, err = s.Engine.RotateTransitKey(t.Context(), callOf(s.owner.app), "signer")
+		_, err = s.Engine.Transit.RotateKey(t.Context(), callOf(s.owner.app), "signer")
 		s.Check(err)
 	}
 	requests := map[string]int{

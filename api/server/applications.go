@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -47,11 +47,11 @@ func applicationRoutes(l Limits) []route {
 }
 
 func (s *Server) listApplications(x *exchange) error {
-	return respondList(x, "applications", s.config.Engine.Applications, wireApplication, "prefix")
+	return respondList(x, "applications", s.config.Engine.Applications.Applications, wireApplication, "prefix")
 }
 
 func (s *Server) getApplication(x *exchange) error {
-	return respondAs(x, wireApplication)(s.config.Engine.ReadApplication(x.r.Context(), &x.call,
+	return respondAs(x, wireApplication)(s.config.Engine.Applications.ReadApplication(x.r.Context(), &x.call,
 		x.params.ByName("application")))
 }
 
@@ -84,7 +84,7 @@ func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationReques
 	if err != nil {
 		return err
 	}
-	app, err := s.config.Engine.CreateApplication(x.r.Context(), &x.call, iam.ApplicationSpec{
+	app, err := s.config.Engine.Applications.CreateApplication(x.r.Context(), &x.call, applications.ApplicationSpec{
 		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description,
 		Grants: parseGrants(in.Grants), PrefixGrants: *parsePrefixGrants(&in.PrefixGrants),
 		SecretGrants: *parseSecretGrants(&in.SecretGrants), Key: key, ClientKey: clientKey, Keyless: in.Keyless,
@@ -98,7 +98,7 @@ func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationReques
 // respondApplicationWithTokens responds with an application and its initial tokens, if it has any. clientKey is the
 // client key in the request, or nil.
 func (x *exchange) respondApplicationWithTokens(
-	app *entity.Application, clientKey *iam.ClientKeySpec, status int,
+	app *entity.Application, clientKey *applications.ClientKeySpec, status int,
 ) error {
 	resp := wire.IssuedApplication{
 		Application: wireApplication(app), ClientKeyID: clientKey.IDIn(app), Servers: x.server.serverURLs(),
@@ -120,7 +120,7 @@ func (x *exchange) respondApplicationWithTokens(
 }
 
 func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationRequest) error {
-	change := iam.ApplicationChange{
+	change := applications.ApplicationChange{
 		Team: in.Team, Description: in.Description, Grants: parseGrants(in.Grants),
 		PrefixGrants: parsePrefixGrants(in.PrefixGrants), PrefixGrantsBefore: parsePrefixGrants(in.PreviousPrefixGrants),
 		SecretGrants: parseSecretGrants(in.SecretGrants), SecretGrantsBefore: parseSecretGrants(in.PreviousSecretGrants),
@@ -128,17 +128,17 @@ func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationReques
 	if in.PreviousGrants != nil {
 		change.Before = parseGrants(*in.PreviousGrants)
 	}
-	return respondAs(x, wireApplication)(s.config.Engine.ChangeApplication(x.r.Context(), &x.call,
+	return respondAs(x, wireApplication)(s.config.Engine.Applications.ChangeApplication(x.r.Context(), &x.call,
 		x.params.ByName("application"), change))
 }
 
 func setApplicationStatus(status entity.Status) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
-		return respondAs(x, wireApplication)(s.config.Engine.SetApplicationStatus(x.r.Context(), &x.call,
+		return respondAs(x, wireApplication)(s.config.Engine.Applications.SetApplicationStatus(x.r.Context(), &x.call,
 			x.params.ByName("application"), status))
 	})
 }
 
 func (s *Server) deleteApplication(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DeleteApplication(x.r.Context(), &x.call, x.params.ByName("application")))
+	return x.respondEmpty(s.config.Engine.Applications.DeleteApplication(x.r.Context(), &x.call, x.params.ByName("application")))
 }

@@ -395,7 +395,7 @@ func TestClientCertificates(t *testing.T) {
 func TestPatternGrants(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	_, err := f.Engine.CreateSecretStore(t.Context(), f.Call(), "grants")
+	_, err := f.Engine.Secrets.CreateSecretStore(t.Context(), f.Call(), "grants")
 	f.Check(err)
 	const patterns = `"prefix_grants":[{"pattern":"user-*","encrypt":true,"decrypt":true,"compromised":true,` +
 		`"budget":{"records":1,"bytes":0,"seconds":3},"manage":true,"max_keys":7}],` +

@@ -16,17 +16,18 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/sys/certfile"
 )
 
 // parseApplicationKey parses the credential of an application that manages its own private key: a public key or client
 // certificate, with a proof of possession.
-func (x *exchange) parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
-	var key iam.ApplicationKey
+func (x *exchange) parseApplicationKey(in *wire.ApplicationKey) (applications.ApplicationKey, error) {
+	var key applications.ApplicationKey
 	if in.ClientCertificate != "" || in.Proof != "" { // parsing these verifies signatures
-		if err := x.server.config.Engine.Preauthorize(x.r.Context(), &x.call, x.route.action); err != nil {
+		if err := x.server.config.Engine.Admission.Preauthorize(x.r.Context(), &x.call, x.route.action); err != nil {
 			return key, err
 		}
 	}
@@ -57,7 +58,7 @@ func (x *exchange) parseApplicationKey(in *wire.ApplicationKey) (iam.Application
 const maxKeyProofs = 8
 
 // parseKeyProofs parses PEM certificate requests and verifies their self-signatures.
-func parseKeyProofs(text string) (proofs []iam.KeyProof, problem string) {
+func parseKeyProofs(text string) (proofs []applications.KeyProof, problem string) {
 	for rest := []byte(strings.TrimSpace(text)); len(rest) > 0; rest = bytes.TrimSpace(rest) {
 		if len(proofs) == maxKeyProofs {
 			return nil, "has more than 8 certificate requests; send one for each key"
@@ -70,10 +71,10 @@ func parseKeyProofs(text string) (proofs []iam.KeyProof, problem string) {
 		if err != nil {
 			return nil, "is not a valid certificate request"
 		}
-		if problem = iam.RequestProblem(request, algs.Disabled); problem != "" {
+		if problem = applications.RequestProblem(request, algs.Disabled); problem != "" {
 			return nil, problem
 		}
-		proofs = append(proofs, iam.ProofOf(request))
+		proofs = append(proofs, applications.ProofOf(request))
 	}
 	return proofs, ""
 }
@@ -114,7 +115,7 @@ func parseClientCertificate(text string) (certificate *x509.Certificate, problem
 		return nil, "must be a single PEM certificate or chain"
 	}
 	certificate = chain.Leaf()
-	if problem = iam.ClientKeyProblem(certificate.PublicKey); problem != "" {
+	if problem = applications.ClientKeyProblem(certificate.PublicKey); problem != "" {
 		return nil, problem
 	}
 	if time.Now().After(certificate.NotAfter) {
@@ -127,7 +128,7 @@ func parseClientCertificate(text string) (certificate *x509.Certificate, problem
 }
 
 func (s *Server) getApplicationTokens(x *exchange) error {
-	info, err := s.config.Engine.ApplicationTokens(x.r.Context(), &x.call, x.params.ByName("application"))
+	info, err := s.config.Engine.Authn.ApplicationTokens(x.r.Context(), &x.call, x.params.ByName("application"))
 	if err != nil {
 		return err
 	}
@@ -165,8 +166,8 @@ func (s *Server) rotateTokens(x *exchange, in *wire.RotateTokensRequest) error {
 	if err != nil {
 		return err
 	}
-	app, err := s.config.Engine.RotateTokens(x.r.Context(), &x.call, x.params.ByName("application"),
-		iam.Rotation{Key: key, ClientKey: clientKey, KeepClientKeys: in.KeepClientKeys})
+	app, err := s.config.Engine.Authn.RotateTokens(x.r.Context(), &x.call, x.params.ByName("application"),
+		authn.Rotation{Key: key, ClientKey: clientKey, KeepClientKeys: in.KeepClientKeys})
 	if err != nil {
 		return err
 	}
@@ -174,7 +175,7 @@ func (s *Server) rotateTokens(x *exchange, in *wire.RotateTokensRequest) error {
 }
 
 func (s *Server) revokeTokens(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.RevokeTokens(x.r.Context(), &x.call, x.params.ByName("application")))
+	return x.respondEmpty(s.config.Engine.Authn.RevokeTokens(x.r.Context(), &x.call, x.params.ByName("application")))
 }
 
 func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) error {
@@ -182,7 +183,7 @@ func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) erro
 	if err != nil {
 		return err
 	}
-	found, err := s.config.Engine.RegisterApplication(x.r.Context(), &x.call, iam.RegisterSpec{
+	found, err := s.config.Engine.Applications.RegisterApplication(x.r.Context(), &x.call, applications.RegisterSpec{
 		Name: in.AppName, Team: in.Team, Environment: in.Environment, Contexts: in.Contexts,
 		Description: in.Description, ClientKey: clientKey,
 		// Released CLIs do not send the field.
@@ -198,7 +199,7 @@ func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) erro
 	}
 	resp := wire.RegisterResponse{
 		AppID: app.ID, AppName: app.Name, Environment: app.Environment, AccessToken: tokens.Access,
-		RefreshToken: tokens.Refresh, Contexts: s.config.Engine.UsableContexts(app), IsNew: found.New,
+		RefreshToken: tokens.Refresh, Contexts: s.config.Engine.Applications.UsableContexts(app), IsNew: found.New,
 		Message: "the application was registered", Servers: s.serverURLs(), TenantID: app.Tenant,
 		ClientKeyID: clientKey.IDIn(app),
 	}
@@ -219,7 +220,7 @@ func (s *Server) verifyToken(x *exchange, in *wire.TokenVerifyRequest) error {
 	if err != nil {
 		verified = nil // do not tell the caller why the token is invalid
 	}
-	app, err := s.config.Engine.VerifyToken(x.r.Context(), &x.call, verified)
+	app, err := s.config.Engine.Authn.VerifyToken(x.r.Context(), &x.call, verified)
 	if err != nil {
 		return err
 	}
@@ -227,7 +228,7 @@ func (s *Server) verifyToken(x *exchange, in *wire.TokenVerifyRequest) error {
 	if app == nil || verified == nil {
 		return x.respond(wire.TokenVerifyResponse{})
 	}
-	contexts := slices.DeleteFunc(s.config.Engine.UsableContexts(app), func(name string) bool {
+	contexts := slices.DeleteFunc(s.config.Engine.Applications.UsableContexts(app), func(name string) bool {
 		return verified.AllowedContexts != nil && !slices.Contains(verified.AllowedContexts, name)
 	})
 	return x.respond(wire.TokenVerifyResponse{

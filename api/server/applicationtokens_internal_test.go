@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
 	"cryptoserve/tools/dev/testkeys"
 )
 
@@ -36,7 +36,7 @@ func TestProofs(t *testing.T) {
 	}
 	rsaKey := testkeys.RSA(2048, 0)
 	var all string
-	var want []iam.KeyProof
+	var want []applications.KeyProof
 	names := &x509.CertificateRequest{Subject: pkix.Name{Organization: []string{"default"}, CommonName: "billing"}}
 	for _, pair := range [][2]any{{ed, ed.Public()}, {ec, ec.Public()}, {rsaKey, rsaKey.Public()}} {
 		der, err := x509.CreateCertificateRequest(rand.Reader, names, pair[0])
@@ -48,7 +48,7 @@ func TestProofs(t *testing.T) {
 			t.Fatal(err)
 		}
 		all += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
-		want = append(want, iam.KeyProof{Key: sha256.Sum256(spki), Tenant: "default", Application: "billing"})
+		want = append(want, applications.KeyProof{Key: sha256.Sum256(spki), Tenant: "default", Application: "billing"})
 	}
 	for _, text := range []string{all, "\n" + strings.ReplaceAll(all, "\n", "\r\n")} {
 		if got, problem := parseKeyProofs(text); problem != "" || !slices.Equal(got, want) {

@@ -6,8 +6,8 @@ import (
 
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/tenants"
 )
 
 // wireApproval converts an approval request to its wire type. An expired request is still stored as pending, so
@@ -22,7 +22,7 @@ func wireApproval(a *entity.Approval, now time.Time) wire.Approval {
 	if a.State == entity.ApprovalPending && a.ExpiresAt <= now.UnixMilli() {
 		out.State = "expired"
 	}
-	out.Details = append(out.Details, iam.ApprovalDetails(a)...)
+	out.Details = append(out.Details, tenants.ApprovalDetails(a)...)
 	for _, d := range a.Decisions {
 		out.Decisions = append(out.Decisions, wire.ApprovalDecision{
 			User: d.User, At: formatUnixMilli(d.At), Approve: d.Approve, Reason: d.Reason,
@@ -46,13 +46,13 @@ func (x *exchange) respondPendingApproval(a *entity.Approval) error {
 }
 
 func (s *Server) listApprovals(x *exchange) error {
-	return respondList(x, "approvals", s.config.Engine.Approvals, func(a *entity.Approval) wire.Approval {
+	return respondList(x, "approvals", s.config.Engine.Tenants.Approvals, func(a *entity.Approval) wire.Approval {
 		return wireApproval(a, s.config.Now())
 	})
 }
 
 func (s *Server) getApproval(x *exchange) error {
-	a, plan, err := s.config.Engine.Approval(x.r.Context(), &x.call, x.params.ByName("approval"))
+	a, plan, err := s.config.Engine.Confirmation.Approval(x.r.Context(), &x.call, x.params.ByName("approval"))
 	if err != nil {
 		return err
 	}
@@ -66,11 +66,11 @@ func (s *Server) getApproval(x *exchange) error {
 
 func decideApproval(approve bool) handler {
 	return withBody(func(s *Server, x *exchange, in *wire.DecisionRequest) error {
-		return x.respondApproval(s.config.Engine.DecideApproval(x.r.Context(), &x.call, x.params.ByName("approval"),
+		return x.respondApproval(s.config.Engine.Tenants.DecideApproval(x.r.Context(), &x.call, x.params.ByName("approval"),
 			approve, in.Reason))
 	})
 }
 
 func (s *Server) cancelApproval(x *exchange) error {
-	return x.respondApproval(s.config.Engine.CancelApproval(x.r.Context(), &x.call, x.params.ByName("approval")))
+	return x.respondApproval(s.config.Engine.Tenants.CancelApproval(x.r.Context(), &x.call, x.params.ByName("approval")))
 }

@@ -2,13 +2,14 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/keyops"
+	"cryptoserve/engine/keyuse"
 )
 
 // Handlers for key encapsulation, key agreement and encryption with named keys.
 
 func (s *Server) encapsulate(x *exchange, in *wire.EncapsulateRequest) error {
-	res, err := s.config.Engine.Encapsulate(x.r.Context(), &x.call, in.Key)
+	res, err := s.config.Engine.KeyOps.Encapsulate(x.r.Context(), &x.call, in.Key)
 	if err != nil {
 		return err
 	}
@@ -23,21 +24,21 @@ func (s *Server) encapsulate(x *exchange, in *wire.EncapsulateRequest) error {
 }
 
 func (s *Server) decapsulate(x *exchange, in *wire.DecapsulateRequest) error {
-	res, err := s.config.Engine.Decapsulate(x.r.Context(), &x.call, engine.KeyUse{Key: in.Key, KeyID: in.KeyID},
+	res, err := s.config.Engine.KeyOps.Decapsulate(x.r.Context(), &x.call, keyuse.KeyVersion{Key: in.Key, KeyID: in.KeyID},
 		in.Ciphertext)
 	return x.respondSecret("shared_secret", &res, err)
 }
 
 func (s *Server) agree(x *exchange, in *wire.AgreeRequest) error {
-	res, err := s.config.Engine.Agree(x.r.Context(), &x.call, &engine.AgreeRequest{
-		KeyUse: engine.KeyUse{Key: in.Key, KeyID: in.KeyID}, Peer: in.PeerPublicKey, PeerPEM: in.PeerPublicKeyPEM,
+	res, err := s.config.Engine.KeyOps.Agree(x.r.Context(), &x.call, &keyops.AgreeRequest{
+		KeyVersion: keyuse.KeyVersion{Key: in.Key, KeyID: in.KeyID}, Peer: in.PeerPublicKey, PeerPEM: in.PeerPublicKeyPEM,
 		Salt: in.Salt, Info: in.Info, Bytes: in.Bytes,
 	})
 	return x.respondSecret("derived_key", &res, err)
 }
 
 func (s *Server) keyEncrypt(x *exchange, in *wire.KeyEncryptRequest) error {
-	res, err := s.config.Engine.KeyEncrypt(x.r.Context(), &x.call, &engine.KeyEncryptRequest{
+	res, err := s.config.Engine.KeyOps.KeyEncrypt(x.r.Context(), &x.call, &keyops.KeyEncryptRequest{
 		Key: in.Key, Plaintext: in.Plaintext, Info: in.Info, AssociatedData: in.AssociatedData,
 	})
 	if err != nil {
@@ -49,7 +50,7 @@ func (s *Server) keyEncrypt(x *exchange, in *wire.KeyEncryptRequest) error {
 }
 
 func (s *Server) keyDecrypt(x *exchange, in *wire.KeyDecryptRequest) error {
-	res, err := s.config.Engine.KeyDecrypt(x.r.Context(), &x.call, &engine.KeyDecryptRequest{
+	res, err := s.config.Engine.KeyOps.KeyDecrypt(x.r.Context(), &x.call, &keyops.KeyDecryptRequest{
 		Key: in.Key, KeyID: in.KeyID, Ciphertext: in.Ciphertext, Info: in.Info, AssociatedData: in.AssociatedData,
 	})
 	return x.respondSecret("plaintext", &res, err)
@@ -57,7 +58,7 @@ func (s *Server) keyDecrypt(x *exchange, in *wire.KeyDecryptRequest) error {
 
 // respondSecret writes a wire.DecapsulateResponse, wire.AgreeResponse or wire.KeyDecryptResponse. name is the JSON
 // field that holds the secret.
-func (x *exchange) respondSecret(name string, res *engine.SecretResult, err error) error {
+func (x *exchange) respondSecret(name string, res *keyuse.SecretResult, err error) error {
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func (s *Server) searchAudit(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	found, err := s.config.Engine.SearchAudit(x.r.Context(), &x.call, query)
+	found, err := s.config.Engine.Audit.SearchAudit(x.r.Context(), &x.call, query)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (s *Server) getAuditUsage(x *exchange) error {
 	if subjects != "" {
 		query.Subjects = strings.Split(subjects, ",")
 	}
-	found, err := s.config.Engine.AuditUsage(x.r.Context(), &x.call, query)
+	found, err := s.config.Engine.Audit.AuditUsage(x.r.Context(), &x.call, query)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (s *Server) listAuditLogs(x *exchange) error {
 	if err := parseQuery(x.r.URL.RawQuery, &queryParams{times: map[string]*time.Time{"from": &from, "to": &to}}); err != nil {
 		return err
 	}
-	parts, err := s.config.Engine.AuditExtents(x.r.Context(), &x.call, from, to)
+	parts, err := s.config.Engine.Audit.AuditExtents(x.r.Context(), &x.call, from, to)
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (s *Server) getAuditLines(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	lines, err := s.config.Engine.AuditLines(x.r.Context(), &x.call, query)
+	lines, err := s.config.Engine.Audit.AuditLines(x.r.Context(), &x.call, query)
 	if err == nil {
 		err = x.reserveBody(int64(len(lines)))
 	}

@@ -124,7 +124,7 @@ func TestAuditLines(t *testing.T) {
 func TestIncompleteAuditSearch(t *testing.T) {
 	t.Parallel()
 	f := newUnstartedFixture(t, func(c *engine.Config) {
-		c.Trails = func(_ context.Context, _ *audit.Query, _ string, from map[string]uint64) []auditquery.NodeResult {
+		c.Audit.Search = func(_ context.Context, _ *audit.Query, _ string, from map[string]uint64) []auditquery.NodeResult {
 			result := auditquery.NodeResult{Node: "node_2", SearchResult: audit.SearchResult{Next: 5, Reached: c.Now()}}
 			if len(from) > 0 {
 				result.Problem = auditquery.ProblemBusy

@@ -13,7 +13,7 @@ func (s *Server) getAuditAttestation(x *exchange) error {
 	if err := parseQuery(x.r.URL.RawQuery, &queryParams{times: map[string]*time.Time{"from": &from, "to": &to}}); err != nil {
 		return err
 	}
-	text, record, err := s.config.Engine.AttestAudit(x.r.Context(), &x.call, from, to)
+	text, record, err := s.config.Engine.Audit.AttestAudit(x.r.Context(), &x.call, from, to)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func auditHoldRoutes(l Limits) []route {
 }
 
 func (s *Server) listAuditHolds(x *exchange) error {
-	return respondList(x, "holds", s.config.Engine.AuditHolds, wireAuditHold)
+	return respondList(x, "holds", s.config.Engine.Audit.AuditHolds, wireAuditHold)
 }
 
 func (s *Server) setAuditHold(x *exchange, in *wire.SetAuditHoldRequest) error {
@@ -34,7 +34,7 @@ func (s *Server) setAuditHold(x *exchange, in *wire.SetAuditHoldRequest) error {
 			return err
 		}
 	}
-	h, err := s.config.Engine.SetAuditHold(x.r.Context(), &x.call, &spec)
+	h, err := s.config.Engine.Audit.SetAuditHold(x.r.Context(), &x.call, &spec)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (s *Server) setAuditHold(x *exchange, in *wire.SetAuditHoldRequest) error {
 }
 
 func (s *Server) releaseAuditHold(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.ReleaseAuditHold(x.r.Context(), &x.call, x.params.ByName("hold")))
+	return x.respondEmpty(s.config.Engine.Audit.ReleaseAuditHold(x.r.Context(), &x.call, x.params.ByName("hold")))
 }
 
 func wireAuditHold(h *entity.AuditHold) wire.AuditHold {

@@ -16,7 +16,7 @@ var textPlain = []string{"text/plain; charset=utf-8"}
 // The URL path ends with the record's receipt, the value of an Audit-Receipt header.
 func (s *Server) getInclusionProof(x *exchange) error {
 	receipt := x.params.ByName("node") + "/" + x.params.ByName("sequence") + "/" + x.params.ByName("hash")
-	proof, err := s.config.Engine.ProveRecord(x.r.Context(), &x.call, receipt)
+	proof, err := s.config.Engine.Audit.ProveRecord(x.r.Context(), &x.call, receipt)
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (s *Server) getInclusionProof(x *exchange) error {
 
 // getAuditPolicy returns the trust policy (c2sp.org/tlog-policy), which lists the keys that sign the audit logs.
 func (s *Server) getAuditPolicy(x *exchange) error {
-	policy, err := s.config.Engine.AuditPolicy(x.r.Context(), &x.call)
+	policy, err := s.config.Engine.Audit.AuditPolicy(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (s *Server) getAuditFile(x *exchange) error {
 	if err := parseQuery(x.r.URL.RawQuery, &queryParams{texts: map[string]*string{"node": &node, "path": &path}}); err != nil {
 		return err
 	}
-	file, err := s.config.Engine.AuditFile(x.r.Context(), &x.call, node, path)
+	file, err := s.config.Engine.Audit.AuditFile(x.r.Context(), &x.call, node, path)
 	if err != nil {
 		return err
 	}

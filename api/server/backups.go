@@ -7,8 +7,8 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/backup"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -55,7 +55,7 @@ func withBackupTimeout(r route) route {
 }
 
 func (s *Server) listBackups(x *exchange) error {
-	list, err := s.config.Engine.ListBackups(x.r.Context(), &x.call)
+	list, err := s.config.Engine.Backups.ListBackups(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (s *Server) listBackups(x *exchange) error {
 	return x.respond(resp)
 }
 
-func wireBackup(b *fleet.BackupInfo) wire.Backup {
+func wireBackup(b *backups.BackupInfo) wire.Backup {
 	out := wire.Backup{
 		ID: b.ID, Target: b.Target, Node: b.Node, Bytes: b.Bytes, StoredAt: formatUnixMilli(b.Stored.UnixMilli()),
 		Problem: b.Problem,
@@ -97,7 +97,7 @@ func wireBackup(b *fleet.BackupInfo) wire.Backup {
 	return out
 }
 
-func wireManifest(m *backup.Manifest) wire.BackupManifest {
+func wireManifest(m *backupfile.Manifest) wire.BackupManifest {
 	return wire.BackupManifest{
 		ClusterID: m.Cluster, NodeID: m.Node, CreatedAt: formatUnixMilli(m.CreatedAt.UnixMilli()), Index: m.Index,
 		Term: m.Term, Records: m.Records, StateDigest: m.StateDigest.String(), MasterKCV: m.MasterKCV.String(),
@@ -127,16 +127,16 @@ func wireBackupRun(r *entity.BackupRun) wire.BackupRun {
 }
 
 func (s *Server) createBackup(x *exchange, in *wire.CreateBackupRequest) error {
-	run, err := s.config.Engine.CreateBackup(x.r.Context(), &x.call, in.Target)
+	run, err := s.config.Engine.Backups.CreateBackup(x.r.Context(), &x.call, in.Target)
 	if err != nil {
 		return err
 	}
 	x.setCreated(backupsPath + "/" + run.Backup)
 	resp := wireBackupRun(run)
-	if excluded := wireExcludedKeys(s.config.Engine.ExcludedKeys(x.call.Subject)); len(excluded) > 0 {
+	if excluded := wireExcludedKeys(s.config.Engine.Backups.ExcludedKeys(x.call.Subject)); len(excluded) > 0 {
 		resp.ExcludedKeys = &excluded
 	}
-	if words, safe := s.config.Engine.HSMRedundancy(x.r.Context()); !safe {
+	if words, safe := s.config.Engine.Nodes.HSMRedundancy(x.r.Context()); !safe {
 		resp.Warning = words
 	}
 	return x.respond(resp)
@@ -158,7 +158,7 @@ func (s *Server) downloadBackup(x *exchange) error {
 	t := &transfer{x: x, control: http.NewResponseController(x.w), idle: s.config.Limits.StreamIdle}
 	t.body.SetEOF()
 	x.transfer = t
-	return s.config.Engine.ReadBackup(x.r.Context(), &x.call, x.params.ByName("backup"), "", func(int64) (io.Writer, error) {
+	return s.config.Engine.Backups.ReadBackup(x.r.Context(), &x.call, x.params.ByName("backup"), "", func(int64) (io.Writer, error) {
 		h := x.w.Header()
 		h["Trailer"] = streamTrailer
 		x.contentType = applicationOctetStream
@@ -171,7 +171,7 @@ func (s *Server) downloadBackup(x *exchange) error {
 }
 
 func (s *Server) rehearseBackup(x *exchange, in *wire.RehearseBackupRequest) error {
-	found, err := s.config.Engine.RehearseBackup(x.r.Context(), &x.call, x.params.ByName("backup"), in.Target)
+	found, err := s.config.Engine.Backups.RehearseBackup(x.r.Context(), &x.call, x.params.ByName("backup"), in.Target)
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (s *Server) rehearseBackup(x *exchange, in *wire.RehearseBackupRequest) err
 	return x.respond(resp)
 }
 
-func wireReport(m *backup.Manifest, r *fleet.StateReport) wire.BackupReport {
+func wireReport(m *backupfile.Manifest, r *backups.StateReport) wire.BackupReport {
 	out := wire.BackupReport{
 		Backup: m.ID, Manifest: wireManifest(m), Records: r.Records, Tables: make([]wire.BackupTable, 0, len(r.Tables)),
 		ProblemsFound: len(r.MissingMasterKeys) + r.ProblemCount,
@@ -197,7 +197,7 @@ func wireReport(m *backup.Manifest, r *fleet.StateReport) wire.BackupReport {
 	return out
 }
 
-func wireExcludedKeys(list []fleet.ExcludedKey) (out []wire.ExcludedKey) {
+func wireExcludedKeys(list []backups.ExcludedKey) (out []wire.ExcludedKey) {
 	for _, k := range list {
 		out = append(out, wire.ExcludedKey{
 			Tenant: k.Tenant, Key: k.Key, KeyID: k.KeyID, Version: int(k.Version), Label: k.Label, Store: k.Store,
@@ -208,7 +208,7 @@ func wireExcludedKeys(list []fleet.ExcludedKey) (out []wire.ExcludedKey) {
 }
 
 func (s *Server) restoreBackup(x *exchange, in *wire.RestoreBackupRequest) error {
-	done, err := s.config.Engine.RestoreBackup(x.r.Context(), &x.call, x.params.ByName("backup"), fleet.RestoreSpec{
+	done, err := s.config.Engine.Backups.RestoreBackup(x.r.Context(), &x.call, x.params.ByName("backup"), backups.RestoreSpec{
 		Target: in.Target, Force: in.Force, NewCluster: in.NewCluster, Reason: in.Reason,
 	})
 	if err != nil {
@@ -228,7 +228,7 @@ func wireSchedule(s *entity.BackupSchedule) wire.BackupSchedule {
 
 // getBackupSchedule returns the backup schedule, or an empty one if none is set.
 func (s *Server) getBackupSchedule(x *exchange) error {
-	schedule, err := s.config.Engine.BackupSchedule(x.r.Context(), &x.call)
+	schedule, err := s.config.Engine.Backups.BackupSchedule(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (s *Server) getBackupSchedule(x *exchange) error {
 }
 
 func (s *Server) setBackupSchedule(x *exchange, in *wire.BackupSchedule) error {
-	return respondAs(x, wireSchedule)(s.config.Engine.SetBackupSchedule(x.r.Context(), &x.call, entity.BackupSchedule{
+	return respondAs(x, wireSchedule)(s.config.Engine.Backups.SetBackupSchedule(x.r.Context(), &x.call, entity.BackupSchedule{
 		EveryMinutes: in.EveryMinutes, Target: in.Target, Keep: in.Keep, Days: in.Days, Weeks: in.Weeks,
 		Months: in.Months, RehearseMinutes: in.RehearseMinutes, Revision: in.Revision,
 	}))

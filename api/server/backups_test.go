@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -82,7 +82,7 @@ func TestDownloadBackup(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.mustRun(createBackup)
-	stored, err := os.ReadFile(filepath.Join(f.BackupDir, backup.FileName(f.vars[".backup"])))
+	stored, err := os.ReadFile(filepath.Join(f.BackupDir, backupfile.FileName(f.vars[".backup"])))
 	f.Check(err)
 	a := f.run("GET " + backupPath)
 	if a.StatusCode != http.StatusOK || !bytes.Equal(a.body, stored) ||

@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -18,24 +18,24 @@ import (
 const frameOverhead = 320
 
 func (s *Server) encryptBatch(x *exchange) error {
-	return x.runBatch(codec.BatchEncryptFields, frameOverhead, s.config.Engine.EncryptBatch,
+	return x.runBatch(codec.BatchEncryptFields, frameOverhead, s.config.Engine.Encryption.EncryptBatch,
 		(*exchange).respondCiphertexts)
 }
 
 func (s *Server) decryptBatch(x *exchange) error {
-	return x.runBatch(codec.BatchDecryptFields, 0, s.config.Engine.DecryptBatch, (*exchange).respondPlaintexts)
+	return x.runBatch(codec.BatchDecryptFields, 0, s.config.Engine.Encryption.DecryptBatch, (*exchange).respondPlaintexts)
 }
 
 func (s *Server) rewrapBatch(x *exchange) error {
-	return x.runBatch(codec.BatchDecryptFields, 0, s.config.Engine.RewrapBatch, (*exchange).respondCiphertexts)
+	return x.runBatch(codec.BatchDecryptFields, 0, s.config.Engine.Encryption.RewrapBatch, (*exchange).respondCiphertexts)
 }
 
 // runBatch decodes a batch request, passes it to the "operate" callback and writes the response with the "resp"
 // callback. overhead estimates how many bytes longer each result is than its input item.
 func (x *exchange) runBatch(
 	fields []codec.Field, overhead int,
-	operate func(context.Context, *usecase.Call, *engine.BatchRequest) (engine.BatchResult, error),
-	resp func(*exchange, *engine.BatchResult),
+	operate func(context.Context, *usecase.Call, *encryption.BatchRequest) (encryption.BatchResult, error),
+	resp func(*exchange, *encryption.BatchResult),
 ) error {
 	if err := x.decodeFields(fields); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (x *exchange) runBatch(
 	}
 	x.result = codec.Grow(x.result, size)
 	v := &x.decoder.Values
-	x.batch = engine.BatchRequest{
+	x.batch = encryption.BatchRequest{
 		Context: v[codec.BatchContext].Text, Usage: v[codec.BatchUsage].Text, Algorithm: v[codec.BatchAlgorithm].Text,
 		Items: x.decoder.Batch, Dst: x.result,
 	}
@@ -62,9 +62,9 @@ func (x *exchange) runBatch(
 
 // respondCiphertexts writes a wire.BatchEncryptResponse. It builds the JSON by hand for speed; tests check that the
 // output matches the wire type's encoding.
-func (x *exchange) respondCiphertexts(res *engine.BatchResult) {
+func (x *exchange) respondCiphertexts(res *encryption.BatchResult) {
 	out := x.beginBatch(res)
-	var same *engine.BatchItemResult // tail holds this item's JSON suffix, which later items usually share
+	var same *encryption.BatchItemResult // tail holds this item's JSON suffix, which later items usually share
 	var tail []byte
 	var failure itemErrorCache
 	for i := range res.Items {
@@ -88,7 +88,7 @@ func (x *exchange) respondCiphertexts(res *engine.BatchResult) {
 
 // appendItemSuffix appends the JSON fields that follow the ciphertext in a batch response item: algorithm, key ID and
 // format.
-func appendItemSuffix(tail []byte, item *engine.BatchItemResult) []byte {
+func appendItemSuffix(tail []byte, item *encryption.BatchItemResult) []byte {
 	tail = append(tail, `","algorithm":`...)
 	tail = codec.AppendQuoted(tail, item.Algorithm)
 	tail = append(tail, `,"key_id":`...)
@@ -99,7 +99,7 @@ func appendItemSuffix(tail []byte, item *engine.BatchItemResult) []byte {
 }
 
 // respondPlaintexts writes a wire.BatchDecryptResponse.
-func (x *exchange) respondPlaintexts(res *engine.BatchResult) {
+func (x *exchange) respondPlaintexts(res *encryption.BatchResult) {
 	out := x.beginBatch(res)
 	var failure itemErrorCache
 	for i := range res.Items {
@@ -130,7 +130,7 @@ const maxEscapeBytes = 6
 
 // beginBatch writes the opening JSON of a batch response into a buffer that is usually large enough for the whole
 // response.
-func (x *exchange) beginBatch(res *engine.BatchResult) []byte {
+func (x *exchange) beginBatch(res *encryption.BatchResult) []byte {
 	size := responseOverhead
 	for i := range res.Items {
 		size += itemOverhead + codec.Base64.EncodedLen(len(res.Items[i].Data)) + len(x.decoder.References[i].Text)
@@ -140,7 +140,7 @@ func (x *exchange) beginBatch(res *engine.BatchResult) []byte {
 
 // beginItem starts a response item. It grows the buffer with codec.Extend first, because a reallocation by append would
 // leave plaintext in the old buffer.
-func (x *exchange) beginItem(out []byte, item *engine.BatchItemResult, i int) []byte {
+func (x *exchange) beginItem(out []byte, item *encryption.BatchItemResult, i int) []byte {
 	out = codec.Extend(out,
 		itemOverhead+codec.Base64.EncodedLen(len(item.Data))+maxEscapeBytes*len(x.decoder.References[i].Text))
 	if i > 0 {
@@ -175,7 +175,7 @@ func (f *itemErrorCache) append(out []byte, err error) []byte {
 	return append(codec.Extend(out, itemOverhead+len(f.text)), f.text...)
 }
 
-func appendCounts(out []byte, res *engine.BatchResult) []byte {
+func appendCounts(out []byte, res *encryption.BatchResult) []byte {
 	failed := res.Failed()
 	out = append(out, `],"succeeded":`...)
 	out = strconv.AppendInt(out, int64(len(res.Items)-failed), 10)

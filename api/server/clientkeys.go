@@ -5,12 +5,12 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
 )
 
 // parseClientKey parses the client key of a request. It returns nil if the request has none.
-func parseClientKey(in *wire.NewClientKey) (*iam.ClientKeySpec, error) {
+func parseClientKey(in *wire.NewClientKey) (*applications.ClientKeySpec, error) {
 	if in == nil {
 		return nil, nil
 	}
@@ -22,7 +22,7 @@ func parseClientKey(in *wire.NewClientKey) (*iam.ClientKeySpec, error) {
 		return nil, codec.InvalidField("client_key.public_key",
 			"must be an Ed25519 public key, as PEM (PUBLIC KEY) or as 32 bytes in base64")
 	}
-	return &iam.ClientKeySpec{PublicKey: public, Name: in.Name}, nil
+	return &applications.ClientKeySpec{PublicKey: public, Name: in.Name}, nil
 }
 
 func wireClientKeys(a *entity.Application) (list []wire.ClientKey) {
@@ -40,7 +40,7 @@ func (s *Server) addClientKey(x *exchange, in *wire.AddClientKeyRequest) error {
 	if err != nil {
 		return err
 	}
-	app, err := s.config.Engine.AddClientKey(x.r.Context(), &x.call, x.params.ByName("application"), *key)
+	app, err := s.config.Engine.Applications.AddClientKey(x.r.Context(), &x.call, x.params.ByName("application"), *key)
 	if err != nil {
 		return err
 	}
@@ -48,12 +48,12 @@ func (s *Server) addClientKey(x *exchange, in *wire.AddClientKeyRequest) error {
 }
 
 func (s *Server) removeClientKey(x *exchange, in *wire.RemoveClientKeyRequest) error {
-	return x.respondEmpty(s.config.Engine.RemoveClientKey(x.r.Context(), &x.call, x.params.ByName("application"),
+	return x.respondEmpty(s.config.Engine.Applications.RemoveClientKey(x.r.Context(), &x.call, x.params.ByName("application"),
 		in.ClientKeyID))
 }
 
 func (s *Server) getCurrentApplication(x *exchange) error {
-	own, err := s.config.Engine.ReadOwnApplication(x.r.Context(), &x.call)
+	own, err := s.config.Engine.Applications.ReadOwnApplication(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/masterkeys"
+	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
@@ -85,7 +86,7 @@ func clusterRoutes(l Limits) []route {
 }
 
 func (s *Server) getCluster(x *exchange) error {
-	status, err := s.config.Engine.ClusterStatus(x.r.Context(), &x.call)
+	status, err := s.config.Engine.Membership.ClusterStatus(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -174,7 +175,7 @@ func wireMember(m *entity.Member) wire.ClusterMember {
 }
 
 func (s *Server) inviteMember(x *exchange, in *wire.InviteMemberRequest) error {
-	invitation, code, err := s.config.Engine.InviteMember(x.r.Context(), &x.call,
+	invitation, code, err := s.config.Engine.Membership.InviteMember(x.r.Context(), &x.call,
 		time.Duration(in.ExpiresMinutes)*time.Minute)
 	if err != nil {
 		return err
@@ -186,7 +187,7 @@ func (s *Server) inviteMember(x *exchange, in *wire.InviteMemberRequest) error {
 	x.setCreated(joinInvitationsPath + "/" + invitation.ID)
 	return x.respond(wire.InvitedMember{
 		JoinInvitation: wireJoinInvitation(invitation), Code: text,
-		BackupDir: s.config.Engine.BackupDirectory(wire.ShareTarget),
+		BackupDir: s.config.Engine.Backups.BackupDirectory(wire.ShareTarget),
 	})
 }
 
@@ -198,15 +199,15 @@ func wireJoinInvitation(i *entity.JoinInvitation) wire.JoinInvitation {
 }
 
 func (s *Server) listJoinInvitations(x *exchange) error {
-	return respondList(x, "invitations", s.config.Engine.JoinInvitations, wireJoinInvitation)
+	return respondList(x, "invitations", s.config.Engine.Membership.JoinInvitations, wireJoinInvitation)
 }
 
 func (s *Server) deleteJoinInvitation(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DropJoinInvitation(x.r.Context(), &x.call, x.params.ByName("invitation")))
+	return x.respondEmpty(s.config.Engine.Membership.DropJoinInvitation(x.r.Context(), &x.call, x.params.ByName("invitation")))
 }
 
 func (s *Server) listJoins(x *exchange) error {
-	return respondList(x, "joins", s.config.Engine.Joins, wireJoin)
+	return respondList(x, "joins", s.config.Engine.Membership.Joins, wireJoin)
 }
 
 // joinAccessWarning is shown to the operator who approves a join.
@@ -218,7 +219,7 @@ const joinAccessWarning = "the node will receive the cluster keys, so anyone wit
 const joinKeyWarning = "the cluster cannot verify that the joining node's private key is held in an HSM; the " +
 	"fingerprint identifies the key but not its location, so ask the node's operator where the key is stored"
 
-func wireJoin(info fleet.JoinInfo) wire.Join {
+func wireJoin(info membership.JoinInfo) wire.Join {
 	j := info.Record
 	out := wire.Join{
 		ID: j.ID, State: j.State.String(), Fingerprint: info.Fingerprint, Node: j.Node, Name: j.Name,
@@ -237,34 +238,34 @@ func wireJoin(info fleet.JoinInfo) wire.Join {
 }
 
 func (s *Server) approveJoin(x *exchange, in *wire.ApproveJoinRequest) error {
-	return respondAs(x, wireJoin)(s.config.Engine.ApproveJoin(x.r.Context(), &x.call, x.params.ByName("join"),
+	return respondAs(x, wireJoin)(s.config.Engine.Membership.ApproveJoin(x.r.Context(), &x.call, x.params.ByName("join"),
 		in.Fingerprint))
 }
 
 func (s *Server) denyJoin(x *exchange) error {
-	return respondAs(x, wireJoin)(s.config.Engine.DenyJoin(x.r.Context(), &x.call, x.params.ByName("join")))
+	return respondAs(x, wireJoin)(s.config.Engine.Membership.DenyJoin(x.r.Context(), &x.call, x.params.ByName("join")))
 }
 
 func (s *Server) removeMember(x *exchange, in *wire.RemoveMemberRequest) error {
-	return respondAs(x, wireMember)(s.config.Engine.RemoveMember(x.r.Context(), &x.call, x.params.ByName("member"), fleet.RemovalSpec{
+	return respondAs(x, wireMember)(s.config.Engine.Membership.RemoveMember(x.r.Context(), &x.call, x.params.ByName("member"), membership.RemovalSpec{
 		Force: in.Force, Reason: in.Reason,
 	}))
 }
 
 func (s *Server) transferLeadership(x *exchange, in *wire.TransferRequest) error {
-	return x.respondEmpty(s.config.Engine.TransferLeadership(x.r.Context(), &x.call, in.To))
+	return x.respondEmpty(s.config.Engine.Membership.TransferLeadership(x.r.Context(), &x.call, in.To))
 }
 
 func (s *Server) switchOver(x *exchange, in *wire.SwitchoverRequest) error {
-	return x.respondEmpty(s.config.Engine.SwitchOver(x.r.Context(), &x.call, in.To, in.IgnoreSettings))
+	return x.respondEmpty(s.config.Engine.Membership.SwitchOver(x.r.Context(), &x.call, in.To, in.IgnoreSettings))
 }
 
 func (s *Server) confirmClock(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.ConfirmClock(x.r.Context(), &x.call))
+	return x.respondEmpty(s.config.Engine.Membership.ConfirmClock(x.r.Context(), &x.call))
 }
 
 func (s *Server) seal(x *exchange, in *wire.SealRequest) error {
-	nodes, err := s.config.Engine.Seal(x.r.Context(), &x.call, in.Node, in.All)
+	nodes, err := s.config.Engine.Membership.Seal(x.r.Context(), &x.call, in.Node, in.All)
 	if err != nil {
 		return err
 	}
@@ -276,7 +277,7 @@ func (s *Server) seal(x *exchange, in *wire.SealRequest) error {
 }
 
 func (s *Server) shutdownCluster(x *exchange) error {
-	nodes, err := s.config.Engine.ShutdownCluster(x.r.Context(), &x.call)
+	nodes, err := s.config.Engine.Membership.ShutdownCluster(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -288,7 +289,7 @@ func (s *Server) shutdownCluster(x *exchange) error {
 }
 
 func (s *Server) upgradeNode(x *exchange, in *wire.UpgradeNodeRequest) error {
-	u, err := s.config.Engine.UpgradeNode(x.r.Context(), &x.call, in.Node, in.Interrupt)
+	u, err := s.config.Engine.Membership.UpgradeNode(x.r.Context(), &x.call, in.Node, in.Interrupt)
 	if err != nil {
 		return err
 	}
@@ -296,7 +297,7 @@ func (s *Server) upgradeNode(x *exchange, in *wire.UpgradeNodeRequest) error {
 }
 
 func (s *Server) restartNode(x *exchange, in *wire.RestartNodeRequest) error {
-	id, err := s.config.Engine.RestartNode(x.r.Context(), &x.call, in.Node, in.Interrupt)
+	id, err := s.config.Engine.Membership.RestartNode(x.r.Context(), &x.call, in.Node, in.Interrupt)
 	if err != nil {
 		return err
 	}
@@ -304,7 +305,7 @@ func (s *Server) restartNode(x *exchange, in *wire.RestartNodeRequest) error {
 }
 
 func (s *Server) getClusterDigest(x *exchange) error {
-	list, verdict, err := s.config.Engine.Digests(x.r.Context(), &x.call)
+	list, verdict, err := s.config.Engine.Membership.Digests(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -320,7 +321,7 @@ func (s *Server) getClusterDigest(x *exchange) error {
 }
 
 func (s *Server) finalizeVersion(x *exchange, in *wire.FinaliseRequest) error {
-	record, err := s.config.Engine.FinalizeVersion(x.r.Context(), &x.call, in.Version)
+	record, err := s.config.Engine.Membership.FinalizeVersion(x.r.Context(), &x.call, in.Version)
 	if err != nil {
 		return err
 	}
@@ -328,20 +329,20 @@ func (s *Server) finalizeVersion(x *exchange, in *wire.FinaliseRequest) error {
 }
 
 func (s *Server) listMasterKeys(x *exchange) error {
-	return respondAs(x, wireMasterKeys)(s.config.Engine.MasterKeys(x.r.Context(), &x.call))
+	return respondAs(x, wireMasterKeys)(s.config.Engine.MasterKeys.MasterKeys(x.r.Context(), &x.call))
 }
 
 func (s *Server) rotateMasterKey(x *exchange, in *wire.RotateMasterKeyRequest) error {
-	spec := fleet.RotationSpec{Tenant: in.Tenant, RotateKeys: in.RotateKeys, Generation: in.Generation}
-	return respondAs(x, wireMasterKeys)(s.config.Engine.RotateMasterKey(x.r.Context(), &x.call, spec))
+	spec := masterkeys.RotationSpec{Tenant: in.Tenant, RotateKeys: in.RotateKeys, Generation: in.Generation}
+	return respondAs(x, wireMasterKeys)(s.config.Engine.MasterKeys.RotateMasterKey(x.r.Context(), &x.call, spec))
 }
 
 func (s *Server) cancelRotation(x *exchange) error {
-	return respondAs(x, wireMasterKeys)(s.config.Engine.CancelRotation(x.r.Context(), &x.call))
+	return respondAs(x, wireMasterKeys)(s.config.Engine.MasterKeys.CancelRotation(x.r.Context(), &x.call))
 }
 
 func (s *Server) waiveStandbys(x *exchange, in *wire.WaiveStandbysRequest) error {
-	return respondAs(x, wireMasterKeys)(s.config.Engine.WaiveStandbys(x.r.Context(), &x.call, in.Generation))
+	return respondAs(x, wireMasterKeys)(s.config.Engine.MasterKeys.WaiveStandbys(x.r.Context(), &x.call, in.Generation))
 }
 
 func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) error {
@@ -350,12 +351,12 @@ func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) e
 		return fault.New(fault.NotFound, "api.master-key",
 			"master key not found; specify a generation number, such as 2")
 	}
-	spec := fleet.RetirementSpec(*in)
-	return respondAs(x, wireMasterKeys)(s.config.Engine.RetireMasterKey(x.r.Context(), &x.call, uint32(generation),
+	spec := masterkeys.RetirementSpec(*in)
+	return respondAs(x, wireMasterKeys)(s.config.Engine.MasterKeys.RetireMasterKey(x.r.Context(), &x.call, uint32(generation),
 		spec))
 }
 
-func wireMasterKeys(k *fleet.MasterKeys) wire.MasterKeys {
+func wireMasterKeys(k *masterkeys.MasterKeys) wire.MasterKeys {
 	out := wire.MasterKeys{Active: k.Active, Generations: make([]wire.MasterKey, 0, len(k.List)), NextStep: k.NextStep}
 	for _, m := range k.List {
 		one := wire.MasterKey{
@@ -381,7 +382,7 @@ func wireMasterKeys(k *fleet.MasterKeys) wire.MasterKeys {
 }
 
 func (s *Server) rotateCA(x *exchange, in *wire.RotateCARequest) error {
-	done, err := s.config.Engine.ReplaceAuthority(x.r.Context(), &x.call, in.Use)
+	done, err := s.config.Engine.Membership.ReplaceAuthority(x.r.Context(), &x.call, in.Use)
 	if err != nil {
 		return err
 	}

@@ -196,9 +196,9 @@ func TestInvitationSuggestsOnlyTheShare(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for name, want := range map[string]string{"local": "", wire.ShareTarget: f.BackupDir} {
-		targets := slices.Clone(f.Engine.BackupTargets())
+		targets := slices.Clone(f.Engine.Backups.BackupTargets())
 		targets[0].Name = name
-		f.Engine.SetBackupTargets(targets)
+		f.Engine.Backups.SetBackupTargets(targets)
 		if got := decodeResponse[wire.InvitedMember](t, f.run(inviteMember), http.StatusCreated); got.BackupDir != want {
 			t.Errorf("target %s: got the directory %q, want %q", name, got.BackupDir, want)
 		}

@@ -9,8 +9,8 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/settings"
 )
 
 const clusterSettingsPath = clusterPath + "/settings"
@@ -30,7 +30,7 @@ func clusterSettingsRoutes(l Limits) []route {
 }
 
 func (s *Server) getClusterSettings(x *exchange) error {
-	status, err := s.config.Engine.ClusterSettings(x.r.Context(), &x.call)
+	status, err := s.config.Engine.Settings.ClusterSettings(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -75,26 +75,26 @@ func (s *Server) getClusterSettings(x *exchange) error {
 }
 
 func (s *Server) changeClusterSettings(x *exchange, in *wire.ChangeClusterSettingsRequest) error {
-	return respondAs(x, wireSettingsChange)(s.config.Engine.ChangeClusterSettings(x.r.Context(), &x.call, in.Set, in.Unset,
+	return respondAs(x, wireSettingsChange)(s.config.Engine.Settings.ChangeClusterSettings(x.r.Context(), &x.call, in.Set, in.Unset,
 		settingsOptions(in.Revision, in.DryRun, in.Confirm)))
 }
 
 func (s *Server) adoptClusterSettings(x *exchange, in *wire.AdoptClusterSettingsRequest) error {
-	return respondAs(x, wireSettingsChange)(s.config.Engine.AdoptClusterSettings(x.r.Context(), &x.call, in.Node,
+	return respondAs(x, wireSettingsChange)(s.config.Engine.Settings.AdoptClusterSettings(x.r.Context(), &x.call, in.Node,
 		settingsOptions(in.Revision, in.DryRun, in.Confirm)))
 }
 
 func (s *Server) approveClusterSettings(x *exchange, in *wire.ApproveClusterSettingsRequest) error {
-	return respondAs(x, wireSettingsChange)(s.config.Engine.ApproveClusterSettings(x.r.Context(), &x.call, in.Request,
+	return respondAs(x, wireSettingsChange)(s.config.Engine.Settings.ApproveClusterSettings(x.r.Context(), &x.call, in.Request,
 		settingsOptions(nil, in.DryRun, in.Confirm)))
 }
 
 func (s *Server) rejectClusterSettings(x *exchange, in *wire.RejectClusterSettingsRequest) error {
-	return x.respondEmpty(s.config.Engine.RejectClusterSettings(x.r.Context(), &x.call, in.Request))
+	return x.respondEmpty(s.config.Engine.Settings.RejectClusterSettings(x.r.Context(), &x.call, in.Request))
 }
 
-func settingsOptions(revision *uint32, dryRun, confirm bool) fleet.SettingsOptions {
-	o := fleet.SettingsOptions{DryRun: dryRun, Confirm: confirm}
+func settingsOptions(revision *uint32, dryRun, confirm bool) settings.SettingsOptions {
+	o := settings.SettingsOptions{DryRun: dryRun, Confirm: confirm}
 	if revision != nil {
 		o.Revision = new(uint64(*revision))
 	}
@@ -103,7 +103,7 @@ func settingsOptions(revision *uint32, dryRun, confirm bool) fleet.SettingsOptio
 
 func wireRevision(n uint64) uint32 { return uint32(min(n, math.MaxUint32)) }
 
-func wireSettingsChange(c *fleet.SettingsChange) wire.ClusterSettingsChange {
+func wireSettingsChange(c *settings.SettingsChange) wire.ClusterSettingsChange {
 	out := wire.ClusterSettingsChange{
 		Outcome: string(c.Outcome), Revision: wireRevision(c.Revision), Changes: wireFieldChanges(c.Changes),
 		Warnings: c.Warnings, NeedsApproval: c.NeedsApproval, Approvers: c.Approvers, Request: c.Request, Skipped: c.Skipped,

@@ -9,10 +9,10 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/settings"
 )
 
 const (
@@ -175,13 +175,13 @@ func TestSettingsRecordIsAuthenticated(t *testing.T) {
 	t.Parallel()
 	var hsm derive.HSM
 	n := enginetest.New(t, func(c *engine.Config) { hsm = c.HSM })
-	n.Check(n.Engine.InitializeSettings(t.Context(), n.Call(), clustersettings.Values{"metrics.token": "hunter2"}))
+	n.Check(n.Engine.Settings.InitializeSettings(t.Context(), n.Call(), clustersettings.Values{"metrics.token": "hunter2"}))
 	record := *n.State.View().ClusterSettings()
-	if values, err := fleet.OpenSettings(t.Context(), hsm, &record); err != nil || values["metrics.token"] != "hunter2" {
+	if values, err := settings.OpenSettings(t.Context(), hsm, &record); err != nil || values["metrics.token"] != "hunter2" {
 		t.Errorf("got %v, %v", values, err)
 	}
 	record.Values = []byte(`{"vault.enabled":true}`)
-	if _, err := fleet.OpenSettings(t.Context(), hsm, &record); err == nil {
+	if _, err := settings.OpenSettings(t.Context(), hsm, &record); err == nil {
 		t.Error("changed values are accepted")
 	}
 }

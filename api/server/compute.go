@@ -11,7 +11,7 @@ import (
 // The handlers in this file operate only on request data and use no stored keys.
 
 func (s *Server) hash(x *exchange, in *wire.HashRequest) error {
-	res, err := s.config.Engine.Hash(x.r.Context(), &x.call, in.Algorithm, in.Data, in.OutputBytes)
+	res, err := s.config.Engine.KeyOps.Hash(x.r.Context(), &x.call, in.Algorithm, in.Data, in.OutputBytes)
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (s *Server) deriveKey(x *exchange, in *wire.KDFRequest) error {
 			P: c.P,
 		}
 	}
-	res, err := s.config.Engine.DeriveKey(x.r.Context(), &x.call, in.Algorithm, &params)
+	res, err := s.config.Engine.KeyOps.DeriveKey(x.r.Context(), &x.call, in.Algorithm, &params)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (s *Server) deriveKey(x *exchange, in *wire.KDFRequest) error {
 }
 
 func (s *Server) random(x *exchange, in *wire.RandomRequest) error {
-	res, err := s.config.Engine.Random(x.r.Context(), &x.call, in.Bytes)
+	res, err := s.config.Engine.Encryption.Random(x.r.Context(), &x.call, in.Bytes)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (s *Server) hashPassword(x *exchange) error {
 		return err
 	}
 	v := &x.decoder.Values
-	res, err := s.config.Engine.HashPassword(x.r.Context(), &x.call, v[passwordAlgorithmField].Text,
+	res, err := s.config.Engine.KeyOps.HashPassword(x.r.Context(), &x.call, v[passwordAlgorithmField].Text,
 		v[passwordField].Bytes)
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (s *Server) verifyPassword(x *exchange) error {
 		return err
 	}
 	v := &x.decoder.Values
-	res, err := s.config.Engine.VerifyPassword(x.r.Context(), &x.call, v[passwordHashField].Text,
+	res, err := s.config.Engine.KeyOps.VerifyPassword(x.r.Context(), &x.call, v[passwordHashField].Text,
 		v[passwordField].Bytes)
 	if err != nil {
 		return err

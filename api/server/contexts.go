@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
 )
@@ -13,10 +13,10 @@ import (
 const contextsPath = "/api/v1/contexts"
 
 func (s *Server) listContexts(x *exchange) error {
-	return respondList(x, "contexts", s.config.Engine.Contexts, loading[*entity.Context](wireContext), "prefix")
+	return respondList(x, "contexts", s.config.Engine.Contexts.Contexts, loading[*entity.Context](wireContext), "prefix")
 }
 
-func wireContext(info engine.ContextInfo) wire.Context {
+func wireContext(info contexts.ContextInfo) wire.Context {
 	c := info.Record
 	out := wire.Context{
 		Name: c.Name, Description: c.Description, Algorithm: string(c.Algorithm), Format: int(c.Format),
@@ -50,19 +50,19 @@ func (s *Server) createContext(x *exchange, in *wire.CreateContextRequest) error
 	if err != nil {
 		return err
 	}
-	record, err := s.config.Engine.CreateContext(x.r.Context(), &x.call, spec)
+	record, err := s.config.Engine.Contexts.CreateContext(x.r.Context(), &x.call, spec)
 	if err != nil {
 		return err
 	}
 	x.setCreated(contextsPath + "/" + record.Name)
-	resp := wireContext(engine.ContextInfo{Record: record})
-	resp.Warnings = engine.ContextAdvice(record)
+	resp := wireContext(contexts.ContextInfo{Record: record})
+	resp.Warnings = contexts.ContextAdvice(record)
 	return x.respond(resp)
 }
 
 // parseContextSpec converts a request to create a context. The engine validates the combination of values.
-func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error) {
-	spec := engine.ContextSpec{
+func parseContextSpec(in *wire.CreateContextRequest) (contexts.ContextSpec, error) {
+	spec := contexts.ContextSpec{
 		Name: in.Name, Description: in.Description, Algorithm: algs.Canonical(in.Algorithm),
 		Layers: parseLayers(in.Layers), RotateAfter: uint64(in.RotateAfter), SelfService: in.SelfService,
 	}
@@ -86,7 +86,7 @@ func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error)
 	return spec, parseAlgorithmPolicy(&spec, in.AlgorithmPolicy)
 }
 
-func parseConsistency(spec *engine.ContextSpec, name string) error {
+func parseConsistency(spec *contexts.ContextSpec, name string) error {
 	var known bool
 	if spec.Consistency, known = entity.ParseConsistency(name); !known {
 		return codec.InvalidField("consistency", "must be 'lease' or 'strict'")
@@ -94,7 +94,7 @@ func parseConsistency(spec *engine.ContextSpec, name string) error {
 	return nil
 }
 
-func parseClientKeySeconds(spec *engine.ContextSpec, seconds int) error {
+func parseClientKeySeconds(spec *contexts.ContextSpec, seconds int) error {
 	if seconds < 0 || seconds > entity.ClientKeySecondsMax {
 		return codec.InvalidField("client_key_seconds", "must be between 0 and 3600")
 	}
@@ -103,7 +103,7 @@ func parseClientKeySeconds(spec *engine.ContextSpec, seconds int) error {
 }
 
 func (s *Server) rotateContext(x *exchange) error {
-	res, err := s.config.Engine.RotateContext(x.r.Context(), &x.call, x.params.ByName("context"))
+	res, err := s.config.Engine.Contexts.RotateContext(x.r.Context(), &x.call, x.params.ByName("context"))
 	if err != nil {
 		return err
 	}
@@ -113,12 +113,12 @@ func (s *Server) rotateContext(x *exchange) error {
 }
 
 func (s *Server) getContext(x *exchange) error {
-	detail, err := s.config.Engine.Context(x.r.Context(), &x.call, x.params.ByName("context"))
+	detail, err := s.config.Engine.Contexts.Context(x.r.Context(), &x.call, x.params.ByName("context"))
 	return x.respondContext(&detail, err)
 }
 
 func (s *Server) updateContext(x *exchange, in *wire.ChangeContextRequest) error {
-	change := engine.ContextChange{Revision: in.Revision}
+	change := contexts.ContextChange{Revision: in.Revision}
 	spec := &change.ContextSpec
 	spec.Description, spec.Algorithm, spec.Layers = in.Description, algs.Canonical(in.Algorithm), parseLayers(in.Layers)
 	spec.RotateAfter, spec.SelfService = uint64(in.RotateAfter), in.SelfService
@@ -134,30 +134,30 @@ func (s *Server) updateContext(x *exchange, in *wire.ChangeContextRequest) error
 	if err := parseAlgorithmPolicy(spec, in.AlgorithmPolicy); err != nil {
 		return err
 	}
-	detail, err := s.config.Engine.ChangeContext(x.r.Context(), &x.call, x.params.ByName("context"), change)
+	detail, err := s.config.Engine.Contexts.ChangeContext(x.r.Context(), &x.call, x.params.ByName("context"), change)
 	return x.respondContext(&detail, err)
 }
 
 func (s *Server) deleteContext(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DeleteContext(x.r.Context(), &x.call, x.params.ByName("context")))
+	return x.respondEmpty(s.config.Engine.Contexts.DeleteContext(x.r.Context(), &x.call, x.params.ByName("context")))
 }
 
 func setContextDisabled(disabled bool) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
-		detail, err := s.config.Engine.SetContextDisabled(x.r.Context(), &x.call, x.params.ByName("context"), disabled)
+		detail, err := s.config.Engine.Contexts.SetContextDisabled(x.r.Context(), &x.call, x.params.ByName("context"), disabled)
 		return x.respondContext(&detail, err)
 	})
 }
 
 func (s *Server) explainContext(x *exchange, in *wire.ExplainRequest) error {
-	res, err := s.config.Engine.ExplainContext(x.r.Context(), &x.call, parseLayers(&in.Layers))
+	res, err := s.config.Engine.Contexts.ExplainContext(x.r.Context(), &x.call, parseLayers(&in.Layers))
 	if err != nil {
 		return err
 	}
 	return x.respond(wire.ExplainResponse{Algorithm: string(res.Algorithm), Derived: wireDerived(&res.Derived)})
 }
 
-func (x *exchange) respondContext(detail *engine.ContextDetail, err error) error {
+func (x *exchange) respondContext(detail *contexts.ContextDetail, err error) error {
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (x *exchange) respondContext(detail *engine.ContextDetail, err error) error
 }
 
 // parseFormatAndRotation validates and sets a context's ciphertext format and rotation period.
-func parseFormatAndRotation(spec *engine.ContextSpec, format int, days *int) error {
+func parseFormatAndRotation(spec *contexts.ContextSpec, format int, days *int) error {
 	switch format {
 	case 0, 3, 4, entity.FormatTransit: // the engine accepts the transit format only if the context has it
 		spec.Format = uint8(format)
@@ -192,7 +192,7 @@ func parseFormatAndRotation(spec *engine.ContextSpec, format int, days *int) err
 	if days == nil {
 		return nil
 	}
-	if *days < 0 || *days > engine.MaxRotationDays {
+	if *days < 0 || *days > contexts.MaxRotationDays {
 		return codec.InvalidField("rotation_days", "is out of range")
 	}
 	n := uint16(*days)
@@ -201,7 +201,7 @@ func parseFormatAndRotation(spec *engine.ContextSpec, format int, days *int) err
 }
 
 // parseAlgorithmPolicy converts a context's algorithm policy. The engine validates the combination of values.
-func parseAlgorithmPolicy(spec *engine.ContextSpec, p *wire.AlgorithmPolicy) error {
+func parseAlgorithmPolicy(spec *contexts.ContextSpec, p *wire.AlgorithmPolicy) error {
 	if p == nil {
 		return nil
 	}

@@ -25,11 +25,12 @@ import (
 	"cryptoserve/api/credentials"
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/auth"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
+	"cryptoserve/engine/users"
 )
 
 // The users of the matrix in credentials_test.go. All are owners and operators.
@@ -62,8 +63,8 @@ type credentialWorld struct {
 // newCredentialWorld starts a server with all protocols, and adds eve, ivy and uma.
 func newCredentialWorld(t *testing.T, recovered, federated bool) *credentialWorld {
 	w := &credentialWorld{fixture: newUnstartedFixture(t), serial: 10}
-	verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: w.Engine, Now: w.Clock.Now, Workloads: &auth.WorkloadConfig{
-		Directory: w.Engine, Log: slog.New(slog.DiscardHandler), Discovery: map[string]auth.FetchKeys{
+	verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: w.Engine.Authn, Now: w.Clock.Now, Workloads: &auth.WorkloadConfig{
+		Directory: w.Engine.Authn, Log: slog.New(slog.DiscardHandler), Discovery: map[string]auth.FetchKeys{
 			discoveredIssuer: func(context.Context) ([]byte, error) {
 				keys, err := strconv.Unquote(quotedJWKS(1))
 				return []byte(keys), err
@@ -226,7 +227,7 @@ func (w *credentialWorld) providerAccount(by, _ string) held {
 func (w *credentialWorld) session(by, _ string) held {
 	token := sessionToken(by)
 	return held{
-		works: w.bearer("/api/v1/session", token), label: iam.SessionID(enginetest.SessionHash(by)),
+		works: w.bearer("/api/v1/session", token), label: users.SessionID(enginetest.SessionHash(by)),
 		revoke: w.later(`POST /api/v1/auth/revoke {"token":"` + token + `"}`),
 	}
 }
@@ -416,17 +417,17 @@ func (w *credentialWorld) kmipCertificate(by, owner string) held {
 	name := fmt.Sprint("array-", w.next())
 	key, request, err := certfile.NewClientKey(certfile.P256, name)
 	w.Check(err)
-	client, err := w.Engine.EnrollKMIPClient(w.tb.Context(), enginetest.UserCall(owner),
-		iam.KMIPEnrollment{Name: name, KMIPCredential: iam.KMIPCredential{CSR: request}})
+	client, err := w.Engine.Applications.EnrollKMIPClient(w.tb.Context(), enginetest.UserCall(owner),
+		applications.KMIPEnrollment{Name: name, KMIPCredential: applications.KMIPCredential{CSR: request}})
 	w.Check(err)
 	id := client.Application.ID
 	if by != owner {
 		key, request, err = certfile.NewClientKey(certfile.P256, name)
 		w.Check(err)
-		_, err = w.Engine.RenewKMIPClient(w.tb.Context(), enginetest.UserCall(by), id, iam.KMIPCredential{CSR: request})
+		_, err = w.Engine.Applications.RenewKMIPClient(w.tb.Context(), enginetest.UserCall(by), id, applications.KMIPCredential{CSR: request})
 		w.Check(err)
 	}
-	client, err = w.Engine.RenewKMIPClient(w.tb.Context(), enginetest.UserCall(bob), id, iam.KMIPCredential{})
+	client, err = w.Engine.Applications.RenewKMIPClient(w.tb.Context(), enginetest.UserCall(bob), id, applications.KMIPCredential{})
 	w.Check(err)
 	pair, err := tls.X509KeyPair(certfile.EncodePEM(client.Certificate), key)
 	w.Check(err)

@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 )
 
 // responseOverhead is the number of extra buffer bytes reserved for the metadata in a response or ciphertext, so that
@@ -21,7 +21,7 @@ func (s *Server) encrypt(x *exchange) error {
 	}
 	v := &x.decoder.Values
 	x.result = codec.Grow(x.result, len(v[codec.DataField].Bytes)+responseOverhead)
-	x.encrypt = engine.EncryptRequest{
+	x.encrypt = encryption.EncryptRequest{
 		Context:        v[codec.ContextField].Text,
 		Plaintext:      v[codec.DataField].Bytes,
 		AssociatedData: v[codec.AssociatedDataField].Bytes,
@@ -30,7 +30,7 @@ func (s *Server) encrypt(x *exchange) error {
 		Dst:            x.result,
 		Input:          x.largeInput(),
 	}
-	res, err := s.config.Engine.Encrypt(x.r.Context(), &x.call, &x.encrypt)
+	res, err := s.config.Engine.Encryption.Encrypt(x.r.Context(), &x.call, &x.encrypt)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (s *Server) encrypt(x *exchange) error {
 }
 
 // largeInput returns the owner of the decoded request if its buffer is worth releasing early, and nil otherwise.
-func (x *exchange) largeInput() engine.Wiper {
+func (x *exchange) largeInput() encryption.Wiper {
 	if len(x.decoder.Values[codec.DataField].Bytes) <= codec.MaxRetainedBytes {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (x *exchange) largeInput() engine.Wiper {
 }
 
 // respondCiphertext writes a wire.EncryptResponse.
-func (x *exchange) respondCiphertext(res *engine.EncryptResult) {
+func (x *exchange) respondCiphertext(res *encryption.EncryptResult) {
 	x.result = res.Ciphertext
 	out := codec.Grow(x.out, codec.Base64.EncodedLen(len(res.Ciphertext))+responseOverhead)
 	out = append(out, `{"ciphertext":"`...)
@@ -70,7 +70,7 @@ func (s *Server) rewrap(x *exchange) error {
 	}
 	v := &x.decoder.Values
 	x.result = codec.Grow(x.result, len(v[codec.DataField].Bytes)+responseOverhead)
-	res, err := s.config.Engine.Rewrap(x.r.Context(), &x.call, &engine.RewrapRequest{
+	res, err := s.config.Engine.Encryption.Rewrap(x.r.Context(), &x.call, &encryption.RewrapRequest{
 		Context: v[codec.ContextField].Text, Ciphertext: v[codec.DataField].Bytes,
 		AssociatedData: v[codec.AssociatedDataField].Bytes, Dst: x.result,
 	})
@@ -90,7 +90,7 @@ func (x *exchange) dataKey(plaintext bool) error {
 	if err := x.decoder.DecodeInto(x.body, &in); err != nil {
 		return err
 	}
-	res, err := x.server.config.Engine.DataKey(x.r.Context(), &x.call, &engine.DataKeyRequest{
+	res, err := x.server.config.Engine.Encryption.DataKey(x.r.Context(), &x.call, &encryption.DataKeyRequest{
 		Context: in.Context, AssociatedData: in.AssociatedData, Bytes: in.Bytes,
 	}, plaintext)
 	if err != nil {
@@ -115,14 +115,14 @@ func (s *Server) decrypt(x *exchange) error {
 	}
 	v := &x.decoder.Values
 	x.result = codec.Grow(x.result, len(v[codec.DataField].Bytes))
-	x.decrypt = engine.DecryptRequest{
+	x.decrypt = encryption.DecryptRequest{
 		Context:        v[codec.ContextField].Text,
 		Ciphertext:     v[codec.DataField].Bytes,
 		AssociatedData: v[codec.AssociatedDataField].Bytes,
 		Dst:            x.result,
 		Input:          x.largeInput(),
 	}
-	res, err := s.config.Engine.Decrypt(x.r.Context(), &x.call, &x.decrypt)
+	res, err := s.config.Engine.Encryption.Decrypt(x.r.Context(), &x.call, &x.decrypt)
 	if err != nil {
 		return err
 	}

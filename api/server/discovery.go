@@ -16,7 +16,9 @@ func (s *Server) serviceURL() string {
 }
 
 // serverURLs returns the base URLs at which clients can find the cluster, now or after a switchover.
-func (s *Server) serverURLs() []string { return s.config.Engine.ServerURLs(s.serviceURL()) }
+func (s *Server) serverURLs() []string {
+	return s.config.Engine.Applications.ServerURLs(s.serviceURL())
+}
 
 // discoverAfterAdmission responds to a discovery request if the caller is authenticated. A standby rejects a request
 // before it authenticates the caller, but after a switchover it may be the only node that the caller knows.

@@ -15,9 +15,9 @@ import (
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/api/server/vault"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -37,9 +37,9 @@ type exchange struct {
 	body    []byte // the request's body
 	decoder codec.Decoder
 	result  []byte // destination buffer for the engine's result
-	encrypt engine.EncryptRequest
-	decrypt engine.DecryptRequest
-	batch   engine.BatchRequest
+	encrypt encryption.EncryptRequest
+	decrypt encryption.DecryptRequest
+	batch   encryption.BatchRequest
 	vault   vault.Request
 
 	transfer   *transfer // set while a stream is running
@@ -186,7 +186,7 @@ func (x *exchange) run() (err error) {
 		x.r = x.r.WithContext(ctx)
 	}
 	if x.route.access != accessPublic {
-		if err := x.server.config.Engine.CatchUp(x.r.Context(), &x.call, x.route.action); err != nil {
+		if err := x.server.config.Engine.Admission.CatchUp(x.r.Context(), &x.call, x.route.action); err != nil {
 			return err
 		}
 		if err := x.checkPlan(); err != nil {
@@ -227,7 +227,7 @@ func (x *exchange) preauthorize(ctx context.Context) error {
 	if length >= 0 && length <= baseBodyBytes || limit == 0 || length > limit || !x.acceptsInput() {
 		return nil
 	}
-	if err := x.server.config.Engine.Preauthorize(ctx, &x.call, x.route.action); err != nil || x.route.adapted == nil {
+	if err := x.server.config.Engine.Admission.Preauthorize(ctx, &x.call, x.route.action); err != nil || x.route.adapted == nil {
 		return err
 	}
 	return x.route.adapter.Preauthorize(ctx, x.route.adapted, &x.vault.Params, &x.call)
@@ -452,7 +452,7 @@ func (x *exchange) recycle() {
 	x.out = codec.Recycle(x.out)
 	x.w, x.r, x.params, x.route, x.transfer = nil, nil, nil, nil, nil
 	x.call = usecase.Call{}
-	x.encrypt, x.decrypt, x.batch = engine.EncryptRequest{}, engine.DecryptRequest{}, engine.BatchRequest{}
+	x.encrypt, x.decrypt, x.batch = encryption.EncryptRequest{}, encryption.DecryptRequest{}, encryption.BatchRequest{}
 	x.problemCode, x.err, x.responded, x.listStarted = "", nil, false, false
 	x.server.exchanges.Put(x)
 }

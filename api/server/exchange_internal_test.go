@@ -19,7 +19,12 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/keyops"
+	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -36,7 +41,7 @@ type testServer struct {
 
 // recordingHSM retains the last plaintext it returned, so that tests can check that it is zeroized.
 type recordingHSM struct {
-	engine.HSM
+	keyring.HSM
 	plaintext []byte
 }
 
@@ -49,10 +54,10 @@ func newTestServer(tb testing.TB) *testServer {
 	tb.Helper()
 	s := &testServer{hsm: new(recordingHSM)}
 	s.node = enginetest.New(tb, func(c *engine.Config) { s.hsm.HSM, c.HSM = c.HSM, s.hsm })
-	app := s.node.CreateApplication(enginetest.TenantID, "shop", engine.ContextSpec{Name: "user-pii"})
-	verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: s.node.Engine, Now: s.node.Clock.Now})
+	app := s.node.CreateApplication(enginetest.TenantID, "shop", contexts.ContextSpec{Name: "user-pii"})
+	verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: s.node.Engine.Authn, Now: s.node.Clock.Now})
 	s.node.Check(err)
-	issuer, err := auth.NewIssuer(s.node.Engine, s.node.Clock.Now)
+	issuer, err := auth.NewIssuer(s.node.Engine.Authn, s.node.Clock.Now)
 	s.node.Check(err)
 	token, _, err := issuer.IssueAccess(tb.Context(), app)
 	s.node.Check(err)
@@ -77,8 +82,8 @@ func (s *testServer) post(operation, body string) *http.Request {
 
 // ciphertext returns an encryption of a plaintext in base64.
 func (s *testServer) ciphertext(plaintext []byte) string {
-	in := &engine.EncryptRequest{Context: "user-pii", Plaintext: plaintext}
-	out, err := s.node.Engine.Encrypt(context.Background(), &usecase.Call{Subject: s.subject}, in)
+	in := &encryption.EncryptRequest{Context: "user-pii", Plaintext: plaintext}
+	out, err := s.node.Engine.Encryption.Encrypt(context.Background(), &usecase.Call{Subject: s.subject}, in)
 	s.node.Check(err)
 	return base64.StdEncoding.EncodeToString(out.Ciphertext)
 }
@@ -87,12 +92,12 @@ func (s *testServer) ciphertext(plaintext []byte) string {
 func (s *testServer) hsmCiphertext(plaintext []byte) string {
 	ctx, owner := context.Background(),
 		entity.User{ID: "user_1", Name: "alice", Roles: []entity.Role{entity.Owner}}
-	spec := engine.KeySpec{Name: "k", Context: "user-pii", Algorithm: "AES-256-GCM", Protection: keys.HSM}
+	spec := namedkeys.KeySpec{Name: "k", Context: "user-pii", Algorithm: "AES-256-GCM", Protection: keys.HSM}
 	s.node.AddUser(owner)
-	_, err := s.node.Engine.CreateKey(ctx, enginetest.UserCall(owner.ID), spec)
+	_, err := s.node.Engine.NamedKeys.CreateKey(ctx, enginetest.UserCall(owner.ID), spec)
 	s.node.Check(err)
-	in := &engine.KeyEncryptRequest{Key: "k", Plaintext: plaintext}
-	out, err := s.node.Engine.KeyEncrypt(ctx, &usecase.Call{Subject: s.subject}, in)
+	in := &keyops.KeyEncryptRequest{Key: "k", Plaintext: plaintext}
+	out, err := s.node.Engine.KeyOps.KeyEncrypt(ctx, &usecase.Call{Subject: s.subject}, in)
 	s.node.Check(err)
 	return base64.StdEncoding.EncodeToString(out.Ciphertext)
 }
@@ -169,8 +174,8 @@ func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 			if name == "key" && s.hsm.plaintext == nil {
 				t.Error("the HSM was not used")
 			}
-			for _, list := range [][]engine.BatchItem{x.decoder.Batch[:cap(x.decoder.Batch)], x.batch.Items} {
-				if slices.ContainsFunc(list, func(i engine.BatchItem) bool { return i.Data != nil }) {
+			for _, list := range [][]encryption.BatchItem{x.decoder.Batch[:cap(x.decoder.Batch)], x.batch.Items} {
+				if slices.ContainsFunc(list, func(i encryption.BatchItem) bool { return i.Data != nil }) {
 					t.Error("an item is still held")
 				}
 			}

@@ -9,8 +9,8 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 )
 
 // TestFailedLoginsNameTheAccount checks that the audit record of a rejected credential identifies the account without
@@ -41,17 +41,17 @@ func TestFailedLoginsNameTheAccount(t *testing.T) {
 	f.run(redeemDevice, anonymously)
 	checkAccount("denied device", "user", alice)
 
-	_, _ = f.Engine.SignIn(t.Context(), &usecase.Call{}, &iam.Identity{
+	_, _ = f.Engine.Users.SignIn(t.Context(), &usecase.Call{}, &users.Identity{
 		Provider: "corp", Tenant: "default", Issuer: "https://id.example.org", Subject: "7", Email: "eve@example.org",
 	}, [32]byte{1})
 	checkAccount("identity without a role", "user", "corp/eve@example.org")
-	_, _ = f.Engine.SignIn(t.Context(), &usecase.Call{}, &iam.Identity{Provider: "corp", Tenant: "default", Subject: "7"}, [32]byte{1})
+	_, _ = f.Engine.Users.SignIn(t.Context(), &usecase.Call{}, &users.Identity{Provider: "corp", Tenant: "default", Subject: "7"}, [32]byte{1})
 	checkAccount("identity that the tenant check denies", "user", "corp/7")
 
 	// The operators of all tenants can read a record without a tenant.
 	denial := fault.ForAccount(fault.New(fault.Unauthenticated, "test", "denied"),
 		fault.Account{Tenant: "default", Kind: "user", Name: "corp/eve@example.org"})
-	_ = f.Engine.Reject(t.Context(), &usecase.Call{}, rbac.FinishSignIn, "corp", denial)
+	_ = f.Engine.Admission.Reject(t.Context(), &usecase.Call{}, rbac.FinishSignIn, "corp", denial)
 	checkAccount("identity that the provider's rules deny", "user", "corp/eve@example.org")
 
 	// withBadSignature replaces a character in the middle of a token's signature.

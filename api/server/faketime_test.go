@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 )
 
 // memoryNet is a listener with in-memory connections. The testing/synctest clock advances while goroutines block on
@@ -29,7 +29,7 @@ func withFakeTime(t *testing.T, test func(t *testing.T, f *fixture), edit ...fun
 	t.Helper()
 	f := newUnstartedFixture(t)
 	for _, name := range []string{"user-pii", "strict"} {
-		_, err := f.Engine.Encrypt(t.Context(), f.appCall(), &engine.EncryptRequest{Context: name})
+		_, err := f.Engine.Encryption.Encrypt(t.Context(), f.appCall(), &encryption.EncryptRequest{Context: name})
 		f.Check(err)
 	}
 	synctest.Test(t, func(t *testing.T) {

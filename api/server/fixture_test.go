@@ -31,9 +31,9 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }
@@ -99,21 +99,21 @@ func (f *fixture) listen(edit ...func(*server.Config)) {
 func newUnstartedFixture(tb testing.TB, options ...func(*engine.Config)) *fixture {
 	tb.Helper()
 	f := &fixture{seed: sharedSeed(tb), tb: tb, log: new(logBuffer)}
-	options = append(options, func(c *engine.Config) { c.Signed, c.KeyPeers = signedLogs{}, keyPeers{f} })
+	options = append(options, func(c *engine.Config) { c.Audit.Signed, c.HSMKeys.Peers = signedLogs{}, keyPeers{f} })
 	f.Node = enginetest.Open(tb, f.snapshot, options...)
 	f.vars = maps.Clone(f.ids)
 	certificate, roots := selfSigned(tb)
 	f.roots = roots
 	verifier, err := auth.NewVerifier(auth.VerifierConfig{
-		Directory: f.Engine, Now: f.Clock.Now,
+		Directory: f.Engine.Authn, Now: f.Clock.Now,
 		Workloads: &auth.WorkloadConfig{
-			Directory: f.Engine, Log: slog.New(slog.DiscardHandler), Discovery: map[string]auth.FetchKeys{
+			Directory: f.Engine.Authn, Log: slog.New(slog.DiscardHandler), Discovery: map[string]auth.FetchKeys{
 				unreachableIssuer: func(context.Context) ([]byte, error) { return nil, io.ErrUnexpectedEOF },
 			},
 		},
 	})
 	f.Check(err)
-	f.issuer, err = auth.NewIssuer(f.Engine, f.Clock.Now)
+	f.issuer, err = auth.NewIssuer(f.Engine.Authn, f.Clock.Now)
 	f.Check(err)
 	passkeys, err := passkey.New(passkeyOrigin, sensitive.New(make([]byte, 32)), f.Clock.Now)
 	f.Check(err)
@@ -125,7 +125,7 @@ func newUnstartedFixture(tb testing.TB, options ...func(*engine.Config)) *fixtur
 		TLS: server.TLSConfig(false, false, func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return certificate, nil
 		}),
-		SignIn: stubProvider{}, Rules: map[string]iam.ProviderRules{"corp": {ManagesRoles: true}}, Passkeys: passkeys,
+		SignIn: stubProvider{}, Rules: map[string]users.ProviderRules{"corp": {ManagesRoles: true}}, Passkeys: passkeys,
 	}
 	return f
 }

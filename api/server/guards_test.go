@@ -20,11 +20,13 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/dev/testenv"
@@ -79,7 +81,7 @@ func once(edit func(*entity.Settings), pattern string) func(cell) {
 
 // newReader returns a caller without a grant for the owner's keys. Its KMIP client may only read.
 func (s *site) newReader() *caller {
-	c := s.newCaller(enginetest.TenantID, iam.ApplicationSpec{Name: "reader"}, iam.KMIPEnrollment{Store: "owner-kmip", ReadOnly: true})
+	c := s.newCaller(enginetest.TenantID, applications.ApplicationSpec{Name: "reader"}, applications.KMIPEnrollment{Store: "owner-kmip", ReadOnly: true})
 	c.session = sessionToken(carol)
 	return c
 }
@@ -102,14 +104,14 @@ var guards = map[string]guard{
 		c.rejects(c.reveal(c.site, stranger), errCredential)
 	}},
 	"revocation": {check: after(func(c cell) {
-		_, err := c.Engine.SetApplicationStatus(c.t.Context(), enginetest.UserCall(alice), c.application(c.owner).ID, entity.Disabled)
+		_, err := c.Engine.Applications.SetApplicationStatus(c.t.Context(), enginetest.UserCall(alice), c.application(c.owner).ID, entity.Disabled)
 		c.Check(err)
 	}, errCredential)},
 	"revoked parent token": {
 		exempt: map[string]string{"KMIP": "KMIP clients have no tokens"},
 		check: func(c cell) {
 			parent, hash := auth.NewOpaqueToken()
-			_, err := c.Engine.IssueOpaqueToken(c.t.Context(), c.Call(), c.owner.app.ID, iam.OpaqueTokenSpec{Hash: hash})
+			_, err := c.Engine.Authn.IssueOpaqueToken(c.t.Context(), c.Call(), c.owner.app.ID, authn.OpaqueTokenSpec{Hash: hash})
 			c.Check(err)
 			var body strings.Builder
 			c.allows(c.fetch(&body, parent, "POST /v1/auth/token/create", "{}"))
@@ -138,7 +140,7 @@ var guards = map[string]guard{
 	"policy": {
 		exempt: map[string]string{"KMIP": "policies apply to contexts, and KMIP objects belong to a store"},
 		check: after(func(c cell) {
-			_, err := c.Engine.CreatePolicy(c.t.Context(), enginetest.UserCall(alice), engine.PolicySpec{Name: "never", Expression: "false"})
+			_, err := c.Engine.Policies.CreatePolicy(c.t.Context(), enginetest.UserCall(alice), policies.PolicySpec{Name: "never", Expression: "false"})
 			c.Check(err)
 		}, "policy never"),
 	},
@@ -160,7 +162,7 @@ var guards = map[string]guard{
 	}},
 	"one long list per caller": {slow: true, check: func(c cell) {
 		c.fill(c.site, 4100)
-		pacer := c.Engine.NewListPacer(callOf(c.application(c.owner)))
+		pacer := c.Engine.Admission.NewListPacer(callOf(c.application(c.owner)))
 		c.Check(pacer.MarkLong(c.t.Context()))
 		c.rejects(c.list(c.site, c.owner), "already has an unpaginated list")
 		pacer.End()

@@ -121,7 +121,7 @@ func (s *Server) auditRejection(ctx context.Context, call *usecase.Call, action 
 		return err
 	}
 	// Write the record even if the client has disconnected.
-	return cmp.Or(s.config.Engine.Reject(context.WithoutCancel(ctx), call, action, resource, err), err)
+	return cmp.Or(s.config.Engine.Admission.Reject(context.WithoutCancel(ctx), call, action, resource, err), err)
 }
 
 // respondError sets the response to err's problem document. It first writes an audit record, unless the engine has

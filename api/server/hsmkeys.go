@@ -2,25 +2,25 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/record/keys"
 )
 
 const hsmKeysPath = clusterPath + "/hsm-keys"
 
 func (s *Server) listHSMKeys(x *exchange) error {
-	return respondAs(x, wireHSMKeys)(s.config.Engine.HSMKeys(x.r.Context(), &x.call))
+	return respondAs(x, wireHSMKeys)(s.config.Engine.HSMKeys.HSMKeys(x.r.Context(), &x.call))
 }
 
 func (s *Server) deleteOrphanedKey(x *exchange, in *wire.DeleteOrphanedKeyRequest) error {
 	label := x.params.ByName("label")
-	if err := s.config.Engine.DeleteOrphanedKey(x.r.Context(), &x.call, label, in.Foreign); err != nil {
+	if err := s.config.Engine.HSMKeys.DeleteOrphanedKey(x.r.Context(), &x.call, label, in.Foreign); err != nil {
 		return err
 	}
 	return x.respond(wire.DeleteOrphanedKeyResponse{Label: label})
 }
 
-func wireHSMKeys(reports []engine.HSMKeyReport) wire.HSMKeys {
+func wireHSMKeys(reports []hsmkeys.HSMKeyReport) wire.HSMKeys {
 	out := wire.HSMKeys{Nodes: make([]wire.NodeHSMKeys, 0, len(reports))}
 	for _, r := range reports {
 		node := wire.NodeHSMKeys{

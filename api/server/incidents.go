@@ -5,7 +5,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/incidents"
 )
 
 const incidentsPath = "/api/v1/incidents"
@@ -21,24 +21,24 @@ func incidentRoutes(l Limits) []route {
 }
 
 func (s *Server) containApplication(x *exchange, in *wire.ApplicationIncident) error {
-	plan, err := s.config.Engine.ContainApplication(x.r.Context(), &x.call, in.Application, in.Disable, in.Plan)
+	plan, err := s.config.Engine.Incidents.ContainApplication(x.r.Context(), &x.call, in.Application, in.Disable, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 
 func (s *Server) containUser(x *exchange, in *wire.PersonIncident) error {
-	plan, err := s.config.Engine.ContainUser(x.r.Context(), &x.call, in.User, iam.UserIncident{
+	plan, err := s.config.Engine.Incidents.ContainUser(x.r.Context(), &x.call, in.User, incidents.UserIncident{
 		Offboard: in.Left, Revoke: in.RevokeApplications, RevokeKeys: in.RevokeKeys, NewOwner: in.HandOverTo,
 	}, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 
 func (s *Server) containNode(x *exchange, in *wire.NodeIncident) error {
-	plan, err := s.config.Engine.ContainNode(x.r.Context(), &x.call, in.Node, in.Force, in.Plan)
+	plan, err := s.config.Engine.Membership.ContainNode(x.r.Context(), &x.call, in.Node, in.Force, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 
 func (s *Server) containRecovered(x *exchange, in *wire.RecoveryIncident) error {
-	plan, err := s.config.Engine.ContainRecovered(x.r.Context(), &x.call, in.Who, in.Plan)
+	plan, err := s.config.Engine.Incidents.ContainRecovered(x.r.Context(), &x.call, in.Who, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 

@@ -1,8 +1,8 @@
 package server_test
 
 import (
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -20,8 +20,8 @@ var incidentOperations = map[string]operation{
 	},
 	"containPerson": {
 		prepare: func(f *fixture) {
-			_, err := f.Engine.CreateApplication(f.tb.Context(), enginetest.UserCall(bob),
-				iam.ApplicationSpec{Name: "blog"})
+			_, err := f.Engine.Applications.CreateApplication(f.tb.Context(), enginetest.UserCall(bob),
+				applications.ApplicationSpec{Name: "blog"})
 			f.Check(err)
 		},
 		request: postIncident + `person {"user":"user_2","left":true,"revoke_applications":true,` +
@@ -34,7 +34,7 @@ var incidentOperations = map[string]operation{
 	"containRecovered": {
 		prepare: func(f *fixture) {
 			roles := []entity.Role{entity.Owner}
-			invitation, err := f.Engine.RecoverAccess(f.tb.Context(), f.Call(), "default", roles, [32]byte{1})
+			invitation, err := f.Engine.Tenants.RecoverAccess(f.tb.Context(), f.Call(), "default", roles, [32]byte{1})
 			f.Check(err)
 			f.vars["invitation"] = invitation.ID
 		},

@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/engine"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
 )
@@ -130,7 +131,7 @@ func TestIndicator(t *testing.T) {
 // contextWith creates a context. It returns the end of a request body that names it, and a credential that may use it.
 func (x indicated) contextWith(algorithm algs.Name) (string, func(*http.Request)) {
 	name := strings.ToLower(strings.ReplaceAll(string(algorithm), "+", "-"))
-	app := x.CreateApplication(enginetest.TenantID, name, engine.ContextSpec{Name: name, Algorithm: algorithm})
+	app := x.CreateApplication(enginetest.TenantID, name, contexts.ContextSpec{Name: name, Algorithm: algorithm})
 	token, _, err := x.issuer.IssueAccess(x.tb.Context(), app)
 	x.Check(err)
 	return `"context":"` + name + `"}`, withToken(token)

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/compliance"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/inventory"
 	"cryptoserve/engine/record/keys"
@@ -12,7 +12,7 @@ import (
 
 func (s *Server) listInventory(x *exchange) error {
 	module := algs.RunningModule()
-	return respondList(x, "keys", s.config.Engine.Inventory, func(k inventory.Key) wire.InventoryKey {
+	return respondList(x, "keys", s.config.Engine.Compliance.Inventory, func(k inventory.Key) wire.InventoryKey {
 		return wireInventoryKey(&k, module)
 	})
 }
@@ -50,7 +50,7 @@ func wireInventoryKey(k *inventory.Key, module algs.Module) wire.InventoryKey {
 }
 
 func (s *Server) checkFIPS(x *exchange) error {
-	var q engine.FIPSQuery
+	var q compliance.FIPSQuery
 	var since time.Time
 	err := parseQuery(x.r.URL.RawQuery, &queryParams{
 		flags: map[string]*bool{"validated_only": &q.ValidatedOnly}, times: map[string]*time.Time{"since": &since},
@@ -59,10 +59,10 @@ func (s *Server) checkFIPS(x *exchange) error {
 		return err
 	}
 	q.Since = max(0, since.UnixMilli())
-	return respondAs(x, wireFIPSCheck)(s.config.Engine.CheckFIPS(x.r.Context(), &x.call, q))
+	return respondAs(x, wireFIPSCheck)(s.config.Engine.Compliance.CheckFIPS(x.r.Context(), &x.call, q))
 }
 
-func wireFIPSCheck(r *engine.FIPSReport) wire.FIPSCheck {
+func wireFIPSCheck(r *compliance.FIPSReport) wire.FIPSCheck {
 	out := wire.FIPSCheck{Result: "ready", Omitted: r.Omitted, Failed: r.Failed, NotChecked: r.NotChecked}
 	for _, issue := range r.Issues {
 		out.Issues = append(out.Issues, wire.FIPSIssue(issue))

@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/keyimport"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -23,7 +23,7 @@ func (s *Server) createImport(x *exchange, in *wire.CreateImportRequest) error {
 			return invalidProtection()
 		}
 	}
-	pair, err := s.config.Engine.CreateImport(x.r.Context(), &x.call, protection)
+	pair, err := s.config.Engine.Imports.CreateImport(x.r.Context(), &x.call, protection)
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (s *Server) createImport(x *exchange, in *wire.CreateImportRequest) error {
 }
 
 func (s *Server) listImports(x *exchange) error {
-	return respondList(x, "imports", s.config.Engine.Imports, func(i *keys.Import) wire.Import {
+	return respondList(x, "imports", s.config.Engine.Imports.Imports, func(i *keys.Import) wire.Import {
 		return wire.Import{
 			ImportID: i.ID, Protection: i.Protection.String(), CreatedBy: i.CreatedBy,
 			CreatedAt: formatUnixMilli(i.CreatedAt), ExpiresAt: formatUnixMilli(i.ExpiresAt),
@@ -45,7 +45,7 @@ func (s *Server) listImports(x *exchange) error {
 }
 
 func (s *Server) deleteImport(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DropImport(x.r.Context(), &x.call, x.params.ByName("import")))
+	return x.respondEmpty(s.config.Engine.Imports.DropImport(x.r.Context(), &x.call, x.params.ByName("import")))
 }
 
 func (s *Server) importKey(x *exchange, in *wire.ImportKeyRequest) error {
@@ -53,26 +53,26 @@ func (s *Server) importKey(x *exchange, in *wire.ImportKeyRequest) error {
 	if err != nil {
 		return err
 	}
-	info, err := s.config.Engine.ImportKey(x.r.Context(), &x.call, spec, engine.ImportRequest{
+	info, err := s.config.Engine.Imports.ImportKey(x.r.Context(), &x.call, spec, keyimport.ImportRequest{
 		Import: x.params.ByName("import"), Wrapped: in.WrappedKey, Public: in.PublicKey,
 	})
 	return x.respondCreatedKey(&info, err)
 }
 
 func (s *Server) importLegacy(x *exchange, in *wire.LegacyImportRequest) error {
-	request := engine.LegacyRequest{Import: in.ImportID, Wrapped: in.WrappedMaster, Master: in.Master}
+	request := keyimport.LegacyRequest{Import: in.ImportID, Wrapped: in.WrappedMaster, Master: in.Master}
 	for _, k := range in.Keys {
-		request.Versions = append(request.Versions, engine.LegacyVersion{
+		request.Versions = append(request.Versions, keyimport.LegacyVersion{
 			KeyID: k.KeyID, Context: k.Context, Tenant: k.Tenant, Number: k.Version,
 		})
 	}
 	for _, p := range in.HybridKeys {
-		request.Pairs = append(request.Pairs, engine.LegacyPair{
+		request.Pairs = append(request.Pairs, keyimport.LegacyPair{
 			KeyID: p.KeyID, Context: p.Context, Algorithm: p.Algorithm, Nonce: p.Nonce,
 			Encrypted: p.EncryptedPrivateKey, WrapInfo: p.WrapInfo,
 		})
 	}
-	res, err := s.config.Engine.ImportLegacy(x.r.Context(), &x.call, &request)
+	res, err := s.config.Engine.Imports.ImportLegacy(x.r.Context(), &x.call, &request)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (s *Server) importLegacy(x *exchange, in *wire.LegacyImportRequest) error {
 }
 
 func (s *Server) listLegacyImports(x *exchange) error {
-	list, err := s.config.Engine.Legacies(x.r.Context(), &x.call)
+	list, err := s.config.Engine.Imports.Legacies(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (s *Server) cancelLegacyDestruction(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.respondEmpty(s.config.Engine.CancelLegacyDestruction(x.r.Context(), &x.call, number))
+	return x.respondEmpty(s.config.Engine.Imports.CancelLegacyDestruction(x.r.Context(), &x.call, number))
 }
 
 func (s *Server) destroyLegacy(x *exchange, in *wire.CompromiseRequest) error {
@@ -125,7 +125,7 @@ func (s *Server) destroyLegacy(x *exchange, in *wire.CompromiseRequest) error {
 	if err != nil {
 		return err
 	}
-	approval, err := s.config.Engine.DestroyLegacy(x.r.Context(), &x.call, number, in.Reason)
+	approval, err := s.config.Engine.Imports.DestroyLegacy(x.r.Context(), &x.call, number, in.Reason)
 	if err == nil && approval != nil {
 		return x.respondPendingApproval(approval)
 	}

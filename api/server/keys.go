@@ -8,21 +8,21 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/keys"
 )
 
 const keysPath = "/api/v1/keys"
 
 func (s *Server) listKeys(x *exchange) error {
-	return respondList(x, "keys", s.config.Engine.Keys, loading[*keys.NamedKey](wireKey), "prefix")
+	return respondList(x, "keys", s.config.Engine.NamedKeys.Keys, loading[*keys.NamedKey](wireKey), "prefix")
 }
 
 func (s *Server) getKey(x *exchange) error {
-	return respondLarge(x, wireKey)(s.config.Engine.Key(x.r.Context(), &x.call, x.params.ByName("key")))
+	return respondLarge(x, wireKey)(s.config.Engine.NamedKeys.Key(x.r.Context(), &x.call, x.params.ByName("key")))
 }
 
 func (s *Server) createKey(x *exchange, in *wire.CreateKeyRequest) error {
@@ -30,24 +30,24 @@ func (s *Server) createKey(x *exchange, in *wire.CreateKeyRequest) error {
 	if err != nil {
 		return err
 	}
-	info, err := s.config.Engine.CreateKey(x.r.Context(), &x.call, spec)
+	info, err := s.config.Engine.NamedKeys.CreateKey(x.r.Context(), &x.call, spec)
 	return x.respondCreatedKey(&info, err)
 }
 
 func (s *Server) rotateKey(x *exchange) error {
-	return respondAs(x, wireKey)(s.config.Engine.RotateKey(x.r.Context(), &x.call, x.params.ByName("key")))
+	return respondAs(x, wireKey)(s.config.Engine.NamedKeys.RotateKey(x.r.Context(), &x.call, x.params.ByName("key")))
 }
 
 func setKeyDisabled(disabled bool) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
-		return respondAs(x, wireKey)(s.config.Engine.SetKeyDisabled(x.r.Context(), &x.call, x.params.ByName("key"),
+		return respondAs(x, wireKey)(s.config.Engine.NamedKeys.SetKeyDisabled(x.r.Context(), &x.call, x.params.ByName("key"),
 			disabled))
 	})
 }
 
 // parseKeySpec converts a request to create a key.
-func parseKeySpec(in *wire.CreateKeyRequest) (engine.KeySpec, error) {
-	spec := engine.KeySpec{
+func parseKeySpec(in *wire.CreateKeyRequest) (namedkeys.KeySpec, error) {
+	spec := namedkeys.KeySpec{
 		Name: in.Name, Context: in.Context, Description: in.Description, Algorithm: in.Algorithm,
 		Purpose: keys.ParsePurpose(in.Purpose), Protection: keys.ParseProtection(in.Protection),
 	}
@@ -62,7 +62,7 @@ func parseKeySpec(in *wire.CreateKeyRequest) (engine.KeySpec, error) {
 
 func invalidProtection() error { return codec.InvalidField("protection", "must be host or hsm") }
 
-func (x *exchange) respondCreatedKey(info *engine.KeyInfo, err error) error {
+func (x *exchange) respondCreatedKey(info *namedkeys.KeyInfo, err error) error {
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (x *exchange) respondCreatedKey(info *engine.KeyInfo, err error) error {
 	return x.respond(wireKey(*info))
 }
 
-func wireKey(info engine.KeyInfo) wire.Key {
+func wireKey(info namedkeys.KeyInfo) wire.Key {
 	o := info.Record
 	out := wire.Key{
 		Name: o.Name, Context: o.Context, Description: o.Description, Purpose: o.Purpose.String(),
@@ -106,7 +106,7 @@ func (s *Server) getPublicKey(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	info, err := s.config.Engine.Key(x.r.Context(), &x.call, x.params.ByName("key"))
+	info, err := s.config.Engine.NamedKeys.Key(x.r.Context(), &x.call, x.params.ByName("key"))
 	if err != nil {
 		return err
 	}

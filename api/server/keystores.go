@@ -6,9 +6,9 @@ import (
 	"net/url"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -44,7 +44,7 @@ func (s *Server) listKeyStores(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	list, err := s.config.Engine.Stores(x.r.Context(), &x.call, tenant)
+	list, err := s.config.Engine.HSMKeys.Stores(x.r.Context(), &x.call, tenant)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (s *Server) discoverKeys(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	list, err := s.config.Engine.DiscoverKeys(x.r.Context(), &x.call, tenant, x.params.ByName("store"))
+	list, err := s.config.Engine.HSMKeys.DiscoverKeys(x.r.Context(), &x.call, tenant, x.params.ByName("store"))
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (s *Server) discoverKeys(x *exchange) error {
 }
 
 func (s *Server) adoptKey(x *exchange, in *wire.AdoptKeyRequest) error {
-	done, err := s.config.Engine.AdoptKey(x.r.Context(), &x.call, engine.AdoptSpec{
+	done, err := s.config.Engine.NamedKeys.AdoptKey(x.r.Context(), &x.call, namedkeys.AdoptSpec{
 		Tenant: in.Tenant, Name: in.Name, Context: in.Context, Description: in.Description, Algorithm: in.Algorithm,
 		Store: in.Store, URI: in.URI, Label: in.Label, Reason: in.Reason, Plan: x.r.Header.Get(wire.PlanHeader),
 	})

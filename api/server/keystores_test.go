@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
+	"cryptoserve/engine/hsmkeys"
 )
 
 const adoptKey = `POST /api/v1/key-adoptions {"name":"ca","context":"user-pii","algorithm":"ECDSA-P256",` +
@@ -29,10 +29,10 @@ func TestAdoptKeyWithLongURI(t *testing.T) {
 // keyPeers simulates members that share this node's key stores but do not list their HSM objects.
 type keyPeers struct{ f *fixture }
 
-func (p keyPeers) CheckKey(ctx context.Context, _ string, k engine.KeyCheck) (engine.KeyCheckResult, error) {
-	return p.f.Engine.CheckLocalKey(ctx, k), nil
+func (p keyPeers) CheckKey(ctx context.Context, _ string, k hsmkeys.KeyCheck) (hsmkeys.KeyCheckResult, error) {
+	return p.f.Engine.HSMKeys.CheckLocalKey(ctx, k), nil
 }
 
-func (keyPeers) HSMKeys(context.Context, string) (engine.NodeHSMKeys, error) {
-	return engine.NodeHSMKeys{}, errors.New("unreachable")
+func (keyPeers) HSMKeys(context.Context, string) (hsmkeys.NodeHSMKeys, error) {
+	return hsmkeys.NodeHSMKeys{}, errors.New("unreachable")
 }

@@ -224,10 +224,10 @@ func (it *kmipItem) verifyCredential() (*rbac.Subject, error) {
 // the end of a leader election.
 func (it *kmipItem) preauthorize(ctx context.Context) error {
 	engine := it.port.server.config.Engine
-	if it.Bytes <= baseBodyBytes || it.Action == rbac.Request || !engine.HasLease() {
+	if it.Bytes <= baseBodyBytes || it.Action == rbac.Request || !engine.Admission.HasLease() {
 		return nil
 	}
-	return engine.Preauthorize(ctx, &it.call, it.Action)
+	return engine.Admission.Preauthorize(ctx, &it.call, it.Action)
 }
 
 func (it *kmipItem) reserveRequest() error { return it.Reserve(it.Memory) }

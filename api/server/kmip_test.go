@@ -18,9 +18,9 @@ import (
 	"github.com/ovh/kmip-go/ttlv"
 
 	"cryptoserve/api/server"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
@@ -54,8 +54,8 @@ func newKMIPFixture(t *testing.T) *kmipFixture {
 
 	key, request, err := certfile.NewClientKey(certfile.P256, "array")
 	f.Check(err)
-	client, err := f.Engine.EnrollKMIPClient(t.Context(), f.Call(), iam.KMIPEnrollment{
-		Name: "array", KMIPCredential: iam.KMIPCredential{CSR: request, Lifetime: 24 * time.Hour},
+	client, err := f.Engine.Applications.EnrollKMIPClient(t.Context(), f.Call(), applications.KMIPEnrollment{
+		Name: "array", KMIPCredential: applications.KMIPCredential{CSR: request, Lifetime: 24 * time.Hour},
 	})
 	f.Check(err)
 	pair, err := tls.X509KeyPair(certfile.EncodePEM(client.Certificate), key)
@@ -107,7 +107,7 @@ func TestKMIPAuthentication(t *testing.T) {
 			f.settings.Certificates = []tls.Certificate{*stranger}
 		}, false, "not enrolled", "application", `"test"`},
 		"disabled": {func(f *kmipFixture) {
-			_, err := f.Engine.SetApplicationStatus(f.tb.Context(), enginetest.UserCall(alice), f.app.ID, entity.Disabled)
+			_, err := f.Engine.Applications.SetApplicationStatus(f.tb.Context(), enginetest.UserCall(alice), f.app.ID, entity.Disabled)
 			f.Check(err)
 		}, true, "application is disabled", "application", "app_array"},
 		"expired": {func(f *kmipFixture) { f.Clock.Advance(25 * time.Hour) }, true, "expired at", "expired", "app_array"},

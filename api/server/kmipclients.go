@@ -12,7 +12,7 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
@@ -29,10 +29,10 @@ func kmipClientRoutes(l Limits) []route {
 }
 
 func (s *Server) listKMIPClients(x *exchange) error {
-	return respondList(x, "clients", s.config.Engine.KMIPClients, loading[*entity.Application](s.wireKMIPClient), "prefix")
+	return respondList(x, "clients", s.config.Engine.Applications.KMIPClients, loading[*entity.Application](s.wireKMIPClient), "prefix")
 }
 
-func (s *Server) wireKMIPClient(c *iam.KMIPClient) wire.KMIPClient {
+func (s *Server) wireKMIPClient(c *applications.KMIPClient) wire.KMIPClient {
 	app := c.Application
 	out := wire.KMIPClient{ID: app.ID, Name: app.Name, Status: app.Status.String(), Stores: []wire.KMIPStoreAccess{}}
 	for _, g := range c.Grants {
@@ -61,12 +61,12 @@ func (s *Server) wireKMIPClient(c *iam.KMIPClient) wire.KMIPClient {
 // maxValidityDays is longer than the lifetime of any CA certificate.
 const maxValidityDays = 36500
 
-func (x *exchange) parseKMIPCredential(in *wire.RenewKMIPClientRequest) (iam.KMIPCredential, error) {
+func (x *exchange) parseKMIPCredential(in *wire.RenewKMIPClientRequest) (applications.KMIPCredential, error) {
 	if in.ValidityDays < 0 || in.ValidityDays > maxValidityDays {
-		return iam.KMIPCredential{}, codec.InvalidField("validity_days", "must be between 1 and 36500")
+		return applications.KMIPCredential{}, codec.InvalidField("validity_days", "must be between 1 and 36500")
 	}
 	key, err := x.parseApplicationKey(&wire.ApplicationKey{ClientCertificate: in.ClientCertificate, Proof: in.Proof})
-	return iam.KMIPCredential{
+	return applications.KMIPCredential{
 		CSR: []byte(in.CSR), Lifetime: time.Duration(in.ValidityDays) * 24 * time.Hour, Own: key.Leaf, Proofs: key.Proofs,
 	}, err
 }
@@ -78,7 +78,7 @@ func (s *Server) enrollKMIPClient(x *exchange, in *wire.EnrollKMIPClientRequest)
 	if err != nil {
 		return err
 	}
-	client, err := s.config.Engine.EnrollKMIPClient(x.r.Context(), &x.call, iam.KMIPEnrollment{
+	client, err := s.config.Engine.Applications.EnrollKMIPClient(x.r.Context(), &x.call, applications.KMIPEnrollment{
 		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description, Store: in.Store,
 		ReadOnly: in.ReadOnly, Reason: in.Reason, KMIPCredential: credential,
 	})
@@ -100,16 +100,16 @@ func (s *Server) renewKMIPClient(x *exchange, in *wire.RenewKMIPClientRequest) e
 	if err != nil {
 		return err
 	}
-	client, err := s.config.Engine.RenewKMIPClient(x.r.Context(), &x.call, x.params.ByName("application"), credential)
+	client, err := s.config.Engine.Applications.RenewKMIPClient(x.r.Context(), &x.call, x.params.ByName("application"), credential)
 	if err != nil {
 		return err
 	}
 	return x.respond(s.wireEnrollment(x, client))
 }
 
-func (s *Server) wireEnrollment(x *exchange, client *iam.KMIPClient) wire.KMIPEnrollment {
+func (s *Server) wireEnrollment(x *exchange, client *applications.KMIPClient) wire.KMIPEnrollment {
 	return wire.KMIPEnrollment{
-		Client: s.wireKMIPClient(client), CACertificates: string(s.config.Engine.KMIPTrust()), Servers: s.kmipServers(x.r),
+		Client: s.wireKMIPClient(client), CACertificates: string(s.config.Engine.Applications.KMIPTrust()), Servers: s.kmipServers(x.r),
 	}
 }
 
@@ -124,7 +124,7 @@ func (s *Server) kmipServers(r *http.Request) []string {
 	if err != nil {
 		return servers
 	}
-	addresses := s.config.Engine.APIAddresses()
+	addresses := s.config.Engine.Applications.APIAddresses()
 	if len(addresses) == 0 {
 		if addresses = []string{s.publicHost(r)}; host != "" && !net.ParseIP(host).IsUnspecified() {
 			addresses[0] = net.JoinHostPort(host, port)

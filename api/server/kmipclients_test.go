@@ -61,7 +61,7 @@ func TestEnrollmentUnderDualControl(t *testing.T) {
 	certificates, err := certfile.PublicCertificates([]byte(e.Client.Certificate))
 	f.Check(err)
 	holder := func() *entity.Application {
-		return f.Engine.ApplicationByCertificate(sha256.Sum256(certificates[0].RawSubjectPublicKeyInfo))
+		return f.Engine.Authn.ApplicationByCertificate(sha256.Sum256(certificates[0].RawSubjectPublicKeyInfo))
 	}
 	if holder() != nil || e.Approval.Reason != "replica" {
 		t.Errorf("the certificate works before the approval of %+v", e.Approval)

@@ -34,17 +34,17 @@ func (s *Server) listKMIPObjects(x *exchange) error {
 	}
 	query := x.r.URL.Query()
 	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[kmipobjects.Listed], error) {
-		return s.config.Engine.ListKMIPObjects(ctx, c, kmipobjects.Filter{Store: query.Get("store"), State: query.Get("state")}, r)
+		return s.config.Engine.KMIP.ListKMIPObjects(ctx, c, kmipobjects.Filter{Store: query.Get("store"), State: query.Get("state")}, r)
 	}
 	return respondPage(x, &p, "objects", list, loading[*entity.Secret](wireKMIPObjectSummary))
 }
 
 func (s *Server) getKMIPObject(x *exchange) error {
-	return respondAs(x, wireKMIPObject)(s.config.Engine.KMIPObject(x.r.Context(), &x.call, x.params.ByName("object")))
+	return respondAs(x, wireKMIPObject)(s.config.Engine.KMIP.KMIPObject(x.r.Context(), &x.call, x.params.ByName("object")))
 }
 
 func (s *Server) destroyKMIPObject(x *exchange, in *wire.DestroyKMIPObjectRequest) error {
-	d, approval, err := s.config.Engine.DestroyKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmipobjects.Destruction(*in))
+	d, approval, err := s.config.Engine.KMIP.DestroyKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmipobjects.Destruction(*in))
 	if err == nil && approval != nil {
 		return x.respondPendingApproval(approval)
 	}
@@ -52,7 +52,7 @@ func (s *Server) destroyKMIPObject(x *exchange, in *wire.DestroyKMIPObjectReques
 }
 
 func (s *Server) destroyKMIPObjects(x *exchange, in *wire.DestroyKMIPObjectRequest) error {
-	p, approval, err := s.config.Engine.DestroyKMIPObjects(x.r.Context(), &x.call, x.params.ByName("store"), kmipobjects.Destruction(*in))
+	p, approval, err := s.config.Engine.KMIP.DestroyKMIPObjects(x.r.Context(), &x.call, x.params.ByName("store"), kmipobjects.Destruction(*in))
 	if err == nil && approval != nil {
 		return x.respondPendingApproval(approval)
 	}
@@ -60,11 +60,11 @@ func (s *Server) destroyKMIPObjects(x *exchange, in *wire.DestroyKMIPObjectReque
 }
 
 func (s *Server) recoverKMIPObject(x *exchange) error {
-	return respondAs(x, wireKMIPObject)(s.config.Engine.RecoverKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmip.AttributeText))
+	return respondAs(x, wireKMIPObject)(s.config.Engine.KMIP.RecoverKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmip.AttributeText))
 }
 
 func (s *Server) unlockKMIPObject(x *exchange) error {
-	return respondAs(x, wireKMIPObject)(s.config.Engine.UnlockKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmip.AttributeText))
+	return respondAs(x, wireKMIPObject)(s.config.Engine.KMIP.UnlockKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmip.AttributeText))
 }
 
 // kmipUsages names the bits of the cryptographic usage mask, lowest first (KMIP 1.4, section 9.1.3.3.1).

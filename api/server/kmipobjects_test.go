@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
@@ -44,7 +44,7 @@ func withKMIPObjects(f *fixture) {
 	f.AddKMIPObject("array", "id-1", first)
 	f.AddKMIPObject("array", "id-2", old)
 	f.AddKMIPObject("array-2", "id-0", enginetest.KMIPKey("other"))
-	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(), iam.ApplicationSpec{
+	app, err := f.Engine.Applications.CreateApplication(f.tb.Context(), f.Call(), applications.ApplicationSpec{
 		Name: "array", SecretGrants: []entity.SecretGrant{{Store: "array", Path: "*", Read: true, Write: true}},
 	})
 	f.Check(err)

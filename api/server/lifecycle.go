@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/keyversions"
 	"cryptoserve/engine/usecase"
 )
 
@@ -25,12 +25,12 @@ func lifecycleRoutes(l Limits) []route {
 		listRoute(l, keysPath+"/:key/versions", rbac.ListVersions, (*Server).listKeyVersions),
 		listRoute(l, usagePath, rbac.KeyUsage, (*Server).listKeyUsage),
 		getRoute(l, versionsPath+"/:version", rbac.ListVersions, (*Server).getVersion),
-		act("suspend", rbac.SuspendVersion, versionChange((*engine.Engine).SuspendVersion)),
-		act("resume", rbac.ResumeVersion, versionChange((*engine.Engine).ResumeVersion)),
-		act("deactivate", rbac.DeactivateVersion, versionChange((*engine.Engine).DeactivateVersion)),
+		act("suspend", rbac.SuspendVersion, versionChange((*keyversions.Service).SuspendVersion)),
+		act("resume", rbac.ResumeVersion, versionChange((*keyversions.Service).ResumeVersion)),
+		act("deactivate", rbac.DeactivateVersion, versionChange((*keyversions.Service).DeactivateVersion)),
 		act("compromise", rbac.CompromiseVersion, withBody((*Server).compromiseVersion)),
 		act("destroy", rbac.DestroyVersion, withBody((*Server).destroyVersion)),
-		act("cancel-destroy", rbac.CancelDestruction, versionChange((*engine.Engine).CancelDestruction)),
+		act("cancel-destroy", rbac.CancelDestruction, versionChange((*keyversions.Service).CancelDestruction)),
 		writeRoute(l, http.MethodPut, contextsPath+"/:context/minimum-version", rbac.SetMinimumVersion,
 			withBody((*Server).setContextMinimumVersion)),
 		writeRoute(l, http.MethodPut, keysPath+"/:key/minimum-version", rbac.SetMinimumVersion,
@@ -41,54 +41,54 @@ func lifecycleRoutes(l Limits) []route {
 }
 
 func (s *Server) getVersion(x *exchange) error {
-	return respondAs(x, wireVersion)(s.config.Engine.Version(x.r.Context(), &x.call, x.params.ByName("version")))
+	return respondAs(x, wireVersion)(s.config.Engine.KeyVersions.Version(x.r.Context(), &x.call, x.params.ByName("version")))
 }
 
 func (s *Server) listContextVersions(x *exchange) error {
-	return x.respondVersions(s.config.Engine.ContextVersions, x.params.ByName("context"))
+	return x.respondVersions(s.config.Engine.KeyVersions.ContextVersions, x.params.ByName("context"))
 }
 
 func (s *Server) listKeyVersions(x *exchange) error {
-	return x.respondVersions(s.config.Engine.KeyVersions, x.params.ByName("key"))
+	return x.respondVersions(s.config.Engine.KeyVersions.KeyVersions, x.params.ByName("key"))
 }
 
 // listKeyUsage lists key usage, optionally for one context.
 func (s *Server) listKeyUsage(x *exchange) error {
-	return x.respondVersions(s.config.Engine.KeyUsage, "", "context")
+	return x.respondVersions(s.config.Engine.KeyVersions.KeyUsage, "", "context")
 }
 
 // respondVersions responds with a page of key versions, which it obtains from the "use" callback. name identifies a
 // context or a named key. If name is empty, the "context" query parameter is used instead.
 func (x *exchange) respondVersions(
-	use func(context.Context, *usecase.Call, string, usecase.Range) (usecase.List[engine.VersionInfo], error),
+	use func(context.Context, *usecase.Call, string, usecase.Range) (usecase.List[keyversions.VersionInfo], error),
 	name string, extraParams ...string,
 ) error {
 	p, err := x.parsePage(extraParams...)
 	if err != nil {
 		return err
 	}
-	return respondPage(x, &p, "versions", func(ctx context.Context, c *usecase.Call, part usecase.Range) (usecase.List[engine.VersionInfo], error) {
+	return respondPage(x, &p, "versions", func(ctx context.Context, c *usecase.Call, part usecase.Range) (usecase.List[keyversions.VersionInfo], error) {
 		return use(ctx, c, cmp.Or(name, p.context), part)
 	}, wireVersion)
 }
 
 // versionChange returns a handler that changes the state of a key version. The request may include a reason.
 func versionChange(
-	act func(*engine.Engine, context.Context, *usecase.Call, string, string) (engine.VersionInfo, error),
+	act func(*keyversions.Service, context.Context, *usecase.Call, string, string) (keyversions.VersionInfo, error),
 ) handler {
 	return withOptionalBody(func(s *Server, x *exchange, in *wire.VersionChangeRequest) error {
-		return respondAs(x, wireVersion)(act(s.config.Engine, x.r.Context(), &x.call, x.params.ByName("version"),
+		return respondAs(x, wireVersion)(act(s.config.Engine.KeyVersions, x.r.Context(), &x.call, x.params.ByName("version"),
 			in.Reason))
 	})
 }
 
 func (s *Server) compromiseVersion(x *exchange, in *wire.CompromiseRequest) error {
-	return respondAs(x, wireVersion)(s.config.Engine.CompromiseVersion(x.r.Context(), &x.call,
+	return respondAs(x, wireVersion)(s.config.Engine.KeyVersions.CompromiseVersion(x.r.Context(), &x.call,
 		x.params.ByName("version"), in.Reason))
 }
 
 func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
-	out, err := s.config.Engine.DestroyVersion(x.r.Context(), &x.call, x.params.ByName("version"), in.Reason,
+	out, err := s.config.Engine.KeyVersions.DestroyVersion(x.r.Context(), &x.call, x.params.ByName("version"), in.Reason,
 		in.WaitDays)
 	switch {
 	case err != nil:
@@ -105,19 +105,19 @@ func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
 
 func (s *Server) setContextMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
 	return x.respondOrError(in,
-		s.config.Engine.SetContextMinimum(x.r.Context(), &x.call, x.params.ByName("context"), in.Version))
+		s.config.Engine.KeyVersions.SetContextMinimum(x.r.Context(), &x.call, x.params.ByName("context"), in.Version))
 }
 
 func (s *Server) setKeyMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
 	return x.respondOrError(in,
-		s.config.Engine.SetKeyMinimum(x.r.Context(), &x.call, x.params.ByName("key"), in.Version))
+		s.config.Engine.KeyVersions.SetKeyMinimum(x.r.Context(), &x.call, x.params.ByName("key"), in.Version))
 }
 
 func (s *Server) setKeyRotation(x *exchange, in *wire.KeyRotation) error {
-	return x.respondOrError(in, s.config.Engine.SetKeyRotation(x.r.Context(), &x.call, x.params.ByName("key"), in.Days))
+	return x.respondOrError(in, s.config.Engine.KeyVersions.SetKeyRotation(x.r.Context(), &x.call, x.params.ByName("key"), in.Days))
 }
 
-func wireVersion(info engine.VersionInfo) wire.Version {
+func wireVersion(info keyversions.VersionInfo) wire.Version {
 	v, u := info.Record, info.Usage
 	return wire.Version{
 		KeyID: v.ID, Version: v.Number, Context: v.Context, Key: v.KeyName, State: v.State.String(), Active: info.Active,

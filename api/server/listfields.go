@@ -5,9 +5,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"cryptoserve/engine"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/keyversions"
 	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 )
@@ -38,16 +40,16 @@ var listDeclarations = []any{
 		withFilter("environment", func(a *entity.Application) string { return a.Environment }).
 		withFilter("status", func(a *entity.Application) string { return a.Status.String() }).
 		withTime("created_at", func(a *entity.Application) int64 { return a.CreatedAt }),
-	namedList(func(c engine.ListedContext) string { return c.Record.Name }).
-		withText("algorithm", func(c engine.ListedContext) string { return string(c.Record.Algorithm) }).
-		withFilter("status", func(c engine.ListedContext) string { return c.Record.Status.String() }).
-		withTime("created_at", func(c engine.ListedContext) int64 { return c.Record.CreatedAt }),
-	namedList(func(k engine.ListedKey) string { return k.Record.Name }).
-		withFilter("context", func(k engine.ListedKey) string { return k.Record.Context }).
-		withText("purpose", func(k engine.ListedKey) string { return k.Record.Purpose.String() }).
-		withText("algorithm", func(k engine.ListedKey) string { return string(k.Record.Algorithm) }).
-		withFilter("status", func(k engine.ListedKey) string { return keyStatus(k.Record) }).
-		withTime("created_at", func(k engine.ListedKey) int64 { return k.Record.CreatedAt }),
+	namedList(func(c contexts.ListedContext) string { return c.Record.Name }).
+		withText("algorithm", func(c contexts.ListedContext) string { return string(c.Record.Algorithm) }).
+		withFilter("status", func(c contexts.ListedContext) string { return c.Record.Status.String() }).
+		withTime("created_at", func(c contexts.ListedContext) int64 { return c.Record.CreatedAt }),
+	namedList(func(k namedkeys.ListedKey) string { return k.Record.Name }).
+		withFilter("context", func(k namedkeys.ListedKey) string { return k.Record.Context }).
+		withText("purpose", func(k namedkeys.ListedKey) string { return k.Record.Purpose.String() }).
+		withText("algorithm", func(k namedkeys.ListedKey) string { return string(k.Record.Algorithm) }).
+		withFilter("status", func(k namedkeys.ListedKey) string { return keyStatus(k.Record) }).
+		withTime("created_at", func(k namedkeys.ListedKey) int64 { return k.Record.CreatedAt }),
 	namedList(func(u *entity.User) string { return u.Name }).
 		searching(func(u *entity.User, s substring) bool {
 			return s.in(u.Name) || s.in(u.DisplayName) || s.in(u.Email) || u.ID == string(s)
@@ -61,8 +63,8 @@ var listDeclarations = []any{
 	namedList(func(i *entity.WorkloadIssuer) string { return i.Name }).
 		withTime("updated_at", func(i *entity.WorkloadIssuer) int64 { return i.UpdatedAt }),
 	namedList(func(h *entity.AuditHold) string { return h.Name }),
-	namedList(func(c iam.ListedKMIPClient) string { return c.Record.Name }).
-		withText("status", func(c iam.ListedKMIPClient) string { return c.Record.Status.String() }),
+	namedList(func(c applications.ListedKMIPClient) string { return c.Record.Name }).
+		withText("status", func(c applications.ListedKMIPClient) string { return c.Record.Status.String() }),
 	namedList(func(s secrets.Store) string { return s.Record.Name }).
 		withTime("created_at", func(s secrets.Store) int64 { return s.Record.CreatedAt }),
 	namedList(func(e secrets.Entry) string { return e.Name }).
@@ -77,7 +79,7 @@ var listDeclarations = []any{
 	newList[*entity.Approval]().
 		withTime("created_at", func(a *entity.Approval) int64 { return a.CreatedAt }).
 		withTime("expires_at", func(a *entity.Approval) int64 { return a.ExpiresAt }),
-	&listFields[engine.VersionInfo]{order: func(v engine.VersionInfo) sortKey {
+	&listFields[keyversions.VersionInfo]{order: func(v keyversions.VersionInfo) sortKey {
 		return sortKey{Text: v.Record.KeyName + " " + v.Record.Context, Number: -int64(v.Record.Number)}
 	}},
 }

@@ -157,7 +157,7 @@ func respondLarge[T, W any](x *exchange, convert func(T) W) func(T, error) error
 
 func (x *exchange) listPacer() *usecase.ListPacer {
 	if x.pacer == nil {
-		x.pacer = x.server.config.Engine.NewListPacer(&x.call)
+		x.pacer = x.server.config.Engine.Admission.NewListPacer(&x.call)
 	}
 	return x.pacer
 }

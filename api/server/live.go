@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/server/internal/conn"
 	"cryptoserve/api/server/passkey"
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // The methods in this file replace parts of Config while the server runs. Requests in progress may finish with the
@@ -61,7 +61,7 @@ func (s *Server) SetKMIP(c *KMIPConfig) {
 // SignInConfig holds the fields of Config that configure user logins.
 type SignInConfig struct {
 	SignIn   SignIn
-	Rules    map[string]iam.ProviderRules
+	Rules    map[string]users.ProviderRules
 	Passkeys *passkey.RelyingParty
 	BaseURL  string
 }

@@ -4,22 +4,22 @@ import (
 	"net/http"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 )
 
 func (s *Server) messageKey(x *exchange, in *wire.MessageKeyRequest) error {
-	return x.respondMessageKey(s.config.Engine.MessageKey(x.r.Context(), &x.call, &engine.MessageKeyRequest{
+	return x.respondMessageKey(s.config.Engine.Encryption.MessageKey(x.r.Context(), &x.call, &encryption.MessageKeyRequest{
 		Context: in.Context, Messages: in.Messages, IfAvailable: in.IfAvailable,
 	}))
 }
 
 func (s *Server) openMessageKey(x *exchange, in *wire.OpenMessageKeyRequest) error {
-	return x.respondMessageKey(s.config.Engine.OpenMessageKey(x.r.Context(), &x.call, &engine.MessageKeyRequest{
+	return x.respondMessageKey(s.config.Engine.Encryption.OpenMessageKey(x.r.Context(), &x.call, &encryption.MessageKeyRequest{
 		Context: in.Context, Head: in.Head, Messages: in.Messages, IfAvailable: in.IfAvailable,
 	}))
 }
 
-func (x *exchange) respondMessageKey(key engine.MessageKeyResult, err error) error {
+func (x *exchange) respondMessageKey(key encryption.MessageKeyResult, err error) error {
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
@@ -38,13 +38,13 @@ func wireOpaqueToken(t *entity.OpaqueToken) wire.OpaqueToken {
 
 func (s *Server) listOpaqueTokens(x *exchange) error {
 	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[*entity.OpaqueToken], error) {
-		return s.config.Engine.OpaqueTokens(ctx, c, x.params.ByName("application"), r)
+		return s.config.Engine.Authn.OpaqueTokens(ctx, c, x.params.ByName("application"), r)
 	}
 	return respondList(x, "tokens", list, wireOpaqueToken)
 }
 
 func (s *Server) issueOpaqueToken(x *exchange, in *wire.IssueOpaqueTokenRequest) error {
-	spec := iam.OpaqueTokenSpec{
+	spec := authn.OpaqueTokenSpec{
 		Name: in.Name, SecretID: in.AppRole, TTLSeconds: in.TTLSeconds, LifetimeSeconds: in.LifetimeSeconds,
 	}
 	application := x.params.ByName("application")
@@ -55,7 +55,7 @@ func (s *Server) issueOpaqueToken(x *exchange, in *wire.IssueOpaqueTokenRequest)
 	} else {
 		out.Token, spec.Hash = auth.NewOpaqueToken()
 	}
-	t, err := s.config.Engine.IssueOpaqueToken(x.r.Context(), &x.call, application, spec)
+	t, err := s.config.Engine.Authn.IssueOpaqueToken(x.r.Context(), &x.call, application, spec)
 	if err != nil {
 		return err
 	}
@@ -64,6 +64,6 @@ func (s *Server) issueOpaqueToken(x *exchange, in *wire.IssueOpaqueTokenRequest)
 }
 
 func (s *Server) revokeOpaqueToken(x *exchange, in *wire.RevokeOpaqueTokenRequest) error {
-	return x.respondEmpty(s.config.Engine.RevokeOpaqueToken(x.r.Context(), &x.call, x.params.ByName("application"),
+	return x.respondEmpty(s.config.Engine.Authn.RevokeOpaqueToken(x.r.Context(), &x.call, x.params.ByName("application"),
 		in.TokenID))
 }

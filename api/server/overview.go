@@ -2,12 +2,12 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/confirmation"
 )
 
 // getOverview returns the node's status and the items that await the caller's decision.
 func (s *Server) getOverview(x *exchange) error {
-	list, err := s.config.Engine.Waiting(x.r.Context(), &x.call)
+	list, err := s.config.Engine.Confirmation.Waiting(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -18,7 +18,7 @@ func (s *Server) getOverview(x *exchange) error {
 	}
 	for _, w := range list {
 		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve' or 'reject' with the same ID."
-		if w.Kind == engine.WaitingJoin {
+		if w.Kind == confirmation.WaitingJoin {
 			next = "Run 'cryptoserve cluster joins' and compare the listed fingerprint with the fingerprint that " +
 				"the new node displays."
 		}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cryptoserve/api/server/internal/codec"
-	"cryptoserve/engine"
 	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 )
 
@@ -80,7 +80,7 @@ func requestsRange(values []string) bool {
 
 // parseRange parses an optional Range header that has a single byte range (RFC 9110 section 14.1.2). Suffix ranges are
 // rejected because resolving them requires the plaintext length, which is not known here.
-func parseRange(values []string) (*engine.ByteRange, error) {
+func parseRange(values []string) (*encryption.ByteRange, error) {
 	if !requestsRange(values) {
 		return nil, nil
 	}
@@ -94,7 +94,7 @@ func parseRange(values []string) (*engine.ByteRange, error) {
 	case from == "":
 		return nil, invalidHeader("Range", "must specify the first byte; suffix ranges are not supported")
 	}
-	part := engine.ByteRange{To: math.MaxInt64}
+	part := encryption.ByteRange{To: math.MaxInt64}
 	first, valid := parseBytePosition(from)
 	part.From = first
 	if to != "" && valid {

@@ -8,8 +8,8 @@ import (
 	"cryptoserve/api/server/passkey"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/users"
 )
 
 const (
@@ -40,7 +40,7 @@ func passkeyRoutes(l Limits) []route {
 func (s *Server) relyingParty() (*passkey.RelyingParty, error) {
 	party := s.signIn.Load().Passkeys
 	if party == nil {
-		return nil, iam.ErrNoPasskeys
+		return nil, users.ErrNoPasskeys
 	}
 	return party, nil
 }
@@ -80,7 +80,7 @@ func (s *Server) beginPasskeySignIn(x *exchange, in *wire.BeginPasskeySignInRequ
 			return err
 		}
 	}
-	u, err := s.config.Engine.BeginPasskeyLogin(x.r.Context(), &x.call)
+	u, err := s.config.Engine.Users.BeginPasskeyLogin(x.r.Context(), &x.call)
 	return respondCeremony(x, u, err, (*passkey.RelyingParty).BeginAuthentication)
 }
 
@@ -112,7 +112,7 @@ func (s *Server) signInWithPasskey(x *exchange) error {
 		}
 	}
 	token, hash := auth.NewSessionToken()
-	info, err := s.config.Engine.FinishPasskeyLogin(x.r.Context(), &x.call, proof, hash)
+	info, err := s.config.Engine.Users.FinishPasskeyLogin(x.r.Context(), &x.call, proof, hash)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (s *Server) signInWithPasskey(x *exchange) error {
 }
 
 func (s *Server) listPasskeys(x *exchange) error {
-	return respondList(x, "passkeys", s.config.Engine.Passkeys, wirePasskey)
+	return respondList(x, "passkeys", s.config.Engine.Users.Passkeys, wirePasskey)
 }
 
 func wirePasskey(k *entity.Passkey) wire.Passkey {
@@ -133,14 +133,14 @@ func wirePasskey(k *entity.Passkey) wire.Passkey {
 	return out
 }
 
-var beginPasskeyFields = []codec.Field{{Name: "password", Kind: codec.Secret, Max: iam.PasswordMax}}
+var beginPasskeyFields = []codec.Field{{Name: "password", Kind: codec.Secret, Max: users.PasswordMax}}
 
 func (s *Server) beginPasskey(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, beginPasskeyFields); err != nil {
 		return err
 	}
-	owner, err := s.config.Engine.BeginPasskey(x.r.Context(), &x.call, x.decoder.Values[0].Bytes)
-	return respondCeremony(x, owner, err, func(p *passkey.RelyingParty, owner iam.PasskeyOwner) (passkey.Ceremony, error) {
+	owner, err := s.config.Engine.Users.BeginPasskey(x.r.Context(), &x.call, x.decoder.Values[0].Bytes)
+	return respondCeremony(x, owner, err, func(p *passkey.RelyingParty, owner users.PasskeyOwner) (passkey.Ceremony, error) {
 		return p.BeginRegistration(owner, x.call.Subject.Session)
 	})
 }
@@ -154,7 +154,7 @@ func (s *Server) addPasskey(x *exchange) error {
 		return err
 	}
 	v, caller := &x.decoder.Values, x.call.Subject
-	k, err := s.config.Engine.AddPasskey(x.r.Context(), &x.call, v[0].Text, func() (entity.Passkey, error) {
+	k, err := s.config.Engine.Users.AddPasskey(x.r.Context(), &x.call, v[0].Text, func() (entity.Passkey, error) {
 		party, err := s.relyingParty()
 		if err != nil {
 			return entity.Passkey{}, err
@@ -169,9 +169,9 @@ func (s *Server) addPasskey(x *exchange) error {
 }
 
 func (s *Server) removePasskey(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.RemovePasskey(x.r.Context(), &x.call, x.params.ByName("passkey")))
+	return x.respondEmpty(s.config.Engine.Users.RemovePasskey(x.r.Context(), &x.call, x.params.ByName("passkey")))
 }
 
 func (s *Server) removePasskeys(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.RemovePasskeys(x.r.Context(), &x.call, x.params.ByName("user")))
+	return x.respondEmpty(s.config.Engine.Users.RemovePasskeys(x.r.Context(), &x.call, x.params.ByName("user")))
 }

@@ -8,9 +8,9 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
@@ -65,7 +65,7 @@ func TestPlansCountOnlyApplicationsThatCanRead(t *testing.T) {
 	t.Parallel()
 	f := newKMIPObjectFixture(t) // "array" has no certificate
 	for i, name := range []string{"enrolled", "retired"} {
-		app, err := f.Engine.CreateApplication(t.Context(), f.Call(), iam.ApplicationSpec{
+		app, err := f.Engine.Applications.CreateApplication(t.Context(), f.Call(), applications.ApplicationSpec{
 			Name: name, SecretGrants: []entity.SecretGrant{{Store: "array", Path: "*", Read: true}},
 		})
 		f.Check(err)

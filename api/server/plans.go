@@ -19,7 +19,7 @@ func planRoutes(l Limits) []route {
 }
 
 func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {
-	return respondAs(x, problem.OperationPlan)(s.config.Engine.PlanAction(x.r.Context(), &x.call, in.Act, in.Target))
+	return respondAs(x, problem.OperationPlan)(s.config.Engine.Confirmation.PlanAction(x.r.Context(), &x.call, in.Act, in.Target))
 }
 
 var errPlanTarget = codec.InvalidField(wire.PlanHeader, "refers to a plan for a different target")
@@ -37,5 +37,5 @@ func (x *exchange) checkPlan() error {
 		}) {
 		return errPlanTarget
 	}
-	return x.server.config.Engine.CheckPlan(x.r.Context(), &x.call, x.route.action, seen[0])
+	return x.server.config.Engine.Confirmation.CheckPlan(x.r.Context(), &x.call, x.route.action, seen[0])
 }

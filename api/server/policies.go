@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -36,11 +36,11 @@ func policyRoutes(l Limits) []route {
 }
 
 func (s *Server) listPolicies(x *exchange) error {
-	return respondList(x, "policies", s.config.Engine.Policies, wirePolicy, "prefix")
+	return respondList(x, "policies", s.config.Engine.Policies.Policies, wirePolicy, "prefix")
 }
 
 func (s *Server) listDefaultPolicies(x *exchange) error {
-	list, err := s.config.Engine.DefaultPolicies(x.r.Context(), &x.call)
+	list, err := s.config.Engine.Policies.DefaultPolicies(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (s *Server) listDefaultPolicies(x *exchange) error {
 }
 
 func (s *Server) getPolicy(x *exchange) error {
-	return respondAs(x, wirePolicy)(s.config.Engine.Policy(x.r.Context(), &x.call, x.params.ByName("policy")))
+	return respondAs(x, wirePolicy)(s.config.Engine.Policies.Policy(x.r.Context(), &x.call, x.params.ByName("policy")))
 }
 
 func (s *Server) createPolicy(x *exchange, in *wire.CreatePolicyRequest) error {
@@ -65,7 +65,7 @@ func (s *Server) createPolicy(x *exchange, in *wire.CreatePolicyRequest) error {
 	if err != nil {
 		return err
 	}
-	info, err := s.config.Engine.CreatePolicy(x.r.Context(), &x.call, spec)
+	info, err := s.config.Engine.Policies.CreatePolicy(x.r.Context(), &x.call, spec)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (s *Server) updatePolicy(x *exchange, in *wire.PolicySpec) error {
 	if err != nil {
 		return err
 	}
-	info, err := s.config.Engine.ChangePolicy(x.r.Context(), &x.call, spec)
+	info, err := s.config.Engine.Policies.ChangePolicy(x.r.Context(), &x.call, spec)
 	if err != nil {
 		return err
 	}
@@ -86,11 +86,11 @@ func (s *Server) updatePolicy(x *exchange, in *wire.PolicySpec) error {
 }
 
 func (s *Server) deletePolicy(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DeletePolicy(x.r.Context(), &x.call, x.params.ByName("policy")))
+	return x.respondEmpty(s.config.Engine.Policies.DeletePolicy(x.r.Context(), &x.call, x.params.ByName("policy")))
 }
 
 func (s *Server) testPolicy(x *exchange, in *wire.PolicyTestRequest) error {
-	res, err := s.config.Engine.TestPolicy(x.r.Context(), &x.call, &engine.PolicyTrial{
+	res, err := s.config.Engine.Policies.TestPolicy(x.r.Context(), &x.call, &policies.PolicyTrial{
 		Context: in.Context, Operation: in.Operation, Application: in.Application, Algorithm: in.Algorithm,
 		Expression: in.Expression, Bytes: in.Bytes,
 	})
@@ -110,8 +110,8 @@ func (s *Server) testPolicy(x *exchange, in *wire.PolicyTestRequest) error {
 }
 
 // parsePolicySpec converts a request to create or update a policy.
-func parsePolicySpec(name string, in *wire.PolicySpec) (engine.PolicySpec, error) {
-	spec := engine.PolicySpec{
+func parsePolicySpec(name string, in *wire.PolicySpec) (policies.PolicySpec, error) {
+	spec := policies.PolicySpec{
 		Name: name, Description: in.Description, Expression: in.Expression, Message: in.Message, Contexts: in.Contexts,
 		Operations: in.Operations, Disabled: in.Enabled != nil && !*in.Enabled,
 	}
@@ -120,7 +120,7 @@ func parsePolicySpec(name string, in *wire.PolicySpec) (engine.PolicySpec, error
 	return spec, err
 }
 
-func (x *exchange) respondPolicy(info *engine.PolicyInfo) error {
+func (x *exchange) respondPolicy(info *policies.PolicyInfo) error {
 	p := wirePolicy(info.Record)
 	p.Warnings = info.Warnings
 	return x.respond(p)

@@ -2,11 +2,11 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/policies"
 )
 
 func (s *Server) replayPolicy(x *exchange, in *wire.PolicyReplayRequest) error {
-	replay := &engine.PolicyReplay{
+	replay := &policies.PolicyReplay{
 		Name: in.Name, Expression: in.Expression, Contexts: in.Contexts, Operations: in.Operations, After: in.After,
 	}
 	var err error
@@ -18,7 +18,7 @@ func (s *Server) replayPolicy(x *exchange, in *wire.PolicyReplayRequest) error {
 			return err
 		}
 	}
-	found, err := s.config.Engine.ReplayPolicy(x.r.Context(), &x.call, replay)
+	found, err := s.config.Engine.Policies.ReplayPolicy(x.r.Context(), &x.call, replay)
 	if err != nil {
 		return err
 	}

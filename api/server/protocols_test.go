@@ -23,13 +23,16 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/sys/certfile"
+	"cryptoserve/engine/transit"
 	"cryptoserve/engine/usecase"
 )
 
@@ -137,12 +140,12 @@ var variants = map[string]variant{
 	"KV version 1": {
 		guards: commonGuardsAnd("roles and grants", "revoked parent token", "authorization before a large input", "decryption budget"),
 		prepare: func(s *site) protocol {
-			_, err := s.Engine.CreateUnversionedStore(s.tb.Context(), s.Call(), "team/old")
+			_, err := s.Engine.Secrets.CreateUnversionedStore(s.tb.Context(), s.Call(), "team/old")
 			s.Check(err)
-			s.owner = s.newCaller(enginetest.TenantID, iam.ApplicationSpec{
+			s.owner = s.newCaller(enginetest.TenantID, applications.ApplicationSpec{
 				Name: "legacy", SecretGrants: []entity.SecretGrant{{Store: "team/old", Path: "*", Read: true, Write: true}},
-			}, iam.KMIPEnrollment{})
-			_, err = s.Engine.WriteSecret(s.tb.Context(), callOf(s.owner.app), secrets.Ref{Store: "team/old", Path: "a"}, []byte(`{"n":1}`), nil)
+			}, applications.KMIPEnrollment{})
+			_, err = s.Engine.Secrets.WriteSecret(s.tb.Context(), callOf(s.owner.app), secrets.Ref{Store: "team/old", Path: "a"}, []byte(`{"n":1}`), nil)
 			s.Check(err)
 			p := protocols["Vault"]
 			p.reveal = func(s *site, c *caller) error { return s.send(c.token, "GET /v1/team/old/a", "") }
@@ -156,7 +159,7 @@ var variants = map[string]variant{
 	"ReKey": {
 		guards: commonGuardsAnd("roles and grants", "tenant isolation"),
 		prepare: func(s *site) protocol {
-			second, err := s.Engine.CreateObject(s.tb.Context(), callOf(s.owner.kmipApp), enginetest.KMIPKey())
+			second, err := s.Engine.KMIP.CreateObject(s.tb.Context(), callOf(s.owner.kmipApp), enginetest.KMIPKey())
 			s.Check(err)
 			p := protocols["KMIP"]
 			p.reveal = func(s *site, c *caller) error {
@@ -256,15 +259,15 @@ func newSiteWith(tb testing.TB, keyTimeout time.Duration, options ...func(*engin
 	ctx := tb.Context()
 	s.owner = s.newTenantCaller(enginetest.TenantID, "owner")
 	s.owner.session = sessionToken(alice)
-	_, err = s.Engine.CreateTransitKey(ctx, callOf(s.owner.app), engine.TransitKeySpec{Name: "transit"})
+	_, err = s.Engine.Transit.CreateKey(ctx, callOf(s.owner.app), transit.KeySpec{Name: "transit"})
 	s.Check(err)
-	native, err := s.Engine.Encrypt(ctx, callOf(s.owner.app), &engine.EncryptRequest{Context: "shared", Plaintext: []byte("text")})
+	native, err := s.Engine.Encryption.Encrypt(ctx, callOf(s.owner.app), &encryption.EncryptRequest{Context: "shared", Plaintext: []byte("text")})
 	s.Check(err)
-	transit, err := s.Engine.TransitEncrypt(ctx, callOf(s.owner.app), &engine.TransitRequest{Key: "transit", Data: []byte("text")})
+	transitKey, err := s.Engine.Transit.Encrypt(ctx, callOf(s.owner.app), &transit.Request{Key: "transit", Data: []byte("text")})
 	s.Check(err)
-	object, err := s.Engine.CreateObject(ctx, callOf(s.owner.kmipApp), enginetest.KMIPKey())
+	object, err := s.Engine.KMIP.CreateObject(ctx, callOf(s.owner.kmipApp), enginetest.KMIPKey())
 	s.Check(err)
-	s.ciphertext, s.transitCiphertext, s.object = b64(string(native.Ciphertext)), string(transit.Data), object.ID
+	s.ciphertext, s.transitCiphertext, s.object = b64(string(native.Ciphertext)), string(transitKey.Data), object.ID
 	return s
 }
 
@@ -277,37 +280,37 @@ func callOf(app *entity.Application) *usecase.Call {
 // newTenantCaller creates the context "shared" and the store "kv" in a tenant, and a caller with every grant there.
 func (s *site) newTenantCaller(tenant, name string) *caller {
 	s.tb.Helper()
-	_, err := s.Engine.CreateContext(s.tb.Context(), s.Engine.ApplianceCall("setup", tenant), engine.ContextSpec{Name: "shared"})
+	_, err := s.Engine.Contexts.CreateContext(s.tb.Context(), s.Engine.Admission.ApplianceCall("setup", tenant), contexts.ContextSpec{Name: "shared"})
 	s.Check(err)
-	_, err = s.Engine.CreateSecretStore(s.tb.Context(), s.Engine.ApplianceCall("setup", tenant), "kv")
+	_, err = s.Engine.Secrets.CreateSecretStore(s.tb.Context(), s.Engine.Admission.ApplianceCall("setup", tenant), "kv")
 	s.Check(err)
-	return s.newCaller(tenant, iam.ApplicationSpec{
+	return s.newCaller(tenant, applications.ApplicationSpec{
 		Name:         name,
 		PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 10_000}},
 		SecretGrants: []entity.SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
-	}, iam.KMIPEnrollment{})
+	}, applications.KMIPEnrollment{})
 }
 
 // newNeighbor returns a caller with every grant in another tenant.
 func (s *site) newNeighbor() *caller {
 	s.tb.Helper()
-	tenant, err := s.Engine.CreateInitialTenant(s.tb.Context(), s.Call(), "neighbor")
+	tenant, err := s.Engine.Tenants.CreateInitialTenant(s.tb.Context(), s.Call(), "neighbor")
 	s.Check(err)
 	return s.newTenantCaller(tenant.ID, "neighbor")
 }
 
-func (s *site) newCaller(tenant string, spec iam.ApplicationSpec, enrollment iam.KMIPEnrollment) *caller {
+func (s *site) newCaller(tenant string, spec applications.ApplicationSpec, enrollment applications.KMIPEnrollment) *caller {
 	s.tb.Helper()
 	ctx, c := s.tb.Context(), &caller{idle: make(chan net.Conn, 64)}
 	var err error
-	c.app, err = s.Engine.CreateApplication(ctx, s.Engine.ApplianceCall("setup", tenant), spec)
+	c.app, err = s.Engine.Applications.CreateApplication(ctx, s.Engine.Admission.ApplianceCall("setup", tenant), spec)
 	s.Check(err)
 	c.token, _, err = s.issuer.IssueAccess(ctx, c.app)
 	s.Check(err)
 	key, request, err := certfile.NewClientKey(certfile.P256, spec.Name)
 	s.Check(err)
 	enrollment.Name, enrollment.CSR = spec.Name+"-kmip", request
-	client, err := s.Engine.EnrollKMIPClient(ctx, s.Engine.ApplianceCall("setup", tenant), enrollment)
+	client, err := s.Engine.Applications.EnrollKMIPClient(ctx, s.Engine.Admission.ApplianceCall("setup", tenant), enrollment)
 	s.Check(err)
 	c.kmipApp = client.Application
 	c.certificate, err = tls.X509KeyPair(certfile.EncodePEM(client.Certificate), key)
@@ -399,7 +402,7 @@ func (s *site) fillSlowWork() {
 	full := make(chan struct{}, quota.SlowWork().Capacity+1)
 	for range cap(full) {
 		all.Go(func() {
-			end, err := s.Engine.SlowWork(ctx)
+			end, err := s.Engine.Admission.SlowWork(ctx)
 			if err != nil {
 				full <- struct{}{}
 				return
@@ -416,7 +419,7 @@ const errSlowWork = "slow work queue slots"
 // fillListSlots takes every turn of the list queue until the test ends.
 func (s *site) fillListSlots() {
 	for range max(1, runtime.GOMAXPROCS(0)/2) {
-		pacer := s.Engine.NewListPacer(s.Call())
+		pacer := s.Engine.Admission.NewListPacer(s.Call())
 		s.Check(pacer.Step(s.tb.Context()))
 		s.tb.Cleanup(pacer.End)
 	}

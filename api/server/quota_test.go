@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server"
-	"cryptoserve/engine"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -204,9 +204,9 @@ func TestHeadersThatAreTooLargeGetAProblem(t *testing.T) {
 // token to a request.
 func (f *fixture) asNewTenant(name string) func(*http.Request) {
 	f.tb.Helper()
-	tenant, err := f.Engine.CreateInitialTenant(f.tb.Context(), f.Call(), name)
+	tenant, err := f.Engine.Tenants.CreateInitialTenant(f.tb.Context(), f.Call(), name)
 	f.Check(err)
-	app := f.CreateApplication(tenant.ID, name, engine.ContextSpec{Name: "user-pii"})
+	app := f.CreateApplication(tenant.ID, name, contexts.ContextSpec{Name: "user-pii"})
 	token, _, err := f.issuer.IssueAccess(f.tb.Context(), app)
 	f.Check(err)
 	return withToken(token)

@@ -19,10 +19,12 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -67,13 +69,13 @@ func newRestrictionFixture(t *testing.T, fips algs.Mode) *restrictionFixture {
 // populate creates the applications, keys and ciphertexts.
 func (f *restrictionFixture) populate() {
 	ctx := f.tb.Context()
-	f.web = f.CreateApplication(enginetest.TenantID, "web", engine.ContextSpec{
+	f.web = f.CreateApplication(enginetest.TenantID, "web", contexts.ContextSpec{
 		Name: restrictedContext, Algorithm: algs.ChaCha20Poly1305, Allowed: []algs.Name{algs.ChaCha20Poly1305, algs.AES256GCM},
 	})
 	f.version = f.tenant().Context(restrictedContext).ActiveKey
 	key, public, err := credentials.GenerateClientKey()
 	f.Check(err)
-	_, err = f.Engine.AddClientKey(ctx, f.Call(), f.web.ID, iam.ClientKeySpec{PublicKey: public})
+	_, err = f.Engine.Applications.AddClientKey(ctx, f.Call(), f.web.ID, applications.ClientKeySpec{PublicKey: public})
 	f.Check(err)
 	key.ID, key.Application, key.Tenant = entity.ClientKeyID(public), f.web.ID, enginetest.TenantID
 	f.clientToken, err = key.Sign(f.Clock.Now())
@@ -93,8 +95,8 @@ func (f *restrictionFixture) populate() {
 
 	private, request, err := certfile.NewClientKey(certfile.P256, "array")
 	f.Check(err)
-	client, err := f.Engine.EnrollKMIPClient(ctx, f.Call(), iam.KMIPEnrollment{
-		Name: "array", KMIPCredential: iam.KMIPCredential{CSR: request, Lifetime: 24 * time.Hour},
+	client, err := f.Engine.Applications.EnrollKMIPClient(ctx, f.Call(), applications.KMIPEnrollment{
+		Name: "array", KMIPCredential: applications.KMIPCredential{CSR: request, Lifetime: 24 * time.Hour},
 	})
 	f.Check(err)
 	f.array = client.Application
@@ -104,7 +106,7 @@ func (f *restrictionFixture) populate() {
 		Type: entity.ObjectSymmetricKey, Algorithm: entity.ObjectAES, Length: 256,
 	}}
 	draft.ActivationAt, draft.ProtectStopAt = enginetest.Start, enginetest.Start+time.Minute.Milliseconds()
-	o, err := f.Engine.CreateObject(ctx, f.arrayCall(), draft)
+	o, err := f.Engine.KMIP.CreateObject(ctx, f.arrayCall(), draft)
 	f.Check(err)
 	f.object = payloads.DecryptRequestPayload{UniqueIdentifier: o.ID, CryptographicParameters: &kmip.CryptographicParameters{
 		BlockCipherMode: kmip.BlockCipherModeGCM, TagLength: 12, // FIPS mode requires 16 bytes
@@ -239,7 +241,7 @@ func restrictions() []restriction {
 		f.Apply(command.SetVersionState{Tenant: tenant, Key: f.version, State: state, At: enginetest.Start, Reason: "test"})
 	}
 	revokeObject := func(f *restrictionFixture, why kmipobjects.Revocation) {
-		f.Check(f.Engine.RevokeObject(f.tb.Context(), f.arrayCall(), f.object.UniqueIdentifier, why))
+		f.Check(f.Engine.KMIP.RevokeObject(f.tb.Context(), f.arrayCall(), f.object.UniqueIdentifier, why))
 	}
 	return []restriction{
 		{name: "none", impose: func(*restrictionFixture) {}},
@@ -276,7 +278,7 @@ func restrictions() []restriction {
 		}},
 		{name: "key expired", blocks: objectProtect, impose: func(f *restrictionFixture) { f.Clock.Advance(time.Minute) }},
 		{name: "minimum version", blocks: contextProcess, impose: func(f *restrictionFixture) {
-			_, err := f.Engine.RotateContext(f.tb.Context(), f.Call(), restrictedContext)
+			_, err := f.Engine.Contexts.RotateContext(f.tb.Context(), f.Call(), restrictedContext)
 			f.Check(err)
 			f.Apply(command.SetMinimumVersion{Tenant: tenant, Context: restrictedContext, Minimum: 2})
 		}},
@@ -286,7 +288,7 @@ func restrictions() []restriction {
 			f.Apply(command.ChangeContext{Context: next})
 		}},
 		{name: "policy", blocks: anyContextUse, impose: func(f *restrictionFixture) {
-			_, err := f.Engine.CreatePolicy(f.tb.Context(), f.Call(), engine.PolicySpec{Name: "p", Expression: "identity.team == 'web'"})
+			_, err := f.Engine.Policies.CreatePolicy(f.tb.Context(), f.Call(), policies.PolicySpec{Name: "p", Expression: "identity.team == 'web'"})
 			f.Check(err)
 		}},
 		{name: "FIPS mode", blocks: defaultProtect | messageProcess | objectProtect | objectProcess, fips: algs.Enabled, impose: func(*restrictionFixture) {}},

@@ -12,13 +12,13 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/transit"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -144,60 +144,60 @@ func protocolOperations(tb testing.TB, records int) (*enginetest.Node, []protoco
 	}
 	n.Apply(app)
 	secretID := [32]byte{1}
-	n.Check(failureOf(e.IssueOpaqueToken(ctx, n.Call(), "app_1", iam.OpaqueTokenSpec{Hash: secretID, SecretID: true})))
+	n.Check(failureOf(e.Authn.IssueOpaqueToken(ctx, n.Call(), "app_1", authn.OpaqueTokenSpec{Hash: secretID, SecretID: true})))
 	pad(tb, n, records, "app_1")
 	subject := &rbac.Subject{Kind: rbac.KindApplication, ID: "app_1", Tenant: enginetest.TenantID, Credential: app.Application.KeyID}
 	call := func() *usecase.Call { return &usecase.Call{Subject: subject} }
-	var encrypted engine.TransitResult
+	var encrypted transit.Result
 	var located []string
 	encrypt := func(name string) (err error) {
-		encrypted, err = e.TransitEncrypt(ctx, call(), &engine.TransitRequest{Key: name, Data: []byte("text")})
+		encrypted, err = e.Transit.Encrypt(ctx, call(), &transit.Request{Key: name, Data: []byte("text")})
 		return err
 	}
 	return n, []protocolOperation{
 		{"create-key", func(name string) error {
-			return failureOf(e.CreateTransitKey(ctx, call(), engine.TransitKeySpec{Name: name}))
+			return failureOf(e.Transit.CreateKey(ctx, call(), transit.KeySpec{Name: name}))
 		}},
 		{"first-encryption", encrypt},
-		{"rotate", func(name string) error { return failureOf(e.RotateTransitKey(ctx, call(), name)) }},
+		{"rotate", func(name string) error { return failureOf(e.Transit.RotateKey(ctx, call(), name)) }},
 		{"encrypt-after-rotation", encrypt},
 		{"decrypt", func(name string) error {
-			return failureOf(e.TransitDecrypt(ctx, call(), &engine.TransitRequest{Key: name, Data: encrypted.Data}))
+			return failureOf(e.Transit.Decrypt(ctx, call(), &transit.Request{Key: name, Data: encrypted.Data}))
 		}},
 		{"hmac", func(name string) error {
-			return failureOf(e.TransitHMAC(ctx, call(), &engine.TransitHMACRequest{Key: name}))
+			return failureOf(e.Transit.HMAC(ctx, call(), &transit.HMACRequest{Key: name}))
 		}},
-		{"read-key", func(name string) error { return failureOf(e.ReadTransitKey(ctx, call(), name)) }},
+		{"read-key", func(name string) error { return failureOf(e.Transit.ReadKey(ctx, call(), name)) }},
 		{"create-key-pair", func(name string) error {
-			return failureOf(e.CreateTransitKey(ctx, call(), engine.TransitKeySpec{Name: name + "-pair", Type: entity.TransitEd25519}))
+			return failureOf(e.Transit.CreateKey(ctx, call(), transit.KeySpec{Name: name + "-pair", Type: entity.TransitEd25519}))
 		}},
 		{"sign", func(name string) error {
-			return failureOf(e.TransitSign(ctx, call(), &engine.TransitSignRequest{Key: name + "-pair"}))
+			return failureOf(e.Transit.Sign(ctx, call(), &transit.SignRequest{Key: name + "-pair"}))
 		}},
 		{"login", func(name string) error {
-			return failureOf(e.LoginForToken(ctx, &usecase.Call{Source: "192.0.2.1:1"}, iam.TokenLogin{
+			return failureOf(e.Authn.LoginForToken(ctx, &usecase.Call{Source: "192.0.2.1:1"}, authn.TokenLogin{
 				Kind: entity.TokenAppRole, Hash: sha256.Sum256([]byte(name)),
-				Verify: func() (*rbac.Subject, error) { return e.SecretIDSubject(secretID) },
+				Verify: func() (*rbac.Subject, error) { return e.Authn.SecretIDSubject(secretID) },
 			}))
 		}},
 		{"write-secret", func(name string) error {
-			return failureOf(e.WriteSecret(ctx, call(), secrets.Ref{Store: statetest.Cellar, Path: name}, []byte("{}"), nil))
+			return failureOf(e.Secrets.WriteSecret(ctx, call(), secrets.Ref{Store: statetest.Cellar, Path: name}, []byte("{}"), nil))
 		}},
 		{"read-secret", func(name string) error {
-			return failureOf(e.ReadSecret(ctx, call(), secrets.Ref{Store: statetest.Cellar, Path: name}, 0))
+			return failureOf(e.Secrets.ReadSecret(ctx, call(), secrets.Ref{Store: statetest.Cellar, Path: name}, 0))
 		}},
 		{"kmip-create", func(name string) error {
-			return failureOf(e.CreateObject(ctx, call(), entity.KMIPObject{
+			return failureOf(e.KMIP.CreateObject(ctx, call(), entity.KMIPObject{
 				ObjectMaterial: entity.ObjectMaterial{Algorithm: entity.ObjectAES, Length: 256},
 				Names:          []entity.ObjectName{{Value: name}},
 			}))
 		}},
 		{"kmip-locate", func(name string) (err error) {
-			located, _, err = e.LocateObjects(ctx, call(), kmipobjects.Query{Name: name})
+			located, _, err = e.KMIP.LocateObjects(ctx, call(), kmipobjects.Query{Name: name})
 			return err
 		}},
 		{"kmip-get", func(string) error {
-			_, material, err := e.GetObject(ctx, call(), located[0])
+			_, material, err := e.KMIP.GetObject(ctx, call(), located[0])
 			return failureOf(material, err)
 		}},
 	}
@@ -206,7 +206,7 @@ func protocolOperations(tb testing.TB, records int) (*enginetest.Node, []protoco
 func TestNoProtocolOperationScansAGrowingTable(t *testing.T) {
 	t.Parallel()
 	n, list := protocolOperations(t, paddingRecords)
-	for _, op := range append(list, protocolOperation{"notices", func(string) error { return failureOf(n.Engine.Notices(), nil) }}) {
+	for _, op := range append(list, protocolOperation{"notices", func(string) error { return failureOf(n.Engine.Membership.Notices(), nil) }}) {
 		if visits := n.Visits(func() { n.Check(op.run("customer")) }); visits == 0 || visits >= paddingRecords {
 			t.Errorf("%s visits %d records", op.name, visits)
 		}
@@ -224,12 +224,12 @@ func TestKeyListsVisitOnlyGrantedKeys(t *testing.T) {
 	subject := &rbac.Subject{Kind: rbac.KindApplication, ID: "app_1", Tenant: enginetest.TenantID, Credential: app.Application.KeyID}
 	var named, transit int
 	visits := n.Visits(func() {
-		namedKeys, err := n.Engine.Keys(t.Context(), &usecase.Call{Subject: subject}, usecase.Range{})
+		namedKeys, err := n.Engine.NamedKeys.Keys(t.Context(), &usecase.Call{Subject: subject}, usecase.Range{})
 		n.Check(err)
 		for range namedKeys {
 			named++
 		}
-		transitKeys, err := n.Engine.ListTransitKeys(t.Context(), &usecase.Call{Subject: subject}, usecase.Range{})
+		transitKeys, err := n.Engine.Transit.ListKeys(t.Context(), &usecase.Call{Subject: subject}, usecase.Range{})
 		n.Check(err)
 		for range transitKeys {
 			transit++

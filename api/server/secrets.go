@@ -42,15 +42,15 @@ func secretRoutes(l Limits) []route {
 }
 
 func (s *Server) listSecretStores(x *exchange) error {
-	return respondList(x, "stores", s.config.Engine.ListSecretStores, wireSecretStore)
+	return respondList(x, "stores", s.config.Engine.Secrets.ListSecretStores, wireSecretStore)
 }
 
 func (s *Server) createSecretStore(x *exchange, in *wire.CreateSecretStoreRequest) error {
-	create, want := s.config.Engine.CreateSecretStore, entity.SecretStore{Name: in.Name}
+	create, want := s.config.Engine.Secrets.CreateSecretStore, entity.SecretStore{Name: in.Name}
 	switch {
 	case in.KVVersion == nil || *in.KVVersion == 2:
 	case *in.KVVersion == 1:
-		create, want.Unversioned = s.config.Engine.CreateUnversionedStore, true
+		create, want.Unversioned = s.config.Engine.Secrets.CreateUnversionedStore, true
 	default:
 		return codec.InvalidField("kv_version", "must be 1 or 2")
 	}
@@ -69,11 +69,11 @@ func (s *Server) createSecretStore(x *exchange, in *wire.CreateSecretStoreReques
 }
 
 func (s *Server) getSecretStore(x *exchange) error {
-	return respondAs(x, wireSecretStore)(s.config.Engine.SecretStore(x.r.Context(), &x.call, x.params.ByName("store")))
+	return respondAs(x, wireSecretStore)(s.config.Engine.Secrets.SecretStore(x.r.Context(), &x.call, x.params.ByName("store")))
 }
 
 func (s *Server) deleteSecretStore(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DeleteSecretStore(x.r.Context(), &x.call, x.params.ByName("store")))
+	return x.respondEmpty(s.config.Engine.Secrets.DeleteSecretStore(x.r.Context(), &x.call, x.params.ByName("store")))
 }
 
 func (s *Server) listSecrets(x *exchange) error {
@@ -86,9 +86,9 @@ func (s *Server) listSecrets(x *exchange) error {
 	p.Prefix = p.Prefix[split:]
 	list := func(ctx context.Context, c *usecase.Call, r usecase.Range) (usecase.List[secrets.Entry], error) {
 		if p.query.Get("contains") != "" {
-			return s.config.Engine.ListSecretTree(ctx, c, x.params.ByName("store"), dir, r)
+			return s.config.Engine.Secrets.ListSecretTree(ctx, c, x.params.ByName("store"), dir, r)
 		}
-		return s.config.Engine.ListSecrets(ctx, c, x.params.ByName("store"), dir, r)
+		return s.config.Engine.Secrets.ListSecrets(ctx, c, x.params.ByName("store"), dir, r)
 	}
 	return respondPage(x, &p, "secrets", list, func(e secrets.Entry) wire.SecretEntry {
 		return wire.SecretEntry{
@@ -107,7 +107,7 @@ func (s *Server) getSecretMetadata(x *exchange) error {
 	if err := parseQuery(x.r.URL.RawQuery, &queryParams{texts: map[string]*string{"path": &path}}); err != nil {
 		return err
 	}
-	return respondLarge(x, wireSecretMetadata)(s.config.Engine.SecretMetadata(x.r.Context(), &x.call, x.secretRef(path)))
+	return respondLarge(x, wireSecretMetadata)(s.config.Engine.Secrets.SecretMetadata(x.r.Context(), &x.call, x.secretRef(path)))
 }
 
 func (s *Server) changeSecretMetadata(x *exchange, in *wire.ChangeSecretMetadataRequest) error {
@@ -120,7 +120,7 @@ func (s *Server) changeSecretMetadata(x *exchange, in *wire.ChangeSecretMetadata
 	for _, label := range in.Labels {
 		change.Labels[label.Name] = label.Value
 	}
-	return x.respondEmpty(s.config.Engine.SetSecretMetadata(x.r.Context(), &x.call, x.secretRef(in.Path), change))
+	return x.respondEmpty(s.config.Engine.Secrets.SetSecretMetadata(x.r.Context(), &x.call, x.secretRef(in.Path), change))
 }
 
 // checkSecretPlan rejects a plan for another secret or other versions. checkPlan compares only the URL with the plan.
@@ -136,11 +136,11 @@ func (s *Server) deleteSecretVersions(x *exchange, in *wire.SecretVersionsReques
 	if err := x.checkSecretPlan(in.Path, in.Versions, false); err != nil {
 		return err
 	}
-	return x.respondEmpty(s.config.Engine.DeleteSecretVersions(x.r.Context(), &x.call, x.secretRef(in.Path), in.Versions))
+	return x.respondEmpty(s.config.Engine.Secrets.DeleteSecretVersions(x.r.Context(), &x.call, x.secretRef(in.Path), in.Versions))
 }
 
 func (s *Server) undeleteSecretVersions(x *exchange, in *wire.SecretVersionsRequest) error {
-	return x.respondEmpty(s.config.Engine.UndeleteSecretVersions(x.r.Context(), &x.call, x.secretRef(in.Path),
+	return x.respondEmpty(s.config.Engine.Secrets.UndeleteSecretVersions(x.r.Context(), &x.call, x.secretRef(in.Path),
 		in.Versions))
 }
 
@@ -148,7 +148,7 @@ func (s *Server) destroySecret(x *exchange, in *wire.DestroySecretRequest) error
 	if err := x.checkSecretPlan(in.Path, in.Versions, in.All); err != nil {
 		return err
 	}
-	approval, err := s.config.Engine.DestroySecret(x.r.Context(), &x.call, x.secretRef(in.Path), secrets.Destruction{
+	approval, err := s.config.Engine.Secrets.DestroySecret(x.r.Context(), &x.call, x.secretRef(in.Path), secrets.Destruction{
 		Versions: in.Versions, All: in.All, Reason: in.Reason, WaitDays: in.WaitDays,
 	})
 	if err == nil && approval != nil {
@@ -158,7 +158,7 @@ func (s *Server) destroySecret(x *exchange, in *wire.DestroySecretRequest) error
 }
 
 func (s *Server) cancelSecretDestruction(x *exchange, in *wire.SecretVersionsRequest) error {
-	return x.respondEmpty(s.config.Engine.CancelSecretDestruction(x.r.Context(), &x.call, x.secretRef(in.Path),
+	return x.respondEmpty(s.config.Engine.Secrets.CancelSecretDestruction(x.r.Context(), &x.call, x.secretRef(in.Path),
 		in.Versions))
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/usecase"
@@ -64,7 +64,7 @@ func withSecrets(f *fixture) {
 	f.tb.Helper()
 	f.mustRun(createStore)
 	ctx := f.tb.Context()
-	app, err := f.Engine.CreateApplication(ctx, f.Call(), iam.ApplicationSpec{
+	app, err := f.Engine.Applications.CreateApplication(ctx, f.Call(), applications.ApplicationSpec{
 		Name: "writer", SecretGrants: []entity.SecretGrant{{Store: "shop", Path: "*", Read: true, Write: true}},
 	})
 	f.Check(err)
@@ -73,7 +73,7 @@ func withSecrets(f *fixture) {
 	subject, err := f.config.Auth.Verify(token)
 	f.Check(err)
 	for _, path := range []string{"db/main", "db/main", "db/replica", "token"} {
-		_, err := f.Engine.WriteSecret(ctx, &usecase.Call{Subject: subject}, secrets.Ref{Store: "shop", Path: path},
+		_, err := f.Engine.Secrets.WriteSecret(ctx, &usecase.Call{Subject: subject}, secrets.Ref{Store: "shop", Path: path},
 			[]byte(`{"password":"hunter2"}`), nil)
 		f.Check(err)
 	}

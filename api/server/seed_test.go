@@ -8,14 +8,15 @@ import (
 
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/server/signin"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -65,12 +66,12 @@ func newSeed(tb testing.TB) *seed {
 	f.AddMember(3)
 	f.seedUsers()
 	f.app = f.CreateApplication(enginetest.TenantID, "shop",
-		engine.ContextSpec{Name: "user-pii", Description: "people", ClientKeySeconds: 60},
-		engine.ContextSpec{Name: "strict", Consistency: entity.Strict})
+		contexts.ContextSpec{Name: "user-pii", Description: "people", ClientKeySeconds: 60},
+		contexts.ContextSpec{Name: "strict", Consistency: entity.Strict})
 	f.keyID = f.tenant().Context("user-pii").ActiveKey
 	f.ids["tenant"], f.ids["app"], f.ids["user-pii-1"] = enginetest.TenantID, f.app.ID, f.keyID
 	f.seedKeys()
-	issuer, err := auth.NewIssuer(f.Engine, f.Clock.Now)
+	issuer, err := auth.NewIssuer(f.Engine.Authn, f.Clock.Now)
 	f.Check(err)
 	f.token, _, err = issuer.IssueAccess(tb.Context(), f.app)
 	f.Check(err)
@@ -105,12 +106,12 @@ var seedAlgorithms = map[string]string{
 // seedKeys creates the keys of seedAlgorithms. The key invoices has two versions.
 func (f *fixture) seedKeys() {
 	for name, algorithm := range seedAlgorithms {
-		spec := engine.KeySpec{Name: name, Context: "user-pii", Algorithm: algorithm, Description: "for " + name}
-		key, err := f.Engine.CreateKey(f.tb.Context(), enginetest.UserCall(alice), spec)
+		spec := namedkeys.KeySpec{Name: name, Context: "user-pii", Algorithm: algorithm, Description: "for " + name}
+		key, err := f.Engine.NamedKeys.CreateKey(f.tb.Context(), enginetest.UserCall(alice), spec)
 		f.Check(err)
 		f.ids[name+"-1"] = key.Record.ActiveKey
 	}
-	key, err := f.Engine.RotateKey(f.tb.Context(), enginetest.UserCall(alice), "invoices")
+	key, err := f.Engine.NamedKeys.RotateKey(f.tb.Context(), enginetest.UserCall(alice), "invoices")
 	f.Check(err)
 	f.ids["invoices-2"] = key.Record.ActiveKey
 }

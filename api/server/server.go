@@ -28,9 +28,9 @@ import (
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 )
 
 // Authenticator maps credentials to subjects. Its errors have kind fault.Unauthenticated. auth.Verifier implements it.
@@ -139,7 +139,7 @@ type Config struct {
 	// SignIn provides single sign-on. It is nil if there are no identity providers. The Rules field maps each
 	// provider's name to its rules.
 	SignIn SignIn
-	Rules  map[string]iam.ProviderRules
+	Rules  map[string]users.ProviderRules
 	// Passkeys is the WebAuthn relying party. If nil, passkeys are disabled.
 	Passkeys *passkey.RelyingParty
 	// SpoolDir is the directory in which stream uploads are buffered while the client is not reading the response. If

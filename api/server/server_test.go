@@ -15,8 +15,8 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 )
 
@@ -455,7 +455,7 @@ func TestDecryptFailuresLookAlike(t *testing.T) {
 // encrypt returns a ciphertext that the engine created directly.
 func (f *fixture) encrypt(plaintext, associatedData string) string {
 	f.tb.Helper()
-	result, err := f.Engine.Encrypt(f.tb.Context(), f.appCall(), &engine.EncryptRequest{
+	result, err := f.Engine.Encryption.Encrypt(f.tb.Context(), f.appCall(), &encryption.EncryptRequest{
 		Context: "user-pii", Plaintext: []byte(plaintext), AssociatedData: []byte(associatedData),
 	})
 	f.Check(err)

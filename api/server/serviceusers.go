@@ -3,13 +3,13 @@ package server
 import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/users"
 )
 
 func wireCredential(s *entity.Session) wire.ServiceCredential {
 	out := wire.ServiceCredential{
-		ID: iam.SessionID(s.Hash), Label: s.Label, IssuedBy: s.IssuedBy, CreatedAt: formatUnixMilli(s.CreatedAt),
+		ID: users.SessionID(s.Hash), Label: s.Label, IssuedBy: s.IssuedBy, CreatedAt: formatUnixMilli(s.CreatedAt),
 	}
 	if s.ExpiresAt != entity.NoExpiry {
 		out.ExpiresAt = formatUnixMilli(s.ExpiresAt)
@@ -21,7 +21,7 @@ func wireCredential(s *entity.Session) wire.ServiceCredential {
 }
 
 func (s *Server) listCredentials(x *exchange) error {
-	list, err := s.config.Engine.Credentials(x.r.Context(), &x.call, x.params.ByName("user"))
+	list, err := s.config.Engine.Users.Credentials(x.r.Context(), &x.call, x.params.ByName("user"))
 	if err != nil {
 		return err
 	}
@@ -34,8 +34,8 @@ func (s *Server) listCredentials(x *exchange) error {
 
 func (s *Server) issueCredential(x *exchange, in *wire.IssueCredentialRequest) error {
 	token, hash := auth.NewSessionToken()
-	credential, err := s.config.Engine.IssueCredential(x.r.Context(), &x.call, x.params.ByName("user"),
-		iam.CredentialSpec{Label: in.Label, Seconds: in.LifetimeSeconds, Hash: hash})
+	credential, err := s.config.Engine.Users.IssueCredential(x.r.Context(), &x.call, x.params.ByName("user"),
+		users.CredentialSpec{Label: in.Label, Seconds: in.LifetimeSeconds, Hash: hash})
 	if err != nil {
 		return err
 	}
@@ -43,6 +43,6 @@ func (s *Server) issueCredential(x *exchange, in *wire.IssueCredentialRequest) e
 }
 
 func (s *Server) revokeCredential(x *exchange, in *wire.RevokeCredentialRequest) error {
-	return x.respondEmpty(s.config.Engine.RevokeCredential(x.r.Context(), &x.call, x.params.ByName("user"),
+	return x.respondEmpty(s.config.Engine.Users.RevokeCredential(x.r.Context(), &x.call, x.params.ByName("user"),
 		in.CredentialID))
 }

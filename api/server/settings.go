@@ -8,8 +8,8 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/tenants"
 )
 
 const (
@@ -34,7 +34,7 @@ func settingsRoutes(l Limits) []route {
 const day = 24 * time.Hour
 
 func (s *Server) getSettings(x *exchange) error {
-	return respondAs(x, wireSettings)(s.config.Engine.Settings(x.r.Context(), &x.call))
+	return respondAs(x, wireSettings)(s.config.Engine.Tenants.Settings(x.r.Context(), &x.call))
 }
 
 func wireSettings(s *entity.Settings) wire.Settings {
@@ -85,13 +85,13 @@ func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 			Act: entity.ApprovalAction(r.Act), Approvers: uint8(r.Approvers),
 		})
 	}
-	var omitted []iam.OmittedSetting
+	var omitted []tenants.OmittedSetting
 	if in.ForbidTransitFormat == nil {
-		omitted = append(omitted, iam.OmittedTransitFormat)
+		omitted = append(omitted, tenants.OmittedTransitFormat)
 	} else {
 		next.ForbidTransitFormat = *in.ForbidTransitFormat
 	}
-	waiting, err := s.config.Engine.ChangeSettings(x.r.Context(), &x.call, next, in.Reason, omitted...)
+	waiting, err := s.config.Engine.Tenants.ChangeSettings(x.r.Context(), &x.call, next, in.Reason, omitted...)
 	if err != nil {
 		return err
 	}

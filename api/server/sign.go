@@ -4,11 +4,12 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/keyops"
 )
 
-func signRequest(in *wire.SignRequest) engine.SignRequest {
-	return engine.SignRequest{
+func signRequest(in *wire.SignRequest) keyops.SignRequest {
+	return keyops.SignRequest{
 		Key: in.Key, Message: in.Message, Prehashed: in.Prehashed, Hash: in.Hash, Format: in.SignatureFormat,
 		Context: in.SignatureContext,
 	}
@@ -31,7 +32,7 @@ func (s *Server) sign(x *exchange, in *wire.SignRequest) error {
 		return err
 	}
 	request := signRequest(in)
-	res, err := s.config.Engine.Sign(x.r.Context(), &x.call, &request)
+	res, err := s.config.Engine.KeyOps.Sign(x.r.Context(), &x.call, &request)
 	if err != nil {
 		return err
 	}
@@ -45,7 +46,7 @@ func (s *Server) verify(x *exchange, in *wire.VerifyRequest) error {
 	if err := resolveKeyName(&in.Key, &in.KeyID); err != nil {
 		return err
 	}
-	res, err := s.config.Engine.Verify(x.r.Context(), &x.call, &engine.VerifyRequest{
+	res, err := s.config.Engine.KeyOps.Verify(x.r.Context(), &x.call, &keyops.VerifyRequest{
 		SignRequest: signRequest(&in.SignRequest), Signature: in.Signature, JWS: in.JWS, KeyID: in.KeyID,
 	})
 	if err != nil {
@@ -54,15 +55,15 @@ func (s *Server) verify(x *exchange, in *wire.VerifyRequest) error {
 	return x.respondVerification(&res)
 }
 
-func (x *exchange) respondVerification(res *engine.VerifyResult) error {
+func (x *exchange) respondVerification(res *keyops.VerifyResult) error {
 	x.recordVerification(res.Valid)
 	return x.respond(wire.VerifyResponse{
 		Valid: res.Valid, KeyID: res.KeyID, Algorithm: res.Algorithm, Warnings: res.Warnings,
 	})
 }
 
-func macRequest(in *wire.MACRequest) engine.MACRequest {
-	return engine.MACRequest{
+func macRequest(in *wire.MACRequest) keyops.MACRequest {
+	return keyops.MACRequest{
 		Key: in.Key, Message: in.Message, Customization: in.Customization, OutputBytes: in.OutputBytes,
 		Version: in.Version,
 	}
@@ -70,7 +71,7 @@ func macRequest(in *wire.MACRequest) engine.MACRequest {
 
 func (s *Server) mac(x *exchange, in *wire.MACRequest) error {
 	request := macRequest(in)
-	res, err := s.config.Engine.MAC(x.r.Context(), &x.call, &request)
+	res, err := s.config.Engine.KeyOps.MAC(x.r.Context(), &x.call, &request)
 	if err != nil {
 		return err
 	}
@@ -80,11 +81,11 @@ func (s *Server) mac(x *exchange, in *wire.MACRequest) error {
 }
 
 func (s *Server) macBatch(x *exchange, in *wire.BatchMACRequest) error {
-	items := make([]engine.BatchItem, len(in.Items))
+	items := make([]encryption.BatchItem, len(in.Items))
 	for i := range in.Items {
 		items[i].Data = in.Items[i].Message
 	}
-	res, err := s.config.Engine.MACBatch(x.r.Context(), &x.call, &engine.MACBatchRequest{
+	res, err := s.config.Engine.KeyOps.MACBatch(x.r.Context(), &x.call, &keyops.MACBatchRequest{
 		Key: in.Key, Version: in.Version, Customization: in.Customization, OutputBytes: in.OutputBytes, Items: items,
 	})
 	if err != nil {
@@ -107,7 +108,7 @@ func (s *Server) macBatch(x *exchange, in *wire.BatchMACRequest) error {
 }
 
 func (s *Server) verifyMAC(x *exchange, in *wire.MACVerifyRequest) error {
-	res, err := s.config.Engine.VerifyMAC(x.r.Context(), &x.call, &engine.MACVerifyRequest{
+	res, err := s.config.Engine.KeyOps.VerifyMAC(x.r.Context(), &x.call, &keyops.MACVerifyRequest{
 		MACRequest: macRequest(&in.MACRequest), MAC: in.MAC, KeyID: in.KeyID,
 	})
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/users"
 )
 
 // SignIn authenticates users through external identity providers. signin.SignIn implements it.
@@ -70,7 +70,7 @@ func signInRoutes(l Limits) []route {
 }
 
 // respondSession responds with the token of a new session.
-func (x *exchange) respondSession(token string, info iam.SessionInfo) error {
+func (x *exchange) respondSession(token string, info users.SessionInfo) error {
 	x.setDiscoveryHeaders()
 	return x.respond(wire.SessionResponse{
 		Token: token, ExpiresAt: formatUnixMilli(info.Record.ExpiresAt), User: wireUser(info.User),
@@ -79,7 +79,7 @@ func (x *exchange) respondSession(token string, info iam.SessionInfo) error {
 }
 
 // respondSessionWithCookie is like respondSession, and also sets the session cookie.
-func (x *exchange) respondSessionWithCookie(token string, info iam.SessionInfo) error {
+func (x *exchange) respondSessionWithCookie(token string, info users.SessionInfo) error {
 	x.setSessionCookie(token, time.UnixMilli(info.Record.ExpiresAt))
 	return x.respondSession(token, info)
 }
@@ -87,7 +87,7 @@ func (x *exchange) respondSessionWithCookie(token string, info iam.SessionInfo) 
 var loginFields = []codec.Field{
 	{Name: "tenant", Kind: codec.Text, Max: codec.MaxNameLength},
 	{Name: "username", Kind: codec.Text, Required: true, Max: entity.UserNameMax},
-	{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
+	{Name: "password", Kind: codec.Secret, Required: true, Max: users.PasswordMax},
 }
 
 // login creates a new session, even if the request already has a session cookie. It checks the origin to prevent login
@@ -101,7 +101,7 @@ func (s *Server) login(x *exchange) error {
 	}
 	v := &x.decoder.Values
 	token, hash := auth.NewSessionToken()
-	info, err := s.config.Engine.Login(x.r.Context(), &x.call, &iam.LoginRequest{
+	info, err := s.config.Engine.Users.Login(x.r.Context(), &x.call, &users.LoginRequest{
 		Tenant: v[0].Text, Name: v[1].Text, Password: v[2].Bytes, Session: hash,
 	})
 	if err != nil {
@@ -117,7 +117,7 @@ const maxCodeLength = 64
 var acceptFields = []codec.Field{
 	{Name: "code", Kind: codec.Text, Required: true, Max: maxCodeLength},
 	{Name: "name", Kind: codec.Text, Required: true, Max: entity.UserNameMax},
-	{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
+	{Name: "password", Kind: codec.Secret, Required: true, Max: users.PasswordMax},
 }
 
 func (s *Server) acceptInvitation(x *exchange) error {
@@ -133,7 +133,7 @@ func (s *Server) acceptInvitation(x *exchange) error {
 		return errInvalidCode
 	}
 	token, hash := auth.NewSessionToken()
-	info, err := s.config.Engine.AcceptInvitation(x.r.Context(), &x.call, &iam.AcceptRequest{
+	info, err := s.config.Engine.Users.AcceptInvitation(x.r.Context(), &x.call, &users.AcceptRequest{
 		Invitation: code, Name: v[1].Text, Password: v[2].Bytes, Session: hash,
 	})
 	if err != nil {
@@ -143,7 +143,7 @@ func (s *Server) acceptInvitation(x *exchange) error {
 }
 
 func (s *Server) listProviders(x *exchange) error {
-	if err := s.config.Engine.AdmitAnonymous(x.r.Context(), &x.call, rbac.ListProviders, ""); err != nil {
+	if err := s.config.Engine.Admission.AdmitAnonymous(x.r.Context(), &x.call, rbac.ListProviders, ""); err != nil {
 		return err
 	}
 	resp := wire.ProvidersResponse{Providers: []wire.Provider{}, PasskeyAddress: s.passkeyOrigin()}
@@ -154,7 +154,7 @@ func (s *Server) listProviders(x *exchange) error {
 			})
 		}
 	}
-	if err := s.config.Engine.RecordOutcome(x.r.Context(), &x.call, rbac.ListProviders, "", nil); err != nil {
+	if err := s.config.Engine.Admission.RecordOutcome(x.r.Context(), &x.call, rbac.ListProviders, "", nil); err != nil {
 		return err
 	}
 	return x.respond(resp)
@@ -167,7 +167,7 @@ func (s *Server) beginSignIn(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	if err := s.config.Engine.AdmitAnonymous(x.r.Context(), &x.call, rbac.BeginSignIn, provider); err != nil {
+	if err := s.config.Engine.Admission.AdmitAnonymous(x.r.Context(), &x.call, rbac.BeginSignIn, provider); err != nil {
 		return err
 	}
 	settings := s.signIn.Load()
@@ -175,7 +175,7 @@ func (s *Server) beginSignIn(x *exchange) error {
 		return errProviderNotFound
 	}
 	to, state, err := settings.SignIn.Begin(x.r.Context(), provider, options)
-	if err := s.config.Engine.RecordOutcome(x.r.Context(), &x.call, rbac.BeginSignIn, provider, err); err != nil {
+	if err := s.config.Engine.Admission.RecordOutcome(x.r.Context(), &x.call, rbac.BeginSignIn, provider, err); err != nil {
 		return err
 	}
 	http.SetCookie(x.w, state.Cookie())
@@ -226,7 +226,7 @@ func (s *Server) finishSignIn(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	identity := &iam.Identity{
+	identity := &users.Identity{
 		Provider: found.Provider, Tenant: found.Tenant, Issuer: found.Issuer, Subject: found.Subject,
 		Email: found.Email, Name: found.Name, Roles: parseRoles(found.Roles), Rules: settings.Rules[found.Provider],
 	}
@@ -234,7 +234,7 @@ func (s *Server) finishSignIn(x *exchange) error {
 		identity.Invitation = &hash
 	}
 	token, hash := auth.NewSessionToken()
-	info, err := s.config.Engine.SignIn(x.r.Context(), &x.call, identity, hash)
+	info, err := s.config.Engine.Users.SignIn(x.r.Context(), &x.call, identity, hash)
 	if err != nil {
 		return err
 	}
@@ -244,7 +244,7 @@ func (s *Server) finishSignIn(x *exchange) error {
 
 func (s *Server) createDevice(x *exchange, in *wire.DeviceRequest) error {
 	code, hash := auth.NewDeviceCode()
-	d, err := s.config.Engine.CreateDevice(x.r.Context(), &x.call, hash, in.Client)
+	d, err := s.config.Engine.Users.CreateDevice(x.r.Context(), &x.call, hash, in.Client)
 	if err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (s *Server) createDevice(x *exchange, in *wire.DeviceRequest) error {
 	}
 	return x.respond(wire.DeviceResponse{
 		DeviceCode: code, UserCode: d.UserCode, VerificationURI: base + conn.DevicePath,
-		ExpiresIn: int(iam.DeviceLifetime / time.Second), Interval: int(iam.DeviceInterval / time.Second),
+		ExpiresIn: int(users.DeviceLifetime / time.Second), Interval: int(users.DeviceInterval / time.Second),
 	})
 }
 
@@ -266,10 +266,10 @@ func (s *Server) redeemDevice(x *exchange) error {
 	}
 	code, ok := auth.HashDevice(x.decoder.Values[0].Text)
 	if !ok {
-		return problem.DeviceLoginError(iam.ErrDeviceExpired)
+		return problem.DeviceLoginError(users.ErrDeviceExpired)
 	}
 	token, hash := auth.NewSessionToken()
-	info, err := s.config.Engine.RedeemDevice(x.r.Context(), &x.call, code, hash)
+	info, err := s.config.Engine.Users.RedeemDevice(x.r.Context(), &x.call, code, hash)
 	if err != nil {
 		return problem.DeviceLoginError(err)
 	}
@@ -284,7 +284,7 @@ func wireDevice(d *entity.Device, state string) wire.Device {
 }
 
 func (s *Server) getDevice(x *exchange) error {
-	d, err := s.config.Engine.Device(x.r.Context(), &x.call, x.params.ByName("code"))
+	d, err := s.config.Engine.Users.Device(x.r.Context(), &x.call, x.params.ByName("code"))
 	if err != nil {
 		return err
 	}
@@ -292,7 +292,7 @@ func (s *Server) getDevice(x *exchange) error {
 }
 
 func (s *Server) decideDevice(x *exchange, in *wire.DecideDeviceRequest) error {
-	d, err := s.config.Engine.DecideDevice(x.r.Context(), &x.call, in.UserCode, in.Approve)
+	d, err := s.config.Engine.Users.DecideDevice(x.r.Context(), &x.call, in.UserCode, in.Approve)
 	if err != nil {
 		return err
 	}

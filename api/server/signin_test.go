@@ -16,10 +16,10 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 )
 
 const loginBody = `{"tenant":"default","username":"alice","password":"` + userPassword + `"}`
@@ -227,7 +227,7 @@ func TestDeviceProblems(t *testing.T) {
 	poll("authorization-pending", 400, "")
 	poll("authorization-pending", 400, "")
 	poll("slow-down", 429, "5")
-	f.Clock.Advance(iam.DeviceLifetime)
+	f.Clock.Advance(users.DeviceLifetime)
 	poll("expired", 400, "")
 	f.vars[".device_code"] = "cs_device_x"
 	poll("expired", 400, "")
@@ -288,7 +288,7 @@ func newGitHubFixture(t *testing.T) (*fixture, *signintest.GitHub, *http.Client)
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.SignIn, c.Rules = s, map[string]iam.ProviderRules{"hub": {ApplianceRoles: true}}
+		c.SignIn, c.Rules = s, map[string]users.ProviderRules{"hub": {ApplianceRoles: true}}
 	})
 	g.AllowRedirect("https://node.example.org" + server.CallbackPath + "hub")
 	jar, err := cookiejar.New(nil)

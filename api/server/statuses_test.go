@@ -194,7 +194,7 @@ func duringBackup(s *statusTest, _ *http.Request) {
 		return nil
 	})
 	go func() {
-		_, err := s.Engine.CreateBackup(s.tb.Context(), s.Call(), "local")
+		_, err := s.Engine.Backups.CreateBackup(s.tb.Context(), s.Call(), "local")
 		done <- err
 	}()
 	<-entered
@@ -270,7 +270,7 @@ func exhaustRateLimit(s *statusTest, r *http.Request) {
 	call := &usecase.Call{Source: "127.0.0.1"}
 	if s.documented.Anonymous {
 		for range burst {
-			_ = s.Engine.AdmitAnonymous(s.tb.Context(), call, rbac.Request, "")
+			_ = s.Engine.Admission.AdmitAnonymous(s.tb.Context(), call, rbac.Request, "")
 		}
 		return
 	}
@@ -281,8 +281,8 @@ func exhaustRateLimit(s *statusTest, r *http.Request) {
 	call.Subject, err = s.config.Auth.Authenticate(r.Header.Get("Authorization"))
 	s.Check(err)
 	for range burst {
-		_ = s.Engine.Admit(call, rbac.Request)
-		_ = s.Engine.Admit(call, rbac.ReadSettings) // operations on settings have a limit of their own
+		_ = s.Engine.Admission.Admit(call, rbac.Request)
+		_ = s.Engine.Admission.Admit(call, rbac.ReadSettings) // operations on settings have a limit of their own
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/conn"
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/stream"
 	"cryptoserve/engine/record/entity"
@@ -56,7 +56,7 @@ func (s *Server) encryptStream(x *exchange) error {
 	if requestsRange(x.r.Header["Range"]) {
 		return invalidHeader("Range", "is supported only for decryption")
 	}
-	return x.runStream(&transfer{}, s.config.Engine.EncryptStream)
+	return x.runStream(&transfer{}, s.config.Engine.Encryption.EncryptStream)
 }
 
 func (s *Server) decryptStream(x *exchange) error {
@@ -67,13 +67,13 @@ func (s *Server) decryptStream(x *exchange) error {
 	if part != nil && x.r.ContentLength < 0 {
 		return problem.ErrLengthRequired // Content-Range needs the total plaintext length
 	}
-	return x.runStream(&transfer{decrypts: true, byteRange: part}, s.config.Engine.DecryptStream)
+	return x.runStream(&transfer{decrypts: true, byteRange: part}, s.config.Engine.Encryption.DecryptStream)
 }
 
 // runStream runs a streaming operation on the request body. If an error occurs after the response has started, the
 // response is aborted.
 func (x *exchange) runStream(
-	t *transfer, operate func(context.Context, *usecase.Call, *engine.StreamRequest, io.Reader, engine.Begin) error,
+	t *transfer, operate func(context.Context, *usecase.Call, *encryption.StreamRequest, io.Reader, encryption.Begin) error,
 ) error {
 	in, err := x.parseStreamRequest()
 	if err != nil {
@@ -109,7 +109,7 @@ var errStreamOverHTTP10 = fault.New(fault.Malformed, "api.stream",
 	"streaming requires HTTP/1.1 or HTTP/2, because HTTP/1.0 clients cannot detect a truncated response")
 
 // parseStreamRequest parses the query and headers of a stream request.
-func (x *exchange) parseStreamRequest() (*engine.StreamRequest, error) {
+func (x *exchange) parseStreamRequest() (*encryption.StreamRequest, error) {
 	h := x.r.Header
 	if len(h["Content-Encoding"]) > 0 {
 		return nil, problem.ErrMediaType
@@ -117,7 +117,7 @@ func (x *exchange) parseStreamRequest() (*engine.StreamRequest, error) {
 	if !x.r.ProtoAtLeast(1, 1) {
 		return nil, errStreamOverHTTP10
 	}
-	in := &engine.StreamRequest{Length: x.r.ContentLength}
+	in := &encryption.StreamRequest{Length: x.r.ContentLength}
 	var err error
 	if in.Context, err = parseStreamQuery(x.r.URL.RawQuery); err != nil {
 		return nil, err
@@ -152,7 +152,7 @@ func parseStreamQuery(query string) (string, error) {
 // extends the connection deadlines as long as the stream makes progress.
 type transfer struct {
 	decrypts  bool
-	byteRange *engine.ByteRange // nil for the whole stream
+	byteRange *encryption.ByteRange // nil for the whole stream
 
 	x             *exchange
 	control       *http.ResponseController
@@ -224,7 +224,7 @@ func (t *transfer) setWriteTimeout(d time.Duration) {
 }
 
 // begin sends the response headers. It implements engine.Begin.
-func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
+func (t *transfer) begin(info encryption.StreamInfo) (io.Writer, error) {
 	x := t.x
 	if t.bytesRead == 0 && (x.r.ProtoMajor != 1 || len(x.r.Header["Expect"]) > 0) {
 		// Send 100 Continue now. The client may be waiting for that status, and the body is read only after the
@@ -330,7 +330,7 @@ func (x *exchange) abort(err error) {
 	x.recordTraffic(0)
 	if !x.reusable && x.route.audited() {
 		// After a panic, the engine has not written the final audit record.
-		_ = x.server.config.Engine.Reject(context.WithoutCancel(x.r.Context()), &x.call, x.route.action, x.resource(),
+		_ = x.server.config.Engine.Admission.Reject(context.WithoutCancel(x.r.Context()), &x.call, x.route.action, x.resource(),
 			err)
 	}
 	log := x.server.config.Log.With("request_id", x.call.RequestID, "method", x.r.Method, "route", x.route.path)

@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"cryptoserve/api/server"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -35,8 +35,8 @@ func zeros(n int) string { return string(make([]byte, n)) }
 func (f *fixture) encryptStream(plaintext string) string {
 	f.tb.Helper()
 	var out strings.Builder
-	in := &engine.StreamRequest{Context: "user-pii", Length: -1}
-	f.Check(f.Engine.EncryptStream(f.tb.Context(), f.appCall(), in, strings.NewReader(plaintext), writeTo(&out)))
+	in := &encryption.StreamRequest{Context: "user-pii", Length: -1}
+	f.Check(f.Engine.Encryption.EncryptStream(f.tb.Context(), f.appCall(), in, strings.NewReader(plaintext), writeTo(&out)))
 	return out.String()
 }
 
@@ -44,13 +44,13 @@ func (f *fixture) encryptStream(plaintext string) string {
 func (f *fixture) decryptStream(ciphertext []byte, associatedData string) string {
 	f.tb.Helper()
 	var out strings.Builder
-	in := &engine.StreamRequest{Context: "user-pii", AssociatedData: []byte(associatedData), Length: -1}
-	f.Check(f.Engine.DecryptStream(f.tb.Context(), f.appCall(), in, bytes.NewReader(ciphertext), writeTo(&out)))
+	in := &encryption.StreamRequest{Context: "user-pii", AssociatedData: []byte(associatedData), Length: -1}
+	f.Check(f.Engine.Encryption.DecryptStream(f.tb.Context(), f.appCall(), in, bytes.NewReader(ciphertext), writeTo(&out)))
 	return out.String()
 }
 
-func writeTo(w io.Writer) engine.Begin {
-	return func(engine.StreamInfo) (io.Writer, error) { return w, nil }
+func writeTo(w io.Writer) encryption.Begin {
+	return func(encryption.StreamInfo) (io.Writer, error) { return w, nil }
 }
 
 // stream creates a streaming request. A negative length omits Content-Length.

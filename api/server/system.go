@@ -3,7 +3,7 @@ package server
 import "cryptoserve/api/wire"
 
 func (s *Server) listAlgorithms(x *exchange) error {
-	list, err := s.config.Engine.Algorithms(x.r.Context(), &x.call)
+	list, err := s.config.Engine.Compliance.Algorithms(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func (s *Server) listAlgorithms(x *exchange) error {
 }
 
 func (s *Server) getFIPSStatus(x *exchange) error {
-	status, err := s.config.Engine.FIPS(x.r.Context(), &x.call)
+	status, err := s.config.Engine.Compliance.FIPS(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}

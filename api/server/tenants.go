@@ -6,8 +6,8 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/tenants"
 )
 
 const tenantsPath = "/api/v1/tenants"
@@ -28,7 +28,7 @@ func tenantRoutes(l Limits) []route {
 }
 
 func (s *Server) listTenants(x *exchange) error {
-	return respondList(x, "tenants", s.config.Engine.Tenants, wireTenant, "prefix")
+	return respondList(x, "tenants", s.config.Engine.Tenants.Tenants, wireTenant, "prefix")
 }
 
 func wireTenant(t *entity.Tenant) wire.Tenant {
@@ -40,7 +40,7 @@ func wireTenant(t *entity.Tenant) wire.Tenant {
 
 func (s *Server) createTenant(x *exchange, in *wire.CreateTenantRequest) error {
 	code, hash := auth.NewInviteCode()
-	tenant, invitation, err := s.config.Engine.CreateTenant(x.r.Context(), &x.call, in.Name, iam.OwnerInvitation{
+	tenant, invitation, err := s.config.Engine.Tenants.CreateTenant(x.r.Context(), &x.call, in.Name, tenants.OwnerInvitation{
 		Email: in.OwnerEmail, Hash: hash,
 	})
 	if err != nil {
@@ -52,7 +52,7 @@ func (s *Server) createTenant(x *exchange, in *wire.CreateTenantRequest) error {
 
 func (s *Server) inviteOwner(x *exchange, in *wire.InviteOwnerRequest) error {
 	code, hash := auth.NewInviteCode()
-	tenant, invitation, err := s.config.Engine.InviteOwner(x.r.Context(), &x.call, x.params.ByName("tenant"), iam.OwnerInvitation{
+	tenant, invitation, err := s.config.Engine.Tenants.InviteOwner(x.r.Context(), &x.call, x.params.ByName("tenant"), tenants.OwnerInvitation{
 		Email: in.OwnerEmail, Hash: hash,
 	})
 	if err != nil {
@@ -70,14 +70,14 @@ func wireInvitedTenant(t *entity.Tenant, i *entity.Invitation, code string) wire
 
 func setTenantStatus(status entity.Status) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
-		return respondAs(x, wireTenant)(s.config.Engine.SetTenantStatus(x.r.Context(), &x.call,
+		return respondAs(x, wireTenant)(s.config.Engine.Tenants.SetTenantStatus(x.r.Context(), &x.call,
 			x.params.ByName("tenant"), status))
 	})
 }
 
 // deleteTenant responds with the tenant and its scheduled deletion time, or with the pending approval request.
 func (s *Server) deleteTenant(x *exchange, in *wire.DeleteTenantRequest) error {
-	tenant, waiting, err := s.config.Engine.DeleteTenant(x.r.Context(), &x.call, x.params.ByName("tenant"), iam.TenantDeletion{
+	tenant, waiting, err := s.config.Engine.Tenants.DeleteTenant(x.r.Context(), &x.call, x.params.ByName("tenant"), tenants.TenantDeletion{
 		Reason: in.Reason, WaitDays: in.WaitDays,
 	})
 	if err == nil && waiting != nil {
@@ -87,5 +87,5 @@ func (s *Server) deleteTenant(x *exchange, in *wire.DeleteTenantRequest) error {
 }
 
 func (s *Server) restoreTenant(x *exchange) error {
-	return respondAs(x, wireTenant)(s.config.Engine.RestoreTenant(x.r.Context(), &x.call, x.params.ByName("tenant")))
+	return respondAs(x, wireTenant)(s.config.Engine.Tenants.RestoreTenant(x.r.Context(), &x.call, x.params.ByName("tenant")))
 }

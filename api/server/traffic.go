@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/latency"
 )
@@ -47,7 +47,7 @@ func (x *exchange) recordTraffic(took time.Duration) {
 }
 
 // recordItems counts the failed items of a batch.
-func (x *exchange) recordItems(res *engine.BatchResult) {
+func (x *exchange) recordItems(res *encryption.BatchResult) {
 	for i := range res.Items {
 		if err := res.Items[i].Err; err != nil {
 			x.route.stats.failedItems[problem.Index(fault.Of(err).Code())].Add(1)

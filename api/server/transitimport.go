@@ -2,18 +2,18 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/transit"
 )
 
 func (s *Server) importTransitKey(x *exchange, in *wire.TransitImportRequest) error {
-	request := engine.TransitImport{
+	request := transit.Import{
 		Import: x.params.ByName("import"), Name: in.Name, Type: entity.TransitType(in.Type), Derived: in.Derived,
 		Convergent: in.ConvergentEncryption, DeletionAllowed: in.DeletionAllowed, Minimum: in.MinDecryptionVersion,
 		DryRun: in.DryRun,
 	}
 	for _, v := range in.Versions {
-		version := engine.TransitImportVersion{Number: v.Version, WrappedKey: v.WrappedKey, WrappedHMACKey: v.WrappedHMACKey}
+		version := transit.ImportVersion{Number: v.Version, WrappedKey: v.WrappedKey, WrappedHMACKey: v.WrappedHMACKey}
 		if v.CreatedAt != "" {
 			var err error
 			if version.CreatedAt, err = parseTime("created_at", v.CreatedAt); err != nil {
@@ -22,7 +22,7 @@ func (s *Server) importTransitKey(x *exchange, in *wire.TransitImportRequest) er
 		}
 		request.Versions = append(request.Versions, version)
 	}
-	res, err := s.config.Engine.ImportTransitKey(x.r.Context(), &x.call, &request)
+	res, err := s.config.Engine.Transit.ImportKey(x.r.Context(), &x.call, &request)
 	if err != nil {
 		return err
 	}

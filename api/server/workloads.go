@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -31,13 +31,13 @@ func workloadRoutes(l Limits) []route {
 }
 
 func (s *Server) listIssuers(x *exchange) error {
-	return respondList(x, "issuers", s.config.Engine.Issuers, wireIssuer)
+	return respondList(x, "issuers", s.config.Engine.Applications.Issuers, wireIssuer)
 }
 
 // parseKeySource parses a request's JWKS, if it has one, and returns a warning for each skipped key. The engine checks
 // that exactly one source is selected.
-func (s *Server) parseKeySource(jwks string, discovery bool) (source iam.KeySource, warnings []string, err error) {
-	source = iam.KeySource{Discovery: discovery, Discoverable: s.config.Auth.Discoverable}
+func (s *Server) parseKeySource(jwks string, discovery bool) (source applications.KeySource, warnings []string, err error) {
+	source = applications.KeySource{Discovery: discovery, Discoverable: s.config.Auth.Discoverable}
 	if jwks == "" {
 		return source, nil, nil
 	}
@@ -52,7 +52,7 @@ func (s *Server) createIssuer(x *exchange, in *wire.CreateIssuerRequest) error {
 	if err != nil {
 		return err
 	}
-	issuer, err := s.config.Engine.CreateIssuer(x.r.Context(), &x.call, iam.IssuerSpec{
+	issuer, err := s.config.Engine.Applications.CreateIssuer(x.r.Context(), &x.call, applications.IssuerSpec{
 		Name: in.Name, Issuer: in.Issuer, Audience: in.Audience, Keys: keys,
 	})
 	if err != nil {
@@ -67,7 +67,7 @@ func (s *Server) setIssuerKeys(x *exchange, in *wire.SetIssuerKeysRequest) error
 	if err != nil {
 		return err
 	}
-	issuer, err := s.config.Engine.SetIssuerKeys(x.r.Context(), &x.call, x.params.ByName("issuer"), keys)
+	issuer, err := s.config.Engine.Applications.SetIssuerKeys(x.r.Context(), &x.call, x.params.ByName("issuer"), keys)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (s *Server) setIssuerKeys(x *exchange, in *wire.SetIssuerKeysRequest) error
 }
 
 func (s *Server) deleteIssuer(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DeleteIssuer(x.r.Context(), &x.call, x.params.ByName("issuer")))
+	return x.respondEmpty(s.config.Engine.Applications.DeleteIssuer(x.r.Context(), &x.call, x.params.ByName("issuer")))
 }
 
 func wireChangedIssuer(i *entity.WorkloadIssuer, warnings []string) wire.Issuer {
@@ -99,7 +99,7 @@ func wireIssuer(i *entity.WorkloadIssuer) wire.Issuer {
 }
 
 func (s *Server) listBindings(x *exchange) error {
-	list, err := s.config.Engine.Bindings(x.r.Context(), &x.call, x.params.ByName("application"))
+	list, err := s.config.Engine.Applications.Bindings(x.r.Context(), &x.call, x.params.ByName("application"))
 	if err != nil {
 		return err
 	}
@@ -111,11 +111,11 @@ func (s *Server) listBindings(x *exchange) error {
 }
 
 func (s *Server) createBinding(x *exchange, in *wire.CreateBindingRequest) error {
-	spec := iam.BindingSpec{Issuer: in.Issuer, Subject: in.Subject}
+	spec := applications.BindingSpec{Issuer: in.Issuer, Subject: in.Subject}
 	for _, c := range in.Claims {
-		spec.Claims = append(spec.Claims, iam.ClaimSpec(c))
+		spec.Claims = append(spec.Claims, applications.ClaimSpec(c))
 	}
-	binding, err := s.config.Engine.CreateBinding(x.r.Context(), &x.call, x.params.ByName("application"), spec)
+	binding, err := s.config.Engine.Applications.CreateBinding(x.r.Context(), &x.call, x.params.ByName("application"), spec)
 	if err != nil {
 		return err
 	}
@@ -124,10 +124,10 @@ func (s *Server) createBinding(x *exchange, in *wire.CreateBindingRequest) error
 }
 
 func (s *Server) deleteBinding(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.DeleteBinding(x.r.Context(), &x.call, x.params.ByName("binding")))
+	return x.respondEmpty(s.config.Engine.Applications.DeleteBinding(x.r.Context(), &x.call, x.params.ByName("binding")))
 }
 
-func wireBinding(b iam.Binding) wire.Binding {
+func wireBinding(b applications.Binding) wire.Binding {
 	r := b.Record
 	out := wire.Binding{
 		ID: r.ID, Application: r.Application, Issuer: b.Issuer.Name, Audience: b.Issuer.Audience, Subject: r.Subject,

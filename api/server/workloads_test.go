@@ -211,7 +211,7 @@ func TestInvariant04Workloads(t *testing.T) {
 			}
 			accepted := func() (cached, authenticated bool) {
 				status, _ := f.encryptAs(token)
-				app, err := f.Engine.VerifyToken(t.Context(), f.userCall(), subject)
+				app, err := f.Engine.Authn.VerifyToken(t.Context(), f.userCall(), subject)
 				f.Check(err)
 				return status == http.StatusOK, app != nil
 			}

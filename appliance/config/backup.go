@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/backup"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/atomicfile"
@@ -83,7 +83,7 @@ func (c *BackupConfig) problems() []error {
 		case t.Directory != "" && !filepath.IsAbs(t.Directory):
 			bad(".directory: %q is not an absolute path", t.Directory)
 		case t.S3 != nil:
-			if _, err := backup.NewS3(t.S3.targetConfig(sensitive.New([]byte("to be read")), nil)); err != nil {
+			if _, err := backupfile.NewS3(t.S3.targetConfig(sensitive.New([]byte("to be read")), nil)); err != nil {
 				bad(".s3: %v", err)
 			}
 			if t.S3.SecretKey == "" && !filepath.IsAbs(t.S3.SecretKeyFile) {
@@ -108,8 +108,8 @@ func (c *BackupConfig) fileProblems() []error {
 	return problems
 }
 
-func (c *S3Config) targetConfig(key sensitive.Bytes, roots *x509.CertPool) backup.S3Config {
-	return backup.S3Config{
+func (c *S3Config) targetConfig(key sensitive.Bytes, roots *x509.CertPool) backupfile.S3Config {
+	return backupfile.S3Config{
 		Endpoint: c.Endpoint, Region: c.Region, Bucket: c.Bucket, Prefix: c.Prefix, AccessKey: c.AccessKey,
 		SecretKey: key, PathStyle: c.PathStyle, Roots: roots,
 	}
@@ -117,9 +117,9 @@ func (c *S3Config) targetConfig(key sensitive.Bytes, roots *x509.CertPool) backu
 
 // open returns the backup target. For a directory target, it checks that the directory exists. For an S3 target, it
 // makes no network requests.
-func (t *BackupTargetConfig) open() (backup.Target, error) {
+func (t *BackupTargetConfig) open() (backupfile.Target, error) {
 	if t.S3 == nil {
-		return backup.NewDirectory(t.Directory)
+		return backupfile.NewDirectory(t.Directory)
 	}
 	key, err := readSecret(t.S3.SecretKey, t.S3.SecretKeyFile, "S3 secret key")
 	if err != nil {
@@ -132,23 +132,23 @@ func (t *BackupTargetConfig) open() (backup.Target, error) {
 	}
 	target := t.S3.targetConfig(key, roots)
 	target.CurrentSecretKey = host.RotatingSecret(t.S3.SecretKeyFile, "S3 secret key", key)
-	return backup.NewS3(target)
+	return backupfile.NewS3(target)
 }
 
 // OpenArchive opens the target's audit archive for use without a node.
-func (t *BackupTargetConfig) OpenArchive() (backup.Archive, error) {
+func (t *BackupTargetConfig) OpenArchive() (backupfile.Archive, error) {
 	target, err := t.open()
 	if err != nil {
 		return nil, err
 	}
-	return backup.ArchiveOf(target), nil
+	return backupfile.ArchiveOf(target), nil
 }
 
 // Open opens the backup targets and creates any target directories that are inside the data directory. If a directory
 // elsewhere is missing, Open logs the problem and continues, so that the node can still serve. Backups to that target
 // fail until the directory exists.
-func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTarget, error) {
-	targets := make([]fleet.BackupTarget, 0, len(c.Targets))
+func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]backups.BackupTarget, error) {
+	targets := make([]backups.BackupTarget, 0, len(c.Targets))
 	for i := range c.Targets {
 		t := &c.Targets[i]
 		if t.Inside(dataDir) {
@@ -157,7 +157,7 @@ func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTar
 			}
 		}
 		place, err := t.open()
-		if errors.Is(err, backup.ErrNoTarget) {
+		if errors.Is(err, backupfile.ErrNoTarget) {
 			log.Error("backup target is missing; backups to it will fail",
 				"target", t.Name, "error", err)
 			err = nil
@@ -165,13 +165,13 @@ func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTar
 		if err != nil {
 			return nil, fmt.Errorf("backup target %q: %w", t.Name, err)
 		}
-		if d, ok := place.(*backup.Directory); ok {
+		if d, ok := place.(*backupfile.Directory); ok {
 			d.Track(dataDir, t.Name)
 		}
 		if err := atomicfile.CheckWritable(t.Directory); err != nil {
 			log.Error("backup target is read-only; backups to it will fail", "target", t.Name, "error", err)
 		}
-		targets = append(targets, fleet.BackupTarget{Name: t.Name, Storage: place})
+		targets = append(targets, backups.BackupTarget{Name: t.Name, Storage: place})
 	}
 	return targets, nil
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server/signin/ldap"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // Presets of the providers that verify passwords against a directory.
@@ -45,7 +45,7 @@ func (p *ProviderConfig) ldapConfig() ldap.Config {
 // checkPeriods returns check_interval and outage_grace with their defaults applied.
 func (p *ProviderConfig) checkPeriods() (interval, grace time.Duration) {
 	interval = cmp.Or(p.CheckInterval, defaultCheckInterval)
-	return interval, cmp.Or(p.OutageGrace, max(iam.DefaultOutageGrace, interval))
+	return interval, cmp.Or(p.OutageGrace, max(users.DefaultOutageGrace, interval))
 }
 
 // misplacedKeys reports the keys that are set but belong to the other kind of provider.
@@ -106,8 +106,8 @@ func (c *SignInConfig) directoryProblems(index int) []error {
 }
 
 // Directories returns the providers that are LDAP directories. It reads no file and contacts no server.
-func (c *SignInConfig) Directories() ([]*iam.DirectoryProvider, error) {
-	var list []*iam.DirectoryProvider
+func (c *SignInConfig) Directories() ([]*users.DirectoryProvider, error) {
+	var list []*users.DirectoryProvider
 	for i, p := range c.Providers {
 		if !p.isDirectory() {
 			continue
@@ -116,7 +116,7 @@ func (c *SignInConfig) Directories() ([]*iam.DirectoryProvider, error) {
 		if err != nil {
 			return nil, fmt.Errorf("sign_in.providers[%d]: %w", i, err)
 		}
-		d := &iam.DirectoryProvider{Name: p.Name, Tenant: p.Tenant, Directory: servers, Rules: c.Rules()[p.Name]}
+		d := &users.DirectoryProvider{Name: p.Name, Tenant: p.Tenant, Directory: servers, Rules: c.Rules()[p.Name]}
 		d.CheckInterval, d.OutageGrace = p.checkPeriods()
 		list = append(list, d)
 	}

@@ -12,9 +12,9 @@ import (
 	"cryptoserve/api/server/passkey"
 	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/users"
 )
 
 // SignInConfig configures single sign-on and passkeys.
@@ -211,10 +211,10 @@ func (c *SignInConfig) build(
 }
 
 // Rules returns a map from provider name to the rules that state which role assignments the provider controls.
-func (c *SignInConfig) Rules() map[string]iam.ProviderRules {
-	rules := make(map[string]iam.ProviderRules, len(c.Providers))
+func (c *SignInConfig) Rules() map[string]users.ProviderRules {
+	rules := make(map[string]users.ProviderRules, len(c.Providers))
 	for _, p := range c.Providers {
-		rules[p.Name] = iam.ProviderRules{ManagesRoles: len(p.RoleMapping) > 0, ApplianceRoles: p.ApplianceRoles}
+		rules[p.Name] = users.ProviderRules{ManagesRoles: len(p.RoleMapping) > 0, ApplianceRoles: p.ApplianceRoles}
 	}
 	return rules
 }

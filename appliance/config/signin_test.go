@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // provider returns a configuration with one identity provider, in which old is replaced by instead.
@@ -61,13 +61,13 @@ func TestSignInConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := cfg.SignIn.Rules()["corp"]; got != (iam.ProviderRules{ManagesRoles: true}) {
+	if got := cfg.SignIn.Rules()["corp"]; got != (users.ProviderRules{ManagesRoles: true}) {
 		t.Errorf("the rules are %+v", got)
 	}
 	if cfg, err = load(t, provider(t, "role_mapping: {staff: [viewer, developer], chiefs: [owner]}", "default_roles: [viewer]")); err != nil {
 		t.Fatal(err)
 	}
-	if got := cfg.SignIn.Rules()["corp"]; got != (iam.ProviderRules{}) {
+	if got := cfg.SignIn.Rules()["corp"]; got != (users.ProviderRules{}) {
 		t.Errorf("without a mapping the rules are %+v", got)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
 )
 
 // Urgency is how soon an operator must respond to a finding.
@@ -77,7 +77,7 @@ var Kinds = []Kind{
 	{"settings-differ", Ticket},
 	{"settings-rejected", Ticket},
 	{"fips-blocked", Ticket},
-	{fleet.FIPSMismatch, Ticket},
+	{membership.FIPSMismatch, Ticket},
 	// Requests will fail unless an operator acts.
 	{"certificate-ends", Ticket},
 	{"kmip-certificate-expiring", Ticket},
@@ -146,7 +146,7 @@ const (
 )
 
 // CheckCluster returns the quorum, clock skew, slow disk, standby and FIPS mode findings. They include node names.
-func CheckCluster(s *fleet.ClusterStatus) (list []Finding) {
+func CheckCluster(s *membership.ClusterStatus) (list []Finding) {
 	if spare := s.Quorum.Spare(); s.Quorum.Voters >= 3 && spare <= 0 {
 		code := "no-spare-node"
 		if spare < 0 {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -40,20 +40,20 @@ func TestCheckExportable(t *testing.T) {
 }
 
 func TestCheckCluster(t *testing.T) {
-	cluster := func(voters, healthy int, edit func(*entity.NodeStatus)) *fleet.ClusterStatus {
-		s := &fleet.ClusterStatus{
-			Quorum:         fleet.Quorum{Voters: voters, Healthy: healthy, Majority: voters/2 + 1},
+	cluster := func(voters, healthy int, edit func(*entity.NodeStatus)) *membership.ClusterStatus {
+		s := &membership.ClusterStatus{
+			Quorum:         membership.Quorum{Voters: voters, Healthy: healthy, Majority: voters/2 + 1},
 			FaultTolerance: "2 of 3 nodes are healthy: one more failure stops all requests, including encryption; start or repair node-2, or remove it and add another",
 		}
 		now := &entity.NodeStatus{ID: "n1", Reachable: true}
 		edit(now)
-		s.Members = []fleet.MemberInfo{{Record: &entity.Member{ID: "n1", Name: "node-1"}, Status: now}, {Record: &entity.Member{ID: "n2"}}}
+		s.Members = []membership.MemberInfo{{Record: &entity.Member{ID: "n1", Name: "node-1"}, Status: now}, {Record: &entity.Member{ID: "n2"}}}
 		return s
 	}
 	healthyDetail := func(*entity.NodeStatus) {}
 	for _, tt := range []struct {
 		name string
-		s    *fleet.ClusterStatus
+		s    *membership.ClusterStatus
 		want string // code, then texts that detail and next step contain
 	}{
 		{"all is well", cluster(3, 3, healthyDetail), ""},

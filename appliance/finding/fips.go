@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
 )
 
 // CheckFIPS returns a finding if this node's FIPS settings block users, contexts or keys. The argument counts them by
@@ -27,9 +27,9 @@ func CheckFIPS(blocked map[string]int) []Finding {
 }
 
 // checkFIPSModes returns a finding if the nodes run in different FIPS modes.
-func checkFIPSModes(s *fleet.ClusterStatus) []Finding {
+func checkFIPSModes(s *membership.ClusterStatus) []Finding {
 	for _, n := range s.Notices {
-		if n.Code == fleet.FIPSMismatch {
+		if n.Code == membership.FIPSMismatch {
 			return []Finding{{n.Code, n.Detail, n.NextStep}}
 		}
 	}

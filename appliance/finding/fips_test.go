@@ -4,11 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
+	"cryptoserve/engine/nodes"
 )
 
 func TestFIPSFindingsAreNotHealthy(t *testing.T) {
-	mixed := &fleet.ClusterStatus{Notices: []fleet.Notice{{Code: "one-owner"}, {Code: fleet.FIPSMismatch, Detail: "a is enabled"}}}
+	mixed := &membership.ClusterStatus{Notices: []nodes.Notice{{Code: "one-owner"}, {Code: membership.FIPSMismatch, Detail: "a is enabled"}}}
 	for want, list := range map[string][]Finding{
 		"Healthy.":              CheckFIPS(map[string]int{}),
 		"(context: 4, user: 1)": CheckFIPS(map[string]int{"user": 1, "context": 4}),

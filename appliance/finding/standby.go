@@ -5,14 +5,14 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
 )
 
 // maxStandbyLag is the lag beyond which a standby is reported as behind.
 const maxStandbyLag = 30 * time.Second
 
 // checkStandbys returns findings for the standbys that could not take over without loss.
-func checkStandbys(s *fleet.ClusterStatus) (list []Finding) {
+func checkStandbys(s *membership.ClusterStatus) (list []Finding) {
 	var behind, lacking []string
 	for i := range s.Members {
 		m := &s.Members[i]

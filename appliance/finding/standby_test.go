@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -25,7 +25,7 @@ func TestStandbyFindings(t *testing.T) {
 		"resident":    {status{Reachable: true, Healthy: true, UnusableKeys: 1}, nil, keys},
 	} {
 		var codes []string
-		for _, f := range CheckCluster(&fleet.ClusterStatus{Members: []fleet.MemberInfo{
+		for _, f := range CheckCluster(&membership.ClusterStatus{Members: []membership.MemberInfo{
 			{Record: &entity.Member{Standby: true}, Status: &c.status, MissingGenerations: c.generations},
 			{Record: &entity.Member{Standby: true, Status: entity.MemberRemoved}},
 		}}) {

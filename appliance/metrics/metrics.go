@@ -14,9 +14,9 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/cluster"
-	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	auditsink "cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/latency"
 	"cryptoserve/hsm"
 )
@@ -47,7 +47,7 @@ type Snapshot struct {
 	SignIns      []server.SignIns
 	Quotas       []server.Held
 	Certificates []Certificate
-	KeyCaches    []engine.KeyCacheStats
+	KeyCaches    []keyring.KeyCacheStats
 	Disks        []Disk
 	Backups      Backups
 	JoinsWaiting int

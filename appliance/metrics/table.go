@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/finding"
-	"cryptoserve/engine"
+	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/latency"
 	"cryptoserve/engine/record/keys"
 )
@@ -252,23 +252,23 @@ var table = []Metric{
 
 	{
 		"key_cache_hits_total", counter, []string{"cache"}, "Uses of a cached key. The cache is `data`, `signing` or `decryption`.",
-		eachKeyCache(func(c engine.KeyCacheStats) float64 { return float64(c.Hits) }),
+		eachKeyCache(func(c keyring.KeyCacheStats) float64 { return float64(c.Hits) }),
 	},
 	{
 		"key_cache_misses_total", counter, []string{"cache"}, "Uses of a key that had to be loaded through the HSM.",
-		eachKeyCache(func(c engine.KeyCacheStats) float64 { return float64(c.Misses) }),
+		eachKeyCache(func(c keyring.KeyCacheStats) float64 { return float64(c.Misses) }),
 	},
 	{
 		"key_cache_evictions_total", counter, []string{"cache"}, "Keys evicted from a full cache. If this keeps rising, raise `keys.cached`.",
-		eachKeyCache(func(c engine.KeyCacheStats) float64 { return float64(c.Evictions) }),
+		eachKeyCache(func(c keyring.KeyCacheStats) float64 { return float64(c.Evictions) }),
 	},
 	{
 		"key_cache_keys", gauge, []string{"cache"}, "Keys in the cache.",
-		eachKeyCache(func(c engine.KeyCacheStats) float64 { return float64(c.Keys) }),
+		eachKeyCache(func(c keyring.KeyCacheStats) float64 { return float64(c.Keys) }),
 	},
 	{
 		"key_cache_keys_max", gauge, []string{"cache"}, "Capacity of the cache.",
-		eachKeyCache(func(c engine.KeyCacheStats) float64 { return float64(c.Capacity) }),
+		eachKeyCache(func(c keyring.KeyCacheStats) float64 { return float64(c.Capacity) }),
 	},
 
 	{"key_versions", gauge, []string{"state"}, "Key versions of all tenants by state, updated about once a minute.", func(r *Snapshot, s emitter) {
@@ -348,7 +348,7 @@ var table = []Metric{
 }
 
 // eachKeyCache returns a function that emits one sample for each key cache.
-func eachKeyCache(read func(engine.KeyCacheStats) float64) func(*Snapshot, emitter) {
+func eachKeyCache(read func(keyring.KeyCacheStats) float64) func(*Snapshot, emitter) {
 	return func(r *Snapshot, s emitter) {
 		for _, c := range r.KeyCaches {
 			s.value(read(c), c.Name)

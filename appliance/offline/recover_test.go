@@ -22,11 +22,12 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/hsmops"
 	"cryptoserve/engine"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -43,9 +44,9 @@ func TestMain(m *testing.M) { enginetest.Main(m) }
 // pilotBackup returns a backup with an HMAC key for each name, wrapped under the given key. The key named "corrupt"
 // cannot be unwrapped, and the key named "resident" is a resident key.
 func pilotBackup(t *testing.T, token *hsm.Token, wrapping []byte, names ...string) []byte {
-	var archive fleet.Archive
-	n := enginetest.New(t, func(c *engine.Config) { archive = c.Archive })
-	n.CreateApplication(enginetest.TenantID, "app", engine.ContextSpec{Name: "macs"})
+	var archive backups.Archive
+	n := enginetest.New(t, func(c *engine.Config) { archive = c.Backups.Archive })
+	n.CreateApplication(enginetest.TenantID, "app", contexts.ContextSpec{Name: "macs"})
 	wrapper, err := kwp.NewKWP(wrapping)
 	n.Check(err)
 	for i, name := range names {
@@ -72,8 +73,8 @@ func pilotBackup(t *testing.T, token *hsm.Token, wrapping []byte, names ...strin
 	n.Check(err)
 	var file bytes.Buffer
 	created := time.UnixMilli(enginetest.Start).UTC()
-	_, err = backup.Write(&file, key, backup.Manifest{
-		ID: backup.NewID(created, [8]byte{}), Cluster: state.Cluster, Node: enginetest.NodeID, CreatedAt: created,
+	_, err = backupfile.Write(&file, key, backupfile.Manifest{
+		ID: backupfile.NewID(created, [8]byte{}), Cluster: state.Cluster, Node: enginetest.NodeID, CreatedAt: created,
 		Index: state.Index, Term: state.Term, StateDigest: state.Digest[:], MasterKCV: token.MasterKCV(),
 		Program: "1.0", Commands: command.LatestVersion(),
 	}, state.Write)

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-// The plaintext of a backup, which package backup encrypts, is a sequence of
+// The plaintext of a backup, which package backupfile encrypts, is a sequence of
 //
 //	uint32 big-endian length || [table number, record]
 //

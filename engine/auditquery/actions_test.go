@@ -4,17 +4,20 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/transit"
 	"cryptoserve/engine/usecase"
 )
 
-func TestMain(m *testing.M) { enginetest.Main(m) }
+func TestMain(m *testing.M) { testbed.Main(m) }
 
 func TestActionFilterCoversVariants(t *testing.T) {
 	n, ctx := enginetest.New(t), t.Context()
@@ -24,11 +27,11 @@ func TestActionFilterCoversVariants(t *testing.T) {
 		n.Check(err)
 	}
 	// The Vault-compatible API records a batch with a named key as crypto.encrypt-batch.
-	app := n.CreateApplication(enginetest.TenantID, "shop", engine.ContextSpec{Name: "cards"})
-	_, err := n.Engine.CreateKey(ctx, enginetest.UserCall("user_ann"), engine.KeySpec{Name: "named", Context: "cards", Algorithm: "AES-256-GCM", Protection: keys.HSM})
+	app := n.CreateApplication(enginetest.TenantID, "shop", contexts.ContextSpec{Name: "cards"})
+	_, err := n.Engine.NamedKeys.CreateKey(ctx, enginetest.UserCall("user_ann"), namedkeys.KeySpec{Name: "named", Context: "cards", Algorithm: "AES-256-GCM", Protection: keys.HSM})
 	n.Check(err)
 	call := &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}}
-	_, err = n.Engine.TransitEncryptBatch(ctx, call, &engine.TransitBatchRequest{Key: "named", Items: []engine.TransitItem{{Data: []byte("x")}}})
+	_, err = n.Engine.Transit.EncryptBatch(ctx, call, &transit.BatchRequest{Key: "named", Items: []transit.Item{{Data: []byte("x")}}})
 	n.Check(err)
 
 	for _, c := range []struct {
@@ -52,7 +55,7 @@ func TestActionFilterCoversVariants(t *testing.T) {
 		var got []string
 		req := auditquery.SearchRequest{Query: audit.Query{Action: c.action, Limit: 3}, ExactAction: c.exact}
 		for more := true; more; {
-			found, err := n.Engine.SearchAudit(ctx, enginetest.UserCall("user_ann"), &req)
+			found, err := n.Engine.Audit.SearchAudit(ctx, enginetest.UserCall("user_ann"), &req)
 			n.Check(err)
 			for _, r := range found.Records {
 				got = append(got, r.Action[len("crypto."):]+r.Resource)

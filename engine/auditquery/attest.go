@@ -16,7 +16,7 @@ import (
 
 // AttestAudit returns an encoded audit.Attestation for the caller's export of the interval [from, to), and the line of
 // the audit record that commits to it. A zero time means no bound.
-func (s *Queries) AttestAudit(ctx context.Context, c *usecase.Call, from, to time.Time) (text, record []byte, err error) {
+func (s *Service) AttestAudit(ctx context.Context, c *usecase.Call, from, to time.Time) (text, record []byte, err error) {
 	r := c.Begin(rbac.AttestAudit)
 	if text, err = s.attest(ctx, c, from, to); err == nil {
 		r.Resource = audit.AttestationResource(text)
@@ -31,7 +31,7 @@ func (s *Queries) AttestAudit(ctx context.Context, c *usecase.Call, from, to tim
 	return text, record, nil
 }
 
-func (s *Queries) attest(ctx context.Context, c *usecase.Call, from, to time.Time) ([]byte, error) {
+func (s *Service) attest(ctx context.Context, c *usecase.Call, from, to time.Time) ([]byte, error) {
 	user, err := s.base.AuthorizeUser(c, rbac.AttestAudit)
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (s *Queries) attest(ctx context.Context, c *usecase.Call, from, to time.Tim
 
 // markExpired marks the logs from which retention may have removed records of the period. That is ruled out if the log
 // still has its first record or a record from before the period.
-func (s *Queries) markExpired(ctx context.Context, p *audit.Attestation) {
+func (s *Service) markExpired(ctx context.Context, p *audit.Attestation) {
 	for i, l := range p.Logs {
 		p.Logs[i].Expired = l.First != 1 && l.Problem == ""
 	}

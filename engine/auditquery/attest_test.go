@@ -44,7 +44,7 @@ func TestFormerLogsAreGaps(t *testing.T) {
 // TestExpiredLogsAreGaps checks that a log without records in the period is idle only if none can have expired.
 func TestExpiredLogsAreGaps(t *testing.T) {
 	t.Parallel()
-	s := new(Queries)
+	s := new(Service)
 	s.config.Extents = func(_ context.Context, _, to time.Time) []NodeExtent {
 		trimmed := audit.Extent{First: 50, Last: 60}
 		if to.IsZero() {

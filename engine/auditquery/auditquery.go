@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Config connects Queries to the audit logs of the nodes. If a function or interface field is nil, the queries that
+// Config connects Service to the audit logs of the nodes. If a function or interface field is nil, the queries that
 // need it fail with fault.Unavailable.
 type Config struct {
 	// Search searches the log of the named node, or the logs of all nodes if the name is empty. The map holds the
@@ -28,8 +28,8 @@ type Config struct {
 	Witnesses []string
 }
 
-// Queries implements the audit use cases. It is safe for concurrent use.
-type Queries struct {
+// Service implements the audit use cases. It is safe for concurrent use.
+type Service struct {
 	base      *usecase.Base
 	config    Config
 	limiter   searchLimiter
@@ -38,6 +38,6 @@ type Queries struct {
 }
 
 // New returns the audit use cases.
-func New(base *usecase.Base, c Config) *Queries {
-	return &Queries{base: base, config: c, limiter: newSearchLimiter(), proofLock: usecase.NewKeyedLock()}
+func New(base *usecase.Base, c Config) *Service {
+	return &Service{base: base, config: c, limiter: newSearchLimiter(), proofLock: usecase.NewKeyedLock()}
 }

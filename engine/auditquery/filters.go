@@ -54,7 +54,7 @@ func coverVariants(q *audit.Query) {
 
 // resolveFilters replaces a subject's name in q with the IDs of all users and applications that have or had that name,
 // and adds the versions of a named key. It returns a warning if there may be more such subjects.
-func (s *Queries) resolveFilters(ctx context.Context, user *entity.User, q *audit.Query) (warnings []string) {
+func (s *Service) resolveFilters(ctx context.Context, user *entity.User, q *audit.Query) (warnings []string) {
 	tenant := s.base.Store.View().Tenant(q.Tenant)
 	if q.KeyID != "" && tenant.NamedKey(q.KeyID) != nil {
 		for _, v := range tenant.NamedKeyVersions(q.KeyID) {
@@ -97,7 +97,7 @@ func isSubject(tenant usecase.TenantView, id string) bool {
 
 // formerSubjects returns the IDs of the users and applications that had a name according to the audit logs. Before
 // cluster protocol version 4, a user's name was recorded only at a login, and an application's only as part of its ID.
-func (s *Queries) formerSubjects(ctx context.Context, in *audit.Query, name string) (ids []string, complete bool) {
+func (s *Service) formerSubjects(ctx context.Context, in *audit.Query, name string) (ids []string, complete bool) {
 	logins, _ := s.lookUp(ctx, in, audit.Query{
 		Action: string(rbac.Login), KeyID: name, Result: audit.Success.String(), Limit: MaxLimit,
 	})
@@ -126,7 +126,7 @@ func (s *Queries) formerSubjects(ctx context.Context, in *audit.Query, name stri
 }
 
 // lookUp runs q in the scope of another query, and reports whether it searched every log to the end.
-func (s *Queries) lookUp(ctx context.Context, in *audit.Query, q audit.Query) (found []audit.Entry, complete bool) {
+func (s *Service) lookUp(ctx context.Context, in *audit.Query, q audit.Query) (found []audit.Entry, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	q.Tenant, q.Appliance, complete = in.Tenant, in.Appliance, true
@@ -138,7 +138,7 @@ func (s *Queries) lookUp(ctx context.Context, in *audit.Query, q audit.Query) (f
 
 // rejectUnknown explains an empty result. It returns an error if a filter of q names something that neither exists nor
 // appears in any record, as a deleted object or a denied request would.
-func (s *Queries) rejectUnknown(ctx context.Context, q *audit.Query) error {
+func (s *Service) rejectUnknown(ctx context.Context, q *audit.Query) error {
 	tenant := s.base.Store.View().Tenant(q.Tenant)
 	knownSubject := isSubject(tenant, q.Subject)
 	if !knownSubject && entity.LooksLikeID(q.Subject) { // a deleted account that never acted is only ever a resource

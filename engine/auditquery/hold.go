@@ -25,7 +25,7 @@ const opHold = "engine.hold"
 // AuditHolds lists the legal holds of the caller's tenant, sorted by name. Operators and auditors see the holds of all
 // tenants, because each hold uses disk space on every node. Operators do not see the names and reasons of other
 // tenants' holds, because a hold may concern the operator.
-func (s *Queries) AuditHolds(
+func (s *Service) AuditHolds(
 	_ context.Context, c *usecase.Call, part usecase.Range,
 ) (usecase.List[*entity.AuditHold], error) {
 	r := c.Begin(rbac.ListAuditHolds)
@@ -49,14 +49,14 @@ func (s *Queries) AuditHolds(
 
 // holds returns the legal holds of the caller's tenant. If the boolean argument is true, it returns those of every
 // tenant.
-func (s *Queries) holds(c *usecase.Call, all bool) []*entity.AuditHold {
+func (s *Service) holds(c *usecase.Call, all bool) []*entity.AuditHold {
 	return slices.DeleteFunc(s.base.Store.View().AuditHolds(), func(h *entity.AuditHold) bool {
 		return !all && h.Tenant != c.Tenant()
 	})
 }
 
 // SetAuditHold places a legal hold. Once it returns, no node removes a record that the hold covers.
-func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldSpec) (*entity.AuditHold, error) {
+func (s *Service) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldSpec) (*entity.AuditHold, error) {
 	h := &entity.AuditHold{
 		ID: "hold_" + usecase.RandomID(), Tenant: c.Tenant(), Name: spec.Name, Reason: spec.Reason,
 		From: spec.From.UnixMilli(), At: s.base.Now().UnixMilli(),
@@ -91,7 +91,7 @@ func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 
 // ReleaseAuditHold releases a legal hold, identified by its ID or by its name within the caller's tenant. Auditors can
 // release the holds of any tenant, so that a hold does not become permanent when a tenant has no users left.
-func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref string) error {
+func (s *Service) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref string) error {
 	r := c.Begin(rbac.ReleaseAuditHold)
 	r.Resource = ref
 	return s.base.ChangeAs(ctx, c, &r, rbac.ReleaseAuditHold, func(user *entity.User) (command.Command, error) {
@@ -115,7 +115,7 @@ func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref str
 
 // HoldOn returns a legal hold that covers records in the given audit segment, or nil if there is none. It returns
 // fault.StaleReplica if this node's replica is missing or stale; the caller must then not remove the segment.
-func (s *Queries) HoldOn(span *audit.Span) (*entity.AuditHold, error) {
+func (s *Service) HoldOn(span *audit.Span) (*entity.AuditHold, error) {
 	c := s.base.PeriodicCall("")
 	if err := s.base.RequireLease(c); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ var (
 
 // AuditExtents returns the range of records in each node's log that falls within the given time interval. A zero time
 // means no bound.
-func (s *Queries) AuditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
+func (s *Service) AuditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "extents"
 	parts, err := s.auditExtents(ctx, c, from, to)
@@ -53,7 +53,7 @@ func (s *Queries) AuditExtents(ctx context.Context, c *usecase.Call, from, to ti
 	return parts, nil
 }
 
-func (s *Queries) auditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
+func (s *Service) auditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
 	if _, err := s.base.AuthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func allBusy(parts []NodeExtent) bool {
 // AuditLines returns raw lines from one node's audit log (see audit.Log.Lines) to a caller with search permission.
 // Exporting a whole log takes thousands of calls, so only the first call is audited, with the full requested range. For
 // the next hour, the same caller's reads within that range are not audited.
-func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequest) ([]byte, error) {
+func (s *Service) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequest) ([]byte, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = req.resource()
 	lines, err := s.auditLines(ctx, c, req)
@@ -88,7 +88,7 @@ func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 
 // finishRead completes a call that read part of an audit log, and writes an audit record for it. The record is skipped
 // if the same caller was recently audited for a range that includes this part.
-func (s *Queries) finishRead(
+func (s *Service) finishRead(
 	c *usecase.Call, r *audit.Record, req LinesRequest, part []byte, err error,
 ) ([]byte, error) {
 	if err == nil && s.reads.covers(c, req, s.base.Now()) {
@@ -110,7 +110,7 @@ func (w LinesRequest) resource() string {
 	return fmt.Sprintf("lines of %s from %d to %d", w.Node, w.After+1, w.Last)
 }
 
-func (s *Queries) auditLines(ctx context.Context, c *usecase.Call, req LinesRequest) ([]byte, error) {
+func (s *Service) auditLines(ctx context.Context, c *usecase.Call, req LinesRequest) ([]byte, error) {
 	user, err := s.base.AuthorizeUser(c, rbac.SearchAudit)
 	if err != nil {
 		return nil, err

@@ -35,7 +35,7 @@ var errNotSigned = fault.New(fault.Unavailable, "engine.audit", "this node does 
 
 // ProveRecord returns the inclusion proof for the record identified by a receipt. Any authenticated subject may call
 // it: the proof contains only hashes, and the caller already knows the record's hash.
-func (s *Queries) ProveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
+func (s *Service) ProveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
 	r := c.Begin(rbac.ProveAudit)
 	r.Resource = receipt
 	proof, err := s.proveRecord(ctx, c, receipt)
@@ -45,7 +45,7 @@ func (s *Queries) ProveRecord(ctx context.Context, c *usecase.Call, receipt stri
 	return proof, nil
 }
 
-func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
+func (s *Service) proveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
 	if err := s.base.AuthorizeKeyless(ctx, c, rbac.ProveAudit); err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt stri
 
 // AuditPolicy returns the trust policy (c2sp.org/tlog-policy) for the audit logs, which is sufficient to verify an
 // inclusion proof offline. Any authenticated subject may call it.
-func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, error) {
+func (s *Service) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, error) {
 	r := c.Begin(rbac.ProveAudit)
 	r.Resource = "policy"
 	err := s.base.AuthorizeKeyless(ctx, c, rbac.ProveAudit)
@@ -88,7 +88,7 @@ func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, err
 
 // AuditFile returns the checkpoint or a tile of a node's audit log to a caller with search permission. As with
 // AuditLines, repeated reads are audited once per hour.
-func (s *Queries) AuditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
+func (s *Service) AuditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "signed files of " + node
 	file, err := s.auditFile(ctx, c, node, path)
@@ -98,7 +98,7 @@ func (s *Queries) AuditFile(ctx context.Context, c *usecase.Call, node, path str
 	return s.finishRead(c, &r, LinesRequest{Node: r.Resource}, file, err)
 }
 
-func (s *Queries) auditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
+func (s *Service) auditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
 	if _, err := s.base.AuthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ type scope struct {
 }
 
 // scopeOf returns the scope of a caller who has search permission. A nil user is the appliance itself.
-func (s *Queries) scopeOf(c *usecase.Call, user *entity.User) scope {
+func (s *Service) scopeOf(c *usecase.Call, user *entity.User) scope {
 	in := scope{Tenant: c.Tenant(), Appliance: canSeeApplianceRecords(user)}
 	if !s.base.NamesVisible(user, in.Tenant) {
 		in.Tenant = audit.NoTenant
@@ -23,7 +23,7 @@ func (s *Queries) scopeOf(c *usecase.Call, user *entity.User) scope {
 }
 
 // recheckScope authorizes the caller again after a slow read, and fails if the caller's scope has shrunk since.
-func (s *Queries) recheckScope(c *usecase.Call, had scope) error {
+func (s *Service) recheckScope(c *usecase.Call, had scope) error {
 	user, err := s.base.ReauthorizeUser(c, rbac.SearchAudit)
 	if err != nil {
 		return err

@@ -96,7 +96,7 @@ var (
 
 // SearchAudit searches the audit logs of all nodes. Users see the records of their own tenant. Operators and auditors
 // also see appliance-level records; see scopeOf.
-func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
+func (s *Service) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = req.resource()
 	result, err := s.searchAudit(ctx, c, req)
@@ -129,7 +129,7 @@ func (w *SearchRequest) resource() string {
 	return strings.Join(terms, " ")
 }
 
-func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
+func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
 	user, err := s.base.AuthorizeUser(c, rbac.SearchAudit)
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 
 // lastSession returns the start of the caller's previous session according to the audit logs, or the zero time if there
 // was none.
-func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Query) (began time.Time) {
+func (s *Service) lastSession(ctx context.Context, c *usecase.Call, q *audit.Query) (began time.Time) {
 	session := s.base.Store.View().Session(c.Subject.Session)
 	if session == nil {
 		return began
@@ -242,7 +242,7 @@ func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Que
 // RecentRecords returns the most recent records that match q on all reachable nodes, newest first. It is subject to the
 // same concurrency limits as other searches and returns nil if no slot becomes available in time.
 // The result is not complete if further records may match: a log was not searched to its end, or the limit was reached.
-func (s *Queries) RecentRecords(ctx context.Context, subject string, q *audit.Query) (all []audit.Entry, complete bool) {
+func (s *Service) RecentRecords(ctx context.Context, subject string, q *audit.Query) (all []audit.Entry, complete bool) {
 	if s.config.Search == nil {
 		return nil, false
 	}

@@ -73,7 +73,7 @@ func (w *UsageRequest) requiredAction() rbac.Action {
 
 // AuditUsage computes a usage report from the audit logs of all nodes. As in a search, users see only their own tenant
 // unless req.Tenants is set.
-func (s *Queries) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
+func (s *Service) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
 	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "usage"
 	if req.Month != "" {
@@ -89,7 +89,7 @@ func (s *Queries) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	return result, nil
 }
 
-func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
+func (s *Service) auditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
 	if err := s.authorizeUsage(c, req, s.base.AuthorizeUser); err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ var errTenantRecords = fault.New(fault.Forbidden, "engine.audit", "permission de
 	"ask an owner for the admin or auditor role")
 
 // authorizeUsage checks the request's permission with the given function, and that the caller may see the subjects.
-func (s *Queries) authorizeUsage(
+func (s *Service) authorizeUsage(
 	c *usecase.Call, req *UsageRequest, authorize func(*usecase.Call, rbac.Action) (*entity.User, error),
 ) error {
 	user, err := authorize(c, req.requiredAction())
@@ -192,7 +192,7 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 }
 
 // resolveNames fills in the current tenant and subject names.
-func (s *Queries) resolveNames(rows []UsageRow) {
+func (s *Service) resolveNames(rows []UsageRow) {
 	view := s.base.Store.View()
 	for i := range rows {
 		row := &rows[i]

@@ -15,7 +15,7 @@ import (
 // result contains no records, only a Next cursor that resumes the walk.
 //
 // An unreachable node is skipped for the rest of the walk, so that it does not delay every page.
-func (s *Queries) WalkAudit(
+func (s *Service) WalkAudit(
 	ctx context.Context, c *usecase.Call, q audit.Query, after string, fn func(*audit.Entry) bool,
 ) (*SearchResult, error) {
 	if _, err := s.base.AuthorizeUser(c, rbac.SearchAudit); err != nil {

@@ -110,7 +110,7 @@ func (a *AuditLog) configure(c *engine.Config) {
 		}
 		return ""
 	}
-	c.Trails = func(ctx context.Context, q *audit.Query, _ string, from map[string]uint64) []auditquery.NodeResult {
+	c.Audit.Search = func(ctx context.Context, q *audit.Query, _ string, from map[string]uint64) []auditquery.NodeResult {
 		own := *q
 		own.Before = from[NodeID]
 		found, err := a.log.Search(ctx, own)
@@ -118,20 +118,20 @@ func (a *AuditLog) configure(c *engine.Config) {
 			{Node: NodeID, SearchResult: found, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
 		}
 	}
-	c.Work = func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage {
+	c.Audit.Usage = func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage {
 		worked, err := a.log.Usage(ctx, *q)
 		return []auditquery.NodeUsage{
 			{Node: NodeID, Usage: worked, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
 		}
 	}
-	c.Extents = func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent {
+	c.Audit.Extents = func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent {
 		a.awaitDurable(ctx)
 		extent, err := a.log.Extent(ctx, from, to)
 		return []auditquery.NodeExtent{
 			{Node: NodeID, Extent: extent, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
 		}
 	}
-	c.Lines = func(ctx context.Context, node string, q audit.LinesQuery) ([]byte, bool, error) {
+	c.Audit.Lines = func(ctx context.Context, node string, q audit.LinesQuery) ([]byte, bool, error) {
 		a.awaitDurable(ctx)
 		lines, err := a.log.Lines(ctx, q)
 		return lines, node == NodeID, err

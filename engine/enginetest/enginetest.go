@@ -13,14 +13,19 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/clock"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/password"
-	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/hsmkeys"
+	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 )
 
 // The fixed identifiers of every test cluster.
@@ -65,9 +70,9 @@ func New(tb testing.TB, options ...func(*engine.Config)) *Node {
 	cluster := entity.Cluster{
 		ID: ClusterID, MasterKCV: n.Peers.KeyCheckValues().Master, CACertificate: []byte("CA"), CAKey: []byte("CA key"),
 	}
-	n.Check(n.Engine.CreateCluster(tb.Context(), n.Engine.ApplianceCall("setup", ""), cluster))
+	n.Check(n.Engine.Nodes.CreateCluster(tb.Context(), n.Engine.Admission.ApplianceCall("setup", ""), cluster))
 	n.Apply(command.CreateTenant{Tenant: entity.Tenant{
-		ID: TenantID, Name: iam.DefaultTenant, Status: entity.Enabled, CreatedAt: Start,
+		ID: TenantID, Name: users.DefaultTenant, Status: entity.Enabled, CreatedAt: Start,
 	}})
 	n.AddMember(1)
 	return n
@@ -80,20 +85,25 @@ func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
 	vault, err := sharedHSM()
 	n.Check(err)
 	n.Peers = &Peers{state: n.State, clock: n.Clock, masterKCV: vault.MasterKCV()}
-	target, err := backup.NewDirectory(n.BackupDir)
+	target, err := backupfile.NewDirectory(n.BackupDir)
 	n.Check(err)
 	guard, err := clock.Open(clock.Config{Wall: n.Clock.Now, Monotonic: n.Clock.uptime})
 	n.Check(err)
 	config := engine.Config{
-		HSM: vault, Store: n.State, Audit: n.Audit, Now: n.Clock.Now, Clock: guard, Grace: time.Minute,
-		NodeID: NodeID, RelyingParty: RelyingParty, VerifyPassword: verifyWithoutRehash, Program: "1.0",
-		Archive: archive{n.State}, Targets: []fleet.BackupTarget{{Name: "local", Storage: target}},
-		Resident: orphanStore{vault},
+		HSM: vault, Store: n.State, AuditLog: n.Audit, Now: n.Clock.Now, Clock: guard, RelyingParty: RelyingParty,
+		Keyring: keyring.Config{Grace: time.Minute},
+		Nodes:   nodes.Config{ID: NodeID},
+		Users:   users.Config{VerifyPassword: verifyWithoutRehash},
+		Backups: backups.Config{
+			Version: "1.0", Archive: archive{n.State},
+			Targets: []backups.BackupTarget{{Name: "local", Storage: target}},
+		},
+		HSMKeys: hsmkeys.Config{Resident: orphanStore{vault}},
 	}
-	config.ClientCA, err = SharedCA()
+	config.Applications.ClientCA, err = SharedCA()
 	n.Check(err)
 	n.Stores = new(Stores)
-	config.KeyStores = n.Stores
+	config.HSMKeys.KeyStores = n.Stores
 	n.Peers.configure(&config)
 	n.Audit.configure(&config)
 	for _, option := range options {
@@ -114,7 +124,7 @@ func verifyWithoutRehash(ctx context.Context, encoded string, pass []byte) (pass
 }
 
 // Call returns a usecase.Call in the default tenant whose subject is the appliance itself.
-func (n *Node) Call() *usecase.Call { return n.Engine.ApplianceCall("setup", TenantID) }
+func (n *Node) Call() *usecase.Call { return n.Engine.Admission.ApplianceCall("setup", TenantID) }
 
 // Apply applies commands directly to the replicated state. A rejected command fails the test.
 func (n *Node) Apply(commands ...command.Command) {
@@ -128,15 +138,15 @@ func (n *Node) Apply(commands ...command.Command) {
 
 // CreateApplication creates an application in a tenant. It also creates the given contexts and grants the application
 // access to them.
-func (n *Node) CreateApplication(tenant, name string, contexts ...engine.ContextSpec) *entity.Application {
+func (n *Node) CreateApplication(tenant, name string, inContexts ...contexts.ContextSpec) *entity.Application {
 	n.tb.Helper()
-	call, spec := n.Engine.ApplianceCall("setup", tenant), iam.ApplicationSpec{Name: name}
-	for _, c := range contexts {
-		_, err := n.Engine.CreateContext(n.tb.Context(), call, c)
+	call, spec := n.Engine.Admission.ApplianceCall("setup", tenant), applications.ApplicationSpec{Name: name}
+	for _, c := range inContexts {
+		_, err := n.Engine.Contexts.CreateContext(n.tb.Context(), call, c)
 		n.Check(err)
 		spec.Grants = append(spec.Grants, entity.Grant{Context: c.Name, Encrypt: true, Decrypt: true})
 	}
-	app, err := n.Engine.CreateApplication(n.tb.Context(), call, spec)
+	app, err := n.Engine.Applications.CreateApplication(n.tb.Context(), call, spec)
 	n.Check(err)
 	return app
 }

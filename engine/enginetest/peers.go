@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -56,24 +56,24 @@ func (p *Peers) record(format string, args ...any) {
 }
 
 func (p *Peers) configure(c *engine.Config) {
-	c.Nodes, c.Keys, c.Masters, c.Facts = p, p, masterKeys{peers: p}, p.facts
-	c.Settings = p
-	c.Seal, c.Shutdown = p.broadcast("seal"), p.broadcast("shutdown")
-	c.Upgrade = func(_ context.Context, id, by string, interrupt bool) (from, to string, err error) {
+	c.Nodes.Raft, c.Nodes.Keys, c.Nodes.MasterKeys, c.Nodes.Info = p, p, masterKeys{peers: p}, p.facts
+	c.Settings.Nodes = p
+	c.Membership.Seal, c.Membership.Shutdown = p.broadcast("seal"), p.broadcast("shutdown")
+	c.Membership.Upgrade = func(_ context.Context, id, by string, interrupt bool) (from, to string, err error) {
 		if !interrupt {
 			return "", "", fault.New(fault.Conflict, "enginetest.Upgrade", "no other node can take over")
 		}
 		p.record("upgrade %s by %s", id, by)
 		return "1.0", "1.1", nil
 	}
-	c.Restart = func(_ context.Context, id, by string, interrupt bool) error {
+	c.Membership.Restart = func(_ context.Context, id, by string, interrupt bool) error {
 		if !interrupt {
 			return fault.New(fault.Conflict, "enginetest.Restart", "no other node can take over")
 		}
 		p.record("restart %s by %s", id, by)
 		return nil
 	}
-	c.NewAuthority = func(context.Context) (entity.Authority, error) {
+	c.Membership.NewAuthority = func(context.Context) (entity.Authority, error) {
 		return entity.Authority{Certificate: []byte("next CA"), Key: []byte("next CA key")}, nil
 	}
 }
@@ -128,19 +128,19 @@ func (p *Peers) TransferLeadership(_ context.Context, to string) error {
 	return nil
 }
 
-func (p *Peers) facts(context.Context) []fleet.NodeInfo {
+func (p *Peers) facts(context.Context) []nodes.NodeInfo {
 	start := time.UnixMilli(Start)
-	facts := []fleet.NodeInfo{{
+	facts := []nodes.NodeInfo{{
 		ID: NodeID, HSMID: "hsm-1", Check: p.KeyCheckValues(), Installed: "1.1",
-		Certificates: []fleet.Certificate{{Use: "api", NotBefore: start, NotAfter: start.AddDate(1, 0, 0)}},
-		Activity:     []fleet.MinuteActivity{{At: Start / time.Minute.Milliseconds(), Answered: 7, Refused: 1}},
-		HSM: &fleet.HSMState{
+		Certificates: []nodes.Certificate{{Use: "api", NotBefore: start, NotAfter: start.AddDate(1, 0, 0)}},
+		Activity:     []nodes.MinuteActivity{{At: Start / time.Minute.Milliseconds(), Answered: 7, Refused: 1}},
+		HSM: &nodes.HSMState{
 			Profile: "softhsm", Keys: "full", Responsive: true, Busy: 1, Open: 8, Unsupported: []string{"AES-128-CMAC"},
 		},
 	}}
 	if p.Skewed.Load() {
 		reading := clock.Exact(p.clock.Now().Add(time.Hour))
-		facts = append(facts, fleet.NodeInfo{ID: "node_2", Clock: &reading})
+		facts = append(facts, nodes.NodeInfo{ID: "node_2", Clock: &reading})
 	}
 	return facts
 }
@@ -163,7 +163,7 @@ func (p *Peers) TransferKeys(context.Context, []byte, algs.Name) (entity.KeyTran
 // rotation. It omits the methods that create keys in the HSM, because only a periodic task calls them, and that task
 // never runs in these tests.
 type masterKeys struct {
-	fleet.MasterKeyStore
+	nodes.MasterKeyStore
 	peers *Peers
 }
 

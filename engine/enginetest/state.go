@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -144,18 +144,18 @@ func (*State) Barrier(ctx context.Context) error { return ctx.Err() }
 // archive backs up and restores a State.
 type archive struct{ state *State }
 
-func (a archive) Take() (*fleet.StateBackup, error) {
+func (a archive) Take() (*backups.StateBackup, error) {
 	b, err := state.NewBackup(a.state.view.Load(), ClusterID, 1)
 	if err != nil {
 		return nil, err
 	}
-	return &fleet.StateBackup{
+	return &backups.StateBackup{
 		Cluster: b.Cluster, Index: b.Index, Term: b.Term, Digest: b.Digest, Records: b.Records, Write: b.Write,
 		KeyInventory: b.View().KeyInventory,
 	}, nil
 }
 
-func (a archive) Read(r io.Reader) (fleet.LoadedState, error) {
+func (a archive) Read(r io.Reader) (backups.LoadedState, error) {
 	b, err := state.ReadBackup(r, nil)
 	if err != nil {
 		return nil, err
@@ -185,14 +185,14 @@ func (b *loadedBackup) Dependents(m *entity.MasterKey) (tenant string, names []s
 	return m.Tenant, b.backup.KeysUnder(m.Generation)
 }
 
-func (b *loadedBackup) Report() fleet.StateReport {
+func (b *loadedBackup) Report() backups.StateReport {
 	r := b.backup.Report()
-	report := fleet.StateReport{
+	report := backups.StateReport{
 		Cluster: r.Cluster, Index: r.Index, Term: r.Term, Digest: r.Digest, Records: r.Records,
 		Problems: r.Problems, ProblemCount: r.Found,
 	}
 	for _, table := range r.Tables {
-		report.Tables = append(report.Tables, fleet.TableCount(table))
+		report.Tables = append(report.Tables, backups.TableCount(table))
 	}
 	return report
 }

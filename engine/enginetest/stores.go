@@ -12,11 +12,11 @@ import (
 	"strings"
 	"sync"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/users"
 )
 
 // StoreName is the name of the only store in Stores.
@@ -66,10 +66,10 @@ func (s *Stores) key(uri string, public []byte) (*ecdsa.PrivateKey, []byte, erro
 }
 
 // Status implements engine.KeyStores.
-func (s *Stores) Status() []engine.StoreStatus {
+func (s *Stores) Status() []hsmkeys.StoreStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return []engine.StoreStatus{{Name: StoreName, Tenants: []string{cmp.Or(s.Tenant, iam.DefaultTenant)}, Err: s.failure}}
+	return []hsmkeys.StoreStatus{{Name: StoreName, Tenants: []string{cmp.Or(s.Tenant, users.DefaultTenant)}, Err: s.failure}}
 }
 
 // List implements engine.KeyStores.

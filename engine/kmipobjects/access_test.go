@@ -36,13 +36,13 @@ var (
 		}},
 	}
 	reads = append([]operation{{rbac.KMIPDescribe, func(f *fixture, id string) error {
-		return errorOf(f.Engine.DescribeObject(f.t.Context(), f.call(), id))
+		return errorOf(f.Engine.KMIP.DescribeObject(f.t.Context(), f.call(), id))
 	}}}, materialUses...)
 	writes = []operation{
 		{rbac.KMIPUpdate, func(f *fixture, id string) error { return f.update(id, named("new")) }},
 		{rbac.KMIPActivate, (*fixture).activate},
 		{rbac.KMIPRekey, func(f *fixture, id string) error {
-			return errorOf(f.Engine.RekeyObject(f.t.Context(), f.call(), id, kmipobjects.Rekey{}))
+			return errorOf(f.Engine.KMIP.RekeyObject(f.t.Context(), f.call(), id, kmipobjects.Rekey{}))
 		}},
 		{rbac.KMIPRevoke, func(f *fixture, id string) error { return f.revoke(id, false) }},
 		{rbac.KMIPDestroy, (*fixture).destroy},
@@ -80,7 +80,7 @@ func TestGrants(t *testing.T) {
 		for _, op := range allReads {
 			f.fails(op.run(c.client, id), c.read)
 		}
-		f.fails(errorOf(f.Engine.CheckObject(t.Context(), c.client.call(), id, kmipobjects.Intent{})), c.read)
+		f.fails(errorOf(f.Engine.KMIP.CheckObject(t.Context(), c.client.call(), id, kmipobjects.Intent{})), c.read)
 		for _, op := range writes {
 			f.fails(op.run(c.client, id), c.write)
 		}
@@ -100,21 +100,21 @@ func TestObjectsAndSecretsAreSeparate(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
 	f.addStore(enginetest.TenantID, "kv", false)
 	f = f.as("both", grant("db", true, true), grant("kv", true, true))
-	f.Check(errorOf(f.Engine.WriteSecret(ctx, f.call(), secrets.Ref{Store: "kv", Path: "password"}, []byte("value"), nil)))
+	f.Check(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.call(), secrets.Ref{Store: "kv", Path: "password"}, []byte("value"), nil)))
 	for _, op := range slices.Concat(writes, allReads) {
 		f.fails(op.run(f, "password"), kmipobjects.ErrNotFound)
 	}
 	e, ref := f.Engine, secrets.Ref{Store: "db", Path: f.key()}
 	for _, err := range []error{
-		errorOf(e.ReadSecret(ctx, f.call(), ref, 1)),
-		errorOf(e.WriteSecret(ctx, f.call(), ref, nil, nil)),
-		errorOf(e.PatchSecret(ctx, f.call(), ref, nil, func(old []byte) ([]byte, error) { return old, nil })),
-		errorOf(e.SecretMetadata(ctx, f.call(), ref)),
-		e.SetSecretMetadata(ctx, f.call(), ref, secrets.MetadataChange{}),
-		e.DeleteSecretVersions(ctx, f.call(), ref, nil),
-		e.UndeleteSecretVersions(ctx, f.call(), ref, nil),
-		errorOf(e.DestroySecret(ctx, f.call(), ref, secrets.Destruction{All: true})),
-		errorOf(e.ListSecrets(ctx, f.call(), ref.Store, "", usecase.Range{})),
+		errorOf(e.Secrets.ReadSecret(ctx, f.call(), ref, 1)),
+		errorOf(e.Secrets.WriteSecret(ctx, f.call(), ref, nil, nil)),
+		errorOf(e.Secrets.PatchSecret(ctx, f.call(), ref, nil, func(old []byte) ([]byte, error) { return old, nil })),
+		errorOf(e.Secrets.SecretMetadata(ctx, f.call(), ref)),
+		e.Secrets.SetSecretMetadata(ctx, f.call(), ref, secrets.MetadataChange{}),
+		e.Secrets.DeleteSecretVersions(ctx, f.call(), ref, nil),
+		e.Secrets.UndeleteSecretVersions(ctx, f.call(), ref, nil),
+		errorOf(e.Secrets.DestroySecret(ctx, f.call(), ref, secrets.Destruction{All: true})),
+		errorOf(e.Secrets.ListSecrets(ctx, f.call(), ref.Store, "", usecase.Range{})),
 	} {
 		f.fails(err, fault.NotFound)
 	}

@@ -189,7 +189,7 @@ func checkFIPSGating(f *fixture) {
 		f.Check(errorOf(f.decrypt(c.decrypts, c.p, out)))
 	}
 	f.Check(errorOf(f.create(symmetric(entity.ObjectHMACSHA256, 256))))
-	_, _, err := f.Engine.CreateObjectPair(f.t.Context(), f.call(), draft(0, entity.ObjectEC, 256), draft(0, entity.ObjectEC, 256))
+	_, _, err := f.Engine.KMIP.CreateObjectPair(f.t.Context(), f.call(), draft(0, entity.ObjectEC, 256), draft(0, entity.ObjectEC, 256))
 	f.Check(err)
 	for _, err := range []error{
 		errorOf(f.create(symmetric(entity.Object3DES, 168))),

@@ -63,7 +63,7 @@ func TestCreatePair(t *testing.T) {
 	pair := func(algorithm entity.ObjectAlgorithm, length uint32, publicName string) (private, public kmipobjects.Object, err error) {
 		second := draft(0, algorithm, length)
 		named(publicName)(&second)
-		return f.Engine.CreateObjectPair(t.Context(), f.call(), draft(0, algorithm, length), second)
+		return f.Engine.KMIP.CreateObjectPair(t.Context(), f.call(), draft(0, algorithm, length), second)
 	}
 	for _, c := range []struct {
 		algorithm       entity.ObjectAlgorithm
@@ -172,7 +172,7 @@ func TestLocate(t *testing.T) {
 		{kmipobjects.Query{Match: isActive}, ids[:1], 1},
 		{kmipobjects.Query{Name: "b", Match: isActive}, nil, 0},
 	} {
-		got, total, err := f.Engine.LocateObjects(t.Context(), f.call(), c.query)
+		got, total, err := f.Engine.KMIP.LocateObjects(t.Context(), f.call(), c.query)
 		if err != nil || !slices.Equal(got, c.want) || total != c.total {
 			t.Errorf("query %d: %v of %d, %v", i, got, total, err)
 		}

@@ -9,8 +9,9 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -24,7 +25,7 @@ const hour = int64(time.Hour / time.Millisecond)
 
 // spyHSM counts key derivations.
 type spyHSM struct {
-	engine.HSM
+	keyring.HSM
 	calls    int
 	onExpand func()
 }
@@ -76,8 +77,8 @@ func (f *fixture) as(name string, grants ...entity.SecretGrant) *fixture {
 }
 
 func (f *fixture) inTenant(tenant, name string, grants ...entity.SecretGrant) *fixture {
-	spec := iam.ApplicationSpec{Name: name, SecretGrants: grants}
-	app, err := f.Engine.CreateApplication(f.t.Context(), f.Engine.ApplianceCall("setup", tenant), spec)
+	spec := applications.ApplicationSpec{Name: name, SecretGrants: grants}
+	app, err := f.Engine.Applications.CreateApplication(f.t.Context(), f.Engine.Admission.ApplianceCall("setup", tenant), spec)
 	f.Check(err)
 	other := *f
 	other.subject = &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}
@@ -123,7 +124,7 @@ func (f *fixture) create(d entity.KMIPObject, edits ...edit) (kmipobjects.Object
 	for _, e := range edits {
 		e(&d)
 	}
-	return f.Engine.CreateObject(f.t.Context(), f.call(), d)
+	return f.Engine.KMIP.CreateObject(f.t.Context(), f.call(), d)
 }
 
 // key creates an AES-256 key and returns its identifier.
@@ -138,12 +139,12 @@ func (f *fixture) register(d entity.KMIPObject, material []byte, edits ...edit) 
 	for _, e := range edits {
 		e(&d)
 	}
-	return f.Engine.RegisterObject(f.t.Context(), f.call(), d, material)
+	return f.Engine.KMIP.RegisterObject(f.t.Context(), f.call(), d, material)
 }
 
 func (f *fixture) get(id string) ([]byte, error) {
 	f.t.Helper()
-	_, material, err := f.Engine.GetObject(f.t.Context(), f.call(), id)
+	_, material, err := f.Engine.KMIP.GetObject(f.t.Context(), f.call(), id)
 	if err != nil && material.Len() > 0 {
 		f.t.Errorf("material was returned with the error %v", err)
 	}
@@ -159,7 +160,7 @@ func (f *fixture) material(id string) []byte {
 
 func (f *fixture) describe(id string) kmipobjects.Object {
 	f.t.Helper()
-	o, err := f.Engine.DescribeObject(f.t.Context(), f.call(), id)
+	o, err := f.Engine.KMIP.DescribeObject(f.t.Context(), f.call(), id)
 	f.Check(err)
 	return o
 }
@@ -172,23 +173,23 @@ func (f *fixture) isIn(id string, want entity.ObjectState) {
 }
 
 func (f *fixture) update(id string, e edit) error {
-	return errorOf(f.Engine.UpdateObject(f.t.Context(), f.call(), id, func(o *entity.KMIPObject) error { e(o); return nil }))
+	return errorOf(f.Engine.KMIP.UpdateObject(f.t.Context(), f.call(), id, func(o *entity.KMIPObject) error { e(o); return nil }))
 }
 
 func (f *fixture) activate(id string) error {
-	return f.Engine.ActivateObject(f.t.Context(), f.call(), id)
+	return f.Engine.KMIP.ActivateObject(f.t.Context(), f.call(), id)
 }
 
 func (f *fixture) revoke(id string, compromised bool) error {
-	return f.Engine.RevokeObject(f.t.Context(), f.call(), id, kmipobjects.Revocation{Code: 1, Compromised: compromised})
+	return f.Engine.KMIP.RevokeObject(f.t.Context(), f.call(), id, kmipobjects.Revocation{Code: 1, Compromised: compromised})
 }
 
 func (f *fixture) destroy(id string) error {
-	return f.Engine.DestroyObject(f.t.Context(), f.call(), id)
+	return f.Engine.KMIP.DestroyObject(f.t.Context(), f.call(), id)
 }
 
 func (f *fixture) locate(q kmipobjects.Query) ([]string, error) {
-	ids, _, err := f.Engine.LocateObjects(f.t.Context(), f.call(), q)
+	ids, _, err := f.Engine.KMIP.LocateObjects(f.t.Context(), f.call(), q)
 	return ids, err
 }
 
@@ -199,9 +200,9 @@ func with(p kmipobjects.Cipher) func(kmipobjects.Object) (kmipobjects.Cipher, er
 var gcm = kmipobjects.Cipher{Mode: kmipobjects.ModeGCM}
 
 func (f *fixture) encrypt(id string, p kmipobjects.Cipher, in kmipobjects.Message) (kmipobjects.Message, error) {
-	return f.Engine.EncryptWithObject(f.t.Context(), f.call(), id, with(p), in)
+	return f.Engine.KMIP.EncryptWithObject(f.t.Context(), f.call(), id, with(p), in)
 }
 
 func (f *fixture) decrypt(id string, p kmipobjects.Cipher, in kmipobjects.Message) (kmipobjects.Message, error) {
-	return f.Engine.DecryptWithObject(f.t.Context(), f.call(), id, with(p), in)
+	return f.Engine.KMIP.DecryptWithObject(f.t.Context(), f.call(), id, with(p), in)
 }

@@ -18,14 +18,14 @@ func TestLongScanIsQueued(t *testing.T) {
 		f.AddKMIPObject("db", strconv.Itoa(i), enginetest.KMIPKey())
 	}
 	for range 2 { // the first scan must end its turn
-		if ids, _, err := f.Engine.LocateObjects(t.Context(), f.call(), kmipobjects.Query{}); len(ids) != count {
+		if ids, _, err := f.Engine.KMIP.LocateObjects(t.Context(), f.call(), kmipobjects.Query{}); len(ids) != count {
 			t.Fatalf("located %d objects: %v", len(ids), err)
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	scanned := 0
-	_, _, err := f.Engine.LocateObjects(ctx, f.call(), kmipobjects.Query{Match: func(kmipobjects.Object) bool {
+	_, _, err := f.Engine.KMIP.LocateObjects(ctx, f.call(), kmipobjects.Query{Match: func(kmipobjects.Object) bool {
 		scanned++
 		cancel()
 		return true

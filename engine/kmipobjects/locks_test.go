@@ -18,7 +18,7 @@ func notExtractable(o *entity.KMIPObject) { o.NotExtractable = true }
 func (f *fixture) recoverAs(name string, role entity.Role, id string) error {
 	f.AddUser(entity.User{ID: name, Name: name, Email: name + "@example.com", Roles: []entity.Role{role}})
 	text := func(a entity.ObjectAttribute) string { return string(a.Value) }
-	return errorOf(f.Engine.RecoverKMIPObject(f.t.Context(), enginetest.UserCall(name), id, text))
+	return errorOf(f.Engine.KMIP.RecoverKMIPObject(f.t.Context(), enginetest.UserCall(name), id, text))
 }
 
 func TestInvariant17OnlyAnOwnerUndoesALock(t *testing.T) {
@@ -33,8 +33,8 @@ func TestInvariant17OnlyAnOwnerUndoesALock(t *testing.T) {
 	f.Check(f.recoverAs("cy", entity.Owner, id))
 	f.fails(errorOf(f.get(id)), kmipobjects.ErrSensitive)
 	f.fails(f.recoverAs("cy2", entity.Owner, id), fault.Conflict) // a repetition
-	f.fails(errorOf(f.Engine.UnlockKMIPObject(t.Context(), enginetest.UserCall("bob"), id, nil)), fault.Forbidden)
-	f.Check(errorOf(f.Engine.UnlockKMIPObject(t.Context(), enginetest.UserCall("cy"), id, nil)))
+	f.fails(errorOf(f.Engine.KMIP.UnlockKMIPObject(t.Context(), enginetest.UserCall("bob"), id, nil)), fault.Forbidden)
+	f.Check(errorOf(f.Engine.KMIP.UnlockKMIPObject(t.Context(), enginetest.UserCall("cy"), id, nil)))
 	f.material(id)
 
 	f.fails(f.recoverAs("di", entity.Owner, born), fault.Conflict)
@@ -54,7 +54,7 @@ func TestInvariant17LockExpiresUnlessDestructionsNeedApproval(t *testing.T) {
 		early, late int
 	}{{6 * 24 * time.Hour, 1, 2}, {2 * 24 * time.Hour, 0, 1}} {
 		f.Clock.Advance(step.elapsed)
-		f.Check(f.Engine.RunTasks(t.Context()))
+		f.Check(f.Engine.Periodic.RunTasks(t.Context()))
 		tenant := f.State.View().Tenant(enginetest.TenantID)
 		if a, b := tenant.KMIPObject(early).Locks, tenant.KMIPObject(late).Locks; len(a) != step.early || len(b) != step.late {
 			t.Errorf("after another %v, the locks are %+v and %+v", step.elapsed, a, b)

@@ -16,7 +16,7 @@ import (
 
 // rekeyDuring rekeys a key, and calls concurrent once between reading the key and committing.
 func (f *fixture) rekeyDuring(id string, concurrent func()) (string, error) {
-	return f.Engine.RekeyObject(f.t.Context(), f.call(), id, kmipobjects.Rekey{Edit: func(*entity.KMIPObject) error {
+	return f.Engine.KMIP.RekeyObject(f.t.Context(), f.call(), id, kmipobjects.Rekey{Edit: func(*entity.KMIPObject) error {
 		concurrent()
 		concurrent = func() {}
 		return nil

@@ -18,19 +18,19 @@ func TestEveryDeletedSecretIsRecoverable(t *testing.T) {
 		f, ctx, ref := newFixture(t), t.Context(), secrets.Ref{Store: "kv", Path: path}
 		for _, value := range []string{"a", "b"} {
 			f.write(ref, value)
-			f.Check(f.Engine.SetSecretMetadata(ctx, f.app, ref, secrets.MetadataChange{RequireCAS: new(true)}))
-			f.Check(errorOf(f.Engine.DestroySecret(ctx, f.app, ref, secrets.Destruction{All: true})))
+			f.Check(f.Engine.Secrets.SetSecretMetadata(ctx, f.app, ref, secrets.MetadataChange{RequireCAS: new(true)}))
+			f.Check(errorOf(f.Engine.Secrets.DestroySecret(ctx, f.app, ref, secrets.Destruction{All: true})))
 		}
 		f.write(ref, "c")
-		if got := names(f.Engine.ListSecrets(ctx, f.app, "kv", "", usecase.Range{})); got != path {
+		if got := names(f.Engine.Secrets.ListSecrets(ctx, f.app, "kv", "", usecase.Range{})); got != path {
 			t.Errorf("the application lists %q", got)
 		}
 		var values []string
-		for name := range strings.FieldsSeq(names(f.Engine.ListSecrets(ctx, owner(), "kv", "", usecase.Range{}))) {
+		for name := range strings.FieldsSeq(names(f.Engine.Secrets.ListSecrets(ctx, owner(), "kv", "", usecase.Range{}))) {
 			if ref.Path = name; name != path {
-				f.Check(f.Engine.CancelSecretDestruction(ctx, owner(), ref, nil))
+				f.Check(f.Engine.Secrets.CancelSecretDestruction(ctx, owner(), ref, nil))
 			}
-			v, err := f.Engine.ReadSecret(ctx, f.app, ref, 1)
+			v, err := f.Engine.Secrets.ReadSecret(ctx, f.app, ref, 1)
 			f.Check(err)
 			values = append(values, string(v.Data.Reveal()))
 		}
@@ -42,7 +42,7 @@ func TestEveryDeletedSecretIsRecoverable(t *testing.T) {
 
 func TestPruningIsADestruction(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
-	f.Check(f.Engine.ConfigureSecretStore(ctx, owner(), "kv", nil, entity.RetentionChange{MaxVersions: new(uint32(1))}))
+	f.Check(f.Engine.Secrets.ConfigureSecretStore(ctx, owner(), "kv", nil, entity.RetentionChange{MaxVersions: new(uint32(1))}))
 	for _, value := range []string{"one", "two", "three"} {
 		f.write(db, value)
 	}
@@ -50,14 +50,14 @@ func TestPruningIsADestruction(t *testing.T) {
 	if at := f.stored()[0].DestroyAt; at != enginetest.Start+entity.DefaultDestroyWait {
 		t.Errorf("the version is erased after %d ms", at-enginetest.Start)
 	}
-	f.Check(f.Engine.CancelSecretDestruction(ctx, owner(), db, []uint32{2}))
+	f.Check(f.Engine.Secrets.CancelSecretDestruction(ctx, owner(), db, []uint32{2}))
 
 	f.AddUser(entity.User{ID: "ben", Name: "ben", Roles: []entity.Role{entity.Owner}})
 	f.settings(entity.Settings{Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}}})
 	f.write(db, "four")
 	for range 2 {
 		f.Clock.Advance(4 * 24 * time.Hour)
-		f.Check(f.Engine.RunTasks(ctx))
+		f.Check(f.Engine.Periodic.RunTasks(ctx))
 	}
 	f.reads(2, "two")
 	f.reads(3, "three")
@@ -68,7 +68,7 @@ func TestPruningIsADestruction(t *testing.T) {
 
 func TestPruningDuringARead(t *testing.T) {
 	f := newFixture(t)
-	f.Check(f.Engine.ConfigureSecretStore(t.Context(), owner(), "kv", nil, entity.RetentionChange{MaxVersions: new(uint32(1))}))
+	f.Check(f.Engine.Secrets.ConfigureSecretStore(t.Context(), owner(), "kv", nil, entity.RetentionChange{MaxVersions: new(uint32(1))}))
 	f.write(db, "one")
 	v := f.stored()[0]
 	f.Node = enginetest.Open(t, f.State.Snapshot(), f.hsm.install) // with an empty key cache

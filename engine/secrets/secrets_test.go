@@ -12,11 +12,12 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
@@ -30,7 +31,7 @@ var db = secrets.Ref{Store: "kv", Path: "shop/db"}
 
 // spyHSM counts key derivations and simulates an outage.
 type spyHSM struct {
-	engine.HSM
+	keyring.HSM
 	calls    int
 	onExpand func()
 	down     time.Time
@@ -59,7 +60,7 @@ func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, hsm: new(spyHSM)}
 	f.Node = enginetest.New(t, f.hsm.install)
 	f.AddUser(entity.User{ID: "ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
-	_, err := f.Engine.CreateSecretStore(t.Context(), owner(), "kv")
+	_, err := f.Engine.Secrets.CreateSecretStore(t.Context(), owner(), "kv")
 	f.Check(err)
 	f.app = f.application("all", entity.SecretGrant{Store: "kv", Path: "*", Read: true, Write: true})
 	return f
@@ -68,14 +69,14 @@ func newFixture(t *testing.T) *fixture {
 func owner() *usecase.Call { return enginetest.UserCall("ann") }
 
 func (f *fixture) application(name string, grants ...entity.SecretGrant) *usecase.Call {
-	app, err := f.Engine.CreateApplication(f.t.Context(), f.Call(), iam.ApplicationSpec{Name: name, SecretGrants: grants})
+	app, err := f.Engine.Applications.CreateApplication(f.t.Context(), f.Call(), applications.ApplicationSpec{Name: name, SecretGrants: grants})
 	f.Check(err)
 	return &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}}
 }
 
 func (f *fixture) write(ref secrets.Ref, data string) uint32 {
 	f.t.Helper()
-	v, err := f.Engine.WriteSecret(f.t.Context(), f.app, ref, []byte(data), nil)
+	v, err := f.Engine.Secrets.WriteSecret(f.t.Context(), f.app, ref, []byte(data), nil)
 	f.Check(err)
 	return v.Number
 }
@@ -83,7 +84,7 @@ func (f *fixture) write(ref secrets.Ref, data string) uint32 {
 // reads checks a version of db. The expected result is its value or an error.
 func (f *fixture) reads(version uint32, want any) {
 	f.t.Helper()
-	v, err := f.Engine.ReadSecret(f.t.Context(), f.app, db, version)
+	v, err := f.Engine.Secrets.ReadSecret(f.t.Context(), f.app, db, version)
 	if wantErr, ok := want.(error); ok && errors.Is(err, wantErr) && v.Data.Len() == 0 {
 		return
 	}
@@ -100,7 +101,7 @@ func (f *fixture) fails(err, want error) {
 }
 
 func (f *fixture) destroy(c *usecase.Call, d secrets.Destruction) error {
-	return errorOf(f.Engine.DestroySecret(f.t.Context(), c, db, d))
+	return errorOf(f.Engine.Secrets.DestroySecret(f.t.Context(), c, db, d))
 }
 
 func (f *fixture) stored() []*entity.SecretVersion {
@@ -117,22 +118,22 @@ func errorOf[T any](_ T, err error) error { return err }
 func TestVersionsAndCheckAndSet(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
 	f.reads(0, secrets.ErrNoSecret)
-	f.Check(errorOf(f.Engine.WriteSecret(ctx, f.app, db, []byte("one"), new(uint32(0)))))
-	f.fails(errorOf(f.Engine.WriteSecret(ctx, f.app, db, []byte("late"), new(uint32(0)))), secrets.ErrCAS)
+	f.Check(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.app, db, []byte("one"), new(uint32(0)))))
+	f.fails(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.app, db, []byte("late"), new(uint32(0)))), secrets.ErrCAS)
 	largest := strings.Repeat("x", entity.MaxSecretBytes)
 	f.write(db, largest)
-	f.fails(errorOf(f.Engine.WriteSecret(ctx, f.app, db, []byte(largest+"x"), nil)), fault.TooLarge)
+	f.fails(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.app, db, []byte(largest+"x"), nil)), fault.TooLarge)
 	f.write(db, "")
 	f.reads(1, "one")
 	f.reads(2, largest)
 	f.reads(0, "")
 	f.reads(4, secrets.ErrNoSecret)
 
-	f.Check(f.Engine.SetSecretMetadata(ctx, f.app, db, secrets.MetadataChange{RequireCAS: new(true)}))
-	f.fails(errorOf(f.Engine.WriteSecret(ctx, f.app, db, nil, nil)), secrets.ErrCASRequired)
-	f.Check(errorOf(f.Engine.WriteSecret(ctx, f.app, db, nil, new(uint32(3)))))
+	f.Check(f.Engine.Secrets.SetSecretMetadata(ctx, f.app, db, secrets.MetadataChange{RequireCAS: new(true)}))
+	f.fails(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.app, db, nil, nil)), secrets.ErrCASRequired)
+	f.Check(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.app, db, nil, new(uint32(3)))))
 	for _, path := range []string{"", "a/", "/a", "a//b", "a/../b", "a\x00b", "\xff", strings.Repeat("p", 253)} {
-		f.fails(errorOf(f.Engine.WriteSecret(ctx, f.app, secrets.Ref{Store: "kv", Path: path}, nil, nil)), fault.Malformed)
+		f.fails(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.app, secrets.Ref{Store: "kv", Path: path}, nil, nil)), fault.Malformed)
 	}
 }
 
@@ -141,9 +142,9 @@ func TestPatchAfterConcurrentWrite(t *testing.T) {
 	f := newFixture(t)
 	f.write(db, "a")
 	other := enginetest.Open(t, f.State.Snapshot())
-	f.Check(errorOf(other.Engine.WriteSecret(t.Context(), &usecase.Call{Subject: f.app.Subject}, db, []byte("b"), nil)))
+	f.Check(errorOf(other.Engine.Secrets.WriteSecret(t.Context(), &usecase.Call{Subject: f.app.Subject}, db, []byte("b"), nil)))
 	winner := other.State.View().Tenant(enginetest.TenantID).SecretVersion(db.Store, db.Path, 2)
-	f.Check(errorOf(f.Engine.PatchSecret(t.Context(), f.app, db, nil, func(old []byte) ([]byte, error) {
+	f.Check(errorOf(f.Engine.Secrets.PatchSecret(t.Context(), f.app, db, nil, func(old []byte) ([]byte, error) {
 		if len(f.stored()) == 1 {
 			f.Apply(command.PutSecret{Version: *winner, Replaces: 1})
 		}
@@ -168,16 +169,16 @@ func TestPermissions(t *testing.T) {
 		allowed string
 		run     func(*usecase.Call) error
 	}{
-		{"reader", func(c *usecase.Call) error { return errorOf(e.ReadSecret(ctx, c, db, 0)) }},
-		{"writer", func(c *usecase.Call) error { return errorOf(e.WriteSecret(ctx, c, db, nil, nil)) }},
-		{"reader writer owner admin viewer", func(c *usecase.Call) error { return errorOf(e.SecretMetadata(ctx, c, db)) }},
-		{"writer owner admin", func(c *usecase.Call) error { return e.SetSecretMetadata(ctx, c, db, secrets.MetadataChange{}) }},
-		{"writer owner admin", func(c *usecase.Call) error { return e.DeleteSecretVersions(ctx, c, db, missing) }},
-		{"writer owner admin", func(c *usecase.Call) error { return e.UndeleteSecretVersions(ctx, c, db, missing) }},
+		{"reader", func(c *usecase.Call) error { return errorOf(e.Secrets.ReadSecret(ctx, c, db, 0)) }},
+		{"writer", func(c *usecase.Call) error { return errorOf(e.Secrets.WriteSecret(ctx, c, db, nil, nil)) }},
+		{"reader writer owner admin viewer", func(c *usecase.Call) error { return errorOf(e.Secrets.SecretMetadata(ctx, c, db)) }},
+		{"writer owner admin", func(c *usecase.Call) error { return e.Secrets.SetSecretMetadata(ctx, c, db, secrets.MetadataChange{}) }},
+		{"writer owner admin", func(c *usecase.Call) error { return e.Secrets.DeleteSecretVersions(ctx, c, db, missing) }},
+		{"writer owner admin", func(c *usecase.Call) error { return e.Secrets.UndeleteSecretVersions(ctx, c, db, missing) }},
 		{"writer owner admin", func(c *usecase.Call) error { return f.destroy(c, secrets.Destruction{Versions: missing, Reason: "r"}) }},
-		{"owner admin", func(c *usecase.Call) error { return e.CancelSecretDestruction(ctx, c, db, nil) }},
-		{"owner", func(c *usecase.Call) error { return errorOf(e.CreateSecretStore(ctx, c, "second")) }},
-		{"owner", func(c *usecase.Call) error { return e.DeleteSecretStore(ctx, c, "kv") }},
+		{"owner admin", func(c *usecase.Call) error { return e.Secrets.CancelSecretDestruction(ctx, c, db, nil) }},
+		{"owner", func(c *usecase.Call) error { return errorOf(e.Secrets.CreateSecretStore(ctx, c, "second")) }},
+		{"owner", func(c *usecase.Call) error { return e.Secrets.DeleteSecretStore(ctx, c, "kv") }},
 	} {
 		for name, call := range callers {
 			if err := c.run(call); errors.Is(err, fault.Forbidden) == strings.Contains(c.allowed, name) {
@@ -191,29 +192,29 @@ func TestDeleteAndDestroy(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
 	f.write(db, "one")
 	f.write(db, "two")
-	f.Check(f.Engine.DeleteSecretVersions(ctx, f.app, db, nil))
+	f.Check(f.Engine.Secrets.DeleteSecretVersions(ctx, f.app, db, nil))
 	f.reads(0, secrets.ErrUnreadable)
 	f.reads(1, "one")
-	f.Check(f.Engine.UndeleteSecretVersions(ctx, f.app, db, []uint32{2}))
+	f.Check(f.Engine.Secrets.UndeleteSecretVersions(ctx, f.app, db, []uint32{2}))
 	f.reads(0, "two")
 
 	f.fails(f.destroy(f.app, secrets.Destruction{}), fault.Malformed)
 	f.fails(f.destroy(owner(), secrets.Destruction{All: true}), fault.Malformed)
 	f.Check(f.destroy(f.app, secrets.Destruction{All: true}))
 	f.reads(1, secrets.ErrNoSecret)
-	f.fails(errorOf(f.Engine.SecretMetadata(ctx, f.app, db)), secrets.ErrNoSecret)
-	if m, err := f.Engine.SecretMetadata(ctx, owner(), db); err != nil || !m.Removed || len(slices.Collect(m.Versions)) != 2 {
+	f.fails(errorOf(f.Engine.Secrets.SecretMetadata(ctx, f.app, db)), secrets.ErrNoSecret)
+	if m, err := f.Engine.Secrets.SecretMetadata(ctx, owner(), db); err != nil || !m.Removed || len(slices.Collect(m.Versions)) != 2 {
 		t.Errorf("the owner sees %+v, %v", m, err)
 	}
-	f.Check(f.Engine.CancelSecretDestruction(ctx, owner(), db, nil))
+	f.Check(f.Engine.Secrets.CancelSecretDestruction(ctx, owner(), db, nil))
 	f.reads(1, "one")
 
 	f.Check(f.destroy(f.app, secrets.Destruction{Versions: []uint32{1}, WaitDays: new(0)}))
-	f.Check(f.Engine.UndeleteSecretVersions(ctx, f.app, db, []uint32{1}))
+	f.Check(f.Engine.Secrets.UndeleteSecretVersions(ctx, f.app, db, []uint32{1}))
 	f.reads(1, secrets.ErrUnreadable)
 	for _, want := range []int{2, 1} { // after four days and after eight
 		f.Clock.Advance(4 * 24 * time.Hour)
-		f.Check(f.Engine.RunTasks(ctx))
+		f.Check(f.Engine.Periodic.RunTasks(ctx))
 		if n := len(f.stored()); n != want {
 			t.Errorf("%d versions are stored, want %d", n, want)
 		}
@@ -221,10 +222,10 @@ func TestDeleteAndDestroy(t *testing.T) {
 	f.reads(1, secrets.ErrUnreadable)
 
 	f.Check(f.destroy(f.app, secrets.Destruction{All: true}))
-	if v, err := f.Engine.WriteSecret(ctx, f.app, db, []byte("rewritten"), new(uint32(0))); err != nil || v.Number != 1 {
+	if v, err := f.Engine.Secrets.WriteSecret(ctx, f.app, db, []byte("rewritten"), new(uint32(0))); err != nil || v.Number != 1 {
 		t.Errorf("the new secret starts with version %d, %v", v.Number, err)
 	}
-	if m, err := f.Engine.SecretMetadata(ctx, f.app, db); err != nil || m.Oldest != 1 || m.Current != 1 {
+	if m, err := f.Engine.Secrets.SecretMetadata(ctx, f.app, db); err != nil || m.Oldest != 1 || m.Current != 1 {
 		t.Errorf("the application sees %+v, %v", m, err)
 	}
 }
@@ -235,7 +236,7 @@ func TestDestructionUnderDualControl(t *testing.T) {
 	f.AddUser(entity.User{ID: "ben", Name: "ben", Roles: []entity.Role{entity.Owner}})
 	f.settings(entity.Settings{Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}}})
 	f.fails(f.destroy(f.app, secrets.Destruction{All: true}), fault.Forbidden)
-	request, err := f.Engine.DestroySecret(t.Context(), owner(), db, secrets.Destruction{All: true, Reason: "retired"})
+	request, err := f.Engine.Secrets.DestroySecret(t.Context(), owner(), db, secrets.Destruction{All: true, Reason: "retired"})
 	f.Check(err)
 	f.reads(0, "one")
 	approvedAt := enginetest.Start + time.Hour.Milliseconds()
@@ -259,14 +260,14 @@ func TestLabels(t *testing.T) {
 		{secrets.MetadataChange{Labels: map[string]string{"c": "3"}, Merge: true, Remove: []string{"a"}}, "map[b:2 c:3]"},
 		{secrets.MetadataChange{Labels: map[string]string{}}, "map[]"},
 	} {
-		f.Check(f.Engine.SetSecretMetadata(t.Context(), f.app, db, c.change))
-		if m, err := f.Engine.SecretMetadata(t.Context(), f.app, db); err != nil || fmt.Sprint(m.Labels) != c.want || m.Current != 0 {
+		f.Check(f.Engine.Secrets.SetSecretMetadata(t.Context(), f.app, db, c.change))
+		if m, err := f.Engine.Secrets.SecretMetadata(t.Context(), f.app, db); err != nil || fmt.Sprint(m.Labels) != c.want || m.Current != 0 {
 			t.Errorf("after %+v: %+v, %v", c.change, m, err)
 		}
 	}
 	f.reads(0, secrets.ErrNoSecret)
 	large := secrets.MetadataChange{Labels: map[string]string{"a": strings.Repeat("x", entity.MaxSecretLabelBytes)}}
-	f.fails(f.Engine.SetSecretMetadata(t.Context(), f.app, db, large), fault.Malformed)
+	f.fails(f.Engine.Secrets.SetSecretMetadata(t.Context(), f.app, db, large), fault.Malformed)
 }
 
 func names[T any](list usecase.List[T], err error) string {
@@ -286,7 +287,7 @@ func TestLists(t *testing.T) {
 		f.write(secrets.Ref{Store: "kv", Path: path}, "")
 	}
 	f.Check(f.destroy(f.app, secrets.Destruction{All: true}))
-	f.Check(errorOf(f.Engine.CreateSecretStore(ctx, owner(), "second")))
+	f.Check(errorOf(f.Engine.Secrets.CreateSecretStore(ctx, owner(), "second")))
 	narrow := f.application("narrow", entity.SecretGrant{Store: "kv", Path: "a/y/2", Read: true})
 	for _, c := range []struct {
 		caller    *usecase.Call
@@ -302,25 +303,25 @@ func TestLists(t *testing.T) {
 		{caller: narrow, dir: "a/y/", want: "2"},
 		{caller: narrow, dir: "b", want: "forbidden"},
 	} {
-		if got := names(f.Engine.ListSecrets(ctx, c.caller, "kv", c.dir, c.span)); got != c.want {
+		if got := names(f.Engine.Secrets.ListSecrets(ctx, c.caller, "kv", c.dir, c.span)); got != c.want {
 			t.Errorf("%s lists %q %+v: %q, want %q", c.caller.Subject.ID, c.dir, c.span, got, c.want)
 		}
 	}
 	for c, want := range map[*usecase.Call]string{owner(): "kv second", narrow: "kv", f.application("none"): ""} {
-		if got := names(f.Engine.ListSecretStores(ctx, c, usecase.Range{})); got != want {
+		if got := names(f.Engine.Secrets.ListSecretStores(ctx, c, usecase.Range{})); got != want {
 			t.Errorf("%s lists the stores %q, want %q", c.Subject.ID, got, want)
 		}
 	}
-	f.fails(errorOf(f.Engine.SecretStore(ctx, narrow, "second")), fault.Forbidden)
+	f.fails(errorOf(f.Engine.Secrets.SecretStore(ctx, narrow, "second")), fault.Forbidden)
 }
 
 func TestStoreDeletionRevokesGrants(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
 	for _, name := range []string{"", "sys", "Auth", "transit", "sys/b", "a//b", "a/", "/a", "a/..", ".."} {
-		f.fails(errorOf(f.Engine.CreateSecretStore(ctx, owner(), name)), fault.Malformed)
+		f.fails(errorOf(f.Engine.Secrets.CreateSecretStore(ctx, owner(), name)), fault.Malformed)
 	}
-	f.Check(f.Engine.DeleteSecretStore(ctx, owner(), "kv"))
-	f.Check(errorOf(f.Engine.CreateSecretStore(ctx, owner(), "kv")))
+	f.Check(f.Engine.Secrets.DeleteSecretStore(ctx, owner(), "kv"))
+	f.Check(errorOf(f.Engine.Secrets.CreateSecretStore(ctx, owner(), "kv")))
 	f.reads(0, fault.Forbidden)
 }
 
@@ -348,7 +349,7 @@ func TestReadsUseTheCachedKey(t *testing.T) {
 	f := newFixture(t)
 	f.write(db, "one")
 	calls := f.hsm.calls
-	f.Engine.MaintainCaches()
+	f.Engine.Periodic.MaintainCaches()
 	if f.reads(0, "one"); f.hsm.calls != calls {
 		t.Error("a read called the HSM")
 	}

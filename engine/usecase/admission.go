@@ -157,3 +157,6 @@ func (a *Admission) ApplianceCall(requestID, tenant string) *Call {
 		Start:     a.base.Now(),
 	}
 }
+
+// WaitBackground waits for the writes that admitted requests left running.
+func (a *Admission) WaitBackground() { a.base.WaitBackground() }

@@ -6,20 +6,26 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/keyops"
+	"cryptoserve/engine/namedkeys"
+	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/transit"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 )
 
-func TestMain(m *testing.M) { enginetest.Main(m) }
+func Main(m *testing.M) { enginetest.Main(m) }
 
 // site has the owner "ann", the store "kv", an application that may use everything, and one that may use nothing.
 type site struct {
@@ -31,9 +37,9 @@ type site struct {
 func newSite(t *testing.T) *site {
 	s := &site{Node: enginetest.New(t), t: t}
 	s.AddUser(entity.User{ID: "user_ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
-	s.Check(errorOf(s.Engine.CreateSecretStore(t.Context(), owner(), "kv")))
-	s.nobody = s.application(iam.ApplicationSpec{Name: "Nobody1a2b3c"})
-	s.app = s.application(iam.ApplicationSpec{
+	s.Check(errorOf(s.Engine.Secrets.CreateSecretStore(t.Context(), owner(), "kv")))
+	s.nobody = s.application(applications.ApplicationSpec{Name: "Nobody1a2b3c"})
+	s.app = s.application(applications.ApplicationSpec{
 		Name: "all", SecretGrants: []entity.SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
 		PrefixGrants: []entity.PrefixGrant{{Prefix: "K8s", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 1}},
 	})
@@ -44,8 +50,8 @@ func owner() *usecase.Call { return enginetest.UserCall("user_ann") }
 
 func errorOf[T any](_ T, err error) error { return err }
 
-func (s *site) application(spec iam.ApplicationSpec) *usecase.Call {
-	app, err := s.Engine.CreateApplication(s.t.Context(), s.Call(), spec)
+func (s *site) application(spec applications.ApplicationSpec) *usecase.Call {
+	app, err := s.Engine.Applications.CreateApplication(s.t.Context(), s.Call(), spec)
 	s.Check(err)
 	return &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}}
 }
@@ -80,13 +86,13 @@ func (s *site) names(name string, succeeds bool, operation func() error) {
 
 func (s *site) reject(resource string, kind fault.Kind) func() error {
 	return func() error {
-		return s.Engine.Reject(s.t.Context(), s.nobody, rbac.Request, resource, fault.New(kind, "test", "rejected"))
+		return s.Engine.Admission.Reject(s.t.Context(), s.nobody, rbac.Request, resource, fault.New(kind, "test", "rejected"))
 	}
 }
 
 func (s *site) search(q audit.Query) func() error {
 	return func() error {
-		return errorOf(s.Engine.SearchAudit(s.t.Context(), owner(), &auditquery.SearchRequest{Query: q}))
+		return errorOf(s.Engine.Audit.SearchAudit(s.t.Context(), owner(), &auditquery.SearchRequest{Query: q}))
 	}
 }
 
@@ -98,50 +104,54 @@ func TestAuditLogNamesExistingSecrets(t *testing.T) {
 		"cs_device_registry_production_eu_central_1",
 	} {
 		ref, name := secrets.Ref{Store: "kv", Path: path}, "kv/"+path
-		s.names(name, true, func() error { return errorOf(s.Engine.WriteSecret(ctx, s.app, ref, []byte("{}"), nil)) })
-		s.names(name, true, func() error { return errorOf(s.Engine.ReadSecret(ctx, s.app, ref, 0)) })
-		s.names(name, false, func() error { return errorOf(s.Engine.ReadSecret(ctx, s.app, ref, 7)) })
-		s.names(name, false, func() error { return errorOf(s.Engine.ReadSecret(ctx, s.nobody, ref, 0)) })
+		s.names(name, true, func() error { return errorOf(s.Engine.Secrets.WriteSecret(ctx, s.app, ref, []byte("{}"), nil)) })
+		s.names(name, true, func() error { return errorOf(s.Engine.Secrets.ReadSecret(ctx, s.app, ref, 0)) })
+		s.names(name, false, func() error { return errorOf(s.Engine.Secrets.ReadSecret(ctx, s.app, ref, 7)) })
+		s.names(name, false, func() error { return errorOf(s.Engine.Secrets.ReadSecret(ctx, s.nobody, ref, 0)) })
 		s.names(name, false, s.reject(name, fault.Malformed))
-		s.names(name, true, func() error { return errorOf(s.Engine.PlanAction(ctx, owner(), "secret.destroy", name+"@all")) })
-		s.names(name, true, func() error { return s.Engine.DeleteSecretVersions(ctx, s.app, ref, nil) })
+		s.names(name, true, func() error {
+			return errorOf(s.Engine.Confirmation.PlanAction(ctx, owner(), "secret.destroy", name+"@all"))
+		})
+		s.names(name, true, func() error { return s.Engine.Secrets.DeleteSecretVersions(ctx, s.app, ref, nil) })
 	}
 	const dir = "tenants/01HZX3K9Q7m2Rv8T"
-	s.names(dir, true, func() error { return errorOf(s.Engine.ListSecrets(ctx, s.app, "kv", dir+"/", usecase.Range{})) })
+	s.names(dir, true, func() error { return errorOf(s.Engine.Secrets.ListSecrets(ctx, s.app, "kv", dir+"/", usecase.Range{})) })
 	s.names(dir+"/missing", false, func() error {
-		return errorOf(s.Engine.ReadSecret(ctx, s.app, secrets.Ref{Store: "kv", Path: dir + "/missing"}, 0))
+		return errorOf(s.Engine.Secrets.ReadSecret(ctx, s.app, secrets.Ref{Store: "kv", Path: dir + "/missing"}, 0))
 	})
 }
 
 func TestAuditLogNamesOtherExistingObjects(t *testing.T) {
 	s, ctx := newSite(t), t.Context()
-	const context, key, transit, store, user = "K8s-Us3ast1a", "i18nL10nS3cfg", "K8s-SQL2019Prd01a2b", "Us3ast1a2b", "Dr J0hn5on"
-	s.names(context, true, func() error { return errorOf(s.Engine.CreateContext(ctx, owner(), engine.ContextSpec{Name: context})) })
+	const context, key, transitKey, store, user = "K8s-Us3ast1a", "i18nL10nS3cfg", "K8s-SQL2019Prd01a2b", "Us3ast1a2b", "Dr J0hn5on"
+	s.names(context, true, func() error {
+		return errorOf(s.Engine.Contexts.CreateContext(ctx, owner(), contexts.ContextSpec{Name: context}))
+	})
 	s.names(context, false, func() error {
-		return errorOf(s.Engine.Encrypt(ctx, s.nobody, &engine.EncryptRequest{Context: context}))
+		return errorOf(s.Engine.Encryption.Encrypt(ctx, s.nobody, &encryption.EncryptRequest{Context: context}))
 	})
 	s.names(context, true, s.search(audit.Query{Context: context}))
-	s.names(context, true, func() error { return errorOf(s.Engine.RotateContext(ctx, owner(), context)) })
+	s.names(context, true, func() error { return errorOf(s.Engine.Contexts.RotateContext(ctx, owner(), context)) })
 	s.names(key, true, func() error {
-		return errorOf(s.Engine.CreateKey(ctx, owner(), engine.KeySpec{Name: key, Context: context, Algorithm: "Ed25519"}))
+		return errorOf(s.Engine.NamedKeys.CreateKey(ctx, owner(), namedkeys.KeySpec{Name: key, Context: context, Algorithm: "Ed25519"}))
 	})
 	s.names(key, true, func() error {
-		return errorOf(s.Engine.Sign(ctx, s.app, &engine.SignRequest{Key: key, Message: []byte("m")}))
+		return errorOf(s.Engine.KeyOps.Sign(ctx, s.app, &keyops.SignRequest{Key: key, Message: []byte("m")}))
 	})
 	s.names(key, false, func() error {
-		return errorOf(s.Engine.Sign(ctx, s.nobody, &engine.SignRequest{Key: key, Message: []byte("m")}))
+		return errorOf(s.Engine.KeyOps.Sign(ctx, s.nobody, &keyops.SignRequest{Key: key, Message: []byte("m")}))
 	})
 	version := s.State.View().Tenant(enginetest.TenantID).NamedKey(key).ActiveKey
-	s.names(version, true, func() error { return errorOf(s.Engine.SuspendVersion(ctx, owner(), version, "test")) })
-	s.names(transit, true, func() error {
-		return errorOf(s.Engine.CreateTransitKey(ctx, s.app, engine.TransitKeySpec{Name: transit}))
+	s.names(version, true, func() error { return errorOf(s.Engine.KeyVersions.SuspendVersion(ctx, owner(), version, "test")) })
+	s.names(transitKey, true, func() error {
+		return errorOf(s.Engine.Transit.CreateKey(ctx, s.app, transit.KeySpec{Name: transitKey}))
 	})
-	s.names(store, true, func() error { return errorOf(s.Engine.CreateSecretStore(ctx, owner(), store)) })
+	s.names(store, true, func() error { return errorOf(s.Engine.Secrets.CreateSecretStore(ctx, owner(), store)) })
 	s.names(store, false, s.reject(store+"/*", fault.Malformed))
-	s.names(store, true, func() error { return s.Engine.DeleteSecretStore(ctx, owner(), store) })
+	s.names(store, true, func() error { return s.Engine.Secrets.DeleteSecretStore(ctx, owner(), store) })
 	s.AddUser(entity.User{ID: "user_john", Name: user, Roles: []entity.Role{entity.Viewer}})
 	s.names(user, false, func() error {
-		return errorOf(s.Engine.Login(ctx, new(usecase.Call), &iam.LoginRequest{Name: user, Password: []byte("wrong")}))
+		return errorOf(s.Engine.Users.Login(ctx, new(usecase.Call), &users.LoginRequest{Name: user, Password: []byte("wrong")}))
 	})
 	s.names(user, true, s.search(audit.Query{Subject: user, Action: "crypto.sign"}))
 	s.names("Nobody1a2b3c", true, s.search(audit.Query{Subject: "Nobody1a2b3c"}))
@@ -150,33 +160,41 @@ func TestAuditLogNamesOtherExistingObjects(t *testing.T) {
 func TestCredentialsTypedAsNamesAreWithheld(t *testing.T) {
 	s, ctx := newSite(t), t.Context()
 	const dir = "prod/K8s-Us3ast1a/"
-	s.Check(errorOf(s.Engine.WriteSecret(ctx, s.app, secrets.Ref{Store: "kv", Path: dir + "db"}, []byte("{}"), nil)))
-	s.Check(errorOf(s.Engine.CreateContext(ctx, owner(), engine.ContextSpec{Name: "K8s-Us3ast1a"})))
+	s.Check(errorOf(s.Engine.Secrets.WriteSecret(ctx, s.app, secrets.Ref{Store: "kv", Path: dir + "db"}, []byte("{}"), nil)))
+	s.Check(errorOf(s.Engine.Contexts.CreateContext(ctx, owner(), contexts.ContextSpec{Name: "K8s-Us3ast1a"})))
 	// A name that exists only in another tenant is not confirmed.
 	s.Apply(command.CreateTenant{Tenant: entity.Tenant{ID: "ten_other", Name: "other", Status: entity.Enabled}})
-	s.CreateApplication("ten_other", "theirs", engine.ContextSpec{Name: "Th3ir5ecr3t"})
+	s.CreateApplication("ten_other", "theirs", contexts.ContextSpec{Name: "Th3ir5ecr3t"})
 	for _, typed := range []string{enginetest.SessionToken("user_ann"), "Tr0ub4dor&3x", "Th3ir5ecr3t", "password=hunter2"} {
 		ref := secrets.Ref{Store: "kv", Path: dir + typed}
 		for _, operation := range []func() error{
-			func() error { return errorOf(s.Engine.ReadSecret(ctx, s.app, ref, 0)) },
-			func() error { return errorOf(s.Engine.WriteSecret(ctx, s.nobody, ref, []byte("{}"), nil)) },
-			func() error { return errorOf(s.Engine.WriteSecret(ctx, s.app, ref, []byte("{}"), new(uint32(3)))) },
-			func() error { return s.Engine.DeleteSecretVersions(ctx, s.app, ref, nil) },
-			func() error { return errorOf(s.Engine.ListSecrets(ctx, s.app, "kv", ref.Path+"/", usecase.Range{})) },
-			func() error { return errorOf(s.Engine.Encrypt(ctx, s.app, &engine.EncryptRequest{Context: typed})) },
-			func() error { return errorOf(s.Engine.CreateContext(ctx, s.nobody, engine.ContextSpec{Name: typed})) },
+			func() error { return errorOf(s.Engine.Secrets.ReadSecret(ctx, s.app, ref, 0)) },
+			func() error { return errorOf(s.Engine.Secrets.WriteSecret(ctx, s.nobody, ref, []byte("{}"), nil)) },
 			func() error {
-				return errorOf(s.Engine.CreateContext(ctx, owner(), engine.ContextSpec{Name: typed + " !"}))
+				return errorOf(s.Engine.Secrets.WriteSecret(ctx, s.app, ref, []byte("{}"), new(uint32(3))))
 			},
-			func() error { return errorOf(s.Engine.CreateSecretStore(ctx, owner(), typed+" !")) },
+			func() error { return s.Engine.Secrets.DeleteSecretVersions(ctx, s.app, ref, nil) },
 			func() error {
-				return errorOf(s.Engine.CreateKey(ctx, owner(), engine.KeySpec{Name: "k", Context: typed, Algorithm: "Ed25519"}))
+				return errorOf(s.Engine.Secrets.ListSecrets(ctx, s.app, "kv", ref.Path+"/", usecase.Range{}))
 			},
 			func() error {
-				return errorOf(s.Engine.CreatePolicy(ctx, owner(), engine.PolicySpec{Name: typed + " !", Expression: "true"}))
+				return errorOf(s.Engine.Encryption.Encrypt(ctx, s.app, &encryption.EncryptRequest{Context: typed}))
 			},
-			func() error { return s.Engine.DeletePolicy(ctx, owner(), typed) },
-			func() error { return s.Engine.DeleteContext(ctx, owner(), typed) },
+			func() error {
+				return errorOf(s.Engine.Contexts.CreateContext(ctx, s.nobody, contexts.ContextSpec{Name: typed}))
+			},
+			func() error {
+				return errorOf(s.Engine.Contexts.CreateContext(ctx, owner(), contexts.ContextSpec{Name: typed + " !"}))
+			},
+			func() error { return errorOf(s.Engine.Secrets.CreateSecretStore(ctx, owner(), typed+" !")) },
+			func() error {
+				return errorOf(s.Engine.NamedKeys.CreateKey(ctx, owner(), namedkeys.KeySpec{Name: "k", Context: typed, Algorithm: "Ed25519"}))
+			},
+			func() error {
+				return errorOf(s.Engine.Policies.CreatePolicy(ctx, owner(), policies.PolicySpec{Name: typed + " !", Expression: "true"}))
+			},
+			func() error { return s.Engine.Policies.DeletePolicy(ctx, owner(), typed) },
+			func() error { return s.Engine.Contexts.DeleteContext(ctx, owner(), typed) },
 			s.search(audit.Query{Context: "K8s-Us3ast1a", RequestID: typed}),
 			s.reject(typed+"/K8s-Us3ast1a", fault.Forbidden),
 			s.reject("K8s-Us3ast1a "+typed, fault.Forbidden),
@@ -197,18 +215,18 @@ func TestCredentialsInExistingNamesAreWithheld(t *testing.T) {
 	before := len(s.Audit.Records())
 	for _, path := range []string{token, "old/" + token + "/db", "eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJhcHBfMSJ9." + body} {
 		ref := secrets.Ref{Store: "kv", Path: path}
-		s.Check(errorOf(s.Engine.WriteSecret(ctx, s.app, ref, []byte("{}"), nil)))
-		s.Check(errorOf(s.Engine.ReadSecret(ctx, s.app, ref, 0)))
-		s.Check(errorOf(s.Engine.ListSecrets(ctx, s.app, "kv", path+"/", usecase.Range{})))
-		if _, err := s.Engine.ReadSecret(ctx, s.nobody, ref, 0); err == nil {
+		s.Check(errorOf(s.Engine.Secrets.WriteSecret(ctx, s.app, ref, []byte("{}"), nil)))
+		s.Check(errorOf(s.Engine.Secrets.ReadSecret(ctx, s.app, ref, 0)))
+		s.Check(errorOf(s.Engine.Secrets.ListSecrets(ctx, s.app, "kv", path+"/", usecase.Range{})))
+		if _, err := s.Engine.Secrets.ReadSecret(ctx, s.nobody, ref, 0); err == nil {
 			t.Error("the secret was read without a grant")
 		}
-		s.Check(s.Engine.DeleteSecretVersions(ctx, s.app, ref, nil))
+		s.Check(s.Engine.Secrets.DeleteSecretVersions(ctx, s.app, ref, nil))
 	}
-	s.Check(errorOf(s.Engine.CreateContext(ctx, owner(), engine.ContextSpec{Name: context})))
-	s.Check(errorOf(s.Engine.Encrypt(ctx, s.app, &engine.EncryptRequest{Context: context})))
+	s.Check(errorOf(s.Engine.Contexts.CreateContext(ctx, owner(), contexts.ContextSpec{Name: context})))
+	s.Check(errorOf(s.Engine.Encryption.Encrypt(ctx, s.app, &encryption.EncryptRequest{Context: context})))
 	s.Check(s.search(audit.Query{Context: context})())
-	s.application(iam.ApplicationSpec{Name: token})
+	s.application(applications.ApplicationSpec{Name: token})
 	for _, r := range s.Audit.Records()[before:] {
 		// Generated IDs contain a name in lowercase.
 		if text := fmt.Sprintf("%+v", r); strings.Contains(strings.ToLower(text), strings.ToLower(body)) {

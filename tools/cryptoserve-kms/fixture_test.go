@@ -103,9 +103,9 @@ func newAppliance(t *testing.T, addresses int) *appliance {
 // apiHandler returns a node's API, which verifies credentials against the given clock. The plugin signs its tokens with
 // the real time, and users' sessions follow the engine's clock.
 func apiHandler(n *enginetest.Node, now func() time.Time) http.Handler {
-	verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: n.Engine, Now: now})
+	verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: n.Engine.Authn, Now: now})
 	n.Check(err)
-	tokens, err := auth.NewIssuer(n.Engine, n.Clock.Now)
+	tokens, err := auth.NewIssuer(n.Engine.Authn, n.Clock.Now)
 	n.Check(err)
 	server, err := server.New(server.Config{
 		Engine: n.Engine, Auth: verifier, Tokens: tokens, Now: n.Clock.Now, Log: slog.New(slog.DiscardHandler),

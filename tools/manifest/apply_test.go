@@ -12,7 +12,7 @@ import (
 	"unicode/utf16"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/fault"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -273,7 +273,7 @@ func TestEveryPageIsRead(t *testing.T) {
 	const count = 501 // one more than a page
 	n := newTenant(t)
 	for i := range count {
-		_, err := n.Engine.CreateContext(t.Context(), n.Call(), engine.ContextSpec{Name: fmt.Sprint("c", i)})
+		_, err := n.Engine.Contexts.CreateContext(t.Context(), n.Call(), contexts.ContextSpec{Name: fmt.Sprint("c", i)})
 		n.Check(err)
 	}
 	if got := len(n.export().Contexts); got != count {

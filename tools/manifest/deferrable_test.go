@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 )
@@ -63,12 +63,12 @@ func TestSettingsThatNobodyCanApproveAreNotDeferred(t *testing.T) {
 
 func TestExportAppliesOverBuiltInContexts(t *testing.T) {
 	source, target := newTenant(t), newTenant(t)
-	for _, spec := range engine.DefaultContexts() {
-		_, err := target.Engine.CreateContext(t.Context(), target.Engine.ApplianceCall("test", enginetest.TenantID), spec)
+	for _, spec := range contexts.DefaultContexts() {
+		_, err := target.Engine.Contexts.CreateContext(t.Context(), target.Engine.Admission.ApplianceCall("test", enginetest.TenantID), spec)
 		target.Check(err)
 		if spec.Name == "user-pii" || spec.Name == "general" { // as earlier releases created them: hybrid and AES-128
-			_, err = source.Engine.CreateContext(t.Context(), source.Engine.ApplianceCall("test", enginetest.TenantID),
-				engine.ContextSpec{Name: spec.Name, Layers: spec.Layers})
+			_, err = source.Engine.Contexts.CreateContext(t.Context(), source.Engine.Admission.ApplianceCall("test", enginetest.TenantID),
+				contexts.ContextSpec{Name: spec.Name, Layers: spec.Layers})
 			source.Check(err)
 		}
 	}

@@ -36,15 +36,15 @@ func newTenant(t *testing.T) *tenant {
 	t.Helper()
 	n := &tenant{Node: enginetest.New(t), t: t}
 	verifier, err := auth.NewVerifier(auth.VerifierConfig{
-		Directory: n.Engine, Now: n.Clock.Now,
+		Directory: n.Engine.Authn, Now: n.Clock.Now,
 		Workloads: &auth.WorkloadConfig{
-			Directory: n.Engine, Log: slog.New(slog.DiscardHandler), Discovery: map[string]auth.FetchKeys{
+			Directory: n.Engine.Authn, Log: slog.New(slog.DiscardHandler), Discovery: map[string]auth.FetchKeys{
 				discoverableIssuer: func(context.Context) ([]byte, error) { return nil, io.ErrUnexpectedEOF },
 			},
 		},
 	})
 	n.Check(err)
-	tokens, err := auth.NewIssuer(n.Engine, n.Clock.Now)
+	tokens, err := auth.NewIssuer(n.Engine.Authn, n.Clock.Now)
 	n.Check(err)
 	handler, err := server.New(server.Config{
 		Engine: n.Engine, Auth: verifier, Tokens: tokens, Now: n.Clock.Now, Log: slog.New(slog.DiscardHandler),

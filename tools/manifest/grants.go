@@ -7,8 +7,8 @@ import (
 
 	"cryptoserve/api/grantspec"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -126,7 +126,7 @@ func (p *planner) checkPatternGrants(path string, a *Application) {
 		secrets = append(secrets, entity.SecretGrant(g))
 	}
 	for _, err := range []error{
-		iam.CheckPrefixGrants(prefixes), iam.CheckSecretGrants(secrets), iam.CheckKMIPGrants(secrets, p.state.isKMIPStore),
+		applications.CheckPrefixGrants(prefixes), applications.CheckSecretGrants(secrets), applications.CheckKMIPGrants(secrets, p.state.isKMIPStore),
 	} {
 		if invalid, ok := errors.AsType[*fault.Error](err); ok {
 			p.reject(path+"."+invalid.Fields[0].Name, "%s", invalid.Fields[0].Detail)

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -14,7 +14,7 @@ func TestKMIPStoresAndClientsAreLeftAlone(t *testing.T) {
 	n.apply("secret_stores: [{name: kv}]\napplications: [{name: shop}]")
 	before := encode(n.export())
 	n.AddKMIPObject("array", "id-1", enginetest.KMIPKey())
-	_, err := n.Engine.CreateApplication(t.Context(), n.Call(), iam.ApplicationSpec{
+	_, err := n.Engine.Applications.CreateApplication(t.Context(), n.Call(), applications.ApplicationSpec{
 		Name: "array", SecretGrants: []entity.SecretGrant{{Store: "array", Path: "*", Read: true}},
 	})
 	n.Check(err)

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -137,7 +137,7 @@ func (p *planner) createIssuer(path string, want Issuer, keys wire.SetIssuerKeys
 	if !entity.ValidPlainName(want.Name) {
 		p.reject(path+".name", plainNameRule)
 	}
-	if want.Issuer == iam.TokenIssuer {
+	if want.Issuer == applications.TokenIssuer {
 		p.reject(path+".issuer", "is reserved for the appliance's own tokens")
 	}
 	p.checkWorkloadText(path, "issuer", want.Issuer)
@@ -184,7 +184,7 @@ func (f *File) checkWorkloadText(path, field, text string) {
 func (b Binding) normalized() Binding {
 	b.Claims = slices.Clone(b.Claims)
 	for i, c := range b.Claims {
-		b.Claims[i].Claim = iam.ClaimPointer(c.Claim)
+		b.Claims[i].Claim = applications.ClaimPointer(c.Claim)
 	}
 	b.Claims = sortedBy(b.Claims, func(c wire.ClaimCondition) string { return c.Claim })
 	return b
@@ -270,9 +270,9 @@ func (p *planner) createBinding(id *string, label string, b Binding) {
 func (p *planner) checkBinding(path string, b Binding) {
 	_, exists := p.state.issuers[b.Issuer]
 	p.checkReference(path+".issuer", "issuer", b.Issuer, exists)
-	spec := iam.BindingSpec{Issuer: b.Issuer, Subject: b.Subject}
+	spec := applications.BindingSpec{Issuer: b.Issuer, Subject: b.Subject}
 	for _, c := range b.Claims {
-		spec.Claims = append(spec.Claims, iam.ClaimSpec(c))
+		spec.Claims = append(spec.Claims, applications.ClaimSpec(c))
 	}
 	p.check(path, spec.Validate())
 }

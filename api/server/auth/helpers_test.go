@@ -15,8 +15,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
@@ -41,7 +41,7 @@ type fakeDirectory struct {
 	refreshKey []byte
 	derived    int // number of refresh key derivations
 	signerErr  error
-	revoked    []iam.Revocation
+	revoked    []authn.Revocation
 	revokeErr  error
 	learn      func() // applies writes that the node has not seen yet
 }
@@ -114,7 +114,7 @@ func (r *fakeDirectory) ApplicationByCertificate(hash [32]byte) *entity.Applicat
 	return nil
 }
 
-func (r *fakeDirectory) RevokeToken(_ context.Context, _ *usecase.Call, what iam.Revocation) error {
+func (r *fakeDirectory) RevokeToken(_ context.Context, _ *usecase.Call, what authn.Revocation) error {
 	r.revoked = append(r.revoked, what)
 	if f, ok := r.families[what.Family]; ok && f.Tenant == what.Tenant {
 		f.Revoked = true
@@ -141,7 +141,7 @@ func (r *fakeDirectory) StartRefresh(_ context.Context, _ *usecase.Call, f entit
 	return nil
 }
 
-func (r *fakeDirectory) RotateRefresh(_ context.Context, _ *usecase.Call, c iam.RefreshRotation) error {
+func (r *fakeDirectory) RotateRefresh(_ context.Context, _ *usecase.Call, c authn.RefreshRotation) error {
 	f, ok := r.families[c.Family]
 	if !ok || f.Revoked || r.now().UnixMilli() >= f.ExpiresAt {
 		return fault.New(fault.Unauthenticated, "rotate", "")
@@ -260,7 +260,7 @@ func segments(token string) (head, body, signature string) {
 }
 
 func (*fakeDirectory) OpaqueSubject([32]byte) (*rbac.Subject, error) {
-	return nil, unauthenticated(iam.CauseTokenUnknown)
+	return nil, unauthenticated(authn.CauseTokenUnknown)
 }
 
 func (r *fakeDirectory) SecretIDSubject(hash [32]byte) (*rbac.Subject, error) {

@@ -15,8 +15,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
@@ -34,12 +34,12 @@ type Authority interface {
 	StartRefresh(ctx context.Context, call *usecase.Call, family entity.RefreshFamily) error
 	// RotateRefresh replaces a refresh token. If the token's replacement has already been used, RotateRefresh revokes
 	// the whole token family and returns fault.Unauthenticated.
-	RotateRefresh(ctx context.Context, call *usecase.Call, rotation iam.RefreshRotation) error
+	RotateRefresh(ctx context.Context, call *usecase.Call, rotation authn.RefreshRotation) error
 	// RetryCredential is called when this node has no record of a credential, which another node may have just created.
 	// It returns nil if the credential should be looked up again. Otherwise it returns the error to send to the client.
 	RetryCredential(ctx context.Context, call *usecase.Call, refusal error) error
 	// RevokeToken revokes a refresh token family, an access token or a session.
-	RevokeToken(ctx context.Context, call *usecase.Call, what iam.Revocation) error
+	RevokeToken(ctx context.Context, call *usecase.Call, what authn.Revocation) error
 }
 
 // contextsClaimBytes is the maximum size of an access token's "contexts" claim. It keeps the token well below
@@ -159,14 +159,14 @@ func (i *Issuer) Issue(
 // refresh tokens in its family and the access tokens issued with them. An unknown, expired or already revoked token is
 // not an error (RFC 7009 section 2.2). Revoke returns the errors of Authority.
 func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) error {
-	var what iam.Revocation
+	var what authn.Revocation
 	if strings.HasPrefix(token, SessionPrefix) {
 		what.Session, _ = HashSession(token)
 		return i.authority.RevokeToken(ctx, call, what)
 	}
 	for _, prefix := range []string{OpaquePrefix, SecretIDPrefix} {
 		if hash, ok := hashCode(prefix, token); ok {
-			return i.authority.RevokeToken(ctx, call, iam.Revocation{Opaque: hash})
+			return i.authority.RevokeToken(ctx, call, authn.Revocation{Opaque: hash})
 		}
 	}
 	c, _, key, err := i.verifyRefresh(ctx, call, token, true)
@@ -262,7 +262,7 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 	if t.Refresh, t.RefreshExpires, err = i.signRefresh(key, app, c.Family); err != nil {
 		return Tokens{}, err
 	}
-	err = i.authority.RotateRefresh(ctx, call, iam.RefreshRotation{
+	err = i.authority.RotateRefresh(ctx, call, authn.RefreshRotation{
 		Family:    c.Family,
 		Presented: sha256.Sum256([]byte(presented)),
 		Next:      sha256.Sum256([]byte(t.Refresh)),

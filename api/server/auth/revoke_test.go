@@ -10,8 +10,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
@@ -139,7 +139,7 @@ func TestRevokeOfNothing(t *testing.T) {
 		if err := f.issuer.Revoke(t.Context(), &usecase.Call{}, token); err != nil {
 			t.Errorf("%d: %v", i, err)
 		}
-		if len(f.revoked) != i+1 || f.revoked[i] != (iam.Revocation{}) {
+		if len(f.revoked) != i+1 || f.revoked[i] != (authn.Revocation{}) {
 			t.Fatalf("%d: reported as %+v", i, f.revoked)
 		}
 	}

@@ -12,8 +12,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -26,7 +27,7 @@ const (
 	// MaxTokenBytes is the maximum length of a token.
 	MaxTokenBytes = 8 << 10
 
-	issuer          = iam.TokenIssuer
+	issuer          = applications.TokenIssuer
 	accessAudience  = "cryptoserve-api"
 	refreshAudience = "cryptoserve-refresh"
 	accessType      = "access"
@@ -34,7 +35,7 @@ const (
 
 	// leeway is the tolerated clock skew: how far a token issuer's clock may be ahead of this node's. It does not
 	// extend a token's lifetime.
-	leeway = iam.TokenLeeway
+	leeway = authn.TokenLeeway
 )
 
 // claims holds the claims of an access or refresh token (RFC 7519 section 4).
@@ -170,7 +171,7 @@ const Detail = "the credential is missing, invalid, expired or revoked"
 func IsUnknownCredential(err error) bool {
 	switch fault.CauseOf(err) {
 	case errUnknownApplication, errKeyID, errNoSession, errUnknownIssuer, errWrongAudience, errUnknownKey,
-		errNoBinding, iam.CauseTokenUnknown, iam.CauseTokenExpired, iam.CauseTokenRevoked:
+		errNoBinding, authn.CauseTokenUnknown, authn.CauseTokenExpired, authn.CauseTokenRevoked:
 		return true
 	default:
 		return false

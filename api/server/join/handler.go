@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
@@ -73,7 +73,7 @@ func jsonHandler[In, Out any](
 		defer cancel()
 		var in In
 		if err := decodeBody(w, r, &in); err != nil {
-			h.writeError(w, r, call, h.engine.Reject(context.WithoutCancel(ctx), call, action, "", err))
+			h.writeError(w, r, call, h.engine.Admission.Reject(context.WithoutCancel(ctx), call, action, "", err))
 			return
 		}
 		out, err := operation(ctx, call, &in)
@@ -121,7 +121,7 @@ func (h *handler) request(ctx context.Context, call *usecase.Call, in *requestBo
 		NodeKey: in.NodeKey, JoinKey: in.JoinKey, OAEP: in.OAEP, Check: in.Check.values(), CommandVersion: in.CommandVersion,
 		Program: in.Program, Standby: in.Standby,
 	}
-	created, err := h.engine.RequestJoin(ctx, call, &fleet.JoinRequest{Join: j, Signature: in.Signature})
+	created, err := h.engine.Membership.RequestJoin(ctx, call, &membership.JoinRequest{Join: j, Signature: in.Signature})
 	if err != nil {
 		return acceptedBody{}, err
 	}
@@ -130,7 +130,7 @@ func (h *handler) request(ctx context.Context, call *usecase.Call, in *requestBo
 
 func (h *handler) status(ctx context.Context, call *usecase.Call, in *statusRequest) (statusBody, error) {
 	defer clear(in.Secret)
-	found, err := h.engine.JoinStatus(ctx, call, in.ID, hashSecret(in.Secret))
+	found, err := h.engine.Membership.JoinStatus(ctx, call, in.ID, hashSecret(in.Secret))
 	if err != nil {
 		return statusBody{}, err
 	}
@@ -155,7 +155,7 @@ func (h *handler) status(ctx context.Context, call *usecase.Call, in *statusRequ
 
 func (h *handler) complete(ctx context.Context, call *usecase.Call, in *completeRequest) (struct{}, error) {
 	defer clear(in.Secret)
-	return struct{}{}, h.engine.CompleteJoin(ctx, call, &fleet.JoinProof{
+	return struct{}{}, h.engine.Membership.CompleteJoin(ctx, call, &membership.JoinProof{
 		ID: in.ID, Hash: hashSecret(in.Secret), Check: in.Check.values(), Signature: in.Signature,
 	})
 }

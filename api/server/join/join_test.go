@@ -47,9 +47,9 @@ func decide(t *testing.T, c *enginetest.Node, j entity.Join, approve bool) {
 	c.AddUser(entity.User{ID: "user_1", Name: "alice", Roles: []entity.Role{entity.Operator}})
 	var err error
 	if call := enginetest.UserCall("user_1"); approve {
-		_, err = c.Engine.ApproveJoin(t.Context(), call, j.ID, entity.FormatFingerprint(j.Fingerprint()))
+		_, err = c.Engine.Membership.ApproveJoin(t.Context(), call, j.ID, entity.FormatFingerprint(j.Fingerprint()))
 	} else {
-		_, err = c.Engine.DenyJoin(t.Context(), call, j.ID)
+		_, err = c.Engine.Membership.DenyJoin(t.Context(), call, j.ID)
 	}
 	c.Check(err)
 }

@@ -19,7 +19,7 @@ func (r *request) describe(ctx context.Context, id string) (kmipobjects.Object, 
 	if err != nil {
 		return kmipobjects.Object{}, err
 	}
-	return r.engine.DescribeObject(ctx, r.call, id)
+	return r.engine.KMIP.DescribeObject(ctx, r.call, id)
 }
 
 // attributeNames returns the names of the attributes that an object has in the request's version.
@@ -93,7 +93,7 @@ func (r *request) editAttribute(ctx context.Context, id string, name kmip.Attrib
 		return nil, err
 	}
 	var edited instance
-	_, err = r.engine.UpdateObject(ctx, r.call, id, func(o *entity.KMIPObject) (err error) {
+	_, err = r.engine.KMIP.UpdateObject(ctx, r.call, id, func(o *entity.KMIPObject) (err error) {
 		edited, err = edit(&a, o)
 		return err
 	})

@@ -37,7 +37,7 @@ func check(ctx context.Context, r *request, p *checkPayload) (any, error) {
 	if p.UsageLimitsCount < 0 {
 		return nil, invalidField("the Usage Limits Count must not be negative")
 	}
-	denied, err := r.engine.CheckObject(ctx, r.call, id, kmipobjects.Intent{UsageMask: unsigned(p.CryptographicUsageMask), Lease: p.LeaseTime})
+	denied, err := r.engine.KMIP.CheckObject(ctx, r.call, id, kmipobjects.Intent{UsageMask: unsigned(p.CryptographicUsageMask), Lease: p.LeaseTime})
 	if errors.Is(err, kmipobjects.ErrUsage) || errors.Is(err, kmipobjects.ErrState) {
 		err = checkError{err, denied}
 	}

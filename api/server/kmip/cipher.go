@@ -33,7 +33,7 @@ func encrypt(ctx context.Context, r *request, p *payloads.EncryptRequestPayload)
 	if err != nil {
 		return nil, err
 	}
-	out, err := r.engine.EncryptWithObject(ctx, r.call, id, cipherFor(p.CryptographicParameters, in.IV), in)
+	out, err := r.engine.KMIP.EncryptWithObject(ctx, r.call, id, cipherFor(p.CryptographicParameters, in.IV), in)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func decrypt(ctx context.Context, r *request, p *payloads.DecryptRequestPayload)
 	if err != nil {
 		return nil, err
 	}
-	out, err := r.engine.DecryptWithObject(ctx, r.call, id, cipherFor(p.CryptographicParameters, in.IV), in)
+	out, err := r.engine.KMIP.DecryptWithObject(ctx, r.call, id, cipherFor(p.CryptographicParameters, in.IV), in)
 	return &cipherResponse{UniqueIdentifier: id, Data: r.secret(out.Data)}, err
 }
 

@@ -19,7 +19,7 @@ func create(ctx context.Context, r *request, p *payloads.CreateRequestPayload) (
 	if err != nil {
 		return nil, err
 	}
-	o, err := r.engine.CreateObject(ctx, r.call, draft)
+	o, err := r.engine.KMIP.CreateObject(ctx, r.call, draft)
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func createKeyPair(ctx context.Context, r *request, p *payloads.CreateKeyPairReq
 	if err != nil {
 		return nil, err
 	}
-	private, public, err := r.engine.CreateObjectPair(ctx, r.call, privateDraft, publicDraft)
+	private, public, err := r.engine.KMIP.CreateObjectPair(ctx, r.call, privateDraft, publicDraft)
 	if err != nil {
 		return nil, err
 	}

@@ -15,9 +15,9 @@ import (
 	adapter "cryptoserve/api/server/kmip"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -48,7 +48,7 @@ func addClient(tb testing.TB, n *enginetest.Node, name string, version kmip.Prot
 	n.Apply(command.CreateSecretStore{Store: entity.SecretStore{
 		Tenant: enginetest.TenantID, Name: name, ID: name, CreatedAt: enginetest.Start, KMIP: true,
 	}})
-	app, err := n.Engine.CreateApplication(tb.Context(), n.Call(), iam.ApplicationSpec{
+	app, err := n.Engine.Applications.CreateApplication(tb.Context(), n.Call(), applications.ApplicationSpec{
 		Name: name, SecretGrants: []entity.SecretGrant{{Store: name, Path: "*", Read: true, Write: true}},
 	})
 	n.Check(err)

@@ -37,7 +37,7 @@ func get(ctx context.Context, r *request, p *payloads.GetRequestPayload) (any, e
 
 // getObject returns an object and its material, which is valid until the response is encoded.
 func (r *request) getObject(ctx context.Context, id string) (kmipobjects.Object, []byte, error) {
-	o, material, err := r.engine.GetObject(ctx, r.call, id)
+	o, material, err := r.engine.KMIP.GetObject(ctx, r.call, id)
 	if err != nil {
 		return o, nil, err
 	}

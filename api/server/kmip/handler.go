@@ -148,7 +148,7 @@ func (h *Handler) execute(ctx context.Context, call *usecase.Call, t *task) erro
 		return err
 	}
 	if r.long {
-		pacer := r.engine.NewListPacer(call)
+		pacer := r.engine.Admission.NewListPacer(call)
 		defer pacer.End()
 		if err := pacer.Step(ctx); err != nil {
 			return r.withhold(err)

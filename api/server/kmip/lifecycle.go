@@ -14,7 +14,7 @@ func activate(ctx context.Context, r *request, p *payloads.ActivateRequestPayloa
 	if err != nil {
 		return nil, err
 	}
-	return &payloads.ActivateResponsePayload{UniqueIdentifier: id}, r.engine.ActivateObject(ctx, r.call, id)
+	return &payloads.ActivateResponsePayload{UniqueIdentifier: id}, r.engine.KMIP.ActivateObject(ctx, r.call, id)
 }
 
 func revoke(ctx context.Context, r *request, p *payloads.RevokeRequestPayload) (any, error) {
@@ -35,7 +35,7 @@ func revoke(ctx context.Context, r *request, p *payloads.RevokeRequestPayload) (
 			return nil, err
 		}
 	}
-	return &payloads.RevokeResponsePayload{UniqueIdentifier: id}, r.engine.RevokeObject(ctx, r.call, id, revocation)
+	return &payloads.RevokeResponsePayload{UniqueIdentifier: id}, r.engine.KMIP.RevokeObject(ctx, r.call, id, revocation)
 }
 
 func destroy(ctx context.Context, r *request, p *payloads.DestroyRequestPayload) (any, error) {
@@ -43,5 +43,5 @@ func destroy(ctx context.Context, r *request, p *payloads.DestroyRequestPayload)
 	if err != nil {
 		return nil, err
 	}
-	return &payloads.DestroyResponsePayload{UniqueIdentifier: id}, r.engine.DestroyObject(ctx, r.call, id)
+	return &payloads.DestroyResponsePayload{UniqueIdentifier: id}, r.engine.KMIP.DestroyObject(ctx, r.call, id)
 }

@@ -63,7 +63,7 @@ func locate(ctx context.Context, r *request, p *payloads.LocateRequestPayload) (
 			}
 		}
 	}
-	ids, total, err := r.engine.LocateObjects(ctx, r.call, q)
+	ids, total, err := r.engine.KMIP.LocateObjects(ctx, r.call, q)
 	if err != nil {
 		return nil, err
 	}

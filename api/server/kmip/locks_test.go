@@ -33,7 +33,7 @@ func (c *client) checkUndo(what, id string, want entity.LockCause, by ...kmip.At
 	if c.obtainable(id, decryption(id), by...) != (want == "") {
 		c.tb.Errorf("%s: classified as %q, which does not match its effect", what, want)
 	}
-	d, err := c.Engine.KMIPObject(c.tb.Context(), enginetest.UserCall("owner"), id)
+	d, err := c.Engine.KMIP.KMIPObject(c.tb.Context(), enginetest.UserCall("owner"), id)
 	c.Check(err)
 	if want == "" && len(d.Locks) == 0 {
 		return
@@ -41,7 +41,7 @@ func (c *client) checkUndo(what, id string, want entity.LockCause, by ...kmip.At
 	if len(d.Locks) != 1 || d.Locks[0].Cause != want {
 		c.tb.Errorf("%s: the locks are %+v, want %q", what, d.Locks, want)
 	}
-	_, err = c.Engine.RecoverKMIPObject(c.tb.Context(), enginetest.UserCall("owner"), id, adapter.AttributeText)
+	_, err = c.Engine.KMIP.RecoverKMIPObject(c.tb.Context(), enginetest.UserCall("owner"), id, adapter.AttributeText)
 	if err != nil || !c.obtainable(id, decryption(id), by...) {
 		c.tb.Errorf("%s: the key is still unobtainable after the undo: %v", what, err)
 	}

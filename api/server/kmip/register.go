@@ -28,7 +28,7 @@ func register(ctx context.Context, r *request, p *payloads.RegisterRequestPayloa
 	if err := cmp.Or(err, materialErr); err != nil {
 		return nil, err
 	}
-	registered, err := r.engine.RegisterObject(ctx, r.call, o, material)
+	registered, err := r.engine.KMIP.RegisterObject(ctx, r.call, o, material)
 	if err != nil {
 		return nil, err
 	}

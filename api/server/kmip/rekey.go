@@ -31,7 +31,7 @@ func rekey(ctx context.Context, r *request, p *payloads.RekeyRequestPayload) (an
 	if p.Offset != nil && max(given.ActivationAt, given.ProcessStartAt, given.ProtectStopAt, given.DeactivationAt) != 0 {
 		return nil, invalidMessage("the request has both an Offset and a date that the Offset determines; omit one of them")
 	}
-	id, err = r.engine.RekeyObject(ctx, r.call, id, kmipobjects.Rekey{
+	id, err = r.engine.KMIP.RekeyObject(ctx, r.call, id, kmipobjects.Rekey{
 		Offset: p.Offset, Edit: func(o *entity.KMIPObject) error { return applyToInherited(o, lists) },
 	})
 	if err != nil {

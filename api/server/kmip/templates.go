@@ -85,7 +85,7 @@ func apply(o *entity.KMIPObject, list []kmip.Attribute, version kmip.ProtocolVer
 
 // loadTemplate returns the attributes that objects inherit from the named template.
 func (r *request) loadTemplate(ctx context.Context, name string) ([]kmip.Attribute, error) {
-	ids, _, err := r.engine.LocateObjects(ctx, r.call, kmipobjects.Query{Name: name, Max: 1, Match: func(o kmipobjects.Object) bool {
+	ids, _, err := r.engine.KMIP.LocateObjects(ctx, r.call, kmipobjects.Query{Name: name, Max: 1, Match: func(o kmipobjects.Object) bool {
 		return o.Type == entity.ObjectTemplate && name != ""
 	}})
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"cryptoserve/api/server/ticket"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/users"
 )
 
 const (
@@ -133,7 +133,7 @@ func (p *RelyingParty) descriptors(u *entity.User) []protocol.CredentialDescript
 
 // BeginRegistration starts registering a passkey for a user. The "session" argument is the hash of the user's session
 // token. Only that session can finish the registration.
-func (p *RelyingParty) BeginRegistration(owner iam.PasskeyOwner, session [32]byte) (Ceremony, error) {
+func (p *RelyingParty) BeginRegistration(owner users.PasskeyOwner, session [32]byte) (Ceremony, error) {
 	challenge, err := protocol.CreateChallenge()
 	if err != nil {
 		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
@@ -236,7 +236,7 @@ func (p *RelyingParty) BeginAuthentication(u *entity.User) (Ceremony, error) {
 
 // FinishAuthentication parses an authentication response. The caller must verify the returned proof against the stored
 // passkey that it names.
-func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*iam.PasskeyProof, error) {
+func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*users.PasskeyProof, error) {
 	ceremony, err := p.resume(state)
 	if err != nil {
 		return nil, err
@@ -248,7 +248,7 @@ func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*iam
 	if err != nil {
 		return nil, denied(CauseResponse)
 	}
-	proof := &iam.PasskeyProof{
+	proof := &users.PasskeyProof{
 		User: string(parsed.Response.UserHandle), Credential: parsed.RawID, Challenge: sha256.Sum256([]byte(ceremony.Challenge)), RequiredUser: ceremony.User,
 		Synced: parsed.Response.AuthenticatorData.Flags.HasBackupEligible(),
 		Verify: func(k *entity.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },

@@ -13,9 +13,9 @@ import (
 	"cryptoserve/api/server/passkey/passkeytest"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/users"
 )
 
 const origin = "https://keys.example.org:8443"
@@ -43,8 +43,8 @@ func newSite(t *testing.T, key byte) *site {
 	return s
 }
 
-func (s *site) owner() iam.PasskeyOwner {
-	return iam.PasskeyOwner{User: alice, Algorithms: []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12048}}
+func (s *site) owner() users.PasskeyOwner {
+	return users.PasskeyOwner{User: alice, Algorithms: []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12048}}
 }
 
 // make registers a passkey with the authenticator and returns its record.

@@ -11,11 +11,12 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/bootstrap"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/users"
 )
 
 const hello = `{"plaintext":"aGVsbG8="}`
@@ -30,8 +31,8 @@ func newTransitFixture(tb testing.TB, edit ...func(*server.Config)) *fixture {
 
 func (f *fixture) loginWithPrefix(name string, grant entity.PrefixGrant) {
 	f.tb.Helper()
-	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(),
-		iam.ApplicationSpec{Name: name, PrefixGrants: []entity.PrefixGrant{grant}})
+	app, err := f.Engine.Applications.CreateApplication(f.tb.Context(), f.Call(),
+		applications.ApplicationSpec{Name: name, PrefixGrants: []entity.PrefixGrant{grant}})
 	f.Check(err)
 	f.token, _, err = f.issuer.IssueAccess(f.tb.Context(), app)
 	f.Check(err)
@@ -65,9 +66,9 @@ func TestNativeRoutesUnderV1(t *testing.T) {
 				c.Vault = nil
 			}
 		})
-		_, err := f.Engine.CreateContext(t.Context(), f.Call(), engine.DefaultContexts()[0])
+		_, err := f.Engine.Contexts.CreateContext(t.Context(), f.Call(), contexts.DefaultContexts()[0])
 		f.Check(err)
-		name := engine.DefaultContexts()[0].Name
+		name := contexts.DefaultContexts()[0].Name
 		f.login("native", entity.Grant{Context: name, Encrypt: true})
 		f.do("POST", "crypto/encrypt", `{"plaintext":"","context":"`+name+`"}`, asBearer).want(200).text("key_id")
 		if enabled {
@@ -124,7 +125,7 @@ func TestRejectedRequestsAreAudited(t *testing.T) {
 		}
 	}
 	f.do("LIST", "transit/keys", "").want(404)
-	for _, namespace := range []string{iam.DefaultTenant + "/", enginetest.TenantID, "", "root", "root/"} {
+	for _, namespace := range []string{users.DefaultTenant + "/", enginetest.TenantID, "", "root", "root/"} {
 		f.do("POST", path, hello, withHeader("X-Vault-Namespace", namespace)).want(200)
 	}
 }
@@ -140,7 +141,7 @@ func TestRepeatedHeaders(t *testing.T) {
 	}{
 		{http.Header{"X-Vault-Token": {token, token}}, 200},
 		{http.Header{"Authorization": {bearer, bearer}}, 200},
-		{http.Header{"X-Vault-Token": {token}, "X-Vault-Namespace": {iam.DefaultTenant, iam.DefaultTenant}}, 200},
+		{http.Header{"X-Vault-Token": {token}, "X-Vault-Namespace": {users.DefaultTenant, users.DefaultTenant}}, 200},
 		{http.Header{"X-Vault-Token": {token, token, other}}, 403},
 		{http.Header{"X-Vault-Token": {other, token}, "Authorization": {bearer}}, 403},
 		{http.Header{"X-Vault-Token": {"", token}}, 403},

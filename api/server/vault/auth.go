@@ -7,8 +7,8 @@ import (
 
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 )
 
 func authRoutes() []Route {
@@ -42,7 +42,7 @@ var (
 
 // selectedToken is the token that a request is about.
 type selectedToken struct {
-	ref  iam.TokenRef
+	ref  authn.TokenRef
 	text string // empty if the request has only the accessor
 }
 
@@ -56,7 +56,7 @@ func tokenRoute(
 			return err
 		}
 		err := handle(a, r, t)
-		if t.text == "" && errors.Is(err, iam.ErrUnknownToken) {
+		if t.text == "" && errors.Is(err, authn.ErrUnknownToken) {
 			return errBadAccessor
 		}
 		return err
@@ -87,7 +87,7 @@ func selectToken(r *Request) selectedToken {
 		// A JWT or another of the appliance's credentials may be valid, so it must not be reported as revoked.
 		r.Body.Fail("token", "must be the caller's token or one of its descendants")
 	}
-	return selectedToken{ref: iam.TokenRef{Hash: &hash}, text: text}
+	return selectedToken{ref: authn.TokenRef{Hash: &hash}, text: text}
 }
 
 func selectAccessor(r *Request) selectedToken {
@@ -95,12 +95,12 @@ func selectAccessor(r *Request) selectedToken {
 	if id == "" {
 		r.Body.Fail("accessor", "is required")
 	}
-	return selectedToken{ref: iam.TokenRef{ID: id}}
+	return selectedToken{ref: authn.TokenRef{ID: id}}
 }
 
 func (a *Adapter) lookUpToken(r *Request, t selectedToken) error {
-	own, err := a.Engine.LookUpOwnToken(r.Context(), r.Call, t.ref)
-	if t.text != "" && errors.Is(err, iam.ErrUnknownToken) {
+	own, err := a.Engine.Authn.LookUpOwnToken(r.Context(), r.Call, t.ref)
+	if t.text != "" && errors.Is(err, authn.ErrUnknownToken) {
 		return errBadToken
 	} else if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (a *Adapter) renewToken(r *Request, t selectedToken) error {
 	if certificate := r.clientCertificate(); certificate != nil {
 		certified, _ = a.Auth.Certificate(certificate) // an invalid certificate counts as none
 	}
-	own, err := a.Engine.RenewOwnToken(r.Context(), r.Call, t.ref, increment, certified)
+	own, err := a.Engine.Authn.RenewOwnToken(r.Context(), r.Call, t.ref, increment, certified)
 	if err != nil {
 		return err
 	}
@@ -126,8 +126,8 @@ func (a *Adapter) renewToken(r *Request, t selectedToken) error {
 }
 
 func (a *Adapter) revokeToken(r *Request, t selectedToken) error {
-	switch err := a.Engine.RevokeOwnToken(r.Context(), r.Call, t.ref); {
-	case !errors.Is(err, iam.ErrUnknownToken):
+	switch err := a.Engine.Authn.RevokeOwnToken(r.Context(), r.Call, t.ref); {
+	case !errors.Is(err, authn.ErrUnknownToken):
 		return r.NoContent(err)
 	case t.text != "":
 		return r.NoContent(nil)

@@ -16,8 +16,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/api/server/auth"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
@@ -29,7 +30,7 @@ const (
 )
 
 // issueOpaque issues an opaque token or a secret ID, and returns its text and record.
-func (f *fixture) issueOpaque(app *entity.Application, spec iam.OpaqueTokenSpec) (string, *entity.OpaqueToken) {
+func (f *fixture) issueOpaque(app *entity.Application, spec authn.OpaqueTokenSpec) (string, *entity.OpaqueToken) {
 	f.tb.Helper()
 	generate := auth.NewOpaqueToken
 	if spec.SecretID {
@@ -37,7 +38,7 @@ func (f *fixture) issueOpaque(app *entity.Application, spec iam.OpaqueTokenSpec)
 	}
 	var text string
 	text, spec.Hash = generate()
-	record, err := f.Engine.IssueOpaqueToken(f.tb.Context(), f.Call(), app.ID, spec)
+	record, err := f.Engine.Authn.IssueOpaqueToken(f.tb.Context(), f.Call(), app.ID, spec)
 	f.Check(err)
 	return text, record
 }
@@ -50,10 +51,10 @@ func TestNonExpiringToken(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	app := f.login("db")
-	token, record := f.issueOpaque(app, iam.OpaqueTokenSpec{})
+	token, record := f.issueOpaque(app, authn.OpaqueTokenSpec{})
 	f.token = token
 	f.Clock.Advance(1000 * 24 * time.Hour)
-	f.Check(f.Engine.PurgeOpaqueTokens(t.Context()))
+	f.Check(f.Engine.Authn.PurgeOpaqueTokens(t.Context()))
 	f.do("GET", lookUpSelf, "").want(200, `"expire_time":null`).is("data.id", token).is("data.accessor", record.ID).
 		is("data.ttl", "0").is("data.renewable", "false")
 	if r := f.Audit.Last(t); r.Subject != app.ID || r.Credential != record.ID {
@@ -73,7 +74,7 @@ func TestNonExpiringToken(t *testing.T) {
 
 	f.do("PUT", revokeSelf, "").want(204)
 	f.do("GET", lookUpSelf, "").want(403, "invalid token")
-	if _, err := f.Engine.OpaqueSubject(record.Hash); !auth.IsUnknownCredential(err) {
+	if _, err := f.Engine.Authn.OpaqueSubject(record.Hash); !auth.IsUnknownCredential(err) {
 		t.Errorf("a follower would not look the token up again: %v", err)
 	}
 }
@@ -82,7 +83,7 @@ func TestTokenRenewal(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	var record *entity.OpaqueToken
-	f.token, record = f.issueOpaque(f.login("shop"), iam.OpaqueTokenSpec{TTLSeconds: 100, LifetimeSeconds: 250})
+	f.token, record = f.issueOpaque(f.login("shop"), authn.OpaqueTokenSpec{TTLSeconds: 100, LifetimeSeconds: 250})
 	f.Clock.Advance(90 * time.Second)
 	f.do("GET", lookUpSelf, "").want(200).is("data.ttl", "10").is("data.renewable", "true")
 	f.do("PUT", renewSelf, `{"increment":"30s"}`).want(200).is("auth.lease_duration", "30")
@@ -96,7 +97,7 @@ func TestTokenRenewal(t *testing.T) {
 	f.do("PUT", renewSelf, "").want(403)
 
 	f.Clock.Advance(2 * time.Hour)
-	f.Check(f.Engine.RunTasks(t.Context()))
+	f.Check(f.Engine.Periodic.RunTasks(t.Context()))
 	if f.State.View().OpaqueToken(record.Hash) != nil {
 		t.Error("the expired token was not purged")
 	}
@@ -115,8 +116,8 @@ func TestAppRoleLogin(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	other, app := f.login("other"), f.login("shop")
-	secretID, record := f.issueOpaque(app, iam.OpaqueTokenSpec{SecretID: true})
-	token, _ := f.issueOpaque(app, iam.OpaqueTokenSpec{})
+	secretID, record := f.issueOpaque(app, authn.OpaqueTokenSpec{SecretID: true})
+	token, _ := f.issueOpaque(app, authn.OpaqueTokenSpec{})
 	const path = "auth/approle/login"
 	good := appRoleBody(app.ID, secretID)
 
@@ -167,8 +168,8 @@ func TestCertificateLogin(t *testing.T) {
 	f.do("PUT", path, "", present).want(400, "invalid")
 
 	hash := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
-	app, err := f.Engine.CreateApplication(t.Context(), f.Call(),
-		iam.ApplicationSpec{Name: "pos", Key: iam.ApplicationKey{Certificate: hash[:]}})
+	app, err := f.Engine.Applications.CreateApplication(t.Context(), f.Call(),
+		applications.ApplicationSpec{Name: "pos", Key: applications.ApplicationKey{Certificate: hash[:]}})
 	f.Check(err)
 	f.do("PUT", path, `{"name":"other"}`, present).want(400, "role does not match")
 	f.token = f.do("PUT", path, `{"name":"pos"}`, present).want(200).text("auth.client_token")
@@ -226,9 +227,9 @@ func TestWorkloadLogin(t *testing.T) {
 func TestEvictionIsAudited(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.Check(f.Engine.InitializeSettings(t.Context(), f.Call(), map[string]any{"quotas.login_tokens_per_application": 1}))
+	f.Check(f.Engine.Settings.InitializeSettings(t.Context(), f.Call(), map[string]any{"quotas.login_tokens_per_application": 1}))
 	app := f.login("db")
-	secretID, _ := f.issueOpaque(app, iam.OpaqueTokenSpec{SecretID: true})
+	secretID, _ := f.issueOpaque(app, authn.OpaqueTokenSpec{SecretID: true})
 	login := func() string {
 		return f.do("PUT", "auth/approle/login", appRoleBody(app.ID, secretID)).want(200).text("auth.accessor")
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/api/server/auth"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/authn"
 )
 
 const (
@@ -42,7 +42,7 @@ func (a *Adapter) createToken(r *Request) error {
 		b.Fail("type", `must be "service"`)
 	}
 	checkTokenPolicies(b)
-	spec := iam.ChildTokenSpec{
+	spec := authn.ChildTokenSpec{
 		Name: strings.TrimSuffix("token-"+notInDisplayName.ReplaceAllString(b.Text("display_name"), "-"), "-"),
 		Meta: parseTokenMeta(b), TTL: cmp.Or(b.Duration("ttl"), b.Duration("lease")), MaxTTL: b.Duration("explicit_max_ttl"),
 		Renewable: !b.Has("renewable") || b.Bool("renewable"),
@@ -52,7 +52,7 @@ func (a *Adapter) createToken(r *Request) error {
 	}
 	var token string
 	token, spec.Hash = auth.NewOpaqueToken()
-	own, err := a.Engine.CreateChildToken(r.Context(), r.Call, spec)
+	own, err := a.Engine.Authn.CreateChildToken(r.Context(), r.Call, spec)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (a *Adapter) createToken(r *Request) error {
 	return r.Auth(newTokenLease(token, own))
 }
 
-func (r *Request) warnIfCapped(requested time.Duration, own iam.OwnToken) {
+func (r *Request) warnIfCapped(requested time.Duration, own authn.OwnToken) {
 	if own.Token.Child != nil && own.Remaining < requested {
 		r.Warn("the TTL is capped at " + own.Remaining.String() + " by the limits of the token or its ancestors")
 	}

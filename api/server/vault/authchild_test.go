@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
@@ -33,7 +33,7 @@ func TestChildTokenOptions(t *testing.T) {
 	f := newFixture(t)
 	app := f.login("shop")
 	f.do("POST", createToken, "").want(400, "a JWT cannot have child tokens")
-	f.token, _ = f.issueOpaque(app, iam.OpaqueTokenSpec{})
+	f.token, _ = f.issueOpaque(app, authn.OpaqueTokenSpec{})
 	c := f.child(f.token, `{"display_name":"ci job!","ttl":"20m","explicit_max_ttl":1800,"renewable":false,"num_uses":0,
 		"meta":{"a":"b","A":1},"policies":["Default"],"period":"0s","type":"service","no_parent":false}`)
 	f.do("POST", "auth/token/lookup", c.byToken()).want(200, `"meta":{"A":"1","a":"b"}`).is("data.display_name", "token-ci-job").
@@ -59,7 +59,7 @@ func TestChildTokenExpiresWithItsAncestors(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	app := f.login("shop")
-	root, _ := f.issueOpaque(app, iam.OpaqueTokenSpec{TTLSeconds: 100})
+	root, _ := f.issueOpaque(app, authn.OpaqueTokenSpec{TTLSeconds: 100})
 	f.token = f.child(f.child(root, "").token, `{"ttl":1000}`).token
 	f.Clock.Advance(90 * time.Second)
 	f.do("PUT", renewSelf, "").want(200).is("auth.lease_duration", "10")
@@ -70,7 +70,7 @@ func TestChildTokenExpiresWithItsAncestors(t *testing.T) {
 	f.do("GET", lookUpSelf, "").want(403)
 
 	f.Clock.Advance(2 * time.Hour)
-	f.Check(f.Engine.PurgeOpaqueTokens(t.Context()))
+	f.Check(f.Engine.Authn.PurgeOpaqueTokens(t.Context()))
 	for left := range f.State.View().Tenant(enginetest.TenantID).OpaqueTokensIn(app.ID, usecase.Range{}) {
 		t.Errorf("%s was not purged", left.ID)
 	}
@@ -79,9 +79,9 @@ func TestChildTokenExpiresWithItsAncestors(t *testing.T) {
 func TestChildTokenIsEvictedWithItsParent(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.Check(f.Engine.InitializeSettings(t.Context(), f.Call(), map[string]any{"quotas.login_tokens_per_application": 1}))
+	f.Check(f.Engine.Settings.InitializeSettings(t.Context(), f.Call(), map[string]any{"quotas.login_tokens_per_application": 1}))
 	app := f.login("shop")
-	secretID, _ := f.issueOpaque(app, iam.OpaqueTokenSpec{SecretID: true})
+	secretID, _ := f.issueOpaque(app, authn.OpaqueTokenSpec{SecretID: true})
 	login := func() string {
 		return f.do("PUT", "auth/approle/login", appRoleBody(app.ID, secretID)).want(200).text("auth.client_token")
 	}
@@ -94,8 +94,8 @@ func TestChildTokenIsEvictedWithItsParent(t *testing.T) {
 func TestTokenManagesOnlyItsDescendants(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	foreign, _ := f.issueOpaque(f.login("other"), iam.OpaqueTokenSpec{})
-	root, record := f.issueOpaque(f.login("shop"), iam.OpaqueTokenSpec{})
+	foreign, _ := f.issueOpaque(f.login("other"), authn.OpaqueTokenSpec{})
+	root, record := f.issueOpaque(f.login("shop"), authn.OpaqueTokenSpec{})
 	jwt, self, sibling := f.token, f.child(root, ""), f.child(root, "")
 	child := f.child(self.token, "")
 	grandchild := f.child(child.token, "")

@@ -7,8 +7,8 @@ import (
 
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -29,7 +29,7 @@ func (r *Request) clientCertificate() *x509.Certificate {
 }
 
 // parseLogin selects the login method by the credential in the request, so that a client may use any mount name.
-func (a *Adapter) parseLogin(r *Request) (in iam.TokenLogin, err error) {
+func (a *Adapter) parseLogin(r *Request) (in authn.TokenLogin, err error) {
 	b, certificate := &r.Body, r.clientCertificate()
 	switch {
 	case b.Has("role_id") || b.Has("secret_id") || r.Arg == "approle":
@@ -69,14 +69,14 @@ func (a *Adapter) login(r *Request) error {
 	verify := in.Verify
 	in.Verify = func() (*rbac.Subject, error) {
 		s, err := verify()
-		if namespace := r.Namespace(); err == nil && namespace != "" && !a.Engine.IsTenant(s.Tenant, namespace) {
+		if namespace := r.Namespace(); err == nil && namespace != "" && !a.Engine.Tenants.IsTenant(s.Tenant, namespace) {
 			return nil, errNamespace
 		}
 		return s, err
 	}
 	var token string
 	token, in.Hash = auth.NewOpaqueToken()
-	own, err := a.Engine.LoginForToken(r.Context(), r.Call, in)
+	own, err := a.Engine.Authn.LoginForToken(r.Context(), r.Call, in)
 	if fault.Of(err) == fault.Unauthenticated || fault.CauseOf(err) == "wrong-role" {
 		return WithStatus(http.StatusBadRequest, err)
 	} else if err != nil {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -60,7 +60,7 @@ var loginPaths = map[entity.TokenKind]string{
 }
 
 // tokenMetadata returns a map of strings, or nil for a child token without metadata.
-func tokenMetadata(own iam.OwnToken) any {
+func tokenMetadata(own authn.OwnToken) any {
 	app, t := own.Application, own.Token
 	meta := map[string]string{"application": app.ID, "role": app.Name}
 	switch {
@@ -76,7 +76,7 @@ func tokenMetadata(own iam.OwnToken) any {
 	return meta
 }
 
-func newTokenLease(token string, own iam.OwnToken) tokenLease {
+func newTokenLease(token string, own authn.OwnToken) tokenLease {
 	return tokenLease{
 		ClientToken: token, Accessor: own.Token.ID, EntityID: own.Application.ID,
 		Metadata: tokenMetadata(own), Policies: tokenPolicies, TokenPolicies: tokenPolicies,
@@ -85,7 +85,7 @@ func newTokenLease(token string, own iam.OwnToken) tokenLease {
 	}
 }
 
-func newTokenInfo(token string, own iam.OwnToken) tokenInfo {
+func newTokenInfo(token string, own authn.OwnToken) tokenInfo {
 	t := own.Token
 	info := tokenInfo{
 		ID: token, Accessor: t.ID, DisplayName: own.Application.Name, EntityID: own.Application.ID,

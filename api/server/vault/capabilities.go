@@ -8,9 +8,9 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/transit"
 )
 
 const maxCapabilityPaths = 256
@@ -59,7 +59,7 @@ func capabilityPaths(f *Fields) (paths []string) {
 
 // capabilityQuery collects the permissions that the capabilities on some paths need.
 type capabilityQuery struct {
-	permissions []engine.Permission
+	permissions []transit.Permission
 	candidates  []capability
 }
 
@@ -83,7 +83,7 @@ func (a *Adapter) ownCapabilities(r *Request) error {
 		}
 		fields[path] = []string{"deny"}
 	}
-	held, err := a.Engine.OwnPermissions(r.Context(), r.Call, q.permissions)
+	held, err := a.Engine.Transit.OwnPermissions(r.Context(), r.Call, q.permissions)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (a *Adapter) addCapabilities(r *Request, q *capabilityQuery, asked string) 
 }
 
 // permissionFor returns the permission that a request on a route needs.
-func (a *Adapter) permissionFor(r *Request, route *Route, params Params) (p engine.Permission, err error) {
+func (a *Adapter) permissionFor(r *Request, route *Route, params Params) (p transit.Permission, err error) {
 	switch p.Action = route.Action; {
 	case route.segments[0] == transitMount:
 		p.Key = params.Name

@@ -23,8 +23,9 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/authn"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
@@ -55,19 +56,19 @@ func newWorkload(now time.Time) workload {
 // applianceTarget configures the appliance like vaultTarget configures Vault.
 func applianceTarget(t *testing.T, f *fixture) *target {
 	ctx, w := t.Context(), newWorkload(f.Clock.Now())
-	must(f.Engine.CreateSecretStore(ctx, f.Call(), "secret"))
-	must(f.Engine.CreateSecretStore(ctx, f.Call(), "team/kv"))
-	must(f.Engine.CreateUnversionedStore(ctx, f.Call(), "kv1"))
+	must(f.Engine.Secrets.CreateSecretStore(ctx, f.Call(), "secret"))
+	must(f.Engine.Secrets.CreateSecretStore(ctx, f.Call(), "team/kv"))
+	must(f.Engine.Secrets.CreateUnversionedStore(ctx, f.Call(), "kv1"))
 	hash := sha256.Sum256(w.certificate.RawSubjectPublicKeyInfo)
-	must(f.Engine.CreateApplication(ctx, f.Call(), iam.ApplicationSpec{Name: "pos", Key: iam.ApplicationKey{Certificate: hash[:]}}))
-	spec := iam.ApplicationSpec{
+	must(f.Engine.Applications.CreateApplication(ctx, f.Call(), applications.ApplicationSpec{Name: "pos", Key: applications.ApplicationKey{Certificate: hash[:]}}))
+	spec := applications.ApplicationSpec{
 		Name:         "shop",
 		PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 100}},
 	}
 	for _, store := range []string{"kv1", "secret", "team/kv"} {
 		spec.SecretGrants = append(spec.SecretGrants, entity.SecretGrant{Store: store, Path: "*", Read: true, Write: true})
 	}
-	app := must(f.Engine.CreateApplication(ctx, f.Call(), spec))
+	app := must(f.Engine.Applications.CreateApplication(ctx, f.Call(), spec))
 	f.Apply(
 		command.CreateIssuer{Issuer: entity.WorkloadIssuer{
 			ID: "issuer_1", Tenant: enginetest.TenantID, Name: "ci", Issuer: workloadIssuer, Audience: "keys",
@@ -76,8 +77,8 @@ func applianceTarget(t *testing.T, f *fixture) *target {
 		command.CreateBinding{Binding: entity.WorkloadBinding{
 			ID: "binding_1", Tenant: enginetest.TenantID, Application: app.ID, Issuer: "issuer_1", Subject: "shop",
 		}})
-	token, _ := f.issueOpaque(app, iam.OpaqueTokenSpec{TTLSeconds: 3600})
-	secretID, _ := f.issueOpaque(app, iam.OpaqueTokenSpec{SecretID: true})
+	token, _ := f.issueOpaque(app, authn.OpaqueTokenSpec{TTLSeconds: 3600})
+	secretID, _ := f.issueOpaque(app, authn.OpaqueTokenSpec{SecretID: true})
 	f.loginForSecrets("reader", "shared/*", true, false)
 	return &target{
 		url: "https://node",

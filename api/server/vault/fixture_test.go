@@ -15,8 +15,8 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -38,10 +38,10 @@ func newFixture(tb testing.TB, edit ...func(*server.Config)) *fixture {
 	f := &fixture{Node: enginetest.New(tb), tb: tb}
 	log := slog.New(slog.DiscardHandler)
 	verifier, err := auth.NewVerifier(auth.VerifierConfig{
-		Directory: f.Engine, Now: f.Clock.Now, Workloads: &auth.WorkloadConfig{Directory: f.Engine, Log: log},
+		Directory: f.Engine.Authn, Now: f.Clock.Now, Workloads: &auth.WorkloadConfig{Directory: f.Engine.Authn, Log: log},
 	})
 	f.Check(err)
-	f.issuer, err = auth.NewIssuer(f.Engine, f.Clock.Now)
+	f.issuer, err = auth.NewIssuer(f.Engine.Authn, f.Clock.Now)
 	f.Check(err)
 	config := server.Config{
 		Engine: f.Engine, Auth: verifier, Tokens: f.issuer, Now: f.Clock.Now, Log: log,
@@ -61,7 +61,7 @@ func newFixture(tb testing.TB, edit ...func(*server.Config)) *fixture {
 // login creates an application with the given grants, and uses its access token for later requests.
 func (f *fixture) login(name string, grants ...entity.Grant) *entity.Application {
 	f.tb.Helper()
-	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(), iam.ApplicationSpec{Name: name, Grants: grants})
+	app, err := f.Engine.Applications.CreateApplication(f.tb.Context(), f.Call(), applications.ApplicationSpec{Name: name, Grants: grants})
 	f.Check(err)
 	f.token, _, err = f.issuer.IssueAccess(f.tb.Context(), app)
 	f.Check(err)

@@ -122,7 +122,7 @@ func (a *Adapter) respondValue(r *Request, field string, view func(value []byte)
 	if err != nil {
 		return err
 	}
-	v, err := a.Engine.ReadSecret(r.Context(), r.Call, r.secretRef(), uint32(version)) // #nosec G115 -- 31 bits
+	v, err := a.Engine.Secrets.ReadSecret(r.Context(), r.Call, r.secretRef(), uint32(version)) // #nosec G115 -- 31 bits
 	value := []byte("null")
 	switch {
 	case errors.Is(err, secrets.ErrUnreadable): // clients tell a deleted version from a missing one by its metadata
@@ -194,7 +194,7 @@ func (a *Adapter) writeSecret(r *Request) error {
 	if err != nil {
 		return err
 	}
-	return r.respondWritten(a.Engine.WriteSecret(r.Context(), r.Call, r.secretRef(), data, cas))
+	return r.respondWritten(a.Engine.Secrets.WriteSecret(r.Context(), r.Call, r.secretRef(), data, cas))
 }
 
 // patchSecret leaves reading the old value and retrying after a concurrent write to the engine, so that a patch needs
@@ -204,7 +204,7 @@ func (a *Adapter) patchSecret(r *Request) error {
 	if err != nil {
 		return err
 	}
-	v, err := a.Engine.PatchSecret(r.Context(), r.Call, r.secretRef(), cas, func(old []byte) ([]byte, error) {
+	v, err := a.Engine.Secrets.PatchSecret(r.Context(), r.Call, r.secretRef(), cas, func(old []byte) ([]byte, error) {
 		return mergePatch(r.parser.allocate(len(old) + len(patch))[:0], old, patch, maxPatchDepth)
 	})
 	if errors.Is(err, secrets.ErrUnreadable) {
@@ -253,18 +253,18 @@ func (r *Request) changeVersions(change func(versions []uint32) error) error {
 }
 
 func (a *Adapter) deleteLatestSecretVersion(r *Request) error {
-	return r.respondChanged(a.Engine.DeleteSecretVersions(r.Context(), r.Call, r.secretRef(), nil))
+	return r.respondChanged(a.Engine.Secrets.DeleteSecretVersions(r.Context(), r.Call, r.secretRef(), nil))
 }
 
 func (a *Adapter) deleteSecretVersions(r *Request) error {
 	return r.changeVersions(func(versions []uint32) error {
-		return a.Engine.DeleteSecretVersions(r.Context(), r.Call, r.secretRef(), versions)
+		return a.Engine.Secrets.DeleteSecretVersions(r.Context(), r.Call, r.secretRef(), versions)
 	})
 }
 
 func (a *Adapter) undeleteSecretVersions(r *Request) error {
 	return r.changeVersions(func(versions []uint32) error {
-		return a.Engine.UndeleteSecretVersions(r.Context(), r.Call, r.secretRef(), versions)
+		return a.Engine.Secrets.UndeleteSecretVersions(r.Context(), r.Call, r.secretRef(), versions)
 	})
 }
 
@@ -279,6 +279,6 @@ func (a *Adapter) destroySecret(r *Request) error {
 // destroy schedules a destruction. Only users can request approval, and they must give a reason, which these requests
 // lack, so a destruction is never left pending.
 func (a *Adapter) destroy(r *Request, d secrets.Destruction) error {
-	_, err := a.Engine.DestroySecret(r.Context(), r.Call, r.secretRef(), d)
+	_, err := a.Engine.Secrets.DestroySecret(r.Context(), r.Call, r.secretRef(), d)
 	return err
 }

@@ -6,15 +6,15 @@ import (
 	"sync"
 	"testing"
 
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 )
 
 // loginForSecrets creates an application with one grant in the store "secret", and uses it for later requests.
 func (f *fixture) loginForSecrets(name, path string, read, write bool) {
 	f.tb.Helper()
-	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(), iam.ApplicationSpec{
+	app, err := f.Engine.Applications.CreateApplication(f.tb.Context(), f.Call(), applications.ApplicationSpec{
 		Name: name, SecretGrants: []entity.SecretGrant{{Store: "secret", Path: path, Read: read, Write: write}},
 	})
 	f.Check(err)
@@ -27,7 +27,7 @@ func newKVFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := newFixture(t)
 	for _, name := range []string{"secret", "other"} {
-		_, err := f.Engine.CreateSecretStore(t.Context(), f.Call(), name)
+		_, err := f.Engine.Secrets.CreateSecretStore(t.Context(), f.Call(), name)
 		f.Check(err)
 	}
 	f.loginForSecrets("everything", "*", true, true)

@@ -49,7 +49,7 @@ func parseSettings(f *Fields) (requireCAS *bool, retention entity.RetentionChang
 }
 
 func (a *Adapter) readStoreConfig(r *Request) error {
-	store, err := a.Engine.SecretStore(r.Context(), r.Call, r.Mount)
+	store, err := a.Engine.Secrets.SecretStore(r.Context(), r.Call, r.Mount)
 	if err != nil {
 		return err
 	}
@@ -62,12 +62,12 @@ func (a *Adapter) writeStoreConfig(r *Request) error {
 	if err := r.Body.Err(); err != nil {
 		return err
 	}
-	store, err := a.Engine.SecretStore(r.Context(), r.Call, r.Mount)
+	store, err := a.Engine.Secrets.SecretStore(r.Context(), r.Call, r.Mount)
 	if err != nil {
 		return err
 	}
 	if s := store.Record; requireCAS != nil && *requireCAS != s.RequireCAS || !s.Retention.With(retention).SameLimits(s.Retention) {
-		err = a.Engine.ConfigureSecretStore(r.Context(), r.Call, r.Mount, requireCAS, retention)
+		err = a.Engine.Secrets.ConfigureSecretStore(r.Context(), r.Call, r.Mount, requireCAS, retention)
 	}
 	return r.NoContent(err)
 }
@@ -97,7 +97,7 @@ type listedVersion struct {
 }
 
 func (a *Adapter) readSecretMetadata(r *Request) error {
-	m, err := a.Engine.SecretMetadata(r.Context(), r.Call, r.secretRef())
+	m, err := a.Engine.Secrets.SecretMetadata(r.Context(), r.Call, r.secretRef())
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (a *Adapter) setSecretMetadata(r *Request, change secrets.MetadataChange) e
 	if err := r.Body.Err(); err != nil {
 		return err
 	}
-	return r.NoContent(a.Engine.SetSecretMetadata(r.Context(), r.Call, r.secretRef(), change))
+	return r.NoContent(a.Engine.Secrets.SetSecretMetadata(r.Context(), r.Call, r.secretRef(), change))
 }
 
 // listSecrets lists a directory. OpenBao clients page through it with the parameters after and limit.
@@ -172,7 +172,7 @@ func (a *Adapter) listSecrets(r *Request) error {
 	if err != nil {
 		return err
 	}
-	entries, err := a.Engine.ListSecrets(r.Context(), r.Call, r.Mount, r.Path,
+	entries, err := a.Engine.Secrets.ListSecrets(r.Context(), r.Call, r.Mount, r.Path,
 		usecase.Range{After: r.HTTP.URL.Query().Get("after")})
 	if err != nil {
 		return err

@@ -73,14 +73,14 @@ func TestKVSubkeys(t *testing.T) {
 func TestOverwrittenKV1ValueIsRecoverable(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	_, err := f.Engine.CreateUnversionedStore(t.Context(), f.Call(), "secret")
+	_, err := f.Engine.Secrets.CreateUnversionedStore(t.Context(), f.Call(), "secret")
 	f.Check(err)
 	f.AddUser(entity.User{ID: "ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
 	f.loginForSecrets("everything", "*", true, true)
 	f.do("POST", "secret/db", `{"n":1}`).want(204)
 	f.do("POST", "secret/db", `{"n":2}`).want(204)
 	f.do("GET", "secret/db?recovered_version=1", "").want(404)
-	f.Check(f.Engine.CancelSecretDestruction(t.Context(), enginetest.UserCall("ann"), secrets.Ref{Store: "secret", Path: "db"}, nil))
+	f.Check(f.Engine.Secrets.CancelSecretDestruction(t.Context(), enginetest.UserCall("ann"), secrets.Ref{Store: "secret", Path: "db"}, nil))
 	f.do("GET", "secret/db?recovered_version=1", "").want(200).is("data.n", "1")
 	f.do("GET", "secret/db", "").want(200).is("data.n", "2")
 }

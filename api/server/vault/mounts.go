@@ -93,7 +93,7 @@ func (r *Request) describeTokenMount() map[string]any {
 
 // mounts describes the transit mounts and the secret stores that the caller can see, by path.
 func (a *Adapter) mounts(r *Request) (map[string]any, error) {
-	stores, err := a.Engine.ListSecretStores(r.Context(), r.Call, usecase.Range{})
+	stores, err := a.Engine.Secrets.ListSecretStores(r.Context(), r.Call, usecase.Range{})
 	if err == nil {
 		err = r.pace() // a tenant has at most 1,000 stores, so one turn suffices
 	}
@@ -125,14 +125,14 @@ func (a *Adapter) storeName(r *Request, path string) (string, error) {
 // lookUpMount returns the mount that the request's path starts with.
 func (a *Adapter) lookUpMount(r *Request) (mount, error) {
 	if kind, name, _ := a.splitMount(r.Path); kind == transitMount {
-		_, err := a.Engine.ListSecretStores(r.Context(), r.Call, usecase.Range{}) // verifies the token and audits the request
+		_, err := a.Engine.Secrets.ListSecretStores(r.Context(), r.Call, usecase.Range{}) // verifies the token and audits the request
 		return r.transitAt(name), err
 	}
 	name, err := a.storeName(r, r.Path)
 	if err != nil {
 		return mount{}, err
 	}
-	store, err := a.Engine.SecretStore(r.Context(), r.Call, name)
+	store, err := a.Engine.Secrets.SecretStore(r.Context(), r.Call, name)
 	if err == nil && store.Record.KMIP { // the engine shows KMIP stores to users
 		err = secrets.ErrKMIPStore
 	}

@@ -8,9 +8,10 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cryptoserve/api/server/internal/codec"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/transit"
 	"cryptoserve/engine/usecase"
 )
 
@@ -42,7 +43,7 @@ type Request struct {
 	route    *Route
 	warnings []string
 	parser   parser
-	transit  engine.TransitRequest
+	transit  transit.Request
 	result   []byte // destination buffer for the engine's result
 	rawBody  []byte // see Route.RawBody
 	lease    int64  // the lease_duration of the response, in seconds
@@ -103,9 +104,9 @@ func (r *Request) Namespace() string {
 func (a *Adapter) Preauthorize(ctx context.Context, route *Route, p *Params, c *usecase.Call) error {
 	switch {
 	case route.Class == ClassData && p.Name != "":
-		return a.Engine.PreauthorizeTransit(ctx, c, route.Action, p.Name)
+		return a.Engine.Transit.Preauthorize(ctx, c, route.Action, p.Name)
 	case route.Class == ClassSecret:
-		return a.Engine.PreauthorizeTarget(ctx, c, route.Action, func() entity.Target {
+		return a.Engine.Admission.PreauthorizeTarget(ctx, c, route.Action, func() entity.Target {
 			return entity.Target{Store: p.Mount, Path: p.Path}
 		})
 	default:
@@ -122,7 +123,7 @@ func (a *Adapter) Serve(route *Route, r *Request, body []byte) error {
 			return err
 		}
 	}
-	if namespace := r.Namespace(); namespace != "" && r.Call.Subject != nil && !a.Engine.IsTenant(r.Call.Tenant(), namespace) {
+	if namespace := r.Namespace(); namespace != "" && r.Call.Subject != nil && !a.Engine.Tenants.IsTenant(r.Call.Tenant(), namespace) {
 		return errNamespace
 	}
 	if isForm(r.HTTP.Header, body) {
@@ -147,7 +148,7 @@ var errNamespace = fault.New(fault.Forbidden, "vault.namespace",
 	namespaceHeader+" does not name the token's tenant; set it to the tenant's name, or omit it")
 
 // largeInput returns the owner of the request's input if that is worth releasing before the response is built.
-func (r *Request) largeInput() engine.Wiper {
+func (r *Request) largeInput() encryption.Wiper {
 	if r.ReleaseBody == nil {
 		return nil
 	}
@@ -160,7 +161,7 @@ type input Request
 func (r *input) Wipe() {
 	r.parser.wipe()
 	clear(r.Body.members)
-	r.transit = engine.TransitRequest{Dst: r.transit.Dst}
+	r.transit = transit.Request{Dst: r.transit.Dst}
 	r.ReleaseBody()
 }
 

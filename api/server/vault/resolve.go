@@ -39,7 +39,7 @@ func (a *Adapter) findStore(ctx context.Context, c *usecase.Call, path string) (
 	if kind, _, _ := a.splitMount(path); kind != versionedStore {
 		return nil, nil
 	}
-	return a.Engine.FindSecretStore(ctx, c, path)
+	return a.Engine.Secrets.FindSecretStore(ctx, c, path)
 }
 
 // matchStore returns the route for a path, given the result of findStore.

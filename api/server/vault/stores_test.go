@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
@@ -14,7 +14,7 @@ import (
 
 func (f *fixture) loginWithSecrets(name string, grants ...entity.SecretGrant) {
 	f.tb.Helper()
-	app, err := f.Engine.CreateApplication(f.tb.Context(), f.Call(), iam.ApplicationSpec{Name: name, SecretGrants: grants})
+	app, err := f.Engine.Applications.CreateApplication(f.tb.Context(), f.Call(), applications.ApplicationSpec{Name: name, SecretGrants: grants})
 	f.Check(err)
 	f.token, _, err = f.issuer.IssueAccess(f.tb.Context(), app)
 	f.Check(err)
@@ -26,9 +26,9 @@ func (f *fixture) addStores() *fixture {
 	f.tb.Helper()
 	var grants []entity.SecretGrant
 	for _, name := range []string{"old", "team/old", "team/data"} {
-		create := f.Engine.CreateSecretStore
+		create := f.Engine.Secrets.CreateSecretStore
 		if strings.HasSuffix(name, "old") {
-			create = f.Engine.CreateUnversionedStore
+			create = f.Engine.Secrets.CreateUnversionedStore
 		}
 		_, err := create(f.tb.Context(), f.Call(), name)
 		f.Check(err)
@@ -96,7 +96,7 @@ func TestKVVersion1DestroysOnlyWithoutDualControl(t *testing.T) {
 		f.do("GET", "old/a", "").want(200).is("data.n", "3")
 		if dualControl {
 			f.AddUser(entity.User{ID: "ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
-			f.Check(f.Engine.CancelSecretDestruction(t.Context(), enginetest.UserCall("ann"), secrets.Ref{Store: "old", Path: "a"}, []uint32{1}))
+			f.Check(f.Engine.Secrets.CancelSecretDestruction(t.Context(), enginetest.UserCall("ann"), secrets.Ref{Store: "old", Path: "a"}, []uint32{1}))
 			f.do("GET", "old/a?recovered_version=1", "").want(200).is("data.n", "1")
 		}
 	}
@@ -123,7 +123,7 @@ func TestNestedMounts(t *testing.T) {
 func TestStoresAreInvisibleWithoutAGrant(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	_, err := f.Engine.CreateSecretStore(t.Context(), f.Call(), "team")
+	_, err := f.Engine.Secrets.CreateSecretStore(t.Context(), f.Call(), "team")
 	f.Check(err)
 	f.loginWithSecrets("former", entity.SecretGrant{Store: "team", Path: "old/*", Read: true, Write: true})
 	f.Apply(command.DeleteSecretStore{Tenant: enginetest.TenantID, Name: "team", At: enginetest.Start})

@@ -13,8 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
+	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -87,7 +88,7 @@ func TestKeyLifecycle(t *testing.T) {
 
 func TestBatchAboveTheEngineLimit(t *testing.T) {
 	f := newTransitFixture(t)
-	items := make([]string, engine.MaxBatch+2)
+	items := make([]string, encryption.MaxBatch+2)
 	for i := range items {
 		items[i] = object("plaintext", b64(strconv.Itoa(i)), "reference", "r\""+strconv.Itoa(i))
 	}
@@ -118,7 +119,7 @@ func TestBatchAboveTheEngineLimit(t *testing.T) {
 func TestBatchResponseIsLimited(t *testing.T) {
 	testenv.Sequential(t)
 	f := newTransitFixture(t)
-	_, err := f.Engine.CreateContext(t.Context(), f.Call(), engine.ContextSpec{Name: "app", Algorithm: algs.AES256GCMMLKEM1024})
+	_, err := f.Engine.Contexts.CreateContext(t.Context(), f.Call(), contexts.ContextSpec{Name: "app", Algorithm: algs.AES256GCMMLKEM1024})
 	f.Check(err)
 	f.do("POST", "transit/encrypt/app", batch(slices.Repeat([]string{hello}, 5000)...)).want(413, "split the batch")
 }

@@ -4,8 +4,9 @@ import (
 	"errors"
 
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/keyuse"
 )
 
 // itemOverhead is the buffer space reserved for each item of a batch response, in addition to the size of the request.
@@ -47,8 +48,8 @@ func (r *Request) growBatch(n int) error {
 // reported in their results and added to r.Failures. An error of "run" fails the whole request. Typed clients
 // require some members even in a failed result; "zero" holds their JSON text.
 func runBatch[T any](
-	r *Request, size int, zero string, read func(*Fields) T, run func([]T) (engine.BatchResult, error),
-	write func(*engine.BatchItemResult),
+	r *Request, size int, zero string, read func(*Fields) T, run func([]T) (encryption.BatchResult, error),
+	write func(*encryption.BatchItemResult),
 ) error {
 	if err := r.Body.Err(); err != nil {
 		return err
@@ -75,7 +76,7 @@ func runBatch[T any](
 		if err := r.growBatch(echoed); err != nil {
 			return err
 		}
-		var res engine.BatchResult
+		var res encryption.BatchResult
 		if len(items) > 0 {
 			if called {
 				r.nextCall()
@@ -121,12 +122,12 @@ func runBatch[T any](
 
 // oneResult converts the outcome of a single operation to a batch result. An error that the item did not cause fails the
 // whole batch.
-func oneResult(item engine.BatchItemResult, warnings []string, err error) (engine.BatchResult, error) {
+func oneResult(item encryption.BatchItemResult, warnings []string, err error) (encryption.BatchResult, error) {
 	kind := fault.Of(err)
-	unknownVersion := errors.Is(err, engine.ErrNoKeyVersion)
+	unknownVersion := errors.Is(err, keyuse.ErrNoKeyVersion)
 	if err != nil && kind != fault.Malformed && kind != fault.KeyState && !unknownVersion {
-		return engine.BatchResult{}, err
+		return encryption.BatchResult{}, err
 	}
 	item.Err = err
-	return engine.BatchResult{Items: []engine.BatchItemResult{item}, Warnings: warnings}, nil
+	return encryption.BatchResult{Items: []encryption.BatchItemResult{item}, Warnings: warnings}, nil
 }

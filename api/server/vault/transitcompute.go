@@ -47,7 +47,7 @@ func (a *Adapter) random(r *Request) error {
 	if err := r.Body.Err(); err != nil {
 		return err
 	}
-	value, err := a.Engine.Random(r.Context(), r.Call, n)
+	value, err := a.Engine.Encryption.Random(r.Context(), r.Call, n)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (a *Adapter) hash(r *Request) error {
 	if err := r.Body.Err(); err != nil {
 		return err
 	}
-	res, err := a.Engine.Hash(r.Context(), r.Call, string(name), input, 0)
+	res, err := a.Engine.KeyOps.Hash(r.Context(), r.Call, string(name), input, 0)
 	if err != nil {
 		return err
 	}

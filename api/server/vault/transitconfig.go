@@ -18,7 +18,7 @@ func (a *Adapter) fixedSetting(r *Request, name string, value any, reason string
 		return err
 	}
 	// This authorizes and audits the request. The list is lazy, so no key is read.
-	if _, err := a.Engine.ListTransitKeys(r.Context(), r.Call, usecase.Range{}); err != nil {
+	if _, err := a.Engine.Transit.ListKeys(r.Context(), r.Call, usecase.Range{}); err != nil {
 		return err
 	}
 	return r.Data(map[string]any{name: value})

@@ -9,9 +9,10 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/transit"
 	"cryptoserve/engine/usecase"
 )
 
@@ -20,16 +21,16 @@ const resultOverhead = 320
 
 // cipherOperation describes encrypt, decrypt or rewrap.
 type cipherOperation struct {
-	single func(*engine.Engine, context.Context, *usecase.Call, *engine.TransitRequest) (engine.TransitResult, error)
-	batch  func(*engine.Engine, context.Context, *usecase.Call, *engine.TransitBatchRequest) (engine.BatchResult, error)
+	single func(*transit.Service, context.Context, *usecase.Call, *transit.Request) (transit.Result, error)
+	batch  func(*transit.Service, context.Context, *usecase.Call, *transit.BatchRequest) (encryption.BatchResult, error)
 	// fromPlaintext is set for encrypt, and toPlaintext for decrypt.
 	fromPlaintext, toPlaintext bool
 }
 
 var (
-	encryptOperation = cipherOperation{(*engine.Engine).TransitEncrypt, (*engine.Engine).TransitEncryptBatch, true, false}
-	decryptOperation = cipherOperation{(*engine.Engine).TransitDecrypt, (*engine.Engine).TransitDecryptBatch, false, true}
-	rewrapOperation  = cipherOperation{(*engine.Engine).TransitRewrap, (*engine.Engine).TransitRewrapBatch, false, false}
+	encryptOperation = cipherOperation{(*transit.Service).Encrypt, (*transit.Service).EncryptBatch, true, false}
+	decryptOperation = cipherOperation{(*transit.Service).Decrypt, (*transit.Service).DecryptBatch, false, true}
+	rewrapOperation  = cipherOperation{(*transit.Service).Rewrap, (*transit.Service).RewrapBatch, false, false}
 )
 
 func (a *Adapter) encrypt(r *Request) error { return a.cipher(r, &encryptOperation) }
@@ -37,9 +38,9 @@ func (a *Adapter) decrypt(r *Request) error { return a.cipher(r, &decryptOperati
 func (a *Adapter) rewrap(r *Request) error  { return a.cipher(r, &rewrapOperation) }
 
 // readParameters reads the fields that a single request and a batch item share, except the data.
-func readParameters(f *Fields) engine.TransitItem {
+func readParameters(f *Fields) transit.Item {
 	f.Reject("nonce", "the appliance generates every nonce")
-	return engine.TransitItem{
+	return transit.Item{
 		Context: f.Bytes("context"), AssociatedData: f.Bytes("associated_data"), Version: f.version("key_version"),
 	}
 }
@@ -58,9 +59,9 @@ func checkPadding(f *Fields, rewrap bool) {
 	}
 }
 
-func (op *cipherOperation) readItem(f *Fields) engine.TransitItem {
+func (op *cipherOperation) readItem(f *Fields) transit.Item {
 	if op.toPlaintext { // the ciphertext holds its version and nonce
-		return engine.TransitItem{Data: f.token("ciphertext"), Context: f.Bytes("context"), AssociatedData: f.Bytes("associated_data")}
+		return transit.Item{Data: f.token("ciphertext"), Context: f.Bytes("context"), AssociatedData: f.Bytes("associated_data")}
 	}
 	item := readParameters(f)
 	if op.fromPlaintext {
@@ -101,14 +102,14 @@ func (a *Adapter) cipher(r *Request, op *cipherOperation) error {
 		return err
 	}
 	r.result = codec.Grow(r.result, op.resultBytes(len(item.Data)))
-	r.transit = engine.TransitRequest{
+	r.transit = transit.Request{
 		Key: r.Name, Data: item.Data, Context: item.Context, AssociatedData: item.AssociatedData, Version: item.Version,
 		Dst: r.result, Input: r.largeInput(),
 	}
-	res, err := op.single(a.Engine, r.Context(), r.Call, &r.transit)
-	if op.fromPlaintext && errors.Is(err, engine.ErrNoTransitKey) {
+	res, err := op.single(a.Engine.Transit, r.Context(), r.Call, &r.transit)
+	if op.fromPlaintext && errors.Is(err, transit.ErrNoKey) {
 		if err = a.createOnFirstUse(r, len(item.Context) > 0); err == nil {
-			res, err = op.single(a.Engine, r.Context(), r.Call, &r.transit)
+			res, err = op.single(a.Engine.Transit, r.Context(), r.Call, &r.transit)
 		}
 	}
 	if err != nil {
@@ -133,26 +134,26 @@ func (a *Adapter) cipherBatch(r *Request, op *cipherOperation) error {
 		r.Warn("partial_failure_response_code was ignored; use an HTTP status from 200 to 599 that allows a body")
 		partial = 0
 	}
-	read := func(f *Fields) engine.TransitItem {
+	read := func(f *Fields) transit.Item {
 		item := op.readItem(f)
 		if item.Version == 0 && !op.toPlaintext {
 			item.Version = version
 		}
 		return item
 	}
-	run := func(items []engine.TransitItem) (engine.BatchResult, error) {
+	run := func(items []transit.Item) (encryption.BatchResult, error) {
 		size := 0
 		for i := range items {
 			size += op.resultBytes(len(items[i].Data))
 		}
 		clear(r.result)
 		r.result = codec.Grow(r.result, size)
-		in := &engine.TransitBatchRequest{Key: r.Name, Items: items, Dst: r.result}
-		res, err := op.batch(a.Engine, r.Context(), r.Call, in)
-		if op.fromPlaintext && errors.Is(err, engine.ErrNoTransitKey) {
-			derived := slices.ContainsFunc(items, func(i engine.TransitItem) bool { return len(i.Context) > 0 })
+		in := &transit.BatchRequest{Key: r.Name, Items: items, Dst: r.result}
+		res, err := op.batch(a.Engine.Transit, r.Context(), r.Call, in)
+		if op.fromPlaintext && errors.Is(err, transit.ErrNoKey) {
+			derived := slices.ContainsFunc(items, func(i transit.Item) bool { return len(i.Context) > 0 })
 			if err = a.createOnFirstUse(r, derived); err == nil {
-				res, err = op.batch(a.Engine, r.Context(), r.Call, in)
+				res, err = op.batch(a.Engine.Transit, r.Context(), r.Call, in)
 			}
 		}
 		if err == nil {
@@ -160,12 +161,12 @@ func (a *Adapter) cipherBatch(r *Request, op *cipherOperation) error {
 		}
 		return res, err
 	}
-	write := func(res *engine.BatchItemResult) { op.writeResult(r, res.Data, res.Version) }
+	write := func(res *encryption.BatchItemResult) { op.writeResult(r, res.Data, res.Version) }
 	zero := ""
 	if op.toPlaintext {
 		zero = `"plaintext":""`
 	}
-	if err := runBatch(r, engine.MaxBatch, zero, read, run, write); err != nil {
+	if err := runBatch(r, encryption.MaxBatch, zero, read, run, write); err != nil {
 		return err
 	}
 	switch failed := len(r.Failures); {
@@ -182,7 +183,7 @@ func (a *Adapter) cipherBatch(r *Request, op *cipherOperation) error {
 // returns that key.
 func (a *Adapter) createOnFirstUse(r *Request, derived bool) error {
 	r.nextCall()
-	spec := engine.TransitKeySpec{
+	spec := transit.KeySpec{
 		Name: r.Name, Type: entity.TransitType(r.Body.Text("type")), Derived: derived,
 		Convergent: r.Body.Bool("convergent_encryption"),
 	}
@@ -194,7 +195,7 @@ func (a *Adapter) createOnFirstUse(r *Request, derived bool) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.KeyTimeout)
 	defer cancel()
-	info, err := a.Engine.CreateTransitKey(ctx, r.Call, spec)
+	info, err := a.Engine.Transit.CreateKey(ctx, r.Call, spec)
 	if fault.Of(err) == fault.Forbidden {
 		// The caller may use the name, so this is an attempt to use an unknown key.
 		return WithStatus(http.StatusBadRequest, fault.Wrap(fault.Forbidden, "vault.encrypt",
@@ -213,7 +214,7 @@ func (a *Adapter) dataKey(r *Request, plaintext bool) error {
 	if err := r.Body.Err(); err != nil {
 		return err
 	}
-	key, wrapped, err := a.Engine.TransitDataKey(r.Context(), r.Call, &engine.TransitRequest{
+	key, wrapped, err := a.Engine.Transit.DataKey(r.Context(), r.Call, &transit.Request{
 		Key: r.Name, Context: item.Context, AssociatedData: item.AssociatedData, Version: item.Version,
 	}, bits, plaintext)
 	if err != nil {

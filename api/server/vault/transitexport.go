@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"cryptoserve/api/server/internal/codec"
-	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/transit"
 )
 
 // exportPublicKey serves export/public-key/NAME[/VERSION]. It is authorized like reading the key.
@@ -19,7 +19,7 @@ func (a *Adapter) exportPublicKey(r *Request) error {
 	if !ok && selector != "" && selector != "latest" {
 		return codec.InvalidField("version", "must be a version number or latest")
 	}
-	info, err := a.Engine.ReadTransitKey(r.Context(), r.Call, r.Name)
+	info, err := a.Engine.Transit.ReadKey(r.Context(), r.Call, r.Name)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func publicKeyText(v *keys.Version) string {
 }
 
 // verifyingKeyText is like publicKeyText, but a derived key has a public key only for a derivation context.
-func verifyingKeyText(info *engine.TransitKeyInfo, v *keys.Version) string {
+func verifyingKeyText(info *transit.KeyInfo, v *keys.Version) string {
 	if info.Properties().Derived {
 		return base64.StdEncoding.EncodeToString(info.DerivedPublic[v.ID])
 	}

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"cryptoserve/api/server/internal/codec"
-	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/transit"
 	"cryptoserve/engine/usecase"
 )
 
@@ -22,7 +22,7 @@ func (a *Adapter) createKey(r *Request) error {
 	rejectExport(f)
 	f.Reject("managed_key_name", "the appliance protects every key with its own HSM")
 	f.Reject("managed_key_id", "the appliance protects every key with its own HSM")
-	spec := engine.TransitKeySpec{
+	spec := transit.KeySpec{
 		Name: r.Name, Type: entity.TransitType(f.Text("type")), Derived: f.Bool("derived"),
 		Convergent: f.Bool("convergent_encryption"), KeyBytes: f.Int("key_size"),
 		RotationPeriod: f.Duration("auto_rotate_period"),
@@ -30,12 +30,12 @@ func (a *Adapter) createKey(r *Request) error {
 	if err := f.Err(); err != nil {
 		return err
 	}
-	return r.respondKey(a.Engine.CreateTransitKey(r.Context(), r.Call, spec))
+	return r.respondKey(a.Engine.Transit.CreateKey(r.Context(), r.Call, spec))
 }
 
 func (a *Adapter) readKey(r *Request) error {
 	derivation, invalid := base64.StdEncoding.DecodeString(r.HTTP.URL.Query().Get("context"))
-	info, err := a.Engine.ReadDerivedTransitKey(r.Context(), r.Call, r.Name, derivation)
+	info, err := a.Engine.Transit.ReadDerivedKey(r.Context(), r.Call, r.Name, derivation)
 	if err == nil && invalid != nil && info.Signs && info.Properties().Derived {
 		return codec.InvalidField("context", codec.NotBase64)
 	}
@@ -43,13 +43,13 @@ func (a *Adapter) readKey(r *Request) error {
 }
 
 func (a *Adapter) rotateKey(r *Request) error {
-	return r.respondKey(a.Engine.RotateTransitKey(r.Context(), r.Call, r.Name))
+	return r.respondKey(a.Engine.Transit.RotateKey(r.Context(), r.Call, r.Name))
 }
 
 func (a *Adapter) configureKey(r *Request) error {
 	f := &r.Body
 	rejectExport(f)
-	var config engine.TransitKeyConfig
+	var config transit.KeyConfig
 	if f.Has("min_decryption_version") {
 		config.MinDecryptionVersion = new(f.version("min_decryption_version"))
 	}
@@ -65,7 +65,7 @@ func (a *Adapter) configureKey(r *Request) error {
 	if err := f.Err(); err != nil {
 		return err
 	}
-	return r.respondKey(a.Engine.ConfigureTransitKey(r.Context(), r.Call, r.Name, config))
+	return r.respondKey(a.Engine.Transit.ConfigureKey(r.Context(), r.Call, r.Name, config))
 }
 
 func (a *Adapter) trimKey(r *Request) error {
@@ -76,22 +76,22 @@ func (a *Adapter) trimKey(r *Request) error {
 	if err := r.Body.Err(); err != nil {
 		return err
 	}
-	return r.respondKey(a.Engine.TrimTransitKey(r.Context(), r.Call, r.Name, oldest))
+	return r.respondKey(a.Engine.Transit.TrimKey(r.Context(), r.Call, r.Name, oldest))
 }
 
 func (a *Adapter) deleteKey(r *Request) error {
-	return r.NoContent(a.Engine.DeleteTransitKey(r.Context(), r.Call, r.Name))
+	return r.NoContent(a.Engine.Transit.DeleteKey(r.Context(), r.Call, r.Name))
 }
 
 func (a *Adapter) listKeys(r *Request) error {
-	list, err := a.Engine.ListTransitKeys(r.Context(), r.Call, usecase.Range{})
+	list, err := a.Engine.Transit.ListKeys(r.Context(), r.Call, usecase.Range{})
 	if err != nil {
 		return err
 	}
 	return respondNames(r, list, 0)
 }
 
-func (r *Request) respondKey(info engine.TransitKeyInfo, err error) error {
+func (r *Request) respondKey(info transit.KeyInfo, err error) error {
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (r *Request) respondKey(info engine.TransitKeyInfo, err error) error {
 var curveNames = map[algs.Name]string{algs.ECDSAP256: "P-256", algs.ECDSAP384: "P-384", algs.ECDSAP521: "P-521"}
 
 // describeVersion returns a version's creation time, with the public key if it has one.
-func describeVersion(info *engine.TransitKeyInfo, v *keys.Version) any {
+func describeVersion(info *transit.KeyInfo, v *keys.Version) any {
 	created := time.UnixMilli(v.CreatedAt).UTC()
 	if len(v.Public) == 0 {
 		return created.Unix()

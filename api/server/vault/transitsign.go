@@ -3,11 +3,13 @@ package vault
 import (
 	"strings"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/signature"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/keyops"
+	"cryptoserve/engine/transit"
 )
 
 // hashes maps Vault's names of hash functions to the appliance's.
@@ -38,9 +40,9 @@ func (r *Request) hashName(fields ...string) algs.Name {
 }
 
 // signOptions reads the fields that sign and verify share, and that apply to a whole batch.
-func (r *Request) signOptions() engine.TransitSignRequest {
+func (r *Request) signOptions() transit.SignRequest {
 	f := &r.Body
-	in := engine.TransitSignRequest{
+	in := transit.SignRequest{
 		Key: r.Name, Hash: r.hashName("hash_algorithm", "algorithm"), Prehashed: f.Bool("prehashed"),
 		HasSignatureContext: hasSignatureContext(f),
 	}
@@ -73,7 +75,7 @@ func hasSignatureContext(f *Fields) bool {
 }
 
 // readSignInput completes the options with the fields of a single request or a batch item.
-func (r *Request) readSignInput(f *Fields, in engine.TransitSignRequest) engine.TransitSignRequest {
+func (r *Request) readSignInput(f *Fields, in transit.SignRequest) transit.SignRequest {
 	if f == &r.Body {
 		in.Input = f.Bytes("input")
 	} else {
@@ -97,12 +99,12 @@ func (a *Adapter) sign(r *Request) error {
 	if r.isBatch() {
 		publicMember = "publickey"
 	}
-	var res engine.TransitResult
-	read := func(f *Fields) engine.TransitSignRequest { return r.readSignInput(f, options) }
-	return each(a, r, rbac.Sign, zeroVersion, read, func(in engine.TransitSignRequest) (_ engine.BatchItemResult, _ []string, err error) {
-		res, err = a.Engine.TransitSign(r.Context(), r.Call, &in)
-		return engine.BatchItemResult{Data: res.Data}, res.Warnings, err
-	}, func(*engine.BatchItemResult) {
+	var res transit.Result
+	read := func(f *Fields) transit.SignRequest { return r.readSignInput(f, options) }
+	return each(a, r, rbac.Sign, zeroVersion, read, func(in transit.SignRequest) (_ encryption.BatchItemResult, _ []string, err error) {
+		res, err = a.Engine.Transit.Sign(r.Context(), r.Call, &in)
+		return encryption.BatchItemResult{Data: res.Data}, res.Warnings, err
+	}, func(*encryption.BatchItemResult) {
 		r.writeToken("signature", res.Data)
 		r.writeVersion(res.Version)
 		if res.Public != nil {
@@ -113,11 +115,11 @@ func (a *Adapter) sign(r *Request) error {
 
 // verification is the input of a verification. Exactly one of signature and hmac is set.
 type verification struct {
-	signed          engine.TransitSignRequest
+	signed          transit.SignRequest
 	signature, hmac []byte
 }
 
-func readVerification(f *Fields, signed engine.TransitSignRequest) verification {
+func readVerification(f *Fields, signed transit.SignRequest) verification {
 	f.Reject("cmac", "use hmac")
 	v := verification{signed: signed}
 	switch hasSignature, hasHMAC := len(f.scalar("signature", "a string")) > 0, len(f.scalar("hmac", "a string")) > 0; {
@@ -133,17 +135,17 @@ func readVerification(f *Fields, signed engine.TransitSignRequest) verification 
 
 func (a *Adapter) verify(r *Request) error {
 	options := r.signOptions()
-	mac := engine.TransitHMACRequest{Key: r.Name, Hash: r.hashName("algorithm", "hash_algorithm")}
-	var res engine.VerifyResult
+	mac := transit.HMACRequest{Key: r.Name, Hash: r.hashName("algorithm", "hash_algorithm")}
+	var res keyops.VerifyResult
 	read := func(f *Fields) verification { return readVerification(f, r.readSignInput(f, options)) }
-	return each(a, r, rbac.Verify, zeroValid, read, func(v verification) (_ engine.BatchItemResult, _ []string, err error) {
+	return each(a, r, rbac.Verify, zeroValid, read, func(v verification) (_ encryption.BatchItemResult, _ []string, err error) {
 		if mac.Input = v.signed.Input; v.hmac != nil {
-			res, err = a.Engine.TransitVerifyHMAC(r.Context(), r.Call, &mac, v.hmac)
+			res, err = a.Engine.Transit.VerifyHMAC(r.Context(), r.Call, &mac, v.hmac)
 		} else {
-			res, err = a.Engine.TransitVerify(r.Context(), r.Call, &v.signed, v.signature)
+			res, err = a.Engine.Transit.Verify(r.Context(), r.Call, &v.signed, v.signature)
 		}
-		return engine.BatchItemResult{}, res.Warnings, err
-	}, func(*engine.BatchItemResult) { r.writeValid(res.Valid) })
+		return encryption.BatchItemResult{}, res.Warnings, err
+	}, func(*encryption.BatchItemResult) { r.writeValid(res.Valid) })
 }
 
 var errBatchCanceled = fault.New(fault.Unavailable, "vault.batch", "the request was canceled or timed out")
@@ -152,17 +154,17 @@ var errBatchCanceled = fault.New(fault.Unavailable, "vault.batch", "the request 
 // each item of its batch. Every item counts against the rate limits like a request.
 func each[T any](
 	a *Adapter, r *Request, action rbac.Action, zero string, read func(*Fields) T,
-	run func(T) (engine.BatchItemResult, []string, error), write func(*engine.BatchItemResult),
+	run func(T) (encryption.BatchItemResult, []string, error), write func(*encryption.BatchItemResult),
 ) error {
 	if r.isBatch() {
 		admitted := true // package server has admitted the first item
-		return runBatch(r, 1, zero, read, func(items []T) (engine.BatchResult, error) {
+		return runBatch(r, 1, zero, read, func(items []T) (encryption.BatchResult, error) {
 			if r.Context().Err() != nil {
-				return engine.BatchResult{}, errBatchCanceled
+				return encryption.BatchResult{}, errBatchCanceled
 			}
 			if !admitted {
-				if err := a.Engine.Admit(r.Call, action); err != nil {
-					return engine.BatchResult{}, err
+				if err := a.Engine.Admission.Admit(r.Call, action); err != nil {
+					return encryption.BatchResult{}, err
 				}
 			}
 			admitted = false
@@ -184,22 +186,22 @@ func each[T any](
 }
 
 func (a *Adapter) hmac(r *Request) error {
-	in := engine.TransitHMACRequest{
+	in := transit.HMACRequest{
 		Key: r.Name, Hash: r.hashName("algorithm", "hash_algorithm"), Version: r.Body.version("key_version"),
 	}
 	read := func(f *Fields) []byte { return f.requiredBytes("input") }
-	write := func(res *engine.BatchItemResult) { r.writeToken("hmac", res.Data) }
+	write := func(res *encryption.BatchItemResult) { r.writeToken("hmac", res.Data) }
 	if r.isBatch() {
-		return runBatch(r, engine.MaxBatch, zeroValid, read, func(inputs [][]byte) (engine.BatchResult, error) {
-			return a.Engine.TransitHMACBatch(r.Context(), r.Call, &in, inputs)
-		}, func(res *engine.BatchItemResult) {
+		return runBatch(r, encryption.MaxBatch, zeroValid, read, func(inputs [][]byte) (encryption.BatchResult, error) {
+			return a.Engine.Transit.HMACBatch(r.Context(), r.Call, &in, inputs)
+		}, func(res *encryption.BatchItemResult) {
 			r.write(zeroValid)
 			write(res)
 		})
 	}
-	return each(a, r, rbac.MAC, zeroValid, read, func(input []byte) (engine.BatchItemResult, []string, error) {
+	return each(a, r, rbac.MAC, zeroValid, read, func(input []byte) (encryption.BatchItemResult, []string, error) {
 		in.Input = input
-		res, err := a.Engine.TransitHMAC(r.Context(), r.Call, &in)
-		return engine.BatchItemResult{Data: res.Data}, res.Warnings, err
+		res, err := a.Engine.Transit.HMAC(r.Context(), r.Call, &in)
+		return encryption.BatchItemResult{Data: res.Data}, res.Warnings, err
 	}, write)
 }

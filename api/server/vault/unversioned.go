@@ -44,7 +44,7 @@ func (a *Adapter) readUnversioned(r *Request) error {
 	if err != nil {
 		return err
 	}
-	v, err := a.Engine.ReadSecret(r.Context(), r.Call, r.secretRef(), uint32(version)) // #nosec G115 -- 31 bits
+	v, err := a.Engine.Secrets.ReadSecret(r.Context(), r.Call, r.secretRef(), uint32(version)) // #nosec G115 -- 31 bits
 	if err != nil {
 		return r.directoryAsMissing(err)
 	}
@@ -88,19 +88,19 @@ func (a *Adapter) writeUnversioned(r *Request) error {
 	case len(value) > entity.MaxSecretBytes:
 		return errValueSize
 	}
-	_, err := a.Engine.WriteSecret(r.Context(), r.Call, r.secretRef(), value, nil)
+	_, err := a.Engine.Secrets.WriteSecret(r.Context(), r.Call, r.secretRef(), value, nil)
 	return r.NoContent(err)
 }
 
 func (a *Adapter) deleteUnversioned(r *Request) error {
-	return r.respondChanged(r.directoryAsMissing(a.Engine.RemoveSecret(r.Context(), r.Call, r.secretRef())))
+	return r.respondChanged(r.directoryAsMissing(a.Engine.Secrets.RemoveSecret(r.Context(), r.Call, r.secretRef())))
 }
 
 var errUnversionedMethod = WithStatus(http.StatusMethodNotAllowed, fault.New(fault.Malformed, "vault.kv",
 	"unsupported operation: KV version 1 can only read, write, list and delete; write the whole secret instead"))
 
 func (a *Adapter) rejectUnversioned(r *Request) error {
-	if _, err := a.Engine.SecretStore(r.Context(), r.Call, r.Mount); err != nil {
+	if _, err := a.Engine.Secrets.SecretStore(r.Context(), r.Call, r.Mount); err != nil {
 		return err
 	}
 	r.nextCall()

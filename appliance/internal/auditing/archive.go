@@ -13,9 +13,10 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/audit/notary"
 	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -46,7 +47,7 @@ type Archive struct {
 
 // archiveTarget is the progress toward one target. Its Storage is nil if the node lacks the target.
 type archiveTarget struct {
-	fleet.BackupTarget
+	backups.BackupTarget
 	writer   archive.Writer
 	selector archive.Selector
 	flush    chan chan<- error // requests the final upload
@@ -62,9 +63,9 @@ type archiveTarget struct {
 }
 
 // Set selects the target with the given name. An empty name disables archiving.
-func (a *Archive) Set(name string, targets []fleet.BackupTarget, log *audit.Log) {
-	target := fleet.BackupTarget{Name: name}
-	if i := slices.IndexFunc(targets, func(t fleet.BackupTarget) bool { return t.Name == name }); i >= 0 {
+func (a *Archive) Set(name string, targets []backups.BackupTarget, log *audit.Log) {
+	target := backups.BackupTarget{Name: name}
+	if i := slices.IndexFunc(targets, func(t backups.BackupTarget) bool { return t.Name == name }); i >= 0 {
 		target = targets[i]
 	}
 	a.mu.Lock()
@@ -74,7 +75,7 @@ func (a *Archive) Set(name string, targets []fleet.BackupTarget, log *audit.Log)
 	}
 	if a.current = nil; name != "" {
 		a.current = &archiveTarget{
-			BackupTarget: target, writer: archive.Writer{Log: log, Store: backup.ArchiveOf(target.Storage)},
+			BackupTarget: target, writer: archive.Writer{Log: log, Store: backupfile.ArchiveOf(target.Storage)},
 			caughtUp: time.Now(), flush: make(chan chan<- error),
 		}
 	}
@@ -176,7 +177,7 @@ func (t *archiveTarget) pause(ctx context.Context, s *Signer, witnesses []string
 
 // record stores the outcome of a pass.
 func (a *Archive) record(t *archiveTarget, began time.Time, err error) {
-	d, isDirectory := t.Storage.(*backup.Directory)
+	d, isDirectory := t.Storage.(*backupfile.Directory)
 	offHost := err == nil && (!isDirectory || d.Remote()) // may block, so it precedes the lock
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -235,9 +236,9 @@ func (t *archiveTarget) syncFinal(ctx context.Context, s *Signer, witnesses []st
 // prepare is like observe, but also checks that the target is not the mount point of an unmounted share.
 func (t *archiveTarget) prepare(ctx context.Context, s *Signer, witnesses []string) (*notary.Notary, []byte, error) {
 	opened, policy, err := t.observe(s, witnesses)
-	if d, ok := t.Storage.(*backup.Directory); ok && err == nil {
+	if d, ok := t.Storage.(*backupfile.Directory); ok && err == nil {
 		view := s.cluster().View()
-		_, err = d.Claim(ctx, backup.History{
+		_, err = d.Claim(ctx, backupfile.History{
 			Mounted: slices.Contains(view.Cluster().MountedTargets, t.Name),
 			UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *entity.BackupRun) bool {
 				return r.Succeeded() && r.Target == t.Name && r.Node == s.nodeID
@@ -256,11 +257,11 @@ func (a *Archive) OffHost(now time.Time) bool {
 }
 
 // Finding returns the finding for an archive that is failing or behind, or nil.
-func (a *Archive) Finding(now time.Time) *fleet.Problem {
+func (a *Archive) Finding(now time.Time) *nodes.Problem {
 	const minute = "2006-01-02 15:04 UTC"
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	p := &fleet.Problem{
+	p := &nodes.Problem{
 		Code: "audit-archive-behind", NextStep: "Check the target and the network path to it. See the node's log for the cause.",
 	}
 	switch t := a.current; {

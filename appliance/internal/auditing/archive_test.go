@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/backup"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 )
 
 func TestArchiveFindings(t *testing.T) {
 	var a Archive
-	now, targets := time.Now(), []fleet.BackupTarget{{Name: "bucket", Storage: new(backup.S3)}}
+	now, targets := time.Now(), []backups.BackupTarget{{Name: "bucket", Storage: new(backupfile.S3)}}
 	expect := func(what string, after time.Duration, behind, offHost bool) {
 		t.Helper()
 		if p := a.Finding(now.Add(after)); (p != nil) != behind || a.OffHost(now.Add(after)) != offHost {

@@ -98,7 +98,7 @@ func (r *Retention) needed(s audit.Span, nearlyFull bool) bool {
 // held reports whether a legal hold covers a segment. If the legal holds cannot be determined, it returns true so that
 // the segment is kept. It logs each hold once.
 func (r *Retention) held(s *audit.Span) bool {
-	hold, err := r.cfg.Engine.HoldOn(s)
+	hold, err := r.cfg.Engine.Audit.HoldOn(s)
 	if err != nil {
 		return true
 	}

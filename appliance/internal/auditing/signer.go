@@ -25,7 +25,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
@@ -58,7 +58,7 @@ type Signer struct {
 	log               *slog.Logger
 
 	notary      atomic.Pointer[notary.Notary] // nil until signing has started
-	unsigned    atomic.Pointer[fleet.Problem] // the latest result of Watch
+	unsigned    atomic.Pointer[nodes.Problem] // the latest result of Watch
 	fetchErrors rate.Sometimes                // limits log lines about unreadable logs of other members
 }
 
@@ -169,12 +169,12 @@ func (s *Signer) runNotary(ctx context.Context) error {
 }
 
 // TamperFinding returns a finding if this node has evidence that an audit log was forked, or nil.
-func (s *Signer) TamperFinding() *fleet.Problem {
+func (s *Signer) TamperFinding() *nodes.Problem {
 	opened := s.notary.Load()
 	if opened == nil {
 		return nil
 	}
-	t := &fleet.Problem{
+	t := &nodes.Problem{
 		Code: "audit-log-changed",
 		NextStep: "The node's server log names the affected audit log and the evidence. See CryptoServeAuditLogChanged in " +
 			"runbooks/alerts.md.",

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -102,22 +102,22 @@ func (s *Signer) signingProgress(lastRecords map[string]uint64) map[string]progr
 }
 
 // UnsignedFinding returns the finding for a log that is no longer signed, or nil.
-func (s *Signer) UnsignedFinding() *fleet.Problem { return s.unsigned.Load() }
+func (s *Signer) UnsignedFinding() *nodes.Problem { return s.unsigned.Load() }
 
-func (s *Signer) describeUnsigned(nodes []string) *fleet.Problem {
-	t := &fleet.Problem{
+func (s *Signer) describeUnsigned(members []string) *nodes.Problem {
+	t := &nodes.Problem{
 		Code: "audit-log-unsigned",
 		NextStep: "Check the affected node's log for audit errors. If there are none, an attacker may have disabled " +
 			"signing. See CryptoServeAuditLogUnsigned in runbooks/alerts.md.",
 	}
 	opened := s.notary.Load()
 	switch {
-	case slices.Contains(nodes, s.nodeID):
+	case slices.Contains(members, s.nodeID):
 		t.Detail = "This node's audit log has not been signed for several minutes, so changes to recent records " +
 			"would go undetected."
-	case len(nodes) > 0:
+	case len(members) > 0:
 		t.Detail = "Another node's audit log has not been signed for several minutes, or is shorter than its " +
-			"signed checkpoint: " + strings.Join(nodes, ", ") + "."
+			"signed checkpoint: " + strings.Join(members, ", ") + "."
 	case opened != nil && opened.Uncosigned() >= maxUnsigned:
 		t.Detail = "This node's audit log has had too few cosignatures for several minutes, so third parties " +
 			"cannot rely on its proofs."

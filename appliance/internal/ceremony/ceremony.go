@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/custodian"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/userfile"
 )
@@ -57,7 +57,7 @@ func RecoveryFingerprint(c *entity.Custodians) string {
 // Read reads the description of a key ceremony from a ceremony file or a backup file.
 func Read(path string) (*entity.Custodians, error) {
 	m, err := ReadManifest(path)
-	if errors.Is(err, backup.ErrNotBackup) {
+	if errors.Is(err, backupfile.ErrNotBackup) {
 		text, err := host.ReadText(path, userfile.Config)
 		if err != nil {
 			return nil, err
@@ -71,18 +71,18 @@ func Read(path string) (*entity.Custodians, error) {
 }
 
 // ReadManifest reads the manifest of a backup file.
-func ReadManifest(path string) (m backup.Manifest, err error) {
+func ReadManifest(path string) (m backupfile.Manifest, err error) {
 	f, err := os.Open(path) // #nosec G304 -- operator-supplied path
 	if err != nil {
 		return m, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	return backup.ReadManifest(f)
+	return backupfile.ReadManifest(f)
 }
 
 // FromManifest returns the ceremony and wrapped keys stored in a backup manifest.
-func FromManifest(m *backup.Manifest) (*entity.Custodians, error) {
-	i := slices.IndexFunc(m.Recovery, func(b backup.Blob) bool { return b.Name == fleet.RecoveryBlob })
+func FromManifest(m *backupfile.Manifest) (*entity.Custodians, error) {
+	i := slices.IndexFunc(m.Recovery, func(b backupfile.Blob) bool { return b.Name == backups.RecoveryBlob })
 	if i < 0 {
 		return nil, fmt.Errorf("%s of cluster %s was created before 'cryptoserved custodians set' was run, so it has no keys "+
 			"for custodians; use a later backup or a copy of the HSM", m.ID, m.Cluster)

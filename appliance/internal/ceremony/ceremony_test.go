@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
@@ -27,13 +27,13 @@ func TestCustodiansOfBackups(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := func(blobs ...backup.Blob) string {
+	file := func(blobs ...backupfile.Blob) string {
 		var b bytes.Buffer
-		m := backup.Manifest{
+		m := backupfile.Manifest{
 			ID: "backup_20251009t080000z_0123456789abcdef", Cluster: "cluster_1", Node: "node_1", CreatedAt: time.UnixMilli(1760000000000).UTC(), Index: 1,
 			Term: 1, StateDigest: make([]byte, 32), Records: 1, MasterKCV: make([]byte, 8), Program: "devel", Commands: 3, Recovery: blobs,
 		}
-		if _, err := backup.Write(&b, sensitive.New(make([]byte, 32)), m, func(io.Writer) error { return nil }); err != nil {
+		if _, err := backupfile.Write(&b, sensitive.New(make([]byte, 32)), m, func(io.Writer) error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 		path := filepath.Join(t.TempDir(), "b.csbackup")
@@ -42,14 +42,14 @@ func TestCustodiansOfBackups(t *testing.T) {
 		}
 		return path
 	}
-	got, err := Read(file(backup.Blob{Name: fleet.RecoveryBlob, Data: data}))
+	got, err := Read(file(backupfile.Blob{Name: backups.RecoveryBlob, Data: data}))
 	if err != nil || got.ID != c.ID || MasterCheckValue(got) != "0102030405060708" {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	if _, err := Read(file()); err == nil || !strings.Contains(err.Error(), "cluster_1 was created before 'cryptoserved custodians set'") {
 		t.Errorf("an older backup: %v", err)
 	}
-	if _, err := Read(file(backup.Blob{Name: fleet.RecoveryBlob, Data: data[:len(data)-1]})); err == nil {
+	if _, err := Read(file(backupfile.Blob{Name: backups.RecoveryBlob, Data: data[:len(data)-1]})); err == nil {
 		t.Error("a description that was cut was read")
 	}
 }

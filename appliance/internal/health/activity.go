@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/hsm"
 )
 
@@ -14,29 +14,29 @@ import (
 // nothing until Watch is called.
 type Activity struct {
 	mu      sync.Mutex
-	totals  func() fleet.MinuteActivity // cumulative since startup
-	sampled fleet.MinuteActivity        // totals at the last sample
-	minutes []fleet.MinuteActivity      // oldest first
+	totals  func() nodes.MinuteActivity // cumulative since startup
+	sampled nodes.MinuteActivity        // totals at the last sample
+	minutes []nodes.MinuteActivity      // oldest first
 }
 
 // Watch starts recording the activity of an API server and an HSM.
 func (a *Activity) Watch(server *server.Server, token *hsm.Token) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.totals = func() fleet.MinuteActivity { return sumCryptoTraffic(server.Traffic(), token.Work()) }
+	a.totals = func() nodes.MinuteActivity { return sumCryptoTraffic(server.Traffic(), token.Work()) }
 	a.sampled = a.totals()
 }
 
 // Sample adds the activity since the previous call to the current minute and returns all minutes. It must be called at
 // least once a minute to attribute activity correctly.
-func (a *Activity) Sample(now time.Time) []fleet.MinuteActivity {
+func (a *Activity) Sample(now time.Time) []nodes.MinuteActivity {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.totals == nil {
 		return nil
 	}
 	total, at := a.totals(), now.Unix()/60
-	next := fleet.MinuteActivity{
+	next := nodes.MinuteActivity{
 		At: at, Answered: total.Answered - a.sampled.Answered, Refused: total.Refused - a.sampled.Refused,
 		Took: total.Took.Since(&a.sampled.Took), Token: total.Token.Since(&a.sampled.Token),
 	}
@@ -47,14 +47,14 @@ func (a *Activity) Sample(now time.Time) []fleet.MinuteActivity {
 	} else {
 		a.minutes = append(a.minutes, next)
 	}
-	for len(a.minutes) > 0 && a.minutes[0].At <= at-fleet.ActivityMinutes {
+	for len(a.minutes) > 0 && a.minutes[0].At <= at-nodes.ActivityMinutes {
 		a.minutes = a.minutes[1:]
 	}
-	return append([]fleet.MinuteActivity(nil), a.minutes...)
+	return append([]nodes.MinuteActivity(nil), a.minutes...)
 }
 
 // sumCryptoTraffic totals the cryptographic requests and the HSM calls.
-func sumCryptoTraffic(traffic []server.Traffic, work hsm.Work) (m fleet.MinuteActivity) {
+func sumCryptoTraffic(traffic []server.Traffic, work hsm.Work) (m nodes.MinuteActivity) {
 	for i := range traffic {
 		t := &traffic[i]
 		if !strings.Contains(t.Route, server.CryptoPath) {

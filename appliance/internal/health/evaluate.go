@@ -11,7 +11,8 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/hsm"
 )
 
@@ -44,20 +45,20 @@ type Conditions struct {
 	Current    bool   // the node holds a lease, so it may serve requests
 	RejectedBy int    // number of peers that reject this node as a member
 	Socket     string // path of the local socket; empty for none
-	Upgrade    *fleet.Upgrade
-	Notices    []fleet.Notice
-	Backups    *fleet.Problem
+	Upgrade    *membership.Upgrade
+	Notices    []nodes.Notice
+	Backups    *nodes.Problem
 
-	Superseded   *fleet.Problem // a promotion has stopped the node
-	SplitBrain   *fleet.Problem
-	Certificates *fleet.Problem
-	Clock        *fleet.Problem
-	MasterKey    *fleet.Problem
-	Rotation     *fleet.Problem
-	Reload       *fleet.Problem // the last configuration reload failed
-	AuditLog     *fleet.Problem // a signed audit log was forked
-	Unsigned     *fleet.Problem // an audit log is no longer being signed
-	Sinks        []*fleet.Problem
+	Superseded   *nodes.Problem // a promotion has stopped the node
+	SplitBrain   *nodes.Problem
+	Certificates *nodes.Problem
+	Clock        *nodes.Problem
+	MasterKey    *nodes.Problem
+	Rotation     *nodes.Problem
+	Reload       *nodes.Problem // the last configuration reload failed
+	AuditLog     *nodes.Problem // a signed audit log was forked
+	Unsigned     *nodes.Problem // an audit log is no longer being signed
+	Sinks        []*nodes.Problem
 	Dialed       []string // the other members and their addresses, while the node has no lease
 	PreviousCA   string   // notice that the previous CA certificate expires soon
 }
@@ -161,7 +162,7 @@ func (r *Report) addCode(state, code, detail, next string) {
 }
 
 // addFinding adds a problem that degrades the node but does not stop it from serving. It ignores nil.
-func (r *Report) addFinding(t *fleet.Problem) {
+func (r *Report) addFinding(t *nodes.Problem) {
 	if t != nil {
 		r.addCode(wire.StateDegraded, t.Code, t.Detail, t.NextStep)
 	}

@@ -8,7 +8,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/hsm"
 )
 
@@ -104,10 +105,10 @@ func TestStaleReplicaIsFailed(t *testing.T) {
 // TestNoticesDoNotDegrade checks that a node with pending operator tasks, such as an unfinished upgrade, stays
 // operational and reports the next step.
 func TestNoticesDoNotDegrade(t *testing.T) {
-	left := &fleet.Upgrade{Version: 3, Detail: "not finished", NextStep: "cryptoserve cluster finalise 3"}
-	alone := fleet.Notice{Code: "one-operator", Detail: "one", NextStep: "cryptoserve invitation create", Names: []string{"ann"}}
+	left := &membership.Upgrade{Version: 3, Detail: "not finished", NextStep: "cryptoserve cluster finalise 3"}
+	alone := nodes.Notice{Code: "one-operator", Detail: "one", NextStep: "cryptoserve invitation create", Names: []string{"ann"}}
 	j := Evaluate(hsm.Status{}, time.Minute, audit.Status{BytesLeft: 1 << 20}, cluster.Status{Healthy: true},
-		Conditions{Current: true, Upgrade: left, Notices: []fleet.Notice{alone}}, time.Now())
+		Conditions{Current: true, Upgrade: left, Notices: []nodes.Notice{alone}}, time.Now())
 	if j.State != wire.StateOperational || len(j.Reasons) != 2 || j.Reasons[0].NextStep != left.NextStep || j.Reasons[1].Code != alone.Code ||
 		strings.Contains(j.Reasons[1].Detail, "ann") {
 		t.Errorf("%+v", j)
@@ -116,7 +117,7 @@ func TestNoticesDoNotDegrade(t *testing.T) {
 
 // TestFindingDegrades checks that a node with failing backups keeps serving and reports the required operator action.
 func TestFindingDegrades(t *testing.T) {
-	failed := &fleet.Problem{Code: "backup-failed", Detail: "it failed", NextStep: "look", Reason: "/secret/path"}
+	failed := &nodes.Problem{Code: "backup-failed", Detail: "it failed", NextStep: "look", Reason: "/secret/path"}
 	o := Conditions{Current: true, Backups: failed}
 	j := Evaluate(hsm.Status{}, time.Minute, audit.Status{BytesLeft: 1 << 20}, cluster.Status{Healthy: true}, o, time.Now())
 	if j.State != wire.StateDegraded || len(j.Reasons) != 1 || j.Reasons[0].Code != failed.Code || strings.Contains(j.Reasons[0].Detail, "secret") {

@@ -6,8 +6,10 @@ import (
 
 	"cryptoserve/appliance/finding"
 	"cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/clock"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -19,12 +21,12 @@ const (
 )
 
 // SinkFindings returns findings for the audit sinks that are behind or have permanently missed records.
-func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
+func SinkFindings(sinks []sink.Status, now time.Time) (list []*nodes.Problem) {
 	for i := range sinks {
 		s := &sinks[i]
 		silent := !s.Failing.IsZero() && now.Sub(s.Failing) > maxSinkOutage
 		if silent || !s.Oldest.IsZero() && now.Sub(s.Oldest) > maxSinkLag {
-			t := &fleet.Problem{
+			t := &nodes.Problem{
 				Code:   "audit-sink-behind",
 				Detail: fmt.Sprintf("The audit sink %s is %d records behind", s.Name, s.Waiting),
 				NextStep: "Check the collector and the network path to it. See the node's log for the cause. " +
@@ -40,7 +42,7 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 			list = append(list, t)
 		}
 		if s.Lost.Records > 0 {
-			list = append(list, &fleet.Problem{
+			list = append(list, &nodes.Problem{
 				Code: "audit-sink-gap", Detail: fmt.Sprintf("%d audit records (%d to %d) were deleted before sink "+
 					"%s delivered them.",
 					s.Lost.Records, s.Lost.First, s.Lost.Last, s.Name),
@@ -49,7 +51,7 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 			})
 		}
 		if s.Rejected.Records > 0 {
-			list = append(list, &fleet.Problem{
+			list = append(list, &nodes.Problem{
 				Code: "audit-sink-gap", Detail: fmt.Sprintf("The collector of sink %s rejected %d audit records "+
 					"(%d to %d) and received only their sequence numbers and hashes.",
 					s.Name, s.Rejected.Records, s.Rejected.First, s.Rejected.Last),
@@ -64,7 +66,7 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 
 // BackupFindings returns the backup findings that do not change the node's state to degraded. A development node
 // reports none until backups are used on it.
-func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
+func BackupFindings(s backups.BackupStatus, dev bool) (list []finding.Finding) {
 	if dev && !s.Scheduled && !s.Expected {
 		return nil
 	}
@@ -100,7 +102,7 @@ func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
 // BackupTimes returns the creation time of the latest retrievable backup and the time of the last successful restore
 // rehearsal. A zero time means never. Until the backup target has been checked, the times come from the recorded backup
 // runs.
-func BackupTimes(s fleet.BackupStatus, runs []*entity.BackupRun) (made, rehearsed time.Time) {
+func BackupTimes(s backups.BackupStatus, runs []*entity.BackupRun) (made, rehearsed time.Time) {
 	if made, rehearsed = lastBackups(runs); s.Checked {
 		made = s.Latest
 	}
@@ -122,7 +124,7 @@ func lastBackups(runs []*entity.BackupRun) (made, rehearsed time.Time) {
 }
 
 // describeMembers summarizes the cluster's members. status is nil while their status is unknown.
-func describeMembers(status *fleet.ClusterStatus, members []*entity.Member) string {
+func describeMembers(status *membership.ClusterStatus, members []*entity.Member) string {
 	nodes := 0
 	for _, m := range members {
 		if m.Primary() {
@@ -143,13 +145,13 @@ func describeMembers(status *fleet.ClusterStatus, members []*entity.Member) stri
 
 // Describe summarizes a healthy node. status is nil while the status of the members is unknown.
 func Describe(
-	status *fleet.ClusterStatus, members []*entity.Member, backups fleet.BackupStatus, runs []*entity.BackupRun,
+	status *membership.ClusterStatus, members []*entity.Member, backupStatus backups.BackupStatus, runs []*entity.BackupRun,
 ) string {
 	text := describeMembers(status, members)
-	if !backups.Checked {
+	if !backupStatus.Checked {
 		return text + " This node has not checked the latest backup."
 	}
-	made, rehearsed := BackupTimes(backups, runs)
+	made, rehearsed := BackupTimes(backupStatus, runs)
 	if made.IsZero() {
 		return text + " No backup exists."
 	}
@@ -163,8 +165,8 @@ func Describe(
 func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
 // UntrustedClock returns the finding to report when the clock guard does not trust the system clock.
-func UntrustedClock(r clock.Reading) *fleet.Problem {
-	return &fleet.Problem{
+func UntrustedClock(r clock.Reading) *nodes.Problem {
+	return &nodes.Problem{
 		Code: "clock-untrusted",
 		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node's reference time, "+
 			"which is based on its uptime, is %s. Until this "+
@@ -178,7 +180,7 @@ func UntrustedClock(r clock.Reading) *fleet.Problem {
 
 // DescribeBacklog returns a sentence to append to the status summary, or "" if no background work is pending. The
 // summary needs no login, so it gives only totals.
-func DescribeBacklog(backlog []fleet.Backlog) string {
+func DescribeBacklog(backlog []nodes.Backlog) string {
 	pending, delayed := 0, 0
 	for _, b := range backlog {
 		pending, delayed = pending+b.Pending, delayed+b.Delayed

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit/sink"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/membership"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -52,7 +53,7 @@ func TestDescribeMembers(t *testing.T) {
 	if got := describeMembers(nil, three); !strings.Contains(got, "unknown") {
 		t.Errorf("before the first poll: %q", got)
 	}
-	var catchingUp fleet.ClusterStatus
+	var catchingUp membership.ClusterStatus
 	catchingUp.Quorum.Voters = 1
 	if got := describeMembers(&catchingUp, three); got == single {
 		t.Errorf("with non-voters: %q", got)
@@ -60,7 +61,7 @@ func TestDescribeMembers(t *testing.T) {
 }
 
 func TestDescribeBacklog(t *testing.T) {
-	backlog := []fleet.Backlog{{Type: "destruction", Pending: 3, Done: 9}, {Type: "rotation", Pending: 4, Delayed: 2}}
+	backlog := []nodes.Backlog{{Type: "destruction", Pending: 3, Done: 9}, {Type: "rotation", Pending: 4, Delayed: 2}}
 	for n, want := range []string{
 		"", " Background tasks: 3 pending.", " Background tasks: 7 pending, including 2 that failed; see this node's log.",
 	} {

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/storage"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/derive"
@@ -153,7 +153,7 @@ func (m *Manager) readBackup(ctx context.Context, file io.Reader) (*state.View, 
 		defer key.Destroy()
 		candidates = append(candidates, key)
 	}
-	_, body, err := backup.Open(file, candidates...)
+	_, body, err := backupfile.Open(file, candidates...)
 	if err != nil {
 		return nil, err
 	}

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 )
 
 const (
@@ -21,8 +21,8 @@ const (
 
 // backupListing lists the backups in one of a node's backup directories.
 type backupListing struct {
-	Target string        `json:"target"`
-	Items  []backup.Item `json:"items"`
+	Target string            `json:"target"`
+	Items  []backupfile.Item `json:"items"`
 	// Problem is set if the directory cannot be read.
 	Problem string `json:"problem,omitempty"`
 }
@@ -35,13 +35,13 @@ type backupPartRequest struct {
 
 // ServeBackups lets other members list and read the backups in this node's directory targets. S3 targets are not
 // served, because all nodes use the same buckets.
-func (s *Service) ServeBackups(targets func() []fleet.BackupTarget) {
+func (s *Service) ServeBackups(targets func() []backups.BackupTarget) {
 	methodBackups.Handle(s, func(ctx context.Context, _ string, _ None) ([]backupListing, error) {
 		return listBackups(ctx, targets()), nil
 	})
 	methodBackupPart.Handle(s, func(_ context.Context, _ string, p backupPartRequest) ([]byte, error) {
 		for _, t := range targets() {
-			if d, ok := t.Storage.(*backup.Directory); ok && t.Name == p.Target {
+			if d, ok := t.Storage.(*backupfile.Directory); ok && t.Name == p.Target {
 				return d.Part(p.Name, p.Offset, partBytes)
 			}
 		}
@@ -49,9 +49,9 @@ func (s *Service) ServeBackups(targets func() []fleet.BackupTarget) {
 	})
 }
 
-func listBackups(ctx context.Context, targets []fleet.BackupTarget) (list []backupListing) {
+func listBackups(ctx context.Context, targets []backups.BackupTarget) (list []backupListing) {
 	for _, t := range targets {
-		if d, ok := t.Storage.(*backup.Directory); ok {
+		if d, ok := t.Storage.(*backupfile.Directory); ok {
 			listing := backupListing{Target: t.Name}
 			var err error
 			if listing.Items, err = d.List(ctx); err != nil {
@@ -65,8 +65,8 @@ func listBackups(ctx context.Context, targets []fleet.BackupTarget) (list []back
 
 // RemoteBackups returns the backup directories of the other members. A member that does not respond gets an entry whose
 // Problem field is set.
-func (s *Service) RemoteBackups(ctx context.Context) []fleet.BackupTarget {
-	return slices.Concat(fanOut(s.Others(), func(m Member) []fleet.BackupTarget {
+func (s *Service) RemoteBackups(ctx context.Context) []backups.BackupTarget {
+	return slices.Concat(fanOut(s.Others(), func(m Member) []backups.BackupTarget {
 		if record := s.record(m.ID); record != nil && record.Standby && !record.Demoted {
 			return nil // it has never created a backup
 		}
@@ -76,18 +76,18 @@ func (s *Service) RemoteBackups(ctx context.Context) []fleet.BackupTarget {
 }
 
 // remoteTargets converts a member's response to methodBackups, or the error from that call, into backup targets.
-func (s *Service) remoteTargets(m Member, listings []backupListing, err error) (targets []fleet.BackupTarget) {
+func (s *Service) remoteTargets(m Member, listings []backupListing, err error) (targets []backups.BackupTarget) {
 	if err != nil {
-		return []fleet.BackupTarget{{Node: m.ID, Problem: "the node is unreachable"}}
+		return []backups.BackupTarget{{Node: m.ID, Problem: "the node is unreachable"}}
 	}
 	for _, l := range listings {
 		place := &remoteDirectory{s, m, l}
-		targets = append(targets, fleet.BackupTarget{Name: l.Target, Node: m.ID, Storage: place, Problem: l.Problem})
+		targets = append(targets, backups.BackupTarget{Name: l.Target, Node: m.ID, Storage: place, Problem: l.Problem})
 	}
 	return targets
 }
 
-// remoteDirectory is a read-only backup.Target for another node's directory.
+// remoteDirectory is a read-only backupfile.Target for another node's directory.
 type remoteDirectory struct {
 	peers   *Service
 	member  Member
@@ -101,7 +101,9 @@ var errRemoteDirectory = fault.New(fault.Conflict, "appliance.backups",
 func (d *remoteDirectory) String() string { return "a directory on " + d.member.ID }
 
 // List returns the listing that RemoteBackups fetched.
-func (d *remoteDirectory) List(context.Context) ([]backup.Item, error) { return d.listing.Items, nil }
+func (d *remoteDirectory) List(context.Context) ([]backupfile.Item, error) {
+	return d.listing.Items, nil
+}
 
 // Put always fails, because the target is read-only.
 func (*remoteDirectory) Put(context.Context, string, io.Reader) error { return errRemoteDirectory }

@@ -5,18 +5,18 @@ import (
 	"os"
 	"testing"
 
-	"cryptoserve/engine/backup"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/backups"
 )
 
 // A node that is unreachable or cannot read its backup directory must be reported, because it may hold relevant backups.
 func TestUnreadableRemoteBackupsAreReported(t *testing.T) {
 	path := t.TempDir()
-	place, err := backup.NewDirectory(path)
+	place, err := backupfile.NewDirectory(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	targets := []fleet.BackupTarget{{Name: "local", Storage: place}}
+	targets := []backups.BackupTarget{{Name: "local", Storage: place}}
 	problem := func(callErr error) string {
 		t.Helper()
 		places := New(Config{}).remoteTargets(Member{ID: "node_2"}, listBackups(t.Context(), targets), callErr)

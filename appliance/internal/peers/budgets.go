@@ -29,14 +29,14 @@ func (s *Service) ShareBudgets(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-e.SpentReady():
+		case <-e.Admission.SpentReady():
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(budgetBatchDelay):
 		}
-		for batch := range slices.Chunk(e.TakeSpent(), budgetBatchSize) {
+		for batch := range slices.Chunk(e.Admission.TakeSpent(), budgetBatchSize) {
 			for _, m := range s.Primaries() {
 				go s.reportSpent(ctx, m, batch) // an unreachable member must not delay the others
 			}
@@ -58,6 +58,6 @@ func (s *Service) handleSpent(_ context.Context, _ string, batch []usecase.Spent
 	if e == nil {
 		return None{}, errors.New("this node is starting")
 	}
-	e.AddSpent(batch)
+	e.Admission.AddSpent(batch)
 	return None{}, nil
 }

@@ -3,15 +3,15 @@ package peers
 import (
 	"context"
 
-	"cryptoserve/engine"
+	"cryptoserve/engine/compliance"
 )
 
-func (s *Service) handleFIPSReport(ctx context.Context, _ string, q engine.FIPSQuery) (engine.NodeFIPSReport, error) {
+func (s *Service) handleFIPSReport(ctx context.Context, _ string, q compliance.FIPSQuery) (compliance.NodeFIPSReport, error) {
 	e := s.engine.Load()
 	if e == nil {
-		return engine.NodeFIPSReport{}, errStarting
+		return compliance.NodeFIPSReport{}, errStarting
 	}
-	return e.LocalFIPSReport(ctx, q), nil
+	return e.Compliance.LocalFIPSReport(ctx, q), nil
 }
 
 func (s *Service) handleFIPSSetting(context.Context, string, None) (string, error) {
@@ -19,11 +19,11 @@ func (s *Service) handleFIPSSetting(context.Context, string, None) (string, erro
 	if e == nil {
 		return "", errStarting
 	}
-	return e.FIPSSetting(), nil
+	return e.Compliance.FIPSSetting(), nil
 }
 
 // FIPSReport asks another member what FIPS mode would break on it.
-func (s *Service) FIPSReport(ctx context.Context, node string, q engine.FIPSQuery) (engine.NodeFIPSReport, error) {
+func (s *Service) FIPSReport(ctx context.Context, node string, q compliance.FIPSQuery) (compliance.NodeFIPSReport, error) {
 	return callMember(ctx, s, methodFIPSReport, node, q)
 }
 

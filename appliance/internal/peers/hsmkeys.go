@@ -5,34 +5,34 @@ import (
 	"errors"
 	"fmt"
 
-	"cryptoserve/engine"
+	"cryptoserve/engine/hsmkeys"
 )
 
 var errStarting = errors.New("this node is starting")
 
-func (s *Service) handleCheckKey(ctx context.Context, _ string, k engine.KeyCheck) (engine.KeyCheckResult, error) {
+func (s *Service) handleCheckKey(ctx context.Context, _ string, k hsmkeys.KeyCheck) (hsmkeys.KeyCheckResult, error) {
 	e := s.engine.Load()
 	if e == nil {
-		return engine.KeyCheckResult{}, errStarting
+		return hsmkeys.KeyCheckResult{}, errStarting
 	}
-	return e.CheckLocalKey(ctx, k), nil
+	return e.HSMKeys.CheckLocalKey(ctx, k), nil
 }
 
-func (s *Service) handleHSMKeys(ctx context.Context, _ string, _ None) (engine.NodeHSMKeys, error) {
+func (s *Service) handleHSMKeys(ctx context.Context, _ string, _ None) (hsmkeys.NodeHSMKeys, error) {
 	e := s.engine.Load()
 	if e == nil {
-		return engine.NodeHSMKeys{}, errStarting
+		return hsmkeys.NodeHSMKeys{}, errStarting
 	}
-	return e.LocalHSMKeys(ctx), nil
+	return e.HSMKeys.LocalHSMKeys(ctx), nil
 }
 
 // CheckKey asks another member to verify a key with a test operation.
-func (s *Service) CheckKey(ctx context.Context, node string, k engine.KeyCheck) (engine.KeyCheckResult, error) {
+func (s *Service) CheckKey(ctx context.Context, node string, k hsmkeys.KeyCheck) (hsmkeys.KeyCheckResult, error) {
 	return callMember(ctx, s, methodCheckKey, node, k)
 }
 
 // HSMKeys asks another member for the resident key objects in its HSM.
-func (s *Service) HSMKeys(ctx context.Context, node string) (engine.NodeHSMKeys, error) {
+func (s *Service) HSMKeys(ctx context.Context, node string) (hsmkeys.NodeHSMKeys, error) {
 	return callMember(ctx, s, methodHSMKeys, node, None{})
 }
 

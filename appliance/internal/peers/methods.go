@@ -2,8 +2,9 @@ package peers
 
 import (
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/compliance"
+	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/usecase"
 )
@@ -28,12 +29,12 @@ var (
 	methodSuperseded = newMethod("superseded", asJSON[datadir.Promotion](), empty)
 
 	// methodCheckKey verifies a resident or adopted key with a test operation.
-	methodCheckKey = newQuery("check-key", asJSON[engine.KeyCheck](), asJSON[engine.KeyCheckResult]())
+	methodCheckKey = newQuery("check-key", asJSON[hsmkeys.KeyCheck](), asJSON[hsmkeys.KeyCheckResult]())
 	// methodHSMKeys lists the resident key objects in a node's HSM.
-	methodHSMKeys = newQuery("hsm-keys", empty, asJSON[engine.NodeHSMKeys]())
+	methodHSMKeys = newQuery("hsm-keys", empty, asJSON[hsmkeys.NodeHSMKeys]())
 
 	// methodFIPSReport returns what FIPS mode would break on a node, and methodFIPSSetting its FIPS configuration.
-	methodFIPSReport  = newQuery("fips-report", asJSON[engine.FIPSQuery](), asJSON[engine.NodeFIPSReport]())
+	methodFIPSReport  = newQuery("fips-report", asJSON[compliance.FIPSQuery](), asJSON[compliance.NodeFIPSReport]())
 	methodFIPSSetting = newQuery("fips-setting", empty, asJSON[string]())
 
 	// methodCheckSettings tests proposed cluster settings on a node, and methodExportSettings returns a node's own

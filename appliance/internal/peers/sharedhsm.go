@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/sys/atomicfile"
 )
 
@@ -25,7 +25,7 @@ const (
 )
 
 // WatchSharedHSM keeps sharedHSMFile up to date until ctx is canceled. facts is the result of ServeFacts.
-func (s *Service) WatchSharedHSM(ctx context.Context, dir datadir.Dir, facts func(context.Context) []fleet.NodeInfo) {
+func (s *Service) WatchSharedHSM(ctx context.Context, dir datadir.Dir, facts func(context.Context) []nodes.NodeInfo) {
 	if s.Standalone() {
 		return
 	}
@@ -50,7 +50,7 @@ func (s *Service) WatchSharedHSM(ctx context.Context, dir datadir.Dir, facts fun
 
 // recordSharedHSM updates sharedHSMFile from facts, whose first entry describes this node. It keeps the previous entry
 // of a member that is unreachable or whose HSM is unavailable.
-func recordSharedHSM(dir datadir.Dir, facts []fleet.NodeInfo) error {
+func recordSharedHSM(dir datadir.Dir, facts []nodes.NodeInfo) error {
 	if facts[0].HSMID == "" {
 		return nil
 	}

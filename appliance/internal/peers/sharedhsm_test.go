@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 )
 
 func TestSharingHSM(t *testing.T) {
@@ -18,7 +18,7 @@ func TestSharingHSM(t *testing.T) {
 	if err := list.Save(); err != nil {
 		t.Fatal(err)
 	}
-	for _, facts := range [][]fleet.NodeInfo{
+	for _, facts := range [][]nodes.NodeInfo{
 		{{ID: "a", HSMID: "1"}, {ID: "b", HSMID: "1"}, {ID: "c", HSMID: "2"}, {ID: "e", HSMID: "1"}},
 		{{ID: "a", HSMID: "1"}, {ID: "b"}, {ID: "d"}}, // the HSMs of b and d are unavailable
 		{{ID: "a"}, {ID: "b", HSMID: "1"}},            // this node's HSM is unavailable

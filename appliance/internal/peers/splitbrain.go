@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -33,11 +33,11 @@ type splitBrainObservation struct {
 }
 
 // finding returns the finding, or nil if there is no recent observation.
-func (o *splitBrainObservation) finding(now time.Time) *fleet.Problem {
+func (o *splitBrainObservation) finding(now time.Time) *nodes.Problem {
 	if o == nil || now.Sub(o.at) > splitBrainHold {
 		return nil
 	}
-	return &fleet.Problem{
+	return &nodes.Problem{
 		Code: "split-brain", Detail: "Split brain: " + o.detail + ". Keys and revocations diverge between the two clusters.",
 		NextStep: "Direct all clients to one cluster and stop every node of the other. Keep their data directories: " +
 			"they may hold key versions that exist nowhere else. See CryptoServeSplitBrain in runbooks/alerts.md.",
@@ -160,7 +160,7 @@ func (s *Service) handleSplitBrain(_ context.Context, from string, _ None) (None
 }
 
 // SplitBrainFinding returns the finding for a recent observation of a split brain, or nil.
-func (s *Service) SplitBrainFinding(now time.Time) *fleet.Problem {
+func (s *Service) SplitBrainFinding(now time.Time) *nodes.Problem {
 	return s.splitBrain.Load().finding(now)
 }
 

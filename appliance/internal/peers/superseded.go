@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 )
 
 // maxPromotionID limits the ID of a promotion, which a peer chooses and this node stores.
@@ -43,7 +43,7 @@ func (s *Service) LoadSupersession() error {
 func (s *Service) Superseded() bool { return s.supersession.record.Load().Stopped }
 
 // SupersededFinding returns the finding of a node that a promotion has stopped, or nil.
-func (s *Service) SupersededFinding() *fleet.Problem {
+func (s *Service) SupersededFinding() *nodes.Problem {
 	record := s.supersession.record.Load()
 	if !record.Stopped {
 		return nil
@@ -52,7 +52,7 @@ func (s *Service) SupersededFinding() *fleet.Problem {
 	if record.Name != "" {
 		promoted = "node " + record.Name
 	}
-	return &fleet.Problem{
+	return &nodes.Problem{
 		Code: "split-brain",
 		Detail: "This node is superseded and serves no requests: " + promoted + " started a new cluster with 'promote' " +
 			"or 'force-new'.",

@@ -18,8 +18,8 @@ import (
 
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine"
+	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
@@ -27,14 +27,14 @@ import (
 // issueToClient enrolls a KMIP client whose signing request asks for the names of the node "node_b".
 func issueToClient(t *testing.T, m *Manager, key crypto.Signer) *x509.Certificate {
 	t.Helper()
-	n := enginetest.New(t, func(c *engine.Config) { c.ClientCA, c.Now, c.Clock = m, time.Now, nil })
+	n := enginetest.New(t, func(c *engine.Config) { c.Applications.ClientCA, c.Now, c.Clock = m, time.Now, nil })
 	request, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{
 		Subject:  pkix.Name{Organization: []string{"CryptoServe"}, CommonName: "node_b"},
 		DNSNames: []string{"node_b"}, URIs: []*url.URL{transport.NodeURI("cluster_1", "node_b")},
 	}, key)
 	n.Check(err)
-	client, err := n.Engine.EnrollKMIPClient(t.Context(), n.Call(), iam.KMIPEnrollment{
-		Name: "client", KMIPCredential: iam.KMIPCredential{CSR: request},
+	client, err := n.Engine.Applications.EnrollKMIPClient(t.Context(), n.Call(), applications.KMIPEnrollment{
+		Name: "client", KMIPCredential: applications.KMIPCredential{CSR: request},
 	})
 	n.Check(err)
 	return client.Certificate

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/sys/certfile"
 )
 
@@ -128,7 +128,7 @@ func (c *externalCertificate) forHandshake(
 }
 
 // finding reports an external chain that expires soon or that clients would reject. It returns nil otherwise.
-func (c *externalCertificate) finding(now time.Time) *fleet.Problem {
+func (c *externalCertificate) finding(now time.Time) *nodes.Problem {
 	loaded := c.loaded.Load()
 	if loaded != nil && (loaded.defect != nil || !c.rejected.Load()) {
 		for _, link := range loaded.chain.Path {
@@ -139,7 +139,7 @@ func (c *externalCertificate) finding(now time.Time) *fleet.Problem {
 			if link != loaded.chain.Leaf() {
 				what = "The CA certificate " + certfile.Name(link.RawSubject) + " in the API certificate's chain"
 			}
-			return &fleet.Problem{
+			return &nodes.Problem{
 				Code:   "certificate-ends",
 				Detail: what + " expires at " + link.NotAfter.UTC().Format(time.RFC3339) + ".",
 				NextStep: "Submit the output of 'cryptoserved certificate request' to that CA and install the new " +
@@ -155,7 +155,7 @@ func (c *externalCertificate) finding(now time.Time) *fleet.Problem {
 	if loaded != nil && loaded.defect != nil {
 		detail = "The node is serving an API certificate whose chain is invalid. Clients may reject it."
 	}
-	return &fleet.Problem{
+	return &nodes.Problem{
 		Code: "configuration-not-taken", Detail: detail,
 		NextStep: "See the node's log for the cause. Correct the certificate file; the node reloads it automatically.",
 	}

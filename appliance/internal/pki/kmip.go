@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -184,12 +184,12 @@ func (k *KMIPCertificates) inUse() *kmipPair {
 }
 
 // finding reports failing updates, and announces a renewal. k may be nil.
-func (k *KMIPCertificates) finding(now time.Time) *fleet.Problem {
+func (k *KMIPCertificates) finding(now time.Time) *nodes.Problem {
 	if k == nil || k.wanted.Load() == nil {
 		return nil
 	}
 	if since := k.failingSince.Load(); since != nil && time.Since(*since) > kmipFailureNotice {
-		return &fleet.Problem{
+		return &nodes.Problem{
 			Code: "certificate-ends", Detail: "The KMIP server certificate or its CRL could not be updated.",
 			NextStep: "Check the HSM and the data directory, and see the node's log for the cause.",
 		}
@@ -198,7 +198,7 @@ func (k *KMIPCertificates) finding(now time.Time) *fleet.Problem {
 	if pair == nil || now.Before(pair.renewAt().Add(-kmipRenewalNotice)) {
 		return nil
 	}
-	return &fleet.Problem{
+	return &nodes.Problem{
 		Code: "certificate-ends",
 		Detail: "The KMIP server certificate will be replaced at " + pair.renewAt().UTC().Format(time.RFC3339) +
 			". Clients that pin it must then trust the new one.",

@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"
 )
@@ -160,9 +160,9 @@ func (m *Manager) Validities() (list []Validity) {
 }
 
 // Finding reports a CA, API or KMIP certificate that requires operator action, or nil if there is none.
-func (m *Manager) Finding(now time.Time) *fleet.Problem {
+func (m *Manager) Finding(now time.Time) *nodes.Problem {
 	if a := m.clusterCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(30*24*time.Hour-caOverlap)) {
-		return &fleet.Problem{
+		return &nodes.Problem{
 			Code: "certificate-ends",
 			Detail: "The cluster CA certificate could not be renewed and expires at " +
 				a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
@@ -170,7 +170,7 @@ func (m *Manager) Finding(now time.Time) *fleet.Problem {
 		}
 	}
 	if a := m.apiCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(-caOverlap)) {
-		return &fleet.Problem{
+		return &nodes.Problem{
 			Code: "certificate-ends",
 			Detail: "The API CA certificate expires at " +
 				a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
@@ -179,7 +179,7 @@ func (m *Manager) Finding(now time.Time) *fleet.Problem {
 	}
 	if c := m.server.Load(); c != nil {
 		if end := c.standby.Load().Leaf.NotAfter; now.After(end.Add(-standbyLifetime / 4)) {
-			return &fleet.Problem{
+			return &nodes.Problem{
 				Code: "certificate-ends",
 				Detail: "The API certificates could not be renewed. The earliest one expires at " +
 					end.UTC().Format(time.RFC3339) + ".",

@@ -12,8 +12,8 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/engine/users"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
 )
@@ -109,7 +109,7 @@ func (k *checks) owners(names []string) {
 			"cryptoserve invitation create --role owner --role operator")
 	}
 	for i, name := range names {
-		if !iam.ValidUserName(name) {
+		if !users.ValidUserName(name) {
 			k.problem("owners", fmt.Sprintf("%q is not a valid user name; use 1 to 64 bytes without control "+
 				"characters or leading or trailing spaces", name))
 		}

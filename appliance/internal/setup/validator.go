@@ -16,7 +16,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/record/clustersettings"
 )
 
@@ -209,7 +209,7 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 		name := fmt.Sprintf("config.backup.targets[%d]", i)
 		var random [8]byte
 		rand.Read(random[:])
-		file := backup.FileName(backup.NewID(time.Unix(0, 0), random)) // dated 1970, so it is never mistaken for the latest backup
+		file := backupfile.FileName(backupfile.NewID(time.Unix(0, 0), random)) // dated 1970, so it is never mistaken for the latest backup
 		err := target.Storage.Put(ctx, file, strings.NewReader("write test from initial setup\n"))
 		if err == nil {
 			err = target.Storage.Delete(ctx, file)
@@ -217,7 +217,7 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 		if err != nil {
 			found.problem(name, host.WithAdvice(err, c.Backup.Targets[i].Directory).Error())
 		}
-		if d, ok := target.Storage.(*backup.Directory); ok && !d.Mounted() && found.derived(name) &&
+		if d, ok := target.Storage.(*backupfile.Directory); ok && !d.Mounted() && found.derived(name) &&
 			!c.Backup.Targets[i].Inside(c.DataDir) {
 			found.note(name, "This directory is not a mounted share, so its backups would be lost with this host.")
 		}

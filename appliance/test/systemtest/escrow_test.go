@@ -14,7 +14,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
-	"cryptoserve/engine/backup"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -152,7 +152,7 @@ func TestCustodiansChosenInBrowser(t *testing.T) {
 	b.open("/console/setup/record", url.Values{}, http.StatusOK)
 	var files []string
 	waitFor(t, "the first backup", func() bool {
-		files, _ = filepath.Glob(filepath.Join(f.dir, "backups", backup.FileName("*"))) // the pattern is valid
+		files, _ = filepath.Glob(filepath.Join(f.dir, "backups", backupfile.FileName("*"))) // the pattern is valid
 		return len(files) > 0
 	})
 	d.stop()
@@ -173,7 +173,7 @@ func (f *freshHost) signIn(d *daemon, record *wire.FirstRunRecord) *caller {
 func (f *freshHost) backUp(owner *caller) string {
 	f.t.Helper()
 	made := postCreated[wire.BackupRun](owner, "/api/v1/backups", struct{}{})
-	return filepath.Join(f.dir, "backups", backup.FileName(made.Backup))
+	return filepath.Join(f.dir, "backups", backupfile.FileName(made.Backup))
 }
 
 // joinPreloaded starts the host's node, joins it to the cluster and approves the join. The default method must be

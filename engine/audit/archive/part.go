@@ -16,7 +16,7 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 )
 
-// Store is append-only storage, as backup.Archive describes it.
+// Store is append-only storage, as backupfile.Archive describes it.
 type Store interface {
 	Create(ctx context.Context, name string, data []byte) error
 	Open(ctx context.Context, name string) (io.ReadCloser, error)

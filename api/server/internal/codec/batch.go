@@ -3,7 +3,7 @@ package codec
 import (
 	"strconv"
 
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 )
 
@@ -16,8 +16,8 @@ type ItemReference struct {
 
 var errBatchTooLarge = &fault.Error{
 	Kind: fault.TooLarge, Op: "api.batch",
-	Detail: "the batch has more than " + strconv.Itoa(engine.MaxBatch) + " items",
-	Fields: []fault.Field{{Name: "items", Detail: "must have at most " + strconv.Itoa(engine.MaxBatch) + " items; split the batch"}},
+	Detail: "the batch has more than " + strconv.Itoa(encryption.MaxBatch) + " items",
+	Fields: []fault.Field{{Name: "items", Detail: "must have at most " + strconv.Itoa(encryption.MaxBatch) + " items; split the batch"}},
 }
 
 // readItems reads the items of a batch into d.Batch and d.References.
@@ -30,7 +30,7 @@ func (d *Decoder) readItems(f *Field) error {
 	}
 	d.Batch, d.References = d.Batch[:0], d.References[:0]
 	for d.reader.PeekKind() != ']' {
-		if len(d.Batch) == engine.MaxBatch {
+		if len(d.Batch) == encryption.MaxBatch {
 			return errBatchTooLarge
 		}
 		if d.reader.PeekKind() != '{' {
@@ -60,7 +60,7 @@ func (d *Decoder) addItem(f *Field, values *[maxFields]Value) bool {
 	if named == itemID && values[itemReference].present {
 		return false
 	}
-	d.Batch = append(d.Batch, engine.BatchItem{
+	d.Batch = append(d.Batch, encryption.BatchItem{
 		Data: values[itemData].Bytes, AssociatedData: values[itemAssociatedData].Bytes,
 	})
 	d.References = append(d.References, ItemReference{f.itemFields[named].Name, values[named].Bytes})

@@ -12,12 +12,13 @@ import (
 	"unicode/utf8"
 
 	"cryptoserve/api/server/auth"
-	"cryptoserve/engine"
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/users"
 )
 
 // wireField describes a JSON member of a wire type.
@@ -51,8 +52,8 @@ func wireFieldsOf(t reflect.Type) []wireField {
 // maxLengths maps JSON member names to their maximum string length in Unicode characters, the unit that OpenAPI uses.
 // Unlisted members are limited to MaxNameLength. Zero means that only the body size limit applies.
 var maxLengths = map[string]int{
-	"description":         iam.ApplicationDescriptionMax, // largest limit for this name; the engine checks the others
-	"name":                entity.ApplicationNameMax,     // largest limit for this name
+	"description":         applications.ApplicationDescriptionMax, // largest limit for this name; the engine checks the others
+	"name":                entity.ApplicationNameMax,              // largest limit for this name
 	"app_name":            entity.ApplicationNameMax,
 	"owner_email":         entity.EmailMax,
 	"access_token":        auth.MaxTokenBytes,
@@ -72,7 +73,7 @@ var maxLengths = map[string]int{
 	"wrap_info":           256,
 	"reason":              entity.ReasonMax,
 	"email":               entity.EmailMax,
-	"password":            iam.PasswordMax,
+	"password":            users.PasswordMax,
 	"jws":                 0,
 	"jwks":                0,
 	"issuer":              entity.WorkloadTextMax,
@@ -212,7 +213,7 @@ func (d *Decoder) bindList(v reflect.Value, name string) error {
 	}
 	v.SetLen(0)
 	for kind := d.reader.PeekKind(); kind != ']'; kind = d.reader.PeekKind() {
-		if name == "items" && v.Len() == engine.MaxBatch {
+		if name == "items" && v.Len() == encryption.MaxBatch {
 			return errBatchTooLarge
 		}
 		place := name + "[" + strconv.Itoa(v.Len()) + "]"

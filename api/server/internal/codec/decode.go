@@ -11,7 +11,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 )
 
@@ -58,7 +58,7 @@ type Decoder struct {
 	arena     []byte // backing storage for decoded byte strings
 	unescaped []byte // scratch space for unescaping strings
 
-	Batch      []engine.BatchItem
+	Batch      []encryption.BatchItem
 	References []ItemReference // parallel to Batch
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 )
 
@@ -135,7 +135,7 @@ func referenceDecodeBatch(body []byte) (want wire.BatchEncryptRequest, ok bool) 
 			Reference: text(one.Reference, 128), ID: text(one.ID, 128), Plaintext: decode(one.Plaintext), AssociatedData: decode(one.AssociatedData),
 		})
 	}
-	return want, ok && len(want.Items) <= engine.MaxBatch
+	return want, ok && len(want.Items) <= encryption.MaxBatch
 }
 
 // FuzzBatch compares a reused batch decoder, the wire type decoder and referenceDecodeBatch.

@@ -3,7 +3,7 @@ package codec
 import (
 	"bytes"
 
-	"cryptoserve/engine"
+	"cryptoserve/engine/encryption"
 )
 
 // scanner is the fast path for typical request bodies, in which every member is known and appears once and no string
@@ -115,7 +115,7 @@ func (s *scanner) items(d *Decoder, f *Field) bool {
 	}
 	for more := true; more; more = s.consume(',') {
 		var values [maxFields]Value
-		if len(d.Batch) == engine.MaxBatch || !s.members(d, f.itemFields, &values) || !d.addItem(f, &values) {
+		if len(d.Batch) == encryption.MaxBatch || !s.members(d, f.itemFields, &values) || !d.addItem(f, &values) {
 			return false
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/redact"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 )
 
 // typePrefix precedes the error code in a problem's type URI (RFC 9457 section 3.1.1, RFC 8141).
@@ -140,20 +140,20 @@ func Of(err error) wire.Problem {
 // returns other errors unchanged.
 func DeviceLoginError(err error) error {
 	switch {
-	case errors.Is(err, iam.ErrDevicePending):
+	case errors.Is(err, users.ErrDevicePending):
 		return &httpError{
 			mapping{http.StatusBadRequest, "The device login is pending approval", ""}, "authorization-pending",
-			iam.ErrDevicePending,
+			users.ErrDevicePending,
 		}
-	case errors.Is(err, iam.ErrDeviceSlowDown):
+	case errors.Is(err, users.ErrDeviceSlowDown):
 		return &httpError{
-			mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", iam.ErrDeviceSlowDown,
+			mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", users.ErrDeviceSlowDown,
 		}
-	case errors.Is(err, iam.ErrDeviceExpired):
-		return &httpError{mapping{http.StatusBadRequest, "The device login has expired", ""}, "expired", iam.ErrDeviceExpired}
-	case errors.Is(err, iam.ErrDeviceDenied):
+	case errors.Is(err, users.ErrDeviceExpired):
+		return &httpError{mapping{http.StatusBadRequest, "The device login has expired", ""}, "expired", users.ErrDeviceExpired}
+	case errors.Is(err, users.ErrDeviceDenied):
 		return &httpError{
-			mapping{http.StatusForbidden, "The device login was denied", ""}, "access-denied", iam.ErrDeviceDenied,
+			mapping{http.StatusForbidden, "The device login was denied", ""}, "access-denied", users.ErrDeviceDenied,
 		}
 	default:
 		return err

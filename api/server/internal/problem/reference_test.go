@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 var updateReference = flag.Bool("update-reference", false, "rewrite the error code reference")
@@ -172,8 +172,8 @@ var referenceText = map[string]struct{ meaning, remedy string }{
 func problemsByCode() map[string]wire.Problem {
 	errs := []error{
 		ErrNoMethod, ErrMediaType, ErrLengthRequired, ErrHeadersTooLarge, ErrRange,
-		DeviceLoginError(iam.ErrDevicePending), DeviceLoginError(iam.ErrDeviceSlowDown),
-		DeviceLoginError(iam.ErrDeviceExpired), DeviceLoginError(iam.ErrDeviceDenied),
+		DeviceLoginError(users.ErrDevicePending), DeviceLoginError(users.ErrDeviceSlowDown),
+		DeviceLoginError(users.ErrDeviceExpired), DeviceLoginError(users.ErrDeviceDenied),
 	}
 	for _, kind := range fault.Kinds() {
 		errs = append(errs, fault.New(kind, "reference", ""))

@@ -13,7 +13,7 @@ import (
 	goldap "github.com/go-ldap/ldap/v3"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // accountAttributes are read from each user's entry. Servers ignore those that they do not know.
@@ -37,9 +37,9 @@ const (
 )
 
 // userOf returns the user that an entry describes, without roles.
-func (c *Config) userOf(e *goldap.Entry, now time.Time) iam.DirectoryUser {
+func (c *Config) userOf(e *goldap.Entry, now time.Time) users.DirectoryUser {
 	value := func(attribute string) string { return valueOf(e, attribute) }
-	user := iam.DirectoryUser{DisplayName: cmp.Or(value("displayName"), value("cn")), Email: value("mail")}
+	user := users.DirectoryUser{DisplayName: cmp.Or(value("displayName"), value("cn")), Email: value("mail")}
 	for _, attribute := range c.NameAttributes {
 		user.Name = cmp.Or(user.Name, value(attribute))
 	}

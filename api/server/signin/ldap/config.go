@@ -17,9 +17,9 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/users"
 )
 
 // Limits on waiting for the directory.
@@ -124,10 +124,10 @@ func (c Config) Problems() (list []error) {
 	if len(c.RoleMapping) == 0 && len(c.DefaultRoles) == 0 {
 		bad("role_mapping: no user could log in; map a group to a role, or set default_roles")
 	}
-	base, baseErr := foldDNWith(c.GroupBaseDN, iam.FoldName)
+	base, baseErr := foldDNWith(c.GroupBaseDN, users.FoldName)
 	for _, group := range slices.Sorted(maps.Keys(c.RoleMapping)) {
 		checkDN("role_mapping", group)
-		dn, err := foldDNWith(group, iam.FoldName)
+		dn, err := foldDNWith(group, users.FoldName)
 		if err == nil && baseErr == nil && !strings.HasSuffix(","+dn, ","+base) {
 			bad("role_mapping: the group %q is not under %q; set group_base_dn to an entry above all groups",
 				group, c.GroupBaseDN)

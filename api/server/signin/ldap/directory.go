@@ -12,13 +12,13 @@ import (
 	goldap "github.com/go-ldap/ldap/v3"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // Audit causes for a user whom the directory denies. See appliance/docs/operate/ldap.md.
 const (
-	causeUser       = iam.CauseNoEntry
-	causeAttributes = iam.CauseAttributes
+	causeUser       = users.CauseNoEntry
+	causeAttributes = users.CauseAttributes
 
 	causePassword  fault.Cause = "password"         // the directory rejected the bind
 	causeAmbiguous fault.Cause = "ambiguous"        // several entries match
@@ -56,9 +56,9 @@ func New(c Config) (*Directory, error) {
 }
 
 // Authenticate implements iam.Directory. It finds the user with the service account and then binds as that user.
-func (d *Directory) Authenticate(ctx context.Context, name string, password []byte) (iam.DirectoryUser, error) {
+func (d *Directory) Authenticate(ctx context.Context, name string, password []byte) (users.DirectoryUser, error) {
 	if len(password) == 0 { // servers treat such a bind as anonymous and report success (RFC 4513 section 5.1.2)
-		return iam.DirectoryUser{Denied: causePassword}, nil
+		return users.DirectoryUser{Denied: causePassword}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, LoginTimeout)
 	defer cancel()
@@ -66,22 +66,22 @@ func (d *Directory) Authenticate(ctx context.Context, name string, password []by
 	case d.logins <- struct{}{}:
 		defer func() { <-d.logins }()
 	case <-ctx.Done():
-		return iam.DirectoryUser{}, fmt.Errorf("%d logins are waiting for the directory: %w", maxLogins, ctx.Err())
+		return users.DirectoryUser{}, fmt.Errorf("%d logins are waiting for the directory: %w", maxLogins, ctx.Err())
 	}
-	var user iam.DirectoryUser
+	var user users.DirectoryUser
 	err := d.withServer(ctx, int(d.preferred.Load()), func(c *conn) (err error) {
 		if user, err = d.authenticate(c, name, password); isRefusal(err) {
-			return fmt.Errorf("%w: %w", iam.ErrUserRefused, err)
+			return fmt.Errorf("%w: %w", users.ErrUserRefused, err)
 		}
 		return err
 	})
 	if err != nil {
-		return iam.DirectoryUser{}, err
+		return users.DirectoryUser{}, err
 	}
 	return user, nil
 }
 
-func (d *Directory) authenticate(c *conn, name string, password []byte) (iam.DirectoryUser, error) {
+func (d *Directory) authenticate(c *conn, name string, password []byte) (users.DirectoryUser, error) {
 	entry, user, err := c.findByName(name)
 	if goldap.IsErrorAnyOf(err, goldap.LDAPResultInvalidAttributeSyntax, goldap.LDAPResultInvalidDNSyntax) {
 		user.Denied = causeUser // no entry can have this name
@@ -112,16 +112,16 @@ func (d *Directory) authenticate(c *conn, name string, password []byte) (iam.Dir
 }
 
 // findUser returns the only user who matches a filter. The entry is nil if there is none or more than one.
-func (c *conn) findUser(filter string) (*goldap.Entry, iam.DirectoryUser, error) {
+func (c *conn) findUser(filter string) (*goldap.Entry, users.DirectoryUser, error) {
 	attributes := slices.Concat(c.cfg.NameAttributes, []string{c.cfg.IDAttribute}, accountAttributes)
 	entries, err := c.search(c.cfg.BaseDN, goldap.ScopeWholeSubtree, "(&"+c.cfg.UserFilter+filter+")", 2, attributes)
 	switch {
 	case errors.Is(err, errTooMany), len(entries) > 1:
-		return nil, iam.DirectoryUser{Denied: causeAmbiguous}, nil
+		return nil, users.DirectoryUser{Denied: causeAmbiguous}, nil
 	case err != nil:
-		return nil, iam.DirectoryUser{}, err
+		return nil, users.DirectoryUser{}, err
 	case len(entries) == 0:
-		return nil, iam.DirectoryUser{Denied: causeUser}, nil
+		return nil, users.DirectoryUser{Denied: causeUser}, nil
 	}
 	return entries[0], c.cfg.userOf(entries[0], time.Now()), nil
 }

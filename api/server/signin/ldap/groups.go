@@ -9,7 +9,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 )
 
 // assignRoles sets a user's roles from their groups, or denies the user if the groups exceed the limits.
-func (d *Directory) assignRoles(c *conn, entry *goldap.Entry, user *iam.DirectoryUser) error {
+func (d *Directory) assignRoles(c *conn, entry *goldap.Entry, user *users.DirectoryUser) error {
 	if len(d.cfg.RoleMapping) > 0 {
 		groups, err := c.groupsOf(entry)
 		if errors.Is(err, errTooMany) {

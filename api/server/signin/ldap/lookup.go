@@ -10,7 +10,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // A lookup uses one connection for every usersPerConnection users, and at most maxLookupConnections.
@@ -26,36 +26,36 @@ const maxFailures = 3
 var errNoUsers = errors.New("the server returns none of the known users")
 
 // Lookup implements iam.Directory. It starts at the first server, so that logins return to a server that has recovered.
-func (d *Directory) Lookup(ctx context.Context, subjects []string) ([]iam.DirectoryUser, error) {
-	unchecked := slices.Repeat([]iam.DirectoryUser{{Unchecked: true}}, len(subjects))
-	users := slices.Clone(unchecked)
-	var allMissing []iam.DirectoryUser
+func (d *Directory) Lookup(ctx context.Context, subjects []string) ([]users.DirectoryUser, error) {
+	unchecked := slices.Repeat([]users.DirectoryUser{{Unchecked: true}}, len(subjects))
+	entries := slices.Clone(unchecked)
+	var allMissing []users.DirectoryUser
 	err := d.withServer(ctx, 0, func(c *conn) error {
 		if err := d.inspect(c); err != nil {
 			return err
 		}
-		if err := d.lookUpAll(ctx, c, subjects, users); err != nil {
+		if err := d.lookUpAll(ctx, c, subjects, entries); err != nil {
 			return err
 		}
-		d.recheck(ctx, c, subjects, users)
-		if len(users) > 1 && !slices.ContainsFunc(users, func(u iam.DirectoryUser) bool { return !u.Missing() }) {
-			allMissing, users = users, slices.Clone(unchecked)
+		d.recheck(ctx, c, subjects, entries)
+		if len(entries) > 1 && !slices.ContainsFunc(entries, func(u users.DirectoryUser) bool { return !u.Missing() }) {
+			allMissing, entries = entries, slices.Clone(unchecked)
 			return errNoUsers
 		}
 		return nil
 	})
 	switch {
-	case err == nil, slices.ContainsFunc(users, isChecked):
-		return users, err
+	case err == nil, slices.ContainsFunc(entries, isChecked):
+		return entries, err
 	case allMissing != nil:
 		return allMissing, nil
 	}
 	return nil, err
 }
 
-func isChecked(u iam.DirectoryUser) bool { return !u.Unchecked }
+func isChecked(u users.DirectoryUser) bool { return !u.Unchecked }
 
-func isAbsent(u iam.DirectoryUser) bool { return u.Unchecked || u.Missing() }
+func isAbsent(u users.DirectoryUser) bool { return u.Unchecked || u.Missing() }
 
 // Problems implements iam.Directory.
 func (d *Directory) Problems() []string {
@@ -98,12 +98,12 @@ func sameDN(a, b string) bool {
 
 // recheck looks up the absent users again if others are present, and all users if one of those has vanished too.
 // Otherwise permissions that are lost or restored during a lookup would look like the removal of some users.
-func (d *Directory) recheck(ctx context.Context, c *conn, subjects []string, users []iam.DirectoryUser) {
-	present := slices.IndexFunc(users, func(u iam.DirectoryUser) bool { return !isAbsent(u) })
-	if present < 0 || !slices.ContainsFunc(users, isAbsent) {
+func (d *Directory) recheck(ctx context.Context, c *conn, subjects []string, entries []users.DirectoryUser) {
+	present := slices.IndexFunc(entries, func(u users.DirectoryUser) bool { return !isAbsent(u) })
+	if present < 0 || !slices.ContainsFunc(entries, isAbsent) {
 		return
 	}
-	second := slices.Clone(users)
+	second := slices.Clone(entries)
 	_ = c.sibling().run(ctx, func(c *conn) error { // after a failure, the first results stand
 		witness, err := d.lookUp(c, subjects[present])
 		if err != nil {
@@ -116,29 +116,29 @@ func (d *Directory) recheck(ctx context.Context, c *conn, subjects []string, use
 	})
 	for i := range second {
 		if !second[i].Unchecked {
-			users[i] = second[i]
+			entries[i] = second[i]
 		}
 	}
 }
 
 // lookUpAll fills in the unchecked users, in order, over c and further connections to the same server. A user whose
 // searches fail stays unchecked. That is an error only if it happens to all of several users, or the server is down.
-func (d *Directory) lookUpAll(ctx context.Context, c *conn, subjects []string, users []iam.DirectoryUser) error {
-	pending := make(chan int, len(users))
-	for i := range users {
-		if users[i].Unchecked {
+func (d *Directory) lookUpAll(ctx context.Context, c *conn, subjects []string, entries []users.DirectoryUser) error {
+	pending := make(chan int, len(entries))
+	for i := range entries {
+		if entries[i].Unchecked {
 			pending <- i
 		}
 	}
 	close(pending)
-	userErrs := make([]error, len(users))
+	userErrs := make([]error, len(entries))
 	work := func(c *conn) error {
 		failures := 0
 		drain := func(c *conn) error {
 			for i := range pending {
 				switch user, err := d.lookUp(c, subjects[i]); {
 				case err == nil:
-					users[i], failures = user, 0
+					entries[i], failures = user, 0
 				case isRefusal(err):
 					userErrs[i] = err
 				default:
@@ -164,13 +164,13 @@ func (d *Directory) lookUpAll(ctx context.Context, c *conn, subjects []string, u
 	}
 	errs[0] = work(c)
 	workers.Wait()
-	if len(users) > 1 && !slices.ContainsFunc(users, isChecked) {
+	if len(entries) > 1 && !slices.ContainsFunc(entries, isChecked) {
 		errs = append(errs, userErrs[0])
 	}
 	return cmp.Or(errs...)
 }
 
-func (d *Directory) lookUp(c *conn, subject string) (iam.DirectoryUser, error) {
+func (d *Directory) lookUp(c *conn, subject string) (users.DirectoryUser, error) {
 	entry, user, err := c.findUser(equals(d.cfg.IDAttribute, idOf(subject)))
 	if err == nil && user.Denied == "" {
 		err = d.assignRoles(c, entry, &user)

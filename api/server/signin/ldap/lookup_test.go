@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server/signin/ldap/ldaptest"
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // addUsers adds n users and returns their names.
@@ -26,7 +26,7 @@ func addUsers(s *ldaptest.Server, n int) (names []string) {
 // byName makes user names serve as subjects.
 func byName(c *Config) { c.IDAttribute = "uid" }
 
-func lookup(t *testing.T, d *Directory, subjects ...string) []iam.DirectoryUser {
+func lookup(t *testing.T, d *Directory, subjects ...string) []users.DirectoryUser {
 	t.Helper()
 	users, err := d.Lookup(t.Context(), subjects)
 	if err != nil || len(users) != len(subjects) {
@@ -99,10 +99,10 @@ func TestPermissionsChangeDuringLookup(t *testing.T) {
 		if lost {
 			s.Hide("dn.children=" + ldaptest.People)
 		}
-		users := []iam.DirectoryUser{{Subject: names[0]}, {Denied: causeUser}}
-		err := d.withServer(t.Context(), 0, func(c *conn) error { d.recheck(t.Context(), c, names, users); return nil })
-		if err != nil || users[0].Missing() != lost || users[1].Missing() != lost {
-			t.Errorf("lost is %t: %+v, %v", lost, users, err)
+		entries := []users.DirectoryUser{{Subject: names[0]}, {Denied: causeUser}}
+		err := d.withServer(t.Context(), 0, func(c *conn) error { d.recheck(t.Context(), c, names, entries); return nil })
+		if err != nil || entries[0].Missing() != lost || entries[1].Missing() != lost {
+			t.Errorf("lost is %t: %+v, %v", lost, entries, err)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestOneUsersFailureIsNoOutage(t *testing.T) {
 	s.AddUser("unbindable", "objectClass: errAuxObject", "errOp: bind", "errCode: 64")
 	login(t, d, "unbindable", ldaptest.Password, causePassword)
 	s.AddUser("refused", "objectClass: errAuxObject", "errOp: search", "errCode: 53")
-	if _, err := d.Authenticate(t.Context(), "refused", []byte(ldaptest.Password)); !errors.Is(err, iam.ErrUserRefused) {
+	if _, err := d.Authenticate(t.Context(), "refused", []byte(ldaptest.Password)); !errors.Is(err, users.ErrUserRefused) {
 		t.Errorf("login: %v", err)
 	}
 	s.AddUser("busy", "objectClass: errAuxObject", "errOp: search", "errCode: 51")

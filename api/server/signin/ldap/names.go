@@ -6,7 +6,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // Attributes of Active Directory.
@@ -19,7 +19,7 @@ const (
 //
 // The name must be one of the entry's own spellings. Servers match names loosely, for example without regard to
 // accents, and each such spelling would get its own allowance from the login throttle.
-func (c *conn) findByName(name string) (*goldap.Entry, iam.DirectoryUser, error) {
+func (c *conn) findByName(name string) (*goldap.Entry, users.DirectoryUser, error) {
 	var names strings.Builder
 	for _, attribute := range c.cfg.NameAttributes {
 		names.WriteString(equals(attribute, name))
@@ -29,14 +29,14 @@ func (c *conn) findByName(name string) (*goldap.Entry, iam.DirectoryUser, error)
 		// As in Active Directory itself, an explicit userPrincipalName takes precedence over a derived name.
 		second, secondUser, err := c.findUser(equals(accountNameAttribute, account))
 		if err != nil {
-			return nil, iam.DirectoryUser{}, err
+			return nil, users.DirectoryUser{}, err
 		}
 		if user.Denied == causeUser {
 			entry, user = second, secondUser
 		}
 	}
 	if entry != nil && !c.cfg.hasName(entry, name) {
-		return nil, iam.DirectoryUser{Denied: causeUser}, nil
+		return nil, users.DirectoryUser{Denied: causeUser}, nil
 	}
 	return entry, user, err
 }
@@ -65,7 +65,7 @@ func (c *Config) hasName(entry *goldap.Entry, name string) bool {
 	if c.usesAccountNames() {
 		names = append(names, qualifiedNames(entry)...)
 	}
-	return slices.ContainsFunc(names, func(own string) bool { return iam.FoldName(own) == iam.FoldName(name) })
+	return slices.ContainsFunc(names, func(own string) bool { return users.FoldName(own) == users.FoldName(name) })
 }
 
 // qualifiedNames returns an account's names in the forms alice@corp.example and CORP\alice. If the server does not

@@ -13,8 +13,8 @@ import (
 
 	"cryptoserve/api/server/signin/ldap/ldaptest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/iam"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/users"
 )
 
 // trusting returns a Config.Credentials function.
@@ -49,7 +49,7 @@ func open(t *testing.T, s *ldaptest.Server, changes ...func(*Config)) *Directory
 	return d
 }
 
-func login(t *testing.T, d *Directory, name, password string, want fault.Cause) iam.DirectoryUser {
+func login(t *testing.T, d *Directory, name, password string, want fault.Cause) users.DirectoryUser {
 	t.Helper()
 	user, err := d.Authenticate(t.Context(), name, []byte(password))
 	if err != nil || user.Denied != want {

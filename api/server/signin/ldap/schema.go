@@ -7,7 +7,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/iam"
+	"cryptoserve/engine/users"
 )
 
 // attributeAliases maps the other names and the OIDs of standard attribute types (RFC 4519, RFC 4524) to the name that
@@ -66,7 +66,7 @@ func valueOf(e *goldap.Entry, attribute string) string {
 	}
 	if dn, err := goldap.ParseDN(e.DN); err == nil && len(dn.RDNs) > 0 {
 		for _, a := range dn.RDNs[0].Attributes {
-			i := slices.IndexFunc(values, func(v string) bool { return iam.FoldName(v) == iam.FoldName(a.Value) })
+			i := slices.IndexFunc(values, func(v string) bool { return users.FoldName(v) == users.FoldName(a.Value) })
 			if i >= 0 && attributeType(a.Type) == attributeType(attribute) {
 				return values[i]
 			}

@@ -1,0 +1,368 @@
+package applications
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"cryptoserve/engine/access/limit"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+var (
+	// ErrNotCreator is returned when a user tries to manage another user's application without permission.
+	ErrNotCreator = fault.New(fault.Forbidden, "engine.application",
+		"permission denied: you may manage only applications that you created")
+
+	ErrNoApplication = fault.New(fault.NotFound, "engine.application", "application not found")
+)
+
+// Applications lists the applications of the caller's tenant, sorted by ID.
+func (s *Service) Applications(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.Application], error) {
+	return usecase.ListRecords(s.base, c, rbac.ListApplications, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*entity.Application] {
+		return usecase.ListOf(tenant.ApplicationsIn(usecase.Range{After: part.After}), func(a *entity.Application) string {
+			return usecase.IDCursor(a.ID, a.Name, part.Prefix)
+		})
+	})
+}
+
+// ReadApplication returns one application of the caller's tenant.
+func (s *Service) ReadApplication(_ context.Context, c *usecase.Call, id string) (*entity.Application, error) {
+	r := c.Begin(rbac.ReadApplication)
+	app, err := s.ReadAs(c, &r, rbac.ReadApplication, id)
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	return app, nil
+}
+
+func (s *Service) ReadAs(c *usecase.Call, r *audit.Record, action rbac.Action, id string) (*entity.Application, error) {
+	r.Resource = id
+	if _, err := s.base.AuthorizeUser(c, action); err != nil {
+		return nil, err
+	}
+	app := s.store.View().Tenant(c.Subject.Tenant).Application(id)
+	if app == nil {
+		return nil, ErrNoApplication
+	}
+	return app, nil
+}
+
+// ApplicationFor returns an application in the subject's tenant if the user may perform the action on it. A nil user
+// stands for the appliance itself.
+func (s *Service) ApplicationFor(
+	subject *rbac.Subject, user *entity.User, action rbac.Action, id string,
+) (*entity.Application, error) {
+	app := s.store.View().Tenant(subject.Tenant).Application(id)
+	switch {
+	case app == nil:
+		return nil, ErrNoApplication
+	case user != nil && rbac.OnlyOwnApplications(user.Roles, action) && app.CreatedBy != user.ID:
+		return nil, ErrNotCreator
+	}
+	return app, nil
+}
+
+// ApplicationSpec describes a new application.
+type ApplicationSpec struct {
+	Name        string
+	Team        string
+	Environment string
+	Description string
+	Grants      []entity.Grant
+	// PrefixGrants and SecretGrants require an administrator and cluster protocol version 4.
+	PrefixGrants []entity.PrefixGrant
+	SecretGrants []entity.SecretGrant
+	Key          ApplicationKey
+	// ClientKey, if not nil, is registered with the application. It is ignored before cluster protocol version 4.
+	ClientKey *ClientKeySpec
+	// Keyless creates the application without any key, for workloads that authenticate through a binding.
+	Keyless bool
+}
+
+func (s *ApplicationSpec) check() error {
+	if s.Name == "" {
+		return fault.BadField("name", "must not be empty")
+	}
+	if entity.LooksLikeID(s.Name) {
+		return usecase.ErrNameIsID
+	}
+	if s.Keyless && (s.Key.SelfManaged() || s.ClientKey != nil) {
+		return fault.BadField("keyless", "cannot be combined with public_key, client_certificate or client_key")
+	}
+	return errors.Join(
+		usecase.CheckText("name", s.Name, entity.ApplicationNameMax), usecase.CheckText("team", s.Team, entity.TeamMax),
+		usecase.CheckText("environment", s.Environment, entity.EnvironmentMax), usecase.CheckText("description", s.Description, ApplicationDescriptionMax),
+		s.Key.Check(), s.ClientKey.Check(),
+	)
+}
+
+// ApplicationDescriptionMax is the maximum length of an application's description, in characters.
+const ApplicationDescriptionMax = 1024
+
+var nonSlugChars = regexp.MustCompile(`[^a-z0-9]+`)
+
+// newApplication returns the record of a new application, without its key.
+func (s *Service) newApplication(tenant string, user *entity.User, spec *ApplicationSpec) *entity.Application {
+	slug := strings.Trim(nonSlugChars.ReplaceAllString(strings.ToLower(spec.Name), "-"), "-")
+	app := &entity.Application{
+		ID: "app_" + strings.Trim(slug[:min(len(slug), 20)], "-") + "_" + usecase.RandomID(), Tenant: tenant, Name: norm.NFC.String(spec.Name), Team: spec.Team,
+		Environment: spec.Environment, Description: spec.Description, Status: entity.Enabled, Grants: spec.Grants,
+		PrefixGrants: spec.PrefixGrants, SecretGrants: spec.SecretGrants, CreatedAt: s.now().UnixMilli(),
+	}
+	if user != nil {
+		app.CreatedBy = user.ID
+	}
+	return app
+}
+
+// SetKey sets an application's credentials. If the "own" argument contains a public key or certificate, the application
+// uses it. Otherwise SetKey generates an Ed25519 key, which the appliance stores encrypted.
+func (s *Service) SetKey(ctx context.Context, app *entity.Application, own ApplicationKey) error {
+	app.KeyID, app.PublicKey, app.SealedKey, app.Certificate = "appkey_"+usecase.RandomID(), own.PublicKey, nil, own.Certificate
+	if own.SelfManaged() {
+		return nil
+	}
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return fault.Wrap(fault.Internal, "engine.application", "", err)
+	}
+	defer clear(private)
+	seed := private.Seed()
+	defer clear(seed)
+	app.PublicKey = public
+	app.SealedKey, err = derive.Seal(ctx, s.hsm, KeyOwner(app), seed)
+	return err
+}
+
+// CreateApplication creates an application in the caller's tenant, with a self-managed key or one generated by the
+// appliance.
+func (s *Service) CreateApplication(ctx context.Context, c *usecase.Call, spec ApplicationSpec) (*entity.Application, error) {
+	r := c.Begin(rbac.CreateApplication)
+	var app *entity.Application
+	err := s.base.ChangeAs(ctx, c, &r, rbac.CreateApplication, func(user *entity.User) (command.Command, error) {
+		if err := spec.check(); err != nil {
+			return nil, err
+		}
+		if err := s.prepareGrants(ctx, c, user, spec.Grants, nil); err != nil {
+			return nil, err
+		}
+		patterns := entity.PatternGrants{Prefixes: spec.PrefixGrants, Secrets: spec.SecretGrants}
+		if err := s.checkPatternGrants(c.Subject, user, patterns, entity.PatternGrants{}); err != nil {
+			return nil, err
+		}
+		if err := s.CheckProofs(c, user, &spec.Key, spec.Name); err != nil {
+			return nil, err
+		}
+		app = s.newApplication(c.Subject.Tenant, user, &spec)
+		r.Resource = app.ID
+		if spec.Keyless {
+			app.KeyID = "appkey_" + usecase.RandomID() // the ID is required even though no key has it
+		} else if err := s.SetKey(ctx, app, spec.Key); err != nil {
+			return nil, err
+		}
+		if IsKMIPClient(s.store.View().Tenant(app.Tenant), app) {
+			app.KMIPCertificate = StoredCertificate(spec.Key.Leaf)
+		}
+		AddClientKeyTo(app, s.NewClientKey(user, spec.ClientKey), &r)
+		return command.CreateApplication{Application: *app}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return app, nil
+}
+
+// checkGrants checks that the user may replace an application's current grants (the "before" argument) with new ones.
+// Keeping or narrowing an existing grant is allowed even if the user could not have created it. A nil user stands for
+// the appliance itself, which creates applications during initial setup.
+func checkGrants(contextNamed func(string) *entity.Context, user *entity.User, grants, before []entity.Grant) error {
+	if user == nil {
+		return nil
+	}
+	for i, g := range grants {
+		place := fmt.Sprintf("grants[%d]", i)
+		switch {
+		case !entity.ValidContextName(g.Context):
+			return fault.BadField(place+".context", "must be a valid context name")
+		case !g.Encrypt && !g.Decrypt:
+			return fault.BadField(place, "must allow encrypt, decrypt or both")
+		case g.Compromised && !g.Decrypt:
+			return fault.BadField(place+".compromised", "requires decrypt")
+		case g.Budget != nil && g.Budget.Validate() != nil:
+			return fault.BadField(place+".budget", g.Budget.Validate().Error())
+		}
+		old := entity.Grant{}
+		if j := slices.IndexFunc(before, func(b entity.Grant) bool { return b.Context == g.Context }); j >= 0 {
+			old = before[j]
+		}
+		if err := checkGrantChange(user, contextNamed(g.Context), old, g); err != nil {
+			return err
+		}
+	}
+	// Check removed grants too. Otherwise a user could get rid of a decryption budget by removing its grant and adding
+	// the grant again.
+	for _, b := range before {
+		kept := slices.ContainsFunc(grants, func(g entity.Grant) bool { return g.Context == b.Context })
+		if b.Budget != nil && !kept && !rbac.MayExempt(user.Roles) {
+			return fault.New(fault.Forbidden, "engine.application", "only administrators may remove a grant that "+
+				"has a decryption budget: context "+b.Context)
+		}
+	}
+	return nil
+}
+
+// checkGrantChange checks that the user may replace one grant with another. If there was no previous grant, the "old"
+// argument is the zero value.
+func checkGrantChange(user *entity.User, context *entity.Context, old, next entity.Grant) error {
+	wider := next.Encrypt && !old.Encrypt || next.Decrypt && !old.Decrypt
+	sameBudget := (old.Budget == nil) == (next.Budget == nil) && (old.Budget == nil || *old.Budget == *next.Budget)
+	switch {
+	case context == nil:
+		return fault.New(fault.NotFound, "engine.application", "context not found: "+next.Context)
+	case wider && !rbac.MayGrant(user.Roles, context):
+		return notGrantableError(next.Context)
+	case (next.Compromised && !old.Compromised || !sameBudget) && !rbac.MayExempt(user.Roles):
+		return fault.New(fault.Forbidden, "engine.application",
+			"only administrators may allow compromised key versions or change a decryption budget: context "+next.Context)
+	}
+	return nil
+}
+
+func notGrantableError(context string) error {
+	return fault.New(fault.Forbidden, "engine.application",
+		"you may not grant access to context "+context+" because it is not self-service; ask an administrator "+
+			"to run 'cryptoserve app grant APPLICATION "+context+" --add' once the application exists without this grant")
+}
+
+// ApplicationChange holds an application's new team, description and grants. If its Before field is not nil, that field
+// holds the grants that the caller last saw. The update is rejected if the current grants differ from them.
+type ApplicationChange struct {
+	Team        string
+	Description string
+	Grants      []entity.Grant
+	Before      []entity.Grant
+	// PrefixGrants and SecretGrants are left unchanged if nil, so that a client that does not know them cannot drop them.
+	// PrefixGrantsBefore and SecretGrantsBefore correspond to Before.
+	PrefixGrants, PrefixGrantsBefore *[]entity.PrefixGrant
+	SecretGrants, SecretGrantsBefore *[]entity.SecretGrant
+}
+
+// withLists returns p with each of its lists replaced by the corresponding argument, unless that argument is nil.
+func withLists(p entity.PatternGrants, prefixes *[]entity.PrefixGrant, secrets *[]entity.SecretGrant) entity.PatternGrants {
+	return entity.PatternGrants{Prefixes: *cmp.Or(prefixes, &p.Prefixes), Secrets: *cmp.Or(secrets, &p.Secrets)}
+}
+
+// ChangeApplication replaces the description and grants of an application.
+func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id string, change ApplicationChange) (*entity.Application, error) {
+	r := c.Begin(rbac.ChangeApplication)
+	r.Resource = id
+	var next entity.Application
+	err := s.base.ChangeAs(ctx, c, &r, rbac.ChangeApplication, func(user *entity.User) (command.Command, error) {
+		app, err := s.ApplicationFor(c.Subject, user, rbac.ChangeApplication, id)
+		if err != nil {
+			return nil, err
+		}
+		if err := errors.Join(
+			usecase.CheckNewText("team", change.Team, app.Team, entity.TeamMax),
+			usecase.CheckNewText("description", change.Description, app.Description, ApplicationDescriptionMax),
+		); err != nil {
+			return nil, err
+		}
+		if err := s.prepareGrants(ctx, c, user, change.Grants, app.Grants); err != nil {
+			return nil, err
+		}
+		if change.Before == nil {
+			change.Before = app.Grants
+		}
+		next = *app
+		next.Team, next.Description, next.Grants = change.Team, change.Description, change.Grants
+		cmd := command.ChangeApplication{
+			Tenant: app.Tenant, Application: app.ID, Team: next.Team, Description: next.Description, Grants: next.Grants,
+			Before: change.Before,
+		}
+		current := app.PatternGrants()
+		patterns := withLists(current, change.PrefixGrants, change.SecretGrants)
+		if !withLists(current, change.PrefixGrantsBefore, change.SecretGrantsBefore).Equal(current) {
+			return nil, errGrantsChanged
+		}
+		if !patterns.Equal(current) {
+			if err := s.checkPatternGrants(c.Subject, user, patterns, current); err != nil {
+				return nil, err
+			}
+			cmd.Patterns, cmd.PatternsBefore = &patterns, &current
+			next.PrefixGrants, next.SecretGrants = patterns.Prefixes, patterns.Secrets
+		}
+		if user == nil || user.Administers() {
+			return cmd, nil
+		}
+		// The command replaces the grants that the caller named, which an administrator may be about to set.
+		if checkGrants(s.store.View().Tenant(app.Tenant).Context, user, change.Grants, change.Before) != nil {
+			return nil, errGrantsChanged
+		}
+		if s.store.View().Cluster().Since5() { // the check below must still hold when the command is applied
+			cmd.TeamBefore, cmd.PatternsBefore = &app.Team, &current
+		}
+		return cmd, checkPolicyInputs(s.store.View().Tenant(app.Tenant), user, app, &next)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &next, nil
+}
+
+// SetApplicationStatus disables or enables an application. A disabled application's tokens and certificate are rejected.
+func (s *Service) SetApplicationStatus(ctx context.Context, c *usecase.Call, id string, status entity.Status) (*entity.Application, error) {
+	action := rbac.DisableApplication
+	if status == entity.Enabled {
+		action = rbac.EnableApplication
+	}
+	r := c.Begin(action)
+	r.Resource = id
+	var next entity.Application
+	err := s.base.ChangeAs(ctx, c, &r, action, func(user *entity.User) (command.Command, error) {
+		app, err := s.ApplicationFor(c.Subject, user, action, id)
+		if err != nil {
+			return nil, err
+		}
+		next = *app
+		next.Status = status
+		return command.SetApplicationStatus{Tenant: app.Tenant, Application: app.ID, Status: status}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &next, nil
+}
+
+// DeleteApplication deletes an application and its tokens. Other applications can still decrypt the data that it
+// encrypted.
+func (s *Service) DeleteApplication(ctx context.Context, c *usecase.Call, id string) error {
+	r := c.Begin(rbac.DeleteApplication)
+	r.Resource = id
+	return s.base.ChangeAs(ctx, c, &r, rbac.DeleteApplication, func(user *entity.User) (command.Command, error) {
+		app, err := s.ApplicationFor(c.Subject, user, rbac.DeleteApplication, id)
+		if err != nil {
+			return nil, err
+		}
+		return command.DeleteApplication{Tenant: app.Tenant, Application: app.ID}, nil
+	})
+}
+
+// registrationRate is the per-user rate limit for RegisterApplication.
+var registrationRate = limit.Rate{PerSecond: 10.0 / 60, Burst: 10}
+
+const maxRegistrationKeys = 10_000

@@ -1,0 +1,136 @@
+package applications
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+// TokenIssuer is the iss claim of the appliance's own tokens. A tenant cannot use it for a trusted issuer.
+const TokenIssuer = "cryptoserve"
+
+var errNoIssuer = fault.New(fault.NotFound, "engine.issuer", "issuer not found; see 'cryptoserve issuer list'")
+
+// KeySource selects where the keys of a trusted issuer come from: a static key set or discovery.
+type KeySource struct {
+	Static    []entity.IssuerKey
+	Discovery bool
+	// Discoverable reports whether the node's configuration allows discovery at an issuer.
+	Discoverable func(issuer string) bool
+}
+
+func (k *KeySource) check(issuer string) error {
+	switch {
+	case k.Discovery == (len(k.Static) > 0):
+		return fault.BadField("jwks", "specify either jwks or discovery")
+	case k.Discovery && !k.Discoverable(issuer):
+		return fault.BadField("discovery", "is not allowed for this issuer; supply a static JWKS, or ask an operator "+
+			"to add the issuer to workload_identity.discovery in the cluster settings")
+	}
+	return nil
+}
+
+// IssuerSpec describes a new trusted issuer.
+type IssuerSpec struct {
+	Name, Issuer, Audience string
+	Keys                   KeySource
+}
+
+func (s *IssuerSpec) check() error {
+	switch {
+	case !entity.ValidPlainName(s.Name):
+		return fault.BadField("name", "must start with a lowercase letter and contain at most 64 lowercase letters, "+
+			"digits and hyphens")
+	case s.Issuer == TokenIssuer:
+		return fault.BadField("issuer", "is reserved for the appliance's own tokens")
+	}
+	return cmp.Or(errors.Join(checkWorkloadText("issuer", s.Issuer), checkWorkloadText("audience", s.Audience)),
+		s.Keys.check(s.Issuer))
+}
+
+func checkWorkloadText(field, text string) error {
+	if text == "" {
+		return fault.BadField(field, "must not be empty")
+	}
+	return usecase.CheckText(field, text, entity.WorkloadTextMax)
+}
+
+// Issuers lists the trusted issuers of the caller's tenant, sorted by name.
+func (s *Service) Issuers(
+	_ context.Context, c *usecase.Call, part usecase.Range,
+) (usecase.List[*entity.WorkloadIssuer], error) {
+	return usecase.ListRecords(s.base, c, rbac.ListIssuers,
+		func(_ usecase.View, tenant usecase.TenantView) usecase.List[*entity.WorkloadIssuer] {
+			return usecase.ListOf(tenant.IssuersIn(part), func(i *entity.WorkloadIssuer) string { return i.Name })
+		})
+}
+
+// CreateIssuer makes the caller's tenant trust the tokens that an issuer signs for an audience. The tokens have no
+// access until a binding ties them to an application.
+func (s *Service) CreateIssuer(
+	ctx context.Context, c *usecase.Call, spec IssuerSpec,
+) (*entity.WorkloadIssuer, error) {
+	r := c.Begin(rbac.CreateIssuer)
+	r.Resource = spec.Name
+	var issuer entity.WorkloadIssuer
+	err := s.base.Change(ctx, c, &r, rbac.CreateIssuer, func() (command.Command, error) {
+		if err := spec.check(); err != nil {
+			return nil, err
+		}
+		r.Resource += " (" + spec.Issuer + " for " + spec.Audience + ")"
+		now := s.now().UnixMilli()
+		issuer = entity.WorkloadIssuer{
+			ID: "issuer_" + usecase.RandomID(), Tenant: c.Subject.Tenant, Name: spec.Name, Issuer: spec.Issuer,
+			Audience: spec.Audience, Keys: spec.Keys.Static, CreatedAt: now, UpdatedBy: c.Subject.ID, UpdatedAt: now,
+		}
+		return command.CreateIssuer{Issuer: issuer}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &issuer, nil
+}
+
+// SetIssuerKeys replaces the keys of a trusted issuer. Once it returns, no node accepts a token that was signed with a
+// removed key.
+func (s *Service) SetIssuerKeys(
+	ctx context.Context, c *usecase.Call, name string, keys KeySource,
+) (*entity.WorkloadIssuer, error) {
+	var next entity.WorkloadIssuer
+	err := s.base.ChangeResource(ctx, c, rbac.SetIssuerKeys, name, func() (command.Command, error) {
+		issuer := s.store.View().Tenant(c.Subject.Tenant).IssuerNamed(name)
+		if issuer == nil {
+			return nil, errNoIssuer
+		}
+		if err := keys.check(issuer.Issuer); err != nil {
+			return nil, err
+		}
+		next = *issuer
+		next.KeysRevoked = false
+		next.Keys, next.UpdatedBy, next.UpdatedAt = keys.Static, c.Subject.ID, s.now().UnixMilli()
+		return command.SetIssuerKeys{
+			Tenant: next.Tenant, Issuer: next.ID, Keys: next.Keys, By: next.UpdatedBy, At: next.UpdatedAt,
+		}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &next, nil
+}
+
+// DeleteIssuer deletes a trusted issuer and all its bindings.
+func (s *Service) DeleteIssuer(ctx context.Context, c *usecase.Call, name string) error {
+	return s.base.ChangeResource(ctx, c, rbac.DeleteIssuer, name, func() (command.Command, error) {
+		issuer := s.store.View().Tenant(c.Subject.Tenant).IssuerNamed(name)
+		if issuer == nil {
+			return nil, errNoIssuer
+		}
+		return command.DeleteIssuer{Tenant: issuer.Tenant, Issuer: issuer.ID}, nil
+	})
+}

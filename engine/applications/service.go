@@ -1,0 +1,46 @@
+// Package applications implements the use cases for applications: registration, grants, client keys, certificates,
+// workload bindings and KMIP enrollment. Package authn issues their tokens.
+package applications
+
+import (
+	"time"
+
+	"cryptoserve/engine/access/limit"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/usecase"
+)
+
+// Config holds what the node supplies.
+type Config struct {
+	// ClientCA issues certificates to KMIP clients. If it is nil, they cannot enroll.
+	ClientCA ClientCA
+}
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	HSM           derive.HSM
+	FIPS          algs.Mode
+	CreateDefault CreateDefaultContext
+}
+
+// Service implements the package's operations. It is safe for concurrent use.
+type Service struct {
+	base          *usecase.Base
+	store         usecase.Store
+	now           func() time.Time
+	hsm           derive.HSM
+	fips          algs.Mode
+	createDefault CreateDefaultContext
+
+	clientCA      ClientCA
+	registrations *limit.Buckets[string]
+}
+
+// New returns a Service.
+func New(base *usecase.Base, d Deps, c Config) *Service {
+	return &Service{
+		base: base, store: base.Store, now: base.Now, hsm: d.HSM, fips: d.FIPS, createDefault: d.CreateDefault,
+		clientCA: c.ClientCA, registrations: limit.NewBuckets[string](maxRegistrationKeys),
+	}
+}

@@ -1,0 +1,56 @@
+package applications
+
+import (
+	"crypto/x509"
+
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/entity"
+)
+
+// KeyOwner returns the associated data with which an application's signing key is encrypted for storage.
+func KeyOwner(a *entity.Application) derive.Owner {
+	return derive.Owner{Tenant: a.Tenant, KeyID: a.KeyID, Version: applicationKeyVersion, Algorithm: applicationKeyAlgorithm}
+}
+
+// Application keys are not versioned; a new key gets a new ID.
+const (
+	applicationKeyVersion   = 1
+	applicationKeyAlgorithm = "Ed25519"
+)
+
+// IssuerID returns the value that records a user as the issuer of a credential, or "" if the cluster cannot store it yet.
+// A nil user stands for the appliance itself.
+func (s *Service) IssuerID(user *entity.User) string {
+	switch {
+	case !s.store.View().Cluster().Since5():
+		return ""
+	case user == nil:
+		return entity.ByAppliance
+	default:
+		return user.ID
+	}
+}
+
+// ApplicationKey holds self-managed credentials: a 32-byte Ed25519 public key that verifies the application's tokens,
+// the SHA-256 hash of its client certificate's SubjectPublicKeyInfo, or both. If both are empty, the appliance manages
+// the key.
+type ApplicationKey struct {
+	PublicKey   []byte
+	Certificate []byte
+	Proofs      []KeyProof
+	// Leaf is the client certificate itself, which is stored if the application is a KMIP client. It may be nil.
+	Leaf *x509.Certificate
+}
+
+func (k ApplicationKey) SelfManaged() bool { return len(k.PublicKey) > 0 || len(k.Certificate) > 0 }
+
+func (k ApplicationKey) Check() error {
+	if n := len(k.PublicKey); n != 0 && n != 32 {
+		return fault.BadField("public_key", "must be an Ed25519 public key")
+	}
+	if n := len(k.Certificate); n != 0 && n != 32 {
+		return fault.BadField("client_certificate", "must be the SHA-256 hash of a certificate's public key")
+	}
+	return nil
+}

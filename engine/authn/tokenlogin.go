@@ -1,0 +1,103 @@
+package authn
+
+import (
+	"context"
+	"time"
+
+	"cryptoserve/engine/access/limit"
+	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+// Lifetimes of the tokens from logins. A token never outlives the secret ID or certificate that was presented. It may
+// outlive a workload's JWT, which is often valid for only a few minutes, so its own limit is shorter.
+const (
+	loginTokenTTL         = time.Hour
+	loginTokenLifetime    = 30 * 24 * time.Hour
+	workloadTokenLifetime = 24 * time.Hour
+)
+
+// Rate limits of logins, per client network. The credentials cannot be guessed, so failures never block a valid login.
+var (
+	failedLoginRate = limit.Rate{PerSecond: 1, Burst: 30}
+	tokenLoginRate  = limit.Rate{PerSecond: 20, Burst: 500} // per application; each login is a write
+)
+
+const causeWrongRole fault.Cause = "wrong-role"
+
+// TokenLogin is a request to exchange a credential for an opaque token.
+type TokenLogin struct {
+	Kind entity.TokenKind
+	// Verify authenticates the credential: a secret ID, a client certificate or a workload's JWT, according to Kind. It
+	// is called once this node's state is current.
+	Verify func() (*rbac.Subject, error)
+	// Role, if not empty, must be the name or ID of the credential's application, or the ID of its workload binding.
+	Role string
+	Hash [32]byte // SHA-256 hash of the new token
+}
+
+// LoginForToken authenticates an application and creates an opaque token for it.
+func (s *Service) LoginForToken(ctx context.Context, c *usecase.Call, in TokenLogin) (OwnToken, error) {
+	r := c.Begin(rbac.TokenLogin)
+	r.Resource = string(in.Kind)
+	network := quota.NetworkOf(c.Source)
+	var subject *rbac.Subject
+	var app *entity.Application
+	err := s.base.RequireUpToDate(ctx, c, nil)
+	if err == nil {
+		subject, app, err = s.verifyLogin(in)
+	}
+	if err != nil {
+		if k := fault.Of(err); k == fault.Unauthenticated || k == fault.Forbidden {
+			if retry, ok := s.tokenLogins.Allow(network, failedLoginRate, 1, s.now()); !ok {
+				return OwnToken{}, s.base.FinishCoalesced(c, &r, usecase.RateLimitError("attempts", retry))
+			}
+		}
+		return OwnToken{}, usecase.NewAdmission(s.base).Reject(ctx, c, rbac.TokenLogin, r.Resource, err)
+	}
+	r.Tenant, r.Subject, r.Kind = subject.Tenant, subject.ID, subject.Kind.String()
+	if retry, ok := s.tokenLogins.Allow(network+" "+app.ID, tokenLoginRate, 1, s.now()); !ok {
+		return OwnToken{}, s.base.FinishCoalesced(c, &r, usecase.RateLimitError("attempts", retry))
+	}
+	if !s.store.View().Cluster().Since4() {
+		return OwnToken{}, s.base.Finish(c, &r, errTokensNeedVersion4)
+	}
+	now := s.now()
+	notAfter := min(now.Add(loginTokenLifetime).UnixMilli(), subject.Expires.UnixMilli())
+	var issuerKey *entity.IssuerKey
+	if w := subject.Workload; w != nil {
+		notAfter, issuerKey, r.Workload = now.Add(workloadTokenLifetime).UnixMilli(), w.StaticKey, w.Subject
+	}
+	t := newToken(app, in.Hash, now.UnixMilli(), loginTokenTTL.Milliseconds(), notAfter)
+	t.Kind, t.Name, t.Parent, t.IssuerKey = in.Kind, network, subject.Credential, issuerKey
+	r.Resource, r.Credential = string(in.Kind)+" "+t.ID, t.Parent
+	s.reportEvictions(c, &r, t)
+	if err := s.base.CommitRecorded(ctx, c, &r, command.CreateOpaqueToken{Token: *t}); err != nil {
+		return OwnToken{}, err
+	}
+	return ownToken(s.store.View().Tenant(app.Tenant), app, t, now), nil
+}
+
+func (s *Service) verifyLogin(in TokenLogin) (*rbac.Subject, *entity.Application, error) {
+	subject, err := in.Verify()
+	if err != nil {
+		return nil, nil, err
+	}
+	view := s.store.View()
+	app, err := usecase.CurrentApplication(view, view.Tenant(subject.Tenant), subject)
+	switch {
+	case err != nil:
+		return nil, nil, credentialDenied(subject, CauseTokenRevoked)
+	case in.Role == "", in.Role == app.ID, in.Role == app.Name, subject.Workload != nil && in.Role == subject.Credential:
+		return subject, app, nil
+	case in.Kind == entity.TokenAppRole: // do not confirm that the secret ID is valid
+		return nil, nil, credentialDenied(subject, causeWrongRole)
+	}
+	return nil, nil, fault.ForAccount(fault.Wrap(fault.Forbidden, "authenticate", "the role does not match the "+
+		"credential; set it to the name or ID of the credential's application", causeWrongRole),
+		fault.Account{Tenant: subject.Tenant, Kind: subject.Kind.String(), Name: subject.ID})
+}

@@ -1,0 +1,114 @@
+package backupfile
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Retention is a backup retention policy. Newest is the number of most recent backups to keep. In addition, Daily,
+// Weekly and Monthly keep the latest backup from each of that many recent days, ISO 8601 weeks and months. Periods are
+// in UTC, and those without a backup do not count. The zero value keeps everything.
+type Retention struct {
+	Newest  int
+	Daily   int
+	Weekly  int
+	Monthly int
+}
+
+// Stored describes a backup in a target. Manifest is nil if the manifest could not be read. Valid means that the
+// manifest was authenticated and that the backup's last restore rehearsal, if any, succeeded.
+type Stored struct {
+	Name     string
+	Manifest *Manifest
+	Valid    bool
+}
+
+// Prune returns the names of the backups that may be deleted, oldest first. It considers only valid backups of the
+// given cluster, because an unreadable backup or another cluster's backup may be the only copy of its data. Regardless
+// of the policy, it keeps the latest valid backup by timestamp and the latest by Raft position. The two differ if a
+// clock was wrong.
+//
+// Automatic backups outside the schedule (Manifest.Triggered) and backups dated in the future are counted separately,
+// so they never cause a regular backup to be deleted. Up to keep.Newest triggered backups are kept. A triggered backup
+// expires once keep.Newest regular backups are newer than it.
+func Prune(cluster string, list []Stored, keep Retention, now time.Time) []string {
+	if keep == (Retention{}) {
+		return nil
+	}
+	good := slices.DeleteFunc(slices.Clone(list), func(s Stored) bool {
+		m := s.Manifest
+		return !s.Valid || m == nil || !m.Authentic || m.Cluster != cluster || IDOf(s.Name) != m.ID
+	})
+	slices.SortFunc(good, func(a, b Stored) int { return Compare(b.Manifest, a.Manifest) })
+	var past, future []Stored
+	for _, s := range good {
+		if FutureDated(s.Manifest.CreatedAt, now) {
+			future = append(future, s)
+		} else {
+			past = append(past, s)
+		}
+	}
+	kept := map[string]bool{}
+	keepLatest(kept, good, keep.Newest)
+	keepLatest(kept, past, keep.Newest)
+	keepLatest(kept, byTime(past), keep.Newest) // after a disk rollback, newer backups can have lower Raft indexes
+	keepByDate(kept, past, keep)
+	keepByDate(kept, future, keep) // these dates may be right and this node's clock wrong
+	var expired []string
+	for _, s := range slices.Backward(good) {
+		if !kept[s.Name] {
+			expired = append(expired, s.Name)
+		}
+	}
+	return expired
+}
+
+func byTime(list []Stored) []Stored {
+	return slices.SortedStableFunc(slices.Values(list), func(a, b Stored) int {
+		return b.Manifest.CreatedAt.Compare(a.Manifest.CreatedAt)
+	})
+}
+
+// keepLatest marks the n latest regular backups as kept. It also marks up to n triggered backups (Manifest.Triggered),
+// provided they are newer than the oldest of those n regular backups.
+func keepLatest(kept map[string]bool, latestFirst []Stored, n int) {
+	n = max(n, 1)
+	seen := map[bool]int{} // backups counted so far, keyed by Manifest.Triggered
+	for _, s := range latestFirst {
+		if seen[false] < n && seen[s.Manifest.Triggered] < n {
+			kept[s.Name] = true
+		}
+		seen[s.Manifest.Triggered]++
+	}
+}
+
+// keepByDate applies the daily, weekly and monthly rules to the regular backups.
+func keepByDate(kept map[string]bool, list []Stored, keep Retention) {
+	list = slices.DeleteFunc(byTime(list), func(s Stored) bool { return s.Manifest.Triggered })
+	keepNewestOf(kept, list, max(keep.Daily, 1), periodKey(func(t time.Time) string { return t.Format(time.DateOnly) }))
+	keepNewestOf(kept, list, keep.Weekly, periodKey(func(t time.Time) string {
+		year, week := t.ISOWeek()
+		return fmt.Sprint(year, "-", week)
+	}))
+	keepNewestOf(kept, list, keep.Monthly, periodKey(func(t time.Time) string { return t.Format("2006-01") }))
+}
+
+func periodKey(period func(time.Time) string) func(Stored) string {
+	return func(s Stored) string { return period(s.Manifest.CreatedAt) }
+}
+
+// keepNewestOf keeps the newest backup from each of the n most recent periods.
+func keepNewestOf(kept map[string]bool, newestFirst []Stored, n int, period func(Stored) string) {
+	seen := map[string]bool{}
+	for _, s := range newestFirst {
+		p := period(s)
+		if seen[p] {
+			continue
+		}
+		if len(seen) >= n {
+			return
+		}
+		seen[p], kept[s.Name] = true, true
+	}
+}

@@ -1,0 +1,69 @@
+// Package backups implements the use cases that create, schedule, check, rehearse and restore backups of the replicated
+// state. Package backupfile has their format and storage.
+package backups
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/settings"
+	"cryptoserve/engine/usecase"
+)
+
+// Config holds what the node supplies.
+type Config struct {
+	// Archive and Targets are required for backups. Target names must be unique.
+	Archive Archive
+	Targets []BackupTarget
+	// Version is the software version that backup manifests record.
+	Version string
+	// RemoteTargets returns the backup directories of the other nodes as read-only targets. A node that could not be
+	// queried has an entry with Problem set. RemoteTargets may be nil.
+	RemoteTargets func(ctx context.Context) []BackupTarget
+}
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	Nodes    *nodes.Service
+	Settings *settings.Service
+	HSM      derive.HSM
+	// CheckKey verifies a resident or adopted version of the named tenant on this node with a test operation.
+	CheckKey func(ctx context.Context, tenantName string, v *keys.Version) error
+}
+
+// Service implements the package's operations. It is safe for concurrent use.
+type Service struct {
+	base     *usecase.Base
+	store    usecase.Store
+	log      *slog.Logger
+	now      func() time.Time
+	nodes    *nodes.Service
+	settings *settings.Service
+	hsm      derive.HSM
+	checkKey func(ctx context.Context, tenantName string, v *keys.Version) error
+
+	config   Config
+	targets  atomic.Pointer[[]BackupTarget] // replaces config.Targets
+	runs     backupState
+	checker  backupChecker
+	keyCount keyCountCache
+	started  time.Time
+}
+
+// New returns a Service.
+func New(base *usecase.Base, d Deps, c Config) *Service {
+	s := &Service{
+		base: base, store: base.Store, log: base.Log, now: base.Now, nodes: d.Nodes, settings: d.Settings, hsm: d.HSM,
+		checkKey: d.CheckKey,
+		config:   c, started: base.Now(),
+	}
+	s.runs.dueSince = map[bool]time.Time{}
+	s.runs.busy, s.checker.running = make(chan struct{}, 1), make(chan struct{}, 1)
+	s.runs.ctx, s.runs.cancel = context.WithCancel(context.Background())
+	return s
+}

@@ -1,0 +1,58 @@
+// Package compliance reports the algorithms, the FIPS status, the cryptographic inventory, and what FIPS mode would
+// block.
+package compliance
+
+import (
+	"time"
+
+	"cryptoserve/engine/hsmkeys"
+	"cryptoserve/engine/internal/fipsgate"
+	"cryptoserve/engine/internal/policyeval"
+	"cryptoserve/engine/inventory"
+	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/policies"
+	"cryptoserve/engine/usecase"
+)
+
+// Config holds what the node supplies.
+type Config struct {
+	// Nodes extends CheckFIPS to the hosts and to other members. It may be nil.
+	Nodes FIPSNodes
+}
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	HSMKeys     *hsmkeys.Service
+	FIPS        *fipsgate.Gate
+	Keyring     *keyring.Service
+	Nodes       *nodes.Service
+	Policies    *policies.Service
+	PolicyCache *policyeval.Cache
+	Observer    *inventory.Observer
+}
+
+// Service implements the package's operations. It is safe for concurrent use.
+type Service struct {
+	base        *usecase.Base
+	store       usecase.Store
+	now         func() time.Time
+	hsm         keyring.HSM
+	hsmKeys     *hsmkeys.Service
+	fips        *fipsgate.Gate
+	keyring     *keyring.Service
+	nodes       *nodes.Service
+	policies    *policies.Service
+	policyCache *policyeval.Cache
+
+	fipsCheck fipsCheckState
+}
+
+// New returns a Service.
+func New(base *usecase.Base, d Deps, c Config) *Service {
+	return &Service{
+		base: base, store: base.Store, now: base.Now, hsm: d.Keyring.HSM(), hsmKeys: d.HSMKeys, fips: d.FIPS,
+		keyring: d.Keyring, nodes: d.Nodes, policies: d.Policies, policyCache: d.PolicyCache,
+		fipsCheck: fipsCheckState{nodes: c.Nodes, observer: d.Observer, startedAt: base.Now().UnixMilli()},
+	}
+}

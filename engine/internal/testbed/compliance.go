@@ -1,0 +1,3 @@
+package testbed
+
+func Second[T any](_ T, err error) error { return err }

@@ -1,0 +1,18 @@
+package testbed
+
+import (
+	"strings"
+
+	"cryptoserve/engine/access/incident"
+)
+
+// Listed returns the objects of the plan items whose text contains word.
+func Listed(items []incident.Item, word string) []string {
+	var things []string
+	for _, i := range items {
+		if strings.Contains(i.Description, word) {
+			things = append(things, i.Names...)
+		}
+	}
+	return things
+}

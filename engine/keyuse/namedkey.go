@@ -1,0 +1,319 @@
+package keyuse
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/internal/fipsgate"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+// ProtectWithKey runs an operation that protects new data with a named key. It authorizes the call, calls the work
+// function with the active version, rechecks permissions and writes the audit record. If the key was rotated meanwhile,
+// it calls the function again.
+func (s *Service) ProtectWithKey(
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name string, purpose keys.Purpose,
+	work func(ctx context.Context, p *Plan, row algs.Row, warnings []string) error,
+) error {
+	return s.ProtectWith(ctx, c, r, action, s.NamedKeyFinder(c, action, name, purpose, algs.Protect), ActiveVersion{}, work)
+}
+
+// KeyFinder authorizes a call and returns its key, with an algorithm that the FIPS policy allows.
+type KeyFinder func() (*Plan, algs.Row, error)
+
+func (s *Service) NamedKeyFinder(c *usecase.Call, action rbac.Action, name string, purpose keys.Purpose, use algs.Use) KeyFinder {
+	return func() (*Plan, algs.Row, error) { return s.keyPlan(c, action, name, purpose, use) }
+}
+
+// ProtectWith is ProtectWithKey for the key that find returns and the version that choice selects.
+func (s *Service) ProtectWith(
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, find KeyFinder, choice VersionSelector,
+	work func(ctx context.Context, p *Plan, row algs.Row, warnings []string) error,
+) error {
+	ctx = quota.WithCaller(ctx, c.Caller())
+	err := s.base.RetryIfChanged(ctx, c, r, func() error {
+		for restart := range MaxRestarts {
+			p, row, err := find()
+			if err != nil {
+				return err
+			}
+			if restart == 0 {
+				if err := s.base.ChargeContext(c, p.Context.Name, 1); err != nil {
+					return err
+				}
+			}
+			v, err := choice.Version(p)
+			if err != nil {
+				return err
+			}
+			r.Context, r.KeyID, r.Algorithm = p.Context.Name, v.ID, row.Label()
+			policyWarnings, err := s.CheckPolicies(p, keys.Protect, row, r.In, r)
+			if err != nil {
+				return err
+			}
+			if err := work(ctx, p, row, usecase.MergeWarnings(s.fips.Warnings(row), policyWarnings)); err != nil {
+				return err
+			}
+			if err := s.base.RenewLease(ctx, c, p.Strict()); err != nil {
+				return err
+			}
+			again, err := s.RecheckEncrypt(c, action, p, row, choice, r.In, r)
+			if err != nil {
+				return err
+			}
+			if !again {
+				s.CountUses(p, v, 1)
+				return nil
+			}
+		}
+		return ErrKeyChanging
+	})
+	return s.base.Finish(c, r, err)
+}
+
+// keyPlan authorizes an action on a named key, and checks the key's purpose and algorithm.
+func (s *Service) keyPlan(
+	c *usecase.Call, action rbac.Action, name string, purpose keys.Purpose, use algs.Use,
+) (*Plan, algs.Row, error) {
+	p, err := s.authorizeKey(c, action, name)
+	if err != nil {
+		return nil, algs.Row{}, err
+	}
+	if p.NamedKey.Purpose != purpose {
+		return nil, algs.Row{}, fault.New(fault.Conflict, "engine.key",
+			"the key's purpose is "+p.NamedKey.Purpose.String()+", but this operation requires a key with purpose "+purpose.String())
+	}
+	row, err := s.KeyAlgorithm(p.NamedKey, p.NamedKey.Algorithm, use)
+	return p, row, err
+}
+
+// KeyAlgorithm returns the row for using a named key with an algorithm, if the FIPS policy allows that.
+func (s *Service) KeyAlgorithm(o *keys.NamedKey, name algs.Name, use algs.Use) (algs.Row, error) {
+	row, ok := algs.Lookup(name)
+	if !ok {
+		return row, fault.New(fault.AlgorithmDisallowed, "engine.key", "this node does not support the key's algorithm")
+	}
+	row = fipsgate.ProtectedBy(row, o.Protection)
+	return row, s.fips.Check(row, use)
+}
+
+// maxCandidateVersions is the maximum number of key versions that a decryption or verification tries if the request
+// does not specify a version.
+const maxCandidateVersions = 16
+
+// VersionChoice selects a version of a named key by ID, by number or by both. The zero value selects none.
+type VersionChoice struct {
+	KeyID  string
+	Number uint32
+}
+
+// ProcessWithKey runs an operation that decrypts or verifies existing data with a named key. If choice selects a
+// version, it calls the work function with that version. Otherwise it tries the usable versions, newest first, until
+// the function returns true. If no version matches, it returns noMatchErr, which may be nil. If a version could not be
+// tried because its HSM object is unusable, it returns that error instead, because the data may belong to that version.
+func (s *Service) ProcessWithKey(
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name string, choice VersionChoice,
+	purpose keys.Purpose,
+	work func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error), noMatchErr error,
+) error {
+	return s.ProcessWith(ctx, c, r, action, s.NamedKeyFinder(c, action, name, purpose, algs.Process), choice, work, noMatchErr)
+}
+
+// ProcessWith is ProcessWithKey for the key that find returns. For a context's own key, choice must select a version.
+func (s *Service) ProcessWith(
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, find KeyFinder, choice VersionChoice,
+	work func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error), noMatchErr error,
+) error {
+	ctx = quota.WithCaller(ctx, c.Caller())
+	err := s.base.RetryIfChanged(ctx, c, r, func() error {
+		p, row, err := find()
+		if err != nil {
+			return err
+		}
+		r.Context, r.Algorithm = p.Context.Name, row.Label()
+		if err := s.base.ChargeContext(c, p.Context.Name, 1); err != nil {
+			return err
+		}
+		if action == rbac.KeyDecrypt || action == rbac.Decapsulate || action == rbac.Agree { // these return a secret
+			if err := s.base.SpendBudget(c, p.Context.Name, p.Budget, 1, r.In); err != nil {
+				return err
+			}
+		}
+		// Check policies before looking up versions, so that a denial reveals nothing about them.
+		policyWarnings, err := s.CheckPolicies(p, keys.Process, row, r.In, r)
+		if err != nil {
+			return err
+		}
+		warnings := usecase.MergeWarnings(s.fips.Warnings(row), policyWarnings)
+		keyID := choice.KeyID
+		if choice.Number != 0 {
+			v, err := p.NumberedVersion(choice.Number)
+			if err != nil {
+				return err
+			}
+			if keyID != "" && keyID != v.ID {
+				return fault.BadField("version", "is not the number of the version that key_id selects")
+			}
+			keyID = v.ID
+		}
+		candidates, err := p.candidates(keyID)
+		if err != nil {
+			return err
+		}
+		if keyID != "" {
+			r.KeyID = keyID
+		}
+		var unusable error // the first version that is missing from its HSM or was replaced there
+		for _, v := range candidates {
+			done, err := work(ctx, v, row, warnings)
+			if errors.Is(err, fault.KeyState) {
+				unusable = cmp.Or(unusable, err)
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			if !done {
+				continue
+			}
+			r.KeyID = v.ID
+			if err := s.base.RenewLease(ctx, c, p.Strict()); err != nil {
+				return err
+			}
+			if err := s.recheckProcess(c, action, p, v, row, r); err != nil {
+				return err
+			}
+			s.keyring.CountProcess(v)
+			return nil
+		}
+		if err := s.base.RenewLease(ctx, c, p.Strict()); err != nil {
+			return err
+		}
+		if err := s.recheckProcess(c, action, p, nil, row, r); err != nil {
+			return err
+		}
+		return cmp.Or[error](unusable, errNoVersionMatched)
+	})
+	if errors.Is(err, errNoVersionMatched) {
+		err = noMatchErr
+	}
+	return s.base.Finish(c, r, err)
+}
+
+// errNoVersionMatched means that no key version could decrypt or verify the data. This node may not yet have applied
+// the write that created the right version. The error therefore has kind NotFound, which makes RetryIfChanged catch up
+// with the Raft log and retry.
+var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no key version matched")
+
+// candidates returns the usable versions of the named key that p authorizes, newest first. If KeyID is set, only that
+// version is considered.
+func (p *Plan) candidates(keyID string) ([]*keys.Version, error) {
+	if keyID == "" && p.NamedKey.Versions == 1 && p.NamedKey.Reserved == 0 { // after a recovery, two versions can share a number
+		return p.processable([]*keys.Version{p.Active})
+	}
+	if keyID != "" {
+		v := p.Tenant.Version(keyID)
+		if v == nil || v.Context != p.Context.Name || v.KeyName != p.TransitKey().KeyName() {
+			return nil, fault.New(fault.NotFound, "engine.key", "key version not found")
+		}
+		return p.processable([]*keys.Version{v})
+	}
+	return p.processable(p.Tenant.NamedKeyVersions(p.NamedKey.Name))
+}
+
+func (p *Plan) processable(list []*keys.Version) ([]*keys.Version, error) {
+	var may []*keys.Version
+	for _, v := range list {
+		if p.MayProcess(v) && len(may) < maxCandidateVersions {
+			may = append(may, v)
+		}
+	}
+	if len(may) == 0 {
+		return nil, fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the "+
+			"version's state and the key's minimum version")
+	}
+	return may, nil
+}
+
+// recheckProcess is like recheckDecrypt for a named key: it confirms that the subject may still perform the operation
+// with v. v is nil if no version matched. Call RenewLease first.
+func (s *Service) recheckProcess(
+	c *usecase.Call, action rbac.Action, p *Plan, v *keys.Version, row algs.Row, r *audit.Record,
+) error {
+	if s.store.Epoch() == p.Epoch {
+		return nil
+	}
+	now, err := s.Reauthorize(c, action, p)
+	if err != nil {
+		return err
+	}
+	if _, err := s.CheckPolicies(now, keys.Process, row, r.In, r); err != nil || v == nil {
+		return err
+	}
+	if again := now.Tenant.Version(v.ID); again == nil || !now.MayProcess(again) {
+		s.keyring.EvictKey(v.ID)
+		return fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the version's "+
+			"state and the key's minimum version")
+	}
+	return nil
+}
+
+// KeyVersion identifies a named key and one of its versions. An empty KeyID selects the active version.
+type KeyVersion struct {
+	Key   string
+	KeyID string
+}
+
+// SecretResult is a secret recovered with a private key.
+type SecretResult struct {
+	Secret    []byte
+	KeyID     string
+	Algorithm string
+	Warnings  []string
+}
+
+// ProcessWithVersion is like ProcessWithKey, but uses only the requested version, or the active one by default. It is
+// used for decapsulation and key agreement. These operations cannot try several versions, because the wrong version
+// yields a different secret rather than an error.
+func (s *Service) ProcessWithVersion(
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, use KeyVersion, purpose keys.Purpose,
+	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),
+) (SecretResult, error) {
+	var out SecretResult
+	r.Resource = use.Key
+	keyID := use.KeyID
+	if keyID == "" {
+		// Catch up with the Raft log before choosing the active version. If this node missed a rotation, it would use a
+		// different version than the peer and silently return a different secret.
+		if err := s.base.BarrierOnce(ctx, c); err != nil {
+			return SecretResult{}, s.base.Finish(c, r, err)
+		}
+		// This authorization is only used to find the active version. ProcessWithKey authorizes the call again, and
+		// uses the version found here even if the key is rotated in between.
+		if p, err := s.authorizeKey(c, action, use.Key); err == nil {
+			keyID = p.Active.ID
+		}
+	}
+	err := s.ProcessWithKey(ctx, c, r, action, use.Key, VersionChoice{KeyID: keyID}, purpose,
+		func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
+			got, err := work(ctx, v, row)
+			if err != nil {
+				return false, err
+			}
+			out = SecretResult{Secret: got, KeyID: v.ID, Algorithm: string(row.Name), Warnings: warnings}
+			r.Out = len(got)
+			return true, nil
+		}, nil)
+	if err != nil {
+		clear(out.Secret)
+		return SecretResult{}, err
+	}
+	return out, nil
+}

@@ -1,0 +1,47 @@
+// Package keyuse decides whether an application may use a key: it checks grants, key states, algorithms and policies,
+// caches the decision as a Plan, and checks it again after the operation. The services that operate on data share it.
+package keyuse
+
+import (
+	"time"
+
+	"github.com/maypok86/otter/v2"
+
+	"cryptoserve/engine/internal/fipsgate"
+	"cryptoserve/engine/internal/policyeval"
+	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/usecase"
+)
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	FIPS        *fipsgate.Gate
+	Keyring     *keyring.Service
+	PolicyCache *policyeval.Cache
+}
+
+// Service implements the package's operations. It is safe for concurrent use.
+type Service struct {
+	base        *usecase.Base
+	store       usecase.Store
+	now         func() time.Time
+	fips        *fipsgate.Gate
+	keyring     *keyring.Service
+	policyCache *policyeval.Cache
+
+	plans    *otter.Cache[planKey, *Plan]
+	hotPlans hotPlanCache
+}
+
+// New returns a Service.
+func New(base *usecase.Base, d Deps) (*Service, error) {
+	plans, err := otter.New(&otter.Options[planKey, *Plan]{
+		MaximumSize: maxPlans,
+		// Expire unused authorization decisions, because each one keeps a snapshot of the replicated state in memory.
+		ExpiryCalculator: otter.ExpiryAccessing[planKey, *Plan](15 * time.Minute),
+	})
+	return &Service{
+		base: base, store: base.Store, now: base.Now, fips: d.FIPS, keyring: d.Keyring, policyCache: d.PolicyCache,
+		plans: plans,
+	}, err
+}

@@ -1,0 +1,38 @@
+// Package namedkeys implements the use cases that create, adopt, read, rotate and disable named keys. Package keyops
+// operates on data with those keys.
+package namedkeys
+
+import (
+	"time"
+
+	"cryptoserve/engine/hsmkeys"
+	"cryptoserve/engine/internal/fipsgate"
+	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/usecase"
+)
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	HSMKeys *hsmkeys.Service
+	FIPS    *fipsgate.Gate
+	Keyring *keyring.Service
+}
+
+// Service implements the package's operations. It is safe for concurrent use.
+type Service struct {
+	base    *usecase.Base
+	store   usecase.Store
+	now     func() time.Time
+	hsm     keyring.HSM
+	hsmKeys *hsmkeys.Service
+	fips    *fipsgate.Gate
+	keyring *keyring.Service
+}
+
+// New returns a Service.
+func New(base *usecase.Base, d Deps) *Service {
+	return &Service{
+		base: base, store: base.Store, now: base.Now, hsm: d.Keyring.HSM(), hsmKeys: d.HSMKeys, fips: d.FIPS,
+		keyring: d.Keyring,
+	}
+}

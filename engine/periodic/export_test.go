@@ -1,0 +1,22 @@
+package periodic
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+// SealedKeyOwner is sealedKeyOwner.
+var SealedKeyOwner = sealedKeyOwner
+
+// CanDestroy reports whether a periodic task destroys records of the given kind.
+func (s *Service) CanDestroy(ctx context.Context, record any) bool {
+	_, _, known := s.destruction(ctx, record, 0)
+	return known
+}
+
+// LimitTasks replaces the time budget with one that lasts for n checks. A round checks it before each task and before
+// each key that it re-encrypts.
+func (s *Service) LimitTasks(n int64) {
+	var checks atomic.Int64
+	s.tasks.spent = func() bool { return checks.Add(1) > n }
+}

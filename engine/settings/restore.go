@@ -1,0 +1,89 @@
+package settings
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/entity"
+)
+
+// MergeSettings implements entity.RestoreOptions.MergeSettings.
+func (s *Service) MergeSettings(ctx context.Context, in entity.LostSettings) (out entity.MergedSettings, err error) {
+	current, err := OpenSettings(ctx, s.hsm, in.Current)
+	if err != nil {
+		return out, err
+	}
+	backup, err := OpenSettings(ctx, s.hsm, in.Backup)
+	if err != nil {
+		return out, err
+	}
+	next := current.Restrict(backup, in.Parts)
+	// Without a base URL, required passkeys are not enforced and nodes reject single sign-on.
+	_, lostURL := in.Parts[keyBaseURL]
+	if (lostURL || slices.Contains(current.Changed(next), keyProviders)) &&
+		current[keyBaseURL] == nil && backup[keyBaseURL] != nil && s.base.RelyingParty() == "" {
+		next[keyBaseURL] = backup[keyBaseURL]
+	}
+	out.LocksOut = s.locksOutOperators(ctx, next, in)
+	remaining := next.ChangedParts(nil)
+	for _, part := range withoutLists(current.ChangedParts(next)) {
+		if slices.Contains(remaining, part) {
+			out.Applied = append(out.Applied, "takes the backup's "+part)
+		} else {
+			out.Applied = append(out.Applied, "removes "+part)
+		}
+	}
+	out.Omitted = omittedParts(next, backup, in.Parts)
+	if out.Settings = in.Current; len(out.Applied) > 0 || in.Current == nil {
+		out.Settings, err = s.sealSettings(ctx, in.Current, current, next)
+	}
+	return out, err
+}
+
+// locksOutOperators reports whether no operator can log in with the restored login providers. The restore proceeds even
+// then: keeping a removed provider would revive access, and root on a node can recover it.
+func (s *Service) locksOutOperators(ctx context.Context, next clustersettings.Values, in entity.LostSettings) bool {
+	providers := next[keyProviders]
+	if providers == nil || s.config.Nodes == nil {
+		return false
+	}
+	check, err := s.config.Nodes.CheckSettings(ctx, s.nodes.ID, next)
+	if e, ok := errors.AsType[*fault.Error](err); ok && len(e.Fields) > 0 && strings.HasPrefix(e.Fields[0].Name, "sign_in.") {
+		providers = nil // a node drops an invalid list whole
+	}
+	return !slices.Contains(check.Overridden, keyProviders) && !slices.ContainsFunc(in.Operators, func(u *entity.User) bool {
+		u = s.withoutBlockedPassword(next, u)
+		return !u.Service && (u.Password != "" || u.Issuer != "" && providerOf(providers, in.Tenant(u.Tenant), u) != nil)
+	})
+}
+
+// omittedParts returns the lost parts in which the result differs from the backup. A list stands for elements without a
+// lost change of their own, which the backup may have removed from a node's initial setup.
+func omittedParts(next, backup clustersettings.Values, lost map[string]bool) (parts []string) {
+	for _, part := range withoutLists(next.ChangedParts(backup)) {
+		if list, ok := next[part].([]any); ok && len(list) == 0 && backup[part] == nil {
+			continue
+		}
+		if _, ok := lost[part]; !ok {
+			part, _, _ = strings.Cut(part, "[")
+		}
+		if _, ok := lost[part]; ok && !slices.Contains(parts, part) {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// withoutLists removes each list whose entries follow it in the sorted parts.
+func withoutLists(parts []string) (rest []string) {
+	for i, part := range parts {
+		if i+1 == len(parts) || !strings.HasPrefix(parts[i+1], part+"[") {
+			rest = append(rest, part)
+		}
+	}
+	return rest
+}

@@ -1,0 +1,63 @@
+package settings
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/entity"
+)
+
+// fixedNode is a node that gives a fixed response to every check.
+type fixedNode struct {
+	SettingsNodes
+	overridden []string
+	err        error
+}
+
+func (r fixedNode) CheckSettings(context.Context, string, clustersettings.Values) (clustersettings.Check, error) {
+	return clustersettings.Check{Overridden: r.overridden}, r.err
+}
+
+func TestRestoreDetectsProvidersThatLockOutAllOperators(t *testing.T) {
+	corp := map[string]any{"name": "corp", "preset": "ldap", "tenant": "default"}
+	argon2 := "$argon2id$v=19$m=65536,t=3,p=4$c2FsdHNhbHRzYWx0c2FsdA$" + strings.Repeat("A", 43)
+	for name, c := range map[string]struct {
+		providers []any
+		password  string
+		pending   string
+		running   algs.Mode
+		node      fixedNode
+		locked    bool
+	}{
+		"provider kept":       {providers: []any{corp}},
+		"provider removed":    {locked: true},
+		"invalid list":        {providers: []any{corp}, node: fixedNode{err: fault.BadField(keyBaseURL, "is required")}, locked: true},
+		"node's own list":     {node: fixedNode{overridden: []string{keyProviders}}},
+		"password remains":    {password: argon2},
+		"FIPS mode in effect": {password: argon2, running: algs.Enabled, locked: true},
+		"FIPS mode pending":   {password: argon2, pending: "enabled", locked: true},
+	} {
+		f := &Service{config: Config{Nodes: c.node}, fips: algs.Policy{Mode: cmp.Or(c.running, algs.Disabled)}}
+		got := f.locksOutOperators(t.Context(), clustersettings.Values{keyProviders: c.providers, keyFIPSMode: c.pending}, entity.LostSettings{
+			Operators: []*entity.User{{Issuer: "ldap:corp"}, {Password: c.password}},
+			Tenant:    func(string) *entity.Tenant { return &entity.Tenant{Name: "default"} },
+		})
+		if got != c.locked {
+			t.Errorf("%s: got %t, want %t", name, got, c.locked)
+		}
+	}
+}
+
+func TestRestoreReportsAListThatKeepsAnUnstampedElement(t *testing.T) {
+	got := omittedParts(clustersettings.Values{"proxies": []any{"a"}, "vault.enabled": true, keyProviders: []any{}},
+		clustersettings.Values{"proxies": []any{}}, map[string]bool{"proxies": true, keyProviders: false})
+	if !slices.Equal(got, []string{"proxies"}) {
+		t.Errorf("the plan lists %v, want only proxies", got)
+	}
+}

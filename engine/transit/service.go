@@ -1,0 +1,58 @@
+// Package transit implements the transit keys of the Vault-compatible API and the operations on them. A transit key is
+// a context's own key or a named key.
+package transit
+
+import (
+	"time"
+
+	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/internal/fipsgate"
+	"cryptoserve/engine/keyimport"
+	"cryptoserve/engine/keyops"
+	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/keyuse"
+	"cryptoserve/engine/keyversions"
+	"cryptoserve/engine/namedkeys"
+	"cryptoserve/engine/usecase"
+)
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	Contexts    *contexts.Service
+	Encryption  *encryption.Service
+	FIPS        *fipsgate.Gate
+	Imports     *keyimport.Service
+	KeyOps      *keyops.Service
+	Keyring     *keyring.Service
+	KeyUse      *keyuse.Service
+	KeyVersions *keyversions.Service
+	NamedKeys   *namedkeys.Service
+}
+
+// Service implements the package's operations. It is safe for concurrent use.
+type Service struct {
+	base        *usecase.Base
+	store       usecase.Store
+	now         func() time.Time
+	admission   *usecase.Admission
+	hsm         keyring.HSM
+	contexts    *contexts.Service
+	encryption  *encryption.Service
+	fips        *fipsgate.Gate
+	imports     *keyimport.Service
+	keyOps      *keyops.Service
+	keyring     *keyring.Service
+	keyUse      *keyuse.Service
+	keyVersions *keyversions.Service
+	namedKeys   *namedkeys.Service
+}
+
+// New returns a Service.
+func New(base *usecase.Base, d Deps) *Service {
+	return &Service{
+		base: base, store: base.Store, now: base.Now, admission: usecase.NewAdmission(base), hsm: d.Keyring.HSM(),
+		contexts: d.Contexts, encryption: d.Encryption, fips: d.FIPS, imports: d.Imports, keyOps: d.KeyOps,
+		keyring: d.Keyring, keyUse: d.KeyUse, keyVersions: d.KeyVersions, namedKeys: d.NamedKeys,
+	}
+}

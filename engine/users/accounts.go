@@ -1,0 +1,264 @@
+package users
+
+import (
+	"context"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+// UserSpec describes a new user.
+type UserSpec struct {
+	Name     string
+	Email    string
+	Roles    []entity.Role
+	Password []byte // if empty, an administrator can set one later
+	Service  bool   // create a service user, which has no password
+}
+
+// RoleInfo is a role with the actions that it allows.
+type RoleInfo struct {
+	Role    entity.Role
+	Actions []rbac.Action
+}
+
+// Roles lists the roles and the actions that they allow.
+func (s *Service) Roles(_ context.Context, c *usecase.Call) ([]RoleInfo, error) {
+	r := c.Begin(rbac.ListRoles)
+	_, err := s.base.AuthorizeUser(c, rbac.ListRoles)
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	list := make([]RoleInfo, 0, len(entity.Roles))
+	for _, role := range entity.Roles {
+		list = append(list, RoleInfo{Role: role, Actions: rbac.Actions(role)})
+	}
+	return list, nil
+}
+
+// Users lists the users of the subject's tenant, sorted by name.
+func (s *Service) Users(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.User], error) {
+	return usecase.ListRecords(s.base, c, rbac.ListUsers, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*entity.User] {
+		return usecase.ListOf(tenant.UsersIn(part), func(u *entity.User) string { return u.Name })
+	})
+}
+
+// User returns a user of the subject's tenant.
+func (s *Service) User(_ context.Context, c *usecase.Call, id string) (*entity.User, error) {
+	return usecase.Read(s.base, c, rbac.ReadUser, id, func() (*entity.User, error) {
+		return s.userByID(c, id)
+	})
+}
+
+// userByID returns a user of the subject's tenant.
+func (s *Service) userByID(c *usecase.Call, id string) (*entity.User, error) {
+	u := s.store.View().Tenant(c.Tenant()).User(id)
+	if u == nil {
+		return nil, fault.New(fault.NotFound, "engine.user", "user not found")
+	}
+	return u, nil
+}
+
+// validName reports whether name is non-empty, at most maxValue bytes long, and free of control characters, invisible
+// characters and surrounding spaces.
+func validName(name string, maxValue int) bool {
+	return name != "" && len(name) <= maxValue && utf8.ValidString(name) && name == strings.TrimSpace(name) &&
+		strings.IndexFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) || r == utf8.RuneError }) < 0
+}
+
+// ValidUserName reports whether name is acceptable for a new user.
+func ValidUserName(name string) bool {
+	return validName(name, entity.UserNameMax) && !entity.LooksLikeID(name)
+}
+
+// userNamed looks up a user by name. Names are stored in Unicode NFC, except in some older records.
+func userNamed(tenant usecase.TenantView, name string) *entity.User {
+	if u := tenant.UserNamed(name); u != nil {
+		return u
+	}
+	return tenant.UserNamed(norm.NFC.String(name))
+}
+
+// validEmail reports whether email is empty or looks like an address. The check is loose, because addresses play no
+// part in access decisions.
+func validEmail(email string) bool {
+	local, domain, found := strings.Cut(email, "@")
+	return email == "" || found && local != "" && domain != "" && validName(email, entity.EmailMax) && !strings.Contains(domain, "@")
+}
+
+// checkUser validates the fields of a user.
+func checkUser(name, email string, roles []entity.Role) error {
+	switch {
+	case entity.LooksLikeID(name):
+		return usecase.ErrNameIsID
+	case !ValidUserName(name):
+		return fault.BadField("name", "must be 1 to 64 bytes, without control characters or surrounding spaces")
+	case !validEmail(email):
+		return fault.BadField("email", "must be an email address")
+	case !entity.ValidRoles(roles):
+		return fault.BadField("roles", "must list at least one valid role, without duplicates")
+	default:
+		return nil
+	}
+}
+
+// CheckAssignable checks that actor may assign each of the roles, to prevent privilege escalation. When a user is
+// modified, callers also pass that user's current roles, so that an administrator cannot modify an owner. A nil actor
+// stands for the appliance itself, which may assign any role.
+func CheckAssignable(actor *entity.User, roles ...entity.Role) error {
+	if actor == nil {
+		return nil
+	}
+	for _, role := range roles {
+		if !rbac.MayAssign(actor.Roles, role) {
+			return fault.New(fault.Forbidden, "engine.user", "permission denied: you may not assign or remove the role "+string(role)+
+				", or modify users who have it")
+		}
+	}
+	return nil
+}
+
+// CreateUser creates a user in the caller's tenant.
+func (s *Service) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec) (*entity.User, error) {
+	u := &entity.User{
+		ID: "user_" + usecase.RandomID(), Tenant: c.Tenant(), Name: norm.NFC.String(spec.Name), Email: spec.Email, Roles: spec.Roles,
+		Status: entity.Enabled, CreatedAt: s.now().UnixMilli(),
+	}
+	r := c.Begin(rbac.CreateUser)
+	r.Resource = u.ID
+	err := s.base.ChangeAs(ctx, c, &r, rbac.CreateUser, func(actor *entity.User) (command.Command, error) {
+		if err := checkUser(spec.Name, spec.Email, spec.Roles); err != nil {
+			return nil, err
+		}
+		if err := CheckAssignable(actor, spec.Roles...); err != nil {
+			return nil, err
+		}
+		if spec.Service {
+			return createServiceUser(actor, u, spec.Password)
+		}
+		if len(spec.Password) > 0 {
+			if err := s.setFirstPassword(ctx, u, spec.Password); err != nil {
+				return nil, err
+			}
+			if actor != nil {
+				u.PasswordBy = actor.ID
+			}
+		}
+		return command.CreateUser{User: *u}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return u, nil
+}
+
+// changeUser updates a user, provided that the caller is allowed to assign all of that user's roles. It returns the
+// updated record, or nil if the user was deleted.
+func (s *Service) changeUser(
+	ctx context.Context, c *usecase.Call, action rbac.Action, id string,
+	build func(actor, u *entity.User) (command.Command, error),
+) (*entity.User, error) {
+	r := c.Begin(action)
+	r.Resource = id
+	err := s.base.ChangeAs(ctx, c, &r, action, func(actor *entity.User) (command.Command, error) {
+		u, err := s.userByID(c, id)
+		if err != nil {
+			return nil, err
+		}
+		if err := CheckAssignable(actor, u.Roles...); err != nil {
+			return nil, err
+		}
+		return build(actor, u)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.store.View().Tenant(c.Tenant()).User(id), nil
+}
+
+// DenySelf rejects an action on the caller's own account, so that users cannot lock themselves out and a stolen session
+// cannot take over the account.
+func DenySelf(actor, u *entity.User, detail string) error {
+	if actor != nil && actor.ID == u.ID {
+		return fault.New(fault.Forbidden, "engine.user", detail)
+	}
+	return nil
+}
+
+// SetUserRoles replaces a user's roles. The caller must be allowed to assign every old and new role. A tenant's last
+// owner cannot lose that role.
+func (s *Service) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []entity.Role) (*entity.User, error) {
+	return s.changeUser(ctx, c, rbac.ChangeRoles, id, func(actor, u *entity.User) (command.Command, error) {
+		if !entity.ValidRoles(roles) {
+			return nil, fault.BadField("roles", "must list at least one valid role, without duplicates")
+		}
+		if err := CheckAssignable(actor, roles...); err != nil {
+			return nil, err
+		}
+		return command.SetUserRoles{Tenant: u.Tenant, User: u.ID, Roles: roles}, nil
+	})
+}
+
+// SetUserDisabled disables or enables a user. Disabling revokes the user's sessions.
+func (s *Service) SetUserDisabled(ctx context.Context, c *usecase.Call, id string, disabled bool) (*entity.User, error) {
+	action, status := rbac.EnableUser, entity.Enabled
+	if disabled {
+		action, status = rbac.DisableUser, entity.Disabled
+	}
+	return s.changeUser(ctx, c, action, id, func(actor, u *entity.User) (command.Command, error) {
+		if err := DenySelf(actor, u, "you cannot disable or enable your own account"); err != nil {
+			return nil, err
+		}
+		return command.SetUserStatus{Tenant: u.Tenant, User: u.ID, Status: status}, nil
+	})
+}
+
+// DeleteUser deletes a user and their sessions.
+func (s *Service) DeleteUser(ctx context.Context, c *usecase.Call, id string) error {
+	_, err := s.changeUser(ctx, c, rbac.DeleteUser, id, func(actor, u *entity.User) (command.Command, error) {
+		if err := DenySelf(actor, u, "you cannot delete your own account"); err != nil {
+			return nil, err
+		}
+		return command.DeleteUser{Tenant: u.Tenant, User: u.ID}, nil
+	})
+	return err
+}
+
+// ResetPassword sets another user's password and revokes their sessions.
+func (s *Service) ResetPassword(ctx context.Context, c *usecase.Call, id string, pass []byte) error {
+	_, err := s.changeUser(ctx, c, rbac.ResetPassword, id, func(actor, u *entity.User) (command.Command, error) {
+		if err := DenySelf(actor, u, "you cannot reset your own password; change it with 'cryptoserve passwd'"); err != nil {
+			return nil, err
+		}
+		if u.Service {
+			return nil, fault.New(fault.Conflict, "engine.user", "a service user has no password; issue a "+
+				"credential with 'cryptoserve user credential create'")
+		}
+		if u.Issuer != "" {
+			return nil, fault.New(fault.Conflict, "engine.user", "the user logs in through an identity provider; "+
+				"reset the password there")
+		}
+		encoded, err := s.newPassword(ctx, "password", pass)
+		if err != nil {
+			return nil, err
+		}
+		return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, By: actor.ID}, nil
+	})
+	return err
+}
+
+// EndUserSessions revokes all sessions of a user.
+func (s *Service) EndUserSessions(ctx context.Context, c *usecase.Call, id string) error {
+	_, err := s.changeUser(ctx, c, rbac.EndUserSessions, id, func(_, u *entity.User) (command.Command, error) {
+		return command.EndSessions{Tenant: u.Tenant, User: u.ID}, nil
+	})
+	return err
+}

@@ -1,0 +1,253 @@
+package users
+
+import (
+	"context"
+	"fmt"
+
+	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/kdf"
+	"cryptoserve/engine/crypto/password"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+// Minimum and maximum length of a user's password, in bytes.
+const (
+	PasswordMin = 12
+	PasswordMax = 1024
+)
+
+// DefaultTenant is the tenant used when a login does not specify one.
+const DefaultTenant = "default"
+
+// Values of Session.Provider for sessions that were not created through an identity provider.
+const (
+	providerPassword   = "password"
+	providerDevice     = "device"
+	providerInvitation = "invitation"
+	providerPasskey    = "passkey"
+)
+
+// unknownName replaces an unknown user name in the audit record of a login, because the name may be a password typed in
+// the wrong field.
+const unknownName = "unknown"
+
+// VerifyPassword has the signature of password.Verify.
+type VerifyPassword func(ctx context.Context, encoded string, pass []byte) (password.Result, error)
+
+// LoginRequest holds a user's credentials and the hash of the new session token.
+type LoginRequest struct {
+	Tenant   string // tenant name; empty means DefaultTenant
+	Name     string
+	Password []byte
+	Session  [32]byte
+}
+
+// Login verifies a password and creates a session. An unknown name, a wrong password, a user without a password and a
+// disabled user all take the same amount of work and return the same error. If the tenant has an LDAP
+// directory, the directory verifies the passwords of all but the local users.
+func (s *Service) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) (SessionInfo, error) {
+	r := c.Begin(rbac.Login)
+	r.Resource = unknownName
+	if len(in.Password) == 0 || len(in.Password) > PasswordMax {
+		var err error = fault.BadField("password", "is empty or too long")
+		if limited := s.base.ChargeAnonymous(c); limited != nil {
+			err = limited
+		}
+		return SessionInfo{}, s.base.FinishCoalesced(c, &r, err)
+	}
+	name := in.Tenant
+	if name == "" {
+		name = DefaultTenant
+	}
+	provider, throttled := s.directoryOf(name), in.Name
+	if provider != nil {
+		throttled = FoldName(in.Name)
+	}
+	principal := usecase.LoginAttempter(c.Source, name, throttled)
+	limited := s.base.ReserveAttempt(principal)
+	if err := s.base.RequireUpToDate(ctx, c, limited); err != nil {
+		if limited == nil {
+			s.base.CancelAttempt(principal)
+		}
+		return SessionInfo{}, s.base.FinishCoalesced(c, &r, err)
+	}
+	view := s.store.View()
+	var user *entity.User
+	tenant := view.TenantNamed(name)
+	if tenant != nil {
+		r.Tenant = tenant.ID
+		user = userNamed(view.Tenant(tenant.ID), in.Name)
+	}
+	if user != nil {
+		usecase.NameAccount(&r, rbac.KindUser.String(), user.Name)
+	}
+	if limited != nil {
+		return SessionInfo{}, s.base.FinishCoalesced(c, &r, limited)
+	}
+	check, err := s.checkPassword(quota.WithCaller(ctx, c.Caller()), user, in.Password)
+	switch {
+	case err != nil:
+		s.base.CancelAttempt(principal)
+		return SessionInfo{}, s.base.Finish(c, &r, err)
+	case check.cause != "":
+		err = signInDenied(check.cause)
+	case tenant.Status != entity.Enabled || user.Status != entity.Enabled:
+		err = signInDenied(causeDisabled)
+	}
+	if err != nil && provider != nil && tenant != nil {
+		return s.loginWithDirectory(ctx, c, &r, provider, in, principal, err)
+	}
+	if err != nil {
+		s.base.AttemptFailed(principal)
+		return SessionInfo{}, s.base.Finish(c, &r, err)
+	}
+	s.base.AttemptSucceeded(principal)
+	// Now that the user is authenticated, the login's audit records may use the space reserved on the audit disk. This
+	// lets an administrator log in to fix a full disk.
+	r.Tenant, r.Subject, r.Kind, r.Administrative = user.Tenant, user.ID, rbac.KindUser.String(), true
+	var info SessionInfo
+	err = s.base.AuditBeforeAndAfter(c, &r, func() (err error) {
+		info, err = s.startSession(ctx, c, &r, user, providerPassword, in.Session)
+		return err
+	})
+	if err != nil {
+		return SessionInfo{}, err
+	}
+	if check.rehash {
+		s.rehash(ctx, user, in.Password)
+	}
+	return info, nil
+}
+
+// passwordCheck is the result of checkPassword. cause is empty if the password matches.
+type passwordCheck struct {
+	cause  fault.Cause
+	rehash bool
+}
+
+// checkPassword verifies a user's password. If the user does not exist or has no password hash that this node may
+// verify, checkPassword verifies a dummy hash instead, so that the call takes the same time.
+func (s *Service) checkPassword(ctx context.Context, u *entity.User, pass []byte) (passwordCheck, error) {
+	stored, cause := s.decoy, causeUser
+	switch {
+	case u == nil:
+	case u.Password == "":
+		cause = causeNoPassword
+	default:
+		stored, cause = u.Password, ""
+		if name, err := password.Identify(stored); err != nil || !s.fips.Allows(password.Row(name), algs.Process) {
+			stored, cause = s.decoy, causeAlgorithm
+			// The caller gets the error for a wrong password, so that it does not learn that the user exists.
+			s.log.Warn("password rejected because its hash is not allowed in this FIPS mode; have the user log in on a "+
+				"node in mode preferred, or reset the password", "user", u.ID, "tenant", u.Tenant, "algorithm", name)
+		}
+	}
+	var got password.Result
+	for i, form := range password.Forms(pass) {
+		var err error
+		got, err = s.verify(kdf.ForSignIn(ctx), stored, form)
+		switch {
+		case fault.Of(err) == fault.Malformed: // an invalid password cannot match any hash
+			got.Valid = false
+		case err != nil:
+			return passwordCheck{}, err
+		}
+		if got.Valid {
+			got.NeedsRehash = got.NeedsRehash || i > 0 && s.base.Since3()
+			break
+		}
+	}
+	if cause == "" && !got.Valid {
+		cause = causePassword
+	}
+	return passwordCheck{cause: cause, rehash: got.Valid &&
+		(got.NeedsRehash || s.fips.Choose(got.Algorithm) != got.Algorithm)}, nil
+}
+
+// rehash stores a new hash of the password with the current algorithm and cost. Errors are only logged, because the
+// next login retries.
+func (s *Service) rehash(ctx context.Context, u *entity.User, pass []byte) {
+	encoded, err := s.hashPassword(ctx, pass)
+	if err == nil {
+		_, err = s.store.Propose(ctx,
+			command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, RehashOf: u.Password})
+	}
+	if err != nil {
+		s.log.Warn("failed to rehash password", "user", u.ID, "error", err)
+	}
+}
+
+func (s *Service) hashPassword(ctx context.Context, pass []byte) (string, error) {
+	// Normalize the password only if the cluster protocol version is at least 3, because older nodes compare passwords
+	// without Unicode normalization.
+	if prepared, err := password.Prepare(pass); err == nil && s.base.Since3() {
+		defer clear(prepared)
+		pass = prepared
+	}
+	return password.Hash(ctx, s.fips.Choose(algs.Argon2id), pass, nil)
+}
+
+// newPassword validates and hashes a new password. field is its name in the request.
+func (s *Service) newPassword(ctx context.Context, field string, pass []byte) (string, error) {
+	if len(pass) < PasswordMin || len(pass) > PasswordMax {
+		return "", fault.BadField(field, fmt.Sprintf("must be %d to %d bytes long", PasswordMin, PasswordMax))
+	}
+	if _, err := password.Prepare(pass); err != nil {
+		return "", fault.BadField(field, "must not contain control characters or unassigned Unicode code points")
+	}
+	return s.hashPassword(ctx, pass)
+}
+
+// setFirstPassword hashes the password of a new user, unless the user would be rejected.
+func (s *Service) setFirstPassword(ctx context.Context, u *entity.User, pass []byte) (err error) {
+	if err = s.store.View().RoomForUser(u); err == nil {
+		u.Password, err = s.newPassword(ctx, "password", pass)
+	}
+	return err
+}
+
+// ChangePassword replaces the user's password and revokes their other sessions. It requires the current password, so a
+// stolen session is not enough.
+func (s *Service) ChangePassword(ctx context.Context, c *usecase.Call, current, next []byte) error {
+	r := c.Begin(rbac.ChangePassword)
+	return s.base.ChangeAs(ctx, c, &r, rbac.ChangePassword, func(u *entity.User) (command.Command, error) {
+		if u.Password == "" {
+			return nil, fault.New(fault.Conflict, "engine.password", "your account has no local password")
+		}
+		if len(next) < PasswordMin || len(next) > PasswordMax {
+			return nil, fault.BadField("new", fmt.Sprintf("must be %d to %d bytes long", PasswordMin, PasswordMax))
+		}
+		if err := s.verifyCurrentPassword(ctx, c, u, current); err != nil {
+			return nil, err
+		}
+		encoded, err := s.newPassword(ctx, "new", next)
+		if err != nil {
+			return nil, err
+		}
+		return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Keep: c.Subject.Session}, nil
+	})
+}
+
+// verifyCurrentPassword checks the password of a logged-in user. Attempts are rate limited.
+func (s *Service) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u *entity.User, current []byte) error {
+	principal := usecase.UserAttempter(usecase.AttemptPassword, c.Source, u.ID)
+	if err := s.base.ReserveAttempt(principal); err != nil {
+		return err
+	}
+	check, err := s.checkPassword(ctx, u, current)
+	if err != nil {
+		s.base.CancelAttempt(principal)
+		return err
+	}
+	if check.cause != "" {
+		s.base.AttemptFailed(principal)
+		return fault.Wrap(fault.Forbidden, "engine.password", "the current password is incorrect", check.cause)
+	}
+	s.base.AttemptSucceeded(principal)
+	return nil
+}
