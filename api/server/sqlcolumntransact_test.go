@@ -7,7 +7,9 @@ import (
 	"errors"
 	"maps"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"cryptoserve/api/sdk/sqlcolumn"
 )
@@ -52,6 +54,7 @@ func TestColumnTransact(t *testing.T) {
 		}
 	}
 	discard := func(ctx context.Context, _ *sql.Tx) error { return column.ForRows("1").Discard(ctx) }
+	discardSecond := func(ctx context.Context, _ *sql.Tx) error { return column.ForRows("2").Discard(ctx) }
 	bulk := func(ctx context.Context, tx *sql.Tx) error {
 		keys, texts := make([]string, 501), make([]sql.NullString, 501)
 		for i := range keys {
@@ -75,6 +78,7 @@ func TestColumnTransact(t *testing.T) {
 		"overwritten":          {[]step{put("1", "1", "a"), discard, put("1", "1", "b")}, 1, nil},
 		"wrong after Discard":  {[]step{put("1", "1", "a"), discard, put("2", "1", "b")}, 0, sqlcolumn.ErrUnreadable},
 		"discarded NULL":       {[]step{put("2", "1", "a"), put("1", "1", nil), discard}, 0, sqlcolumn.ErrUnreadable},
+		"discarded but stored": {[]step{put("2", "1", "a"), put("1", "2", "a"), discard, discardSecond}, 0, sqlcolumn.ErrUnreadable},
 		"two batches":          {[]step{bulk}, 501, nil},
 		"lost in second batch": {[]step{bulk, put("500", "500", nil)}, 0, sqlcolumn.ErrUnreadable},
 		"function fails":       {[]step{put("1", "1", "a"), put("2", "2", "\xff")}, 0, sqlcolumn.ErrNotText},
@@ -117,5 +121,58 @@ func TestColumnRejectsUncheckedWrites(t *testing.T) {
 	}
 	if stored, err := row.EncryptAll(t.Context(), []sql.NullString{notNull("a")}); stored != nil || err == nil {
 		t.Error("EncryptAll succeeded without Transact, want an error")
+	}
+}
+
+// datedTable holds one row. Like a SQLite driver, it returns the text of the date key as a time, unless it is selected
+// through an expression.
+type datedTable struct {
+	transactionalTable
+
+	value driver.Value
+	raw   bool // the latest statement selects such an expression
+}
+
+const storedDate = "2024-02-03"
+
+func (m *datedTable) Connect(context.Context) (driver.Conn, error) { return m, nil }
+
+func (m *datedTable) Prepare(query string) (driver.Stmt, error) {
+	m.raw = strings.Contains(query, "COALESCE")
+	return m, nil
+}
+
+func (m *datedTable) Exec(args []driver.Value) (driver.Result, error) {
+	if args[1] != storedDate {
+		return driver.RowsAffected(0), nil
+	}
+	return driver.RowsAffected(1), nil
+}
+
+func (m *datedTable) Query(after []driver.Value) (driver.Rows, error) {
+	rows := &memoryRows{{time.Date(2024, 2, 3, 0, 0, 0, 0, time.UTC), m.value, storedDate}}
+	switch {
+	case len(after) > 0:
+		return new(memoryRows), nil
+	case m.raw:
+		return threeColumns{rows}, nil
+	}
+	return rows, nil
+}
+
+type threeColumns struct{ *memoryRows }
+
+func (threeColumns) Columns() []string { return make([]string, 3) }
+
+func TestColumnRewrapDateKey(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	column := f.column(f.openSDK(), sqlcolumn.Config{})
+	db := sql.OpenDB(&datedTable{value: f.valueOf(column.Value(t.Context(), "a"))})
+	defer func() { f.Check(db.Close()) }()
+	f.mustRun(rotatePII)
+	want := sqlcolumn.Progress{Rewrapped: 1, Last: storedDate}
+	if got, err := column.Rewrap(t.Context(), db, sqlcolumn.RewrapOptions{}); err != nil || got != want {
+		t.Errorf("Rewrap returned %+v, %v; want %+v", got, err, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"database/sql"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -58,17 +59,16 @@ func (w *columnWrites) discard(keys []string) {
 
 // verify checks that each value is stored under a key with which a read can decrypt it.
 func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
-	// The key of a discarded value may be one that the database rejects, even in a query.
-	required := slices.DeleteFunc(w.ordered, func(entry *write) bool { return entry.discarded })
-	for batch := range slices.Chunk(required, keysPerQuery) {
+	// Discarded values are read too, because a rollback to a savepoint can bring them back.
+	for batch := range slices.Chunk(w.ordered, keysPerQuery) {
 		if err := w.find(ctx, tx, batch, false); err != nil {
 			return err
 		}
 	}
-	for _, entry := range required {
-		if !entry.found {
-			return w.unreadable(entry, "no row with this key holds the value; if the database changes the key, insert "+
-				"the row first and use the key that it returns; if the value was deliberately not stored, "+
+	for _, entry := range w.ordered {
+		if !entry.found && !entry.discarded {
+			return w.unreadable(entry, "no row with this key holds the exact value; if the database changes the key, "+
+				"insert the row first and use the key that it returns; if the value was deliberately not stored, "+
 				"overwritten or deleted, call Discard")
 		}
 	}
@@ -79,6 +79,9 @@ func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
 func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write, asBytes bool) error {
 	c := w.column
 	failed := func(err error) error {
+		if errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil {
+			return c.wrap(fmt.Errorf("the rows were not checked: %w; leave the commit to Transact", err))
+		}
 		return c.wrap(fmt.Errorf("read the written rows back: %w; check Config.Key, Schema and Dialect, "+
 			"and the SELECT privilege", err))
 	}

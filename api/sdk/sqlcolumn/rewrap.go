@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"cryptoserve/api/sdk"
 )
@@ -52,7 +54,8 @@ type Progress struct {
 
 // storedRow is a row that Rewrap has read.
 type storedRow struct {
-	key    any
+	key    any // as a reader sees it
+	handle any // the key in the form that selects the row
 	stored string
 	old    []byte // the ciphertext in stored
 	result sdk.Result
@@ -109,14 +112,21 @@ func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progres
 }
 
 // rewrapStatements holds the SQL of one run.
-type rewrapStatements struct{ firstPage, nextPage, update string }
+type rewrapStatements struct {
+	columns, firstPage, nextPage, update string
+	// rawKey selects the key without its declared type. SQLite drivers parse the text in a date column, and send the
+	// time back in another format, which selects no row.
+	rawKey string
+}
 
 func (c *Column) statements(opts RewrapOptions) rewrapStatements {
 	d := cmp.Or(opts.Dialect, c.cfg.Dialect)
 	table, key, value := c.identifiers(d, cmp.Or(opts.Schema, c.cfg.Schema), cmp.Or(opts.Key, c.cfg.Key, "id"))
-	read := fmt.Sprintf("SELECT %s, %s FROM %s WHERE %[2]s IS NOT NULL", key, value, table)
+	read := fmt.Sprintf(" FROM %s WHERE %s IS NOT NULL", table, value)
 	order := fmt.Sprintf(" ORDER BY %s LIMIT %d", key, cmp.Or(opts.PageRows, defaultPageRows))
 	return rewrapStatements{
+		columns:   "SELECT " + key + ", " + value,
+		rawKey:    fmt.Sprintf(", COALESCE(%s, %[1]s)", key),
 		firstPage: read + order,
 		nextPage:  read + " AND " + key + " > " + d.parameter(1) + order,
 		update: fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s = %s AND %s = %s",
@@ -126,11 +136,20 @@ func (c *Column) statements(opts RewrapOptions) rewrapStatements {
 
 // readPage reads the rows that follow the key "after", or the first rows if it is nil.
 func (s rewrapStatements) readPage(ctx context.Context, db DB, after any) ([]*storedRow, error) {
+	page, err := s.read(ctx, db, after, "")
+	if slices.ContainsFunc(page, func(row *storedRow) bool { _, parsed := row.key.(time.Time); return parsed }) {
+		return s.read(ctx, db, after, s.rawKey)
+	}
+	return page, err
+}
+
+// read is readPage with an optional third column, which holds the rows' handles.
+func (s rewrapStatements) read(ctx context.Context, db DB, after any, handle string) ([]*storedRow, error) {
 	query, args := s.nextPage, []any{after}
 	if after == nil {
 		query, args = s.firstPage, nil
 	}
-	rows, err := db.QueryContext(ctx, query, args...)
+	rows, err := db.QueryContext(ctx, s.columns+handle+query, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +157,13 @@ func (s rewrapStatements) readPage(ctx context.Context, db DB, after any) ([]*st
 	var page []*storedRow
 	for rows.Next() {
 		row := new(storedRow)
-		if err := rows.Scan(&row.key, &row.stored); err != nil {
+		if handle != "" {
+			err = rows.Scan(&row.key, &row.stored, &row.handle)
+		} else {
+			err = rows.Scan(&row.key, &row.stored)
+			row.handle = row.key
+		}
+		if err != nil {
 			return nil, err
 		}
 		if row.key == nil {
@@ -179,7 +204,7 @@ func (p *Progress) store(ctx context.Context, update *sql.Stmt, row *storedRow) 
 	case sameProtection(row.old, row.result.Data):
 		p.Current++
 	default:
-		result, err := update.ExecContext(ctx, encode(row.result.Data), row.key, row.stored)
+		result, err := update.ExecContext(ctx, encode(row.result.Data), row.handle, row.stored)
 		if err != nil {
 			return err
 		}
@@ -193,7 +218,7 @@ func (p *Progress) store(ctx context.Context, update *sql.Stmt, row *storedRow) 
 			p.Rewrapped++
 		}
 	}
-	p.Last = row.key
+	p.Last = row.handle
 	return nil
 }
 
