@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/sys/seam"
 )
 
 // rotationStepTimeout limits one step of a master key rotation. The slowest step generates an RSA-4096 key pair in the
@@ -17,7 +18,7 @@ const rotationStepTimeout = 2 * time.Minute
 
 // rekeyRetry is how long the node waits before it retries a failed re-encryption of its stored state under the active
 // master key.
-const rekeyRetry = 30 * time.Second
+var rekeyRetry = seam.Interval(30*time.Second, 200*time.Millisecond)
 
 // newestGeneration returns the newest master key generation that has been activated for the cluster or any tenant.
 func (n *node) newestGeneration() uint32 {
@@ -33,7 +34,7 @@ func (n *node) newestGeneration() uint32 {
 
 // runMasterKeyRotation performs this node's part of master key rotations until ctx is canceled.
 func (n *node) runMasterKeyRotation(ctx context.Context) {
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTicker(seam.Interval(time.Second, 100*time.Millisecond))
 	defer tick.Stop()
 	rekeyed, retryAt := uint32(1), time.Time{}
 	for active := n.newestGeneration(); ; {

@@ -6,21 +6,23 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/engine/sys/seam"
 	"cryptoserve/engine/usecase"
 )
 
 var _ usecase.TrackedView = viewAdapter{}
 
 const (
-	// periodicInterval is the interval between rounds of periodic tasks, and periodicTimeout limits one round.
-	periodicInterval = time.Minute
-	periodicTimeout  = 50 * time.Second
+	periodicTimeout = 50 * time.Second
 	// backlogPause is the pause between rounds while a backlog remains.
 	backlogPause = time.Second
 	// flushTimeout limits how long shutdown waits to commit key usage counts. Without a leader, the commit would never
 	// complete.
 	flushTimeout = 5 * time.Second
 )
+
+// periodicInterval is the interval between rounds of periodic tasks, and periodicTimeout limits one round.
+var periodicInterval = seam.Interval(time.Minute, 100*time.Millisecond)
 
 // runPeriodicTasks commits key usage counts and runs the tasks that are due (see engine.Engine.RunTasks) on every
 // tick. Failed tasks are retried on a later tick. Tasks that exceeded a round's time budget continue between ticks.
@@ -43,7 +45,8 @@ func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 }
 
 func (n *node) runPeriodicRound(ctx context.Context) {
-	if n.peers.Superseded() { // its HSM and backup targets may be shared with the new cluster
+	defer func() { seam.RoundDone() }() // deferring it directly would keep it from being inlined
+	if n.peers.Superseded() {           // its HSM and backup targets may be shared with the new cluster
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, periodicTimeout)

@@ -3,12 +3,14 @@ package state
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/sys/seam"
 )
 
 // retireMasterKey marks an unused master key generation for deletion from the HSMs. Unless the master key is being
@@ -69,7 +71,7 @@ func dropCustodianCopy(txn *memdb.Txn, generation uint32) {
 
 // masterKeyDrainMillis is how long after its replacement a master key may still appear in new records. It exceeds the
 // duration of any request.
-const masterKeyDrainMillis = 10 * 60 * 1000
+var masterKeyDrainMillis = seam.Interval(10*time.Minute, 500*time.Millisecond).Milliseconds()
 
 // recentlyReplaced reports whether master key m was replaced so recently that a request in flight may still create a
 // record under it. A replacement time far in the future was written by a wrong clock and is ignored.

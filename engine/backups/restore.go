@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/seam"
 	"cryptoserve/engine/usecase"
 )
 
@@ -104,6 +105,7 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 	out := &Restored{Manifest: m, Report: report, Replaced: report.Plan.Changed.Count}
 	out.Report.Excluded = s.testExcludedKeys(ctx, state, visible)
 	propose := func(cmd command.Command) (outcome command.Outcome, err error) {
+		seam.RestoreCommand()
 		err = c.Traced(ctx, func(ctx context.Context) error {
 			outcome, err = s.store.Propose(ctx, cmd)
 			return err

@@ -16,19 +16,21 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/seam"
 	"cryptoserve/engine/usecase"
 )
 
 const opMaster = "engine.master-key"
 
 const (
-	// masterKeyRetryDelay is how long ReconcileMasterKeys waits before it retries a failed step or searches the HSM
-	// again for a missing generation.
-	masterKeyRetryDelay = 15 * time.Second
 	// masterKeyTakeoverDelay is how long a request for an active master key generation may go unanswered. After this
 	// delay, the next node that holds the generation answers the request.
 	masterKeyTakeoverDelay = 20 * time.Second
 )
+
+// masterKeyRetryDelay is how long ReconcileMasterKeys waits before it retries a failed step or searches the HSM
+// again for a missing generation.
+var masterKeyRetryDelay = seam.Interval(15*time.Second, 200*time.Millisecond)
 
 // masterKeyState is the in-memory state that ReconcileMasterKeys keeps between calls.
 type masterKeyState struct {

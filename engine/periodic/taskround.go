@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/sys/seam"
 )
 
 const (
@@ -22,10 +23,11 @@ const (
 	// After maxRoundFailures failures in a round, each queue stops at its next failure. An outage therefore does not
 	// write an audit record for every key that is due.
 	maxRoundFailures = 100
-	// taskRetryDelay is how long to wait before retrying a failed task, so that repeated failures neither fill the
-	// audit log nor delay other tasks.
-	taskRetryDelay = 10 * time.Minute
 )
+
+// taskRetryDelay is how long to wait before retrying a failed task, so that repeated failures neither fill the
+// audit log nor delay other tasks.
+var taskRetryDelay = seam.Interval(10*time.Minute, 200*time.Millisecond)
 
 // taskType is a class of tasks that takes turns with the others.
 type taskType int

@@ -25,12 +25,11 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/seam"
 	"cryptoserve/hsm"
 )
 
 const (
-	// pollInterval is how often the joining node polls for approval.
-	pollInterval = time.Second
 	// stepTimeout limits each step except the wait for approval. The slowest step generates an RSA-4096 key pair in the
 	// HSM.
 	stepTimeout = 2 * time.Minute
@@ -38,6 +37,9 @@ const (
 	// five-minute offset at which nodes reject each other's certificates.
 	maxSkew = time.Minute
 )
+
+// pollInterval is how often the joining node polls for approval.
+var pollInterval = seam.Interval(time.Second, 100*time.Millisecond)
 
 // journal is the content of datadir.JoinFile.
 type journal struct {

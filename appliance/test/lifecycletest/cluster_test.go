@@ -18,6 +18,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
+	"cryptoserve/engine/sys/seam"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm"
 )
@@ -227,7 +228,7 @@ func (w *world) describe(n *node) string {
 // awaitRound waits until every running node has started and finished a round of periodic tasks.
 func (w *world) awaitRound() {
 	w.t.Helper()
-	rounds := func(n *node) int { return strings.Count(n.server.output(), roundMarker) }
+	rounds := func(n *node) int { return strings.Count(n.server.output(), seam.RoundMarker) }
 	want := map[*node]int{}
 	for _, n := range w.running() {
 		want[n] = rounds(n) + 2

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/api/client"
+	"cryptoserve/engine/sys/seam"
 )
 
 func killServingNodeInRestore(w *world) {
@@ -36,15 +37,15 @@ func (w *world) interruptRestore(serving, victim *node) {
 	b := w.pickReadableBackup()
 	w.issueCredential() // it is newer than the backup, so the restore has a record to change
 	w.awaitApplied(serving, operatorTenant)
-	command, delay := 1+w.choose(3), time.Duration(w.choose(4))*restorePause/3
+	command, delay := 1+w.choose(3), time.Duration(w.choose(4))*seam.RestorePause/3
 	w.note("restore %s on %s until %v after the announcement of command %d", b.id, serving.name, delay, command)
 
-	announced := func() int { return strings.Count(serving.server.output(), restoreMarker) }
+	announced := func() int { return strings.Count(serving.server.output(), seam.RestoreMarker) }
 	c, request := serving.client.WithToken(client.StaticToken(w.sessions[operatorTenant])), w.restoreRequest(b)
 	want, done := announced()+command, make(chan error, 1)
 	go func() { done <- errOf(c.RestoreBackup(w.ctx, b.id, request)) }()
 	for announced() < want && len(done) == 0 { // the client's timeout ends the wait
-		time.Sleep(restorePause / 10)
+		time.Sleep(seam.RestorePause / 10)
 	}
 	time.Sleep(delay)
 	w.halt(syscall.SIGKILL, victim)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"cryptoserve/engine/sys/seam"
 )
 
 // process is one execution of the daemon.
@@ -105,7 +107,7 @@ func (p *process) unscanned() string {
 
 // tail returns the last lines of output.
 func (p *process) tail() string {
-	lines := strings.Split(strings.ReplaceAll(p.output(), roundMarker+"\n", ""), "\n")
+	lines := strings.Split(strings.ReplaceAll(p.output(), seam.RoundMarker+"\n", ""), "\n")
 	return strings.Join(lines[max(0, len(lines)-20):], "\n")
 }
 

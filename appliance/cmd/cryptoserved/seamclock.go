@@ -1,8 +1,11 @@
-// The lifecycle test adds this file to the daemon to shift the wall clock of one process. It replaces the pointer
+//go:build testseam
+
+package main
+
+// This file lets the lifecycle test shift the wall clock of one process. It replaces the pointer
 // through which the Go runtime calls clock_gettime, so the standard library sees the same time as the daemon, and the
 // monotonic clock is unaffected, as in a real clock step. The offset in seconds is the int64 in the file
 // LIFECYCLE_CLOCK, which the test changes while the process runs.
-package main
 
 /*
 #include <fcntl.h>
