@@ -1,4 +1,4 @@
-# Configuration of `make lint`. Only the listed linters run. tools/dev/lint.sh supplies the build tags.
+# Configuration of `make verify-lint`. Only the listed linters run. tools/dev/lint.sh supplies the build tags.
 version: "2"
 
 run:

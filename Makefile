@@ -24,10 +24,15 @@ export GO FIPS140
 # With GOGC=400 the compiler, the linker and the tests need about 10% less CPU time.
 GOVARS = GOGC=400 GOFIPS140=$(FIPS140)
 
-.PHONY: help deps netdeps opensc build deb image install run cluster test test-integration test-deferred test-race test-tokens witnesses race compat python openapi chaos lifecycle recovery drills sinks enterprise samba kubernetes workload clients client-programs clients-installed clients-short clients-vault clients-kmip clients-kms e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-transit bench-kmip bench-scale bench-cluster bench-columns bin/columnreader bench-hsm abuse fuzz clean
+# No target is up to date because a file has its name.
+.PHONY: $(shell sed -n 's,^\([a-z][a-z0-9/-]*\):.*,\1,p' Makefile)
 
 help: ## List the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@for family in '' test verify bench; do \
+		awk -F ':.*## ' -v family="$$family" '/^[a-z0-9-]+:.*## / && $$2 != "Alias" && \
+			(family ? index($$1, family) == 1 : $$1 !~ /^(test|verify|bench)/) { printf "  make %-23s %s\n", $$1, $$2 }' Makefile; \
+		echo; \
+	done
 
 deps: ## Install SoftHSM2 if it is missing
 	@$(GOVARS) $(GO) run -trimpath ./softhsm/cmd/softhsm-install
@@ -97,15 +102,15 @@ test-race: deps netdeps opensc ## Run the tests of concurrent packages with the 
 test-tokens: deps ## Run the HSM conformance suite on other PKCS#11 modules, such as NSS and a software TPM; needs Debian 12
 	@sh hsm/hsmtest/testdata/tokens/run.sh
 
-witnesses: deps build ## Test the audit log against third-party witnesses and verifiers
+test-witnesses: deps build ## Test the audit log against third-party witnesses and verifiers
 	cd tools/dev/witnesses && $(GO) build -o ../../.cache/witnesses/ tool
 	$(TEST) -count=1 -v -tags witnesses ./engine/audit/witness -args -witnesses '$(abspath .cache/witnesses)'
 	cd tools/dev/witnesses && $(GO) test -count=1 -v . -args -cryptoserved '$(abspath bin/cryptoserved)' -fsck '$(abspath .cache/witnesses/fsck)'
 
-race: deps netdeps opensc ## Run all tests with the race detector, including the sequential ones
+test-race-all: deps netdeps opensc ## Run all tests with the race detector, including the sequential ones
 	$(INMEMORY) $(TEST) -race -timeout 1h ./...
 
-compat: deps netdeps ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root
+verify-compat: deps netdeps ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,sqlalchemy:python3-sqlalchemy}
 	@$(GOVARS) $(GO) run -trimpath ./tools/dev/compat/cmd/compat
 
@@ -113,40 +118,39 @@ bin/columnreader:
 	$(GOVARS) $(GO) -C tools/dev/columnreader build -trimpath -o '$(abspath $@)' .
 
 # The Go side of the Python SDK's ciphertext matrix test.
-.PHONY: bin/sdkdriver
 bin/sdkdriver:
 	$(GOVARS) $(GO) build -trimpath -o $@ ./tools/dev/sdkdriver
 
-python: deps build bin/columnreader bin/sdkdriver ## Lint and test the Python SDK, and build its wheel in .cache/python
+test-python: deps build bin/columnreader bin/sdkdriver ## Lint and test the Python SDK, and build its wheel in .cache/python
 	@tools/dev/python.sh .cache/python
 
-openapi: deps build ## Lint the OpenAPI documents, and call a node through a generated TypeScript client
+verify-openapi: deps build ## Lint the OpenAPI documents, and call a node through a generated TypeScript client
 	@tools/dev/openapi/run.sh .cache/openapi
 
 # Seed of the fault schedule (0 picks a random one) and run time.
 SEED    ?= 0
 MINUTES ?= 10
 
-chaos: deps netdeps ## Inject faults into a cluster for MINUTES (10) and check its invariants; needs root
+test-chaos: deps netdeps ## Inject faults into a cluster for MINUTES (10) and check its invariants; needs root
 	$(TEST) -count=1 -timeout 0 -v ./appliance/test/clustertest -args -chaos -seed $(SEED) -minutes $(MINUTES)
 
-# The default of MINUTES is for chaos: lifecycle explores only if the caller sets it.
+# The default of MINUTES is for test-chaos: test-lifecycle explores only if the caller sets it.
 EXPLORE = $(if $(filter file,$(origin MINUTES)),0,$(MINUTES))
 
-lifecycle: deps ## Run random key, backup and node operations against a model: fixed seeds, one SEED, or new seeds for MINUTES
+test-lifecycle: deps ## Run random key, backup and node operations against a model: fixed seeds, one SEED, or new seeds for MINUTES
 	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags lifecycle ./appliance/test/lifecycletest \
 		-args -scenario '$(SCENARIO)' -seed $(SEED) -minutes $(EXPLORE)
 
 STEPS ?= 1000000
 
-recovery: ## Check the rules of recovery in memory, for STEPS (1000000) random steps from SEED on
+test-recovery: ## Check the rules of recovery in memory, for STEPS (1000000) random steps from SEED on
 	$(TEST) -count=1 -timeout 0 -v ./cluster/state/recoverytest -args -seed $(SEED) -steps $(STEPS)
 
-drills: deps ## Execute the runbooks on a three-node cluster
+test-drills: deps ## Execute the runbooks on a three-node cluster
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/drills
 
 # OMIT is a pattern of tests to leave out. Only TestImage needs the image.
-e2e-install: $(if $(findstring Image,$(OMIT)),deb,image) ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
+test-package: $(if $(findstring Image,$(OMIT)),deb,image) ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps lintian skopeo
 	VERSION='$(VERSION)' $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -skip '$(OMIT)' -tags e2e ./appliance/test/installtest \
 		-args -packages '$(abspath $(PACKAGES))'
@@ -154,7 +158,7 @@ e2e-install: $(if $(findstring Image,$(OMIT)),deb,image) ## Install the packages
 # If PICTURES is empty, no screenshots are taken.
 PICTURES ?= dist/pictures
 
-e2e: deps ## Test the quick start and the console in a browser, and save screenshots in PICTURES (dist/pictures)
+test-browser: deps ## Test the quick start and the console in a browser, and save screenshots in PICTURES (dist/pictures)
 	@tools/package/deps.sh chromium curl jq /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx} \
 		/usr/lib/python3/dist-packages/wheel:python3-wheel /usr/share/python-wheels:python3-venv
 	$(TEST) -count=1 -tags e2e ./appliance/test/doctest
@@ -162,7 +166,7 @@ e2e: deps ## Test the quick start and the console in a browser, and save screens
 	$(if $(PICTURES),@mkdir -p '$(PICTURES)')
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e ./appliance/test/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
 
-sinks: ## Test audit forwarding against rsyslog, which it installs
+test-sinks: ## Test audit forwarding against rsyslog, which it installs
 	@tools/package/deps.sh rsyslogd:rsyslog "/usr/lib/$$(gcc -print-multiarch)/rsyslog/imrelp.so:rsyslog-relp" \
 		"/usr/lib/$$(gcc -print-multiarch)/rsyslog/lmnsd_gtls.so:rsyslog-gnutls"
 	$(TEST) -count=1 -v -tags rsyslog ./engine/audit/sink
@@ -172,13 +176,13 @@ SERVERS ?= $(CURDIR)/.cache/servers
 WITHSERVERS = TEST_SERVERS='$(SERVERS)' PATH="$(SERVERS)/usr/sbin:$(SERVERS)/usr/bin:$$PATH" \
 	LD_LIBRARY_PATH="$(SERVERS)/usr/lib/$$(gcc -print-multiarch)"
 
-enterprise: deps ## Test against third-party load balancers and directory servers, which it downloads; needs root
+test-enterprise: deps ## Test against third-party load balancers and directory servers, which it downloads; needs root
 	@tools/dev/unpack.sh '$(SERVERS)' haproxy nginx libnginx-mod-stream slapd
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise ./appliance/test/proxytest
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise ./api/server/signin/ldap
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise -run '^TestLDAP' ./appliance/test/systemtest
 
-samba: ## Test Active Directory login against a Samba domain controller, which it downloads; needs root, not run in CI
+test-samba: ## Test Active Directory login against a Samba domain controller, which it downloads; needs root, not run in CI
 	@tools/package/deps.sh ip:iproute2
 	@tools/dev/unpack.sh '$(SERVERS)-samba' samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
 	TEST_SERVERS='$(SERVERS)-samba' $(TEST) -count=1 -v -tags samba -run '^TestSamba$$' ./api/server/signin/ldap
@@ -189,25 +193,25 @@ kubernetes:
 
 KUBERNETESTEST = PATH="$(CURDIR)/.cache/kubernetes/bin:$$PATH" $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags kubernetes
 
-workload: deps kubernetes ## Test workload identity against kube-apiserver, which it installs with micromamba
+test-workload: deps kubernetes ## Test workload identity against kube-apiserver, which it installs with micromamba
 	$(KUBERNETESTEST) -run '^TestKubernetes' ./appliance/test/systemtest
 
-clients-vault: deps client-programs ## Record Vault's responses and compare the appliance with them; needs root and micromamba
+test-clients-vault: deps client-programs ## Record Vault's responses and compare the appliance with them; needs root and micromamba
 	$(INMEMORY) $(TEST) -count=1 -v -run '^TestDifferential$$' ./api/server/vault -args -vault '$(CLIENTS)/conda/bin/vault'
 
-clients-kms: deps kubernetes ## Test the KMS plugin with kube-apiserver, which it installs with micromamba
+test-clients-kms: deps kubernetes ## Test the KMS plugin with kube-apiserver, which it installs with micromamba
 	$(KUBERNETESTEST) -run '^TestKMSPlugin$$' ./appliance/test/systemtest
 
 CLIENTS    := $(CURDIR)/.cache/clients
 CLIENTTEST := $(GO) -C tools/dev/clients test -trimpath -count=1 -v -timeout $(TESTTIMEOUT)
 KMIPTEST   := $(INMEMORY) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags clients ./appliance/test/systemtest
 
-clients-short: deps build ## Test the Vault-compatible API with hvac and third-party Go libraries, and KMIP with PyKMIP
+test-clients-short: deps build ## Test the Vault-compatible API with hvac and third-party Go libraries, and KMIP with PyKMIP
 	@tools/package/deps.sh curl jq /usr/lib/python3/dist-packages/{hvac:python3-hvac,kmip:python3-pykmip}
 	$(CLIENTTEST) -run '^TestLibrary' . -args -programs '$(abspath bin)'
 	$(KMIPTEST) -run '^TestPyKMIP$$'
 
-clients-kmip: deps ## Test KMIP with PyKMIP and libmongocrypt, which it installs, and with the OASIS test cases
+test-clients-kmip: deps ## Test KMIP with PyKMIP and libmongocrypt, which it installs, and with the OASIS test cases
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{bson:python3-bson,kmip:python3-pykmip} \
 		"/usr/lib/$$(gcc -print-multiarch)/libmongocrypt.so.0:libmongocrypt0"
 	$(KMIPTEST) -run '^Test(PyKMIP|Libmongocrypt)'
@@ -224,16 +228,16 @@ client-programs:
 
 WITHCLIENTS = export PATH="$(CLIENTS)/conda/bin:$$PATH" NODE_PATH='$(CLIENTS)/node_modules'; $(WITHSERVERS)
 
-clients-installed: deb build client-programs ## Run the Vault clients and PyKMIP against the installed package; needs root and micromamba
+test-clients-installed: deb build client-programs ## Run the Vault clients and PyKMIP against the installed package; needs root and micromamba
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps
 	$(GO) -C tools/dev/clients test -trimpath -c -o '$(abspath bin)/clients.test' .
 	$(WITHCLIENTS) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e,clients -run '^TestThirdPartyClients$$' \
 		./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
 
-clients: deps build client-programs clients-vault clients-kmip clients-kms clients-installed ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
+test-clients: deps build client-programs test-clients-vault test-clients-kmip test-clients-kms test-clients-installed ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
 	$(WITHCLIENTS) $(CLIENTTEST) . -args -programs '$(abspath bin)'
 
-lint: ## Lint all Go modules and shell scripts
+verify-lint: ## Lint all Go modules and shell scripts
 	@tools/package/deps.sh shellcheck
 	@$(GOVARS) tools/dev/lint.sh --timeout $(LINTTIMEOUT)
 
@@ -247,16 +251,16 @@ generate: deps ## Regenerate the API types, the clients and the manual's referen
 		./appliance/cmd/cryptoserved ./api/server/vault -args -update-reference
 	$(TEST) -count=1 ./appliance/metrics -args -update
 
-vectors: deps ## Run the published test vectors and print a summary
+test-vectors: deps ## Run the published test vectors and print a summary
 	@$(GO) run -trimpath ./tools/dev/vectors ./engine/... ./hsm/...
 
-# Data size for bigfile and longlog.
+# Data size for test-bigfile and test-longlog.
 BYTES ?= 5368709120
 
-bigfile: deps build ## Encrypt and decrypt BYTES (5 GiB) within 200 MiB of memory
+test-bigfile: deps build ## Encrypt and decrypt BYTES (5 GiB) within 200 MiB of memory
 	@tools/dev/bigfile.sh .cache/bigfile 127.0.0.1:18543 $(BYTES)
 
-longlog: deps ## Write BYTES (5 GiB) of audit log to a 128 MiB disk and verify it; needs root
+test-longlog: deps ## Write BYTES (5 GiB) of audit log to a 128 MiB disk and verify it; needs root
 	$(TEST) -count=1 -v -timeout 0 ./appliance/test/systemtest -args -longlog -log $(BYTES)
 
 bin/bench: deps build
@@ -294,11 +298,40 @@ bench-hsm: deps ## Measure startup, TLS handshakes and signing with an HSM that 
 # Duration of each abuse scenario.
 SECONDS ?= 60
 
-abuse: deps build ## Overload a node from one address and measure the service to other clients
+bench-abuse: deps build ## Overload a node from one address and measure the service to other clients
 	$(GO) run ./tools/dev/abuse --daemon bin/cryptoserved --dir .cache --seconds $(SECONDS)
 
-fuzz: deps ## Run every fuzz target for FUZZTIME (10s)
+test-fuzz: deps ## Run every fuzz target for FUZZTIME (10s)
 	@tools/dev/fuzz.sh $(FUZZTIME)
 
 clean: ## Remove build output; keeps .dev and .signing
 	rm -rf bin dist .cache bench.txt
+
+# Released names of the targets.
+abuse: bench-abuse ## Alias
+bigfile: test-bigfile ## Alias
+chaos: test-chaos ## Alias
+clients: test-clients ## Alias
+clients-installed: test-clients-installed ## Alias
+clients-kmip: test-clients-kmip ## Alias
+clients-kms: test-clients-kms ## Alias
+clients-short: test-clients-short ## Alias
+clients-vault: test-clients-vault ## Alias
+compat: verify-compat ## Alias
+drills: test-drills ## Alias
+e2e: test-browser ## Alias
+e2e-install: test-package ## Alias
+enterprise: test-enterprise ## Alias
+fuzz: test-fuzz ## Alias
+lifecycle: test-lifecycle ## Alias
+lint: verify-lint ## Alias
+longlog: test-longlog ## Alias
+openapi: verify-openapi ## Alias
+python: test-python ## Alias
+race: test-race-all ## Alias
+recovery: test-recovery ## Alias
+samba: test-samba ## Alias
+sinks: test-sinks ## Alias
+vectors: test-vectors ## Alias
+witnesses: test-witnesses ## Alias
+workload: test-workload ## Alias

@@ -45,7 +45,7 @@ func (d *smallDisk) create(ctx context.Context, path string, size int64) (segmen
 
 // TestLogOutlivesItsDisk writes many times the disk's capacity. Retention must compress and remove old records without
 // operator action, and the remaining log must verify. The clock advances one second per record so that the result does
-// not depend on host speed. `make longlog` runs a larger version.
+// not depend on host speed. `make test-longlog` runs a larger version.
 func TestLogOutlivesItsDisk(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

@@ -2,7 +2,7 @@
 # Runs go test with the compiler settings of a release: tools/dev/gotest.sh [FLAG...] PACKAGE...
 #
 # The tests then exercise the Go Cryptographic Module that ships, and share compiled packages with `make build`, with
-# `make lint` (which runs vet) and with other clones. That module starts in FIPS mode, which a node leaves unless
+# `make verify-lint` (which runs vet) and with other clones. That module starts in FIPS mode, which a node leaves unless
 # fips.mode is enabled. The linker flag does the same for the test binary; GODEBUG would also reach its child processes.
 set -euo pipefail
 

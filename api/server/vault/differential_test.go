@@ -78,7 +78,7 @@ func TestDifferential(t *testing.T) {
 	f := newFixture(t, func(c *server.Config) { c.Limits.KeyTimeout = time.Hour }) // RSA key generation takes unpredictable time
 	recorded, observed := readRecording(t), applianceTarget(t, f).observe(t)
 	if !slices.EqualFunc(recorded, observed, func(a, b observation) bool { return a.Checksum == b.Checksum }) {
-		t.Fatal("the requests have changed; run 'make clients-vault' to record Vault's responses")
+		t.Fatal("the requests have changed; run 'make test-clients-vault' to record Vault's responses")
 	}
 	differences, listed := readDifferences(t), map[string]string{}
 	for _, d := range differences {

@@ -53,7 +53,7 @@ func newSite(t *testing.T) *site {
 func emptySite(t *testing.T) *site {
 	t.Helper()
 	if *axeFile == "" {
-		t.Fatal("-axe is missing: run this test with 'make e2e'")
+		t.Fatal("-axe is missing: run this test with 'make test-browser'")
 	}
 	s := &site{t: t, bin: t.TempDir(), dir: filepath.Join(t.TempDir(), "nodes")}
 	for _, program := range []string{programs.Daemon, programs.CLI} {

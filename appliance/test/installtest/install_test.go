@@ -17,7 +17,7 @@ import (
 func requirePackages(t *testing.T) {
 	t.Helper()
 	if *packages == "" {
-		t.Fatal("-packages is missing: run this test with 'make e2e-install'")
+		t.Fatal("-packages is missing: run this test with 'make test-package'")
 	}
 }
 

@@ -2,9 +2,9 @@
 // random sequences of operations on real daemon processes with SoftHSM2 and compares the cluster with a model after each
 // step.
 //
-//	make lifecycle                                  # the fixed seeds
-//	make lifecycle MINUTES=30                       # new seeds
-//	make lifecycle SCENARIO=three-full SEED=1234    # replay one run
+//	make test-lifecycle                                  # the fixed seeds
+//	make test-lifecycle MINUTES=30                       # new seeds
+//	make test-lifecycle SCENARIO=three-full SEED=1234    # replay one run
 //
 // A seed determines the order of the operations and their choices, but not the timing of the nodes. A step that kills
 // a node inside an operation must therefore accept every legal outcome; see crashes_test.go.

@@ -148,7 +148,7 @@ func run(t *testing.T, s scenario, seed int, total *tally) {
 	defer func() {
 		total.add(w.executed)
 		if t.Failed() {
-			t.Logf("steps:\n%s\n\n%s\nreplay: make lifecycle SCENARIO=%s SEED=%d",
+			t.Logf("steps:\n%s\n\n%s\nreplay: make test-lifecycle SCENARIO=%s SEED=%d",
 				strings.Join(w.history, "\n"), w.logTails(), s.name, seed)
 		}
 	}()

@@ -1,3 +1,3 @@
 // Package proxytest runs the manual's HAProxy and nginx configurations in front of a node. Run it with
-// `make enterprise`.
+// `make test-enterprise`.
 package proxytest

@@ -55,7 +55,7 @@ func runUntilCleanup(t *testing.T, program string, args ...string) *serverProces
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v; run this test with 'make workload' or 'make clients-kms'", err)
+		t.Fatalf("%v; run this test with 'make test-workload' or 'make test-clients-kms'", err)
 	}
 	p := &serverProcess{t: t, cmd: cmd, output: output, exited: make(chan struct{})}
 	go func() { _ = cmd.Wait(); close(p.exited) }()

@@ -28,7 +28,7 @@ const auditMemory = 640
 
 // TestNodeOutlivesItsAuditDisk writes many times the capacity of the audit disk while retention compresses and removes
 // segments. Afterward the node must still encrypt, the remaining log must verify, and removed records must be covered
-// by a signed retention statement. `make longlog` writes more data.
+// by a signed retention statement. `make test-longlog` writes more data.
 func TestNodeOutlivesItsAuditDisk(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t) // the race detector would distort the peak memory

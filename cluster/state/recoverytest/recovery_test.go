@@ -37,7 +37,7 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 	for seed := max(*firstSeed, 1); (total.steps < steps || incomplete()) && failures < maxFailures; seed++ {
 		w := newWorld(seed, &total)
 		if failure := w.report(w.run); failure != "" {
-			t.Errorf("%s\nreplay: make recovery SEED=%d STEPS=1", failure, seed)
+			t.Errorf("%s\nreplay: make test-recovery SEED=%d STEPS=1", failure, seed)
 			failures++
 		}
 	}

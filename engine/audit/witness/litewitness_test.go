@@ -25,12 +25,12 @@ import (
 	"cryptoserve/engine/audit/treetest"
 )
 
-var programs = flag.String("witnesses", "", "folder with litewitness and witnessctl, which 'make witnesses' builds")
+var programs = flag.String("witnesses", "", "folder with litewitness and witnessctl, which 'make test-witnesses' builds")
 
 // TestLitewitness has a witness that others wrote and run, torchwood's litewitness, cosign a log of ours and refuse what does not extend it.
 func TestLitewitness(t *testing.T) {
 	if *programs == "" {
-		t.Fatal("-witnesses is not set: run 'make witnesses'")
+		t.Fatal("-witnesses is not set: run 'make test-witnesses'")
 	}
 	log := newLog(t, "cryptoserve/bank/node-1")
 	url, key := startLitewitness(t, log)

@@ -1,4 +1,4 @@
-// This module pins the third-party Go clients that `make clients` runs against the Vault-compatible API. It is separate
+// This module pins the third-party Go clients that `make test-clients` runs against the Vault-compatible API. It is separate
 // to keep their dependencies out of the product.
 module cryptoserve/tools/dev/clients
 

@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-var programs = flag.String("programs", "", "the directory with cryptoserved and cryptoserve, which 'make clients' builds")
+var programs = flag.String("programs", "", "the directory with cryptoserved and cryptoserve, which 'make test-clients' builds")
 
 var installed = flag.Bool("installed", false, "start no node, and use the one in CRYPTOSERVE_SERVER and CRYPTOSERVE_CA")
 
@@ -56,7 +56,7 @@ func runWithNode(m *testing.M) (int, error) {
 		return 0, err
 	}
 	if err := node.Start(); err != nil {
-		return 0, fmt.Errorf("run these tests with 'make clients': %w", err)
+		return 0, fmt.Errorf("run these tests with 'make test-clients': %w", err)
 	}
 	defer func() { _ = node.Process.Signal(syscall.SIGTERM); _ = node.Wait() }()
 	line, err := bufio.NewReader(out).ReadString('\n')

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/credentials"
 )
 
-// python is Debian's interpreter, for which 'make compat' installs the SDK's dependencies.
+// python is Debian's interpreter, for which 'make verify-compat' installs the SDK's dependencies.
 const python = "/usr/bin/python3"
 
 // client encrypts or decrypts a text with the credential files that it finds.

@@ -5,17 +5,17 @@ import (
 	"testing"
 )
 
-// ReportPrefix marks the test log lines from which `make compat` builds its summary table.
+// ReportPrefix marks the test log lines from which `make verify-compat` builds its summary table.
 const ReportPrefix = "COMPARED "
 
-// Line is a row of the table that `make compat` prints.
+// Line is a row of the table that `make verify-compat` prints.
 type Line struct {
 	What  string `json:"what"`
 	Kind  string `json:"kind"`
 	Count int    `json:"count"`
 }
 
-// Report adds a row to the table that `make compat` prints.
+// Report adds a row to the table that `make verify-compat` prints.
 func Report(tb testing.TB, what, kind string, count int) {
 	tb.Helper()
 	raw, err := json.Marshal(Line{what, kind, count})

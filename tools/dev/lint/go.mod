@@ -1,5 +1,5 @@
 // This module pins the linters. It is separate to keep their dependencies out of the product.
-// `make lint` builds and runs them.
+// `make verify-lint` builds and runs them.
 module cryptoserve/tools/dev/lint
 
 go 1.26.0

@@ -1,5 +1,5 @@
 // Command vectors runs the known-answer tests of the given packages, that is, the tests with "Vectors" in their name.
-// It prints one result line for each algorithm and vector source. `make vectors` runs it.
+// It prints one result line for each algorithm and vector source. `make test-vectors` runs it.
 package main
 
 import (

@@ -27,8 +27,8 @@ import (
 )
 
 var (
-	daemon = flag.String("cryptoserved", "", "the daemon, which 'make witnesses' builds")
-	fsck   = flag.String("fsck", "", "the program of transparency-dev/tessera that checks a log, which 'make witnesses' builds")
+	daemon = flag.String("cryptoserved", "", "the daemon, which 'make test-witnesses' builds")
+	fsck   = flag.String("fsck", "", "the program of transparency-dev/tessera that checks a log, which 'make test-witnesses' builds")
 )
 
 // records is the minimum log size: about twenty full tiles and a partial tile above them.
@@ -38,7 +38,7 @@ const records = 6000
 // monitor would.
 func TestCheckers(t *testing.T) {
 	if *daemon == "" || *fsck == "" {
-		t.Fatal("-cryptoserved or -fsck is missing: run this test with 'make witnesses'")
+		t.Fatal("-cryptoserved or -fsck is missing: run this test with 'make test-witnesses'")
 	}
 	n := startNode(t)
 	receipt := n.encrypt(t)

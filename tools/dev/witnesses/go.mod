@@ -1,5 +1,5 @@
 // This module pins the third-party tools that the tests use to cosign checkpoints and verify the audit log. It is
-// separate to keep their dependencies out of the product. `make witnesses` builds and uses them.
+// separate to keep their dependencies out of the product. `make test-witnesses` builds and uses them.
 module cryptoserve/tools/dev/witnesses
 
 go 1.26.4

@@ -1,5 +1,5 @@
 // Package ldaptest runs OpenLDAP's slapd on loopback for tests. It needs Debian's slapd package, either installed or
-// unpacked in the directory that TEST_SERVERS names; see 'make enterprise'.
+// unpacked in the directory that TEST_SERVERS names; see 'make test-enterprise'.
 package ldaptest
 
 import (

@@ -1,4 +1,4 @@
-// Command compat checks the current source against each release and prints what it compared. `make compat` runs it.
+// Command compat checks the current source against each release and prints what it compared. `make verify-compat` runs it.
 package main
 
 import (
