@@ -5,7 +5,7 @@
 //
 //	api     exchange.run            check the credential and limits, read the body (Admit, CatchUp)
 //	        Server.encrypt          decode the body into an EncryptRequest
-//	engine  Engine.Encrypt          authorize, choose the key, check limits and policies, encrypt
+//	engine  Encryption.Encrypt      authorize, choose the key, check limits and policies, encrypt
 //	        Base.Finish             confirm the lease, write the audit record
 //	api     exchange.writeResponse  send the response
 //
@@ -31,11 +31,11 @@
 // [Dev] does the same for a development node, which it provisions with SoftHSM2 on the first start.
 //
 // [Join], [Restore], [ForceNew], [RecoverAccess], [SetCustodians] and [ChangePIN] open some parts of a stopped node.
-// Commands that need none of them are in package offline; exports.go forwards to them and to package config.
+// Commands that need none of them are in package offline.
 //
 // # Packages
 //
-// These packages own their state and do not know the node. Each may import only those listed before it:
+// These packages own their state and do not know the node. Each imports only those listed before it:
 //
 //	internal/host      the process, clock, systemd, log, sockets and operator-provided files
 //	internal/datadir   the data directory, its lock and the node identity

@@ -19,7 +19,7 @@ import (
 // probeTimeout bounds the TLS handshakes with one server. It is shorter than the engine's wait for a node's report.
 const probeTimeout = 5 * time.Second
 
-// fipsNodes implements engine.FIPSNodes.
+// fipsNodes implements compliance.FIPSNodes.
 type fipsNodes struct {
 	*peers.Service
 	node *node

@@ -35,7 +35,7 @@ func (n *node) memberRecord() entity.Member {
 	return m
 }
 
-// standalone returns the callback for engine.Config.Standalone. The callback supplies the member record of a node that
+// standalone returns the callback for nodes.Config.Standalone. The callback supplies the member record of a node that
 // has no cluster port.
 func (n *node) standalone() func() entity.Member {
 	if !n.peers.Standalone() {

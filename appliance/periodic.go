@@ -24,7 +24,7 @@ const (
 // periodicInterval is the interval between rounds of periodic tasks, and periodicTimeout limits one round.
 var periodicInterval = seam.Interval(time.Minute, 100*time.Millisecond)
 
-// runPeriodicTasks commits key usage counts and runs the tasks that are due (see engine.Engine.RunTasks) on every
+// runPeriodicTasks commits key usage counts and runs the tasks that are due (see Periodic.RunTasks) on every
 // tick. Failed tasks are retried on a later tick. Tasks that exceeded a round's time budget continue between ticks.
 func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 	for {

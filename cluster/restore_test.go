@@ -183,7 +183,7 @@ func TestRestoreWithUnreachableFollower(t *testing.T) {
 					t.Fatal(err)
 				}
 				if finalized < 5 {
-					mustPropose(t, via, command.FinalizeVersion{Version: 5}) // as Fleet.RestoreBackup does
+					mustPropose(t, via, command.FinalizeVersion{Version: 5}) // as Backups.RestoreBackup does
 				}
 				if err := restore(t, via, lostSite(t, 2, 2), nil); err != nil {
 					t.Fatal(err)

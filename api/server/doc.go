@@ -10,7 +10,7 @@
 // decoder and error format (vault.go). Server.admit (admission.go) admits the requests of both, and those of KMIP.
 //
 // Package engine authorizes each operation and writes its audit record. A request that fails before it reaches the
-// engine is recorded through Engine.Reject, so every request to an audited route is recorded before its response is
+// engine is recorded through Admission.Reject, so every request to an audited route is recorded before its response is
 // sent. Package internal/problem maps every error to an application/problem+json document.
 //
 // # Buffers

@@ -237,7 +237,7 @@ var errKMIPDisabled = fault.New(fault.Unavailable, "kmip.admit", "KMIP has been 
 var errKMIPLegacyTLS = fault.New(fault.Unavailable, "kmip.admit",
 	"this connection's cipher suite is no longer allowed; use ECDHE with AES-GCM, or have an operator set kmip.allow_legacy_tls")
 
-// execute does not call Engine.CatchUp, because the use cases of KMIP objects wait for the Raft log only if they must.
+// execute does not call Admission.CatchUp, because the use cases of KMIP objects wait for the Raft log only if they must.
 func (it *kmipItem) execute(ctx context.Context, do func(context.Context, *usecase.Call) error) (err error) {
 	s := it.port.server
 	defer func() {

@@ -223,7 +223,7 @@ func (t *transfer) setWriteTimeout(d time.Duration) {
 	t.deadlineSetAt.Store(0) // cleared last, so the next extendDeadlines call sets the deadlines again
 }
 
-// begin sends the response headers. It implements engine.Begin.
+// begin sends the response headers. It implements encryption.Begin.
 func (t *transfer) begin(info encryption.StreamInfo) (io.Writer, error) {
 	x := t.x
 	if t.bytesRead == 0 && (x.r.ProtoMajor != 1 || len(x.r.Header["Expect"]) > 0) {

@@ -41,7 +41,7 @@ type BackupList struct {
 	Backups  []BackupInfo // newest first
 	Runs     []*entity.BackupRun
 	Schedule *entity.BackupSchedule // nil if there is no schedule
-	Problem  *nodes.Problem         // see Fleet.BackupProblem
+	Problem  *nodes.Problem         // see BackupProblem
 	// UnreadableNodes describes each other node whose backup directories could not be listed, with the reason.
 	UnreadableNodes []string
 }

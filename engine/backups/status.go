@@ -34,7 +34,7 @@ type BackupStatus struct {
 	// MissingTarget is the name of the schedule's target if this node lacks it.
 	MissingTarget string
 	// Warnings lists conditions that require operator action but do not degrade the node. For conditions that degrade
-	// it, see Fleet.BackupProblem.
+	// it, see BackupProblem.
 	Warnings []nodes.Problem
 }
 

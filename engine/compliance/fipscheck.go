@@ -96,7 +96,7 @@ func (s *Service) CheckFIPS(ctx context.Context, c *usecase.Call, q FIPSQuery) (
 // fipsObservationPeriod is how far back CountFIPSIssues considers requests and connections.
 const fipsObservationPeriod = 7 * 24 * time.Hour
 
-// CountFIPSIssues implements fleet.Config.CheckFIPS.
+// CountFIPSIssues implements settings.Deps.CheckFIPS.
 func (s *Service) CountFIPSIssues(ctx context.Context, operator *entity.User, validatedOnly bool) (int, []string) {
 	q := FIPSQuery{ValidatedOnly: validatedOnly, Host: true, Since: s.now().Add(-fipsObservationPeriod).UnixMilli()}
 	report := &FIPSReport{}

@@ -34,7 +34,7 @@ func DefaultContexts() []ContextSpec {
 	return list
 }
 
-// CreateDefaultContext implements iam.CreateDefaultContext. It acts as the appliance, because developers cannot create
+// CreateDefaultContext implements applications.CreateDefaultContext. It acts as the appliance, because developers cannot create
 // contexts.
 func (s *Service) CreateDefaultContext(ctx context.Context, c *usecase.Call) error {
 	_, err := s.CreateContext(ctx, s.admission.ApplianceCall(c.RequestID, c.Tenant()), DefaultContexts()[0])

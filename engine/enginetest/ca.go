@@ -38,8 +38,8 @@ var SharedCA = sync.OnceValues(func() (*CA, error) {
 	return &CA{certificate, key}, err
 })
 
-// APIIssuer implements iam.ClientCA.
+// APIIssuer implements applications.ClientCA.
 func (c *CA) APIIssuer() (*x509.Certificate, crypto.Signer) { return c.Certificate, c.key }
 
-// TrustPEM implements iam.ClientCA.
+// TrustPEM implements applications.ClientCA.
 func (c *CA) TrustPEM() []byte { return certfile.EncodePEM(c.Certificate) }

@@ -17,7 +17,7 @@ import (
 const HostImportID = "import_00000000000000aa"
 
 // HostImport returns a pending import with host protection, and a function that wraps keys for it. Unlike
-// Engine.CreateImport, it uses a fixed RSA key.
+// Imports.CreateImport, it uses a fixed RSA key.
 func HostImport(tb testing.TB, h derive.HSM, tenant string, now time.Time) (command.CreateImport, func(key []byte) []byte) {
 	tb.Helper()
 	check := func(err error) {

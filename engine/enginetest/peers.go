@@ -89,7 +89,7 @@ func (p *Peers) broadcast(operation string) func(context.Context, []string, stri
 	}
 }
 
-// Nodes implements fleet.Nodes.
+// Nodes implements nodes.Raft.
 func (p *Peers) Nodes(context.Context) []entity.NodeStatus {
 	version := command.LatestVersion()
 	if p.Outdated.Load() {
@@ -112,7 +112,7 @@ func (p *Peers) Nodes(context.Context) []entity.NodeStatus {
 	return list
 }
 
-// Digests implements fleet.Nodes.
+// Digests implements nodes.Raft.
 func (p *Peers) Digests(ctx context.Context) []entity.NodeDigest {
 	var list []entity.NodeDigest
 	for _, n := range p.Nodes(ctx) {
@@ -122,7 +122,7 @@ func (p *Peers) Digests(ctx context.Context) []entity.NodeDigest {
 	return list
 }
 
-// TransferLeadership implements fleet.Nodes.
+// TransferLeadership implements nodes.Raft.
 func (p *Peers) TransferLeadership(_ context.Context, to string) error {
 	p.record("transfer leadership to %q", to)
 	return nil
@@ -145,13 +145,13 @@ func (p *Peers) facts(context.Context) []nodes.NodeInfo {
 	return facts
 }
 
-// KeyCheckValues implements fleet.KeyExporter.
+// KeyCheckValues implements nodes.KeyExporter.
 func (p *Peers) KeyCheckValues() entity.KeyCheckValues {
 	return entity.KeyCheckValues{Master: p.masterKCV, WrapPrivate: []byte("private!"),
 		WrapSecret: []byte("secret!!")}
 }
 
-// TransferKeys implements fleet.KeyExporter. The result has the right form, but no HSM can unwrap it.
+// TransferKeys implements nodes.KeyExporter. The result has the right form, but no HSM can unwrap it.
 func (p *Peers) TransferKeys(context.Context, []byte, algs.Name) (entity.KeyTransfer, error) {
 	wrapped := func(b byte) []byte { return bytes.Repeat([]byte{b}, 512) }
 	return entity.KeyTransfer{
@@ -159,7 +159,7 @@ func (p *Peers) TransferKeys(context.Context, []byte, algs.Name) (entity.KeyTran
 	}, nil
 }
 
-// masterKeys is a partial fleet.MasterKeyStore that supports requests to start, cancel and finish a master key
+// masterKeys is a partial nodes.MasterKeyStore that supports requests to start, cancel and finish a master key
 // rotation. It omits the methods that create keys in the HSM, because only a periodic task calls them, and that task
 // never runs in these tests.
 type masterKeys struct {

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/record/clustersettings"
 )
 
-// CheckSettings implements fleet.SettingsNodes. node_2 overrides service_name, and rejects the KMIP address ":1".
+// CheckSettings implements settings.SettingsNodes. node_2 overrides service_name, and rejects the KMIP address ":1".
 func (p *Peers) CheckSettings(
 	_ context.Context, node string, proposed clustersettings.Values,
 ) (check clustersettings.Check, err error) {
@@ -25,7 +25,7 @@ func (p *Peers) CheckSettings(
 	return check, nil
 }
 
-// ExportSettings implements fleet.SettingsNodes.
+// ExportSettings implements settings.SettingsNodes.
 func (p *Peers) ExportSettings(_ context.Context, node string) (clustersettings.Export, error) {
 	if node == unreachableNode {
 		return clustersettings.Export{}, errUnreachable

@@ -65,20 +65,20 @@ func (s *Stores) key(uri string, public []byte) (*ecdsa.PrivateKey, []byte, erro
 	return key, spki, err
 }
 
-// Status implements engine.KeyStores.
+// Status implements hsmkeys.KeyStores.
 func (s *Stores) Status() []hsmkeys.StoreStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return []hsmkeys.StoreStatus{{Name: StoreName, Tenants: []string{cmp.Or(s.Tenant, users.DefaultTenant)}, Err: s.failure}}
 }
 
-// List implements engine.KeyStores.
+// List implements hsmkeys.KeyStores.
 func (s *Stores) List(ctx context.Context, store string) ([]keys.StoreKey, error) {
 	k, err := s.Find(ctx, store, "pkcs11:object=ca")
 	return []keys.StoreKey{k}, err
 }
 
-// Find implements engine.KeyStores.
+// Find implements hsmkeys.KeyStores.
 func (s *Stores) Find(_ context.Context, _, uri string) (keys.StoreKey, error) {
 	_, spki, err := s.key(uri, nil)
 	return keys.StoreKey{
@@ -87,13 +87,13 @@ func (s *Stores) Find(_ context.Context, _, uri string) (keys.StoreKey, error) {
 	}, err
 }
 
-// Check implements engine.KeyStores.
+// Check implements hsmkeys.KeyStores.
 func (s *Stores) Check(_ context.Context, k keys.AdoptedKey, _ algs.Name, public []byte) error {
 	_, _, err := s.key(k.URI, public)
 	return err
 }
 
-// SignDigest implements engine.KeyStores.
+// SignDigest implements hsmkeys.KeyStores.
 func (s *Stores) SignDigest(
 	_ context.Context, k keys.AdoptedKey, _ algs.Name, public []byte, _ algs.Name, digest []byte,
 ) ([]byte, error) {
@@ -108,7 +108,7 @@ func (s *Stores) SignDigest(
 	return slices.Concat(r.FillBytes(make([]byte, 32)), sig.FillBytes(make([]byte, 32))), nil
 }
 
-// DecryptOAEP implements engine.KeyStores. It always fails, because the store has no RSA keys.
+// DecryptOAEP implements hsmkeys.KeyStores. It always fails, because the store has no RSA keys.
 func (*Stores) DecryptOAEP(context.Context, keys.AdoptedKey, algs.Name, []byte, []byte, []byte) ([]byte, error) {
 	return nil, fault.New(fault.KeyState, "enginetest", "the key pair is not an RSA key")
 }

@@ -28,7 +28,7 @@ type ResidentStore interface {
 	DropOrphan(ctx context.Context, label string, foreign bool) error
 }
 
-// KeyPeers calls Engine.CheckLocalKey and Engine.LocalHSMKeys on another member. An error means that the member did not
+// KeyPeers calls CheckLocalKey and LocalHSMKeys on another member. An error means that the member did not
 // respond.
 type KeyPeers interface {
 	CheckKey(ctx context.Context, node string, k KeyCheck) (KeyCheckResult, error)

@@ -21,7 +21,7 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-// fakeHSM is a fleet.MasterKeyStore that holds check values only.
+// fakeHSM is a nodes.MasterKeyStore that holds check values only.
 type fakeHSM struct {
 	testbed.HSMMasterKeys
 

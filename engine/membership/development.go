@@ -7,7 +7,7 @@ import (
 )
 
 // SetDevelopment marks this node as a development node. Such a node has a single user by design, so it omits the
-// notices that recommend a second operator or tenant owner. SetDevelopment must be called before the Fleet is used.
+// notices that recommend a second operator or tenant owner. SetDevelopment must be called before the Service is used.
 func (s *Service) SetDevelopment() { s.notices.dev = true }
 
 // relevant removes the notices that do not apply to this node.

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// noticeCache caches the result of Fleet.Notices. The notices are part of the node's status, which is read for every
+// noticeCache caches the result of Notices. The notices are part of the node's status, which is read for every
 // error response and health probe, so they must be cheap to get.
 type noticeCache struct {
 	mu    sync.Mutex

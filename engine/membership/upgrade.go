@@ -136,7 +136,7 @@ type Upgrade struct {
 	Version uint32
 	// Detail describes the state of the upgrade, and NextStep how to complete it.
 	Detail, NextStep string
-	// Warning is the result of Fleet.BackupWarning. Only Fleet.ClusterStatus sets it.
+	// Warning is the result of Backups.BackupWarning. Only ClusterStatus sets it.
 	Warning string
 }
 

@@ -58,7 +58,7 @@ type taskQueue struct {
 	task    func(record any) task
 	after   *taskQueue // if not nil, must finish first
 	running int
-	// pending and delayed count items; see fleet.Backlog.
+	// pending and delayed count items; see nodes.Backlog.
 	pending, delayed int
 }
 

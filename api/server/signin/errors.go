@@ -59,7 +59,7 @@ const (
 func denied(cause fault.Cause) error { return fault.Wrap(fault.Unauthenticated, op, Detail, cause) }
 
 // deniedFor attaches a user whom the provider has authenticated to the error that denies the sign-in. The account has
-// the same form as in iam.Manager.SignIn.
+// the same form as in Users.SignIn.
 func deniedFor(p *ProviderConfig, user *profile, err error) error {
 	name := p.Name + "/" + cmp.Or(user.email, user.subject)
 	return fault.ForAccount(err, fault.Account{Tenant: p.Tenant, Kind: "user", Name: name})

@@ -24,7 +24,7 @@ type Facts struct {
 	State     *nodes.HSMState         `json:"state,omitempty"`
 	Process   *nodes.Process          `json:"process,omitempty"`
 	Settings  *clustersettings.Report `json:"settings,omitempty"`
-	// Activity, Clock, Generations and Backlog are described in fleet.NodeInfo.
+	// Activity, Clock, Generations and Backlog are described in nodes.NodeInfo.
 	Activity    []nodes.MinuteActivity `json:"activity,omitempty"`
 	Clock       *clock.Reading         `json:"clock,omitempty"`
 	Generations []uint32               `json:"generations,omitempty"`

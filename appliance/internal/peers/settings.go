@@ -9,14 +9,14 @@ import (
 	"cryptoserve/engine/record/clustersettings"
 )
 
-// LocalSettings answers questions about the cluster settings for this node; see fleet.SettingsNodes.
+// LocalSettings answers questions about the cluster settings for this node; see settings.SettingsNodes.
 type LocalSettings interface {
 	Check(proposed clustersettings.Values) (clustersettings.Check, error)
 	Export() (clustersettings.Export, error)
 	Report() *clustersettings.Report // nil if unknown
 }
 
-// Settings implements fleet.SettingsNodes.
+// Settings implements settings.SettingsNodes.
 type Settings struct {
 	service *Service
 	local   LocalSettings
@@ -65,7 +65,7 @@ func (s *Service) ServeSettings(local LocalSettings) *Settings {
 	return &Settings{s, local}
 }
 
-// CheckSettings implements fleet.SettingsNodes.
+// CheckSettings implements settings.SettingsNodes.
 func (s *Settings) CheckSettings(
 	ctx context.Context, node string, proposed clustersettings.Values,
 ) (clustersettings.Check, error) {
@@ -76,7 +76,7 @@ func (s *Settings) CheckSettings(
 	return r.Check, r.rejection(err)
 }
 
-// ExportSettings implements fleet.SettingsNodes.
+// ExportSettings implements settings.SettingsNodes.
 func (s *Settings) ExportSettings(ctx context.Context, node string) (clustersettings.Export, error) {
 	if node == s.service.nodeID {
 		return s.local.Export()

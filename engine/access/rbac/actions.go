@@ -258,7 +258,7 @@ var (
 	ConfirmClock     = define("cluster.confirm-clock", operator, mutating, ConfirmPlan, EventUpdate)
 )
 
-// Cluster settings. Some of them also require the owner role; see package fleet.
+// Cluster settings. Some of them also require the owner role; see package settings.
 var (
 	ReadClusterSettings    = define("cluster.settings", operator|auditor, 0, NoConfirm, EventRead)
 	ChangeClusterSettings  = define("cluster.settings-change", operator, mutating, NoConfirm, EventUpdate)

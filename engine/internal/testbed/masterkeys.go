@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// HSMMasterKeys implements fleet.MasterKeyStore on the real HSM. Key transfer between HSMs is faked.
+// HSMMasterKeys implements nodes.MasterKeyStore on the real HSM. Key transfer between HSMs is faked.
 type HSMMasterKeys struct{ Wrapped []entity.MasterRequest }
 
 func (k *HSMMasterKeys) MasterKeys() map[uint32]entity.KeyCheckValues {

@@ -1,5 +1,5 @@
 // Package ldap authenticates users against an LDAP directory or Active Directory, and maps their groups to roles. It
-// implements iam.Directory.
+// implements users.Directory.
 package ldap
 
 import (

@@ -55,7 +55,7 @@ func New(c Config) (*Directory, error) {
 	return d, nil
 }
 
-// Authenticate implements iam.Directory. It finds the user with the service account and then binds as that user.
+// Authenticate implements users.Directory. It finds the user with the service account and then binds as that user.
 func (d *Directory) Authenticate(ctx context.Context, name string, password []byte) (users.DirectoryUser, error) {
 	if len(password) == 0 { // servers treat such a bind as anonymous and report success (RFC 4513 section 5.1.2)
 		return users.DirectoryUser{Denied: causePassword}, nil

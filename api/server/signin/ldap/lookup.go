@@ -25,7 +25,7 @@ const maxFailures = 3
 // errNoUsers makes a lookup try the next server, because this one may be a replica that is being rebuilt.
 var errNoUsers = errors.New("the server returns none of the known users")
 
-// Lookup implements iam.Directory. It starts at the first server, so that logins return to a server that has recovered.
+// Lookup implements users.Directory. It starts at the first server, so that logins return to a server that has recovered.
 func (d *Directory) Lookup(ctx context.Context, subjects []string) ([]users.DirectoryUser, error) {
 	unchecked := slices.Repeat([]users.DirectoryUser{{Unchecked: true}}, len(subjects))
 	entries := slices.Clone(unchecked)
@@ -57,7 +57,7 @@ func isChecked(u users.DirectoryUser) bool { return !u.Unchecked }
 
 func isAbsent(u users.DirectoryUser) bool { return u.Unchecked || u.Missing() }
 
-// Problems implements iam.Directory.
+// Problems implements users.Directory.
 func (d *Directory) Problems() []string {
 	if list := d.problems.Load(); list != nil {
 		return *list
