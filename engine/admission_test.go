@@ -64,7 +64,7 @@ func TestLimitsOfAddressesAndSubjects(t *testing.T) {
 		t.Errorf("%d of 50 after 3 s, want 6", n)
 	}
 	if got := w.Audit.Last.Load(); got.Code != fault.RateLimited.Code() {
-		t.Errorf("the record is %+v", got)
+		t.Errorf("audit record: got %+v, want code rate-limited", got)
 	}
 
 	w.SetSettings(func(s *entity.Settings) {
@@ -110,11 +110,11 @@ func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 		c := &usecase.Call{Source: "192.0.2.7:1"}
 		// The caller gets the real error regardless of other traffic from the same address.
 		if err := w.Engine.Admission.Reject(t.Context(), c, rbac.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
-			t.Fatal(err)
+			t.Fatalf("Reject: got %v, want %v", err, fault.Unauthenticated)
 		}
 	}
 	if n := w.Audit.All.Load() - before; n > 201 {
-		t.Errorf("%d records", n)
+		t.Errorf("got %d audit records, want at most 201", n)
 	}
 	c := &usecase.Call{Source: "192.0.2.8:1"}
 	if err := w.Engine.Admission.Reject(t.Context(), c, rbac.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
@@ -166,7 +166,7 @@ func TestDecryptBudget(t *testing.T) {
 	for i := range 5 {
 		_, err := w.Decrypt("user-pii", frame, "")
 		if want := i >= 3; errors.Is(err, fault.RateLimited) != want || !want && err != nil {
-			t.Errorf("record %d: %v", i, err)
+			t.Errorf("record %d: got %v, want success for the first 3, then rate-limited", i, err)
 		}
 	}
 	shows := map[string]bool{
@@ -228,7 +228,7 @@ func TestRateLimitsDoNotBlockSettingsRepair(t *testing.T) {
 	for _, action := range []rbac.Action{rbac.ListUsers, rbac.ListUsers, rbac.ReadSettings, rbac.ChangeSettings, rbac.ReadSettings} {
 		err := w.Engine.Admission.Admit(owner, action)
 		if slices.Contains([]rbac.Action{rbac.ReadSettings, rbac.ChangeSettings}, action) && err != nil {
-			t.Errorf("%s: %v", action, err)
+			t.Errorf("Admit(%s): got %v, want no error", action, err)
 		}
 	}
 }

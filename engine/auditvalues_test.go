@@ -62,6 +62,6 @@ func TestNoValuesBeforeVersion4(t *testing.T) {
 	w := testbed.New(t, testbed.Unfinalized)
 	records := w.Records(func() { w.Rotate("user-pii") })
 	if len(records) != 2 || records[1].Changes != nil || records[1].CommitIndex != 0 {
-		t.Errorf("recorded %+v", records)
+		t.Errorf("got audit records %+v, want 2, the last without changes or a commit index", records)
 	}
 }

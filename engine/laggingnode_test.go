@@ -428,7 +428,7 @@ func TestUnknownCredentialBarriersAreLimited(t *testing.T) {
 	const many = 1000
 	for range many {
 		if err := e.Admission.RetryCredential(t.Context(), testbed.CallFrom("192.0.2.1"), errNegativeResult); err != nil && !errors.Is(err, errNegativeResult) {
-			t.Fatal(err)
+			t.Fatalf("RetryCredential: got %v, want nil or errNegativeResult", err)
 		}
 	}
 	if n := l.barriers.Load(); n == 0 || n > many/4 {

@@ -26,7 +26,7 @@ func TestNamesCannotLookLikeIDs(t *testing.T) {
 		"audit hold":   testbed.ErrorOf(w.Engine.Audit.SetAuditHold(ctx, w.Owner(), hold)),
 	} {
 		if !errors.Is(err, fault.Malformed) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want %v", what, err, fault.Malformed)
 		}
 	}
 	info, err := w.SignIn(func(i *users.Identity) { i.Email, i.Name, i.Roles = "", owner, user.Roles })

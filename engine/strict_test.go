@@ -146,11 +146,11 @@ func TestConsistencyOfAContext(t *testing.T) {
 	owner := w.Owner()
 	record, err := w.Engine.Contexts.CreateContext(t.Context(), owner, contexts.ContextSpec{Name: "exact", Consistency: entity.Strict})
 	if err != nil || record.Consistency != entity.Strict {
-		t.Fatalf("%+v, %v", record, err)
+		t.Fatalf("CreateContext: got %+v, %v, want strict consistency", record, err)
 	}
 	detail, err := w.Engine.Contexts.ChangeContext(t.Context(), owner, "exact", contexts.ContextChange{})
 	if err != nil || detail.Record.Consistency != entity.Leased {
-		t.Errorf("%+v, %v", detail.Record, err)
+		t.Errorf("ChangeContext: got %+v, %v, want leased consistency", detail.Record, err)
 	}
 	_, err = w.Engine.Contexts.ChangeContext(t.Context(), owner, "exact", contexts.ContextChange{
 		Revision: 1, ContextSpec: contexts.ContextSpec{Consistency: 2},

@@ -46,12 +46,12 @@ func TestStoredTextReadsAsItIs(t *testing.T) {
 	for legacyContextKey, put := range places {
 		for _, text := range []string{"", "Kundendaten für Zürich 😀", strings.Repeat("ü", 256)} {
 			if err := put(text); err != nil {
-				t.Errorf("%s: %.40q: %v", legacyContextKey, text, err)
+				t.Errorf("%s: %.40q: got %v, want no error", legacyContextKey, text, err)
 			}
 		}
 		for _, text := range []string{"a\x00b", "a\nb", "a\u202eb", "a\u2066b", " a", "a ", "a\u00a0", "K\ufffdse", strings.Repeat("ü", 513)} {
 			if err := put(text); !errors.Is(err, fault.Malformed) {
-				t.Errorf("%s: %.40q: %v", legacyContextKey, text, err)
+				t.Errorf("%s: %.40q: got %v, want %v", legacyContextKey, text, err, fault.Malformed)
 			}
 		}
 	}

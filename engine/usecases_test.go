@@ -25,7 +25,7 @@ func TestInvariant03NoUseCaseAnswersWithoutItsRecord(t *testing.T) {
 	w := testbed.New(t)
 	for _, u := range w.UseCases(t, testbed.Subject(w.App)) {
 		if out, err := u.Run(); err != nil || out == nil {
-			t.Errorf("%s: %v", u.Name, err)
+			t.Errorf("%s: got %v, want a result and no error", u.Name, err)
 		}
 		w.Audit.Fail.Store(true)
 		out, err := u.Run()
@@ -180,7 +180,7 @@ func TestInvariant05KeyObjectStates(t *testing.T) {
 						return
 					}
 					if !errors.Is(err, fault.KeyState) || out != nil {
-						t.Errorf("got %v, %v", out, err)
+						t.Errorf("got %v, %v, want no result and key-state", out, err)
 					}
 				})
 			}
@@ -224,7 +224,8 @@ func TestInvariant05ContextConditions(t *testing.T) {
 						return
 					}
 					if k := fault.Of(err); k != fault.KeyState && k != fault.DecryptFailed || out != nil && u.Name != "decrypt a stream" {
-						t.Errorf("got %v, %v", out, err)
+						t.Errorf("got %v, %v, want key-state or decrypt-failed, and no result except from a stream",
+							out, err)
 					}
 				})
 			}
@@ -252,7 +253,7 @@ func TestShortMACsOnlyWhenAskedFor(t *testing.T) {
 		}
 		code.OutputBytes = 15
 		if _, err := w.Engine.KeyOps.VerifyMAC(t.Context(), w.Call(), &keyops.MACVerifyRequest{MACRequest: code, MAC: full.MAC[:15]}); !errors.Is(err, fault.Malformed) {
-			t.Errorf("15 bytes: %v", err)
+			t.Errorf("VerifyMAC with 15 bytes: got %v, want %v", err, fault.Malformed)
 		}
 	}
 }

@@ -191,7 +191,7 @@ func TestGrantPermissions(t *testing.T) {
 		t.Errorf("a change of grants that were others: %v", err)
 	}
 	if err := change(a.Developer, edited(func(g *entity.Grant) { g.Compromised = false }), given); err != nil {
-		t.Errorf("less: %v", err)
+		t.Errorf("narrowing a grant: got %v, want no error", err)
 	}
 }
 
@@ -213,7 +213,7 @@ func TestBadApplications(t *testing.T) {
 		"short certificate hash": {Name: "a", Key: applications.ApplicationKey{Certificate: make([]byte, 31)}},
 	} {
 		if _, err := a.Engine.Applications.CreateApplication(t.Context(), testbed.CallOf(a.Owner), spec); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, fault.Malformed)
 		}
 	}
 	if _, err := a.Engine.Applications.CreateApplication(t.Context(), testbed.CallOf(a.Developer), applications.ApplicationSpec{Name: "mine"}); !errors.Is(err, fault.Conflict) {
@@ -284,7 +284,7 @@ func TestInvariant04TokensEnd(t *testing.T) {
 			}
 			info, err := a.Engine.Authn.ApplicationTokens(t.Context(), testbed.CallOf(a.Developer), a.Mine.ID)
 			if err != nil || len(info.Families) != 1 || info.Families[0].ID != "fam_1" {
-				t.Fatalf("families %v, %v", info.Families, err)
+				t.Fatalf("token families: got %v, %v, want only fam_1", info.Families, err)
 			}
 			if err := end(a); err != nil {
 				t.Fatal(err)
@@ -328,7 +328,7 @@ func TestRevocationWorksWithoutHSM(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := a.Engine.Authn.RotateTokens(t.Context(), testbed.CallOf(a.Developer), a.Mine.ID, authn.Rotation{}); !errors.Is(err, fault.HSMUnavailable) {
-		t.Errorf("rotating: %v", err)
+		t.Errorf("RotateTokens: got %v, want %v", err, fault.HSMUnavailable)
 	}
 }
 
@@ -357,7 +357,8 @@ func TestVerifyTokenOfTheTenant(t *testing.T) {
 	} {
 		app, err := a.Engine.Authn.VerifyToken(t.Context(), c.call, c.proved)
 		if fault.Of(err) != c.want || (app != nil) != c.committed {
-			t.Errorf("%s: %v, %v", name, app != nil, err)
+			t.Errorf("%s: got application %t, error %v, want %t, %v",
+				name, app != nil, err, c.committed, testbed.Outcome(c.want))
 		}
 		if r := a.Audit.Last.Load(); r.Action != string(rbac.VerifyToken) || (r.Resource == a.Mine.ID) != c.committed {
 			t.Errorf("%s: recorded as %s of %q", name, r.Action, r.Resource)
@@ -455,13 +456,13 @@ func TestKeyProofOfPossession(t *testing.T) {
 		_, err := a.Engine.Applications.CreateApplication(t.Context(), testbed.CallOf(a.Owner), spec)
 		if c.says == "" {
 			if err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want no error", name, err)
 			}
 			continue
 		}
 		var e *fault.Error
 		if !errors.As(err, &e) || len(e.Fields) != 1 || e.Fields[0].Name != "proof" || !strings.Contains(e.Fields[0].Detail, c.says) {
-			t.Errorf("%s: %+v", name, e)
+			t.Errorf("%s: got %#v, want an error for the field proof containing %q", name, err, c.says)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func TestInvariant04ClientKeysEnd(t *testing.T) {
 		}
 		err := a.EncryptStreamAs(second, streaming, func() {
 			if err := c.run(app.ID, creator); err != nil {
-				t.Errorf("%s: %v", c.name, err)
+				t.Errorf("%s: got %v, want no error", c.name, err)
 			}
 		})
 		if c.creatorKept && err != nil || !c.creatorKept && !errors.Is(err, fault.Unauthenticated) {
@@ -104,7 +104,8 @@ func TestClientKeyIgnoresRevocationTime(t *testing.T) {
 	var err error
 	records := a.Records(func() { err = a.EncryptAs(s) })
 	if err != nil || records[len(records)-1].Credential != s.Credential {
-		t.Errorf("%v: %+v", err, records)
+		t.Errorf("got %v and audit records %+v, want success, with the caller's credential in the last record",
+			err, records)
 	}
 }
 

@@ -61,7 +61,7 @@ func TestFirstGrantCreatesDefaultContext(t *testing.T) {
 		w.App = app
 		w.MustEncrypt("default", "p", "")
 		if c := w.Store.View().Tenant(w.Tenant).Context("default"); c.Algorithm != algs.AES256GCM || !c.SelfService || c.MinimumBits != 256 {
-			t.Errorf("%s: got %+v", name, c)
+			t.Errorf("%s: got default context %+v, want self-service AES-256-GCM with a 256-bit minimum", name, c)
 		}
 	}
 }
@@ -134,6 +134,6 @@ func TestNoDefaultPendingBeforeVersion5(t *testing.T) {
 	tenant, _, err := n.Engine.Tenants.CreateTenant(t.Context(), n.Engine.Admission.ApplianceCall("test", ""), "acme", tenants.OwnerInvitation{Hash: testbed.RandomHash()})
 	n.Check(err)
 	if tenant.DefaultPending {
-		t.Errorf("got %+v", tenant)
+		t.Errorf("got tenant %+v, want DefaultPending cleared", tenant)
 	}
 }

@@ -38,10 +38,10 @@ func TestEnrollKMIPClient(t *testing.T) {
 	c, app := first.Certificate, w.Owner(first.Certificate)
 	if app == nil || app.ID != first.Application.ID || len(app.SealedKey)+len(app.PublicKey) > 0 ||
 		!slices.Equal(app.SecretGrants, []entity.SecretGrant{{Store: "DB-1", Path: "*", Read: true, Write: true}}) {
-		t.Fatalf("application: %+v", app)
+		t.Fatalf("got application %+v, want %s with no keys and a read-write grant on DB-1", app, first.Application.ID)
 	}
 	if store := w.State.View().Tenant(app.Tenant).SecretStore("DB-1"); store == nil || !store.KMIP {
-		t.Errorf("store: %+v", store)
+		t.Errorf("store DB-1: got %+v, want a KMIP store", store)
 	}
 	if c.Subject.String() != subject.String() || len(c.DNSNames) > 0 || c.IsCA ||
 		!slices.Equal(c.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}) ||
@@ -144,7 +144,7 @@ func TestRenewKMIPClient(t *testing.T) {
 		notices := w.Engine.Membership.Notices()
 		i := slices.IndexFunc(notices, func(n nodes.Notice) bool { return n.Code == "kmip-certificate-expiring" })
 		if i >= 0 != want || want && strings.Contains(fmt.Sprint(notices[i]), "db") {
-			t.Errorf("notices: %v", notices)
+			t.Errorf("got notices %v, want kmip-certificate-expiring = %t, and no client name in it", notices, want)
 		}
 	}
 	wantNotice(false)

@@ -126,7 +126,8 @@ func TestPlansCountPatternGrants(t *testing.T) {
 		plan, err := w.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(w.owner), c.action, c.target)
 		w.must(err)
 		if text := testbed.Effects(plan); !strings.Contains(text, c.says) || c.omits != "" && strings.Contains(text, c.omits) {
-			t.Errorf("%s of %s: %s", c.action, c.target, text)
+			t.Errorf("%s of %s: got effects %q, want them to contain %q and omit %q",
+				c.action, c.target, text, c.says, c.omits)
 		}
 	}
 }
@@ -295,7 +296,7 @@ func TestApplicationWritesAreRechecked(t *testing.T) {
 			want = fault.Forbidden
 		}
 		if _, err := w.Engine.Secrets.WriteSecret(ctx, testbed.CallOf(s), ref, []byte("{}"), nil); fault.Of(err) != want {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("WriteSecret, %s: got %v, want %v", name, err, testbed.Outcome(want))
 		}
 	}
 

@@ -43,7 +43,7 @@ func TestRegister(t *testing.T) {
 		t.Errorf("registering again widened the grants to %v", again.Application.Grants)
 	}
 	if len(records) != 1 || records[0].Result != audit.Success || records[0].Resource != app.ID {
-		t.Errorf("recorded %+v", records)
+		t.Errorf("got audit records %+v, want one success for %s", records, app.ID)
 	}
 	if other, err := register(applications.RegisterSpec{Name: "service", Environment: "production"}); err != nil || !other.New {
 		t.Errorf("in another environment: %+v, %v", other, err)
@@ -120,7 +120,7 @@ func TestRegisterRefuses(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 		if len(records) != 1 || records[0].Result != audit.Denied || a.Store.Writes.Load() != before {
-			t.Errorf("%s: %d records", name, len(records))
+			t.Errorf("%s: got %d audit records, want one denial and no writes", name, len(records))
 		}
 	}
 }
@@ -177,7 +177,7 @@ func TestConcurrentRegistration(t *testing.T) {
 	a.Store.OnPropose = nil
 	slices.Sort(ids)
 	if len(slices.Compact(ids)) != 1 {
-		t.Errorf("the copies are %v", ids)
+		t.Errorf("concurrent registrations: got IDs %v, want the same ID for all", ids)
 	}
 	made := slices.DeleteFunc(isNew, func(b bool) bool { return !b })
 	if len(made) != 1 {
@@ -210,7 +210,7 @@ func TestRegisterReturnsNodeAddresses(t *testing.T) {
 	c.AddMember(3)
 	listens(2, "0.0.0.0:8443")
 	if got := register(); !slices.Equal(got, []string{"node-1.example.com:8443", "192.0.2.2:8443"}) {
-		t.Errorf("%v", got)
+		t.Errorf("got addresses %v, want node-1.example.com:8443 and 192.0.2.2:8443", got)
 	}
 	want := []string{"https://keys:8443", "https://node-1.example.com:8443", "https://192.0.2.2:8443"}
 	if got := c.Engine.Applications.ServerURLs(want[0]); !slices.Equal(got, want) {

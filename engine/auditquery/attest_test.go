@@ -60,11 +60,11 @@ func TestExpiredLogsAreGaps(t *testing.T) {
 		audit.AttestedLog{Node: "partly expired", Extent: audit.Extent{First: 50, Last: 60}})
 	s.markExpired(t.Context(), a)
 	if got := nodesOf(expiredLogs(a)); !slices.Equal(got, []string{"expired"}) {
-		t.Error(got)
+		t.Errorf("expired logs: got %v, want [expired]", got)
 	}
 	for _, l := range a.Logs {
 		if l.Expired != strings.HasSuffix(l.Node, "expired") {
-			t.Errorf("%+v", l)
+			t.Errorf("got log %+v, want Expired = %t", l, !l.Expired)
 		}
 	}
 }

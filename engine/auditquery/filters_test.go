@@ -10,7 +10,6 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/backups"
 	"cryptoserve/engine/contexts"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/entity"
@@ -106,7 +105,7 @@ func TestSearchRejectsFiltersThatCannotMatch(t *testing.T) {
 		{"to", auditquery.SearchRequest{Query: audit.Query{From: time.Unix(2, 0), To: time.Unix(1, 0)}}},
 	} {
 		_, err := w.Engine.Audit.SearchAudit(t.Context(), auditor, &c.req)
-		testbed.WantError(t, err, fault.Malformed, c.field)
+		testbed.WantBadField(t, err, c.field)
 	}
 }
 

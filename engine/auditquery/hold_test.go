@@ -127,8 +127,9 @@ func TestHoldsRefuse(t *testing.T) {
 	t.Parallel()
 	w := testbed.New(t)
 	auditor := w.UserNamed("ann", entity.Auditor)
+	_, err := w.Engine.Audit.SetAuditHold(t.Context(), auditor, &auditquery.HoldSpec{Name: "a", Reason: "r"})
+	testbed.WantBadField(t, err, "from")
 	for says, spec := range map[string]auditquery.HoldSpec{
-		"from":                {Name: "a", Reason: "r"},
 		"reason":              {Name: "a", From: november(1)},
 		"lowercase":           {Name: "A case", Reason: "r", From: november(1)},
 		"end after it starts": {Name: "a", Reason: "r", From: november(2), To: november(1)},
@@ -138,6 +139,6 @@ func TestHoldsRefuse(t *testing.T) {
 		testbed.WantError(t, err, fault.Malformed, says)
 	}
 	before := testbed.New(t, func(c *engine.Config) { c.Store = &testbed.Version2Store{c.Store} })
-	_, err := before.Engine.Audit.SetAuditHold(t.Context(), before.UserNamed("ann", entity.Owner), &auditquery.HoldSpec{Name: "a", Reason: "r", From: november(1)})
+	_, err = before.Engine.Audit.SetAuditHold(t.Context(), before.UserNamed("ann", entity.Owner), &auditquery.HoldSpec{Name: "a", Reason: "r", From: november(1)})
 	testbed.WantError(t, err, fault.Conflict, "finalise")
 }

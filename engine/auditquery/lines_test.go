@@ -36,7 +36,7 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 			call := testbed.CallOf(c.Subject)
 			lines, err := w.Engine.Audit.AuditLines(t.Context(), call, wish)
 			if err != nil || !bytes.HasPrefix(lines, []byte(`{"v":1,"seq":`)) {
-				t.Errorf("%+v: %q, %v", wish, lines, err)
+				t.Errorf("AuditLines(%+v): got %q, %v, want version 1 records", wish, lines, err)
 			}
 			receipt = call.Receipt
 		})
@@ -75,7 +75,7 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 
 	for _, wrong := range []auditquery.LinesRequest{{Node: "node_2"}, {}, {Node: "node_1", After: 7, Last: 7}} {
 		if _, err := w.Engine.Audit.AuditLines(t.Context(), testbed.CallOf(auditor.Subject), wrong); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%+v: %v", wrong, err)
+			t.Errorf("AuditLines(%+v): got %v, want %v", wrong, err, fault.Malformed)
 		}
 	}
 	developer := w.UserNamed("eve", entity.Developer)
@@ -103,7 +103,7 @@ func TestInvariant04LinesLongerThanALease(t *testing.T) {
 	for _, role := range []entity.Role{entity.Admin, entity.Developer} {
 		during = func() { become(role) }
 		if lines, err := w.Engine.Audit.AuditLines(t.Context(), testbed.CallOf(auditor.Subject), auditquery.LinesRequest{Node: "node_1"}); !errors.Is(err, fault.Forbidden) || lines != nil {
-			t.Errorf("%v: %q, %v", role, lines, err)
+			t.Errorf("AuditLines as %v: got %q, %v, want no lines and forbidden", role, lines, err)
 		}
 		become(entity.Auditor)
 	}

@@ -29,11 +29,11 @@ func TestAuditProofPermissions(t *testing.T) {
 	searchers := []string{string(entity.Admin), string(entity.Owner), string(entity.Operator), string(entity.Auditor)}
 	for name, c := range callers {
 		if proof, err := w.Engine.Audit.ProveRecord(t.Context(), c, receipt); err != nil || string(proof) != receipt {
-			t.Errorf("%s: %q, %v", name, proof, err)
+			t.Errorf("ProveRecord, %s: got %q, %v, want %q", name, proof, err, receipt)
 		}
 		file, err := w.Engine.Audit.AuditFile(t.Context(), c, "node_1", "checkpoint")
 		if may := slices.Contains(searchers, name); may != (string(file) == "node_1 checkpoint") || may != (err == nil) || !may && !errors.Is(err, fault.Forbidden) {
-			t.Errorf("%s: %q, %v", name, file, err)
+			t.Errorf("%s: got %q, %v, want the checkpoint if permitted (%t), else forbidden", name, file, err, may)
 		}
 	}
 	if _, err := w.Engine.Audit.ProveRecord(t.Context(), &usecase.Call{}, receipt); !errors.Is(err, fault.Unauthenticated) {
@@ -41,7 +41,7 @@ func TestAuditProofPermissions(t *testing.T) {
 	}
 	for _, bad := range []string{"", "node_1/1", "node_1/0/" + strings.Repeat("0", 64), receipt + "0"} {
 		if _, err := w.Engine.Audit.ProveRecord(t.Context(), w.Call(), bad); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%q: %v", bad, err)
+			t.Errorf("ProveRecord(%q): got %v, want %v", bad, err, fault.Malformed)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func TestAuditPolicyOfASingleNode(t *testing.T) {
 		w := testbed.New(t, func(config *engine.Config) { config.Audit.Witnesses = c.witnesses })
 		w.RegisterAuditLog("node_1", "", 1)
 		if file, err := w.Engine.Audit.AuditPolicy(t.Context(), w.Call()); err != nil || !strings.HasSuffix(string(file), c.says) {
-			t.Errorf("with %v: %v\n%s", c.witnesses, err, file)
+			t.Errorf("policy with witnesses %v: got %v, %q, want suffix %q", c.witnesses, err, file, c.says)
 		}
 	}
 }

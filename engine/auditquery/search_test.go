@@ -72,7 +72,7 @@ func TestMergeGivesEachRecordOnce(t *testing.T) {
 func TestParseCursorRejectsInvalidInput(t *testing.T) {
 	for _, after := range []string{"x", "!", "e30", "bnVsbA", "eyJhIjotMX0"} {
 		if p, err := parseCursor(after); err == nil {
-			t.Errorf("%q: %v", after, p)
+			t.Errorf("parseCursor(%q): got %v, want an error", after, p)
 		}
 	}
 }

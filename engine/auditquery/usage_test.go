@@ -41,13 +41,13 @@ func TestUsageAddsUpEachRowOnce(t *testing.T) {
 		}
 		if result.Next == "" {
 			if seen != applications {
-				t.Errorf("%d rows", seen)
+				t.Errorf("got %d usage rows, want %d", seen, applications)
 			}
 			return
 		}
 		text, err := base64.RawURLEncoding.DecodeString(result.Next)
 		if err != nil || json.Unmarshal(text, &after) != nil {
-			t.Fatal(result.Next)
+			t.Fatalf("got cursor %q, want base64url-encoded JSON", result.Next)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestCredentialsStayInTheTenant(t *testing.T) {
 		CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli(),
 	})
 	if !errors.Is(err, fault.Forbidden) {
-		t.Errorf("session: %v", err)
+		t.Errorf("session: got %v, want %v", err, fault.Forbidden)
 	}
 	if n := w.Store.Writes.Load() - writes; n != 0 {
 		t.Errorf("%d changes were proposed", n)

@@ -186,6 +186,7 @@ func TestPolicyThatTrustsDevelopersWarns(t *testing.T) {
 	changed, err := w.Engine.Policies.ChangePolicy(t.Context(), testbed.CallOf(admin), policies.PolicySpec{Name: "p", Expression: "identity.name == 'web'"})
 	w.Check(err)
 	if !strings.Contains(strings.Join(created.Warnings, ""), "identity.team") || !strings.Contains(strings.Join(changed.Warnings, ""), "identity.name") {
-		t.Errorf("warnings: %q and %q", created.Warnings, changed.Warnings)
+		t.Errorf("got warnings %q and %q, want them to name identity.team and identity.name",
+			created.Warnings, changed.Warnings)
 	}
 }

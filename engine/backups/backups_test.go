@@ -31,11 +31,12 @@ func TestBackupCreateListRehearse(t *testing.T) {
 	for _, name := range []string{"local", "bucket"} {
 		run := k.Create(name)
 		if !run.Succeeded() || run.Bytes == 0 || run.Target != name {
-			t.Fatalf("%+v", run)
+			t.Fatalf("got run %+v, want a successful, non-empty backup to %s", run, name)
 		}
 		found, err := k.Engine.Backups.RehearseBackup(t.Context(), k.OperatorCall(), run.Backup, "")
 		if err != nil || found.Report.ProblemCount != 0 || found.Report.Digest != run.Digest || !found.Manifest.Authentic {
-			t.Fatalf("%+v, %v", found, err)
+			t.Fatalf("RehearseBackup: got %+v, %v, want no problems, the run's digest and an authentic manifest",
+				found, err)
 		}
 		var copied bytes.Buffer
 		err = k.Engine.Backups.ReadBackup(t.Context(), k.UserNamed("b-"+name, entity.Backup), run.Backup, "", func(n int64) (io.Writer, error) {
@@ -50,7 +51,7 @@ func TestBackupCreateListRehearse(t *testing.T) {
 		}
 		file := copied.Bytes()
 		if m, cerr := backupfile.ReadManifest(&copied); err != nil || cerr != nil || m.ID != run.Backup {
-			t.Fatalf("%v, %v", err, cerr)
+			t.Fatalf("copied backup: got errors %v, %v, want none and the manifest of %s", err, cerr, run.Backup)
 		}
 		if sum := sha256.Sum256(file[:len(file)-8-sha256.Size]); !bytes.HasSuffix(file, sum[:]) {
 			t.Error("the copy does not match the checksum in its trailer")
@@ -58,11 +59,11 @@ func TestBackupCreateListRehearse(t *testing.T) {
 	}
 	list, err := k.Engine.Backups.ListBackups(t.Context(), k.UserNamed("auditor", entity.Auditor))
 	if err != nil || len(list.Backups) != 2 || len(list.Targets) != 2 || len(list.Runs) != 4 {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("ListBackups: got %+v, %v, want 2 backups, 2 targets and 4 runs", list, err)
 	}
 	for _, b := range list.Backups {
 		if b.Problem != "" || b.Manifest == nil || !b.Manifest.Authentic || b.Rehearsed == nil || !b.Rehearsed.Succeeded() {
-			t.Errorf("%+v", b)
+			t.Errorf("got backup %+v, want no problem, an authentic manifest and a successful rehearsal", b)
 		}
 	}
 	_, err = k.Engine.Backups.CreateBackup(t.Context(), k.OperatorCall(), "elsewhere")
@@ -85,11 +86,11 @@ func TestBackupFailureIsRecorded(t *testing.T) {
 	k.WantRejected(err, fault.Unavailable, "does not exist")
 	runs := k.Store.View().BackupRuns()
 	if len(runs) != 1 || runs[0].Succeeded() || !strings.Contains(runs[0].Failed, "does not exist") {
-		t.Fatalf("%+v", runs)
+		t.Fatalf("got runs %+v, want one that failed with 'does not exist'", runs)
 	}
 	list, err := k.Engine.Backups.ListBackups(t.Context(), k.OperatorCall())
 	if err != nil || list.Targets[0].Problem == "" || list.Targets[1].Problem != "" {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("ListBackups: got %+v, %v, want a problem on the first target only", list, err)
 	}
 }
 
@@ -110,7 +111,7 @@ func TestRestoreSameCluster(t *testing.T) {
 	k.RejectsRestore(run.Backup, backups.RestoreSpec{NewCluster: true, Force: true}, fault.Conflict, "omit new_cluster")
 	done, err := restore(run.Backup, backups.RestoreSpec{Force: true, Reason: "test"})
 	if err != nil || done.Before == "" || done.Replaced == 0 {
-		t.Fatalf("%+v, %v", done, err)
+		t.Fatalf("forced restore: got %+v, %v, want a pre-restore backup and replaced records", done, err)
 	}
 	if k.Store.View().TenantNamed("late") == nil || enabled() {
 		t.Fatal("the newer tenant was removed, or the newer application is still enabled")
@@ -255,14 +256,14 @@ func TestSiteBackupWithProblems(t *testing.T) {
 	k := testbed.NewBackupFixture(t, targets, path)
 	id := k.Create("local").Backup
 	if s, err := k.Engine.Backups.ReadSiteBackup(t.Context(), "", nil); err != nil || s.Manifest.ID != id {
-		t.Fatalf("the newest is %+v, %v", s, err)
+		t.Fatalf("newest backup: got %+v, %v, want %s", s, err, id)
 	}
 	k.Archive.Problems = []string{"context apple has no key"}
 	_, err := k.Engine.Backups.ReadSiteBackup(t.Context(), "", nil)
 	k.WantRejected(err, fault.Conflict, "context apple has no key); specify this backup")
 	for name, legacyContextKey := range map[string]*backups.BackupTarget{"in the targets": nil, "in a file": &targets[0]} {
 		if s, err := k.Engine.Backups.ReadSiteBackup(t.Context(), id, legacyContextKey); err != nil || s.Report.ProblemCount != 1 {
-			t.Errorf("%s: %+v, %v", name, s, err)
+			t.Errorf("ReadSiteBackup %s: got %+v, %v, want 1 problem", name, s, err)
 		}
 	}
 }
@@ -377,7 +378,8 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 	trouble := k.Engine.Backups.BackupProblem()
 	if run.Succeeded() || !run.Scheduled || !strings.Contains(run.Failed, "nowhere") || trouble == nil || trouble.Code != "backup-failed" ||
 		!strings.Contains(trouble.String(), "nowhere") || strings.Contains(trouble.Detail, "nowhere") {
-		t.Fatalf("%+v, %+v", run, trouble)
+		t.Fatalf("got %+v, %+v, want a failed scheduled run and backup-failed, naming the target except in Detail",
+			run, trouble)
 	}
 	schedule("local", 2)
 	round(time.Minute, false) // backoff after the failure

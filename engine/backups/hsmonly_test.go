@@ -54,7 +54,8 @@ func TestBackupReportsNameExcludedKeys(t *testing.T) {
 			failed := k.State == backups.KeyMissing || k.State == backups.KeyUnchecked
 			if k.Tenant != users.DefaultTenant || k.Version != 1 || k.Label+k.URI != places[k.Key] ||
 				failed != (k.Problem != "") {
-				t.Errorf("%s: %+v", report, k)
+				t.Errorf("%s: got %+v, want default tenant, version 1 at %q, problem = %t",
+					report, k, places[k.Key], failed)
 			}
 		}
 		if !slices.Equal(got, want) {
@@ -190,7 +191,7 @@ func TestAdoptedKeyDecrypts(t *testing.T) {
 		})
 	}
 	if got, err := decrypt("label", ""); err != nil || string(got.Secret) != "hello" || got.KeyID != encrypted.KeyID {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("decrypt: got %+v, %v, want hello under key %s", got, err, encrypted.KeyID)
 	}
 	if _, err := decrypt("other", ""); !errors.Is(err, fault.DecryptFailed) {
 		t.Errorf("another label: %v", err)

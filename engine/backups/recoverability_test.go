@@ -56,7 +56,8 @@ func TestRestoreListsMissingMasterKeys(t *testing.T) {
 	} {
 		if !strings.Contains(got, "generation 2 of tenant "+c.Tenant) || !strings.Contains(got, newer.ID) ||
 			strings.Contains(got, older.ID) {
-			t.Errorf("the %s reports %q", operation, got)
+			t.Errorf("%s: got %q, want generation 2 of tenant %s, with %s but not %s",
+				operation, got, c.Tenant, newer.ID, older.ID)
 		}
 	}
 }

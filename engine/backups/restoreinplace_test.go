@@ -44,7 +44,7 @@ func TestRestoreFinalizesVersion5(t *testing.T) {
 	announces(true)
 	done, err := k.Engine.Backups.RestoreBackup(ctx, operator, backup, backups.RestoreSpec{})
 	if err != nil || done.Report.Finalizes != 5 {
-		t.Fatalf("%+v, %v", done, err)
+		t.Fatalf("RestoreBackup: got %+v, %v, want Finalizes = 5", done, err)
 	}
 	announces(false)
 	if before, err := k.Engine.Backups.RehearseBackup(ctx, operator, done.Before, ""); err != nil || before.Manifest.Commands != 5 {
@@ -62,7 +62,7 @@ func TestRestoreRejectsOutdatedNodes(t *testing.T) {
 			c := &testbed.ClusterFixture{Fixture: k.Fixture, Giver: &testbed.FakeKeyTransfer{}}
 			c.AddMemberWith(2, testbed.Spki(t, testbed.NodeKey("node_2").Public()), func(j *entity.Join) { j.CommandVersion, j.Standby = 4, standby })
 			if m := k.Store.View().Member("node_2"); m.Standby != standby {
-				t.Fatalf("the member is %+v", m)
+				t.Fatalf("got member %+v, want Standby = %v", m, standby)
 			}
 			k.RejectsRestore(backup, backups.RestoreSpec{Force: true}, fault.Conflict, "host-2; upgrade or remove them")
 			k.Propose(command.UpdateMember{ID: "node_2", Address: "192.0.2.2:8444", CommandVersion: 5})
@@ -84,7 +84,7 @@ func TestUnfinishedRestoreIsReported(t *testing.T) {
 	k.WantRejected(testbed.Second(k.Restore(backup, backups.RestoreSpec{Force: true})), fault.LedgerUnavailable, "repeat it")
 	if n := k.NoticeOf("restore-unfinished"); n == nil || !strings.Contains(n.Detail, backup) ||
 		!strings.Contains(n.NextStep, "cryptoserve backup restore "+backup) {
-		t.Fatalf("the finding is %+v", n)
+		t.Fatalf("restore-unfinished: got %+v, want a notice naming %s and its restore command", n, backup)
 	}
 	k.Store.OnPropose = nil
 	k.Check(testbed.Second(k.Restore(backup, backups.RestoreSpec{Force: true})))

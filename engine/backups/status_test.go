@@ -183,7 +183,7 @@ func TestNoTriggeredBackupsBeforeVersion4(t *testing.T) {
 	<-old.Backups.RunBackupSchedule(k.Now(), true)
 	k.WantStored(1, 0)
 	if s := old.Backups.BackupStatus(); len(s.Warnings) != 1 || s.Warnings[0].Code != "keys-not-backed-up" {
-		t.Errorf("%+v", s)
+		t.Errorf("got backup status %+v, want only the warning keys-not-backed-up", s)
 	}
 	if s, err := old.Backups.ReadSiteBackup(t.Context(), "", nil); err != nil || s.Manifest.Program != "1.4.0-rc1" {
 		t.Errorf("the previous release cannot read the manifest: %+v, %v", s, err)
@@ -211,7 +211,7 @@ func TestFutureDatedBackup(t *testing.T) {
 		t.Errorf("a site restore selects %+v: %v", s, err)
 	}
 	if list, err := k.Engine.Backups.ListBackups(t.Context(), k.OperatorCall()); err != nil || list.Backups[0].ID != latest.Backup {
-		t.Errorf("the list is %+v: %v", list, err)
+		t.Errorf("ListBackups: got %+v, %v, want %s first", list, err, latest.Backup)
 	}
 	k.RunBackupDuties(25 * time.Hour)
 	k.WantFindings()

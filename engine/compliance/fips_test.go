@@ -59,7 +59,8 @@ func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
 		t.Helper()
 		checked++
 		if refused := errors.Is(err, fault.AlgorithmNotApproved); refused != (row.Approval != algs.Approved) {
-			t.Errorf("%s, %s, approved %s: %v", row.Name, what, row.Approval, err)
+			t.Errorf("%s, %s, approval %s: got %v, want algorithm-not-approved = %t",
+				row.Name, what, row.Approval, err, !refused)
 		}
 	}
 	for _, row := range testbed.Writable() {
@@ -153,7 +154,7 @@ func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
 		"$2b$12$abcdefghijklmnopqrstuu5LoxGAuKi5bZ6zlF5kAq9CqC1i6q1Ue",
 	} {
 		if _, err := strict.KeyOps.VerifyPassword(ctx, w.Call(), encoded, []byte("p")); !errors.Is(err, fault.AlgorithmNotApproved) {
-			t.Errorf("verify %.9s: %v", encoded, err)
+			t.Errorf("verify %.9s: got %v, want %v", encoded, err, fault.AlgorithmNotApproved)
 		}
 	}
 	if out, err := strict.KeyOps.HashPassword(ctx, w.Call(), "", []byte("correct horse")); err != nil || out.Algorithm != "PBKDF2-SHA256" {
@@ -206,17 +207,18 @@ func TestPreferredWarnsAndChooses(t *testing.T) {
 			Context: c.context, Plaintext: []byte("p"), Algorithm: c.algorithm, Usage: c.usage,
 		})
 		if err != nil || out.Algorithm != c.want || (len(out.Warnings) > 0) != c.warned {
-			t.Errorf("%+v: %s, warnings %q, %v", c, out.Algorithm, out.Warnings, err)
+			t.Errorf("%+v: got %s, warnings %q, %v, want %s, warned = %t",
+				c, out.Algorithm, out.Warnings, err, c.want, c.warned)
 		}
 		if got, err := w.Decrypt(c.context, out.Ciphertext, ""); err != nil || string(got.Plaintext) != "p" {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: Decrypt: got %q, %v, want p", c, got.Plaintext, err)
 		}
 	}
 	if out, err := w.Engine.KeyOps.Hash(ctx, w.Call(), "BLAKE2b-512", []byte("m"), 0); err != nil || len(out.Warnings) != 1 {
 		t.Errorf("BLAKE2b: %+v, %v", out, err)
 	}
 	if out, err := w.Engine.KeyOps.HashPassword(ctx, w.Call(), "", []byte("correct horse")); err != nil || out.Algorithm != "PBKDF2-SHA256" || len(out.Warnings) != 0 {
-		t.Errorf("password: %+v, %v", out, err)
+		t.Errorf("HashPassword: got %+v, %v, want PBKDF2-SHA256 without warnings", out, err)
 	}
 }
 
@@ -225,22 +227,23 @@ func TestAlgorithmsAndFIPSStatus(t *testing.T) {
 	w := testbed.New(t)
 	list, err := w.Engine.Compliance.Algorithms(t.Context(), w.Call())
 	if err != nil || len(list) != len(algs.Rows()) {
-		t.Fatalf("%d rows, %v", len(list), err)
+		t.Fatalf("Algorithms: got %d rows, %v, want %d", len(list), err, len(algs.Rows()))
 	}
 	for _, info := range list {
 		if info.Protect == info.Row.ReadOnly || !info.Process {
-			t.Errorf("%+v", info)
+			t.Errorf("got algorithm %+v, want Process, and Protect = %t", info, !info.Row.ReadOnly)
 		}
 	}
 	status, err := w.Engine.Compliance.FIPS(t.Context(), w.Owner())
 	if err != nil || status.Policy.Mode != algs.Disabled || status.Total != len(list) || status.Approved == 0 || len(status.Outside) == 0 {
-		t.Fatalf("%+v, %v", status, err)
+		t.Fatalf("FIPS: got %+v, %v, want mode disabled, Total = %d, and Approved and Outside set",
+			status, err, len(list))
 	}
 	if status.Module.Version == "latest" && status.Module.Validated() {
 		t.Error("the source of the toolchain is said to be validated")
 	}
 	if _, err := w.Engine.Compliance.FIPS(t.Context(), &usecase.Call{}); !errors.Is(err, fault.Unauthenticated) {
-		t.Errorf("nobody: %v", err)
+		t.Errorf("FIPS without a caller: got %v, want %v", err, fault.Unauthenticated)
 	}
 }
 
@@ -251,10 +254,10 @@ func TestKeylessOperations(t *testing.T) {
 	w := testbed.New(t)
 	ctx := t.Context()
 	if out, err := w.Engine.KeyOps.Hash(ctx, w.Call(), "", []byte("abc"), 0); err != nil || out.Algorithm != "SHA-256" || out.Value[0] != 0xba {
-		t.Fatalf("%+v, %v", out, err)
+		t.Fatalf("Hash: got %+v, %v, want the SHA-256 digest of abc", out, err)
 	}
 	if _, err := w.Engine.KeyOps.Hash(ctx, w.Call(), "MD5", nil, 0); !errors.Is(err, fault.Malformed) {
-		t.Errorf("MD5: %v", err)
+		t.Errorf("MD5: got %v, want %v", err, fault.Malformed)
 	}
 	if _, err := w.Engine.KeyOps.Hash(ctx, w.Owner(), "", nil, 0); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("a user: %v", err)
@@ -266,7 +269,7 @@ func TestKeylessOperations(t *testing.T) {
 	for pass, want := range map[string]bool{"correct horse": true, "wrong": false} {
 		got, err := w.Engine.KeyOps.VerifyPassword(ctx, w.Call(), stored.Hash, []byte(pass))
 		if err != nil || got.Valid != want {
-			t.Errorf("%s: %+v, %v", pass, got, err)
+			t.Errorf("VerifyPassword(%q): got %+v, %v, want Valid = %t", pass, got, err, want)
 		}
 		if cause := w.Audit.Last.Load().Cause; (cause == "invalid") == want {
 			t.Errorf("%s is recorded with the cause %q", pass, cause)

@@ -57,10 +57,10 @@ func TestInventory(t *testing.T) {
 			k.ID == unused && (k.LastUse != 0 || !k.Tracked || !k.Protects) ||
 			k.Name == named && (k.Protection != keys.HSM || k.Runs() != algs.RunsHSM || k.State != keys.Suspended)
 		if wrong {
-			t.Errorf("%+v", k)
+			t.Errorf("got inventory entry %+v, want no foreign key, and tracking, use and state as set up above", k)
 		}
 		if rest, _ := inventoryOf(w, testbed.CallOf(auditor.Subject), cursors[i]); !slices.Equal(rest, cursors[i+1:]) {
-			t.Errorf("after %s: %v", cursors[i], rest)
+			t.Errorf("after %s: got cursors %v, want %v", cursors[i], rest, cursors[i+1:])
 		}
 	}
 	if len(kinds) != 5 || !slices.ContainsFunc(list, func(k inventory.Key) bool { return k.Count > 0 && k.LastUse != 0 }) {
@@ -200,7 +200,7 @@ func TestFIPSCheckFindsBcrypt(t *testing.T) {
 	report, err := w.Engine.Compliance.CheckFIPS(t.Context(), w.Owner(), compliance.FIPSQuery{})
 	w.Check(err)
 	if got := report.Issues; len(got) != 1 || got[0].Name != "shop" || !strings.Contains(got[0].Fix, "needs_rehash") {
-		t.Errorf("%+v", got)
+		t.Errorf("got issues %+v, want one for shop whose fix mentions needs_rehash", got)
 	}
 }
 
@@ -214,6 +214,6 @@ func TestFIPSCheckFindsOlderVersion(t *testing.T) {
 	report, err := w.Engine.Compliance.CheckFIPS(t.Context(), w.Owner(), compliance.FIPSQuery{ValidatedOnly: true})
 	w.Check(err)
 	if got := report.Issues; len(got) != 2 || !strings.Contains(got[1].Problem, "decryption fails for version 1") {
-		t.Errorf("%+v", got)
+		t.Errorf("got issues %+v, want 2, the second reporting that decryption fails for version 1", got)
 	}
 }

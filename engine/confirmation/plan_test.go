@@ -127,7 +127,7 @@ func TestActionPlans(t *testing.T) {
 		}
 	}
 	if p, err := w.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(owner.Subject), "key.suspend", version); err != nil || !strings.Contains(testbed.Effects(p), w.App.Name+" used this version in the last 30 days: 3 calls") {
-		t.Errorf("%v: %+v", err, p)
+		t.Errorf("key.suspend plan: got %+v, %v, want 3 recent calls by %s", p, err, w.App.Name)
 	}
 }
 
@@ -153,11 +153,11 @@ func TestStalePlanIsRejected(t *testing.T) {
 	a.Create(a.Developer, applications.ApplicationSpec{Name: "late", Grants: testbed.FullGrants("open")})
 	err := check(rbac.DisableContext, seen)
 	if changed, ok := errors.AsType[*impact.PlanChangedError](err); !ok || !errors.Is(err, fault.Conflict) || changed.Plan.Digest() != plan().Digest() {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want a conflict that is a PlanChangedError with the current plan", err)
 	}
 	for name, digest := range map[string]string{"nothing": "", "no act": "a:b:c", "a bad target": "context.disable:%zz:c"} {
 		if err := check(rbac.DisableContext, digest); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, fault.Malformed)
 		}
 	}
 	if err := check(rbac.DeleteContext, plan().Digest()); !errors.Is(err, fault.Malformed) {

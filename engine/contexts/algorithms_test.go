@@ -123,10 +123,11 @@ func TestAlgorithmOfARequest(t *testing.T) {
 				return
 			}
 			if err != nil || out.Algorithm != tt.want || (len(out.Warnings) > 0) != tt.warned {
-				t.Fatalf("%s, warnings %q, %v", out.Algorithm, out.Warnings, err)
+				t.Fatalf("got %s, warnings %q, %v, want %s, warned = %t",
+					out.Algorithm, out.Warnings, err, tt.want, tt.warned)
 			}
 			if got, err := w.Decrypt(tt.context, out.Ciphertext, ""); err != nil || string(got.Plaintext) != "p" {
-				t.Fatal(err)
+				t.Fatalf("Decrypt: got %q, %v, want p", got.Plaintext, err)
 			}
 		})
 	}
@@ -135,7 +136,7 @@ func TestAlgorithmOfARequest(t *testing.T) {
 	w.App = w.NewApplication(w.Tenant, "own", "own-only")
 	out, err := w.Engine.Encryption.Encrypt(t.Context(), w.Call(), &encryption.EncryptRequest{Context: "own-only", Plaintext: []byte("p"), Usage: "in_use"})
 	if err != nil || out.Algorithm != "AES-256-GCM" || len(out.Warnings) != 1 {
-		t.Fatalf("%+v, %v", out, err)
+		t.Fatalf("Encrypt: got %+v, %v, want AES-256-GCM with 1 warning", out, err)
 	}
 }
 
@@ -147,7 +148,7 @@ func TestTooLongForTheAlgorithm(t *testing.T) {
 	w.App = w.NewApplication(w.Tenant, "all", "ccm")
 	w.MustEncrypt("ccm", strings.Repeat("x", 64<<10), "")
 	if _, err := w.Encrypt("ccm", strings.Repeat("x", 64<<10+1), ""); !errors.Is(err, fault.TooLarge) {
-		t.Fatal(err)
+		t.Fatalf("CCM plaintext over 64 KiB: got %v, want %v", err, fault.TooLarge)
 	}
 }
 

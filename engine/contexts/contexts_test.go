@@ -63,11 +63,13 @@ func TestLayersSelectAlgorithm(t *testing.T) {
 				}
 				if record.Algorithm != c.algorithm || record.RotationDays != c.rotation || record.MinimumBits != c.bits ||
 					record.QuantumSafe != c.safe || len(contexts.ContextAdvice(record)) != c.advice {
-					t.Errorf("got %+v, %v", record, contexts.ContextAdvice(record))
+					t.Errorf("got %+v, advice %v, want %v, rotation %v, %v bits, quantum-safe %v, advice count %d",
+						record, contexts.ContextAdvice(record), c.algorithm, c.rotation, c.bits, c.safe, c.advice)
 				}
 				detail, err := w.Engine.Contexts.Context(t.Context(), w.UserCall(w.Tenant, entity.Viewer), spec.Name)
 				if err != nil || (detail.Derived == nil) != (spec.Layers == nil) || len(detail.Versions) != 1 || detail.Grants != 0 {
-					t.Errorf("shown: %+v, %v", detail, err)
+					t.Errorf("Context: got %+v, %v, want 1 version, no grants, derived = %t",
+						detail, err, spec.Layers != nil)
 				}
 			})
 		}
@@ -89,11 +91,11 @@ func TestDefaultContexts(t *testing.T) {
 	}
 	app := w.NewApplication(tenant, "app", names...)
 	if len(names) != 11 {
-		t.Errorf("contexts %v", names)
+		t.Errorf("got contexts %v, want 11", names)
 	}
 	for _, name := range names {
 		if _, err := w.Engine.Encryption.Encrypt(t.Context(), testbed.CallOf(testbed.Subject(app)), &encryption.EncryptRequest{Context: name, Plaintext: []byte("p")}); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("Encrypt in %s: got %v, want no error", name, err)
 		}
 	}
 }
@@ -150,10 +152,10 @@ func TestContextsAreChecked(t *testing.T) {
 		_, err := w.Engine.Contexts.CreateContext(t.Context(), w.UserCall(w.Tenant, entity.Admin), c.spec)
 		f, ok := errors.AsType[*fault.Error](err)
 		if !ok || f.Kind != c.want || c.field != "" && (len(f.Fields) != 1 || f.Fields[0].Name != c.field) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v (field %q)", name, err, c.want, c.field)
 		}
 		if _, err := w.Engine.Contexts.ExplainContext(t.Context(), w.UserCall(w.Tenant, entity.Viewer), &bad); !errors.Is(err, fault.Malformed) {
-			t.Errorf("explained: %v", err)
+			t.Errorf("ExplainContext: got %v, want %v", err, fault.Malformed)
 		}
 	}
 }
@@ -173,10 +175,11 @@ func TestChangeContext(t *testing.T) {
 	r := detail.Record
 	if len(detail.Versions) != 1 || r.Revision != 1 || r.Description != "new" || strings.Join(r.Ciphers, "") != "AES" || r.RotateAfter != 9 ||
 		!r.SelfService || len(detail.Warnings) != 1 || !strings.Contains(detail.Warnings[0], "to warn from enforce") || detail.Grants != 1 {
-		t.Errorf("changed: %+v, %+v", detail, r)
+		t.Errorf("got %+v, %+v, want the change at revision 1, with 1 version, 1 grant and an enforcement warning",
+			detail, r)
 	}
 	if last := w.Audit.Last.Load(); last.Action != string(rbac.ChangeContext) || last.Context != "user-pii" {
-		t.Errorf("recorded %+v", last)
+		t.Errorf("got audit record %+v, want %s on user-pii", last, rbac.ChangeContext)
 	}
 	if _, err := w.Engine.Contexts.ChangeContext(ctx, admin(), "user-pii", contexts.ContextChange{}); !errors.Is(err, fault.Conflict) {
 		t.Errorf("based on an old revision: %v", err)
@@ -207,7 +210,7 @@ func TestChangeContext(t *testing.T) {
 		"algorithm":      {admin(), "user-pii", contexts.ContextChange{Revision: 2, ContextSpec: contexts.ContextSpec{Algorithm: "DES"}}, fault.Malformed},
 	} {
 		if _, err := w.Engine.Contexts.ChangeContext(ctx, c.call, c.context, c.change); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
 }
@@ -219,10 +222,10 @@ func TestDisableAndDeleteContext(t *testing.T) {
 	admin := func() *usecase.Call { return w.UserCall(w.Tenant, entity.Admin) }
 	w.MustEncrypt("user-pii", "p", "")
 	if detail, err := w.Engine.Contexts.SetContextDisabled(ctx, admin(), "user-pii", true); err != nil || detail.Record.Status != entity.Disabled {
-		t.Fatalf("%+v, %v", detail, err)
+		t.Fatalf("SetContextDisabled: got %+v, %v, want a disabled context", detail, err)
 	}
 	if _, err := w.Encrypt("user-pii", "p", ""); !errors.Is(err, fault.Forbidden) {
-		t.Errorf("disabled: %v", err)
+		t.Errorf("Encrypt in a disabled context: got %v, want %v", err, fault.Forbidden)
 	}
 	if _, err := w.Engine.Contexts.SetContextDisabled(ctx, admin(), "user-pii", false); err != nil {
 		t.Fatal(err)
@@ -230,7 +233,7 @@ func TestDisableAndDeleteContext(t *testing.T) {
 	w.MustEncrypt("user-pii", "p", "")
 	for name, want := range map[string]fault.Kind{"user-pii": fault.Conflict, "closed": fault.Conflict, "nowhere": fault.NotFound} {
 		if err := w.Engine.Contexts.DeleteContext(ctx, admin(), name); !errors.Is(err, want) {
-			t.Errorf("delete %s: %v", name, err)
+			t.Errorf("delete %s: got %v, want %v", name, err, want)
 		}
 	}
 	if err := w.Engine.Contexts.DeleteContext(ctx, w.UserCall(w.Tenant, entity.Developer), "closed"); !errors.Is(err, fault.Forbidden) {
@@ -269,7 +272,7 @@ func TestContextIsShown(t *testing.T) {
 	} {
 		got, err := w.Engine.Contexts.Context(t.Context(), c.call, c.context)
 		if fault.Of(err) != c.want || got.Grants != c.grants {
-			t.Errorf("%s: %+v, %v", name, got, err)
+			t.Errorf("%s: got %+v, %v, want %d grants, %v", name, got, err, c.grants, testbed.Outcome(c.want))
 		}
 	}
 }

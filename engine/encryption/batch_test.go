@@ -63,13 +63,13 @@ func TestBatch(t *testing.T) {
 			before := w.Audit.All.Load()
 			sealed, err := w.Engine.Encryption.EncryptBatch(t.Context(), w.Call(), &encryption.BatchRequest{Context: context, Items: plain})
 			if err != nil || len(sealed.Items) != 100 || sealed.Failed() != 0 {
-				t.Fatalf("%d failed, %v", sealed.Failed(), err)
+				t.Fatalf("EncryptBatch: got %d failures, %v, want 100 successful items", sealed.Failed(), err)
 			}
 			if w.Audit.All.Load() != before+1 {
 				t.Fatal("a batch has more than one record")
 			}
 			if r := w.Audit.Last.Load(); len(r.Items) != 100 || r.Items[99].In != 99 || r.Items[99].Out != len(sealed.Items[99].Data) || r.KeyID == "" {
-				t.Fatalf("%+v", r)
+				t.Fatalf("got audit record %+v, want a key ID and 100 items with their sizes", r)
 			}
 			w.Rotate(context)
 			frames := make([]encryption.BatchItem, 100)
@@ -79,15 +79,17 @@ func TestBatch(t *testing.T) {
 			frames[7].Data[len(frames[7].Data)-1] ^= 1
 			opened, err := w.Engine.Encryption.DecryptBatch(t.Context(), w.Call(), &encryption.BatchRequest{Context: context, Items: frames})
 			if err != nil || opened.Failed() != 1 || !errors.Is(opened.Items[7].Err, fault.DecryptFailed) || opened.Items[7].Data != nil {
-				t.Fatalf("%+v, %v", opened.Items[7], err)
+				t.Fatalf("item 7: got %+v, %v, want decrypt-failed without data, as the only failure",
+					opened.Items[7], err)
 			}
 			for i, item := range opened.Items {
 				if i != 7 && (!bytes.Equal(item.Data, plain[i].Data) || !item.Rewrap) {
-					t.Fatalf("item %d: %+v", i, item)
+					t.Fatalf("item %d: got %+v, want its plaintext with Rewrap set", i, item)
 				}
 			}
 			if r := w.Audit.Last.Load(); r.Items[7].Code != "decrypt-failed" || r.Items[7].Cause != "tag" || r.Items[8].KeyID != sealed.Items[8].KeyID {
-				t.Fatalf("%+v", r.Items[7:9])
+				t.Fatalf("audit items 7 and 8: got %+v, want decrypt-failed with cause tag, then key %s",
+					r.Items[7:9], sealed.Items[8].KeyID)
 			}
 			again, err := w.Engine.Encryption.RewrapBatch(t.Context(), w.Call(), &encryption.BatchRequest{Context: context, Items: frames})
 			if err != nil || again.Failed() != 1 {
@@ -97,7 +99,7 @@ func TestBatch(t *testing.T) {
 				Context: context, Ciphertext: again.Items[50].Data, AssociatedData: plain[50].AssociatedData,
 			})
 			if err != nil || !bytes.Equal(got.Plaintext, plain[50].Data) || got.Rewrap {
-				t.Fatalf("%v, rewrap %v", err, got.Rewrap)
+				t.Fatalf("item 50: got %v, rewrap %v, want its plaintext and no rewrap", err, got.Rewrap)
 			}
 		})
 	}
@@ -118,13 +120,13 @@ func TestBatchBounds(t *testing.T) {
 	} {
 		in := &encryption.BatchRequest{Context: "user-pii", Items: c.items}
 		if _, err := w.Engine.Encryption.EncryptBatch(t.Context(), testbed.CallOf(testbed.Subject(c.app)), in); !errors.Is(err, c.want) {
-			t.Errorf("%s, encrypt: %v", name, err)
+			t.Errorf("%s, encrypt: got %v, want %v", name, err, c.want)
 		}
 		if _, err := w.Engine.Encryption.DecryptBatch(t.Context(), testbed.CallOf(testbed.Subject(c.app)), in); !errors.Is(err, c.want) {
-			t.Errorf("%s, decrypt: %v", name, err)
+			t.Errorf("%s, decrypt: got %v, want %v", name, err, c.want)
 		}
 		if _, err := w.Engine.Encryption.RewrapBatch(t.Context(), testbed.CallOf(testbed.Subject(c.app)), in); !errors.Is(err, c.want) {
-			t.Errorf("%s, rewrap: %v", name, err)
+			t.Errorf("%s, rewrap: got %v, want %v", name, err, c.want)
 		}
 	}
 	out, err := w.Engine.Encryption.EncryptBatch(t.Context(), w.Call(), &encryption.BatchRequest{Context: "user-pii", Items: make([]encryption.BatchItem, encryption.MaxBatch)})
@@ -142,14 +144,14 @@ func TestBatchItemFailsAlone(t *testing.T) {
 	in := &encryption.BatchRequest{Context: "ccm", Items: testbed.Items("a", string(make([]byte, 70_000)), "c")}
 	out, err := w.Engine.Encryption.EncryptBatch(t.Context(), w.Call(), in)
 	if err != nil || out.Failed() != 1 || !errors.Is(out.Items[1].Err, fault.TooLarge) || len(out.Items[1].Data) != 0 {
-		t.Fatalf("%+v, %v", out.Items[1], err)
+		t.Fatalf("item 1: got %+v, %v, want too-large without data, as the only failure", out.Items[1], err)
 	}
 	other := w.MustEncrypt("user-pii", "x", "").Ciphertext
 	mixed := testbed.Items("junk", string(other), string(out.Items[2].Data))
 	got, err := w.Engine.Encryption.DecryptBatch(t.Context(), w.Call(), &encryption.BatchRequest{Context: "ccm", Items: mixed})
 	if err != nil || !errors.Is(got.Items[0].Err, fault.DecryptFailed) || !errors.Is(got.Items[1].Err, fault.ContextMismatch) ||
 		string(got.Items[2].Data) != "c" {
-		t.Fatalf("%+v, %v", got.Items, err)
+		t.Fatalf("DecryptBatch: got %+v, %v, want decrypt-failed, context-mismatch and the plaintext c", got.Items, err)
 	}
 	w.Audit.Fail.Store(true)
 	if _, err := w.Engine.Encryption.DecryptBatch(t.Context(), w.Call(), &encryption.BatchRequest{Context: "ccm", Items: mixed}); !errors.Is(err, fault.AuditUnavailable) {
@@ -174,13 +176,13 @@ func TestRewrap(t *testing.T) {
 	in := &encryption.RewrapRequest{Context: "user-pii", Ciphertext: before.Ciphertext, AssociatedData: []byte("aad")}
 	out, err := w.Engine.Encryption.Rewrap(t.Context(), w.Call(), in)
 	if err != nil || out.KeyID != rotated.Version.ID {
-		t.Fatalf("%+v, %v", out, err)
+		t.Fatalf("Rewrap: got %+v, %v, want key %s", out, err, rotated.Version.ID)
 	}
 	if r := w.Audit.Last.Load(); r.Action != "crypto.rewrap" || r.Resource != before.KeyID || r.KeyID != out.KeyID || r.Result != audit.Success {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got audit record %+v, want a successful crypto.rewrap from %s to %s", r, before.KeyID, out.KeyID)
 	}
 	if got, err := w.Decrypt("user-pii", out.Ciphertext, "aad"); err != nil || string(got.Plaintext) != "plaintext" || got.Rewrap {
-		t.Fatal(err)
+		t.Fatalf("Decrypt: got %q, rewrap %t, %v, want the plaintext and no rewrap", got.Plaintext, got.Rewrap, err)
 	}
 	in.AssociatedData = nil
 	if _, err := w.Engine.Encryption.Rewrap(t.Context(), w.Call(), in); !errors.Is(err, fault.DecryptFailed) {
@@ -207,7 +209,7 @@ func TestDataKeys(t *testing.T) {
 			want = 32
 		}
 		if err != nil || len(out.Plaintext) != want {
-			t.Fatalf("%d bytes: %d, %v", n, len(out.Plaintext), err)
+			t.Fatalf("DataKey(%d): got %d bytes, %v, want %d", n, len(out.Plaintext), err, want)
 		}
 		if got, err := w.Decrypt("user-pii", out.Wrapped.Ciphertext, ""); err != nil || !bytes.Equal(got.Plaintext, out.Plaintext) {
 			t.Fatal("the wrapped key is another")
@@ -219,7 +221,7 @@ func TestDataKeys(t *testing.T) {
 	}
 	for _, n := range []int{-1, 1, 33, 1 << 20} {
 		if _, err := w.Engine.Encryption.DataKey(t.Context(), w.Call(), &encryption.DataKeyRequest{Context: "user-pii", Bytes: n}, true); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%d bytes: %v", n, err)
+			t.Errorf("DataKey(%d): got %v, want %v", n, err, fault.Malformed)
 		}
 	}
 	if _, err := w.Engine.Encryption.DataKey(t.Context(), w.Call(), &encryption.DataKeyRequest{Context: "closed"}, true); !errors.Is(err, fault.Forbidden) {
@@ -232,15 +234,15 @@ func TestRandom(t *testing.T) {
 	w := testbed.New(t)
 	for _, n := range []int{1, 32, encryption.MaxRandomBytes} {
 		if out, err := w.Engine.Encryption.Random(t.Context(), w.Call(), n); err != nil || len(out) != n {
-			t.Errorf("%d bytes: %d, %v", n, len(out), err)
+			t.Errorf("Random(%d): got %d bytes, %v, want %d", n, len(out), err, n)
 		}
 	}
 	for _, n := range []int{-1, 0, encryption.MaxRandomBytes + 1} {
 		if _, err := w.Engine.Encryption.Random(t.Context(), w.Call(), n); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%d bytes: %v", n, err)
+			t.Errorf("Random(%d): got %v, want %v", n, err, fault.Malformed)
 		}
 	}
 	if _, err := w.Engine.Encryption.Random(t.Context(), &usecase.Call{}, 1); !errors.Is(err, fault.Unauthenticated) {
-		t.Errorf("nobody: %v", err)
+		t.Errorf("Random without a caller: got %v, want %v", err, fault.Unauthenticated)
 	}
 }

@@ -106,7 +106,7 @@ func TestInvariant09OneAnswerForEveryFailure(t *testing.T) {
 			out, err := w.Decrypt(c.context, c.frame, c.aad)
 			var f *fault.Error
 			if !errors.As(err, &f) || out.Plaintext != nil {
-				t.Fatalf("got %q, %v", out.Plaintext, err)
+				t.Fatalf("got %q, %v, want no plaintext and a *fault.Error", out.Plaintext, err)
 			}
 			public := fmt.Sprint(f.Kind.Code(), "|", f.Detail, "|", f.Fields)
 			if first == "" {
@@ -138,7 +138,7 @@ func TestContextMismatchNamesBothContexts(t *testing.T) {
 	_, err := w.Decrypt("payment-data", frame, "")
 	var f *fault.Error
 	if !errors.As(err, &f) || f.Kind != fault.ContextMismatch || !strings.Contains(f.Detail, "user-pii") || !strings.Contains(f.Detail, "payment-data") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want context-mismatch naming user-pii and payment-data", err)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestInvariant03NoPlaintextStaysWithoutRecord(t *testing.T) {
 	}
 	w.Audit.Fail.Store(true)
 	if _, err := w.Engine.Encryption.Decrypt(t.Context(), w.Call(), in); !errors.Is(err, fault.AuditUnavailable) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Decrypt: got %v, want %v", err, fault.AuditUnavailable)
 	}
 	if !bytes.HasPrefix(dst, make([]byte, len("secret"))) {
 		t.Errorf("the buffer holds %d bytes of an answer that was refused", len("secret"))

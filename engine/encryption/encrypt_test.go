@@ -32,11 +32,13 @@ func TestEncryptDecrypt(t *testing.T) {
 			out := w.MustEncrypt(context, "hello", aad)
 			f, err := envelope.Parse(out.Ciphertext)
 			if err != nil || f.Format != format || out.Format != format || f.Context != context || f.KeyID != out.KeyID {
-				t.Fatalf("%s: frame %+v, %v", context, f, err)
+				t.Fatalf("%s: got frame %+v, %v, want this context, format %v and key %s",
+					context, f, err, format, out.KeyID)
 			}
 			got, err := w.Decrypt(context, out.Ciphertext, aad)
 			if err != nil || string(got.Plaintext) != "hello" || got.KeyID != out.KeyID || got.Rewrap {
-				t.Fatalf("%s: %+v, %v", context, got, err)
+				t.Fatalf("Decrypt in %s: got %+v, %v, want hello under key %s and no rewrap",
+					context, got, err, out.KeyID)
 			}
 		}
 	}
@@ -81,7 +83,7 @@ func TestEncryptRefuses(t *testing.T) {
 				t.Fatalf("got %v, want %v", err, c.want)
 			}
 			if r := w.Audit.Last.Load(); r.Result != audit.Denied || r.Code != c.want.Code() || call.Receipt.Sequence == 0 {
-				t.Fatalf("recorded %+v", r)
+				t.Fatalf("got audit record %+v, want a denial with code %s and a receipt", r, c.want.Code())
 			}
 		})
 	}
@@ -95,23 +97,23 @@ func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
 	before := w.Store.View().Tenant(w.Tenant).Context("user-pii").Versions
 	w.Audit.Fail.Store(true)
 	if out, err := w.Encrypt("user-pii", "hello", ""); !errors.Is(err, fault.AuditUnavailable) || out.Ciphertext != nil {
-		t.Errorf("encrypt: %v", err)
+		t.Errorf("Encrypt: got %v, want no ciphertext and audit-unavailable", err)
 	}
 	if out, err := w.Decrypt("user-pii", frame, ""); !errors.Is(err, fault.AuditUnavailable) || out.Plaintext != nil {
-		t.Errorf("decrypt: %v", err)
+		t.Errorf("Decrypt: got %v, want no plaintext and audit-unavailable", err)
 	}
 	if _, err := testbed.ListAll(w.Engine.Contexts.Contexts)(t.Context(), w.Call()); !errors.Is(err, fault.AuditUnavailable) {
-		t.Errorf("contexts: %v", err)
+		t.Errorf("Contexts: got %v, want %v", err, fault.AuditUnavailable)
 	}
 	if _, err := w.Engine.Contexts.RotateContext(t.Context(), w.Appliance(w.Tenant), "user-pii"); !errors.Is(err, fault.AuditUnavailable) {
-		t.Errorf("rotate: %v", err)
+		t.Errorf("RotateContext: got %v, want %v", err, fault.AuditUnavailable)
 	}
 	if after := w.Store.View().Tenant(w.Tenant).Context("user-pii").Versions; after != before {
 		t.Error("a context was rotated without a record")
 	}
 	denial := fault.New(fault.Forbidden, "test", "no")
 	if err := w.Engine.Admission.Reject(t.Context(), w.Call(), rbac.Request, "", denial); !errors.Is(err, fault.AuditUnavailable) {
-		t.Errorf("refuse: %v", err)
+		t.Errorf("Reject: got %v, want %v", err, fault.AuditUnavailable)
 	}
 	w.Audit.Fail.Store(false)
 	if _, err := w.Decrypt("user-pii", frame, ""); err != nil {
@@ -133,7 +135,7 @@ func TestInvariant05LostToken(t *testing.T) {
 		t.Fatalf("a key that is not cached: %v", err)
 	}
 	if _, err := w.Engine.Contexts.RotateContext(t.Context(), w.Appliance(w.Tenant), "user-pii"); !errors.Is(err, fault.HSMUnavailable) {
-		t.Fatalf("rotate: %v", err)
+		t.Fatalf("RotateContext: got %v, want %v", err, fault.HSMUnavailable)
 	}
 	w.Clock.Store(int64(2 * time.Minute))
 	for range 2 {
@@ -158,7 +160,7 @@ func TestZeroGraceRejectsImmediately(t *testing.T) {
 	now := time.Now()
 	w.HSM.Down.Store(&now)
 	if _, err := w.Decrypt("user-pii", frame, ""); !errors.Is(err, fault.HSMUnavailable) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Decrypt: got %v, want %v", err, fault.HSMUnavailable)
 	}
 }
 
@@ -276,7 +278,7 @@ func TestConcurrentRotationsConflict(t *testing.T) {
 	close(release)
 	first, second := <-results, <-results
 	if (first == nil) == (second == nil) || !errors.Is(errors.Join(first, second), fault.Conflict) {
-		t.Fatalf("got %v and %v", first, second)
+		t.Fatalf("got %v and %v, want one success and one conflict", first, second)
 	}
 }
 
@@ -382,10 +384,10 @@ func TestFormat3BudgetIsNeverPassed(t *testing.T) {
 		w.MustEncrypt("legacy", "x", "")
 	}
 	if _, err := w.Encrypt("legacy", "x", ""); !errors.Is(err, fault.KeyState) {
-		t.Fatalf("message 2^32 + 1: %v", err)
+		t.Fatalf("message 2^32 + 1: got %v, want %v", err, fault.KeyState)
 	}
 	if v := w.Store.View().Tenant(w.Tenant).Version(id); v.Leased != keys.GCMRandomNonceLimit {
-		t.Errorf("leased %d", v.Leased)
+		t.Errorf("got %d leased messages, want keys.GCMRandomNonceLimit", v.Leased)
 	}
 }
 
@@ -409,7 +411,8 @@ func TestAuditRecordsHaveSizesButNoPayload(t *testing.T) {
 	r := w.Audit.Last.Load()
 	if r.Action != "crypto.encrypt" || r.Context != "user-pii" || r.KeyID != out.KeyID || r.Algorithm != "AES-256-GCM" || r.Format != 4 ||
 		r.In != 60 || r.Out != len(out.Ciphertext) || r.Tenant != w.Tenant || r.Subject != w.App.ID || r.Kind != "application" || r.Result != audit.Success {
-		t.Errorf("recorded %+v", r)
+		t.Errorf("got audit record %+v, want a successful crypto.encrypt by %s that matches the request and result",
+			r, w.App.ID)
 	}
 	if text := fmt.Sprintf("%+v", r); strings.Contains(text, "s3cret") || strings.Contains(text, "private-aad") {
 		t.Error("the record holds a payload")

@@ -80,7 +80,7 @@ func TestMessageKeys(t *testing.T) {
 				Context: name, Ciphertext: mine.seal(text, "row"), AssociatedData: []byte("row"),
 			})
 			if err != nil || string(out.Plaintext) != text || out.Rewrap {
-				t.Errorf("%s: %q, %v, %v", name, out.Plaintext, out.Rewrap, err)
+				t.Errorf("%s: got %q, rewrap %v, %v, want %q and no rewrap", name, out.Plaintext, out.Rewrap, err, text)
 			}
 		}
 		theirs, err := w.Engine.Encryption.Encrypt(t.Context(), testbed.CallOf(app), &encryption.EncryptRequest{
@@ -92,10 +92,11 @@ func TestMessageKeys(t *testing.T) {
 		for _, frame := range [][]byte{theirs.Ciphertext, mine.seal("from the node", "row")} {
 			key, err := w.Engine.Encryption.OpenMessageKey(t.Context(), testbed.CallOf(app), &encryption.MessageKeyRequest{Context: name, Head: testbed.HeadOf(frame)})
 			if err != nil || key.Messages != 1000 || key.Rewrap || len(key.Head) != 0 {
-				t.Fatalf("%s: %+v, %v", name, key, err)
+				t.Fatalf("%s: got %d messages, rewrap %t, a %d-byte head, %v, want 1000 messages, no rewrap, no head",
+					name, key.Messages, key.Rewrap, len(key.Head), err)
 			}
 			if got := newClientCipher(t, testbed.HeadOf(frame), key.Key).open(frame, "row"); got != "from the node" {
-				t.Errorf("%s: %q", name, got)
+				t.Errorf("%s: got plaintext %q, want 'from the node'", name, got)
 			}
 		}
 	}
@@ -148,7 +149,7 @@ func TestMessageKeysRefused(t *testing.T) {
 	} {
 		out, err := e.Encryption.MessageKey(ctx, testbed.CallOf(c.who), &encryption.MessageKeyRequest{Context: c.context})
 		if !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.detail) || out.Key != nil {
-			t.Errorf("%s: %v", c.context, err)
+			t.Errorf("MessageKey in %s: got %v, want no key and %v containing %q", c.context, err, c.want, c.detail)
 		}
 	}
 	// With IfAvailable, only a caller who may not use the context at all is denied.
@@ -187,7 +188,7 @@ func TestMessageKeysRefused(t *testing.T) {
 	// A message key can both encrypt and decrypt, so the caller needs both grants.
 	for _, s := range []*rbac.Subject{reader, writer, bounded} {
 		if out, err := e.Encryption.OpenMessageKey(ctx, testbed.CallOf(s), &encryption.MessageKeyRequest{Context: "user-pii", Head: head}); !errors.Is(err, fault.Forbidden) || out.Key != nil {
-			t.Errorf("%s opens: %v", s.ID, err)
+			t.Errorf("OpenMessageKey as %s: got %v, want no key and forbidden", s.ID, err)
 		}
 	}
 }
@@ -215,7 +216,7 @@ func TestOpenMessageKeyFailures(t *testing.T) {
 	} {
 		out, err := e.Encryption.OpenMessageKey(ctx, w.Call(), &encryption.MessageKeyRequest{Context: "user-pii", Head: head})
 		if !errors.Is(err, fault.DecryptFailed) || out.Key != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want no key and decrypt-failed", name, err)
 		}
 	}
 	if _, err := e.Encryption.MessageKey(ctx, w.Call(), &encryption.MessageKeyRequest{Context: "user-pii", Messages: -1}); !errors.Is(err, fault.Malformed) {
@@ -236,7 +237,7 @@ func TestMessageKeysEndWithTheRight(t *testing.T) {
 		return seal, open
 	}
 	if seal, open := ask(); seal != nil || open != nil {
-		t.Fatal(seal, open)
+		t.Fatalf("MessageKey and OpenMessageKey: got %v and %v, want no errors", seal, open)
 	}
 	suspend := command.SetVersionState{Tenant: w.Tenant, Key: frame.KeyID, State: keys.Suspended, At: 1}
 	w.Propose(suspend)

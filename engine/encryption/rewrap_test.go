@@ -43,7 +43,7 @@ func TestRewrapBatchRechecksItems(t *testing.T) {
 	}
 	for _, i := range []int{0, 2} {
 		if got, err := w.Decrypt("user-pii", out.Items[i].Data, ""); err != nil || string(got.Plaintext) != "secret" {
-			t.Errorf("item %d: %q, %v", i, got.Plaintext, err)
+			t.Errorf("item %d: got %q, %v, want the original plaintext", i, got.Plaintext, err)
 		}
 	}
 
@@ -55,7 +55,7 @@ func TestRewrapBatchRechecksItems(t *testing.T) {
 	}
 	l.Edits = &testbed.Edits{Version: func(v *keys.Version) { v.State = keys.Suspended }}
 	if out, err := rewrap(); fault.Of(err) == fault.Unknown && (out.Items[0].Err == nil || out.Items[0].Data != nil) {
-		t.Errorf("suspended: %+v, %v", out.Items, err)
+		t.Errorf("rewrap with a suspended key: got %+v, %v, want an error and no data", out.Items, err)
 	}
 
 	l.Reset()

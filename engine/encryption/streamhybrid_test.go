@@ -27,7 +27,7 @@ func TestHybridStreams(t *testing.T) {
 		w.App = w.NewApplication(w.Tenant, name, name)
 		empty, frame := w.EncryptStream(name, nil, "aad"), w.EncryptStream(name, plaintext, "aad")
 		if r := w.Audit.Last.Load(); r.Algorithm != string(row.Name) || r.Out != len(frame) {
-			t.Errorf("%s: recorded %+v", name, r)
+			t.Errorf("%s: got audit record %+v, want %s and %d bytes out", name, r, row.Name, len(frame))
 		}
 		w.Rotate(name)
 		in := encryption.StreamRequest{Context: name, AssociatedData: []byte("aad")}
@@ -36,13 +36,13 @@ func TestHybridStreams(t *testing.T) {
 		}
 		got, info, err := w.DecryptStream(&in, frame)
 		if err != nil || !bytes.Equal(got, plaintext) || !info.Rewrap || info.Algorithm != string(row.Name) {
-			t.Errorf("%s: %+v, %v", name, info, err)
+			t.Errorf("%s: got %+v, %v, want the plaintext, Rewrap set and %s", name, info, err, row.Name)
 		}
 		part := in
 		part.Range = &encryption.ByteRange{From: 65_000, To: 132_000}
 		got, info, err = w.DecryptStream(&part, frame)
 		if err != nil || !bytes.Equal(got, plaintext[65_000:132_000]) || info.Total != int64(len(plaintext)) {
-			t.Errorf("%s: range: %+v, %v", name, info, err)
+			t.Errorf("%s: got %+v, %v, want bytes 65000 to 132000 of %d", name, info, err, len(plaintext))
 		}
 		const inKEMCiphertext = 600
 		modified := bytes.Clone(frame)
@@ -55,7 +55,7 @@ func TestHybridStreams(t *testing.T) {
 			"truncated segment":        frame[:len(frame)-1],
 		} {
 			if _, _, err := w.DecryptStream(&in, damaged); !errors.Is(err, fault.DecryptFailed) {
-				t.Errorf("%s: %s: %v", name, what, err)
+				t.Errorf("%s: %s: got %v, want %v", name, what, err, fault.DecryptFailed)
 			}
 		}
 		if _, _, err := w.DecryptStream(&encryption.StreamRequest{Context: name}, frame); !errors.Is(err, fault.DecryptFailed) {
@@ -80,9 +80,9 @@ func TestEveryBuiltInContextStreams(t *testing.T) {
 		err := w.Engine.Encryption.EncryptStream(t.Context(), w.Call(), &in, bytes.NewReader(testbed.Pattern(9)),
 			testbed.BeginInto(&out, new(encryption.StreamInfo)))
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: encrypt: got %v, want no error", name, err)
 		} else if got, _, err := w.DecryptStream(&in, out.Bytes()); err != nil || !bytes.Equal(got, testbed.Pattern(9)) {
-			t.Errorf("%s: decrypt: %v", name, err)
+			t.Errorf("%s: decrypt: got %x, %v, want %x", name, got, err, testbed.Pattern(9))
 		}
 	}
 }
@@ -125,7 +125,7 @@ func TestHybridStreamsRequireVersion4(t *testing.T) {
 		in := &encryption.StreamRequest{Context: context, Length: -1}
 		begin := testbed.BeginInto(new(bytes.Buffer), new(encryption.StreamInfo))
 		if err := earlier.Encryption.EncryptStream(t.Context(), w.Call(), in, bytes.NewReader(nil), begin); fault.Of(err) != want {
-			t.Errorf("%s: %v", context, err)
+			t.Errorf("EncryptStream in %s: got %v, want %v", context, err, testbed.Outcome(want))
 		}
 	}
 }

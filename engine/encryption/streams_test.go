@@ -24,15 +24,16 @@ func TestStreams(t *testing.T) {
 		plaintext := testbed.Pattern(n)
 		frame := w.EncryptStream("user-pii", plaintext, "aad")
 		if r := w.Audit.Last.Load(); r.In != n || r.Out != len(frame) || r.Result != audit.Success || r.Action != "crypto.encrypt-stream" {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got audit record %+v, want a successful crypto.encrypt-stream, %d bytes in, %d out",
+				r, n, len(frame))
 		}
 		in := &encryption.StreamRequest{Context: "user-pii", AssociatedData: []byte("aad")}
 		got, info, err := w.DecryptStream(in, frame)
 		if err != nil || !bytes.Equal(got, plaintext) || info.Rewrap || info.Total != int64(n) {
-			t.Fatalf("%d bytes: %+v, %v", n, info, err)
+			t.Fatalf("DecryptStream of %d bytes: got %+v, %v, want the plaintext, its length and no rewrap", n, info, err)
 		}
 		if r := w.Audit.Last.Load(); r.In != len(frame) || r.Out != n || r.Result != audit.Success {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got audit record %+v, want success, %d bytes in, %d out", r, len(frame), n)
 		}
 		for _, cut := range []int{0, 1, 300, len(frame) / 2, len(frame) - 1} {
 			if got, _, err := w.DecryptStream(in, frame[:cut]); err == nil || n > 0 && bytes.Equal(got, plaintext) {
@@ -60,7 +61,7 @@ func TestStreamRefusals(t *testing.T) {
 	} {
 		in := &encryption.StreamRequest{Context: context, Length: -1}
 		if err := w.Engine.Encryption.EncryptStream(t.Context(), w.Call(), in, bytes.NewReader(nil), testbed.BeginInto(&out, &info)); !errors.Is(err, want) {
-			t.Errorf("%s: %v", context, err)
+			t.Errorf("EncryptStream in %s: got %v, want %v", context, err, want)
 		}
 	}
 	frame := w.EncryptStream("user-pii", testbed.Pattern(1000), "aad")
@@ -101,7 +102,8 @@ func TestStreamRanges(t *testing.T) {
 			got, info, err := w.DecryptStream(&encryption.StreamRequest{Context: "user-pii", Range: &r}, source)
 			want := plaintext[r.From:min(r.To, 300_000)]
 			if err != nil || !bytes.Equal(got, want) || info.Length != int64(len(want)) || info.Total != 300_000 {
-				t.Errorf("%+v: %d bytes, %+v, %v", r, len(got), info, err)
+				t.Errorf("range %+v: got %d bytes, %+v, %v, want the matching %d of 300000 bytes",
+					r, len(got), info, err, len(want))
 			}
 		}
 	}
@@ -115,7 +117,7 @@ func TestWholeFramesThroughTheStream(t *testing.T) {
 		frame := w.MustEncrypt(context, "plaintext", "aad").Ciphertext
 		got, info, err := w.DecryptStream(&encryption.StreamRequest{Context: context, AssociatedData: []byte("aad")}, frame)
 		if err != nil || string(got) != "plaintext" || info.Total != 9 {
-			t.Errorf("%s: %+v, %v", context, info, err)
+			t.Errorf("DecryptStream in %s: got %+v, %v, want the 9-byte plaintext", context, info, err)
 		}
 	}
 }
@@ -130,7 +132,7 @@ func TestWholeFramesAreBounded(t *testing.T) {
 	var info encryption.StreamInfo
 	in := &encryption.StreamRequest{Context: "user-pii", Length: -1}
 	if err := w.Engine.Encryption.DecryptStream(t.Context(), w.Call(), in, source, testbed.BeginInto(&out, &info)); !errors.Is(err, fault.TooLarge) {
-		t.Fatal(err)
+		t.Fatalf("DecryptStream: got %v, want %v", err, fault.TooLarge)
 	}
 }
 
@@ -187,7 +189,7 @@ func TestStreamOutlivesARotation(t *testing.T) {
 	}
 	got, after, err := w.DecryptStream(&encryption.StreamRequest{Context: "user-pii"}, out.Bytes())
 	if err != nil || !bytes.Equal(got, plaintext) || !after.Rewrap {
-		t.Fatalf("%+v, %v", after, err)
+		t.Fatalf("DecryptStream: got %+v, %v, want the plaintext with Rewrap set", after, err)
 	}
 }
 
@@ -204,7 +206,7 @@ func TestInvariant03StreamEndsOnlyWithItsRecord(t *testing.T) {
 		&testbed.ChunkedReader{Data: plaintext, Part: 64 << 10, Hook: fail, At: 2}, testbed.BeginInto(&out, &info))
 	w.Audit.Fail.Store(false)
 	if !errors.Is(err, fault.AuditUnavailable) {
-		t.Fatal(err)
+		t.Fatalf("with a failing audit log: got %v, want %v", err, fault.AuditUnavailable)
 	}
 	if _, _, err := w.DecryptStream(&encryption.StreamRequest{Context: "user-pii"}, out.Bytes()); err == nil {
 		t.Fatal("it is whole all the same")
@@ -214,7 +216,7 @@ func TestInvariant03StreamEndsOnlyWithItsRecord(t *testing.T) {
 		&testbed.ChunkedReader{Data: frame, Part: 64 << 10, Hook: fail, At: 2}, testbed.BeginInto(&out, &info))
 	w.Audit.Fail.Store(false)
 	if !errors.Is(err, fault.AuditUnavailable) || out.Len() >= len(plaintext) {
-		t.Fatalf("%d bytes, %v", out.Len(), err)
+		t.Fatalf("got %d bytes, %v, want fewer than %d and audit-unavailable", out.Len(), err, len(plaintext))
 	}
 	w.Audit.Fail.Store(true)
 	out.Reset()
@@ -234,7 +236,7 @@ func TestStreamSourceError(t *testing.T) {
 	broken := io.MultiReader(bytes.NewReader(testbed.Pattern(100_000)), errReader{})
 	err := w.Engine.Encryption.EncryptStream(t.Context(), w.Call(), &encryption.StreamRequest{Context: "user-pii", Length: -1}, broken, testbed.BeginInto(&out, &info))
 	if !errors.Is(err, fault.Malformed) {
-		t.Fatal(err)
+		t.Fatalf("EncryptStream from a broken reader: got %v, want %v", err, fault.Malformed)
 	}
 	if _, _, err := w.DecryptStream(&encryption.StreamRequest{Context: "user-pii"}, out.Bytes()); err == nil {
 		t.Fatal("it is whole all the same")

@@ -19,7 +19,7 @@ func TestResidentKeyCreationCleansUp(t *testing.T) {
 	c := testbed.NewResidentCluster(t)
 	info, err := c.Create("kept")
 	if c.Require(err, fault.Unknown, 1); len(info.Warnings) != 1 || !info.Versions[0].Resident() {
-		t.Errorf("created %+v", info)
+		t.Errorf("got key %+v, want an HSM-resident version and 1 warning", info)
 	}
 
 	c.OnPeerCall = func() error { return errors.New("connection refused") }
@@ -46,7 +46,7 @@ func TestResidentKeyCreationCleansUp(t *testing.T) {
 	c.Require(c.Engine.Periodic.RunTasks(t.Context()), fault.Unknown, 2)
 	orphans := c.Orphans()
 	if len(orphans) != 1 || orphans[0].Creator != keys.ThisCluster {
-		t.Fatalf("orphans: %+v", orphans)
+		t.Fatalf("got orphans %+v, want one created by this cluster", orphans)
 	}
 	live := keys.ResidentLabel(info.Versions[0].Wrapped)
 	c.Require(c.Engine.HSMKeys.DeleteOrphanedKey(t.Context(), c.Owner(), live, true), fault.Conflict, 2)
@@ -68,7 +68,7 @@ func TestResidentKeysAreVerifiedAndDeleted(t *testing.T) {
 	lost, err := c.Create("lost")
 	c.Check(err)
 	if c.Second.HSMKeys.VerifyHSMKeys(t.Context()); c.Second.HSMKeys.UnusableKeysFinding() != nil {
-		t.Fatal(c.Second.HSMKeys.UnusableKeysFinding())
+		t.Fatalf("unusable keys: got finding %+v, want none", c.Second.HSMKeys.UnusableKeysFinding())
 	}
 
 	id := destroyed.Record.ActiveKey
@@ -89,7 +89,7 @@ func TestResidentKeysAreVerifiedAndDeleted(t *testing.T) {
 	c.Check(c.HSM.DropKey(t.Context(), label))
 	c.Second.HSMKeys.VerifyHSMKeys(t.Context())
 	if f := c.Second.HSMKeys.UnusableKeysFinding(); f == nil || !strings.Contains(f.Detail, label) {
-		t.Errorf("finding: %+v", f)
+		t.Errorf("unusable keys: got finding %+v, want one naming %s", f, label)
 	}
 	if list := c.Second.HSMKeys.LocalHSMKeys(t.Context()).Unusable; len(list) != 1 || list[0].Key != "lost" {
 		t.Errorf("unusable keys: %+v", list)
@@ -130,7 +130,7 @@ func TestOnlyOperatorsRaiseResidentKeyLimit(t *testing.T) {
 		settings := entity.Settings{Revision: revision, ResidentKeyLimit: step.limit}
 		_, err := n.Engine.Tenants.ChangeSettings(t.Context(), enginetest.UserCall(step.user), settings, "")
 		if fault.Of(err) != step.want || step.want == fault.Unknown && err != nil {
-			t.Fatalf("%+v: got error %v", step, err)
+			t.Fatalf("ChangeSettings, %+v: got %v, want %v", step, err, testbed.Outcome(step.want))
 		}
 		if err == nil {
 			revision++

@@ -33,14 +33,14 @@ func TestPersonIncident(t *testing.T) {
 		t.Fatalf("the plan changed something: %v", err)
 	}
 	if made := testbed.Listed(plan.Revoked, "tokens of applications"); !slices.Equal(made, []string{"mine (" + a.Mine.ID + ")"}) || len(testbed.Listed(plan.Revoked, "sessions")) != 1 {
-		t.Fatalf("%+v", plan)
+		t.Fatalf("got plan %+v, want it to revoke one session and the tokens of %s", plan, a.Mine.ID)
 	}
 	a.Create(a.Developer, applications.ApplicationSpec{Name: "late", Grants: testbed.FullGrants("open")})
 	_, err = contain(a.Admin, left, plan.Digest())
 	changed, ok := errors.AsType[*usecase.PlanChanged](err)
 	if !ok || !errors.Is(err, fault.Conflict) || len(testbed.Listed(changed.Plan.Revoked, "tokens of applications")) != 2 ||
 		a.Engine.Authn.SessionSubject(a.Developer.Session) == nil {
-		t.Fatalf("%v", err)
+		t.Fatalf("stale plan: got %v, want a PlanChanged conflict listing 2 applications, and the session intact", err)
 	}
 	if _, err := contain(a.Admin, left, changed.Plan.Digest()); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,8 @@ func TestPersonIncident(t *testing.T) {
 	u := a.Store.View().Tenant(a.Tenant).User(a.Developer.ID)
 	app := a.Engine.Authn.Application(a.Mine.ID)
 	if u.Status != entity.Disabled || a.Engine.Authn.SessionSubject(a.Developer.Session) != nil || app.CreatedBy != a.Other.ID || app.NotBefore == 0 {
-		t.Errorf("%+v, %+v", u, app)
+		t.Errorf("got %+v, %+v, want the user disabled and logged out, the tokens revoked and %s as creator",
+			u, app, a.Other.ID)
 	}
 	for name, c := range map[string]struct {
 		by   *rbac.Subject
@@ -64,7 +65,7 @@ func TestPersonIncident(t *testing.T) {
 	} {
 		for _, seen := range []string{"", usecase.AnyPlan} {
 			if _, err := a.Engine.Incidents.ContainUser(t.Context(), testbed.CallOf(c.by), c.id, c.in, seen); fault.Of(err) != c.want {
-				t.Errorf("%s, %q: %v", name, seen, err)
+				t.Errorf("%s, %q: got %v, want %v", name, seen, err, c.want)
 			}
 		}
 	}
@@ -97,7 +98,7 @@ func TestApplicationIncident(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := encrypt(); !errors.Is(err, fault.Unauthenticated) {
-		t.Errorf("the token: %v", err)
+		t.Errorf("encrypt with the token: got %v, want %v", err, fault.Unauthenticated)
 	}
 	if _, err := a.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(a.Admin), a.Mine.ID, true, usecase.AnyPlan); err != nil {
 		t.Fatal(err)
@@ -105,7 +106,7 @@ func TestApplicationIncident(t *testing.T) {
 	for _, by := range []*rbac.Subject{a.Developer, a.Admin} {
 		_, err := a.Engine.Applications.SetApplicationStatus(t.Context(), testbed.CallOf(by), a.Mine.ID, entity.Enabled)
 		if (err == nil) != (by == a.Admin) {
-			t.Errorf("enabling: %v", err)
+			t.Errorf("enabling as %s: got %v, want success for the administrator only", by.ID, err)
 		}
 	}
 }
@@ -202,7 +203,7 @@ func TestIncidentPlanIgnoresActivityOfOtherUsers(t *testing.T) {
 	n.Check(testbed.Second(n.Engine.Applications.CreateApplication(ctx, enginetest.UserCall("user_ivy"), applications.ApplicationSpec{Name: "shop"})))
 	done, err := n.Engine.Incidents.ContainUser(ctx, enginetest.UserCall("user_owner"), "user_eve", incidents.UserIncident{}, plan.Digest())
 	if err != nil || len(testbed.Listed(done.Unchanged, "access tokens")) != 1 {
-		t.Errorf("%+v, %v", done, err)
+		t.Errorf("ContainUser: got %+v, %v, want one access tokens entry listed as unchanged", done, err)
 	}
 }
 

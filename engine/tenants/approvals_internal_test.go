@@ -22,7 +22,7 @@ func TestApproversSeeEveryWaitingPeriod(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := ApprovalDetails(&entity.Approval{Command: encoded}); !slices.Contains(got, "waiting period: 1m30s after the final approval") {
-			t.Errorf("%s: %q", kind.Name(), got)
+			t.Errorf("%s: got details %q, want a waiting period of 1m30s after the final approval", kind.Name(), got)
 		}
 	}
 }

@@ -28,10 +28,10 @@ func TestApprovals(t *testing.T) {
 	want := w.Settings(func(s *entity.Settings) { s.SubjectRate = entity.Rate{PerSecond: 9, Burst: 9} })
 	asked, err := w.Engine.Tenants.ChangeSettings(ctx, w.Owner(), want, "slow them down")
 	if err != nil || asked == nil || asked.Required != 2 || asked.State != entity.ApprovalPending {
-		t.Fatalf("%+v, %v", asked, err)
+		t.Fatalf("ChangeSettings: got %+v, %v, want a pending request for 2 approvals", asked, err)
 	}
 	if last := w.Audit.Last.Load(); last.Cause != "approval-asked" || last.Action != string(rbac.ChangeSettings) {
-		t.Errorf("the record is %+v", last)
+		t.Errorf("got audit record %+v, want %s with cause approval-asked", last, rbac.ChangeSettings)
 	}
 	if now := w.Settings(func(*entity.Settings) {}); now.SubjectRate.PerSecond != 0 {
 		t.Error("the change was made before its approval")
@@ -57,13 +57,13 @@ func TestApprovals(t *testing.T) {
 		t.Errorf("another tenant reads the plan: %+v, %v", p, err)
 	}
 	if got, err := decide(first, true); err != nil || got.State != entity.ApprovalPending {
-		t.Fatalf("the first: %+v, %v", got, err)
+		t.Fatalf("first approval: got %+v, %v, want state pending", got, err)
 	}
 	if _, err := decide(first, true); !errors.Is(err, fault.Conflict) {
 		t.Errorf("the first again: %v", err)
 	}
 	if got, err := decide(second, true); err != nil || got.State != entity.ApprovalExecuted || len(got.Decisions) != 2 {
-		t.Fatalf("the second: %+v, %v", got, err)
+		t.Fatalf("second approval: got %+v, %v, want state executed with 2 decisions", got, err)
 	}
 	if now := w.Settings(func(*entity.Settings) {}); now.SubjectRate.PerSecond != 9 {
 		t.Error("the act was not carried out")
@@ -86,7 +86,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 		t.Helper()
 		a, err := w.Engine.Tenants.ChangeSettings(ctx, asker, w.Settings(func(s *entity.Settings) { s.AddressRate = entity.Rate{PerSecond: 1, Burst: 1} }), "")
 		if err != nil || a == nil {
-			t.Fatalf("%v, %v", a, err)
+			t.Fatalf("ChangeSettings: got %v, %v, want an approval request", a, err)
 		}
 		return a
 	}
@@ -99,7 +99,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 
 	a := ask()
 	if got, err := w.Engine.Tenants.DecideApproval(ctx, admin, a.ID, false, "no"); err != nil || got.State != entity.ApprovalRejected {
-		t.Errorf("rejected: %+v, %v", got, err)
+		t.Errorf("DecideApproval: got %+v, %v, want state rejected", got, err)
 	}
 	if last := w.Audit.Last.Load(); last.Cause != "settings.change, rejected" {
 		t.Errorf("the record of the rejection says %q", last.Cause)
@@ -111,7 +111,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 		t.Errorf("withdrawn by another: %v", err)
 	}
 	if got, err := w.Engine.Tenants.CancelApproval(ctx, asker, a.ID); err != nil || got.State != entity.ApprovalCanceled {
-		t.Errorf("withdrawn: %+v, %v", got, err)
+		t.Errorf("CancelApproval: got %+v, %v, want state canceled", got, err)
 	}
 	if _, err := w.Engine.Tenants.DecideApproval(ctx, admin, a.ID, true, ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("approved after it was withdrawn: %v", err)
@@ -164,7 +164,7 @@ func TestApproversAreOthers(t *testing.T) {
 	w.SetSettings(testbed.RequireApprovers(entity.ActionChangeSettings, 1))
 	a, err := w.Engine.Tenants.ChangeSettings(ctx, w.Owner(), w.Settings(func(s *entity.Settings) { s.DestroyWait = 1 }), "")
 	if err != nil || a == nil {
-		t.Fatalf("%v, %v", a, err)
+		t.Fatalf("ChangeSettings: got %v, %v, want an approval request", a, err)
 	}
 	w.SkipAhead(time.Minute)
 	late := w.UserNamed("late", entity.Admin)
@@ -189,7 +189,7 @@ func TestSettingsOfAnotherRevision(t *testing.T) {
 		t.Errorf("settings of an older revision: %v", err)
 	}
 	if got, err := w.Engine.Tenants.Settings(t.Context(), w.UserCall(w.Tenant, entity.Viewer)); err != nil || got.DestroyWait != 2 || got.Revision != 1 {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("Settings: got %+v, %v, want DestroyWait = 2 at revision 1", got, err)
 	}
 	for name, change := range map[string]func(*entity.Settings){
 		"burst of nothing": func(s *entity.Settings) { s.AddressRate.PerSecond = 1 },
@@ -203,7 +203,7 @@ func TestSettingsOfAnotherRevision(t *testing.T) {
 		"negative wait": func(s *entity.Settings) { s.DestroyWait = -1 },
 	} {
 		if _, err := w.Engine.Tenants.ChangeSettings(t.Context(), w.Owner(), w.Settings(change), ""); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, fault.Malformed)
 		}
 	}
 }
@@ -227,13 +227,13 @@ func TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile(t *testing.T) {
 			before := w.Rotations("user-pii")
 			w.BeforeNext(func() { lose(w, admin) })
 			if _, err := w.Engine.Contexts.RotateContext(t.Context(), admin, "user-pii"); !errors.Is(err, fault.Unauthenticated) {
-				t.Errorf("got %v", err)
+				t.Errorf("RotateContext: got %v, want %v", err, fault.Unauthenticated)
 			}
 			if after := w.Rotations("user-pii"); after != before {
 				t.Error("the context was rotated all the same")
 			}
 			if last := w.Audit.Last.Load(); last.Code != fault.Unauthenticated.Code() || last.Action != string(rbac.RotateContext) {
-				t.Errorf("the record is %+v", last)
+				t.Errorf("got audit record %+v, want %s with code unauthenticated", last, rbac.RotateContext)
 			}
 		})
 	}

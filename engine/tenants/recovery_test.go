@@ -40,7 +40,7 @@ func TestRecoverAccess(t *testing.T) {
 		"unknown tenant": {"second", both, fault.NotFound},
 	} {
 		if _, err := w.Engine.Tenants.RecoverAccess(t.Context(), w.Appliance(""), c.tenant, c.roles, testbed.RandomHash()); fault.Of(err) != c.want {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
 	if w.NoticeOf("access-recovered") != nil {
@@ -55,10 +55,10 @@ func TestRecoverAccess(t *testing.T) {
 	if !slices.ContainsFunc(*records, func(r audit.Record) bool {
 		return r.Action == "access.recover" && r.Resource == invitation.ID && r.Result == audit.Success
 	}) {
-		t.Errorf("recorded %+v", *records)
+		t.Errorf("got audit records %+v, want a successful access.recover for %s", *records, invitation.ID)
 	}
 	if n := w.NoticeOf("access-recovered"); n == nil || !strings.Contains(strings.Join(n.Names, " "), invitation.ID) {
-		t.Errorf("told %+v", n)
+		t.Errorf("access-recovered: got %+v, want a notice naming %s", n, invitation.ID)
 	}
 	back, err := w.Engine.Users.AcceptInvitation(t.Context(), testbed.CallFrom("192.0.2.1"), &users.AcceptRequest{
 		Invitation: hash, Name: "back", Password: []byte(testbed.GoodPassword), Session: testbed.RandomHash(),
@@ -68,7 +68,7 @@ func TestRecoverAccess(t *testing.T) {
 	}
 	n := w.NoticeOf("access-recovered")
 	if n == nil || !slices.Equal(n.Names, []string{"back in first"}) || strings.Contains(n.Detail+n.NextStep, "back") {
-		t.Errorf("told %+v", n)
+		t.Errorf("access-recovered: got %+v, want 'back in first' in Names, and the user named nowhere else", n)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := w.NoticeOf("access-recovered"); n == nil || !slices.Equal(n.Names, []string{"back in first"}) {
-		t.Errorf("told %+v", n)
+		t.Errorf("access-recovered: got %+v, want a notice naming only 'back in first'", n)
 	}
 }
 
@@ -182,7 +182,7 @@ func TestIntruderByRecovery(t *testing.T) {
 
 	plan, err := w.Engine.Incidents.ContainRecovered(t.Context(), operator, "eve in second", "")
 	if err != nil || plan.ID != eve.Subject.ID {
-		t.Fatalf("%+v, %v", plan, err)
+		t.Fatalf("ContainRecovered: got %+v, %v, want a plan for %s", plan, err, eve.Subject.ID)
 	}
 	for _, kind := range []string{"client keys", "workload bindings", "trusted issuers"} {
 		if len(testbed.Listed(plan.Revoked, kind)) != 1 {
@@ -208,7 +208,7 @@ func TestIntruderByRecovery(t *testing.T) {
 	}
 	n := w.NoticeOf("access-recovered")
 	if n == nil || !slices.Contains(n.Names, "eve in second, disabled") || !strings.Contains(n.NextStep, "incident recovery") {
-		t.Errorf("told %+v", n)
+		t.Errorf("access-recovered: got %+v, want 'eve in second, disabled' and the next step 'incident recovery'", n)
 	}
 
 	hash := testbed.RandomHash()

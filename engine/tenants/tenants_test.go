@@ -109,7 +109,7 @@ func TestFirstOwner(t *testing.T) {
 	}
 	if !slices.Equal(invitation.Roles, []entity.Role{entity.Owner}) || invitation.Tenant != tenant.ID || invitation.CreatedBy != operator.Subject.ID ||
 		time.UnixMilli(invitation.ExpiresAt).Sub(time.UnixMilli(invitation.CreatedAt)) != 7*testDay {
-		t.Errorf("the invitation is %+v", invitation)
+		t.Errorf("got invitation %+v, want the operator's 7-day owner invitation to %s", invitation, tenant.ID)
 	}
 	// Issue a second invitation, as if the first was lost.
 	if _, _, err := w.Engine.Tenants.InviteOwner(t.Context(), operator, "acme", tenants.OwnerInvitation{Hash: [32]byte{2}}); err != nil {
@@ -142,10 +142,10 @@ func TestOwnTenantIsSafe(t *testing.T) {
 	w := testbed.New(t)
 	operator := testbed.CallOf(w.NewUserSubject(w.Tenant, "op", entity.Operator))
 	if _, err := w.Engine.Tenants.SetTenantStatus(t.Context(), operator, w.Tenant, entity.Disabled); !errors.Is(err, fault.Conflict) {
-		t.Errorf("disable: %v", err)
+		t.Errorf("disabling the tenant: got %v, want %v", err, fault.Conflict)
 	}
 	if _, _, err := w.Engine.Tenants.DeleteTenant(t.Context(), operator, "first", tenants.TenantDeletion{}); !errors.Is(err, fault.Conflict) {
-		t.Errorf("delete: %v", err)
+		t.Errorf("DeleteTenant: got %v, want %v", err, fault.Conflict)
 	}
 	if _, err := w.Engine.Tenants.SetTenantStatus(t.Context(), operator, "nobody", entity.Disabled); !errors.Is(err, fault.NotFound) {
 		t.Errorf("a tenant that does not exist: %v", err)
@@ -240,7 +240,7 @@ func TestDeletionOfATenant(t *testing.T) {
 	cached := len(w.Engine.Keyring.CachedIDs())
 	records := testbed.MainRecords(w.Records(purge))
 	if len(records) != 2 || records[1].Action != string(rbac.PurgeTenant) || records[1].Result != audit.Success || records[1].Resource != w.Tenant {
-		t.Errorf("recorded %+v", records)
+		t.Errorf("got audit records %+v, want 2, ending in a successful purge of %s", records, w.Tenant)
 	}
 	w.Engine.Periodic.MaintainCaches() // once a second
 	if cached == 0 || len(w.Engine.Keyring.CachedIDs()) != 0 {
@@ -251,7 +251,7 @@ func TestDeletionOfATenant(t *testing.T) {
 		t.Error("something of the tenant is left")
 	}
 	if _, err := w.Decrypt("user-pii", frame, ""); !errors.Is(err, fault.Unauthenticated) {
-		t.Errorf("decrypting: %v", err)
+		t.Errorf("Decrypt: got %v, want %v", err, fault.Unauthenticated)
 	}
 	if records := w.Records(purge); len(records) != 0 {
 		t.Errorf("the second time: %d records", len(records))
@@ -270,10 +270,11 @@ func TestDeletionWithApproval(t *testing.T) {
 	owner := w.NewUserSubject(w.Tenant, "ow", entity.Owner)
 	_, waiting, err := w.Engine.Tenants.DeleteTenant(t.Context(), operator, "first", tenants.TenantDeletion{Reason: "over"})
 	if err != nil || waiting == nil || waiting.Tenant != w.Tenant || waiting.Reason != "over" || waiting.Required != 1 {
-		t.Fatalf("got %+v, %v", waiting, err)
+		t.Fatalf("DeleteTenant: got %+v, %v, want a request for 1 approval in %s with the reason 'over'",
+			waiting, err, w.Tenant)
 	}
 	if r := w.Audit.Last.Load(); r.Cause != "approval-asked" || r.Resource != w.Tenant {
-		t.Errorf("recorded %+v", r)
+		t.Errorf("got audit record %+v, want cause approval-asked for %s", r, w.Tenant)
 	}
 	if record := w.Store.View().TenantNamed("first"); record.Status != entity.Enabled || record.DeleteAt != 0 {
 		t.Error("it has begun")
@@ -282,7 +283,7 @@ func TestDeletionWithApproval(t *testing.T) {
 		Tenant: w.Tenant, ID: waiting.ID, Decision: entity.Decision{User: owner.ID, At: time.Now().UnixMilli(), Approve: true},
 	})
 	if err != nil || out.Approval != entity.ApprovalExecuted {
-		t.Fatalf("the decision: %v, %v", out, err)
+		t.Fatalf("decision: got %v, %v, want the approval executed", out, err)
 	}
 	if record := w.Store.View().TenantNamed("first"); record.Status != entity.Disabled || record.DeleteAt == 0 {
 		t.Error("it has not begun")

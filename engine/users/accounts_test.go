@@ -73,7 +73,7 @@ func TestUserManagementPermissions(t *testing.T) {
 		}
 	}
 	if n != 49 {
-		t.Errorf("%d pairs", n)
+		t.Errorf("checked %d pairs, want 49", n)
 	}
 }
 
@@ -156,12 +156,13 @@ func TestNoPrivilegeEscalation(t *testing.T) {
 			}
 			last := (*records)[len(*records)-1]
 			if last.Result != audit.Denied || last.Code != tt.want.Code() || len(*records) > 2 {
-				t.Errorf("recorded %+v", *records)
+				t.Errorf("got audit records %+v, want at most 2, ending in a denial with code %s",
+					*records, tt.want.Code())
 			}
 		})
 	}
 	if u := w.CurrentUser(boss.ID); u == nil || !u.Has(entity.Owner) || u.Status != entity.Enabled {
-		t.Errorf("the owner is %+v", u)
+		t.Errorf("got user %+v, want an enabled owner", u)
 	}
 }
 
@@ -176,25 +177,25 @@ func TestUsersAreListed(t *testing.T) {
 	}
 	list, err := testbed.ListAll(w.Engine.Users.Users)(t.Context(), testbed.CallOf(owner.Subject))
 	if err != nil || len(list) != 2 || list[1].ID != u.ID || list[1].Email != "z@example.org" {
-		t.Errorf("listed %+v, %v", list, err)
+		t.Errorf("Users: got %+v, %v, want 2, the second being %s with email z@example.org", list, err, u.ID)
 	}
 	if got, err := w.Engine.Users.User(t.Context(), testbed.CallOf(owner.Subject), u.ID); err != nil || got.Name != "zoë" {
-		t.Errorf("read %+v, %v", got, err)
+		t.Errorf("User: got %+v, %v, want the name zoë", got, err)
 	}
 	me, err := w.Engine.Users.WhoAmI(t.Context(), testbed.CallOf(owner.Subject))
 	if err != nil || me.User.ID != owner.Subject.ID || me.Tenant.Name != "first" || me.Record.Hash != owner.Subject.Session ||
 		!slices.Contains(me.Actions, rbac.ChangeSettings) || slices.Contains(me.Actions, rbac.CreateTenant) || !slices.IsSorted(me.Actions) {
-		t.Errorf("the owner is %+v, %v", me, err)
+		t.Errorf("WhoAmI: got %+v, %v, want the owner's user, tenant, session and sorted actions", me, err)
 	}
 	all, err := w.Engine.Users.Roles(t.Context(), testbed.CallOf(owner.Subject))
 	if err != nil || len(all) != len(entity.Roles) || all[3].Role != entity.Owner || !slices.Equal(all[3].Actions, rbac.Actions(entity.Owner)) {
-		t.Errorf("the roles are %+v, %v", all, err)
+		t.Errorf("Roles: got %+v, %v, want %d, the fourth being owner with its actions", all, err, len(entity.Roles))
 	}
 	w.SkipAhead(time.Hour)
 	newer := w.SignedIn(w.CurrentUser(owner.Subject.ID))
 	sessions, err := testbed.ListAll(w.Engine.Users.Sessions)(t.Context(), testbed.CallOf(owner.Subject))
 	if err != nil || len(sessions) != 2 || sessions[0].Hash != newer.Subject.Session {
-		t.Errorf("the sessions are %+v, %v", sessions, err)
+		t.Errorf("Sessions: got %+v, %v, want 2, newest first", sessions, err)
 	}
 	w.Engine.Admission.WaitBackground()
 	w.SkipAhead(8 * 24 * time.Hour)
@@ -221,10 +222,10 @@ func TestInvitation(t *testing.T) {
 		Email: "bob@example.org", Roles: []entity.Role{entity.Developer}, Hash: hash,
 	})
 	if err != nil || i.ExpiresAt-i.CreatedAt != users.InvitationLifetime.Milliseconds() || i.CreatedBy != owner.Subject.ID {
-		t.Fatalf("made %+v, %v", i, err)
+		t.Fatalf("got invitation %+v, %v, want one from the owner, valid for %v", i, err, users.InvitationLifetime)
 	}
 	if list, err := testbed.ListAll(w.Engine.Users.Invitations)(t.Context(), testbed.CallOf(owner.Subject)); err != nil || len(list) != 1 || list[0].ID != i.ID {
-		t.Errorf("listed %+v, %v", list, err)
+		t.Errorf("Invitations: got %+v, %v, want only %s", list, err, i.ID)
 	}
 	for name, err := range map[string]error{
 		"unknown code":   testbed.ErrorOf(accept(w, testbed.RandomHash(), "bob")),
@@ -237,7 +238,7 @@ func TestInvitation(t *testing.T) {
 			want = fault.Malformed
 		}
 		if fault.Of(err) != want {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, testbed.Outcome(want))
 		}
 	}
 	info, err := accept(w, hash, "bob")
@@ -249,7 +250,7 @@ func TestInvitation(t *testing.T) {
 		t.Errorf("accepted twice: %v", err)
 	}
 	if _, err := w.Login(testbed.CallFrom("192.0.2.7"), "first", "bob", testbed.GoodPassword); err != nil {
-		t.Errorf("the password: %v", err)
+		t.Errorf("login after accepting the invitation: got %v, want no error", err)
 	}
 }
 
@@ -289,10 +290,10 @@ func TestInvitationEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, err := accept(w, hash, "guest "+name); fault.Of(err) != fault.Unauthenticated {
-				t.Errorf("got %v", err)
+				t.Errorf("accepting the invitation: got %v, want %v", err, fault.Unauthenticated)
 			}
 			if cause := w.Audit.Last.Load().Cause; cause != "invitation" && cause != "inviter" {
-				t.Errorf("the cause is %q", cause)
+				t.Errorf("got audit cause %q, want invitation or inviter", cause)
 			}
 		})
 	}
@@ -307,7 +308,7 @@ func TestAdminCannotDropOwnersInvitation(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := w.Engine.Users.DropInvitation(t.Context(), w.CallAs(entity.Admin), i.ID); fault.Of(err) != fault.Forbidden {
-		t.Errorf("got %v", err)
+		t.Errorf("DropInvitation as an administrator: got %v, want %v", err, fault.Forbidden)
 	}
 }
 
@@ -324,21 +325,21 @@ func TestDevice(t *testing.T) {
 	c := w.SignedIn(u)
 	d, hash := w.NewDevice()
 	if len(d.UserCode) != 9 || strings.ContainsAny(d.UserCode, "AEIOU0123456789") {
-		t.Errorf("the code is %q", d.UserCode)
+		t.Errorf("got user code %q, want 9 characters without vowels or digits", d.UserCode)
 	}
 	if _, err := redeem(w, hash); err != users.ErrDevicePending { //nolint:errorlint // the one error itself
-		t.Errorf("before: %v", err)
+		t.Errorf("redeeming before approval: got %v, want ErrDevicePending", err)
 	}
 	typed := strings.ToLower(strings.ReplaceAll(d.UserCode, "-", " "))
 	seen, err := w.Engine.Users.Device(t.Context(), testbed.CallOf(c.Subject), typed)
 	if err != nil || seen.Client != "cryptoserve on laptop" || seen.Source != "192.0.2.9" {
-		t.Errorf("saw %+v, %v", seen, err)
+		t.Errorf("Device: got %+v, %v, want 'cryptoserve on laptop' from 192.0.2.9", seen, err)
 	}
 	if _, err := w.Engine.Users.DecideDevice(t.Context(), testbed.CallOf(c.Subject), typed, true); err != nil {
 		t.Fatal(err)
 	}
 	if r := w.Audit.Last.Load(); r.Resource != users.SessionID(hash) || r.Cause != "approved" || r.Subject != u.ID {
-		t.Errorf("recorded %+v", r)
+		t.Errorf("got audit record %+v, want this device login approved by %s", r, u.ID)
 	}
 	w.SkipAhead(2 * time.Second)
 	if _, err := w.Engine.Users.DecideDevice(t.Context(), testbed.CallOf(c.Subject), typed, false); fault.Of(err) != fault.NotFound {
@@ -346,7 +347,7 @@ func TestDevice(t *testing.T) {
 	}
 	info, err := redeem(w, hash)
 	if err != nil || info.User.ID != u.ID || info.Record.Provider != "device" || w.Engine.Authn.SessionSubject(info.Record.Hash) == nil {
-		t.Fatalf("redeemed %+v, %v", info, err)
+		t.Fatalf("redeem: got %+v, %v, want a valid device session for %s", info, err, u.ID)
 	}
 	if _, err := redeem(w, hash); err != users.ErrDeviceExpired { //nolint:errorlint // the one error itself
 		t.Errorf("redeemed twice: %v", err)
@@ -478,10 +479,10 @@ func TestAccountsNeedTheSession(t *testing.T) {
 		records := w.WatchAudit()
 		writes := w.Store.Writes.Load()
 		if err := act(testbed.CallOf(c.Subject)); fault.Of(err) != fault.Unauthenticated {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, fault.Unauthenticated)
 		}
 		if len(*records) != 1 || (*records)[0].Result != audit.Denied || w.Store.Writes.Load() != writes {
-			t.Errorf("%s: recorded %+v", name, *records)
+			t.Errorf("%s: got audit records %+v, want one denial and no writes", name, *records)
 		}
 	}
 }

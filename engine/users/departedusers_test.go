@@ -39,7 +39,7 @@ func (w *departureFixture) checkDirectory(departed bool) {
 	w.T.Helper()
 	w.Check(errors.Join(w.Engine.Users.CheckDirectory(w.T.Context(), w.provider), w.Engine.Users.EndOrphanedSessions(w.T.Context())))
 	if got := w.CurrentUser(directoryUserID).Departed; got != departed {
-		w.T.Fatalf("departed is %t", got)
+		w.T.Fatalf("got Departed = %t, want %t", got, departed)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestDirectoryVerdictIsStored(t *testing.T) {
 	w.checkDirectory(true)
 	f.User.Roles = []entity.Role{entity.Owner}
 	if info, err := w.Login(testbed.CallFrom("192.0.2.1"), "first", "bob", testbed.DirectoryPassword); err != nil || info.User.Departed {
-		t.Fatalf("login: %+v, %v", info.User, err)
+		t.Fatalf("Login: got %+v, %v, want a user who is not marked as departed", info.User, err)
 	}
 
 	// The verdict on a disabled user is current when an administrator enables the user.

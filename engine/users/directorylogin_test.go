@@ -127,7 +127,7 @@ func TestDirectoryCheck(t *testing.T) {
 	f.User.Roles = []entity.Role{entity.Viewer}
 	check(0, 2, "role-mapping")
 	if roles := fmt.Sprint(w.CurrentUser(id).Roles); roles != "[viewer]" {
-		t.Errorf("roles: %s", roles)
+		t.Errorf("got roles %s, want [viewer]", roles)
 	}
 	f.User.Roles = nil
 	check(0, 0, "roles")

@@ -35,7 +35,7 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 	}
 	again, err := w.SignIn(func(i *users.Identity) { i.Email, i.Name, i.Roles = "other@example.org", "Other", nil })
 	if err != nil || again.User.ID != info.User.ID || !slices.Equal(again.User.Roles, info.User.Roles) {
-		t.Errorf("again: %+v, %v", again.User, err)
+		t.Errorf("second login: got %+v, %v, want the same user and roles", again.User, err)
 	}
 	for name, edit := range map[string]func(*users.Identity){
 		"another subject": func(i *users.Identity) { i.Subject = "s-2" },
@@ -44,7 +44,7 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 		"another tenant":  func(i *users.Identity) { i.Tenant, i.Roles = "nowhere", []entity.Role{entity.Viewer} },
 	} {
 		if _, err := w.SignIn(edit); fault.Of(err) != fault.Unauthenticated {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, fault.Unauthenticated)
 		}
 	}
 	if _, err := w.Login(testbed.CallFrom("192.0.2.6"), "first", "Alice", testbed.GoodPassword); fault.Of(err) != fault.Unauthenticated {
@@ -58,7 +58,7 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := w.SignIn(withRoles(entity.Viewer)); fault.Of(err) != fault.Unauthenticated || w.Audit.Last.Load().Cause != "disabled" {
-		t.Errorf("disabled: %v", err)
+		t.Errorf("disabled user: got %v, want unauthenticated with the audit cause disabled", err)
 	}
 }
 
@@ -96,16 +96,17 @@ func TestMappedRoles(t *testing.T) {
 	w.Account(w.Tenant, "boss", entity.Owner)
 	info, err := w.SignIn(managed(entity.Admin, entity.Developer, entity.Operator))
 	if err != nil || !slices.Equal(info.User.Roles, []entity.Role{entity.Developer, entity.Admin}) {
-		t.Fatalf("first: %+v, %v", info.User, err)
+		t.Fatalf("first login: got %+v, %v, want the roles developer and admin", info.User, err)
 	}
 	before := info
 	records := w.Records(func() { info, err = w.SignIn(managed(entity.Viewer)) })
 	lowered := audit.Change{Object: "user", ID: before.User.ID, Name: before.User.Name, Field: "roles", Old: "admin,developer", New: "viewer"}
 	if len(records) != 4 || !slices.Equal(records[2].Changes, []audit.Change{lowered}) || records[3].CommitIndex != 0 {
-		t.Errorf("recorded %+v", records)
+		t.Errorf("got audit records %+v, want 4, the third with change %+v, the last without a commit index",
+			records, lowered)
 	}
 	if err != nil || !slices.Equal(info.User.Roles, []entity.Role{entity.Viewer}) || info.User.ID != before.User.ID {
-		t.Fatalf("lowered: %+v, %v", info.User, err)
+		t.Fatalf("login with lowered roles: got %+v, %v, want the same user as viewer only", info.User, err)
 	}
 	if w.Engine.Authn.SessionSubject(before.Record.Hash) == nil {
 		t.Error("a change of roles ended a session, whose rights follow the record anyway")

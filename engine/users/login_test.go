@@ -42,12 +42,12 @@ func TestLogin(t *testing.T) {
 		t.Errorf("the session stands for %+v", got)
 	}
 	if len(*records) != 2 {
-		t.Fatalf("%d records", len(*records))
+		t.Fatalf("got %d audit records, want 2", len(*records))
 	}
 	for i, want := range []audit.Result{audit.Started, audit.Success} {
 		r := (*records)[i]
 		if r.Result != want || r.Action != "session.login" || r.Resource != "alice" || r.Subject != u.ID || r.Kind != "user" || r.Tenant != w.Tenant {
-			t.Errorf("record %d is %+v", i, r)
+			t.Errorf("audit record %d: got %+v, want alice's session.login with result %v", i, r, want)
 		}
 	}
 }
@@ -120,7 +120,7 @@ func TestLoginFailuresAreIndistinguishable(t *testing.T) {
 			info, err := w.Login(testbed.CallFrom(fmt.Sprintf("192.0.2.%d", i)), tt.tenant, tt.user, tt.pass)
 			var e *fault.Error
 			if !errors.As(err, &e) || e.Kind != fault.Unauthenticated || info.Record != nil {
-				t.Fatalf("got %+v, %v", info, err)
+				t.Fatalf("got %+v, %v, want no session and unauthenticated", info, err)
 			}
 			if want == "" {
 				want = e.Detail
@@ -129,10 +129,11 @@ func TestLoginFailuresAreIndistinguishable(t *testing.T) {
 				t.Errorf("the detail is %q, of others %q", e.Detail, want)
 			}
 			if n.Load() != 1 {
-				t.Errorf("%d comparisons", n.Load())
+				t.Errorf("got %d password comparisons, want 1", n.Load())
 			}
 			if len(*records) != 1 || (*records)[0].Result != audit.Denied || (*records)[0].Resource != tt.resource || (*records)[0].Cause != tt.cause {
-				t.Errorf("recorded %+v", *records)
+				t.Errorf("got audit records %+v, want one denial with resource %q and cause %q",
+					*records, tt.resource, tt.cause)
 			}
 			if strings.Contains(fmt.Sprintf("%+v %v", *records, err), testbed.GoodPassword) {
 				t.Error("the password is in the record or the error")
@@ -152,10 +153,10 @@ func TestDecoyCostsTheSame(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(decoy) != len(real) || decoy[:strings.LastIndex(decoy, "$")-22] != real[:strings.LastIndex(real, "$")-22] {
-			t.Errorf("%s and %s", decoy, real)
+			t.Errorf("got decoy %s, want the length and parameters of %s", decoy, real)
 		}
 		if got, err := password.Verify(t.Context(), decoy, []byte("x")); err != nil || got.Valid || got.NeedsRehash {
-			t.Errorf("%s: %+v, %v", name, got, err)
+			t.Errorf("%s decoy: got %+v, %v, want invalid and no rehash", name, got, err)
 		}
 		if password.Decoy(name) == decoy {
 			t.Errorf("%s: two decoys are the same", name)
@@ -189,7 +190,7 @@ func TestLoginFlood(t *testing.T) {
 			}
 		case fault.Unauthenticated:
 		default:
-			t.Fatal(err)
+			t.Fatalf("login: got %v, want rate-limited or unauthenticated", err)
 		}
 	}
 	w.SkipAhead(time.Second)
@@ -208,7 +209,7 @@ func TestLoginFlood(t *testing.T) {
 		if r.Code == fault.RateLimited.Code() {
 			times := 1
 			if _, err := fmt.Sscanf(r.Cause, "limited, %d times", &times); err != nil && r.Cause != "limited" {
-				t.Errorf("the cause is %q", r.Cause)
+				t.Errorf("got audit cause %q, want 'limited' or 'limited, N times'", r.Cause)
 			}
 			committed += times
 		}
@@ -307,7 +308,7 @@ func TestLoginRehashes(t *testing.T) {
 	}
 	now := w.CurrentUser(u.ID).Password
 	if got, err := password.Verify(t.Context(), now, []byte(testbed.GoodPassword)); err != nil || !got.Valid || got.NeedsRehash || now == cheap {
-		t.Errorf("stored is %+v, %v", got, err)
+		t.Errorf("stored hash: got %+v, %v, want a new, valid hash that needs no rehash", got, err)
 	}
 	if w.Engine.Authn.SessionSubject(other.Subject.Session) == nil {
 		t.Error("another session ended")
@@ -332,7 +333,7 @@ func TestLoginInFIPSMode(t *testing.T) {
 		Name: "bob", Roles: []entity.Role{entity.Viewer}, Password: []byte(testbed.GoodPassword),
 	})
 	if err != nil || !strings.HasPrefix(w.CurrentUser(u.ID).Password, "$pbkdf2-") {
-		t.Fatalf("made %+v, %v", u, err)
+		t.Fatalf("CreateUser: got %+v, %v, want a user with a PBKDF2 password hash", u, err)
 	}
 	if _, err := w.Login(testbed.CallFrom("192.0.2.2"), "first", "bob", testbed.GoodPassword); err != nil {
 		t.Errorf("with PBKDF2: %v", err)
@@ -370,10 +371,11 @@ func TestLoginRechecksUser(t *testing.T) {
 				Tenant: "first", Name: "alice", Password: []byte(testbed.GoodPassword), Session: hash,
 			})
 			if fault.Of(err) != fault.Unauthenticated || w.Store.View().Session(hash) != nil {
-				t.Errorf("got %v, and the session is %v", err, w.Store.View().Session(hash))
+				t.Errorf("Login: got %v and session %v, want unauthenticated and no session",
+					err, w.Store.View().Session(hash))
 			}
 			if r := w.Audit.Last.Load(); r.Result != audit.Denied || r.Action != "session.login" {
-				t.Errorf("recorded %+v", r)
+				t.Errorf("got audit record %+v, want a denied session.login", r)
 			}
 		})
 	}
@@ -392,7 +394,7 @@ func TestSessionsAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := len(w.Store.View().Tenant(w.Tenant).Sessions(u.ID)); n != 100 || w.Store.View().Session(first.Subject.Session) != nil {
-		t.Errorf("%d sessions", n)
+		t.Errorf("got %d sessions, want 100 with the first one evicted", n)
 	}
 }
 
@@ -437,7 +439,7 @@ func TestStolenSession(t *testing.T) {
 			}
 			// A caller that was authenticated just before must also be rejected.
 			if _, err := w.Engine.Users.WhoAmI(t.Context(), testbed.CallOf(c.Subject)); fault.Of(err) != fault.Unauthenticated {
-				t.Errorf("got %v", err)
+				t.Errorf("WhoAmI: got %v, want %v", err, fault.Unauthenticated)
 			}
 		})
 	}
@@ -463,7 +465,7 @@ func TestRoleChangeAppliesImmediately(t *testing.T) {
 		t.Errorf("a right that was lost between decision and change: %v", err)
 	}
 	if _, err := testbed.ListAll(w.Engine.Users.Users)(t.Context(), testbed.CallOf(c.Subject)); fault.Of(err) != fault.Forbidden {
-		t.Errorf("afterwards: %v", err)
+		t.Errorf("listing users afterwards: got %v, want %v", err, fault.Forbidden)
 	}
 }
 
@@ -541,7 +543,7 @@ func TestChangePassword(t *testing.T) {
 		"too long":  {testbed.GoodPassword, strings.Repeat("x", 1025), fault.Malformed},
 	} {
 		if err := change(tt.current, tt.next); fault.Of(err) != tt.want {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, tt.want)
 		}
 	}
 	if err := change(testbed.GoodPassword, "twelve bytes"); err != nil {

@@ -143,13 +143,13 @@ func TestAddPasskeyRefuses(t *testing.T) {
 			k := testbed.PasskeyOf("new")
 			tt.edit(&k)
 			if _, err := addPasskey(w, testbed.CallOf(c.Subject), k); fault.Of(err) != tt.kind {
-				t.Errorf("got %v", err)
+				t.Errorf("adding a passkey: got %v, want %v", err, tt.kind)
 			}
 		})
 	}
 	owner, err := w.Engine.Users.BeginPasskey(t.Context(), testbed.CallOf(c.Subject), nil)
 	if err != nil || len(owner.Algorithms) == 0 {
-		t.Fatalf("%+v, %v", owner, err)
+		t.Fatalf("BeginPasskey: got %+v, %v, want at least one algorithm", owner, err)
 	}
 	for _, name := range owner.Algorithms {
 		if row, known := algs.Lookup(name); !known || row.Approval != algs.Approved {
@@ -177,7 +177,7 @@ func TestShowPasskey(t *testing.T) {
 	used := proofOf(alice, "hers", 5)
 	info, err := presentPasskey(w, used)
 	if err != nil || info.User.ID != alice.ID || info.Record.Provider != "passkey" || info.Record.Passkey == "" {
-		t.Fatalf("%+v, %v", info, err)
+		t.Fatalf("got %+v, %v, want a passkey session for alice", info, err)
 	}
 	want := ""
 	refused := func(name, cause string, in *users.PasskeyProof) {
@@ -185,7 +185,7 @@ func TestShowPasskey(t *testing.T) {
 		_, err := presentPasskey(w, in)
 		var e *fault.Error
 		if !errors.As(err, &e) || e.Kind != fault.Unauthenticated {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want unauthenticated", name, err)
 			return
 		}
 		if want == "" {
@@ -261,11 +261,11 @@ func TestPasskeyIsRequired(t *testing.T) {
 	}
 	for who, c := range map[string]*usecase.Call{"without one": hers, "signed in without theirs": old} {
 		if err := entries(c); !errors.Is(err, fault.Forbidden) || w.Audit.Last.Load().Cause != "passkey" {
-			t.Errorf("%s: %v", who, err)
+			t.Errorf("%s: got %v, want forbidden with the audit cause passkey", who, err)
 		}
 	}
 	if self, err := w.Engine.Users.WhoAmI(ctx, testbed.CallOf(old.Subject)); err != nil || self.Needs != usecase.PasskeyPresentNeeded {
-		t.Errorf("%s, %v", self.Needs, err)
+		t.Errorf("WhoAmI: got Needs = %q, %v, want %q", self.Needs, err, usecase.PasskeyPresentNeeded)
 	}
 	if _, err := addPasskey(w, testbed.CallOf(old.Subject), testbed.PasskeyOf("a thief's")); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("a password adds a second passkey: %v", err)
@@ -273,7 +273,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 
 	// Adding the first passkey lifts the restriction, including for the current session.
 	if self, err := w.Engine.Users.WhoAmI(ctx, testbed.CallOf(hers.Subject)); err != nil || self.Needs != usecase.PasskeyEnrollNeeded {
-		t.Errorf("%s, %v", self.Needs, err)
+		t.Errorf("WhoAmI: got Needs = %q, %v, want %q", self.Needs, err, usecase.PasskeyEnrollNeeded)
 	}
 	enrollPasskey(w, hers, "alice's")
 	if err := entries(hers); err != nil {
@@ -304,7 +304,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := w.Settings(func(*entity.Settings) {}).PasskeyRoles; len(got) != 2 {
-		t.Errorf("the rule is %v", got)
+		t.Errorf("got passkey roles %v, want 2", got)
 	}
 
 	// A node without a DNS name neither accepts nor requires passkeys. This is the recovery path when no passkey works.
@@ -338,7 +338,7 @@ func TestConfirmPasskey(t *testing.T) {
 	}
 	k := enrollPasskey(w, c, "hers")
 	if asked, err := w.Engine.Users.BeginPasskeyLogin(t.Context(), testbed.CallOf(c.Subject)); err != nil || asked == nil || asked.ID != u.ID {
-		t.Errorf("%+v, %v", asked, err)
+		t.Errorf("BeginPasskeyLogin: got %+v, %v, want user %s", asked, err, u.ID)
 	}
 	if asked, err := w.Engine.Users.BeginPasskeyLogin(t.Context(), testbed.CallFrom("192.0.2.1")); err != nil || asked != nil {
 		t.Errorf("a stranger: %+v, %v", asked, err)
@@ -367,7 +367,8 @@ func TestConfirmPasskey(t *testing.T) {
 	}
 	left, err := testbed.ListAll(w.Engine.Users.Passkeys)(t.Context(), testbed.CallOf(now.Subject))
 	if err != nil || len(left) != 0 || w.Store.View().Session(now.Subject.Session).Passkey != "" || w.Engine.Authn.SessionSubject(other.Subject.Session) != nil {
-		t.Errorf("%v are left, %v", left, err)
+		t.Errorf("got passkeys %v, %v, want none, this session's passkey cleared and the other session revoked",
+			left, err)
 	}
 }
 
@@ -385,7 +386,7 @@ func TestPasskeyAfterAProvider(t *testing.T) {
 	c := w.SignedIn(&u)
 	enrollPasskey(w, c, "hers")
 	if _, err := presentPasskey(w, proofOf(&u, "hers", 0)); !errors.Is(err, fault.Forbidden) || !strings.Contains(err.Error(), "identity provider") {
-		t.Errorf("alone: %v", err)
+		t.Errorf("passkey alone: got %v, want forbidden, naming the identity provider", err)
 	}
 	w.SkipAhead(time.Hour)
 	before := w.Store.View().Session(c.Subject.Session).ExpiresAt

@@ -185,7 +185,7 @@ func (k *BackupFixture) WantDecrypts(ciphertext []byte, aad string) {
 	s.IssuedAt = k.Now().Unix() + 2
 	out, err := k.Engine.Encryption.Decrypt(k.T.Context(), CallOf(s), &encryption.DecryptRequest{Context: "user-pii", Ciphertext: ciphertext, AssociatedData: []byte(aad)})
 	if err != nil || string(out.Plaintext) != "hello" {
-		k.T.Fatalf("%q, %v", out.Plaintext, err)
+		k.T.Fatalf("Decrypt: got %q, %v, want hello", out.Plaintext, err)
 	}
 }
 

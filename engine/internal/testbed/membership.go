@@ -246,6 +246,25 @@ func WantError(t *testing.T, err error, kind fault.Kind, says string) {
 	}
 }
 
+// WantBadField fails the test unless err rejects the named request field and no other.
+func WantBadField(t *testing.T, err error, name string) {
+	t.Helper()
+	e, ok := errors.AsType[*fault.Error](err)
+	if !ok || e.Kind != fault.Malformed {
+		t.Errorf("got %v, want %v for the field %s", err, fault.Malformed, name)
+	} else if len(e.Fields) != 1 || e.Fields[0].Name != name {
+		t.Errorf("got invalid fields %v, want only %s", e.Fields, name)
+	}
+}
+
+// Outcome describes an expected result of fault.Of. fault.Unknown means success there, but prints as "internal".
+func Outcome(kind fault.Kind) string {
+	if kind == fault.Unknown {
+		return "no error"
+	}
+	return kind.Code()
+}
+
 const Year = 365 * Day
 
 // unfinalizedStore creates the cluster at protocol version 3.

@@ -284,7 +284,7 @@ func (w *Fixture) ForkedBackup(commands ...command.Command) *state.Backup {
 	w.Check(view.EncodeItems(func(item []byte) error { return Second(state.DecodeItems(txn, item)) }))
 	for _, c := range commands {
 		if out := state.Apply(txn, view.Applied()+1, c); out.Refused != 0 {
-			w.T.Fatal(out)
+			w.T.Fatalf("Apply: got %+v, want the command accepted", out)
 		}
 	}
 	txn.Commit()
