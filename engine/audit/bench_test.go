@@ -96,7 +96,7 @@ func BenchmarkVerify(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if s, found := scanned(b, seg.bytes); len(found) > 0 || s.records != uint64(bm.records) {
-					b.Fatal(found)
+					b.Fatalf("got %d records and findings %v, want %d and none", s.records, found, bm.records)
 				}
 			}
 			b.ReportMetric(float64(b.N)*float64(bm.records)/b.Elapsed().Seconds(), "records/s")

@@ -39,19 +39,25 @@ func TestChainOutsideOfTheLog(t *testing.T) {
 	for name, test := range map[string]struct {
 		lines []string
 		at    int
-		says  string
+		want  error
+		says  string // for errors that have no sentinel
 	}{
-		"a byte":        {changed(20, "success", "succesS"), 20, "does not match its hash"},
-		"cut":           {changed(299, "\"}\n", ""), 299, "does not match its hash"},
-		"removed":       {slices.Delete(slices.Clone(whole), 20, 22), 20, "missing records 21 to 22"},
-		"twice":         {slices.Insert(slices.Clone(whole), 20, whole[3]), 20, "record 4 is out of order"},
-		"written anew":  {slices.Replace(slices.Clone(whole), 20, 21, forged(whole[20])), 21, "does not chain"},
-		"a header":      {append([]string{header(t)}, whole...), 0, "not a valid audit record"},
-		"nothing":       {[]string{""}, 0, "not a valid audit record"},
-		"hash withheld": {append(slices.Clone(some[:1]), `{"v":1,"seq":2,"hash":"ab"}`+"\n"), 1, "not a valid audit record"},
+		"a byte":        {changed(20, "success", "succesS"), 20, ErrInvalidLine, ""},
+		"cut":           {changed(299, "\"}\n", ""), 299, ErrInvalidLine, ""},
+		"removed":       {slices.Delete(slices.Clone(whole), 20, 22), 20, nil, "missing records 21 to 22"},
+		"twice":         {slices.Insert(slices.Clone(whole), 20, whole[3]), 20, nil, "record 4 is out of order"},
+		"written anew":  {slices.Replace(slices.Clone(whole), 20, 21, forged(whole[20])), 21, ErrBrokenChain, ""},
+		"a header":      {append([]string{header(t)}, whole...), 0, ErrInvalidLine, ""},
+		"nothing":       {[]string{""}, 0, ErrInvalidLine, ""},
+		"hash withheld": {append(slices.Clone(some[:1]), `{"v":1,"seq":2,"hash":"ab"}`+"\n"), 1, ErrInvalidLine, ""},
 	} {
-		if i, err := checkChain(test.lines); i != test.at || err == nil || !strings.Contains(err.Error(), test.says) {
-			t.Errorf("%s: line %d: %v", name, i, err)
+		i, err := checkChain(test.lines)
+		if err == nil || i != test.at {
+			t.Errorf("%s: got %v at line %d, want an error at line %d", name, err, i, test.at)
+		} else if test.want != nil && !errors.Is(err, test.want) {
+			t.Errorf("%s: got %v, want %v", name, err, test.want)
+		} else if !strings.Contains(err.Error(), test.says) {
+			t.Errorf("%s: got %v, want an error with %q", name, err, test.says)
 		}
 	}
 	if n := LastLine([]byte(whole[6] + whole[7])); n != 8 {
@@ -83,7 +89,7 @@ func TestChainOfAnotherNode(t *testing.T) {
 		line = appendBody(line, node, testStart, sample())
 		line, _ = appendHash(line, 0, new([hashHex]byte))
 		if _, err := c.Next(line); (err != nil) != (i == 1) || err != nil && (errors.Is(err, ErrBrokenChain) || fmt.Sprint(err) != "the record belongs to another node (node-2)") {
-			t.Errorf("%s: %v", node, err)
+			t.Errorf("%s: got %v, want only the second record rejected, as belonging to node-2", node, err)
 		}
 	}
 }

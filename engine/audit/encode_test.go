@@ -120,7 +120,7 @@ func TestLongestLineFits(t *testing.T) {
 func TestNegativeNumbersAreZero(t *testing.T) {
 	line := encoded(&Record{Format: -1, In: -2, Out: -3, Latency: -time.Second, Result: Failed})
 	if !bytes.Contains(line, []byte(`,"in":0,"out":0,"result":"failed","latency_us":0,`)) {
-		t.Errorf("got %s", line)
+		t.Errorf("got %s, want negative sizes and latency encoded as 0", line)
 	}
 	if _, v := parseLine(line); v != lineValid {
 		t.Error("the line is not one of the log")

@@ -31,7 +31,7 @@ func TestForeignStatementIsNotFollowed(t *testing.T) {
 	key := newKey(t)
 	check(t, workerAt(t, l, key, 20, func(c *RetentionConfig) { c.Retention = 0 }).runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 20*24); r.Records != 20*24 || r.Statement.Removed != nil {
-		t.Errorf("got\n%s", r)
+		t.Errorf("want 480 records and no removal, got report:\n%s", r)
 	}
 	if _, err := os.Stat(filepath.Join(cfg.Dir, statementName+".foreign")); err != nil {
 		t.Errorf("the evidence: %v", err)
@@ -86,7 +86,7 @@ func TestLogThatWasExchangedIsNotRemoved(t *testing.T) {
 			for range 2 {
 				k := workerAt(t, l, key, 4000, nil)
 				if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), "differs from the one signed") {
-					t.Errorf("got %v", err)
+					t.Errorf("got %v, want a forked log error", err)
 				}
 				if k.statement.Removed != nil {
 					t.Error("some of it was removed")
@@ -107,7 +107,7 @@ func TestOpenMissesTheSecondNewest(t *testing.T) {
 	check(t, err)
 	check(t, os.Remove(refs[len(refs)-2].path))
 	if _, err := Open(cfg); !errors.As(err, new(*CorruptError)) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want a CorruptError", err)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestRemovalThatCannotBeginIsRecordedOnce(t *testing.T) {
 	})
 	for range 5 {
 		if err := k.runOnce(t.Context()); !errors.Is(err, errCrash) {
-			t.Fatalf("got %v", err)
+			t.Fatalf("got %v, want errCrash", err)
 		}
 	}
 	if n := strings.Count(printed(t, cfg.Dir), `"action":"audit.remove"`); n != 1 {
@@ -152,6 +152,6 @@ func TestPrintShowsNoControlCharacters(t *testing.T) {
 	check(t, err)
 	check(t, os.WriteFile(refs[0].path, bytes.Replace(b, []byte("app_0123"), []byte("\x1b[2J\x7f\u009b"), 1), 0o600))
 	if text := printed(t, cfg.Dir); !strings.Contains(text, `"subject":"?[2J?`+"\xc2?456789abcdef") || !strings.Contains(text, "schlüssel") {
-		t.Errorf("got %q", text)
+		t.Errorf("got %q, want control characters replaced and other text preserved", text)
 	}
 }

@@ -74,7 +74,7 @@ func TestDiskErrorLatches(t *testing.T) {
 				}
 				mustClose(t, l)
 				if r, err := Verify(cfg.Dir); err != nil || !r.OK() {
-					t.Errorf("%v\n%s", err, r)
+					t.Errorf("got error %v, want a log that verifies; report:\n%s", err, r)
 				}
 			})
 		}
@@ -186,7 +186,7 @@ func TestSpareIsTriedWithBackOff(t *testing.T) {
 		awaitSpare(l)
 		d.full.Store(true)
 		if _, err := appendUntilRefused(l, false); fault.Of(err) != fault.AuditUnavailable {
-			t.Fatal(err)
+			t.Fatalf("got %v, want AuditUnavailable", err)
 		}
 		start := time.Now()
 		<-time.After(10 * time.Minute)
@@ -205,7 +205,7 @@ func TestNoSpaceForTheFirstSegment(t *testing.T) {
 	cfg := smallConfig(t)
 	cfg.storage = d
 	if _, err := Open(cfg); fault.Of(err) != fault.AuditUnavailable || !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want AuditUnavailable wrapping ENOSPC", err)
 	}
 	d.full.Store(false)
 	mustAppend(t, mustOpen(t, cfg), 1)

@@ -325,7 +325,7 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 	work.Go(func() {
 		for ctx.Err() == nil {
 			if _, err := x.keeper.indexer.round(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, os.ErrNotExist) {
-				t.Error(err)
+				t.Errorf("indexing: got %v, want nil or ErrNotExist", err)
 			}
 		}
 	})

@@ -81,7 +81,7 @@ func TestLogOutlivesItsDisk(t *testing.T) {
 						break
 					}
 					if fault.Of(err) != fault.AuditUnavailable || l.Status().Latched {
-						t.Error(err)
+						t.Errorf("got %v, want AuditUnavailable without latching", err)
 						return
 					}
 					refused.Add(1)

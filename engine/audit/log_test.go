@@ -280,7 +280,7 @@ func TestRefusedRecords(t *testing.T) {
 		"year -1":        {Result: Success, Time: time.Date(-1, 1, 1, 0, 0, 0, 0, time.UTC)},
 	} {
 		if _, err := l.Append(r); fault.Of(err) != fault.Internal {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want Internal", name, err)
 		}
 	}
 	if r, err := l.Append(&Record{Result: Success}); err != nil || r.Sequence != 1 {
@@ -300,7 +300,7 @@ func TestConfigIsChecked(t *testing.T) {
 		"durability":        {Dir: t.TempDir(), Node: "n", Durability: 9},
 	} {
 		if l, err := Open(c); fault.Of(err) != fault.AuditUnavailable || l != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want no log and AuditUnavailable", name, err)
 		}
 	}
 	c := Config{Dir: "d", Node: "n"}
@@ -314,7 +314,7 @@ func TestDirectoryOfAnotherNode(t *testing.T) {
 	mustClose(t, mustOpen(t, cfg))
 	cfg.Node = "node-2"
 	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "belongs to node node-1, but this is node node-2") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error that names both nodes", err)
 	}
 }
 

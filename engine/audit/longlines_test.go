@@ -56,7 +56,7 @@ func TestLinesAcrossWindows(t *testing.T) {
 			file := &countingReader{ReaderAt: bytes.NewReader(seg.bytes)}
 			s := &scan{
 				file: file, size: int64(len(seg.bytes)), ref: segmentRef{path: segmentName(1), first: 1}, at: chainPos{next: 1}, newest: true,
-				report: func(f Finding) { t.Error(f) },
+				report: func(f Finding) { t.Errorf("unexpected finding: %v", f) },
 			}
 			check(t, s.run())
 			if s.records != uint64(len(tt.records)) || s.items != uint64(items) || s.end != int64(seg.end) || s.torn != 0 {
@@ -204,7 +204,8 @@ func TestOpenCutsATornLongLine(t *testing.T) {
 		check(t, os.WriteFile(path, b, 0o600))
 		r, err := Verify(cfg.Dir)
 		if err != nil || !r.OK() || r.Unfinished != int64(cut-seg.starts[2]) || r.Records != 1 {
-			t.Errorf("%v\n%s", err, r)
+			t.Errorf("got error %v, want a valid log with 1 record and %d unfinished bytes; report:\n%s",
+				err, cut-seg.starts[2], r)
 		}
 		l := mustOpen(t, cfg)
 		if !strings.Contains(out.String(), "discarded torn write") {
@@ -297,7 +298,7 @@ func TestDiskFullInALongLine(t *testing.T) {
 			t.Errorf("Close: %v", err)
 		}
 		if r, err := Verify(cfg.Dir); err != nil || !r.OK() || r.Unfinished < int64(maxLine/3) {
-			t.Errorf("%v\n%s", err, r)
+			t.Errorf("got error %v, want a valid log with at least %d unfinished bytes; report:\n%s", err, maxLine/3, r)
 		}
 		cfg.storage = nil
 		l = mustOpen(t, cfg)
@@ -342,7 +343,7 @@ func TestReserveIsKeptFromLongLines(t *testing.T) {
 				t.Errorf("%d items: refused first and then accepted", items)
 			}
 		case fault.Of(err) != fault.AuditUnavailable:
-			t.Fatal(err)
+			t.Fatalf("got %v, want nil or AuditUnavailable", err)
 		default:
 			refused[items]++
 		}

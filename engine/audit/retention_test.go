@@ -80,7 +80,7 @@ func TestSegmentsAreCompressedAndRemovedByAge(t *testing.T) {
 	r := verified(t, cfg.Dir, last)
 	removal := r.Statement.Removed
 	if removal == nil || r.Packed < 2 || r.Packed > r.Segments-4 {
-		t.Fatalf("got\n%s", r)
+		t.Fatalf("want a removal, at least 2 compressed segments and at least 4 uncompressed, got report:\n%s", r)
 	}
 	// The last ten days are intact, and less than one segment of older records remains.
 	if limit := testStart.Add(10 * day); removal.From != testStart || !removal.To.Before(limit) || removal.To.Before(limit.Add(-3*day)) {
@@ -114,7 +114,7 @@ func TestZeroKeepsAll(t *testing.T) {
 	appendHours(t, l, 20*24)
 	check(t, workerAt(t, l, newKey(t), 4000, func(c *RetentionConfig) { c.CompressAfter, c.Retention = 0, 0 }).runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 20*24); r.Packed > 0 || r.Statement.Removed != nil {
-		t.Errorf("got\n%s", r)
+		t.Errorf("want no compression and no removal, got report:\n%s", r)
 	}
 }
 
@@ -211,7 +211,7 @@ func TestCrashAtEachStep(t *testing.T) {
 			break
 		}
 		if !errors.Is(err, errCrash) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want errCrash", err)
 		}
 		l = mustOpen(t, cfg)
 		check(t, workerAt(t, l, key, 13, nil).runOnce(t.Context()))
@@ -289,7 +289,7 @@ func TestEmptiedLogResumesAfterGap(t *testing.T) {
 	r, err := Verify(cfg.Dir)
 	check(t, err)
 	if len(r.Findings) != 1 || !strings.Contains(r.String(), segmentName(1)) {
-		t.Errorf("got\n%s", r)
+		t.Errorf("want one finding, in the first segment, got report:\n%s", r)
 	}
 }
 
@@ -344,7 +344,7 @@ func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	rewrite(t, refs[1], func(l [][]byte) [][]byte { l[5] = bytes.Replace(l[5], []byte("app_0"), []byte("app_1"), 1); return l })
 	k := workerAt(t, l, newKey(t), 4000, nil)
 	if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), refs[1].name()+" has expired") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want an error that the second segment has expired", err)
 	}
 	if removed := k.statement.Removed; removed == nil || removed.Sequence != refs[1].first-1 {
 		t.Errorf("removed %+v", removed)
@@ -436,7 +436,7 @@ func TestFullDiskCompressesEarly(t *testing.T) {
 	})
 	check(t, k.runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 20*24); r.Packed != r.Segments-protectedSegments || r.Statement.Removed != nil {
-		t.Errorf("got\n%s", r)
+		t.Errorf("want all but the protected segments compressed, and no removal, got report:\n%s", r)
 	}
 }
 

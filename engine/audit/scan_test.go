@@ -228,14 +228,14 @@ func TestOpenWithAnEmptyNewestSegment(t *testing.T) {
 		cfg, last := newLog(t)
 		check(t, os.WriteFile(filepath.Join(cfg.Dir, segmentName(last+2)), empty, 0o600))
 		if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "the records in between are missing") {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want an error about missing records", err)
 		}
 	})
 	t.Run("nothing before it", func(t *testing.T) {
 		cfg := smallConfig(t)
 		check(t, os.WriteFile(filepath.Join(cfg.Dir, segmentName(7)), empty, 0o600))
 		if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "no header") {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want an error about the missing header", err)
 		}
 	})
 	t.Run("the first of all", func(t *testing.T) {
@@ -265,7 +265,7 @@ func FuzzScan(f *testing.F) {
 	}
 	for _, b := range seeds[len(seeds)-3:] {
 		if _, found := scanned(f, b); len(found) > 0 {
-			f.Fatal(found)
+			f.Fatalf("got %v, want no findings in the seed", found)
 		}
 	}
 	if len(seeds) != 10 {

@@ -251,7 +251,7 @@ func TestSearchesWaitForTheirTurn(t *testing.T) {
 		for range 2 { // the first search releases its slot for the second
 			found, err := l.Search(t.Context(), Query{Limit: 1})
 			if err != nil || len(found.Records) != 1 || found.Records[0].Sequence != receipt.Sequence {
-				t.Errorf("%+v, %v", found, err)
+				t.Errorf("got %+v, %v, want only record %d", found, err, receipt.Sequence)
 			}
 		}
 	})
@@ -291,7 +291,7 @@ func TestSearchContinuesPastBackdatedSegments(t *testing.T) {
 	mustClose(t, l)
 	got := sequences(t, l.cfg.Dir, Query{From: testStart.Add(-24 * time.Hour), Limit: 1000})
 	if !slices.Equal(got, want(n, onTime)) {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want sequences %v", got, want(n, onTime))
 	}
 }
 
@@ -307,6 +307,6 @@ func TestSearchFindsContextCreationOfOlderReleases(t *testing.T) {
 	}
 	mustClose(t, l)
 	if got := sequences(t, l.cfg.Dir, Query{Context: "cards", Limit: 10}); !slices.Equal(got, []uint64{3, 1}) {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want sequences [3 1]", got)
 	}
 }

@@ -155,7 +155,7 @@ func TestFailedCreateLeavesNothing(t *testing.T) {
 	cancel()
 	path := filepath.Join(t.TempDir(), "f")
 	if _, err := (&disk{}).create(ctx, path, 1<<20); !errors.Is(err, context.Canceled) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want context.Canceled", err)
 	}
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the file is still there: %v", err)

@@ -75,6 +75,6 @@ func TestTallies(t *testing.T) {
 func TestTallyTagIsStable(t *testing.T) {
 	t.Parallel()
 	if got := tallyTag("node-1", 7, "tenant_1"); got != "bc60545a6fd0fb7596e1bb3706a63351" {
-		t.Error(got)
+		t.Errorf("got %v, want tag bc60545a6fd0fb7596e1bb3706a63351", got)
 	}
 }

@@ -192,7 +192,7 @@ func TestVerifyContinuesAfterAFinding(t *testing.T) {
 	r, err := Verify(dir)
 	check(t, err)
 	if len(r.Findings) != 1 || r.Records != before.Records-1 || r.Last != before.Last || r.LastHash != before.LastHash {
-		t.Errorf("got\n%s", r)
+		t.Errorf("want one finding, one record fewer and the same last record, got report:\n%s", r)
 	}
 	if f := r.Findings[0]; f.Sequence != refs[1].first+4 || f.Offset == 0 {
 		t.Errorf("found at %+v, want sequence %d", f, refs[1].first+4)
@@ -218,7 +218,7 @@ func TestVerifyDoesNotSeeACutEnd(t *testing.T) {
 	r, err := Verify(dir)
 	check(t, err)
 	if !r.OK() || !strings.Contains(r.String(), "cannot reveal truncation") {
-		t.Errorf("got\n%s", r)
+		t.Errorf("want a valid log with a note on truncation, got report:\n%s", r)
 	}
 }
 
@@ -234,7 +234,7 @@ func TestVerifyReportsAnUnfinishedEnd(t *testing.T) {
 	r, err := Verify(dir)
 	check(t, err)
 	if !r.OK() || r.Unfinished != int64(cut) || r.UnfinishedFile != refs[3].name() || !strings.Contains(r.String(), "incomplete write") {
-		t.Errorf("got\n%s", r)
+		t.Errorf("want a valid log with an incomplete write of %d bytes in the fourth segment, got report:\n%s", cut, r)
 	}
 }
 
@@ -278,7 +278,7 @@ func TestVerifyWhileTheLogIsWritten(t *testing.T) {
 		for last := uint64(0); last < 2000; {
 			r, err := Verify(cfg.Dir)
 			if err != nil || !r.OK() || r.Last < last {
-				t.Errorf("%v\n%s", err, r)
+				t.Errorf("got error %v, want a valid log that reaches record %d; report:\n%s", err, last, r)
 				break
 			}
 			last = r.Last

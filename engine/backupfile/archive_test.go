@@ -54,6 +54,6 @@ func TestArchiveRejectsUnmountedShare(t *testing.T) {
 	}
 	unmount(t, path)
 	if err := ArchiveOf(d).Create(t.Context(), "log/a", nil); !errors.Is(err, ErrNoTarget) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want ErrNoTarget", err)
 	}
 }

@@ -59,7 +59,7 @@ func TestDirectoryMustBeThere(t *testing.T) {
 	}
 	for _, p := range []string{filepath.Join(path, "missing"), file} {
 		if _, err := NewDirectory(p); !errors.Is(err, ErrNoTarget) {
-			t.Errorf("%s: %v", p, err)
+			t.Errorf("%s: got %v, want ErrNoTarget", p, err)
 		}
 	}
 	if _, err := NewDirectory("here"); err == nil {
@@ -82,7 +82,7 @@ func TestDirectoryMustBeThere(t *testing.T) {
 		"get": second(d.Get(t.Context(), fileName(1))), "delete": d.Delete(t.Context(), fileName(1)),
 	} {
 		if !errors.Is(err, ErrNoTarget) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want ErrNoTarget", what, err)
 		}
 	}
 	if _, err := os.Stat(later); err == nil {
@@ -103,10 +103,10 @@ func TestDirectoryIgnoresOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := names(t, d); !slices.Equal(got, []string{fileName(1)}) {
-		t.Error(got)
+		t.Errorf("got %v, want only %s", got, fileName(1))
 	}
 	if err := d.Put(t.Context(), fileName(2), strings.NewReader("x")); !errors.Is(err, ErrExists) {
-		t.Error(err)
+		t.Errorf("got %v, want ErrExists", err)
 	}
 }
 
@@ -125,10 +125,10 @@ func TestDirectorySweeps(t *testing.T) {
 	}
 	mustPut(t, d, fileName(1), []byte("x"))
 	if got := entries(t, path); !slices.Equal(got, []string{atomicfile.TempPrefix + "2", fileName(1)}) {
-		t.Error(got)
+		t.Errorf("got %v, want only temporary file 2 and %s", got, fileName(1))
 	}
 	if got := names(t, d); len(got) != 1 {
-		t.Error(got)
+		t.Errorf("got %v, want one backup", got)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestDirectoryFull(t *testing.T) {
 	mustPut(t, d, fileName(1), content(100<<10))
 	err := d.Put(t.Context(), fileName(2), bytes.NewReader(content(2<<20)))
 	if !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), path) {
-		t.Fatal(err)
+		t.Fatalf("got %v, want ErrFull naming %s", err, path)
 	}
 	if got := entries(t, path); !slices.Equal(got, []string{fileName(1)}) {
 		t.Fatalf("left: %v", got)

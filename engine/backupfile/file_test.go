@@ -245,7 +245,7 @@ func TestOpenRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, _, err := readAll(bytes.NewReader(c.file), testKey(7))
 			if !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.text) {
-				t.Fatal(err)
+				t.Fatalf("got %v, want %v with %q", err, c.want, c.text)
 			}
 		})
 	}
@@ -259,7 +259,7 @@ func TestWrongKeyIsNamed(t *testing.T) {
 	_, _, err := Open(bytes.NewReader(file), testKey(8))
 	if !errors.Is(err, ErrWrongKey) || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "cluster_0123456789abcdef") ||
 		!strings.Contains(err.Error(), "0606060606060606") {
-		t.Fatal(err)
+		t.Fatalf("got %v, want only ErrWrongKey, naming the cluster and the key", err)
 	}
 	if _, _, err := Open(bytes.NewReader(file), sensitive.New(make([]byte, 16))); err == nil || errors.Is(err, ErrWrongKey) {
 		t.Fatalf("a key of 16 bytes: %v", err)
@@ -271,7 +271,7 @@ func TestManifestNeedsNoKey(t *testing.T) {
 	file, wrote := mustWrite(t, testManifest(), content(10))
 	m, err := ReadManifest(bytes.NewReader(file[:borders(t, file)[1]]))
 	if err != nil || m.ID != wrote.ID || m.Authentic {
-		t.Fatalf("%+v, %v", m, err)
+		t.Fatalf("got %+v, %v, want the unauthenticated manifest of %s", m, err, wrote.ID)
 	}
 	if !bytes.Contains(file[:borders(t, file)[1]], []byte(`"master_kcv": "0606060606060606"`)) {
 		t.Error("the manifest cannot be read by people")
@@ -294,7 +294,8 @@ func TestManifestHasOneEncoding(t *testing.T) {
 	} {
 		if _, err := ReadManifest(strings.NewReader(fmt.Sprintf("%s1 %d\n%s", magic, len(other), other))); !errors.Is(err, ErrDamaged) ||
 			other == text {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v (manifest modified: %v), want ErrDamaged for a modified manifest",
+				name, err, other != text)
 		}
 	}
 }
@@ -367,7 +368,7 @@ func (f *failing) Write(p []byte) (int, error) {
 func TestGoldenOpens(t *testing.T) {
 	m, body, err := readAll(bytes.NewReader(golden(t)), testKey(7))
 	if err != nil || string(body) != "the state" || m.ID != "backup_20260304t050607z_0102030000000000" {
-		t.Fatalf("%q, %+v, %v", body, m, err)
+		t.Fatalf("got %q, %+v, %v, want the golden backup's body and ID", body, m, err)
 	}
 }
 

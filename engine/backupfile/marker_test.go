@@ -48,7 +48,7 @@ func TestUnmountedShareIsRejected(t *testing.T) {
 			"put": d.Put(t.Context(), fileName(1), strings.NewReader("x")),
 		} {
 			if !errors.Is(err, ErrNoTarget) {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("%s: got %v, want ErrNoTarget", what, err)
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func TestClaimWithoutMarker(t *testing.T) {
 				}
 			}
 			if _, err := d.Claim(t.Context(), c.history); c.accepted && err != nil || !c.accepted && !errors.Is(err, ErrNoTarget) {
-				t.Fatal(err)
+				t.Fatalf("got %v, want accepted = %v, and ErrNoTarget on rejection", err, c.accepted)
 			}
 			// The operator can always select the directory.
 			if err := os.WriteFile(filepath.Join(path, Marker), nil, 0o600); err != nil {

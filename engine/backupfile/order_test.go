@@ -32,7 +32,7 @@ func TestLatest(t *testing.T) {
 		"long after a drill":              {last, old, of("b", -8, 1, 5, old)},
 	} {
 		if got, err := Latest(list, today); got != list[0] || err != nil {
-			t.Errorf("%s: %+v, %v", name, got, err)
+			t.Errorf("%s: got %+v, %v, want the first backup in the list", name, got, err)
 		}
 	}
 	for name, list := range map[string][]*Manifest{
@@ -41,7 +41,7 @@ func TestLatest(t *testing.T) {
 		"drill from an older backup":       {old, last, of("b", -4, 1, 5, old)},
 	} {
 		if got, err := Latest(list, today); !errors.Is(err, ErrAmbiguous) {
-			t.Errorf("%s: %+v, %v", name, got, err)
+			t.Errorf("%s: got %+v, %v, want ErrAmbiguous", name, got, err)
 		}
 	}
 }

@@ -216,7 +216,7 @@ func TestS3ConfigRefuses(t *testing.T) {
 		c := s.config()
 		change(&c)
 		if _, err := NewS3(c); err == nil || strings.Contains(err.Error(), testSecretKey) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want an error without the secret key", name, err)
 		}
 	}
 }
@@ -239,7 +239,7 @@ func TestS3WrongCredentials(t *testing.T) {
 	} {
 		for call, err := range eachCall(t.Context(), s.target(t, change)) {
 			if !errors.Is(err, ErrCredentials) || strings.Contains(err.Error(), "zebra") {
-				t.Errorf("%s, %s: %v", name, call, err)
+				t.Errorf("%s, %s: got %v, want ErrCredentials without the secret", name, call, err)
 			}
 		}
 	}
@@ -264,7 +264,7 @@ func TestS3NoBucket(t *testing.T) {
 	for call, err := range eachCall(t.Context(), s.target(t, func(c *S3Config) { c.Bucket = "elsewhere" })) {
 		// A HEAD has no body to tell a bucket from an object.
 		if !errors.Is(err, ErrNoTarget) && (call != "delete" || !errors.Is(err, ErrNotFound)) {
-			t.Errorf("%s: %v", call, err)
+			t.Errorf("%s: got %v, want ErrNoTarget (or ErrNotFound from delete)", call, err)
 		}
 	}
 }
@@ -364,7 +364,7 @@ func TestS3ConnectionCutWhileReading(t *testing.T) {
 	defer r.Close()
 	// The network is to blame, not the backup.
 	if _, _, err := readAll(r, testKey(7)); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "connection was closed") {
-		t.Fatal(err)
+		t.Fatalf("got %v, want a closed connection error that is not ErrDamaged", err)
 	}
 }
 
@@ -390,7 +390,7 @@ func TestS3SlowServer(t *testing.T) {
 			err := target.Put(ctx, fileName(1), bytes.NewReader(content(1<<20)))
 			close(returned)
 			if !errors.Is(err, context.DeadlineExceeded) {
-				t.Fatal(err)
+				t.Fatalf("got %v, want context.DeadlineExceeded", err)
 			}
 			s.fault.Store(nil)
 			if got := names(t, target); len(got) != 0 {
@@ -448,7 +448,7 @@ func TestS3AnswersOfTheStore(t *testing.T) {
 			_, _ = fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
 		})
 		if err := s.target(t).Put(t.Context(), fileName(1), strings.NewReader("x")); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v", code, err)
+			t.Errorf("%s: got %v, want %v", code, err, c.want)
 		}
 	}
 	if code := minio.ToErrorResponse(errors.New("x")).Code; code != "" {

@@ -54,7 +54,7 @@ func names(t testing.TB, target Target) []string {
 func conformance(t *testing.T, target Target) {
 	t.Run("nothing yet", func(t *testing.T) {
 		if got := names(t, target); len(got) != 0 {
-			t.Fatal(got)
+			t.Fatalf("got %v, want no backups", got)
 		}
 		if _, err := target.Get(t.Context(), fileName(1)); !errors.Is(err, ErrNotFound) {
 			t.Errorf("get: %v", err)
@@ -76,7 +76,7 @@ func conformance(t *testing.T, target Target) {
 			items, err := target.List(t.Context())
 			if err != nil || len(items) != 1 || items[0].Name != name || items[0].Bytes != int64(n) ||
 				time.Since(items[0].Modified).Abs() > time.Hour {
-				t.Fatalf("%+v, %v", items, err)
+				t.Fatalf("got %+v, %v, want only %s, with %d bytes and a recent modification time", items, err, name, n)
 			}
 			if err := target.Delete(t.Context(), name); err != nil {
 				t.Fatal(err)
@@ -86,10 +86,10 @@ func conformance(t *testing.T, target Target) {
 	t.Run("no backup replaces another", func(t *testing.T) {
 		mustPut(t, target, fileName(1), []byte("first"))
 		if err := target.Put(t.Context(), fileName(1), strings.NewReader("second")); !errors.Is(err, ErrExists) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want ErrExists", err)
 		}
 		if got := mustGet(t, target, fileName(1)); string(got) != "first" {
-			t.Fatalf("%q", got)
+			t.Fatalf("got %q, want the original content %q", got, "first")
 		}
 	})
 	t.Run("names", func(t *testing.T) {
@@ -107,7 +107,7 @@ func conformance(t *testing.T, target Target) {
 		mustPut(t, target, fileName(3), []byte{3})
 		mustPut(t, target, fileName(2), []byte{2})
 		if want := []string{fileName(1), fileName(2), fileName(3)}; !slices.Equal(names(t, target), want) {
-			t.Fatal(names(t, target))
+			t.Fatalf("got %v, want backups %v", names(t, target), want)
 		}
 	})
 	t.Run("a source that fails leaves nothing", func(t *testing.T) {
@@ -154,7 +154,7 @@ func conformance(t *testing.T, target Target) {
 			"list": second(target.List(ctx)), "get": second(target.Get(ctx, fileName(8))), "delete": target.Delete(ctx, fileName(8)),
 		} {
 			if !errors.Is(err, context.Canceled) && what != "get" {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("%s: got %v, want context.Canceled", what, err)
 			}
 		}
 		if !slices.Contains(names(t, target), fileName(8)) {
@@ -179,7 +179,7 @@ func conformance(t *testing.T, target Target) {
 		}
 		defer head.Close()
 		if m, err := ReadManifest(head); err != nil || m.ID != testManifest().ID {
-			t.Fatal(err)
+			t.Fatalf("got %+v, %v, want the manifest of %s", m, err, testManifest().ID)
 		}
 	})
 }

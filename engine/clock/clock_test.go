@@ -180,7 +180,7 @@ func TestDamagedStateTrustsNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := h.start(h.actual); err == nil || !h.Read().Earliest().Equal(clock.Unknown) {
-			t.Errorf("%q: %v, %+v", content, err, h.Read())
+			t.Errorf("%q: got %v, %+v, want an error and an unknown earliest time", content, err, h.Read())
 		}
 	}
 }
@@ -194,7 +194,7 @@ func FuzzStateFile(f *testing.F) {
 		}
 		_ = h.start(h.actual) // the guard is usable either way
 		if r := h.Read(); r.Earliest().After(r.Wall) {
-			t.Errorf("%+v", r)
+			t.Errorf("got %+v, want an earliest time no later than the wall clock", r)
 		}
 	})
 }

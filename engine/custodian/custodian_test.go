@@ -158,7 +158,7 @@ func TestMistypedGroupsAreNamed(t *testing.T) {
 	}
 	lines := strings.SplitAfter(digits, "\n")
 	if _, err := e.AddLine(lines[0]); err != nil || !e.Started() {
-		t.Fatal(err)
+		t.Fatalf("first line: got error %v and Started = %v, want nil and true", err, e.Started())
 	}
 	if _, err := e.AddLine(lines[2]); err == nil { // a line was left out
 		t.Error("the third line was taken for the second")

@@ -158,14 +158,14 @@ func TestRestrictedKey(t *testing.T) {
 				in := keyops.SignRequest{Key: spec.Name, Message: []byte("m"), Hash: hash}
 				signed, err := w.Engine.KeyOps.Sign(t.Context(), w.Call(), &in)
 				if !errors.Is(err, want) {
-					t.Fatalf("%q: %v", hash, err)
+					t.Fatalf("%q: got %v, want %v", hash, err, want)
 				}
 				if err != nil {
 					continue
 				}
 				in.Hash = ""
 				if got, err := w.Engine.KeyOps.Verify(t.Context(), w.Call(), &keyops.VerifyRequest{SignRequest: in, Signature: signed.Signature}); err != nil || !got.Valid {
-					t.Errorf("%q: %+v, %v", hash, got, err)
+					t.Errorf("%q: got %+v, %v, want a valid signature", hash, got, err)
 				}
 			}
 		})

@@ -47,7 +47,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 	in.Import, in.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.Prk())
 	out, err := w.Engine.Imports.ImportLegacy(ctx, w.Owner(), &in)
 	if err != nil || out.Keys != len(in.Versions)+len(in.Pairs) {
-		t.Fatalf("%+v, %v", out, err)
+		t.Fatalf("got %+v, %v, want %d imported keys", out, err, len(in.Versions)+len(in.Pairs))
 	}
 
 	account := vectortest.New(t, "formats 1 to 3", "the public original, August 2026")
@@ -65,7 +65,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 		_, err := w.Decrypt(c.Context, c.Packed, string(c.AAD))
 		account.Check(c.ID, false, err)
 		if !errors.Is(err, fault.DecryptFailed) && !errors.Is(err, fault.ContextMismatch) {
-			t.Errorf("%s: %v", c.ID, err)
+			t.Errorf("%s: got %v, want DecryptFailed or ContextMismatch", c.ID, err)
 		}
 	}
 	hybrid := vectortest.New(t, "hybrid frames", "the public original, August 2026")
@@ -97,7 +97,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 		for _, c := range o.Ciphertexts {
 			_, err := w.Engine.Encryption.Decrypt(ctx, neighbour, &encryption.DecryptRequest{Context: c.Context, Ciphertext: c.Packed, AssociatedData: c.AAD})
 			if !errors.Is(err, fault.DecryptFailed) {
-				t.Fatalf("%s: %v", c.ID, err)
+				t.Fatalf("%s: got %v, want DecryptFailed", c.ID, err)
 			}
 		}
 	})
@@ -106,7 +106,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 			{KeyID: "key_general_00000009", Context: "general", Tenant: o.Ciphertexts[0].Tenant, Number: 9},
 		}}
 		if got, err := w.Engine.Imports.ImportLegacy(ctx, w.Owner(), more); err != nil || got.Master != out.Master || got.Keys != 1 {
-			t.Fatalf("%+v, %v", got, err)
+			t.Fatalf("got %+v, %v, want 1 key under the same master key", got, err)
 		}
 	})
 	t.Run("the same master again", func(t *testing.T) {
@@ -118,7 +118,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 		repeated.Import, repeated.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.Prk())
 		got, err := w.Engine.Imports.ImportLegacy(ctx, w.Owner(), &repeated)
 		if err != nil || got.Master != out.Master {
-			t.Fatalf("%+v, %v", got, err)
+			t.Fatalf("got %+v, %v, want the same master key", got, err)
 		}
 	})
 	t.Run("another master beside it", func(t *testing.T) {
@@ -129,7 +129,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 		second := keyimport.LegacyRequest{Import: pair.ID, Wrapped: testbed.WrapFor(t, pair, make([]byte, 32))}
 		got, err := w.Engine.Imports.ImportLegacy(ctx, w.Owner(), &second)
 		if err != nil || got.Master == out.Master {
-			t.Fatalf("%+v, %v", got, err)
+			t.Fatalf("got %+v, %v, want a different master key", got, err)
 		}
 		if got, err := w.Decrypt(first.Context, first.Packed, string(first.AAD)); err != nil || string(got.Plaintext) != string(first.Plaintext) {
 			t.Fatalf("the first master serves no longer: %v", err)
@@ -224,7 +224,7 @@ func TestInvariant05LegacyUnderFIPS(t *testing.T) {
 		}
 		_, err := w.Decrypt(c.Context, c.Packed, string(c.AAD))
 		if row.Approval == algs.NotApproved && !errors.Is(err, fault.AlgorithmNotApproved) || row.Approval != algs.NotApproved && err != nil {
-			t.Errorf("%s: %v", c.ID, err)
+			t.Errorf("%s: got %v, want AlgorithmNotApproved for an unapproved algorithm, otherwise nil", c.ID, err)
 		}
 	}
 }
@@ -284,7 +284,8 @@ func TestUpstreamSDKFrames(t *testing.T) {
 			packed := frame(algorithm, by, aad)
 			got, err := w.Decrypt(first.Context, packed, aad)
 			if err != nil || string(got.Plaintext) != "secret" || !got.Rewrap || got.KeyID != first.KeyID {
-				t.Errorf("%s, %q: %+v, %v", algorithm, aad, got, err)
+				t.Errorf("%s, %q: got %+v, %v, want the plaintext, Rewrap and key %s",
+					algorithm, aad, got, err, first.KeyID)
 			}
 			if _, err := w.Decrypt(first.Context, packed, aad+"x"); !errors.Is(err, fault.DecryptFailed) {
 				t.Errorf("%s, other associated data: %v", algorithm, err)

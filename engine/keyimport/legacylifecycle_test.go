@@ -42,11 +42,11 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	}
 	wrong, err := importAs(make([]byte, 32))
 	if err != nil || !errors.Is(opens(), fault.DecryptFailed) {
-		t.Fatalf("%+v, %v", wrong, err)
+		t.Fatalf("got %+v, %v, want the wrong key to import, and DecryptFailed on use", wrong, err)
 	}
 	right, err := importAs(o.Prk())
 	if err != nil || right.Master == wrong.Master || opens() != nil {
-		t.Fatalf("%+v, %v, %v", right, err, opens())
+		t.Fatalf("got %+v, %v, %v, want a different master key that decrypts", right, err, opens())
 	}
 	if err := w.Engine.Keyring.FlushUsage(ctx); err != nil {
 		t.Fatal(err)
@@ -58,11 +58,11 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	}
 	list, err := w.Engine.Imports.Legacies(ctx, w.Owner())
 	if err != nil || len(list) != 2 || len(list[0].Contexts) != len(list[1].Contexts) || len(list[1].Contexts) == 0 {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("got %+v, %v, want 2 imports with the same nonzero number of contexts", list, err)
 	}
 	for _, c := range list[1].Contexts {
 		if (c.Usage.Processed > 0) != (c.Name == first.Context) || c.Keys == 0 {
-			t.Errorf("%+v", c)
+			t.Errorf("got %+v, want keys in every context and usage only in %s", c, first.Context)
 		}
 	}
 
@@ -129,12 +129,12 @@ func TestLegacyImportOfManyPairs(t *testing.T) {
 	}
 	for range 2 { // as after an interrupted import
 		if out, err := w.Engine.Imports.ImportLegacy(t.Context(), w.Owner(), &in); err != nil || out.Keys != 250 {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("got %+v, %v, want 250 imported keys", out, err)
 		}
 	}
 	list, err := w.Engine.Imports.Legacies(t.Context(), w.Owner())
 	if err != nil || len(list) != 1 {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("got %+v, %v, want 1 import", list, err)
 	}
 	pairs := 0
 	for _, c := range list[0].Contexts {

@@ -98,7 +98,7 @@ func TestUsageCounts(t *testing.T) {
 	}
 	list, err := testbed.ListAllOf(w.Engine.KeyVersions.KeyVersions)(ctx, w.Owner(), name) // before the counts are flushed
 	if err != nil || list[1].Usage.Protected != 1 || list[1].Usage.Processed != 1 || list[0].Usage.Processed != 0 {
-		t.Errorf("got %+v, %v", list, err)
+		t.Errorf("got %+v, %v, want 1 encryption and 1 decryption in entry 1, and no decryption in entry 0", list, err)
 	}
 }
 

@@ -107,7 +107,7 @@ func (m *lifecycleModel) apply(t *rapid.T, act func(id string) error) {
 	all := m.versions()
 	v := all[rapid.IntRange(0, len(all)-1).Draw(t, "version")]
 	if err := act(v.ID); err != nil && !errors.Is(err, fault.KeyState) && !errors.Is(err, fault.Conflict) {
-		t.Fatal(err)
+		t.Fatalf("got %v, want nil, KeyState or Conflict", err)
 	}
 }
 

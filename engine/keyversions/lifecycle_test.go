@@ -89,7 +89,7 @@ func TestVersionStateTransitions(t *testing.T) {
 				}
 				if want == keys.StateUnknown {
 					if k := fault.Of(err); k != fault.KeyState && k != fault.Conflict {
-						t.Errorf("got %v", err)
+						t.Errorf("got %v, want KeyState or Conflict", err)
 					}
 					if !reflect.DeepEqual(after, before) || r.Result != audit.Denied {
 						t.Errorf("refused, and the version is %+v; recorded %+v", after, r)
@@ -97,7 +97,8 @@ func TestVersionStateTransitions(t *testing.T) {
 					return
 				}
 				if err != nil || after.State != want || after.Reason != "why" || (after.DestroyAt != 0) != (name == "destroy" || tt.name == "waiting" && name != "cancel") {
-					t.Errorf("got %v, %+v", err, after)
+					t.Errorf("got %v, %+v, want state %v, the reason, and DestroyAt only if destruction is pending",
+						err, after, want)
 				}
 				if len(records) != 2 || records[0].Result != audit.Started || r.Result != audit.Success {
 					t.Errorf("%d records, the last %+v", len(records), r)
@@ -241,7 +242,7 @@ func TestVersionLifecycleValidation(t *testing.T) {
 	} {
 		var f *fault.Error
 		if !errors.Is(c.err, c.want) || !errors.As(c.err, &f) {
-			t.Errorf("%s: %v", name, c.err)
+			t.Errorf("%s: got %v, want a *fault.Error matching %v", name, c.err, c.want)
 			continue
 		}
 		if c.says != "" && (len(f.Fields) != 1 || f.Fields[0].Name != c.says) {
@@ -305,7 +306,7 @@ func TestWaitingPeriod(t *testing.T) {
 			out, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), id, "r", c.asked)
 			if c.want < 0 {
 				if !errors.Is(err, fault.Malformed) || w.Version(id).DestroyAt != 0 {
-					t.Errorf("got %v", err)
+					t.Errorf("got %v, want Malformed and no scheduled destruction", err)
 				}
 				return
 			}
@@ -346,7 +347,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 			t.Fatal(err)
 		}
 		if shreds := name != "fixed"; out.Version.Shreddable != shreds || (len(out.Warnings) == 0) != shreds {
-			t.Errorf("%s: %+v", name, out)
+			t.Errorf("%s: got %+v, want Shreddable = %v, with warnings only if false", name, out, shreds)
 		}
 	}
 	if err := w.Engine.Periodic.RunTasks(t.Context()); err != nil {
@@ -355,12 +356,12 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 	for name, id := range ids {
 		v := w.Version(id)
 		if v.State != keys.Destroyed || len(v.Salt)+len(v.Sealed)+len(v.Wrapped) != 0 {
-			t.Errorf("%s: %+v", name, v)
+			t.Errorf("%s: got %+v, want a destroyed version without key material", name, v)
 		}
 	}
 	list, err := testbed.ListAllOf(w.Engine.KeyVersions.ContextVersions)(t.Context(), w.Owner(), "fixed")
 	if err != nil || len(list) != 2 || list[1].Record.State != keys.Destroyed || list[1].Shreddable || !list[0].Active {
-		t.Errorf("got %+v, %v", list, err)
+		t.Errorf("got %+v, %v, want an active version and a destroyed one that is not shreddable", list, err)
 	}
 }
 
@@ -380,7 +381,7 @@ func TestDestroyAsksForApproval(t *testing.T) {
 	w.Rotate("user-pii")
 	out, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), id, "leaked", &two)
 	if err != nil || out.Approval == nil {
-		t.Fatalf("got %+v, %v", out, err)
+		t.Fatalf("got %+v, %v, want an approval request", out, err)
 	}
 	a := out.Approval
 	if a.Act != entity.ActionDestroyKey || a.Resource != id || a.Reason != "leaked" || a.Required != 1 || a.State != entity.ApprovalPending {

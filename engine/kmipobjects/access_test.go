@@ -131,7 +131,7 @@ func TestAuditRecords(t *testing.T) {
 			}
 		}
 		if len(got) != 1 || got[0].Result != audit.Success || got[0].Subject != f.subject.ID {
-			t.Errorf("%s: %+v", action, got)
+			t.Errorf("%s: got %+v, want one audit record of success by %s", action, got, f.subject.ID)
 		}
 	}
 	used, changed := f.key(active), f.key()

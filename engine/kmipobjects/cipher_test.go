@@ -47,7 +47,7 @@ func TestGCM(t *testing.T) {
 		out.AAD = aad
 		for _, in := range []kmipobjects.Message{out, {Data: joined, IV: out.IV, AAD: aad}} {
 			if got, err := f.decrypt(id, p, in); err != nil || !bytes.Equal(got.Data, plaintext) {
-				t.Errorf("%+v: %q, %v", c, got.Data, err)
+				t.Errorf("%+v: got %q, %v, want %q", c, got.Data, err, plaintext)
 			}
 		}
 	}
@@ -113,7 +113,7 @@ func TestOAEP(t *testing.T) {
 	direct, err := key.Decrypt(nil, out.Data, &rsa.OAEPOptions{Hash: p.Hash, MGFHash: p.MaskHash, Label: p.Label})
 	f.Check(err)
 	if got, err := f.decrypt(private, p, out); err != nil || !bytes.Equal(got.Data, plaintext) || !bytes.Equal(direct, plaintext) {
-		t.Errorf("%q, %v", got.Data, err)
+		t.Errorf("got %q, %v, want %q from both the service and direct decryption", got.Data, err, plaintext)
 	}
 	_, err = f.encrypt(public, oaep, kmipobjects.Message{Data: make([]byte, 200)})
 	if fault.Of(err) != fault.Malformed || errors.Is(err, kmipobjects.ErrUnsupported) {
@@ -258,6 +258,6 @@ func TestFIPSOnly(t *testing.T) {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestFIPSOnly$", "-test.v")
 	cmd.Env = append(os.Environ(), "GODEBUG=fips140=only")
 	if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: TestFIPSOnly")) {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("got error %v, want the FIPS subprocess to pass; output:\n%s", err, out)
 	}
 }

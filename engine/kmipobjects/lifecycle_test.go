@@ -106,7 +106,7 @@ func TestExportRestrictionsArePermanent(t *testing.T) {
 			f.fails(errorOf(f.get(id)), want)
 			f.Check(errorOf(f.encrypt(id, gcm, kmipobjects.Message{})))
 			if o := f.describe(id); (o.AlwaysSensitive || o.NeverExtractable) != (id == born) {
-				t.Errorf("%+v", o.KMIPObject)
+				t.Errorf("got %+v, want (AlwaysSensitive or NeverExtractable) = %v", o.KMIPObject, id == born)
 			}
 		}
 	}
@@ -161,7 +161,7 @@ func TestDestroyUnderDualControl(t *testing.T) {
 	id := f.key()
 	f.settings(entity.Settings{Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}}})
 	if err := f.destroy(id); fault.Of(err) != fault.Forbidden || !strings.Contains(err.Error(), "kmip object destroy") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want Forbidden with a hint at 'kmip object destroy'", err)
 	}
 	f.material(id)
 }

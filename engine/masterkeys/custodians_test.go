@@ -40,7 +40,7 @@ func TestSetCustodians(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := c.Store.View().Custodians(); got == nil || got.ID != in.ID || string(got.Wrapped(1).Check.Master) != string(testbed.SharedHSM.MasterKCV()) {
-			t.Errorf("got %+v", got)
+			t.Errorf("got %+v, want custodians %v with the HSM's master key check value", got, in.ID)
 		}
 	}
 	if _, err := c.Engine.MasterKeys.SetCustodians(t.Context(), c.Operator, first); fault.Of(err) != fault.Forbidden {

@@ -86,7 +86,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	propose := func(cmd command.Command) {
 		t.Helper()
 		if out, err := c.Store.Node.Propose(t.Context(), cmd); err != nil || out.Refused != 0 {
-			t.Fatal(out, err)
+			t.Fatalf("got %v, %v, want the command accepted", out, err)
 		}
 	}
 	ask := command.AskMasterKey{Generation: 2, Node: "node_2", Request: entity.MasterRequest{NodeKey: spki, JoinKey: []byte("join"), OAEP: "SHA-256"}}
@@ -113,7 +113,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	}
 	step()
 	if list, err := c.Engine.MasterKeys.MasterKeys(t.Context(), c.Operator); err != nil || list.Active != 1 || !strings.Contains(list.NextStep, "host-2") {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("got %+v, %v, want generation 1 active and a next step that names host-2", list, err)
 	}
 	propose(command.HoldMasterKey{Generation: 2, Node: "node_2", Check: k.MasterKeys()[2], At: 1})
 	step()
@@ -122,7 +122,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	}
 	list, err := c.Engine.MasterKeys.MasterKeys(t.Context(), c.Operator)
 	if err != nil || list.Active != 2 || list.NextStep != "" {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("got %+v, %v, want generation 2 active and no next step", list, err)
 	}
 	tenant := c.Store.Node.View().Tenant(c.Tenant)
 	for _, context := range tenant.Contexts() {
@@ -194,14 +194,14 @@ func retires(t *testing.T, c *testbed.ClusterFixture, step func(), propose func(
 	refused(2, "no backup target")
 	list, err := c.Engine.MasterKeys.RetireMasterKey(t.Context(), c.Operator, 2, masterkeys.RetirementSpec{LoseBackups: true})
 	if err != nil || list.List[1].RetiredAt == 0 {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("got %+v, %v, want generation 2 retired", list, err)
 	}
 	step()
 	if held := testbed.SharedHSM.Held(); !slices.Equal(held, []uint32{3, 1}) {
 		t.Errorf("the token holds %v", held)
 	}
 	if m := c.Store.View().MasterKeys()[0]; m.Held("node_1") || !m.Held("node_2") {
-		t.Errorf("%+v", m.Holders)
+		t.Errorf("got %+v, want node_2 as a holder, but not node_1", m.Holders)
 	}
 }
 
@@ -289,7 +289,8 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	}
 	list, err := c.Engine.MasterKeys.MasterKeys(t.Context(), c.Operator)
 	if err != nil || list.Active != 3 || list.NextStep != "" || !list.List[1].Protects || list.List[1].TenantName != "acme" || list.List[0].Protects {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("got %+v, %v, want generation 3 active, no next step, and entry 1 (acme) protecting, not entry 0",
+			list, err)
 	}
 	c.AddMember(2)
 	c.Propose(command.HoldMasterKey{Generation: 2, Node: "node_2", Check: (&testbed.HSMMasterKeys{}).MasterKeys()[2], At: 1})
@@ -497,7 +498,7 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 		a.OtherKeys = change
 		if _, err := c.Engine.Backups.RestoreBackup(t.Context(), c.Operator, run.Backup, backups.RestoreSpec{Force: true}); fault.Of(err) != fault.Conflict ||
 			!strings.Contains(err.Error(), "generation 2") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want Conflict naming generation 2", name, err)
 		}
 	}
 	a.OtherKeys = nil
@@ -519,12 +520,12 @@ func TestCAIsReplacedInTwoSteps(t *testing.T) {
 	_, err := c.Engine.Membership.ReplaceAuthority(t.Context(), c.Operator, true)
 	testbed.WantError(t, err, fault.Conflict, "rotate-ca' first")
 	if out, err := c.Engine.Membership.ReplaceAuthority(t.Context(), c.Operator, false); err != nil || len(out.Certificates) != 2 || out.Certificates[1][1] != 1 {
-		t.Fatalf("%+v, %v", out, err)
+		t.Fatalf("got %+v, %v, want 2 CA certificates, the new one last", out, err)
 	}
 	_, err = c.Engine.Membership.ReplaceAuthority(t.Context(), c.Operator, false)
 	testbed.WantError(t, err, fault.Conflict, "--use")
 	if out, err := c.Engine.Membership.ReplaceAuthority(t.Context(), c.Operator, true); err != nil || len(out.Certificates) != 1 || out.Certificates[0][1] != 1 || made != 1 {
-		t.Fatalf("%+v, %v", out, err)
+		t.Fatalf("got %+v, %v with %d CAs created, want only the new certificate and 1 CA created", out, err, made)
 	}
 }
 

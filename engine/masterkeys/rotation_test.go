@@ -250,7 +250,7 @@ func TestLostGenerationBlocksNothing(t *testing.T) {
 	r.settle()
 	list, err := r.Engine.MasterKeys.MasterKeys(t.Context(), r.Operator)
 	if err != nil || list.List[1].Nodes[0].Holds || !strings.Contains(list.NextStep, "--abandon") {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("got %+v, %v, want the new key missing on the first node and a hint at --abandon", list, err)
 	}
 	if r.Engine.MasterKeys.MissingMasterKey() == nil || r.Engine.MasterKeys.AwaitsMasterKey() || len(r.hsm.asked) > 0 {
 		t.Fatalf("missing %+v, asked for %v", r.Engine.MasterKeys.MissingMasterKey(), r.hsm.asked)

@@ -41,7 +41,7 @@ func TestMasterKeyRotationWithAbsentStandby(t *testing.T) {
 	}
 	status, err := c.Engine.Membership.ClusterStatus(t.Context(), c.Operator)
 	if err != nil || !slices.Equal(status.Members[1].MissingGenerations, []uint32{2, 3}) {
-		t.Fatalf("%+v, %v", status, err)
+		t.Fatalf("got %+v, %v, want the second member to lack generations 2 and 3", status, err)
 	}
 	if err := c.Engine.MasterKeys.ReportDiskSealed(t.Context(), 3); err != nil {
 		t.Fatal(err)
@@ -88,7 +88,7 @@ func TestExistingKeysWaitForStandby(t *testing.T) {
 				}
 				list, err := c.Engine.MasterKeys.MasterKeys(t.Context(), c.Operator)
 				if err != nil || strings.Contains(list.NextStep, "waive-standbys 2") != (wantGeneration == 1) {
-					t.Fatalf("%+v, %v", list, err)
+					t.Fatalf("got %+v, %v, want waive-standbys hint = %v", list, err, wantGeneration == 1)
 				}
 			}
 			check(1, 1)

@@ -141,7 +141,7 @@ func TestConfirmClock(t *testing.T) {
 	}
 	g.peers = []nodes.NodeInfo{{ID: "node_2"}} // an older version
 	if err := g.confirm(); err != nil || !g.guard.Read().Trusted() {
-		t.Fatal(err)
+		t.Fatalf("got error %v, want a trusted clock after confirmation", err)
 	}
 	if r := g.Audit.Last.Load(); r.Action != string(rbac.ConfirmClock) || r.Result != audit.Success {
 		t.Errorf("recorded %+v", r)

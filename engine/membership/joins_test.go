@@ -28,23 +28,23 @@ func TestJoin(t *testing.T) {
 	j := c.NewJoiner(7)
 	made := j.MustRequest()
 	if made.State != entity.JoinWaiting || made.ExpiresAt-made.CreatedAt != membership.JoinLifetime.Milliseconds() {
-		t.Fatalf("%+v", made)
+		t.Fatalf("got %+v, want a waiting request that expires after JoinLifetime", made)
 	}
 	again, err := j.Request() // retry after a lost response
 	if err != nil || again.ID != made.ID {
-		t.Fatalf("%+v, %v", again, err)
+		t.Fatalf("got %+v, %v, want the same request %s", again, err, made.ID)
 	}
 	records := c.Audit.All.Load()
 	answer, err := j.Status(made.ID)
 	if err != nil || answer.Join.State != entity.JoinWaiting || answer.Cluster != nil || answer.Members != nil || answer.Check.Master != nil {
-		t.Fatalf("%+v, %v", answer, err)
+		t.Fatalf("got %+v, %v, want a waiting request without cluster details", answer, err)
 	}
 	if c.Audit.All.Load() != records {
 		t.Error("a node that waits fills the audit log")
 	}
 	list, err := testbed.ListAll(c.Engine.Membership.Joins)(t.Context(), c.Operator)
 	if err != nil || len(list) != 1 || list[0].Fingerprint != entity.FormatFingerprint(j.Says.Fingerprint()) {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("got %+v, %v, want one request with the joining node's fingerprint", list, err)
 	}
 	testbed.WantError(t, j.Complete(made.ID, nil), fault.Conflict, "not approved; its state is waiting")
 	j.Approve(made.ID)
@@ -53,22 +53,22 @@ func TestJoin(t *testing.T) {
 	}
 	answer, err = j.Status(made.ID)
 	if err != nil || answer.Join.State != entity.JoinApproved || answer.Cluster.ID != "cluster_1" || len(answer.Members) != 1 {
-		t.Fatalf("%+v, %v", answer, err)
+		t.Fatalf("got %+v, %v, want an approved request with cluster_1 and 1 member", answer, err)
 	}
 	master, err := rsa.DecryptOAEP(sha256.New(), nil, testbed.JoinRSA(), answer.Join.Transfer.Master, nil)
 	if err != nil || string(master) != "master" {
-		t.Fatalf("%s, %v", master, err)
+		t.Fatalf("got %s, %v, want the transferred master key", master, err)
 	}
 	if err := j.Complete(made.ID, nil); err != nil {
 		t.Fatal(err)
 	}
 	m := c.Store.Node.View().Member(testbed.Member(7))
 	if m == nil || m.Status != entity.MemberActive || m.Key != sha256.Sum256(j.Says.NodeKey) {
-		t.Fatalf("%+v", m)
+		t.Fatalf("got %+v, want an active member with the joining node's key", m)
 	}
 	answer, err = j.Status(made.ID)
 	if err != nil || answer.Join.State != entity.JoinDone || answer.Join.Transfer != nil || len(answer.Members) != 2 {
-		t.Fatalf("%+v, %v", answer, err)
+		t.Fatalf("got %+v, %v, want a completed request with 2 members and no key transfer", answer, err)
 	}
 	// Resubmitting the same proof is a no-op.
 	writes := c.Store.Writes.Load()
@@ -134,7 +134,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	for _, j := range []*testbed.Joiner{wrong, used, over} {
 		c.Clock.Add(int64(time.Hour / 10))
 		_, err := j.Request()
-		testbed.WantError(t, err, fault.Unauthenticated, "already used or expired")
+		wantCause(t, err, fault.Unauthenticated, "join-code")
 		answers = append(answers, err.Error())
 	}
 	if answers[0] != answers[1] || answers[1] != answers[2] {
@@ -208,17 +208,17 @@ func TestApproveJoinRefuses(t *testing.T) {
 	}
 	c.Giver.Down = true
 	if err := approve(whole); fault.Of(err) != fault.HSMUnavailable {
-		t.Fatalf("%v", err)
+		t.Fatalf("got %v, want HSMUnavailable", err)
 	}
 	if got := c.Store.Node.View().Join(id); got.State != entity.JoinWaiting {
-		t.Fatalf("%+v", got)
+		t.Fatalf("got %+v, want a request that is still waiting", got)
 	}
 	c.Giver.Down = false
 	_, err := c.Engine.Membership.ApproveJoin(t.Context(), c.Operator, "join_0", whole)
 	testbed.WantError(t, err, fault.NotFound, "join request not found")
 	info, err := c.Engine.Membership.ApproveJoin(t.Context(), c.Operator, id, strings.ToUpper(whole[:19]))
 	if err != nil || info.Record.State != entity.JoinApproved || info.Fingerprint != whole {
-		t.Fatalf("%+v, %v", info, err)
+		t.Fatalf("got %+v, %v, want an approved request with fingerprint %s", info, err, whole)
 	}
 	testbed.WantError(t, approve(whole), fault.Conflict, "already decided; its state is approved")
 	_, err = c.Engine.Membership.DenyJoin(t.Context(), c.Operator, id)
@@ -237,11 +237,11 @@ func TestDenyJoin(t *testing.T) {
 	j := c.NewJoiner(2)
 	id := j.MustRequest().ID
 	if info, err := c.Engine.Membership.DenyJoin(t.Context(), c.Operator, id); err != nil || info.Record.State != entity.JoinDenied {
-		t.Fatalf("%+v, %v", info, err)
+		t.Fatalf("got %+v, %v, want a denied request", info, err)
 	}
 	answer, err := j.Status(id)
 	if err != nil || answer.Join.State != entity.JoinDenied || answer.Cluster != nil || answer.Join.Transfer != nil {
-		t.Fatalf("%+v, %v", answer, err)
+		t.Fatalf("got %+v, %v, want a denied request without cluster details or key transfer", answer, err)
 	}
 	testbed.WantError(t, j.Complete(id, nil), fault.Conflict, "state is denied")
 }
@@ -264,7 +264,7 @@ func TestJoinWithTheSameKeys(t *testing.T) {
 		answer, err := j.Status(id)
 		check := c.Giver.KeyCheckValues()
 		if err != nil || answer.Join.Transfer != nil || !answer.Check.Equal(&check) {
-			t.Fatalf("%+v, %v", answer, err)
+			t.Fatalf("got %+v, %v, want matching check values and no key transfer", answer, err)
 		}
 		if err := j.Complete(id, nil); err != nil {
 			t.Fatal(err)
@@ -285,32 +285,32 @@ func TestCompleteJoinRefuses(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*membership.JoinProof)
 		kind   fault.Kind
-		says   string
+		cause  fault.Cause
 	}{
-		"wrong code":       {func(p *membership.JoinProof) { p.Hash = [32]byte{1} }, fault.Unauthenticated, "already used or expired"},
-		"another request":  {func(p *membership.JoinProof) { p.ID = otherID }, fault.Unauthenticated, "already used or expired"},
-		"another's code":   {func(p *membership.JoinProof) { p.Hash = other.Secret.Hash() }, fault.Unauthenticated, "already used or expired"},
-		"other keys":       {func(p *membership.JoinProof) { p.Check.Master = []byte("12345678") }, fault.Conflict, "check values differ"},
-		"no keys":          {func(p *membership.JoinProof) { p.Check = entity.KeyCheckValues{} }, fault.Conflict, "check values differ"},
-		"no signature":     {func(p *membership.JoinProof) { p.Signature = nil }, fault.Forbidden, "not signed by the approved node key"},
-		"another's proof":  {func(p *membership.JoinProof) { p.Signature = other.Sign(entity.JoinCompleteDigest(id, &p.Check)) }, fault.Forbidden, "not signed"},
-		"another purpose":  {func(p *membership.JoinProof) { p.Signature = j.Sign(j.Says.RequestDigest()) }, fault.Forbidden, "not signed"},
-		"another's number": {func(p *membership.JoinProof) { p.Signature = j.Sign(entity.JoinCompleteDigest(otherID, &p.Check)) }, fault.Forbidden, "not signed"},
+		"wrong code":       {func(p *membership.JoinProof) { p.Hash = [32]byte{1} }, fault.Unauthenticated, "join-code"},
+		"another request":  {func(p *membership.JoinProof) { p.ID = otherID }, fault.Unauthenticated, "join-code"},
+		"another's code":   {func(p *membership.JoinProof) { p.Hash = other.Secret.Hash() }, fault.Unauthenticated, "join-code"},
+		"other keys":       {func(p *membership.JoinProof) { p.Check.Master = []byte("12345678") }, fault.Conflict, "check-values"},
+		"no keys":          {func(p *membership.JoinProof) { p.Check = entity.KeyCheckValues{} }, fault.Conflict, "check-values"},
+		"no signature":     {func(p *membership.JoinProof) { p.Signature = nil }, fault.Forbidden, "signature"},
+		"another's proof":  {func(p *membership.JoinProof) { p.Signature = other.Sign(entity.JoinCompleteDigest(id, &p.Check)) }, fault.Forbidden, "signature"},
+		"another purpose":  {func(p *membership.JoinProof) { p.Signature = j.Sign(j.Says.RequestDigest()) }, fault.Forbidden, "signature"},
+		"another's number": {func(p *membership.JoinProof) { p.Signature = j.Sign(entity.JoinCompleteDigest(otherID, &p.Check)) }, fault.Forbidden, "signature"},
 	} {
 		c.Clock.Add(int64(time.Minute))
 		err := j.Complete(id, test.change)
-		if t.Run(name, func(t *testing.T) { testbed.WantError(t, err, test.kind, test.says) }); c.Store.Node.View().Member(testbed.Member(2)) != nil {
+		if t.Run(name, func(t *testing.T) { wantCause(t, err, test.kind, test.cause) }); c.Store.Node.View().Member(testbed.Member(2)) != nil {
 			t.Fatalf("%s: it is a member", name)
 		}
 	}
 	c.Clock.Add(int64(time.Minute))
 	_, err := other.Status(id)
-	testbed.WantError(t, err, fault.Unauthenticated, "already used or expired")
+	wantCause(t, err, fault.Unauthenticated, "join-code")
 	if err := j.Complete(id, nil); err != nil {
 		t.Fatal(err)
 	}
 	c.Clock.Add(int64(membership.JoinLifetime))
-	testbed.WantError(t, j.Complete(id, nil), fault.Unauthenticated, "already used or expired")
+	wantCause(t, j.Complete(id, nil), fault.Unauthenticated, "join-code")
 }
 
 // Join polling is limited to about one request per second.
@@ -350,4 +350,11 @@ func TestJoinNeedsTheAuditLog(t *testing.T) {
 		t.Error("it is a member all the same")
 	}
 	c.Audit.Fail.Store(false)
+}
+
+func wantCause(t *testing.T, err error, kind fault.Kind, cause fault.Cause) {
+	t.Helper()
+	if fault.Of(err) != kind || fault.CauseOf(err) != cause {
+		t.Errorf("got %v, want %s with cause %s", err, kind.Code(), cause)
+	}
 }

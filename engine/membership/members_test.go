@@ -56,7 +56,8 @@ func TestFaultToleranceInWords(t *testing.T) {
 	s, err := c.Engine.Membership.ClusterStatus(t.Context(), c.Operator)
 	if err != nil || s.Leader != "node_2" || s.Node != "node_1" || len(s.Members) != 3 || s.Members[0].Status.Lease != 1500 ||
 		s.Members[2].Status.Reachable || s.Members[2].Status.Voter || s.Members[2].Status.Reason == "" {
-		t.Fatalf("%+v, %v", s, err)
+		t.Fatalf("got %+v, %v, want node_1's view: leader node_2, 3 members, lease 1500, an unreachable non-voter",
+			s, err)
 	}
 }
 
@@ -86,7 +87,8 @@ func TestInviteMember(t *testing.T) {
 	if i.ExpiresAt-i.CreatedAt != time.Hour.Milliseconds() || i.Hash != code.Secret.Hash() || i.CreatedBy != c.Operator.Subject.ID ||
 		code.ClusterID != "cluster_1" || code.Secret == (joincode.Secret{}) ||
 		!slices.Equal(code.Addresses, []string{"192.0.2.1:8444", "192.0.2.2:8444", "192.0.2.3:8444"}) {
-		t.Fatalf("%+v, %+v", i, code)
+		t.Fatalf("got %+v for %s at %v, want the operator's one-hour invitation and a matching code for 3 nodes",
+			i, code.ClusterID, code.Addresses)
 	}
 	_, other, err := c.Engine.Membership.InviteMember(t.Context(), c.Operator, 24*time.Hour)
 	if err != nil || other.Secret == code.Secret {
@@ -94,15 +96,18 @@ func TestInviteMember(t *testing.T) {
 	}
 	for _, lifetime := range []time.Duration{-1, time.Second, 24*time.Hour + 1} {
 		_, _, err := c.Engine.Membership.InviteMember(t.Context(), c.Operator, lifetime)
-		testbed.WantError(t, err, fault.Malformed, "expires_minutes")
+		if f, ok := errors.AsType[*fault.Error](err); !ok || f.Kind != fault.Malformed || len(f.Fields) != 1 ||
+			f.Fields[0].Name != "expires_minutes" {
+			t.Errorf("got %v, want Malformed for field expires_minutes", err)
+		}
 	}
 	list, err := testbed.ListAll(c.Engine.Membership.JoinInvitations)(t.Context(), c.Operator)
 	if err != nil || len(list) != 2 {
-		t.Fatalf("%d, %v", len(list), err)
+		t.Fatalf("got %d invitations, %v, want 2", len(list), err)
 	}
 	c.Clock.Add(int64(time.Hour))
 	if list, err = testbed.ListAll(c.Engine.Membership.JoinInvitations)(t.Context(), c.Operator); err != nil || len(list) != 1 || list[0].Hash != other.Secret.Hash() {
-		t.Fatalf("%d, %v", len(list), err)
+		t.Fatalf("got %d invitations, %v, want only the unexpired one", len(list), err)
 	}
 	if err := c.Engine.Membership.DropJoinInvitation(t.Context(), c.Operator, list[0].ID); err != nil {
 		t.Fatal(err)
@@ -191,7 +196,7 @@ func TestRemoveMember(t *testing.T) {
 		case test.says == "" && (!errors.Is(err, stop) || len(proposed) != 1 || proposed[0].(command.RemoveMember).ID != test.id):
 			t.Errorf("%s: %v, proposed %+v", name, err, proposed)
 		case test.says != "" && (err == nil || !strings.Contains(err.Error(), test.says) || proposed != nil):
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want an error with %q and no proposal", name, err, test.says)
 		case r.Action != "cluster.remove" || r.Resource != test.id || test.force && test.says == "" && r.Cause != "forced":
 			t.Errorf("%s: recorded %+v", name, r)
 		}
@@ -214,7 +219,7 @@ func TestTransferLeadership(t *testing.T) {
 	c.Fleet.Set("node_1", "node_2", "+node_3")
 	testbed.WantError(t, transfer("node_3"), fault.Conflict, "catching up")
 	if len(c.Fleet.Led) != 0 {
-		t.Fatal(c.Fleet.Led)
+		t.Fatalf("got %v, want no leadership transfers", c.Fleet.Led)
 	}
 	for _, to := range []string{"", "node_2"} {
 		if err := transfer(to); err != nil {
@@ -224,7 +229,8 @@ func TestTransferLeadership(t *testing.T) {
 	c.Fleet.Err = fault.New(fault.LedgerUnavailable, "test", "it did not take over in time")
 	testbed.WantError(t, transfer("node_2"), fault.LedgerUnavailable, "in time")
 	if !slices.Equal(c.Fleet.Led, []string{"", "node_2", "node_2"}) || c.Audit.Last.Load().Code != fault.LedgerUnavailable.Code() {
-		t.Fatalf("%v, %+v", c.Fleet.Led, c.Audit.Last.Load())
+		t.Fatalf("got %v, %+v, want one untargeted transfer, two to node_2, and ledger-unavailable audited",
+			c.Fleet.Led, c.Audit.Last.Load())
 	}
 }
 
@@ -252,7 +258,7 @@ func TestDigests(t *testing.T) {
 		c.Fleet.StateDigests = test.list
 		list, got, err := c.Engine.Membership.Digests(t.Context(), c.Operator)
 		if err != nil || got != test.want || !slices.Equal(list, test.list) {
-			t.Errorf("%s: %s, %v", name, got, err)
+			t.Errorf("%s: got %s, %v, %v, want %s, %v, nil", name, got, list, err, test.want, test.list)
 		}
 	}
 }
@@ -337,6 +343,6 @@ func TestClusterPermissions(t *testing.T) {
 		}
 	})
 	if _, _, err := c.Engine.Membership.InviteMember(ctx, another, 0); fault.Of(err) != fault.Unauthenticated {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want Unauthenticated", err)
 	}
 }

@@ -72,7 +72,7 @@ func TestUpgradeNode(t *testing.T) {
 	for _, id := range []string{"", "node_2"} {
 		done, err := c.Engine.Membership.UpgradeNode(t.Context(), c.Operator, id, false)
 		if err != nil || done.From != "1.0" || done.To != "1.1" {
-			t.Errorf("%q: %+v, %v", id, done, err)
+			t.Errorf("%q: got %+v, %v, want an upgrade from 1.0 to 1.1", id, done, err)
 		}
 	}
 	if by := c.Operator.Subject.ID; !slices.Equal(asked, []string{"node_1", by, "node_2", by}) {

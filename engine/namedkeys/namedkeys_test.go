@@ -68,7 +68,7 @@ func useKey(w *testbed.Fixture, t *testing.T, row algs.Row, name string) {
 		info, err := w.Engine.NamedKeys.RotateKey(ctx, w.Owner(), name)
 		check(err)
 		if len(info.Versions) != 2 || info.Versions[0].Number != 2 || info.Versions[1].State != keys.Deactivated {
-			t.Fatalf("%+v", info)
+			t.Fatalf("got %+v, want version 2 followed by one deactivated version", info)
 		}
 	}
 	switch keys.PurposeOf(row) {
@@ -82,7 +82,7 @@ func useKey(w *testbed.Fixture, t *testing.T, row algs.Row, name string) {
 			})
 			check(err)
 			if !got.Valid || got.KeyID != signed.KeyID {
-				t.Fatalf("%+v", got)
+				t.Fatalf("got %+v, want a valid signature by %s", got, signed.KeyID)
 			}
 		}
 		got, err := w.Engine.KeyOps.Verify(ctx, w.Call(), &keyops.VerifyRequest{
@@ -102,7 +102,7 @@ func useKey(w *testbed.Fixture, t *testing.T, row algs.Row, name string) {
 			})
 			check(err)
 			if got.Valid != want {
-				t.Fatalf("%+v", got)
+				t.Fatalf("got %+v, want Valid = %v", got, want)
 			}
 		}
 	case keys.PurposeKEM:
@@ -132,7 +132,7 @@ func useKey(w *testbed.Fixture, t *testing.T, row algs.Row, name string) {
 			got, err := w.Engine.KeyOps.KeyDecrypt(ctx, w.Call(), &keyops.KeyDecryptRequest{Key: name, Ciphertext: sealed.Ciphertext, KeyID: keyID})
 			check(err)
 			if !bytes.Equal(got.Secret, message) || got.KeyID != sealed.KeyID {
-				t.Fatalf("%+v", got)
+				t.Fatalf("got %+v, want the original message and key %s", got, sealed.KeyID)
 			}
 		}
 		sealed.Ciphertext[len(sealed.Ciphertext)-1] ^= 1
@@ -283,7 +283,7 @@ func TestKeyForAnotherPurpose(t *testing.T) {
 		{Name: "x", Context: "user-pii", Algorithm: ""},
 	} {
 		if _, err := w.Engine.NamedKeys.CreateKey(t.Context(), w.Owner(), spec); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%+v: %v", spec, err)
+			t.Errorf("%+v: got %v, want Malformed", spec, err)
 		}
 	}
 	for spec, want := range map[namedkeys.KeySpec]fault.Kind{
@@ -291,7 +291,7 @@ func TestKeyForAnotherPurpose(t *testing.T) {
 		{Name: signing, Context: "user-pii", Algorithm: "Ed25519"}: fault.Conflict,
 	} {
 		if _, err := w.Engine.NamedKeys.CreateKey(t.Context(), w.Owner(), spec); !errors.Is(err, want) {
-			t.Errorf("%+v: %v", spec, err)
+			t.Errorf("%+v: got %v, want %v", spec, err, want)
 		}
 	}
 }
@@ -304,7 +304,7 @@ func TestJWS(t *testing.T) {
 		request := keyops.SignRequest{Key: name, Message: []byte(`{"a":1}`), Format: "jws"}
 		signed, err := w.Engine.KeyOps.Sign(t.Context(), w.Call(), &request)
 		if err != nil || signed.JWS == "" || signed.Signature != nil {
-			t.Fatalf("%+v, %v", signed, err)
+			t.Fatalf("got %+v, %v, want a JWS and no raw signature", signed, err)
 		}
 		if _, err := w.Engine.NamedKeys.RotateKey(t.Context(), w.Owner(), name); err != nil {
 			t.Fatal(err)
@@ -312,7 +312,7 @@ func TestJWS(t *testing.T) {
 		for jws, want := range map[string]bool{signed.JWS: true, signed.JWS[:len(signed.JWS)-4] + "AAAA": false} {
 			got, err := w.Engine.KeyOps.Verify(t.Context(), w.Call(), &keyops.VerifyRequest{SignRequest: request, JWS: jws})
 			if err != nil || got.Valid != want {
-				t.Fatalf("%+v, %v", got, err)
+				t.Fatalf("got %+v, %v, want Valid = %v", got, err, want)
 			}
 		}
 		if _, err := w.Engine.KeyOps.Verify(t.Context(), w.Call(), &keyops.VerifyRequest{SignRequest: request, JWS: "a.b.c"}); !errors.Is(err, fault.Malformed) {
@@ -357,7 +357,7 @@ func TestImport(t *testing.T) {
 			}
 			info, err := w.Engine.Imports.ImportKey(ctx, w.Owner(), spec, in)
 			if err != nil || !info.Versions[0].Imported {
-				t.Fatalf("%+v, %v", info, err)
+				t.Fatalf("got %+v, %v, want an imported version", info, err)
 			}
 			signed, err := w.Engine.KeyOps.Sign(ctx, w.Call(), &keyops.SignRequest{Key: spec.Name, Message: []byte("m")})
 			if err != nil {
@@ -379,7 +379,7 @@ func TestImport(t *testing.T) {
 			}
 			info, err = w.Engine.Imports.ImportKey(ctx, w.Owner(), spec, keyimport.ImportRequest{Import: pair.ID, Wrapped: testbed.WrapFor(t, pair, pkcs8)})
 			if err != nil || len(info.Versions) != 2 {
-				t.Fatalf("%+v, %v", info, err)
+				t.Fatalf("got %+v, %v, want 2 versions", info, err)
 			}
 			// An import key pair for the other protection level is rejected.
 			other := map[keys.Protection]keys.Protection{keys.Host: keys.HSM, keys.HSM: keys.Host}[p]
@@ -427,7 +427,7 @@ func TestImportECKeyIntoHSM(t *testing.T) {
 	}
 	for name, bad := range map[string]string{"another key's": asPEM(foreign), "no PEM": "x", "other PEM": strings.ReplaceAll(asPEM(public), "PUBLIC", "SECRET")} {
 		if _, err := w.Engine.Imports.ImportKey(ctx, w.Owner(), spec, keyimport.ImportRequest{Import: pair.ID, Wrapped: wrapped, Public: bad}); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want Malformed", name, err)
 		}
 	}
 	if _, err := w.Engine.Imports.ImportKey(ctx, w.Owner(), spec, keyimport.ImportRequest{Import: pair.ID, Wrapped: wrapped, Public: asPEM(public)}); err != nil {

@@ -217,7 +217,7 @@ func TestFailedTaskBacksOff(t *testing.T) {
 		return nil
 	}
 	if err := w.RunTasks(); !errors.Is(err, broken) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want broken", err)
 	}
 	if n := w.Store.View().Tenant(w.Tenant).Context("user-pii").Versions; n != 2 {
 		t.Error("one failure stopped the others")

@@ -131,7 +131,7 @@ func TestFailingTasksAreBounded(t *testing.T) {
 		w.Clock.Add(int64(2 * testbed.Day))
 		w.Engine.Periodic.LimitTasks(1000)
 		if err := w.RunTasks(); !errors.Is(err, broken) {
-			t.Fatalf("got %v", err)
+			t.Fatalf("got %v, want broken", err)
 		}
 		b := w.Engine.Periodic.Backlog()
 		if len(b) != 1 || b[0].Done != done || b[0].Pending != 120-done || b[0].Delayed < 100 || b[0].Delayed > 110 || w.Engine.Periodic.TasksRemain() {

@@ -323,7 +323,7 @@ func TestPolicyDenialRevealsNoKeys(t *testing.T) {
 	for _, frame := range [][]byte{pii.Ciphertext, unknown, damaged} {
 		_, err := w.Decrypt("user-pii", frame, "")
 		if !errors.Is(err, fault.Forbidden) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want Forbidden", err)
 		}
 		if first == "" {
 			first = err.Error()
@@ -364,7 +364,7 @@ func TestPoliciesAreChecked(t *testing.T) {
 			_, err := w.Engine.Policies.CreatePolicy(t.Context(), w.UserCall(w.Tenant, entity.Owner), spec)
 			f, ok := errors.AsType[*fault.Error](err)
 			if !ok || f.Kind != fault.Malformed || c.field != "" && (len(f.Fields) != 1 || f.Fields[0].Name != c.field) {
-				t.Fatalf("got %v", err)
+				t.Fatalf("got %v, want Malformed (field %q)", err, c.field)
 			}
 			if c.field == "expression" && name == "unknown name" && !strings.Contains(f.Fields[0].Detail, "1:") {
 				t.Errorf("the detail does not say where: %s", f.Fields[0].Detail)
@@ -408,7 +408,7 @@ func TestPolicyRights(t *testing.T) {
 		} {
 			err := run(w.UserCall(w.Tenant, role))
 			if may := rbac.UserMay([]entity.Role{role}, action); may != (err == nil) || !may && !errors.Is(err, fault.Forbidden) {
-				t.Errorf("%s, %s: %v", role, action, err)
+				t.Errorf("%s, %s: got %v, want allowed = %v, and Forbidden on denial", role, action, err, may)
 			}
 			if r := w.Audit.Last.Load(); r.Action != string(action) || err != nil && r.Result != audit.Denied {
 				t.Errorf("%s, %s: recorded %+v", role, action, r)
@@ -471,7 +471,7 @@ func TestPolicyTrial(t *testing.T) {
 	} {
 		got, err := try(c.in)
 		if err != nil || got.Allowed != c.allowed || !strings.Contains(got.Reason, c.reason) || (c.reason == "") != (got.Reason == "") {
-			t.Errorf("%s: %+v, %v", name, got, err)
+			t.Errorf("%s: got %+v, %v, want Allowed = %v and reason %q", name, got, err, c.allowed, c.reason)
 		}
 	}
 	for name, c := range map[string]struct {
@@ -488,7 +488,7 @@ func TestPolicyTrial(t *testing.T) {
 		"application": {policies.PolicyTrial{Context: "user-pii", Operation: "crypto.encrypt", Application: "app_x"}, fault.NotFound},
 	} {
 		if _, err := try(c.in); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
 }

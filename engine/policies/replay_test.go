@@ -84,7 +84,7 @@ func TestReplayPolicy(t *testing.T) {
 			for _, u := range out.Unmet {
 				unmet = append(unmet, fmt.Sprint(u.Action, " ", u.Context, " ", u.Calls))
 				if u.Subject != w.App.ID || u.Name != w.App.Name || u.First.IsZero() || u.Last.Before(u.First) || !strings.Contains(u.Error, c.says) || (u.Error == "") != (c.says == "") {
-					t.Errorf("%+v", u)
+					t.Errorf("got %+v, want the application's calls with a valid time range and error %q", u, c.says)
 				}
 			}
 			slices.Sort(unmet)
@@ -180,7 +180,8 @@ func TestReplayBesideSavedPolicies(t *testing.T) {
 			judged = 2
 		}
 		if err != nil || len(out.Unmet) != c.unmet || out.Already != c.already || out.Judged != judged {
-			t.Errorf("%+v: %+v, %v", c.in, out, err)
+			t.Errorf("%+v: got %+v, %v, want %d unmet, Already = %v and Judged = %v",
+				c.in, out, err, c.unmet, c.already, judged)
 		}
 	}
 }
@@ -198,7 +199,7 @@ func TestReplaySeesItsTenantAlone(t *testing.T) {
 	for tenant, want := range map[string]string{w.Tenant: w.App.ID, other: app.ID} {
 		out, err := w.Engine.Policies.ReplayPolicy(t.Context(), w.UserCall(tenant, entity.Auditor), &policies.PolicyReplay{Expression: "false"})
 		if err != nil || len(out.Unmet) == 0 || slices.ContainsFunc(out.Unmet, func(u policies.UnmetCalls) bool { return u.Subject != want }) {
-			t.Errorf("%s: %+v, %v", tenant, out, err)
+			t.Errorf("%s: got %+v, %v, want unmet calls, all by %s", tenant, out, err, want)
 		}
 	}
 }
@@ -243,11 +244,11 @@ func TestReplayOfDeletedApplication(t *testing.T) {
 	}
 	out, err := w.Engine.Policies.ReplayPolicy(t.Context(), auditor, &policies.PolicyReplay{Expression: "operation == 'decrypt' || identity.team == 'red'"})
 	if err != nil || out.Judged != 1 || len(out.Lacking) != 1 || out.Lacking[0].Input != "identity.team" {
-		t.Errorf("%+v, %v", out, err)
+		t.Errorf("got %+v, %v, want 1 judged call and only identity.team lacking", out, err)
 	}
 	out, err = w.Engine.Policies.ReplayPolicy(t.Context(), auditor, &policies.PolicyReplay{Expression: "identity.id != '" + w.App.ID + "'"})
 	if err != nil || out.Unjudged > 0 || len(out.Unmet) == 0 || out.Unmet[0].Name != "" {
-		t.Errorf("%+v, %v", out, err)
+		t.Errorf("got %+v, %v, want all calls judged, and unmet calls without a name", out, err)
 	}
 }
 
@@ -256,7 +257,7 @@ func TestReplayRefuses(t *testing.T) {
 	w := newFixtureWithHistory(t)
 	for _, role := range []entity.Role{entity.Viewer, entity.Developer, entity.Operator, entity.Backup} {
 		if _, err := w.Engine.Policies.ReplayPolicy(t.Context(), w.UserNamed("one-"+string(role), role), &policies.PolicyReplay{Expression: "true"}); !errors.Is(err, fault.Forbidden) {
-			t.Errorf("%s: %v", role, err)
+			t.Errorf("%s: got %v, want Forbidden", role, err)
 		}
 	}
 	auditor := w.UserNamed("ann", entity.Auditor)
@@ -285,7 +286,8 @@ func TestReplayPaginates(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(out.Unmet) != 1 || out.Unmet[0].Calls != out.Judged || (out.Next == "") != out.Reached.IsZero() {
-			t.Fatalf("%+v", out)
+			t.Fatalf("got %+v, want one unmet entry for all judged calls, and Next and Reached both set or both empty",
+				out)
 		}
 		judged, in.After = judged+out.Judged, out.Next
 	}

@@ -42,7 +42,7 @@ func TestSecretsAreWithheld(t *testing.T) {
 	} {
 		got := Text(c.text)
 		if !strings.HasPrefix(got, c.want) || got == c.text {
-			t.Errorf("%s: %q", name, got)
+			t.Errorf("%s: got %q, want redacted text that starts with %q", name, got, c.want)
 		}
 		if again := Text(got); again != got {
 			t.Errorf("%s: a second look makes %q", name, again)

@@ -374,7 +374,7 @@ func TestReadsAreAudited(t *testing.T) {
 	f.write(db, "marmalade")
 	f.reads(0, "marmalade")
 	if r := f.Audit.Last(t); r.Action != "secret.read" || r.Resource != "kv/shop/db" || r.KeyID != "v1" || r.Result != audit.Success {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want an audit record of a successful secret.read of kv/shop/db v1", r)
 	}
 	if strings.Contains(fmt.Sprint(f.Audit.Records()), "marmalade") {
 		t.Error("the value is in the audit log")

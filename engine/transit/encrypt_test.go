@@ -49,7 +49,8 @@ func TestTransitDataRoundTrip(t *testing.T) {
 		r := w.Audit.Last.Load()
 		if !bytes.HasPrefix(old.Data, []byte("vault:v1:")) || r.Format != format || r.KeyID == "" ||
 			(r.Action == "crypto.key-encrypt" && r.Context == "user-pii" && r.Resource == name) != (format == 0) {
-			t.Errorf("%s: %s, %+v", name, old.Data, r)
+			t.Errorf("%s: got %s, %+v, want a vault:v1 ciphertext and an audit record for format %v",
+				name, old.Data, r, format)
 		}
 		if format == 0 {
 			w.Check(testbed.Second(e.NamedKeys.RotateKey(ctx, w.Owner(), name)))
@@ -60,7 +61,8 @@ func TestTransitDataRoundTrip(t *testing.T) {
 		w.Check(err)
 		key, wrapped, err := e.Transit.DataKey(ctx, w.Call(), &old, 128, true)
 		if err != nil || len(key) != 16 || rewrapped.Version != 2 || !bytes.HasPrefix(wrapped.Data, []byte("vault:v2:")) {
-			t.Fatalf("%s: %x, %+v, %+v, %v", name, key, rewrapped, wrapped, err)
+			t.Fatalf("%s: got a %d-byte key, %+v, %+v, %v, want 16 bytes and version 2 for both",
+				name, len(key), rewrapped, wrapped, err)
 		}
 		for text, want := range map[string]string{string(old.Data): "p", string(rewrapped.Data): "p", string(wrapped.Data): string(key)} {
 			old.Data = []byte(text)
@@ -114,7 +116,7 @@ func TestTransitDecryptFailuresAreEqual(t *testing.T) {
 		out, err := w.TransitDecrypt(in)
 		if f, ok := errors.AsType[*fault.Error](err); !ok || f.Kind != fault.DecryptFailed || f.Detail != "decryption failed" ||
 			f.Fields != nil || out.Data != nil {
-			t.Errorf("%s: %q, %v", what, out.Data, err)
+			t.Errorf("%s: got %q, %v, want no data and the uniform DecryptFailed error", what, out.Data, err)
 		}
 	}
 }
@@ -133,7 +135,7 @@ func TestNativeOperationsRejectTransitFormat(t *testing.T) {
 			func(encryption.StreamInfo) (io.Writer, error) { return io.Discard, nil }),
 	} {
 		if !errors.Is(err, fault.AlgorithmDisallowed) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want AlgorithmDisallowed", what, err)
 		}
 	}
 	for _, format := range []int{3, 4} {
@@ -259,7 +261,7 @@ func TestTransitRSAEncryption(t *testing.T) {
 	foreign := transit.Request{Key: "t-imported", Data: transitcipher.Standard.Append(nil, 1, body)}
 	for _, in := range []transit.Request{foreign, w.TransitSealed(transit.Request{Key: "t-imported"})} {
 		if out, err := w.TransitDecrypt(in); err != nil || string(out.Data) != "p" {
-			t.Errorf("%q, %v", out.Data, err)
+			t.Errorf("got %q, %v, want plaintext %q", out.Data, err, "p")
 		}
 	}
 	w.PutPolicy(policies.PolicySpec{Expression: "false", Operations: []string{"crypto.key-decrypt"}})
@@ -312,7 +314,7 @@ func TestPolicyReplayOfTransitBatchesAndHMACs(t *testing.T) {
 	w.Check(run())
 	const rule = "operation == 'key-encrypt' || algorithm.name in ['HMAC-SHA512', 'HMAC-SHA3-512'] && algorithm.key_bits == 256"
 	if out, err := e.Policies.ReplayPolicy(ctx, auditor, &policies.PolicyReplay{Expression: rule}); err != nil || out.Judged != 3 || len(out.Unmet) != 0 {
-		t.Errorf("%+v, %v", out, err)
+		t.Errorf("got %+v, %v, want 3 judged calls and none unmet", out, err)
 	}
 	w.PutPolicy(policies.PolicySpec{Expression: rule})
 	w.Check(run())
@@ -329,12 +331,12 @@ func TestTransitBatchItemsDecryptSingly(t *testing.T) {
 		w.StoreTransitKey(name, key, testbed.KnownSecret(1))
 		out, err := w.Engine.Transit.EncryptBatch(t.Context(), w.Call(), &transit.BatchRequest{Key: name, Items: []transit.Item{item, item}})
 		if err != nil || bytes.Equal(out.Items[0].Data, out.Items[1].Data) {
-			t.Fatalf("%s: %+v, %v", name, out, err)
+			t.Fatalf("%s: got %+v, %v, want different ciphertexts for equal items", name, out, err)
 		}
 		for _, sealed := range out.Items {
 			in := transit.Request{Key: name, Data: sealed.Data, Context: item.Context, AssociatedData: item.AssociatedData}
 			if got, err := w.TransitDecrypt(in); err != nil || string(got.Data) != "p" {
-				t.Errorf("%s: %q, %v", name, got.Data, err)
+				t.Errorf("%s: got %q, %v, want plaintext %q", name, got.Data, err, "p")
 			}
 		}
 	}
@@ -359,7 +361,7 @@ func TestTransitMissingKeys(t *testing.T) {
 	for _, name := range []string{"other", "closed", "hidden", "t-hidden"} {
 		_, err := w.TransitEncrypt(transit.Request{Key: name, Input: input})
 		if !errors.Is(err, fault.Forbidden) || strings.ReplaceAll(err.Error(), name, "other") != want.Error() {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want Forbidden, equal to %q apart from the key name", name, err, want)
 		}
 	}
 	if input.wiped != 4 {
@@ -407,7 +409,8 @@ func TestTransitOperationsRecheck(t *testing.T) {
 				out, err := u.Run()
 				l.Restore()
 				if denied := c.denies(u); (err != nil) != denied || (out == nil) != denied || err != nil && fault.Of(err) == fault.Internal {
-					t.Errorf("%s, %s, %s: %v, %v", name, u.Name, when, out, err)
+					t.Errorf("%s, %s, %s: got %v, %v, want denied = %v and no internal error",
+						name, u.Name, when, out, err, denied)
 				}
 			}
 		}

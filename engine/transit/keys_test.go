@@ -57,7 +57,7 @@ func TestTransitKeysAreCreatedAndRotated(t *testing.T) {
 		info := w.CreateTransitKey(transit.KeySpec{Name: name, Derived: true}) // exists, so nothing changes
 		if info.Type != string(kind) || info.Latest() != 3 || len(info.Versions) != 3 || info.Properties().Derived ||
 			info.Encrypts != kind.Symmetric() || info.Signs != (size == 0) {
-			t.Fatalf("%s: %+v", kind, info)
+			t.Fatalf("%s: got %+v, want an underived key with 3 versions and this type's capabilities", kind, info)
 		}
 		for i, v := range info.Versions {
 			key, err := derive.Material(ctx, w.HSM, v)
@@ -169,7 +169,7 @@ func TestTransitKeyConfig(t *testing.T) {
 			info, err = w.ConfigureTransitKey(name, transit.KeyConfig{MinDecryptionVersion: new(uint32(2)), RotationPeriod: new(25 * time.Hour)})
 		}))
 		if err != nil || info.Minimum() != 2 || info.RotationPeriod() != 25*time.Hour || len(info.Versions) != 1 {
-			t.Fatalf("%s: %+v, %v", kind, info, err)
+			t.Fatalf("%s: got %+v, %v, want minimum version 2, a 25h rotation period and 1 version", kind, info, err)
 		}
 		if len(records) != 2 || records[1].Action != "transit.configure" || records[1].Result != audit.Success || len(records[1].Changes) == 0 {
 			t.Errorf("%s: recorded %+v", kind, records)
@@ -217,7 +217,7 @@ func TestTransitKeyTrim(t *testing.T) {
 		w.Check(configure(3, 4))
 		testbed.WantError(t, trim(4), fault.Malformed, "at most 3")
 		if info, err := e.Transit.TrimKey(ctx, w.Call(), "t-key", 2); err != nil || info.Available != 2 || info.MinEncryption() != 4 {
-			t.Fatalf("%s: %+v, %v", kind, info, err)
+			t.Fatalf("%s: got %+v, %v, want Available = 2 and MinEncryption = 4", kind, info, err)
 		}
 		for _, err := range []error{trim(1), configure(1, 4), configure(3, 0)} {
 			testbed.WantError(t, err, fault.Malformed, "at least 2")
@@ -371,14 +371,14 @@ func TestNativeAPICannotSelectTheTransitFormat(t *testing.T) {
 		return testbed.Second(w.Engine.Contexts.ChangeContext(t.Context(), w.Owner(), name, contexts.ContextChange{ContextSpec: spec, Revision: revision}))
 	}
 	transitKey := contexts.ContextSpec{Name: "native", Format: entity.FormatTransit, Description: "changed"}
-	testbed.WantError(t, testbed.Second(w.Engine.Contexts.CreateContext(t.Context(), w.Owner(), transitKey)), fault.Malformed, "format")
+	wantBadField(t, testbed.Second(w.Engine.Contexts.CreateContext(t.Context(), w.Owner(), transitKey)), "format")
 	w.Check(change("t-key", transitKey))
 	old := w.TransitSealed(transit.Request{Key: "t-key"})
 	testbed.WantError(t, change("t-key", contexts.ContextSpec{Algorithm: algs.AES128GCM}), fault.Malformed, "switch to format 4")
 	testbed.WantError(t, change("t-derived", contexts.ContextSpec{Format: 4}), fault.Malformed, "derived")
 	w.Check(change("t-key", contexts.ContextSpec{Format: 4, Algorithm: algs.AES256GCMSIV}))
 	w.Check(testbed.Second(w.TransitDecrypt(old)))
-	testbed.WantError(t, change("t-key", transitKey), fault.Malformed, "format")
+	wantBadField(t, change("t-key", transitKey), "format")
 }
 
 func TestFIPSCheckFindsTransitKeys(t *testing.T) {
@@ -391,5 +391,13 @@ func TestFIPSCheckFindsTransitKeys(t *testing.T) {
 	issues := checker.Stored()
 	if len(issues) != 2 || !strings.Contains(issues[0].Fix, "--format 4") || !strings.Contains(issues[1].Problem, "convergent") {
 		t.Errorf("found %+v", issues)
+	}
+}
+
+func wantBadField(t *testing.T, err error, name string) {
+	t.Helper()
+	f, ok := errors.AsType[*fault.Error](err)
+	if !ok || f.Kind != fault.Malformed || len(f.Fields) != 1 || f.Fields[0].Name != name {
+		t.Errorf("got %v, want Malformed for field %s", err, name)
 	}
 }

@@ -29,7 +29,7 @@ func TestTransitKeysSurviveRestore(t *testing.T) {
 	w.RestoreState(backup)
 	for _, in := range sealed {
 		if out, err := w.TransitDecrypt(in); err != nil || string(out.Data) != "p" {
-			t.Errorf("%s: %v", in.Data[:8], err)
+			t.Errorf("%s: got error %v, want plaintext %q", in.Data[:8], err, "p")
 		}
 	}
 	w.Check(testbed.Second(w.TransitDecrypt(w.TransitSealed(transit.Request{Key: "t-key"}))))

@@ -60,12 +60,12 @@ func TestTransitSignatures(t *testing.T) {
 			w.Check(err)
 			version, signed, err := encoding.Parse(out.Data)
 			if err := errors.Join(err, public.Verify(message, signed, c.want)); err != nil || version != 2 {
-				t.Errorf("%+v: %s: %v", in, out.Data, err)
+				t.Errorf("%+v: got %s, %v, want a valid signature by version 2", in, out.Data, err)
 			}
 		}
 		for _, want := range []bool{true, false} {
 			if got, err := e.Transit.Verify(ctx, w.Call(), in, out.Data); err != nil || got.Valid != want {
-				t.Errorf("%+v: %+v, %v", in, got, err)
+				t.Errorf("%+v: got %+v, %v, want Valid = %v", in, got, err, want)
 			}
 			in.Input = make([]byte, 32)
 		}
@@ -97,7 +97,7 @@ func TestTransitSignatures(t *testing.T) {
 		"symmetric key":     {sign(transit.SignRequest{Key: "user-pii"}), fault.Conflict},
 	} {
 		if !errors.Is(c.err, c.want) {
-			t.Errorf("%s: %v", what, c.err)
+			t.Errorf("%s: got %v, want %v", what, c.err, c.want)
 		}
 	}
 }
@@ -125,7 +125,7 @@ func TestTransitHMACs(t *testing.T) {
 			w.Check(err)
 			batch, err := e.Transit.HMACBatch(ctx, w.Call(), in, [][]byte{nil, message})
 			if err != nil || !bytes.Equal(one.Data, want) || !bytes.Equal(batch.Items[1].Data, want) {
-				t.Errorf("%s, %s: %s, %+v, %v", name, hash, one.Data, batch, err)
+				t.Errorf("%s, %s: got %s, %+v, %v, want MAC %s from both calls", name, hash, one.Data, batch, err, want)
 			}
 			for _, n := range []int{len(tag), 16, 0} {
 				got, err := e.Transit.VerifyHMAC(ctx, w.Call(), in, transitcipher.Standard.Append(nil, 1, tag[:n]))
@@ -156,7 +156,7 @@ func TestTransitHMACs(t *testing.T) {
 		{transit.HMACRequest{Key: w.NewKey(algs.Ed25519, keys.Host)}, fault.Malformed},
 	} {
 		if _, err := e.Transit.HMAC(ctx, w.Call(), &c.in); fault.Of(err) != c.want {
-			t.Errorf("%+v: %v", c.in, err)
+			t.Errorf("%+v: got %v, want %v", c.in, err, c.want)
 		}
 	}
 }
@@ -198,7 +198,7 @@ func TestTransitSignatureVariants(t *testing.T) {
 			w.Check(rsa.VerifyPSS(public, c.hash, digest, signed, &rsa.PSSOptions{SaltLength: c.in.SaltBytes}))
 		}
 		if got, err := e.Transit.Verify(ctx, w.Call(), &c.in, out.Data); err != nil || !got.Valid {
-			t.Errorf("%+v: %+v, %v", c.in, got, err)
+			t.Errorf("%+v: got %+v, %v, want a valid signature", c.in, got, err)
 		}
 		if _, err := strict.Transit.Sign(ctx, w.Call(), &c.in); errors.Is(err, fault.AlgorithmNotApproved) == c.approved {
 			t.Errorf("%+v in FIPS mode: %v", c.in, err)
@@ -211,14 +211,14 @@ func TestTransitSignatureVariants(t *testing.T) {
 		{Key: w.NewKey(algs.ECDSAP256, keys.Host), Hash: algs.SHA1},
 	} {
 		if _, err := e.Transit.Sign(ctx, w.Call(), &in); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%+v: %v", in, err)
+			t.Errorf("%+v: got %v, want Malformed", in, err)
 		}
 	}
 
 	const rule = "algorithm.name == 'RSA-2048' && algorithm.security_bits >= 112"
 	replay, err := e.Policies.ReplayPolicy(ctx, w.UserNamed("ann", entity.Auditor), &policies.PolicyReplay{Expression: rule})
 	if err != nil || len(replay.Unmet) == 0 {
-		t.Errorf("%+v, %v", replay, err)
+		t.Errorf("got %+v, %v, want unmet calls", replay, err)
 	}
 	w.PutPolicy(policies.PolicySpec{Expression: rule})
 	for _, c := range cases {
@@ -238,7 +238,7 @@ func TestTransitDerivedEd25519MatchesVault(t *testing.T) {
 		testbed.KnownVersion{Key: key[:32], Public: key[32:], HMACKey: testbed.KnownSecret(1).HMACKey})
 	out, err := w.Engine.Transit.Sign(t.Context(), w.Call(), &transit.SignRequest{Key: "t-ed", Input: []byte("m"), Context: []byte("c")})
 	if err != nil || string(out.Data) != "vault:v1:JiH7kyiDZjN/6TuHkasj8KTCJP6mRcGO0i/ALlNIPVX9b4jfvq1xl5R9mf/LHr+y4dzi2Q2g5qWrU2TzUwDjAw==" {
-		t.Errorf("%s, %v", out.Data, err)
+		t.Errorf("got %s, %v, want the known-answer signature", out.Data, err)
 	}
 }
 

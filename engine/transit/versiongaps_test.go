@@ -111,7 +111,7 @@ func TestTransitKeyWithVersionGap(t *testing.T) {
 	k := lost.RebuildSite(backup)
 	info, err := k.Engine.Transit.RotateKey(ctx, k.Call(), "t-key")
 	if err != nil || len(info.Versions) != 2 {
-		t.Fatalf("%+v, %v", info, err)
+		t.Fatalf("got %+v, %v, want 2 versions", info, err)
 	}
 	testbed.WantError(t, testbed.Second(k.TransitDecrypt(unknown)), fault.DecryptFailed, "")
 	if _, err := k.TransitEncrypt(transit.Request{Key: "t-key", Version: 2}); fault.Of(err) != fault.KeyState {
@@ -163,7 +163,7 @@ func TestTransitImportWithVersionGap(t *testing.T) {
 		}
 	}
 	if found, err := k.Engine.Backups.RehearseBackup(ctx, k.OperatorCall(), k.Create("local").Backup, ""); err != nil || found.Report.ProblemCount > 0 {
-		t.Errorf("%+v, %v", found, err)
+		t.Errorf("got %+v, %v, want a rehearsal without problems", found, err)
 	}
 }
 

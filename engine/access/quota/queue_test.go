@@ -65,7 +65,7 @@ func TestCanceledWaiterFreesItsSlot(t *testing.T) {
 		}
 		cancel()
 		if err := <-gaveUp; !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got %v, want context.Canceled", err)
 		}
 		if err := <-served; err != nil {
 			t.Errorf("the one behind: %v", err)

@@ -80,7 +80,7 @@ func TestAppliance(t *testing.T) {
 	}
 	for _, a := range actions {
 		if got := ApplianceMay(a); got != slices.Contains(may, a) {
-			t.Errorf("%s: %v", a, got)
+			t.Errorf("%s: ApplianceMay = %v, want %v", a, got, !got)
 		}
 	}
 }
@@ -219,7 +219,7 @@ func TestApplications(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			if got := ApplicationMay(&Subject{AllowedContexts: c.narrowed}, app, c.action, c.context); got != c.want {
-				t.Fatalf("got %v", got)
+				t.Fatalf("ApplicationMay = %v, want %v", got, c.want)
 			}
 		})
 	}
@@ -229,7 +229,7 @@ func TestApplications(t *testing.T) {
 func TestMayExempt(t *testing.T) {
 	for _, r := range entity.Roles {
 		if got, want := MayExempt([]entity.Role{r}), r == entity.Admin || r == entity.Owner; got != want {
-			t.Errorf("%s: %v", r, got)
+			t.Errorf("%s: MayExempt = %v, want %v", r, got, want)
 		}
 	}
 }

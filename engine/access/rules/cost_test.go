@@ -56,7 +56,7 @@ var bombs = []string{
 func TestBombs(t *testing.T) {
 	for _, text := range bombs {
 		if r, err := Compile(text); r != nil || !errors.Is(err, fault.Malformed) || strings.Contains(err.Error(), "panic") {
-			t.Errorf("%.80q: %v, %v", text, r, err)
+			t.Errorf("%.80q: got %v, %v, want no rule and Malformed without a panic", text, r, err)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func TestBombReasons(t *testing.T) {
 		_, err := Compile(tt.text)
 		var f *fault.Error
 		if !errors.As(err, &f) || !strings.Contains(f.Detail, tt.detail) {
-			t.Errorf("%.80q: %v", tt.text, err)
+			t.Errorf("%.80q: got %v, want a fault with %q", tt.text, err, tt.detail)
 		}
 	}
 }
@@ -110,7 +110,7 @@ func TestCostAtRunTime(t *testing.T) {
 		pass, err := r.Eval(many)
 		var f *fault.Error
 		if pass || !errors.As(err, &f) || f.Kind != fault.Forbidden || f.Detail != "rule evaluation failed: cost limit exceeded" {
-			t.Errorf("%s: %v, %v", text, pass, err)
+			t.Errorf("%s: got %v, %v, want false and Forbidden for the cost limit", text, pass, err)
 		}
 		if _, err := r.Eval(sample()); err != nil {
 			t.Errorf("%s of a usual input: %v", text, err)

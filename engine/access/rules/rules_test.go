@@ -73,7 +73,7 @@ func TestVariables(t *testing.T) {
 		name := variables[i].name
 		r := compiled(t, name+" "+tests[name])
 		if pass, err := r.Eval(sample()); !pass || err != nil {
-			t.Errorf("%s %s: %v, %v", name, tests[name], pass, err)
+			t.Errorf("%s %s: got %v, %v, want true, nil", name, tests[name], pass, err)
 		}
 		if pass, err := r.Eval(&Input{}); pass || err != nil {
 			t.Errorf("%s of an empty input: %v, %v", name, pass, err)
@@ -114,7 +114,7 @@ func TestEval(t *testing.T) {
 	}
 	for _, tt := range tests {
 		if pass, err := compiled(t, tt.text).Eval(sample()); pass != tt.want || err != nil {
-			t.Errorf("%s: %v, %v", tt.text, pass, err)
+			t.Errorf("%s: got %v, %v, want %v, nil", tt.text, pass, err, tt.want)
 		}
 	}
 }
@@ -130,7 +130,7 @@ func TestDynamic(t *testing.T) {
 		"true || data.`size` > 1":                           true,
 	} {
 		if got := compiled(t, text).Dynamic(); got != want {
-			t.Errorf("%s: %v", text, got)
+			t.Errorf("%s: Dynamic = %v, want %v", text, got, want)
 		}
 	}
 }
@@ -177,7 +177,7 @@ func TestCompileErrors(t *testing.T) {
 		r, err := Compile(tt.text)
 		var f *fault.Error
 		if r != nil || !errors.As(err, &f) || f.Kind != fault.Malformed || !strings.Contains(f.Detail, tt.detail) {
-			t.Errorf("%q: %v, %v", tt.text, r, err)
+			t.Errorf("%q: got %v, %v, want no rule and Malformed with %q", tt.text, r, err, tt.detail)
 		}
 	}
 }
@@ -188,7 +188,7 @@ func TestDetailIsPlain(t *testing.T) {
 		_, err := Compile(text)
 		var f *fault.Error
 		if !errors.As(err, &f) || len(f.Detail) > 400 || strings.ContainsAny(f.Detail, "\x00\x1b\r\n\u202e") {
-			t.Errorf("%.20q: %q", text, err)
+			t.Errorf("%.20q: got %q, want a detail of at most 400 bytes without control characters", text, err)
 		}
 	}
 }
@@ -212,7 +212,7 @@ func TestEvalErrors(t *testing.T) {
 		pass, err := compiled(t, tt.text).Eval(in)
 		var f *fault.Error
 		if pass || !errors.As(err, &f) || f.Kind != fault.Forbidden || f.Detail != "rule evaluation failed: "+tt.detail {
-			t.Errorf("%s: %v, %v", tt.text, pass, err)
+			t.Errorf("%s: got %v, %v, want false and Forbidden with %q", tt.text, pass, err, tt.detail)
 		}
 	}
 }
@@ -221,7 +221,7 @@ func TestEvalErrors(t *testing.T) {
 func TestCompilePanicIsRecovered(t *testing.T) {
 	r, err := recoverCompile(func() (*Rule, error) { panic("unhandled") })
 	if r != nil || !errors.Is(err, fault.Malformed) {
-		t.Errorf("%v, %v", r, err)
+		t.Errorf("got %v, %v, want no rule and Malformed", r, err)
 	}
 }
 
@@ -238,7 +238,7 @@ func TestConcurrentUse(t *testing.T) {
 				in.Algorithm.KeyBits = i
 				in.Context.Frameworks = []string{"HIPAA", fmt.Sprint("F", g+i%2)}
 				if pass, err := shared.Eval(in); pass != (i%2 == 0) || err != nil {
-					t.Errorf("%d, %d: %v, %v", g, i, pass, err)
+					t.Errorf("goroutine %d, call %d: got %v, %v, want %v, nil", g, i, pass, err, i%2 == 0)
 					return
 				}
 			}
@@ -266,14 +266,14 @@ func FuzzCompile(f *testing.F) {
 		r, err := Compile(text)
 		if err != nil {
 			if r != nil || !errors.Is(err, fault.Malformed) || strings.Contains(err.Error(), "panic") {
-				t.Fatalf("%v, %v", r, err)
+				t.Fatalf("got %v, %v, want no rule and Malformed without a panic", r, err)
 			}
 			return
 		}
 		for _, in := range []*Input{{}, sample()} {
 			first, err := r.Eval(in)
 			if err != nil && (first || !errors.Is(err, fault.Forbidden) || strings.Contains(err.Error(), "internal error")) {
-				t.Fatalf("%v, %v", first, err)
+				t.Fatalf("got %v, %v, want false and Forbidden without an internal error", first, err)
 			}
 			if second, again := r.Eval(in); second != first || (again == nil) != (err == nil) {
 				t.Fatalf("%v, then %v; %v, then %v", first, second, err, again)
@@ -293,7 +293,7 @@ func BenchmarkEval(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if pass, err := r.Eval(in); !pass || err != nil {
-					b.Fatal(pass, err)
+					b.Fatalf("got %v, %v, want true, nil", pass, err)
 				}
 			}
 		})

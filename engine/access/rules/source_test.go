@@ -41,7 +41,7 @@ func TestWarnings(t *testing.T) {
 	} {
 		got, names := Warnings(rule), strings.Fields(want)
 		if len(got) != len(names) {
-			t.Errorf("%s: %q", rule, got)
+			t.Errorf("%s: got %q, want one warning for each of %q", rule, got, names)
 			continue
 		}
 		for i, name := range names {

@@ -232,7 +232,7 @@ func TestVerdicts(t *testing.T) {
 		tt.check.Policy = policy
 		r, err := Verify(t.Context(), m, tt.check)
 		if err != nil || r.Verdict() != tt.want || !strings.Contains(r.String(), tt.text) {
-			t.Errorf("%s: %v\n%v", name, err, r)
+			t.Errorf("%s: got error %v, want verdict %v with %q; report:\n%v", name, err, tt.want, tt.text, r)
 		}
 	}
 }
@@ -245,7 +245,7 @@ func TestMissingMemberIsReported(t *testing.T) {
 	check(t, err)
 	r, err := Verify(t.Context(), s.store, Check{Policy: policy})
 	if err != nil || len(r.Unproven) != 1 || !strings.HasPrefix(r.Unproven[0], "b: ") {
-		t.Errorf("%v\n%v", err, r)
+		t.Errorf("got error %v, want exactly one unproven entry, for b; report:\n%v", err, r)
 	}
 }
 
@@ -265,7 +265,7 @@ func FuzzPart(f *testing.F) {
 		check(t, err)
 		again, err := readPart(t.Context(), &memory{files: fstest.MapFS{name: {Data: data}}}, name)
 		if err != nil || again.Proof != p.Proof || again.Policy != p.Policy || !bytes.Equal(again.lines, p.lines) {
-			t.Errorf("got %+v, %v", again, err)
+			t.Errorf("got %+v, %v, want the same proof, policy and lines after a round trip", again, err)
 		}
 	})
 }

@@ -46,7 +46,7 @@ func TestConfirmRejectsDamagedFiles(t *testing.T) {
 	} {
 		s.store.files[name] = &fstest.MapFile{Data: data}
 		if err := s.Confirm(t.Context(), span); err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want an error that names %s", what, err, name)
 		}
 	}
 	delete(s.store.files, name)
@@ -59,6 +59,6 @@ func TestSyncReadsTheNewestFileBack(t *testing.T) {
 	check(t, s.add(2))
 	s.store.files[testLog.partName(1)].Data = nil
 	if err := s.add(1); !errors.Is(err, errDamaged) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want errDamaged", err)
 	}
 }

@@ -51,7 +51,7 @@ func TestFlushArchivesAllOrNothing(t *testing.T) {
 	clear(s.store.files)
 	check(t, s.Flush(t.Context(), s.notary, earlier, s.policy))
 	if err := s.Flush(t.Context(), s.notary, s.notary.Newest(), s.policy); !errors.Is(err, errBacklog) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want errBacklog", err)
 	}
 	s.expect(s.store, Check{}, audit.Verified, "records 1 to 2")
 }

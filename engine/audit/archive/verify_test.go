@@ -72,7 +72,7 @@ func TestPeriodWithRecordsIsNotEmpty(t *testing.T) {
 	s := newSite(t)
 	check(t, s.add(2))
 	if r, err := Verify(t.Context(), s.store, Check{From: hour(2)}); err != nil || r.EmptyPeriod {
-		t.Errorf("%v\n%v", err, r)
+		t.Errorf("got error %v, want a period that is not empty; report:\n%v", err, r)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestGoldenPart(t *testing.T) {
 	check(t, err)
 	r, err := Verify(t.Context(), onePart(data), Check{To: hour(2)})
 	if err != nil || !strings.Contains(r.String(), "VERIFIED, but only against the archive's own keys") {
-		t.Errorf("%v\n%v", err, r)
+		t.Errorf("got error %v, want verification against the archive's own keys only; report:\n%v", err, r)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestOversizedPartIsRejected(t *testing.T) {
 	check(t, err)
 	if _, err := readPart(t.Context(), onePart(data), testLog.partName(1)); !errors.Is(err, errDamaged) ||
 		!strings.Contains(err.Error(), "decompressed") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want errDamaged from decompression", err)
 	}
 }
 

@@ -237,7 +237,7 @@ func TestBadHSMSignatureIsNotPublished(t *testing.T) {
 	}
 	_, head := grow(3)
 	if signed, err := s.Sign(t.Context(), head); err == nil || !strings.Contains(err.Error(), "HSM returned an invalid signature") {
-		t.Errorf("%q, %v", signed, err)
+		t.Errorf("got %q, %v, want an invalid signature error", signed, err)
 	}
 }
 

@@ -41,6 +41,6 @@ func TestHSMKeySigns(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c, err := checkpoint.Open(signed, inToken); err != nil || c.Tree != tree.Head() {
-		t.Errorf("%+v, %v", c, err)
+		t.Errorf("got %+v, %v, want a checkpoint of the tree head", c, err)
 	}
 }

@@ -75,7 +75,7 @@ func TestCosignatureOfAnotherCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c, err := policy.Check(append(sign(t, s, later), line...)); err == nil || !strings.Contains(err.Error(), "invalid signature") {
-		t.Errorf("%+v, %v", c, err)
+		t.Errorf("got %+v, %v, want an invalid signature error", c, err)
 	}
 }
 

@@ -131,6 +131,6 @@ func TestFilesOfTheFirstVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c, err := p.Check(treetest.Leaf(11), policy); err != nil || c.N != 20 || string(p.Extra) != "line 11" || !bytes.Equal(p.Marshal(), file) {
-		t.Errorf("%+v, %+v, %v", c, p, err)
+		t.Errorf("got %+v, %+v, %v, want size 20, extra data 'line 11' and an unchanged encoding", c, p, err)
 	}
 }

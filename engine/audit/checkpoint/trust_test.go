@@ -115,7 +115,7 @@ func TestPastMemberships(t *testing.T) {
 			err = trusted.Covers(at(c.from), at(c.to))
 		}
 		if (err == nil) != c.proven || err != nil && !errors.Is(err, ErrUnproven) {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: got %v, want success = %v, and ErrUnproven on failure", c.name, err, c.proven)
 		}
 	}
 }

@@ -351,7 +351,7 @@ func TestProofWaitsForACheckpoint(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if _, err := n.Prove(ctx, receipt); fault.Of(err) != fault.NotFound {
-		t.Error(err)
+		t.Errorf("got %v, want NotFound", err)
 	}
 }
 

@@ -128,10 +128,10 @@ func TestResponses(t *testing.T) {
 	} {
 		n, err := bodies[tt.body].taken([]byte(tt.response), 3)
 		if n != tt.taken || (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: %d, %v", tt.response, n, err)
+			t.Errorf("%s: got %d, %v, want %d records accepted and error text %q", tt.response, n, err, tt.taken, tt.want)
 		}
 		if _, isRefused := errors.AsType[rejectedError](err); isRefused != tt.rejected {
-			t.Errorf("%s: %T", tt.response, err)
+			t.Errorf("%s: got %T, want rejectedError = %v", tt.response, err, tt.rejected)
 		}
 	}
 }

@@ -97,7 +97,7 @@ func TestMessage(t *testing.T) {
 		t.Errorf("a batch without failed items gives %s", got)
 	}
 	if got := string(new(encoder).message(nil, &record{sequence: 7, line: []byte("damaged\x00")})); got != "<107>1 - - cryptoserve - - [meta sequenceId=\"7\"] damaged\x00" {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q, want the damaged line unchanged after a default syslog header", got)
 	}
 }
 

@@ -38,7 +38,7 @@ func TestCollectorErrorsAreRedacted(t *testing.T) {
 		check(t, err)
 		_, err = c.send(t.Context(), []record{{sequence: 1, line: []byte(`{"seq":1}`)}})
 		if err == nil || strings.Contains(err.Error(), token[:8]) || len(err.Error()) > most {
-			t.Errorf("%s: %.200v", name, err)
+			t.Errorf("%s: got %.200v, want an error of at most %d bytes without the token", name, err, most)
 		}
 		c.close()
 		server.Close()

@@ -404,7 +404,7 @@ func TestNothingIsCosignedThatCannotBeKept(t *testing.T) {
 	var tree treetest.Tree
 	line, err := w.Add(t.Context(), (&request{signed: sign(t, log, tree.Grow(3))}).marshal())
 	if line != nil || err == nil || !strings.Contains(err.Error(), "store cosigned checkpoint") {
-		t.Errorf("%q, %v", line, err)
+		t.Errorf("got %q, %v, want no cosignature and a storage error", line, err)
 	}
 }
 
@@ -415,7 +415,7 @@ func TestCanceledRequestIsSkipped(t *testing.T) {
 	cancel()
 	var tree treetest.Tree
 	if line, err := w.Add(ended, (&request{signed: sign(t, log, tree.Grow(3))}).marshal()); !errors.Is(err, context.Canceled) {
-		t.Errorf("%q, %v", line, err)
+		t.Errorf("got %q, %v, want context.Canceled", line, err)
 	}
 }
 

@@ -149,7 +149,7 @@ func TestAssociatedDataAndNonceStayApart(t *testing.T) {
 		}
 		moved := append([]byte("c"), sealed...)
 		if _, err := Open(nil, name, key, moved, []byte("ab")); !errors.Is(err, ErrOpen) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrOpen", name, err)
 		}
 	}
 }

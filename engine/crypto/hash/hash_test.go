@@ -65,7 +65,7 @@ func TestSumRefuses(t *testing.T) {
 			_, err := Sum(tt.name, []byte("data"), tt.outputBytes)
 			e, ok := errors.AsType[*fault.Error](err)
 			if !ok || e.Kind != fault.Malformed || len(e.Fields) != 1 || e.Fields[0].Name != tt.field {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want Malformed for field %s", err, tt.field)
 			}
 		})
 	}

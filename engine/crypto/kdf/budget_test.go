@@ -67,7 +67,7 @@ func testBudgetRefuses(t *testing.T) {
 		err := try()
 		e, ok := errors.AsType[*fault.Error](err)
 		if !ok || e.Kind != fault.Unavailable || !e.Kind.Retryable() || e.Detail == "" {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want a retryable Unavailable with a detail", name, err)
 		}
 	}
 	// Who needs no memory does not queue for it.

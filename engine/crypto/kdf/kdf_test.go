@@ -172,7 +172,7 @@ func TestRefused(t *testing.T) {
 			_, err := Derive(t.Context(), tt.alg, p)
 			e, ok := errors.AsType[*fault.Error](err)
 			if !ok || e.Kind != fault.Malformed || len(e.Fields) != 1 || e.Fields[0].Name != tt.field {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want Malformed for field %s", err, tt.field)
 			}
 			if ok && e.Fields[0].Detail == "" {
 				t.Error("no reason")
@@ -227,7 +227,7 @@ func TestApproved(t *testing.T) {
 		{algs.SHA256, salted(16), false},
 	} {
 		if got := Approved(tt.name, tt.p); got != tt.want {
-			t.Errorf("%s: %v", tt.name, got)
+			t.Errorf("%s: Approved = %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }
@@ -236,7 +236,7 @@ func TestApproved(t *testing.T) {
 func TestFixedInput(t *testing.T) {
 	want := append([]byte("label\x00context"), 0, 0, 1, 0)
 	if got := fixedInput([]byte("label"), []byte("context"), 32); !bytes.Equal(got, want) {
-		t.Errorf("got %x", got)
+		t.Errorf("got %x, want fixed input %x", got, want)
 	}
 	p := cheap(algs.KBKDFHMACSHA256)
 	p.Label, p.Context, p.OutputBytes = []byte("label"), []byte("context"), 100

@@ -23,7 +23,7 @@ func TestECIESWithHSMSecret(t *testing.T) {
 			}
 			ephemeral, err := ECIESEphemeral(name, ciphertext)
 			if err != nil || !bytes.Equal(ephemeral, ciphertext[:len(p.public)]) {
-				t.Fatal(err)
+				t.Fatalf("got ephemeral key %x, %v, want the start of the ciphertext", ephemeral, err)
 			}
 			secret, err := mustPrivate(t, agreement, p.private).Agree(ephemeral)
 			if err != nil {
@@ -33,7 +33,7 @@ func TestECIESWithHSMSecret(t *testing.T) {
 				return ECIESOpen(name, bytes.Clone(secret), public, ciphertext, info, aad)
 			}
 			if got, err := open(secret, p.public, ciphertext, info, aad); err != nil || string(got) != "hello" {
-				t.Fatalf("got %q, %v", got, err)
+				t.Fatalf("got %q, %v, want %q", got, err, "hello")
 			}
 			other := otherPair(t, name).public
 			wrong := bytes.Clone(secret)

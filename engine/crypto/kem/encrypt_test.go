@@ -139,7 +139,7 @@ func TestWrongCircumstances(t *testing.T) {
 			for _, reader := range group {
 				_, err := mustPrivate(t, reader, p.private).Decrypt(ciphertext, nil, nil)
 				if reader == writer && err != nil {
-					t.Errorf("%s: %v", writer, err)
+					t.Errorf("%s: got error %v, want the algorithm to decrypt its own ciphertext", writer, err)
 				}
 				if reader != writer {
 					wantKind(t, fmt.Sprint(reader, " reads ", writer), err, fault.DecryptFailed)
@@ -166,7 +166,7 @@ func TestFailuresLookTheSame(t *testing.T) {
 			_, err := key.Decrypt(ciphertext, nil, nil)
 			var e *fault.Error
 			if !errors.As(err, &e) || e.Kind != fault.DecryptFailed || e.Op != "kem.Decrypt" || e.Detail != "decryption failed" || e.Fields != nil {
-				t.Errorf("%s, %s: %v", name, what, err)
+				t.Errorf("%s, %s: got %v, want the uniform DecryptFailed error", name, what, err)
 			}
 			if fault.CauseOf(err) == "" {
 				t.Errorf("%s, %s: the auditor gets no cause", name, what)

@@ -24,7 +24,7 @@ func TestApprovedAlgorithmsUnderFIPS(t *testing.T) {
 		cmd.Env = append(os.Environ(), fipsChild+"=1", "GODEBUG=fips140=only")
 		out, err := cmd.CombinedOutput()
 		if err != nil || !strings.Contains(string(out), "--- PASS: TestApprovedAlgorithmsUnderFIPS/RSA-OAEP-4096") {
-			t.Fatalf("%v\n%s", err, out)
+			t.Fatalf("got error %v, want the FIPS subprocess to pass; output:\n%s", err, out)
 		}
 		return
 	}

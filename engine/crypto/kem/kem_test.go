@@ -394,7 +394,7 @@ func TestWrongLengthIsNamed(t *testing.T) {
 			var e *fault.Error
 			want := fault.Field{Name: field, Detail: fmt.Sprintf("must be %d bytes long", n)}
 			if !errors.As(err, &e) || len(e.Fields) != 1 || e.Fields[0] != want || e.Detail != "the "+field+" "+want.Detail {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want field error %+v, repeated in the detail", name, err, want)
 			}
 		}
 		if s.Public != 0 {
@@ -521,7 +521,7 @@ func TestKeysAreShared(t *testing.T) {
 				wg.Go(func() {
 					for range 3 {
 						if err := step(); err != nil && !errors.Is(err, fault.KeyState) {
-							t.Error(err)
+							t.Errorf("got %v, want nil or KeyState", err)
 						}
 					}
 					if i == 3 {

@@ -22,7 +22,7 @@ func TestRSAKeysMustFit(t *testing.T) {
 			_, privateErr := ParsePrivate(name, p.private)
 			if name == of {
 				if err != nil || privateErr != nil {
-					t.Errorf("%s: %v, %v", name, err, privateErr)
+					t.Errorf("%s: got %v, %v, want the public and private key accepted", name, err, privateErr)
 				}
 				continue
 			}

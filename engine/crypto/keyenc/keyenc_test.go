@@ -256,7 +256,7 @@ func TestKeysThatAreRefused(t *testing.T) {
 			second(MarshalSPKI(name, nil)), second(ParseSPKI(name, nil)), second(ParsePEM(name, nil)), second(JWK(name, "", nil)),
 		} {
 			if !errors.Is(err, fault.Malformed) {
-				t.Errorf("%q: %v", name, err)
+				t.Errorf("%q: got %v, want Malformed", name, err)
 			}
 		}
 	}
@@ -340,7 +340,7 @@ func TestSPKIThatIsRefused(t *testing.T) {
 		"bits that are not bytes": {algs.ECDHP256, withUnusedBits(good)},
 	} {
 		if got, err := ParseSPKI(try.name, try.der); !errors.Is(err, fault.Malformed) || got != nil {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want no key and Malformed", what, err)
 		}
 	}
 }
@@ -386,7 +386,7 @@ func TestPEMThatIsRefused(t *testing.T) {
 		"no last break": bytes.TrimSpace(good),
 	} {
 		if got, err := ParsePEM(name, text); err != nil || !bytes.Equal(got, public) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got error %v, want the original public key", what, err)
 		}
 	}
 	headers := map[string]string{"Proc-Type": "4"}
@@ -408,7 +408,7 @@ func TestPEMThatIsRefused(t *testing.T) {
 		"more than 16 KiB":      append(bytes.Clone(good), bytes.Repeat([]byte("\n"), maxInput)...),
 	} {
 		if got, err := ParsePEM(name, text); !errors.Is(err, fault.Malformed) || got != nil {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want no key and Malformed", what, err)
 		}
 	}
 }

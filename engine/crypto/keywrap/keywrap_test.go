@@ -148,7 +148,7 @@ func TestUnwrapRefuses(t *testing.T) {
 		"the block of another key": {key, algs.SHA256, append(bytes.Clone(transport), wrapped[key.Size():]...)},
 	} {
 		if _, err := Unwrap(c.key, c.hash, c.wrapped, MaxKey); !isBadKey(err) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want the uniform Malformed error for an invalid wrapped key", name, err)
 		}
 	}
 }

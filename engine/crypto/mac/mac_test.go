@@ -101,7 +101,7 @@ func TestRefused(t *testing.T) {
 			for _, err := range []error{sumErr, verifyErr} {
 				e, ok := errors.AsType[*fault.Error](err)
 				if !ok || e.Kind != fault.Malformed || len(e.Fields) != 1 || e.Fields[0].Name != tt.field {
-					t.Errorf("got %v", err)
+					t.Errorf("got %v, want Malformed for field %s", err, tt.field)
 				}
 			}
 		})

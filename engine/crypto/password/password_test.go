@@ -48,7 +48,7 @@ func TestHashAndVerify(t *testing.T) {
 			}
 			want := Result{Valid: true, Algorithm: row.Name}
 			if got, err := Verify(t.Context(), hash, password); err != nil || got != want {
-				t.Errorf("got %+v, %v", got, err)
+				t.Errorf("got %+v, %v, want %+v", got, err, want)
 			}
 
 			cost := cheap[row.Name]
@@ -62,7 +62,7 @@ func TestHashAndVerify(t *testing.T) {
 			}{{"pässword", true}, {"pässworD", false}, {"pässword ", false}, {"passwörd", false}, {"p", false}} {
 				want := Result{Valid: c.valid, NeedsRehash: true, Algorithm: row.Name}
 				if got, err := Verify(t.Context(), weak, []byte(c.password)); err != nil || got != want {
-					t.Errorf("%q: got %+v, %v", c.password, got, err)
+					t.Errorf("%q: got %+v, %v, want %+v", c.password, got, err, want)
 				}
 			}
 			again, err := Hash(t.Context(), row.Name, password, &cost)
@@ -188,7 +188,7 @@ func TestNeedsRehash(t *testing.T) {
 			continue
 		}
 		if got := e.needsRehash(); got != tt.want {
-			t.Errorf("%s: %v", tt.encoded, got)
+			t.Errorf("%s: needsRehash = %v, want %v", tt.encoded, got, tt.want)
 		}
 	}
 }
@@ -206,7 +206,7 @@ func TestWeakHashesAreVerified(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, err := Verify(t.Context(), hash, []byte("correct horse"))
 			if err != nil || !got.Valid || !got.NeedsRehash {
-				t.Errorf("%+v, %v", got, err)
+				t.Errorf("got %+v, %v, want Valid and NeedsRehash", got, err)
 			}
 			if got, err := Verify(t.Context(), hash, []byte("correct horses")); err != nil || got.Valid {
 				t.Errorf("another password: %+v, %v", got, err)

@@ -43,7 +43,7 @@ func TestParse(t *testing.T) {
 	for s, want := range readable {
 		e, err := parse(s)
 		if err != nil || e.algorithm != want {
-			t.Errorf("%s: %v", s, err)
+			t.Errorf("%s: got error %v, want a parsed %v hash", s, err, want)
 			continue
 		}
 		if !e.legacy && e.String() != s {
@@ -135,7 +135,7 @@ func TestParseRefuses(t *testing.T) {
 		_, err := Verify(t.Context(), s, []byte("password"))
 		e, ok := errors.AsType[*fault.Error](err)
 		if !ok || e.Kind != fault.Malformed || len(e.Fields) != 1 || e.Fields[0].Name != "hash" || e.Fields[0].Detail == "" {
-			t.Errorf("%.80q: %v", s, err)
+			t.Errorf("%.80q: got %v, want Malformed for field hash, with a detail", s, err)
 		}
 		if name, err := Identify(s); err == nil {
 			t.Errorf("%.80q is identified as %s", s, name)

@@ -11,7 +11,7 @@ func TestOnePasswordHasOnePreparedForm(t *testing.T) {
 	const want = "café au lait, süß"
 	for _, typed := range []string{want, "cafe\u0301 au lait, su\u0308ß", "café\u00a0au\u3000lait, süß"} {
 		if got, err := Prepare([]byte(typed)); err != nil || string(got) != want {
-			t.Errorf("%+q: got %+q, %v", typed, got, err)
+			t.Errorf("%+q: got %+q, %v, want %+q", typed, got, err, want)
 		}
 		forms := Forms([]byte(typed))
 		if string(forms[0]) != want || string(forms[len(forms)-1]) != typed || len(forms) > 2 {
@@ -29,7 +29,7 @@ func TestOnePasswordHasOnePreparedForm(t *testing.T) {
 func TestControlCharactersAreNoPartOfNewPasswords(t *testing.T) {
 	for _, typed := range []string{"a\nb", "a\x00b", "a\tb", "\x7f", "\xff"} {
 		if got, err := Prepare([]byte(typed)); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%q: got %q, %v", typed, got, err)
+			t.Errorf("%q: got %q, %v, want Malformed", typed, got, err)
 		}
 		if forms := Forms([]byte(typed)); len(forms) != 1 || string(forms[0]) != typed {
 			t.Errorf("%q has the forms %q", typed, forms)

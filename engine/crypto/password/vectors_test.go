@@ -119,7 +119,7 @@ func verify(t *testing.T, hash, password string, name algs.Name, rehash bool) er
 		t.Errorf("%s: %v", hash, err)
 		return err
 	case r.Algorithm != name || r.NeedsRehash != rehash:
-		t.Errorf("%s: got %+v", hash, r)
+		t.Errorf("%s: got %+v, want algorithm %v and NeedsRehash = %v", hash, r, name, rehash)
 		return errors.New("another algorithm, or another advice")
 	case !r.Valid:
 		return errors.New("the password is not valid")

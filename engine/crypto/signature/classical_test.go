@@ -113,7 +113,7 @@ func TestRSAKeysThatAreRefused(t *testing.T) {
 		"of another row": mustRSA(t, algs.RSAPSS3072),
 	} {
 		if _, err := ParsePublic(algs.RSAPSS2048, x509.MarshalPKCS1PublicKey(key)); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want Malformed", what, err)
 		}
 	}
 	small := testkeys.RSA(1024, 0)
@@ -189,7 +189,7 @@ func TestHSMPath(t *testing.T) {
 			o := Options{Format: format}
 			digest, hash, err := Digest(name, message, o)
 			if err != nil || hash != schemes[name].(*ecdsaScheme).hash {
-				t.Fatalf("%s: %s, %v", name, hash, err)
+				t.Fatalf("%s: got %s, %v, want the scheme's hash", name, hash, err)
 			}
 			raw := signLikeHSM(t, name, p.private, digest)
 			signature, err := FromHSM(name, raw, format)

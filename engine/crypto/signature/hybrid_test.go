@@ -69,7 +69,7 @@ func TestHybridWantsBothHalves(t *testing.T) {
 		"ML-DSA alone":               signature[64:],
 	} {
 		if err := public.Verify(message, bad, Options{}); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want ErrInvalid", what, err)
 		}
 	}
 	// A stripped component is not a valid signature for its own algorithm under any context.

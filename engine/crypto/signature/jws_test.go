@@ -177,7 +177,7 @@ func TestJWSRoundTrip(t *testing.T) {
 		private, public := testKeys(t, name)
 		if len(candidates) == 0 {
 			if _, err := SignJWS(private, "", "k", payload); !errors.Is(err, fault.Malformed) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want Malformed", name, err)
 			}
 			// A header that claims another algorithm does not help.
 			for _, alg := range []string{"EdDSA", "ML-DSA-65", string(name), "none"} {

@@ -98,7 +98,7 @@ func refusesAllElse(t *testing.T, public *PublicKey, message, signature []byte, 
 		"halves interchanged": {message, append(bytes.Clone(signature[len(signature)/2:]), signature[:len(signature)/2]...)},
 	} {
 		if err := public.Verify(try.message, try.signature, o); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s, %s: %v", public.name, what, err)
+			t.Errorf("%s, %s: got %v, want ErrInvalid", public.name, what, err)
 		}
 	}
 }
@@ -179,7 +179,7 @@ func TestKeysThatAreRefused(t *testing.T) {
 		_, _, imported := ImportPKCS8(name, nil)
 		for _, err := range []error{generated, private, public, imported} {
 			if !errors.Is(err, fault.Malformed) {
-				t.Errorf("%q: %v", name, err)
+				t.Errorf("%q: got %v, want Malformed", name, err)
 			}
 		}
 	}
@@ -194,7 +194,7 @@ func TestScalarsOutOfRangeAreRefused(t *testing.T) {
 			"all ones":  bytes.Repeat([]byte{0xff}, c.order),
 		} {
 			if _, err := ParsePrivate(name, scalar); !errors.Is(err, fault.Malformed) {
-				t.Errorf("%s, %s: %v", name, what, err)
+				t.Errorf("%s, %s: got %v, want Malformed", name, what, err)
 			}
 		}
 		point := testPair(t, name).public
@@ -206,7 +206,7 @@ func TestScalarsOutOfRangeAreRefused(t *testing.T) {
 			"x and y zero":  append([]byte{4}, make([]byte, 2*c.order)...),
 		} {
 			if _, err := ParsePublic(name, bad); !errors.Is(err, fault.Malformed) {
-				t.Errorf("%s, %s: %v", name, what, err)
+				t.Errorf("%s, %s: got %v, want Malformed", name, what, err)
 			}
 		}
 	}
@@ -302,7 +302,7 @@ func TestPaddingsAndHashesDoNotMix(t *testing.T) {
 		"SHA-512 as SHA-256":  pkcs1Public.Verify(message, mustSign(t, pkcs1, message, Options{Hash: algs.SHA512}), Options{}),
 	} {
 		if !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want ErrInvalid", what, err)
 		}
 	}
 }

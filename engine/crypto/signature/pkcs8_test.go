@@ -66,7 +66,7 @@ func TestVectorsPKCS8(t *testing.T) {
 			err = vectortest.Differ("public key", string(public), string(spkiBits(t, v.Public)))
 		}
 		if !v.Valid && err != nil && !errors.Is(err, fault.Malformed) {
-			t.Errorf("%s: %v", v.ID, err)
+			t.Errorf("%s: got %v, want Malformed", v.ID, err)
 		}
 		accounts[v.Algorithm].Check(v.ID, v.Valid, err)
 	}
@@ -181,7 +181,7 @@ func TestImportRefuses(t *testing.T) {
 	} {
 		public, private, err := ImportPKCS8(try.name, try.der)
 		if !errors.Is(err, fault.Malformed) || public != nil || private != nil {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want no key and Malformed", what, err)
 		}
 	}
 	_, private, err := ImportPKCS8(algs.SLHDSASHA2128f, slhdsaPKCS8(t, algs.SLHDSASHA2128f, slh))

@@ -90,7 +90,7 @@ func TestKeysForPSS(t *testing.T) {
 			plain, same, publicErr := PlainRSA(public)
 			if c.refused {
 				if !errors.Is(err, fault.Malformed) || !errors.Is(publicErr, fault.Malformed) {
-					t.Fatalf("%v, %v", err, publicErr)
+					t.Fatalf("got %v, %v, want Malformed for both keys", err, publicErr)
 				}
 				return
 			}

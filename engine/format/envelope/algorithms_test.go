@@ -191,7 +191,7 @@ func TestFormat3IsNotWrittenWithEverything(t *testing.T) {
 		_, err := Seal(nil, p, testDEK, nil, nil)
 		var e *fault.Error
 		if !errors.As(err, &e) || e.Kind != fault.Malformed || len(e.Fields) != 1 || e.Fields[0].Name != "algorithm" {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want Malformed for field algorithm", name, err)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package envelope
 
 import (
 	"bytes"
-
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -187,7 +186,7 @@ func TestHeadersThatNoWriterMakes(t *testing.T) {
 	for name, h := range cases {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Parse(withHeader(h, body)); !errors.Is(err, ErrFrame) {
-				t.Fatalf("got %v", err)
+				t.Fatalf("got %v, want ErrFrame", err)
 			}
 		})
 	}

@@ -174,7 +174,7 @@ func TestHeadersThatNobodyWrites(t *testing.T) {
 	}
 	for _, h := range bad {
 		if _, err := Parse(withHeader(h, body)); !errors.Is(err, ErrFrame) {
-			t.Errorf("%s: %v", h, err)
+			t.Errorf("%s: got %v, want ErrFrame", h, err)
 		}
 	}
 	// A body that ends within the KEM ciphertext, or right behind it.

@@ -22,7 +22,7 @@ func TestMessagesUnderOneKeyOpenAsOthers(t *testing.T) {
 			frame, ok := bytes.CutPrefix(m.Seal(before, plaintext, aad), before)
 			f, err := Parse(frame)
 			if !ok || err != nil {
-				t.Fatal(err)
+				t.Fatalf("got prefix preserved = %v and parse error %v, want true and nil", ok, err)
 			}
 			if got, err := f.Open(nil, testDEK, aad); err != nil || !bytes.Equal(got, plaintext) {
 				t.Errorf("%s, message %d: %x, %v", alg, i, got, err)

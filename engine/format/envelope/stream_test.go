@@ -152,7 +152,7 @@ func TestStreamHeaderRefuses(t *testing.T) {
 		"unknown algorithm": strings.Replace(header, "AES-256-GCM", "AES-256-EAX", 1),
 	} {
 		if _, err := Parse(withHeader(h, make([]byte, 100))); !errors.Is(err, ErrFrame) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrFrame", name, err)
 		}
 	}
 }
@@ -178,10 +178,11 @@ func TestReadHeader(t *testing.T) {
 		}
 		body, err := io.ReadAll(r)
 		if err != nil || f.Attach(body) != nil || !bytes.Equal(f.Prefix(), whole.Prefix()) {
-			t.Fatalf("%s: %v", title(w.p), err)
+			t.Fatalf("%s: got error %v, want the body to attach and the prefix to match the whole frame's",
+				title(w.p), err)
 		}
 		if got, err := f.Open(nil, w.dek, nil); err != nil || string(got) != "hello" {
-			t.Errorf("%s: %q, %v", title(w.p), got, err)
+			t.Errorf("%s: got %q, %v, want %q", title(w.p), got, err, "hello")
 		}
 		for n := range len(f.Prefix()) {
 			if _, err := ReadHeader(bytes.NewReader(frame[:n])); !errors.Is(err, ErrFrame) {

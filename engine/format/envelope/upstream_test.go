@@ -203,7 +203,7 @@ func TestOriginalNegatives(t *testing.T) {
 			f, err := Parse(unbase64(t, n.Packed))
 			if err != nil {
 				if !errors.Is(err, ErrFrame) {
-					t.Fatal(err)
+					t.Fatalf("got %v, want ErrFrame", err)
 				}
 				return
 			}
@@ -259,7 +259,7 @@ func TestOriginalSplit(t *testing.T) {
 		s := &scheme{construction: schemes[5].construction, dek: len(dek)}
 		key, err := s.bodyKey(dek)
 		if err != nil || schemes[5].mode != "cbc" {
-			t.Fatal(err)
+			t.Fatalf("got error %v, want a body key, and scheme 5 to be CBC", err)
 		}
 		if want := append(unhex(t, split.EncKey), unhex(t, split.MACKey)...); !bytes.Equal(key, want) {
 			t.Errorf("split %d is another", i)
@@ -292,7 +292,7 @@ func TestNoFrameOfOursBecomesAnOlderOne(t *testing.T) {
 			t.Fatalf("%s: %v", header, err)
 		}
 		if _, err := relabelled.Open(nil, testDEK, nil); !errors.Is(err, ErrCommitment) {
-			t.Errorf("%s: %v", header, err)
+			t.Errorf("%s: got %v, want ErrCommitment", header, err)
 		}
 		// The same bytes do decrypt under an imported key, so the key's origin is what prevents the downgrade.
 		if _, err := relabelled.OpenImported(nil, testDEK, nil); err != nil {
@@ -357,7 +357,7 @@ func TestImportedAssociatedData(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := tt.frame.OpenImported(nil, tt.key, []byte(tt.associated))
 			if (err == nil) != tt.opens || err != nil && !errors.Is(err, ErrTag) {
-				t.Errorf("%v", err)
+				t.Errorf("got %v, want success = %v, and ErrTag on failure", err, tt.opens)
 			}
 		})
 	}
@@ -370,6 +370,6 @@ func TestImportedNeverOpensFormat4(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := f.OpenImported(nil, testDEK, nil); !errors.Is(err, ErrCommitment) || f.LegacyKeyBytes() != 32 {
-		t.Fatalf("%v", err)
+		t.Fatalf("got %v and a key size of %d, want ErrCommitment and 32", err, f.LegacyKeyBytes())
 	}
 }

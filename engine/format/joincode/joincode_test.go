@@ -40,7 +40,7 @@ func TestCode(t *testing.T) {
 	for _, typed := range []string{text, " " + text + "\n", text[:40] + "\r\n  " + text[40:]} {
 		got, err := Parse(typed)
 		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%q: %+v, %v", typed, got, err)
+			t.Errorf("%q: got %+v, %v, want %+v", typed, got, err, want)
 		}
 	}
 }
@@ -49,7 +49,7 @@ func TestCodeSince4(t *testing.T) {
 	want := example()
 	want.Since4 = true
 	if got, err := Parse(mustEncode(t, want)); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestBadCodes(t *testing.T) {
 		"cut in an address": encoded(bytes.Clone(payload[:len(payload)-1])), "a user's code": "cs_invite_0123",
 	} {
 		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "AgIC") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want an error that does not quote the code", name, err)
 		}
 	}
 	for name, change := range map[string]func(*Code){

@@ -89,7 +89,7 @@ func TestLayout(t *testing.T) {
 	}
 	got, err := gcm.Open(nil, nonce, rest, []byte("\x01aad"))
 	if err != nil || string(got) != "plain" {
-		t.Fatalf("got %q, %v", got, err)
+		t.Fatalf("got %q, %v, want %q", got, err, "plain")
 	}
 }
 
@@ -104,7 +104,7 @@ func TestGoldenBlobOpens(t *testing.T) {
 	}
 	got, err := testKey(t, 7).Open(nil, []byte("aad"), blob)
 	if err != nil || string(got) != "plain" {
-		t.Fatalf("got %q, %v", got, err)
+		t.Fatalf("got %q, %v, want %q", got, err, "plain")
 	}
 }
 
@@ -145,7 +145,7 @@ func TestOpenRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, err := c.key.Open(nil, []byte(c.associated), c.blob)
 			if !errors.Is(err, ErrDamaged) || got != nil {
-				t.Fatalf("got %q, %v", got, err)
+				t.Fatalf("got %q, %v, want no plaintext and ErrDamaged", got, err)
 			}
 		})
 	}

@@ -38,7 +38,7 @@ func refused(t *testing.T, l layout, what string, at int, stream, plaintext []by
 	for way, open := range entries(l, testKey, testAAD) {
 		got, err := open(stream)
 		if !errors.Is(err, ErrDamaged) {
-			t.Errorf("%s %d, %s: %v", what, at, way, err)
+			t.Errorf("%s %d, %s: got %v, want ErrDamaged", what, at, way, err)
 		}
 		if !bytes.HasPrefix(plaintext, got) {
 			t.Errorf("%s %d, %s: released %d bytes that were never sealed in this order", what, at, way, len(got))

@@ -66,7 +66,7 @@ func TestClosedWriter(t *testing.T) {
 	_, from := w.ReadFrom(strings.NewReader("more"))
 	for _, err := range []error{write, from, w.Close()} {
 		if !errors.Is(err, ErrClosed) {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want ErrClosed", err)
 		}
 	}
 	if b.Len() != n {

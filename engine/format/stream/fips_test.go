@@ -60,7 +60,7 @@ func TestFIPSOnly(t *testing.T) {
 		t.Fatal("FIPS mode is not enforced")
 	}
 	if _, err := NewWriter(io.Discard, testKey, testAAD); err == nil || errors.Is(err, ErrDamaged) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error other than ErrDamaged", err)
 	}
 	var b bytes.Buffer
 	var w *Writer
@@ -70,7 +70,7 @@ func TestFIPSOnly(t *testing.T) {
 	}
 	want := pattern(SegmentBytes + 1)
 	if _, err := w.Write(want); errors.Join(err, w.Close()) != nil {
-		t.Fatal(err)
+		t.Fatalf("Write or Close failed (Write returned %v), want both to succeed", err)
 	}
 	for way, open := range entries(standard, testKey, testAAD) {
 		if got, err := open(b.Bytes()); err != nil || !bytes.Equal(got, want) {

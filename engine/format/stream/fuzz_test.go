@@ -26,7 +26,7 @@ func FuzzReader(f *testing.F) {
 				opened++
 				plain[way] = got
 			} else if !errors.Is(err, ErrDamaged) {
-				t.Fatalf("%s: %v", way, err)
+				t.Fatalf("%s: got %v, want nil or ErrDamaged", way, err)
 			}
 		}
 		if opened == 0 {
@@ -88,7 +88,7 @@ func FuzzRange(f *testing.F) {
 			case err == nil && (wantErr != nil || !bytes.Equal(got, want)):
 				t.Fatalf("%s: opened to %d bytes, want %d, %v", way, len(got), len(want), wantErr)
 			case err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, wantErr):
-				t.Fatalf("%s: %v", way, err)
+				t.Fatalf("%s: got %v, want ErrDamaged or %v", way, err, wantErr)
 			case !bytes.HasPrefix(want, got):
 				t.Fatalf("%s: released what is not the beginning of the range", way)
 			}

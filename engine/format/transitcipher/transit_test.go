@@ -59,7 +59,7 @@ func TestGolden(t *testing.T) {
 		}
 		sealed, err := p.Seal([]byte("x"), key, context, plaintext, associated)
 		if err != nil || sealed[0] != 'x' {
-			t.Fatalf("%+v: %x, %v", p, sealed, err)
+			t.Fatalf("%+v: got %x, %v, want the ciphertext appended to the prefix x", p, sealed, err)
 		}
 		if text := string(Standard.Append(nil, 7, sealed[1:])); (text == g.text) != p.Convergent || len(text) != len(g.text) {
 			t.Errorf("%+v: encrypted to %s", p, text)
@@ -119,7 +119,7 @@ func FuzzOpen(f *testing.F) {
 				key, associated := inputs(g.params)
 				_, err := g.params.Open(nil, key, context, body, associated)
 				if (err == nil) != (string(Standard.Append(nil, 7, body)) == g.text) {
-					t.Fatalf("%+v, %q: %v", g.params, text, err)
+					t.Fatalf("%+v, %q: got %v, want the golden ciphertext, and no other, to decrypt", g.params, text, err)
 				}
 			}
 		}

@@ -110,7 +110,7 @@ func TestSuite(t *testing.T) {
 		want := tt.rest
 		want.Signing = tt.signing
 		if got := Resolve(l).Suite; got != want {
-			t.Errorf("%s: %+v", tt.sensitivity, got)
+			t.Errorf("%s: got %+v, want suite %+v", tt.sensitivity, got, want)
 		}
 		l.ThreatModel.Adversaries = []Adversary{QuantumComputer}
 		want.Signing = tt.safely

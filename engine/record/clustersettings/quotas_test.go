@@ -16,7 +16,7 @@ func TestQuotas(t *testing.T) {
 	}
 	for _, value := range []string{`0`, `-1`, `1.5`, `1e13`, `"1MiB"`, `true`, `[1]`, `{}`} {
 		if _, err := parse(t, `{"quotas.keys_per_tenant": `+value+`}`); !strings.Contains(rejection(err), "whole number") {
-			t.Errorf("%s: %s", value, rejection(err))
+			t.Errorf("%s: got %s, want an error that asks for a whole number", value, rejection(err))
 		}
 	}
 	if _, err := parse(t, `{"quotas.users_per_tenant": 1}`); !strings.Contains(rejection(err), "from 100000") {

@@ -41,10 +41,10 @@ func TestNestedAndDottedKeysAreTheSame(t *testing.T) {
 	nested := mustParse(t, `{"vault": {"enabled": "Yes"}, "limits": {"request_memory_bytes": 4294967296}}`)
 	const want = `{"limits.request_memory_bytes":4294967296,"vault.enabled":true}`
 	if got := string(nested.Encode()); got != want || len(nested.Changed(mustParse(t, want))) != 0 {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %s and no changed settings", got, want)
 	}
 	if again, err := Parse(nested.Nested()); err != nil || string(again.Encode()) != want {
-		t.Errorf("got %v, %v", again, err)
+		t.Errorf("got %v, %v, want %s after a round trip", again, err, want)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestInlineFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if values, err := Parse(document); err != nil || values["metrics.token"] != "in /run/token" {
-		t.Errorf("got %v, %v", values, err)
+		t.Errorf("got %v, %v, want metrics.token = %q", values, err, "in /run/token")
 	}
 }
 
@@ -108,6 +108,6 @@ func TestCompare(t *testing.T) {
 	}
 	got := Compare(map[string]*Report{"a": report("true"), "b": report("false"), "c": report("true"), "old": nil})
 	if fmt.Sprint(got) != "[vault.enabled (a, c: true; b: false)]" {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want only vault.enabled to differ (a, c: true; b: false)", got)
 	}
 }

@@ -167,7 +167,7 @@ func TestEncodeRefuses(t *testing.T) {
 	for name, c := range map[string]Command{"nothing": nil, "a pointer": &LeaseUsage{}, "no command": entity.Tenant{}} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Encode(c); !errors.Is(err, ErrUnknown) {
-				t.Fatalf("got %v", err)
+				t.Fatalf("got %v, want ErrUnknown", err)
 			}
 		})
 	}
@@ -223,7 +223,7 @@ func TestDecodeRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, err := Decode(c.data)
 			if !errors.Is(err, c.want) || got != nil {
-				t.Fatalf("got %v, %v", got, err)
+				t.Fatalf("got %v, %v, want no command and %v", got, err, c.want)
 			}
 			if !strings.Contains(err.Error(), c.text) {
 				t.Fatalf("%q does not say %q", err, c.text)
@@ -289,7 +289,7 @@ func TestNestingIsBounded(t *testing.T) {
 			}
 			if _, err := Decode(chain); !errors.Is(err, ErrMalformed) || strings.Count(err.Error(), "cannot be nested") != 1 ||
 				strings.Count(err.Error(), ": type ") > 1 {
-				t.Fatal(err)
+				t.Fatalf("got %v, want ErrMalformed that reports the nesting once", err)
 			}
 		})
 	}

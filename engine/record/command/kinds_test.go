@@ -25,12 +25,12 @@ func TestRequiredVersion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got, err := RequiredVersion(c.command); err != nil || got != c.want {
-				t.Fatalf("%d, %v", got, err)
+				t.Fatalf("got %d, %v, want required version %d", got, err, c.want)
 			}
 		})
 	}
 	if _, err := RequiredVersion(Guarded{Command: []byte{0xff}}); !errors.Is(err, ErrMalformed) {
-		t.Fatal(err)
+		t.Fatalf("got %v, want ErrMalformed", err)
 	}
 }
 
@@ -47,7 +47,7 @@ func TestOlderVersionRejectsNewKinds(t *testing.T) {
 	latestVersion = 1
 	for _, data := range [][]byte{backup, guarded} {
 		if _, err := Decode(data); !errors.Is(err, ErrUnknown) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want ErrUnknown", err)
 		}
 	}
 	if _, err := Decode(lease); err != nil {

@@ -167,7 +167,7 @@ func TestNamesAreNotRedacted(t *testing.T) {
 		&entity.OpaqueToken{Name: name},
 	} {
 		if got := fmt.Sprint(Of([]command.Write{{New: record}})); !strings.Contains(got, name) || strings.Contains(got, "withheld") {
-			t.Errorf("%T: %s", record, got)
+			t.Errorf("%T: got %s, want the name shown and nothing withheld", record, got)
 		}
 	}
 }
@@ -192,7 +192,7 @@ func TestCredentialsInNamesAreWithheld(t *testing.T) {
 			got := fmt.Sprint(Of([]command.Write{{New: record}, {Old: record}}))
 			if strings.Contains(got, body) || !strings.Contains(got, "K8s-Us3ast1a: ") ||
 				strings.Contains(got, "kmip-object") && !strings.Contains(got, ",next") {
-				t.Errorf("%T: %s", record, got)
+				t.Errorf("%T: got %s, want the credential withheld and the surrounding text preserved", record, got)
 			}
 		}
 	}

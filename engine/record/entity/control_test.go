@@ -41,7 +41,7 @@ func TestCommonController(t *testing.T) {
 		"more than a record lists":              {person("bob"), person("cyd", Control{User: anyUser}), "bob"},
 	} {
 		if got := CommonController(c.requester, c.approver, first); got != c.both {
-			t.Errorf("%s: %q", name, got)
+			t.Errorf("%s: got %q, want common controller %q", name, got, c.both)
 		}
 	}
 }
@@ -50,24 +50,25 @@ func TestCommonController(t *testing.T) {
 func TestControlIsInherited(t *testing.T) {
 	bob := &User{ID: "bob", Controls: []Control{{User: "ann"}, {User: "first", Made: true}}}
 	if got := fmt.Sprint(ControlBy(bob, false)); got != "[{bob false} {ann false} {first true}]" {
-		t.Error(got)
+		t.Errorf("got %v, want [{bob false} {ann false} {first true}]", got)
 	}
 	if got := fmt.Sprint(ControlBy(bob, true)); got != "[{bob true} {ann true} {first true}]" {
-		t.Error(got)
+		t.Errorf("got %v, want [{bob true} {ann true} {first true}]", got)
 	}
 	var many []Control
 	for i := range maxControls {
 		many = AddControls(many, []Control{{User: fmt.Sprint(i)}})
 	}
 	if len(many) != maxControls || len(AddControls(many, many)) != maxControls {
-		t.Fatal(len(many))
+		t.Fatalf("got %d controls, %d with duplicates added, want %d for both",
+			len(many), len(AddControls(many, many)), maxControls)
 	}
 	if more := AddControls(many, []Control{{User: "x"}}); len(more) != 1 || more[0].User != anyUser {
-		t.Error(more)
+		t.Errorf("got %v, want a single anyUser control", more)
 	}
 	// A long list of controllers cannot hide a recovery.
 	if u := (&User{Controls: AddControls(many, []Control{Recovery(5)})}); len(u.Controls) != 2 || u.Recovered(6) != 5 {
-		t.Error(u.Controls)
+		t.Errorf("got %v, want 2 controls, including the recovery at time 5", u.Controls)
 	}
 }
 

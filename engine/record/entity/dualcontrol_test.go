@@ -42,7 +42,7 @@ func TestDualControl(t *testing.T) {
 		}
 		p := DualControl{Cluster: cluster, Operators: c.operators, First: func(string) string { return "first" }, At: now}
 		if got := p.Satisfied(c.begun, c.approver); got != c.enough {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: Satisfied = %v, want %v", name, got, c.enough)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestOverlappingBudgetsWithDifferentWindows(t *testing.T) {
 			PrefixGrants: []PrefixGrant{{Decrypt: true, Budget: c.a}},
 		}
 		if got, _ := app.EffectiveGrant("shop"); *got.Budget != c.want {
-			t.Errorf("%+v and %+v: %+v", c.a, c.b, got.Budget)
+			t.Errorf("%+v and %+v: got %+v, want budget %+v", c.a, c.b, got.Budget, c.want)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestJoinDigests(t *testing.T) {
 		"fingerprint": {j.Fingerprint(), "57e2cf2340d15464aaacb5f77640e9c3ee34bb811631c286c816326fe637c5a7"},
 	} {
 		if got := hex.EncodeToString(test.got[:]); got != test.want {
-			t.Errorf("%s: %s", name, got)
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
 		}
 	}
 	other := j
@@ -76,7 +76,7 @@ func TestNodeKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := ParseNodeKey(der); err != nil || !got.Equal(&key.PublicKey) {
-		t.Fatal(err)
+		t.Fatalf("got error %v, want the original public key", err)
 	}
 	for _, bad := range [][]byte{nil, der[:len(der)-1], append(bytes.Clone(der), 0), []byte("x")} {
 		if _, err := ParseNodeKey(bad); err == nil {
@@ -100,6 +100,6 @@ func TestCheckValuesEqual(t *testing.T) {
 		}
 	}
 	if n := (*Cluster)(nil).ProtocolVersion(); n != 1 || (&Cluster{CommandVersion: 3}).ProtocolVersion() != 3 {
-		t.Error(n)
+		t.Errorf("got protocol versions %d and %d, want 1 and 3", n, (&Cluster{CommandVersion: 3}).ProtocolVersion())
 	}
 }

@@ -52,7 +52,7 @@ func validVersion() Version {
 func TestValidate(t *testing.T) {
 	v := validVersion()
 	if err := v.Validate(); err != nil || v.ID != "key_user-pii_0102000000000000" {
-		t.Fatalf("%s: %v", v.ID, err)
+		t.Fatalf("got ID %s, %v, want a valid key_user-pii_0102000000000000", v.ID, err)
 	}
 	v.Salt = nil
 	if err := v.Validate(); err != nil {

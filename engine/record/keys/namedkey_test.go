@@ -58,7 +58,7 @@ func TestPurposes(t *testing.T) {
 			p = PurposeUnknown
 		}
 		if PurposeOf(row) != p {
-			t.Errorf("%s: %s", row.Name, PurposeOf(row))
+			t.Errorf("%s: got %s, want purpose %s", row.Name, PurposeOf(row), p)
 		}
 	}
 	for p := PurposeSign; p <= PurposeEncrypt; p++ {
@@ -119,7 +119,7 @@ func TestVersionMaterial(t *testing.T) {
 		}), false},
 	} {
 		if err := c.v.Validate(); (err == nil) != c.ok {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want valid = %v", name, err, c.ok)
 		}
 	}
 }

@@ -25,11 +25,11 @@ func TestDirectorySyncIgnoresOnlyMissingSupport(t *testing.T) {
 		syscall.EIO: false, syscall.ENOSPC: false, syscall.EROFS: false, syscall.ESTALE: false,
 	} {
 		if err := SyncOpenDir(failingSync(errno)); (err == nil) != ignored {
-			t.Errorf("%v: got %v", errno, err)
+			t.Errorf("%v: got %v, want ignored = %v", errno, err, ignored)
 		}
 	}
 	if err := SyncDir("/proc"); err != nil && !errors.Is(err, fs.ErrNotExist) { // procfs returns EINVAL
-		t.Error(err)
+		t.Errorf("got %v, want nil or ErrNotExist", err)
 	}
 }
 

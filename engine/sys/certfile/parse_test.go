@@ -107,7 +107,7 @@ func TestParseNamesDamagedBlocks(t *testing.T) {
 	}
 	for _, text := range []string{"", "0", "text"} {
 		if _, err := Certificates([]byte(text), nil); !errors.Is(err, ErrNoCertificate) {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("%q: got %v, want ErrNoCertificate", text, err)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func TestRequest(t *testing.T) {
 		"twice": plain + plain,
 	} {
 		if got, err := Request([]byte(data)); err != nil || !bytes.Equal(got.Raw, der) || got.CheckSignature() != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got error %v, want the original request with a valid signature", name, err)
 		}
 	}
 

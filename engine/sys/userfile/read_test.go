@@ -39,7 +39,7 @@ func TestPipeIsReadLikeAFile(t *testing.T) {
 	written := make(chan error, 1)
 	go func() { written <- os.WriteFile(name, []byte("from a pipe"), 0o600) }()
 	if data, err := userfile.Read(t.Context(), name, 100); err != nil || string(data) != "from a pipe" {
-		t.Errorf("got %q, %v", data, err)
+		t.Errorf("got %q, %v, want %q", data, err, "from a pipe")
 	}
 	if err := <-written; err != nil {
 		t.Error(err)

@@ -64,7 +64,7 @@ func TestFormsOfAFileReadAsTheCleanOne(t *testing.T) {
 		for form, data := range saved(t, c.text) {
 			got, err := c.read(data)
 			if err != nil || c.name != "JSON" && got != c.want {
-				t.Errorf("%s, %s: got %q, %v", c.name, form, got, err)
+				t.Errorf("%s, %s: got %q, %v, want %q", c.name, form, got, err, c.want)
 			}
 		}
 	}
@@ -84,7 +84,7 @@ func TestLegacyCodePageIsRefusedWithItsPlace(t *testing.T) {
 	_, err = userfile.Text(data)
 	var e *userfile.Error
 	if !errors.As(err, &e) || e.Line != 2 || e.Byte != 8 || !strings.Contains(e.Hint, "UTF-8") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error at line 2, byte 8 with a UTF-8 hint", err)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestDoubtfulPINIsRefused(t *testing.T) {
 	}
 	for _, pin := range []string{"1234", "12 34", "Käse", "1234\n\n", `"`} {
 		if got, err := userfile.PIN([]byte(pin)); err != nil || string(got) != strings.TrimRight(pin, "\n") {
-			t.Errorf("%q: got %q, %v", pin, got, err)
+			t.Errorf("%q: got %q, %v, want the PIN without trailing newlines", pin, got, err)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func TestDoubtfulPINIsRefused(t *testing.T) {
 func TestTokenIsOneWord(t *testing.T) {
 	for _, text := range []string{"t0k.en", " t0k.en\u00a0\n", "\"t0k.en\"", "Bearer t0k.en\r\n", "bearer  t0k.en"} {
 		if got, err := userfile.Token([]byte(text)); err != nil || got != "t0k.en" {
-			t.Errorf("%q: got %q, %v", text, got, err)
+			t.Errorf("%q: got %q, %v, want %q", text, got, err, "t0k.en")
 		}
 	}
 	for _, text := range []string{"", " \n", "one two", "one\ntwo", "t0k\u200ben"} {
@@ -172,7 +172,7 @@ func TestJSONRefusesWhatWouldBeLost(t *testing.T) {
 	}
 	var s settings
 	if err := userfile.JSON([]byte("{\u00a0\"Name\": \"a\u00a0b\",\ufeff\"extra\": null}"), &s); err != nil || s.Name != "a\u00a0b" {
-		t.Errorf("got %+v, %v", s, err)
+		t.Errorf("got %+v, %v, want the no-break space in Name preserved", s, err)
 	}
 }
 
@@ -185,7 +185,7 @@ func TestBase64OfEachForm(t *testing.T) {
 		`{"key_id": "x", "ciphertext": "` + standard + `", "warnings": []}`,
 	} {
 		if got, err := userfile.Base64([]byte(text), "ciphertext"); err != nil || !bytes.Equal(got, data) {
-			t.Errorf("%s: got %q, %v", text, got, err)
+			t.Errorf("%s: got %q, %v, want %q", text, got, err, data)
 		}
 	}
 	for text, want := range map[string]string{
@@ -220,7 +220,7 @@ func TestLinesOfEachSystem(t *testing.T) {
 			got = append(got, lines.Text())
 		}
 		if strings.Join(got, "|") != "one||twö|three" || lines.Err() != nil {
-			t.Errorf("%s: got %q, %v", form, got, lines.Err())
+			t.Errorf("%s: got %q, %v, want %q", form, got, lines.Err(), []string{"one", "", "twö", "three"})
 		}
 	}
 }

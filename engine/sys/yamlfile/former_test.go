@@ -16,7 +16,7 @@ func TestParseFormer(t *testing.T) {
 	} {
 		var got any
 		if d := ParseFormer([]byte(text)); d == nil || d.Decode(&got) != nil || fmt.Sprint(got) != want {
-			t.Errorf("%q: got %v", text, got)
+			t.Errorf("%q: got %v, want %s without an error", text, got, want)
 		}
 	}
 	for _, text := range []string{"", "# a", "a: b\n---\nc: d", "a: *x", "a: !x b", "a: 1\na: 2", strings.Repeat("[", 20000)} {

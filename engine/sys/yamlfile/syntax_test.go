@@ -28,7 +28,7 @@ func TestTextIsReadAsWritten(t *testing.T) {
 	} {
 		var got sample
 		if err := read(text, &got); err != nil || !reflect.DeepEqual(got, sample{Label: want}) {
-			t.Errorf("%q: got %+v, %v", text, got, err)
+			t.Errorf("%q: got %+v, %v, want only label %q", text, got, err, want)
 		}
 	}
 }
@@ -99,6 +99,6 @@ func TestAnyFileIsUsedCompletelyOrRejectedWithALine(t *testing.T) {
 
 func TestCodeFenceIsNamed(t *testing.T) {
 	if err := read("```yaml\nlabel: a\n```\n", new(sample)); !strings.Contains(fmt.Sprint(err), "code fence") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error that mentions the code fence", err)
 	}
 }

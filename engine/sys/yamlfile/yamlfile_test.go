@@ -38,7 +38,7 @@ func TestStringsKeepTheirText(t *testing.T) {
 		err := read(strings.ReplaceAll("label: @ # comment\nnames: [@]\nroles:\n  @: @\n", "@", text), &got)
 		want := sample{Label: text, Names: []string{text}, Roles: map[string]string{text: text}}
 		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %+v, %v", text, got, err)
+			t.Errorf("%s: got %+v, %v, want %+v", text, got, err, want)
 		}
 	}
 }
@@ -61,7 +61,7 @@ func TestDecode(t *testing.T) {
 		shared := false
 		got := sample{Label: "default", On: &shared}
 		if err := read(file, &got); err != nil || !reflect.DeepEqual(got, want) || shared {
-			t.Errorf("got %+v, %v", got, err)
+			t.Errorf("got %+v, %v, want %+v without a write through the default's pointer", got, err, want)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func TestDropFractions(t *testing.T) {
 		d.DropFractions = true
 		var got sample
 		if err := d.Decode(&got); got.Count != want || (err == nil) != (want != 0) {
-			t.Errorf("%s: got %d, %v", text, got.Count, err)
+			t.Errorf("%s: got %d, %v, want %d, with an error only for 0", text, got.Count, err, want)
 		}
 	}
 }
