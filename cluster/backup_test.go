@@ -68,7 +68,8 @@ func TestBackupOfANode(t *testing.T) {
 			r, err := rehearse(&out)
 			if err != nil || r.Digest != wantDigest || b.Digest != wantDigest || r.Index != wantIndex || r.Term == 0 || r.Records != b.Records ||
 				r.Found != 0 || r.Cluster != cfg.ClusterID {
-				t.Fatalf("%s: %+v, %v", what, r, err)
+				t.Fatalf("%s: rehearsal: got %+v, %v, want index %d, digest %x as in the backup, "+
+					"its records and cluster, a term, no problems", what, r, err, wantIndex, wantDigest)
 			}
 		}
 		check("a log", n)
@@ -84,7 +85,8 @@ func TestBackupOfANode(t *testing.T) {
 		check("a start", n)
 		index, term, digest, err := n.WriteBackup(io.Discard)
 		if wantIndex, want := n.Digest(); err != nil || index != wantIndex || digest != want || term == 0 {
-			t.Fatalf("%d, %d, %x, %v", index, term, digest, err)
+			t.Fatalf("got index %d, term %d, digest %x, %v, want index %d, a term, digest %x",
+				index, term, digest, err, wantIndex, want)
 		}
 	})
 }
@@ -96,7 +98,7 @@ func TestBackupTermAfterLogTruncation(t *testing.T) {
 		mustPropose(t, n, statetest.NewCluster(), statetest.NewTenant("ten-a"))
 		want, err := n.storage.TermOf(n.View().Applied())
 		if err != nil || want == 0 {
-			t.Fatal(want, err)
+			t.Fatalf("TermOf: got %v, %v, want a nonzero term", want, err)
 		}
 		if _, err := n.storage.TermOf(n.View().Applied() + 1000); err == nil {
 			t.Fatal("an entry that is not there has a term")
@@ -140,7 +142,7 @@ func TestRehearsalOfRandomState(t *testing.T) {
 		}
 		r, err := rehearse(&records)
 		if err != nil || r.Digest != v.Digest() || r.Found != 0 {
-			t.Fatalf("%+v, %v", r, err)
+			t.Fatalf("rehearsal: got %+v, %v, want the view's digest and no problems", r, err)
 		}
 	})
 }
@@ -170,7 +172,8 @@ func TestSealedBackup(t *testing.T) {
 		}
 		r, err := rehearse(body)
 		if err != nil || !bytes.Equal(m.StateDigest, r.Digest[:]) || m.Records != r.Records || m.Index != r.Index || r.Found != 0 {
-			t.Fatalf("%+v, %+v, %v", m, r, err)
+			t.Fatalf("got manifest %+v, rehearsal %+v, %v, want equal digest, records and index, and no problems",
+				m, r, err)
 		}
 		// A truncated backup must be rejected even if all of its records can be read.
 		_, body, err = backupfile.Open(bytes.NewReader(file.Bytes()[:file.Len()-1]), key)

@@ -108,13 +108,13 @@ func BenchmarkMillionVersions(b *testing.B) {
 			for i := w; i < contexts; i += writers {
 				name := fmt.Sprintf("context-%d", i)
 				if out, err := n.Propose(b.Context(), statetest.NewContext("ten-a", name, statetest.KeyID(name, 1))); err != nil || out.Refused != 0 {
-					b.Error(out, err)
+					b.Errorf("Propose: got %+v, %v, want success", out, err)
 					return
 				}
 				for v := 2; v <= each; v++ {
 					rotate := command.RotateContext{Version: statetest.NewVersion("ten-a", name, uint32(v), statetest.KeyID(name, v))}
 					if out, err := n.Propose(b.Context(), rotate); err != nil || out.Refused != 0 {
-						b.Error(out, err)
+						b.Errorf("Propose: got %+v, %v, want success", out, err)
 						return
 					}
 				}

@@ -177,7 +177,7 @@ func TestThreeNodes(t *testing.T) {
 		follower := g.follower()
 		out, err := follower.Propose(testContext(t), command.LeaseUsage{Key: statetest.KeyID("apple", 3), Count: 7})
 		if err != nil || out.Granted != 7 || out.Total != 7 || out.Fenced != 0 {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("usage lease: got %+v, %v, want Granted 7, Total 7 and no fence wait", out, err)
 		}
 		if follower.View().Tenant("ten-a").Version(statetest.KeyID("apple", 3)).Leased != 7 {
 			t.Fatal("the view of the node that proposed does not show what was answered")
@@ -195,7 +195,7 @@ func TestThreeNodes(t *testing.T) {
 		}
 		out, err = follower.Propose(testContext(t), command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled})
 		if err != nil || out.Fenced == 0 || out.Fenced > fenceLease/2 {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("revocation: got %+v, %v, want a nonzero fence wait of at most %v", out, err, fenceLease/2)
 		}
 		for _, n := range g.nodes {
 			if n.View().Application("app-1").Status != entity.Disabled {
@@ -228,7 +228,7 @@ func TestInvariant04CutOffNode(t *testing.T) {
 			began := time.Now()
 			out, err := g.leader().Propose(testContext(t), revocation)
 			if err != nil || out.Fenced < time.Second {
-				t.Fatalf("%T: %+v, %v", revocation, out, err)
+				t.Fatalf("%T: got %+v, %v, want a fence wait of at least 1s", revocation, out, err)
 			}
 			for id, n := range g.nodes {
 				if usable(n) != (n == cut) {

@@ -27,7 +27,7 @@ func split(t *testing.T, n *Node, name string) {
 	t.Helper()
 	n.fsm.updateLayout(n.fsm.db, func(txn *memdb.Txn) {
 		if out := state.Apply(txn, 0, statetest.NewContext("ten-a", name, statetest.KeyID(name, 1))); out.Refused != 0 {
-			t.Errorf("%+v", out)
+			t.Errorf("context creation: got %+v, want success", out)
 		}
 	})
 }
@@ -203,7 +203,8 @@ func TestInvariant15NoMajority(t *testing.T) {
 			for id, n := range voters {
 				s := n.Status()
 				if d := s.Digests; !s.Healthy || !d.NoMajority || len(d.Differing) != size-1 || d.AgreedAt.After(since) {
-					t.Fatalf("%s: %+v", id, s)
+					t.Fatalf("%s: status: got %+v, want healthy, NoMajority, %d differing nodes and no new agreement",
+						id, s, size-1)
 				}
 			}
 			if joiner.View().Applied() != 0 {
@@ -243,7 +244,7 @@ func TestInvariant15StandbyHasNoVote(t *testing.T) {
 		time.Sleep(time.Second)
 		for id, n := range g.nodes {
 			if s := n.Status(); !s.Healthy || !s.Digests.NoMajority {
-				t.Fatalf("%s: %+v", id, s)
+				t.Fatalf("%s: status: got %+v, want healthy with NoMajority", id, s)
 			}
 		}
 	})
@@ -310,7 +311,7 @@ func TestFailedDigestsAreNoVotes(t *testing.T) {
 			leader.Digests(testContext(t))
 			time.Sleep(time.Second)
 			if s := leader.Status(); !s.Healthy || len(s.Digests.Differing) > 0 || s.Digests.AgreedAt.After(since) {
-				t.Fatalf("%+v", s)
+				t.Fatalf("leader status: got %+v, want healthy, no differing nodes and no new agreement", s)
 			}
 		}
 	})

@@ -104,7 +104,7 @@ func TestDamagedSnapshotIsNamed(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := openFails(t, cfg); !errors.Is(err, storage.ErrDamaged) || !strings.Contains(err.Error(), "snapshot "+id) {
-				t.Fatal(err)
+				t.Fatalf("Open: got %v, want storage.ErrDamaged containing %q", err, "snapshot "+id)
 			}
 		})
 	}
@@ -115,7 +115,7 @@ func (n *Node) newestSnapshotID(t testing.TB) string {
 	t.Helper()
 	list, err := n.storage.Snapshots().List()
 	if err != nil || len(list) != 1 {
-		t.Fatalf("%v, %v", list, err)
+		t.Fatalf("snapshots: got %v, %v, want exactly one", list, err)
 	}
 	return list[0].ID
 }
@@ -141,7 +141,7 @@ func TestNoFallbackToOlderSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := openFails(t, cfg); !errors.Is(err, storage.ErrDamaged) || !strings.Contains(err.Error(), "snapshot "+id) {
-			t.Fatal(err)
+			t.Fatalf("Open: got %v, want storage.ErrDamaged containing %q", err, "snapshot "+id)
 		}
 	})
 }

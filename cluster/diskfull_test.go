@@ -60,7 +60,7 @@ func fillDisk(t *testing.T, dir string) (free func()) {
 	for size := 64 << 10; size > 0; {
 		if _, err := f.Write(make([]byte, size)); err != nil {
 			if !errors.Is(err, syscall.ENOSPC) {
-				t.Fatal(err)
+				t.Fatalf("Write: got %v, want ENOSPC", err)
 			}
 			size /= 2
 		}
@@ -145,12 +145,12 @@ func TestDiskFull(t *testing.T) {
 		}
 		acknowledged, err := proposeUntil(t, n, 0)
 		if !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, syscall.ENOSPC) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want LedgerUnavailable and ENOSPC", err)
 		}
 		assertReadsWork(t, n)
 		eventually(t, "the status shows it", func() bool { return !n.Status().Healthy })
 		if _, err := n.Propose(testContext(t), statetest.NewTenant("ten-z")); !errors.Is(err, fault.LedgerUnavailable) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want LedgerUnavailable", err)
 		}
 		free()
 		assertRecovers(t, n, acknowledged)
@@ -186,7 +186,7 @@ func TestNoWriteSucceeds(t *testing.T) {
 		full.Store(true)
 		acknowledged, err := proposeUntil(t, n, 0)
 		if acknowledged != 0 || !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, syscall.ENOSPC) {
-			t.Fatal(acknowledged, err)
+			t.Fatalf("got %d acknowledged writes, %v, want 0 and LedgerUnavailable wrapping ENOSPC", acknowledged, err)
 		}
 		eventually(t, "the node says that no term can be saved", func() bool {
 			return strings.Contains(n.Status().Reason, "cannot save its term")
@@ -195,7 +195,7 @@ func TestNoWriteSucceeds(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 		defer cancel()
 		if _, err := n.Propose(ctx, statetest.NewTenant("ten-z")); !errors.Is(err, fault.LedgerUnavailable) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want LedgerUnavailable", err)
 		}
 		full.Store(false)
 		assertRecovers(t, n, acknowledged)
@@ -213,7 +213,7 @@ func TestCloseOnAFullDisk(t *testing.T) {
 		mustPropose(t, n, statetest.Seed()...)
 		full.Store(true)
 		if _, err := n.Propose(testContext(t), statetest.NewTenant("ten-z")); !errors.Is(err, fault.LedgerUnavailable) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want LedgerUnavailable", err)
 		}
 		eventually(t, "Raft waits for space", func() bool { return n.storage.WriteError() != nil })
 		mustClose(t, n)
@@ -244,7 +244,7 @@ func TestOpenOnAFullDisk(t *testing.T) {
 		}
 		cfg := testConfig(t, filepath.Join(dir, "raft"))
 		if err := openFails(t, cfg); !errors.Is(err, syscall.ENOSPC) {
-			t.Fatal(err)
+			t.Fatalf("Open: got %v, want ENOSPC", err)
 		}
 		free()
 		mustPropose(t, mustOpen(t, cfg), statetest.Seed()...)

@@ -53,7 +53,7 @@ func TestRecover(t *testing.T) {
 		for range 2 { // Recover can be repeated
 			r, err := Recover(g.configOf(survivor))
 			if err != nil || r.Index == 0 {
-				t.Fatalf("%+v, %v", r, err)
+				t.Fatalf("Recover: got %+v, %v, want success with a nonzero index", r, err)
 			}
 		}
 		n := g.start(nodeNumber(survivor), false)
@@ -65,7 +65,7 @@ func TestRecover(t *testing.T) {
 		mustPropose(t, n, statetest.LeaseOne)
 		for _, m := range n.View().Members() {
 			if (m.ID == n.cfg.NodeID) != (m.Status == entity.MemberActive) {
-				t.Fatalf("%+v", m)
+				t.Fatalf("member: got %+v, want only the survivor to be active", m)
 			}
 		}
 		// A former member that restarts with its old data must neither disrupt the cluster nor serve requests.
@@ -135,7 +135,7 @@ func TestRecoverInterrupted(t *testing.T) {
 		cfg := g.configOf(survivor)
 		cfg.wrapStores = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) { return undeletable{l}, s }
 		if _, err := Recover(cfg); !errors.Is(err, errUndeletable) {
-			t.Fatal(err)
+			t.Fatalf("Recover: got %v, want errUndeletable", err)
 		}
 		n := g.start(nodeNumber(survivor), false)
 		g.awaitReady(n)
@@ -222,7 +222,7 @@ func TestRestartBehindASnapshot(t *testing.T) {
 			}
 			behind.fsm.publish(effects{applied: end + 1000})
 			if err := behind.writeRecoverySnapshot(s, end+1000, 2); drop != (err == nil) {
-				t.Fatal(err)
+				t.Fatalf("writeRecoverySnapshot: got %v, want success = %t", err, drop)
 			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)

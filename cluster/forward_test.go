@@ -50,7 +50,7 @@ func TestForwards(t *testing.T) {
 	good := forwardedEntry(t, follower, once)
 	first := ask(leader, good)
 	if first.Code != resultOK || first.Outcome.Total != 1 {
-		t.Fatalf("%+v", first)
+		t.Fatalf("forwarded write: got %+v, want resultOK and Total 1", first)
 	}
 	// logged searches the entries, because the log also grows by ticks, whose number depends on the elapsed time.
 	logged := func(data []byte, after uint64) bool {
@@ -68,7 +68,7 @@ func TestForwards(t *testing.T) {
 	t.Run("replayed", func(t *testing.T) {
 		r := ask(leader, good)
 		if r.Code != resultOK || r.Outcome.Total != 1 || leasedMessages(leader) != 1 {
-			t.Fatalf("%+v", r)
+			t.Fatalf("replay: got %+v, want resultOK, Total 1 and one leased message", r)
 		}
 		if logged(good, first.Index) {
 			t.Fatal("the proposal is in the log twice")
@@ -81,7 +81,7 @@ func TestForwards(t *testing.T) {
 		} {
 			forged := command.Once{ID: [16]byte{2, byte(i)}, Command: statetest.Encoded(c), After: leader.View().Applied()}
 			if r := ask(leader, forwardedEntry(t, follower, forged)); r.Code != resultRejected {
-				t.Errorf("%T: %+v", c, r)
+				t.Errorf("%T: got %+v, want resultRejected", c, r)
 			}
 		}
 		if mayForward(follower.cfg.NodeID, command.Once{Command: statetest.Encoded(command.StartHistory{History: 7, At: 9})}) {
@@ -112,7 +112,7 @@ func TestForwards(t *testing.T) {
 			"of version two": forwardedEntry(t, follower, command.Once{ID: [16]byte{9}, Command: statetest.Encoded(command.RecordBackup{})}),
 		} {
 			if r := ask(leader, data); r.Code != resultRejected || r.Detail == "" {
-				t.Errorf("%s: %+v", name, r)
+				t.Errorf("%s: got %+v, want resultRejected with a detail", name, r)
 			}
 			if leader.fsm.failure() != nil || logged(data, first.Index) {
 				t.Errorf("%s: it reached the log", name)
@@ -125,15 +125,15 @@ func TestForwards(t *testing.T) {
 	t.Run("of a stranger", func(t *testing.T) {
 		for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
 			if _, err := leader.serve(testContext(t), "node-9", method, nil); err == nil || !strings.Contains(err.Error(), "not an active member") {
-				t.Errorf("%s: %v", method, err)
+				t.Errorf("%s: got %v, want an error containing \"not an active member\"", method, err)
 			}
 		}
 		if _, err := leader.serve(testContext(t), follower.cfg.NodeID, "other", nil); err == nil || !strings.Contains(err.Error(), "not known") {
-			t.Error(err)
+			t.Errorf("got %v, want an error containing \"not known\"", err)
 		}
 		for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
 			if _, err := leader.serve(testContext(t), follower.cfg.NodeID, method, []byte{0xff}); !errors.Is(err, command.ErrMalformed) {
-				t.Errorf("%s: %v", method, err)
+				t.Errorf("%s: got %v, want command.ErrMalformed", method, err)
 			}
 		}
 	})
@@ -152,7 +152,7 @@ func testTracedProposals(t *testing.T, nodes ...*Node) {
 			ctx, trace := command.WithTrace(testContext(t))
 			out, err := nodes[i%len(nodes)].Propose(ctx, statetest.LeaseOne)
 			if err != nil || trace.Index == 0 || len(trace.Writes) != 1 {
-				t.Errorf("%+v, %v", trace, err)
+				t.Errorf("trace: got %+v, %v, want an index and one write", trace, err)
 				return
 			}
 			old, next := trace.Writes[0].Old.(*keys.Version), trace.Writes[0].New.(*keys.Version)
@@ -201,7 +201,7 @@ func TestMangledForwards(t *testing.T) {
 				for range each {
 					ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 					if out, err := follower.Propose(ctx, statetest.LeaseOne); err != nil || out.Granted != 1 {
-						t.Errorf("%+v, %v", out, err)
+						t.Errorf("usage lease: got %+v, %v, want Granted 1", out, err)
 					}
 					cancel()
 				}
@@ -231,10 +231,10 @@ func TestNoQuorum(t *testing.T) {
 			began := time.Now()
 			_, err := n.Propose(ctx, statetest.LeaseOne)
 			if kind := fault.Of(err); kind != fault.LedgerUnavailable && kind != fault.NotLeader {
-				t.Errorf("%v", err)
+				t.Errorf("got %v, want LedgerUnavailable or NotLeader", err)
 			}
 			if err := n.Barrier(ctx); fault.Of(err) != fault.LedgerUnavailable {
-				t.Errorf("%v", err)
+				t.Errorf("Barrier: got %v, want LedgerUnavailable", err)
 			}
 			if took := time.Since(began); took > 1500*time.Millisecond {
 				t.Errorf("it took %v", took)
@@ -251,7 +251,7 @@ func TestNoQuorum(t *testing.T) {
 		})
 		for _, n := range g.nodes {
 			if s := n.Status(); s.Healthy || s.Reason == "" {
-				t.Errorf("%+v", s)
+				t.Errorf("status: got %+v, want unhealthy with a reason", s)
 			}
 		}
 		g.net.Heal()
@@ -275,7 +275,7 @@ func TestFenceInterrupted(t *testing.T) {
 		disable := command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled}
 		_, err := g.leader().Propose(ctx, disable)
 		if fault.Of(err) != fault.LedgerUnavailable || !strings.Contains(detailOf(err), "the write was committed") {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want LedgerUnavailable containing \"the write was committed\"", err)
 		}
 		if g.leader().View().Application("app-1").Status != entity.Disabled {
 			t.Fatal("the change was not made")

@@ -29,7 +29,7 @@ func TestHalt(t *testing.T) {
 			time.Sleep(5 * fenceLease) // virtual time
 			for _, status := range halted.Nodes(t.Context()) {
 				if !status.Reachable || status.Lease != 0 {
-					t.Fatalf("%+v", status)
+					t.Fatalf("node status: got %+v, want reachable without a lease", status)
 				}
 			}
 			if len(halted.Failed()) != 0 {

@@ -91,7 +91,7 @@ func TestRemoveFollower(t *testing.T) {
 		leader, gone := g.leader(), g.follower()
 		out, err := leader.Propose(testContext(t), command.RemoveMember{ID: gone.cfg.NodeID, At: 5})
 		if err != nil || out.Fenced == 0 {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("RemoveMember: got %+v, %v, want success after a fence wait", out, err)
 		}
 		if !gone.Expired(gone.Lease()) {
 			t.Fatal("a removed node has a lease when the removal has been answered")
@@ -102,7 +102,7 @@ func TestRemoveFollower(t *testing.T) {
 			t.Fatalf("a removed node proposes: %v", err)
 		}
 		if s := gone.Status(); s.Healthy || s.Reason == "" {
-			t.Fatalf("%+v", s)
+			t.Fatalf("status: got %+v, want unhealthy with a reason", s)
 		}
 		if _, ok := leader.Member(gone.cfg.NodeID); ok {
 			t.Fatal("a removed node is a member")
@@ -222,7 +222,7 @@ func TestReplaceDeadNode(t *testing.T) {
 		// Later revocations must not wait for the removed node.
 		out, err := leader.Propose(testContext(t), command.RevokeRefresh{Tenant: "ten-a", Family: "ref-1"})
 		if err != nil || out.Fenced > fenceLease/2 {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("revocation: got %+v, %v, want a fence wait of at most %v", out, err, fenceLease/2)
 		}
 	})
 }
@@ -268,13 +268,14 @@ func TestNodesAndTransfer(t *testing.T) {
 		via := g.follower()
 		all := via.Nodes(testContext(t))
 		if len(all) != 3 {
-			t.Fatalf("%+v", all)
+			t.Fatalf("Nodes: got %+v, want 3 nodes", all)
 		}
 		leaders := 0
 		for i, s := range all {
 			if s.ID != nodeID(i+1) || !s.Reachable || !s.Healthy || !s.Voter || s.Lease <= 0 || s.Lease > 2000 || s.Term == 0 ||
 				s.CommandVersion != command.LatestVersion() || s.LogWrite != write.Microseconds() || s.Skew != 0 {
-				t.Errorf("%+v", s)
+				t.Errorf("status: got %+v, want %s as a reachable, healthy voter with a lease of 1 to 2000 ms, "+
+					"a term, the latest version, LogWrite %d and no skew", s, nodeID(i+1), write.Microseconds())
 			}
 			if s.Leader {
 				leaders++
@@ -288,7 +289,7 @@ func TestNodesAndTransfer(t *testing.T) {
 		}
 		eventually(t, "it leads", via.isLeader)
 		if err := via.TransferLeadership(testContext(t), "node-9"); !errors.Is(err, fault.Conflict) {
-			t.Fatal(err)
+			t.Fatalf("TransferLeadership: got %v, want Conflict", err)
 		}
 		if err := g.other(via).TransferLeadership(testContext(t), "node-9"); !errors.Is(err, fault.Conflict) {
 			t.Fatalf("by way of a follower: %v", err)
@@ -302,7 +303,7 @@ func TestNodesAndTransfer(t *testing.T) {
 		began := time.Now()
 		for _, s := range g.other(dead).Nodes(testContext(t)) {
 			if (s.ID == dead.cfg.NodeID) == s.Reachable || !s.Reachable && (s.Reason == "" || !s.Voter) {
-				t.Errorf("%+v", s)
+				t.Errorf("status: got %+v, want only the dead node unreachable, as a voter with a reason", s)
 			}
 		}
 		if took := time.Since(began); took > 1500*time.Millisecond {
@@ -312,7 +313,7 @@ func TestNodesAndTransfer(t *testing.T) {
 		defer cancel()
 		for _, d := range g.leader().Digests(ctx) {
 			if (d.ID == dead.cfg.NodeID) != (d.Reason != "") {
-				t.Errorf("%+v", d)
+				t.Errorf("digest: got %+v, want a reason for the dead node and no other", d)
 			}
 		}
 	})
@@ -357,11 +358,11 @@ func TestDigestsDetectDivergence(t *testing.T) {
 		for _, d := range digests {
 			different[d.Digest]++
 			if d.Reason != "" {
-				t.Fatalf("%+v", d)
+				t.Fatalf("digest: got %+v, want no failure reason", d)
 			}
 		}
 		if len(different) != 2 {
-			t.Fatalf("%+v", digests)
+			t.Fatalf("digests: got %+v, want 2 distinct values", digests)
 		}
 	})
 }

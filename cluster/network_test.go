@@ -57,7 +57,7 @@ func TestInvariant04NoLongerAlone(t *testing.T) {
 		out, err := n.Propose(testContext(t), command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled})
 		leader.Store(nil)
 		if err != nil || out.Fenced == 0 {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("revocation: got %+v, %v, want success after a fence wait", out, err)
 		}
 		if cut.View().Application("app-1").Status != entity.Enabled || !cut.Expired(cut.Lease()) {
 			t.Fatal("the node that is cut off has a lease, or was not cut off")

@@ -122,7 +122,7 @@ func TestProposeOutcomes(t *testing.T) {
 	t.Run("outcome", func(t *testing.T) {
 		out, err := n.Propose(testContext(t), command.LeaseUsage{Key: statetest.KeyID("apple", 3), Count: 7})
 		if err != nil || out.Granted != 7 || out.Total != 7 {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("usage lease: got %+v, %v, want Granted 7 and Total 7", out, err)
 		}
 		if n.View().Tenant("ten-a").Version(statetest.KeyID("apple", 3)).Leased != 7 {
 			t.Fatal("the view does not show what was answered")
@@ -131,32 +131,32 @@ func TestProposeOutcomes(t *testing.T) {
 	t.Run("refused", func(t *testing.T) {
 		out, err := n.Propose(testContext(t), statetest.NewTenant("ten-a"))
 		if !errors.Is(err, fault.Conflict) || out.Refused != fault.Conflict {
-			t.Fatalf("%+v, %v", out, err)
+			t.Fatalf("duplicate tenant: got %+v, %v, want Conflict in both outcome and error", out, err)
 		}
 	})
 	t.Run("no command", func(t *testing.T) {
 		if _, err := n.Propose(testContext(t), nil); !errors.Is(err, fault.Malformed) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want Malformed", err)
 		}
 	})
 	t.Run("too large", func(t *testing.T) {
 		c := statetest.NewContext("ten-a", "large", statetest.KeyID("large", 9))
 		c.Context.Description = strings.Repeat("x", maxCommandBytes)
 		if _, err := n.Propose(testContext(t), c); !errors.Is(err, fault.TooLarge) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want TooLarge", err)
 		}
 	})
 	t.Run("context ended", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(testContext(t))
 		cancel()
 		if _, err := n.Propose(ctx, statetest.NewTenant("ten-z")); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, context.Canceled) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want LedgerUnavailable and context.Canceled", err)
 		}
 	})
 	t.Run("closed", func(t *testing.T) {
 		mustClose(t, n)
 		if _, err := n.Propose(testContext(t), statetest.NewTenant("ten-z")); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, ErrClosed) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want LedgerUnavailable and ErrClosed", err)
 		}
 		if s := n.Status(); s.Healthy || s.Reason == "" {
 			t.Fatalf("status %+v", s)
@@ -200,7 +200,7 @@ func TestOpenRefuses(t *testing.T) {
 	mustPropose(t, n, statetest.Seed()...)
 	t.Run("a directory in use", func(t *testing.T) {
 		if err := openFails(t, good); !errors.Is(err, storage.ErrInUse) {
-			t.Fatal(err)
+			t.Fatalf("Open: got %v, want storage.ErrInUse", err)
 		}
 	})
 	t.Run("a database in use", func(t *testing.T) {
@@ -208,7 +208,7 @@ func TestOpenRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := openFails(t, good); !errors.Is(err, storage.ErrInUse) {
-			t.Fatal(err)
+			t.Fatalf("Open: got %v, want storage.ErrInUse", err)
 		}
 	})
 	mustClose(t, n)
@@ -228,7 +228,7 @@ func TestOpenRefuses(t *testing.T) {
 			change.config(&cfg)
 			err := openFails(t, cfg)
 			if change.want != nil && !errors.Is(err, change.want) || !strings.Contains(err.Error(), change.text) {
-				t.Fatal(err)
+				t.Fatalf("Open: got %v, want an error containing %q (sentinel, if any: %v)", err, change.text, change.want)
 			}
 		})
 	}
@@ -236,7 +236,7 @@ func TestOpenRefuses(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		if _, err := Open(ctx, good); !errors.Is(err, context.Canceled) {
-			t.Fatal(err)
+			t.Fatalf("Open: got %v, want context.Canceled", err)
 		}
 	})
 	mustClose(t, mustOpen(t, good)) // the failed attempts left the directory intact
@@ -254,19 +254,19 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := n.commitSolo(testContext(t), encoded, false); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, command.ErrUnknown) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want LedgerUnavailable and command.ErrUnknown", err)
 		}
 		select {
 		case err := <-n.Failed():
 			if !errors.Is(err, command.ErrUnknown) || !strings.Contains(err.Error(), "type 999") ||
 				!strings.Contains(err.Error(), "upgrade") {
-				t.Fatal(err)
+				t.Fatalf("got %v, want command.ErrUnknown containing \"type 999\" and \"upgrade\"", err)
 			}
 		case <-testContext(t).Done():
 			t.Fatal("Failed said nothing")
 		}
 		if _, err := n.Propose(testContext(t), statetest.NewTenant("ten-b")); !errors.Is(err, fault.LedgerUnavailable) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want LedgerUnavailable", err)
 		}
 		// Later entries must not be applied, and no snapshot may skip the unknown command.
 		sealed, err := n.fsm.keys.SealCommand(encodeCommand(t, statetest.NewTenant("ten-c")))
@@ -284,14 +284,14 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 			t.Fatalf("applied %d, then %d", before, after)
 		}
 		if err := n.Snapshot(); !strings.Contains(err.Error(), "unknown command") {
-			t.Fatal(err)
+			t.Fatalf("Snapshot: got %v, want an error containing \"unknown command\"", err)
 		}
 		if s := n.Status(); s.Healthy || !strings.Contains(s.Reason, "type 999") {
 			t.Fatalf("status %+v", s)
 		}
 		mustClose(t, n)
 		if err := openFails(t, cfg); !errors.Is(err, command.ErrUnknown) {
-			t.Fatal(err)
+			t.Fatalf("Open: got %v, want command.ErrUnknown", err)
 		}
 	})
 }
@@ -325,7 +325,7 @@ func TestUndecodableEntryStopsTheNode(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := <-n.Failed(); !errors.Is(err, storage.ErrDamaged) || !strings.Contains(err.Error(), "log entry ") {
-				t.Fatal(err)
+				t.Fatalf("got %v, want storage.ErrDamaged containing \"log entry \"", err)
 			}
 		})
 	}
@@ -353,7 +353,7 @@ func TestWatchdogHungLog(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 		defer cancel()
 		if _, err := n.Propose(ctx, statetest.NewTenant("ten-a")); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want LedgerUnavailable and context.DeadlineExceeded", err)
 		}
 		eventually(t, "the watchdog sees it", func() bool { return !n.Status().Healthy })
 		if s := n.Status(); !s.Leader || !strings.Contains(s.Reason, "not committed within 1s") {

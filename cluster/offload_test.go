@@ -73,7 +73,7 @@ func diskKeySnapshotDir(t testing.TB, cfg Config) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(cfg.Dir, "snapshots", "*", "shelf"))
 	if err != nil || len(found) == 0 {
-		t.Fatalf("%v, %v", found, err)
+		t.Fatalf("shelf paths: got %v, %v, want at least one", found, err)
 	}
 	return filepath.Dir(found[len(found)-1])
 }
@@ -205,7 +205,7 @@ func TestInvariant02FlippedByteOfAnImportedKey(t *testing.T) {
 			mustClose(t, n)
 		}
 		if !errors.Is(err, storage.ErrDamaged) || !strings.Contains(err.Error(), filepath.Base(folder)) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want storage.ErrDamaged containing %q", err, filepath.Base(folder))
 		}
 	})
 }
@@ -231,7 +231,7 @@ func TestBackupOfImportedKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r := read.Report(); r.Digest != digest || r.Found != 0 || len(read.View().LegacyKeysInMemory()) != 0 {
-			t.Fatalf("%+v", r)
+			t.Fatalf("report: got %+v, want digest %x, no problems and no legacy keys in memory", r, digest)
 		}
 		if plan, err := read.Plan(n.View(), entity.RestoreOptions{At: 99}); err != nil || plan.Added.Count+plan.Changed.Count != 0 {
 			t.Errorf("restoring the current state: %+v, %v", plan, err)

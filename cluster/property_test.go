@@ -201,13 +201,13 @@ func checkMembers(t *rapid.T, v *state.View) {
 	active, addresses := 0, map[string]bool{}
 	for _, m := range v.Members() {
 		if (m.Status == entity.MemberRemoved) != (m.RemovedAt != 0) {
-			t.Fatalf("%+v", m)
+			t.Fatalf("member: got %+v, want RemovedAt set if and only if it is removed", m)
 		}
 		if m.Status != entity.MemberActive {
 			continue
 		}
 		if active++; addresses[m.Address] || m.CommandVersion < v.Cluster().ProtocolVersion() {
-			t.Fatalf("%+v", m)
+			t.Fatalf("active member: got %+v, want a unique address and at least the cluster's protocol version", m)
 		}
 		addresses[m.Address] = true
 	}

@@ -67,7 +67,7 @@ func TestLeaseDoesNotRelyOnLastContact(t *testing.T) {
 		hang.Store(&ill.cfg.NodeID)
 		eventually(t, "its lease has run out", func() bool { return ill.Expired(ill.Lease()) })
 		if s := ill.Status(); s.Healthy || s.Reason == "" {
-			t.Fatalf("%+v", s)
+			t.Fatalf("status: got %+v, want unhealthy with a reason", s)
 		}
 		hang.Store(nil)
 	})
@@ -192,7 +192,7 @@ func TestWatchdogToleratesSlowFollowers(t *testing.T) {
 		hang.Store(nil)
 		eventually(t, "it is healthy again", func() bool { return one.Status().Healthy })
 		if err := one.stoppedErr(); err != nil || one.Lease() != math.MaxInt64 {
-			t.Fatal(err)
+			t.Fatalf("got stop error %v, lease %v, want a running node with an unlimited lease", err, one.Lease())
 		}
 	})
 }
@@ -286,14 +286,14 @@ func TestNetworkTransportIsWrapped(t *testing.T) {
 		g := newTestCluster(t, 2)
 		for _, n := range g.nodes {
 			if _, err := n.trans.AppendEntriesPipeline("b", "b"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
-				t.Fatal(err)
+				t.Fatalf("AppendEntriesPipeline: got %v, want raft.ErrPipelineReplicationNotSupported", err)
 			}
 			if n.trans.LocalAddr() != raft.ServerAddress(n.cfg.NodeID) {
 				t.Fatal("the address for Raft is not the node's id")
 			}
 			for _, s := range n.servers() {
 				if string(s.Address) != string(s.ID) {
-					t.Fatalf("%+v", s)
+					t.Fatalf("Raft server: got %+v, want its ID as its address", s)
 				}
 			}
 		}

@@ -65,7 +65,8 @@ func TestNodeUsesTransportWrapper(t *testing.T) {
 		cfg := n.cfg.raftConfig()
 		if cfg.HeartbeatTimeout != 300*time.Millisecond || cfg.ElectionTimeout != 300*time.Millisecond || cfg.PreVoteDisabled ||
 			cfg.LeaderLeaseTimeout != 200*time.Millisecond || cfg.CommitTimeout != 20*time.Millisecond || cfg.ProtocolVersion != 3 {
-			t.Fatalf("%+v", cfg)
+			t.Fatalf("Raft config: got %+v, want timeouts of 300ms (heartbeat, election), "+
+				"200ms (lease) and 20ms (commit), pre-vote and protocol 3", cfg)
 		}
 		if _, ok := any(n.trans).(raft.WithPreVote); !ok {
 			t.Fatal("the wrapper hides pre-vote")
@@ -85,7 +86,7 @@ func TestNoPipelinedReplication(t *testing.T) {
 		t.Fatal("the transport below has no pipeline: the test proves nothing")
 	}
 	if _, err := newRaftTransport(memory, "a").AppendEntriesPipeline("b", "b"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
-		t.Fatal(err)
+		t.Fatalf("got %v, want raft.ErrPipelineReplicationNotSupported", err)
 	}
 }
 

@@ -131,7 +131,7 @@ func TestRestoreKeepsDestroyedKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		if v := n.View().Tenant("ten-a").Version(first.ID); v.State != keys.Destroyed || len(v.Salt) != 0 {
-			t.Fatalf("%+v", v)
+			t.Fatalf("key version: got %+v, want Destroyed without a salt", v)
 		}
 	})
 }
@@ -217,7 +217,7 @@ func TestRestoreKeepsRemovedMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		if m := leader.View().Member(gone); m == nil || m.Status != entity.MemberRemoved {
-			t.Fatalf("%+v", m)
+			t.Fatalf("member: got %+v, want MemberRemoved", m)
 		}
 	})
 }

@@ -106,7 +106,7 @@ func TestRollbackLosesWriteWithoutGuard(t *testing.T) {
 		select {
 		case err := <-back.Failed():
 			if !errors.Is(err, storage.ErrLogConflict) || !strings.Contains(err.Error(), "force-new") {
-				t.Fatal(err)
+				t.Fatalf("got %v, want storage.ErrLogConflict containing \"force-new\"", err)
 			}
 		case <-testContext(t).Done():
 			t.Fatal("a node whose applied entries are contradicted goes on")
@@ -118,7 +118,7 @@ func TestRollbackLosesWriteWithoutGuard(t *testing.T) {
 		delete(g.nodes, back.cfg.NodeID)
 		alone, err := Recover(g.configOf(back)) // preserves the write that only this node has
 		if err != nil || alone.Index == 0 {
-			t.Fatal(err)
+			t.Fatalf("Recover: got %v, want success with a nonzero index", err)
 		}
 		cfg := g.configOf(back)
 		cfg.Dir = copyDir(t, cfg.Dir)
@@ -154,7 +154,7 @@ func TestRollbackIsReported(t *testing.T) {
 		g.awaitReady(n)
 		eventually(t, "it votes again", func() bool { return n.Status().Healthy })
 		if !n.Status().PutBack || leasedMessages(n) != 1 {
-			t.Fatalf("%+v", n.Status())
+			t.Fatalf("status: got %+v, want PutBack and one leased message", n.Status())
 		}
 	})
 }
@@ -194,7 +194,7 @@ func TestRecoverAfterRollback(t *testing.T) {
 				g.awaitReady(n)
 				eventually(t, "it is alone", n.solo.Load)
 				if s := n.Status(); !s.Healthy || s.PutBack {
-					t.Fatalf("%+v", s)
+					t.Fatalf("status: got %+v, want healthy without PutBack", s)
 				}
 				if marks && n.storage.RolledBack() {
 					t.Error("the mark outside is still that of the log that was given up")
@@ -226,7 +226,7 @@ func TestStartWithOneNodeDown(t *testing.T) {
 					actAsPreviousVersion(leader)
 				}
 				if all := n.Nodes(testContext(t)); len(all) != 3 || !all[0].Healthy || !all[1].Healthy || !all[2].Healthy {
-					t.Fatalf("%+v", all)
+					t.Fatalf("Nodes: got %+v, want 3 healthy nodes", all)
 				}
 				g.crash(n)
 				time.Sleep(5 * time.Second) // let the other nodes advance

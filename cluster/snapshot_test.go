@@ -61,7 +61,7 @@ func TestSnapshotContentRefuses(t *testing.T) {
 			}
 			before := f.view.Load()
 			if err := f.Restore(nopCloser{&b}); err == nil || !strings.Contains(err.Error(), c.text) {
-				t.Fatal(err)
+				t.Fatalf("Restore: got %v, want an error containing %q", err, c.text)
 			}
 			if f.view.Load() != before {
 				t.Fatal("a snapshot that failed replaced the state")

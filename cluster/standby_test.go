@@ -161,7 +161,7 @@ func TestRolledBackPrimaryDoesNotStart(t *testing.T) {
 			cfg := g.configOf(primary)
 			cfg.Network = g.net.Port(cfg.NodeID)
 			if err := openFails(t, cfg); !errors.Is(err, errRolledBackPrimary) {
-				t.Fatal(err)
+				t.Fatalf("Open: got %v, want errRolledBackPrimary", err)
 			}
 		}
 	})
@@ -220,7 +220,8 @@ func TestLagTracker(t *testing.T) {
 	} {
 		s := tracker.observe(entity.NodeStatus{Reachable: step.reachable, Applied: step.applied}, 10*last, at(last))
 		if s.LagKnown != step.known || s.LagEntries != step.entries || s.LagMillis != step.millis {
-			t.Errorf("%s: %+v", step.name, s)
+			t.Errorf("%s: got %+v, want LagKnown %t, %d entries, %d ms",
+				step.name, s, step.known, step.entries, step.millis)
 		}
 	}
 }

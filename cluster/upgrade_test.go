@@ -87,7 +87,7 @@ func TestUpgrade(t *testing.T) {
 		second := command.RecordBackup{}
 		_, err := n.Propose(testContext(t), second)
 		if !errors.Is(err, fault.Conflict) || !strings.Contains(detailOf(err), "cluster finalise 2") {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want Conflict containing \"cluster finalise 2\"", err)
 		}
 		if err := n.checkCommandVersion(statetest.ByOwner(second)); !errors.Is(err, fault.Conflict) {
 			t.Fatalf("guarded: %v", err)
@@ -100,7 +100,7 @@ func TestUpgrade(t *testing.T) {
 		}
 		mustPropose(t, n, statetest.NewMember("node-1")) // a member that runs an old release
 		if _, err := n.Propose(testContext(t), command.FinalizeVersion{Version: 2}); !errors.Is(err, fault.Conflict) {
-			t.Fatal(err)
+			t.Fatalf("Propose: got %v, want Conflict", err)
 		}
 		mustPropose(t, n, command.UpdateMember{ID: "node-1", Address: "node-1.example.com:8444", CommandVersion: 2}, command.FinalizeVersion{Version: 2})
 		if err := n.checkCommandVersion(statetest.ByOwner(second)); err != nil {
@@ -121,12 +121,12 @@ func TestOutdatedNodeStops(t *testing.T) {
 		later := command.LatestVersion() + 1
 		mustPropose(t, n, statetest.NewCluster(), statetest.Changed(statetest.NewMember("node-1"), func(c *command.AddMember) { c.Member.CommandVersion = later }))
 		if _, err := n.Propose(testContext(t), command.FinalizeVersion{Version: later}); err != nil && fault.Of(err) != fault.LedgerUnavailable {
-			t.Fatal(err)
+			t.Fatalf("FinalizeVersion: got %v, want nil or LedgerUnavailable", err)
 		}
 		stopped := func(err error) {
 			t.Helper()
 			if err == nil || !strings.Contains(err.Error(), "finalized at protocol version") {
-				t.Fatal(err)
+				t.Fatalf("got %v, want an error containing \"finalized at protocol version\"", err)
 			}
 		}
 		stopped(<-n.Failed())

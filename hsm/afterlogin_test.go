@@ -42,7 +42,7 @@ func TestAfterLoginFails(t *testing.T) {
 	r := newFixture(t)
 	r.cfg.AfterLogin = func() error { return os.ErrPermission }
 	if _, err := Open(t.Context(), r.cfg); !errors.Is(err, fault.HSMUnavailable) || !errors.Is(err, os.ErrPermission) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Open: got %v, want HSMUnavailable and os.ErrPermission", err)
 	}
 	r.cfg.AfterLogin = nil
 	r.open(t)

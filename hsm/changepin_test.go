@@ -32,7 +32,7 @@ func TestChangePIN(t *testing.T) {
 		config := r.cfg
 		config.PIN = pin(c.from)
 		if err := ChangePIN(config, pin(c.to), c.ready); !errors.Is(err, ErrPINKept) || c.want != nil && !errors.Is(err, c.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrPINKept (cause, if any: %v)", name, err, c.want)
 		}
 	}
 	config := r.cfg

@@ -26,7 +26,7 @@ func TestDrill(t *testing.T) {
 	}
 	for _, o := range outages {
 		if o.Back <= 0 || o.Noticed <= 0 || o.Noticed > o.Back || !strings.Contains(text.String(), o.Fault) {
-			t.Errorf("%+v", o)
+			t.Errorf("outage: got %+v, want 0 < Noticed <= Back and its fault named in the report", o)
 		}
 	}
 	t.Log("\n" + text.String())
@@ -36,6 +36,6 @@ func TestDrillSparesAModuleOfThisProcess(t *testing.T) {
 	r := newFixture(t)
 	r.loadInProcess(t)
 	if _, err := r.open(t).Drill(t.Context()); !errors.Is(err, fault.Conflict) {
-		t.Errorf("got %v", err)
+		t.Errorf("Drill: got %v, want Conflict", err)
 	}
 }

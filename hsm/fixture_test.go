@@ -174,7 +174,7 @@ func (r *fixture) waitServes(tb testing.TB) {
 			return
 		}
 		if !errors.Is(err, fault.HSMUnavailable) {
-			tb.Fatal(err)
+			tb.Fatalf("got %v, want HSMUnavailable", err)
 		}
 	}
 }

@@ -193,7 +193,7 @@ func TestImportRefuses(t *testing.T) {
 	before := r.objects(t)
 	for name, c := range cases {
 		if _, blob, err := r.ImportWrapped(t.Context(), "", p.blob, c.name, c.wrapped, nil); !isBadWrapped(err) || blob != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want the invalid wrapped key error and no blob", name, err)
 		}
 	}
 	if _, down := r.DownSince(); down {
@@ -245,7 +245,7 @@ func TestImportOfDamagedKeys(t *testing.T) {
 			public, blob, err := r.ImportWrapped(t.Context(), "", p.blob, name, p.wrap(t, bad), nil)
 			if err != nil {
 				if !isBadWrapped(err) {
-					t.Fatalf("%s: %v", name, err)
+					t.Fatalf("%s: got %v, want nil or the invalid wrapped key error", name, err)
 				}
 				continue
 			}
@@ -383,7 +383,7 @@ func TestLegacy(t *testing.T) {
 		"no check value":      func() error { _, err := r.LegacyExpand(t.Context(), 7, blob, nil, nil, 32); return err },
 	} {
 		if err := f(); !errors.Is(err, fault.Conflict) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want Conflict", what, err)
 		}
 	}
 	for _, n := range []int{-1, 0, 65} {
@@ -472,7 +472,7 @@ func TestLegacyThatCannotBeKept(t *testing.T) {
 	broken.Store(true)
 	if _, _, err := r.ImportLegacy(t.Context(), 1, p.blob, p.wrap(t, make([]byte, 32))); !errors.Is(err, fault.HSMUnavailable) ||
 		!errors.Is(err, os.ErrPermission) {
-		t.Errorf("got %v", err)
+		t.Errorf("ImportLegacy: got %v, want HSMUnavailable and os.ErrPermission", err)
 	}
 	if n := r.countLabel(t, LabelLegacy(1)); n != 0 {
 		t.Errorf("%d objects are left", n)
@@ -519,7 +519,7 @@ func TestLegacyObjectIsProved(t *testing.T) {
 		unwraps := r.faults.Calls("C_UnwrapKey")
 		got, err := r.LegacyExpand(t.Context(), 1, blob, kcv, nil, 32)
 		if err != nil || !bytes.Equal(got.Reveal(), want.Reveal()) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want no error and the reference key from LegacyExpand", what, err)
 		}
 		if r.faults.Calls("C_UnwrapKey") == unwraps {
 			t.Errorf("%s was used", what)

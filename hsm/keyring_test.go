@@ -127,7 +127,7 @@ func TestOneBlobTwoUses(t *testing.T) {
 	peer, want := peerOf(t, ecdh.P256(), ours, false)
 	got, err := r.Agree(t.Context(), algs.ECDHP256, k.blob, peer)
 	if err != nil || !bytes.Equal(got.Reveal(), want) {
-		t.Errorf("got %v", err)
+		t.Errorf("Agree: got %v, want no error and the peer's shared secret", err)
 	}
 	if len(r.held()) != 2 {
 		t.Errorf("%d objects", len(r.held()))
@@ -323,7 +323,7 @@ func TestTokenLostBetweenUnwrapAndUse(t *testing.T) {
 		r.faults.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_KEY_HANDLE_INVALID), Times: 1,
 			Hook: func() { rename(t, r.store.Tokens(), gone) }})
 		if err := r.sign(t.Context(), k); !errors.Is(err, fault.HSMUnavailable) {
-			t.Errorf("%s: %v", k.name, err)
+			t.Errorf("%s: got %v, want HSMUnavailable", k.name, err)
 		}
 		if _, down := r.DownSince(); !down {
 			t.Errorf("%s: the loss was not noticed", k.name)
@@ -506,7 +506,7 @@ func load(t *testing.T, r *fixture, p receiver, trouble bool) {
 		if i%5 == 0 {
 			_, _, err := r.GenerateKey(t.Context(), "", algs.ECDSAP256)
 			if err != nil && (!trouble || !errors.Is(err, fault.HSMUnavailable)) {
-				t.Error(err)
+				t.Errorf("GenerateKey: got %v, want nil, or HSMUnavailable during injected faults", err)
 			}
 		}
 		if trouble {

@@ -19,8 +19,9 @@ func TestWrongPINIsTriedOnce(t *testing.T) {
 	right := r.cfg
 	r.cfg.PIN = pin(wrong)
 	_, err := Open(t.Context(), r.cfg)
-	if !errors.Is(err, ErrPIN) || !errors.Is(err, fault.HSMUnavailable) || !strings.Contains(err.Error(), "CKR_PIN_INCORRECT") {
-		t.Fatalf("wrong PIN: %v", err)
+	if !errors.Is(err, ErrPIN) || !errors.Is(err, fault.HSMUnavailable) ||
+		!errors.Is(err, pkcs11.Error(pkcs11.CKR_PIN_INCORRECT)) {
+		t.Fatalf("wrong PIN: got %v, want ErrPIN, HSMUnavailable and CKR_PIN_INCORRECT", err)
 	}
 	if strings.Contains(err.Error(), wrong) {
 		t.Fatal("the error shows the PIN")
@@ -51,7 +52,7 @@ func TestRejectedPINIsTrackedPerStore(t *testing.T) {
 	first := newFixture(t)
 	first.cfg.PIN = pin(otherPIN)
 	if _, err := Open(t.Context(), first.cfg); !errors.Is(err, ErrPIN) {
-		t.Fatalf("wrong PIN: %v", err)
+		t.Fatalf("wrong PIN: got %v, want ErrPIN", err)
 	}
 	module, store := softhsmtest.New(t)
 	second := fixtureFor(t, module, store, testLabel)
@@ -76,7 +77,7 @@ func TestLoginIsNotTriedOnALockedToken(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			err := checkLoginFlags("op", c.flags)
 			if !errors.Is(err, ErrPIN) || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want ErrPIN containing %q", err, c.says)
 			}
 		})
 	}

@@ -94,7 +94,7 @@ func TestCallThatHangsFailsAndTheModuleIsReplaced(t *testing.T) {
 	want, before := r.mustExpand(t), r.client.PID()
 	r.signal(t, syscall.SIGSTOP)
 	if _, err := r.Expand(t.Context(), nil, 32); !errors.Is(err, fault.HSMUnavailable) {
-		t.Errorf("got %v", err)
+		t.Errorf("Expand: got %v, want HSMUnavailable", err)
 	}
 	r.run(t)
 	r.waitUp(t)

@@ -116,6 +116,6 @@ func TestFullTokenIsNotDeriveOnly(t *testing.T) {
 	r.closeNow(t)
 	r.cfg.Profile = minimal(t)
 	if err := r.open(t).Load(t.Context()); !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "CKA_EXTRACTABLE") {
-		t.Errorf("got %v", err)
+		t.Errorf("Load: got %v, want Conflict containing \"CKA_EXTRACTABLE\"", err)
 	}
 }

@@ -20,7 +20,7 @@ func TestProvisionRefusesExistingLabels(t *testing.T) {
 	kcv := r.MasterKCV()
 	err := r.Provision(t.Context())
 	if !errors.Is(err, fault.Conflict) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Provision: got %v, want Conflict", err)
 	}
 	for _, label := range Labels() {
 		if !strings.Contains(err.Error(), label) {
@@ -96,7 +96,7 @@ func TestProvisionSaysWhatIsLeft(t *testing.T) {
 	err := r.Provision(t.Context())
 	if !errors.Is(err, fault.HSMUnavailable) || !strings.Contains(err.Error(), "delete them") ||
 		!strings.Contains(err.Error(), LabelMaster) {
-		t.Errorf("got %v", err)
+		t.Errorf("Provision: got %v, want HSMUnavailable containing \"delete them\" and %q", err, LabelMaster)
 	}
 	if _, down := r.DownSince(); !down {
 		t.Error("a removed token does not count as down")
@@ -141,7 +141,7 @@ func TestLoadRefusesTwoObjectsOfOneLabel(t *testing.T) {
 		}
 	})
 	if err := r.Load(t.Context()); !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "2 objects labeled "+LabelMaster) {
-		t.Errorf("got %v", err)
+		t.Errorf("Load: got %v, want Conflict containing %q", err, "2 objects labeled "+LabelMaster)
 	}
 }
 
@@ -178,7 +178,7 @@ func TestLoadNamesTheWrongAttribute(t *testing.T) {
 				err := r.Load(t.Context())
 				if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), sp.label) ||
 					!strings.Contains(err.Error(), "wrong "+a.name+";") {
-					t.Errorf("got %v", err)
+					t.Errorf("Load: got %v, want Conflict containing %q and %q", err, sp.label, "wrong "+a.name+";")
 				}
 			})
 		}
@@ -221,7 +221,7 @@ func TestLoadRefusesOtherTemplatesAndMechanisms(t *testing.T) {
 				}
 			})
 			if err := r.Load(t.Context()); !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("got %v", err)
+				t.Errorf("Load: got %v, want Conflict containing %q", err, c.says)
 			}
 		})
 	}

@@ -99,7 +99,7 @@ func TestReceiveRefusesWrongTransfers(t *testing.T) {
 			c.edit(&transfer)
 			err := r.ReceiveKeys(t.Context(), transfer)
 			if fault.Of(err) != c.kind || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("got %v", err)
+				t.Errorf("ReceiveKeys: got %v, want %v containing %q", err, c.kind, c.says)
 			}
 			if _, down := r.DownSince(); down {
 				t.Fatal("the token counts as down")
@@ -169,7 +169,7 @@ func TestReceiveIsCutOff(t *testing.T) {
 			c.cut(r)
 			err := r.ReceiveKeys(t.Context(), transferTemplate.transfer)
 			if !errors.Is(err, fault.HSMUnavailable) {
-				t.Fatalf("got %v", err)
+				t.Fatalf("ReceiveKeys: got %v, want HSMUnavailable", err)
 			}
 			if _, down := r.DownSince(); !down {
 				t.Error("the token does not count as down")
@@ -311,7 +311,7 @@ func TestPrepareJoinSparesKeysInUse(t *testing.T) {
 		},
 	} {
 		if err := f(); !errors.Is(err, fault.Conflict) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want Conflict", name, err)
 		}
 		r.mustExpand(t)
 		if got := r.has(t, LabelMaster); len(got) != 1 {
@@ -336,7 +336,7 @@ func TestNodeLabels(t *testing.T) {
 	} {
 		c := Config{Module: "m", TokenLabel: "t", NodeLabel: label}
 		if _, err := c.withDefaults(); (err == nil) != good {
-			t.Errorf("%q: %v", label, err)
+			t.Errorf("%q: got %v, want valid = %t", label, err, good)
 		}
 	}
 }

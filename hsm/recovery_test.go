@@ -78,7 +78,7 @@ func TestOperationNoticesTheLoss(t *testing.T) {
 			r := newToken(t)
 			rename(t, r.store.Tokens(), filepath.Join(r.store.Dir(), "gone"))
 			if err := operations(r, r.NodeSigner(), nil)[name](t.Context()); !errors.Is(err, fault.HSMUnavailable) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want HSMUnavailable", err)
 			}
 			if _, down := r.DownSince(); !down {
 				t.Error("the token does not count as down")
@@ -302,7 +302,7 @@ func TestBlockedCallDoesNotBlockOthersForEver(t *testing.T) {
 	}
 	// Every session is now blocked in a call.
 	if _, err := r.Expand(t.Context(), nil, 32); !errors.Is(err, fault.HSMUnavailable) || !strings.Contains(err.Error(), "busy") {
-		t.Errorf("got %v", err)
+		t.Errorf("Expand: got %v, want HSMUnavailable containing \"busy\"", err)
 	}
 	close(release)
 	for range 2 {
@@ -371,7 +371,7 @@ func TestNodeKeySurvivesRecovery(t *testing.T) {
 	r.faults.Set("C_Sign", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
 	signer := r.NodeSigner()
 	if err := operations(r, signer, nil)["NodeSigner"](t.Context()); !errors.Is(err, fault.HSMUnavailable) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want HSMUnavailable", err)
 	}
 	r.run(t)
 	r.waitUp(t)

@@ -23,7 +23,7 @@ func TestProbe(t *testing.T) {
 		t.Fatal(err)
 	}
 	if report.Label != testLabel || report.Serial == "" || report.Maker == "" || !report.LoggedIn || len(report.Missing) != 0 {
-		t.Errorf("got %+v", report)
+		t.Errorf("report: got %+v, want label %q, a serial, a maker, a login and nothing missing", report, testLabel)
 	}
 	want := []ObjectCount{{LabelMaster, 1}, {LabelWrapPrivate, 1}, {LabelWrapSecret, 1}, {LabelNode, 2}}
 	if !slices.Equal(report.Objects, want) {
@@ -63,7 +63,7 @@ func TestProbeWithoutPIN(t *testing.T) {
 	r.cfg.PIN = sensitive.Bytes{}
 	report, err := Probe(t.Context(), r.cfg)
 	if err != nil || report.LoggedIn || report.Objects != nil {
-		t.Errorf("got %+v, %v", report, err)
+		t.Errorf("Probe without a PIN: got %+v, %v, want no login and no objects", report, err)
 	}
 	if n := r.faults.Calls("C_Login"); n != 0 {
 		t.Errorf("%d logins", n)
@@ -95,6 +95,6 @@ func TestProbeTellsWhatIsMissing(t *testing.T) {
 	}
 	var text strings.Builder
 	if _, err := report.WriteTo(&text); err != nil || !strings.Contains(text.String(), "lacks AES_CMAC") {
-		t.Errorf("%v:\n%s", err, text.String())
+		t.Errorf("WriteTo: got %v, want no error and \"lacks AES_CMAC\" in:\n%s", err, text.String())
 	}
 }

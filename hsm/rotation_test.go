@@ -49,7 +49,7 @@ func TestFailedKeyGenerationNamesItsCause(t *testing.T) {
 		_, err := r.MakeGeneration(t.Context(), 2)
 		r.faults.Clear()
 		if got := detailOf(err); !strings.Contains(got, row.name) || !strings.Contains(got, "cs-master-2") {
-			t.Errorf("%s: %v", row.name, err)
+			t.Errorf("%s: got %v, want a detail naming the return code and cs-master-2", row.name, err)
 		}
 	}
 	if _, err := r.MakeGeneration(t.Context(), 2); err != nil {
@@ -109,7 +109,7 @@ func TestNewObjectsCarryTheClusterID(t *testing.T) {
 		} {
 			found, err := r.findLabel(s, label)
 			if err != nil || len(found) == 0 {
-				t.Fatalf("%s: %v", label, err)
+				t.Fatalf("%s: got %v, want no error and an object with this label", label, err)
 			}
 			for _, h := range found {
 				if id, err := readAttribute(r.module, s, h, pkcs11.CKA_ID); err != nil || string(id) != label+want {

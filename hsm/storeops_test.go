@@ -73,7 +73,7 @@ func TestStoreOAEP(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := s.decryptOAEP(t.Context(), "test", key, ciphertext, nil); err != nil || string(got) != "hello" {
-		t.Fatalf("got %q, %v", got, err)
+		t.Fatalf("decryptOAEP: got %q, %v, want \"hello\"", got, err)
 	}
 	messages := map[string]bool{}
 	for _, bad := range [][]byte{nil, ciphertext[1:], make([]byte, 256), bytes.Repeat([]byte{0xff}, 256)} {

@@ -101,7 +101,7 @@ func TestInitTokenRefusesBadInput(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			if err := r.initToken(c.label, c.soPIN, c.pin); !errors.Is(err, fault.Malformed) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want Malformed", err)
 			}
 		})
 	}
@@ -145,7 +145,7 @@ func TestOpenRefusesTwoTokensWithOneLabel(t *testing.T) {
 	}
 	relabel(t, r, "twin")
 	if _, err := Open(t.Context(), r.cfg); !errors.Is(err, fault.Conflict) {
-		t.Errorf("got %v", err)
+		t.Errorf("Open: got %v, want Conflict", err)
 	}
 	if n := r.faults.Calls("C_Login"); n != 0 {
 		t.Errorf("%d logins were tried", n)
@@ -167,7 +167,7 @@ func TestClosedTokenRefuses(t *testing.T) {
 	}
 	for name, f := range operations(r, node, wrapped) {
 		if err := f(t.Context()); !errors.Is(err, ErrClosed) || !errors.Is(err, fault.HSMUnavailable) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrClosed and HSMUnavailable", name, err)
 		}
 	}
 	if err := r.Run(t.Context()); err != nil {
@@ -205,7 +205,7 @@ func TestOperationsBeforeLoad(t *testing.T) {
 			t.Errorf("%s needs no keys: %v", name, err)
 		}
 		if !needsNone[name] && (!errors.Is(err, ErrNotProvisioned) || !errors.Is(err, fault.Unavailable)) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrNotProvisioned and Unavailable", name, err)
 		}
 	}
 	if _, down := r.DownSince(); down {

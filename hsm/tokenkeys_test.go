@@ -117,7 +117,7 @@ func TestUnsupportedAlgorithms(t *testing.T) {
 		}
 		_, _, err := r.GenerateKey(t.Context(), "", row.Name)
 		if !errors.Is(err, fault.AlgorithmDisallowed) || !strings.Contains(err.Error(), string(row.Name)) {
-			t.Errorf("%s: %v", row.Name, err)
+			t.Errorf("%s: got %v, want AlgorithmDisallowed containing %q", row.Name, err, string(row.Name))
 		}
 		if err := r.Supports(row.Name); !errors.Is(err, fault.AlgorithmDisallowed) {
 			t.Errorf("%s is supported: %v", row.Name, err)
@@ -125,7 +125,7 @@ func TestUnsupportedAlgorithms(t *testing.T) {
 	}
 	for _, name := range []algs.Name{"", "ecdsa-p256", "ECDSA-P256 ", "import key pair"} {
 		if _, _, err := r.GenerateKey(t.Context(), "", name); !errors.Is(err, fault.AlgorithmDisallowed) {
-			t.Errorf("%q: %v", name, err)
+			t.Errorf("%q: got %v, want AlgorithmDisallowed", name, err)
 		}
 	}
 	for _, name := range []algs.Name{algs.Ed25519, algs.X25519, algs.MLDSA65, algs.MLKEM768} {
@@ -152,7 +152,7 @@ func TestOAEPIsTriedOnce(t *testing.T) {
 		for _, name := range []algs.Name{algs.RSAOAEP2048, algs.RSAOAEP3072, algs.RSAOAEP4096} {
 			_, _, err := r.GenerateKey(t.Context(), "", name)
 			if !errors.Is(err, fault.AlgorithmDisallowed) || !strings.Contains(err.Error(), "SHA-256 and labels") {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want AlgorithmDisallowed containing \"SHA-256 and labels\"", name, err)
 			}
 			if err := r.Supports(name); !errors.Is(err, fault.AlgorithmDisallowed) {
 				t.Errorf("%s is supported: %v", name, err)
@@ -177,12 +177,12 @@ func TestOAEPTrialIsRepeatedAfterAnOutage(t *testing.T) {
 	r := newToken(t)
 	r.faults.Set("C_DecryptInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
 	if err := r.Supports(algs.RSAOAEP2048); !errors.Is(err, fault.HSMUnavailable) {
-		t.Errorf("got %v", err)
+		t.Errorf("Supports: got %v, want HSMUnavailable", err)
 	}
 	r.run(t)
 	r.waitUp(t)
 	if err := r.Supports(algs.RSAOAEP2048); !errors.Is(err, fault.AlgorithmDisallowed) {
-		t.Errorf("got %v", err)
+		t.Errorf("Supports: got %v, want AlgorithmDisallowed", err)
 	}
 }
 
@@ -228,7 +228,7 @@ func TestDecryptOAEP(t *testing.T) {
 		"zero": make([]byte, 256), "above the modulus": bytes.Repeat([]byte{0xff}, 256),
 	} {
 		if _, err := r.decryptOAEP(t.Context(), "test", k, blob, bad, nil); fault.Of(err) != fault.DecryptFailed {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want DecryptFailed", name, err)
 		}
 	}
 	if _, err := r.decryptOAEP(t.Context(), "test", k, blob, good, make([]byte, maxLabelBytes+1)); !errors.Is(err, fault.Malformed) {
@@ -644,7 +644,7 @@ func TestGCMRefuses(t *testing.T) {
 	for _, code := range []pkcs11.Error{pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_DEVICE_ERROR} {
 		r.faults.Set("C_Decrypt", p11test.Fault{Err: code})
 		if _, err := r.DecryptGCM(t.Context(), k.blob, sealed, []byte("aad")); errors.Is(err, ErrTag) || !errors.Is(err, fault.HSMUnavailable) {
-			t.Errorf("%v: %v", code, err)
+			t.Errorf("%v: got %v, want HSMUnavailable and not ErrTag", code, err)
 		}
 		r.faults.Clear()
 	}

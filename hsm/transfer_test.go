@@ -459,7 +459,7 @@ func TestTransferRefusesJoinKeys(t *testing.T) {
 				return nil
 			})
 			if !errors.Is(err, fault.Malformed) || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want Malformed containing %q", err, c.says)
 			}
 			if r.faults.Calls("C_CreateObject") != created {
 				t.Error("the key reached the token")
@@ -476,7 +476,7 @@ func TestTransferTakesTheHashOfTheToken(t *testing.T) {
 	r := openDonor(t)
 	transfer, err := r.TransferKeys(t.Context(), transferTemplate.join.Join, algs.SHA256, r.officer(transferTemplate.join.Join))
 	if err != nil || transfer.OAEPHash != SHA1 {
-		t.Errorf("got %s, %v", transfer.OAEPHash, err)
+		t.Errorf("transfer OAEP hash: got %s, %v, want %s", transfer.OAEPHash, err, SHA1)
 	}
 }
 
@@ -523,7 +523,7 @@ func TestTransferFailsHalfWay(t *testing.T) {
 			}
 			transfer, err := r.TransferKeys(t.Context(), hostJoinKey(), SHA1, c.trust)
 			if err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("got %v", err)
+				t.Errorf("TransferKeys: got %v, want an error containing %q", err, c.says)
 			}
 			if transfer.Master != nil || transfer.WrapPrivate != nil || transfer.WrapSecret != nil {
 				t.Error("keys came out")
@@ -581,7 +581,7 @@ func TestTransferRefusesATokenThatWrapsForAnyKey(t *testing.T) {
 		return nil
 	})
 	if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "CKA_WRAP_WITH_TRUSTED") || transfer.Master != nil {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want Conflict naming CKA_WRAP_WITH_TRUSTED and no master key", err)
 	}
 	if left := r.has(t, LabelJoin); len(left) > 0 {
 		t.Errorf("left: %v", left)

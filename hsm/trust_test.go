@@ -110,7 +110,7 @@ func TestTrustRefusesOtherObjects(t *testing.T) {
 			logins := r.faults.Calls("C_Login")
 			err := Trust(r.officerConfig(testSOPIN), label, fingerprint)
 			if err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("got %v", err)
+				t.Errorf("Trust: got %v, want an error containing %q", err, c.says)
 			}
 			if r.faults.Calls("C_Login") > 0 {
 				t.Errorf("the officer logged in after %d logins of the user", logins)
@@ -124,7 +124,7 @@ func TestTrustRefusesLabels(t *testing.T) {
 	r, _, fingerprint := importJoinKey(t, nil)
 	for _, label := range []string{"", LabelMaster, LabelJoin, "cs-join-00000000"} {
 		if err := Trust(r.officerConfig(testSOPIN), label, fingerprint); !errors.Is(err, fault.Malformed) {
-			t.Errorf("%q: %v", label, err)
+			t.Errorf("%q: got %v, want Malformed", label, err)
 		}
 	}
 }
@@ -135,8 +135,9 @@ func TestTrustTriesAWrongPINOnce(t *testing.T) {
 	const wrong = "27182818"
 	r, label, fingerprint := importJoinKey(t, nil)
 	err := Trust(r.officerConfig(wrong), label, fingerprint)
-	if !errors.Is(err, ErrPIN) || !strings.Contains(err.Error(), "CKR_PIN_INCORRECT") || strings.Contains(err.Error(), wrong) {
-		t.Errorf("got %v", err)
+	if !errors.Is(err, ErrPIN) || !errors.Is(err, pkcs11.Error(pkcs11.CKR_PIN_INCORRECT)) ||
+		strings.Contains(err.Error(), wrong) {
+		t.Errorf("Trust: got %v, want ErrPIN and CKR_PIN_INCORRECT without the PIN in the text", err)
 	}
 	if n := r.faults.Calls("C_Login"); n != 1 {
 		t.Errorf("%d logins", n)

@@ -162,7 +162,7 @@ func TestDigestInfo(t *testing.T) {
 		h := hashes[name]
 		digest := make([]byte, h.host.Size())
 		if got := fmt.Sprintf("%x", digestInfo(h, digest)); got != prefix+fmt.Sprintf("%x", digest) {
-			t.Errorf("%s: %s", name, got)
+			t.Errorf("%s: DigestInfo: got %s, want %s%x", name, got, prefix, digest)
 		}
 	}
 }

@@ -102,7 +102,7 @@ func TestCopyFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Sync(); !errors.Is(err, ErrCopy) {
-		t.Errorf("got %v", err)
+		t.Errorf("Sync: got %v, want ErrCopy", err)
 	}
 	if err := os.RemoveAll(s.Tokens()); err != nil {
 		t.Fatal(err)

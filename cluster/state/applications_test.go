@@ -128,7 +128,7 @@ func TestApplicationWithoutAKey(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, c)
 	if a := NewView(db, 0).ApplicationByCertificate([32]byte(statetest.Fill(32, 9))); a == nil || a.ID != "app-2" {
-		t.Fatalf("%+v", a)
+		t.Fatalf("ApplicationByCertificate: got %+v, want app-2", a)
 	}
 }
 
@@ -141,26 +141,26 @@ func TestApplicationChanges(t *testing.T) {
 	want := first
 	want.Team, want.Description, want.Grants = "cider", "presses", granted
 	if !reflect.DeepEqual(*app(), want) {
-		t.Fatalf("%+v", app())
+		t.Fatalf("application: got %+v, want %+v", app(), want)
 	}
 	// Budgets are compared by value. The change removes all grants.
 	mustApply(t, db, statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
 		c.Before = []entity.Grant{{Context: statetest.Orchard, Decrypt: true, Compromised: true, Budget: &entity.Budget{Records: 5, Seconds: 60}}}
 	}))
 	if len(app().Grants) != 0 {
-		t.Fatalf("%+v", app())
+		t.Fatalf("application: got %+v, want no grants", app())
 	}
 	if out := applyAll(t, db, statetest.Changed(changeGrants(), func(c *command.ChangeApplication) { c.Before = granted }))[0]; out.Refused != fault.Conflict {
-		t.Fatalf("%+v", out)
+		t.Fatalf("change with stale grants: got %+v, want Conflict", out)
 	}
 	two := []entity.Grant{{Context: statetest.Orchard, Encrypt: true}, {Context: "pear", Decrypt: true}}
 	mustApply(t, db, statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), statetest.Changed(changeGrants(two...), func(c *command.ChangeApplication) { c.Before = nil }))
 	if !reflect.DeepEqual(app().Grants, two) {
-		t.Fatalf("%+v", app())
+		t.Fatalf("application: got %+v, want grants %+v", app(), two)
 	}
 	mustApply(t, db, command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: entity.Disabled})
 	if app().Status != entity.Disabled || NewView(db, 0).RefreshFamily(statetest.FamilyID("ten-a")) == nil {
-		t.Fatalf("%+v", app())
+		t.Fatalf("application: got %+v, want Disabled with its refresh family kept", app())
 	}
 }
 
@@ -208,7 +208,7 @@ func TestApplicationTokenRevocation(t *testing.T) {
 			mustApply(t, db, statetest.NewApplication("ten-a", "app-other"), statetest.NewRefresh("ten-a", "app-other", "ref-other", 77, 10, statetest.ExpiryTime), c.command)
 			v := NewView(db, 0)
 			if !c.holds(v.Tenant("ten-a").Application(id)) {
-				t.Fatalf("%+v", v.Tenant("ten-a").Application(id))
+				t.Fatalf("application: got %+v, want the effect of %T", v.Tenant("ten-a").Application(id), c.command)
 			}
 			if v.RefreshFamily(statetest.FamilyID("ten-a")) != nil || v.RefreshFamily("ref-other") == nil || v.RefreshFamily(statetest.FamilyID("ten-b")) == nil {
 				t.Fatal("a family stays, or one of another application went")
@@ -242,7 +242,7 @@ func TestRevokeRefresh(t *testing.T) {
 	if out := applyAll(t, db, command.RotateRefresh{
 		Family: statetest.FamilyID("ten-a"), Presented: statetest.CodeHash(1, 2), Next: statetest.CodeHash(9, 9), At: 20, ExpiresAt: statetest.ExpiryTime,
 	})[0]; out.Refused != fault.Unauthenticated || out.Cause != "refresh-revoked" {
-		t.Fatalf("%+v", out)
+		t.Fatalf("RotateRefresh: got %+v, want Unauthenticated with cause refresh-revoked", out)
 	}
 }
 
@@ -259,7 +259,7 @@ func TestRefreshNeedsItsApplication(t *testing.T) {
 			mustApply(t, db, after)
 			before := NewView(db, 0).Digest()
 			if out := applyAll(t, db, rotate)[0]; out.Refused != fault.Unauthenticated || out.Cause != "application" {
-				t.Fatalf("%+v", out)
+				t.Fatalf("outcome: got %+v, want Unauthenticated with cause application", out)
 			}
 			if NewView(db, 0).Digest() != before {
 				t.Fatal("a refused command changed the state")
@@ -279,7 +279,7 @@ func TestRefreshNeedsItsApplication(t *testing.T) {
 			db := world(t)
 			edit(db, remove)
 			if out := applyAll(t, db, rotate)[0]; out.Refused != fault.Unauthenticated || out.Cause != "application" {
-				t.Fatalf("%+v", out)
+				t.Fatalf("outcome: got %+v, want Unauthenticated with cause application", out)
 			}
 		})
 	}

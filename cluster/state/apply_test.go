@@ -114,7 +114,7 @@ func TestFirstCommandMustBeTheCluster(t *testing.T) {
 	empty := NewView(db, 0).Digest()
 	for _, c := range statetest.Seed()[1:] {
 		if out := applyAll(t, db, c)[0]; out.Refused != fault.Conflict {
-			t.Errorf("%T: %+v", c, out)
+			t.Errorf("%T: got %+v, want Conflict", c, out)
 		}
 	}
 	if NewView(db, 0).Digest() != empty {
@@ -179,12 +179,12 @@ func TestApplyKnowsEveryType(t *testing.T) {
 func TestRotate(t *testing.T) {
 	db := seeded(t)
 	if out := applyAll(t, db, statetest.Rotation(2, 8), statetest.Rotation(3, 9)); out[0].Refused != 0 || out[1].Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("rotations: got %+v, want both to succeed", out)
 	}
 	v := NewView(db, 0).Tenant("ten-a")
 	ctx := v.Context("apple")
 	if ctx.ActiveKey != statetest.KeyID("apple", 9) || ctx.Versions != 3 {
-		t.Fatalf("%+v", ctx)
+		t.Fatalf("context: got %+v, want 3 versions with the newest active", ctx)
 	}
 	for key, want := range map[int]struct {
 		state keys.State
@@ -207,10 +207,10 @@ func TestRotateAwayFromACompromisedVersion(t *testing.T) {
 	put(txn, tableVersions, &v)
 	txn.Commit()
 	if out := applyAll(t, db, statetest.Rotation(2, 8))[0]; out.Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want success", out)
 	}
 	if got := NewView(db, 0).Tenant("ten-a").Version(statetest.KeyID("apple", 3)); got.State != keys.Compromised || got.DeactivatedAt != 0 {
-		t.Fatalf("%+v", got)
+		t.Fatalf("key version: got %+v, want Compromised with DeactivatedAt 0", got)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestDeterministicContext(t *testing.T) {
 	})
 	db := seeded(t)
 	if out := applyAll(t, db, c)[0]; out.Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want success", out)
 	}
 }
 
@@ -245,7 +245,8 @@ func TestRefreshFamilies(t *testing.T) {
 
 	out := applyAll(t, db, command.RotateRefresh{Family: "ref-1", Presented: hash(1), Next: hash(2), At: 20, ExpiresAt: 40})[0]
 	if f := family(); out.Refused != 0 || f.Hash != hash(2) || f.Generation != 1 || f.ExpiresAt != 40 || f.Revoked {
-		t.Fatalf("%+v, %+v", out, f)
+		t.Fatalf("got %+v, family %+v, want success and an unrevoked generation 1 with the next hash, expiring at 40",
+			out, f)
 	}
 	out = applyAll(t, db, command.RotateRefresh{Family: "ref-1", Presented: hash(1), Next: hash(3), At: 21, ExpiresAt: 50})[0]
 	if f := family(); out.Refused != fault.Unauthenticated || f.Hash != hash(2) || !f.Revoked {
@@ -329,7 +330,7 @@ func TestDeactivatedVersionGrantsNothing(t *testing.T) {
 	out := applyAll(t, db, command.LeaseUsage{Key: statetest.KeyID("apple", 3), Count: 5}, statetest.Rotation(2, 9),
 		command.LeaseUsage{Key: statetest.KeyID("apple", 3), Count: 5})
 	if out[2] != (command.Outcome{Total: 5}) {
-		t.Fatalf("%+v", out[2])
+		t.Fatalf("lease after rotation: got %+v, want only Total 5", out[2])
 	}
 }
 

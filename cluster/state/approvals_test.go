@@ -124,7 +124,7 @@ func TestApprovalByTwo(t *testing.T) {
 	a := requestOf(t, db)
 	if out != (command.Outcome{Approval: entity.ApprovalPending}) || a.State != entity.ApprovalPending || a.DecidedAt != 0 ||
 		!reflect.DeepEqual(a.Decisions, []entity.Decision{{User: statetest.UserID("ten-a", 3), At: 200, Approve: true, Reason: "agreed"}}) {
-		t.Fatalf("%+v, %+v", out, a)
+		t.Fatalf("vote: got %+v, %+v, want a pending request with only the approval of user 3", out, a)
 	}
 	if v := tenantA(db).Version(statetest.OrchardKey(1, 1)); v.DestroyAt != 0 {
 		t.Fatalf("it was done after one approval: %+v", v)
@@ -132,10 +132,10 @@ func TestApprovalByTwo(t *testing.T) {
 	out = applyAll(t, db, vote(2, 700))[0]
 	a = requestOf(t, db)
 	if out != (command.Outcome{Approval: entity.ApprovalExecuted}) || a.State != entity.ApprovalExecuted || a.DecidedAt != 700 || len(a.Decisions) != 2 {
-		t.Fatalf("%+v, %+v", out, a)
+		t.Fatalf("vote: got %+v, %+v, want ApprovalExecuted at 700 with 2 decisions", out, a)
 	}
 	if v := tenantA(db).Version(statetest.OrchardKey(1, 1)); v.DestroyAt != 700+1000 || v.Reason != "because" {
-		t.Fatalf("%+v", v)
+		t.Fatalf("key version: got %+v, want DestroyAt 1700 and the request's reason", v)
 	}
 	if NewView(db, 0).Tenant("ten-b").Approval(statetest.ApprovalOne).State != entity.ApprovalPending || NewView(db, 0).Tenant("ten-b").Version(statetest.OrchardKey(2, 1)).DestroyAt != 0 {
 		t.Fatal("another tenant's request was decided")
@@ -146,15 +146,15 @@ func TestApprovalRejectedAndCanceled(t *testing.T) {
 	db := world(t)
 	out := applyAll(t, db, vote(4, 200), vote(3, 201, voteAgainst))[1]
 	if a := requestOf(t, db); out != (command.Outcome{Approval: entity.ApprovalRejected}) || a.State != entity.ApprovalRejected || a.DecidedAt != 201 || len(a.Decisions) != 2 {
-		t.Fatalf("%+v, %+v", out, a)
+		t.Fatalf("vote: got %+v, %+v, want ApprovalRejected at 201 with 2 decisions", out, a)
 	}
 	db = world(t)
 	mustApply(t, db, withdraw(statetest.ApprovalOne, 1))
 	if a := requestOf(t, db); a.State != entity.ApprovalCanceled || a.DecidedAt != 300 {
-		t.Fatalf("%+v", a)
+		t.Fatalf("request: got %+v, want ApprovalCanceled at 300", a)
 	}
 	if v := tenantA(db).Version(statetest.OrchardKey(1, 1)); v.DestroyAt != 0 {
-		t.Fatalf("%+v", v)
+		t.Fatalf("key version: got %+v, want no scheduled destruction", v)
 	}
 }
 
@@ -178,14 +178,14 @@ func TestApprovalCountsUsersAsTheyAre(t *testing.T) {
 				t.Fatalf("%d decisions are left", n)
 			}
 			if out := applyAll(t, db, vote(4, 201))[0]; out.Refused != 0 || out.Approval != entity.ApprovalPending {
-				t.Fatalf("%+v", out)
+				t.Fatalf("vote: got %+v, want ApprovalPending", out)
 			}
 			last := vote(2, 202)
 			if c.again {
 				last = vote(3, 202)
 			}
 			if out := applyAll(t, db, last)[0]; out.Refused != 0 || out.Approval != entity.ApprovalExecuted {
-				t.Fatalf("%+v", out)
+				t.Fatalf("vote: got %+v, want ApprovalExecuted", out)
 			}
 		})
 	}
@@ -194,7 +194,7 @@ func TestApprovalCountsUsersAsTheyAre(t *testing.T) {
 	second := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, entity.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	mustApply(t, db, second, vote(3, 200), vote(4, 201), vote(4, 202, func(c *command.DecideApproval) { c.ID = "approval_2" }), rolesOf(3, entity.Viewer))
 	if a, b := requestOf(t, db), tenantA(db).Approval("approval_2"); len(a.Decisions) != 2 || len(b.Decisions) != 1 {
-		t.Fatalf("%+v, %+v", a, b)
+		t.Fatalf("requests: got %+v, %+v, want 2 decisions and 1 decision", a, b)
 	}
 }
 
@@ -225,7 +225,8 @@ func TestApprovalFails(t *testing.T) {
 			a := requestOf(t, db)
 			if out.Refused != 0 || out.Approval != entity.ApprovalFailed || !strings.Contains(out.Detail, c.detail) ||
 				a.State != entity.ApprovalFailed || a.DecidedAt != 201 || len(a.Decisions) != 2 {
-				t.Fatalf("%+v, %+v", out, a)
+				t.Fatalf("vote: got %+v, %+v, want ApprovalFailed at 201 with 2 decisions and %q in the detail",
+					out, a, c.detail)
 			}
 			if v := tenantA(db).Version(statetest.OrchardKey(1, 1)); v != nil && v.DestroyAt == 1201 {
 				t.Fatal("it was done")
@@ -286,7 +287,7 @@ func TestApprovalOfEachAction(t *testing.T) {
 			}
 			out := applyAll(t, db, vote(3, 700, func(c *command.DecideApproval) { c.ID = "approval_2" }))[0]
 			if out != (command.Outcome{Approval: entity.ApprovalExecuted}) || !c.done(tenantA(db)) {
-				t.Fatalf("%+v", out)
+				t.Fatalf("vote: got %+v, want ApprovalExecuted and the operation applied", out)
 			}
 		})
 	}
@@ -295,7 +296,7 @@ func TestApprovalOfEachAction(t *testing.T) {
 	mustApply(t, db, wanted, statetest.NewRequest("ten-a", "approval_2", operator, 1, entity.ActionDeleteTenant, deletion(100, 1000)),
 		command.SetTenantStatus{Tenant: "ten-b", Status: entity.Disabled})
 	if out := applyAll(t, db, vote(3, 700, func(c *command.DecideApproval) { c.ID = "approval_2" }))[0]; out.Approval != entity.ApprovalFailed {
-		t.Fatalf("%+v", out)
+		t.Fatalf("vote: got %+v, want ApprovalFailed", out)
 	}
 }
 
@@ -307,7 +308,7 @@ func TestApprovalOfAnEndlessWait(t *testing.T) {
 		statetest.Changed(statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(c *command.ScheduleDestruction) { c.Wait = math.MaxInt64 - 100 })))
 	second := func(c *command.DecideApproval) { c.ID = "approval_2" }
 	if out := applyAll(t, db, vote(3, 200, second), vote(4, 201, second))[1]; out.Approval != entity.ApprovalFailed {
-		t.Fatalf("%+v", out)
+		t.Fatalf("vote: got %+v, want ApprovalFailed", out)
 	}
 }
 
@@ -358,7 +359,7 @@ func TestApprovalsAreBounded(t *testing.T) {
 			}
 		})
 		if out := ask(t, db, "ten-a"); out.Refused != 0 || ids(db) != "a-0001 a-0003 a-0004 a-0005 the-new " {
-			t.Fatalf("%+v, %s", out, ids(db))
+			t.Fatalf("got %+v, requests %s, want success and a-0001 a-0003 a-0004 a-0005 the-new", out, ids(db))
 		}
 		if NewView(db, 0).Tenant("ten-b").Approval(statetest.ApprovalOne) == nil {
 			t.Fatal("another tenant's request went")
@@ -368,7 +369,7 @@ func TestApprovalsAreBounded(t *testing.T) {
 		db := fill(t, maxApprovals, func(int, *entity.Approval) {})
 		before := NewView(db, 0).Digest()
 		if out := ask(t, db, "ten-a"); out.Refused != fault.Conflict || !strings.Contains(out.Detail, "too many") || NewView(db, 0).Digest() != before {
-			t.Fatalf("%+v", out)
+			t.Fatalf("request: got %+v, want Conflict for too many requests and an unchanged state", out)
 		}
 		if out := ask(t, db, "ten-b"); out.Refused != 0 {
 			t.Fatalf("another tenant's requests count: %+v", out)
@@ -377,7 +378,7 @@ func TestApprovalsAreBounded(t *testing.T) {
 	t.Run("one less", func(t *testing.T) {
 		db := fill(t, maxApprovals-1, func(int, *entity.Approval) {})
 		if out := ask(t, db, "ten-a"); out.Refused != 0 || len(tenantA(db).Approvals()) != maxApprovals {
-			t.Fatalf("%+v", out)
+			t.Fatalf("request: got %+v, want success and %d stored requests", out, maxApprovals)
 		}
 	})
 	t.Run("two ended lately", func(t *testing.T) {
@@ -391,7 +392,8 @@ func TestApprovalsAreBounded(t *testing.T) {
 		})
 		out := ask(t, db, "ten-a")
 		if out.Refused != 0 || tenantA(db).Approval("a-0020") != nil || tenantA(db).Approval("a-0010") == nil || len(tenantA(db).Approvals()) != maxApprovals {
-			t.Fatalf("%+v, %d", out, len(tenantA(db).Approvals()))
+			t.Fatalf("got %+v, %d requests, want success and %d requests, with a-0010 and without a-0020",
+				out, len(tenantA(db).Approvals()), maxApprovals)
 		}
 	})
 }

@@ -121,7 +121,7 @@ func TestApproversAreIndependentOfEachOther(t *testing.T) {
 		t.Errorf("one person approved twice: %+v", out)
 	}
 	if out := applyAll(t, db, vote(4, 202, here))[0]; out.Approval != entity.ApprovalExecuted {
-		t.Errorf("%+v", out)
+		t.Errorf("vote: got %+v, want ApprovalExecuted", out)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestControlsWaitForTheirVersion(t *testing.T) {
 	mustApply(t, db, resetPassword(3, 1), createAccount(20, 1))
 	for _, n := range []int{3, 20} {
 		if u := tenantA(db).User(statetest.UserID("ten-a", n)); u.Controls != nil {
-			t.Errorf("%+v", u)
+			t.Errorf("user: got %+v, want nil Controls", u)
 		}
 	}
 }

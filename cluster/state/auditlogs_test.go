@@ -47,10 +47,10 @@ func TestAuditLogsOnlyGrow(t *testing.T) {
 			out := applyAll(t, db, tt.next)
 			got := out[len(out)-1]
 			if got.Refused != tt.want || !strings.Contains(got.Detail, tt.says) {
-				t.Fatalf("%+v", got)
+				t.Fatalf("outcome: got %+v, want Refused %v with %q in the detail", got, tt.want, tt.says)
 			}
 			if log := NewView(db, 0).AuditLog(tt.next.Log.Origin); tt.want == 0 && (log == nil || log.Size != tt.next.Log.Size) {
-				t.Errorf("%+v", log)
+				t.Errorf("audit log: got %+v, want size %d", log, tt.next.Log.Size)
 			}
 		})
 	}
@@ -64,7 +64,7 @@ func TestMemberSignsForItsOwnLog(t *testing.T) {
 		put(txn, tableMembers, &entity.Member{ID: "node-1", Name: "node-1", Key: [32]byte{9}, Status: entity.MemberActive})
 	})
 	if out := applyAll(t, db, statetest.NewCheckpoint(10)); out[0].Refused != fault.Conflict {
-		t.Errorf("%+v", out)
+		t.Errorf("checkpoint: got %+v, want Conflict", out)
 	}
 }
 

@@ -61,7 +61,7 @@ func TestBackupHoldsEverything(t *testing.T) {
 	}
 	if s.Digest != v.Digest() || s.View().Digest() != v.Digest() || s.Index != 77 || s.Term != 4 || s.Cluster != "cls_0123456789abcdef" ||
 		s.Records != uint64(len(items(records))-2) {
-		t.Fatalf("%+v", s)
+		t.Fatalf("backup: got %+v, want index 77, term 4 and the source's digest, cluster ID and record count", s)
 	}
 	for _, table := range s.Report().Tables {
 		if table.Records == 0 && table.Name != tableHistory { // the tests of stampedWorld depend on that one
@@ -122,7 +122,7 @@ func TestReadBackupRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, err := ReadBackup(bytes.NewReader(c.records), nil)
 			if err == nil || s != nil || !strings.Contains(err.Error(), c.text) {
-				t.Fatal(err)
+				t.Fatalf("ReadBackup: got %v, want no backup and an error containing %q", err, c.text)
 			}
 		})
 	}

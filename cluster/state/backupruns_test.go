@@ -21,7 +21,7 @@ func TestBackupSchedule(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, statetest.NewSchedule(1), statetest.NewSchedule(2))
 	if s := NewView(db, 0).Cluster().Backups; s == nil || s.Revision != 2 || s.EveryMinutes != 60 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("backup settings: got %+v, want revision 2, every 60 minutes", s)
 	}
 	edits := map[string]func(*entity.BackupSchedule){
 		"no target":     func(s *entity.BackupSchedule) { s.Target = "" },
@@ -34,7 +34,7 @@ func TestBackupSchedule(t *testing.T) {
 		c := statetest.NewSchedule(3)
 		change(&c.Schedule)
 		if out := applyAll(t, db, c)[0]; out.Refused != fault.Malformed {
-			t.Errorf("%s: %+v", name, out)
+			t.Errorf("%s: got %+v, want Malformed", name, out)
 		}
 	}
 	if out := applyAll(t, db, statetest.NewSchedule(2))[0]; out.Refused != fault.Conflict {
@@ -88,7 +88,7 @@ func TestScheduledRunOnce(t *testing.T) {
 	}
 	mustApply(t, db, pending(4, "run_0001", false))
 	if runs := NewView(db, 0).BackupRuns(); len(runs) != 3 || !runs[0].Succeeded() || runs[1].Succeeded() {
-		t.Fatalf("%+v", runs)
+		t.Fatalf("backup runs: got %+v, want 3, the first successful and the second not", runs)
 	}
 }
 

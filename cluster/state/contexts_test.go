@@ -60,10 +60,10 @@ func TestPoliciesLive(t *testing.T) {
 	mustApply(t, db, replaced, statetest.NewPolicy("ten-a", "a-second"))
 	p := tenantA(db).Policy(statetest.StrongRule)
 	if p.Expression != "false" || p.CreatedAt != 5 || p.UpdatedAt != 78 {
-		t.Fatalf("%+v", p)
+		t.Fatalf("policy: got %+v, want expression false, created at 5, updated at 78", p)
 	}
 	if list := tenantA(db).Policies(); len(list) != 2 || list[0].Name != "a-second" || NewView(db, 0).Tenant("ten-b").Policy(statetest.StrongRule).Expression == "false" {
-		t.Fatalf("%+v", list)
+		t.Fatalf("policies: got %+v, want 2 with a-second first, and the policy of ten-b unchanged", list)
 	}
 	mustApply(t, db, command.DeletePolicy{Tenant: "ten-a", Name: statetest.StrongRule})
 	if tenantA(db).Policy(statetest.StrongRule) != nil || NewView(db, 0).Tenant("ten-b").Policy(statetest.StrongRule) == nil {
@@ -83,7 +83,7 @@ func TestPoliciesAreBounded(t *testing.T) {
 	again.Create = false
 	out := applyAll(t, db, statetest.NewPolicy("ten-a", "last"), statetest.NewPolicy("ten-a", "one-more"), statetest.NewPolicy("ten-b", "one-more"), again)
 	if out[0].Refused != 0 || out[1].Refused != fault.Conflict || out[2].Refused != 0 || out[3].Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcomes: got %+v, want success, Conflict, success, success", out)
 	}
 }
 
@@ -149,7 +149,7 @@ func TestContextChanges(t *testing.T) {
 	want.Derivation, want.Status, want.CreatedAt = before.Derivation, before.Status, before.CreatedAt
 	want.ActiveKey, want.Versions, want.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
 	if !reflect.DeepEqual(get(), want) {
-		t.Fatalf("%+v", get())
+		t.Fatalf("context: got %+v, want %+v", get(), want)
 	}
 	// Changing the algorithm requires a new version, which replaces the active one.
 	mustApply(t, db, changeOrchard(withVersion, func(c *command.ChangeContext) {
@@ -159,13 +159,14 @@ func TestContextChanges(t *testing.T) {
 	old, next := a.Version(statetest.OrchardKey(1, 2)), a.Version(statetest.OrchardKey(1, 9))
 	if c.Algorithm != algs.AES256GCMSIV || c.ActiveKey != next.ID || c.Versions != 3 || c.Revision != 2 || next.State != keys.Active ||
 		old.State != keys.Deactivated || old.DeactivatedAt != 3000 {
-		t.Fatalf("%+v, %+v, %+v", c, old, next)
+		t.Fatalf("got context %+v, old version %+v, new version %+v, "+
+			"want AES-256-GCM-SIV at revision 2 with 3 versions, the old deactivated at 3000 and the new active", c, old, next)
 	}
 	mustApply(t, db, command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: entity.Disabled})
 	want = c
 	want.Status = entity.Disabled
 	if !reflect.DeepEqual(get(), want) || NewView(db, 0).Tenant("ten-b").Context(statetest.Orchard).Status != entity.Enabled {
-		t.Fatalf("%+v", get())
+		t.Fatalf("context: got %+v, want %+v and the context of ten-b enabled", get(), want)
 	}
 	mustApply(t, db, command.SetContextStatus{Tenant: "ten-a", Name: statetest.Orchard, Status: entity.Enabled})
 	if get().Status != entity.Enabled {
@@ -178,7 +179,7 @@ func TestChangedContextKeepsSuspension(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, changeState(statetest.OrchardKey(1, 2), keys.Suspended), changeOrchard(withVersion))
 	if v := tenantA(db).Version(statetest.OrchardKey(1, 2)); v.State != keys.Suspended || v.DeactivatedAt != 0 {
-		t.Fatalf("%+v", v)
+		t.Fatalf("key version: got %+v, want Suspended with DeactivatedAt 0", v)
 	}
 }
 

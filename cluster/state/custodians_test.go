@@ -30,11 +30,11 @@ func TestSetCustodians(t *testing.T) {
 		next := statetest.NewCustodians("00000003", "00000002")
 		c.how(&next)
 		if out := applyAll(t, db, next)[0]; out.Refused != c.refuse {
-			t.Errorf("%s: %+v", name, out)
+			t.Errorf("%s: got %+v, want Refused %v", name, out, c.refuse)
 		}
 	}
 	if got := NewView(db, 0).Custodians(); got.ID != "00000002" || got.Wrapped(1) == nil || got.Wrapped(2) != nil {
-		t.Errorf("got %+v", got)
+		t.Errorf("custodians: got %+v, want ID 00000002 with generation 1 wrapped but not 2", got)
 	}
 }
 

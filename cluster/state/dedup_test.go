@@ -32,7 +32,7 @@ func TestOnceTakesEffectOnce(t *testing.T) {
 		t.Fatal("what came again changed the state")
 	}
 	if other := applyOnceAt(db, 23, 2, 10, lease); other.Total != 10 {
-		t.Fatalf("%+v", other)
+		t.Fatalf("other lease: got %+v, want Total 10", other)
 	}
 }
 

@@ -47,7 +47,7 @@ func TestDefaultContextDoesNotMakeLostKeySelfService(t *testing.T) {
 	view := mustRestore(backupOf(lost), NewView(current, 0), 5000)
 	own.Version.Shadowed = true // the current context has a version 1 too
 	if c := view.Tenant("ten-a").Context("default"); c.SelfService || !canDecrypt(view, &own.Version) {
-		t.Errorf("got %+v", c)
+		t.Errorf("default context: got %+v, want SelfService off and its own version still able to decrypt", c)
 	}
 }
 

@@ -23,7 +23,7 @@ func TestDepartedApproverDoesNotCount(t *testing.T) {
 		}})[0]
 	}
 	if out := approve(2); out.Approval != entity.ApprovalPending {
-		t.Fatalf("%+v", out)
+		t.Fatalf("vote: got %+v, want ApprovalPending", out)
 	}
 	mustApply(t, db, departureOf(2))
 	if out := approve(3); out.Approval != entity.ApprovalPending {

@@ -186,7 +186,7 @@ func TestDiskKeysMatchMemory(t *testing.T) {
 				edit(db, func(txn *memdb.Txn) { outcomes[n] = do(txn) })
 			}
 			if outcomes[0] != outcomes[1] {
-				rt.Fatalf("%+v and %+v", outcomes[0], outcomes[1])
+				rt.Fatalf("outcomes: got %+v and %+v, want them equal", outcomes[0], outcomes[1])
 			}
 			sameImported(rt, NewView(memory, 0), NewView(disk, 0))
 		}
@@ -277,7 +277,7 @@ func TestDiskKeysOnFailedDisk(t *testing.T) {
 	})
 	v := NewView(db, 0)
 	if k := v.Tenant("ten-a").LegacyKey("old-000050"); k != nil || !errors.Is(told, errDisk) {
-		t.Errorf("%+v, %v", k, told)
+		t.Errorf("LegacyKey: got %+v, %v, want nil and errDisk reported", k, told)
 	}
 	if err := v.EncodeItems(func([]byte) error { return nil }); !errors.Is(err, errDisk) {
 		t.Errorf("a snapshot was written: %v", err)
@@ -290,7 +290,7 @@ func TestLegacyKeysAreReadInOnePlace(t *testing.T) {
 	direct := regexp.MustCompile(`\b(first|all|drop|dropAll|dropWhere|recordExists|First|Get|LowerBound)(\[[^]]*\])?\(([\w.]+, )?tableLegacy\b`)
 	files, err := filepath.Glob("*.go")
 	if err != nil || len(files) < 20 {
-		t.Fatal(files, err)
+		t.Fatalf("source files: got %v, %v, want at least 20", files, err)
 	}
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") || name == "legacykeys.go" || name == "offload.go" {
@@ -310,14 +310,14 @@ func TestLegacyKeysAreReadInOnePlace(t *testing.T) {
 func TestLegacyKeysAdded(t *testing.T) {
 	sealed := command.ResealKeys{Keys: []command.ResealedKey{{Of: command.InVersion}, {Of: command.InLegacyKey}, {Of: command.InApplication}}}
 	if n := LegacyKeysAdded(sealed); n != 1 {
-		t.Errorf("%d", n)
+		t.Errorf("LegacyKeysAdded: got %d, want 1", n)
 	}
 	guarded := command.RestoreStep{Writes: []command.RestoreWrite{{Table: tablesByName[tableContexts].number}, {Table: legacyTableNumber}}}
 	if n := LegacyKeysAdded(command.RestoreRecords{Steps: []command.RestoreStep{guarded}}); n != 1 {
 		t.Errorf("a guarded restore step counts as %d keys", n)
 	}
 	if n := LegacyKeysAdded(statetest.NewLegacy("ten-a", "orchard", "old", 1)); n != 1 {
-		t.Errorf("%d", n)
+		t.Errorf("LegacyKeysAdded: got %d, want 1", n)
 	}
 }
 
@@ -341,13 +341,13 @@ func TestSummaryFormatIsStable(t *testing.T) {
 	}
 	const want = "a2016c74656e2d61006f6c642d32000281a6016574656e2d6102676f726368617264030104764145532d3235362d47434d2b4d4c2d4b454d2d373638050106024c74656e2d61006f6c642d3100440a979b5c"
 	if hex.EncodeToString(got) != want {
-		t.Errorf("%x", got)
+		t.Errorf("encoding: got %x, want %s", got, want)
 	}
 	if err := NewLoader(nil).LoadSummary(got[:len(got)-1]); err == nil {
 		t.Error("a part of a summary is taken")
 	}
 	// A duplicate key must be rejected.
 	if _, _, err := NewLoader(nil).LoadFrame(append(frame, frame...)); !errors.Is(err, errOrder) {
-		t.Error(err)
+		t.Errorf("LoadFrame: got %v, want errOrder", err)
 	}
 }

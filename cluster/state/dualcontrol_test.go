@@ -68,7 +68,7 @@ func TestJoinNeedsDualControl(t *testing.T) {
 				decision.Transfer = statetest.NewKeyTransfer()
 			}
 			if out := applyAll(t, db, decision)[0]; out.Refused != c.want {
-				t.Errorf("%+v", out)
+				t.Errorf("outcome: got %+v, want Refused %v", out, c.want)
 			}
 		})
 	}

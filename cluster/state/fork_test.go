@@ -71,7 +71,7 @@ func encodedTable(v *View, table string) (b []byte) {
 func TestRestoreKeepsTheClusterItself(t *testing.T) {
 	_, after := restoredOnto(t, 5000)
 	if c := after.Cluster(); c == nil || c.ID != "cls_new" || !bytes.Equal(c.CAKey, statetest.Fill(48, 9)) {
-		t.Fatalf("%+v", c)
+		t.Fatalf("cluster: got %+v, want cls_new with its own CA key", c)
 	}
 	if after.Applied() != 3 {
 		t.Errorf("at %d", after.Applied())

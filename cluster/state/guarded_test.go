@@ -86,7 +86,7 @@ func TestGuardedLooksAtEachRecord(t *testing.T) {
 				put(txn, tableUsers, &u)
 			})
 			if out := applyAll(t, db, c.command)[0]; out.Refused != fault.Unauthenticated || out.Cause != "session" {
-				t.Fatalf("%+v", out)
+				t.Fatalf("outcome: got %+v, want Unauthenticated with cause session", out)
 			}
 		})
 	}
@@ -122,7 +122,7 @@ func TestChangesPermissionsOfGuarded(t *testing.T) {
 		command.SetVersionState{}, command.CreateDevice{}, command.ChangeSettings{},
 	} {
 		if ChangesPermissions(statetest.ByOwner(c)) != ChangesPermissions(c) {
-			t.Errorf("%T", c)
+			t.Errorf("ChangesPermissions(%T): got %t when guarded, want the same as unguarded", c, !ChangesPermissions(c))
 		}
 	}
 	if !ChangesPermissions(command.Guarded{Command: []byte{0xff}}) {
@@ -158,7 +158,7 @@ func TestChangesPermissions(t *testing.T) {
 	for _, c := range oneOfEachType() {
 		inside, _ := Innermost(c)
 		if ChangesPermissions(c) == harmless[reflect.TypeOf(inside)] {
-			t.Errorf("%T: %v", c, ChangesPermissions(c))
+			t.Errorf("ChangesPermissions(%T): got %v, want %v", c, ChangesPermissions(c), !harmless[reflect.TypeOf(inside)])
 		}
 	}
 }

@@ -65,7 +65,7 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 			}
 			if name == "disable once more, and then enable" {
 				if out := applyAll(t, db, by(status(entity.Enabled)))[0]; out.Refused != fault.Forbidden {
-					t.Fatalf("%+v", out)
+					t.Fatalf("outcome: got %+v, want Forbidden", out)
 				}
 			}
 		})
@@ -120,7 +120,7 @@ func TestRevokeAccessToken(t *testing.T) {
 		t.Fatal("another token was ended than the one that was named")
 	}
 	if out := applyAll(t, db, revoke(3, 10, 5000))[0]; out.Refused != fault.RateLimited {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want RateLimited", out)
 	}
 	mustApply(t, db, full[0], revoke(3, 5000, 6000)) // a duplicate, then a new one after the others have expired
 	if n := len(all[entity.RevokedToken](db.Txn(false), tableRevoked, indexOwner, statetest.AppID("ten-a"))); n != 2 {
@@ -138,10 +138,10 @@ func TestContainUserHandsOver(t *testing.T) {
 	mustApply(t, db, command.ContainUser{Tenant: "ten-a", User: one, Left: true, NotBefore: 300, Heir: three})
 	a, u := NewView(db, 0).Application(statetest.AppID("ten-a")), tenantA(db).User(one)
 	if a.CreatedBy != three || a.NotBefore != 300 || NewView(db, 0).RefreshFamily(statetest.FamilyID("ten-a")) != nil {
-		t.Fatalf("%+v", a)
+		t.Fatalf("application: got %+v, want the heir as creator, NotBefore 300 and no refresh family", a)
 	}
 	if u.Status != entity.Disabled || u.Password != "" {
-		t.Fatalf("%+v", u)
+		t.Fatalf("user: got %+v, want Disabled without a password hash", u)
 	}
 	assertRejections(t, map[string]rejectionCase{
 		"unknown":    {command.ContainUser{Tenant: "ten-a", User: "none"}, fault.NotFound, "does not exist", nil},

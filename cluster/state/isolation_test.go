@@ -75,7 +75,8 @@ func TestTenantViewIsolates(t *testing.T) {
 func TestVersionsByOwner(t *testing.T) {
 	a := tenantA(world(t))
 	if len(a.Versions()) != 3 || len(a.ContextVersions(statetest.Orchard)) != 2 || len(a.NamedKeyVersions(statetest.Press)) != 1 {
-		t.Fatalf("%d, %d, %d", len(a.Versions()), len(a.ContextVersions(statetest.Orchard)), len(a.NamedKeyVersions(statetest.Press)))
+		t.Fatalf("got %d tenant, %d context and %d named key versions, want 3, 2 and 1",
+			len(a.Versions()), len(a.ContextVersions(statetest.Orchard)), len(a.NamedKeyVersions(statetest.Press)))
 	}
 }
 

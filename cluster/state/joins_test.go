@@ -120,13 +120,13 @@ func TestJoin(t *testing.T) {
 		t.Fatal("the invitation is not used up")
 	}
 	if got := view().Join(statetest.JoinID(1)); !reflect.DeepEqual(*got, ask.Join) {
-		t.Fatalf("%+v", got)
+		t.Fatalf("join: got %+v, want %+v", got, ask.Join)
 	}
 	mustApply(t, db, statetest.JoinDecision(&ask.Join, true, 110))
 	want := ask.Join
 	want.State, want.Transfer, want.DecidedBy, want.DecidedAt = entity.JoinApproved, statetest.NewKeyTransfer(), statetest.UserID("ten-b", 1), 110
 	if got := view().Join(statetest.JoinID(1)); !reflect.DeepEqual(*got, want) {
-		t.Fatalf("%+v", got)
+		t.Fatalf("join: got %+v, want %+v", got, want)
 	}
 	if view().Member(statetest.JoinNodeID(1)) != nil {
 		t.Fatal("it is a member before it has the keys")
@@ -134,14 +134,14 @@ func TestJoin(t *testing.T) {
 	mustApply(t, db, command.CompleteJoin{ID: statetest.JoinID(1), At: 120})
 	want.State, want.Transfer = entity.JoinDone, nil
 	if got := view().Join(statetest.JoinID(1)); !reflect.DeepEqual(*got, want) {
-		t.Fatalf("%+v", got)
+		t.Fatalf("join: got %+v, want %+v", got, want)
 	}
 	member := entity.Member{
 		ID: statetest.JoinNodeID(1), Name: "host-1", Address: "192.0.2.1:8444", Key: sha256.Sum256(statetest.Fill(91, 1)), Status: entity.MemberActive,
 		API: "192.0.2.1:8443", JoinedAt: 120, CommandVersion: 1, Program: "1.0.0",
 	}
 	if got := view().Member(statetest.JoinNodeID(1)); !reflect.DeepEqual(*got, member) {
-		t.Fatalf("%+v", got)
+		t.Fatalf("member: got %+v, want %+v", got, member)
 	}
 	// Expired invitations and requests are pruned when the next one is created.
 	mustApply(t, db, statetest.NewJoinInvitation(5, 30, 40), statetest.NewJoinInvitation(6, 200, 300), statetest.NewJoin(6, 210, 300))
@@ -182,11 +182,11 @@ func TestRemovedNodesCannotRejoin(t *testing.T) {
 		"id": func(j *entity.Join) { j.Node = statetest.JoinNodeID(4) }, "key": func(j *entity.Join) { j.NodeKey = statetest.Fill(91, 4) },
 	} {
 		if out := try(change); out.Refused != fault.Conflict || !strings.Contains(out.Detail, "removed node") {
-			t.Errorf("%s: %+v", name, out)
+			t.Errorf("%s: got %+v, want Conflict containing \"removed node\"", name, out)
 		}
 	}
 	if out := try(func(j *entity.Join) { j.Name, j.Address = "host-4", "192.0.2.4:8444" }); out.Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want success", out)
 	}
 	waiting := NewView(db, 0).Join(statetest.JoinID(1))
 	mustApply(t, db, statetest.JoinDecision(waiting, true, 110))
@@ -197,7 +197,7 @@ func TestRemovedNodesCannotRejoin(t *testing.T) {
 	})
 	out := applyAll(t, db, command.CompleteJoin{ID: statetest.JoinID(1), At: 120})[0]
 	if out.Refused != fault.Conflict || !strings.Contains(out.Detail, "commands of version 2") {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want Conflict containing \"commands of version 2\"", out)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestJoinBounds(t *testing.T) {
 		mustApply(t, db, statetest.NewJoinInvitation(n, 50, 5000))
 	}
 	if out := applyAll(t, db, statetest.NewJoinInvitation(500, 50, 5000))[0]; out.Refused != fault.Conflict || !strings.Contains(out.Detail, "withdraw some") {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want Conflict containing \"withdraw some\"", out)
 	}
 	for n := 10; n < 10+maxJoins-2; n++ {
 		c := statetest.NewJoin(n, 60, 5000)
@@ -216,7 +216,7 @@ func TestJoinBounds(t *testing.T) {
 		mustApply(t, db, c)
 	}
 	if out := applyAll(t, db, statetest.NewJoin(1, 70, 5000))[0]; out.Refused != fault.RateLimited {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want RateLimited", out)
 	}
 	mustApply(t, db, statetest.JoinDecision(NewView(db, 0).Join(statetest.JoinID(10)), false, 80), statetest.NewJoin(1, 90, 5000))
 	// Expired entries free their slots.

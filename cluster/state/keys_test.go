@@ -132,7 +132,7 @@ func TestKeysLiveAndRotate(t *testing.T) {
 	a, b := v.Tenant("ten-a"), v.Tenant("ten-b")
 	o := a.NamedKey("seal")
 	if o == nil || !o.Disabled || o.Versions != 2 || o.ActiveKey != statetest.KeyID("apple", 21) || len(a.NamedKeys()) != 1 {
-		t.Fatalf("%+v", o)
+		t.Fatalf("named key: got %+v, want a single, disabled key with 2 versions and the newest active", o)
 	}
 	if old := a.Version(statetest.KeyID("apple", 20)); old.State != keys.Deactivated || old.DeactivatedAt != 2000 {
 		t.Fatalf("the version before: %+v", old)
@@ -157,7 +157,7 @@ func TestImportIsSingleUse(t *testing.T) {
 	two := statetest.Imported(statetest.NewKey("ten-a", "apple", "two", statetest.KeyID("apple", 31)))
 	out := applyAll(t, db, one, two, statetest.NewImport("ten-a", statetest.ImportTwo, 10, 20), statetest.NewImport("ten-a", statetest.ImportOne, 21, 30))
 	if out[0].Refused != 0 || out[1].Refused != fault.NotFound || out[2].Refused != 0 || out[3].Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcomes: got %+v, want success, NotFound, success, success", out)
 	}
 	if a := NewView(db, 0).Tenant("ten-a"); a.Import(statetest.ImportTwo) != nil || a.Import(statetest.ImportOne) == nil {
 		t.Fatal("an import that ended is still there, or a new one is not")
@@ -172,7 +172,7 @@ func TestLegacyImportMayBeRepeated(t *testing.T) {
 	again := statetest.NewLegacy("ten-a", "apple", statetest.LegacyOne, 1)
 	again.Keys[0].CreatedAt = 99
 	if out := applyAll(t, db, again)[0]; out.Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want success", out)
 	}
 	if NewView(db, 0).Digest() != before {
 		t.Fatal("a repeated import changed the state")
@@ -181,7 +181,7 @@ func TestLegacyImportMayBeRepeated(t *testing.T) {
 	more := statetest.NewLegacy("ten-a", "apple", "key_apple_00000002", 1)
 	more.Import = statetest.ImportHSM
 	if out := applyAll(t, db, more, more); out[0].Refused != 0 || out[1].Refused != fault.NotFound {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcomes: got %+v, want success, then NotFound", out)
 	}
 }
 
@@ -239,7 +239,7 @@ func TestLegacyPairMayBeSealedAgain(t *testing.T) {
 	before := NewView(db, 0).Digest()
 	mustApply(t, db, pair(90, 1), pair(90, 2))
 	if out := applyAll(t, db, pair(91, 1))[0]; out.Refused != fault.Conflict {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want Conflict", out)
 	}
 	if NewView(db, 0).Digest() != before {
 		t.Fatal("the first record did not stay")
@@ -257,7 +257,7 @@ func TestHybridContextNeedsItsPair(t *testing.T) {
 	})
 	out := applyAll(t, seeded(t), hybrid, good)
 	if out[0].Refused != fault.Malformed || out[1].Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcomes: got %+v, want Malformed, then success", out)
 	}
 }
 
@@ -268,12 +268,12 @@ func TestPendingImportsAreBounded(t *testing.T) {
 	id := func(i int) string { return fmt.Sprintf("import_%016x", i) }
 	for i := range maxImportsPerUser {
 		if out := applyAll(t, db, statetest.NewImport("ten-a", id(i), 10, 20+int64(i)), statetest.NewImport("ten-b", id(i), 10, 20)); out[0].Refused != 0 || out[1].Refused != 0 {
-			t.Fatalf("%d: %+v", i, out)
+			t.Fatalf("import %d: got %+v, want success in both tenants", i, out)
 		}
 	}
 	out := applyAll(t, db, statetest.NewImport("ten-a", id(100), 15, 30), statetest.NewImport("ten-a", id(100), 21, 30), statetest.NewImport("ten-a", id(101), 21, 30))
 	if out[0].Refused != fault.Conflict || out[1].Refused != 0 || out[2].Refused != fault.Conflict {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcomes: got %+v, want Conflict, success, Conflict", out)
 	}
 }
 
@@ -297,7 +297,7 @@ func TestImportedKeysUsedBeforeTheyWereCounted(t *testing.T) {
 			edit(db, func(txn *memdb.Txn) {
 				out := destroyLegacy(txn, command.DestroyLegacy{Tenant: "ten-a", Master: 1, At: c.at, Wait: wait, Reason: "over"})
 				if out.Refused != c.want {
-					t.Errorf("%+v", out)
+					t.Errorf("outcome: got %+v, want Refused %v", out, c.want)
 				}
 			})
 		})

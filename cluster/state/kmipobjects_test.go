@@ -126,7 +126,7 @@ func TestKMIPObjectCommands(t *testing.T) {
 			t.Errorf("got %q, and %q from a backup; want %q", got, decoded, want)
 		}
 		if r := b.Report(); r.Found != 0 {
-			t.Errorf("%s: %q", want, r.Problems)
+			t.Errorf("%s: report: got %q, want no problems", want, r.Problems)
 		}
 	}
 }
@@ -359,7 +359,7 @@ func BenchmarkKMIPObjects(b *testing.B) {
 			}, fmt.Sprint("volume-", i))))
 			edit(db, func(txn *memdb.Txn) {
 				if out := ruleOf(c).apply(txn, c); err != nil || out.Refused != 0 {
-					b.Fatal(err, out)
+					b.Fatalf("apply: got %v, %+v, want success", err, out)
 				}
 			})
 		}

@@ -142,7 +142,8 @@ func TestVersionStates(t *testing.T) {
 					out := applyAll(t, db, c)[0]
 					if !slices.Contains(allowed[state], name) {
 						if out.Refused != fault.KeyState && (name != "destroy" || out.Refused != fault.Conflict) || NewView(db, 0).Digest() != digest {
-							t.Fatalf("%+v", out)
+							t.Fatalf("outcome: got %+v, want KeyState (or Conflict for destroy) and an unchanged state",
+								out)
 						}
 						return
 					}
@@ -157,7 +158,8 @@ func TestVersionStates(t *testing.T) {
 						}
 					}
 					if got := *tenantA(db).Version(key); out.Refused != 0 || !reflect.DeepEqual(got, want) {
-						t.Fatalf("%+v, %+v", out, got)
+						t.Fatalf("got %+v, key version %+v, want success and state %v with the expected fields",
+							out, got, want.State)
 					}
 				})
 			}
@@ -173,23 +175,23 @@ func TestScheduledVersions(t *testing.T) {
 	get := func() *keys.Version { return tenantA(db).Version(old) }
 	mustApply(t, db, noApprovals, statetest.Destruction("ten-a", old))
 	if v := get(); v.DestroyAt != 1100 || v.Reason != "because" || v.Allows(keys.Process, true) || len(v.Salt) == 0 {
-		t.Fatalf("%+v", v)
+		t.Fatalf("key version: got %+v, want DestroyAt 1100, the given reason, processing denied and the salt kept", v)
 	}
 	mustApply(t, db, cancelDestruction(old))
 	if v := get(); v.DestroyAt != 0 || !v.Allows(keys.Process, false) {
-		t.Fatalf("%+v", v)
+		t.Fatalf("key version: got %+v, want DestroyAt 0 and processing allowed", v)
 	}
 	mustApply(t, db, statetest.Destruction("ten-a", old), changeState(old, keys.Compromised))
 	if v := get(); v.DestroyAt != 1100 || v.State != keys.Compromised {
-		t.Fatalf("%+v", v)
+		t.Fatalf("key version: got %+v, want Compromised with DestroyAt 1100", v)
 	}
 	mustApply(t, db, destroy(old, 1100))
 	v := get()
 	if v.State != keys.Destroyed || v.DestroyedAt != 1100 || v.DestroyAt != 0 || len(v.Salt) != 0 || v.Reason != "told so" || v.Validate() != nil {
-		t.Fatalf("%+v", v)
+		t.Fatalf("key version: got %+v, want a valid record destroyed at 1100, with its reason and no DestroyAt or salt", v)
 	}
 	if c := tenantA(db).Context(statetest.Orchard); c.ActiveKey != statetest.OrchardKey(1, 2) || c.Versions != 2 {
-		t.Fatalf("%+v", c)
+		t.Fatalf("context: got %+v, want 2 versions with the second active", c)
 	}
 }
 
@@ -200,7 +202,7 @@ func TestLongestWait(t *testing.T) {
 		c.Wait = math.MaxInt64 - 100
 	}))
 	if out := applyAll(t, db, destroy(statetest.OrchardKey(1, 1), math.MaxInt64-1))[0]; out.Refused != fault.Conflict {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want Conflict", out)
 	}
 	// With no waiting period, the destruction is due immediately.
 	mustApply(t, db, cancelDestruction(statetest.OrchardKey(1, 1)), statetest.Changed(statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(c *command.ScheduleDestruction) { c.Wait = 0 }),
@@ -218,7 +220,7 @@ func TestDestructionLooksAtTheState(t *testing.T) {
 			put(txn, tableVersions, &v)
 		})
 		if out := applyAll(t, db, destroy(statetest.OrchardKey(1, 2), 20))[0]; out.Refused != fault.Conflict {
-			t.Fatalf("%s: %+v", s, out)
+			t.Fatalf("%s: got %+v, want Conflict", s, out)
 		}
 	}
 }
@@ -241,7 +243,7 @@ func TestDestructionOfEachKind(t *testing.T) {
 			mustApply(t, db, changeState(key, keys.Compromised), statetest.Destruction("ten-a", key), destroy(key, 1100))
 			v := tenantA(db).Version(key)
 			if v.State != keys.Destroyed || len(v.Salt)+len(v.Sealed)+len(v.Wrapped) != 0 || v.Validate() != nil || v.Number != before.Number {
-				t.Fatalf("%+v", v)
+				t.Fatalf("key version: got %+v, want a valid, destroyed version %d without key material", v, before.Number)
 			}
 			for _, secret := range [][]byte{before.Sealed, before.Wrapped} {
 				if len(secret) == 0 {
@@ -251,7 +253,7 @@ func TestDestructionOfEachKind(t *testing.T) {
 				eachRecord(t, db, func(table string, r any, data []byte) {
 					if strings.Contains(string(data), "ten-a") && table == tableVersions && strings.Contains(string(data), key) &&
 						strings.Contains(string(data), string(secret)) {
-						t.Errorf("%s: %+v", table, r)
+						t.Errorf("%s: got %+v, want no material of the destroyed key", table, r)
 					}
 				})
 			}
@@ -272,14 +274,14 @@ func TestMinimumVersionAndRotation(t *testing.T) {
 	want := before
 	want.MinimumVersion = 2
 	if got := *tenantA(db).Context(statetest.Orchard); !reflect.DeepEqual(got, want) {
-		t.Fatalf("%+v", got)
+		t.Fatalf("context: got %+v, want %+v", got, want)
 	}
 	object := *tenantA(db).NamedKey(statetest.Press)
 	mustApply(t, db, command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, KeyName: statetest.Press, Minimum: 1},
 		command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard}, command.SetKeyRotation{Tenant: "ten-a", Name: statetest.Press, Days: 30})
 	object.MinimumVersion, object.RotationDays = 1, 30
 	if got := *tenantA(db).NamedKey(statetest.Press); !reflect.DeepEqual(got, object) {
-		t.Fatalf("%+v", got)
+		t.Fatalf("named key: got %+v, want %+v", got, object)
 	}
 	if got := tenantA(db).Context(statetest.Orchard).MinimumVersion; got != 0 {
 		t.Fatalf("the minimum of the context is %d", got)
@@ -303,10 +305,10 @@ func TestUsageMerges(t *testing.T) {
 	v := NewView(db, 0)
 	a, b := v.Tenant("ten-a"), v.Tenant("ten-b")
 	if got := *a.Usage(statetest.OrchardKey(1, 1)); got != (keys.Usage{Key: statetest.OrchardKey(1, 1), Tenant: "ten-a", Protected: 8, Processed: 2, LastProtect: 30, LastProcess: 50}) {
-		t.Errorf("%+v", got)
+		t.Errorf("usage: got %+v, want 8 protected (last at 30) and 2 processed (last at 50)", got)
 	}
 	if got := *a.Usage(statetest.OrchardKey(1, 2)); got != (keys.Usage{Key: statetest.OrchardKey(1, 2), Tenant: "ten-a", Processed: 7, LastProcess: 60}) {
-		t.Errorf("%+v", got)
+		t.Errorf("usage: got %+v, want none protected and 7 processed (last at 60)", got)
 	}
 	if a.Usage(statetest.OrchardKey(9, 9)) != nil || b.Usage(statetest.OrchardKey(2, 1)).Protected != 7 {
 		t.Error("usage of a version that is not there, or of another tenant's")
@@ -322,6 +324,6 @@ func TestLeaseOfAScheduledVersion(t *testing.T) {
 		put(txn, tableVersions, &v)
 	})
 	if out := applyAll(t, db, command.LeaseUsage{Key: statetest.OrchardKey(1, 2), Count: 5})[0]; out != (command.Outcome{}) {
-		t.Fatalf("%+v", out)
+		t.Fatalf("usage lease: got %+v, want an empty outcome", out)
 	}
 }

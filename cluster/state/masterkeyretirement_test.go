@@ -32,7 +32,7 @@ func TestMasterKeyIsRetired(t *testing.T) {
 	}
 	mustApply(t, db, retireSecond)
 	if m := NewView(db, 0).MasterKeys()[0]; m.RetiredAt != retireSecond.At || !m.Held(joinedMember()) {
-		t.Errorf("%+v", m)
+		t.Errorf("master key: got %+v, want it retired at %d and still held by the joined member", m, retireSecond.At)
 	}
 	mustApply(t, db, drop, drop)
 	if m := NewView(db, 0).MasterKeys()[0]; len(m.Holders) != 0 {
@@ -74,7 +74,7 @@ func TestFutureDatedReplacementDoesNotBlockRetirement(t *testing.T) {
 		commands[5] = command.ActivateMasterKey{Generation: 3, At: retireSecond.At + c.ahead}
 		mustApply(t, db, commands...)
 		if out := applyAll(t, db, retireSecond)[0]; out.Refused != c.want {
-			t.Errorf("%+v: %+v", c, out)
+			t.Errorf("%+v: got %+v, want Refused %v", c, out, c.want)
 		}
 	}
 }

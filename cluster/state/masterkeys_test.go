@@ -153,7 +153,7 @@ func TestRestoreBringsMasterKeys(t *testing.T) {
 	mustApply(t, db, statetest.NewCluster())
 	after := mustRestore((&Backup{view: NewView(old, 9)}), NewView(db, 1), 100)
 	if m := after.MasterKeys(); len(m) != 1 || after.Generation("") != 2 || len(m[0].Holders) != 0 || !m[0].Generated() {
-		t.Errorf("%+v", m)
+		t.Errorf("master keys: got %+v, want one generated key without holders, and generation 2 in use", m)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestAuthorityIsReplacedInTwoSteps(t *testing.T) {
 	}
 	mustApply(t, db, command.UseAuthority{At: 1}, next)
 	if c := NewView(db, 0).Cluster(); string(c.APIAuthority.Certificate) != "certificate" || c.NextAuthority == nil {
-		t.Errorf("%+v", c)
+		t.Errorf("cluster: got %+v, want the fixture's API CA certificate and a NextAuthority", c)
 	}
 }
 

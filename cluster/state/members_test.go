@@ -22,7 +22,7 @@ func TestAddMember(t *testing.T) {
 	mustApply(t, db, statetest.NewCluster(), statetest.NewMember("node-1"))
 	m := NewView(db, 0).Member("node-1")
 	if m == nil || m.Status != entity.MemberActive || m.Address != "node-1.example.com:8444" {
-		t.Fatalf("%+v", m)
+		t.Fatalf("member: got %+v, want active at node-1.example.com:8444", m)
 	}
 	for name, c := range map[string]struct {
 		change func(*entity.Member)
@@ -44,7 +44,7 @@ func TestAddMember(t *testing.T) {
 			db := New()
 			mustApply(t, db, statetest.NewCluster())
 			if out := applyAll(t, db, statetest.Changed(statetest.NewMember("node-1"), func(a *command.AddMember) { c.change(&a.Member) }))[0]; out.Refused != c.want {
-				t.Fatalf("%+v", out)
+				t.Fatalf("outcome: got %+v, want Refused %v", out, c.want)
 			}
 		})
 	}
@@ -82,7 +82,7 @@ func TestFinalizeWithoutMembers(t *testing.T) {
 	db := New()
 	mustApply(t, db, statetest.NewCluster())
 	if out := applyAll(t, db, command.FinalizeVersion{Version: 2})[0]; out.Refused != fault.Conflict {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want Conflict", out)
 	}
 }
 
@@ -96,7 +96,8 @@ func TestMembersLive(t *testing.T) {
 	m, gone := v.Member(joinedMember()), v.Member(statetest.JoinNodeID(3))
 	if m.Address != "192.0.2.9:8444" || m.CommandVersion != 2 || m.Name == "" || gone.Status != entity.MemberRemoved || gone.RemovedAt != 60 ||
 		v.Cluster().CommandVersion != 2 {
-		t.Fatalf("%+v, %+v, %+v", m, gone, v.Cluster())
+		t.Fatalf("got members %+v and %+v, cluster %+v, want the first named, at 192.0.2.9:8444 and version 2, "+
+			"the second removed at 60, and cluster version 2", m, gone, v.Cluster())
 	}
 	// Both commands are idempotent, because the caller may have to retry them.
 	mustApply(t, db, command.FinalizeVersion{Version: 2}, command.ResetMembers{Survivor: joinedMember(), At: 70})
@@ -111,7 +112,7 @@ func TestResetMembers(t *testing.T) {
 	mustApply(t, db, command.ResetMembers{Survivor: statetest.JoinNodeID(3), At: 60})
 	v := NewView(db, 0)
 	if m := v.Member(joinedMember()); m.Status != entity.MemberRemoved || m.RemovedAt != 60 || v.Member(statetest.JoinNodeID(3)).Status != entity.MemberActive {
-		t.Fatalf("%+v", m)
+		t.Fatalf("member: got %+v, want it removed at 60 and node 3 active", m)
 	}
 }
 

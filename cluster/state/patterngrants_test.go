@@ -55,7 +55,7 @@ func TestPatternGrantRejections(t *testing.T) {
 		mustApply(t, db, setPatterns(cellarGrants("", true)))
 		before := NewView(db, 0).Digest()
 		if out := applyAll(t, db, c.command)[0]; out.Refused != c.want || NewView(db, 0).Digest() != before {
-			t.Errorf("%s: %+v", name, out)
+			t.Errorf("%s: got %+v, want Refused %v and an unchanged state", name, out, c.want)
 		}
 	}
 	if !RevokesPermissions(command.Once{Command: statetest.Encoded(byApplication(orchard, destruction))}) ||
@@ -83,7 +83,7 @@ func TestRestoreKeepsNarrowedPatternGrants(t *testing.T) {
 	} {
 		after, _ := restoredAfter(t, append(finalize, setPatterns(c.backup)), []command.Command{setPatterns(c.current)})
 		if got := after.Tenant("ten-a").Application(statetest.AppID("ten-a")).PatternGrants(); !got.Equal(c.want) {
-			t.Errorf("%s: %+v", name, got)
+			t.Errorf("%s: pattern grants: got %+v, want %+v", name, got, c.want)
 		}
 	}
 }

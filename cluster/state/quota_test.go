@@ -156,7 +156,7 @@ func TestImportsAreEvicted(t *testing.T) {
 		c := statetest.NewImport("ten-a", fmt.Sprintf("import_%016x", n), 10+int64(n), 1<<40)
 		c.Import.CreatedBy = by
 		if out := applyAll(t, db, c)[0]; out.Refused != 0 {
-			t.Fatalf("%s: %+v", by, out)
+			t.Fatalf("%s: got %+v, want success", by, out)
 		}
 		return c.Import.ID
 	}
@@ -185,6 +185,6 @@ func TestImportsAreEvicted(t *testing.T) {
 	}
 	if out := applyAll(t, db, command.DropImport{Tenant: "ten-a", ID: kept}, command.DropImport{Tenant: "ten-a", ID: kept}); out[0].Refused != 0 ||
 		out[1].Refused != fault.NotFound {
-		t.Errorf("%+v", out)
+		t.Errorf("outcomes: got %+v, want success, then NotFound", out)
 	}
 }

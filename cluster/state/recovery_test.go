@@ -53,7 +53,8 @@ func TestLastOperatorStays(t *testing.T) {
 				})
 				out := applyAll(t, db, c)[0]
 				if refused := out.Detail == lastOperator.Detail && out.Refused == fault.Conflict; refused != other.stays || !refused && out.Refused != 0 {
-					t.Fatalf("%+v", out)
+					t.Fatalf("outcome: got %+v, want the last-operator Conflict = %t and no other rejection",
+						out, other.stays)
 				}
 			})
 		}
@@ -80,7 +81,7 @@ func TestRecoveryIsSeen(t *testing.T) {
 		t.Helper()
 		u := tenantA(db).User(back.ID)
 		if u == nil || u.Recovered(at+2) != at || u.Recovered(at+week) != 0 {
-			t.Fatalf("%s: %+v", when, u)
+			t.Fatalf("%s: user: got %+v, want a recovery at %d that lapses within a week", when, u, at)
 		}
 	}
 	recovered("after the invitation")

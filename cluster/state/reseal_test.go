@@ -95,7 +95,7 @@ func TestStoredKeysAreResealed(t *testing.T) {
 		k.Was = sha256.Sum256(k.Sealed)
 		change(&k)
 		if out := applyAll(t, db, command.ResealKeys{At: 70, Keys: []command.ResealedKey{k}})[0]; out.Refused != fault.Malformed {
-			t.Errorf("%s: %+v", name, out)
+			t.Errorf("%s: got %+v, want Malformed", name, out)
 		}
 	}
 }

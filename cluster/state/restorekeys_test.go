@@ -59,13 +59,13 @@ func TestInvariant06MistakenRestoreIsUndone(t *testing.T) {
 			}
 		}
 		if r := backupOf(db).Report(); r.Found != 0 {
-			t.Errorf("%s: %q", what, r.Problems)
+			t.Errorf("%s: report: got %q, want no problems", what, r.Problems)
 		}
 	}
 	db = restoreOver(db, old, 5000)
 	check(db, "after the mistaken restore")
 	if c := NewView(db, 0).Tenant("ten-a").Context(statetest.Orchard); c.ActiveKey != statetest.KeyID(statetest.Orchard, 9001) || c.Versions != 3 {
-		t.Errorf("%+v", c)
+		t.Errorf("context: got %+v, want 3 versions with key 9001 active", c)
 	}
 	since(db, rotation(4, 9003), press(3, 9004))
 	db = restoreOver(db, first, 6000)
@@ -85,7 +85,7 @@ func TestRestoreKeepsGrantsOfNewerContexts(t *testing.T) {
 	})
 	after := mustRestore(backup, NewView(db, 60), 5000)
 	if g, ok := app(after).Grant("newer"); !ok || !g.Decrypt || g.Encrypt {
-		t.Errorf("%+v", app(after).Grants)
+		t.Errorf("grants: got %+v, want decrypt without encrypt on context newer", app(after).Grants)
 	}
 }
 
@@ -122,6 +122,6 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 		t.Errorf("the tenant is called %q", name)
 	}
 	if r := (&Backup{Cluster: "cls_new", view: after}).Report(); r.Found != 0 {
-		t.Errorf("%q", r.Problems)
+		t.Errorf("report: got %q, want no problems", r.Problems)
 	}
 }

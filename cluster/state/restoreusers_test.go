@@ -104,7 +104,7 @@ func TestRestoreKeepsTheLegacySchedule(t *testing.T) {
 // TestRestoreKeepsNothingByItself checks that restoring over an unchanged state reports no preserved safeguards.
 func TestRestoreKeepsNothingByItself(t *testing.T) {
 	if _, kept := restoredAfter(t, nil, nil); len(kept) != 0 {
-		t.Errorf("%q", kept)
+		t.Errorf("kept after restore: got %q, want nothing", kept)
 	}
 }
 

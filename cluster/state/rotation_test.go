@@ -52,6 +52,6 @@ func TestNeededMasterKeyIsAbandonedOnlyIfLost(t *testing.T) {
 	}
 	mustApply(t, db, command.LoseMasterKey{Generation: 2, Node: joinedMember()}, abandon)
 	if m := NewView(db, 0).MasterKeys()[0]; !m.Abandoned() {
-		t.Errorf("%+v", m)
+		t.Errorf("master key: got %+v, want it abandoned", m)
 	}
 }

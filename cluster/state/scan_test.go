@@ -74,7 +74,7 @@ func TestScanVersions(t *testing.T) {
 		got := []uint32{}
 		for v := range view.VersionsBelow("pii", "sign", below) {
 			if v.KeyName != "sign" {
-				t.Fatalf("%+v", v)
+				t.Fatalf("VersionsBelow: got %+v, want only versions of key sign", v)
 			}
 			got = append(got, v.Number)
 		}

@@ -47,7 +47,7 @@ func TestServiceUserIsNotInteractive(t *testing.T) {
 		command.DecideDevice{Tenant: "ten-a", User: userA(robot), Approve: true},
 	} {
 		if out := applyAll(t, db, c)[0]; out.Detail != notInteractive.Detail {
-			t.Errorf("%T: %+v", c, out)
+			t.Errorf("%T: got %+v, want detail %q", c, out, notInteractive.Detail)
 		}
 	}
 }
@@ -163,6 +163,6 @@ func TestIncidentWithdrawsApprovalsBeforeItClosesRequests(t *testing.T) {
 		vote(4, 200, func(c *command.DecideApproval) { c.ID = id }), issueToRobot(4, 2),
 		command.ContainUser{Tenant: "ten-a", User: userA(4)})
 	if a := tenantA(db).Approval(id); a.State != entity.ApprovalCanceled || len(a.Decisions) > 0 {
-		t.Errorf("%+v", a)
+		t.Errorf("request: got %+v, want ApprovalCanceled without decisions", a)
 	}
 }

@@ -71,7 +71,7 @@ func TestInvitationDecides(t *testing.T) {
 		CreatedAt: statetest.ExpiryTime - 1, Email: "new@example.com", Password: "$x", DisplayName: "New User",
 	}
 	if u := tenantA(db).User("usr-new"); u == nil || !reflect.DeepEqual(*u, want) {
-		t.Fatalf("%+v", u)
+		t.Fatalf("user: got %+v, want the record defined by the invitation and its acceptance", u)
 	}
 	if len(tenantA(db).Invitations()) != 0 || NewView(db, 0).Invitation(statetest.CodeHash(1, 3)) != nil || NewView(db, 0).Invitation(statetest.CodeHash(2, 3)) == nil {
 		t.Fatal("the invitation stays, or another went")
@@ -89,7 +89,7 @@ func TestInvitationOfNoTenant(t *testing.T) {
 		drop(txn, tableTenants, first[entity.Tenant](txn, tableTenants, indexID, "ten-a"))
 	})
 	if out := applyAll(t, db, accept(1, 20))[0]; out.Refused != fault.Unauthenticated || out.Cause != "invitation" {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want Unauthenticated with cause invitation", out)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestInvitationsAreBounded(t *testing.T) {
 	}
 	out := applyAll(t, db, fresh("ten-a", "full", 9, 20), fresh("ten-b", "free", 10, 20), fresh("ten-a", "room", 11, 21))
 	if out[0].Refused != fault.Conflict || !strings.Contains(out[0].Detail, "too many") || out[1].Refused != 0 || out[2].Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcomes: got %+v, want Conflict for too many invitations, then 2 successes", out)
 	}
 	// Invitations that expired at 20 were pruned; those that expire at 21 remain.
 	if n := len(tenantA(db).Invitations()); n != 1+maxInvitations/2+1 {
@@ -175,11 +175,11 @@ func TestDeviceBecomesASession(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, statetest.NewDevice("CODE-NEW", statetest.CodeHash(9, 4), 10, statetest.ExpiryTime))
 	if d := NewView(db, 0).DeviceByUserCode("CODE-NEW"); d == nil || d.State != entity.DevicePending {
-		t.Fatalf("%+v", d)
+		t.Fatalf("device login: got %+v, want DevicePending", d)
 	}
 	mustApply(t, db, decide("CODE-NEW", 3, true, statetest.ExpiryTime-1))
 	if d := NewView(db, 0).Device(statetest.CodeHash(9, 4)); d.State != entity.DeviceApproved || d.User != statetest.UserID("ten-a", 3) || d.Tenant != "ten-a" {
-		t.Fatalf("%+v", d)
+		t.Fatalf("device login: got %+v, want DeviceApproved by user 3 of ten-a", d)
 	}
 	mustApply(t, db, redeem(9, statetest.ExpiryTime-1, func(s *entity.Session) { s.User, s.Tenant = statetest.UserID("ten-b", 1), "ten-b" }))
 	want := entity.Session{
@@ -187,14 +187,14 @@ func TestDeviceBecomesASession(t *testing.T) {
 		Provider: "device", Source: "192.0.2.1",
 	}
 	if s := NewView(db, 0).Session(statetest.CodeHash(9, 9)); s == nil || !reflect.DeepEqual(*s, want) {
-		t.Fatalf("%+v", s)
+		t.Fatalf("session: got %+v, want %+v", s, want)
 	}
 	if NewView(db, 0).Device(statetest.CodeHash(9, 4)) != nil || NewView(db, 0).Device(statetest.CodeHash(1, 4)) == nil {
 		t.Fatal("a sign-in that was redeemed stays, or another went")
 	}
 	mustApply(t, db, statetest.NewDevice("CODE-NEW", statetest.CodeHash(10, 4), 10, statetest.ExpiryTime), decide("CODE-NEW", 3, false, 20))
 	if d := NewView(db, 0).Device(statetest.CodeHash(10, 4)); d.State != entity.DeviceDenied || d.User != statetest.UserID("ten-a", 3) {
-		t.Fatalf("%+v", d)
+		t.Fatalf("device login: got %+v, want DeviceDenied by user 3", d)
 	}
 }
 
@@ -210,7 +210,7 @@ func TestDeviceOfNobody(t *testing.T) {
 	})
 	for _, out := range applyAll(t, db, redeem(1, 30), redeem(2, 30)) {
 		if out.Refused != fault.Unauthenticated || out.Cause != "device" {
-			t.Fatalf("%+v", out)
+			t.Fatalf("outcome: got %+v, want Unauthenticated with cause device", out)
 		}
 	}
 }
@@ -228,7 +228,7 @@ func TestDevicesAreBounded(t *testing.T) {
 	}
 	out := applyAll(t, db, fresh("FULL", 9, 20), fresh("ROOM", 10, 21))
 	if out[0].Refused != fault.RateLimited || out[1].Refused != 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcomes: got %+v, want RateLimited, then success", out)
 	}
 	if n := len(all[entity.Device](db.Txn(false), tableDevices, indexID)); n != 2+(maxDevices-2)/2+1 {
 		t.Fatalf("%d sign-ins", n)

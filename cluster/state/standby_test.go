@@ -14,7 +14,7 @@ func TestStandbyRole(t *testing.T) {
 	mustApply(t, db, joinRemainingNodes()...)
 	mustApply(t, db, command.SetStandby{Members: []string{standby}, Standby: true})
 	if m := NewView(db, 0).Member(standby); !m.Standby || !m.Demoted || m.Primary() {
-		t.Fatalf("%+v", m)
+		t.Fatalf("member: got %+v, want a demoted standby that is not the primary", m)
 	}
 	join := statetest.NewJoin(1, 20, statetest.ExpiryTime)
 	join.Join.Standby = true

@@ -82,10 +82,10 @@ func TestSettingsChange(t *testing.T) {
 	mustApply(t, db, statetest.Settings(2, statetest.Rule(entity.ActionChangeSettings, 1)), fresh,
 		command.ChangeSettings{Tenant: "ten-z", Settings: entity.Settings{DestroyWait: 7, Revision: 5}})
 	if s := tenantA(db).Record().EffectiveSettings(); s.Revision != 2 || s.Approvers(entity.ActionDestroyKey) != 0 || s.Approvers(entity.ActionChangeSettings) != 1 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("settings: got %+v, want revision 2, 0 approvers for key destruction and 1 for settings", s)
 	}
 	if s := NewView(db, 0).Tenant("ten-z").Record().EffectiveSettings(); s.DestructionDelay() != 7 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("settings: got %+v, want a destruction delay of 7", s)
 	}
 }
 
@@ -161,7 +161,7 @@ func TestActionsNeedApproval(t *testing.T) {
 			before := NewView(db, 0).Digest()
 			for _, act := range []command.Command{c.act, statetest.ByOwner(c.act)} {
 				if out := applyAll(t, db, act)[0]; out.Refused != fault.Forbidden || out.Detail != "the act needs approval" {
-					t.Fatalf("%T: %+v", act, out)
+					t.Fatalf("%T: got %+v, want Forbidden for lack of approval", act, out)
 				}
 			}
 			if NewView(db, 0).Digest() != before {
@@ -172,7 +172,7 @@ func TestActionsNeedApproval(t *testing.T) {
 			}
 			// Cancellation needs no approval. It fails only because there is nothing to cancel.
 			if out := applyAll(t, db, c.cancel)[0]; out.Refused != fault.Conflict {
-				t.Fatalf("%+v", out)
+				t.Fatalf("outcome: got %+v, want Conflict", out)
 			}
 		})
 	}

@@ -95,13 +95,13 @@ func TestOwnersRace(t *testing.T) {
 			db := world(t)
 			mustApply(t, db, statetest.ByOwner(each(2)))
 			if out := applyAll(t, db, bySecond(each(1)))[0]; out.Refused != fault.Unauthenticated {
-				t.Fatalf("%+v", out)
+				t.Fatalf("outcome: got %+v, want Unauthenticated", out)
 			}
 			// If each owner steps down instead, the second is rejected as the last owner.
 			db = world(t)
 			mustApply(t, db, statetest.ByOwner(each(1)))
 			if out := applyAll(t, db, bySecond(each(2)))[0]; out.Refused != fault.Conflict || out.Detail != lastOwner.Detail {
-				t.Fatalf("%+v", out)
+				t.Fatalf("outcome: got %+v, want Conflict with detail %q", out, lastOwner.Detail)
 			}
 		})
 	}
@@ -115,12 +115,12 @@ func TestUserRolesAndStatus(t *testing.T) {
 	want := first
 	want.Roles, want.Revision = []entity.Role{entity.Owner, entity.Auditor}, 1
 	if !reflect.DeepEqual(get(3), want) {
-		t.Fatalf("%+v", get(3))
+		t.Fatalf("user: got %+v, want roles %v, revision 1 and no other change", get(3), want.Roles)
 	}
 	// With a third owner, the others can be removed one by one, and the remaining owner's roles can change.
 	mustApply(t, db, statusOf(1, entity.Disabled), rolesOf(2, entity.Viewer), rolesOf(3, entity.Owner))
 	if u := get(1); u.Status != entity.Disabled || u.Revision != 1 {
-		t.Fatalf("%+v", u)
+		t.Fatalf("user: got %+v, want Disabled at revision 1", u)
 	}
 	// A disabled owner does not count as an owner, and can be demoted and deleted.
 	mustApply(t, db, rolesOf(1, entity.Viewer), statusOf(1, entity.Enabled), deletionOf(1))
@@ -129,7 +129,7 @@ func TestUserRolesAndStatus(t *testing.T) {
 	}
 	// ten-b's owners do not count.
 	if out := applyAll(t, db, deletionOf(3))[0]; out.Refused != fault.Conflict {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want Conflict", out)
 	}
 }
 
@@ -200,7 +200,7 @@ func TestPasswordChange(t *testing.T) {
 	mustApply(t, db, command.SetPassword{Tenant: "ten-a", User: statetest.UserID("ten-a", 3), Password: "$y"})
 	before.Password = "$y"
 	if got := *tenantA(db).User(statetest.UserID("ten-a", 3)); !reflect.DeepEqual(got, before) {
-		t.Fatalf("%+v", got)
+		t.Fatalf("user: got %+v, want only the password hash changed", got)
 	}
 }
 
@@ -225,6 +225,6 @@ func TestSessionOfAUserWithoutTenant(t *testing.T) {
 		drop(txn, tableTenants, first[entity.Tenant](txn, tableTenants, indexID, "ten-a"))
 	})
 	if out := applyAll(t, db, statetest.NewSession("ten-a", statetest.UserID("ten-a", 3), 99, 10, 20))[0]; out.Refused != fault.Unauthenticated {
-		t.Fatalf("%+v", out)
+		t.Fatalf("outcome: got %+v, want Unauthenticated", out)
 	}
 }

@@ -18,7 +18,7 @@ func TestApplyTracedInOneTransaction(t *testing.T) {
 		t.Helper()
 		var trace command.Trace
 		if out := ApplyTraced(txn, 7, c, &trace); out.Refused != 0 || trace.Index != 7 || len(trace.Writes) != 1 {
-			t.Fatalf("%T: %+v, %+v", c, out, trace)
+			t.Fatalf("%T: got %+v, %+v, want success and a trace of one write at index 7", c, out, trace)
 		}
 		old, _ = trace.Writes[0].Old.(*entity.User)
 		next, _ = trace.Writes[0].New.(*entity.User)

@@ -232,7 +232,7 @@ func FuzzPages(f *testing.F) {
 		i := int(at) % (len(b) - 8)
 		binary.NativeEndian.PutUint64(b[i:], binary.NativeEndian.Uint64(b[i:])^with)
 		if _, err := checkData(b); err != nil && !errors.Is(err, ErrDamaged) {
-			t.Fatal(err)
+			t.Fatalf("checkData: got %v, want nil or ErrDamaged", err)
 		}
 	})
 }
@@ -252,7 +252,7 @@ func TestIndexBecameZero(t *testing.T) {
 	}
 	mustClose(t, s)
 	if err := openFails(t, cfg); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "log entry 0") {
-		t.Fatal(err)
+		t.Fatalf("Open: got %v, want ErrDamaged containing \"log entry 0\"", err)
 	}
 }
 
@@ -269,7 +269,7 @@ func TestLogRolledBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := openFails(t, cfg); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "the log ends at") {
-		t.Fatal(err)
+		t.Fatalf("Open: got %v, want ErrDamaged containing \"the log ends at\"", err)
 	}
 }
 
@@ -303,7 +303,7 @@ func TestDirectoryWithoutAPart(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := openFails(t, cfg); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), c.text) {
-				t.Fatal(err)
+				t.Fatalf("Open: got %v, want ErrDamaged containing %q", err, c.text)
 			}
 		})
 	}

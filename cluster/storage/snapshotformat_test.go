@@ -63,7 +63,7 @@ func TestSnapshotOfManyFrames(t *testing.T) {
 	k := testKeys(t, "cls")
 	stream := snapshotOf200Records(t, k)
 	if applied, err := k.ReadSnapshot(bytes.NewReader(stream), countLong); err != nil || applied != 7 {
-		t.Fatalf("%d, %v", applied, err)
+		t.Fatalf("ReadSnapshot: got %d, %v, want applied index 7", applied, err)
 	}
 	_, frames := split(t, stream)
 	if len(frames) < 5 {
@@ -103,7 +103,7 @@ func TestSnapshotRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := c.key.ReadSnapshot(bytes.NewReader(c.stream), countLong); err == nil || !strings.Contains(err.Error(), c.text) {
-				t.Fatal(err)
+				t.Fatalf("ReadSnapshot: got %v, want an error containing %q", err, c.text)
 			}
 		})
 	}
@@ -152,7 +152,7 @@ func TestSnapshotContentRefuses(t *testing.T) {
 				return countBytes(b)
 			})
 			if err == nil || !strings.Contains(err.Error(), c.text) {
-				t.Fatal(err)
+				t.Fatalf("got %v, want an error containing %q", err, c.text)
 			}
 		})
 	}
@@ -229,14 +229,14 @@ func TestInvariant02FlippedByteInSnapshot(t *testing.T) {
 				list, err := s.List()
 				if err != nil {
 					if !strings.Contains(err.Error(), "snapshot "+id) {
-						t.Fatal(err)
+						t.Fatalf("got %v, want an error containing %q", err, "snapshot "+id)
 					}
 					continue
 				}
 				got, r, err := s.Open(list[0].ID)
 				if err != nil {
 					if !errors.Is(err, ErrDamaged) || s.failure() == nil {
-						t.Fatal(err, s.failure())
+						t.Fatalf("Open: got %v, store failure %v, want ErrDamaged and a recorded failure", err, s.failure())
 					}
 					continue
 				}

@@ -41,7 +41,7 @@ func TestVoteIsOneWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	if term, candidate := vote(s); term != 4 || candidate != "node-a" {
-		t.Fatalf("%d, %s", term, candidate)
+		t.Fatalf("vote: got %d, %s, want term 4 and node-a", term, candidate)
 	}
 	if err := errors.Join(s.SetUint64([]byte("LastVoteTerm"), 5), bolt.Close()); err != nil { // simulated crash
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func TestVoteIsOneWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	if term, candidate := vote(s); term != 5 || candidate != "node-b" {
-		t.Fatalf("%d, %s", term, candidate)
+		t.Fatalf("vote: got %d, %s, want term 5 and node-b", term, candidate)
 	}
 	if err := bolt.Close(); err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestStableStoreRefusesWhatItDidNotWrite(t *testing.T) {
 		t.Fatalf("a missing key: %v", err)
 	}
 	if err := s.verify(); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "CurrentTerm") {
-		t.Fatal(err)
+		t.Fatalf("got %v, want ErrDamaged containing \"CurrentTerm\"", err)
 	}
 	if err := s.SetUint64(keyTerm, 5); err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func TestStableStoreRefusesWhatItDidNotWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.GetUint64(keyVoteTerm); !errors.Is(err, ErrDamaged) {
-		t.Fatal(err)
+		t.Fatalf("GetUint64: got %v, want ErrDamaged", err)
 	}
 	for i := range stored {
 		stored[i] ^= 1
@@ -123,7 +123,7 @@ func TestStableWriteIsRetried(t *testing.T) {
 		t.Fatalf("%d tries, %v", tries, err)
 	}
 	if term, err := s.GetUint64(keyTerm); err != nil || term != 9 {
-		t.Fatalf("%d, %v", term, err)
+		t.Fatalf("term: got %d, %v, want 9", term, err)
 	}
 }
 

@@ -49,7 +49,7 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 		}
 		err := end(&syncingSink{SnapshotSink: fullSink{}, tempDir: dirPath, file: &countedSyncs{}})
 		if !errors.Is(err, errFull) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want errFull", name, err)
 		}
 		if _, err := os.Stat(dirPath); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%s: the folder is still there: %v", name, err)

@@ -80,7 +80,7 @@ func TestErrorDuringCheckpoint(t *testing.T) {
 				broken.LogStore, broken.StableStore = s.wal.store, s.wal.stable.store
 				s.wal.store, s.wal.stable.store = &broken, &broken
 				if err := store(400_000); !errors.Is(err, syscall.EIO) {
-					t.Fatal(err)
+					t.Fatalf("got %v, want EIO", err)
 				}
 				for range 3 {
 					must(store(100))
@@ -116,7 +116,7 @@ func TestFailedEntriesAreDropped(t *testing.T) {
 			}
 			s.wal.store = &failingOnce{LogStore: s.wal.store, entries: true, counts: true}
 			if err := s.Logs().StoreLogs(entriesFrom(4, 1, 5, 250_000)); !errors.Is(err, syscall.EIO) {
-				t.Fatal(err)
+				t.Fatalf("StoreLogs: got %v, want EIO", err)
 			}
 			if err := next(s.Logs()); err != nil {
 				t.Fatal(err)
@@ -164,6 +164,6 @@ func TestLostWALAfterSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := openFails(t, cfg); !errors.Is(err, ErrDamaged) {
-		t.Error(err)
+		t.Errorf("Open: got %v, want ErrDamaged", err)
 	}
 }

@@ -213,7 +213,7 @@ func TestFailedStartChangesNothing(t *testing.T) {
 	cfg := c.configWith(t, flip(c.tail, 50), false)
 	before := readFile(t, cfg.Dir, walFile)
 	if err := openFails(t, cfg); !errors.Is(err, ErrDamaged) {
-		t.Fatal(err)
+		t.Fatalf("Open: got %v, want ErrDamaged", err)
 	}
 	if !bytes.Equal(readFile(t, cfg.Dir, walFile), before) {
 		t.Error("the tail was changed")
@@ -260,7 +260,7 @@ func TestWALOnAFullDisk(t *testing.T) {
 		t.Fatalf("after %d entries: %v", len(log), err)
 	}
 	if err := errors.Join(store(), compareLog(s, log)); !errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), "want") {
-		t.Error(err)
+		t.Errorf("got %v, want ENOSPC and no log mismatch", err)
 	}
 	copied := cfg
 	copied.Dir = copyDir(t, cfg.Dir)
@@ -486,7 +486,8 @@ func FuzzGroups(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		// Parse the input as a WAL file. Only lengths are read before the MAC is verified.
 		if list, damaged, err := keys.readGroups(id, b); err != nil && len(list) > 0 || damaged && err != nil {
-			t.Error(list, damaged, err)
+			t.Errorf("readGroups: got %v, damaged %t, %v, want neither groups nor damage alongside an error",
+				list, damaged, err)
 		}
 		// Parse the input as the authenticated contents of a group.
 		list, err := readEntries(b)

@@ -212,7 +212,7 @@ func TestConcurrentCalls(t *testing.T) {
 				case errors.Is(err, ErrInterrupted) || errors.Is(err, ErrUnreachable):
 					lost.Add(1)
 				default:
-					t.Errorf("%s: %v", method, err)
+					t.Errorf("%s: got %v, want success, ErrInterrupted or ErrUnreachable", method, err)
 				}
 			}
 		})
@@ -393,7 +393,7 @@ func TestRedialDelay(t *testing.T) {
 		wg.Go(func() {
 			for time.Since(began) < 3*redialDelay {
 				if _, err := a.Call(contextWithTimeout(t, testTimeout), Peer{"node_b", "127.0.0.1:1"}, "m", nil); !errors.Is(err, ErrUnreachable) {
-					t.Error(err)
+					t.Errorf("Call: got %v, want ErrUnreachable", err)
 				}
 			}
 		})

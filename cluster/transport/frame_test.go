@@ -61,7 +61,7 @@ func FuzzFrame(f *testing.F) {
 func TestPeer(t *testing.T) {
 	for _, s := range []string{"node_1@host:8444", "n@[::1]:1"} {
 		if p, err := ParsePeer(s); err != nil || p.String() != s {
-			t.Errorf("%s: %v, %v", s, p, err)
+			t.Errorf("ParsePeer(%q): got %v, %v, want a peer that formats as the input", s, p, err)
 		}
 	}
 	for _, s := range []string{"", "host:8444", "@host:8444", "node_1@", "a/b@host:1", strings.Repeat("n", maxNodeIDBytes+1) + "@host:1"} {

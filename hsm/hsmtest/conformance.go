@@ -306,7 +306,7 @@ func operations(t *testing.T, c hsm.Config) {
 			digest := digestOf(h)
 			signature, err := signer.Sign(rand.Reader, digest, h)
 			if err != nil || !ecdsa.VerifyASN1(pub, digest, signature) {
-				t.Errorf("%v: %v", h, err)
+				t.Errorf("%v: got %v, want no error and a valid signature", h, err)
 			}
 		}
 		if _, err := signer.Sign(rand.Reader, make([]byte, 20), crypto.SHA1); err == nil {

@@ -144,7 +144,7 @@ func generateFor(t *testing.T, token *hsm.Token, generation uint32, to hsm.Recip
 func rotateWithEscrow(t *testing.T, token *hsm.Token) {
 	t.Helper()
 	if _, err := generateFor(t, token, 2, custodians(t), errNoQuorum); !errors.Is(err, errNoQuorum) {
-		t.Fatal(err)
+		t.Fatalf("got %v, want errNoQuorum", err)
 	}
 	second, err := generateFor(t, token, 2, custodians(t), nil) // would conflict if the first attempt had stored its key
 	if err != nil {
@@ -164,7 +164,7 @@ func TestTryEscrowOnFullHSM(t *testing.T) {
 	config.Module = Shim(t, config.Module, Returns("C_GenerateKeyPair", pkcs11.CKR_DEVICE_MEMORY, 0, 0))
 	err := openWithoutKeys(t, config).TryEscrow(t.Context())
 	if !errors.Is(err, pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)) || errors.Is(err, hsm.ErrNoEscrow) {
-		t.Errorf("got %v", err)
+		t.Errorf("TryEscrow: got %v, want CKR_DEVICE_MEMORY and not ErrNoEscrow", err)
 	}
 }
 

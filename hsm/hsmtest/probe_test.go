@@ -134,7 +134,8 @@ func TestProbeSaysWhyATokenIsNotUsable(t *testing.T) {
 			c.Module = Shim(t, c.Module, rule)
 			report, text := probe(t, c)
 			if report.Verdict.Keys != "" || !strings.Contains(text, "verdict: not usable: key "+what+" is not supported: ") {
-				t.Errorf("got %+v\n%s", report.Verdict, text)
+				t.Errorf("got %+v, want a verdict of not usable that names the unsupported key operation:\n%s",
+					report.Verdict, text)
 			}
 		})
 	}

@@ -61,7 +61,7 @@ func escrowOnRealToken(t *testing.T, c hsm.Config) {
 	}
 	third, err := generateFor(t, token, 3, hsm.Recipient{Key: keys.Join, OAEPHash: keys.OAEPHash}, errNoQuorum)
 	if !errors.Is(err, errNoQuorum) {
-		t.Fatal(err)
+		t.Fatalf("got %v, want errNoQuorum", err)
 	}
 	err = token.ReceiveGeneration(t.Context(), 3, third)
 	if err = errors.Join(err, token.DropGeneration(t.Context(), 2), token.DropGeneration(t.Context(), 3)); err != nil {

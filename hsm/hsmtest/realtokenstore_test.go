@@ -71,7 +71,7 @@ func decryptStored(t *testing.T, s *hsm.Store, key hsm.StoredKey) {
 			t.Fatal(err)
 		}
 		if got, err := decrypt(ciphertext, c.label); err != nil || string(got) != c.message {
-			t.Errorf("%+v: got %q, %v", c, got, err)
+			t.Errorf("%+v: got %q, %v, want %q", c, got, err, c.message)
 		}
 		if _, err := decrypt(ciphertext, "another"); fault.Of(err) != fault.DecryptFailed {
 			t.Errorf("%+v with another label: got %v", c, err)

@@ -175,7 +175,8 @@ func TestStoreKeys(t *testing.T) {
 
 	ca, noID, rsaKey := findStored(t, s, "ca"), findStored(t, s, "no-id"), findStored(t, s, "rsa")
 	if ca.URI != "pkcs11:object=ca;id=%31" || ca.Type != "EC P-256" || ca.Extractable || !ca.Local || !noID.Extractable {
-		t.Errorf("got %+v and %+v", ca, noID)
+		t.Errorf("stored keys: got %+v and %+v, want a local, unextractable P-256 key ca with its URI, "+
+			"and an extractable key", ca, noID)
 	}
 	for name, key := range map[algs.Name]hsm.StoredKey{
 		algs.ECDSAP256: ca, algs.ECDSAP521: noID, algs.RSAPSS2048: rsaKey, algs.RSAPKCS12048: rsaKey,

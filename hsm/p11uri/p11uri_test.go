@@ -35,7 +35,7 @@ func TestForbiddenAttributesAreNamedWithoutTheirValue(t *testing.T) {
 			_, tokenErr := ParseToken("pkcs11:token=a" + separator + name + "=s3cret")
 			for _, err := range []error{objectErr, tokenErr} {
 				if err == nil || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "s3cret") {
-					t.Errorf("%s%s: got %v", separator, name, err)
+					t.Errorf("%s%s: got %v, want an error that names the attribute but not its value", separator, name, err)
 				}
 			}
 		}
@@ -50,7 +50,7 @@ func TestParseToken(t *testing.T) {
 		"pkcs11:slot-id=0":                      {Slot: new(uint(0))},
 	} {
 		if got, err := ParseToken(text); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %+v, %v", text, got, err)
+			t.Errorf("%s: got %+v, %v, want %+v", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "pkcs11:", "pkcs11:slot-id=-1", "pkcs11:model=m", "pkcs11:object=a"} {

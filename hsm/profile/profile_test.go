@@ -32,7 +32,7 @@ func TestParseRejects(t *testing.T) {
 		"name: x\nsessions: -1":                   "sessions",
 	} {
 		if _, err := Parse([]byte(text)); !errors.Is(err, fault.Malformed) || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("%q: got %v, want Malformed containing %q", text, err, says)
 		}
 	}
 	if _, err := (Table{{Name: "softhsm2"}}).Named("nobody"); !errors.Is(err, fault.Malformed) || !strings.Contains(err.Error(), "softhsm2") {
@@ -44,7 +44,7 @@ func TestParseAcceptsReleasedKey(t *testing.T) {
 	for _, key := range []string{"advice", "mend"} {
 		p, err := Parse([]byte("name: custom\nmodule: Custom 1.0\n" + key + ": use the vendor utility\n"))
 		if err != nil || p.Advice != "use the vendor utility" {
-			t.Errorf("%s: got %+v, %v", key, p, err)
+			t.Errorf("%s: got %+v, %v, want the advice from the profile text", key, p, err)
 		}
 	}
 }

@@ -103,7 +103,7 @@ func (s sample) prepare(tb testing.TB, padding *memdb.MemDB) (apply func()) {
 		txn := db.Txn(true)
 		defer txn.Abort()
 		if out := state.Apply(txn, s.before.Applied()+1, s.command); out.Refused != 0 {
-			tb.Errorf("%T: %s", s.command, out.Detail)
+			tb.Errorf("%T: got rejection %q, want success", s.command, out.Detail)
 		}
 	}
 }

@@ -234,7 +234,7 @@ func (w *world) submit(s *site, c command.Command) command.Outcome {
 
 func (w *world) mustSubmit(s *site, c command.Command) {
 	if out := w.submit(s, c); out.Refused != 0 {
-		w.failf("%T: %s", c, out.Detail)
+		w.failf("%T: got rejection %q, want success", c, out.Detail)
 	}
 }
 

@@ -32,7 +32,7 @@ func MustApply(t testing.TB, db *memdb.MemDB, apply ApplyFunc, commands ...comma
 	t.Helper()
 	for i, out := range Apply(t, db, apply, commands...) {
 		if out.Refused != 0 {
-			t.Fatalf("%T: %+v", commands[i], out)
+			t.Fatalf("%T: got %+v, want success", commands[i], out)
 		}
 	}
 }

@@ -55,6 +55,6 @@ const (
 func TestEmptyBlobIsRefusedBeforeTheModule(t *testing.T) {
 	_, l := closedModule(t)
 	if _, err := l.UnwrapKey(0, Mechanism{}, 0, nil, nil); !errors.Is(err, pkcs11.Error(pkcs11.CKR_WRAPPED_KEY_LEN_RANGE)) {
-		t.Errorf("got %v", err)
+		t.Errorf("UnwrapKey: got %v, want CKR_WRAPPED_KEY_LEN_RANGE", err)
 	}
 }

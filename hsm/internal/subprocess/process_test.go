@@ -139,7 +139,7 @@ func TestNonsenseIsALoss(t *testing.T) {
 			_, err := c.Sign(1, p11.Mechanism{}, 1, nil)
 			var loss *LostError
 			if !errors.As(err, &loss) || !errors.Is(err, pkcs11.Error(pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED)) {
-				t.Errorf("got %v", err)
+				t.Errorf("Sign: got %v, want a LostError matching CKR_CRYPTOKI_NOT_INITIALIZED", err)
 			}
 			if told := <-onExit; told.Error() != err.Error() {
 				t.Errorf("told of %v, not of %v", told, err)
@@ -176,7 +176,7 @@ func TestServeRefusesNonsense(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := newServer(theirs, nil).serve(); !errors.Is(err, c.want) || (err != nil) != (c.want != nil) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
 }
@@ -248,7 +248,7 @@ func TestRepliesToCallersThatLeft(t *testing.T) {
 	p.terminate(errors.New("killed by the test"))
 	message, err := p.read(2)
 	if err != nil || !bytes.Contains(message, []byte("here")) {
-		t.Errorf("got %q, %v", message, err)
+		t.Errorf("read: got %q, %v, want a message containing \"here\"", message, err)
 	}
 }
 

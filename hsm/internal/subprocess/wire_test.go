@@ -66,7 +66,7 @@ func TestMessagesAreReadAsWritten(t *testing.T) {
 	}
 	want := requests()[2]
 	if got, err := parseRequest(want.append(nil)); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("parseRequest: got %+v, %v, want %+v", got, err, want)
 	}
 }
 

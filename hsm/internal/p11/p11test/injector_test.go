@@ -33,7 +33,7 @@ func TestInjector(t *testing.T) {
 	i.Set("C_Finalize", Fault{Err: second})
 	for range 3 {
 		if err := i.Finalize(); !errors.Is(err, second) {
-			t.Errorf("got %v", err)
+			t.Errorf("Finalize: got %v, want %v", err, second)
 		}
 	}
 	i.Clear()
