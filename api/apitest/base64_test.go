@@ -24,7 +24,7 @@ func TestBase64Text(t *testing.T) {
 			matched++
 		}
 		if got := (base64Text{}).MatchString(s); got != is {
-			t.Errorf("%q: %v", s, got)
+			t.Errorf("%q: got %v, want %v", s, got, is)
 		}
 		if len(s) < 8 {
 			for _, c := range []string{"A", "=", "\n"} {
@@ -39,7 +39,7 @@ func TestBase64Text(t *testing.T) {
 	for c := range 256 {
 		s := strings.Repeat(string([]byte{byte(c)}), 4)
 		if got := (base64Text{}).MatchString(s); got != want.MatchString(s) {
-			t.Errorf("%q: %v", s, got)
+			t.Errorf("%q: got %v, want %v", s, got, !got)
 		}
 	}
 }

@@ -82,6 +82,6 @@ func TestReadErrorIsReturned(t *testing.T) {
 		t.Fatal("a pipe was read before the request started:", err)
 	}
 	if _, err := io.ReadAll(r); !errors.Is(err, io.ErrClosedPipe) {
-		t.Error(err)
+		t.Errorf("got %v, want io.ErrClosedPipe", err)
 	}
 }

@@ -35,7 +35,7 @@ func TestAuditFilesAreReturnedVerbatim(t *testing.T) {
 			_, _ = io.WriteString(w, `{"file": 1}`)
 		})
 		if got, err := tt.call(t.Context(), c); err != nil || string(got) != `{"file": 1}` {
-			t.Errorf("%q, %v", got, err)
+			t.Errorf("got %q, %v, want the response body unchanged", got, err)
 		}
 		media = "text/html"
 		if got, err := tt.call(t.Context(), c); err == nil {

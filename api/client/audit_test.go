@@ -29,7 +29,8 @@ func TestUsageOfHostileNames(t *testing.T) {
 		}
 		rows, err := csv.NewReader(strings.NewReader(b.String())).ReadAll()
 		if err != nil || len(rows) != 2 || rows[1][1] != want || rows[1][3] != want || rows[1][6] != "3" || rows[1][9] != "2" {
-			t.Errorf("%q: %q, %v", name, rows, err)
+			t.Errorf("%q: got %q, %v, want 2 rows, the last with %q in columns 1 and 3, 3 in column 6 and 2 in column 9",
+				name, rows, err, want)
 		}
 	}
 }

@@ -23,7 +23,7 @@ func TestProveKey(t *testing.T) {
 		block, _ := pem.Decode([]byte(text))
 		request, err := x509.ParseCertificateRequest(block.Bytes)
 		if err != nil || request.CheckSignature() != nil || request.Subject.CommonName != want || request.Subject.Organization[0] != "default" {
-			t.Errorf("%+v, %v", request, err)
+			t.Errorf("got %+v, %v, want a validly signed CSR with CN=%s, O=default", request, err, want)
 		}
 	}
 }

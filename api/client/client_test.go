@@ -211,7 +211,8 @@ func TestProblem(t *testing.T) {
 	}
 	if problem.Status != 403 || problem.Code != "forbidden" || problem.RequestID != "req-7" || problem.State != "operational" ||
 		problem.Retryable || len(problem.Fields) != 1 {
-		t.Errorf("got %+v", problem)
+		t.Errorf("got %+v, want a non-retryable 403 forbidden with request ID req-7, state operational and 1 field",
+			problem)
 	}
 	want := "not [31mgranted: context: is not granted (forbidden, HTTP 403, request req-7)"
 	if err.Error() != want {
@@ -256,7 +257,7 @@ func TestBadAnswers(t *testing.T) {
 			_, err = c.Decrypt(t.Context(), wire.DecryptRequest{Ciphertext: []byte("x"), Context: "default"})
 			var problem *Error
 			if got := errors.As(err, &problem); got != (tt.wantStatus != 0) || got && problem.Status != tt.wantStatus {
-				t.Errorf("got %T %v", err, err)
+				t.Errorf("got %T %v, want API error status %d (0: no API error)", err, err, tt.wantStatus)
 			}
 			if errors.Is(err, ErrAnswer) != tt.wantErrAnswer {
 				t.Errorf("ErrAnswer: got %v", err)
@@ -307,7 +308,7 @@ func TestStateOfUnavailableNode(t *testing.T) {
 	})
 	state, err := c.State(t.Context())
 	if err != nil || state.State != "failed" || len(state.Reasons) != 1 || state.Reasons[0].NextStep != "plug it in" {
-		t.Fatalf("got %+v, %v", state, err)
+		t.Fatalf("got %+v, %v, want state failed with 1 reason and its next step", state, err)
 	}
 }
 

@@ -24,7 +24,7 @@ func TestFence(t *testing.T) {
 		header = text
 		var took time.Duration
 		if _, err := c.SuspendVersion(WithFence(t.Context(), &took), "v", ""); err != nil || took != want {
-			t.Errorf("%q: %v, %v", text, took, err)
+			t.Errorf("%q: got %v, %v, want fence duration %v", text, took, err, want)
 		}
 	}
 	header = "1000"

@@ -201,7 +201,7 @@ func TestAllNodesDown(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *Client, f *fakeCluster) {
 		f.setMode("stopped", "a", "b", "c")
 		if err := encrypt(t.Context(), c); !neverSent(err) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want an error for a request that was never sent", err)
 		}
 		f.setMode("", "c")
 		succeedsWithin(t, time.Second, func() error { return encrypt(t.Context(), c) })

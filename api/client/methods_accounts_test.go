@@ -128,7 +128,7 @@ func TestAccountRoutes(t *testing.T) {
 			attempts.Store(0)
 			var problem *Error
 			if err := tt.call(t.Context(), c); !errors.As(err, &problem) || problem.Code != "ledger-unavailable" {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want code ledger-unavailable", err)
 			}
 			if want := map[bool]int32{false: 1, true: 4}[tt.repeatable]; attempts.Load() != want {
 				t.Errorf("%d tries, want %d", attempts.Load(), want)

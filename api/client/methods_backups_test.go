@@ -49,7 +49,7 @@ func TestDownloadBackup(t *testing.T) {
 		}
 		data, err := io.ReadAll(s)
 		if string(data) != "file" || (err == nil) != whole || !whole && !errors.Is(err, ErrCut) {
-			t.Errorf("%q: %q, %v", status, data, err)
+			t.Errorf("%q: got %q, %v, want %q (complete: %v, otherwise ErrCut)", status, data, err, "file", whole)
 		}
 		_ = s.Close()
 	}

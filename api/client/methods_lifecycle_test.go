@@ -61,15 +61,15 @@ func TestDestroyAnswers(t *testing.T) {
 	}
 	status, body = 200, `{"key_id":"v","version":2,"shreddable":true,"warnings":["w"]}`
 	if out, a, err := destroy(); err != nil || a != nil || out.KeyID != "v" || out.Version.Version != 2 || !out.Shreddable || len(out.Warnings) != 1 {
-		t.Errorf("got %+v, %+v, %v", out, a, err)
+		t.Errorf("got %+v, %+v, %v, want shreddable version 2 with key ID v, 1 warning and no approval", out, a, err)
 	}
 	status, body = 202, `{"id":"a","act":"key.destroy","required":2,"state":"pending"}`
 	if out, a, err := destroy(); err != nil || a == nil || a.ID != "a" || a.Required != 2 || out.KeyID != "" {
-		t.Errorf("got %+v, %+v, %v", out, a, err)
+		t.Errorf("got %+v, %+v, %v, want only approval a, requiring 2 approvers", out, a, err)
 	}
 	for status, body = range map[int]string{200: `{"version":"2"}`, 202: `{"act":"key.destroy","required":"2"}`} {
 		if _, _, err := destroy(); !errors.Is(err, ErrAnswer) {
-			t.Errorf("%s: %v", body, err)
+			t.Errorf("%s: got %v, want ErrAnswer", body, err)
 		}
 	}
 }

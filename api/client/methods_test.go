@@ -182,7 +182,7 @@ func TestRoutes(t *testing.T) {
 			_, err := tt.call(t.Context(), c)
 			var problem *Error
 			if !errors.As(err, &problem) || problem.Code != "hsm-unavailable" {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want code hsm-unavailable", err)
 			}
 			want := int32(1)
 			if tt.repeatable {
@@ -205,7 +205,7 @@ func TestBatchResults(t *testing.T) {
 	items := []wire.BatchDecryptItem{{Reference: "a", Ciphertext: []byte("1")}, {Ciphertext: []byte("2")}}
 	got, err := c.DecryptBatch(t.Context(), wire.BatchDecryptRequest{Context: "x", Items: items})
 	if err != nil || got.Failed != 1 || string(got.Results[0].Plaintext) != "\x00\x01\x02" || got.Results[1].Error.Code != "decrypt-failed" {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("got %+v, %v, want one plaintext, then one decrypt-failed", got, err)
 	}
 	// A response without exactly one result per item is rejected, because results could be matched to the wrong items.
 	_, err = c.DecryptBatch(t.Context(), wire.BatchDecryptRequest{Context: "x", Items: items[:1]})

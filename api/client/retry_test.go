@@ -79,7 +79,7 @@ func TestRetryOfProblems(t *testing.T) {
 			}
 			var problem *Error
 			if apiErr := errors.As(err, &problem); apiErr != (tt.wantTries == 1) || apiErr && problem.Code != tt.code {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want API error %s: %v", err, tt.code, tt.wantTries == 1)
 			}
 		})
 	}
@@ -113,7 +113,7 @@ func TestRetryOfBrokenConnections(t *testing.T) {
 			}
 			var connect *ConnectError
 			if broken := errors.As(err, &connect); broken != (tt.wantTries == 1) || broken && !connect.Sent {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want a ConnectError with Sent set: %v", err, tt.wantTries == 1)
 			}
 		})
 	}
@@ -236,7 +236,7 @@ func TestRetryBackoff(t *testing.T) {
 				c.http.Transport = server
 				var problem *Error
 				if err := encrypt(t.Context(), c); !errors.As(err, &problem) {
-					t.Fatalf("got %v", err)
+					t.Fatalf("got %v, want an API error", err)
 				}
 				if len(server.attempts) != len(tt.want)+1 {
 					t.Fatalf("%d tries, want %d", len(server.attempts), len(tt.want)+1)
@@ -296,7 +296,7 @@ func TestTimeoutBoundsEachTry(t *testing.T) {
 		err = encrypt(t.Context(), c)
 		var connect *ConnectError
 		if !errors.As(err, &connect) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want a ConnectError wrapping context.DeadlineExceeded", err)
 		}
 		if took := time.Since(start).Round(time.Second); server.attempts != 3 || took != 21*time.Second {
 			t.Errorf("%d tries in %v, want 3 in 21s", server.attempts, took)

@@ -132,7 +132,7 @@ func TestCutStreams(t *testing.T) {
 			info, n, err := c.DecryptTo(t.Context(), &got, "x", nil, strings.NewReader(data))
 			if !errors.Is(err, ErrCut) || errors.Is(err, io.EOF) || !strings.Contains(err.Error(), tt.want) ||
 				!strings.Contains(err.Error(), "request req-1") {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want ErrCut, not io.EOF, with %q and the request ID", err, tt.want)
 			}
 			if n != int64(got.Len()) || n == 0 || info.KeyID != "key_x_1" || attempts.Load() != 1 {
 				t.Errorf("%d bytes of %d, %+v after %d tries", n, got.Len(), info, attempts.Load())
@@ -165,7 +165,7 @@ func TestServerEndsEarly(t *testing.T) {
 	} {
 		_, _, err := c.EncryptTo(t.Context(), io.Discard, "x", nil, src)
 		if want := name != "seeker, sent"; errors.Is(err, ErrCut) != want {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: got %v, want ErrCut: %v", name, err, want)
 		}
 	}
 }
@@ -216,7 +216,7 @@ func TestRange(t *testing.T) {
 			}
 			switch {
 			case tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)):
-				t.Errorf("got %q, %v", got, err)
+				t.Errorf("got %q, %v, want an error containing %q", got, err, tt.want)
 			case tt.want == "" && (err != nil || string(got) != tt.body || s.First != tt.first):
 				t.Errorf("got %q at %d, %v", got, s.First, err)
 			}
@@ -247,7 +247,7 @@ func TestRefusedStreams(t *testing.T) {
 	} {
 		c, _ := serve(t, handler)
 		if _, err := c.DecryptStream(t.Context(), "x", nil, strings.NewReader("y")); !errors.Is(err, ErrAnswer) {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: got %v, want ErrAnswer", name, err)
 		}
 	}
 }
@@ -299,13 +299,14 @@ func TestStreamRetries(t *testing.T) {
 func TestBadSource(t *testing.T) {
 	broken := errors.New("bad sector")
 	tests := []struct {
-		name string
-		src  io.Reader
-		want string
+		name  string
+		src   io.Reader
+		cause error
+		want  string
 	}{
-		{"fails at once", pipe{iotest.ErrReader(broken)}, "bad sector"},
-		{"fails in its middle", pipe{io.MultiReader(strings.NewReader(strings.Repeat("x", 1<<20)), iotest.ErrReader(broken))}, "bad sector"},
-		{"shorter than it says", wrongLengthReader{strings.NewReader("abc")}, "after 3 of 10 bytes"},
+		{"fails at once", pipe{iotest.ErrReader(broken)}, broken, ""},
+		{"fails in its middle", pipe{io.MultiReader(strings.NewReader(strings.Repeat("x", 1<<20)), iotest.ErrReader(broken))}, broken, ""},
+		{"shorter than it says", wrongLengthReader{strings.NewReader("abc")}, nil, "after 3 of 10 bytes"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -320,8 +321,9 @@ func TestBadSource(t *testing.T) {
 			server.Config.ErrorLog = discard()
 			_, _, err := c.EncryptTo(t.Context(), io.Discard, "x", nil, tt.src)
 			var source *SourceError
-			if !errors.As(err, &source) || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("got %v", err)
+			if !errors.As(err, &source) || tt.cause != nil && !errors.Is(err, tt.cause) ||
+				!strings.Contains(err.Error(), tt.want) {
+				t.Errorf("got %v, want a SourceError with cause %v (nil: any) containing %q", err, tt.cause, tt.want)
 			}
 		})
 	}
@@ -362,9 +364,10 @@ func TestContextEndsTheStream(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close() }()
-	cancel(errors.New("had enough"))
-	if _, err := io.Copy(io.Discard, s); err == nil || !strings.Contains(err.Error(), "had enough") {
-		t.Errorf("got %v", err)
+	cause := errors.New("had enough")
+	cancel(cause)
+	if _, err := io.Copy(io.Discard, s); !errors.Is(err, cause) {
+		t.Errorf("got %v, want the cancellation cause", err)
 	}
 }
 
@@ -470,7 +473,7 @@ func FuzzContentRange(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value string) {
 		first, last, total, ok := parseContentRange(value)
 		if ok && (first < 0 || last < first || total < -1 || last-first+1 <= 0) {
-			t.Errorf("%q: %d-%d/%d", value, first, last, total)
+			t.Errorf("%q: got %d-%d/%d, want a non-empty range with first >= 0 and total >= -1", value, first, last, total)
 		}
 	})
 }

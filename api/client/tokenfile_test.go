@@ -87,7 +87,7 @@ func TestTokenFileShared(t *testing.T) {
 		wait.Go(func() {
 			for range 3 {
 				if token, err := f.Token(t.Context()); err != nil || !tokenExpiry(token).After(time.Now()) {
-					t.Errorf("%v", err)
+					t.Errorf("got expiry %v, %v, want an unexpired token", tokenExpiry(token), err)
 				}
 			}
 		})
@@ -101,7 +101,7 @@ func TestTokenFileShared(t *testing.T) {
 		t.Errorf("the file holds %s, %v", text, err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info.Mode(), err)
+		t.Errorf("got %v, %v, want mode 0600", info.Mode(), err)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestTokenFileRefusals(t *testing.T) {
 		}
 		s := &issuer{}
 		if token, err := tokenFile(t, path, s).Token(t.Context()); !errors.Is(err, ErrNoToken) || token != "" || s.calls != 0 {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v after %d calls, want ErrNoToken, no token and no calls", name, err, s.calls)
 		}
 	}
 	if _, err := tokenFile(t, filepath.Join(dir, "none"), &issuer{}).Token(t.Context()); !errors.Is(err, os.ErrNotExist) {

@@ -28,7 +28,7 @@ func TestCertificatesDropsEverythingElse(t *testing.T) {
 	ca := someCertificate(t)
 	disguised := strings.ReplaceAll(privateKey, "PRIVATE KEY", "CERTIFICATE")
 	if got := Certificates([]byte(recordHead + ca + privateKey + disguised + ca + recordTail)); string(got) != ca+ca {
-		t.Errorf("got\n%s", got)
+		t.Errorf("want only the two CA certificates, got:\n%s", got)
 	}
 	if Certificates([]byte(recordHead)) == nil {
 		t.Error("a text without certificates yields nil, which selects the system roots")
@@ -68,7 +68,7 @@ func TestScrubCredentials(t *testing.T) {
 			after, err := os.ReadFile(path)
 			var members map[string]string
 			if err != nil || json.Unmarshal(after, &members) != nil {
-				t.Fatalf("%v\n%s", err, after)
+				t.Fatalf("want a JSON object of strings, got %v\n%s", err, after)
 			}
 			if c.rewritten && (members["ca"] != ca || members["refresh_token"] != "kept") ||
 				!c.rewritten && string(after) != string(before) {

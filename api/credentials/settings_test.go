@@ -142,7 +142,7 @@ func TestCLIPrefersTheTokenVariable(t *testing.T) {
 	env := map[string]string{"CRYPTOSERVE_TOKEN": " variable\n", "CRYPTOSERVE_TOKEN_FILE": "missing.json"}
 	s, err := Resolve(Options{Getenv: func(name string) string { return env[name] }, ReadFile: ReadFile})
 	if err != nil || s.Token != "variable" {
-		t.Errorf("got %q, %v", s.Token, err)
+		t.Errorf("got %q, %v, want the token from the environment variable", s.Token, err)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestCredentialInPlaceOfPathIsNotQuoted(t *testing.T) {
 	for _, secret := range []string{"eyJs3cret.a.b", "cs_session_s3cret", `{"refresh_token":"s3cret"}`} {
 		_, err := Resolve(Options{TokenFile: secret, Getenv: func(string) string { return "" }, ReadFile: ReadFile})
 		if _, ok := errors.AsType[*TokenFileError](err); !ok || strings.Contains(err.Error(), "s3cret") {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want a TokenFileError without the secret", err)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func TestLoadSession(t *testing.T) {
 		check(t, os.WriteFile(store.SessionPath(), []byte(invalid), 0o600))
 		_, err := store.LoadSession(ReadFile)
 		if _, ok := errors.AsType[*FormatError](err); !ok {
-			t.Errorf("%s: got %v", invalid, err)
+			t.Errorf("%s: got %v, want a FormatError", invalid, err)
 		}
 	}
 	check(t, os.Chmod(store.SessionPath(), 0o640))
@@ -145,6 +145,6 @@ func TestSameClusterAcceptsLists(t *testing.T) {
 func TestNodesListsEachNodeOnce(t *testing.T) {
 	app := App{Servers: []string{"https://a:1", "https://A:1", "https://c:1/"}}
 	if got := app.Nodes(); got != "https://a:1,https://c:1" {
-		t.Error(got)
+		t.Errorf("got %v, want nodes https://a:1,https://c:1", got)
 	}
 }

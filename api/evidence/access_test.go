@@ -136,7 +136,7 @@ func TestEditedTablesAreNotVerified(t *testing.T) {
 	t.Parallel()
 	dir := accessPack(t)
 	if r := verified(t, dir); r.Verdict != Verified {
-		t.Fatal(r)
+		t.Fatalf("want verdict Verified, got:\n%v", r)
 	}
 	f, err := openExportDir(dir)
 	check(t, err)
@@ -230,7 +230,7 @@ func TestTablesFollowAResumedExport(t *testing.T) {
 	}
 	for _, dir := range []string{pack, export} {
 		if r := verified(t, dir); r.Verdict != Verified {
-			t.Error(r)
+			t.Errorf("want verdict Verified, got:\n%v", r)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func BenchmarkVerify(b *testing.B) {
 	for b.Loop() {
 		r := verified(b, dir)
 		if !r.OK() {
-			b.Fatal(r)
+			b.Fatalf("want verdict Verified, got:\n%v", r)
 		}
 		records += r.Logs[0].Last
 	}

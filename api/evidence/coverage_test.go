@@ -45,7 +45,7 @@ func TestVerifiedCoversEveryFile(t *testing.T) {
 	expect := func(what string, want bool) {
 		t.Helper()
 		if r, err := Verify(dir, Check{Policy: policy}); (err == nil && r.OK()) != want {
-			t.Errorf("%s: %v\n%s", what, err, r)
+			t.Errorf("%s: want verified = %v, got %v\n%s", what, want, err, r)
 		}
 	}
 	manifest := read(manifestName)
@@ -117,6 +117,6 @@ func TestTilesOfAnEarlierCheckpointAreVerified(t *testing.T) {
 	m, err := Write(t.Context(), a, dir, Export{})
 	check(t, err)
 	if r := verified(t, dir); !r.OK() || m.Files["node-1/tile/0/001.p/44"] == "" || m.Files["node-1/tile/0/001"] != "" {
-		t.Errorf("%v\n%s", slices.Sorted(maps.Keys(m.Files)), r)
+		t.Errorf("want verdict Verified with tile 001.p/44 but not 001, got %v\n%s", slices.Sorted(maps.Keys(m.Files)), r)
 	}
 }

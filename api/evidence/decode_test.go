@@ -26,7 +26,7 @@ func TestDecodeRecordAgreesWithJSON(t *testing.T) {
 		want := new(wire.AuditRecord)
 		check(t, json.Unmarshal([]byte(line), want))
 		if got, err := decodeRecord([]byte(line)); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %+v, %v", line, got, err)
+			t.Errorf("%s: got %+v, %v, want %+v", line, got, err, want)
 		}
 	}
 }

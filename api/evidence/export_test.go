@@ -47,11 +47,11 @@ func TestExportVerifies(t *testing.T) {
 	} {
 		r := verified(t, a.export(t, test.Export))
 		if r.Verdict == Tampered || len(r.Logs) == 0 || r.Logs[0].First != test.first || r.Logs[0].Last != test.last || r.Logs[0].Signed != 1500 {
-			t.Errorf("%s:\n%s", name, r)
+			t.Errorf("%s: want untampered records %d to %d with 1500 signed, got:\n%s", name, test.first, test.last, r)
 		}
 		for _, text := range r.Unproven {
 			if !strings.Contains(text, "no records for this period") {
-				t.Errorf("%s: %s", name, text)
+				t.Errorf("%s: got %s, want only empty periods to be unproven", name, text)
 			}
 		}
 	}
@@ -74,7 +74,7 @@ func TestInterruptedExportResumes(t *testing.T) {
 		if _, err := Write(t.Context(), a, dir, e); err == nil {
 			break
 		} else if !errors.Is(err, errUnreachable) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want nil or errUnreachable", err)
 		}
 		if r, err := Verify(dir, Check{}); err == nil && r.Verdict != Incomplete {
 			t.Errorf("an interrupted export:\n%s", r)
@@ -97,16 +97,18 @@ func TestInterruptedExportResumes(t *testing.T) {
 		}
 	}
 	if r := verified(t, dir); !r.OK() || len(r.Unproven) > 0 {
-		t.Error(r)
+		t.Errorf("want verdict Verified with nothing unproven, got:\n%v", r)
 	}
 	a.failAt, a.calls = 0, 0
 	if _, err := Write(t.Context(), a, dir, e); err != nil || a.calls > 0 {
 		t.Errorf("a complete export asked %d times, %v", a.calls, err)
 	}
-	if _, err := Write(t.Context(), a, dir, Export{}); err == nil || !strings.Contains(err.Error(), "different period") {
+	if _, err := Write(t.Context(), a, dir, Export{}); !errors.Is(err, ErrFolder) ||
+		!strings.Contains(err.Error(), "different period") {
 		t.Errorf("another export into the same folder: %v", err)
 	}
-	if _, err := Write(t.Context(), a, filepath.Dir(dir), e); err == nil || !strings.Contains(err.Error(), "unrelated files") {
+	if _, err := Write(t.Context(), a, filepath.Dir(dir), e); !errors.Is(err, ErrFolder) ||
+		!strings.Contains(err.Error(), "unrelated files") {
 		t.Errorf("an export into a folder with other files: %v", err)
 	}
 }
@@ -132,7 +134,7 @@ func TestExportOfOneTenant(t *testing.T) {
 	dir := a.export(t, Export{Tables: []Table{CSV}})
 	r := verified(t, dir)
 	if r.Verdict != Incomplete || r.Logs[0].Withheld != 600 || len(r.Unproven) != 1 {
-		t.Error(r)
+		t.Errorf("want verdict Incomplete with 600 withheld records and 1 unproven item, got:\n%v", r)
 	}
 	sheet, err := os.ReadFile(filepath.Join(dir, "records.csv"))
 	check(t, err)
@@ -165,7 +167,7 @@ func TestExportAfterRetention(t *testing.T) {
 	r := verified(t, dir)
 	first := r.Logs[0].First
 	if r.Verdict != Incomplete || first < 2 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "retention rule") {
-		t.Errorf("%d\n%s", first, r)
+		t.Errorf("want verdict Incomplete due to retention only and first record >= 2, got first record %d:\n%s", first, r)
 	}
 	if first%tileWidth != 1 {
 		if _, err := os.Stat(filepath.Join(dir, "node-1", proofName)); err != nil {
@@ -175,11 +177,11 @@ func TestExportAfterRetention(t *testing.T) {
 	if first%tileWidth != 1 { // an export that ends within the first tile has only the proof of its first line
 		short := a.export(t, Export{To: minute(int(first) + 1)})
 		if r := verified(t, short); r.Verdict != Incomplete || !strings.Contains(strings.Join(r.Unproven, " "), "only by the hash chain") {
-			t.Error(r)
+			t.Errorf("want verdict Incomplete with records covered only by the hash chain, got:\n%v", r)
 		}
 		forge(t, short, "node-1", 1)
 		if r := verified(t, short); r.Verdict != Tampered || r.Findings[0].Record != first {
-			t.Error(r)
+			t.Errorf("want verdict Tampered at record %d, got:\n%v", first, r)
 		}
 	}
 	// A change in the first tile is found by the proof.
@@ -194,7 +196,7 @@ func TestExportAfterRetention(t *testing.T) {
 	}
 	check(t, os.WriteFile(part, []byte(strings.Join(lines, "")), 0o600))
 	if r := verified(t, dir); r.Verdict != Tampered || r.Findings[0].Record > first+1 || r.Findings[0].Last < first+1 {
-		t.Error(r)
+		t.Errorf("want verdict Tampered with a finding that covers record %d, got:\n%v", first+1, r)
 	}
 }
 
@@ -207,13 +209,13 @@ func TestExportWithoutANode(t *testing.T) {
 	a.away = "node-2"
 	dir := a.export(t, Export{})
 	if r := verified(t, dir); r.Verdict != Incomplete || len(r.Logs) != 1 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "node-2: the log is not in the export: it does not answer") {
-		t.Error(r)
+		t.Errorf("want verdict Incomplete with 1 log and only the missing node-2 unproven, got:\n%v", r)
 	}
 	a.away = ""
 	_, err := Write(t.Context(), a, dir, Export{})
 	check(t, err)
 	if r := verified(t, dir); !r.OK() || len(r.Logs) != 2 || len(r.Unproven) > 0 {
-		t.Error(r)
+		t.Errorf("want verdict Verified with 2 logs and nothing unproven, got:\n%v", r)
 	}
 }
 
@@ -236,7 +238,7 @@ func TestForeignFilesAreReported(t *testing.T) {
 	}
 	check(t, os.Remove(filepath.Join(dir, "node-2")))
 	if r := verified(t, dir); !r.OK() || len(r.Unproven) > 0 {
-		t.Error(r)
+		t.Errorf("want verdict Verified with nothing unproven, got:\n%v", r)
 	}
 }
 
@@ -246,7 +248,7 @@ func TestExportUnsigned(t *testing.T) {
 	a := newFakeAppliance(t, map[string]int{"node-1": 500})
 	dir := a.export(t, Export{From: minute(10), To: minute(90)})
 	if r := verified(t, dir); r.Verdict != Incomplete || r.Logs[0].Signed > 0 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "not signed") {
-		t.Error(r)
+		t.Errorf("want verdict Incomplete only because the log is unsigned, got:\n%v", r)
 	}
 }
 

@@ -168,7 +168,7 @@ func TestPack(t *testing.T) {
 		}
 	}
 	if r := verified(t, dir); !r.OK() || len(r.Unproven) > 0 {
-		t.Error(r)
+		t.Errorf("want verdict Verified with nothing unproven, got:\n%v", r)
 	}
 	check(t, os.WriteFile(filepath.Join(dir, "people.csv"), []byte("id\r\n"), 0o600))
 	if r := verified(t, dir); r.OK() || r.Findings[0].File != "people.csv" {
@@ -191,7 +191,7 @@ func TestPackWithLimitedPermissions(t *testing.T) {
 		t.Errorf("people: %v\n%s", err, text)
 	}
 	if r := verified(t, dir); !r.OK() {
-		t.Error(r)
+		t.Errorf("want verdict Verified, got:\n%v", r)
 	}
 }
 

@@ -22,7 +22,7 @@ func TestProofOfAReceipt(t *testing.T) {
 	p, err := VerifyProof(proof, Check{Policy: policy})
 	check(t, err)
 	if p.Receipt != receipt || p.Records != 700 {
-		t.Errorf("%+v", p)
+		t.Errorf("got %+v, want receipt %v and 700 records", p, receipt)
 	}
 	forged := strings.Replace(receipt, "/412/", "/411/", 1)
 	flipped := receipt[:len(receipt)-1] + string("01"[map[bool]int{true: 1}[receipt[len(receipt)-1] == '0']])
@@ -31,7 +31,7 @@ func TestProofOfAReceipt(t *testing.T) {
 		"another node": {Policy: policy, Receipt: strings.Replace(receipt, "node-1", "node-2", 1)},
 	} {
 		if p, err := VerifyProof(proof, want); err == nil {
-			t.Errorf("%s: %+v", name, p)
+			t.Errorf("%s: got %+v, want an error", name, p)
 		}
 	}
 
@@ -43,16 +43,16 @@ func TestProofOfAReceipt(t *testing.T) {
 		return r
 	}
 	if r := look(receipt); len(r.Findings) > 0 || string(r.Record)+"\n" != string(line) {
-		t.Error(r)
+		t.Errorf("want the receipt's record and no findings, got:\n%v", r)
 	}
 	for _, wrong := range []string{flipped, forged, "node-1/600/" + hashOf(string(line)), "node-9/1/" + hashOf(string(line))} {
 		if r := look(wrong); len(r.Findings) == 0 && !strings.Contains(r.String(), "does not cover the receipt") || r.Record != nil {
-			t.Errorf("%s:\n%s", wrong, r)
+			t.Errorf("%s: want no record, and a finding or an uncovered receipt, got:\n%s", wrong, r)
 		}
 	}
 	a.tenant = "tenant-none"
 	dir = a.export(t, Export{})
 	if r := look(receipt); r.Verdict != Incomplete || r.Record != nil || !strings.Contains(r.String(), "present as a hash only") {
-		t.Error(r)
+		t.Errorf("want verdict Incomplete with the record present as a hash only, got:\n%v", r)
 	}
 }

@@ -186,7 +186,7 @@ func TestEachEditIsFound(t *testing.T) {
 		check(t, err)
 	}
 	if r := verified(t, e.dir); !r.OK() {
-		t.Fatal(r)
+		t.Fatalf("want verdict Verified, got:\n%v", r)
 	}
 	for range *edits {
 		what, files := e.edit()

@@ -36,7 +36,7 @@ func TestVerdictsOfATenant(t *testing.T) {
 		dir := a.exportAs("tenant-1", period)
 		r := expectVerdict(t, dir, Verified, "covered:   from 2000-01-01T00:00:30Z to 2000-01-01T00:00:50Z\nsigned at: 2000-01-01T00:01:")
 		if r.Scope.Tenant != "tenant-1" || r.Logs[0].Withheld == 0 {
-			t.Error(r)
+			t.Errorf("want scope tenant-1 with withheld records, got:\n%v", r)
 		}
 		d := readDraft(t, dir)
 		if all := fmt.Sprintf("%s %s", d.lines, d.files); strings.Contains(all, "tenant-0") || strings.Contains(all, "tenant-2") {

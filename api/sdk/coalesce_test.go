@@ -310,7 +310,8 @@ func TestCoalescingUnderLoad(t *testing.T) {
 					got, err := app.Encrypt(ctx, "/c", buffer)
 					cancel()
 					if err == nil && string(got) != string(buffer)+"/c" || err != nil && i%3 != 0 {
-						t.Errorf("%q: got %q, %v", buffer, got, err)
+						t.Errorf("%q: got %q, %v, want the input followed by /c, or an error only if canceled",
+							buffer, got, err)
 					}
 				}
 			}()

@@ -31,7 +31,7 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 	for detail, want := range map[string]bool{"permission denied": true, "permission denied; ask for a role": false} {
 		err := withHint(withHint(&Error{Status: 403, Code: ErrForbidden.Code(), Detail: detail}))
 		if got := strings.Count(err.Error(), ErrForbidden.Advice()); got > 1 || (got == 1) != want {
-			t.Error(err)
+			t.Errorf("got %v, want the advice at most once (present: %v)", err, want)
 		}
 	}
 }

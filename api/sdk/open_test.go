@@ -158,7 +158,7 @@ func encrypts(t *testing.T, cfg Config) error {
 	}
 	sealed, err := app.Encrypt(t.Context(), "user-pii", []byte("hello"))
 	if err == nil && string(sealed) != "hello" {
-		t.Errorf("got %q", sealed)
+		t.Errorf("got %q, want %q", sealed, "hello")
 	}
 	return err
 }
@@ -194,7 +194,7 @@ func TestOpenRegistersOnce(t *testing.T) {
 	}
 	path := (&Config{Name: "shop", Environment: "development"}).findTokenFile(defaultStore(), "")
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%s: %v, %v", path, info, err)
+		t.Errorf("%s: got %v, %v, want mode 0600", path, info, err)
 	}
 }
 
@@ -257,7 +257,7 @@ func TestOpenReplacesObsoleteCredential(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := encrypts(t, shop); !errors.Is(err, c.want) {
-			t.Errorf("%+v: got %v", c, err)
+			t.Errorf("%+v: got %v, want %v", c, err, c.want)
 		}
 	}
 }
@@ -370,7 +370,7 @@ func TestNoHome(t *testing.T) {
 	t.Setenv("CRYPTOSERVE_HOME", "")
 	t.Setenv("HOME", "")
 	if path := (&Config{Name: "shop", Environment: defaultEnvironment}).findTokenFile(defaultStore(), ""); path != "" {
-		t.Error(path)
+		t.Errorf("got %v, want no token file", path)
 	}
 }
 
@@ -378,7 +378,7 @@ func TestNoHome(t *testing.T) {
 func TestOpenErrors(t *testing.T) {
 	n := newFakeNode(t)
 	if err := encrypts(t, Config{}); err == nil || !strings.Contains(err.Error(), "Config.Name") {
-		t.Error(err)
+		t.Errorf("got %v, want an error naming Config.Name", err)
 	}
 	if err := encrypts(t, shop); err == nil || !strings.Contains(err.Error(), "run 'cryptoserve login', or") {
 		t.Errorf("no session: %v", err)
@@ -396,7 +396,7 @@ func TestOpenErrors(t *testing.T) {
 		cfg := shop
 		cfg.Client.Retry.Attempts = 1
 		if err := encrypts(t, cfg); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want an error containing %q", name, err, c.want)
 		}
 	}
 	n.login(nil)
@@ -428,7 +428,7 @@ func TestOpenWithoutServer(t *testing.T) {
 	cfg.Client.Retry.Attempts = 1
 	cfg.Client.Transport = roundTrip(func(*http.Request) (*http.Response, error) { return nil, errors.New("connection refused") })
 	if err := encrypts(t, cfg); err == nil || !strings.Contains(err.Error(), "server is running") {
-		t.Error(err)
+		t.Errorf("got %v, want a hint to check that the server is running", err)
 	}
 }
 
@@ -445,7 +445,7 @@ func TestOpenBehindAProxy(t *testing.T) {
 		return w.Result(), nil
 	})
 	if err := encrypts(t, cfg); err == nil || !strings.Contains(err.Error(), "HTTPS_PROXY") {
-		t.Error(err)
+		t.Errorf("got %v, want an error naming HTTPS_PROXY", err)
 	}
 }
 

@@ -94,7 +94,7 @@ func TestSealUsesAKeyAsAllowed(t *testing.T) {
 		t.Helper()
 		for range n {
 			if frame, err := app.Seal(t.Context(), "user-pii", []byte("p")); err != nil || !bytes.HasPrefix(frame, l.key.Head) {
-				t.Fatalf("%q, %v", frame, err)
+				t.Fatalf("got %q, %v, want a frame starting with the key's header", frame, err)
 			}
 		}
 	}
@@ -115,7 +115,7 @@ func TestSealWithALateKey(t *testing.T) {
 	app, l, now := newKeyApp(t)
 	l.delay = func() { *now = now.Add(time.Minute) }
 	if frame, err := app.Seal(t.Context(), "user-pii", []byte("p")); err != nil || string(frame) != "by the node" {
-		t.Errorf("%q, %v", frame, err)
+		t.Errorf("got %q, %v, want %q", frame, err, "by the node")
 	}
 }
 
@@ -142,7 +142,7 @@ func TestSealFallsBackWithoutMessageKeys(t *testing.T) {
 		l.refuse = code
 		for range 3 {
 			if frame, err := app.Seal(t.Context(), "user-pii", []byte("p")); err != nil || string(frame) != "by the node" {
-				t.Fatalf("%q, %v", frame, err)
+				t.Fatalf("got %q, %v, want %q", frame, err, "by the node")
 			}
 		}
 		l.refuse = ""
@@ -172,7 +172,7 @@ func TestOpenDecryptsLocally(t *testing.T) {
 	}
 	for _, r := range [][]byte{nil, []byte("text where bytes belong"), frame[:20]} { // malformed frames go to the node
 		if got, err := app.Open(t.Context(), "user-pii", r); err != nil || string(got) != "by the node" {
-			t.Errorf("%q: %q, %v", r, got, err)
+			t.Errorf("%q: got %q, %v, want %q", r, got, err, "by the node")
 		}
 	}
 }

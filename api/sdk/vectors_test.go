@@ -106,18 +106,19 @@ func TestVectors(t *testing.T) {
 		got, err := Hash(h.Data, strings.ToUpper(h.Algorithm))
 		if h.Algorithm == "blake2b" {
 			if !errors.Is(err, errNotLinked) { // covered by the test in package server
-				t.Errorf("%s, %v", got, err)
+				t.Errorf("got %s, %v, want errNotLinked", got, err)
 			}
 			continue
 		}
 		if err != nil || got != h.Hex {
-			t.Errorf("%s: %s, %v", h.Algorithm, got, err)
+			t.Errorf("%s: got %s, %v, want %s", h.Algorithm, got, err, h.Hex)
 		}
 	}
 	for _, h := range v.MACs {
 		good, err := VerifyMAC(h.Data, h.Key, h.Hex, h.Algorithm)
 		if bad, _ := VerifyMAC(append(h.Data, 0), h.Key, h.Hex, h.Algorithm); err != nil || !good || bad {
-			t.Errorf("%s: %v, %v, %v", h.Algorithm, good, bad, err)
+			t.Errorf("%s: got %v, %v, %v, want true for the original data and false for modified data",
+				h.Algorithm, good, bad, err)
 		}
 	}
 }

@@ -135,10 +135,10 @@ func TestIssuedTokens(t *testing.T) {
 		a := f.do(t, "POST", path, body)
 		var got wire.IssuedApplication
 		if err := json.Unmarshal(a.body, &got); err != nil || a.StatusCode != status {
-			t.Fatalf("%s: %s: %v", path, a.Status, err)
+			t.Fatalf("%s: got %s: %v, want %d with a JSON body", path, a.Status, err, status)
 		}
 		if !got.Application.KeptHere || got.TokenType != "bearer" || got.ExpiresAt == "" || got.RefreshExpiresAt == "" {
-			t.Errorf("%s: %+v", path, got.Application)
+			t.Errorf("%s: got %+v, want KeptHere, token type bearer and both expiry times", path, got.Application)
 		}
 		if a := f.do(t, "GET", "/api/v1/contexts", "", withToken(got.AccessToken)); a.StatusCode != 200 {
 			t.Errorf("%s: the access token: %s", path, a.Status)
@@ -205,7 +205,7 @@ func TestRegisterHasNoOtherMethod(t *testing.T) {
 	}
 	for _, path := range []string{registerPath + "/", "/api/v1/applications/sdk", "/api/v1/applications/sdk//register", "/api/v1/applications/SDK/register"} {
 		if a := f.do(t, "POST", path, `{"app_name":"a"}`); a.StatusCode != 404 && a.StatusCode != 405 {
-			t.Errorf("%s: %s", path, a.Status)
+			t.Errorf("%s: got %s, want 404 or 405", path, a.Status)
 		}
 	}
 }
@@ -217,7 +217,7 @@ func TestVerifyToken(t *testing.T) {
 		t.Helper()
 		a := f.do(t, "POST", "/api/v1/auth/verify", `{"access_token":"`+token+`"}`)
 		if a.StatusCode != 200 {
-			t.Fatalf("%s: %s", a.Status, a.body)
+			t.Fatalf("got %s: %s, want status 200", a.Status, a.body)
 		}
 		return string(a.body)
 	}
@@ -227,7 +227,7 @@ func TestVerifyToken(t *testing.T) {
 	}
 	if !got.Valid || got.AppID != f.app.ID || got.AppName != "shop" ||
 		!reflect.DeepEqual(got.Contexts, []string{"strict", "user-pii"}) || got.ExpiresAt == "" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a valid token of shop with contexts strict and user-pii and an expiry", got)
 	}
 	refresh := f.refreshToken()
 	end := len(f.token) - 2 // the last character has unused bits, so change the one before it
@@ -236,7 +236,7 @@ func TestVerifyToken(t *testing.T) {
 		"forged": f.token[:end] + other + f.token[end+1:], "refresh token": refresh, "empty": "", "session": auth.SessionPrefix + strings.Repeat("A", 43),
 	} {
 		if body := verify(token); body != `{"valid":false}` {
-			t.Errorf("%s: %s", name, body)
+			t.Errorf("%s: got %s, want only valid=false", name, body)
 		}
 	}
 }
@@ -258,7 +258,7 @@ func TestRevokeToken(t *testing.T) {
 	} {
 		a := f.do(t, "POST", "/api/v1/auth/revoke", `{"token":"`+c.token+`"}`, anonymously)
 		if a.StatusCode != 200 || string(a.body) != "{}" {
-			t.Errorf("%s: %s: %s", c.name, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want 200 with an empty object", c.name, a.Status, a.body)
 		}
 		if a := f.run(c.use); a.StatusCode != c.status {
 			t.Errorf("%s, after the revocation: %s", c.name, a.Status)
@@ -326,9 +326,9 @@ func TestBadKeysOfApplications(t *testing.T) {
 		f.State.Rollback(f.snapshot)
 		switch {
 		case c.says == "" && a.StatusCode != 201:
-			t.Errorf("%s: %s: %s", name, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want 201", name, a.Status, a.body)
 		case c.says != "" && (a.StatusCode != 400 || !strings.Contains(string(a.body), c.says) || !strings.Contains(string(a.body), c.field)):
-			t.Errorf("%s: %s: %s", name, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want 400 with %q and %q", name, a.Status, a.body, c.field, c.says)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestProofs(t *testing.T) {
 	}
 	for _, text := range []string{all, "\n" + strings.ReplaceAll(all, "\n", "\r\n")} {
 		if got, problem := parseKeyProofs(text); problem != "" || !slices.Equal(got, want) {
-			t.Errorf("%+v, %s", got, problem)
+			t.Errorf("got %+v, %s, want %+v", got, problem, want)
 		}
 	}
 	if got, problem := parseKeyProofs(opensslCSR); problem != "" || len(got) != 1 || got[0].Tenant != "default" || got[0].Application != "billing" {
@@ -68,7 +68,7 @@ func TestProofs(t *testing.T) {
 		strings.Repeat(opensslCSR+"\n", maxKeyProofs+1): "more than 8",
 	} {
 		if got, problem := parseKeyProofs(text); !strings.Contains(problem, says) || got != nil {
-			t.Errorf("%q: %+v, %s", text, got, problem)
+			t.Errorf("%q: got %+v, %s, want no proofs and a problem containing %q", text, got, problem, says)
 		}
 	}
 }

@@ -153,7 +153,7 @@ func TestApprovalIsRejectedAfterItsImpactChanged(t *testing.T) {
 	f.storeUsage()
 	a := f.run("POST "+approvalPath+"/approve {}", withToken(sessionToken(bob)), withHeader(wire.PlanHeader, seen.Plan))
 	if a.StatusCode != http.StatusConflict || f.impactFor(t, bob) == nil {
-		t.Errorf("%s: %s", a.Status, a.body)
+		t.Errorf("got %s: %s, want 409 with the impact still available", a.Status, a.body)
 	}
 	f.mustRun("POST " + approvalPath + "/cancel {}")
 	if got := f.impactFor(t, bob); got != nil {

@@ -103,7 +103,8 @@ func TestAuditLines(t *testing.T) {
 	a := f.run(get + "node=node_1&after=1&last=3")
 	lines := slices.Collect(bytes.Lines(a.body))
 	if a.StatusCode != http.StatusOK || a.Header.Get("Content-Type") != "application/x-ndjson" || len(lines) != 2 {
-		t.Fatalf("%s, %s: %s", a.Status, a.Header.Get("Content-Type"), a.body)
+		t.Fatalf("got %s, %s: %s, want 200 with 2 lines of application/x-ndjson",
+			a.Status, a.Header.Get("Content-Type"), a.body)
 	}
 	for i, line := range lines {
 		if hash, err := audit.HashOf(line); err != nil || hash != f.Audit.Records()[i+1].Receipt.Hash {
@@ -114,7 +115,7 @@ func TestAuditLines(t *testing.T) {
 		name, _, _ := strings.Cut(query, "=")
 		if p := f.run(get + query).problem(t); p.Status != http.StatusBadRequest || len(p.Errors) != 1 ||
 			p.Errors[0].Field != name {
-			t.Errorf("%s: %+v", query, p)
+			t.Errorf("%s: got %+v, want 400 for field %s", query, p, name)
 		}
 	}
 }
@@ -136,7 +137,7 @@ func TestIncompleteAuditSearch(t *testing.T) {
 	for _, request := range []string{"GET /api/v1/audit", replayPolicy + "}"} {
 		got := decodeResponse[map[string]any](t, f.run(request), http.StatusOK)
 		if got["searched_to"] != "2026-01-01T00:00:00Z" || got["next"] == nil {
-			t.Errorf("%s: %v", request, got)
+			t.Errorf("%s: got %v, want searched_to 2026-01-01T00:00:00Z and a next cursor", request, got)
 		}
 	}
 }
@@ -150,7 +151,7 @@ func TestSignedLogs(t *testing.T) {
 		a := f.run(auditOperations[id].request)
 		if a.StatusCode != http.StatusOK || a.Header.Get("Content-Type") != mediaType ||
 			a.Header.Get("Audit-Receipt") == "" {
-			t.Errorf("%s: %s %v %q", id, a.Status, a.Header, a.body)
+			t.Errorf("%s: got %s %v %q, want 200 with %s and an audit receipt", id, a.Status, a.Header, a.body, mediaType)
 		}
 	}
 	if a := f.run("GET /api/v1/audit/files?node=node_1&limit=5"); a.StatusCode != http.StatusBadRequest {
@@ -191,7 +192,7 @@ func TestAuditLinesForReleasedClients(t *testing.T) {
 			r.Header.Set("User-Agent", test.agent)
 		})
 		if a.StatusCode != http.StatusOK || bytes.Contains(a.body, []byte(`"changes":`)) != test.changes {
-			t.Errorf("%+v: %s: %s", test, a.Status, a.body)
+			t.Errorf("%+v: got %s: %s, want 200 (with changes: %v)", test, a.Status, a.body, test.changes)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func TestRestoreOptions(t *testing.T) {
 	} {
 		if a := f.run("POST " + backupPath + "/restore " + body); a.StatusCode < 400 ||
 			!strings.Contains(string(a.body), want) {
-			t.Errorf("%s: %s: %s", body, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want an error containing %q", body, a.Status, a.body, want)
 		}
 	}
 }
@@ -110,6 +110,6 @@ func TestCreateBackupWithoutBody(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	if got := decodeResponse[wire.BackupRun](t, f.run("POST "+backupsPath), http.StatusCreated); got.Target != "local" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want target local", got)
 	}
 }

@@ -71,7 +71,7 @@ func TestBatch(t *testing.T) {
 		`{"context":"user-pii","items":[{"ciphertext":"`+b64(f.encrypt("", ""))+`"}]}`)
 	want := `{"results":[{"plaintext":"","key_id":"` + f.vars[".key_id"] + `"}],"succeeded":1,"failed":0}`
 	if string(a.body) != want {
-		t.Errorf("%s", a.body)
+		t.Errorf("got %s, want %s", a.body, want)
 	}
 	a = f.do(t, "POST", batchPath+"decrypt", `{"context":"user-pii","items":[]}`)
 	// only the engine records the context

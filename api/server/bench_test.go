@@ -54,7 +54,7 @@ func (s *testServer) benchmark(b *testing.B, operation, text string) {
 			clear(w.header)
 			s.router.ServeHTTP(w, r)
 			if w.status != http.StatusOK {
-				b.Fatal(w.status)
+				b.Fatalf("got %v, want status 200", w.status)
 			}
 		}
 	})

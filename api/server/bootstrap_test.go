@@ -111,7 +111,7 @@ func TestClosedRoutesAreTheDocument(t *testing.T) {
 			place := "urn:closed#/paths/" + strings.ReplaceAll(path, "/", "~1") + "/" + method
 			answer := f.do(strings.ToUpper(method), path, code, bodies[path])
 			if answer.Code != http.StatusOK {
-				t.Errorf("%s: %d %s", path, answer.Code, answer.Body)
+				t.Errorf("%s: got %d %s, want status 200", path, answer.Code, answer.Body)
 			}
 			parts := map[string]string{"/requestBody": bodies[path], "/responses/200": answer.Body.String()}
 			if method == "get" {

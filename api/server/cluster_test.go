@@ -134,7 +134,7 @@ func TestStoredWildcardAddressIsNotPublished(t *testing.T) {
 	f.Apply(command.UpdateMember{ID: m.ID, Address: "192.0.2.77:8444", API: "0.0.0.0:8443", CommandVersion: m.CommandVersion})
 	if body := string(f.run("GET " + clusterPath).body); !strings.Contains(body, `"192.0.2.77:8443"`) ||
 		strings.Contains(body, "0.0.0.0") {
-		t.Error(body)
+		t.Errorf("got %v, want address 192.0.2.77:8443 and no 0.0.0.0", body)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestRetireMasterKeyOptions(t *testing.T) {
 		{`{"delete_inherited":true,"lose_backups":true}`, 200},
 	} {
 		if a := f.run("DELETE " + clusterPath + "/master-keys/2 " + c.body); a.StatusCode != c.status {
-			t.Errorf("%s: %s: %s", c.body, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want %d", c.body, a.Status, a.body, c.status)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func TestClusterWithoutBodies(t *testing.T) {
 		{"DELETE", "/members/node_3", `"status":"removed"`},
 	} {
 		if a := f.do(t, c.method, clusterPath+c.path, ""); !strings.Contains(string(a.body), c.want) {
-			t.Errorf("%s: %s: %s", c.path, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want a body containing %q", c.path, a.Status, a.body, c.want)
 		}
 	}
 	if got := f.Peers.Requests(); !slices.Equal(got, []string{`transfer leadership to ""`}) {

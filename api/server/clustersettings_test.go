@@ -178,7 +178,7 @@ func TestSettingsRecordIsAuthenticated(t *testing.T) {
 	n.Check(n.Engine.Settings.InitializeSettings(t.Context(), n.Call(), clustersettings.Values{"metrics.token": "hunter2"}))
 	record := *n.State.View().ClusterSettings()
 	if values, err := settings.OpenSettings(t.Context(), hsm, &record); err != nil || values["metrics.token"] != "hunter2" {
-		t.Errorf("got %v, %v", values, err)
+		t.Errorf("got %v, %v, want the original metrics.token", values, err)
 	}
 	record.Values = []byte(`{"vault.enabled":true}`)
 	if _, err := settings.OpenSettings(t.Context(), hsm, &record); err == nil {

@@ -141,7 +141,7 @@ func (w *credentialWorld) as(user, request string) response {
 	w.tb.Helper()
 	a := w.run(request, withToken(sessionToken(user)))
 	if a.StatusCode >= http.StatusBadRequest {
-		w.tb.Fatalf("%s: %s: %s", request, a.Status, a.body)
+		w.tb.Fatalf("%s: got %s: %s, want a status below 400", request, a.Status, a.body)
 	}
 	return a
 }
@@ -156,7 +156,7 @@ func (w *credentialWorld) later(request string) func() {
 func (w *credentialWorld) succeeded(a response) bool {
 	w.tb.Helper()
 	if a.StatusCode == http.StatusTooManyRequests || a.StatusCode >= http.StatusInternalServerError {
-		w.tb.Fatalf("%s: %s: %s", a.Request.URL.Path, a.Status, a.body)
+		w.tb.Fatalf("%s: got %s: %s, want neither 429 nor 5xx", a.Request.URL.Path, a.Status, a.body)
 	}
 	return a.StatusCode < http.StatusBadRequest
 }

@@ -48,7 +48,7 @@ func TestStalledClients(t *testing.T) {
 		// A client that stalls before the response starts receives an error response.
 		a := send(t, f.newClient(t, http2), f.stream(t, decryptPath, openPipe(t), -1))
 		if a.StatusCode != http.StatusBadRequest || a.problem(t).Code != "malformed-request" {
-			t.Errorf("%s: %s", a.Status, a.body)
+			t.Errorf("got %s: %s, want 400 malformed-request", a.Status, a.body)
 		}
 	})
 }
@@ -107,7 +107,7 @@ func TestStalledBody(t *testing.T) {
 		go writer.Write([]byte(`{"plaintext":"`)) //nolint:errcheck // the server hangs up
 		a := send(t, f.newClient(t, false), r)
 		if a.StatusCode != http.StatusBadRequest || a.problem(t).Code != "malformed-request" {
-			t.Errorf("%s: %s", a.Status, a.body)
+			t.Errorf("got %s: %s, want 400 malformed-request", a.Status, a.body)
 		}
 		if f.Audit.Last(t).Code != "malformed-request" {
 			t.Error("not recorded")

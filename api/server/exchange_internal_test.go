@@ -202,7 +202,7 @@ func TestLargeBuffersAreNotKept(t *testing.T) {
 		w := httptest.NewRecorder()
 		s.Handler().ServeHTTP(w, s.post("decrypt", body))
 		if w.Code != http.StatusOK {
-			t.Fatal(w.Body)
+			t.Fatalf("got %d: %s, want 200", w.Code, w.Body)
 		}
 		buffers := decoderBuffers(t, x)
 		buffers["body"], buffers["result"], buffers["out"] = x.body, x.result, x.out

@@ -80,7 +80,7 @@ func TestBadBodies(t *testing.T) {
 			a := f.do(t, "POST", c.path, c.body)
 			p := a.problem(t)
 			if a.StatusCode != http.StatusBadRequest || p.Code != "malformed-request" {
-				t.Fatalf("%s: %s", a.Status, a.body)
+				t.Fatalf("got %s: %s, want 400 malformed-request", a.Status, a.body)
 			}
 			if c.field == "" && !strings.Contains(p.Detail, c.says) {
 				t.Errorf("the detail is %q, want it to say %q", p.Detail, c.says)
@@ -122,7 +122,7 @@ func TestUnusualValidBodies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if a := f.do(t, "POST", encryptPath, body); a.StatusCode != http.StatusOK {
-				t.Errorf("%s: %s", a.Status, a.body)
+				t.Errorf("got %s: %s, want status 200", a.Status, a.body)
 			}
 		})
 	}
@@ -180,7 +180,7 @@ func TestBadRequests(t *testing.T) {
 			a := send(t, f.client, r)
 			p := a.problem(t)
 			if a.StatusCode != c.status || p.Code != c.code {
-				t.Fatalf("%s: %s", a.Status, a.body)
+				t.Fatalf("got %s: %s, want %d %s", a.Status, a.body, c.status, c.code)
 			}
 			got := f.Audit.Last(t)
 			if got.Action != string(c.action) || (c.resource != "" && got.Resource != c.resource) {
@@ -317,7 +317,8 @@ func TestOddTargets(t *testing.T) {
 			}
 			defer resp.Body.Close()
 			if resp.StatusCode != status || resp.Header.Get("Content-Type") != "application/problem+json" {
-				t.Errorf("%s, %s", resp.Status, resp.Header.Get("Content-Type"))
+				t.Errorf("got %s, %s, want %d, application/problem+json",
+					resp.Status, resp.Header.Get("Content-Type"), status)
 			}
 			if r := f.Audit.Last(t); r.RequestID != resp.Header.Get("X-Request-Id") {
 				t.Errorf("recorded %+v", r)
@@ -325,7 +326,7 @@ func TestOddTargets(t *testing.T) {
 		})
 	}
 	if log := f.log.String(); strings.Contains(log, "panic") {
-		t.Error(log)
+		t.Errorf("want no panic in the log, got:\n%v", log)
 	}
 }
 
@@ -338,7 +339,7 @@ func TestNoResponseWithoutAuditRecord(t *testing.T) {
 	for path, method := range map[string]string{"/nothing": "GET", encryptPath: "POST", refreshPath: "POST"} {
 		a := f.do(t, method, path, "")
 		if a.problem(t).Code != "audit-unavailable" || a.Header.Get("Audit-Receipt") != "" {
-			t.Errorf("%s %s: %s", method, path, a.body)
+			t.Errorf("%s %s: got %s, want audit-unavailable without a receipt", method, path, a.body)
 		}
 	}
 }
@@ -354,6 +355,6 @@ func TestOperationTimeout(t *testing.T) {
 	a := f.do(t, "POST", "/api/v1/contexts/user-pii/rotate", "")
 	p := a.problem(t)
 	if a.StatusCode != http.StatusServiceUnavailable || p.Code != "unavailable" || !p.Retryable {
-		t.Errorf("%s: %s", a.Status, a.body)
+		t.Errorf("got %s: %s, want a retryable 503 unavailable", a.Status, a.body)
 	}
 }

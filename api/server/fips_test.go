@@ -21,6 +21,6 @@ func TestServiceIndicator(t *testing.T) {
 		"-ldflags", "-checklinkname=0 -s -w", "-exec", "env GODEBUG=fips140=only", "-run", "^TestIndicator$", ".")
 	cmd.Env = append(os.Environ(), "GOFIPS140=v1.0.0")
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: TestIndicator ") {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("want TestIndicator to pass, got %v\n%s", err, out)
 	}
 }

@@ -47,7 +47,7 @@ func (x indicated) require(permitted bool, request string, edit ...func(*http.Re
 	case indicator == server.NotApproved:
 		x.tb.Errorf("%s used a service that is not approved: %s", request, a.Status)
 	case permitted && a.StatusCode >= http.StatusBadRequest:
-		x.tb.Errorf("%s: %s: %s", request, a.Status, a.body)
+		x.tb.Errorf("%s: got %s: %s, want a status below 400", request, a.Status, a.body)
 	case !permitted && !strings.Contains(string(a.body), `"algorithm-not-approved"`):
 		x.tb.Errorf("%s was not rejected: %s: %s", request, a.Status, a.body)
 	}
@@ -91,7 +91,7 @@ func TestIndicator(t *testing.T) {
 				// SoftHSM2 has RSA-OAEP only with SHA-1, so the probe of its mechanisms sets the indicator. The probe
 				// encrypts a random key that protects nothing; see wrapTestKey in package hsm.
 				if a, _ := x.measure(op.request, authenticate); a.StatusCode != http.StatusCreated {
-					t.Errorf("%s: %s: %s", op.request, a.Status, a.body)
+					t.Errorf("%s: got %s: %s, want 201", op.request, a.Status, a.body)
 				}
 				return
 			}

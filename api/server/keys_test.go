@@ -58,7 +58,7 @@ func TestPublicKey(t *testing.T) {
 		"?Version=2": 400, "?a": 400, "?version=%zz": 400,
 	} {
 		if a := f.run("GET " + invoicesPath + "/public" + query); a.StatusCode != status {
-			t.Errorf("%q: %s: %s", query, a.Status, a.body)
+			t.Errorf("%q: got %s: %s, want %d", query, a.Status, a.body, status)
 		}
 	}
 	if a := f.run("GET /api/v1/keys/tags/public"); a.StatusCode != http.StatusNotFound {

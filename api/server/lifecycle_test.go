@@ -79,7 +79,8 @@ func TestDestroyThatNeedsApproval(t *testing.T) {
 	got := decodeResponse[wire.Approval](t, a, http.StatusAccepted)
 	if got.Act != "key.destroy" || got.Resource != f.ids["invoices-1"] || got.State != "pending" || got.Required != 1 ||
 		got.Requester != alice || got.Reason != "ask" || a.Header.Get("Location") != "/api/v1/approvals/"+got.ID {
-		t.Errorf("%v: %s", a.Header, a.body)
+		t.Errorf("got %v: %s, want alice's pending key.destroy of invoices-1 (1 approver, reason ask) and its Location",
+			a.Header, a.body)
 	}
 }
 
@@ -91,14 +92,14 @@ func TestKeyUsageQuery(t *testing.T) {
 	for query, want := range map[string]int{"": 1, "?context=user-pii": 1, "?context=strict": 0} {
 		got := decodeResponse[wire.VersionsResponse](t, f.run("GET /api/v1/key-usage"+query), http.StatusOK)
 		if len(got.Versions) != want {
-			t.Errorf("%q: %+v", query, got)
+			t.Errorf("%q: got %+v, want %d versions", query, got, want)
 		}
 	}
 	for _, query := range []string{"context=", "context=a&context=b", "context=a&b=c", "b=c", "%zz", "context"} {
 		before := f.performed()
 		if a := f.run("GET /api/v1/key-usage?" + query); a.StatusCode != http.StatusBadRequest ||
 			f.performed() != before {
-			t.Errorf("%s: %s", query, a.Status)
+			t.Errorf("%s: got %s, want 400 and no operation performed", query, a.Status)
 		}
 	}
 }
@@ -115,7 +116,7 @@ func TestVersionChangesNeedNoBody(t *testing.T) {
 		} {
 			got := decodeResponse[wire.Version](t, f.run("POST "+c.path+body), http.StatusOK)
 			if got.State != c.state || got.DestroyAt != "" {
-				t.Errorf("%s: %+v", c.path, got)
+				t.Errorf("%s: got %+v, want state %s and no destruction time", c.path, got, c.state)
 			}
 		}
 	}

@@ -29,7 +29,7 @@ func itemsOf(t *testing.T, a response, name string) (items []string, next string
 	var body map[string]json.RawMessage
 	var list []json.RawMessage
 	if err := json.Unmarshal(a.body, &body); err != nil || a.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s: %v", a.Status, a.body, err)
+		t.Fatalf("got %s: %s: %v, want 200 with a JSON body", a.Status, a.body, err)
 	}
 	if err := json.Unmarshal(body[name], &list); err != nil {
 		t.Fatal(err)
@@ -89,7 +89,8 @@ func TestListQueries(t *testing.T) {
 				says = p.Errors[0].Field + " " + p.Errors[0].Detail
 			}
 			if a.StatusCode != http.StatusBadRequest || f.performed() != before || !strings.Contains(says, "limit") {
-				t.Errorf("%s?%s: %s: %s", path, query, a.Status, a.body)
+				t.Errorf("%s?%s: got %s: %s, want 400 naming limit and no operation performed",
+					path, query, a.Status, a.body)
 			}
 		}
 	}
@@ -117,6 +118,6 @@ func TestLongList(t *testing.T) {
 		t.Fatalf("%s: %d bytes, want %d", a.Status, len(a.body), len(text))
 	}
 	if a.ContentLength >= 0 || a.Header.Get("Audit-Receipt") == "" || a.Header.Get("Content-Type") != "application/json" {
-		t.Errorf("%d, %v", a.ContentLength, a.Header)
+		t.Errorf("got %d, %v, want JSON of unknown length with an audit receipt", a.ContentLength, a.Header)
 	}
 }

@@ -108,7 +108,7 @@ func TestInvalidListScans(t *testing.T) {
 		list, query, _ := strings.Cut(request, "?")
 		a := f.do(t, "GET", "/api/v1/"+list, "", withRawQuery(query))
 		if a.StatusCode != http.StatusBadRequest || !strings.Contains(string(a.body), want) {
-			t.Errorf("%s: %s: %s", request, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want 400 containing %q", request, a.Status, a.body, want)
 		}
 	}
 }

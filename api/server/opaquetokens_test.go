@@ -54,7 +54,7 @@ func TestOpaqueTokenBadLifetimes(t *testing.T) {
 	for _, body := range []string{`{"approle":true,"ttl_seconds":1}`, `{"ttl_seconds":2,"lifetime_seconds":1}`} {
 		a := f.run("POST " + opaqueTokensPath + " " + body)
 		if a.StatusCode != http.StatusBadRequest || !strings.Contains(string(a.body), "ttl_seconds") {
-			t.Errorf("%s: %s: %s", body, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want 400 naming ttl_seconds", body, a.Status, a.body)
 		}
 	}
 }

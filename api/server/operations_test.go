@@ -121,7 +121,7 @@ func (f *fixture) mustRun(requests ...string) {
 	f.tb.Helper()
 	for _, request := range requests {
 		if a := f.run(request); a.StatusCode >= http.StatusBadRequest {
-			f.tb.Fatalf("%s: %s: %s", request, a.Status, a.body)
+			f.tb.Fatalf("%s: got %s: %s, want a status below 400", request, a.Status, a.body)
 		}
 	}
 }
@@ -206,7 +206,7 @@ func (op *operation) transcript(f *fixture) string {
 	records := len(f.Audit.Records())
 	a := f.run(op.request, authenticate)
 	if a.StatusCode != max(op.status, http.StatusOK) {
-		f.tb.Fatalf("%s: %s", a.Status, a.body)
+		f.tb.Fatalf("got %s: %s, want %d", a.Status, a.body, max(op.status, http.StatusOK))
 	}
 	var out strings.Builder
 	fmt.Fprintln(&out, strings.TrimSpace(a.Status+" "+a.Header.Get("Location")))
@@ -310,7 +310,7 @@ func TestOptionalFields(t *testing.T) {
 		{`POST /api/v1/legacy-imports {}`, `imported master key`},
 	} {
 		if a := f.run(c.request); !strings.Contains(string(a.body), c.want) {
-			t.Errorf("%s: %s: %s", c.request, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want a body containing %q", c.request, a.Status, a.body, c.want)
 		}
 	}
 }

@@ -32,12 +32,12 @@ func FuzzRange(f *testing.F) {
 		m := form.FindStringSubmatch(value)
 		if m == nil || (m[2] != "" && number(m[2]).Cmp(number(m[1])) < 0 && number(m[1]).IsInt64()) {
 			if err == nil || fault.Of(err) != fault.Malformed {
-				t.Fatalf("%q: %+v, %v", value, part, err)
+				t.Fatalf("%q: got %+v, %v, want fault.Malformed", value, part, err)
 			}
 			return
 		}
 		if err != nil && number(m[1]).IsInt64() {
-			t.Fatalf("%q: %v", value, err)
+			t.Fatalf("%q: got %v, want no error", value, err)
 		}
 		if err != nil {
 			return // beyond any plaintext

@@ -70,7 +70,7 @@ func TestPasskeyRoutes(t *testing.T) {
 	f.createAssertion()
 	a := f.run(signInWithPasskey, anonymously)
 	if a.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s", a.Status, a.body)
+		t.Fatalf("got %s: %s, want status 200", a.Status, a.body)
 	}
 	hash, _ := auth.HashSession(sessionCookieOf(t, a).Value)
 	if s := f.State.View().Session(hash); s == nil || s.User != alice {
@@ -83,7 +83,7 @@ func TestPasskeyRoutes(t *testing.T) {
 	a = f.do(t, "POST", "/api/v1/auth/passkey/begin", `{}`, anonymously)
 	var begun wire.PasskeyCeremony
 	if err := json.Unmarshal(a.body, &begun); err != nil || begun.State == "" || !json.Valid([]byte(begun.Options)) {
-		t.Errorf("%s: %s", a.Status, a.body)
+		t.Errorf("got %s: %s, want a state and JSON options", a.Status, a.body)
 	}
 	if a := f.do(t, "POST", "/api/v1/auth/passkey/begin", `{"confirm":true}`, anonymously); a.StatusCode != http.StatusUnauthorized {
 		t.Errorf("somebody without a session confirms: %s", a.Status)
@@ -104,7 +104,7 @@ func TestWithoutPasskeys(t *testing.T) {
 		addPasskey} {
 		if a := f.run(request); a.StatusCode != http.StatusConflict ||
 			!strings.Contains(a.problem(t).Detail, "sign_in.base_url") {
-			t.Errorf("%s: %s: %s", request, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want 409 naming sign_in.base_url", request, a.Status, a.body)
 		}
 	}
 }

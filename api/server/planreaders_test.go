@@ -78,7 +78,7 @@ func TestPlansCountOnlyApplicationsThatCanRead(t *testing.T) {
 	for act, target := range map[string]string{"kmip-object.destroy": "id-1", "kmip-object.destroy-all": "array"} {
 		const want = "can be read by 1 application (enrolled), not counting 2 with an unusable grant (array: no certificate, retired: disabled)."
 		if effects, _ := f.planOf(t, act, target); !strings.Contains(effects, want) {
-			t.Errorf("%s: %s", act, effects)
+			t.Errorf("%s: got %s, want effects containing %q", act, effects, want)
 		}
 	}
 	if effects, _ := f.planOf(t, "application.delete", "<enrolled>"); !strings.Contains(effects, "can then be read by no application") {

@@ -74,7 +74,7 @@ func TestPolicyBodies(t *testing.T) {
 			a := f.do(t, c.method, c.path, c.body)
 			p := a.problem(t)
 			if a.StatusCode != http.StatusBadRequest || len(p.Errors) != 1 || p.Errors[0].Field != c.field {
-				t.Errorf("%s: %s", a.Status, a.body)
+				t.Errorf("got %s: %s, want 400 for field %s", a.Status, a.body, c.field)
 			}
 		})
 	}
@@ -91,7 +91,7 @@ func TestLongestTexts(t *testing.T) {
 			`"examples":["` + strings.Repeat("a", 128) + `"]}}}`,
 	} {
 		if a := f.do(t, "POST", path, body); a.StatusCode >= 300 {
-			t.Errorf("%s: %s: %s", path, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want a status below 300", path, a.Status, a.body)
 		}
 	}
 }

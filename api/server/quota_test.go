@@ -52,7 +52,7 @@ func TestRequestsShareTheMemory(t *testing.T) {
 		p := a.problem(t)
 		if a.StatusCode != http.StatusTooManyRequests || !p.Retryable || a.Header.Get("Retry-After") == "" ||
 			!strings.Contains(p.Detail, "request memory") {
-			t.Errorf("%s: %s: %s", name, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want a retryable 429 for request memory with Retry-After", name, a.Status, a.body)
 		}
 		if f.performed() != before || f.Audit.Last(t).Code != "rate-limited" {
 			t.Errorf("%s: not recorded as refused", name)
@@ -82,7 +82,7 @@ func TestRequestsShareTheMemory(t *testing.T) {
 	} {
 		a := send(t, client, f.request(t, "POST", encryptPath, paddedEncrypt(most), c.edit))
 		if a.StatusCode != c.status {
-			t.Errorf("%s: %s", c.id, a.Status)
+			t.Errorf("%s: got %s, want %d", c.id, a.Status, c.status)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func TestAuthorizationPrecedesLargeBody(t *testing.T) {
 		r.Body, r.ContentLength = io.NopCloser(unreadableBody{t}), 10<<20
 	}))
 	if a.StatusCode != http.StatusForbidden {
-		t.Errorf("%s: %s", a.Status, a.body)
+		t.Errorf("got %s: %s, want 403", a.Status, a.body)
 	}
 }
 
@@ -195,7 +195,7 @@ func TestHeadersThatAreTooLargeGetAProblem(t *testing.T) {
 		long := func(r *http.Request) { r.Header.Set("X-Long", strings.Repeat("x", 20<<10)) }
 		a := send(t, f.newClient(t, http2), f.request(t, "POST", encryptPath, validEncryptBody, long))
 		if a.StatusCode != http.StatusRequestHeaderFieldsTooLarge || a.problem(t).Code != "headers-too-large" {
-			t.Errorf("%s: %s", a.Status, a.body)
+			t.Errorf("got %s: %s, want 431 headers-too-large", a.Status, a.body)
 		}
 	})
 }

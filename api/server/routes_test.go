@@ -163,7 +163,8 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 			a := do(body)
 			p := a.problem(t)
 			if a.StatusCode != http.StatusBadRequest || p.Code != "malformed-request" || f.performed() != before {
-				t.Fatalf("%.200s: %s: %s", body, a.Status, a.body)
+				t.Fatalf("%.200s: got %s: %s, want 400 malformed-request and no operation performed",
+					body, a.Status, a.body)
 			}
 			switch {
 			case field == "" && !strings.Contains(p.Detail, says):
@@ -199,7 +200,7 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 		for _, m := range bodyFieldsOf(t, schema, "", jsontext.Value(good), func(s string) string { return s }) {
 			plain := fmt.Sprintf("%q:%s", m.name, m.is)
 			if a := parseOnly(m.with(plain)); a.StatusCode == http.StatusBadRequest {
-				t.Errorf("%s: %s: %s", m.with(plain), a.Status, a.body)
+				t.Errorf("%s: got %s: %s, want any status but 400", m.with(plain), a.Status, a.body)
 			}
 			refused(m.with(plain+","+plain), m.place, "more than once")
 			refused(m.with(plain+fmt.Sprintf(`,"\u%04x%s":%s`, m.name[0], m.name[1:], m.is)), m.place, "more than once")
@@ -262,7 +263,8 @@ func TestEachRouteRejectsBadRequests(t *testing.T) {
 			a := f.do(t, r.Method, path, body, edit...)
 			f.Clock.Advance(time.Second / 10) // anonymous rejections are recorded at this rate
 			if a.StatusCode != status || a.problem(t).Code != code || f.performed() != before {
-				t.Errorf("%s %s: %s: %s: %s", r.Method, path, what, a.Status, a.body)
+				t.Errorf("%s %s: %s: got %s: %s, want %d %s and no operation performed",
+					r.Method, path, what, a.Status, a.body, status, code)
 			}
 			got := f.Audit.Last(t)
 			if got.Action != string(r.Action) || got.Code != a.problem(t).Code &&

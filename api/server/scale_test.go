@@ -67,7 +67,7 @@ func (op *operation) mustSend(f *fixture, authenticate func(*http.Request)) {
 	f.tb.Helper()
 	method, path, body := f.parse(op.request)
 	if a := f.do(f.tb, method, path, body, authenticate); a.StatusCode != max(op.status, http.StatusOK) {
-		f.tb.Fatalf("%s: %.300s", a.Status, a.body)
+		f.tb.Fatalf("got %s: %.300s, want %d", a.Status, a.body, max(op.status, http.StatusOK))
 	}
 }
 

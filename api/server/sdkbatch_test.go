@@ -110,6 +110,6 @@ func TestSDKBatchWithinDecryptionBudget(t *testing.T) {
 	results, err := app.DecryptBatch(t.Context(), "user-pii", items)
 	if !errors.Is(err, sdk.ErrRateLimited) || string(results[2].Data) != "a" ||
 		!errors.Is(results[3].Err, sdk.ErrRateLimited) {
-		t.Errorf("%+v, %v", results, err)
+		t.Errorf("got %+v, %v, want item 2 decrypted, and ErrRateLimited for item 3 and the batch", results, err)
 	}
 }

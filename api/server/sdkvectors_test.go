@@ -125,7 +125,7 @@ func TestVectorsOfTheServer(t *testing.T) {
 	}
 	for _, h := range v.Hashes {
 		if got, err := hash.Sum(algs.Canonical(h.Algorithm), h.Data, 0); err != nil || hex.EncodeToString(got) != h.Hex {
-			t.Errorf("%s: %x, %v", h.Algorithm, got, err)
+			t.Errorf("%s: got %x, %v, want %s", h.Algorithm, got, err, h.Hex)
 		}
 		if got, err := sdk.Hash(h.Data, h.Algorithm); err != nil || got != h.Hex { // BLAKE2b is linked here
 			t.Errorf("%s in the SDK: %s, %v", h.Algorithm, got, err)
@@ -133,7 +133,7 @@ func TestVectorsOfTheServer(t *testing.T) {
 	}
 	for _, h := range v.MACs {
 		if got, err := mac.Sum(algs.Canonical(h.Algorithm), h.Key, h.Data, mac.Options{}); err != nil || hex.EncodeToString(got) != h.Hex {
-			t.Errorf("%s: %x, %v", h.Algorithm, got, err)
+			t.Errorf("%s: got %x, %v, want %s", h.Algorithm, got, err, h.Hex)
 		}
 	}
 }

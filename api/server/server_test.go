@@ -37,7 +37,7 @@ func TestEncryptDecrypt(t *testing.T) {
 				a := send(t, client, f.request(t, "POST", encryptPath,
 					`{"plaintext":"`+b64(plaintext)+`","context":"user-pii","associated_data":"`+b64("row 7")+`"}`))
 				if a.StatusCode != http.StatusOK || (a.ProtoMajor == 2) != http2 {
-					t.Fatalf("%s %s: %s", a.Proto, a.Status, a.body)
+					t.Fatalf("got %s %s: %s, want 200 (HTTP/2: %v)", a.Proto, a.Status, a.body, http2)
 				}
 				var e wire.EncryptResponse
 				if err := json.Unmarshal(a.body, &e); err != nil {
@@ -92,7 +92,7 @@ func TestRefresh(t *testing.T) {
 	a := f.do(t, "POST", refreshPath, `{"refresh_token":"`+first+`"}`, anonymous)
 	var got wire.RefreshResponse
 	if err := json.Unmarshal(a.body, &got); err != nil || a.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s", a.Status, a.body)
+		t.Fatalf("got %s: %s, want 200 with a JSON body", a.Status, a.body)
 	}
 	a = f.do(t, "POST", encryptPath, `{"plaintext":"","context":"user-pii"}`, func(r *http.Request) {
 		r.Header.Set("Authorization", "bearer "+got.AccessToken)
@@ -173,7 +173,7 @@ func TestHeaders(t *testing.T) {
 	for _, path := range []string{"/health/live", "/openapi.yaml", "/api/v1/contexts", "/nothing"} {
 		a := f.do(t, "GET", path, "")
 		if a.Header.Get("X-Content-Type-Options") != "nosniff" || a.Header.Get("Cache-Control") != "no-store" {
-			t.Errorf("%s: %v", path, a.Header)
+			t.Errorf("%s: got %v, want nosniff and no-store", path, a.Header)
 		}
 		if a.ContentLength != int64(len(a.body)) {
 			t.Errorf("%s: Content-Length %d for %d bytes", path, a.ContentLength, len(a.body))
@@ -284,7 +284,7 @@ func TestOutageDoesNotFloodTheLog(t *testing.T) {
 	for range 50 {
 		a := f.do(t, "POST", encryptPath, `{"plaintext":"","context":"user-pii"}`)
 		if a.StatusCode != http.StatusServiceUnavailable {
-			t.Fatalf("%s: %s", a.Status, a.body)
+			t.Fatalf("got %s: %s, want 503", a.Status, a.body)
 		}
 	}
 	lines := strings.Count(f.log.String(), "request rejected")
@@ -307,7 +307,7 @@ func TestPanicReturnsProblem(t *testing.T) {
 			a := f.do(t, "POST", encryptPath, `{"plaintext":"`+b64("s3cret")+`","context":"user-pii"}`)
 			p := a.problem(t)
 			if a.StatusCode != http.StatusInternalServerError || p.Code != "internal" {
-				t.Fatalf("%s: %s", a.Status, a.body)
+				t.Fatalf("got %s: %s, want 500 internal", a.Status, a.body)
 			}
 			if r := f.Audit.Last(t); r.Action != string(rbac.Encrypt) || r.Code != "internal" ||
 				r.Subject != f.app.ID {
@@ -421,7 +421,7 @@ func TestEachFaultKind(t *testing.T) {
 			f.State.FailWrites(err)
 			a := f.do(t, "POST", disablePath, "")
 			if a.StatusCode != 500 || bytes.Contains(a.body, []byte("secret")) {
-				t.Errorf("%s: %s", a.Status, a.body)
+				t.Errorf("got %s: %s, want 500 without the secret", a.Status, a.body)
 			}
 		})
 	}
@@ -474,7 +474,8 @@ func TestFenceHeader(t *testing.T) {
 	for want, d := range map[string]time.Duration{"": 0, "2431": 2431 * time.Microsecond, "1": time.Nanosecond} {
 		f.State.SetFenceWait(d)
 		if a := disable(); a.StatusCode != http.StatusOK || a.Header.Get("Fence-Microseconds") != want {
-			t.Errorf("%v: %s, %q", d, a.Status, a.Header.Get("Fence-Microseconds"))
+			t.Errorf("%v: got %s, %q, want 200 with Fence-Microseconds %q",
+				d, a.Status, a.Header.Get("Fence-Microseconds"), want)
 		}
 	}
 	f.State.FailWrites(fault.New(fault.LedgerUnavailable, "test", "who knows"))

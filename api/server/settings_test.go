@@ -45,6 +45,6 @@ func TestSettingsWithoutApproval(t *testing.T) {
 		`"context_rate":{"per_second":0,"burst":0},"approvals":[],"destroy_wait_days":8,"revision":`
 	if a := f.run("PUT /api/v1/settings " + unlimited + "1}"); a.StatusCode != http.StatusOK ||
 		string(a.body) != unlimited+"2}" {
-		t.Errorf("%s: %s", a.Status, a.body)
+		t.Errorf("got %s: %s, want 200 with %s", a.Status, a.body, unlimited+"2}")
 	}
 }

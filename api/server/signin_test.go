@@ -57,7 +57,7 @@ func TestLoginMakesANewSession(t *testing.T) {
 		a := f.do(t, "POST", "/api/v1/auth/login", loginBody, withSessionCookie(planted))
 		var s wire.SessionResponse
 		if err := json.Unmarshal(a.body, &s); err != nil || a.StatusCode != 200 {
-			t.Fatalf("%s: %s", a.Status, a.body)
+			t.Fatalf("got %s: %s, want 200 with a JSON body", a.Status, a.body)
 		}
 		c := sessionCookieOf(t, a)
 		hash, ok := auth.HashSession(s.Token)
@@ -137,7 +137,7 @@ func TestCookie(t *testing.T) {
 			before := f.performed()
 			a := f.do(t, tt.method, tt.path, "", tt.edit)
 			if a.StatusCode != tt.status || (f.performed() != before) != (tt.status == 200) {
-				t.Fatalf("%s: %s", a.Status, a.body)
+				t.Fatalf("got %s: %s, want %d, with the operation performed only on 200", a.Status, a.body, tt.status)
 			}
 			if tt.status == 403 {
 				if r := f.Audit.Last(t); r.Code != "forbidden" || r.Subject != alice {
@@ -165,7 +165,7 @@ func TestLoginOfAnotherSite(t *testing.T) {
 			r.Header.Set("Sec-Fetch-Site", "cross-site")
 		})
 		if a.StatusCode != http.StatusForbidden || a.Header.Get("Set-Cookie") != "" {
-			t.Errorf("%s: %s, %v", path, a.Status, a.Header["Set-Cookie"])
+			t.Errorf("%s: got %s, %v, want 403 and no cookie", path, a.Status, a.Header["Set-Cookie"])
 		}
 	}
 }
@@ -214,7 +214,7 @@ func TestDeviceProblems(t *testing.T) {
 		t.Helper()
 		a := f.run(redeemDevice, anonymously)
 		if a.StatusCode != status || a.problem(t).Code != code || a.Header.Get("Retry-After") != retry {
-			t.Errorf("%s: %s: %s", code, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want %d with that code and Retry-After %q", code, a.Status, a.body, status, retry)
 		}
 	}
 	d := decodeResponse[wire.DeviceResponse](t, f.run(createDevice, anonymously), http.StatusOK)
@@ -264,7 +264,7 @@ func TestInvitationCodeIsShownOnce(t *testing.T) {
 	}
 	for _, bad := range []string{"?invitation=x", "?redirect=/a&redirect=/b", "?other=1", "?redirect=%zz"} {
 		if a := f.do(t, "GET", "/auth/login/corp"+bad, ""); a.StatusCode != 400 {
-			t.Errorf("%s: %s", bad, a.Status)
+			t.Errorf("%s: got %s, want 400", bad, a.Status)
 		}
 	}
 }
@@ -306,7 +306,7 @@ func authorizeAtProvider(t *testing.T, f *fixture, g *http.Client, query string)
 	t.Helper()
 	begun := f.do(t, "GET", "/auth/login/hub"+query, "", anonymously)
 	if begun.StatusCode != http.StatusFound {
-		t.Fatalf("%s: %s", begun.Status, begun.body)
+		t.Fatalf("got %s: %s, want 302", begun.Status, begun.body)
 	}
 	back := signintest.Authorize(t, g, begun.Header.Get("Location"), "alice", "x")
 	for _, c := range begun.Cookies() {
@@ -358,7 +358,7 @@ func TestSignInAtAProvider(t *testing.T) {
 		a := finish(path, cookie)
 		if a.StatusCode != http.StatusUnauthorized || f.performed() != reached ||
 			strings.Contains(a.Header.Get("Set-Cookie"), "__Host-session") {
-			t.Errorf("%s: %s: %s", what, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want 401, no session cookie and no operation performed", what, a.Status, a.body)
 		}
 		if r := f.Audit.Last(t); r.Action != string(rbac.FinishSignIn) || r.Cause != cause {
 			t.Errorf("%s: recorded %+v", what, r)
@@ -390,11 +390,11 @@ func TestWithoutProviders(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *server.Config) { c.SignIn, c.Passkeys = nil, nil })
 	if a := f.do(t, "GET", "/api/v1/auth/providers", "", anonymously); string(a.body) != `{"providers":[]}` {
-		t.Errorf("%s", a.body)
+		t.Errorf("got %s, want an empty provider list", a.body)
 	}
 	for path, status := range map[string]int{"/auth/login/x": 404, "/auth/callback/x?code=a": 401} {
 		if a := f.do(t, "GET", path, "", anonymously); a.StatusCode != status {
-			t.Errorf("%s: %s", path, a.Status)
+			t.Errorf("%s: got %s, want %d", path, a.Status, status)
 		}
 	}
 }

@@ -186,7 +186,7 @@ func TestColumnNullsAndErrors(t *testing.T) {
 	} {
 		_, typed := errors.AsType[*sqlcolumn.Error](c.err)
 		if !typed || c.kind != nil && !errors.Is(c.err, c.kind) || strings.Contains(c.err.Error(), "example.com") {
-			t.Errorf("%s: %v", name, c.err)
+			t.Errorf("%s: got %v, want a sqlcolumn.Error of kind %v (nil: any) without plaintext", name, c.err, c.kind)
 		}
 	}
 

@@ -21,7 +21,7 @@ func TestInvariant05Standby(t *testing.T) {
 		t.Helper()
 		if a.StatusCode != http.StatusServiceUnavailable || a.problem(t).Code != "stale-replica" ||
 			a.Header.Get("Retry-After") == "" {
-			t.Errorf("%s: %s: %s", request, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want 503 stale-replica with Retry-After", request, a.Status, a.body)
 		}
 	}
 	performed, rejected := f.performed(), f.rejected()
@@ -36,7 +36,7 @@ func TestInvariant05Standby(t *testing.T) {
 		if !strings.HasPrefix(r.Path, "/health/") && !strings.HasPrefix(r.Path, "/openapi.") {
 			assertRejected(r.Method+" "+r.Path, a)
 		} else if a.StatusCode != http.StatusOK { // Config.Ready decides about readiness
-			t.Errorf("%s: %s", r.Path, a.Status)
+			t.Errorf("%s: got %s, want status 200", r.Path, a.Status)
 		}
 	}
 	if n := f.performed() - performed; n != 0 {

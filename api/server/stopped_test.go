@@ -23,7 +23,7 @@ func TestStoppedNodeServesNothing(t *testing.T) {
 		}
 		a := send(t, client, f.request(t, r.Method, r.Path, ""))
 		if a.StatusCode != http.StatusServiceUnavailable || a.problem(t).Code != "stale-replica" {
-			t.Errorf("%s %s: %s: %s", r.Method, r.Path, a.Status, a.body)
+			t.Errorf("%s %s: got %s: %s, want 503 stale-replica", r.Method, r.Path, a.Status, a.body)
 		}
 	}
 }

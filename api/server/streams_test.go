@@ -271,7 +271,7 @@ func TestRanges(t *testing.T) {
 				ranged := func(r *http.Request) { r.Header["Range"] = []string{value} }
 				a := send(t, client, f.streamOf(t, decryptPath, ciphertext, ranged))
 				if a.StatusCode != c.status {
-					t.Fatalf("%s: %s", a.Status, a.body)
+					t.Fatalf("got %s: %s, want %d", a.Status, a.body, c.status)
 				}
 				if c.status >= http.StatusBadRequest {
 					if p := a.problem(t); p.Code != c.body || (c.status == 400 && (len(p.Errors) != 1 || p.Errors[0].Field != "Range")) {
@@ -358,7 +358,7 @@ func TestBadStreams(t *testing.T) {
 			a := send(t, f.client, f.stream(t, c.path, strings.NewReader("!abc"), 4, c.edit))
 			p := a.problem(t)
 			if a.StatusCode != c.status || p.Code != c.code || f.performed() != before {
-				t.Fatalf("%s: %s", a.Status, a.body)
+				t.Fatalf("got %s: %s, want %d %s and no operation performed", a.Status, a.body, c.status, c.code)
 			}
 			if c.field != "" && (len(p.Errors) != 1 || p.Errors[0].Field != c.field) {
 				t.Errorf("the errors are %+v, want one of %s", p.Errors, c.field)
@@ -374,7 +374,7 @@ func TestBadStreams(t *testing.T) {
 	t.Run("other letters and a parameter of the media type", func(t *testing.T) {
 		a := send(t, f.client, f.stream(t, encryptPath, strings.NewReader("abc"), 3, header("Content-Type", "Application/Octet-Stream; a=b")))
 		if a.StatusCode != http.StatusOK || f.decryptStream(a.body, "") != "abc" {
-			t.Errorf("%s: %s", a.Status, a.body)
+			t.Errorf("got %s: %s, want 200 with a ciphertext of abc", a.Status, a.body)
 		}
 	})
 	t.Run("HTTP/1.0", func(t *testing.T) {
@@ -392,7 +392,7 @@ func TestBadStreams(t *testing.T) {
 			t.Fatal(err)
 		}
 		if resp.StatusCode != http.StatusBadRequest {
-			t.Errorf("%s", resp.Status)
+			t.Errorf("got %s, want 400", resp.Status)
 		}
 	})
 }
@@ -421,7 +421,8 @@ func TestStreamsThatFailEarly(t *testing.T) {
 			a := send(t, client, r)
 			want := map[bool]int{true: 400, false: 403}[name == "decryption"]
 			if a.StatusCode != want || a.Header.Get("Audit-Receipt") == "" || a.ContentLength != int64(len(a.body)) {
-				t.Errorf("%s: %s: %s", name, a.Status, a.body)
+				t.Errorf("%s: got %s: %s, want %d with an audit receipt and an exact Content-Length",
+					name, a.Status, a.body, want)
 			}
 			if !http2 && !a.Close {
 				t.Errorf("%s: the connection stays open", name)
@@ -497,7 +498,7 @@ func TestRejectedStreamIsNotSent(t *testing.T) {
 			r.Header.Set("Expect", "100-continue")
 		}))
 	if a.StatusCode != http.StatusForbidden {
-		t.Errorf("%s: %s", a.Status, a.body)
+		t.Errorf("got %s: %s, want 403", a.Status, a.body)
 	}
 }
 
@@ -694,7 +695,7 @@ func TestStreamsTakeNoMemory(t *testing.T) {
 		// Warm up so that long-lived allocations are part of the baseline.
 		warmUp := send(t, client, f.stream(t, encryptPath, io.LimitReader(zeroReader{}, 4<<20), -1))
 		if warmUp.StatusCode != http.StatusOK {
-			t.Fatal(warmUp.Status)
+			t.Fatalf("got %v, want status 200", warmUp.Status)
 		}
 		heap := func() uint64 {
 			runtime.GC()

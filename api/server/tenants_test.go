@@ -67,7 +67,7 @@ func TestTenantDeletionNeedsApproval(t *testing.T) {
 	got := decodeResponse[wire.Approval](t, f.run(deleteTenant), http.StatusAccepted)
 	if got.Act != "tenant.delete" || got.Resource != f.vars[".tenant.id"] || got.State != "pending" ||
 		got.Reason != "gone" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a pending tenant.delete for the tenant with reason gone", got)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestTLS(t *testing.T) {
 			conn, err := d.DialContext(t.Context(), "tcp", c.server.address)
 			if err != nil {
 				if c.good {
-					t.Error(err)
+					t.Errorf("got %v, want a successful connection", err)
 				}
 				return
 			}
@@ -71,12 +71,12 @@ func TestKeyExchange(t *testing.T) {
 		conn, err := tls.Dial("tcp", f.address, &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS13, CurvePreferences: c.offers})
 		if err != nil {
 			if c.want != 0 {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want key exchange %v", name, err, c.want)
 			}
 			continue
 		}
 		if got := conn.ConnectionState().CurveID; got != c.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: got %v, want key exchange %v", name, got, c.want)
 		}
 		_ = conn.Close()
 	}

@@ -44,7 +44,7 @@ func TestUpstreamPaths(t *testing.T) {
 			method = "GET"
 		}
 		if a := serveDirectly(f, method, path, body); a.StatusCode != http.StatusOK {
-			t.Errorf("%s: %s: %s", path, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want status 200", path, a.Status, a.body)
 		}
 	}
 	first := f.refreshToken()
@@ -54,7 +54,7 @@ func TestUpstreamPaths(t *testing.T) {
 	}
 	for _, path := range []string{"/v1", "/v1/", "/v2/crypto/encrypt", "/api/api/api/v1/crypto/encrypt", "/v1/v1/crypto/encrypt", "/api/v1/v1/crypto/encrypt", "/health/"} {
 		if a := serveDirectly(f, "POST", path, data); a.StatusCode != http.StatusNotFound {
-			t.Errorf("%s: %s", path, a.Status)
+			t.Errorf("%s: got %s, want 404", path, a.Status)
 		}
 	}
 	if a := serveDirectly(f, "POST", "/v1/crypto/encrypt", data, anonymously); a.StatusCode != http.StatusUnauthorized {
@@ -93,7 +93,7 @@ func TestUpstreamSessionCookie(t *testing.T) {
 			}
 		})
 		if a.StatusCode != c.status {
-			t.Errorf("%s: %s: %s", name, a.Status, a.body)
+			t.Errorf("%s: got %s: %s, want %d", name, a.Status, a.body, c.status)
 		}
 	}
 }
@@ -110,7 +110,7 @@ func TestUpstreamFields(t *testing.T) {
 		a := serveDirectly(f, "POST", "/v1/crypto/verify",
 			f.expand("{"+key+`,"message":"aGVsbG8=","signature":"<.signature>"}`))
 		if got := decodeResponse[wire.VerifyResponse](t, a, http.StatusOK); got.Valid != valid {
-			t.Errorf("%s: %s", key, a.body)
+			t.Errorf("%s: got %s, want valid = %v", key, a.body, valid)
 		}
 	}
 	resp := serveDirectly(f, "POST", "/v1/crypto/sign", `{"message":"aGVsbG8="}`)
@@ -121,10 +121,10 @@ func TestUpstreamFields(t *testing.T) {
 	a := f.do(t, "POST", batchPath+"encrypt", `{"context":"user-pii","usage":null,"items":[`+
 		`{"id":"1","plaintext":"YWJj","associated_data":null},{"reference":"2","plaintext":"YWJj"}]}`)
 	if a.StatusCode != http.StatusOK || !strings.Contains(string(a.body), `{"id":"1","ciphertext"`) || !strings.Contains(string(a.body), `{"reference":"2","ciphertext"`) {
-		t.Errorf("%s: %s", a.Status, a.body)
+		t.Errorf("got %s: %s, want 200 with id 1 and reference 2 echoed", a.Status, a.body)
 	}
 	a = f.do(t, "POST", batchPath+"encrypt", `{"context":"user-pii","items":[{"id":"1","reference":"1","plaintext":"YWJj"}]}`)
 	if a.StatusCode != http.StatusBadRequest || !strings.Contains(string(a.body), `items[0].id`) {
-		t.Errorf("%s: %s", a.Status, a.body)
+		t.Errorf("got %s: %s, want 400 naming items[0].id", a.Status, a.body)
 	}
 }

@@ -265,7 +265,7 @@ func TestSkippedIssuerKeysAreReported(t *testing.T) {
 		request = strings.Replace(request, `[{`, `[{\"kid\":\"next\"},{`, 1)
 		issuer := decodeResponse[wire.Issuer](t, f.run(request), []int{http.StatusCreated, http.StatusOK}[i])
 		if len(issuer.Keys) != 1 || len(issuer.Warnings) != 1 || !strings.Contains(issuer.Warnings[0], `"next"`) {
-			t.Errorf("%s: %+v", request, issuer)
+			t.Errorf("%s: got %+v, want 1 key and 1 warning naming %q", request, issuer, "next")
 		}
 	}
 }

@@ -117,6 +117,6 @@ func TestExampleConfiguration(t *testing.T) {
 	must(0, os.WriteFile(path, regexp.MustCompile(`(?m)^#([a-z])`).ReplaceAll(example, []byte("$1")), 0o600))
 	cfg, err := (&options{file: path}).load(t.Context())
 	if err != nil || cfg.Socket != defaultSocket || cfg.NodeTimeout != defaultNodeTimeout || len(cfg.Servers) == 0 {
-		t.Errorf("got %+v, %v", cfg, err)
+		t.Errorf("got %+v, %v, want the default socket and node timeout, and at least one server", cfg, err)
 	}
 }

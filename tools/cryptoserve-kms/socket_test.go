@@ -65,7 +65,7 @@ func TestListenKeepsOtherFiles(t *testing.T) {
 			create(t, path)
 			before := must(os.Lstat(path))
 			if _, err := listen(t.Context(), path, 0o600); !errors.Is(err, errPathInUse) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want errPathInUse", err)
 			}
 			if after, err := os.Lstat(path); err != nil || !os.SameFile(before, after) {
 				t.Errorf("the file was replaced: %v", err)

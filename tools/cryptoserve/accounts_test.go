@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -153,8 +154,8 @@ func TestTokenGoesToItsServerOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	delete(env, "CRYPTOSERVE_TOKEN")
-	if _, err := a.connection(true); err == nil || !strings.Contains(err.Error(), "accessible by other users") {
-		t.Errorf("credentials that others can read: %v", err)
+	if _, err := a.connection(true); !errors.As(err, new(*credentials.ModeError)) {
+		t.Errorf("credentials that others can read: got %v, want a ModeError", err)
 	}
 }
 
@@ -170,7 +171,7 @@ func TestUpstreamCredentials(t *testing.T) {
 	read := func() {
 		t.Helper()
 		if data, err := os.ReadFile(name); err != nil || json.Unmarshal(data, &file) != nil {
-			t.Fatal(err)
+			t.Fatalf("read %s: got error %v, want a readable JSON file", name, err)
 		}
 	}
 	read()

@@ -67,7 +67,7 @@ func BenchmarkApplyUnchanged(b *testing.B) {
 	exported := run("", "export")
 	for b.Loop() {
 		if out := run(exported, "apply", "-f", "-", "--output", "json"); !strings.Contains(out, `"changes": []`) {
-			b.Fatal(out)
+			b.Fatalf("got %v, want no changes", out)
 		}
 	}
 }

@@ -247,7 +247,7 @@ func TestWitnessOfASingleNode(t *testing.T) {
 	defer end()
 	policy := filepath.Join(out, "policy")
 	if said, code := command("audit", "policy", "--require-witness", "-o", policy); code != exitOK {
-		t.Fatal(said)
+		t.Fatalf("audit policy: got exit code %d, want success:\n%s", code, said)
 	}
 	if file, err := os.ReadFile(policy); err != nil || !strings.Contains(string(file), w.key) || !strings.Contains(string(file), "quorum outside") {
 		t.Fatalf("with a witness: %v\n%s", err, file)
@@ -255,14 +255,14 @@ func TestWitnessOfASingleNode(t *testing.T) {
 	for i := 0; ; i++ { // a busy witness may cosign a later checkpoint
 		export := filepath.Join(out, strconv.Itoa(i))
 		if said, code := command("audit", "export", "-o", export); code != exitOK && !strings.Contains(said, "too few witnesses") {
-			t.Fatal(said)
+			t.Fatalf("audit export: got exit code %d, want success or too few witnesses:\n%s", code, said)
 		}
 		said, code := command("audit", "verify", export, "--policy", policy)
 		if code == exitOK {
 			break
 		}
 		if !strings.Contains(said, "too few witnesses") {
-			t.Fatal(said)
+			t.Fatalf("want a report of too few witnesses, got:\n%v", said)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestBrowserCommand(t *testing.T) {
 	} {
 		getenv := func(name string) string { return map[string]string{c.variable: "set"}[name] }
 		if got := strings.Join(browserCommand(c.system, c.terminal, getenv, c.page), " "); got != c.want {
-			t.Errorf("%+v: got %q", c, got)
+			t.Errorf("%+v: got %q, want %v", c, got, c.want)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestProgressBar(t *testing.T) {
 		m := progressBarOn(&screen, "encrypting", size)
 		for range 10 {
 			if n, err := m.Write(make([]byte, 25)); n != 25 || err != nil {
-				t.Errorf("%s: %d, %v", name, n, err)
+				t.Errorf("%s: got %d, %v, want 25 bytes written", name, n, err)
 			}
 		}
 		m.finish()

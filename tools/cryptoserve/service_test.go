@@ -52,7 +52,7 @@ func TestOnlyBackupProblemsChangeTheHost(t *testing.T) {
 			rejected.Fields = append(rejected.Fields, wire.ProblemField{Field: field})
 		}
 		if got := onlyBackupProblems(rejected); got != want {
-			t.Errorf("%q: got %v", fields, got)
+			t.Errorf("%q: got %v, want %v", fields, got, want)
 		}
 	}
 }

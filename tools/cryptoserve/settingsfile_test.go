@@ -65,7 +65,7 @@ func TestSettingsFilesAreCombined(t *testing.T) {
 	}
 	values, origins, err := new(app).readSettingsFiles(t.Context(), filesFlag{"a", "b"})
 	if place := origins.describe("audit.searchable"); err != nil || len(values) != 2 || place != " (b, line 2)" {
-		t.Errorf("got %v, %q, %v", values, place, err)
+		t.Errorf("got %v, %q, %v, want 2 values, with audit.searchable from b, line 2", values, place, err)
 	}
 	for name, want := range map[string]string{"c": "line 1: audit.keep: is already set in a", "d": "version: must be 1"} {
 		if _, _, err := new(app).readSettingsFiles(t.Context(), filesFlag{"a", name}); !strings.Contains(fmt.Sprint(err), want) {
@@ -87,6 +87,6 @@ func TestKeySetWithDuplicateMemberIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := o.read(nil); !strings.Contains(fmt.Sprint(err), `duplicate field "keys"`) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error for the duplicate field keys", err)
 	}
 }

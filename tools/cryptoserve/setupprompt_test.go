@@ -105,7 +105,7 @@ func TestAnswerFile(t *testing.T) {
 		"custodians: 2\u00a0of 3\n")
 	const want = `{"version":1,"config":{"hsm":{"sessions":2,"token_label":"0012"}},"owners":["007","null"],"custodians":"2 of 3"}`
 	if got, _ := json.Marshal(in); err != nil || string(got) != want {
-		t.Errorf("got %s, %v", got, err)
+		t.Errorf("got %s, %v, want %s", got, err, want)
 	}
 	rejected := &client.Error{Fields: []wire.ProblemField{{Field: "config.hsm.sessions"}, {Field: "config.names[0]"}}}
 	if err := f.locate(rejected); !strings.Contains(rejected.Fields[0].Detail, "line 6") || rejected.Fields[1].Detail != "" {
@@ -115,7 +115,7 @@ func TestAnswerFile(t *testing.T) {
 
 func TestPolicyFileInUTF16(t *testing.T) {
 	if p, err := proposedPolicy([]byte("\xff\xfea\x00\r\x00\n\x00")); err != nil || p.Expression != "a" {
-		t.Errorf("got %+v, %v", p, err)
+		t.Errorf("got %+v, %v, want expression %q", p, err, "a")
 	}
 	if cleanExpression(new("\xff\xfea")) == nil {
 		t.Error("an expression with a UTF-16 byte-order mark was accepted")

@@ -36,7 +36,7 @@ func TestOnlyTheDeclaringDocumentCanDefer(t *testing.T) {
 			}
 		}
 		if plan, err := run(waiver + text); err != nil || plan.Count(Manual) != 1 {
-			t.Errorf("%q: got %v, %s", waiver+text, err, encode(plan))
+			t.Errorf("%q: got %v, %s, want 1 manual change", waiver+text, err, encode(plan))
 		}
 		f, err := Parse(Source{Data: []byte(text)})
 		n.Check(err)
@@ -57,7 +57,7 @@ func TestSettingsThatNobodyCanApproveAreNotDeferred(t *testing.T) {
 		n.Apply(command.SetUserDeparted{Tenant: enginetest.TenantID, User: id, Departed: true, At: enginetest.Start})
 	}
 	if _, err := n.tryPlan(n.owner, text+"  destroy_wait_days: 30"); !strings.Contains(fmt.Sprint(err), "the tenant has 1") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error saying that the tenant has 1 approver", err)
 	}
 }
 

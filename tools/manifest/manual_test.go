@@ -20,7 +20,7 @@ func TestExportDeclaresEveryReferencedContext(t *testing.T) {
 	}
 	const want = `[[{"name":"orders","type":"ed25519","derived":true}],["gone","granted","old"]]`
 	if got := encode([]any{m.TransitKeys, m.undeclaredContexts()}); got != want {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
@@ -65,6 +65,6 @@ issuers: [{name: ci, issuer: "https://ci.example.org", audience: keys, discovery
 applications: [{name: shop, bindings: [{issuer: ci, subject: job}]}]
 `)
 	if err := plan.Apply(t.Context(), func(*Change) {}); err != nil || plan.Count(Manual) != 2 || plan.Count(Done) != 1 {
-		t.Errorf("got %v, %s", err, encode(plan))
+		t.Errorf("got %v, %s, want 2 manual changes and 1 done", err, encode(plan))
 	}
 }

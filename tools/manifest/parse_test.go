@@ -18,7 +18,7 @@ func TestFilesMustNotDeclareTheSameThing(t *testing.T) {
 	const want = `b: line 3: applications[0].name: application "shop" is already declared on line 1 of a; merge the two entries
 b: line 4: settings.destroy_wait_days: is already set on line 2 of a; remove one`
 	if _, err = NewPlan(t.Context(), n.owner, f, ""); !strings.HasSuffix(fmt.Sprint(err), want) {
-		t.Errorf("got:\n%v", err)
+		t.Errorf("got:\n%v\nwant suffix:\n%s", err, want)
 	}
 }
 

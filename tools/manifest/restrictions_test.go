@@ -26,6 +26,6 @@ func TestDepartedUserIsNoApprover(t *testing.T) {
 		n.Apply(command.SetUserDeparted{Tenant: enginetest.TenantID, User: id, Departed: true, At: enginetest.Start})
 	}
 	if _, err := n.tryPlan(n.owner, text); err == nil || !strings.Contains(err.Error(), "the tenant has 1") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error saying that the tenant has 1 approver", err)
 	}
 }

@@ -48,7 +48,7 @@ func TestPlanRejectsWhatNeedsAnApprovedEnrollment(t *testing.T) {
 	} {
 		_, err := n.tryPlan(n.owner, "applications: [{"+entry+"}]")
 		if err == nil || !strings.Contains(err.Error(), "applications[0]."+field) || !strings.Contains(err.Error(), "kmip enroll") {
-			t.Errorf("%s: %v", entry, err)
+			t.Errorf("%s: got %v, want an error naming applications[0].%s and kmip enroll", entry, err, field)
 		}
 	}
 	n.apply("applications: [{name: reader, team: storage, " + read + "}, {name: retired, status: active, secret_grants: []}, " +

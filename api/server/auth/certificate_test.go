@@ -105,7 +105,7 @@ func TestCertificateAttacks(t *testing.T) {
 			if c.want != nil {
 				wantUnauthenticated(t, err, c.want)
 			} else if err != nil || s.ID != shop {
-				t.Errorf("got %v, %v", s, err)
+				t.Errorf("got %v, %v, want subject %v", s, err, shop)
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func TestCertificateAttacks(t *testing.T) {
 		wantUnauthenticated(t, err, errUnknownApplication)
 		f.pin(blog, certificate)
 		if s, err := f.verifier.Certificate(certificate); err != nil || s.ID != blog || s.Tenant != "tenant-2" {
-			t.Errorf("got %v, %v", s, err)
+			t.Errorf("got %v, %v, want subject %v in tenant-2", s, err, blog)
 		}
 	})
 	t.Run("key rotated", func(t *testing.T) {
@@ -159,7 +159,7 @@ func TestCertificateAttacks(t *testing.T) {
 		}
 		f.change(shop, func(a *entity.Application) { a.KeyID = "key-9" })
 		if s, err := f.verifier.Certificate(certificate); err != nil || s == first || s.Credential != "key-9" {
-			t.Errorf("got %v, %v", s, err)
+			t.Errorf("got %v, %v, want a new subject with credential key-9", s, err)
 		}
 	})
 }

@@ -99,7 +99,7 @@ func TestSkippedKeysAreNamed(t *testing.T) {
 		want := `(kid "next"): ` + reason
 		_, warnings, err := ParseKeySet([]byte(keySet(ed25519Members, members)))
 		if err != nil || len(warnings) != 1 || !strings.HasPrefix(warnings[0], "skipped key 2 "+want) {
-			t.Errorf("%s: %q, %v", members, warnings, err)
+			t.Errorf("%s: got %q, %v, want one warning starting with %q", members, warnings, err, "skipped key 2 "+want)
 		}
 		if _, _, err := ParseKeySet([]byte(keySet(members))); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s alone: %v", members, err)
@@ -148,7 +148,7 @@ func TestWorkloadAlgorithms(t *testing.T) {
 			}
 			issuer := &entity.WorkloadIssuer{Keys: keys}
 			if _, reason := verifier.checkSignature(issuer, parseWorkloadToken(signed)); reason != "" {
-				t.Errorf("%s: %s", alg, reason)
+				t.Errorf("%s: got %s, want a valid signature", alg, reason)
 			}
 		}
 	}

@@ -135,7 +135,7 @@ func TestAllowedForms(t *testing.T) {
 			f := newFixture(t)
 			s, err := f.verifier.Verify(forge(t, c.header, goodClaims(t, c.edit), jwt.SigningMethodEdDSA, f.keys[shop]))
 			if err != nil || s.ID != shop || s.IssuedAt != start.Unix() {
-				t.Errorf("%+v, %v", s, err)
+				t.Errorf("got %+v, %v, want subject %v issued at %d", s, err, shop, start.Unix())
 			}
 		})
 	}

@@ -126,7 +126,7 @@ func TestStatus(t *testing.T) {
 	expect := func(want Status) {
 		t.Helper()
 		if got, err := client.Status(t.Context(), joinID, testSecret()); err != nil || !reflect.DeepEqual(got, want) {
-			t.Fatalf("%+v, %+v, %v", got, got.Approved, err)
+			t.Fatalf("got %+v, %+v, %v, want %+v", got, got.Approved, err, want)
 		}
 	}
 	waiting := c.State.Snapshot()
@@ -185,17 +185,17 @@ func TestErrors(t *testing.T) {
 			t.Errorf("%s: %v, wait %s", kind.Code(), err, wait)
 		}
 		if kind == fault.Unauthenticated && !strings.Contains(err.Error(), "invitation code is unknown") {
-			t.Errorf("%v", err)
+			t.Errorf("got %v, want an error saying that the invitation code is unknown", err)
 		}
 	}
 	fields := []fault.Field{{Name: "node_key", Detail: "is none"}}
 	err := failWith(&fault.Error{Kind: fault.Malformed, Op: "test", Detail: "a field", Fields: fields})
 	if !strings.Contains(fmt.Sprint(err), "a field; node_key: is none") {
-		t.Error(err)
+		t.Errorf("got %v, want the detail followed by the field error", err)
 	}
 	if err := failWith(errors.New("something inside")); fault.Of(err) != fault.Internal ||
 		strings.Contains(err.Error(), "something inside") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want fault.Internal without the cause", err)
 	}
 }
 
@@ -218,22 +218,22 @@ func TestClientTriesNextAddress(t *testing.T) {
 		client.Addresses = list
 		if got, err := client.Status(t.Context(), joinID, testSecret()); err != nil ||
 			got.State != entity.JoinWaiting {
-			t.Errorf("%s: %+v, %v", name, got, err)
+			t.Errorf("%s: got %+v, %v, want state %v", name, got, err, entity.JoinWaiting)
 		}
 	}
 	client.Addresses = []string{"127.0.0.1:1", second}
 	if _, err := client.Status(t.Context(), joinID, testSecret()); !fault.Of(err).Retryable() ||
 		!strings.Contains(err.Error(), fault.StaleReplica.Code()) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want a retryable error naming stale-replica", err)
 	}
 	sick.State.SetStale(false)
 	client.Addresses = []string{second, address}
 	if _, err := client.Status(t.Context(), joinID, testSecret()); fault.Of(err) != fault.Unauthenticated {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want fault.Unauthenticated", err)
 	}
 	client.Addresses = nil
 	if _, err := client.Status(t.Context(), joinID, testSecret()); fault.Of(err) != fault.Malformed {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want fault.Malformed", err)
 	}
 	client.Addresses = []string{"no address"}
 	if _, err := client.Status(t.Context(), joinID, testSecret()); err == nil {
@@ -330,7 +330,8 @@ func TestBadRequests(t *testing.T) {
 				t.Fatal(err)
 			}
 			if resp.StatusCode != test.status || resp.Header.Get("Cache-Control") != "no-store" || resp.Header.Get("X-Request-Id") == "" {
-				t.Fatalf("%s %v: %s", resp.Status, resp.Header, body)
+				t.Fatalf("got %s %v: %s, want %d with no-store and a request ID",
+					resp.Status, resp.Header, body, test.status)
 			}
 			records := c.Audit.Records()[before:]
 			if test.status == 200 {
@@ -341,7 +342,7 @@ func TestBadRequests(t *testing.T) {
 			}
 			var p wire.Problem
 			if err := json.Unmarshal(body, &p); err != nil || p.Status != test.status || p.RequestID == "" {
-				t.Errorf("%v, %s", err, body)
+				t.Errorf("got %v, %s, want a problem with status %d and a request ID", err, body, test.status)
 			}
 			if bytes.Contains(body, []byte("BwcHBwcH")) || bytes.Contains(body, []byte("join_2")) {
 				t.Errorf("it quotes what was sent: %s", body)
@@ -383,7 +384,7 @@ func FuzzRequest(f *testing.F) {
 		h.ServeHTTP(w, r)
 		var fields map[string]any
 		if err := json.Unmarshal(w.Body.Bytes(), &fields); err != nil || w.Code >= 500 {
-			t.Fatalf("%q: %d %s", body, w.Code, w.Body)
+			t.Fatalf("%q: got %d %s, want a status below 500 with a JSON body", body, w.Code, w.Body)
 		}
 	})
 }
@@ -413,6 +414,6 @@ func TestConnectionErrorsAreExplained(t *testing.T) {
 	_, err := client.Status(t.Context(), joinID, testSecret())
 	e, ok := errors.AsType[*fault.Error](err)
 	if !ok || e.Kind != fault.Unavailable || !strings.Contains(e.Detail, client.Addresses[0]) || !strings.Contains(e.Detail, "certificate") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want fault.Unavailable naming the address and the certificate", err)
 	}
 }

@@ -76,7 +76,7 @@ func (c *client) Run(ctx context.Context, item adapter.Item, do func(context.Con
 	}
 	err := do(ctx, &usecase.Call{Subject: c.subject})
 	if fault.Of(err) == fault.Internal {
-		c.tb.Errorf("%s: %v", operation, err)
+		c.tb.Errorf("%s: got %v, want no internal error", operation, err)
 	}
 	c.Clock.Advance(c.itemTime)
 	return err

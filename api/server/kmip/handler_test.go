@@ -171,7 +171,8 @@ func TestFaults(t *testing.T) {
 		result := c.send(c.message(createAES()))[0]
 		if result.ResultReason == 0 || result.ResultMessage == "" || strings.Contains(result.ResultMessage, "the cause") ||
 			kind.Retryable() && result.ResultReason != kmip.ResultReasonGeneralFailure {
-			t.Errorf("%v: %v", kind, result.Err())
+			t.Errorf("%v: got %v, want a reason (GeneralFailure if retryable) and a message without the cause",
+				kind, result.Err())
 		}
 	}
 	c.reject = fault.New(fault.Unauthenticated, "test", "the certificate has expired")

@@ -33,9 +33,9 @@ func TestProfiles(t *testing.T) {
 	}
 }
 
-func (c *client) require(holds bool, got any) {
+func (c *client) require(holds bool, got any, want string) {
 	if c.tb.Helper(); !holds {
-		c.tb.Errorf("got %+v", got)
+		c.tb.Errorf("got %+v, want %s", got, want)
 	}
 }
 
@@ -48,9 +48,9 @@ func (c *client) exposes(id string, a kmip.Attribute) {
 	c.tb.Helper()
 	c.has(id, a)
 	names := do[payloads.GetAttributeListResponsePayload](c, &payloads.GetAttributeListRequestPayload{UniqueIdentifier: id}).AttributeName
-	c.require(slices.Contains(names, a.AttributeName), names)
+	c.require(slices.Contains(names, a.AttributeName), names, "the attribute name listed")
 	found := c.locate(a)
-	c.require(slices.Contains(found, id), found)
+	c.require(slices.Contains(found, id), found, "the object ID listed")
 }
 
 func setByClient(list ...kmip.Attribute) func(*client) {
@@ -75,11 +75,13 @@ var baselineObjects = requirements{
 	"Key Block and Key Value": generates(kmip.CryptographicAlgorithmAES, 256, 32),
 	"Extension, Validation and Profile Information are empty": func(c *client) {
 		got := c.query(kmip.QueryFunctionExtensionList, kmip.QueryFunctionExtensionMap, kmip.QueryFunctionValidations, kmip.QueryFunctionProfiles)
-		c.require(len(got.ExtensionInformation)+len(got.ValidationInformation)+len(got.ProfileInformation) == 0, got)
+		c.require(len(got.ExtensionInformation)+len(got.ValidationInformation)+len(got.ProfileInformation) == 0, got,
+			"no extension, validation or profile information")
 	},
 	"Capability Information": func(c *client) {
 		got := c.query(kmip.QueryFunctionCapabilities).CapabilityInformation
-		c.require(len(got) == 1 && *got[0].BatchContinueCapability && !*got[0].BatchUndoCapability, got)
+		c.require(len(got) == 1 && *got[0].BatchContinueCapability && !*got[0].BatchUndoCapability, got,
+			"one capability: batch continue without undo")
 	},
 }
 
@@ -120,7 +122,7 @@ var baselineAttributes = requirements{
 func results(request kmip.OperationPayload, want ...kmip.Attribute) func(*client) {
 	return func(c *client) {
 		listed := c.query(kmip.QueryFunctionOperations).Operations
-		c.require(slices.Contains(listed, request.Operation()), listed)
+		c.require(slices.Contains(listed, request.Operation()), listed, "the operation listed")
 		created := c.succeeds(createAES(attr("x-a", "a"), attr("x-a", "b")), request)[0]
 		c.has(created.ResponsePayload.(*payloads.CreateResponsePayload).UniqueIdentifier, want...)
 	}
@@ -144,7 +146,7 @@ var baselineOperations = requirements{
 	"Query":            results(&payloads.QueryRequestPayload{}, stillFresh),
 	"DiscoverVersions": func(c *client) {
 		got := do[payloads.DiscoverVersionsResponsePayload](c, &payloads.DiscoverVersionsRequestPayload{}).ProtocolVersion
-		c.require(len(got) == 5 && got[0] == kmip.V1_4, got)
+		c.require(len(got) == 5 && got[0] == kmip.V1_4, got, "5 versions, starting with 1.4")
 	},
 }
 
@@ -156,11 +158,14 @@ func batchEndsWith(reason kmip.ResultReason, edit func(*kmip.RequestMessage)) fu
 		edit(m)
 		got := decodeResponse(c.tb, c.serve(ttlv.MarshalTTLV(m)))
 		c.require(got.Header.ProtocolVersion == m.Header.ProtocolVersion && got.Header.TimeStamp.Unix() == c.Clock.Now().Unix() &&
-			got.Header.ClientCorrelationValue == m.Header.ClientCorrelationValue && got.Header.BatchCount == 3, got.Header)
+			got.Header.ClientCorrelationValue == m.Header.ClientCorrelationValue && got.Header.BatchCount == 3, got.Header,
+			"a response header that matches the request and the clock")
 		for i, it := range got.BatchItem {
-			c.require(it.Operation == m.BatchItem[i].Operation && bytes.Equal(it.UniqueBatchItemID, m.BatchItem[i].UniqueBatchItemID), it)
+			c.require(it.Operation == m.BatchItem[i].Operation && bytes.Equal(it.UniqueBatchItemID, m.BatchItem[i].UniqueBatchItemID), it,
+				"the request item's operation and ID")
 		}
-		c.require(got.BatchItem[1].ResultStatus == kmip.ResultStatusOperationFailed && got.BatchItem[2].ResultReason == reason, got)
+		c.require(got.BatchItem[1].ResultStatus == kmip.ResultStatusOperationFailed && got.BatchItem[2].ResultReason == reason, got,
+			"item 1 failed and the reason of this case on item 2")
 	}
 }
 
@@ -195,11 +200,12 @@ var baselineGaps = requirements{
 		empty.KeyBlock.KeyValue = nil
 		c.fails(registration(empty), kmip.ResultReasonInvalidField, "without key material")
 		found := c.locate(attr("Key Value Present", false))
-		c.require(len(found) == 0, found)
+		c.require(len(found) == 0, found, "no objects")
 	},
 	"GetAttributes returns Link only by name": func(c *client) {
 		all := c.attributes(c.create(link(kmip.LinkTypeParentLink, "a")))
-		c.require(!slices.ContainsFunc(all, func(a kmip.Attribute) bool { return a.AttributeName == "Link" }), all)
+		c.require(!slices.ContainsFunc(all, func(a kmip.Attribute) bool { return a.AttributeName == "Link" }), all,
+			"no Link attribute")
 	},
 	"a batch cannot be undone": batchEndsWith(kmip.ResultReasonFeatureNotSupported, func(m *kmip.RequestMessage) {
 		m.Header.BatchErrorContinuationOption = kmip.BatchErrorContinuationOptionUndo
@@ -250,7 +256,8 @@ var storageArray = requirements{
 func registers(object kmip.Object) func(*client) {
 	return func(c *client) {
 		got, listed := c.get(c.register(object), 0), c.query(kmip.QueryFunctionObjects).ObjectType
-		c.require(slices.Contains(listed, object.ObjectType()), listed)
-		c.require(bytes.Equal(ttlv.MarshalTTLV(got.Object), ttlv.MarshalTTLV(object)), got.ObjectType)
+		c.require(slices.Contains(listed, object.ObjectType()), listed, "the object type listed")
+		c.require(bytes.Equal(ttlv.MarshalTTLV(got.Object), ttlv.MarshalTTLV(object)), got.ObjectType,
+			"the object unchanged")
 	}
 }

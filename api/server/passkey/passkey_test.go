@@ -141,7 +141,7 @@ func TestMakeRefuses(t *testing.T) {
 			if c.cause != "" {
 				wantCause(t, err, c.cause)
 			} else if err != nil || k.Algorithm != algs.ECDSAP256 || string(k.Credential) != string(a.Credential) || k.Synced {
-				t.Errorf("%+v, %v", k, err)
+				t.Errorf("got %+v, %v, want an unsynced P-256 key with the authenticator's credential", k, err)
 			}
 		})
 	}
@@ -252,7 +252,7 @@ func TestID(t *testing.T) {
 		"": "", "https://192.0.2.1": "", "https://[2001:db8::1]:8443": "", "http://keys.example.org": "", "https://keys.example.org/": "",
 	} {
 		if got, err := passkey.ID(of); got != want || (err == nil) != (want != "") {
-			t.Errorf("%q: %q, %v", of, got, err)
+			t.Errorf("%q: got %q, %v, want %q (an error if empty)", of, got, err, want)
 		}
 	}
 }

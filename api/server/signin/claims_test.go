@@ -91,7 +91,7 @@ func TestUserInfo(t *testing.T) {
 				t.Fatalf("%v, want %v because of %q", err, c.want, c.cause)
 			}
 			if err == nil && (who.Email != "ann@corp.example" || !slices.Equal(who.Roles, []string{"developer", "viewer"})) {
-				t.Errorf("%+v", who)
+				t.Errorf("got %+v, want ann@corp.example with roles developer and viewer", who)
 			}
 		})
 	}

@@ -127,7 +127,7 @@ func TestNew(t *testing.T) {
 			_, err := signin.New(c)
 			switch {
 			case tt.want == "" && err != nil:
-				t.Fatal(err)
+				t.Fatalf("got %v, want no error", err)
 			case tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)):
 				t.Fatalf("error is %v, want %q in it", err, tt.want)
 			case err != nil && strings.Contains(err.Error(), "hush-hush"):

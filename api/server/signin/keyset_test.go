@@ -43,7 +43,7 @@ func TestKeySet(t *testing.T) {
 		}
 		got, err := set.Fetch(t.Context())
 		if (err == nil) != (name == "valid") || err == nil && string(got) != keys {
-			t.Errorf("%s: %.40q, %v", name, got, err)
+			t.Errorf("%s: got %.40q, %v, want the key set in the valid case and an error otherwise", name, got, err)
 		}
 	}
 	for _, issuer := range []string{"", "http://127.0.0.1", server.URL + "?a=b"} {

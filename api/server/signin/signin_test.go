@@ -175,7 +175,7 @@ func TestStates(t *testing.T) {
 		a := n.attempt(t, "corp", "ann")
 		who, redirect, err := second.Finish(t.Context(), "corp", a.query, a.cookie)
 		if err != nil || who.Subject != "ann" || redirect != "/console" {
-			t.Fatalf("%+v, %q, %v", who, redirect, err)
+			t.Fatalf("got %+v, %q, %v, want subject ann and redirect /console", who, redirect, err)
 		}
 	})
 }

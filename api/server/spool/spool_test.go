@@ -84,7 +84,7 @@ func TestFull(t *testing.T) {
 		}
 	}
 	if _, err := q.Write(block); !errors.Is(err, ErrFull) {
-		t.Fatal(err)
+		t.Fatalf("got %v, want ErrFull", err)
 	}
 	if _, err := io.ReadFull(q, make([]byte, 2*BlockBytes)); err != nil {
 		t.Fatal(err)
@@ -112,7 +112,7 @@ func TestFileIsEncrypted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if entries, err := os.ReadDir(q.store.dir); err != nil || len(entries) != 0 {
-		t.Errorf("%v, %v", entries, err)
+		t.Errorf("got %v, %v, want an empty spool directory", entries, err)
 	}
 	raw, err := io.ReadAll(io.NewSectionReader(q.file, 0, 1<<20))
 	if err != nil || len(raw) < len(secret) || bytes.Contains(raw, secret) {
@@ -139,7 +139,7 @@ func TestCloseWakesWaiters(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-done; !errors.Is(err, os.ErrClosed) {
-		t.Error(err)
+		t.Errorf("got %v, want os.ErrClosed", err)
 	}
 	if q.WaitDrained() {
 		t.Error("a closed queue is drained")

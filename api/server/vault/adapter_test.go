@@ -213,6 +213,6 @@ func TestTraffic(t *testing.T) {
 		}
 	}
 	if got := seen["transit/encrypt"]; got.Answered != 2 || len(got.Refused) != 1 || len(got.FailedItems) != 1 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want Answered = 2 and one entry each in Refused and FailedItems", got)
 	}
 }

@@ -192,7 +192,7 @@ func TestExportPublicKey(t *testing.T) {
 			r.is("data.keys."+n, strings.TrimSpace(key.text("data.keys."+n+".public_key")))
 		}
 		if len(r.get("data.keys").(map[string]any)) != len(numbers) {
-			t.Errorf("%s: %s", selector, r.Body)
+			t.Errorf("%s: got %s, want only versions %v", selector, r.Body, numbers)
 		}
 	}
 	f.do("POST", "transit/keys/app/config", `{"min_decryption_version":2}`).want(200)

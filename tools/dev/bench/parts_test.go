@@ -75,7 +75,7 @@ func TestSealLean(t *testing.T) {
 		answers = append(answers, answer)
 	}
 	if !reflect.DeepEqual(answers[0], answers[1]) {
-		t.Errorf("%+v and %+v", answers[0], answers[1])
+		t.Errorf("got %+v and %+v, want equal responses", answers[0], answers[1])
 	}
 }
 
@@ -106,7 +106,7 @@ func TestStreamAnswers(t *testing.T) {
 			l := &streamLoad{least: 5, most: 6, told: true}
 			err := l.receive(newConn(near), &got)
 			if tt.wantErr == "" && (err != nil || got.String() != "abcde") {
-				t.Errorf("got %q, %v", got.String(), err)
+				t.Errorf("got %q, %v, want %q", got.String(), err, "abcde")
 			}
 			if tt.wantErr != "" && (err == nil || !strings.Contains(err.Error(), tt.wantErr)) {
 				t.Errorf("got %v, want %q", err, tt.wantErr)
@@ -134,7 +134,7 @@ func TestStreamIsRefused(t *testing.T) {
 	begin := time.Now()
 	l := &streamLoad{server: serverOf(server), path: encryptPath, size: 1 << 30, most: math.MaxInt64}
 	if err := l.move(t.Context(), io.Discard); err == nil || err.Error() != "status 403: not you" {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want %q", err, "status 403: not you")
 	}
 	if took := time.Since(begin); took >= streamLimit {
 		t.Errorf("the stream ran until its timeout, for %v", took)
@@ -170,7 +170,7 @@ func TestSignLoads(t *testing.T) {
 	mux.HandleFunc("POST "+signPath, func(w http.ResponseWriter, r *http.Request) {
 		var in wire.SignRequest
 		if err := json.NewDecoder(r.Body).Decode(&in); err != nil || in.Key != made.Name || r.Header.Get("Authorization") != "Bearer app" {
-			t.Errorf("%+v, %v", in, err)
+			t.Errorf("got %+v, %v, want a request for key %s with the application's token", in, err, made.Name)
 		}
 		_ = json.NewEncoder(w).Encode(wire.SignResponse{Signature: make([]byte, 64), Algorithm: made.Algorithm})
 	})
@@ -232,7 +232,7 @@ func TestChecks(t *testing.T) {
 		"digest that is not JSON": {hash.check(nil), false},
 	} {
 		if (tt.err == nil) != tt.good {
-			t.Errorf("%s: %v", name, tt.err)
+			t.Errorf("%s: got %v, want success = %v", name, tt.err, tt.good)
 		}
 	}
 }
@@ -245,7 +245,7 @@ func TestBatchRequest(t *testing.T) {
 		t.Errorf("got %d items, %v", len(in.Items), err)
 	}
 	if !bytes.HasPrefix(l.request, []byte("POST /api/v1/crypto/batch/encrypt HTTP/1.1\r\n")) {
-		t.Errorf("got %.80q", l.request)
+		t.Errorf("got %.80q, want a POST to /api/v1/crypto/batch/encrypt", l.request)
 	}
 }
 
@@ -266,11 +266,11 @@ func TestLibraries(t *testing.T) {
 	}
 	broken := errors.New("broken")
 	if _, err := (&load{work: func() error { return broken }}).run(t.Context(), 2, 24*time.Hour); !errors.Is(err, broken) { // returns immediately
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want %v", err, broken)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := (&load{work: func() error { return nil }}).run(ctx, 2, time.Minute); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want context.Canceled", err)
 	}
 }

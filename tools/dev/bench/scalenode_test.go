@@ -39,7 +39,7 @@ func eventually(b *testing.B, try func() error) {
 	deadline := time.Now().Add(startLimit)
 	for err := try(); err != nil; err = try() {
 		if time.Now().After(deadline) {
-			b.Fatal(err)
+			b.Fatalf("got %v, want success before the deadline", err)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}

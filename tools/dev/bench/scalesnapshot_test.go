@@ -144,7 +144,7 @@ func rewriteSnapshot(b *testing.B, dir string, extend func(derive.HSM, *snapshot
 		return declined
 	})
 	if !errors.Is(err, declined) {
-		b.Fatal(err)
+		b.Fatalf("got %v, want %v", err, declined)
 	}
 
 	storageKeys, err := storage.NewKeys(key, id.Cluster)

@@ -60,7 +60,7 @@ func TestBareRun(t *testing.T) {
 
 func TestDaemonThatDoesNotStart(t *testing.T) {
 	if out, err := runSelf(t, "--daemon", "/bin/false", "--only", "batch"); err == nil || !strings.Contains(out, "exited before it was ready") {
-		t.Errorf("got %v\n%s", err, out)
+		t.Errorf("want an error saying that the daemon exited before it was ready, got %v\n%s", err, out)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestParse(t *testing.T) {
 	}
 	o, err := parse([]string{"--sizes", "32, 1024"})
 	if err != nil || len(o.sizes) != 2 || o.sizes[1] != 1024 {
-		t.Errorf("got %v, %v", o.sizes, err)
+		t.Errorf("got %v, %v, want sizes [32 1024]", o.sizes, err)
 	}
 }
 

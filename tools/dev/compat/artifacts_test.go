@@ -32,7 +32,7 @@ func TestCompatDeclarativeManifest(t *testing.T) {
 		u.login(cli, serve(t, daemon, "serve", "--config", filepath.Join(dir, configFile)), dir, "user-owner")
 		out := u.run("", cli, "apply", "-f", filepath.Join(dir, tenantFile), "--yes", "--output", "json")
 		if lacks, err := MissingFields([]byte(out), []byte(`{"changed": false}`)); err != nil || len(lacks) > 0 {
-			t.Errorf("%v %v: %s", lacks, err, out)
+			t.Errorf("got missing fields %v, %v, want none: %s", lacks, err, out)
 		}
 		Report(t, "manifest of "+version, "objects", strings.Count(read(t, dir, tenantFile), "- name: "))
 	})

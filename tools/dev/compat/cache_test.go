@@ -13,7 +13,7 @@ func TestCacheKeepsOnlyFinishedEntries(t *testing.T) {
 	interrupted := errors.New("interrupted")
 	_, err := cached("v2", "entry", func(_, path string) error { return errors.Join(os.Mkdir(path, 0o700), interrupted) })
 	if !errors.Is(err, interrupted) {
-		t.Fatal(err)
+		t.Fatalf("got %v, want %v", err, interrupted)
 	}
 	var created atomic.Int32
 	var callers sync.WaitGroup
@@ -24,7 +24,7 @@ func TestCacheKeepsOnlyFinishedEntries(t *testing.T) {
 				return os.WriteFile(path, []byte("whole"), 0o600)
 			})
 			if content, _ := os.ReadFile(path); err != nil || string(content) != "whole" {
-				t.Errorf("%q, %v", content, err)
+				t.Errorf("got %q, %v, want %q", content, err, "whole")
 			}
 		})
 	}

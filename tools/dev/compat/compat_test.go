@@ -54,7 +54,7 @@ func TestBreaksHaveReasons(t *testing.T) {
 	}
 	list, err := parseBreaks("GET /x is gone   nobody used it\n")
 	if err != nil || len(list) != 1 || list[0] != (Break{"GET /x is gone", "nobody used it"}) {
-		t.Errorf("%q %v", list, err)
+		t.Errorf("got %q %v, want one break with its reason", list, err)
 	}
 }
 

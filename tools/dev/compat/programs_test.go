@@ -99,7 +99,7 @@ func (u user) try(stdin string, args ...string) (code int, stdout, stderr string
 	c.Stdin, c.Stderr = strings.NewReader(stdin), &messages
 	out, err := c.Output()
 	if c.ProcessState == nil {
-		u.t.Fatalf("%v: %v", args, err)
+		u.t.Fatalf("%v: got %v, want the process to start", args, err)
 	}
 	return c.ProcessState.ExitCode(), strings.TrimSpace(string(out)), messages.String()
 }

@@ -130,7 +130,7 @@ func TestCompatAuditEvidence(t *testing.T) {
 			t.Helper()
 			out := u.expect(6, "", append([]string{cli, "audit"}, args...)...)
 			if strings.Count(out, "not proven:") != 1 || !strings.Contains(out, "withheld records could belong") {
-				t.Error(out)
+				t.Errorf("want withheld records as the only unproven item, got:\n%v", out)
 			}
 		}
 		released := filepath.Join(dir, evidenceDir)
@@ -168,7 +168,7 @@ func discloseWithheld(t *testing.T, export, log string) {
 	t.Helper()
 	parts, err := filepath.Glob(filepath.Join(export, "*", "*.ndjson"))
 	if err != nil || len(parts) != 1 {
-		t.Fatal(parts, err)
+		t.Fatalf("got %v, %v, want one .ndjson file", parts, err)
 	}
 	records := strings.SplitAfter(log+"\n", "\n")[1:] // skip the header
 	whole := strings.Join(records[:strings.Count(read(t, parts[0])+"\n", "}\n")], "")

@@ -36,7 +36,7 @@ func TestProbesDetectMissingCapability(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := tt.probe(); err == nil || !strings.Contains(err.Error(), tt.missing.name) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want an error naming %s", err, tt.missing.name)
 			}
 		})
 	}

@@ -26,7 +26,7 @@ ok  	p	1s
 			err := run(strings.NewReader(tt.in), &out)
 			switch {
 			case tt.fails == "" && err != nil:
-				t.Fatal(err)
+				t.Fatalf("got %v, want no error", err)
 			case tt.fails != "" && (err == nil || !strings.Contains(err.Error(), tt.fails)):
 				t.Fatalf("error %v, want %q", err, tt.fails)
 			case !strings.Contains(out.String(), tt.want):

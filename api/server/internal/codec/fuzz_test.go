@@ -81,7 +81,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		if err != nil {
 			if fault.Of(err) != fault.Malformed {
-				t.Fatalf("%q: %v", body, err)
+				t.Fatalf("%q: got %v, want fault.Malformed", body, err)
 			}
 			return
 		}
@@ -167,7 +167,7 @@ func FuzzBatch(f *testing.F) {
 		defer generic.Wipe()
 		if err != nil {
 			if kind := fault.Of(err); kind != fault.Malformed && kind != fault.TooLarge {
-				t.Fatalf("%q: %v", body, err)
+				t.Fatalf("%q: got %v, want fault.Malformed or fault.TooLarge", body, err)
 			}
 			// The wire type decoder has a shorter length limit for references, and does not count items or check for
 			// conflicting members.

@@ -98,7 +98,7 @@ func TestUnlistedProxyIsRejectedAndLogged(t *testing.T) {
 	connect := listen(t, p, 100)
 	for range 2 * LogBurst {
 		if _, err := connect(v2Header + payload).Read(make([]byte, 1)); !errors.Is(err, errUnlistedProxy) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want errUnlistedProxy", err)
 		}
 	}
 	if n := strings.Count(log.String(), "next_step="); n != LogBurst {

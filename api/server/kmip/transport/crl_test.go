@@ -26,7 +26,8 @@ func TestCRL(t *testing.T) {
 			go func() { _, _ = io.WriteString(raw, c.request) }()
 			response, _ := io.ReadAll(raw)
 			if got := string(response); !strings.HasPrefix(got, c.start) || !strings.HasSuffix(got, c.end) || c.start == "" && got != "" {
-				f.t.Errorf("%.30q: got %q", c.request, got)
+				f.t.Errorf("%.30q: got %q, want prefix %q and suffix %q (no response if the prefix is empty)",
+					c.request, got, c.start, c.end)
 			}
 		}
 		wantElapsed(f.t, handshakeTimeout, func() { _, _ = io.ReadAll(f.dial(1)) })

@@ -30,7 +30,7 @@ var structureCases = map[string]struct {
 func TestCheckStructure(t *testing.T) {
 	for name, c := range structureCases {
 		if err := checkStructure(c.message); (err == nil) != c.valid {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want valid = %v", name, err, c.valid)
 		}
 	}
 }

@@ -193,7 +193,7 @@ func TestPowerFailure(t *testing.T) {
 			served.Go(func() {
 				_, err := c.Write(textMessage("hello"))
 				if got, late := c.receive(); err != nil || !bytes.Equal(got, textMessage("hello")) {
-					f.t.Errorf("got %q: %v, %v", got, err, late)
+					f.t.Errorf("got %q: %v, %v, want the message echoed", got, err, late)
 					received.Done()
 				}
 			})

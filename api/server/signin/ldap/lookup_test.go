@@ -132,7 +132,7 @@ func TestLookupOfManyUsers(t *testing.T) {
 	s.Delete("uid=user7," + ldaptest.People)
 	for i, u := range lookup(t, open(t, s, byName), names...) {
 		if u.Missing() != (i == 7) || i != 7 && u.Name != names[i] {
-			t.Errorf("%s: %+v", names[i], u)
+			t.Errorf("%s: got %+v, want that user (missing: %v)", names[i], u, i == 7)
 		}
 	}
 	if n := strings.Count(s.Log(), `BIND dn="`+ldaptest.Service+`" method`); n < maxLookupConnections {
@@ -154,7 +154,7 @@ func TestAttributesFollowTheSchema(t *testing.T) {
 	s.Add("cn=unique,"+ldaptest.Groups, "objectClass: groupOfUniqueNames", "uniqueMember: "+bob+"#'01'B")
 	for _, name := range []string{"bob", "robert", "Bert"} {
 		if u := login(t, d, name, ldaptest.Password, ""); u.Name != "bob" || fmt.Sprint(u.Roles) != "[auditor developer]" {
-			t.Errorf("%s: %+v", name, u)
+			t.Errorf("%s: got %+v, want bob with roles auditor and developer", name, u)
 		}
 	}
 	lookup(t, d)

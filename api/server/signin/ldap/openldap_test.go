@@ -81,7 +81,7 @@ func TestLogin(t *testing.T) {
 		d := open(t, s, func(c *Config) { c.URLs = []string{url} })
 		u := login(t, d, " ALICE", ldaptest.Password, "")
 		if u.Name != "alice" || len(u.Subject) != 36 || fmt.Sprint(u.Roles) != "[admin]" {
-			t.Errorf("%s: %+v", url, u)
+			t.Errorf("%s: got %+v, want alice with a 36-character subject and role admin", url, u)
 		}
 	}
 	d := open(t, s)

@@ -82,7 +82,7 @@ func TestSamba(t *testing.T) {
 			if _, err := d.Lookup(t.Context(), nil); err == nil {
 				break
 			} else if time.Now().After(deadline) {
-				t.Fatal(err)
+				t.Fatalf("got %v, want a successful lookup within a minute", err)
 			}
 		}
 		subject = login(t, d, "Alice", password, "").Subject
