@@ -81,7 +81,7 @@ func TestArchivedAuditLogSurvivesSiteLoss(t *testing.T) {
 	}
 	for _, want := range []archive.Check{want, {Receipt: want.Receipt}} {
 		if r, err := archive.Verify(t.Context(), store, want); err != nil || r.Verdict() != audit.Verified {
-			t.Errorf("%v\n%v", err, r)
+			t.Errorf("verify the archive: got error %v, want a verified report:\n%v", err, r)
 		}
 	}
 }

@@ -31,7 +31,7 @@ import (
 func TestCompatReleasedNodesOpen(t *testing.T) {
 	versions, err := compat.Versions()
 	if err != nil || len(versions) == 0 {
-		t.Fatal(versions, err)
+		t.Fatalf("got released versions %v, %v, want at least one", versions, err)
 	}
 	for _, v := range versions {
 		t.Run(v, func(t *testing.T) { openReleased(t, v) })
@@ -73,7 +73,7 @@ func openReleased(t *testing.T, version string) {
 		t.Fatal(err)
 	}
 	for _, d := range differences {
-		t.Error(d)
+		t.Errorf("undeclared difference from the release: %s", d)
 	}
 	stop.stop()
 	verifyAudit(t, dir)

@@ -43,7 +43,7 @@ func TestInvariant03ForceNew(t *testing.T) {
 				return &cluster.Recovered{}, errors.Join(begin(), c.fails)
 			})
 			if !errors.Is(err, c.fails) {
-				t.Fatalf("got %v", err)
+				t.Fatalf("got error %v, want %v", err, c.fails)
 			}
 			if err := n.audit.Close(); err != nil {
 				t.Fatal(err)

@@ -128,7 +128,7 @@ func sourcesOf(t *testing.T, folder string) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(folder, "*.go"))
 	if err != nil || len(files) == 0 {
-		t.Fatal(folder, err)
+		t.Fatalf("%s: got no Go files (error %v), want at least one", folder, err)
 	}
 	var all strings.Builder
 	for _, file := range files {

@@ -82,6 +82,6 @@ func TestJoinedButDidNotOpen(t *testing.T) {
 func TestNoFirstRunWhileJoining(t *testing.T) {
 	s := &setupServer{join: &joinRun{}}
 	if _, err := s.FirstRun(t.Context(), &wire.FirstRun{}); fault.Of(err) != fault.Conflict || !strings.Contains(err.Error(), "join is in progress") {
-		t.Errorf("got %v", err)
+		t.Errorf("FirstRun: got %v, want a conflict because a join is in progress", err)
 	}
 }

@@ -13,6 +13,6 @@ import (
 func TestRecoverAccessGivesTwoRoles(t *testing.T) {
 	err := RecoverAccess(t.Context(), config.Config{}, "default", []string{"owner", "viewer"}, io.Discard, io.Discard, slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "--role viewer") {
-		t.Errorf("got %v", err)
+		t.Errorf("RecoverAccess: got %v, want --role viewer rejected", err)
 	}
 }

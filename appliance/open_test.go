@@ -32,7 +32,7 @@ func TestSelfTestComesFirst(t *testing.T) {
 	}
 	for name, start := range starts {
 		if err := start(); !errors.Is(err, wrong) || !strings.Contains(err.Error(), "must not serve") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want the self-test error and a warning not to serve", name, err)
 		}
 		left, err := os.ReadDir(dir)
 		if err != nil || len(left) > 1 {

@@ -2,7 +2,7 @@ package appliance
 
 import (
 	"context"
-	"strings"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -92,11 +92,14 @@ func TestMinimumDestroyWait(t *testing.T) {
 		cfg := config.Default()
 		cfg.Keys.DestroyMinimum, cfg.HSM.SoftHSMDir, cfg.HSM.PINFile = c.configured, c.soft, "/pin"
 		err := cfg.Validate()
-		if refused := err != nil && strings.Contains(err.Error(), "keys.destroy_minimum"); refused != (c.want == 0) {
-			t.Errorf("%s: %v", name, err)
+		rejected := slices.ContainsFunc(config.Problems(err), func(p *config.Problem) bool {
+			return p.Key == "keys.destroy_minimum"
+		})
+		if rejected != (c.want == 0) {
+			t.Errorf("%s: got %v, want keys.destroy_minimum rejected: %t", name, err, c.want == 0)
 		}
 		if got := engineDestroyMinimum(cfg.Keys.MinimumDestroyWait()); c.want != 0 && got != c.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: got destroy minimum %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (v viewAdapter) Tenant(id string) usecase.TenantView { return v.View.Tenant
 func TestReferenceDerivations(t *testing.T) {
 	defer func() {
 		if p := recover(); p != nil { // must panics on error
-			t.Fatal(p)
+			t.Fatalf("unexpected panic: %v", p)
 		}
 	}()
 	ctx := t.Context()

@@ -187,7 +187,7 @@ func TestReferenceExamplesAreTheProducts(t *testing.T) {
 		func() {
 			defer func() {
 				if p := recover(); p != nil {
-					t.Errorf("%s: %v", e.kind, p)
+					t.Errorf("%s: unexpected panic: %v", e.kind, p)
 				}
 			}()
 			check(e)

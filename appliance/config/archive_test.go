@@ -24,7 +24,7 @@ func TestArchiveNeedsItsTarget(t *testing.T) {
 		}
 		err = c.CheckCluster(valuesOf(t, tt.proposed))
 		if (err != nil) != tt.rejected || err != nil && !strings.HasPrefix(fieldOf(err), `audit.archive: "shrae"`) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want audit.archive rejected: %t", name, err, tt.rejected)
 		}
 	}
 }

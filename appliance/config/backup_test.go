@@ -22,19 +22,19 @@ func TestBackupConfig(t *testing.T) {
 	local := BackupTargetConfig{Name: "local", Directory: filepath.Join(dir, "data", "backups")}
 	good := BackupConfig{Targets: []BackupTargetConfig{local, s3(func(*S3Config) {})}}
 	if problems := good.problems(); len(problems) > 0 {
-		t.Fatal(problems)
+		t.Fatalf("valid targets: got problems %v, want none", problems)
 	}
 	if problems := good.fileProblems(); len(problems) != 1 || !strings.Contains(problems[0].Error(), "targets[0]") {
 		t.Errorf("a directory that is not there: %v", problems)
 	}
 	targets, err := good.Open(filepath.Join(dir, "data"), slog.New(slog.DiscardHandler))
 	if err != nil || len(targets) != 2 || len(good.fileProblems()) > 0 {
-		t.Fatalf("%v, %v", targets, err)
+		t.Fatalf("Open: got %v, %v, want 2 targets and no file problems", targets, err)
 	}
 	// An unmounted share must not prevent the node from starting.
 	away := BackupConfig{Targets: []BackupTargetConfig{{Name: "share", Directory: filepath.Join(dir, "away")}}}
 	if targets, err := away.Open(filepath.Join(dir, "data"), slog.New(slog.DiscardHandler)); err != nil || len(targets) != 1 {
-		t.Errorf("%v, %v", targets, err)
+		t.Errorf("Open with an unmounted share: got %v, %v, want 1 target", targets, err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "away")); err == nil {
 		t.Error("a directory outside of the data directory was made")
@@ -56,7 +56,7 @@ func TestBackupConfig(t *testing.T) {
 		bad := BackupConfig{Targets: []BackupTargetConfig{local, c.target}}
 		problems := bad.problems()
 		if len(problems) == 0 || !strings.Contains(problems[0].Error(), c.says) {
-			t.Errorf("%s: %v", name, problems)
+			t.Errorf("%s: got problems %v, want %q in the first", name, problems, c.says)
 		}
 	}
 	missing := BackupConfig{Targets: []BackupTargetConfig{s3(func(c *S3Config) { c.SecretKeyFile = filepath.Join(dir, "none") })}}

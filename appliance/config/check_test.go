@@ -34,6 +34,11 @@ func places(problems []*Problem) string {
 	return strings.Join(list, " ")
 }
 
+// hasProblem reports whether err includes a problem with the given setting.
+func hasProblem(err error, key string) bool {
+	return slices.ContainsFunc(Problems(err), func(p *Problem) bool { return p.Key == key })
+}
+
 func TestStringsAreLiteral(t *testing.T) {
 	for _, text := range []string{"0012", "1e3", "1.10", "yes", "null", "~"} {
 		c := parse(t, "hsm:\n  token_label: "+text+"\nbackup: {targets: [{name: "+text+"}]}\n")
@@ -231,7 +236,7 @@ func TestFixedDefaultsMatchReference(t *testing.T) {
 func TestValuesOfEarlierReleases(t *testing.T) {
 	c := parse(t, "hsm:\n  module: /usr/lib/vendor.so\n  token_label: null\n  sessions: 8.5\n")
 	if c.HSM.TokenLabel != defaultTokenLabel || c.HSM.Sessions != 8 {
-		t.Errorf("got %+v", c.HSM)
+		t.Errorf("got HSM settings %+v, want the default token label and 8 sessions", c.HSM)
 	}
 	if warnings := c.textWarnings(); len(warnings) != 1 {
 		t.Errorf("warnings %v, want one for the label", warnings)

@@ -128,7 +128,7 @@ func TestCheck(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			err := Check(file("config.yaml", "version: 1\nhsm: {"+c.hsm+"}\n", 0o600))
 			if (err == nil) != (len(c.wants) == 0) {
-				t.Fatalf("got %v", err)
+				t.Fatalf("Check: got %v, want problems %q", err, c.wants)
 			}
 			for _, want := range c.wants {
 				if !strings.Contains(err.Error(), want) {
@@ -155,8 +155,8 @@ func TestAccessConfig(t *testing.T) {
 	negative := -time.Second
 	c.Keys.DestroyMinimum = &negative
 	err := c.Validate()
-	if err == nil || !strings.Contains(err.Error(), "tls.client_certificates") || !strings.Contains(err.Error(), "keys.destroy_minimum") {
-		t.Errorf("got %v", err)
+	if !hasProblem(err, "tls.client_certificates") || !hasProblem(err, "keys.destroy_minimum") {
+		t.Errorf("Validate: got %v, want problems with tls.client_certificates and keys.destroy_minimum", err)
 	}
 }
 
@@ -198,7 +198,7 @@ func TestFIPSMode(t *testing.T) {
 			t.Setenv(fipsVariable, c.variable)
 			got, err := (&FIPSConfig{Mode: c.file}).EffectiveMode()
 			if got != c.want || (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
-				t.Errorf("%s, %v", got, err)
+				t.Errorf("EffectiveMode: got %q, %v, want %q and error text %q", got, err, c.want, c.fails)
 			}
 		})
 	}
@@ -209,7 +209,7 @@ func TestConfigurationAcceptsDays(t *testing.T) {
 		"hsm:\n  grace:\n")
 	if err != nil || c.Audit.Keep != 400*oneDay || c.Audit.Searchable != 0 || c.Keys.MinimumDestroyWait() != 7*oneDay ||
 		c.HSM.GracePeriod() != defaultGrace {
-		t.Errorf("got %+v, %v", c, err)
+		t.Errorf("got %+v, %v, want keep 400d, searchable 0, destroy_minimum 7d and the default grace", c, err)
 	}
 	for _, value := range []string{"400", "13mo"} {
 		if _, err := load(t, "version: 1\naudit:\n  keep: "+value+"\n"); err == nil || !strings.Contains(err.Error(), "line 3") {

@@ -30,7 +30,7 @@ func TestHSMLoginSettings(t *testing.T) {
 		c := decode(settings)
 		client, _, err := c.ClientConfig()
 		if err := errors.Join(append(c.problems(), err)...); err != nil || !matches(client) {
-			t.Errorf("%s: got %+v, %v", settings, client, err)
+			t.Errorf("%s: got %+v, %v, want a client configuration with these settings", settings, client, err)
 		}
 	}
 	for settings, key := range map[string]string{

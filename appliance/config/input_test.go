@@ -55,7 +55,7 @@ func TestAnyFileIsUsedCompletelyOrRejectedWithALine(t *testing.T) {
 func TestInexactNumbersAreAcceptedOnlyIfAlreadyStored(t *testing.T) {
 	for _, settings := range []string{`{"hsm": {"sessions": "8.000"}}`, `{"hsm": {"sessions": 8.5}}`} {
 		c := nodeWith(t, "", settings)
-		if err := c.checkNewSettings([]byte(settings)); c.HSM.Sessions != 8 || !strings.Contains(fmt.Sprint(err), "hsm.sessions") {
+		if err := c.checkNewSettings([]byte(settings)); c.HSM.Sessions != 8 || !hasProblem(err, "hsm.sessions") {
 			t.Errorf("%s: %d sessions if stored; error if new: %v", settings, c.HSM.Sessions, err)
 		}
 	}
@@ -102,7 +102,7 @@ func TestFractionStartsButFailsTheCheck(t *testing.T) {
 		}
 		for _, got := range []any{c.StartupProblems(), c.Check()} {
 			if !strings.Contains(fmt.Sprint(got), "line 3: hsm.sessions: must be a whole number") {
-				t.Errorf("%s: got %v", number, got)
+				t.Errorf("%s: got %v, want hsm.sessions on line 3 rejected as not a whole number", number, got)
 			}
 		}
 	}
@@ -119,10 +119,10 @@ func TestFormerlyValidProfileStartsButFailsTheCheck(t *testing.T) {
 		}
 		c := parse(t, "hsm: {profile: "+path+"}\n")
 		if p, err := c.HSM.loadProfile(); (err == nil) != starts || starts && p.KeyWrap != 8 {
-			t.Errorf("%q: %v, %v", text, p, err)
+			t.Errorf("profile %q: got %v, %v, want loaded with key_wrap 8: %t", text, p, err, starts)
 		}
 		logged := strings.Contains(fmt.Sprint(c.StartupProblems()), "hsm.profile")
-		if err := c.Check(); logged != starts || !strings.Contains(fmt.Sprint(err), "hsm.profile") {
+		if err := c.Check(); logged != starts || !hasProblem(err, "hsm.profile") {
 			t.Errorf("%q: logged %v, check: %v", text, logged, err)
 		}
 	}

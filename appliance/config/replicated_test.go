@@ -179,7 +179,7 @@ func TestTheFileCannotHoldContents(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Parse(path); err == nil || !strings.Contains(err.Error(), "set token_file") || strings.Contains(err.Error(), "hunter2") {
-		t.Errorf("got %v", err)
+		t.Errorf("Parse: got %v, want an error that suggests token_file and omits the token", err)
 	}
 }
 
@@ -195,7 +195,7 @@ func TestWithUsableLeavesOutOnlyTheBadSections(t *testing.T) {
 		t.Errorf("rejected %v", got)
 	}
 	if !c.Vault.Enabled || c.ServiceName != "keys" || c.KMIP.Listen != "" || c.Limits.Streams != 0 {
-		t.Errorf("got %+v", c)
+		t.Errorf("got %+v, want Vault enabled, service name keys, and kmip.listen and limits.streams unset", c)
 	}
 }
 
@@ -233,7 +233,7 @@ func TestAGeneratedFileOverridesOnlyWhatWasChosen(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c, err := Parse(path); err != nil || !slices.Equal(c.Overridden(), []string{"proxies", "vault.enabled"}) {
-		t.Errorf("got %v, %v", c.Overridden(), err)
+		t.Errorf("got overridden keys %v, %v, want proxies and vault.enabled", c.Overridden(), err)
 	}
 }
 

@@ -49,7 +49,7 @@ func TestSinkConfig(t *testing.T) {
 	}
 	if _, err := load(t, "version: 1\nhsm: {pin_file: /p}\naudit:\n  sinks: [{name: a, kind: file, path: /l}, {name: a, kind: file, path: /m}]\n"); err == nil ||
 		!strings.Contains(err.Error(), `sinks[1].name: duplicate name "a"`) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want sinks[1].name rejected as a duplicate", err)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestStoreSettings(t *testing.T) {
 	client, err := c.HSM.StoreClientConfig(good)
 	if h := client.HSM; err != nil || h.TokenSerial != "0012" || h.UserType != cryptoUser || h.Sessions != 3 ||
 		h.Limit != time.Minute || len(h.Env) != 1 || h.NoLogin || client.ReadPIN == nil {
-		t.Errorf("got %+v, %v", client, err)
+		t.Errorf("StoreClientConfig: got %+v, %v, want the store's settings and a PIN login", client, err)
 	}
 
 	for key, change := range map[string]func(*StoreConfig){
@@ -45,8 +45,8 @@ func TestStoreSettings(t *testing.T) {
 		second.Name = "second"
 		change(&second)
 		c.HSM.Stores = []StoreConfig{good, second}
-		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "hsm.stores[1]."+key+":") {
-			t.Errorf("%s: got %v", key, err)
+		if err := c.Validate(); !hasProblem(err, "hsm.stores[1]."+key) {
+			t.Errorf("Validate: got %v, want a problem with hsm.stores[1].%s", err, key)
 		}
 	}
 

@@ -15,7 +15,7 @@ func TestWitnessConfig(t *testing.T) {
 	)
 	good := WitnessConfig{Key: key, URL: url + "/"}
 	if problems := witnessProblems([]WitnessConfig{good}); len(problems) > 0 {
-		t.Fatal(problems)
+		t.Fatalf("valid witness: got problems %v, want none", problems)
 	}
 	for name, c := range map[string]struct {
 		witness WitnessConfig
@@ -30,7 +30,7 @@ func TestWitnessConfig(t *testing.T) {
 	} {
 		err := errors.Join(witnessProblems([]WitnessConfig{good, c.witness})...)
 		if err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want an error containing %q", name, err, c.says)
 		}
 	}
 	// A missing CA file does not stop the audit log from being signed; 'config check' reports it.

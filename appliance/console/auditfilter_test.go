@@ -66,7 +66,7 @@ func TestIsRoutineRead(t *testing.T) {
 		{"user_1", "backup.read", "", "success", false},
 	} {
 		if got := isRoutineRead(&wire.AuditRecord{Subject: tt.subject, Action: tt.action, Resource: tt.resource, Result: tt.result}, "user_1"); got != tt.want {
-			t.Errorf("%+v: got %t", tt, got)
+			t.Errorf("isRoutineRead(%+v): got %t, want %t", tt, got, tt.want)
 		}
 	}
 }

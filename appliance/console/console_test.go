@@ -53,7 +53,7 @@ func TestKMIPRecoveryShowsWhatRemainsAndWhatItReplaced(t *testing.T) {
 	})
 	if lines := out.sections[0].Alerts[0].Lines; !strings.Contains(lines[0], "id-3") || !strings.Contains(lines[1], "Locks remain") ||
 		out.sections[1].Table.Rows[0][1].Text != "esx2" {
-		t.Errorf("%+v", out)
+		t.Errorf("partial recovery: got %+v, want the conflict with id-3, remaining locks and the replaced value esx2", out)
 	}
 }
 

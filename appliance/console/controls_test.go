@@ -30,7 +30,7 @@ func TestUserTextStaysText(t *testing.T) {
 		}},
 	})
 	if strings.ContainsAny(got, hidden) || strings.Contains(got, "<b>") || !strings.Contains(got, "[U+202E]") || !strings.Contains(got, persian) {
-		t.Errorf("got %+q", got)
+		t.Errorf("got %+q, want hidden characters and HTML escaped, a [U+202E] marker and the Persian text intact", got)
 	}
 }
 

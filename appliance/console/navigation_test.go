@@ -75,7 +75,7 @@ func TestNavigation(t *testing.T) {
 			}
 		}
 		if strings.Join(got, " ") != tt.want {
-			t.Errorf("%+v: got %q", tt, got)
+			t.Errorf("%+v: got %q, want %q", tt, got, tt.want)
 		}
 	}
 }

@@ -92,8 +92,9 @@ func TestSort(t *testing.T) {
 	for _, f := range list {
 		got = append(got, f.Code)
 	}
-	if s := strings.Join(got, " "); s != "hsm-unavailable unheard-of keys-not-backed-up backup-late slow-disk backup-unscheduled one-owner" {
-		t.Error(s)
+	const wantOrder = "hsm-unavailable unheard-of keys-not-backed-up backup-late slow-disk backup-unscheduled one-owner"
+	if s := strings.Join(got, " "); s != wantOrder {
+		t.Errorf("got order %q, want %q", s, wantOrder)
 	}
 }
 

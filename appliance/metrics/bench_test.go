@@ -29,7 +29,7 @@ func BenchmarkScrape(b *testing.B) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", http.NoBody))
 		if w.Code != http.StatusOK {
-			b.Fatal(w.Code, w.Body)
+			b.Fatalf("GET /metrics: got status %d, want 200: %s", w.Code, w.Body)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func checkDecimal(t *testing.T, name string, value pflag.Value) {
 	t.Helper()
 	for _, text := range []string{"030", "+0030", "0_30", "3_0", "0x1e", "0o36", "0b11110"} {
 		if err := value.Set(text); err != nil || value.String() != "30" {
-			t.Errorf("%s %s: got %s, %v", name, text, value, err)
+			t.Errorf("%s %s: got %s, %v, want 30", name, text, value, err)
 		}
 	}
 	for _, text := range []string{"0x", "1_", "1,000", "1.000", "1e2", "", "18446744073709551616"} {

@@ -68,7 +68,7 @@ func TestSignalsEndAProgramInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := c.Wait(); c.ProcessState.ExitCode() != 7 {
-			t.Errorf("%v: %v", s, err)
+			t.Errorf("signal %v: got %v, want exit code 7", s, err)
 		}
 	}
 }

@@ -40,7 +40,8 @@ func TestArchiveExitCodes(t *testing.T) {
 		root.SetArgs(strings.Fields("audit export-archive " + tt.args))
 		err := root.Execute()
 		if err == nil || exitCode(err) != tt.code || records.Len() > 0 || !strings.Contains(report.String()+err.Error(), tt.text) {
-			t.Errorf("%s: %v\n%s%s", tt.args, err, &records, &report)
+			t.Errorf("%s: got %v, want exit code %d, %q and no records\n%s%s",
+				tt.args, err, tt.code, tt.text, &records, &report)
 		}
 	}
 }

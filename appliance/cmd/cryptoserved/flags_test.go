@@ -30,7 +30,7 @@ func TestJSONErrors(t *testing.T) {
 		printError(cmd, args, err)
 		var got cmdutil.JSONError
 		if err := json.Unmarshal([]byte(stderr.String()), &got); err != nil || got.ExitCode != exitUsage {
-			t.Errorf("%s: %q, %v", line, &stderr, err)
+			t.Errorf("%s: got %q, %v, want a JSON error with exit code %d", line, &stderr, err, exitUsage)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestCustodiansOfBackups(t *testing.T) {
 	}
 	got, err := Read(file(backupfile.Blob{Name: backups.RecoveryBlob, Data: data}))
 	if err != nil || got.ID != c.ID || MasterCheckValue(got) != "0102030405060708" {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("Read: got %+v, %v, want ceremony %v with check value 0102030405060708", got, err, c.ID)
 	}
 	if _, err := Read(file()); err == nil || !strings.Contains(err.Error(), "cluster_1 was created before 'cryptoserved custodians set'") {
 		t.Errorf("an older backup: %v", err)

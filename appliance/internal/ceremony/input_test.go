@@ -43,7 +43,7 @@ func TestShareFormats(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		if s, err := ReadShare(t.Context(), strings.NewReader(text), &out); err != nil || s.Digits() != testShare {
-			t.Errorf("%s: %v\n%s", name, err, &out)
+			t.Errorf("%s: ReadShare did not return the test share (error %v)\n%s", name, err, &out)
 		}
 	}
 }

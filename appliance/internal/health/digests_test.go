@@ -34,7 +34,7 @@ func TestDigestFindings(t *testing.T) {
 			codes = append(codes, reason.Code)
 		}
 		if r.State != c.state || !slices.Equal(codes, c.codes) {
-			t.Errorf("%+v: got %+v", c.raft, r)
+			t.Errorf("%+v: got %+v, want state %v with reasons %v", c.raft, r, c.state, c.codes)
 		}
 	}
 }

@@ -111,7 +111,7 @@ func TestNoticesDoNotDegrade(t *testing.T) {
 		Conditions{Current: true, Upgrade: left, Notices: []nodes.Notice{alone}}, time.Now())
 	if j.State != wire.StateOperational || len(j.Reasons) != 2 || j.Reasons[0].NextStep != left.NextStep || j.Reasons[1].Code != alone.Code ||
 		strings.Contains(j.Reasons[1].Detail, "ann") {
-		t.Errorf("%+v", j)
+		t.Errorf("got %+v, want operational with two reasons: the upgrade, then the notice without the user's name", j)
 	}
 }
 
@@ -121,11 +121,11 @@ func TestFindingDegrades(t *testing.T) {
 	o := Conditions{Current: true, Backups: failed}
 	j := Evaluate(hsm.Status{}, time.Minute, audit.Status{BytesLeft: 1 << 20}, cluster.Status{Healthy: true}, o, time.Now())
 	if j.State != wire.StateDegraded || len(j.Reasons) != 1 || j.Reasons[0].Code != failed.Code || strings.Contains(j.Reasons[0].Detail, "secret") {
-		t.Errorf("%+v", j)
+		t.Errorf("failed backup: got %+v, want degraded with the single reason %v, redacted", j, failed.Code)
 	}
 	j = Evaluate(hsm.Status{}, time.Minute, audit.Status{Latched: true}, cluster.Status{Healthy: true}, o, time.Now())
 	if j.State != wire.StateFailed {
-		t.Errorf("%+v", j)
+		t.Errorf("latched audit log: got %+v, want state failed", j)
 	}
 }
 

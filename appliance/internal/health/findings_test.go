@@ -36,7 +36,7 @@ func TestSinkFindings(t *testing.T) {
 				return
 			}
 			if len(list) != 1 || list[0].Code != tt.code || list[0].Detail != tt.detail || list[0].NextStep == "" {
-				t.Errorf("got %+v", list)
+				t.Errorf("got findings %+v, want only %v with detail %q and a next step", list, tt.code, tt.detail)
 			}
 		})
 	}

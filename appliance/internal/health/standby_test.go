@@ -27,7 +27,8 @@ func TestStandbyState(t *testing.T) {
 		last := r.Reasons[len(r.Reasons)-1]
 		if r.State != c.state || last.Code != c.code || last.NextStep == "" ||
 			strings.Contains(last.Detail, address) != (c.state == wire.StateDegraded) {
-			t.Errorf("%+v: got %+v", c, r)
+			t.Errorf("%+v: got %+v, want state %v and last reason %v, with a next step and, only if degraded, the address",
+				c, r, c.state, c.code)
 		}
 	}
 }

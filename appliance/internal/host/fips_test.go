@@ -25,7 +25,7 @@ func TestCheckFIPS(t *testing.T) {
 		{algs.Enabled, true, algs.Module{Snapshot: certified, Enabled: true}, "<nil>"},
 	} {
 		if got := fmt.Sprint(CheckFIPS(tt.mode, tt.validatedOnly, tt.module)); !strings.Contains(got, tt.want) {
-			t.Errorf("%+v: %s", tt, got)
+			t.Errorf("CheckFIPS(%+v): got %q, want it to contain %q", tt, got, tt.want)
 		}
 	}
 }

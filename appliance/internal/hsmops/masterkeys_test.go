@@ -90,7 +90,7 @@ func TestTrustKeyRequiresSOPIN(t *testing.T) {
 	for file, says := range map[string]string{"": "0600", "/nowhere": "/nowhere"} {
 		err := TrustKey(config.HSMConfig{TokenLabel: "t", SOPINFile: file}, "cs-join-01020304", [32]byte{})
 		if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "hsm.so_pin_file") || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: %v", file, err)
+			t.Errorf("PIN file %q: got %v, want an unavailable error that names hsm.so_pin_file and %q", file, err, says)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestUnreadableRemoteBackupsAreReported(t *testing.T) {
 		t.Helper()
 		places := New(Config{}).remoteTargets(Member{ID: "node_2"}, listBackups(t.Context(), targets), callErr)
 		if len(places) != 1 || places[0].Node != "node_2" {
-			t.Fatalf("%+v", places)
+			t.Fatalf("got remote targets %+v, want one, on node_2", places)
 		}
 		return places[0].Problem
 	}

@@ -89,7 +89,7 @@ func TestDamagedMemberList(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := OpenMemberList(datadir.Dir(dir)); err == nil || !strings.Contains(err.Error(), "delete this file") {
-		t.Errorf("got %v", err)
+		t.Errorf("OpenMemberList: got %v, want an error that advises deleting the file", err)
 	}
 	l := &MemberList{view: noView, known: map[string]Member{"node_a": {ID: "node_a", Key: []byte{1}}}}
 	if _, ok := l.Key("node_a"); ok {

@@ -228,7 +228,7 @@ func TestKMIPRevocation(t *testing.T) {
 		}
 		unavailable := func(why string) {
 			if _, err := f.CRL(crlPath(f.server.currentIssuer().certificate)); fault.Of(err) != fault.Unavailable {
-				t.Errorf("%s: got %v", why, err)
+				t.Errorf("%s: got CRL error %v, want %v", why, err, fault.Unavailable)
 			}
 		}
 		f.nodes = []*entity.Member{{ID: "node_1", Status: entity.MemberActive}, remove("node_2")}
@@ -307,7 +307,7 @@ func TestKMIPEndpoint(t *testing.T) {
 		e := KMIPEndpoint{Names: strings.Fields(c.names), Service: c.service, Bound: c.bound, Port: "1"}
 		got := fmt.Sprint(e.hostName(), " ", e.crlURLs(&x509.Certificate{SubjectKeyId: []byte{1}}))
 		if strings.NewReplacer("http://", "", "/crl/01.crl", "").Replace(got) != c.want {
-			t.Errorf("%+v: got %s", c, got)
+			t.Errorf("%+v: got hostname and CRL URLs %q, want %q apart from scheme and path", c, got, c.want)
 		}
 	}
 }

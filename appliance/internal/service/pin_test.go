@@ -27,7 +27,7 @@ func TestPINCopyNeverLosesTheNewPIN(t *testing.T) {
 	} {
 		p, err := f.CopyPIN(original, false)
 		if err != nil || p == nil {
-			t.Fatalf("%s: %v, %v", step.name, p, err)
+			t.Fatalf("%s: CopyPIN returned %v, %v, want a copy", step.name, p, err)
 		}
 		if _, err := f.CopyPIN(original, false); err == nil {
 			t.Errorf("%s: a concurrent change was accepted", step.name)
@@ -58,7 +58,7 @@ func TestRootUpdatesOnlyTheServicesPINFile(t *testing.T) {
 	f := &Files{dataDir: realTempDir(t), uid: os.Geteuid() + 1}
 	for _, file := range []string{filepath.Join(realTempDir(t), "foreign"), filepath.Join(f.dataDir, "token.pin")} {
 		if p, err := f.CopyPIN(writeFile(t, file), false); p != nil || err != nil {
-			t.Errorf("%s: got %v, %v", file, p, err)
+			t.Errorf("CopyPIN(%s): got %v, %v, want no copy and no error", file, p, err)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func TestManagesOnlyTheServicesNode(t *testing.T) {
 		want          bool
 	}{{own, dir, true}, {other, "/var/lib/cryptoserve-test/", true}, {other, dir, false}} {
 		if got := u.Manages(c.file, c.dataDir); got != c.want {
-			t.Errorf("%+v: got %t", c, got)
+			t.Errorf("Manages(%+v): got %t, want %t", c, got, c.want)
 		}
 	}
 	writeFile(t, filepath.Join(dir, "node.json"))
@@ -99,7 +99,7 @@ func TestFiles(t *testing.T) {
 	}
 	for _, path := range []string{"missing", home} {
 		if _, err := f.Add(t.Context(), path); err == nil || !strings.Contains(err.Error(), path) {
-			t.Errorf("%s: got %v", path, err)
+			t.Errorf("Add(%s): got %v, want an error that names the path", path, err)
 		}
 	}
 	copied, err := f.Add(t.Context(), "credential")
@@ -167,6 +167,6 @@ func TestCopyOfPipeCanBeInterrupted(t *testing.T) {
 	}()
 	f := &Files{parent: t.TempDir(), dataDir: t.TempDir()}
 	if _, err := f.Add(ctx, fmt.Sprint("/proc/self/fd/", r.Fd())); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
+		t.Errorf("Add: got %v, want context.Canceled", err)
 	}
 }

@@ -46,7 +46,7 @@ func TestSetupHonorsRetention(t *testing.T) {
 		tried.retention(&cfg, input)
 		if err != nil || cfg.Audit.Keep != c.keep || cfg.Audit.Searchable != c.searchable ||
 			(tried.err() != nil) != c.rejected || (len(tried.notes) > 0) != c.noted {
-			t.Errorf("%+v: got %+v, %+v, %v", c, cfg.Audit, tried, err)
+			t.Errorf("retention: got %+v, %+v, %v, want %+v", cfg.Audit, tried, err, c)
 		}
 
 	}

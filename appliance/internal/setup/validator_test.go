@@ -56,7 +56,7 @@ func TestOnlyNewInputOpensThePorts(t *testing.T) {
 		cfg, _, err := v.Base.MergeSettings(node.input)
 		got := strings.Join([]string{cfg.Listen, cfg.Cluster.Listen, cfg.Cluster.Advertise, cfg.Cluster.Name}, " ")
 		if err != nil || found.err() != nil || got != c.want {
-			t.Errorf("%+v: got %q, %v, %v", c, got, err, found.problems)
+			t.Errorf("%+v: got %q, %v, %v, want %q and no problems", c, got, err, found.problems, c.want)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func TestBadSetupInputIsRejectedByName(t *testing.T) {
 		_, err := v.CheckFirstRun(t.Context(), in)
 		bad, ok := errors.AsType[*fault.Error](err)
 		if !ok || len(bad.Fields) != 1 || bad.Fields[0].Name != c.field {
-			t.Errorf("%+v: got %#v", c, err)
+			t.Errorf("%+v: got %#v, want only field %q rejected", c, err, c.field)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func TestClusterSettingsGetTheInitialRetention(t *testing.T) {
 		v, in := newInput(t, "names: [node-1]", answers)
 		var found checks
 		if got := found.clusterValues(v.expand(&found, nil, nil), in)["audit.keep"]; got != want {
-			t.Errorf("%s: got %v", answers, got)
+			t.Errorf("%s: got audit.keep %v, want %v", answers, got, want)
 		}
 	}
 }
@@ -119,7 +119,8 @@ func TestPrometheusJobMatchesTheSettings(t *testing.T) {
 		job := prometheusJob(v.Base, values, in.PrometheusTargets)
 		if job == nil || !slices.Equal(job.Targets, c.targets) || (job.Token != "") != c.token ||
 			c.token && values["metrics.token"] != job.Token {
-			t.Errorf("%+v: got %+v, %v", c, job, found.problems)
+			t.Errorf("%+v: got job %+v, %v, want targets %v, with metrics.token: %t",
+				c, job, found.problems, c.targets, c.token)
 		}
 	}
 }

@@ -20,17 +20,17 @@ func TestBudgetOverTheCluster(t *testing.T) {
 	c := startCluster(t, 2)
 	ctx := context.Background()
 	if a := c.Create(ctx, c.nodes[0], name); a.Outcome != OK {
-		t.Fatalf("%+v", a)
+		t.Fatalf("create the context: got %+v, want OK", a)
 	}
 	sealed, a := c.Encrypt(ctx, c.nodes[0], name)
 	if a.Outcome != OK {
-		t.Fatalf("%+v", a)
+		t.Fatalf("encrypt: got %+v, want OK", a)
 	}
 	bounded := grants(name)
 	bounded[0].Budget = &wire.GrantBudget{Records: budget, Seconds: 3600}
 	path := applications + "/" + c.right(name).application
 	if a := c.send(ctx, c.nodes[0], http.MethodPut, path, c.Admin, wire.ChangeApplicationRequest{Grants: bounded}).Result(); a.Outcome != OK {
-		t.Fatalf("%+v", a)
+		t.Fatalf("change the grants: got %+v, want OK", a)
 	}
 	spend := func(n *Node, pause time.Duration) (passed int) {
 		for {

@@ -40,7 +40,7 @@ func TestChaosPasses(t *testing.T) {
 	}
 	for k := range kinds {
 		if c := r.Counts[Kind(k)]; k > 0 && (c == nil || c.OK < 5) {
-			t.Errorf("%v: %+v", Kind(k), c)
+			t.Errorf("%v: got counts %+v, want at least 5 successes", Kind(k), c)
 		}
 	}
 	for _, text := range []string{"seed 1", "lost ", "stale uses ", "linearisable ", "yes"} {
@@ -89,7 +89,7 @@ func TestFaultPreconditions(t *testing.T) {
 	for _, f := range AllFaults {
 		possible := f == KillLeader || f == KillAll || f == StopLeader || f == PauseLeader
 		if err := f.Possible(bare); (err == nil) != possible {
-			t.Errorf("%s: %v", f, err)
+			t.Errorf("fault %s on a bare node: got %v, want possible: %t", f, err, possible)
 		}
 	}
 	if Fault("earthquake").Possible(bare) == nil {

@@ -133,7 +133,7 @@ func TestChaosOnARealNode(t *testing.T) {
 	}
 	for k := range kinds {
 		if c := r.Counts[Kind(k)]; k > 0 && (c == nil || c.OK == 0) {
-			t.Errorf("%v: %+v", Kind(k), c)
+			t.Errorf("%v: got counts %+v, want at least one success", Kind(k), c)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (r *rollingChange) retry(what string, try func() (says string, ok bool)) {
 			return
 		}
 		if time.Now().After(late) || sleep(r.Context(), 20*time.Millisecond) != nil {
-			r.Fatalf("%s: %s", what, says)
+			r.Fatalf("%s: did not succeed in time; last result: %s", what, says)
 		}
 	}
 }

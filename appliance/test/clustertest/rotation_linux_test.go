@@ -31,7 +31,7 @@ func TestMasterKeyRotatesUnderLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	if a := c.Create(t.Context(), c.nodes[0], r.right); a.Outcome != OK {
-		t.Fatalf("%+v", a)
+		t.Fatalf("create the context: got %+v, want OK", a)
 	}
 	r.requireServing()
 	end := r.load("the master key of three nodes replaced")

@@ -54,7 +54,7 @@ func rollingUpgrade(t *testing.T, before uint32) {
 		t.Fatal(err)
 	}
 	if a := c.Create(t.Context(), c.nodes[0], r.right); a.Outcome != OK {
-		t.Fatalf("%+v", a)
+		t.Fatalf("create the context: got %+v, want OK", a)
 	}
 	r.requireServing()
 	r.awaitProtocolVersions(before, before, before)
@@ -90,7 +90,8 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	for _, n := range r.nodes { // followers apply the finalization slightly later
 		for s, err := r.status(ctx, n); err != nil || s.CommandVersion != newest || s.Upgrade != ""; s, err = r.status(ctx, n) {
 			if sleep(ctx, 20*time.Millisecond) != nil {
-				t.Fatalf("%s: %+v, %v", n.Name, s, err)
+				t.Fatalf("%s: got status %+v, %v, want cluster protocol version %v and no pending upgrade",
+					n.Name, s, err, newest)
 			}
 		}
 	}

@@ -144,7 +144,7 @@ func (s *site) interruptForceNew(m *host) {
 	}
 	err := s.tryRun("cryptoserved " + strings.Join(force, " "))
 	if err != nil && !strings.Contains(s.output, "still has a quorum") { // which it says when it had ended
-		s.t.Fatalf("%v: %s", err, s.output)
+		s.t.Fatalf("force a new cluster: got %v, want success or a report that quorum remains: %s", err, s.output)
 	}
 	s.launch(m, "serve", "--config", m.config())
 	s.awaitReady(m)

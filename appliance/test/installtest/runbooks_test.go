@@ -132,7 +132,7 @@ func (s *site) restoreInPlace() {
 		}
 		previous := leader
 		if leader = s.leader(); leader == previous {
-			s.t.Fatalf("%s: %v\n%s", restore, err, out)
+			s.t.Fatalf("%s: got %v without a leader change, want success\n%s", restore, err, out)
 		}
 	}
 	for _, m := range s.nodes {

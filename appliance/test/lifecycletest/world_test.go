@@ -207,7 +207,7 @@ func (w *world) eventually(what string, attempt func() error) {
 		case err == nil:
 			return
 		case !transient(err):
-			w.t.Fatalf("%s: %v", what, err)
+			w.t.Fatalf("%s: got %v, want success or a transient error", what, err)
 		case time.Now().After(deadline):
 			w.t.Fatalf("%s: timed out after %v: %v", what, *patience, err)
 		}

@@ -192,7 +192,7 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 	app, owner = d.as("app.token"), d.as("owner.token")
 	status := requestOK[wire.FIPSResponse](app, http.MethodGet, fipsPath, nil)
 	if status.Mode != "enabled" || !status.ModuleEnabled || !status.ValidatedModule || status.Module != "v1.0.0" {
-		t.Fatalf("%+v", status)
+		t.Fatalf("got FIPS status %+v, want mode enabled with the validated module v1.0.0 active", status)
 	}
 	rows := requestOK[wire.AlgorithmsResponse](app, http.MethodGet, algorithmsPath, nil).Algorithms
 	if len(rows) < 80 {

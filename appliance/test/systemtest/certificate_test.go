@@ -121,7 +121,7 @@ func TestCompanyCertificate(t *testing.T) {
 	ca.must(err)
 	f.write(f.config, string(config)+here.Replace(blocks[0][0])+"\n")
 	if blocks[1][0] != "systemctl reload cryptoserve" {
-		t.Fatal(blocks[1])
+		t.Fatalf("got documented commands %q, want 'systemctl reload cryptoserve' first", blocks[1])
 	}
 	ca.must(d.cmd.Process.Signal(syscall.SIGHUP))
 	waitFor(t, "the request", func() bool {

@@ -102,7 +102,7 @@ func TestAuditVerifyFindsAChangedByte(t *testing.T) {
 	d.stop()
 	segments, err := filepath.Glob(filepath.Join(dir, "audit", "audit-*.log"))
 	if err != nil || len(segments) == 0 {
-		t.Fatal(segments, err)
+		t.Fatalf("got audit segments %v, %v, want at least one", segments, err)
 	}
 	raw, err := os.ReadFile(segments[0])
 	if err != nil {

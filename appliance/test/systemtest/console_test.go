@@ -375,7 +375,7 @@ func TestConsoleCallsToCopy(t *testing.T) {
 		c.Dir, c.Env = d.dir, append(os.Environ(), "TOKEN="+d.file(token))
 		out, err := c.CombinedOutput()
 		if err != nil || !strings.Contains(string(out), want) {
-			t.Errorf("%s\n%v: %s", found[1], err, out)
+			t.Errorf("%s\ngot %v, %q, want success and output containing %q", found[1], err, out, want)
 		}
 	}
 }
@@ -447,7 +447,7 @@ func TestConsoleSealed(t *testing.T) {
 	} {
 		resp, text := b.open(c.path, nil, "Accept", c.accept)
 		if got := resp.Header.Get("Content-Type"); resp.StatusCode != c.status || !strings.HasPrefix(got, c.mediaType) || !strings.Contains(text, c.contains) {
-			t.Errorf("%+v: got %s, %s: %s", c, resp.Status, got, text)
+			t.Errorf("got %s, %s, want %+v: %s", resp.Status, got, c, text)
 		}
 	}
 }
@@ -525,7 +525,7 @@ func TestConsoleFormDefaults(t *testing.T) {
 		{"backup-schedule/"}, // last, because it can start a backup
 	} {
 		if _, rejection := b.submit("/console/do/"+c[0], c[1:]...); rejection != "" {
-			t.Errorf("%s: %s", c[0], rejection)
+			t.Errorf("%s: got rejection %q, want success", c[0], rejection)
 		}
 	}
 }
@@ -537,10 +537,10 @@ func TestConsoleForcedRestore(t *testing.T) {
 	owner, b := d.as("owner.token"), browse(t, d, d.file("owner.token"))
 	postCreated[wire.Context](owner, "/api/v1/contexts", wire.CreateContextRequest{Name: "invoices", Description: "before the backup"})
 	if _, rejection := b.submit("/console/do/create-backup/"); rejection != "" {
-		t.Fatal(rejection)
+		t.Fatalf("create-backup: got rejection %q, want success", rejection)
 	}
 	if _, rejection := b.submit("/console/do/change-context/invoices", "description", "after the backup"); rejection != "" {
-		t.Fatal(rejection)
+		t.Fatalf("change-context: got rejection %q, want success", rejection)
 	}
 	_, text := b.open("/console/backups", nil)
 	restore := regexp.MustCompile(`/console/do/restore-backup/[^"]+`).FindString(text)

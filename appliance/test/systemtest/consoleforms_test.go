@@ -22,7 +22,7 @@ func TestConsoleForms(t *testing.T) {
 		t.Helper()
 		text, rejection := b.submit("/console/do/"+path, changes...)
 		if rejection != "" {
-			t.Fatalf("%s: %s", path, rejection)
+			t.Fatalf("%s: got rejection %q, want success", path, rejection)
 		}
 		return text
 	}

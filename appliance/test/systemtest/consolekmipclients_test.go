@@ -24,7 +24,7 @@ func TestConsoleKMIPClients(t *testing.T) {
 		t.Helper()
 		text, rejection := b.submit(path, changes...)
 		if rejection != "" {
-			t.Fatalf("%s: %s", path, rejection)
+			t.Fatalf("%s: got rejection %q, want success", path, rejection)
 		}
 		files := map[string][]byte{}
 		for _, m := range downloadLinks.FindAllStringSubmatch(text, -1) {

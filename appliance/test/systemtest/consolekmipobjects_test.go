@@ -91,7 +91,7 @@ func TestConsoleKMIPObjects(t *testing.T) {
 			form = url.Values{"plan": form["plan"], "confirm": {step.confirm}, "reason": {"retired"}}
 		}
 		if resp, text := b.open(link, form); resp.StatusCode != http.StatusSeeOther {
-			t.Fatalf("%s: %s: %s", link, resp.Status, text)
+			t.Fatalf("%s: got status %s, want 303: %s", link, resp.Status, text)
 		}
 		if err := send(&payloads.GetRequestPayload{UniqueIdentifier: id}).Err(); (err == nil) != step.readable {
 			t.Errorf("Get after %s: %v", link, err)

@@ -31,7 +31,7 @@ func TestConsoleChecklist(t *testing.T) {
 	run := func(operation string, fields ...string) {
 		t.Helper()
 		if _, rejection := b.submit("/console/do/"+operation+"/", fields...); rejection != "" {
-			t.Fatalf("%s: %s", operation, rejection)
+			t.Fatalf("%s: got rejection %q, want success", operation, rejection)
 		}
 	}
 	features := func(enabled bool) {

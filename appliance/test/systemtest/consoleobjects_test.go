@@ -100,7 +100,7 @@ func TestConsoleObjectPages(t *testing.T) {
 	}
 	for _, query := range []string{"category=typo", "category=use&action=crypto.sign"} {
 		if status, _, body := owner.do(http.MethodGet, "/api/v1/audit?"+query, nil); status != http.StatusBadRequest {
-			t.Errorf("%s: %d %s", query, status, body)
+			t.Errorf("audit query %s: got status %d, want 400: %s", query, status, body)
 		}
 	}
 	requireSecretCommandsWork(t, b)
@@ -129,7 +129,7 @@ func requireSecretCommandsWork(t *testing.T, b *browser) {
 		c := exec.CommandContext(t.Context(), "sh", "-ec", html.UnescapeString(commands[1][1]+"\n"+commands[0][1]))
 		c.Dir, c.Env = dir, append(os.Environ(), "VAULT_TOKEN="+token, "VAULT_CACERT="+filepath.Join(b.d.dir, "ca.pem"))
 		if out, err := c.CombinedOutput(); err != nil || !strings.Contains(string(out), `"data":{"password":"100%s new"}`) {
-			t.Errorf("%s: %v: %s", store, err, out)
+			t.Errorf("%s: got %v, %s, want success and the new secret value", store, err, out)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func TestConsoleSecrets(t *testing.T) {
 			form[field] = value
 		}
 		if resp, text := b.open(link, form); resp.StatusCode != http.StatusSeeOther {
-			t.Fatalf("%s: %s: %s", step.operation, resp.Status, text)
+			t.Fatalf("%s: got status %s, want 303: %s", step.operation, resp.Status, text)
 		}
 		status, _, body := app.do(http.MethodGet, data, nil)
 		if status != step.status || !strings.Contains(string(body), step.says) {

@@ -22,7 +22,7 @@ func TestConsoleFormsWithoutTarget(t *testing.T) {
 	for _, pattern := range console.Paths() {
 		if path, isForm := strings.CutSuffix(pattern, "{target...}"); isForm {
 			if resp, _ := b.open(path, nil); resp.StatusCode == http.StatusInternalServerError {
-				t.Errorf("%s: %s", path, resp.Status)
+				t.Errorf("%s: got status %s, want any other", path, resp.Status)
 			}
 		}
 	}

@@ -393,7 +393,7 @@ func requestOK[T any](c *caller, method, path string, body any) T {
 	var out T
 	status, _, raw := c.do(method, path, body)
 	if status != http.StatusOK {
-		c.d.t.Fatalf("%s %s: %d %s", method, path, status, raw)
+		c.d.t.Fatalf("%s %s: got status %d, want 200: %s", method, path, status, raw)
 	}
 	if err := json.Unmarshal(raw, &out); err != nil {
 		c.d.t.Fatal(err)

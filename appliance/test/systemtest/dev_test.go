@@ -27,7 +27,7 @@ func TestDev(t *testing.T) {
 	app, owner := d.as("app.token"), d.as("owner.token")
 	first := app.encrypt("user-pii", "hello")
 	if first.Algorithm != "AES-256-GCM" || first.Format != 4 || !strings.HasPrefix(first.KeyID, "key_user-pii_") {
-		t.Errorf("got %+v", first)
+		t.Errorf("encrypt: got %+v, want AES-256-GCM, format 4 and a user-pii key", first)
 	}
 	app.requireDecrypts("user-pii", first.Ciphertext, "hello")
 	app.requireDecrypts("user-pii", app.encrypt("user-pii", "").Ciphertext, "")

@@ -44,7 +44,7 @@ func TestSetupEnablesFIPS(t *testing.T) {
 	noError(t, json.Unmarshal([]byte(f.read(f.out)), &record))
 	status := requestOK[wire.FIPSResponse](f.signIn(d, &record), http.MethodGet, fipsPath, nil)
 	if !status.ValidatedModule || !status.TLSRestricted || status.Certificate != "5247" || acceptsX25519(d) {
-		t.Errorf("%+v", status)
+		t.Errorf("got FIPS status %+v, want a validated module, certificate 5247 and restricted TLS without X25519", status)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestValidatedOnlyUnderEnforcement(t *testing.T) {
 	d := dev(t, dir)
 	app, owner := d.as("app.token"), d.as("owner.token")
 	if status := requestOK[wire.FIPSResponse](app, http.MethodGet, fipsPath, nil); status.TLSRestricted || status.ValidatedModule {
-		t.Errorf("%+v", status)
+		t.Errorf("got FIPS status %+v, want neither restricted TLS nor a validated module", status)
 	}
 	const streamQuery = "?context=general"
 	allowOverrides(owner, "general")
@@ -92,7 +92,7 @@ func TestValidatedOnlyUnderEnforcement(t *testing.T) {
 	d = dev(t, dir)
 	app, owner = d.as("app.token"), d.as("owner.token")
 	if status := requestOK[wire.FIPSResponse](app, http.MethodGet, fipsPath, nil); !status.ModuleEnforced || !status.ValidatedOnly {
-		t.Errorf("%+v", status)
+		t.Errorf("got FIPS status %+v, want ModuleEnforced and ValidatedOnly", status)
 	}
 	app.requireDecrypts("general", frame, "p")
 	if _, got := app.stream(cryptoPath+"decrypt"+streamQuery, stream); string(got) != "streamed" {

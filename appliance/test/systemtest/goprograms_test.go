@@ -145,7 +145,7 @@ func TestGoPrograms(t *testing.T) {
 	opens := func(ciphertext, want string) {
 		t.Helper()
 		if text, err := app.DecryptText(ctx, "user-pii", ciphertext); err != nil || text != want {
-			t.Errorf("got %q, %v", text, err)
+			t.Errorf("DecryptText: got %q, %v, want %q", text, err, want)
 		}
 	}
 	opens(first, "first")

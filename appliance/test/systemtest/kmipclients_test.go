@@ -74,7 +74,7 @@ func (h *kmipHost) run(n kmipNode, program string, args ...string) string {
 			return string(out)
 		}
 		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != exitTempFail || time.Now().After(deadline) {
-			h.t.Fatalf("%s %q: %v\n%s", program, args, err, &stderr)
+			h.t.Fatalf("%s %q: got %v, want success\n%s", program, args, err, &stderr)
 		}
 		h.t.Logf("repeating %q after: %s", args, &stderr)
 	}

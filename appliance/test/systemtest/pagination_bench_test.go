@@ -91,7 +91,7 @@ func slowestPage(b *testing.B, client *http.Client, d *daemon, list string) time
 		must(b, json.Unmarshal(answer["next"], &after))
 	}
 	if n < manyRecords {
-		b.Fatalf("%d %s", n, list)
+		b.Fatalf("listed %d %s, want at least %d", n, list, manyRecords)
 	}
 	return slowest
 }
@@ -111,7 +111,7 @@ func read(b *testing.B, client *http.Client, d *daemon, path string, to io.Write
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK && answer.StatusCode != http.StatusTooManyRequests {
-		b.Errorf("%s: %s", path, answer.Status)
+		b.Errorf("%s: got status %s, want 200 or 429", path, answer.Status)
 	}
 	if _, err := io.Copy(to, answer.Body); err != nil {
 		b.Error(err)

@@ -21,7 +21,7 @@ func BenchmarkSite(b *testing.B) {
 	withLog(b, dir, func(node *cluster.Node, tenant string) { fillContexts(b, node, tenant) })
 	d := dev(b, dir)
 	if status, _, body := d.as("owner.token").do("POST", "/api/v1/backups", struct{}{}); status != 201 {
-		b.Fatalf("%d: %s", status, body)
+		b.Fatalf("create a backup: got status %d, want 201: %s", status, body)
 	}
 	d.stop()
 	for b.Loop() {

@@ -116,7 +116,7 @@ func BenchmarkScrape(b *testing.B) {
 		_, err = io.Copy(io.Discard, a.Body)
 		must(b, errors.Join(err, a.Body.Close()))
 		if a.StatusCode != http.StatusOK {
-			b.Fatal(a.Status)
+			b.Fatalf("got status %s, want 200", a.Status)
 		}
 	}
 	scrape() // counts the keys; the count is cached for a minute
@@ -323,7 +323,7 @@ func fillImported(b *testing.B, node *cluster.Node, tenant string) {
 	for _, c := range []command.Command{begin, first} {
 		out, err := node.Propose(b.Context(), c)
 		if err != nil || out.Refused != 0 {
-			b.Fatal(out, err)
+			b.Fatalf("Propose: got %+v, %v, want the command accepted", out, err)
 		}
 	}
 	proposeAll(b.Context(), b, node, scaleImported/each, func(i int) command.Command {

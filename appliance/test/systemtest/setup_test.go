@@ -162,19 +162,19 @@ func TestFirstRun(t *testing.T) {
 	}
 	state, err := c.State(t.Context())
 	if err != nil || state.State != "unprovisioned" || state.Version+state.Node+state.Cluster != "" || strings.Contains(state.Reasons[0].NextStep, f.dir) {
-		t.Errorf("%+v, %v", state, err)
+		t.Errorf("got state %+v, %v, want unprovisioned, disclosing no version, node, cluster or directory", state, err)
 	}
 	var refused *client.Error
 	if _, err := c.FirstRun(t.Context(), wire.FirstRun{}); !errors.As(err, &refused) || refused.Code != "unauthenticated" {
 		t.Errorf("a wrong setup code: %v", err)
 	}
 	if info, err := os.Stat(filepath.Join(d.dir, "setup.json")); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info, err)
+		t.Errorf("setup.json: got %v, %v, want mode 0600", info, err)
 	}
 
 	ceremony := filepath.Join(f.dir, "ceremony")
 	if out, code := run(t, "custodians", "new", "--needed", "2", "--shares", "3", ceremony); code != 0 {
-		t.Fatal(out)
+		t.Fatalf("custodians new: got exit code %d, want 0: %s", code, out)
 	}
 	edit(t, f.answers, "none, I accept the loss", ceremony+"/ceremony.pem")
 	record := f.init()
@@ -182,7 +182,7 @@ func TestFirstRun(t *testing.T) {
 		t.Errorf("custodians: %s", record.Custodians)
 	}
 	if len(record.Owners) != 2 || record.Name != "node-1" || record.Invitation == "" || len(record.Backups) != 1 {
-		t.Errorf("%+v", record)
+		t.Errorf("got setup record %+v, want 2 owners, name node-1, an invitation and 1 backup entry", record)
 	}
 	for owner := range record.Owners {
 		f.requireSignIn(&record, owner)
@@ -194,7 +194,7 @@ func TestFirstRun(t *testing.T) {
 		t.Errorf("init once more ended with %d:\n%s", code, out)
 	}
 	if out, code := f.run("", "cluster", "status"); code != 0 || !strings.Contains(out, record.Cluster) {
-		t.Errorf("%s", out)
+		t.Errorf("cluster status: got exit code %d, want 0 and cluster %s in the output: %s", code, record.Cluster, out)
 	}
 	if out, code := f.run("", "backup", "schedule", "--output", "json"); code != 0 || !strings.Contains(out, `"every_minutes": 60`) {
 		t.Errorf("setup did not schedule backups:\n%s", out)

@@ -115,7 +115,7 @@ func TestSetupRecordStaysOutOfCredentials(t *testing.T) {
 	f.expect(0, "", "", "app", "create", "shop", "--grant", "general", "--out-dir", f.dir+"/apps", "--ca", f.out)
 	apps, err := filepath.Glob(f.dir + "/apps/app_*.json")
 	if err != nil || len(apps) != 1 {
-		t.Fatal(apps, err)
+		t.Fatalf("got application files %v, %v, want one", apps, err)
 	}
 	for path, use := range map[string][]string{
 		f.home + "/credentials.json": {"whoami"},

@@ -253,11 +253,11 @@ func joinInBrowser(second, first *freshHost, ca, invitation, bob string) []strin
 	file := filepath.Join(first.dir, "ca.pem")
 	first.write(file, ca)
 	if out, code := first.run(bob, "login", "--user", "bob", "--password-stdin", "--server", first.shown().Server, "--ca", file); code != 0 {
-		t.Fatal(out)
+		t.Fatalf("login: got exit code %d, want 0: %s", code, out)
 	}
 	found := asks.FindStringSubmatch(text)
 	if out, code := first.run("", "cluster", "approve", found[1], found[2]); code != 0 {
-		t.Fatal(out)
+		t.Fatalf("cluster approve: got exit code %d, want 0: %s", code, out)
 	}
 	b.accept(ca)
 	waitFor(t, "the sign-in", func() bool {

@@ -110,7 +110,7 @@ func requireReadRoutes(t *testing.T, d *daemon, token string) {
 			code, _, body = c.do(op.Method, filled(op.Path, missing), nil)
 			return code < http.StatusInternalServerError
 		}) {
-			t.Errorf("%s: %d %s", op.Path, code, body)
+			t.Errorf("%s: got status %d, want below 500: %s", op.Path, code, body)
 		}
 	}
 }
@@ -136,7 +136,8 @@ func requireConsolePages(t *testing.T, b *browser) {
 			return resp.StatusCode == http.StatusOK && !strings.Contains(text, "lost contact with the cluster quorum") &&
 				(path != "/console/" || strings.Contains(text, "Quorum is 2 of 3 voters"))
 		}) {
-			t.Errorf("%s: %s", path, text)
+			t.Errorf("%s: want status 200, no quorum loss warning and, on the dashboard, a quorum of 2 of 3; got: %s",
+				path, text)
 		}
 		for _, link := range addresses.FindAllStringSubmatch(text, -1) {
 			if to := html.UnescapeString(link[1]); strings.HasPrefix(to, "/console") {
