@@ -28,13 +28,18 @@ func (m *transactionalTable) Commit() error                                { m.c
 func (m *transactionalTable) Rollback() error                              { clear(m.pending); return nil }
 
 func (m *transactionalTable) Exec(args []driver.Value) (driver.Result, error) {
-	m.pending[args[0]] = args[1]
+	if len(args) > 0 { // not a savepoint
+		m.pending[args[0]] = args[1]
+	}
 	return driver.RowsAffected(1), nil
 }
 
 func (m *transactionalTable) Query(keys []driver.Value) (driver.Rows, error) {
 	var rows memoryRows
 	for _, key := range keys {
+		if key == "invalid" {
+			return nil, errors.New("invalid key")
+		}
 		if value, ok := m.pending[key]; ok {
 			rows = append(rows, []driver.Value{key, value})
 		}
@@ -55,6 +60,10 @@ func TestColumnTransact(t *testing.T) {
 	}
 	discard := func(ctx context.Context, _ *sql.Tx) error { return column.ForRows("1").Discard(ctx) }
 	discardSecond := func(ctx context.Context, _ *sql.Tx) error { return column.ForRows("2").Discard(ctx) }
+	skipInvalid := func(ctx context.Context, _ *sql.Tx) error {
+		_, err := column.ForRows("invalid").Value(ctx, "a").Value()
+		return errors.Join(err, column.ForRows("invalid").Discard(ctx))
+	}
 	bulk := func(ctx context.Context, tx *sql.Tx) error {
 		keys, texts := make([]string, 501), make([]sql.NullString, 501)
 		for i := range keys {
@@ -78,7 +87,8 @@ func TestColumnTransact(t *testing.T) {
 		"overwritten":          {[]step{put("1", "1", "a"), discard, put("1", "1", "b")}, 1, nil},
 		"wrong after Discard":  {[]step{put("1", "1", "a"), discard, put("2", "1", "b")}, 0, sqlcolumn.ErrUnreadable},
 		"discarded NULL":       {[]step{put("2", "1", "a"), put("1", "1", nil), discard}, 0, sqlcolumn.ErrUnreadable},
-		"discarded but stored": {[]step{put("2", "1", "a"), put("1", "2", "a"), discard, discardSecond}, 0, sqlcolumn.ErrUnreadable},
+		"discarded but stored": {[]step{put("2", "1", "a"), put("1", "2", "a"), skipInvalid, discard, discardSecond}, 0, sqlcolumn.ErrUnreadable},
+		"skipped invalid key":  {[]step{put("1", "1", "a"), skipInvalid}, 1, nil},
 		"two batches":          {[]step{bulk}, 501, nil},
 		"lost in second batch": {[]step{bulk, put("500", "500", nil)}, 0, sqlcolumn.ErrUnreadable},
 		"function fails":       {[]step{put("1", "1", "a"), put("2", "2", "\xff")}, 0, sqlcolumn.ErrNotText},

@@ -2,6 +2,7 @@ package sqlcolumn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"database/sql"
@@ -59,20 +60,50 @@ func (w *columnWrites) discard(keys []string) {
 
 // verify checks that each value is stored under a key with which a read can decrypt it.
 func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
-	// Discarded values are read too, because a rollback to a savepoint can bring them back.
-	for batch := range slices.Chunk(w.ordered, keysPerQuery) {
+	required := slices.DeleteFunc(slices.Clone(w.ordered), func(entry *write) bool { return entry.discarded })
+	for batch := range slices.Chunk(required, keysPerQuery) {
 		if err := w.find(ctx, tx, batch, false); err != nil {
 			return err
 		}
 	}
-	for _, entry := range w.ordered {
-		if !entry.found && !entry.discarded {
+	// A rollback to a savepoint can bring a discarded value back.
+	discarded := slices.DeleteFunc(w.ordered, func(entry *write) bool { return !entry.discarded })
+	for batch := range slices.Chunk(discarded, keysPerQuery) {
+		if err := w.findDiscarded(ctx, tx, batch); err != nil {
+			return err
+		}
+	}
+	for _, entry := range required {
+		if !entry.found {
 			return w.unreadable(entry, "no row with this key holds the exact value; if the database changes the key, "+
 				"insert the row first and use the key that it returns; if the value was deliberately not stored, "+
 				"overwritten or deleted, call Discard")
 		}
 	}
 	return nil
+}
+
+// findDiscarded is like find, but skips a key that the database rejects, which may be why its value was discarded.
+func (w *columnWrites) findDiscarded(ctx context.Context, tx *sql.Tx, batch []*write) error {
+	savepoint := func(statement string) error {
+		_, err := tx.ExecContext(ctx, statement)
+		return w.column.wrap(err)
+	}
+	if err := savepoint("SAVEPOINT sqlcolumn"); err != nil {
+		return err
+	}
+	failure := w.find(ctx, tx, batch, false)
+	if errors.Is(failure, ErrUnreadable) {
+		return failure
+	}
+	err := cmp.Or(savepoint("ROLLBACK TO SAVEPOINT sqlcolumn"), savepoint("RELEASE SAVEPOINT sqlcolumn"))
+	if err != nil || failure == nil || len(batch) == 1 {
+		return err
+	}
+	if err := w.findDiscarded(ctx, tx, batch[:len(batch)/2]); err != nil {
+		return err
+	}
+	return w.findDiscarded(ctx, tx, batch[len(batch)/2:])
 }
 
 // find reads the rows that have the keys of a batch, and marks the writes whose values they hold.

@@ -48,7 +48,7 @@ type Progress struct {
 	Current   int // already encrypted with the active key version and algorithm
 	Changed   int // updated or deleted by someone else after Rewrap read them, and left alone
 	Failed    int // could not be rewrapped, and left alone
-	// Last is the key of the last processed row, as the driver returned it.
+	// Last is the key of the last processed row, as the driver returned it. A date in SQLite is its stored text.
 	Last any
 }
 
