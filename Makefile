@@ -103,7 +103,7 @@ test-tokens: deps ## Run the HSM conformance suite on other PKCS#11 modules, suc
 	@sh hsm/hsmtest/testdata/tokens/run.sh
 
 test-witnesses: deps build ## Test the audit log against third-party witnesses and verifiers
-	cd tools/dev/witnesses && $(GO) build -o ../../.cache/witnesses/ tool
+	cd tools/dev/witnesses && $(GO) build -o '$(abspath .cache/witnesses)/' tool
 	$(TEST) -count=1 -v -tags witnesses ./engine/audit/witness -args -witnesses '$(abspath .cache/witnesses)'
 	cd tools/dev/witnesses && $(GO) test -count=1 -v . -args -cryptoserved '$(abspath bin/cryptoserved)' -fsck '$(abspath .cache/witnesses/fsck)'
 

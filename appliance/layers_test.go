@@ -32,7 +32,7 @@ const (
 var importRules = []importRule{
 	{"the engine reaches the HSM, the cluster and the network only through interfaces", "engine/...", "* !engine/..."},
 	{"the engine's foundations do not depend on its services", foundations, "* " + except(foundations)},
-	{"cryptography does not depend on records", "engine/crypto/...", "* !engine/crypto/... !engine/fault !engine/sensitive !engine/format/..."},
+	{"cryptography does not depend on records", "engine/crypto/...", "* !engine/crypto/... !engine/fault !engine/sensitive !engine/format/... !engine/access/quota"},
 	{"the HSM layer knows keys, but no other record", "hsm/... softhsm/...", "* !hsm/... !softhsm/... " + except(values) + " engine/record/... !engine/record/keys"},
 	{"the cluster replicates records and runs no use case", "cluster/...", "* !cluster/... !engine/audit/checkpoint " + except(values)},
 	{"applying a command needs no disk, clock or network", "cluster/state/...", "cluster/... !cluster/state/... engine/clock engine/sys/... !engine/sys/seam"},

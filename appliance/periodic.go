@@ -13,6 +13,7 @@ import (
 var _ usecase.TrackedView = viewAdapter{}
 
 const (
+	// periodicTimeout limits one round of periodic tasks.
 	periodicTimeout = 50 * time.Second
 	// backlogPause is the pause between rounds while a backlog remains.
 	backlogPause = time.Second
@@ -21,7 +22,7 @@ const (
 	flushTimeout = 5 * time.Second
 )
 
-// periodicInterval is the interval between rounds of periodic tasks, and periodicTimeout limits one round.
+// periodicInterval is the interval between rounds of periodic tasks.
 var periodicInterval = seam.Interval(time.Minute, 100*time.Millisecond)
 
 // runPeriodicTasks commits key usage counts and runs the tasks that are due (see Periodic.RunTasks) on every

@@ -70,10 +70,11 @@ func TestDerivationsAreDocumented(t *testing.T) {
 	compareSets(t, "docs/reference/keys.md", "label", documented, coded, 20)
 }
 
-// TestSignInCausesAreDocumented compares the causes in docs/operate/sso.md with the constants of api/server/signin, api/server/passkey and engine/users.
+// TestSignInCausesAreDocumented compares the causes in docs/operate/sso.md with the constants in the code.
 func TestSignInCausesAreDocumented(t *testing.T) {
 	coded := map[string]bool{}
-	for _, f := range slices.Concat(sources(t, "../api/server/signin"), sources(t, "../api/server/passkey"), sources(t, "../engine/iam")) {
+	for _, f := range slices.Concat(sources(t, "../api/server/signin"), sources(t, "../api/server/passkey"),
+		sources(t, "../engine/users"), sources(t, "../engine/authn")) {
 		ast.Inspect(f, func(n ast.Node) bool {
 			v, ok := n.(*ast.ValueSpec)
 			if !ok {

@@ -102,7 +102,7 @@ func localUseCases(w *testbed.Fixture, t *testing.T) map[string]func() (any, err
 func addClusterReadUseCases(w *testbed.Fixture, t *testing.T, all map[string]func() (any, error)) {
 	t.Helper()
 	ctx, e := t.Context(), w.Engine
-	c := &testbed.ClusterFixture{Fixture: w, Fleet: &testbed.FakeNodes{}, Giver: &testbed.FakeKeyTransfer{}, Operator: w.UserNamed("olaf", entity.Operator)}
+	c := &testbed.ClusterFixture{Fixture: w, Raft: &testbed.FakeNodes{}, Giver: &testbed.FakeKeyTransfer{}, Operator: w.UserNamed("olaf", entity.Operator)}
 	c.AddMember(1)
 	read := func(method string, run func() (any, error)) {
 		all[method] = func() (any, error) {

@@ -207,7 +207,7 @@ func staleDataCases(w *testbed.Fixture, t *testing.T) map[string]staleCase {
 			}
 			return err
 		}, func(e *engine.Engine) error {
-			got, err := e.KeyOps.Decapsulate(ctx, w.Call(), keyuse.KeyVersion{Key: kems}, secret.Ciphertext)
+			got, err := e.KeyOps.Decapsulate(ctx, w.Call(), keyuse.VersionRef{Key: kems}, secret.Ciphertext)
 			return requireTrue(bytes.Equal(got.Secret, secret.SharedSecret), err)
 		}},
 		"hash with a new application": {func() error { w.App = w.NewApplication(w.Tenant, "new", "user-pii"); return nil }, func(e *engine.Engine) error {

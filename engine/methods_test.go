@@ -67,7 +67,7 @@ func useCaseMethods(t *testing.T, e *engine.Engine) (methods []serviceMethod) {
 // TestInvariant08HandlersCallOnlyUseCases keeps the API away from the methods that services export for each other.
 func TestInvariant08HandlersCallOnlyUseCases(t *testing.T) {
 	t.Parallel()
-	call := regexp.MustCompile(`[eE]ngine\.(\w+)\.(\w+)`)
+	call := regexp.MustCompile(`(?:[eE]ngine\.|\be\.|\(\*)(\w+)(?:\.Service\))?\.(\w+)`) // also a method expression
 	server, calls := os.DirFS("../api/server"), 0
 	err := fs.WalkDir(server, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
@@ -76,12 +76,12 @@ func TestInvariant08HandlersCallOnlyUseCases(t *testing.T) {
 		source, err := fs.ReadFile(server, name)
 		for _, m := range call.FindAllStringSubmatch(string(source), -1) {
 			calls++
-			service, _ := reflect.TypeFor[engine.Engine]().FieldByName(m[1])
+			service, _ := reflect.TypeFor[engine.Engine]().FieldByNameFunc(func(field string) bool { return strings.EqualFold(field, m[1]) })
 			if service.Type == nil || m[1] == "Admission" || slices.Contains(withoutCaller, m[1]+"."+m[2]) {
 				continue
 			}
 			method, ok := service.Type.MethodByName(m[2])
-			if !ok || !isUseCase(m[1], method) {
+			if !ok || !isUseCase(service.Name, method) {
 				t.Errorf("%s uses %s.%s; want a use case, which authorizes and audits its caller", name, m[1], m[2])
 			}
 		}

@@ -129,7 +129,7 @@ func versionConditions() []versionCondition {
 		}
 	}
 	minimum := testbed.Edits{
-		Context: func(c *entity.Context) { c.MinimumVersion = 2 }, Object: func(o *keys.NamedKey) { o.MinimumVersion = 2 },
+		Context: func(c *entity.Context) { c.MinimumVersion = 2 }, NamedKey: func(o *keys.NamedKey) { o.MinimumVersion = 2 },
 	}
 	with := func(version func(*keys.Version)) testbed.Edits {
 		return testbed.Edits{Version: version, Application: permitted}

@@ -24,14 +24,14 @@ func (s *Server) encapsulate(x *exchange, in *wire.EncapsulateRequest) error {
 }
 
 func (s *Server) decapsulate(x *exchange, in *wire.DecapsulateRequest) error {
-	res, err := s.config.Engine.KeyOps.Decapsulate(x.r.Context(), &x.call, keyuse.KeyVersion{Key: in.Key, KeyID: in.KeyID},
+	res, err := s.config.Engine.KeyOps.Decapsulate(x.r.Context(), &x.call, keyuse.VersionRef{Key: in.Key, KeyID: in.KeyID},
 		in.Ciphertext)
 	return x.respondSecret("shared_secret", &res, err)
 }
 
 func (s *Server) agree(x *exchange, in *wire.AgreeRequest) error {
 	res, err := s.config.Engine.KeyOps.Agree(x.r.Context(), &x.call, &keyops.AgreeRequest{
-		KeyVersion: keyuse.KeyVersion{Key: in.Key, KeyID: in.KeyID}, Peer: in.PeerPublicKey, PeerPEM: in.PeerPublicKeyPEM,
+		VersionRef: keyuse.VersionRef{Key: in.Key, KeyID: in.KeyID}, Peer: in.PeerPublicKey, PeerPEM: in.PeerPublicKeyPEM,
 		Salt: in.Salt, Info: in.Info, Bytes: in.Bytes,
 	})
 	return x.respondSecret("derived_key", &res, err)

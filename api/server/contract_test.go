@@ -17,7 +17,8 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-// The tests in this file keep the OpenAPI documents usable with third-party tools. `make verify-openapi` runs those tools.
+// The tests in this file keep the OpenAPI documents usable with third-party tools. `make verify-openapi` runs those
+// tools.
 
 // jsonTree returns a YAML document as encoding/json would decode its JSON form.
 func jsonTree(t *testing.T, text []byte) (tree any) {

@@ -264,7 +264,8 @@ func TestCredentialMatrix(t *testing.T) {
 						w.issue(row)
 					}
 				}
-				// A rollback empties the node's caches, so the other credentials are presented just around the revocation.
+				// A rollback empties the node's caches, so the other credentials are presented just around the
+				// revocation.
 				w.present(true, func(c *credentialCell, works bool) { c.wantWorking(t, works) })
 				w.present(false, func(c *credentialCell, works bool) { c.wantWorking(t, works) })
 				column.run(w)

@@ -48,7 +48,7 @@ func TestTenantViewIsolates(t *testing.T) {
 		t.Run(methods.Method(i).Name, func(t *testing.T) {
 			found := map[string]bool{}
 			countsInBoth := slices.Contains([]string{
-				"ApplicationCount", "ContextGranteeCount", "ObjectNamesInContext", "SecretStoreUsage", "UserCount",
+				"ApplicationCount", "ContextGranteeCount", "KeyNamesInContext", "SecretStoreUsage", "UserCount",
 			}, methods.Method(i).Name)
 			for id, view := range views {
 				eachCall(t, reflect.ValueOf(view).Method(i), given, func(arguments string, record any) {

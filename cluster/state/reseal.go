@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// replaceSealedKeys replaces stored keys with copies that the proposer encrypted under a newer master key. It skips keys that
-// have changed since the proposer read them.
+// replaceSealedKeys replaces stored keys with copies that the proposer encrypted under a newer master key. It skips
+// keys that have changed since the proposer read them.
 func replaceSealedKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	if c.At <= 0 {
 		return rejection(fault.Malformed, "the keys were sealed anew at no time")

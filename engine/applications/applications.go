@@ -49,6 +49,7 @@ func (s *Service) ReadApplication(_ context.Context, c *usecase.Call, id string)
 	return app, nil
 }
 
+// ReadAs returns an application if the caller may perform the action on it.
 func (s *Service) ReadAs(c *usecase.Call, r *audit.Record, action rbac.Action, id string) (*entity.Application, error) {
 	r.Resource = id
 	if _, err := s.base.AuthorizeUser(c, action); err != nil {

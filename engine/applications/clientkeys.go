@@ -30,6 +30,7 @@ func (s *ClientKeySpec) IDIn(app *entity.Application) string {
 	return ""
 }
 
+// Check validates the fields.
 func (s *ClientKeySpec) Check() error {
 	if s == nil {
 		return nil

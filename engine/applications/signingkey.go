@@ -43,8 +43,10 @@ type ApplicationKey struct {
 	Leaf *x509.Certificate
 }
 
+// SelfManaged reports whether the application, and not the appliance, holds the private key.
 func (k ApplicationKey) SelfManaged() bool { return len(k.PublicKey) > 0 || len(k.Certificate) > 0 }
 
+// Check validates the fields.
 func (k ApplicationKey) Check() error {
 	if n := len(k.PublicKey); n != 0 && n != 32 {
 		return fault.BadField("public_key", "must be an Ed25519 public key")

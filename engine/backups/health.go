@@ -18,7 +18,7 @@ func (s *Service) BackupProblem() *nodes.Problem {
 	if result := s.checker.result.Load(); result != nil && unusable(result.problem) {
 		lost = s.missingBackup()
 	}
-	schedule := s.nodes.Schedule()
+	schedule := s.nodes.BackupSchedule()
 	if schedule == nil {
 		return lost
 	}

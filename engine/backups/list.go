@@ -65,13 +65,14 @@ func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList
 	return list, nil
 }
 
+// ListTargets fills in the backups of every target, without authorization.
 func (s *Service) ListTargets(ctx context.Context, list *BackupList) error {
 	keys, err := s.backupKeys(ctx)
 	if err != nil {
 		return err
 	}
 	defer destroyAll(keys)
-	list.Schedule, list.Runs, list.Problem = s.nodes.Schedule(), s.store.View().BackupRuns(), s.BackupProblem()
+	list.Schedule, list.Runs, list.Problem = s.nodes.BackupSchedule(), s.store.View().BackupRuns(), s.BackupProblem()
 	targets := s.BackupTargets()
 	for i := range targets {
 		t := &targets[i]

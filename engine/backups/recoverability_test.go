@@ -20,7 +20,7 @@ func TestRestoreListsMissingMasterKeys(t *testing.T) {
 	t.Parallel()
 	targets, _ := testbed.NewTargets(t)
 	c := testbed.NewClusterFixture(t, func(cfg *engine.Config) {
-		cfg.Backups.Archive, cfg.Backups.Targets, cfg.Backups.Version = &testbed.Archive{Ledger: cfg.Store.(*testbed.SpyStore)}, targets, "1.0.0"
+		cfg.Backups.Archive, cfg.Backups.Targets, cfg.Backups.Version = &testbed.Archive{Store: cfg.Store.(*testbed.SpyStore)}, targets, "1.0.0"
 	})
 	check := entity.KeyCheckValues{
 		Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret.."),

@@ -253,6 +253,7 @@ func (s *Service) checkMasterKeysMatch(state LoadedState) error {
 	return nil
 }
 
+// CodeRestoreUnfinished is the code of the notice about an interrupted restore.
 const CodeRestoreUnfinished = "restore-unfinished"
 
 // UnfinishedRestore returns a notice if an in-place restore has begun but not finished. The state does not show whether

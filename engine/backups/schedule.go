@@ -44,7 +44,7 @@ func (s *Service) RunBackupSchedule(now time.Time, leads bool) <-chan struct{} {
 		defer close(done)
 		defer s.runs.scheduling.Store(false)
 		s.checkBackups(s.runs.ctx, checkTimeout)
-		if schedule := s.nodes.Schedule(); schedule != nil && s.runs.ctx.Err() == nil {
+		if schedule := s.nodes.BackupSchedule(); schedule != nil && s.runs.ctx.Err() == nil {
 			s.runSchedule(schedule, now, leads)
 		}
 	})
@@ -220,7 +220,7 @@ func (s *Service) prune(ctx context.Context, dest *BackupTarget, schedule *entit
 
 // activeSchedule returns the backup schedule, or nil if there is none or its backup interval is zero.
 func (s *Service) activeSchedule() *entity.BackupSchedule {
-	if schedule := s.nodes.Schedule(); schedule != nil && schedule.EveryMinutes > 0 {
+	if schedule := s.nodes.BackupSchedule(); schedule != nil && schedule.EveryMinutes > 0 {
 		return schedule
 	}
 	return nil
@@ -258,7 +258,7 @@ func (s *Service) BackupSchedule(_ context.Context, c *usecase.Call) (*entity.Ba
 	_, err := s.base.AuthorizeUser(c, rbac.ListBackups)
 	var schedule *entity.BackupSchedule
 	if err == nil {
-		schedule = s.nodes.Schedule()
+		schedule = s.nodes.BackupSchedule()
 	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err

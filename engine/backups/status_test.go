@@ -41,7 +41,7 @@ func TestStatusReportsKeysInNoBackup(t *testing.T) {
 		newKey()
 		k.WantFindings("keys-not-backed-up")
 	}
-	k.RunBackupDuties(time.Hour)
+	k.RunBackupTasks(time.Hour)
 	k.WantStored(2, 0) // nothing is triggered without a schedule
 }
 
@@ -63,12 +63,12 @@ func TestBackupWarningBeforeFinalizing(t *testing.T) {
 	k.Clock.Add(int64(time.Minute))
 	latest := k.Create("local").Backup
 	want("")
-	k.RunBackupDuties(25 * time.Hour)
+	k.RunBackupTasks(25 * time.Hour)
 	want("the latest one is from")
 	if err := os.Remove(filepath.Join(path, backupfile.FileName(latest))); err != nil {
 		t.Fatal(err)
 	}
-	k.RunBackupDuties(time.Hour)
+	k.RunBackupTasks(time.Hour)
 	want("cannot be retrieved")
 }
 
@@ -95,13 +95,13 @@ func TestStatusReportsLostBackup(t *testing.T) {
 			if err := lose(filepath.Join(path, backupfile.FileName(k.Create("local").Backup))); err != nil {
 				t.Fatal(err)
 			}
-			k.RunBackupDuties(0)
+			k.RunBackupTasks(0)
 			k.WantFindings("backup-missing", "keys-not-backed-up")
 			if latest := k.Engine.Backups.BackupStatus().Latest; latest.UnixMilli() != older.At {
 				t.Errorf("the latest backup is reported as %v", latest)
 			}
 			k.ScheduleEvery(60) // which replaces the backup without waiting for the hour
-			k.RunBackupDuties(0)
+			k.RunBackupTasks(0)
 			k.WantFindings()
 		})
 	}
@@ -130,7 +130,7 @@ func TestHiddenBackupIsNotTheLatest(t *testing.T) {
 	if _, err := store.DeleteObject("backups", backupfile.FileName(hidden)); err != nil {
 		t.Fatal(err)
 	}
-	k.RunBackupDuties(0)
+	k.RunBackupTasks(0)
 	k.WantFindings("backup-missing")
 	_, err = k.Engine.Backups.ReadSiteBackup(t.Context(), "", nil)
 	k.WantRejected(err, fault.Conflict, hidden)
@@ -142,24 +142,24 @@ func TestNewKeysTriggerBackups(t *testing.T) {
 	targets, path := testbed.NewTargets(t)
 	k := testbed.NewBackupFixture(t, targets, path)
 	k.ScheduleEvery(120)
-	k.RunBackupDuties(0)
-	k.RunBackupDuties(20 * time.Minute)
+	k.RunBackupTasks(0)
+	k.RunBackupTasks(20 * time.Minute)
 	k.WantStored(1, 0)
 	k.Rotate("user-pii")
-	k.RunBackupDuties(time.Minute)
+	k.RunBackupTasks(time.Minute)
 	k.WantStored(1, 1)
 	k.WantFindings()
 	k.Rotate("user-pii")
-	k.RunBackupDuties(14 * time.Minute)
+	k.RunBackupTasks(14 * time.Minute)
 	k.WantStored(1, 1)
 	k.WantFindings("keys-not-backed-up")
 	for range 4 {
 		k.Rotate("user-pii")
-		k.RunBackupDuties(15 * time.Minute)
+		k.RunBackupTasks(15 * time.Minute)
 		k.WantStored(1, 2) // the scheduled backup is not evicted
 		k.WantFindings()
 	}
-	k.RunBackupDuties(26 * time.Minute) // and the next one is not postponed
+	k.RunBackupTasks(26 * time.Minute) // and the next one is not postponed
 	k.WantStored(2, 2)
 }
 
@@ -196,10 +196,10 @@ func TestFutureDatedBackup(t *testing.T) {
 	targets, path := testbed.NewTargets(t)
 	k := testbed.NewBackupFixture(t, targets, path)
 	k.ScheduleEvery(60)
-	k.RunBackupDuties(month)
+	k.RunBackupTasks(month)
 	k.Clock.Add(int64(-month))
 	k.WantFindings("backup-future-dated")
-	k.RunBackupDuties(0)
+	k.RunBackupTasks(0)
 	k.WantStored(2, 0)
 	k.WantFindings("backup-future-dated")
 	runs := k.Store.View().BackupRuns()
@@ -213,7 +213,7 @@ func TestFutureDatedBackup(t *testing.T) {
 	if list, err := k.Engine.Backups.ListBackups(t.Context(), k.OperatorCall()); err != nil || list.Backups[0].ID != latest.Backup {
 		t.Errorf("ListBackups: got %+v, %v, want %s first", list, err, latest.Backup)
 	}
-	k.RunBackupDuties(25 * time.Hour)
+	k.RunBackupTasks(25 * time.Hour)
 	k.WantFindings()
 }
 
@@ -226,7 +226,7 @@ func TestInterruptedBackupDoesNotBlockItsNode(t *testing.T) {
 	if _, err := k.Store.Propose(t.Context(), command.RecordBackup{Run: run}); err != nil {
 		t.Fatal(err)
 	}
-	k.RunBackupDuties(backupRetryDelay)
+	k.RunBackupTasks(backupRetryDelay)
 	k.WantStored(1, 0)
 }
 
@@ -240,6 +240,6 @@ func TestTruncatedBackupEvictsNoGoodOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.ScheduleEvery(60)
-	k.RunBackupDuties(time.Hour)
+	k.RunBackupTasks(time.Hour)
 	k.WantStored(3, 0)
 }

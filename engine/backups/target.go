@@ -58,7 +58,7 @@ func (s *Service) target(name string) (*BackupTarget, error) {
 		if len(targets) == 1 {
 			return &targets[0], nil
 		}
-		if schedule := s.nodes.Schedule(); schedule != nil {
+		if schedule := s.nodes.BackupSchedule(); schedule != nil {
 			name = schedule.Target
 		}
 	}

@@ -139,9 +139,9 @@ func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
 			expect(row, "verify a mac", testbed.Second(strict.KeyOps.VerifyMAC(ctx, w.Call(), &keyops.MACVerifyRequest{MACRequest: keyops.MACRequest{Key: name}})))
 		case keys.PurposeKEM:
 			expect(row, "encapsulate", testbed.Second(strict.KeyOps.Encapsulate(ctx, w.Call(), name)))
-			expect(row, "decapsulate", testbed.Second(strict.KeyOps.Decapsulate(ctx, w.Call(), keyuse.KeyVersion{Key: name}, nil)))
+			expect(row, "decapsulate", testbed.Second(strict.KeyOps.Decapsulate(ctx, w.Call(), keyuse.VersionRef{Key: name}, nil)))
 		case keys.PurposeAgree:
-			expect(row, "agree", testbed.Second(strict.KeyOps.Agree(ctx, w.Call(), &keyops.AgreeRequest{KeyVersion: keyuse.KeyVersion{Key: name}})))
+			expect(row, "agree", testbed.Second(strict.KeyOps.Agree(ctx, w.Call(), &keyops.AgreeRequest{VersionRef: keyuse.VersionRef{Key: name}})))
 		case keys.PurposeUnknown:
 			t.Errorf("%s has a key without a purpose", row.Name)
 		case keys.PurposeEncrypt:

@@ -100,7 +100,7 @@ func TestActionPlans(t *testing.T) {
 		"context.disable", "key.suspend", "key.deactivate", "key.compromise", "application.disable", "application.delete", "application.revoke-grant", "token.revoke-all",
 		"client-key.remove",
 	}
-	(&testbed.ClusterFixture{Fixture: w, Fleet: &testbed.FakeNodes{}, Giver: &testbed.FakeKeyTransfer{}, Operator: owner}).AddMember(1)
+	(&testbed.ClusterFixture{Fixture: w, Raft: &testbed.FakeNodes{}, Giver: &testbed.FakeKeyTransfer{}, Operator: owner}).AddMember(1)
 	for i := range impact.All {
 		a := &impact.All[i]
 		want, ok := says[a.Name]

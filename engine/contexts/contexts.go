@@ -81,6 +81,7 @@ func (s *Service) RotateContext(ctx context.Context, c *usecase.Call, name strin
 	return s.RotateFrom(ctx, c, name, "")
 }
 
+// ErrAlreadyRotated means that the version to replace is no longer active.
 var ErrAlreadyRotated = fault.New(fault.Conflict, "engine.rotate", "the key has already been rotated")
 
 // RotateFrom rotates a context's key. If the "from" argument is not empty, it must be the ID of the active version.

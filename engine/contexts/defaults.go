@@ -34,8 +34,8 @@ func DefaultContexts() []ContextSpec {
 	return list
 }
 
-// CreateDefaultContext implements applications.CreateDefaultContext. It acts as the appliance, because developers cannot create
-// contexts.
+// CreateDefaultContext implements applications.CreateDefaultContext. It acts as the appliance, because developers
+// cannot create contexts.
 func (s *Service) CreateDefaultContext(ctx context.Context, c *usecase.Call) error {
 	_, err := s.CreateContext(ctx, s.admission.ApplianceCall(c.RequestID, c.Tenant()), DefaultContexts()[0])
 	return err

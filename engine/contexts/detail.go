@@ -28,6 +28,7 @@ type ContextDetail struct {
 	Warnings []string
 }
 
+// ErrNoContext is the error for a context that does not exist.
 var ErrNoContext = fault.New(fault.NotFound, "engine.context", "context not found")
 
 // Context returns a context. It returns fault.NotFound both if the context does not exist and if the subject may not
@@ -149,6 +150,7 @@ func (s *Service) ChangeContext(ctx context.Context, c *usecase.Call, name strin
 	return out, err
 }
 
+// ContextRecord returns a context, without authorization.
 func (s *Service) ContextRecord(tenant, name string) (*entity.Context, error) {
 	if !entity.ValidContextName(name) {
 		return nil, keyref.ErrContextName

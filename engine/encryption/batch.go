@@ -315,6 +315,7 @@ func (s *Service) recheckItems(
 	return false, nil
 }
 
+// ErrBatchCanceled is returned if ctx is canceled between the items of a batch.
 var ErrBatchCanceled = fault.New(fault.Unavailable, "engine.batch", "the request was canceled or timed out")
 
 func (s *Service) encryptItems(

@@ -49,6 +49,7 @@ const (
 	CauseTag        fault.Cause = "tag"
 )
 
+// DecryptFailed returns the one error for every failed decryption. Only the audit record shows the cause.
 func DecryptFailed(cause fault.Cause) error {
 	return fault.Wrap(fault.DecryptFailed, "engine.decrypt", "decryption failed", cause)
 }
@@ -146,7 +147,7 @@ func (o *DecryptedFrame) needsRewrap(p *keyuse.Plan) bool {
 }
 
 // OpenFrame parses and decrypts a ciphertext under the authorization decision p. It adds any policy violations to the
-// audit record.
+// audit record; Scheme.Decrypt passes on no other field of r.
 func (s *Service) OpenFrame(
 	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, in *DecryptRequest, r *audit.Record,
 ) (o DecryptedFrame, err error) {

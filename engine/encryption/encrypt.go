@@ -58,7 +58,7 @@ func (s *Service) EncryptWith(ctx context.Context, c *usecase.Call, scheme Schem
 		out, err = s.encrypt(ctx, c, scheme, rbac.Encrypt, in, &r)
 		return err
 	})
-	if in.Input != nil {
+	if in.Input != nil && !scheme.KeepsInput(err) {
 		in.Input.Wipe()
 	}
 	if err := s.base.Finish(c, &r, err); err != nil {
@@ -151,7 +151,7 @@ func (s *Service) encryptResult(w *encryptedMessage, r *audit.Record) EncryptRes
 
 // Encrypter encrypts messages with one key version. The caller must call release.
 type Encrypter struct {
-	engine  *Service
+	service *Service
 	Plan    *keyuse.Plan
 	Version *keys.Version
 	params  envelope.Params
@@ -167,7 +167,7 @@ func (s *Service) newEncrypter(ctx context.Context, p *keyuse.Plan, row algs.Row
 	if err != nil {
 		return Encrypter{}, err
 	}
-	m := Encrypter{engine: s, Plan: p, Version: v, Row: row, params: envelope.Params{
+	m := Encrypter{service: s, Plan: p, Version: v, Row: row, params: envelope.Params{
 		Format: p.FormatOf(v), Context: v.Context, KeyID: v.ID, Algorithm: row.Name,
 	}}
 	if row.Class != algs.ClassHybrid && p.NamedKey == nil {
@@ -203,7 +203,7 @@ func (m *Encrypter) Encrypt(ctx context.Context, dst, plaintext, associated []by
 		return nil, err
 	}
 	if m.params.Format == 3 {
-		if err := m.engine.SpendMessage(ctx, m.Version); err != nil {
+		if err := m.service.SpendMessage(ctx, m.Version); err != nil {
 			return nil, err
 		}
 	}

@@ -134,6 +134,5 @@ func (s *Service) isActive(v *keys.Version) bool {
 	return c != nil && c.ActiveKey == v.ID
 }
 
-// This file decides whether the key_version of a transit request may encrypt or sign.
-
+// ErrVersionExhausted means that a replaced version, which the request selected, has no messages left.
 var ErrVersionExhausted = fault.New(fault.KeyState, "engine.transit", "the key version has reached its message limit; omit key_version")

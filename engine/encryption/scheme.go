@@ -23,6 +23,8 @@ type Scheme interface {
 	Suite(p *keyuse.Plan, algorithm, usage string) (keyuse.Suite, error)
 	// Encrypt appends a ciphertext to dst. It returns ErrSuperseded if the key version is no longer active.
 	Encrypt(ctx context.Context, m Encrypter, dst, plaintext, associated []byte) ([]byte, error)
+	// KeepsInput reports whether the caller needs the plaintext again after an encryption has returned err.
+	KeepsInput(err error) bool
 	// Decrypt checks policies and decrypts. It takes and returns the audit record's list of violated policies.
 	Decrypt(ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, in DecryptRequest, unmet string) (DecryptedFrame, string, error)
 }
@@ -31,7 +33,7 @@ type Scheme interface {
 type Schemes func(item int) Scheme
 
 // native is the Scheme of the REST API: a request names a context, and a ciphertext's header names its key version.
-type native struct{ engine *Service }
+type native struct{ service *Service }
 
 func (n native) forItem(int) Scheme { return n }
 
@@ -39,14 +41,16 @@ func (native) Version(p *keyuse.Plan) (*keys.Version, error) {
 	return keyuse.ActiveVersion{}.Version(p)
 }
 
+func (native) KeepsInput(error) bool { return false }
+
 func (native) Requested() (number uint32, selectable bool) { return 0, false }
 
 func (n native) Authorize(c *usecase.Call, action rbac.Action, name string) (*keyuse.Plan, error) {
-	return n.engine.keyUse.Authorize(c, action, name)
+	return n.service.keyUse.Authorize(c, action, name)
 }
 
 func (n native) Suite(p *keyuse.Plan, algorithm, usage string) (keyuse.Suite, error) {
-	return n.engine.keyUse.ChooseSuite(p, algorithm, usage)
+	return n.service.keyUse.ChooseSuite(p, algorithm, usage)
 }
 
 func (native) Encrypt(ctx context.Context, m Encrypter, dst, plaintext, associated []byte) ([]byte, error) {
@@ -57,7 +61,7 @@ func (n native) Decrypt(
 	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, in DecryptRequest, unmet string,
 ) (o DecryptedFrame, _ string, err error) {
 	r := audit.Record{Policies: unmet}
-	o, err = n.engine.OpenFrame(ctx, c, action, p, &in, &r)
+	o, err = n.service.OpenFrame(ctx, c, action, p, &in, &r)
 	return o, r.Policies, err
 }
 

@@ -162,7 +162,7 @@ func (s *Service) decryptSegments(
 		return beginErr
 	}
 	w := &streamWriter{
-		w: out, prefixWritten: true, epoch: p.Epoch, engine: s, ctx: ctx, call: c, plan: p,
+		w: out, prefixWritten: true, epoch: p.Epoch, service: s, ctx: ctx, call: c, plan: p,
 		spend: func(n int) error {
 			if in.Length < 0 { // check the policies on the size read so far
 				if _, err := s.checkDecryptPolicies(p, &o.Frame, src.n, r); err != nil {

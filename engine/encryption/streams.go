@@ -120,7 +120,7 @@ func (s *Service) beginEncryptStream(
 		return nil, nil, err
 	}
 	w := &streamWriter{
-		w: out, prefix: prefix, counter: p.Counter, epoch: p.Epoch, engine: s, ctx: ctx, call: c, plan: p, row: row,
+		w: out, prefix: prefix, counter: p.Counter, epoch: p.Epoch, service: s, ctx: ctx, call: c, plan: p, row: row,
 		recheck: func() error { return s.recheckStream(ctx, c, rbac.EncryptStream, p, v.ID, row, r) },
 	}
 	encrypting, err := stream.NewWriter(w, key, joinBytes(prefix, in.AssociatedData))
@@ -158,7 +158,7 @@ type streamWriter struct {
 	counter       *keyring.UsageCounter // counts uses of the encrypting key version
 	row           algs.Row              // the encrypting algorithm
 	epoch         uint64
-	engine        *Service
+	service       *Service
 	recheck       func() error
 	spend         func(bytes int) error // charges the decryption budget; nil when encrypting
 	// In a context with strict consistency, these fields hold the time of the last Raft log barrier and the number of
@@ -196,7 +196,7 @@ func (g *streamWriter) Write(segment []byte) (int, error) {
 // recheckSegment checks that the next segment may be written.
 func (g *streamWriter) recheckSegment() error {
 	if g.plan.Strict() {
-		since := g.engine.now().Sub(g.lastBarrier)
+		since := g.service.now().Sub(g.lastBarrier)
 		if g.segmentsSinceBarrier++; g.segmentsSinceBarrier < strictBarrierSegments && !g.lastBarrier.IsZero() &&
 			since >= 0 && since < strictBarrierInterval {
 			return g.recheckIfChanged()
@@ -209,19 +209,19 @@ func (g *streamWriter) recheckSegment() error {
 // it always waits for a Raft log barrier.
 func (g *streamWriter) recheckEnd() error {
 	if g.plan.Strict() {
-		g.lastBarrier, g.segmentsSinceBarrier = g.engine.now(), 0
+		g.lastBarrier, g.segmentsSinceBarrier = g.service.now(), 0
 	}
-	if err := g.engine.base.RenewLease(g.ctx, g.call, g.plan.Strict()); err != nil {
+	if err := g.service.base.RenewLease(g.ctx, g.call, g.plan.Strict()); err != nil {
 		return err
 	}
 	if err := g.recheckIfChanged(); err != nil {
 		return err
 	}
-	return g.engine.base.ConfirmLease(g.call)
+	return g.service.base.ConfirmLease(g.call)
 }
 
 func (g *streamWriter) recheckIfChanged() error {
-	now := g.engine.store.Epoch()
+	now := g.service.store.Epoch()
 	if now == g.epoch {
 		return nil
 	}

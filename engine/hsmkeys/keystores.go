@@ -153,4 +153,5 @@ func (s *Service) FindInStore(ctx context.Context, store, uri string) (keys.Stor
 	return callStore(ctx, s.stores, store, func() (keys.StoreKey, error) { return s.stores.Find(ctx, store, uri) })
 }
 
+// OpAdopt is the operation in errors about key stores.
 const OpAdopt = "engine.adopt"

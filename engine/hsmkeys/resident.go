@@ -39,8 +39,8 @@ const discardTimeout = 10 * time.Second
 // keyCreation generates the key of a new named key version for one request. If the key is a resident key, it also
 // deletes the HSM object when the request definitely failed. The caller must call finish.
 type keyCreation struct {
-	engine *Service
-	call   *usecase.Call
+	service *Service
+	call    *usecase.Call
 	// started is set once the request counts toward residentState.creating.
 	started bool
 	// label names the resident key of the latest attempt, if any.
@@ -49,7 +49,7 @@ type keyCreation struct {
 
 // BeginCreation returns the keyCreation of a request.
 func (s *Service) BeginCreation(c *usecase.Call) *keyCreation {
-	return &keyCreation{engine: s, call: c}
+	return &keyCreation{service: s, call: c}
 }
 
 // CreatesResidentKeys reports whether new HSM-protected keys are stored in the HSM, because it cannot wrap them.
@@ -57,7 +57,7 @@ func (s *Service) CreatesResidentKeys() bool { return s.resident.keepsKeys }
 
 // Generate generates the key of v. It is called again if a rotation was rejected because of a concurrent one.
 func (k *keyCreation) Generate(ctx context.Context, o *keys.NamedKey, v *keys.Version) error {
-	e := k.engine
+	e := k.service
 	k.discard(ctx)
 	k.call.MayHaveCommitted = false
 	if o.Protection != keys.HSM || !e.resident.keepsKeys {
@@ -90,14 +90,14 @@ func (k *keyCreation) Finish(ctx context.Context, err error) (warnings []string)
 		k.discard(ctx)
 	}
 	if k.started {
-		k.engine.resident.creating.Add(-1)
+		k.service.resident.creating.Add(-1)
 	}
 	return warnings
 }
 
 // discard deletes the resident key of the latest attempt, even if the request was canceled.
 func (k *keyCreation) discard(ctx context.Context) {
-	e, label := k.engine, k.label
+	e, label := k.service, k.label
 	k.label = ""
 	if label == "" || e.store.View().LabelInUse(label) {
 		return

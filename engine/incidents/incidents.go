@@ -100,8 +100,8 @@ func personOf(view usecase.View, u *entity.User, cmd *command.ContainUser) *inci
 	return who
 }
 
-// findIncidentUser finds a user by ID, or a deleted user by ID or name. A deleted user whom the tenant does not remember is
-// found by ID, as long as a credential or an application refers to that ID.
+// findIncidentUser finds a user by ID, or a deleted user by ID or name. A deleted user whom the tenant does not
+// remember is found by ID, as long as a credential or an application refers to that ID.
 func findIncidentUser(view usecase.View, tenant, ref string, now int64) (u *entity.User, deleted bool, err error) {
 	t := view.Tenant(tenant)
 	if u = t.User(ref); u != nil {

@@ -231,6 +231,7 @@ func (s *Service) generateImportPair(ctx context.Context, i *keys.Import) error 
 // (derive.Owner) used to encrypt the pair's private key.
 const importAlgorithm = "RSA"
 
+// MaxWrappedKeyBytes limits the size of an imported key.
 const MaxWrappedKeyBytes = 16 << 10
 
 // ImportPrivateKey decrypts the private key of an import with host protection.

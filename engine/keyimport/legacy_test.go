@@ -44,7 +44,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 		t.Fatal(err)
 	}
 	in := o.Request()
-	in.Import, in.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.Prk())
+	in.Import, in.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.PRK())
 	out, err := w.Engine.Imports.ImportLegacy(ctx, w.Owner(), &in)
 	if err != nil || out.Keys != len(in.Versions)+len(in.Pairs) {
 		t.Fatalf("got %+v, %v, want %d imported keys", out, err, len(in.Versions)+len(in.Pairs))
@@ -115,7 +115,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 			t.Fatal(err)
 		}
 		repeated := o.Request()
-		repeated.Import, repeated.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.Prk())
+		repeated.Import, repeated.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.PRK())
 		got, err := w.Engine.Imports.ImportLegacy(ctx, w.Owner(), &repeated)
 		if err != nil || got.Master != out.Master {
 			t.Fatalf("got %+v, %v, want the same master key", got, err)
@@ -153,7 +153,7 @@ func TestLegacyImportRefuses(t *testing.T) {
 	}
 	good := func() *keyimport.LegacyRequest {
 		in := o.Request()
-		in.Import, in.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.Prk())
+		in.Import, in.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.PRK())
 		return &in
 	}
 	for name, c := range map[string]struct {
@@ -161,7 +161,7 @@ func TestLegacyImportRefuses(t *testing.T) {
 		want   fault.Kind
 	}{
 		"no such import":       {func(in *keyimport.LegacyRequest) { in.Import = "import_0000000000000000" }, fault.NotFound},
-		"an import of a node":  {func(in *keyimport.LegacyRequest) { in.Import, in.Wrapped = host.ID, testbed.WrapFor(t, host, o.Prk()) }, fault.Conflict},
+		"an import of a node":  {func(in *keyimport.LegacyRequest) { in.Import, in.Wrapped = host.ID, testbed.WrapFor(t, host, o.PRK()) }, fault.Conflict},
 		"no such master":       {func(in *keyimport.LegacyRequest) { in.Import, in.Wrapped, in.Master = "", nil, 77 }, fault.NotFound},
 		"damaged":              {func(in *keyimport.LegacyRequest) { in.Wrapped[len(in.Wrapped)-1] ^= 1 }, fault.Malformed},
 		"too short":            {func(in *keyimport.LegacyRequest) { in.Wrapped = testbed.WrapFor(t, pair, make([]byte, 31)) }, fault.Malformed},
@@ -213,7 +213,7 @@ func TestInvariant05LegacyUnderFIPS(t *testing.T) {
 		t.Fatal(err)
 	}
 	in := o.Request()
-	in.Import, in.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.Prk())
+	in.Import, in.Wrapped = pair.ID, testbed.WrapFor(t, pair, o.PRK())
 	if _, err := w.Engine.Imports.ImportLegacy(ctx, w.Owner(), &in); err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +239,7 @@ func TestLegacyDerivation(t *testing.T) {
 	if err := json.Unmarshal(text, &want); err != nil {
 		t.Fatal(err)
 	}
-	if hex.EncodeToString(o.Prk()) != want.PRK {
+	if hex.EncodeToString(o.PRK()) != want.PRK {
 		t.Fatal("the sample's PRK is not that of its master string and salt")
 	}
 }
@@ -252,7 +252,7 @@ func TestUpstreamSDKFrames(t *testing.T) {
 	w.App = w.NewApplication(w.Tenant, "all", "general", "user-pii", "payment-data")
 	importUpstreamSample(w, &o)
 	first := o.Ciphertexts[0]
-	key, err := hkdf.Expand(sha256.New, o.Prk(), fmt.Sprintf("%s:%s:v%d:sz32", first.Context, first.Tenant, first.Version), 32)
+	key, err := hkdf.Expand(sha256.New, o.PRK(), fmt.Sprintf("%s:%s:v%d:sz32", first.Context, first.Tenant, first.Version), 32)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -312,7 +312,7 @@ func importUpstreamSample(w *testbed.Fixture, o *testbed.UpstreamSample) keyimpo
 		w.T.Fatal(err)
 	}
 	in := o.Request()
-	in.Import, in.Wrapped = pair.ID, testbed.WrapFor(w.T.(*testing.T), pair, o.Prk())
+	in.Import, in.Wrapped = pair.ID, testbed.WrapFor(w.T.(*testing.T), pair, o.PRK())
 	out, err := w.Engine.Imports.ImportLegacy(w.T.Context(), w.Owner(), &in)
 	if err != nil {
 		w.T.Fatal(err)

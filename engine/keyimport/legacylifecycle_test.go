@@ -44,7 +44,7 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	if err != nil || !errors.Is(opens(), fault.DecryptFailed) {
 		t.Fatalf("got %+v, %v, want the wrong key to import, and DecryptFailed on use", wrong, err)
 	}
-	right, err := importAs(o.Prk())
+	right, err := importAs(o.PRK())
 	if err != nil || right.Master == wrong.Master || opens() != nil {
 		t.Fatalf("got %+v, %v, %v, want a different master key that decrypts", right, err, opens())
 	}
@@ -82,7 +82,7 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	if _, err := w.Engine.Imports.DestroyLegacy(ctx, w.Owner(), right.Master, "over"); !errors.Is(err, fault.Conflict) {
 		t.Errorf("again: %v", err)
 	}
-	if _, err := importAs(o.Prk()); !errors.Is(err, fault.Conflict) {
+	if _, err := importAs(o.PRK()); !errors.Is(err, fault.Conflict) {
 		t.Errorf("imported while scheduled: %v", err)
 	}
 	w.Clock.Add(int64(8 * testbed.Day))
@@ -91,7 +91,7 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 			t.Errorf("%v, %d objects of destroyed master keys were removed from the token", err, w.HSM.LegacyDropped.Load())
 		}
 	}
-	if again, err := importAs(o.Prk()); err != nil || again.Master <= right.Master || opens() != nil {
+	if again, err := importAs(o.PRK()); err != nil || again.Master <= right.Master || opens() != nil {
 		t.Errorf("imported again: %+v, %v, %v", again, err, opens())
 	}
 }
@@ -104,7 +104,7 @@ func TestLegacyImportOfManyPairs(t *testing.T) {
 	master := importUpstreamSample(w, &o).Master
 	stored := o.Pairs[0]
 	row := sample.KeyPair{KeyID: stored.KeyID, Context: stored.Context, Algorithm: stored.Algorithm, Nonce: stored.Nonce, Encrypted: stored.Encrypted}
-	wrapping, err := hkdf.Expand(sha256.New, o.Prk(), row.Info(), sample.WrappingBytes)
+	wrapping, err := hkdf.Expand(sha256.New, o.PRK(), row.Info(), sample.WrappingBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,11 +175,11 @@ func TestInvariant17ImportLosesNoKey(t *testing.T) {
 		_, err := w.Decrypt(first.Context, first.Packed, string(first.AAD))
 		return err
 	}
-	importAs(o.Prk(), "-wrong")
+	importAs(o.PRK(), "-wrong")
 	if !errors.Is(opens(), fault.DecryptFailed) {
 		t.Fatalf("with the wrong upstream tenant: %v", opens())
 	}
-	right := importAs(o.Prk(), "")
+	right := importAs(o.PRK(), "")
 	wrong := importAs(make([]byte, 32), "")
 	if err := opens(); err != nil {
 		t.Fatalf("after the replacement: %v", err)

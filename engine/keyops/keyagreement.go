@@ -53,7 +53,7 @@ func (s *Service) Encapsulate(ctx context.Context, c *usecase.Call, key string) 
 // Decapsulate returns the shared secret of a ciphertext. A ciphertext for another key gives a random-looking secret,
 // not an error (FIPS 203 section 6.3).
 func (s *Service) Decapsulate(
-	ctx context.Context, c *usecase.Call, use keyuse.KeyVersion, ciphertext []byte,
+	ctx context.Context, c *usecase.Call, use keyuse.VersionRef, ciphertext []byte,
 ) (keyuse.SecretResult, error) {
 	r := c.Begin(rbac.Decapsulate)
 	r.In = len(ciphertext)
@@ -70,7 +70,7 @@ func (s *Service) Decapsulate(
 
 // AgreeRequest describes a key agreement with a peer.
 type AgreeRequest struct {
-	keyuse.KeyVersion
+	keyuse.VersionRef
 
 	Peer    []byte // the peer's public key: 32 bytes for X25519, else an uncompressed point
 	PeerPEM string // alternatively, a PEM SubjectPublicKeyInfo
@@ -91,7 +91,7 @@ func (s *Service) Agree(ctx context.Context, c *usecase.Call, in *AgreeRequest) 
 	if n == 0 {
 		n = 32
 	}
-	return s.keyUse.ProcessWithVersion(ctx, c, &r, rbac.Agree, in.KeyVersion, keys.PurposeAgree,
+	return s.keyUse.ProcessWithVersion(ctx, c, &r, rbac.Agree, in.VersionRef, keys.PurposeAgree,
 		func(ctx context.Context, v *keys.Version, row algs.Row) ([]byte, error) {
 			if n < 16 || n > maxAgreedKeyBytes {
 				return nil, fault.BadField("bytes", "must be between 16 and 1024")

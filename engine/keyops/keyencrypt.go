@@ -38,7 +38,7 @@ func (s *Service) KeyEncrypt(ctx context.Context, c *usecase.Call, in *KeyEncryp
 	var out KeyEncryptResult
 	err := s.keyUse.ProtectWithKey(ctx, c, &r, rbac.KeyEncrypt, in.Key, keys.PurposeEncrypt,
 		func(ctx context.Context, p *keyuse.Plan, row algs.Row, warnings []string) error {
-			ciphertext, err := s.EncryptWith(ctx, p.Active, row, in)
+			ciphertext, err := s.EncryptWithVersion(ctx, p.Active, row, in)
 			if err != nil {
 				return err
 			}
@@ -53,7 +53,8 @@ func (s *Service) KeyEncrypt(ctx context.Context, c *usecase.Call, in *KeyEncryp
 	return out, nil
 }
 
-func (s *Service) EncryptWith(ctx context.Context, v *keys.Version, row algs.Row, in *KeyEncryptRequest) ([]byte, error) {
+// EncryptWithVersion encrypts with a version of a named key. The caller authorizes and audits.
+func (s *Service) EncryptWithVersion(ctx context.Context, v *keys.Version, row algs.Row, in *KeyEncryptRequest) ([]byte, error) {
 	if row.Class != algs.ClassAEAD {
 		return kem.Encrypt(row.Name, v.Public, in.Plaintext, in.Info, in.AssociatedData)
 	}
@@ -87,7 +88,7 @@ func (s *Service) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecryp
 	var out keyuse.SecretResult
 	err := s.keyUse.ProcessWithKey(ctx, c, &r, rbac.KeyDecrypt, in.Key, keyuse.VersionChoice{KeyID: in.KeyID}, keys.PurposeEncrypt,
 		func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
-			plaintext, err := s.DecryptWith(ctx, v, row, in)
+			plaintext, err := s.DecryptWithVersion(ctx, v, row, in)
 			switch {
 			case fault.Of(err) == fault.DecryptFailed:
 				return false, nil
@@ -105,8 +106,8 @@ func (s *Service) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecryp
 	return out, nil
 }
 
-// DecryptWith decrypts in the HSM if the key is HSM-protected, and in memory otherwise.
-func (s *Service) DecryptWith(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
+// DecryptWithVersion decrypts in the HSM if the key is HSM-protected, and in memory otherwise.
+func (s *Service) DecryptWithVersion(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
 	if v.Adopted() {
 		return s.hsmKeys.DecryptAdopted(ctx, v, in.Ciphertext, in.AssociatedData)
 	}

@@ -171,7 +171,8 @@ func (s *Service) Verify(ctx context.Context, c *usecase.Call, in *VerifyRequest
 	return s.VerifyWith(ctx, c, find, keyuse.VersionChoice{KeyID: in.KeyID}, &r, in.verify)
 }
 
-// VerifyWith calls check with the key versions that use selects, until it accepts the signature. It writes the audit record.
+// VerifyWith calls check with the key versions that use selects, until it accepts the signature. It writes the audit
+// record.
 func (s *Service) VerifyWith(
 	ctx context.Context, c *usecase.Call, find keyuse.KeyFinder, use keyuse.VersionChoice, r *audit.Record,
 	check func(*keys.Version, *signature.PublicKey) error,

@@ -56,6 +56,7 @@ func (h *CachedKey[K]) acquire() bool {
 	}
 }
 
+// Release drops a reference. The last one zeroizes the key.
 func (h *CachedKey[K]) Release() {
 	if h.refs.Add(-1) == 0 {
 		h.Key.Destroy()
@@ -219,9 +220,9 @@ func (s *Service) EvictKey(keyID string) {
 	s.decryptionKeys.evict(keyID)
 }
 
-// sweepDuration is how long MaintainCaches keeps checking the key caches for unusable keys after a write that may have changed
-// key states. One check is not enough, because an operation authorized before the write may add a key to a cache later.
-// sweepDuration must therefore exceed the duration of any operation.
+// sweepDuration is how long MaintainCaches keeps checking the key caches for unusable keys after a write that may have
+// changed key states. One check is not enough, because an operation authorized before the write may add a key to a
+// cache later. sweepDuration must therefore exceed the duration of any operation.
 const sweepDuration = 2 * time.Minute
 
 // sweepWindow tracks the period during which the key caches must be checked for keys that are no longer usable.

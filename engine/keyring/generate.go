@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
+// NewKeyID returns a random ID for a key version in a context.
 func NewKeyID(context string) string {
 	var id [8]byte
 	rand.Read(id[:])

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/sensitive"
 )
 
-// SecretsHSM serves the keys that encrypt a tenant's stored secrets from the data key cache. Reading a secret therefore
+// secretsHSM serves the keys that encrypt a tenant's stored secrets from the data key cache. Reading a secret therefore
 // needs no HSM call in the steady state, but still fails once the HSM has been down for longer than the grace period.
 type secretsHSM struct {
 	derive.HSM
@@ -17,6 +17,7 @@ type secretsHSM struct {
 	tenant string
 }
 
+// SecretsHSM returns the source of the keys that encrypt a tenant's stored secrets.
 func (s *Service) SecretsHSM(tenant string) derive.HSM { return secretsHSM{s.hsm, s.deks, tenant} }
 
 // ExpandWith returns a copy of the cached key, because the caller zeroizes it.

@@ -120,7 +120,8 @@ func (s *Service) CountProcess(v *keys.Version) {
 	s.counters.forVersion(v).addProcess(at)
 }
 
-// maxCoarseLag is the expected maximum age of coarseNow in milliseconds: the one-second MaintainCaches interval plus a margin.
+// maxCoarseLag is the expected maximum age of coarseNow in milliseconds: the one-second MaintainCaches interval plus a
+// margin.
 const maxCoarseLag = 5000
 
 // UpdateCoarseNow refreshes the timestamp used for key usage. Reading the clock on every use would cost more than the

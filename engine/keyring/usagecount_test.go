@@ -198,7 +198,8 @@ func TestConcurrentUsageCounts(t *testing.T) {
 	}
 }
 
-// TestUseJustAfterRotation checks a use that happens before the next MaintainCaches, whose coarse timestamp precedes the rotation.
+// TestUseJustAfterRotation checks a use that happens before the next MaintainCaches, whose coarse timestamp precedes
+// the rotation.
 func TestUseJustAfterRotation(t *testing.T) {
 	t.Parallel()
 	w := testbed.New(t)

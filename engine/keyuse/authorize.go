@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPlans is the maximum number of cached authorization decisions (see plan).
+// maxPlans is the maximum number of cached authorization decisions (see Plan).
 const maxPlans = 10_000
 
 // Plan is a cached authorization decision that allows one subject to perform one action in one context. It is valid
@@ -74,6 +74,7 @@ func (s *Service) Authorize(c *usecase.Call, action rbac.Action, context string)
 	return p, s.base.CheckLease(c, lease, p.Strict(), err)
 }
 
+// PlanFor is Authorize for a caller that checks c.Subject and the read lease itself.
 func (s *Service) PlanFor(c *usecase.Call, action rbac.Action, context string) (*Plan, error) {
 	epoch := s.base.EpochFor(c)
 	key := planKey{c.Subject, action, context, ""}
@@ -145,7 +146,7 @@ func (s *Service) compilePlan(subject *rbac.Subject, action rbac.Action, name st
 	return p, nil
 }
 
-// authorizeKey is like authorize for a named key. The application needs a grant for the key's context.
+// authorizeKey is like Authorize for a named key. The application needs a grant for the key's context.
 func (s *Service) authorizeKey(c *usecase.Call, action rbac.Action, name string) (*Plan, error) {
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
@@ -155,6 +156,7 @@ func (s *Service) authorizeKey(c *usecase.Call, action rbac.Action, name string)
 	return p, s.base.CheckLease(c, lease, p.Strict(), err)
 }
 
+// KeyPlanFor is like PlanFor for a named key.
 func (s *Service) KeyPlanFor(c *usecase.Call, action rbac.Action, name string) (*Plan, error) {
 	epoch := s.base.EpochFor(c)
 	key := planKey{c.Subject, action, "", name}

@@ -8,8 +8,8 @@ import (
 // hotPlanCache is a lock-free cache of recently used authorization decisions (plans) and their data keys. It lets a
 // repeated call skip the lookups in the main plan and key caches.
 //
-// Periodic.MaintainCaches clears it every second. This forces periodic lookups in the main caches, which would otherwise evict
-// frequently used entries as idle. Clearing also releases the state snapshots that old plans refer to.
+// Periodic.MaintainCaches clears it every second. This forces periodic lookups in the main caches, which would
+// otherwise evict frequently used entries as idle. Clearing also releases the state snapshots that old plans refer to.
 type hotPlanCache struct {
 	slots [256]atomic.Pointer[Plan]
 

@@ -28,6 +28,7 @@ func (s *Service) ProtectWithKey(
 // KeyFinder authorizes a call and returns its key, with an algorithm that the FIPS policy allows.
 type KeyFinder func() (*Plan, algs.Row, error)
 
+// NamedKeyFinder returns the KeyFinder for a named key that must have the given purpose.
 func (s *Service) NamedKeyFinder(c *usecase.Call, action rbac.Action, name string, purpose keys.Purpose, use algs.Use) KeyFinder {
 	return func() (*Plan, algs.Row, error) { return s.keyPlan(c, action, name, purpose, use) }
 }
@@ -265,8 +266,8 @@ func (s *Service) recheckProcess(
 	return nil
 }
 
-// KeyVersion identifies a named key and one of its versions. An empty KeyID selects the active version.
-type KeyVersion struct {
+// VersionRef identifies a named key and one of its versions. An empty KeyID selects the active version.
+type VersionRef struct {
 	Key   string
 	KeyID string
 }
@@ -283,7 +284,7 @@ type SecretResult struct {
 // used for decapsulation and key agreement. These operations cannot try several versions, because the wrong version
 // yields a different secret rather than an error.
 func (s *Service) ProcessWithVersion(
-	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, use KeyVersion, purpose keys.Purpose,
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, use VersionRef, purpose keys.Purpose,
 	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),
 ) (SecretResult, error) {
 	var out SecretResult

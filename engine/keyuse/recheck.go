@@ -13,6 +13,7 @@ import (
 // it runs.
 const MaxRestarts = 3
 
+// ErrKeyChanging is returned after MaxRestarts attempts.
 var ErrKeyChanging = fault.New(fault.Unavailable, "engine.encrypt", "the key was rotated repeatedly during the request; retry")
 
 // recheckProtect confirms after encrypting or signing that the subject is still authorized. It reports whether the

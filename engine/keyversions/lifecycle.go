@@ -84,6 +84,7 @@ func (s *Service) reloadVersion(tenantID, keyID string) (VersionInfo, error) {
 	return s.versionInfo(tenant, v), nil
 }
 
+// ErrNoReason is the error for a request that lacks a required reason.
 var ErrNoReason = fault.BadField("reason", "is required")
 
 // setState returns a versionChange that sets the version's state.

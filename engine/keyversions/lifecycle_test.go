@@ -441,7 +441,7 @@ func TestKeysLeaveTheCaches(t *testing.T) {
 			return err
 		},
 		pair: func(ctx context.Context) error {
-			_, err := w.Engine.KeyOps.Decapsulate(ctx, w.Call(), keyuse.KeyVersion{Key: pair}, sent.Ciphertext)
+			_, err := w.Engine.KeyOps.Decapsulate(ctx, w.Call(), keyuse.VersionRef{Key: pair}, sent.Ciphertext)
 			return err
 		},
 	}

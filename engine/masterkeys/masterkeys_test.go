@@ -402,7 +402,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 	a := &testbed.Archive{}
 	var elsewhere []backups.BackupTarget
 	c := testbed.NewClusterFixture(t, func(cfg *engine.Config) {
-		a.Ledger = cfg.Store.(*testbed.SpyStore)
+		a.Store = cfg.Store.(*testbed.SpyStore)
 		cfg.Nodes.MasterKeys, cfg.Backups.Archive, cfg.Backups.Targets, cfg.Backups.Version = &testbed.HSMMasterKeys{}, a, targets[:1], "1.0.0"
 		cfg.Backups.RemoteTargets = func(context.Context) []backups.BackupTarget { return elsewhere }
 	})
@@ -480,7 +480,7 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 	targets, _ := testbed.NewTargets(t)
 	a := &testbed.Archive{}
 	c := testbed.NewClusterFixture(t, func(cfg *engine.Config) {
-		a.Ledger = cfg.Store.(*testbed.SpyStore)
+		a.Store = cfg.Store.(*testbed.SpyStore)
 		cfg.Backups.Archive, cfg.Backups.Targets, cfg.Backups.Version = a, targets, "1.0.0"
 	})
 	check := entity.KeyCheckValues{Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret..")}
@@ -535,7 +535,7 @@ func TestRetirementFindsBackupsAfterAClockJump(t *testing.T) {
 	targets, _ := testbed.NewTargets(t)
 	a := &testbed.Archive{}
 	c := testbed.NewClusterFixture(t, func(cfg *engine.Config) {
-		a.Ledger = cfg.Store.(*testbed.SpyStore)
+		a.Store = cfg.Store.(*testbed.SpyStore)
 		cfg.Nodes.MasterKeys, cfg.Backups.Archive, cfg.Backups.Targets, cfg.Backups.Version = &testbed.HSMMasterKeys{}, a, targets[:1], "1.0.0"
 	})
 	c.RotatesMasterKeys()

@@ -189,7 +189,7 @@ func TestUntrustedClockPrunesNoBackups(t *testing.T) {
 	t.Parallel()
 	targets, path := testbed.NewTargets(t)
 	g := newClockFixture(t, func(c *engine.Config) {
-		c.Backups.Archive, c.Backups.Targets, c.Backups.Version = &testbed.Archive{Ledger: c.Store.(*testbed.SpyStore)}, targets, "1.0"
+		c.Backups.Archive, c.Backups.Targets, c.Backups.Version = &testbed.Archive{Store: c.Store.(*testbed.SpyStore)}, targets, "1.0"
 	})
 	schedule := entity.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 1}
 	if _, err := g.Engine.Backups.SetBackupSchedule(t.Context(), g.operator(), schedule); err != nil {

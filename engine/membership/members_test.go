@@ -41,7 +41,7 @@ func TestFaultToleranceInWords(t *testing.T) {
 		"catching up":     {[]string{"node_1", "+node_2"}, "node_1", 1, 0, "no fault tolerance: this is a single-node cluster; add two nodes; non-voters still catching up: host-2"},
 		"nobody is known": {nil, "", 0, -1, "cluster membership is unknown"},
 	} {
-		c.Fleet.Set(test.nodes...)
+		c.Raft.Set(test.nodes...)
 		s, err := c.Engine.Membership.ClusterStatus(t.Context(), c.Operator)
 		if err != nil {
 			t.Fatal(err)
@@ -51,8 +51,8 @@ func TestFaultToleranceInWords(t *testing.T) {
 		}
 	}
 	// If two nodes claim leadership, the later term wins. A node that is not known yet is listed as a non-voter.
-	c.Fleet.Set("node_1", "node_2")
-	c.Fleet.Statuses[1].Leader, c.Fleet.Statuses[1].Term = true, 2
+	c.Raft.Set("node_1", "node_2")
+	c.Raft.Statuses[1].Leader, c.Raft.Statuses[1].Term = true, 2
 	s, err := c.Engine.Membership.ClusterStatus(t.Context(), c.Operator)
 	if err != nil || s.Leader != "node_2" || s.Node != "node_1" || len(s.Members) != 3 || s.Members[0].Status.Lease != 1500 ||
 		s.Members[2].Status.Reachable || s.Members[2].Status.Voter || s.Members[2].Status.Reason == "" {
@@ -129,7 +129,7 @@ func TestRemoveOnlyVoterAdvisesSwitchover(t *testing.T) {
 	c := testbed.NewClusterFixture(t)
 	c.AddMember(2)
 	c.Propose(command.SetStandby{Members: []string{testbed.Member(2)}, Standby: true})
-	c.Fleet.Set("node_1", "+node_2")
+	c.Raft.Set("node_1", "+node_2")
 	want := func(advice string) {
 		t.Helper()
 		for _, force := range []bool{false, true} {
@@ -189,7 +189,7 @@ func TestRemoveMember(t *testing.T) {
 		"the last one by health": {[]string{"node_1", "-node_2", "-node_3"}, "node_1", false, "0 of the 2 remaining"},
 	} {
 		proposed = nil
-		c.Fleet.Set(test.nodes...)
+		c.Raft.Set(test.nodes...)
 		err := remove(test.id, test.force)
 		r := c.Audit.Last.Load()
 		switch {
@@ -212,25 +212,25 @@ func TestTransferLeadership(t *testing.T) {
 	testbed.WantError(t, transfer(""), fault.Conflict, "no other voter")
 	c.AddMember(2)
 	c.AddMember(3)
-	c.Fleet.Set("node_1", "node_2", "-node_3")
+	c.Raft.Set("node_1", "node_2", "-node_3")
 	testbed.WantError(t, transfer("node_1"), fault.Conflict, "already the leader")
 	testbed.WantError(t, transfer("node_3"), fault.Conflict, "unreachable")
 	testbed.WantError(t, transfer("node_9"), fault.NotFound, "node not found")
-	c.Fleet.Set("node_1", "node_2", "+node_3")
+	c.Raft.Set("node_1", "node_2", "+node_3")
 	testbed.WantError(t, transfer("node_3"), fault.Conflict, "catching up")
-	if len(c.Fleet.Led) != 0 {
-		t.Fatalf("got %v, want no leadership transfers", c.Fleet.Led)
+	if len(c.Raft.Led) != 0 {
+		t.Fatalf("got %v, want no leadership transfers", c.Raft.Led)
 	}
 	for _, to := range []string{"", "node_2"} {
 		if err := transfer(to); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.Fleet.Err = fault.New(fault.LedgerUnavailable, "test", "it did not take over in time")
+	c.Raft.Err = fault.New(fault.LedgerUnavailable, "test", "it did not take over in time")
 	testbed.WantError(t, transfer("node_2"), fault.LedgerUnavailable, "in time")
-	if !slices.Equal(c.Fleet.Led, []string{"", "node_2", "node_2"}) || c.Audit.Last.Load().Code != fault.LedgerUnavailable.Code() {
+	if !slices.Equal(c.Raft.Led, []string{"", "node_2", "node_2"}) || c.Audit.Last.Load().Code != fault.LedgerUnavailable.Code() {
 		t.Fatalf("got %v, %+v, want one untargeted transfer, two to node_2, and ledger-unavailable audited",
-			c.Fleet.Led, c.Audit.Last.Load())
+			c.Raft.Led, c.Audit.Last.Load())
 	}
 }
 
@@ -255,7 +255,7 @@ func TestDigests(t *testing.T) {
 		"one has stopped":    {[]entity.NodeDigest{at("1", 5, 1), {ID: "2", Applied: 3, Reason: "diverged"}}, membership.Differ},
 		"none":               {nil, membership.Unknown},
 	} {
-		c.Fleet.StateDigests = test.list
+		c.Raft.StateDigests = test.list
 		list, got, err := c.Engine.Membership.Digests(t.Context(), c.Operator)
 		if err != nil || got != test.want || !slices.Equal(list, test.list) {
 			t.Errorf("%s: got %s, %v, %v, want %s, %v, nil", name, got, list, err, test.want, test.list)

@@ -36,8 +36,8 @@ type Deps struct {
 	Backups  *backups.Service
 	Nodes    *nodes.Service
 	Settings *settings.Service
-	// CheckKeysOn tests every resident, migrated and adopted key on a member. It describes the first failure as a predicate
-	// such as "cannot use key K", and returns "" if there is none.
+	// CheckKeysOn tests every resident, migrated and adopted key on a member. It describes the first failure as a
+	// predicate such as "cannot use key K", and returns "" if there is none.
 	CheckKeysOn func(ctx context.Context, node string) string
 	// FIPSSetting returns a member's FIPS configuration, or "" if it is unknown.
 	FIPSSetting func(ctx context.Context, node string) string

@@ -22,8 +22,8 @@ func TestShutdownCluster(t *testing.T) {
 		}
 	})
 	c.AddMember(2)
-	c.Fleet.Set("node_1", "node_2")
-	c.Fleet.Statuses[0].CommandVersion, c.Fleet.Statuses[1].CommandVersion = 4, 3
+	c.Raft.Set("node_1", "node_2")
+	c.Raft.Statuses[0].CommandVersion, c.Raft.Statuses[1].CommandVersion = 4, 3
 
 	viewer := c.UserNamed("viewer", entity.Viewer)
 	if _, err := c.Engine.Membership.ShutdownCluster(t.Context(), viewer); !errors.Is(err, fault.Forbidden) {
@@ -36,7 +36,7 @@ func TestShutdownCluster(t *testing.T) {
 		t.Fatalf("a rejected shutdown stopped %v", stopped)
 	}
 
-	c.Fleet.Statuses[1].Reachable = false
+	c.Raft.Statuses[1].Reachable = false
 	nodes, err := c.Engine.Membership.ShutdownCluster(t.Context(), c.Operator)
 	if err != nil || !slices.Equal(stopped, []string{"node_1", "node_2"}) ||
 		nodes[0].Reason != "" || nodes[1].Reason == "" {

@@ -31,7 +31,7 @@ func TestMayRestart(t *testing.T) {
 		"the only one":            {[]string{"!node_1"}, fault.Conflict, "--interrupt"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c.Fleet.Set(test.nodes...)
+			c.Raft.Set(test.nodes...)
 			err := c.Engine.Membership.MayRestart(t.Context())
 			if test.kind != 0 {
 				testbed.WantError(t, err, test.kind, test.says)
@@ -48,7 +48,7 @@ func TestMayRestartUnfit(t *testing.T) {
 	c.AddMember(2)
 	c.AddMember(3)
 	for others, allowed := range map[[2]string]bool{{"node_2", "-node_3"}: false, {"node_2", "!node_3"}: true, {"!node_2", "-node_3"}: true} {
-		c.Fleet.Set("!node_1", others[0], others[1])
+		c.Raft.Set("!node_1", others[0], others[1])
 		if err := c.Engine.Membership.MayRestartUnfit(t.Context()); (err == nil) != allowed {
 			t.Errorf("with %v: got %v, want allowed=%t", others, err, allowed)
 		}

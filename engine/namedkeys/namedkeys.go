@@ -129,6 +129,7 @@ func (s *Service) newNamedKey(tenantID string, spec KeySpec) (*keys.NamedKey, er
 	return o, nil
 }
 
+// NewNamedKeyVersion returns the record of a new version, without key material.
 func (s *Service) NewNamedKeyVersion(o *keys.NamedKey, number uint32) *keys.Version {
 	return &keys.Version{
 		ID: keyring.NewKeyID(o.Context), Tenant: o.Tenant, Context: o.Context, KeyName: o.Name, Number: number, State: keys.Active,
@@ -155,6 +156,7 @@ func (s *Service) RotateFrom(ctx context.Context, c *usecase.Call, name, from st
 	return info, err
 }
 
+// AddKeyVersion adds a version to a named key, with key material that the caller supplies.
 func (s *Service) AddKeyVersion(
 	ctx context.Context, c *usecase.Call, action rbac.Action, name string, fill func(*keys.NamedKey, *keys.Version) (string, error),
 ) (KeyInfo, error) {
@@ -189,6 +191,7 @@ func (s *Service) AddKeyVersion(
 	return s.keyInfo(s.store.View().Tenant(v.Tenant), name), nil
 }
 
+// NamedKey returns a named key, without authorization.
 func (s *Service) NamedKey(tenant, name string) (*keys.NamedKey, error) {
 	if !keys.ValidName(name) {
 		return nil, keyref.ErrKeyName

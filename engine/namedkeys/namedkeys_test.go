@@ -109,13 +109,13 @@ func useKey(w *testbed.Fixture, t *testing.T, row algs.Row, name string) {
 		sent, err := w.Engine.KeyOps.Encapsulate(ctx, w.Call(), name)
 		check(err)
 		rotate()
-		got, err := w.Engine.KeyOps.Decapsulate(ctx, w.Call(), keyuse.KeyVersion{Key: name, KeyID: sent.KeyID}, sent.Ciphertext)
+		got, err := w.Engine.KeyOps.Decapsulate(ctx, w.Call(), keyuse.VersionRef{Key: name, KeyID: sent.KeyID}, sent.Ciphertext)
 		check(err)
 		if !bytes.Equal(got.Secret, sent.SharedSecret) {
 			t.Fatal("the secrets differ")
 		}
 		// Implicit rejection: the new version returns a different secret instead of an error.
-		got, err = w.Engine.KeyOps.Decapsulate(ctx, w.Call(), keyuse.KeyVersion{Key: name}, sent.Ciphertext)
+		got, err = w.Engine.KeyOps.Decapsulate(ctx, w.Call(), keyuse.VersionRef{Key: name}, sent.Ciphertext)
 		check(err)
 		if bytes.Equal(got.Secret, sent.SharedSecret) {
 			t.Fatal("two versions give one secret")
@@ -164,11 +164,11 @@ func agreeWith(w *testbed.Fixture, t *testing.T, row algs.Row, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := w.Engine.KeyOps.Agree(ctx, w.Call(), &keyops.AgreeRequest{KeyVersion: keyuse.KeyVersion{Key: name}, Peer: peerPublic, Info: []byte("i")})
+	a, err := w.Engine.KeyOps.Agree(ctx, w.Call(), &keyops.AgreeRequest{VersionRef: keyuse.VersionRef{Key: name}, Peer: peerPublic, Info: []byte("i")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := w.Engine.KeyOps.Agree(ctx, w.Call(), &keyops.AgreeRequest{KeyVersion: keyuse.KeyVersion{Key: name}, PeerPEM: string(pemText), Info: []byte("i")})
+	b, err := w.Engine.KeyOps.Agree(ctx, w.Call(), &keyops.AgreeRequest{VersionRef: keyuse.VersionRef{Key: name}, PeerPEM: string(pemText), Info: []byte("i")})
 	if err != nil || !bytes.Equal(a.Secret, b.Secret) || len(a.Secret) != 32 {
 		t.Fatalf("the two forms of the peer's key: %v", err)
 	}
@@ -176,7 +176,7 @@ func agreeWith(w *testbed.Fixture, t *testing.T, row algs.Row, name string) {
 		t.Fatal("the peer derives another key")
 	}
 	for _, bad := range [][]byte{nil, peerPublic[1:], make([]byte, len(peerPublic))} {
-		if _, err := w.Engine.KeyOps.Agree(ctx, w.Call(), &keyops.AgreeRequest{KeyVersion: keyuse.KeyVersion{Key: name}, Peer: bad}); !errors.Is(err, fault.Malformed) {
+		if _, err := w.Engine.KeyOps.Agree(ctx, w.Call(), &keyops.AgreeRequest{VersionRef: keyuse.VersionRef{Key: name}, Peer: bad}); !errors.Is(err, fault.Malformed) {
 			t.Fatalf("a peer's key of %d bytes: %v", len(bad), err)
 		}
 	}

@@ -19,6 +19,7 @@ func ErrorDetail(err error) string {
 	return err.Error()
 }
 
+// Truncate shortens s to at most n bytes, without splitting a character.
 func Truncate(s string, n int) string {
 	if len(s) <= n {
 		return s
@@ -29,6 +30,7 @@ func Truncate(s string, n int) string {
 // FormatKCV formats a key check value for display.
 func FormatKCV(kcv []byte) string { return hex.EncodeToString(kcv) }
 
+// FormatMillis formats a time in Unix milliseconds as RFC 3339.
 func FormatMillis(milliseconds int64) string {
 	return time.UnixMilli(milliseconds).UTC().Format(time.RFC3339)
 }

@@ -11,9 +11,11 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
+// ErrNoCluster is returned while the replicated state has no cluster record.
 var ErrNoCluster = fault.New(fault.Unavailable, "engine.backup", "this node has not received the cluster state yet; retry shortly")
 
-func (s *Service) Schedule() *entity.BackupSchedule {
+// BackupSchedule returns the cluster's backup schedule, or nil.
+func (s *Service) BackupSchedule() *entity.BackupSchedule {
 	if c := s.store.View().Cluster(); c != nil {
 		return c.Backups
 	}

@@ -90,6 +90,7 @@ func (s *Service) HSMRedundancy(ctx context.Context) (summary string, safe bool)
 	return s.RedundancyOf(s.Info(ctx))
 }
 
+// RedundancyOf is HSMRedundancy for node reports that were already collected.
 func (s *Service) RedundancyOf(facts []NodeInfo) (summary string, safe bool) {
 	const lost = ". Backups cannot be restored without the master key: add a node with its own HSM, or back up " +
 		"the HSM and store the copy off-site (see operate/backups.md)"

@@ -98,7 +98,7 @@ func (s *Service) Backlog() []nodes.Backlog {
 // runTasks finds the leader's tasks and runs them within the time budget.
 func (s *Service) runTasks(ctx context.Context, now time.Time) []error {
 	state, view := &s.tasks, s.store.View()
-	r := &taskRound{engine: s, now: now, clock: s.base.Clock(), spent: state.spent, retryAt: map[string]time.Time{}}
+	r := &taskRound{service: s, now: now, clock: s.base.Clock(), spent: state.spent, retryAt: map[string]time.Time{}}
 	revision, scans := usecase.KeyRevision(view), map[string]*tenantScan{}
 	for _, t := range view.Tenants() {
 		scan := state.tenants[t.ID]
@@ -147,7 +147,7 @@ func (s *Service) purgeDisk(ctx context.Context) error {
 // destroyDue queues the destruction of a tenant's records whose waiting periods are over. It returns nil if there are
 // none.
 func (r *taskRound) destroyDue(ctx context.Context, view usecase.View, tenant string) *taskQueue {
-	e, now := r.engine, r.clock.Earliest().UnixMilli()
+	e, now := r.service, r.clock.Earliest().UnixMilli()
 	due := slices.DeleteFunc(view.DueBy(tenant, now), func(record any) bool {
 		_, destroy, known := e.destruction(ctx, record, now)
 		if !known {
@@ -212,9 +212,9 @@ func (s *Service) shred(ctx context.Context, v *keys.Version, now int64) error {
 	return err
 }
 
-// MaintainCaches performs the engine's frequent housekeeping; the appliance calls it every second. It evicts cached keys whose
-// version is no longer usable. If the HSM has been down for longer than the grace period, it evicts all keys. It also
-// writes summary audit records for rate limit denials that were not audited individually.
+// MaintainCaches performs the engine's frequent housekeeping; the appliance calls it every second. It evicts cached
+// keys whose version is no longer usable. If the HSM has been down for longer than the grace period, it evicts all
+// keys. It also writes summary audit records for rate limit denials that were not audited individually.
 func (s *Service) MaintainCaches() {
 	s.keyring.UpdateCoarseNow()
 	s.keyUse.DropHotPlans()

@@ -29,7 +29,7 @@ const resealBatchBytes = 64 << 10
 func (r *taskRound) resealDue(
 	ctx context.Context, view usecase.View, tenant string, scan *tenantScan, destructions *taskQueue,
 ) *resealJob {
-	active := r.engine.hsm.Generation(tenant)
+	active := r.service.hsm.Generation(tenant)
 	if active <= 1 || active == scan.resealed || !generationsOnStandbys(view)[active] {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (j *resealJob) close() {
 
 // runBatch implements task.run. Keys that fail are reported with the last batch, so that they do not delay the others.
 func (j *resealJob) runBatch(ctx context.Context) (done int, next any, err error) {
-	e := j.round.engine
+	e := j.round.service
 	if j.next == nil {
 		view := e.store.View()
 		j.next, j.stop = iter.Pull2(startingAfter(j.scan.lastResealFailure, view.SealedKeys(j.tenant, needsReseal(view, j.active))))
@@ -97,7 +97,7 @@ func (j *resealJob) encryptBatch(ctx context.Context) (batch []command.ResealedK
 		if !ok || len(j.errs) == maxResealErrors {
 			return batch, false
 		}
-		sealed, err := derive.Reseal(ctx, j.round.engine.keyring.ResealHSM(k), sealedKeyOwner(record), k.Sealed)
+		sealed, err := derive.Reseal(ctx, j.round.service.keyring.ResealHSM(k), sealedKeyOwner(record), k.Sealed)
 		if err != nil {
 			if j.scan.lastResealFailure = storedKeyIDOf(k); ctx.Err() == nil {
 				j.errs = append(j.errs, fmt.Errorf("failed to re-encrypt key %s in %s: %w", k.ID, k.Tenant, err))

@@ -66,7 +66,7 @@ func (k *rotationCheck) contextDue(c *entity.Context) bool {
 		k.horizon.counted = append(k.horizon.counted, c)
 	}
 	active, period := k.tenant.Version(c.ActiveKey), keyref.TransitKey{Context: c}.RotationPeriod()
-	return scheduled && (k.dueByAge(active, period) || k.round.engine.dueByCount(k.tenant, active, c.RotateAfter)) ||
+	return scheduled && (k.dueByAge(active, period) || k.round.service.dueByCount(k.tenant, active, c.RotateAfter)) ||
 		k.replaced != nil && k.replaced(active)
 }
 
@@ -138,7 +138,7 @@ func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant str
 // rotation returns the task that rotates a context or named key. The task checks the key again, because it may have been
 // suspended while it was queued.
 func (r *taskRound) rotation(ctx context.Context, tenant string, record any) task {
-	e := r.engine
+	e := r.service
 	var name string
 	var rotate func(*rotationCheck) error
 	switch key := record.(type) {

@@ -73,10 +73,10 @@ func (q *taskQueue) delay() {
 
 // taskRound is one round of the leader's tasks. It alternates between task types, and within a type between tenants.
 type taskRound struct {
-	engine *Service
-	now    time.Time
-	clock  clock.Reading
-	spent  func() bool // reports whether the budget is used up
+	service *Service
+	now     time.Time
+	clock   clock.Reading
+	spent   func() bool // reports whether the budget is used up
 
 	mu      sync.Mutex // protects the remaining fields, the queues and the engine's taskState while workers run
 	queues  []*taskQueue
@@ -95,7 +95,7 @@ func (r *taskRound) add(q *taskQueue) *taskQueue {
 		return nil
 	}
 	q.pending = max(q.pending, len(q.records))
-	if previous := r.engine.tasks.retryAt; len(previous) > 0 {
+	if previous := r.service.tasks.retryAt; len(previous) > 0 {
 		var retries []any
 		due := map[any]time.Time{}
 		q.records = slices.DeleteFunc(q.records, func(record any) bool {
@@ -126,7 +126,7 @@ func (r *taskRound) run(ctx context.Context) (unfinished bool) {
 		items += q.pending - q.delayed
 	}
 	for kind, list := range r.waiting { // sorted by tenant; resume where the previous round stopped
-		last := r.engine.tasks.lastTenant[kind]
+		last := r.service.tasks.lastTenant[kind]
 		first := max(0, slices.IndexFunc(list, func(q *taskQueue) bool { return q.tenant > last }))
 		r.waiting[kind] = slices.Concat(list[first:], list[:first])
 	}
@@ -156,7 +156,7 @@ func (r *taskRound) next(ctx context.Context) (*taskQueue, any) {
 	if r.deposed || ctx.Err() != nil || r.spent() {
 		return nil, nil
 	}
-	s := &r.engine.tasks
+	s := &r.service.tasks
 	for i := range taskTypes {
 		kind := (s.nextType + i) % taskTypes
 		if q := r.nextQueue(kind); q != nil {

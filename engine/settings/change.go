@@ -206,7 +206,7 @@ func (s *Service) prepareSettings(
 	if err := s.checkLogins(p); err != nil {
 		return err
 	}
-	if err := p.checkBackupTarget(s.nodes.Schedule()); err != nil {
+	if err := p.checkBackupTarget(s.nodes.BackupSchedule()); err != nil {
 		return err
 	}
 	p.warnOfUnknownTenants(s.store.View())

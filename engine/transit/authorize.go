@@ -13,7 +13,7 @@ import (
 // ErrNoKey means that the caller has a grant for the name, but no key has that name.
 var ErrNoKey = fault.New(fault.NotFound, "engine.transit", "key not found; create it first")
 
-// authorizeTransit is like authorize for a transit key, which is a context's own key or a named key.
+// authorizeTransit is like KeyUse.Authorize for a transit key, which is a context's own key or a named key.
 func (s *Service) authorizeTransit(c *usecase.Call, action rbac.Action, name string) (*keyuse.Plan, error) {
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated

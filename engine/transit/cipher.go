@@ -24,15 +24,13 @@ import (
 type message struct {
 	requestedVersion
 
-	engine  *Service
-	context []byte           // derivation context; unrelated to the appliance's contexts
-	source  uint32           // key version that the ciphertext names; 0 if its text form is invalid
-	input   encryption.Wiper // may be nil
-	missing bool             // the latest authorization found no key
+	service *Service
+	context []byte // derivation context; unrelated to the appliance's contexts
+	source  uint32 // key version that the ciphertext names; 0 if its text form is invalid
 }
 
 func (s *Service) newMessage(in *Request) *message {
-	return &message{requestedVersion: requestedVersion(in.Version), engine: s, context: in.Context, input: in.Input}
+	return &message{requestedVersion: requestedVersion(in.Version), service: s, context: in.Context}
 }
 
 // parse returns the body of a ciphertext in text form and sets t.source. An invalid text fails later, like any other
@@ -42,18 +40,12 @@ func (t *message) parse(text []byte) (body []byte) {
 	return body
 }
 
-// Wipe keeps the input if the key is missing, because the caller may create the key and retry.
-func (t *message) Wipe() {
-	if t.input != nil && !t.missing {
-		t.input.Wipe()
-	}
+func (t *message) Authorize(c *usecase.Call, action rbac.Action, name string) (*keyuse.Plan, error) {
+	return t.service.authorizeTransit(c, action, name)
 }
 
-func (t *message) Authorize(c *usecase.Call, action rbac.Action, name string) (*keyuse.Plan, error) {
-	p, err := t.engine.authorizeTransit(c, action, name)
-	t.missing = errors.Is(err, ErrNoKey)
-	return p, err
-}
+// KeepsInput lets the caller create a missing key and retry.
+func (*message) KeepsInput(err error) bool { return errors.Is(err, ErrNoKey) }
 
 // namedKeyCipher returns the algorithm with which p's named key encrypts or decrypts.
 func (s *Service) namedKeyCipher(p *keyuse.Plan, use algs.Use) (algs.Row, error) {
@@ -66,7 +58,7 @@ func (s *Service) namedKeyCipher(p *keyuse.Plan, use algs.Use) (algs.Row, error)
 
 // Suite ignores its options, because a transit request cannot select an algorithm.
 func (t *message) Suite(p *keyuse.Plan, _, _ string) (keyuse.Suite, error) {
-	e := t.engine
+	e := t.service
 	switch {
 	case p.NamedKey != nil:
 		row, err := e.namedKeyCipher(p, algs.Protect)
@@ -95,10 +87,10 @@ func (t *message) Encrypt(ctx context.Context, m encryption.Encrypter, dst, plai
 		if keyref.OAEPOf[m.Version.Algorithm] != "" && len(associated) != 0 {
 			return nil, errOAEPAssociatedData
 		}
-		body, err := t.engine.keyOps.EncryptWith(ctx, m.Version, m.Row, &keyops.KeyEncryptRequest{Plaintext: plaintext, AssociatedData: associated})
+		body, err := t.service.keyOps.EncryptWithVersion(ctx, m.Version, m.Row, &keyops.KeyEncryptRequest{Plaintext: plaintext, AssociatedData: associated})
 		return append(dst, body...), err
 	}
-	if err := t.engine.spendTransitMessage(ctx, m.Plan, m.Version); err != nil {
+	if err := t.service.spendTransitMessage(ctx, m.Plan, m.Version); err != nil {
 		return nil, err
 	}
 	if m.GCM != nil {
@@ -111,7 +103,7 @@ func (t *message) Decrypt(
 	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, in encryption.DecryptRequest, unmet string,
 ) (o encryption.DecryptedFrame, _ string, err error) {
 	r := audit.Record{Policies: unmet}
-	o, err = t.engine.openTransit(ctx, c, action, p, &decryption{in, t.context, t.source}, &r)
+	o, err = t.service.openTransit(ctx, c, action, p, &decryption{in, t.context, t.source}, &r)
 	return o, r.Policies, err
 }
 
@@ -204,7 +196,7 @@ func (s *Service) decryptUnframed(ctx context.Context, c *usecase.Call, p *keyus
 		}
 		return plaintext, nil
 	}
-	plaintext, err := s.keyOps.DecryptWith(p.WithCaller(ctx, c), o.Version, o.Row,
+	plaintext, err := s.keyOps.DecryptWithVersion(p.WithCaller(ctx, c), o.Version, o.Row,
 		&keyops.KeyDecryptRequest{Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData})
 	defer clear(plaintext)
 	switch {

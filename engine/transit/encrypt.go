@@ -47,7 +47,7 @@ func (in *Request) result(out encryption.EncryptResult, err error) (Result, erro
 func (s *Service) Encrypt(ctx context.Context, c *usecase.Call, in *Request) (Result, error) {
 	t := s.newMessage(in)
 	return in.result(s.encryption.EncryptWith(ctx, c, t, &encryption.EncryptRequest{
-		Context: in.Key, Plaintext: in.Data, AssociatedData: in.AssociatedData, Input: t,
+		Context: in.Key, Plaintext: in.Data, AssociatedData: in.AssociatedData, Input: in.Input,
 	}))
 }
 
@@ -107,7 +107,7 @@ func (s *Service) batchOf(in *BatchRequest, ciphertexts bool) (*encryption.Batch
 	out := &encryption.BatchRequest{Context: in.Key, Items: make([]encryption.BatchItem, len(in.Items))}
 	messages := make([]message, len(in.Items))
 	for i, item := range in.Items {
-		messages[i] = message{engine: s, context: item.Context, requestedVersion: requestedVersion(item.Version)}
+		messages[i] = message{service: s, context: item.Context, requestedVersion: requestedVersion(item.Version)}
 		if ciphertexts {
 			item.Data = messages[i].parse(item.Data)
 		}

@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 packages=$("${GO:-go}" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}' ./...)
 while read -r package dir; do
-	if grep -qE '(^|[{;])\s*go \w|\.Go\(|AfterFunc\(|httptest\.New\w*Server|enginetest\.|sync\.(\w*Mutex|Map)|"sync/atomic"' "$dir"/*.go; then
+	if grep -qE '(^|[{;])\s*go \w|\.Go\(|AfterFunc\(|httptest\.New\w*Server|enginetest\.|testbed\.|sync\.(\w*Mutex|Map)|"sync/atomic"' "$dir"/*.go; then
 		echo "$package"
 	fi
 done <<<"$packages"

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestThirdPartyClients runs the tests of tools/dev/clients, and PyKMIP, against an installed node. The clients run outside the
-// container, in its network namespace. `make test-clients-installed` installs them.
+// TestThirdPartyClients runs the tests of tools/dev/clients, and PyKMIP, against an installed node. The clients run
+// outside the container, in its network namespace. `make test-clients-installed` installs them.
 func TestThirdPartyClients(t *testing.T) {
 	m := newLab(t).start("n1", "10.78.0.1")
 	m.run(noninteractive + manual(t, "From the repository"))

@@ -1,5 +1,5 @@
-// Package transitcipher implements the ciphertext format of the Vault-compatible API, and the text form of its ciphertexts,
-// signatures and HMACs:
+// Package transitcipher implements the ciphertext format of the Vault-compatible API, and the text form of its
+// ciphertexts, signatures and HMACs:
 //
 //	text       = "vault:v" || decimal key version || ":" || base64(body)
 //	body       = nonce (12) || AEAD(k, nonce, plaintext, associated data) || tag (16)

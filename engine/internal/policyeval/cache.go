@@ -35,7 +35,7 @@ type Compiled struct {
 	CompileErr error
 	// operations lists values of the rule's "operation" variable. The rule is evaluated once for each value and must
 	// hold for all of them. If operations is nil, the rule is evaluated once with the input unchanged. This field is
-	// set by Compiled.scoped.
+	// set by Compiled.Scoped.
 	operations []string
 }
 
@@ -96,6 +96,7 @@ type Cache struct {
 	rules   *otter.Cache[string, *Compiled] // only rule and CompileErr are set
 }
 
+// NewCache returns an empty Cache.
 func NewCache() (*Cache, error) {
 	cache, err := otter.New(&otter.Options[string, *tenantPolicies]{
 		MaximumWeight:    maxCachedPolicies,
@@ -138,6 +139,7 @@ func (b *Cache) ForTenant(id string, tenant usecase.TenantView, epoch uint64) []
 	return policies.enabled
 }
 
+// CompileEnabled compiles the policies that are enabled.
 func (b *Cache) CompileEnabled(records []*entity.Policy) []*Compiled {
 	var enabled []*Compiled
 	for _, p := range records {

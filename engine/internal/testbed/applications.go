@@ -226,3 +226,5 @@ func (a *AppFixture) ContainUser(user *rbac.Subject, in incidents.UserIncident) 
 	}
 	return ErrorOf(a.Engine.Incidents.ContainUser(a.T.Context(), CallOf(a.Owner), user.ID, in, plan.Digest()))
 }
+
+var PinnedCertificate = applications.ApplicationKey{Certificate: []byte(strings.Repeat("c", 32))}

@@ -38,7 +38,7 @@ import (
 
 // Archive fakes the appliance's interface for backing up a node's state.
 type Archive struct {
-	Ledger *SpyStore
+	Store *SpyStore
 	// OnTake, if set, runs before the state is captured.
 	OnTake func() error
 	// Problems are reported for every backup that is read.
@@ -53,7 +53,7 @@ func (a *Archive) Take() (*backups.StateBackup, error) {
 			return nil, err
 		}
 	}
-	b, err := a.Ledger.Backup()
+	b, err := a.Store.Backup()
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (a *Archive) Take() (*backups.StateBackup, error) {
 
 func (a *Archive) Read(r io.Reader) (backups.LoadedState, error) {
 	s, err := state.ReadBackup(r, nil)
-	return &backupState{a.Ledger, s, a.Problems, a.OtherKeys}, err
+	return &backupState{a.Store, s, a.Problems, a.OtherKeys}, err
 }
 
 type backupState struct {
@@ -152,7 +152,7 @@ func NewTargets(t *testing.T) ([]backups.BackupTarget, string) {
 func NewBackupFixture(t *testing.T, targets []backups.BackupTarget, path string, options ...Option) *BackupFixture {
 	k := &BackupFixture{Archive: &Archive{}, targets: targets, path: path}
 	k.Fixture = New(t, func(c *engine.Config) {
-		k.Archive.Ledger = c.Store.(*SpyStore)
+		k.Archive.Store = c.Store.(*SpyStore)
 		c.Backups.Archive, c.Backups.Targets, c.Backups.Version, c.Nodes.ID = k.Archive, k.targets, "1.0.0", "node_1"
 		for _, o := range options {
 			o(c)
@@ -222,7 +222,7 @@ func NewEmptyNode(t testing.TB, id string, key sensitive.Bytes, targets []backup
 			t.Error(err)
 		}
 	})
-	k := &BackupFixture{Fixture: w, Archive: &Archive{Ledger: w.Store}, targets: targets}
+	k := &BackupFixture{Fixture: w, Archive: &Archive{Store: w.Store}, targets: targets}
 	config := engine.Config{
 		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now,
 		Backups: backups.Config{Archive: k.Archive, Targets: targets, Version: "1.0.0"},
@@ -310,8 +310,8 @@ func (w *Fixture) DeterministicOutputs() (all string) {
 	return all
 }
 
-// RunBackupDuties advances the clock and runs the backup schedule once.
-func (k *BackupFixture) RunBackupDuties(after time.Duration) {
+// RunBackupTasks advances the clock and runs the backup schedule once.
+func (k *BackupFixture) RunBackupTasks(after time.Duration) {
 	k.Clock.Add(int64(after))
 	<-k.Engine.Backups.RunBackupSchedule(k.Now(), true)
 }

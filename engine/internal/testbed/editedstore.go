@@ -19,7 +19,7 @@ type Edits struct {
 	Session     func(*entity.Session)
 	Family      func(*entity.RefreshFamily)
 	Version     func(*keys.Version)
-	Object      func(*keys.NamedKey)
+	NamedKey    func(*keys.NamedKey)
 	Policies    func([]*entity.Policy) []*entity.Policy
 	Joins       func([]*entity.Join) []*entity.Join
 }
@@ -132,8 +132,8 @@ func (v editedTenant) Version(id string) *keys.Version {
 	return Edited(v.TenantView.Version(id), v.edits.Version)
 }
 
-func (v editedTenant) Object(name string) *keys.NamedKey {
-	return Edited(v.TenantView.NamedKey(name), v.edits.Object)
+func (v editedTenant) NamedKey(name string) *keys.NamedKey {
+	return Edited(v.TenantView.NamedKey(name), v.edits.NamedKey)
 }
 
 func (v editedTenant) NamedKeyVersions(name string) []*keys.Version {

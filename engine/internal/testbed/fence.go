@@ -151,7 +151,7 @@ func WithCluster(t *testing.T, c *engine.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Backups.Archive, c.Backups.Targets, c.Backups.Version = &Archive{Ledger: c.Store.(*SpyStore)}, []backups.BackupTarget{{Name: "local", Storage: legacyContextKey}}, "1.0.0"
+	c.Backups.Archive, c.Backups.Targets, c.Backups.Version = &Archive{Store: c.Store.(*SpyStore)}, []backups.BackupTarget{{Name: "local", Storage: legacyContextKey}}, "1.0.0"
 }
 
 func OrNil(empty bool, out any) any {

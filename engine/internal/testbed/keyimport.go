@@ -83,8 +83,8 @@ func (o *UpstreamSample) Request() keyimport.LegacyRequest {
 	return in
 }
 
-// Prk returns HKDF-Extract of the master secret (RFC 5869 section 2.2), which is the value that is wrapped and imported.
-func (o *UpstreamSample) Prk() []byte {
+// PRK returns HKDF-Extract of the master secret (RFC 5869 section 2.2), which is the value that is wrapped and imported.
+func (o *UpstreamSample) PRK() []byte {
 	h := hmac.New(sha256.New, []byte(o.Salt))
 	h.Write([]byte(o.Master))
 	return h.Sum(nil)

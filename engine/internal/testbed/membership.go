@@ -28,8 +28,8 @@ import (
 	"cryptoserve/tools/dev/testkeys"
 )
 
-// FakeKeyTransfer hands out keys as a token does: wrapped with RSA-OAEP for the joiner. The transfer between real tokens is tested where they
-// are; here it is about when it is asked for, and what becomes of its answer.
+// FakeKeyTransfer hands out keys as a token does: wrapped with RSA-OAEP for the joiner. The transfer between real
+// tokens is tested where they are; here it is about when it is asked for, and what becomes of its answer.
 type FakeKeyTransfer struct {
 	mu    sync.Mutex
 	Down  bool
@@ -193,16 +193,16 @@ func (f *FakeNodes) Set(ids ...string) {
 // ClusterFixture is a fixture whose node can be joined. Its first member is node_1.
 type ClusterFixture struct {
 	*Fixture
-	Fleet    *FakeNodes
+	Raft     *FakeNodes
 	Giver    *FakeKeyTransfer
 	Operator *usecase.Call
 }
 
 func NewClusterFixture(t *testing.T, options ...Option) *ClusterFixture {
 	t.Helper()
-	c := &ClusterFixture{Fleet: &FakeNodes{}, Giver: &FakeKeyTransfer{}}
-	c.Fleet.Set("node_1")
-	c.Fixture = New(t, append(options, func(cfg *engine.Config) { cfg.Nodes.ID, cfg.Nodes.Raft, cfg.Nodes.Keys = "node_1", c.Fleet, c.Giver })...)
+	c := &ClusterFixture{Raft: &FakeNodes{}, Giver: &FakeKeyTransfer{}}
+	c.Raft.Set("node_1")
+	c.Fixture = New(t, append(options, func(cfg *engine.Config) { cfg.Nodes.ID, cfg.Nodes.Raft, cfg.Nodes.Keys = "node_1", c.Raft, c.Giver })...)
 	c.Operator = c.UserNamed("operator", entity.Operator)
 	c.AddMember(1)
 	return c
@@ -291,7 +291,7 @@ func (w *Fixture) ImportDeployment(t *testing.T) (master uint32, decrypt func() 
 		t.Fatal(err)
 	}
 	in := o.Request()
-	in.Pairs, in.Import, in.Wrapped = nil, pair.ID, WrapFor(t, pair, o.Prk())
+	in.Pairs, in.Import, in.Wrapped = nil, pair.ID, WrapFor(t, pair, o.PRK())
 	out, err := w.Engine.Imports.ImportLegacy(t.Context(), w.Owner(), &in)
 	if err != nil {
 		t.Fatal(err)

@@ -147,11 +147,11 @@ func (w *Fixture) UseCases(t testing.TB, s *rbac.Subject) []UseCase {
 			return nothing(out.SharedSecret == nil, out, err)
 		}},
 		{Name: "decapsulate", Process: true, Run: func() (any, error) {
-			out, err := w.Engine.KeyOps.Decapsulate(ctx, call(), keyuse.KeyVersion{Key: pair}, sent.Ciphertext)
+			out, err := w.Engine.KeyOps.Decapsulate(ctx, call(), keyuse.VersionRef{Key: pair}, sent.Ciphertext)
 			return nothing(out.Secret == nil, out, err)
 		}},
 		{Name: "agree", Process: true, Run: func() (any, error) {
-			out, err := w.Engine.KeyOps.Agree(ctx, call(), &keyops.AgreeRequest{KeyVersion: keyuse.KeyVersion{Key: dh}, Peer: peer})
+			out, err := w.Engine.KeyOps.Agree(ctx, call(), &keyops.AgreeRequest{VersionRef: keyuse.VersionRef{Key: dh}, Peer: peer})
 			return nothing(out.Secret == nil, out, err)
 		}},
 		{Name: "encrypt to a key", Protects: true, Run: func() (any, error) {
@@ -197,3 +197,5 @@ func (w *Fixture) UseCases(t testing.TB, s *rbac.Subject) []UseCase {
 		}},
 	}
 }
+
+func Second[T any](_ T, err error) error { return err }

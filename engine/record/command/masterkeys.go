@@ -112,8 +112,9 @@ type DropMasterKey struct {
 	Node       string `cbor:"2,keyasint"`
 }
 
-// RecordDiskGeneration records that a member has re-encrypted its Raft log and snapshots under a master key generation. Reading
-// the member's disk then requires only that generation and generation 1, which always encrypts the replicated data.
+// RecordDiskGeneration records that a member has re-encrypted its Raft log and snapshots under a master key generation.
+// Reading the member's disk then requires only that generation and generation 1, which always encrypts the replicated
+// data.
 type RecordDiskGeneration struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Node       string `cbor:"2,keyasint"`

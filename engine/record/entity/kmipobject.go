@@ -21,8 +21,8 @@ const (
 	maxObjectDigest = 64
 )
 
-// KMIPObject is the metadata of a KMIP object, which is a secret in a KMIP store. The secret's path is the object's unique
-// identifier, and its only version holds the material. Times are in Unix milliseconds, and 0 means unset.
+// KMIPObject is the metadata of a KMIP object, which is a secret in a KMIP store. The secret's path is the object's
+// unique identifier, and its only version holds the material. Times are in Unix milliseconds, and 0 means unset.
 type KMIPObject struct {
 	// Revision counts the writes to the object. The state machine assigns it.
 	Revision uint64 `cbor:"1,keyasint,omitempty"`

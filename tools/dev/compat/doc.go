@@ -22,9 +22,9 @@
 // The clients directory holds applications written against the released SDKs. The tests run them with both the released
 // and the current SDKs, using credential files written by either version.
 //
-// Tests that build or start released binaries need the build tag compat, which `make verify-compat` sets. The exception is
-// the upgrade-rollback drill, which runs with the other drills. Each release's source and binaries are created once and
-// kept in cryptoserve-compat in the user's cache directory, which is safe to delete between runs.
+// Tests that build or start released binaries need the build tag compat, which `make verify-compat` sets. The exception
+// is the upgrade-rollback drill, which runs with the other drills. Each release's source and binaries are created once
+// and kept in cryptoserve-compat in the user's cache directory, which is safe to delete between runs.
 //
 // breaks.txt lists the deliberate incompatibilities with their reasons; `make verify-compat` prints it.
 //

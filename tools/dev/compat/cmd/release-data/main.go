@@ -1,4 +1,5 @@
-// Command release-data records the stored data of a release for the compatibility tests. tools/dev/release-data.sh runs it.
+// Command release-data records the stored data of a release for the compatibility tests. tools/dev/release-data.sh runs
+// it.
 package main
 
 import (

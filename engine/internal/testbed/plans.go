@@ -3,6 +3,7 @@ package testbed
 import (
 	"strings"
 
+	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/incident"
 )
 
@@ -15,4 +16,12 @@ func Listed(items []incident.Item, word string) []string {
 		}
 	}
 	return things
+}
+
+func Effects(p *impact.Plan) string {
+	var lines []string
+	for _, e := range p.Effects {
+		lines = append(lines, e.Text)
+	}
+	return strings.Join(lines, "\n")
 }

@@ -1,9 +1,0 @@
-package testbed
-
-import (
-	"strings"
-
-	"cryptoserve/engine/applications"
-)
-
-var PinnedCertificate = applications.ApplicationKey{Certificate: []byte(strings.Repeat("c", 32))}

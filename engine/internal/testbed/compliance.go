@@ -1,3 +1,0 @@
-package testbed
-
-func Second[T any](_ T, err error) error { return err }
