@@ -485,6 +485,7 @@ func TestTransferFailsHalfWay(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	full, gone := pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY), pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)
+	noPIN := errors.New("no PIN")
 	nobody := func(context.Context, string) error { return nil }
 	r := openDonor(t)
 	r.run(t)
@@ -494,16 +495,17 @@ func TestTransferFailsHalfWay(t *testing.T) {
 		call  string
 		fault p11test.Fault
 		trust func(context.Context, string) error
-		says  string
+		want  error
+		says  string // checked if want is nil
 	}{
-		{"the disk is full", "C_CreateObject", p11test.Fault{Err: full, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
-		{"reading back", "C_GetAttributeValue", p11test.Fault{Err: full, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
-		{"not trusted", "", p11test.Fault{}, nobody, "CKA_TRUSTED"},
-		{"the officer says no", "", p11test.Fault{}, func(context.Context, string) error { return errors.New("no PIN") }, "no PIN"},
+		{"the disk is full", "C_CreateObject", p11test.Fault{Err: full, Times: 1}, officer, full, ""},
+		{"reading back", "C_GetAttributeValue", p11test.Fault{Err: full, Times: 1}, officer, full, ""},
+		{"not trusted", "", p11test.Fault{}, nobody, nil, "CKA_TRUSTED"},
+		{"the officer says no", "", p11test.Fault{}, func(context.Context, string) error { return noPIN }, noPIN, ""},
 		{"another key meanwhile", "", p11test.Fault{}, func(ctx context.Context, label string) error {
 			swapJoinKey(t, r, label)
 			return nil
-		}, "CKA_MODULUS"},
+		}, nil, "CKA_MODULUS"},
 		{"gone meanwhile", "", p11test.Fault{}, func(_ context.Context, label string) error {
 			r.withOwnSession(t, func(s *session) {
 				if err := r.deleteLabel(s, label); err != nil {
@@ -511,10 +513,10 @@ func TestTransferFailsHalfWay(t *testing.T) {
 				}
 			})
 			return nil
-		}, "0 objects"},
-		{"the third key", "C_WrapKey", p11test.Fault{Err: full, After: 3, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
-		{"the token is gone for a moment", "C_WrapKey", p11test.Fault{Err: gone, After: 2, Times: 1}, officer, "may remain"},
-		{"the join key stays", "C_DestroyObject", p11test.Fault{Err: full, Times: 1}, officer, "may remain"},
+		}, nil, "0 objects"},
+		{"the third key", "C_WrapKey", p11test.Fault{Err: full, After: 3, Times: 1}, officer, full, ""},
+		{"the token is gone for a moment", "C_WrapKey", p11test.Fault{Err: gone, After: 2, Times: 1}, officer, nil, "may remain"},
+		{"the join key stays", "C_DestroyObject", p11test.Fault{Err: full, Times: 1}, officer, nil, "may remain"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -522,7 +524,10 @@ func TestTransferFailsHalfWay(t *testing.T) {
 				r.faults.Set(c.call, c.fault)
 			}
 			transfer, err := r.TransferKeys(t.Context(), hostJoinKey(), SHA1, c.trust)
-			if err == nil || !strings.Contains(err.Error(), c.says) {
+			if c.want != nil && !errors.Is(err, c.want) {
+				t.Errorf("TransferKeys: got %v, want %v", err, c.want)
+			}
+			if c.want == nil && (err == nil || !strings.Contains(err.Error(), c.says)) {
 				t.Errorf("TransferKeys: got %v, want an error containing %q", err, c.says)
 			}
 			if transfer.Master != nil || transfer.WrapPrivate != nil || transfer.WrapSecret != nil {

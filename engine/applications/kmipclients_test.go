@@ -109,7 +109,6 @@ func TestRejectedEnrollmentLeavesNothing(t *testing.T) {
 		{"owner", named("kv", "", false), fault.Conflict, "secret store kv already exists"},
 		{"owner", named("new", "kv", false), fault.Malformed, "KV secrets"},
 		{"owner", named("new", "typo", false), fault.NotFound, "typo"},
-		{"owner", named("new", "", true), fault.Malformed, "requires an existing store"},
 		{"owner", named("sys", "", false), fault.Malformed, "reserved"},
 		{"owner", with(taken), fault.Conflict, "registered to another application"},
 		{"owner", with(applications.KMIPCredential{}), fault.Malformed, "is required"},
@@ -125,6 +124,8 @@ func TestRejectedEnrollmentLeavesNothing(t *testing.T) {
 	} {
 		w.WantFault(testbed.ErrorOf(w.Engine.Applications.EnrollKMIPClient(t.Context(), enginetest.UserCall(c.user), c.in)), c.kind, c.says)
 	}
+	_, err := w.Engine.Applications.EnrollKMIPClient(t.Context(), enginetest.UserCall("owner"), named("new", "", true))
+	testbed.WantBadField(t, err, "read_only")
 	tenant := w.State.View().Tenant(enginetest.TenantID)
 	if stores := slices.Collect(tenant.SecretStoresIn(entity.Span{})); len(stores) != 2 || len(tenant.Applications()) != 1 {
 		t.Errorf("%d stores and %d applications", len(stores), len(tenant.Applications()))

@@ -91,24 +91,29 @@ func TestRequestJoinRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	small := testkeys.RSA(2048, 0)
+	type rejection struct {
+		field string
+		kind  fault.Kind
+		cause fault.Cause
+		says  string // if no field or cause identifies the error
+	}
 	for name, test := range map[string]struct {
 		change func(j *testbed.Joiner)
-		kind   fault.Kind
-		says   string
+		want   rejection
 	}{
-		"no key":           {func(j *testbed.Joiner) { j.Says.NodeKey = nil }, fault.Malformed, "node_key"},
-		"another curve":    {func(j *testbed.Joiner) { j.Says.NodeKey = testbed.Spki(t, &p384.PublicKey) }, fault.Malformed, "P-256"},
-		"not DER":          {func(j *testbed.Joiner) { j.Says.NodeKey = append(j.Says.NodeKey, 0) }, fault.Malformed, "node_key"},
-		"a short RSA key":  {func(j *testbed.Joiner) { j.Says.JoinKey = testbed.Spki(t, &small.PublicKey) }, fault.Malformed, "RSA-4096"},
-		"no RSA key":       {func(j *testbed.Joiner) { j.Says.JoinKey = j.Says.NodeKey }, fault.Malformed, "RSA-4096"},
-		"MD5":              {func(j *testbed.Joiner) { j.Says.OAEP = "MD5" }, fault.Malformed, "SHA-256"},
-		"strange method":   {func(j *testbed.Joiner) { j.Says.Method = "mail" }, fault.Malformed, "method"},
-		"another's key":    {func(j *testbed.Joiner) { j.Key = stranger }, fault.Forbidden, "not signed by the node key"},
-		"old program":      {func(j *testbed.Joiner) { j.Says.CommandVersion = command.LatestVersion() - 1 }, fault.Conflict, "protocol version 5"},
-		"named like an ID": {func(j *testbed.Joiner) { j.Says.Name = "node_0123456789abcdef" }, fault.Malformed, "like an ID"},
-		"no address":       {func(j *testbed.Joiner) { j.Says.Address = "" }, fault.Malformed, "address is invalid"},
-		"id of a member":   {func(j *testbed.Joiner) { j.Says.Node = "node_1" }, fault.Conflict, "new node ID"},
-		"much too long":    {func(j *testbed.Joiner) { j.Says.Program = strings.Repeat("p", 70_000) }, fault.TooLarge, "too large"},
+		"no key":           {func(j *testbed.Joiner) { j.Says.NodeKey = nil }, rejection{field: "node_key"}},
+		"another curve":    {func(j *testbed.Joiner) { j.Says.NodeKey = testbed.Spki(t, &p384.PublicKey) }, rejection{kind: fault.Malformed, says: "P-256"}},
+		"not DER":          {func(j *testbed.Joiner) { j.Says.NodeKey = append(j.Says.NodeKey, 0) }, rejection{field: "node_key"}},
+		"a short RSA key":  {func(j *testbed.Joiner) { j.Says.JoinKey = testbed.Spki(t, &small.PublicKey) }, rejection{kind: fault.Malformed, says: "RSA-4096"}},
+		"no RSA key":       {func(j *testbed.Joiner) { j.Says.JoinKey = j.Says.NodeKey }, rejection{kind: fault.Malformed, says: "RSA-4096"}},
+		"MD5":              {func(j *testbed.Joiner) { j.Says.OAEP = "MD5" }, rejection{field: "oaep_hash"}},
+		"strange method":   {func(j *testbed.Joiner) { j.Says.Method = "mail" }, rejection{field: "method"}},
+		"another's key":    {func(j *testbed.Joiner) { j.Key = stranger }, rejection{kind: fault.Forbidden, cause: "signature"}},
+		"old program":      {func(j *testbed.Joiner) { j.Says.CommandVersion = command.LatestVersion() - 1 }, rejection{kind: fault.Conflict, says: "protocol version 5"}},
+		"named like an ID": {func(j *testbed.Joiner) { j.Says.Name = "node_0123456789abcdef" }, rejection{kind: fault.Malformed, says: "like an ID"}},
+		"no address":       {func(j *testbed.Joiner) { j.Says.Address = "" }, rejection{kind: fault.Malformed, says: "address is invalid"}},
+		"id of a member":   {func(j *testbed.Joiner) { j.Says.Node = "node_1" }, rejection{kind: fault.Conflict, says: "new node ID"}},
+		"much too long":    {func(j *testbed.Joiner) { j.Says.Program = strings.Repeat("p", 70_000) }, rejection{kind: fault.TooLarge, says: "too large"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := c.NewJoiner(5)
@@ -120,7 +125,14 @@ func TestRequestJoinRefuses(t *testing.T) {
 				in.Signature = j.Sign(j.Says.RequestDigest())
 			}
 			_, err := c.Engine.Membership.RequestJoin(t.Context(), j.Call(), in)
-			testbed.WantError(t, err, test.kind, test.says)
+			switch want := test.want; {
+			case want.field != "":
+				testbed.WantBadField(t, err, want.field)
+			case want.cause != "":
+				wantCause(t, err, want.kind, want.cause)
+			default:
+				testbed.WantError(t, err, want.kind, want.says)
+			}
 			if c.Store.Node.View().JoinInvitation(j.Secret.Hash()) == nil {
 				t.Error("the code is used up")
 			}
@@ -201,7 +213,7 @@ func TestApproveJoinRefuses(t *testing.T) {
 		}
 	}
 	for _, given := range []string{"", "0", strings.ReplaceAll(whole, " ", "")[:15], whole + "0", strings.Repeat("g", 16), whole[:20] + "x"} {
-		testbed.WantError(t, approve(given), fault.Malformed, "first 16 hex digits")
+		testbed.WantBadField(t, approve(given), "fingerprint")
 	}
 	if c.Giver.Asked != 0 {
 		t.Fatal("keys were wrapped for a node that nobody knows")

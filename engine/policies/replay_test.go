@@ -261,13 +261,14 @@ func TestReplayRefuses(t *testing.T) {
 		}
 	}
 	auditor := w.UserNamed("ann", entity.Auditor)
-	for says, in := range map[string]policies.PolicyReplay{
+	for field, in := range map[string]policies.PolicyReplay{
 		"expression": {Expression: "data.sise < 5"}, "contexts": {Expression: "true", Contexts: []string{"none"}}, "operations": {Expression: "true", Operations: []string{"tea"}},
-		"after": {Expression: "true", After: "x"},
 	} {
 		_, err := w.Engine.Policies.ReplayPolicy(t.Context(), auditor, &in)
-		testbed.WantError(t, err, fault.Malformed, says)
+		testbed.WantBadField(t, err, field)
 	}
+	_, err := w.Engine.Policies.ReplayPolicy(t.Context(), auditor, &policies.PolicyReplay{Expression: "true", After: "x"})
+	testbed.WantError(t, err, fault.Malformed, "after") // the cursor error has no field
 }
 
 // TestReplayPaginates replays more calls than fit in one page of search results.

@@ -99,7 +99,6 @@ func TestTransitKeySpecsAreChecked(t *testing.T) {
 		{transit.KeySpec{Type: entity.TransitEd25519, Derived: true, Convergent: true}, fault.Malformed, "ed25519"},
 		{transit.KeySpec{Type: entity.TransitHMAC, KeyBytes: 31}, fault.Malformed, "key_size"},
 		{transit.KeySpec{Type: entity.TransitHMAC, KeyBytes: 1<<16 + 32}, fault.Malformed, "key_size"},
-		{transit.KeySpec{RotationPeriod: -time.Hour}, fault.Malformed, "auto_rotate_period"},
 		{transit.KeySpec{Type: entity.TransitChaCha20}, fault.AlgorithmNotApproved, "ChaCha20"},
 		{transit.KeySpec{Derived: true, Convergent: true}, fault.AlgorithmNotApproved, "convergent"},
 	} {
@@ -108,6 +107,8 @@ func TestTransitKeySpecsAreChecked(t *testing.T) {
 		}
 		testbed.WantError(t, testbed.Second(w.Engine.Transit.CreateKey(t.Context(), w.Call(), c.spec)), c.kind, c.text)
 	}
+	negative := transit.KeySpec{Name: "t-key", RotationPeriod: -time.Hour}
+	testbed.WantBadField(t, testbed.Second(w.Engine.Transit.CreateKey(t.Context(), w.Call(), negative)), "auto_rotate_period")
 	if names := transitKeyNames(w, w.Call()); len(names) != 0 {
 		t.Errorf("created %v", names)
 	}

@@ -1,8 +1,11 @@
 package checkpoint
 
 import (
+	"errors"
 	"strings"
 	"testing"
+
+	"golang.org/x/mod/sumdb/note"
 )
 
 func TestClusterPolicy(t *testing.T) {
@@ -74,7 +77,8 @@ func TestCosignatureOfAnotherCheckpoint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c, err := policy.Check(append(sign(t, s, later), line...)); err == nil || !strings.Contains(err.Error(), "invalid signature") {
+	c, err := policy.Check(append(sign(t, s, later), line...))
+	if _, ok := errors.AsType[*note.InvalidSignatureError](err); !ok {
 		t.Errorf("got %+v, %v, want an invalid signature error", c, err)
 	}
 }
