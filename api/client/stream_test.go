@@ -113,11 +113,12 @@ func TestCutStreams(t *testing.T) {
 	tests := []struct {
 		name   string
 		finish func(http.Header)
+		cause  error
 		want   string
 	}{
-		{"connection broken", func(http.Header) { panic(http.ErrAbortHandler) }, "unexpected EOF"},
-		{"no trailer", func(http.Header) {}, "did not confirm that the stream is complete"},
-		{"another status", func(h http.Header) { h.Set("X-Stream-Status", "failed") }, `status "failed"`},
+		{"connection broken", func(http.Header) { panic(http.ErrAbortHandler) }, io.ErrUnexpectedEOF, ""},
+		{"no trailer", func(http.Header) {}, nil, "did not confirm that the stream is complete"},
+		{"another status", func(h http.Header) { h.Set("X-Stream-Status", "failed") }, nil, `status "failed"`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -133,6 +134,9 @@ func TestCutStreams(t *testing.T) {
 			if !errors.Is(err, ErrCut) || errors.Is(err, io.EOF) || !strings.Contains(err.Error(), tt.want) ||
 				!strings.Contains(err.Error(), "request req-1") {
 				t.Errorf("got %v, want ErrCut, not io.EOF, with %q and the request ID", err, tt.want)
+			}
+			if tt.cause != nil && !errors.Is(err, tt.cause) {
+				t.Errorf("got %v, want the cause %v", err, tt.cause)
 			}
 			if n != int64(got.Len()) || n == 0 || info.KeyID != "key_x_1" || attempts.Load() != 1 {
 				t.Errorf("%d bytes of %d, %+v after %d tries", n, got.Len(), info, attempts.Load())
@@ -182,17 +186,18 @@ func TestRange(t *testing.T) {
 		spec        string
 		header      string // response Content-Range
 		body        string
-		want        string // error substring
+		wantErr     error
+		want        string // distinguishes the causes of ErrAnswer
 	}{
-		{"inside", 2, 4, "bytes=2-4", "bytes 2-4/10", "234", ""},
-		{"to the end", 7, -1, "bytes=7-", "bytes 7-9/10", "789", ""},
-		{"beyond the end", 7, 99, "bytes=7-99", "bytes 7-9/10", "789", ""},
-		{"total unknown", 7, 99, "bytes=7-99", "bytes 7-9/*", "789", ""},
-		{"another beginning", 2, 4, "bytes=2-4", "bytes 1-3/10", "123", "requested range"},
-		{"longer", 2, 4, "bytes=2-4", "bytes 2-5/10", "2345", "requested range"},
-		{"cut", 2, 4, "bytes=2-4", "bytes 2-4/10", "23", "truncated"},
-		{"without a range", 2, 4, "bytes=2-4", "", "234", "requested range"},
-		{"bad range", 2, 4, "bytes=2-4", "bytes 4-2/10", "234", "requested range"},
+		{"inside", 2, 4, "bytes=2-4", "bytes 2-4/10", "234", nil, ""},
+		{"to the end", 7, -1, "bytes=7-", "bytes 7-9/10", "789", nil, ""},
+		{"beyond the end", 7, 99, "bytes=7-99", "bytes 7-9/10", "789", nil, ""},
+		{"total unknown", 7, 99, "bytes=7-99", "bytes 7-9/*", "789", nil, ""},
+		{"another beginning", 2, 4, "bytes=2-4", "bytes 1-3/10", "123", ErrAnswer, "requested range"},
+		{"longer", 2, 4, "bytes=2-4", "bytes 2-5/10", "2345", ErrAnswer, "requested range"},
+		{"cut", 2, 4, "bytes=2-4", "bytes 2-4/10", "23", ErrCut, ""},
+		{"without a range", 2, 4, "bytes=2-4", "", "234", ErrAnswer, "requested range"},
+		{"bad range", 2, 4, "bytes=2-4", "bytes 4-2/10", "234", ErrAnswer, "requested range"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -215,9 +220,9 @@ func TestRange(t *testing.T) {
 				_ = s.Close()
 			}
 			switch {
-			case tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)):
-				t.Errorf("got %q, %v, want an error containing %q", got, err, tt.want)
-			case tt.want == "" && (err != nil || string(got) != tt.body || s.First != tt.first):
+			case tt.wantErr != nil && (!errors.Is(err, tt.wantErr) || !strings.Contains(err.Error(), tt.want)):
+				t.Errorf("got %q, %v, want %v containing %q", got, err, tt.wantErr, tt.want)
+			case tt.wantErr == nil && (err != nil || string(got) != tt.body || s.First != tt.first):
 				t.Errorf("got %q at %d, %v", got, s.First, err)
 			}
 		})

@@ -40,30 +40,34 @@ func TestLoad(t *testing.T) {
 }
 
 func TestLoadRejects(t *testing.T) {
-	cases := map[string]struct{ text, want string }{
-		"unknown key":                  {"version: 1\nhsm:\n  pin_file: /p\n  pni: 1\n", "4"},
-		"duplicate key":                {"version: 1\nversion: 1\nhsm: {pin_file: /p}\n", "2"},
-		"wrong type":                   {"version: 1\nhsm: {pin_file: /p, sessions: many}\n", "2"},
-		"another version":              {"version: 2\nhsm: {pin_file: /p}\n", "version"},
-		"no version":                   {"hsm: {pin_file: /p}\nversion: 0\n", "version"},
-		"relative path":                {"version: 1\ndata_dir: d\nhsm: {pin_file: /p}\n", "data_dir"},
-		"listen":                       {"version: 1\nlisten: here\nhsm: {pin_file: /p}\n", "listen"},
-		"proxies":                      {"version: 1\nproxies: [proxy.example.org]\nhsm: {pin_file: /p}\n", "proxies: each entry"},
-		"PROXY protocol from anywhere": {"version: 1\nproxy_protocol: ['::/0']\nhsm: {pin_file: /p}\n", "proxy_protocol: ::/0"},
-		"everybody is a proxy":         {"version: 1\nproxies: [0.0.0.0/0]\nhsm: {pin_file: /p}\n", "proxies: 0.0.0.0/0"},
-		"durability":                   {"version: 1\naudit: {durability: none}\nhsm: {pin_file: /p}\n", "audit.durability"},
-		"negative time":                {"version: 1\nhsm: {pin_file: /p, wait: -1s}\n", "hsm.wait"},
-		"audit kept an hour":           {"version: 1\naudit: {keep: 1h}\nhsm: {pin_file: /p}\n", "audit.keep: must be at least 24h"},
-		"archive is a path":            {"version: 1\naudit: {archive: /mnt}\nhsm: {pin_file: /p}\n", "audit.archive"},
-		"searchable longer than kept":  {"version: 1\naudit: {keep: 24h, searchable: 25h}\nhsm: {pin_file: /p}\n", "audit.searchable"},
-		"small segment":                {"version: 1\naudit: {segment_bytes: 1}\nhsm: {pin_file: /p}\n", "audit.segment_bytes"},
-		"level":                        {"version: 1\nlog: {level: loud}\nhsm: {pin_file: /p}\n", "log.level"},
-		"second document":              {"version: 1\nhsm: {pin_file: /p}\n---\nversion: 1\n", "document"},
-		"not a YAML file":              {"{", ""},
+	cases := map[string]struct{ text, key, want string }{
+		"unknown key":                  {"version: 1\nhsm:\n  pin_file: /p\n  pni: 1\n", "", "4"},
+		"duplicate key":                {"version: 1\nversion: 1\nhsm: {pin_file: /p}\n", "", "2"},
+		"wrong type":                   {"version: 1\nhsm: {pin_file: /p, sessions: many}\n", "", "2"},
+		"another version":              {"version: 2\nhsm: {pin_file: /p}\n", "version", ""},
+		"no version":                   {"hsm: {pin_file: /p}\nversion: 0\n", "version", ""},
+		"relative path":                {"version: 1\ndata_dir: d\nhsm: {pin_file: /p}\n", "data_dir", ""},
+		"listen":                       {"version: 1\nlisten: here\nhsm: {pin_file: /p}\n", "listen", ""},
+		"proxies":                      {"version: 1\nproxies: [proxy.example.org]\nhsm: {pin_file: /p}\n", "", "proxies: each entry"},
+		"PROXY protocol from anywhere": {"version: 1\nproxy_protocol: ['::/0']\nhsm: {pin_file: /p}\n", "", "proxy_protocol: ::/0"},
+		"everybody is a proxy":         {"version: 1\nproxies: [0.0.0.0/0]\nhsm: {pin_file: /p}\n", "", "proxies: 0.0.0.0/0"},
+		"durability":                   {"version: 1\naudit: {durability: none}\nhsm: {pin_file: /p}\n", "audit.durability", ""},
+		"negative time":                {"version: 1\nhsm: {pin_file: /p, wait: -1s}\n", "hsm.wait", ""},
+		"audit kept an hour":           {"version: 1\naudit: {keep: 1h}\nhsm: {pin_file: /p}\n", "", "audit.keep: must be at least 24h"},
+		"archive is a path":            {"version: 1\naudit: {archive: /mnt}\nhsm: {pin_file: /p}\n", "audit.archive", ""},
+		"searchable longer than kept":  {"version: 1\naudit: {keep: 24h, searchable: 25h}\nhsm: {pin_file: /p}\n", "audit.searchable", ""},
+		"small segment":                {"version: 1\naudit: {segment_bytes: 1}\nhsm: {pin_file: /p}\n", "audit.segment_bytes", ""},
+		"level":                        {"version: 1\nlog: {level: loud}\nhsm: {pin_file: /p}\n", "log.level", ""},
+		"second document":              {"version: 1\nhsm: {pin_file: /p}\n---\nversion: 1\n", "", "document"},
+		"not a YAML file":              {"{", "", ""},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			if _, err := load(t, c.text); err == nil || !strings.Contains(err.Error(), c.want) {
+			_, err := load(t, c.text)
+			if c.key != "" && !hasProblem(err, c.key) {
+				t.Fatalf("got %v, want a problem with %s", err, c.key)
+			}
+			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("got %v, want something about %q", err, c.want)
 			}
 		})
@@ -174,8 +178,8 @@ func TestClusterConfig(t *testing.T) {
 		"{listen: 10.0.0.1:8444, name: " + strings.Repeat("n", 65) + "}": "cluster.name",
 	} {
 		_, err := load(t, head+text+"\n")
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: got %v, want something about %q", text, err, want)
+		if want == "" && err != nil || want != "" && !hasProblem(err, want) {
+			t.Errorf("%s: got %v, want a problem with %q (empty: none)", text, err, want)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"cryptoserve/hsm"
@@ -41,7 +40,7 @@ func TestHSMLoginSettings(t *testing.T) {
 		"login: false, pin_file: /pin":    "hsm.login",
 		"slot: 1, softhsm_dir: /token":    "hsm.softhsm_dir",
 	} {
-		if list := decode(settings).problems(); len(list) != 1 || !strings.HasPrefix(list[0].Error(), key) {
+		if list := decode(settings).problems(); len(list) != 1 || !hasProblem(new(Config).locate(list...), key) {
 			t.Errorf("%s: got %v, want a problem with %s", settings, list, key)
 		}
 	}

@@ -33,26 +33,29 @@ sign_in:
 }
 
 func TestSignInConfig(t *testing.T) {
-	for name, c := range map[string]struct{ old, instead, want string }{
-		"good":                   {"", "", ""},
-		"appliance roles":        {"[owner]}", "[operator]}\n      appliance_roles: true", ""},
-		"unknown key":            {"client_id", "client_ident", "client_ident"},
-		"no base URL":            {"base_url: https://keys.example.org", "base_url: ''", "sign_in.base_url"},
-		"plain HTTP":             {"https://keys", "http://keys", "sign_in.base_url"},
-		"a path":                 {"keys.example.org", "keys.example.org/", "sign_in.base_url"},
-		"no secret file":         {"client_secret_file: /s", "client_secret_file: ''", "sign_in.providers[0].client_secret_file"},
-		"unknown role":           {"[owner]", "[root]", `unknown role "root"`},
-		"a role not to be given": {"[owner]", "[operator]", "the role operator requires appliance_roles"},
-		"default role":           {"tenant: default", "tenant: default\n      default_roles: [auditor]", "the role auditor requires appliance_roles"},
-		"unknown preset":         {"preset: oidc", "preset: saml", "sign_in.providers[0]"},
-		"no claim for a mapping": {"groups_claim: groups", "groups_claim: ''", "groups claim"},
-		"no tenant":              {"tenant: default", "tenant: ''", "tenant is missing"},
-		"bad issuer":             {"issuer: https://", "issuer: http://", "https"},
-		"a bad name":             {"name: corp", "name: Corp!", "lowercase"},
+	for name, c := range map[string]struct{ old, instead, key, want string }{
+		"good":                   {"", "", "", ""},
+		"appliance roles":        {"[owner]}", "[operator]}\n      appliance_roles: true", "", ""},
+		"unknown key":            {"client_id", "client_ident", "", "client_ident"},
+		"no base URL":            {"base_url: https://keys.example.org", "base_url: ''", "sign_in.base_url", ""},
+		"plain HTTP":             {"https://keys", "http://keys", "sign_in.base_url", ""},
+		"a path":                 {"keys.example.org", "keys.example.org/", "sign_in.base_url", ""},
+		"no secret file":         {"client_secret_file: /s", "client_secret_file: ''", "sign_in.providers[0].client_secret_file", ""},
+		"unknown role":           {"[owner]", "[root]", "", `unknown role "root"`},
+		"a role not to be given": {"[owner]", "[operator]", "", "the role operator requires appliance_roles"},
+		"default role":           {"tenant: default", "tenant: default\n      default_roles: [auditor]", "", "the role auditor requires appliance_roles"},
+		"unknown preset":         {"preset: oidc", "preset: saml", "", "sign_in.providers[0]"},
+		"no claim for a mapping": {"groups_claim: groups", "groups_claim: ''", "", "groups claim"},
+		"no tenant":              {"tenant: default", "tenant: ''", "", "tenant is missing"},
+		"bad issuer":             {"issuer: https://", "issuer: http://", "", "https"},
+		"a bad name":             {"name: corp", "name: Corp!", "", "lowercase"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := load(t, provider(t, c.old, c.instead))
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			if c.key != "" && !hasProblem(err, c.key) {
+				t.Fatalf("got %v, want a problem with %s", err, c.key)
+			}
+			if (err == nil) != (c.key == "" && c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want something about %q", err, c.want)
 			}
 		})

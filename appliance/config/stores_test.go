@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 )
@@ -53,8 +52,8 @@ func TestStoreSettings(t *testing.T) {
 	if err := os.Chmod(pin, 0o644); err != nil { // #nosec G302 -- the mode under test
 		t.Fatal(err)
 	}
-	if err := c.CheckFiles(); err == nil || !strings.Contains(err.Error(), "hsm.stores[0].pin_file:") {
-		t.Errorf("a PIN file that others can read: got %v", err)
+	if err := c.locate(c.CheckFiles()); !hasProblem(err, "hsm.stores[0].pin_file") {
+		t.Errorf("a PIN file that others can read: got %v, want a problem with hsm.stores[0].pin_file", err)
 	}
 	c.HSM.owner = 1000
 	if _, err := c.HSM.StoreClientConfig(good); (err != nil) != (os.Geteuid() == 0) {

@@ -1,6 +1,8 @@
 package manifest
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -47,7 +49,9 @@ func TestPlanRejectsWhatNeedsAnApprovedEnrollment(t *testing.T) {
 		"name: reader, secret_grants: [{store: array, path: '*', read: true, write: true}]": "secret_grants",
 	} {
 		_, err := n.tryPlan(n.owner, "applications: [{"+entry+"}]")
-		if err == nil || !strings.Contains(err.Error(), "applications[0]."+field) || !strings.Contains(err.Error(), "kmip enroll") {
+		problems, _ := errors.AsType[Problems](err)
+		hasField := slices.ContainsFunc(problems, func(p Problem) bool { return p.Field == "applications[0]."+field })
+		if !hasField || !strings.Contains(err.Error(), "kmip enroll") {
 			t.Errorf("%s: got %v, want an error naming applications[0].%s and kmip enroll", entry, err, field)
 		}
 	}

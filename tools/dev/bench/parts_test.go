@@ -84,16 +84,17 @@ func TestStreamAnswers(t *testing.T) {
 	const chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTrailer: X-Stream-Status\r\n\r\n"
 	tests := []struct {
 		name, answer string
-		wantErr      string
+		cause        error
+		wantErr      string // for an error without a sentinel
 	}{
 		{name: "good", answer: chunked + "3\r\nabc\r\n2\r\nde\r\n0\r\nX-Stream-Status: complete\r\n\r\n"},
 		{name: "no trailer", answer: chunked + "5\r\nabcde\r\n0\r\n\r\n", wantErr: `status ""`},
 		{name: "other trailer", answer: chunked + "5\r\nabcde\r\n0\r\nX-Stream-Status: cut\r\n\r\n", wantErr: `status "cut"`},
 		{name: "short", answer: chunked + "4\r\nabcd\r\n0\r\nX-Stream-Status: complete\r\n\r\n", wantErr: "response has 4 bytes"},
 		{name: "long", answer: chunked + "7\r\nabcdefg\r\n0\r\nX-Stream-Status: complete\r\n\r\n", wantErr: "response has 7 bytes"},
-		{name: "cut", answer: chunked + "5\r\nabc", wantErr: "unexpected EOF"},
+		{name: "cut", answer: chunked + "5\r\nabc", cause: io.ErrUnexpectedEOF},
 		{name: "refused", answer: "HTTP/1.1 403 No\r\nContent-Length: 4\r\n\r\nnope", wantErr: "status 403: nope"},
-		{name: "nothing", wantErr: "EOF"},
+		{name: "nothing", cause: io.ErrUnexpectedEOF},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -105,7 +106,10 @@ func TestStreamAnswers(t *testing.T) {
 			var got bytes.Buffer
 			l := &streamLoad{least: 5, most: 6, told: true}
 			err := l.receive(newConn(near), &got)
-			if tt.wantErr == "" && (err != nil || got.String() != "abcde") {
+			if tt.cause != nil && !errors.Is(err, tt.cause) {
+				t.Errorf("got %v, want %v", err, tt.cause)
+			}
+			if tt.cause == nil && tt.wantErr == "" && (err != nil || got.String() != "abcde") {
 				t.Errorf("got %q, %v, want %q", got.String(), err, "abcde")
 			}
 			if tt.wantErr != "" && (err == nil || !strings.Contains(err.Error(), tt.wantErr)) {

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"io"
 	"net"
@@ -125,7 +126,8 @@ func TestAnswers(t *testing.T) {
 	tests := []struct {
 		name, answer string
 		want         string // the body
-		wantErr      string
+		cause        error
+		wantErr      string // for an error without a sentinel
 	}{
 		{name: "good", answer: "HTTP/1.1 200 OK\r\nContent-Type: x\r\ncontent-length:  2\r\n\r\nhi", want: "hi"},
 		{name: "empty", answer: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"},
@@ -134,9 +136,9 @@ func TestAnswers(t *testing.T) {
 		{name: "no length", answer: "HTTP/1.1 200 OK\r\n\r\n", wantErr: "no Content-Length"},
 		{name: "bad length", answer: "HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n", wantErr: "bad Content-Length"},
 		{name: "negative length", answer: "HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n", wantErr: "no Content-Length"},
-		{name: "cut", answer: "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi", wantErr: "unexpected EOF"},
+		{name: "cut", answer: "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi", cause: io.ErrUnexpectedEOF},
 		{name: "other protocol", answer: "SSH-2.0-x\r\n", wantErr: "status line"},
-		{name: "nothing", wantErr: "EOF"},
+		{name: "nothing", cause: io.EOF},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -147,7 +149,10 @@ func TestAnswers(t *testing.T) {
 				_ = far.Close()
 			}()
 			got, err := newConn(near).do([]byte("x"))
-			if tt.wantErr == "" && (err != nil || string(got) != tt.want) {
+			if tt.cause != nil && !errors.Is(err, tt.cause) {
+				t.Errorf("got %v, want %v", err, tt.cause)
+			}
+			if tt.cause == nil && tt.wantErr == "" && (err != nil || string(got) != tt.want) {
 				t.Errorf("got %q, %v, want %q", got, err, tt.want)
 			}
 			if tt.wantErr != "" && (err == nil || !strings.Contains(err.Error(), tt.wantErr)) {
