@@ -16,16 +16,30 @@ import (
 
 // transactionalTable is a database/sql driver in which every Exec stores a key and a value, and every Query selects by
 // key. The tests of the Python SDK run Transact against PostgreSQL.
-type transactionalTable struct{ committed, pending map[driver.Value]driver.Value }
+type transactionalTable struct {
+	committed, pending map[driver.Value]driver.Value
+	aborted            bool // a query failed, and no savepoint has been restored
+}
+
+type sqlState string
+
+func (s sqlState) Error() string    { return string(s) }
+func (s sqlState) SQLState() string { return string(s) }
 
 func (m *transactionalTable) Connect(context.Context) (driver.Conn, error) { return m, nil }
 func (m *transactionalTable) Driver() driver.Driver                        { return nil }
 func (m *transactionalTable) Close() error                                 { return nil }
-func (m *transactionalTable) Prepare(string) (driver.Stmt, error)          { return m, nil }
 func (m *transactionalTable) NumInput() int                                { return -1 }
 func (m *transactionalTable) Begin() (driver.Tx, error)                    { return m, nil }
 func (m *transactionalTable) Commit() error                                { m.committed = maps.Clone(m.pending); return nil }
 func (m *transactionalTable) Rollback() error                              { clear(m.pending); return nil }
+
+func (m *transactionalTable) Prepare(query string) (driver.Stmt, error) {
+	if m.aborted = m.aborted && !strings.HasPrefix(query, "ROLLBACK TO"); m.aborted {
+		return nil, sqlState("25P02")
+	}
+	return m, nil
+}
 
 func (m *transactionalTable) Exec(args []driver.Value) (driver.Result, error) {
 	if len(args) > 0 { // not a savepoint
@@ -37,8 +51,9 @@ func (m *transactionalTable) Exec(args []driver.Value) (driver.Result, error) {
 func (m *transactionalTable) Query(keys []driver.Value) (driver.Rows, error) {
 	var rows memoryRows
 	for _, key := range keys {
-		if key == "invalid" {
-			return nil, errors.New("invalid key")
+		if state, rejected := strings.CutPrefix(key.(string), "error "); rejected {
+			m.aborted = true
+			return nil, sqlState(state)
 		}
 		if value, ok := m.pending[key]; ok {
 			rows = append(rows, []driver.Value{key, value})
@@ -60,9 +75,11 @@ func TestColumnTransact(t *testing.T) {
 	}
 	discard := func(ctx context.Context, _ *sql.Tx) error { return column.ForRows("1").Discard(ctx) }
 	discardSecond := func(ctx context.Context, _ *sql.Tx) error { return column.ForRows("2").Discard(ctx) }
-	skipInvalid := func(ctx context.Context, _ *sql.Tx) error {
-		_, err := column.ForRows("invalid").Value(ctx, "a").Value()
-		return errors.Join(err, column.ForRows("invalid").Discard(ctx))
+	skip := func(key string) step {
+		return func(ctx context.Context, _ *sql.Tx) error {
+			_, err := column.ForRows(key).Value(ctx, "a").Value()
+			return errors.Join(err, column.ForRows(key).Discard(ctx))
+		}
 	}
 	bulk := func(ctx context.Context, tx *sql.Tx) error {
 		keys, texts := make([]string, 501), make([]sql.NullString, 501)
@@ -87,8 +104,9 @@ func TestColumnTransact(t *testing.T) {
 		"overwritten":          {[]step{put("1", "1", "a"), discard, put("1", "1", "b")}, 1, nil},
 		"wrong after Discard":  {[]step{put("1", "1", "a"), discard, put("2", "1", "b")}, 0, sqlcolumn.ErrUnreadable},
 		"discarded NULL":       {[]step{put("2", "1", "a"), put("1", "1", nil), discard}, 0, sqlcolumn.ErrUnreadable},
-		"discarded but stored": {[]step{put("2", "1", "a"), put("1", "2", "a"), skipInvalid, discard, discardSecond}, 0, sqlcolumn.ErrUnreadable},
-		"skipped invalid key":  {[]step{put("1", "1", "a"), skipInvalid}, 1, nil},
+		"discarded but stored": {[]step{put("2", "1", "a"), put("1", "2", "a"), skip("error 22P02"), discard, discardSecond}, 0, sqlcolumn.ErrUnreadable},
+		"skipped invalid key":  {[]step{put("1", "1", "a"), skip("error 22P02")}, 1, nil},
+		"timeout":              {[]step{put("1", "1", "a"), skip("error 57014")}, 0, sqlState("57014")},
 		"two batches":          {[]step{bulk}, 501, nil},
 		"lost in second batch": {[]step{bulk, put("500", "500", nil)}, 0, sqlcolumn.ErrUnreadable},
 		"function fails":       {[]step{put("1", "1", "a"), put("2", "2", "\xff")}, 0, sqlcolumn.ErrNotText},

@@ -67,7 +67,7 @@ func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
 		}
 	}
 	// A rollback to a savepoint can bring a discarded value back.
-	discarded := slices.DeleteFunc(w.ordered, func(entry *write) bool { return !entry.discarded })
+	discarded := slices.DeleteFunc(slices.Clone(w.ordered), func(entry *write) bool { return !entry.discarded })
 	for batch := range slices.Chunk(discarded, keysPerQuery) {
 		if err := w.findDiscarded(ctx, tx, batch); err != nil {
 			return err
@@ -93,7 +93,7 @@ func (w *columnWrites) findDiscarded(ctx context.Context, tx *sql.Tx, batch []*w
 		return err
 	}
 	failure := w.find(ctx, tx, batch, false)
-	if errors.Is(failure, ErrUnreadable) {
+	if failure != nil && !isDataException(failure) {
 		return failure
 	}
 	err := cmp.Or(savepoint("ROLLBACK TO SAVEPOINT sqlcolumn"), savepoint("RELEASE SAVEPOINT sqlcolumn"))
@@ -104,6 +104,13 @@ func (w *columnWrites) findDiscarded(ctx context.Context, tx *sql.Tx, batch []*w
 		return err
 	}
 	return w.findDiscarded(ctx, tx, batch[len(batch)/2:])
+}
+
+// isDataException reports whether PostgreSQL rejected a value (SQLSTATE class 22). SQLite and MySQL accept any key in a
+// comparison.
+func isDataException(err error) bool {
+	var coded interface{ SQLState() string }
+	return errors.As(err, &coded) && strings.HasPrefix(coded.SQLState(), "22")
 }
 
 // find reads the rows that have the keys of a batch, and marks the writes whose values they hold.

@@ -25,7 +25,8 @@ type Beginner interface {
 //
 // The check takes one SELECT by key per column and 500 values, and no request to the appliance. It sees only the rows
 // that were passed to ForRows, so it cannot detect a statement that copies a value to a further row or changes a key
-// without writing the value again, nor a trigger that is deferred until the commit.
+// without writing the value again, nor a trigger that is deferred until the commit. Discarded values are read
+// inside a savepoint.
 func Transact(ctx context.Context, db Beginner, opts *sql.TxOptions, fn func(ctx context.Context, tx *sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, opts)
 	if err != nil {
