@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
 )
@@ -43,7 +44,7 @@ func TestRestoreDetectsProvidersThatLockOutAllOperators(t *testing.T) {
 		"FIPS mode in effect": {password: argon2, running: algs.Enabled, locked: true},
 		"FIPS mode pending":   {password: argon2, pending: "enabled", locked: true},
 	} {
-		f := &Service{config: Config{Nodes: c.node}, fips: algs.Policy{Mode: cmp.Or(c.running, algs.Disabled)}}
+		f := &Service{nodes: new(nodes.Service), config: Config{Nodes: c.node}, fips: algs.Policy{Mode: cmp.Or(c.running, algs.Disabled)}}
 		got := f.locksOutOperators(t.Context(), clustersettings.Values{keyProviders: c.providers, keyFIPSMode: c.pending}, entity.LostSettings{
 			Operators: []*entity.User{{Issuer: "ldap:corp"}, {Password: c.password}},
 			Tenant:    func(string) *entity.Tenant { return &entity.Tenant{Name: "default"} },
