@@ -67,14 +67,15 @@ func useCaseMethods(t *testing.T, e *engine.Engine) (methods []serviceMethod) {
 // TestInvariant08HandlersCallOnlyUseCases keeps the API away from the methods that services export for each other.
 func TestInvariant08HandlersCallOnlyUseCases(t *testing.T) {
 	t.Parallel()
-	call := regexp.MustCompile(`(?:[eE]ngine\.|\be\.|\(\*)(\w+)(?:\.Service\))?\.(\w+)`) // also a method expression
+	call := regexp.MustCompile(`(?:[eE]ngine|\be)\.(\w+)\.(\w+)`)
+	methodExpression := regexp.MustCompile(`\(\*(\w+)\.Service\)`)
 	server, calls := os.DirFS("../api/server"), 0
 	err := fs.WalkDir(server, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 			return err
 		}
 		source, err := fs.ReadFile(server, name)
-		for _, m := range call.FindAllStringSubmatch(string(source), -1) {
+		for _, m := range call.FindAllStringSubmatch(methodExpression.ReplaceAllString(string(source), "engine.$1"), -1) {
 			calls++
 			service, _ := reflect.TypeFor[engine.Engine]().FieldByNameFunc(func(field string) bool { return strings.EqualFold(field, m[1]) })
 			if service.Type == nil || m[1] == "Admission" || slices.Contains(withoutCaller, m[1]+"."+m[2]) {

@@ -66,7 +66,7 @@ func addSecretUseCases(w *testbed.Fixture, t *testing.T, all map[string]func() (
 		out, err := e.Secrets.SecretStore(ctx, call(), testbed.StoredSecret.Store)
 		return testbed.OrNil(out.Record == nil, out), err
 	}
-	all["OwnPermissions"] = func() (any, error) {
+	all["TransitOwnPermissions"] = func() (any, error) {
 		out, err := e.Transit.OwnPermissions(ctx, call(), make([]transit.Permission, 1))
 		return testbed.OrNil(out == nil, out), err
 	}
