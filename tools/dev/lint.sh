@@ -37,11 +37,14 @@ lint=$PWD/.cache/lint/golangci-lint
 "$go" build -modfile=tools/dev/lint/go.mod -ldflags=-s -o "$lint" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 # Set every build tag that selects a suite. They are read from the source, so that a new suite cannot be left out.
+# The tag testseam would compile most packages again, so its two files are checked separately.
 tags=$(git grep --untracked -h '^//go:build ' -- '*.go' | cut -d ' ' -f 2- | grep -oE '!?\w+' |
-	grep -vxE '!.*|linux|unix' | sort -u | paste -sd ,)
+	grep -vxE '!.*|linux|unix|testseam' | sort -u | paste -sd ,)
 for module in $(files go.mod '*/go.mod' | xargs dirname); do
 	[ -z "$(files "$module/*.go")" ] || check "$module" --build-tags "$tags" ./... # some modules only pin a tool
 done
+
+check . --build-tags testseam ./engine/sys/seam
 
 # Packages with a file that one of those tags excludes.
 for dir in $(git grep --untracked -lE "^//go:build .*!(${tags//,/|})\b" -- '*.go' | xargs -r dirname | sort -u); do
@@ -55,7 +58,7 @@ for platform in darwin:linux windows:unix; do
 done
 
 # The remaining files compile on their own. Go ignores the build constraint of a file that is named explicitly.
-for file in $(files 'hsm/*_other.go' '*_other_test.go' '*/testdata/*.go'); do
+for file in $(files 'hsm/*_other.go' '*_other_test.go' '*/testdata/*.go' '*/seamclock.go'); do
 	check . --disable unused,unparam "$file"
 done
 
