@@ -58,7 +58,7 @@ func TestUserAgentIsRecorded(t *testing.T) {
 // cannot open a log with this field.
 func TestUserAgentNeedsVersion3(t *testing.T) {
 	t.Parallel()
-	w := testbed.New(t, func(c *engine.Config) { c.Store = &testbed.Version2Store{c.Store} })
+	w := testbed.New(t, func(c *engine.Config) { c.Store = &testbed.Version2Store{Store: c.Store} })
 	if got := recordedAgent(w, "curl"); got != "" {
 		t.Errorf("before version 3 is finalised the record has %q", got)
 	}

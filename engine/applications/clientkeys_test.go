@@ -145,7 +145,7 @@ func TestClientKeyLimit(t *testing.T) {
 func TestClientKeysRequireVersion4(t *testing.T) {
 	t.Parallel()
 	a := testbed.NewAppFixture(t)
-	earlier, err := engine.New(engine.Config{HSM: a.HSM, Store: testbed.Version3Store{a.Store}, AuditLog: a.Audit, Now: a.Now})
+	earlier, err := engine.New(engine.Config{HSM: a.HSM, Store: testbed.Version3Store{SpyStore: a.Store}, AuditLog: a.Audit, Now: a.Now})
 	a.Check(err)
 	defer earlier.Close()
 	ctx, key := t.Context(), testbed.NewClientKeySpec(1)

@@ -98,7 +98,7 @@ func TestNewTenantKeepsItsOwnDefault(t *testing.T) {
 		"import": func() {
 			pending, wrap := enginetest.HostImport(t, testbed.SharedHSM, w.Tenant, w.Now())
 			w.Propose(pending)
-			_, err := w.Engine.Transit.ImportKey(t.Context(), w.Owner(), testbed.ImportFixture{w, wrap}.Request("default", entity.TransitAES256, 1, 1))
+			_, err := w.Engine.Transit.ImportKey(t.Context(), w.Owner(), testbed.ImportFixture{Fixture: w, Wrap: wrap}.Request("default", entity.TransitAES256, 1, 1))
 			w.Check(err)
 		},
 	} {

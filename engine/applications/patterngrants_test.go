@@ -146,7 +146,7 @@ func TestOnlyAdministratorsChangePatternGrants(t *testing.T) {
 	grant := applications.ApplicationChange{PrefixGrants: &prefixes, SecretGrants: &paths}
 	testbed.WantError(t, w.change(developer, grant), fault.Forbidden, "only administrators")
 
-	earlier, err := engine.New(engine.Config{HSM: w.HSM, Store: testbed.Version3Store{w.Store}, AuditLog: w.Audit, Now: w.Now})
+	earlier, err := engine.New(engine.Config{HSM: w.HSM, Store: testbed.Version3Store{SpyStore: w.Store}, AuditLog: w.Audit, Now: w.Now})
 	w.must(err)
 	defer earlier.Close()
 	testbed.WantError(t, testbed.ErrorOf(earlier.Applications.ChangeApplication(ctx, testbed.CallOf(w.owner), w.App.ID, grant)), fault.Conflict, "cluster finalise")

@@ -169,7 +169,7 @@ func TestNoTriggeredBackupsBeforeVersion4(t *testing.T) {
 	k := testbed.NewBackupFixture(t, targets, path)
 	k.ScheduleEvery(120)
 	old, err := engine.New(engine.Config{
-		HSM: k.HSM, Store: testbed.Version3Store{k.Store}, AuditLog: k.Audit, Now: k.Now,
+		HSM: k.HSM, Store: testbed.Version3Store{SpyStore: k.Store}, AuditLog: k.Audit, Now: k.Now,
 		Backups: backups.Config{Archive: k.Archive, Targets: targets, Version: "1.4.0~rc1"},
 		Nodes:   nodes.Config{ID: "node_1"},
 	})

@@ -18,7 +18,7 @@ func BenchmarkEncrypt(b *testing.B) {
 	}{{"one node", math.MaxInt64}, {"several nodes", 1 << 62}} {
 		b.Run(c.name, func(b *testing.B) {
 			w := testbed.New(b, func(cfg *engine.Config) {
-				cfg.Store = testbed.LeasedStore{cfg.Store, c.lease}
+				cfg.Store = testbed.LeasedStore{Store: cfg.Store, Expiry: c.lease}
 				cfg.AuditLog = testbed.InstantLog{}
 			})
 			in := encryption.EncryptRequest{Context: "user-pii", Plaintext: make([]byte, 1024), Dst: make([]byte, 0, 4096)}

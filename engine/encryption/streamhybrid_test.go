@@ -118,7 +118,7 @@ func TestHybridStreamsRequireVersion4(t *testing.T) {
 	w := testbed.New(t)
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "quantum", QuantumSafe: true})
 	w.App = w.NewApplication(w.Tenant, "files", "quantum", "user-pii")
-	earlier, err := engine.New(engine.Config{HSM: w.HSM, Store: testbed.Version3Store{w.Store}, AuditLog: w.Audit})
+	earlier, err := engine.New(engine.Config{HSM: w.HSM, Store: testbed.Version3Store{SpyStore: w.Store}, AuditLog: w.Audit})
 	w.Check(err)
 	defer earlier.Close()
 	for context, want := range map[string]fault.Kind{"quantum": fault.AlgorithmDisallowed, "user-pii": fault.Unknown} {

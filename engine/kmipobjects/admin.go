@@ -31,7 +31,7 @@ type Details struct {
 func detailsOf(tenant usecase.TenantView, record *entity.Secret, now int64) Details {
 	d := Details{Object: describe(record, now), Locks: record.CurrentLocks()}
 	metadata := *record.KMIP
-	metadata.Digest, d.Object.KMIPObject = nil, &metadata
+	metadata.Digest, d.KMIPObject = nil, &metadata
 	if metadata.Destroyed() {
 		if v := tenant.SecretVersion(record.Store, record.Path, materialVersion); v != nil {
 			d.EraseAt, d.Reason = v.DestroyAt, v.Reason

@@ -41,7 +41,7 @@ type Object struct {
 	State                entity.ObjectState
 	CreatedAt, UpdatedAt int64
 	CreatedBy            string
-	// Object is the stored record, which must not be modified.
+	// KMIPObject is the stored record, which must not be modified.
 	*entity.KMIPObject
 }
 

@@ -196,7 +196,7 @@ type largeView struct{ testbed.View }
 
 func (largeView) Size() int { return 10_000_000 }
 
-func (l *largeStore) View() usecase.View { return largeView{testbed.View{l.Node.View()}} }
+func (l *largeStore) View() usecase.View { return largeView{testbed.View{View: l.Node.View()}} }
 
 func (l *largeStore) Compact(context.Context) error {
 	l.compacted++

@@ -97,7 +97,7 @@ func TestNoticesForSoleOperatorAndOwner(t *testing.T) {
 func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	w := testbed.New(t, func(c *engine.Config) { c.Store = &testbed.Version2Store{c.Store} })
+	w := testbed.New(t, func(c *engine.Config) { c.Store = &testbed.Version2Store{Store: c.Store} })
 	w.Account(w.Tenant, "ann", entity.Owner, entity.Operator)
 	propose := func(c command.Command) {
 		t.Helper()

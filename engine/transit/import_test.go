@@ -23,7 +23,7 @@ func newImportFixture(t *testing.T) testbed.ImportFixture {
 	w := testbed.New(t)
 	create, wrap := enginetest.HostImport(t, testbed.SharedHSM, w.Tenant, w.Now())
 	w.Propose(create)
-	return testbed.ImportFixture{w, wrap}
+	return testbed.ImportFixture{Fixture: w, Wrap: wrap}
 }
 
 func TestTransitImportIsRepeatable(t *testing.T) {

@@ -141,11 +141,11 @@ func TestTransitImportWithVersionGap(t *testing.T) {
 	create, wrap := enginetest.HostImport(t, testbed.SharedHSM, lost.Tenant, lost.Now())
 	lost.Propose(create)
 	for name, keyType := range types {
-		in := testbed.ImportFixture{lost.Fixture, wrap}.Request(name, keyType, 2, 2)
+		in := testbed.ImportFixture{Fixture: lost.Fixture, Wrap: wrap}.Request(name, keyType, 2, 2)
 		lost.Check(testbed.Second(lost.Engine.Transit.ImportKey(ctx, lost.UserNamed(name, entity.Owner), in)))
 	}
 	k := lost.RebuildSite(lost.Create("local").Backup)
-	w := testbed.ImportFixture{k.Fixture, wrap}
+	w := testbed.ImportFixture{Fixture: k.Fixture, Wrap: wrap}
 	w.Propose(create)
 	for name, keyType := range types {
 		w.Imports(w.Request(name, keyType, 2, 3), "{false [3] [2] [] 2}")

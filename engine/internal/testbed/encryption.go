@@ -49,7 +49,7 @@ func Reheader(t *testing.T, frame []byte, old, replacement string) []byte {
 	if edited == header {
 		t.Fatalf("%q is not in %s", old, header)
 	}
-	out := binary.BigEndian.AppendUint16(nil, uint16(len(edited)))
+	out := binary.BigEndian.AppendUint16(nil, uint16(len(edited))) // #nosec G115 -- tests pass small values
 	return append(append(out, edited...), frame[2+n:]...)
 }
 

@@ -217,7 +217,7 @@ func (c *ClusterFixture) AddMember(n int) { c.AddMemberWith(n, Spki(c.T, NodeKey
 func (c *ClusterFixture) AddMemberWith(n int, nodeKey []byte, edits ...func(*entity.Join)) {
 	c.T.Helper()
 	j := entity.Join{
-		ID: "join_" + Member(n), Invitation: "joincode_" + Member(n), Hash: joincode.Secret{byte(n)}.Hash(), Node: Member(n),
+		ID: "join_" + Member(n), Invitation: "joincode_" + Member(n), Hash: joincode.Secret{byte(n)}.Hash(), Node: Member(n), // #nosec G115 -- tests pass small values
 		Name: fmt.Sprintf("host-%d", n), Address: fmt.Sprintf("192.0.2.%d:8444", n), Method: entity.JoinShared,
 		NodeKey: nodeKey, Check: c.Giver.KeyCheckValues(), CommandVersion: command.LatestVersion(),
 		State: entity.JoinWaiting, CreatedAt: 10, ExpiresAt: 20,

@@ -72,7 +72,7 @@ func (w *Fixture) StoreTransitKey(name string, t entity.TransitKey, versions ...
 		_, _ = rand.Read(id[:])
 		row, _ := algs.Lookup(algorithm)
 		return keys.Version{
-			ID: keys.NewID(name, id), Tenant: w.Tenant, Context: name, Number: uint32(number), State: keys.Active,
+			ID: keys.NewID(name, id), Tenant: w.Tenant, Context: name, Number: uint32(number), State: keys.Active, // #nosec G115 -- tests pass small values
 			Algorithm: algorithm, Bits: row.KeyBits, CreatedAt: w.Now().UnixMilli(),
 		}
 	}
@@ -181,7 +181,7 @@ type ImportFixture struct {
 
 var ImportedAt = time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func ImportedBytes(n uint32, size int) []byte { return bytes.Repeat([]byte{byte(n)}, size) }
+func ImportedBytes(n uint32, size int) []byte { return bytes.Repeat([]byte{byte(n)}, size) } // #nosec G115 -- tests pass small values
 
 // Request returns an import of the versions first to last. Each key depends only on its version number.
 func (w ImportFixture) Request(name string, keyType entity.TransitType, first, last uint32) *transit.Import {
