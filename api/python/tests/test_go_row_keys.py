@@ -3,7 +3,7 @@
 import os
 import subprocess
 import uuid
-from typing import Any
+from typing import Any, List, Tuple
 
 import pytest
 import sqlalchemy as sa
@@ -53,7 +53,7 @@ def test_python_reads_respelled_keys(engine: Any, go: Any, name: str) -> None:
 
 
 # A column type, keys that commit, and keys that the column changes.
-TYPES = [
+TYPES: List[Tuple[str, List[str], List[str]]] = [
     ("integer", ["7"], ["008", " 9"]),
     ("numeric(6,2)", ["7.50"], ["7.126", "8", "1e1"]),
     ("real", ["0.5"], ["16777217"]),
