@@ -21,6 +21,7 @@ class Fresh(str):
     """A ciphertext that this process created, so its binding is known without permission to decrypt."""
 
     origin: Tuple[str, bytes]  # the context and the associated data
+    key: object  # the row key, in its original type
     owned = False  # the object for which it was created is being flushed
 
 
@@ -54,7 +55,7 @@ class RowBinding(NamedTuple):
                 hint="set it first, or flush the row to generate it" if key is None else "choose another row_key",
             )
         stored = Fresh(fields.encrypt(value, self.context, self.of(key)))
-        stored.origin = self.context, self.of(key)
+        stored.origin, stored.key = (self.context, self.of(key)), key
         return stored
 
     def other_keys(self, model: Any, key: object) -> List[str]:

@@ -33,7 +33,8 @@ _CHUNK = 200  # rows per query, to stay within every database's parameter limit
 _VERSION_1 = sqlalchemy.__version__.startswith("1.")
 
 
-def _is_sql(value: Any) -> bool:
+def is_sql(value: Any) -> bool:
+    """Whether a value is an SQL expression."""
     return isinstance(value, elements.ClauseElement) or hasattr(value, "__clause_element__")
 
 
@@ -157,7 +158,7 @@ class Write:
             names = [getattr(c, "name", c) for c in getattr(clause, "inferred_target_elements", None) or ()]
             choices.insert(0, [column for column in table.c if column.name in names])
         for columns in filter(None, choices):
-            if all(v.get(c) is not None and not _is_sql(v[c]) for v in self.targets for c in columns):
+            if all(v.get(c) is not None and not is_sql(v[c]) for v in self.targets for c in columns):
                 rows = []
                 for part in _chunks(self.targets):
                     lists = [sqlalchemy.bindparam(None, [v[c] for v in part], c.type, expanding=True) for c in columns]
@@ -179,7 +180,7 @@ class Write:
             if self.bound.column in self.inserted[0]:
                 self._copies(self.statement.select, list(self.inserted[0]).index(self.bound.column), self.parameters[0])
         else:
-            for source in filter(_is_sql, self.sources):
+            for source in filter(is_sql, self.sources):
                 if isinstance(source, expression.ScalarSelect):
                     for parameters in self.parameters:
                         self._copies(source.element, 0, parameters)
@@ -190,7 +191,7 @@ class Write:
             self.before = self._find()[0] if plain or replaces else self.bound.select(self._execute)
             held = {row.stored for row in self.before if row.stored is not None}
             sources = [values[self.bound.column] for values in self.updated if self.bound.column in values]
-            if replaces and all(not _is_sql(s) or isinstance(vars(s).get("table"), expression.Alias) for s in sources):
+            if replaces and all(not is_sql(s) or isinstance(vars(s).get("table"), expression.Alias) for s in sources):
                 self.overwritten = held
             elif sources:  # a row may lose its value, so a copy must not be mistaken for that row afterwards
                 self.before += self._holders(held)
@@ -215,7 +216,7 @@ class Write:
                     after[join.left] = after[join.right]
             self.targets.append(after)
         source = values.get(self.bound.column)
-        if _is_sql(source):
+        if is_sql(source):
             query = sqlalchemy.select(source, target.c[self.bound.column.key]).where(*self.statement._where_criteria)
             self.overwritten.update(old for new, old in self._copies(query, 0, parameters) if new != old)
         elif self.bound.column in values:
