@@ -1,6 +1,8 @@
-"""Any row-bound value that the Go SDK commits to PostgreSQL reads back."""
+"""Any row-bound value that the Go SDK commits reads back."""
 
+import contextlib
 import os
+import sqlite3
 import subprocess
 import uuid
 from typing import Any, List, Tuple
@@ -69,6 +71,30 @@ TYPES: List[Tuple[str, List[str], List[str]]] = [
     ("timestamp(0)", ["2024-02-03T04:05:06Z"], ["2024-02-03T04:05:07.8Z"]),
     ("timestamptz", [], ["2024-02-03T04:05:06Z"]),
 ]
+
+
+# A column type, a key as it is stored, and as the driver returns it.
+SQLITE_KEYS = [
+    ("integer", "007", "7"),
+    ("real", "0.50", "0.5"),
+    ("boolean", "1", "true"),
+    ("date", "2024-02-03", "2024-02-03T00:00:00Z"),
+    ("datetime", "2024-02-03 04:05:06", "2024-02-03T04:05:06Z"),
+    ("datetime", "2024-02-03 04:05:06.700000", "2024-02-03T04:05:06.7Z"),
+    ("timestamp", "2024-02-03 04:05:06.7+01:00", "2024-02-03T04:05:06.7+01:00"),
+    ("timestamp", "1706933106", "2024-02-03T04:05:06Z"),
+]
+
+
+def test_sqlite(go: Any, tmp_path: Any) -> None:
+    for number, (kind, stored, returned) in enumerate(SQLITE_KEYS):
+        path = tmp_path / f"{number}.db"
+        with contextlib.closing(sqlite3.connect(path)) as db:
+            db.execute(f"create table accounts (id {kind} primary key, secret text)")
+        options = "-driver", "sqlite3", "-dsn", str(path), "-insert", "-row", stored
+        assert ROLLED_BACK in go(*options, "-set", "CH").stderr, stored
+        assert go(*options, "-set", "CH", "-bound-to", returned).stderr == ""
+        assert readable_rows(go, *options) == 1, stored
 
 
 def test_every_key_type(engine: Any, go: Any) -> None:

@@ -60,22 +60,36 @@ func (w *columnWrites) discard(keys []string) {
 
 // verify checks that each value is stored under a key with which a read can decrypt it.
 func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
-	required := slices.DeleteFunc(slices.Clone(w.ordered), func(entry *write) bool { return entry.discarded })
+	var required, discarded []string
+	for _, entry := range w.ordered {
+		if entry.discarded {
+			discarded = append(discarded, entry.key)
+		} else {
+			required = append(required, entry.key)
+		}
+	}
 	for batch := range slices.Chunk(required, keysPerQuery) {
 		if err := w.find(ctx, tx, batch, false); err != nil {
 			return err
 		}
 	}
 	// A rollback to a savepoint can bring a discarded value back.
-	discarded := slices.DeleteFunc(slices.Clone(w.ordered), func(entry *write) bool { return !entry.discarded })
 	for batch := range slices.Chunk(discarded, keysPerQuery) {
 		if err := w.findDiscarded(ctx, tx, batch); err != nil {
 			return err
 		}
 	}
-	for _, entry := range required {
+	for _, entry := range w.ordered {
+		if entry.found || entry.discarded {
+			continue
+		}
+		if forms := storedForms(entry.key); forms != nil {
+			if err := w.find(ctx, tx, forms, false); err != nil && !isDataException(err) {
+				return err
+			}
+		}
 		if !entry.found {
-			return w.unreadable(entry, "no row with this key holds the exact value; if the database changes the key, "+
+			return w.unreadable(entry.key, "no row with this key holds the exact value; if the database changes the key, "+
 				"insert the row first and use the key that it returns; if the value was deliberately not stored, "+
 				"overwritten or deleted, call Discard")
 		}
@@ -84,7 +98,7 @@ func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
 }
 
 // findDiscarded is like find, but skips a key that the database rejects, which may be why its value was discarded.
-func (w *columnWrites) findDiscarded(ctx context.Context, tx *sql.Tx, batch []*write) error {
+func (w *columnWrites) findDiscarded(ctx context.Context, tx *sql.Tx, batch []string) error {
 	savepoint := func(statement string) error {
 		_, err := tx.ExecContext(ctx, statement)
 		return w.column.wrap(err)
@@ -114,7 +128,7 @@ func isDataException(err error) bool {
 }
 
 // find reads the rows that have the keys of a batch, and marks the writes whose values they hold.
-func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write, asBytes bool) error {
+func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []string, asBytes bool) error {
 	c := w.column
 	failed := func(err error) error {
 		if errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil {
@@ -124,10 +138,10 @@ func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write, asB
 			"and the SELECT privilege", err))
 	}
 	marks, keys := make([]string, len(batch)), make([]any, len(batch))
-	for i, entry := range batch {
-		marks[i], keys[i] = c.cfg.Dialect.parameter(i+1), entry.key
+	for i, key := range batch {
+		marks[i], keys[i] = c.cfg.Dialect.parameter(i+1), key
 		if asBytes {
-			keys[i] = []byte(entry.key)
+			keys[i] = []byte(key)
 		}
 	}
 	table, key, value := c.identifiers(c.cfg.Dialect, c.cfg.Schema, c.cfg.Key)
@@ -153,7 +167,7 @@ func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write, asB
 		}
 		if entry := w.byDigest[sha256.Sum256(stored)]; entry != nil {
 			if !c.readsAs(entry.key, returned) {
-				return w.unreadable(entry, fmt.Sprintf("its row has the key %q; pass that to ForRows", returned))
+				return w.unreadable(entry.key, fmt.Sprintf("its row has the key %q; pass that to ForRows", returned))
 			}
 			entry.found = true
 		}
@@ -168,8 +182,8 @@ func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []*write, asB
 	return nil
 }
 
-func (w *columnWrites) unreadable(entry *write, reason string) error {
-	return &Error{Column: w.column.name, Index: -1, Key: entry.key, Err: fmt.Errorf("%w: %s", ErrUnreadable, reason)}
+func (w *columnWrites) unreadable(key, reason string) error {
+	return &Error{Column: w.column.name, Index: -1, Key: key, Err: fmt.Errorf("%w: %s", ErrUnreadable, reason)}
 }
 
 // readsAs reports whether a read for the key "returned" accepts a value that was encrypted for the key "written".

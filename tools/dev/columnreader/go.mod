@@ -1,5 +1,5 @@
-// This module holds the Go program that the encrypted column tests run against PostgreSQL. It is separate to keep the
-// database driver out of the product.
+// This module holds the Go program that the encrypted column tests run against databases. It is separate to keep the
+// drivers out of the product.
 module cryptoserve/tools/dev/columnreader
 
 go 1.26.4
@@ -7,6 +7,7 @@ go 1.26.4
 require (
 	cryptoserve v0.0.0
 	github.com/lib/pq v1.12.3
+	github.com/mattn/go-sqlite3 v1.14.53
 )
 
 replace cryptoserve => ../../..

@@ -1,5 +1,5 @@
-// Command columnreader reads, searches, writes or rewraps an encrypted column of a PostgreSQL table with package
-// sqlcolumn. The tests of the Python SDK run it to check that both SDKs store the same values.
+// Command columnreader reads, searches, writes or rewraps an encrypted column of a PostgreSQL or SQLite table with
+// package sqlcolumn. The tests of the Python SDK run it to check that both SDKs store the same values.
 //
 // It prints one JSON object per row, in key order. It takes the server and credentials from the environment, as
 // sdk.Open does.
@@ -7,6 +7,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -18,6 +19,7 @@ import (
 	"strconv"
 
 	"github.com/lib/pq"
+	_ "github.com/mattn/go-sqlite3"
 
 	"cryptoserve/api/sdk"
 	"cryptoserve/api/sdk/sqlcolumn"
@@ -25,16 +27,17 @@ import (
 
 type options struct {
 	column         sqlcolumn.Config
-	dsn            string
+	driver, dsn    string
 	indexColumn    string
-	row            string
+	row, boundTo   string
 	find, set      *string
 	insert, rewrap bool
 }
 
 func main() {
 	var o options
-	flag.StringVar(&o.dsn, "dsn", "", "PostgreSQL connection string")
+	flag.StringVar(&o.driver, "driver", "postgres", "postgres or sqlite3")
+	flag.StringVar(&o.dsn, "dsn", "", "connection string")
 	flag.StringVar(&o.column.Table, "table", "", "table name")
 	flag.StringVar(&o.column.Name, "column", "", "name of the encrypted column")
 	flag.StringVar(&o.column.Context, "context", "", "encryption context")
@@ -56,6 +59,7 @@ func main() {
 	flag.Func("find", "print only the rows that hold this value", func(s string) error { o.find = &s; return nil })
 	flag.Func("set", "write this value to the row that -row selects", func(s string) error { o.set = &s; return nil })
 	flag.StringVar(&o.row, "row", "", "primary key of the row for -set")
+	flag.StringVar(&o.boundTo, "bound-to", "", "row key for ForRows, if it differs from -row")
 	flag.BoolVar(&o.insert, "insert", false, "make -set insert the row")
 	flag.BoolVar(&o.rewrap, "rewrap", false, "rewrap the column and print the totals")
 	flag.Parse()
@@ -76,7 +80,7 @@ func run(o *options) error {
 	if err != nil {
 		return err
 	}
-	db, err := sql.Open("postgres", o.dsn)
+	db, err := sql.Open(o.driver, o.dsn)
 	if err != nil {
 		return err
 	}
@@ -100,7 +104,7 @@ func run(o *options) error {
 // write inserts a row with a value, or updates one row's value and blind index.
 func write(ctx context.Context, tx *sql.Tx, column *sqlcolumn.Column, o *options) error {
 	if o.column.BindRow {
-		column = column.ForRows(o.row)
+		column = column.ForRows(cmp.Or(o.boundTo, o.row))
 	}
 	set, args := pq.QuoteIdentifier(o.column.Name)+" = $2", []any{o.row, column.Value(ctx, o.set)}
 	if o.insert {
