@@ -5,13 +5,15 @@ from typing import Any, Dict
 
 import pytest
 import sqlalchemy as sa
+from alembic.operations import Operations
+from alembic.runtime.migration import MigrationContext
 from sqlalchemy import orm
 from sqlalchemy.dialects import postgresql, sqlite
 
 from cryptoserve_appliance.fastapi import Ciphertext, EncryptedColumnError, encrypted_attribute
 
 from .test_alembic_modes import migration
-from .test_row_keys import KEYS, A, Guid, ciphertext, ibans, model
+from .test_row_keys import KEYS, A, Guid, alias, ciphertext, ibans, model
 
 pytestmark = pytest.mark.filterwarnings("error:review the SQL script", "ignore:.*support Decimal objects natively")
 
@@ -38,7 +40,7 @@ def commits(engine: Any, statement: Any) -> bool:
 TYPES: Any = [
     *((kind, [first], others) for name, (kind, first, others) in KEYS.items() if name not in ("text", "date")),
     (Lower(), ["a"], ["B"]),
-    (sa.Text(), ["a", "a ", "", "it's", "5%", "a\nb", "é"], ["a\tb", "corp\\bob"]),
+    (sa.Text(), ["a", "a ", "", "it's", "a\nb", "é", "5%"], ["a\tb", "corp\\bob"]),
     (sa.Text().with_variant(sa.CHAR(2), "postgresql"), ["bb"], ["a   "]),
     (sa.Numeric(), [7], [decimal.Decimal("7.12345678901234"), "1e1"]),
     (sa.Float(24), [], ["16777217", "0.10000000000000000001"]),
@@ -52,7 +54,7 @@ def test_every_key_type(database: Any) -> None:
         for key in kept + others:
             committed = commits(database, table.insert().values(id=key, secret=ciphertext(account, key)))
             assert committed or key in others, (kind, key)
-            if committed:
+            if committed and not set(str(key)) & set("\\%"):
                 assert commits(database, table.update().values(secret=ciphertext(account, key))), (kind, key)
             assert ibans(database, account) == ["CH"] * committed, (kind, key)
             assert commits(database, table.delete())
@@ -63,6 +65,7 @@ def statements(engine: Any, account: Any, bank: str, key: int) -> Dict[str, Any]
     """Returns statements that are correct only if the bank's row has the key."""
     table, value = account.__table__, ciphertext(account, key)
     update = table.update().where(table.c.bank == bank)
+    rekey = update.values(id=key)
     insert = (sqlite if engine.name == "sqlite" else postgresql).insert(table).values(id=key, bank=bank, secret=value)
 
     def upsert(where: Any = None, **values: Any) -> Any:
@@ -75,7 +78,9 @@ def statements(engine: Any, account: Any, bank: str, key: int) -> Dict[str, Any]
         "ORM": sa.update(account).where(account.bank == bank).values({account.stored: value}),
         "several rows": table.update().where(table.c.id <= key).values(secret=value),
         "textual condition": table.update().where(sa.text(f"bank = '{bank}' or id < 0")).values(secret=value),
-        "key": update.values(id=key),
+        "textual OR": table.update().where(table.c.id == key, sa.text("id < 0 or bank = 'x'")).values(secret=value),
+        "lambda": sa.lambda_stmt(lambda: rekey),
+        "key": rekey,
         "computed key": update.values(id=table.c.id * key),
         "key and own value": update.values(id=key, secret=table.c.secret),
         "computed key and value": update.values(id=table.c.id + 0, secret=value),
@@ -84,7 +89,10 @@ def statements(engine: Any, account: Any, bank: str, key: int) -> Dict[str, Any]
         "proposed key": upsert(table.c.id.isnot(None), id=insert.excluded.id),
     }
     if engine.name == "postgresql":
-        changed = update.values(id=key).returning(table.c.id).cte()
+        other = alias(table)
+        found["alias"] = sa.update(other).where(table.c.id == 2, other.c.bank == bank).values(secret=value)
+        found["ORM query"] = sa.select(account).from_statement(rekey.returning(table))
+        changed = rekey.returning(table.c.id).cte()
         found["CTE"] = table.delete().where(table.c.id < 0).add_cte(changed)
         found["CTE of a query"] = sa.select(changed)
     return found
@@ -114,9 +122,30 @@ def test_key_that_ignores_case(database: Any) -> None:
             assert commits(database, table.update().where(table.c.id == key).values(values)) == (key == "Bob")
 
 
-def test_generated_key(database: Any) -> None:
-    account = model(database, sa.Integer)
-    assert not commits(database, account.__table__.insert().values(secret=ciphertext(account, 7)))
+def test_key_expression_is_evaluated_once(engine: Any) -> None:
+    account = model(engine, sa.Text)
+    table = account.__table__
+    commits(engine, "create sequence s; alter table accounts alter id set default nextval('s')")
+    commits(engine, "insert into accounts default values")
+    changes = [table.update().values(id=key) for key in (sa.func.nextval("s"), sa.text("DEFAULT"))]
+    assert all(commits(engine, change) for change in changes)
+    assert commits(engine, table.update().values(secret=ciphertext(account, "3")))
+    assert not any(commits(engine, change) for change in changes)
+
+
+def test_unknown_keys_warn(engine: Any) -> None:
+    account = model(engine, sa.Text)
+    table, value = account.__table__, ciphertext(account, "B")
+    op = Operations(MigrationContext.configure(url=engine.url, opts={"as_sql": True, "literal_binds": True}))
+    for statement in (
+        table.insert().values(secret=value),
+        table.insert().values([{"secret": None}, {"id": "B", "secret": value}]),  # SQLAlchemy drops the key
+        table.insert().values(id=sa.literal("B", Lower()), secret=value),
+        table.update().values(secret=ciphertext(account, "a\tb")),
+    ):
+        with pytest.warns(Warning) as caught:
+            op.execute(statement)
+        assert RuntimeWarning in [warning.category for warning in caught], str(statement)
 
 
 def test_cascade(database: Any) -> None:

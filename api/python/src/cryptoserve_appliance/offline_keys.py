@@ -62,7 +62,7 @@ def _predict(kind: Any, key: Any, dialect: Any) -> Any:
 
 def returned(column: Any, key: Any, dialect: Any) -> Any:
     """Returns a key as its column will return it, or UNKNOWN."""
-    if key is None or is_sql(key):
+    if key is None or is_sql(key) or column.type._has_column_expression:
         return UNKNOWN
     try:
         found = _predict(column.type, key, dialect)

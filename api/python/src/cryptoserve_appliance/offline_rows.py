@@ -7,23 +7,25 @@ database fails it if it would separate a value from its key. That needs no table
 from __future__ import annotations
 
 import contextlib
-import functools
-from typing import Any, List, Optional, Sequence
+import re
+from typing import Any, List, Sequence
 
 import sqlalchemy
 from sqlalchemy.ext.compiler import compiles
-from sqlalchemy.sql import elements, operators
+from sqlalchemy.sql import elements, expression, operators
 
-from . import blind_index
+from . import blind_index, sql_guard
 from .errors import CryptoServeError
 from .offline_keys import returned
 from .row_binding import Fresh
-from .row_guard import Values, Write, is_sql
+from .row_guard import Values, Write, is_repeatable, is_sql, parts_of
 from .row_models import UNKNOWN
 from .sql_guard import EncryptedColumnError
 
 # No release accepted row keys of these types, so no working script depends on one that cannot be predicted.
 _ROUNDING_TYPES = sqlalchemy.Numeric, sqlalchemy.Float, sqlalchemy.Date, sqlalchemy.DateTime, sqlalchemy.Time
+_TEXT_TYPE = re.compile(r"(TEXT|VARCHAR)\b")
+_ALTERED_IN_SCRIPTS = re.compile(r"[\t\\%]")  # depending on the version and the parameter style
 _HINT = "give each value with its row's key as the database spells it, or run the migration online"
 
 
@@ -39,8 +41,12 @@ def _pinned(conditions: Any) -> Values:
     return values
 
 
+def _is_text(value: Any) -> bool:
+    return isinstance(value, elements.TextClause) or bool(vars(value).get("is_literal"))
+
+
 def _is_same(column: Any, value: Any) -> bool:
-    return isinstance(value, elements.ColumnClause) and value._deannotate() is column
+    return isinstance(value, elements.ColumnClause) and value._deannotate() is column._deannotate()
 
 
 def _is_proposed(column: Any, value: Any) -> bool:
@@ -69,17 +75,23 @@ class ScriptedWrite:
     def __init__(self, write: Write, dialect: Any, undo: contextlib.ExitStack) -> None:
         self.write, self.bound, self.dialect, self.undo = write, write.bound, dialect, undo
         self.table = blind_index.written_table(write.statement)
+        self.aliased = isinstance(self.table, expression.Alias)
         self.problem = f"this statement would leave a value in {write.name} bound to the wrong row key"
 
     def protect(self) -> bool:
         """Returns whether the statement can leave only readable rows. Raises if it is known to be wrong."""
         write, statement = self.write, self.write.statement
+        # Version 1.4 joins an aliased class to its table, and updates every row.
+        if self._retypes_key() or self.aliased and self.table._annotations and sqlalchemy.__version__.startswith("1."):
+            return False
         if not statement.is_update:
-            inserts = all([self._is_insert_correct(row) for row in write.inserted])
+            inserts = all([self._is_insert_verified(row) for row in write.inserted])
             upserts = [self._protect_upsert(*upsert, inserts) for upsert in zip(write.upserts, write.updated)]
             return inserts and all(upserts)
         assigned = self._changes(write.updated[0])
-        if self._is_correct(_pinned(statement._where_criteria), assigned):
+        # With an alias, the table's columns belong to other rows. Text can contain an OR without parentheses.
+        opaque = self.aliased or any(_is_text(part) for c in statement._where_criteria for part in parts_of(c))
+        if self._is_verified({} if opaque else _pinned(statement._where_criteria), assigned):
             return True
         conditions = self._guarded(statement._where_criteria, assigned)
         if conditions:
@@ -89,9 +101,9 @@ class ScriptedWrite:
     def _protect_upsert(self, clause: Any, values: Values, inserts_correct: bool) -> bool:
         names = [getattr(c, "name", c) for c in getattr(clause, "inferred_target_elements", None) or ()]
         assigned, correct = self._changes(values), True
-        for row in self.write.inserted:
+        for row in self.write.inserted or [{}]:
             known = {c: row.get(c, v) if _is_proposed(c, v) else v for c, v in assigned.items()}
-            correct &= self._is_correct({key: row.get(key) for key in self.bound.keys if key.name in names}, known)
+            correct &= self._is_verified({key: row.get(key) for key in self.bound.keys if key.name in names}, known)
         if correct or not inserts_correct and is_sql(assigned.get(self.bound.column)):
             return correct
         where = getattr(clause, "update_whereclause", None)
@@ -107,25 +119,32 @@ class ScriptedWrite:
 
     def _changes(self, values: Values) -> Values:
         """Drops the assignments of a column to itself."""
-        return {c: v for c, v in values.items() if c is not None and not _is_same(c, v)}
+        return {c: v for c, v in values.items() if c is not None and not _is_same(self.table.c.get(c.key, c), v)}
+
+    def _retypes_key(self) -> bool:
+        """Whether a key is a parameter that is converted by another decorator than its column's."""
+        kinds = {key.key: type(key.type) for key in self.write.watch.keys}
+        return any(
+            not isinstance(value.type, kinds.get(getattr(name, "key", name), object))
+            for assignments in sql_guard.assignments_of(self.write.statement)
+            for name, value in assignments
+            if isinstance(value, elements.BindParameter) and isinstance(value.type, sqlalchemy.TypeDecorator)
+        )
 
     def _key(self) -> Any:
         """Returns the written table's column that alone determines the row key, or None."""
         plain = all(isinstance(m.columns.get(b.row_key), sqlalchemy.Column) for m, b in self.bound.attributes)
         return next(iter(self.write.watch.keys)) if plain and len(self.write.watch.keys) == 1 else None
 
-    def _is_insert_correct(self, row: Values) -> bool:
-        if self._is_correct({}, {self.bound.column: None, **row}):
+    def _is_insert_verified(self, row: Values) -> bool:
+        if self._is_verified({}, {self.bound.column: None, **row}):
             return True
         key = self._key()
-        if key is None or self.write.upserts or not isinstance(row.get(self.bound.column), Fresh):
-            return False
-        generated = row.get(key) is None and key.computed is None
-        if generated or isinstance(key.type, _ROUNDING_TYPES):
+        if key is not None and isinstance(key.type, _ROUNDING_TYPES) and isinstance(row.get(self.bound.column), Fresh):
             raise EncryptedColumnError(f"the row key of a value in {self.write.name} cannot be predicted", hint=_HINT)
         return False
 
-    def _is_correct(self, before: Values, assigned: Values) -> bool:
+    def _is_verified(self, before: Values, assigned: Values) -> bool:
         """Whether the known values of a row show that it is readable after an assignment. Raises if it is not."""
         write, bound = self.write, self.bound
         kept = {c: v for c, v in before.items() if c in bound.keys and c not in assigned and not _changes_itself(c)}
@@ -148,11 +167,18 @@ class ScriptedWrite:
             return False
         raise EncryptedColumnError(self.problem, hint=_HINT)
 
-    def _differ(self, key: Any, *values: Any) -> Any:
-        """Returns the SQL condition that two values of a key column are not spelled alike."""
+    def _differ(self, key: Any, expected: Any, new: Any) -> Any:
+        """Returns the SQL condition that the new value of a key column is not spelled as expected."""
         sqlite = self.dialect.name == "sqlite"
+        if not is_sql(new):
+            new = sqlalchemy.null() if new is None else _Literal(new, key.type)
+        elif _is_text(new) and str(new).strip().upper() == "DEFAULT":
+            return sqlalchemy.true()
+        elif _TEXT_TYPE.match(key.type.compile(self.dialect)):  # an assignment converts any type to text
+            new = sqlalchemy.cast(new, sqlalchemy.Text)
+        values = [expected, new]
         if self._compares_loosely(key):
-            values = tuple(sqlalchemy.cast(v, sqlalchemy.Text).collate("BINARY" if sqlite else "C") for v in values)
+            values = [sqlalchemy.cast(value, sqlalchemy.Text).collate("BINARY" if sqlite else "C") for value in values]
         left, right = map(elements.Grouping, values)
         # SQLAlchemy's is_distinct_from does not render literals for SQLite.
         return elements.Grouping(left.bool_op("IS NOT" if sqlite else "IS DISTINCT FROM")(right))
@@ -162,25 +188,28 @@ class ScriptedWrite:
         kind = column.type.dialect_impl(self.dialect)
         return bool(getattr(kind, "collation", None)) or "CITEXT" in type(column.type).__name__.upper()
 
-    def _violation(self, key: Any, assigned: Values) -> Optional[Any]:
-        """Returns the SQL condition under which an assignment leaves a row unreadable, if there is one."""
-        column, old = self.bound.column, self.table.c[key.key]
-        new = assigned.get(key, old)
-        new = new if is_sql(new) else sqlalchemy.null() if new is None else _Literal(new, key.type)
-        differs = functools.partial(self._differ, key, new)
-        if self.write.watch.joins:  # the change cascades
-            holders = sqlalchemy.exists().where(column.isnot(None), *self.write.watch.joins).correlate(self.table)
-            return differs(old) & holders if self.write.statement.is_update and old is key else None
-        if key.table is not column.table:
-            return None
+    def _violation(self, key: Any, assigned: Values) -> List[Any]:
+        """Returns the SQL conditions that together mean that an assignment leaves a row unreadable, if there are any.
+
+        The new key comes last, so that a sequence advances twice only for a row that fails the statement.
+        """
+        column, joins, old = self.bound.column, self.write.watch.joins, self.table.c[key.key]
+        new, value = assigned.get(key, old), assigned.get(column, column)
+        if joins and self.write.statement.is_update and not self.aliased:  # the change cascades
+            holders = sqlalchemy.exists().where(column.isnot(None), *joins).correlate(self.table)
+            return [holders, self._differ(key, old, new)]
+        if joins or key.table is not column.table:
+            return []
         if column not in assigned:
-            return differs(old) & self.table.c[column.key].isnot(None)
-        value = assigned[column]
+            return [self.table.c[column.key].isnot(None), self._differ(key, old, new)]
+        if is_sql(new) and not is_repeatable(new):
+            return []
         if _is_proposed(column, value):
-            return differs(value.table.c[key.key]) & value.isnot(None)
-        if isinstance(value, Fresh) and self._is_correct({}, {key: value.key, column: value}):
-            return differs(_Literal(value.key, key.type))
-        return None
+            return [value.isnot(None), self._differ(key, value.table.c[key.key], new)]
+        if isinstance(value, Fresh) and not _ALTERED_IN_SCRIPTS.search(str(value.key)):
+            if self._is_verified({}, {key: value.key, column: value}):
+                return [self._differ(key, _Literal(value.key, key.type), new)]
+        return []
 
     def _guarded(self, conditions: Sequence[Any], assigned: Values) -> List[Any]:
         """Returns conditions that select the same rows but fail on a violation, or none if SQL cannot detect it."""
@@ -188,7 +217,7 @@ class ScriptedWrite:
         if key is None or _changes_itself(key) or self.dialect.name not in ("postgresql", "sqlite"):
             return []
         violation = self._violation(key, assigned)
-        if violation is None:
+        if not violation:
             return []
         # Neither database can raise an error from an expression, so provoke one that quotes the message. The message
         # depends on the row, or PostgreSQL would evaluate it while planning.
@@ -200,5 +229,6 @@ class ScriptedWrite:
             error = sqlalchemy.cast(message, sqlalchemy.Integer)
         # The conditions are repeated, because a database can evaluate the operands of AND in any order.
         selected = [elements.Grouping(sqlalchemy.and_(*conditions))] if conditions else []
-        check = sqlalchemy.case((violation, error))
-        return [*selected, (sqlalchemy.case((selected[0], check)) if selected else check).is_(None)]
+        for condition in reversed(selected + violation):
+            error = sqlalchemy.case((condition, error))
+        return [*selected, error.is_(None)]

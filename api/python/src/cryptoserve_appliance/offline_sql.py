@@ -13,11 +13,14 @@ import warnings
 from typing import Any, Callable, List, Tuple
 
 import sqlalchemy
-from sqlalchemy.sql import elements, expression
+from sqlalchemy.orm import FromStatement
+from sqlalchemy.sql import elements, expression, lambdas
 
 from . import blind_index, fields, row_guard, sql_guard
 from .errors import CryptoServeError
 from .offline_rows import ScriptedWrite
+
+_WRITES = expression.Insert, expression.Update
 
 
 def _warn(problem: object) -> None:
@@ -65,9 +68,15 @@ def _compile(statement: Any, *args: Any, **kwargs: Any) -> Any:
 
     # Other callers compile a statement to print it, or supply its parameters later.
     caller = sys._getframe(1).f_globals.get("__name__", "")
-    if not caller.startswith("alembic.") or statement.is_dml and sql_guard.is_batch_copy(statement.table):
+    if not caller.startswith("alembic."):
         return render(statement)
-    writes = [write for write in (statement, *row_guard.nested_writes(statement)) if write.is_insert or write.is_update]
+    if isinstance(statement, lambdas.StatementLambdaElement):
+        statement = statement._resolved
+    if isinstance(statement, FromStatement):
+        statement = statement.element
+    if isinstance(statement, _WRITES) and sql_guard.is_batch_copy(statement.table):
+        return render(statement)
+    writes = [write for write in (statement, *row_guard.nested_writes(statement)) if isinstance(write, _WRITES)]
     with contextlib.ExitStack() as undo:
         for write in writes:
             _check(write, kwargs["dialect"], undo)
@@ -81,4 +90,5 @@ def _compile(statement: Any, *args: Any, **kwargs: Any) -> Any:
 
 def install() -> None:
     """Hooks the compilation of the statements that can write, including queries with a CTE."""
-    expression.UpdateBase.compile = expression.GenerativeSelect.compile = _compile
+    for kind in expression.UpdateBase, expression.GenerativeSelect, lambdas.StatementLambdaElement, FromStatement:
+        kind.compile = _compile

@@ -42,7 +42,7 @@ def _chunks(items: List[Any]) -> Iterator[List[Any]]:
     return (items[start : start + _CHUNK] for start in range(0, len(items), _CHUNK))
 
 
-def _parts(root: Any) -> Iterator[Any]:
+def parts_of(root: Any) -> Iterator[Any]:
     """Yields each element of a statement once, including those of the subqueries and CTEs that its columns name."""
     seen, pending = {}, [root]
     while pending:
@@ -57,15 +57,15 @@ def _parts(root: Any) -> Iterator[Any]:
 def nested_writes(statement: Any) -> List[Any]:
     """Returns the INSERT, UPDATE and DELETE statements in the CTEs of a statement."""
     return list(
-        {part.element for part in _parts(statement) if isinstance(part, expression.CTE) and part.element.is_dml}
+        {part.element for part in parts_of(statement) if isinstance(part, expression.CTE) and part.element.is_dml}
     )
 
 
-def _is_repeatable(value: Any) -> bool:
+def is_repeatable(value: Any) -> bool:
     """Whether a value is an SQL expression that can be evaluated in advance without side effects."""
     return isinstance(value, elements.ColumnElement) and not any(
         isinstance(part, (functions.FunctionElement, elements.TextClause)) or vars(part).get("is_literal")
-        for part in _parts(value)
+        for part in parts_of(value)
     )
 
 
@@ -86,6 +86,8 @@ def _assigned(statement: Any, parameters: Any) -> List[Values]:
                 value = parameters.get(value.key, value.effective_value)
             column = table.c.get(name, mapper.columns.get(name) if mapper else None)
             groups[-1][column] = None if isinstance(value, elements.Null) else value
+    rows = slice(1, 1 + sum(map(len, statement._multi_values)))  # SQLAlchemy takes the columns from the first row
+    groups[rows] = [{c: v for c, v in g.items() if c in groups[1] or getattr(c, "default", None)} for g in groups[rows]]
     groups[0].update({table.c[name]: value for name, value in parameters.items() if name in table.c})
     return groups
 
@@ -204,7 +206,7 @@ class Write:
             matches = sqlalchemy.select(*(target.c[key.key] for key in keys)).where(*conditions).correlate(None)
             conditions = [sqlalchemy.tuple_(*keys).in_(matches)]
         else:  # with their new keys, the rows can be found again without a table scan
-            keys = [key for key in table.primary_key if _is_repeatable(values.get(key))]
+            keys = [key for key in table.primary_key if is_repeatable(values.get(key))]
             computed = {key: sqlalchemy.type_coerce(values[key], key.type).label(None) for key in keys}
         preview = functools.partial(self._preview, parameters=parameters)
         rows = self.bound.select(preview, *conditions, *self.watch.joins, lock=self.rekeys, extra=computed.values())
@@ -333,7 +335,7 @@ def _reject_attributes(statement: Any, parameters: List[Any]) -> None:
         for name in row_models.attributes_of(mapper):
             if name not in table.c and any(name in row.keys() for row in parameters if hasattr(row, "keys")):
                 values = [value for group in sql_guard.assignments_of(statement) for _, value in group]
-                parts = (part for root in (statement, *values) for part in _parts(root))
+                parts = (part for root in (statement, *values) for part in parts_of(root))
                 if not any(isinstance(part, elements.BindParameter) and part.key == name for part in parts):
                     raise bulk_guard.rejection(mapper, name)
 
