@@ -164,7 +164,8 @@ func checkForceNewCredential(view *cluster.View, credential sensitive.Bytes) err
 // checkForceNew returns an error if this node is a standby, or if a majority of the primary nodes is reachable.
 func (n *node) checkForceNew(ctx context.Context, view *cluster.View) error {
 	if self := view.Member(n.identity.NodeID); self != nil && self.Standby {
-		return errors.New("this node is a standby; use 'cryptoserved cluster promote', as described in runbooks/standby.md")
+		return errors.New("this node is a standby; use " +
+			"'cryptoserved cluster promote --config FILE --credential FILE', as described in runbooks/standby.md")
 	}
 	if alive, members := n.peers.CountReachable(ctx, view); alive >= members/2+1 {
 		return fmt.Errorf("%d of %d nodes, including this one, are available: the cluster still has a quorum; "+

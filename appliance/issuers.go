@@ -42,7 +42,7 @@ func (n *node) issuerFindings() (list []finding.Finding) {
 		list = append(list, finding.Finding{
 			Code:     "issuer-keys-revoked",
 			Detail:   "The keys of a trusted workload issuer were revoked, so its tokens are rejected.",
-			NextStep: "Run 'cryptoserve issuer list' in each tenant, then set new keys or remove the issuer.",
+			NextStep: "Have an administrator of each tenant run 'cryptoserve issuer list', then set new keys or remove the issuer.",
 		})
 	}
 	return list

@@ -82,7 +82,8 @@ func (n *node) lock() error {
 // start prepares and opens a provisioned node.
 func (n *node) start(ctx context.Context) error {
 	if err := n.prepare(); errors.Is(err, datadir.ErrUnprovisioned) {
-		return fmt.Errorf("%s: %w; set up a node with 'cryptoserved serve' and 'cryptoserve init'", n.cfg.DataDir, err)
+		return fmt.Errorf("%s: %w; set up a node with 'cryptoserved serve --config FILE' and "+
+			"'cryptoserve init'", n.cfg.DataDir, err)
 	} else if err != nil {
 		return err
 	}

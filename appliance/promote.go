@@ -75,7 +75,8 @@ func (n *node) checkPromotion(ctx context.Context, view *cluster.View, o Promote
 	case self.Primary() && len(view.ActiveMembers()) == 1:
 		return errAlreadyPromoted
 	case !self.Standby:
-		return errors.New("this node is not a standby; after quorum loss, use 'cryptoserved cluster force-new'")
+		return errors.New("this node is not a standby; after quorum loss, use " +
+			"'cryptoserved cluster force-new --config FILE --credential FILE'")
 	}
 	newer, err := n.peers.CheckPrimaryLost(ctx, view)
 	if err != nil {

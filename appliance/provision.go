@@ -202,7 +202,7 @@ func (n *node) provisionFirstNode(
 	for _, t := range n.currentBackupTargets() {
 		line := t.Name + ": " + t.Storage.String()
 		if t.Name == n.config().DefaultBackupSchedule().Target {
-			line += " (hourly; see 'cryptoserve backup schedule')"
+			line += " (hourly; see 'cryptoserve backup schedule --help')"
 		}
 		record.Backups = append(record.Backups, line)
 	}
@@ -251,7 +251,7 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 	case fresh:
 		id = datadir.NewIdentity()
 	case id.TokenAdopted:
-		return fmt.Errorf("%s is from an unfinished restore; finish it with 'cryptoserved restore', or choose an "+
+		return fmt.Errorf("%s is from an unfinished restore; finish it with 'cryptoserved restore --config FILE', or choose an "+
 			"empty data directory", dir.Path(datadir.UnfinishedFile))
 	default:
 		if err := n.clearUnfinished(id.Made); err != nil {

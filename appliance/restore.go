@@ -87,7 +87,8 @@ func Restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 	_, err = fmt.Fprintf(out, "restored %s (age %s): %d records from %s into the new cluster %s\n%sstart the node: "+
 		"systemctl enable --now cryptoserve (without the package: cryptoserved serve --config FILE)\nthen log in "+
 		"with an account from the backup and join the other nodes\nclient keys, opaque tokens and workload bindings "+
-		"in the backup still work; for an application that has only refresh tokens, run: cryptoserve app client-key "+
+		"in the backup still work; for an application that has only refresh tokens, have an administrator run: "+
+		"cryptoserve app client-key "+
 		"add APPLICATION --out-dir DIR\n",
 		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID,
 		recoveryEffects(s.Cluster))
@@ -142,7 +143,8 @@ func (n *node) beginRestore(settings json.RawMessage) error {
 	dir := n.cfg.Dir()
 	_, err := dir.ReadIdentity()
 	if err == nil {
-		return fmt.Errorf("%s already contains a node; restore into that node with 'cryptoserve backup restore', or "+
+		return fmt.Errorf("%s already contains a node; restore into that node with "+
+			"'cryptoserve backup restore BACKUP --reason TEXT', or "+
 			"choose an empty data directory", dir)
 	}
 	if !errors.Is(err, datadir.ErrUnprovisioned) {

@@ -15,7 +15,7 @@ import (
 )
 
 var errSuperseded = errors.New("this node is superseded because another member started a new cluster; use that " +
-	"cluster, or override this with 'cryptoserved cluster reinstate'")
+	"cluster, or override this with 'cryptoserved cluster reinstate --config FILE'")
 
 // errSupersededRequest has the kind that makes clients try another node.
 var errSupersededRequest = fault.New(fault.StaleReplica, "appliance.superseded",

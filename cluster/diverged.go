@@ -9,7 +9,8 @@ import (
 )
 
 // ErrDiverged means that this node has stopped because its state differs from the majority's.
-var ErrDiverged = errors.New("its state differs from the majority's; stop it, run 'cryptoserved cluster rebuild' on " +
+var ErrDiverged = errors.New("its state differs from the majority's; stop it, run " +
+	"'cryptoserved cluster rebuild --config FILE' on " +
 	"its host and start it again")
 
 // errNoMajorityDigest is why a leader withholds its snapshot. The snapshot would overwrite another node's state and add

@@ -75,7 +75,7 @@ func (n *Node) alone() bool {
 // errRolledBackPrimary is returned by Open for a single voter whose standby may have a newer log.
 var errRolledBackPrimary = errors.New("this node was rolled back to an older copy of its data, and another node has " +
 	"newer data; promote the standby if there is one (see runbooks/standby.md), or run 'cryptoserved cluster " +
-	"force-new' on this host to give up the other nodes and their data")
+	"force-new --config FILE --credential FILE' on this host to give up the other nodes and their data")
 
 // checkSoleVoter keeps a rolled-back node from starting if it is the only voter and has non-voters. The startup rollback
 // check cannot stop such a node, which needs no votes. It would reuse a term, and its standbys would silently diverge.

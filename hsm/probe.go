@@ -386,5 +386,5 @@ func (t *Token) diagnoseGeneration(s *session, sp *keySpec, err error) error {
 	}
 	_, row, _ := lookUpCKR(err)
 	return fault.Wrap(row.kind, "hsm.Provision", "the HSM rejects "+strings.Join(names, ", ")+" for key "+sp.label+
-		"; run 'cryptoserved hsm probe' to find a compatible profile", err)
+		"; run 'cryptoserved hsm probe --config FILE' to find a compatible profile", err)
 }

@@ -153,7 +153,7 @@ func (c *storeConn) lookUp(ctx context.Context, selector p11uri.Object) (*storeP
 		return nil, err
 	case len(objects) == 0:
 		return nil, keyProblem(fault.KeyState, ErrKeyMissing,
-			"no private key has this label and ID; check them with 'cryptoserve key discover', or restore the key")
+			"no private key has this label and ID; check them with 'cryptoserve key discover --store STORE', or restore the key")
 	case len(objects) > 1:
 		return nil, ambiguousKey(len(objects))
 	}

@@ -148,12 +148,12 @@ func (p *kmipPort) explain(err error, certificate *x509.Certificate) error {
 	switch now := p.server.config.Now(); {
 	case now.After(certificate.NotAfter):
 		detail = "the client certificate expired at " + certificate.NotAfter.UTC().Format(time.RFC3339) +
-			"; get a new one with 'cryptoserve kmip renew'"
+			"; an administrator can renew it with 'cryptoserve kmip renew CLIENT'"
 	case now.Before(certificate.NotBefore):
 		detail = "the client certificate is not valid before " + certificate.NotBefore.UTC().Format(time.RFC3339) +
 			"; check the node's clock"
 	case !certfile.AllowsUsage(certificate, x509.ExtKeyUsageClientAuth):
-		detail = "the certificate does not allow client authentication; get one with 'cryptoserve kmip enroll'"
+		detail = "the certificate does not allow client authentication; an owner can issue one with 'cryptoserve kmip enroll NAME'"
 	}
 	return fault.Wrap(fault.Unauthenticated, "kmip.authenticate", detail, err)
 }

@@ -17,7 +17,8 @@ func (s *Server) getOverview(x *exchange) error {
 		Waiting: make([]wire.Waiting, 0, len(list)),
 	}
 	for _, w := range list {
-		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve' or 'reject' with the same ID."
+		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve " + w.ID + "' or " +
+			"'reject' with the same ID."
 		if w.Kind == confirmation.WaitingJoin {
 			next = "Run 'cryptoserve cluster joins' and compare the listed fingerprint with the fingerprint that " +
 				"the new node displays."

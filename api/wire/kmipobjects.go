@@ -91,5 +91,6 @@ func (o *KMIPObject) RecoveryWarnings() []string {
 	if len(o.Locks) == 0 {
 		return o.NameWarnings()
 	}
-	return append(o.NameWarnings(), "Locks remain: "+strings.Join(o.LockCauses(), ", ")+". An owner can undo them with 'cryptoserve kmip object unlock'.")
+	return append(o.NameWarnings(), "Locks remain: "+strings.Join(o.LockCauses(), ", ")+". An owner can undo them "+
+		"with 'cryptoserve kmip object unlock ID'.")
 }

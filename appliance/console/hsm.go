@@ -15,7 +15,7 @@ func hsmPage(v *request) (*page, error) {
 	t := &table{
 		Columns: []string{"Node", "Status", "Profile", "Key support", "Sessions in use", "p50 latency", "p99 latency", "Unsupported algorithms"},
 		Empty: "HSM status is unavailable because this node has no cluster listener. Run 'cryptoserved hsm " +
-			"probe' on its host.",
+			"probe --config FILE' on its host.",
 	}
 	p := &page{Title: "HSMs", Lead: "Each node's HSM holds the master key and that node's own key pair. Latencies " +
 		"cover the last hour.", Sections: []section{{Table: t}}}

@@ -22,7 +22,7 @@ func legacyKeysPage(v *request) (*page, error) {
 	}
 	p := &page{
 		Title: "Old keys in use", Lead: "These key versions have been superseded but are still in use. Re-encrypt " +
-			"their data with 'cryptoserve rewrap' before you destroy them. In a cluster, usage on other nodes " +
+			"their data with 'cryptoserve rewrap --context NAME' before you destroy them. In a cluster, usage on other nodes " +
 			"can take a minute to appear.", Sections: []section{{Table: used}},
 	}
 	if err := addLegacyImports(v, p); err != nil {

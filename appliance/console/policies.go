@@ -97,7 +97,8 @@ func policyURL(name string) string { return pageURL("policies", name) }
 var policyOperations = []*operation{
 	{
 		name: "create-policy", permission: rbac.CreatePolicy, label: "Create policy", title: "Create policy", button: "Create policy",
-		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy create NAME", notice: "The policy was created.",
+		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy create NAME " +
+			"--expression CEL", notice: "The policy was created.",
 		fields: func(v *request, from string) ([]field, error) {
 			begin, err := defaultPolicy(v, from)
 			return append([]field{{Name: "name", Label: "Name", Kind: textField, Required: true, Value: begin.Name}}, policyFields(v, begin)...), err

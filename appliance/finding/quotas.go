@@ -11,6 +11,6 @@ func CheckQuotas(nearlyFull []string) []Finding {
 	return []Finding{{
 		"quota-nearly-full", "These quotas are at least 80% full: " + strings.Join(nearlyFull, ", ") + ".",
 		"Run 'cryptoserve cluster settings show' for the usage and the tenant. Have unused records deleted, or raise the " +
-			"quota with 'cryptoserve cluster settings set'.",
+			"quota with 'cryptoserve cluster settings set KEY=VALUE'.",
 	}}
 }

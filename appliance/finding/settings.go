@@ -33,7 +33,7 @@ func CheckSettings(rejected, pending []string, differences []clustersettings.Dif
 			"settings-differ", "Nodes differ in settings that affect clients, so a request can succeed on one and fail on " +
 				"another: " + strings.Join(keys, ", ") + ".",
 			"Run 'cryptoserve cluster settings show' for each node's value. Store the right one with 'cryptoserve cluster " +
-				"settings set' or 'adopt', remove the key from the nodes' configuration files, and reload them.",
+				"settings set KEY=VALUE' or 'adopt NODE', remove the key from the nodes' configuration files, and reload them.",
 		})
 	}
 	return list

@@ -126,6 +126,6 @@ func reportRecovery(out io.Writer, cluster, from string, m *hsmops.Migration) er
 		return err
 	}
 	return fmt.Errorf("%w: the HSM did not import %d of the keys in the backup; keep the old HSM, fix the causes "+
-		"listed above and run this command again, or run 'cryptoserved restore' to continue without those keys",
+		"listed above and run this command again, or run 'cryptoserved restore --config FILE' to continue without those keys",
 		ErrKeysLeftBehind, len(m.Failed))
 }

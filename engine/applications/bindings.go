@@ -142,7 +142,7 @@ func (s *Service) DeleteBinding(ctx context.Context, c *usecase.Call, id string)
 		tenant := s.store.View().Tenant(c.Subject.Tenant)
 		b := tenant.Binding(id)
 		if b == nil {
-			return nil, fault.New(fault.NotFound, "engine.binding", "binding not found; see 'cryptoserve app bindings'")
+			return nil, fault.New(fault.NotFound, "engine.binding", "binding not found; see 'cryptoserve app bindings APPLICATION'")
 		}
 		if _, err := s.ApplicationFor(c.Subject, user, rbac.DeleteBinding, b.Application); err != nil {
 			return nil, err

@@ -84,7 +84,7 @@ func (s *Service) AddClientKey(
 		key := s.NewClientKey(user, &spec)
 		if key == nil {
 			return nil, fault.New(fault.Conflict, "engine.clientkey", "client keys require cluster protocol "+
-				"version 4; upgrade every node and run 'cryptoserve cluster finalise 4'")
+				"version 4; ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
 		}
 		// The response has tokens that are tied to the key. If they were tied to another user's key, an incident
 		// response for the caller would not revoke them.
@@ -114,7 +114,7 @@ func (s *Service) RemoveClientKey(ctx context.Context, c *usecase.Call, id, keyI
 		}
 		if app.ClientKey(keyID) == nil {
 			return nil, fault.New(fault.NotFound, "engine.clientkey",
-				"client key not found; list the keys with 'cryptoserve app client-key list'")
+				"client key not found; list the keys with 'cryptoserve app client-key list APPLICATION'")
 		}
 		r.KeyID = keyID
 		return command.RemoveClientKey{Tenant: app.Tenant, Application: app.ID, Key: keyID}, nil

@@ -22,11 +22,11 @@ const opKMIP = "engine.kmip-client"
 
 var (
 	errKMIPNeedsVersion4 = fault.New(fault.Conflict, opKMIP, "KMIP clients require cluster protocol version 4; "+
-		"upgrade all nodes, then run 'cryptoserve cluster finalise 4'")
+		"ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 4'")
 	errStoreNeedsOwner = fault.New(fault.Forbidden, opKMIP, "only an owner may create a KMIP store; ask an owner "+
 		"to enroll the client, or join an existing store")
 	errNotKMIPClient = fault.New(fault.Conflict, opKMIP, "the application is not a KMIP client; change its "+
-		"credentials with 'cryptoserve app rotate'")
+		"credentials with 'cryptoserve app rotate APPLICATION'")
 	errNoStoredCertificate = fault.New(fault.Conflict, opKMIP, "the client has no stored certificate to renew; "+
 		"supply a signing request or a certificate, or generate a new key")
 )
@@ -192,7 +192,7 @@ func (s *Service) EnrollKMIPClient(ctx context.Context, c *usecase.Call, in KMIP
 		app := s.newApplication(c.Subject.Tenant, user, &spec)
 		if len(tenant.ApplicationsNamed(app.Name)) > 0 {
 			return nil, fault.New(fault.Conflict, opKMIP, "an application with this name already exists; choose "+
-				"another name, or replace its certificate with 'cryptoserve kmip renew'")
+				"another name, or replace its certificate with 'cryptoserve kmip renew CLIENT'")
 		}
 		var cmd command.EnrollKMIPClient
 		store, err := s.storeFor(tenant, user, &in)

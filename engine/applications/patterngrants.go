@@ -15,7 +15,7 @@ var errPatternsNeedAdmin = fault.New(fault.Forbidden, "engine.application",
 	"only administrators may add, change or remove prefix grants and secret grants; ask an administrator")
 
 var errPatternsNeedVersion4 = fault.New(fault.Conflict, "engine.application", "prefix grants and secret grants "+
-	"require cluster protocol version 4; upgrade all nodes, then run 'cryptoserve cluster finalise 4'")
+	"require cluster protocol version 4; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 4'")
 
 var errGrantsChanged = fault.New(fault.Conflict, "engine.application",
 	"the application's grants have changed since you read them; read them again and retry")
@@ -39,7 +39,7 @@ func (s *Service) checkPatternGrants(subject *rbac.Subject, user *entity.User, n
 	for _, g := range next.Secrets {
 		if tenant.SecretStore(g.Store) == nil {
 			return fault.New(fault.NotFound, "engine.application", "secret store not found: "+g.Store+
-				"; an owner can create it with 'cryptoserve secret store create'")
+				"; an owner can create it with 'cryptoserve secret store create NAME'")
 		}
 	}
 	return CheckKMIPGrants(next.Secrets, func(store string) bool { return tenant.SecretStore(store).KMIP })

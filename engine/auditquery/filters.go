@@ -190,7 +190,7 @@ func unsearched(view usecase.View, q *audit.Query) (warnings []string) {
 		case m.Status == entity.MemberRemoved:
 			if q.From.IsZero() || q.From.UnixMilli() <= m.RemovedAt {
 				warnings = append(warnings, fmt.Sprintf("the log of %s was not searched because the node was removed; "+
-					"read its audit directory with 'cryptoserved audit print'", m.ID))
+					"read its audit directory with 'cryptoserved audit print DIR'", m.ID))
 			}
 		case newFilter && m.CommandVersion < 4:
 			warnings = append(warnings, fmt.Sprintf("%s runs an older release, whose search can miss records; upgrade "+

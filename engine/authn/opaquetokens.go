@@ -23,7 +23,7 @@ import (
 const expiredTokenRetention = time.Hour
 
 var errTokensNeedVersion4 = fault.New(fault.Conflict, "engine.token", "opaque tokens require cluster protocol "+
-	"version 4; upgrade every node and run 'cryptoserve cluster finalise 4'")
+	"version 4; ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
 
 // OpaqueTokenSpec describes a token or secret ID that a user issues.
 type OpaqueTokenSpec struct {
@@ -133,7 +133,7 @@ func (s *Service) RevokeOpaqueToken(ctx context.Context, c *usecase.Call, applic
 		}
 		t := s.store.View().Tenant(app.Tenant).OpaqueToken(app.ID, id)
 		if t == nil {
-			return nil, fault.New(fault.NotFound, "engine.token", "token not found; see 'cryptoserve app token list'")
+			return nil, fault.New(fault.NotFound, "engine.token", "token not found; see 'cryptoserve app token list APPLICATION'")
 		}
 		r.Resource = tokenResource(t)
 		return command.RevokeOpaqueToken{Hash: t.Hash}, nil

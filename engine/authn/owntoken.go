@@ -53,7 +53,7 @@ var (
 	ErrUnknownToken = fault.New(fault.NotFound, "engine.token", "token not found; it may have expired or been revoked")
 
 	errNotDescendant = fault.New(fault.Forbidden, "engine.token", "permission denied: a token can manage only itself "+
-		"and its descendants; an administrator manages other tokens with 'cryptoserve app token'")
+		"and its descendants; an administrator manages other tokens with the 'cryptoserve app token' commands")
 )
 
 // findOwnToken authorizes an action on the caller's token or one of its descendants, and returns that token.

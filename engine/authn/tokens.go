@@ -119,7 +119,8 @@ func (s *Service) checkRefreshable(r *audit.Record, familyID string) error {
 	if now := s.base.Clock(); now.Gap() < -clock.MaxGap &&
 		entity.FutureDated(family.ExpiresAt-entity.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
 		return fault.New(fault.Unavailable, "engine.refresh",
-			"this node's clock appears to be behind; correct it, or run 'cryptoserve cluster confirm-clock' if the time "+
+			"this node's clock appears to be behind; ask an operator to correct it, or to run "+
+				"'cryptoserve cluster confirm-clock' if the time "+
 				"is accurate")
 	}
 	return nil

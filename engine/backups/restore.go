@@ -273,7 +273,7 @@ func UnfinishedRestore(view usecase.View) []nodes.Notice {
 		Code:   CodeRestoreUnfinished,
 		Detail: "The restore of " + what + " has not finished, so some of its records and revocations may be missing.",
 		NextStep: "Unless it is still running, repeat the restore with the same options: 'cryptoserve backup restore " +
-			id + "'.",
+			id + " --reason TEXT'.",
 	}}
 }
 

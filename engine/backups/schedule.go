@@ -113,7 +113,7 @@ func (s *Service) recordMissingTarget(ctx context.Context, target string, rehear
 		return s.finishRun(ctx, run, fault.New(fault.Unavailable, opBackup,
 			"no eligible node has a backup target named "+target+
 				"; add it to backup.targets in the node configuration, "+
-				"or select another target with 'cryptoserve backup schedule --target'"))
+				"or select another target with 'cryptoserve backup schedule --target NAME'"))
 	})
 }
 

@@ -59,7 +59,8 @@ func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec Conte
 		if entity.ValidContextName(spec.Name) && !entity.ValidPlainName(spec.Name) &&
 			!s.store.View().Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, "engine.context", "context names that start with a digit or "+
-				"contain uppercase letters, dots or underscores require cluster protocol version 3; upgrade all "+
+				"contain uppercase letters, dots or underscores require cluster protocol version 3; ask an operator to "+
+				"upgrade all "+
 				"nodes and run 'cryptoserve cluster finalise 3', or choose another name")
 		}
 		if entity.ValidContextName(spec.Name) && !entity.ValidContextNameBefore4(spec.Name) && !s.store.View().Cluster().Since4() {
@@ -82,7 +83,8 @@ func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec Conte
 
 // NeedsVersion4 returns the error for a feature that the cluster cannot use yet. what ends in "require" or "requires".
 func NeedsVersion4(what string) error {
-	return fault.New(fault.Conflict, "engine.version", what+" cluster protocol version 4; upgrade all nodes and run "+
+	return fault.New(fault.Conflict, "engine.version", what+" cluster protocol version 4; ask an operator to "+
+		"upgrade all nodes and run "+
 		"'cryptoserve cluster finalise 4'")
 }
 
@@ -223,8 +225,9 @@ func (s *Service) checkClientKeys(record *entity.Context) error {
 	case record.ClientKeySeconds == 0:
 		return nil
 	case !s.store.View().Cluster().Since3():
-		return fault.New(fault.Conflict, "engine.context", field+" requires cluster protocol version 3; upgrade "+
-			"every node, then run 'cryptoserve cluster finalise 3'")
+		return fault.New(fault.Conflict, "engine.context", field+" requires cluster protocol version 3; ask an "+
+			"operator to upgrade "+
+			"every node and run 'cryptoserve cluster finalise 3'")
 	case record.Format != 4:
 		return fault.BadField(field, "requires format 4")
 	case record.Consistency == entity.Strict:

@@ -115,7 +115,7 @@ func (c *Checker) key(k *Key, unreadable bool) []Issue {
 		return []Issue{{
 			KindLegacy, k.ID, fmt.Sprintf("decryption fails for %d imported %s key(s)%s", k.Count, name, used),
 			fmt.Sprintf("rewrap the data in context %s and all other data under imported master key %d, then "+
-				"destroy that key with 'cryptoserve legacy destroy'", k.Context, k.Version),
+				"destroy that key with 'cryptoserve legacy destroy MASTER-NUMBER --reason TEXT'", k.Context, k.Version),
 		}}
 	}
 	fails, instead := "every operation fails", "an algorithm that 'cryptoserve algorithms' lists as approved and not as library"
@@ -188,7 +188,8 @@ func (c *Checker) Choices(requests []Seen[Request]) (list []Issue) {
 				list = append(list, Issue{
 					KindContext, record.Name, fmt.Sprintf("its algorithm policy allows %s, so requests that choose it fail, "+
 						"and so does any change to the context", name),
-					"set another list with 'cryptoserve context change " + record.Name + " --allow', and rewrap any data " +
+					"set another list with 'cryptoserve context change " + record.Name + " --allow ALGORITHM', and rewrap any " +
+						"data " +
 						"that was encrypted with " + string(name),
 				})
 			}

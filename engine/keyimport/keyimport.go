@@ -81,7 +81,8 @@ func (s *Service) DropImport(ctx context.Context, c *usecase.Call, id string) er
 			return nil, fault.New(fault.NotFound, "engine.import", "import not found or already used")
 		case !view.Cluster().Since3():
 			return nil, fault.New(fault.Conflict, "engine.import",
-				"dropping an import requires cluster protocol version 3; run 'cryptoserve cluster finalise 3', or "+
+				"dropping an import requires cluster protocol version 3; ask an operator to run "+
+					"'cryptoserve cluster finalise 3', or "+
 					"wait for the import to expire")
 		}
 		return command.DropImport{Tenant: c.Subject.Tenant, ID: id}, nil
@@ -165,7 +166,7 @@ func (s *Service) checkHashRestriction(v *keys.Version) error {
 		return nil
 	}
 	return fault.New(fault.Conflict, "engine.import",
-		"keys restricted to one hash function require cluster protocol version 3; run 'cryptoserve cluster "+
+		"keys restricted to one hash function require cluster protocol version 3; ask an operator to run 'cryptoserve cluster "+
 			"finalise 3', or import a key without the restriction")
 }
 

@@ -108,7 +108,7 @@ func (s *Service) DestroyLegacy(ctx context.Context, c *usecase.Call, number uin
 }
 
 var errLegacyNotFinalized = fault.New(fault.Conflict, "engine.legacy",
-	"scheduling the destruction of imported keys requires cluster protocol version 4; upgrade every node, then "+
+	"scheduling the destruction of imported keys requires cluster protocol version 4; ask an operator to upgrade every node and "+
 		"run 'cryptoserve cluster finalise 4'")
 
 // LegacyLabel names an imported master key in the HSM and in audit records.

@@ -21,7 +21,8 @@ type Rekey struct {
 	Edit func(*entity.KMIPObject) error
 }
 
-var errRekeyNeedsVersion5 = fault.New(fault.Conflict, op, "ReKey requires cluster protocol version 5; upgrade all nodes, "+
+var errRekeyNeedsVersion5 = fault.New(fault.Conflict, op, "ReKey requires cluster protocol version 5; ask an "+
+	"operator to upgrade all nodes, "+
 	"then run 'cryptoserve cluster finalise 5'")
 
 // RekeyObject generates the replacement of a symmetric key in the same store, and returns its identifier (KMIP 1.4

@@ -64,7 +64,7 @@ var (
 	ErrReadOnly = fault.Wrap(fault.Forbidden, op, "clients cannot change this attribute", fault.Cause("read-only"))
 
 	ErrDestroyed = fault.Wrap(fault.KeyState, op, "the object was destroyed; during the waiting period, an owner can "+
-		"recover it with 'cryptoserve kmip object recover'", fault.Cause("destroyed"))
+		"recover it with 'cryptoserve kmip object recover ID'", fault.Cause("destroyed"))
 	ErrUnsupported = fault.Wrap(fault.Malformed, op, "the algorithm or its parameters are not supported",
 		fault.Cause("unsupported"))
 	ErrNotExtractable = fault.Wrap(fault.Forbidden, op, "the object is not extractable; use it with Encrypt and Decrypt",

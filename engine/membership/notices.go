@@ -117,7 +117,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 				"administered without an operator.",
 			NextStep: "As a user with both the operator and owner roles, run 'cryptoserve invitation create " +
 				"--role operator --role owner' and give the code to a second person. If no such user can sign " +
-				"in, run 'cryptoserved recover-access' on a node's host.",
+				"in, run 'cryptoserved recover-access --config FILE' on a node's host.",
 		})
 	}
 	if len(alone) > 0 {

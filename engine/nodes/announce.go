@@ -52,7 +52,7 @@ func (s *Service) CheckMemberName(id, name string) error {
 	case m == nil || m.Name == name:
 		return nil
 	case !entity.ValidNodeName(name):
-		return errors.New("the new name is invalid; see 'cryptoserved config check'")
+		return errors.New("the new name is invalid; see 'cryptoserved config check FILE'")
 	case slices.ContainsFunc(view.Members(), taken):
 		return errors.New("another member has the new name")
 	case !view.Cluster().Since4():

@@ -12,7 +12,7 @@ import (
 )
 
 var errSettingsVersion = fault.New(fault.Conflict, op, "version limits and store settings require cluster protocol "+
-	"version 5; upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+	"version 5; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 5'")
 
 func (s *Service) since5() bool { return s.base.Store.View().Cluster().Since5() }
 

@@ -20,7 +20,7 @@ type Store struct {
 
 // ErrKMIPStore is returned for a request for secrets that names a KMIP store.
 var ErrKMIPStore = fault.New(fault.NotFound, op, "this is a KMIP store, whose objects are served only through KMIP; "+
-	"manage them with 'cryptoserve kmip object'")
+	"manage them with the 'cryptoserve kmip object' commands")
 
 // findStore returns a store of secrets. Every use case on secrets calls it, so that none reaches a KMIP object.
 func findStore(tenant usecase.TenantView, name string) (*entity.SecretStore, error) {
@@ -126,7 +126,8 @@ func (s *Service) authorizeStoreList(c *usecase.Call) (access, error) {
 }
 
 var errProtocolVersion = fault.New(fault.Conflict, op,
-	"secret stores require cluster protocol version 4; upgrade all nodes and run 'cryptoserve cluster finalise 4'")
+	"secret stores require cluster protocol version 4; ask an operator to upgrade all nodes and run "+
+		"'cryptoserve cluster finalise 4'")
 
 // CreateSecretStore creates an empty store in the caller's tenant.
 func (s *Service) CreateSecretStore(ctx context.Context, c *usecase.Call, name string) (Store, error) {
@@ -139,7 +140,7 @@ func (s *Service) CreateUnversionedStore(ctx context.Context, c *usecase.Call, n
 }
 
 var errStoreNeedsVersion5 = fault.New(fault.Conflict, op, "KV version 1 and store names with a slash require cluster "+
-	"protocol version 5; upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+	"protocol version 5; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 5'")
 
 func (s *Service) createStore(ctx context.Context, c *usecase.Call, name string, unversioned bool) (Store, error) {
 	var record entity.SecretStore
@@ -166,7 +167,7 @@ func (s *Service) createStore(ctx context.Context, c *usecase.Call, name string,
 }
 
 var errStoreHasObjects = fault.New(fault.Conflict, op, "the store still holds KMIP objects; destroy them with "+
-	"'cryptoserve kmip object destroy-all' and wait until they are erased")
+	"'cryptoserve kmip object destroy-all STORE --reason TEXT' and wait until they are erased")
 
 // DeleteSecretStore deletes a store in which every version has been erased, and revokes the grants in it.
 func (s *Service) DeleteSecretStore(ctx context.Context, c *usecase.Call, name string) error {

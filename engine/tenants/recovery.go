@@ -59,7 +59,7 @@ func (s *Service) RecoverAccess(
 		if old := membersBeforeVersion3(view); len(old) > 0 {
 			return nil, fault.New(fault.Conflict, "engine.recovery", "these nodes have not yet run a release that "+
 				"supports access recovery: "+
-				strings.Join(old, ", ")+"; install this release on them, start it once with 'cryptoserved serve', "+
+				strings.Join(old, ", ")+"; install this release on them, start it once with 'cryptoserved serve --config FILE', "+
 				"and retry")
 		}
 		return append(list, command.FinalizeVersion{Version: 3}), nil // must come second: it takes its timestamp from the invitation

@@ -40,7 +40,7 @@ func (s *Service) ChangeSettings(
 		}
 		if tenantSettings.Approvers(entity.ActionEnrollKMIPClient) > 0 && !s.store.View().Cluster().Since5() {
 			return nil, fault.New(fault.Conflict, "engine.settings", "approval of KMIP enrollments requires cluster protocol "+
-				"version 5; upgrade all nodes, then run 'cryptoserve cluster finalise 5'")
+				"version 5; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 5'")
 		}
 		if err := checkRates(&tenantSettings); err != nil {
 			return nil, err
@@ -64,7 +64,7 @@ func (s *Service) ChangeSettings(
 		}
 		if next.ForbidTransitFormat && !s.store.View().Cluster().Since4() {
 			return nil, fault.New(fault.Conflict, "engine.settings", "forbid_transit_format requires cluster protocol "+
-				"version 4; upgrade every node and run 'cryptoserve cluster finalise 4'")
+				"version 4; ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
 		}
 		next.Revision++
 		return command.ChangeSettings{Tenant: c.Subject.Tenant, Settings: next}, nil
@@ -80,7 +80,7 @@ func (s *Service) resolveResidentKeyLimit(caller *entity.User, now, next *entity
 		next.ResidentKeyLimit = now.ResidentKeyLimit
 	case !s.store.View().Cluster().Since4():
 		return fault.New(fault.Conflict, "engine.settings", "resident_key_limit requires cluster protocol version 4; "+
-			"upgrade every node and run 'cryptoserve cluster finalise 4'")
+			"ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
 	case next.ResidentKeyLimit > max(now.MaxResidentKeys(), entity.DefaultResidentKeyLimit) &&
 		(caller == nil || !caller.Has(entity.Operator)):
 		return fault.New(fault.Forbidden, "engine.settings", "raising resident_key_limit above the default also "+
@@ -99,7 +99,7 @@ func (s *Service) resolveOperatorScope(now, next *entity.Settings) error {
 		next.OperatorAuditScope = ""
 	case !s.store.View().Cluster().Since4():
 		return fault.New(fault.Conflict, "engine.settings", "operator_audit_scope requires cluster protocol version 4; "+
-			"upgrade every node and run 'cryptoserve cluster finalise 4'")
+			"ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
 	}
 	return nil
 }

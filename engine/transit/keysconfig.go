@@ -67,7 +67,7 @@ func checkMinimums(k *KeyInfo, decryption, encryption uint32) error {
 			noun = "key"
 		}
 		return fault.New(fault.Forbidden, opTransitKey, fmt.Sprintf("only an administrator can lower "+
-			"min_decryption_version below %d, with 'cryptoserve %s minimum-version'", k.LowestMinimum(), noun))
+			"min_decryption_version below %d, with 'cryptoserve %s minimum-version NAME VERSION'", k.LowestMinimum(), noun))
 	case decryption > k.Latest():
 		return fault.BadField("min_decryption_version", fmt.Sprintf(tooNew, k.Latest()))
 	case encryption > k.Latest():

@@ -84,7 +84,7 @@ func (s *Service) newTransitRecords(tenantID string, spec KeySpec) (keyref.Trans
 	t.RotationSeconds = seconds
 	if t.DerivesKeyPairs() && !view.Cluster().Since5() {
 		return keyref.TransitKey{}, fault.New(fault.Conflict, opTransitKey, "derived ed25519 keys require cluster protocol "+
-			"version 5; upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+			"version 5; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 5'")
 	}
 	if err := s.checkTransitFIPS(*t); err != nil {
 		return keyref.TransitKey{}, err

@@ -52,7 +52,8 @@ func permissionDenied(s *rbac.Subject, action rbac.Action, scope, contextName st
 		fix = "; check the context name or key name, or ask an administrator to run 'cryptoserve app grant " + s.ID +
 			" " + contextName + " --add --" + strings.Join(rbac.GrantPermissions(action), " --") + "'"
 	case s.Kind == rbac.KindApplication && rbac.NeedsAdminGrant(action):
-		fix = "; check the name and the application's grants; an administrator can add one with 'cryptoserve app grant --add'"
+		fix = "; check the name and the application's grants; an administrator can add one with " +
+			"'cryptoserve app grant APPLICATION CONTEXT --add'"
 	case s.Kind == rbac.KindApplication:
 		fix = "; log in as a user with a role that allows it"
 	case strings.HasPrefix(string(action), "crypto."), strings.HasPrefix(string(action), "transit."),

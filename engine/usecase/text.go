@@ -66,7 +66,7 @@ func (b *Base) checkVersion2Length(field, text string, bytes int) error {
 		return nil
 	}
 	return fault.New(fault.Conflict, "engine.text", fmt.Sprintf("a %s longer than %d bytes requires cluster "+
-		"protocol version 3; shorten it or run 'cryptoserve cluster finalise 3'", field, bytes))
+		"protocol version 3; shorten it or ask an operator to run 'cryptoserve cluster finalise 3'", field, bytes))
 }
 
 // CheckRuleText rejects a policy expression with characters that could disguise its meaning.

@@ -240,7 +240,7 @@ func (s *Service) ResetPassword(ctx context.Context, c *usecase.Call, id string,
 		}
 		if u.Service {
 			return nil, fault.New(fault.Conflict, "engine.user", "a service user has no password; issue a "+
-				"credential with 'cryptoserve user credential create'")
+				"credential with 'cryptoserve user credential create USER'")
 		}
 		if u.Issuer != "" {
 			return nil, fault.New(fault.Conflict, "engine.user", "the user logs in through an identity provider; "+

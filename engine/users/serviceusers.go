@@ -20,7 +20,7 @@ const providerService = "service"
 const MaxCredentialLifetime = 3650 * 24 * time.Hour
 
 var errNotService = fault.New(fault.Conflict, "engine.credential", "only service users have credentials; create one "+
-	"with 'cryptoserve user create NAME --service'")
+	"with 'cryptoserve user create NAME --service --role ROLE'")
 
 // createServiceUser returns the command that adds u as a service user.
 func createServiceUser(actor, u *entity.User, password []byte) (command.Command, error) {

@@ -90,7 +90,7 @@ func (k *remoteKey) explain(operation string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, client.ErrUnauthenticated):
-		hint = "; check with 'cryptoserve app show' that the application is enabled and still has this client key"
+		hint = "; check with 'cryptoserve app show APPLICATION' that the application is enabled and still has this client key"
 	case errors.Is(err, client.ErrForbidden):
 		hint = "; the context must exist, and the application needs its encrypt and decrypt grants"
 	case errors.Is(err, client.ErrDecryptFailed), errors.Is(err, client.ErrKeyState):

@@ -230,7 +230,8 @@ private key. Pass either --proof or --private-key. The private key is used only 
 	flags.StringVar(&req.Team, "team", "", "`name` of the owning team")
 	flags.StringVar(&req.Environment, "environment", "", "`name` of the deployment environment, such as production")
 	flags.StringVar(&req.Description, "description", "", "description `text`")
-	flags.BoolVar(&req.Keyless, "keyless", false, "create no key or tokens; authenticate with 'cryptoserve app bind'")
+	flags.BoolVar(&req.Keyless, "keyless", false, "create no key or tokens; authenticate with "+
+		"'cryptoserve app bind APPLICATION --issuer NAME --subject TEXT'")
 	grants.register(cmd)
 	key.register(cmd)
 	to.register(cmd)

@@ -154,7 +154,7 @@ confirmation, and approves only if the impact has not changed in the meantime.`
 func (a *app) reviewApproval(cmd *cobra.Command, id string, names userNames) error {
 	review, _ := cmd.Flags().GetBool("review")
 	if review && !isTerminal(a.stdin) {
-		return commandUsageError(cmd, "--review needs a terminal; use 'cryptoserve approval show' to read the impact")
+		return commandUsageError(cmd, "--review needs a terminal; use 'cryptoserve approval show ID' to read the impact")
 	}
 	p, err := call(cmd.Context(), a, withArg((*client.Client).Approval, id))
 	if err != nil || p.State != "pending" { // the node explains why a closed request cannot be approved

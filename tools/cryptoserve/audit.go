@@ -113,8 +113,8 @@ func (a *app) printAudit(found *wire.AuditResponse) error {
 	if found.Absent != "" {
 		return &hintError{
 			err: fmt.Errorf("audit record not found: %s", stripControlChars(found.Absent)),
-			hint: "if the receipt came from an API response, check the issuing node's log with 'cryptoserved " +
-				"audit verify'",
+			hint: "if the receipt came from an API response, an operator can check the issuing node's log with 'cryptoserved " +
+				"audit verify DIR'",
 		}
 	}
 	return nil

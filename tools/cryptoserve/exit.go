@@ -96,21 +96,22 @@ func exitCode(err error) int {
 // problemHints maps API error codes to hints. "malformed-request" and "forbidden" have no hint, because they have many
 // causes and the server's error detail already explains the fix.
 var problemHints = map[string]string{
-	"unauthenticated": "as a user, run 'cryptoserve login'; as an application, check with 'cryptoserve app show' " +
+	"unauthenticated": "as a user, run 'cryptoserve login'; as an application, check with 'cryptoserve app show APPLICATION' " +
 		"that it is enabled and still has the client key, or replace the token file",
 	"decrypt-failed": "use the same --context and --aad as for encryption, and check that the ciphertext " +
 		"is complete; an administrator can check for a suspended or destroyed key version with " +
-		"'cryptoserve key versions'",
+		"'cryptoserve key versions --context NAME'",
 	"context-mismatch":     "set --context to the context that was used for encryption",
 	"not-found":            "check the spelling of the names",
 	"too-large":            "split the data into smaller parts",
 	"rate-limited":         "wait, then retry",
 	"conflict":             "check the current state before you retry",
-	"key-state":            "an administrator can check the key state with 'cryptoserve key versions'",
+	"key-state":            "an administrator can check the key state with 'cryptoserve key versions --context NAME'",
 	"algorithm-disallowed": "choose another algorithm or context ('cryptoserve algorithms' lists the algorithms), or ask an administrator",
 	"algorithm-not-approved": "choose an algorithm that 'cryptoserve algorithms' lists as allowed in the PROTECT " +
 		"or PROCESS column",
-	"hsm-unavailable": "run 'cryptoserve status', or 'cryptoserve key stores' if the error names a key store",
+	"hsm-unavailable": "run 'cryptoserve status', or have an administrator run " +
+		"'cryptoserve key stores' if the error names a key store",
 	"audit-unavailable": "the node cannot write its audit log, often because the disk is full; run " +
 		"'cryptoserve status'",
 	"ledger-unavailable": "the cluster cannot commit writes, and this change may or may not have been " +
@@ -125,7 +126,7 @@ var problemHints = map[string]string{
 var routeHints = map[string]string{
 	"range-not-satisfiable": "use a --range within the plaintext",
 	"length-required":       "pass a file instead of a pipe",
-	"authorization-pending": "approve the login with 'cryptoserve approve-login', then retry",
+	"authorization-pending": "approve the login with 'cryptoserve approve-login CODE', then retry",
 	"slow-down":             "wait, then retry",
 	"expired":               "run 'cryptoserve login' again",
 	"access-denied":         "the login was denied; ask the approver why, or run 'cryptoserve login' again",
@@ -165,7 +166,7 @@ func hintFor(err error) string {
 			"on its host"
 	case errors.As(err, &certificate) && strings.Contains(err.Error(), "has expired or is not yet valid"): // x509 reports an expired CA only in the message
 		return "check the clocks on this host and the node; if both are correct, the certificate in --ca has " +
-			"expired or was issued with an incorrect clock. To get the current CA, run 'cryptoserved cluster ca " +
+			"expired or was issued with an incorrect clock. To get the current CA, have an operator run 'cryptoserved cluster ca " +
 			"--config FILE' on the node's host"
 	case errors.As(err, &certificate):
 		return "set the node's CA with --ca, and use a hostname in --server that is listed in the node's certificate"

@@ -165,7 +165,8 @@ func missingGrant(name string) error {
 	if grantspec.KindOf(name) == grantspec.Context {
 		name = "context " + name
 	}
-	return &hintError{err: fmt.Errorf("%w for %s", errNoGrant, name), hint: "list its grants with 'cryptoserve app show'"}
+	return &hintError{err: fmt.Errorf("%w for %s", errNoGrant, name), hint: "list its grants with " +
+		"'cryptoserve app show APPLICATION'"}
 }
 
 func grantTarget(c *client.Client, ctx context.Context, args []string) (string, error) {

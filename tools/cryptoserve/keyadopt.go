@@ -100,7 +100,7 @@ appliance never deletes it.`,
 	flags.StringVar(&req.Store, "store", "", storeFlagUsage)
 	flags.StringVar(&req.URI, "uri", "", "PKCS#11 `URI` with the attributes object, id or type")
 	flags.StringVar(&req.Label, "label", "", "`label` of the key pair; short for --uri pkcs11:object=LABEL")
-	flags.StringVar(&req.Algorithm, "algorithm", "", "algorithm `name`; see 'cryptoserve key discover' (required)")
+	flags.StringVar(&req.Algorithm, "algorithm", "", "algorithm `name`; see 'cryptoserve key discover --store STORE' (required)")
 	flags.StringVar(&req.Description, "description", "", "description `text`")
 	flags.StringVar(&req.Reason, "reason", "", "`text` stating the reason, for the approver")
 	flags.StringVar(&req.Tenant, "tenant", "", storeTenantFlagUsage)

@@ -93,7 +93,7 @@ func (f *kmipFiles) abandon(a *app, failure error) {
 	case f.Key == "":
 	case mayHaveTakenEffect(failure):
 		a.note("the request may have taken effect, so %s was kept; if 'cryptoserve kmip clients' shows a new "+
-			"certificate, get it with 'cryptoserve kmip renew', and otherwise delete the file", f.Key)
+			"certificate, get it with 'cryptoserve kmip renew CLIENT', and otherwise delete the file", f.Key)
 	default:
 		if err := os.Remove(f.Key); err != nil {
 			a.note("failed to remove the unused key %s: %v", f.Key, withoutPath(err))

@@ -49,7 +49,7 @@ func userID(c *client.Client, ctx context.Context, named string) (string, error)
 }
 
 const remainingHelp = `The user's applications, and the credentials that the user issued, keep working. To list or
-revoke them, before or afterward, use 'cryptoserve incident person'.
+revoke them, before or afterward, use 'cryptoserve incident person USER'.
 
 `
 
@@ -102,7 +102,7 @@ directory is listed as departed.`,
 		a.requireConfirmation("user.sessions-end", false, targetByLookup(userID), &cobra.Command{
 			Use: "end-sessions USER", Short: "Revoke a user's sessions and pending requests",
 			Long: `Revoke all of a user's sessions and their open invitations, approvals and requests. The
-user can still log in. For a lost device, use 'cryptoserve incident person' instead.
+user can still log in. For a lost device, use 'cryptoserve incident person USER' instead.
 
 ` + usersHelp,
 			Example: "  cryptoserve user end-sessions alice",

@@ -166,7 +166,7 @@ func (p *planner) planClientKeys(path string, id *string, label string, declared
 		default:
 			if count++; count > entity.MaxClientKeys {
 				p.reject(at, "an application can have at most %d client keys; remove some with "+
-					"'cryptoserve app client-key remove'", entity.MaxClientKeys)
+					"'cryptoserve app client-key remove APPLICATION KEY-ID'", entity.MaxClientKeys)
 			}
 			p.checkText(at, "name", k.Name, "", entity.ClientKeyNameMax)
 			p.add(Change{

@@ -96,7 +96,7 @@ func (p *planner) planExternalContexts() {
 			p.checkImmutable(path, diff(current, merge(p.File, path, current, k)), "type", "derived", "convergent")
 			continue
 		}
-		remedy := "import it with 'cryptoserve vault import' or create it through the Vault-compatible API"
+		remedy := "import it with 'cryptoserve vault import FILE' or create it through the Vault-compatible API"
 		if exists && stored.Transit == nil {
 			remedy = "an ordinary context has this name; delete that context, or remove this entry to use it instead"
 		}

@@ -62,19 +62,20 @@ const (
 
 var workloadMessages = map[fault.Cause]string{
 	errUnknownIssuer: "the token's issuer is not trusted for the token's audience; check the iss and aud claims, or " +
-		"ask an administrator to run 'cryptoserve issuer add NAME --issuer URL --audience TEXT'",
+		"ask an administrator to run 'cryptoserve issuer add NAME --issuer URL --audience TEXT --jwks FILE'",
 	errWrongAudience: "the token has the wrong audience; request a token with the audience that " +
 		"'cryptoserve issuer list' shows",
 	errTokenExpired:     "the token has expired; obtain a new token from its issuer",
 	errTokenNotYetValid: "the token is not valid yet; check the clocks of the issuer and the node",
 	errUnknownKey: "the token's signing key is not among the issuer's trusted keys; if the issuer has rotated its " +
-		"keys, update a static JWKS with 'cryptoserve issuer set-keys', or retry in 10 seconds with discovery",
+		"keys, have an administrator update a static JWKS with " +
+		"'cryptoserve issuer set-keys NAME --jwks FILE', or retry in 10 seconds with discovery",
 	errBadSignature: "the token's signature is invalid; obtain a new token, and check that the issuer's trusted " +
 		"keys are the right ones",
 	errInvalidToken: "the token must be a JWT with sub and exp claims and at most 8 audiences, signed with an " +
 		"allowed RSA, ECDSA or Ed25519 algorithm; it needs a kid if its audiences have over 64 keys",
 	errNoBinding: "the token's subject and claims are not bound to an application; bind them with " +
-		"'cryptoserve app bind'",
+		"'cryptoserve app bind APPLICATION --issuer NAME --subject TEXT'",
 	errAmbiguousBinding: "the token matches more than one application; request it for a single audience, or " +
 		"remove a binding",
 	errIssuerUnreachable: "the node could not fetch the keys of the token's issuer; retry, or ask an operator to " +

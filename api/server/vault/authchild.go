@@ -20,8 +20,8 @@ const (
 
 // unsupportedTokenOptions lists the options that ask for a wider or narrower token than a child can be.
 var unsupportedTokenOptions = []struct{ name, reason string }{
-	{"no_parent", "a token cannot outlive its parent; issue one with 'cryptoserve app token create'"},
-	{"period", "issue a periodic token with 'cryptoserve app token create --ttl'"},
+	{"no_parent", "a token cannot outlive its parent; issue one with 'cryptoserve app token create APPLICATION'"},
+	{"period", "issue a periodic token with 'cryptoserve app token create APPLICATION --ttl DURATION'"},
 	{"id", "the appliance generates every token"},
 	{"num_uses", "uses are not counted; set a short ttl, or revoke the token after use"},
 	{"no_default_policy", reasonNarrower},

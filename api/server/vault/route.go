@@ -179,4 +179,4 @@ func methodOf(q *http.Request) string {
 // missing secret.
 var ErrDisabled = WithStatus(http.StatusBadRequest, fault.New(fault.NotFound, "vault.route",
 	"the Vault-compatible API is disabled on this node; "+
-		"run 'cryptoserve cluster settings set vault.enabled=true'"))
+		"ask an operator to run 'cryptoserve cluster settings set vault.enabled=true'"))

@@ -10,8 +10,8 @@ import (
 
 // Reasons that several calls and options share.
 const (
-	reasonExport   = "keys never leave the appliance; use 'cryptoserve backup' for disaster recovery"
-	reasonImport   = "import Vault key backups with 'cryptoserve vault import'"
+	reasonExport   = "keys never leave the appliance; an operator can use 'cryptoserve backup create' for disaster recovery"
+	reasonImport   = "an administrator can import Vault key backups with 'cryptoserve vault import FILE'"
 	reasonWrapping = "responses cannot be wrapped; request the value directly"
 	reasonTokens   = "an administrator issues and revokes the tokens of an application with the cryptoserve CLI"
 	reasonLogin    = "log in with approle, cert, jwt or kubernetes, and manage credentials with the cryptoserve CLI"
@@ -38,8 +38,8 @@ var unsupportedCalls = []struct{ path, reason string }{
 	{"sys/wrapping/{path...}", reasonWrapping},
 	{"sys/policy/{path...}", reasonPolicies},
 	{"sys/policies/{path...}", reasonPolicies},
-	{"sys/mounts/{path...}", "set transit mounts in the cluster settings, and create KV mounts with " +
-		"'cryptoserve secret store create'"},
+	{"sys/mounts/{path...}", "set transit mounts in the cluster settings, and have an owner create KV mounts with " +
+		"'cryptoserve secret store create NAME'"},
 	{"sys/leases/{path...}", "no secret has a lease"},
 	{"sys/{path...}", "administer the appliance with the cryptoserve CLI or the console"},
 }

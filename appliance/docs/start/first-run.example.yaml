@@ -6,7 +6,7 @@ version: 1
 host:
   name: node-1.example.com              # the name at which clients and other nodes reach it
   # softhsm creates a SoftHSM2 token. It is stored in files, so anyone who copies the disk has the keys. For an HSM, give
-  # its PKCS#11 module. The token must be initialized and empty; test it with 'cryptoserved hsm probe'.
+  # its PKCS#11 module. The token must be initialized and empty; test it with 'cryptoserved hsm probe --config FILE'.
   #   hsm: /opt/vendor/lib/libpkcs11.so
   hsm: softhsm
   # A mounted share. Without it, backups stay in the data directory.

@@ -117,7 +117,7 @@ func (m *Manager) AfterTrial(ctx context.Context, c *entity.Custodians, recovery
 	return sync.OnceValues(func() (*rsa.PrivateKey, error) {
 		keyPairs := !m.token.Profile().Wraps() && !c.Wrapped(1).MasterOnly() // at least the CA key is wrapped
 		if err := m.token.TryMigration(ctx, keyPairs); err != nil {
-			return nil, fmt.Errorf("cannot recover into this HSM; run 'cryptoserved hsm probe' to find an HSM that "+
+			return nil, fmt.Errorf("cannot recover into this HSM; run 'cryptoserved hsm probe --config FILE' to find an HSM that "+
 				"supports migration: %w", err)
 		}
 		return recoveryKey()

@@ -148,7 +148,7 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	case err != nil:
 		k.problem("config.hsm", err.Error())
 	case report.Verdict.Keys == "":
-		k.problem("config.hsm", "the HSM cannot be used: "+report.Verdict.Why+"; see 'cryptoserved hsm probe'")
+		k.problem("config.hsm", "the HSM cannot be used: "+report.Verdict.Why+"; see 'cryptoserved hsm probe --config FILE'")
 	default:
 		k.note("config.hsm", "%s, PKCS#11 token %s: %s.", report.Library, report.Label, report.Verdict.Keys)
 		k.custodians(ctx, c, cfg, &report, custodians)

@@ -26,7 +26,8 @@ var secretOperations = []Operation{
 	{Action: rbac.DeleteSecretStore, plan: planDeleteSecretStore},
 }
 
-var errKMIPStore = fault.New(fault.NotFound, op, "this is a KMIP store; manage its objects with 'cryptoserve kmip object'")
+var errKMIPStore = fault.New(fault.NotFound, op, "this is a KMIP store; manage its objects with the "+
+	"'cryptoserve kmip object' commands")
 
 var errSecretTarget = fault.BadField("target", "must be STORE/PATH@VERSIONS, where VERSIONS is latest, all, or "+
 	"numbers separated by commas")

@@ -28,7 +28,7 @@ func Application(state credential.State, tenant Tenant, a *entity.Application, d
 	if len(a.Certificate) > 0 {
 		replace := rotate + " --certificate FILE"
 		if a.KMIPCertificate != nil {
-			replace = "cryptoserve kmip renew " + a.ID + " --new-key"
+			replace = "cryptoserve kmip renew " + a.ID + " --new-key --out-dir DIR"
 		}
 		p.FollowUps = append(p.FollowUps, textItem("if the certificate's private key was also stolen, register a "+
 			"new certificate", replace)...)

@@ -37,7 +37,8 @@ func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) 
 			"can impersonate any node that shares its HSM", ""),
 		listItem("verify that every remaining node is yours, because the attacker could have added nodes", others, "cryptoserve incident node NODE-ID"),
 		textItem("have every user who logged in through the node change their password, and log in again yourself", "cryptoserve passwd"),
-		textItem("send new invitations and issue new service user credentials", "cryptoserve user credential create USER"),
+		textItem("have each tenant's administrators send new invitations and issue new service user "+
+			"credentials", "cryptoserve user credential create USER"),
 		textItem("replace the secrets in the node's configuration: backup target credentials and identity "+
 			"provider secrets", ""),
 		textItem("review the cluster settings and replace their secrets, which the node could read; a pending change "+
@@ -51,7 +52,8 @@ func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) 
 			"cryptoserve cluster rotate-master-key --rotate-keys"),
 		listItem("also rotate the master keys of these tenants", owners, "cryptoserve cluster rotate-master-key --tenant TENANT --rotate-keys"),
 		textItem("rotate the cluster CA, because the node could issue certificates that clients trust", "cryptoserve cluster rotate-ca"),
-		textItem("review new users, applications and approval requests, because the node could impersonate any "+
+		textItem("have each tenant's administrators review new users, applications and approval requests, because the "+
+			"node could impersonate any "+
 			"user who logged in through it",
 			"cryptoserve approval list"),
 		textItem("have each tenant's administrators review trusted issuers, their keys and workload bindings, "+

@@ -85,7 +85,8 @@ func (who *Person) plan(incident string, disable bool, respond string, now int64
 // approvedNodeItems lists the recently joined nodes that u approved.
 func approvedNodeItems(cluster Cluster, u *entity.User) []Item {
 	recent := func(j *entity.Join) bool { return j.State == entity.JoinDone && j.DecidedBy == u.ID }
-	return listItem("verify that these nodes are yours; this user approved them, and they joined in the last 24 hours", namesWhere(cluster.Joins(), recent,
+	return listItem("have an operator verify that these nodes are yours; this user approved them, and they joined "+
+		"in the last 24 hours", namesWhere(cluster.Joins(), recent,
 		func(j *entity.Join) string { return j.Name + " (" + j.Node + ")" }), "cryptoserve incident node NODE-ID")
 }
 

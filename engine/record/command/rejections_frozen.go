@@ -45,13 +45,13 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{
 		"an imported key version was replaced too often",
 		"four imports have already given this key ID different parameters; destroy a wrongly imported master key with " +
-			"'cryptoserve legacy destroy', and import again after its waiting period",
+			"'cryptoserve legacy destroy MASTER-NUMBER --reason TEXT', and import again after its waiting period",
 	},
 	{"no lock of a KMIP object is due", "no lock of a KMIP object is due to expire"},
 	{"a context with this name exists already", "a context with this name already exists; choose another name"},
 	{
 		"forbidding the transit format requires cluster protocol version 4",
-		"forbidding the transit format requires cluster protocol version 4; upgrade all nodes and run " +
+		"forbidding the transit format requires cluster protocol version 4; ask an operator to upgrade all nodes and run " +
 			"'cryptoserve cluster finalise 4'",
 	},
 	{
@@ -757,32 +757,32 @@ var rejectionMessages = []struct{ frozen, message string }{
 	},
 	{
 		"only an enabled service user can be issued a credential",
-		"only an enabled service user can be issued a credential; check the user with 'cryptoserve user show'",
+		"only an enabled service user can be issued a credential; check the user with 'cryptoserve user show USER'",
 	},
 	{"the credential is invalid", "the credential is invalid; check its label"},
 	{
 		"the service user has the maximum number of credentials; revoke one first",
-		"the service user has too many credentials; revoke one with 'cryptoserve user credential revoke'",
+		"the service user has too many credentials; revoke one with 'cryptoserve user credential revoke USER ID'",
 	},
-	{"credential not found", "credential not found; list the credentials with 'cryptoserve user credential list'"},
+	{"credential not found", "credential not found; list the credentials with 'cryptoserve user credential list USER'"},
 	{"the client key is not valid", "the client key is invalid; supply an Ed25519 public key"},
-	{"the client key does not exist", "client key not found; list the keys with 'cryptoserve app client-key list'"},
+	{"the client key does not exist", "client key not found; list the keys with 'cryptoserve app client-key list APPLICATION'"},
 	{
 		"the application has too many client keys",
-		"the application has too many client keys; remove one with 'cryptoserve app client-key remove'",
+		"the application has too many client keys; remove one with 'cryptoserve app client-key remove APPLICATION KEY-ID'",
 	},
 	{"the refresh token was revoked", "the refresh token was revoked; request new tokens"},
 	{
 		"resident and adopted keys require cluster protocol version 4",
-		"resident and adopted keys require cluster protocol version 4; run 'cryptoserve cluster finalise 4'",
+		"resident and adopted keys require cluster protocol version 4; ask an operator to run 'cryptoserve cluster finalise 4'",
 	},
 	{
 		"a resident key limit requires cluster protocol version 4",
-		"resident_key_limit requires cluster protocol version 4; run 'cryptoserve cluster finalise 4'",
+		"resident_key_limit requires cluster protocol version 4; ask an operator to run 'cryptoserve cluster finalise 4'",
 	},
 	{
 		"an operator audit scope requires cluster protocol version 4",
-		"operator_audit_scope requires cluster protocol version 4; run 'cryptoserve cluster finalise 4'",
+		"operator_audit_scope requires cluster protocol version 4; ask an operator to run 'cryptoserve cluster finalise 4'",
 	},
 	{
 		"the HSM object of the new key is being deleted",
@@ -822,7 +822,8 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{
 		"the application has reached its key quota",
 		"the application has created as many keys as its prefix grant allows; ask an administrator to raise the limit " +
-			"with 'cryptoserve app grant --max-keys', or wait until its deleted keys are erased",
+			"with 'cryptoserve app grant APPLICATION PATTERN --manage --max-keys NUMBER' and the grant's other flags, or " +
+			"wait until its deleted keys are erased",
 	},
 	{
 		"the prefix grants or secret grants are not valid",
@@ -866,12 +867,12 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the %s has reached its KMIP quota of %s %s; destroy unused objects, which count until they are erased, " +
 			"or ask an operator to raise the cluster setting quotas.kmip_%[3]s_per_%[1]s",
 	},
-	{"the binding does not exist", "binding not found; see 'cryptoserve app bindings'"},
+	{"the binding does not exist", "binding not found; see 'cryptoserve app bindings APPLICATION'"},
 	{"the binding is not valid", "the binding needs a new ID, a subject and at most 16 claims"},
-	{"the binding already exists", "the application already has this binding; see 'cryptoserve app bindings'"},
+	{"the binding already exists", "the application already has this binding; see 'cryptoserve app bindings APPLICATION'"},
 	{
 		"the application has too many bindings",
-		"the application has the maximum of 100 bindings; remove one with 'cryptoserve app unbind'",
+		"the application has the maximum of 100 bindings; remove one with 'cryptoserve app unbind BINDING'",
 	},
 	{
 		"the binding overlaps a binding of another application",
@@ -887,7 +888,8 @@ var rejectionMessages = []struct{ frozen, message string }{
 	},
 	{
 		"the application has too many opaque tokens",
-		"the application has the maximum of 100 tokens and secret IDs; revoke one with 'cryptoserve app token revoke'",
+		"the application has the maximum of 100 tokens and secret IDs; revoke one with " +
+			"'cryptoserve app token revoke APPLICATION TOKEN-ID'",
 	},
 	{
 		"there are too many child tokens",

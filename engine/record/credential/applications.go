@@ -10,7 +10,7 @@ const (
 	revokeSigned = "cryptoserve app revoke APP-ID"
 	revokeOpaque = "cryptoserve app token revoke APP-ID TOKEN-ID"
 	rotateKey    = "cryptoserve app rotate APP-ID --public-key FILE"
-	renewKey     = "cryptoserve kmip renew APP-ID --new-key, or cryptoserve app rotate APP-ID --certificate FILE"
+	renewKey     = "cryptoserve kmip renew APP-ID --new-key --out-dir DIR, or cryptoserve app rotate APP-ID --certificate FILE"
 	setKeys      = "cryptoserve issuer set-keys NAME --jwks FILE"
 )
 
@@ -38,7 +38,7 @@ var (
 	}
 	ClientKey = &Kind{
 		Name: "client keys", Class: OfApplication,
-		Revoke: "cryptoserve app client-key remove APP-ID KEY-ID", Replace: "cryptoserve app client-key add APP-ID",
+		Revoke: "cryptoserve app client-key remove APP-ID KEY-ID", Replace: "cryptoserve app client-key add APP-ID --out-dir DIR",
 		list: perApplication(func(a *entity.Application, add func(Credential)) {
 			for i := range a.ClientKeys {
 				add(clientKey(a, &a.ClientKeys[i]))
