@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -69,8 +70,9 @@ func quotedCommands(text string) (found []quote) {
 	return found
 }
 
-// goText returns the strings of a Go file, with concatenations joined, and its comments.
-func goText(source string) (messages []string, comments string) {
+// goText returns the strings of a Go file, with concatenations joined, and its comments. It leaves out the values of
+// the named struct fields.
+func goText(source string, skipFields ...string) (messages []string, comments string) {
 	file, _ := parser.ParseFile(token.NewFileSet(), "", source, parser.ParseComments) // the compiler reports errors
 	var visit func(ast.Node) bool
 	var join func(ast.Node) string
@@ -86,7 +88,10 @@ func goText(source string) (messages []string, comments string) {
 		return computed
 	}
 	visit = func(n ast.Node) bool {
-		switch n.(type) {
+		switch n := n.(type) {
+		case *ast.KeyValueExpr:
+			field, ok := n.Key.(*ast.Ident)
+			return !ok || !slices.Contains(skipFields, field.Name)
 		case *ast.BinaryExpr, *ast.BasicLit:
 			text := join(n) // appends the strings of nested calls first
 			messages = append(messages, text)
