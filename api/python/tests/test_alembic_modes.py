@@ -13,6 +13,7 @@ from cryptoserve_appliance.fastapi import BlindIndex, EncryptedColumnError, Encr
 
 from .postgres import INDEX_KEY
 from .test_column_migration import people
+from .test_row_keys import ciphertext, ibans, model
 
 
 @contextlib.contextmanager
@@ -70,3 +71,24 @@ def test_writes_maintain_the_index(database: Any, offline: bool, lightweight: bo
         with outcome:
             op.execute(table.update().where(table.c.id == 3).values(i=None))
     assert search(database, *"abcde") == list("acde")
+
+
+@pytest.mark.filterwarnings("error:review the SQL script")
+@pytest.mark.parametrize("offline", [False, True])
+@pytest.mark.parametrize("reflected", [False, True])
+def test_row_bound_values_in_a_table_of_the_migration(database: Any, offline: bool, reflected: bool) -> None:
+    account = model(database, sa.Integer)
+    table = sa.table("accounts", sa.column("id", sa.Integer), sa.column("secret", sa.Text))
+    if reflected:
+        table = sa.Table("accounts", sa.MetaData(), autoload_with=database)
+    with migration(database, offline) as op:
+        op.bulk_insert(table, [{"id": key, "secret": ciphertext(account, key)} for key in (1, 2)])
+        op.execute(table.update().where(table.c.id == 1).values(secret=ciphertext(account, 1)))
+    with pytest.raises(EncryptedColumnError), migration(database, offline) as op:
+        op.bulk_insert(table, [{"id": 3, "secret": ciphertext(account, 4)}])
+    update = table.update().values(secret=ciphertext(account, 1))
+    with pytest.raises(EncryptedColumnError), migration(database, offline) as op:
+        op.execute(update.where(table.c.id == 2))
+    with pytest.raises(RuntimeWarning if offline else EncryptedColumnError), migration(database, offline) as op:
+        op.execute(update)
+    assert ibans(database, account) == ["CH", "CH"]

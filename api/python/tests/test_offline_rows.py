@@ -148,6 +148,17 @@ def test_unknown_keys_warn(engine: Any) -> None:
         assert RuntimeWarning in [warning.category for warning in caught], str(statement)
 
 
+def test_decimal_key_that_becomes_serial(engine: Any) -> None:
+    account, key = model(engine, sa.Numeric(6, 2)), decimal.Decimal("1.50")
+    table = account.__table__
+    table.drop(engine)
+    table.c.id.autoincrement = "auto"  # with which version 1.4 creates an integer column
+    vars(table.primary_key).pop("_autoincrement_column", None)
+    table.create(engine)
+    committed = commits(engine, table.insert().values(id=key, secret=ciphertext(account, key)))
+    assert ibans(engine, account) == ["CH"] * committed
+
+
 def test_cascade(database: Any) -> None:
     base: Any = orm.declarative_base()
     owners = sa.Table("owners", base.metadata, sa.Column("id", sa.Integer, primary_key=True))

@@ -31,7 +31,8 @@ def test_constraints(engine: Any) -> None:
     ):
         with pytest.raises(sa.exc.IntegrityError):
             execute(engine, statement)
-    execute(engine, "update accounts set bank = id; update accounts set id = -id where secret is null")
+    execute(engine, "update accounts set bank = id; create index on accounts (bank)")
+    execute(engine, "update accounts set id = -id where secret is null")
     execute(engine, "delete from accounts where id < 2")
     with orm.Session(engine) as db, db.begin():
         db.get(account, 2).id = 7

@@ -379,7 +379,7 @@ def test_repair(database: Any, name: str, key: Any) -> None:
     account = model(database, KEYS[name][0])
     with database.begin() as connection:
         unchecked = account.__table__.to_metadata(sa.MetaData())
-        connection.execute(unchecked.insert(), {"id": key, "secret": ciphertext(account, key)})
+        connection.execute(unchecked.insert(), {"id": key, "secret": str(ciphertext(account, key))})
     assert ibans(database, account) == ["CH"]
     assert rewrap(database, account.iban).updated == 1
     assert [backfill(database, account.iban).updated for _ in range(2)] == [1, 0]
@@ -391,7 +391,7 @@ def test_text_keys_are_distinct(database: Any, key: str, other: str) -> None:
     account = model(database, sa.Text)
     with database.begin() as connection:
         unchecked = account.__table__.to_metadata(sa.MetaData())
-        connection.execute(unchecked.insert(), {"id": key, "secret": ciphertext(account, other)})
+        connection.execute(unchecked.insert(), {"id": key, "secret": str(ciphertext(account, other))})
     with pytest.raises(DecryptionError):
         ibans(database, account)
     assert backfill(database, model(database, sa.Text, former_keys=lambda _: [other]).iban).updated == 1

@@ -225,8 +225,10 @@ def encrypted_attribute(
     def write(row: object, value: Optional[str]) -> None:
         if isinstance(value, fields.Sealed):
             value = fields.unseal(value, value.context, value.associated_data)
-        setattr(row, column, None if value is None else row_binding.encrypt(value, key_of(row)))
-        if value is not None:
+        stored = None if value is None else row_binding.encrypt(value, key_of(row))
+        setattr(row, column, stored)
+        if stored is not None:
+            stored.model = type(row)
             row_models.note_write(sqlalchemy.inspect(row), row_binding, key_of(row))
             row_objects.note_own(sqlalchemy.inspect(row), row_binding, key_of(row))
 

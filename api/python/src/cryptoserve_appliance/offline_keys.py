@@ -14,8 +14,8 @@ from typing import Any
 
 import sqlalchemy
 
-from .row_guard import is_sql
 from .row_models import UNKNOWN
+from .statements import is_sql
 
 _NUMERIC_OID = 1700  # SQLAlchemy's PostgreSQL dialects need the driver's type code to convert a number
 _EXACT = decimal.Context(prec=decimal.MAX_PREC, rounding=decimal.ROUND_HALF_UP)
@@ -68,5 +68,8 @@ def returned(column: Any, key: Any, dialect: Any) -> Any:
         found = _predict(column.type, key, dialect)
     except Exception:  # the conversions include the application's own
         return UNKNOWN
+    if isinstance(found, decimal.Decimal) and dialect.name == "postgresql" and found != found.to_integral_value():
+        if column is column.table._autoincrement_column:  # older versions create it as SERIAL
+            return UNKNOWN
     # Other databases keep the same keys as PostgreSQL, but may change the rest differently.
     return found if dialect.name in ("postgresql", "sqlite") or str(found) == str(key) else UNKNOWN

@@ -12,37 +12,22 @@ from typing import Any, List, Sequence
 
 import sqlalchemy
 from sqlalchemy.ext.compiler import compiles
-from sqlalchemy.sql import elements, expression, operators
+from sqlalchemy.sql import elements, expression
 
-from . import blind_index, sql_guard
+from . import blind_index, fields, sql_guard
 from .errors import CryptoServeError
 from .offline_keys import returned
 from .row_binding import Fresh
-from .row_guard import Values, Write, is_repeatable, is_sql, parts_of
+from .row_guard import Write
 from .row_models import UNKNOWN
 from .sql_guard import EncryptedColumnError
+from .statements import Values, conflict_target, is_repeatable, is_sql, is_text, pinned_by
 
 # No release accepted row keys of these types, so no working script depends on one that cannot be predicted.
 _ROUNDING_TYPES = sqlalchemy.Numeric, sqlalchemy.Float, sqlalchemy.Date, sqlalchemy.DateTime, sqlalchemy.Time
 _TEXT_TYPE = re.compile(r"(TEXT|VARCHAR)\b")
 _ALTERED_IN_SCRIPTS = re.compile(r"[\t\\%]")  # depending on the version and the parameter style
 _HINT = "give each value with its row's key as the database spells it, or run the migration online"
-
-
-def _pinned(conditions: Any) -> Values:
-    """Returns the values that a WHERE clause requires of columns."""
-    values: Values = {}
-    for condition in conditions:
-        operator = getattr(condition, "operator", None)
-        if operator is operators.and_:
-            values.update(_pinned(condition.clauses))
-        elif operator is operators.eq and isinstance(condition.right, elements.BindParameter):
-            values[condition.left._deannotate()] = condition.right.effective_value
-    return values
-
-
-def _is_text(value: Any) -> bool:
-    return isinstance(value, elements.TextClause) or bool(vars(value).get("is_literal"))
 
 
 def _is_same(column: Any, value: Any) -> bool:
@@ -89,9 +74,7 @@ class ScriptedWrite:
             upserts = [self._protect_upsert(*upsert, inserts) for upsert in zip(write.upserts, write.updated)]
             return inserts and all(upserts)
         assigned = self._changes(write.updated[0])
-        # With an alias, the table's columns belong to other rows. Text can contain an OR without parentheses.
-        opaque = self.aliased or any(_is_text(part) for c in statement._where_criteria for part in parts_of(c))
-        if self._is_verified({} if opaque else _pinned(statement._where_criteria), assigned):
+        if self._is_verified(pinned_by(statement, {}), assigned):
             return True
         conditions = self._guarded(statement._where_criteria, assigned)
         if conditions:
@@ -99,7 +82,7 @@ class ScriptedWrite:
         return bool(conditions)
 
     def _protect_upsert(self, clause: Any, values: Values, inserts_correct: bool) -> bool:
-        names = [getattr(c, "name", c) for c in getattr(clause, "inferred_target_elements", None) or ()]
+        names = conflict_target(clause)
         assigned, correct = self._changes(values), True
         for row in self.write.inserted or [{}]:
             known = {c: row.get(c, v) if _is_proposed(c, v) else v for c, v in assigned.items()}
@@ -157,6 +140,8 @@ class ScriptedWrite:
         row = bound.row({**keys, bound.column: values[bound.column]})
         if not isinstance(row.stored, str) or any(key is UNKNOWN for _, key in row.keys):
             return row.stored is None
+        if not fields.is_ciphertext(row.stored):
+            raise EncryptedColumnError(f"{write.name} takes only ciphertext", hint="set the attribute of an object")
         for (mapper, _), (binding, key) in zip(bound.attributes, row.keys):
             if binding.key_of(row.stored) in binding.other_keys(mapper, key):
                 return True
@@ -172,7 +157,7 @@ class ScriptedWrite:
         sqlite = self.dialect.name == "sqlite"
         if not is_sql(new):
             new = sqlalchemy.null() if new is None else _Literal(new, key.type)
-        elif _is_text(new) and str(new).strip().upper() == "DEFAULT":
+        elif is_text(new) and str(new).strip().upper() == "DEFAULT":
             return sqlalchemy.true()
         elif _TEXT_TYPE.match(key.type.compile(self.dialect)):  # an assignment converts any type to text
             new = sqlalchemy.cast(new, sqlalchemy.Text)

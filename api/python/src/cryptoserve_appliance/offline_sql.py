@@ -19,6 +19,7 @@ from sqlalchemy.sql import elements, expression, lambdas
 from . import blind_index, fields, row_guard, sql_guard
 from .errors import CryptoServeError
 from .offline_rows import ScriptedWrite
+from .statements import nested_writes
 
 _WRITES = expression.Insert, expression.Update
 
@@ -76,7 +77,7 @@ def _compile(statement: Any, *args: Any, **kwargs: Any) -> Any:
         statement = statement.element
     if isinstance(statement, _WRITES) and sql_guard.is_batch_copy(statement.table):
         return render(statement)
-    writes = [write for write in (statement, *row_guard.nested_writes(statement)) if isinstance(write, _WRITES)]
+    writes = [write for write in (statement, *nested_writes(statement)) if isinstance(write, _WRITES)]
     with contextlib.ExitStack() as undo:
         for write in writes:
             _check(write, kwargs["dialect"], undo)

@@ -22,6 +22,7 @@ class Fresh(str):
 
     origin: Tuple[str, bytes]  # the context and the associated data
     key: object  # the row key, in its original type
+    model: Any = None  # the class of the object for which it was created
     owned = False  # the object for which it was created is being flushed
 
 

@@ -16,16 +16,15 @@ from typing import Any, Dict, Iterator, List, Optional, Set, Tuple
 import sqlalchemy
 from sqlalchemy import event, orm
 from sqlalchemy.engine import Engine
-from sqlalchemy.sql import elements, expression, functions
+from sqlalchemy.sql import elements, expression
 
-from . import autocommit, blind_index, bulk_guard, fields, row_models, row_objects, sql_guard
+from . import autocommit, blind_index, bulk_guard, fields, row_models, row_objects, sql_guard, unmapped_tables
 from .errors import AuthorizationError, DecryptionError, KeyStateError
 from .key_spellings import respellings
 from .row_binding import Fresh
 from .row_models import UNKNOWN, Row, Watch
 from .sql_guard import EncryptedColumnError
-
-Values = Dict[Any, Any]  # Python values or SQL expressions, by column
+from .statements import Values, assigned_by, conflict_target, is_repeatable, is_sql, nested_writes, parts_of, table_of
 
 _WRITES = "row_bound_writes"  # execution option: the Write objects to verify after the statement
 _FAILED = "_unreadable_rows"  # key in Connection.info: the transaction and savepoints of a rejected write
@@ -33,63 +32,8 @@ _CHUNK = 200  # rows per query, to stay within every database's parameter limit
 _VERSION_1 = sqlalchemy.__version__.startswith("1.")
 
 
-def is_sql(value: Any) -> bool:
-    """Whether a value is an SQL expression."""
-    return isinstance(value, elements.ClauseElement) or hasattr(value, "__clause_element__")
-
-
 def _chunks(items: List[Any]) -> Iterator[List[Any]]:
     return (items[start : start + _CHUNK] for start in range(0, len(items), _CHUNK))
-
-
-def parts_of(root: Any) -> Iterator[Any]:
-    """Yields each element of a statement once, including those of the subqueries and CTEs that its columns name."""
-    seen, pending = {}, [root]
-    while pending:
-        part = pending.pop()
-        if isinstance(part, elements.ClauseElement) and not isinstance(part, expression.TableClause):
-            if id(part) not in seen:
-                seen[id(part)] = part
-                pending += [*part.get_children(), vars(part).get("table")]
-                yield part
-
-
-def nested_writes(statement: Any) -> List[Any]:
-    """Returns the INSERT, UPDATE and DELETE statements in the CTEs of a statement."""
-    return list(
-        {part.element for part in parts_of(statement) if isinstance(part, expression.CTE) and part.element.is_dml}
-    )
-
-
-def is_repeatable(value: Any) -> bool:
-    """Whether a value is an SQL expression that can be evaluated in advance without side effects."""
-    return isinstance(value, elements.ColumnElement) and not any(
-        isinstance(part, (functions.FunctionElement, elements.TextClause)) or vars(part).get("is_literal")
-        for part in parts_of(value)
-    )
-
-
-def _table(statement: Any) -> Any:
-    table = blind_index.written_table(statement)
-    return (table.element if isinstance(table, expression.Alias) else table)._deannotate()
-
-
-def _assigned(statement: Any, parameters: Any) -> List[Values]:
-    """Returns what a statement assigns for one parameter set, grouped as by sql_guard.assignments_of."""
-    table, mapper = _table(statement), statement.table._annotations.get("parentmapper")
-    groups: List[Values] = []
-    for assignments in sql_guard.assignments_of(statement):
-        groups.append({})
-        for key, value in assignments:
-            name = key if isinstance(key, str) else key.key
-            if isinstance(value, elements.BindParameter):
-                value = parameters.get(value.key, value.effective_value)
-            column = table.c.get(name, mapper.columns.get(name) if mapper else None)
-            groups[-1][column] = None if isinstance(value, elements.Null) else value
-    rows = slice(1, 1 + sum(map(len, statement._multi_values)))  # SQLAlchemy takes the columns from the first row
-    groups[rows] = [{c: v for c, v in g.items() if c in groups[1] or getattr(c, "default", None)} for g in groups[rows]]
-    groups[0].update({table.c[name]: value for name, value in parameters.items() if name in table.c})
-    return groups
 
 
 def _is_verbatim(column: Any, key: Any) -> bool:
@@ -109,7 +53,7 @@ class Write:
         self.inserted: List[Values] = []
         self.updated: List[Values] = []
         for row in parameters:
-            groups = _assigned(statement, row)
+            groups = assigned_by(statement, row)
             inserts = len(groups) - len(self.upserts) if statement.is_insert else 0
             self.inserted += filter(None, groups[:inserts])
             self.updated += groups[inserts:]
@@ -157,7 +101,7 @@ class Write:
         table = self.bound.column.table
         choices = [self.bound.primary, list(self.bound.keys)]
         for clause in self.upserts:
-            names = [getattr(c, "name", c) for c in getattr(clause, "inferred_target_elements", None) or ()]
+            names = conflict_target(clause)
             choices.insert(0, [column for column in table.c if column.name in names])
         for columns in filter(None, choices):
             if all(v.get(c) is not None and not is_sql(v[c]) for v in self.targets for c in columns):
@@ -171,7 +115,6 @@ class Write:
     def prepare(self, connection: Any, options: Any) -> None:
         """Reads the rows that the statement is about to change, and the ciphertexts that it is about to copy."""
         self.connection = connection
-        autocommit.begin(connection, self.statement)
         if "schema_translate_map" in options:
             self.options["schema_translate_map"] = options["schema_translate_map"]
         if self.statement.is_update:
@@ -199,7 +142,7 @@ class Write:
                 self.before += self._holders(held)
 
     def _prepare_update(self, parameters: Any, values: Values) -> None:
-        table, target = _table(self.statement), blind_index.written_table(self.statement)
+        table, target = table_of(self.statement), blind_index.written_table(self.statement)
         conditions, computed = self.statement._where_criteria, {}
         if isinstance(target, expression.Alias):
             keys = list(table.primary_key) or list(self.watch.keys)
@@ -330,7 +273,7 @@ class Write:
 
 def _reject_attributes(statement: Any, parameters: List[Any]) -> None:
     """Rejects the parameters that name an encrypted attribute, if SQLAlchemy would ignore them."""
-    table = _table(statement)
+    table = table_of(statement)
     for mapper in {mapper for watch in row_models.watches_of(table) for mapper, _ in watch.bound.attributes}:
         for name in row_models.attributes_of(mapper):
             if name not in table.c and any(name in row.keys() for row in parameters if hasattr(row, "keys")):
@@ -342,12 +285,14 @@ def _reject_attributes(statement: Any, parameters: List[Any]) -> None:
 
 def writes_of(statement: Any, parameters: List[Any]) -> List[Write]:
     """Returns the effects of an INSERT or UPDATE on row-bound columns."""
-    table = _table(statement)
+    table = table_of(statement)
     watches = row_models.watches_of(table)
-    if not watches:
+    if not watches and not row_models.is_bound_name(table):
         return []
     named = [row if hasattr(row, "keys") else dict(zip(table.c.keys(), row)) for row in parameters]
-    return [Write(watch, statement, named) for watch in watches]
+    if watches:
+        return [Write(watch, statement, named) for watch in watches]
+    return [Write(w, w.bound.column.table.insert(), rows) for w, rows in unmapped_tables.rows_of(statement, named)]
 
 
 def _before_execute(conn: Any, statement: Any, many: Any, one: Any, options: Any) -> Any:
@@ -358,6 +303,7 @@ def _before_execute(conn: Any, statement: Any, many: Any, one: Any, options: Any
     _reject_attributes(inner, many or [one])
     writes = [write for write in writes_of(inner, many or [one]) if not write.is_safe()]
     for write in writes:
+        autocommit.begin(conn, inner)
         write.prepare(conn, {**resolved._execution_options, **options})
     return resolved.execution_options(**{_WRITES: writes}) if writes else statement, many, one
 
@@ -374,6 +320,7 @@ def _before_cursor_execute(conn: Any, _cursor: Any, _sql: str, _parameters: Any,
     nested = [statement for statement in nested_writes(context.invoked_statement) if not statement.is_delete]
     writes = [write for statement in nested for write in writes_of(statement, parameters) if not write.is_safe()]
     for write in writes:
+        autocommit.begin(conn, write.statement)
         write.prepare(conn, context.execution_options)
     setattr(context, _WRITES, writes)
 
