@@ -1,6 +1,7 @@
 """Migrations give the same result online, in batch mode and as an SQL script."""
 
 import contextlib
+import decimal
 import io
 from typing import Any, Iterator
 
@@ -73,7 +74,7 @@ def test_writes_maintain_the_index(database: Any, offline: bool, lightweight: bo
     assert search(database, *"abcde") == list("acde")
 
 
-@pytest.mark.filterwarnings("error:review the SQL script")
+@pytest.mark.filterwarnings("error::RuntimeWarning")
 @pytest.mark.parametrize("offline", [False, True])
 @pytest.mark.parametrize("reflected", [False, True])
 def test_row_bound_values_in_a_table_of_the_migration(database: Any, offline: bool, reflected: bool) -> None:
@@ -86,9 +87,27 @@ def test_row_bound_values_in_a_table_of_the_migration(database: Any, offline: bo
         op.execute(table.update().where(table.c.id == 1).values(secret=ciphertext(account, 1)))
     with pytest.raises(EncryptedColumnError), migration(database, offline) as op:
         op.bulk_insert(table, [{"id": 3, "secret": ciphertext(account, 4)}])
-    update = table.update().values(secret=ciphertext(account, 1))
-    with pytest.raises(EncryptedColumnError), migration(database, offline) as op:
-        op.execute(update.where(table.c.id == 2))
-    with pytest.raises(RuntimeWarning if offline else EncryptedColumnError), migration(database, offline) as op:
-        op.execute(update)
+    with pytest.warns(RuntimeWarning, match="another row"), migration(database, offline) as op:
+        op.execute(table.update().where(table.c.id == 2).values(secret=ciphertext(account, 7)))
+        op.execute(table.update().where(table.c.id == 2).values(id=7))
     assert ibans(database, account) == ["CH", "CH"]
+
+
+def test_rounded_key_in_a_table_of_the_migration(engine: Any) -> None:
+    account, key = model(engine, sa.Numeric(6, 2)), decimal.Decimal("7.126")
+    table = sa.table("accounts", sa.column("id", sa.Numeric(6, 2)), sa.column("secret"))
+    with migration(engine) as op:
+        op.bulk_insert(table, [{"id": 7, "secret": ciphertext(account, 7)}])
+        with pytest.raises(EncryptedColumnError):
+            op.bulk_insert(table, [{"id": key, "secret": ciphertext(account, key)}])
+    assert ibans(engine, account) == ["CH"]
+
+
+def test_schema_that_predates_the_model(engine: Any) -> None:
+    account = model(engine, sa.Text)
+    with migration(engine) as op:
+        op.drop_table("accounts")
+        table = op.create_table("accounts", sa.Column("id", sa.CHAR(8)), sa.Column("secret", sa.Text))
+        op.bulk_insert(table, [{"id": "a", "secret": ciphertext(account, "a")}])
+        op.execute("alter table accounts alter id type text, add bank text")
+    assert ibans(engine, account) == ["CH"]

@@ -422,3 +422,12 @@ def test_attribute_in_bulk_dictionary(application: Any, verb: str, value: Any) -
         )
         assert db.query(account).one().iban == "CH"
     engine.dispose()
+
+
+def test_skipped_row_does_not_lend_its_key(database: Any) -> None:
+    account = model(database, sa.Integer)
+    insert = (sqlite if database.name == "sqlite" else postgresql).insert(account.__table__).on_conflict_do_nothing()
+    value = ciphertext(account, 1)
+    with pytest.raises(EncryptedColumnError), database.begin() as connection:
+        connection.execute(insert, {"id": 1})
+        connection.execute(insert, [{"id": key, "secret": value} for key in (1, 3)])

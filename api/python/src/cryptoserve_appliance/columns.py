@@ -22,6 +22,7 @@ from . import (
     row_models,
     row_objects,
     sql_guard,
+    unmapped_tables,
 )
 from .blind_index import BlindIndex
 from .errors import DecryptionError
@@ -228,7 +229,7 @@ def encrypted_attribute(
         stored = None if value is None else row_binding.encrypt(value, key_of(row))
         setattr(row, column, stored)
         if stored is not None:
-            stored.model = type(row)
+            unmapped_tables.note_place(stored, sqlalchemy.inspect(row).mapper, row_binding)
             row_models.note_write(sqlalchemy.inspect(row), row_binding, key_of(row))
             row_objects.note_own(sqlalchemy.inspect(row), row_binding, key_of(row))
 

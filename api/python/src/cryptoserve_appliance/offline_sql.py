@@ -16,7 +16,7 @@ import sqlalchemy
 from sqlalchemy.orm import FromStatement
 from sqlalchemy.sql import elements, expression, lambdas
 
-from . import blind_index, fields, row_guard, sql_guard
+from . import blind_index, fields, row_guard, sql_guard, unmapped_tables
 from .errors import CryptoServeError
 from .offline_rows import ScriptedWrite
 from .statements import nested_writes
@@ -34,6 +34,7 @@ def _assignments(statement: Any) -> List[Tuple[Any, Any]]:
 
 
 def _check(statement: Any, dialect: Any, undo: contextlib.ExitStack) -> None:
+    unmapped_tables.check(statement, [{}], dialect)
     for write in row_guard.writes_of(statement, [{}]):
         if not ScriptedWrite(write, dialect, undo).protect():
             _warn(f"a statement could leave values in {write.name} bound to the wrong row key")

@@ -17,12 +17,20 @@ from .key_spellings import respellings
 from .sql_guard import EncryptedColumnError
 
 
+class Place(NamedTuple):
+    """The SQL names of a value's table, its column and its row key's column."""
+
+    table: str
+    column: str
+    key: str
+
+
 class Fresh(str):
     """A ciphertext that this process created, so its binding is known without permission to decrypt."""
 
     origin: Tuple[str, bytes]  # the context and the associated data
     key: object  # the row key, in its original type
-    model: Any = None  # the class of the object for which it was created
+    place: Optional[Place] = None
     owned = False  # the object for which it was created is being flushed
 
 

@@ -115,6 +115,7 @@ class Write:
     def prepare(self, connection: Any, options: Any) -> None:
         """Reads the rows that the statement is about to change, and the ciphertexts that it is about to copy."""
         self.connection = connection
+        autocommit.begin(connection, self.statement)
         if "schema_translate_map" in options:
             self.options["schema_translate_map"] = options["schema_translate_map"]
         if self.statement.is_update:
@@ -216,9 +217,12 @@ class Write:
     def _paired(self) -> Set[Tuple[str, str]]:
         """Returns each written value with its row's key, as the statement spells it and as it was before."""
         rows = [self.bound.row({**dict.fromkeys(self.bound.keys), **values}) for values in self.targets]
+        uses = Counter(row.stored for row in rows if isinstance(row.stored, str))
         if self.statement.is_update:
             rows += [row._replace(stored=after.stored) for row, after in zip(self.before, rows)]
-        return {(row.stored, str(key)) for row in rows if isinstance(row.stored, str) for _, key in row.keys}
+        # If a value is given for several rows, the database may have skipped its own row and written another.
+        rows = [row for row in rows if isinstance(row.stored, str) and uses[row.stored] == 1]
+        return {(row.stored, str(key)) for row in rows for _, key in row.keys}
 
     def _text(self) -> Any:
         return sqlalchemy.type_coerce(self.bound.column, sqlalchemy.Text())
@@ -287,12 +291,10 @@ def writes_of(statement: Any, parameters: List[Any]) -> List[Write]:
     """Returns the effects of an INSERT or UPDATE on row-bound columns."""
     table = table_of(statement)
     watches = row_models.watches_of(table)
-    if not watches and not row_models.is_bound_name(table):
+    if not watches:
         return []
     named = [row if hasattr(row, "keys") else dict(zip(table.c.keys(), row)) for row in parameters]
-    if watches:
-        return [Write(watch, statement, named) for watch in watches]
-    return [Write(w, w.bound.column.table.insert(), rows) for w, rows in unmapped_tables.rows_of(statement, named)]
+    return [Write(watch, statement, named) for watch in watches]
 
 
 def _before_execute(conn: Any, statement: Any, many: Any, one: Any, options: Any) -> Any:
@@ -301,9 +303,9 @@ def _before_execute(conn: Any, statement: Any, many: Any, one: Any, options: Any
     if not isinstance(inner, (expression.Insert, expression.Update)) or _WRITES in resolved._execution_options:
         return statement, many, one
     _reject_attributes(inner, many or [one])
+    unmapped_tables.check(inner, many or [one], conn.dialect)
     writes = [write for write in writes_of(inner, many or [one]) if not write.is_safe()]
     for write in writes:
-        autocommit.begin(conn, inner)
         write.prepare(conn, {**resolved._execution_options, **options})
     return resolved.execution_options(**{_WRITES: writes}) if writes else statement, many, one
 
@@ -320,7 +322,6 @@ def _before_cursor_execute(conn: Any, _cursor: Any, _sql: str, _parameters: Any,
     nested = [statement for statement in nested_writes(context.invoked_statement) if not statement.is_delete]
     writes = [write for statement in nested for write in writes_of(statement, parameters) if not write.is_safe()]
     for write in writes:
-        autocommit.begin(conn, write.statement)
         write.prepare(conn, context.execution_options)
     setattr(context, _WRITES, writes)
 

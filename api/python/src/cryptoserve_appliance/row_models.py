@@ -18,7 +18,6 @@ UNKNOWN = object()  # a value that cannot be computed outside the application or
 _WATCHES = "_row_bound_columns"  # table attribute: a Watch for each ciphertext column
 _OPAQUE = "_opaque_row_keys"  # mapper attribute: the names of row keys that the columns do not determine
 _unseen: weakref.WeakSet[Any] = weakref.WeakSet()  # mappers
-_bound_names: Set[str] = set()  # of the tables with a row-bound column
 _lock = threading.RLock()
 
 
@@ -149,12 +148,6 @@ def register(mapper: Any, binding: RowBinding) -> None:
                 bound.keys.add(key)
                 _watch_key(bound, key, ())
         bound.attributes.append((mapper, binding))
-        _bound_names.add(column.table.fullname)
-
-
-def is_bound_name(table: Any) -> bool:
-    """Whether a table has the name of one with a row-bound column."""
-    return getattr(table, "fullname", None) in _bound_names
 
 
 def note_write(state: Any, binding: RowBinding, key: object) -> None:

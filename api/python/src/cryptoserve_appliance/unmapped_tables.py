@@ -1,73 +1,69 @@
-"""Recognizes row-bound values that are written to a model's table through another definition of it.
+"""Checks the row-bound values that are written to a model's table through another definition of it.
 
-Migrations declare or reflect their own tables, which may predate the model. Only a value that the model has just
-encrypted shows that the model applies.
+Migrations declare or reflect their own tables, whose schema may predate the model. The rows therefore cannot be read
+back or re-encrypted through the model, and only the keys in the statement are compared.
 """
 
 from __future__ import annotations
 
-from typing import Any, Dict, Iterator, List, Optional, Tuple
+import warnings
+from typing import Any, List, Set
 
 import sqlalchemy
 
 from . import row_models, sql_guard
-from .row_binding import Fresh
-from .row_models import Watch
-from .statements import Values, assigned_by, conflict_target, is_sql, pinned_by, table_of
+from .key_spellings import respellings, uuid_spellings
+from .offline_keys import returned
+from .row_binding import Fresh, Place, RowBinding
+from .statements import Values, assigned_by, is_sql, pinned_by, table_of
 
-Parameters = Dict[str, Any]
-
-
-def _written(statement: Any, parameters: Parameters) -> Iterator[Values]:
-    """Yields the values that each written row is known to have afterward."""
-    groups, upserts = assigned_by(statement, parameters), sql_guard.upserts_of(statement)
-    if statement.is_update:
-        yield {**pinned_by(statement, parameters), **groups[0]}
-        return
-    for values in groups:  # a conflicting row shares only the conflict target with the proposed one
-        yield {
-            column: value
-            for column, value in values.items()
-            if column is not None
-            if isinstance(value, Fresh) or all(column.name in conflict_target(upsert) for upsert in upserts)
-        }
+_table_names: Set[str] = set()  # of the places that values have, so that other writes are not inspected
 
 
-def _watch(column: Any, value: Fresh) -> Optional[Watch]:
-    """Returns the model's view of a column, if its table declares everything that the model needs to read it."""
-    names = {other.name for other in column.table.c}
-    for table in sqlalchemy.inspect(value.model).tables:
-        for watch in row_models.watches_of(table) if table.fullname == column.table.fullname else ():
-            bound = watch.bound
-            if bound.mapper.persist_selectable is table and bound.column.name == column.name:
-                return watch if {c.name for c in (*bound.keys, *bound.primary)} <= names else None
-    return None
+def _is_plain(column: Any) -> bool:
+    """Whether a key is the same in Python and in SQL, apart from its spelling."""
+    return not isinstance(column.type, (sqlalchemy.TypeDecorator, sqlalchemy.Enum, sqlalchemy.types.UserDefinedType))
 
 
-def _parameters(watch: Watch, values: Values, stored: Fresh) -> Parameters:
-    """Returns a value and the keys of its row for the model's table, without keys that its types might misread."""
-    row: Parameters = {watch.bound.column.key: stored}
-    keys = {key.name: key for key in (*watch.keys, *watch.bound.primary)}
-    for column, value in values.items():
-        key = keys.get(column.name)
-        if key is None or is_sql(value):
-            continue
-        plain = {int: sqlalchemy.Integer, str: sqlalchemy.String}.get(type(value), ())
-        decorated = isinstance(column.type, sqlalchemy.TypeDecorator)
-        if isinstance(column.type, type(key.type)) or not decorated and isinstance(key.type, plain):
-            row[key.key] = value
-        elif not decorated and watch.keys == {key} and str(value) == str(stored.key):
-            row[key.key] = stored.key
-    return row
+def note_place(stored: Fresh, mapper: Any, binding: RowBinding) -> None:
+    """Records in a new value which columns it belongs to."""
+    column, key = mapper.columns.get(binding.column), mapper.columns.get(binding.row_key)
+    if all(isinstance(c, sqlalchemy.Column) for c in (column, key)) and key.table is column.table and _is_plain(key):
+        stored.place = Place(column.table.name, column.name, key.name)
+        _table_names.add(column.table.name)
 
 
-def rows_of(statement: Any, parameters: List[Parameters]) -> List[Tuple[Watch, List[Parameters]]]:
-    """Returns the row-bound columns that a statement writes, each with the rows of an equivalent INSERT."""
+def _spellings(key: object) -> Set[str]:
+    return {str(key), *respellings(key), *uuid_spellings(str(key))}
+
+
+def _is_misplaced(column: Any, values: Values, dialect: Any) -> bool:
+    """Whether the known values of a row contradict the key for which a column's value was encrypted."""
+    stored = values[column]
+    if not isinstance(stored, Fresh) or not stored.place or stored.place[:2] != (column.table.name, column.name):
+        return False
+    key = next((c for c in column.table.c if c.name == stored.place.key), None)
+    given = values.get(key)
+    if key is None or given is None or is_sql(given) or not _is_plain(key):
+        return False
+    if isinstance(key.type, sqlalchemy.Numeric) and (fitted := returned(key, given, dialect)) is not row_models.UNKNOWN:
+        given = fitted
+    # A migration can be about to make another column the key.
+    candidates = [given, *(value for c, value in values.items() if c is not key and not is_sql(value))]
+    return given != stored.key and all(_spellings(stored.key).isdisjoint(_spellings(value)) for value in candidates)
+
+
+def check(statement: Any, parameters: List[Any], dialect: Any) -> None:
+    """Rejects an INSERT that gives a value another row's key. An UPDATE only warns, because a key change may follow."""
     table = table_of(statement)
-    found: Dict[Any, Tuple[Watch, List[Parameters]]] = {}
-    for written in (values for row in parameters for values in _written(statement, row)):
-        values = {column: value for column, value in written.items() if getattr(column, "table", None) is table}
-        for column, value in values.items():
-            if isinstance(value, Fresh) and value.model and (watch := _watch(column, value)):
-                found.setdefault(watch.bound, (watch, []))[1].append(_parameters(watch, values, value))
-    return list(found.values())
+    if getattr(table, "name", None) not in _table_names or row_models.watches_of(table):
+        return
+    for row in (row for row in parameters if hasattr(row, "keys")):
+        pinned = pinned_by(statement, row) if statement.is_update else {}
+        for assigned in assigned_by(statement, row):
+            for column in (c for c in assigned if c is not None and _is_misplaced(c, {**pinned, **assigned}, dialect)):
+                problem = f"a value written to {table.name}.{column.name} was encrypted for another row key"
+                hint = "encrypt it for the key that the database stores, or pass str(value) if the key changes later"
+                if statement.is_insert and not sql_guard.upserts_of(statement):
+                    raise sql_guard.EncryptedColumnError(problem, hint=hint)
+                warnings.warn(f"{problem}; {hint}", RuntimeWarning, stacklevel=2)
