@@ -299,7 +299,8 @@ func (n *node) writeDevCredentials(ctx context.Context, address string) error {
 		func(a *entity.Application) bool { return a.Name == devApplication })
 	u := slices.IndexFunc(tenant.Users(), func(u *entity.User) bool { return u.Name == devUser })
 	if a < 0 || u < 0 {
-		return errors.New("development application " + devApplication + " or user " + devUser + " not found; use 'cryptoserved serve' for this data directory")
+		return errors.New("development application " + devApplication + " or user " + devUser + " not found; " +
+			"use 'cryptoserved serve --config FILE' for this data directory")
 	}
 	app, owner := tenant.Applications()[a], tenant.Users()[u]
 	call := n.engine.Admission.ApplianceCall("dev-start", tenants[i].ID)
