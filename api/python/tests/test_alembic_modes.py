@@ -111,3 +111,14 @@ def test_schema_that_predates_the_model(engine: Any) -> None:
         op.bulk_insert(table, [{"id": "a", "secret": ciphertext(account, "a")}])
         op.execute("alter table accounts alter id type text, add bank text")
     assert ibans(engine, account) == ["CH"]
+
+
+def test_doubtful_inserts_into_a_table_of_the_migration(engine: Any) -> None:
+    account, keys = model(engine, sa.Integer), iter([4])
+    table, other = (sa.table("accounts", *map(sa.column, ("id", "bank", "secret")), schema=s) for s in (None, "public"))
+    with migration(engine) as op:
+        op.bulk_insert(table, [{"id": " 1", "secret": ciphertext(account, 1)}])
+        op.execute(table.insert().values(id=sa.bindparam("key", callable_=lambda: next(keys))))
+        for target, row in ((table, {"id": "2", "bank": "1"}), (other, {"id": "3"})):
+            with pytest.warns(RuntimeWarning, match="another row"):
+                op.bulk_insert(target, [{**row, "secret": ciphertext(account, 1)}])

@@ -23,6 +23,7 @@ class Place(NamedTuple):
     table: str
     column: str
     key: str
+    schema: Optional[str]
 
 
 class Fresh(str):
