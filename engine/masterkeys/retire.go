@@ -127,7 +127,7 @@ func (s *Service) checkRetirement(generation uint32, in RetirementSpec) (*entity
 				"backup, or add --abandon to continue without it", generation, strings.Join(names, ", "))
 		case len(nodes.StandbysOnOldDisk(view, m)) > 0:
 			return conflict("standby %s may still need master key generation %d to decrypt its data directory; let it "+
-				"catch up, or give it up with 'cryptoserve cluster remove NODE --yes'. The generation is needed by %s",
+				"catch up, or give it up with 'cryptoserve cluster remove NODE'. The generation is needed by %s",
 				strings.Join(nodes.StandbysOnOldDisk(view, m), ", "), generation, strings.Join(names, ", "))
 		case len(names) > 0:
 			return conflict("master key generation %d is still needed by %s; run 'cryptoserve cluster master-key' "+

@@ -34,7 +34,7 @@ func AwaitedStandbys(view usecase.View, generation uint32) (names []string) {
 
 // standbyWaitAdvice lists the ways to end the wait for a standby, as a clause.
 func standbyWaitAdvice(generation uint32) string {
-	return fmt.Sprintf("let the standby receive the master key, remove it with 'cryptoserve cluster remove NODE --yes', or "+
+	return fmt.Sprintf("let the standby receive the master key, remove it with 'cryptoserve cluster remove NODE', or "+
 		"accept the risk with 'cryptoserve cluster waive-standbys %d'", generation)
 }
 

@@ -39,7 +39,7 @@ func (s *Service) CheckPrimaryLost(ctx context.Context, view *cluster.View) (new
 		status, _ := cluster.StatusOf(ctx, cluster.Over(port), m) // an error leaves status.Reachable false
 		return probe{member: m, status: status, rejected: port.RejectionCount() > 0}
 	}) {
-		const fix = "use 'cryptoserve cluster switchover NODE --yes' while the primary site works, or stop all of its nodes first"
+		const fix = "use 'cryptoserve cluster switchover NODE...' while the primary site works, or stop all of its nodes first"
 		switch name := p.member.Name; {
 		case p.err != nil:
 			return nil, fmt.Errorf("failed to probe node %s: %w", name, p.err)
