@@ -119,7 +119,6 @@ func (c *oasisCase) load(text string, message any) []byte {
 		}
 		return variable
 	})
-	text = strings.ReplaceAll(text, `"DES3"`, `"TDES"`) // the library's name
 	if err := ttlv.UnmarshalXML([]byte(text), message); err != nil {
 		c.tb.Fatal(err)
 	}

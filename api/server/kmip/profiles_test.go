@@ -234,7 +234,7 @@ var symmetricKeys = requirements{
 	"AES-128": generates(kmip.CryptographicAlgorithmAES, 128, 16),
 	"AES-192": generates(kmip.CryptographicAlgorithmAES, 192, 24),
 	"AES-256": generates(kmip.CryptographicAlgorithmAES, 256, 32),
-	"3DES":    generates(kmip.CryptographicAlgorithmTDES, 168, 24),
+	"3DES":    generates(kmip.CryptographicAlgorithm3DES, 168, 24),
 	"dates":   setByClient(attr("Process Start Date", futureDate), attr("Protect Stop Date", futureDate)),
 }
 
