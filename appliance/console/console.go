@@ -14,6 +14,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/console/openapi"
+	"cryptoserve/engine/sys/memcache"
 )
 
 const (
@@ -45,8 +46,8 @@ type Console struct {
 	assets    *assets
 	mux       *http.ServeMux
 	origins   *http.CrossOriginProtection
-	sessions  *otter.Cache[[32]byte, *wire.WhoAmIResponse] // keyed by session token hash
-	names     *otter.Cache[string, map[string]string]      // tenant ID -> subject ID -> name
+	sessions  memcache.Cache[[32]byte, *wire.WhoAmIResponse] // keyed by session token hash
+	names     memcache.Cache[string, map[string]string]      // tenant ID -> subject ID -> name
 	// Semaphores that limit concurrent page requests.
 	userSlots, anonymousSlots chan struct{}
 	document                  atomic.Pointer[openapi.Document] // loaded on first use

@@ -34,7 +34,7 @@ type Service struct {
 	createDefault CreateDefaultContext
 
 	clientCA      ClientCA
-	registrations *limit.Buckets[string]
+	registrations limit.RateLimiter[string]
 }
 
 // New returns a Service.

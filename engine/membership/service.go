@@ -56,7 +56,7 @@ type Service struct {
 	fipsSetting func(ctx context.Context, node string) string
 
 	config     Config
-	joinPolls  *limit.Buckets[[32]byte]
+	joinPolls  limit.RateLimiter[[32]byte]
 	notices    noticeCache
 	confirming sync.Mutex // held by ConfirmClock
 }

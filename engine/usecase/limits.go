@@ -28,13 +28,13 @@ type budgetKey struct{ application, context string }
 // limits holds this node's rate limiters and decryption budgets; see appliance/docs/operate/access.md. Rate limits are
 // per node, but nodes exchange budget usage.
 type limits struct {
-	addresses       *limit.Buckets[string] // by tenant and address
-	subjects        *limit.Buckets[string] // by application or user ID
-	contexts        *limit.Buckets[string] // by tenant and context
-	budgets         *limit.Budget[budgetKey]
-	unauthenticated *limit.Buckets[string] // unauthenticated denials, by address
-	unreported      unreportedSpending     // budget usage not yet sent to peers
-	settings        sync.Map               // tenant ID -> cached *rates
+	addresses       limit.RateLimiter[string] // by tenant and address
+	subjects        limit.RateLimiter[string] // by application or user ID
+	contexts        limit.RateLimiter[string] // by tenant and context
+	budgets         limit.BudgetLimiter[budgetKey]
+	unauthenticated limit.RateLimiter[string] // unauthenticated denials, by address
+	unreported      unreportedSpending        // budget usage not yet sent to peers
+	settings        sync.Map                  // tenant ID -> cached *rates
 }
 
 // rates caches a tenant's rate limit settings until the store's epoch changes.

@@ -60,10 +60,10 @@ func (g Attempter) networkKey() networkKey { return networkKey{g.key.kind, g.net
 
 // throttles holds this node's rate limits for unauthenticated requests and for attempts to guess passwords or codes.
 type throttles struct {
-	attempts        *limit.Failures[attemptKey]
-	networkFailures *limit.Buckets[networkKey]
-	anonymous       *limit.Buckets[string]
-	barriers        *limit.Buckets[string] // Raft log barriers triggered per address
+	attempts        limit.FailureLimiter[attemptKey]
+	networkFailures limit.RateLimiter[networkKey]
+	anonymous       limit.RateLimiter[string]
+	barriers        limit.RateLimiter[string] // Raft log barriers triggered per address
 	denials         *denialCounter
 }
 

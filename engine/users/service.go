@@ -33,7 +33,7 @@ type Service struct {
 	fips  algs.Mode
 
 	// Rate limiters for session activity updates and device login polls.
-	touches, devicePolls *limit.Buckets[[32]byte]
+	touches, devicePolls limit.RateLimiter[[32]byte]
 	verify               VerifyPassword
 	// decoy is a dummy password hash. A login checks the password against it if the user is unknown or has no usable
 	// hash, so that the response time does not reveal those cases.

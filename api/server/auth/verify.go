@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/memcache"
 )
 
 // Directory looks up the records that credentials refer to.
@@ -50,11 +51,11 @@ type Verifier struct {
 	workloads *workloadVerifier // nil if disabled
 	// verified caches subjects by the SHA-256 of their access token. Only valid tokens are added, so forged ones cannot
 	// fill the cache. Hits are lock-free.
-	verified *otter.Cache[[sha256.Size]byte, *rbac.Subject]
+	verified memcache.Cache[[sha256.Size]byte, *rbac.Subject]
 	recent   recentTokens
 	// certified caches subjects by the SHA-256 of their client certificate, so that all requests with the same
 	// certificate share one *rbac.Subject. The certificate is still fully checked on a cache hit.
-	certified *otter.Cache[[sha256.Size]byte, *rbac.Subject]
+	certified memcache.Cache[[sha256.Size]byte, *rbac.Subject]
 }
 
 // NewVerifier returns a Verifier.
