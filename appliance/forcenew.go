@@ -35,13 +35,18 @@ func ForceNew(ctx context.Context, cfg config.Config, credentialFile string, out
 	return err
 }
 
+// forcedVersion is the cluster protocol version that a promotion and force-new need, and so finalize.
+const forcedVersion = 5
+
 // recoveryEffects returns the lines that describe what a site restore, a promotion or force-new has changed in the state
-// of the given cluster, which is the record from before the recovery.
-func recoveryEffects(before *entity.Cluster) string {
+// of the given cluster, which is the record from before the recovery. The recovery finalizes at least the given
+// protocol version.
+func recoveryEffects(before *entity.Cluster, finalized uint32) string {
 	text := "reserved version numbers in every key and secret, so the next version number jumps\n" +
 		"charged message budgets for encryptions that may not have been counted; no key was rotated\n"
-	if !before.Since5() {
-		text += "finalized cluster protocol version 5, so nodes cannot be rolled back to an earlier release\n"
+	if before.ProtocolVersion() < finalized {
+		text += fmt.Sprintf("finalized cluster protocol version %d, so nodes cannot be rolled back to a release "+
+			"that lacks it\n", finalized)
 	}
 	return text
 }
@@ -112,7 +117,7 @@ func forceNew(
 			if err := n.peers.SavePreviousCluster(view, credential.Reveal()); err != nil {
 				return err
 			}
-			effects = recoveryEffects(view.Cluster())
+			effects = recoveryEffects(view.Cluster(), forcedVersion)
 			return begin()
 		})
 	})

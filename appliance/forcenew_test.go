@@ -86,13 +86,15 @@ func TestInvariant03ForceNew(t *testing.T) {
 
 func TestRecoveryEffects(t *testing.T) {
 	t.Parallel()
-	for version, want := range map[uint32][]string{
-		4: {"reserved version numbers", "charged message budgets", "finalized cluster protocol version 5"},
-		5: {"reserved version numbers", "charged message budgets"},
+	for version, want := range map[struct{ before, finalized uint32 }][]string{
+		{4, 5}: {"reserved version numbers", "charged message budgets", "finalized cluster protocol version 5"},
+		{5, 5}: {"reserved version numbers", "charged message budgets"},
+		{5, 6}: {"reserved version numbers", "charged message budgets", "finalized cluster protocol version 6"},
+		{6, 5}: {"reserved version numbers", "charged message budgets"},
 	} {
-		lines := slices.Collect(strings.Lines(recoveryEffects(&entity.Cluster{CommandVersion: version})))
+		lines := slices.Collect(strings.Lines(recoveryEffects(&entity.Cluster{CommandVersion: version.before}, version.finalized)))
 		if !slices.EqualFunc(lines, want, strings.HasPrefix) {
-			t.Errorf("at version %d, the lines are %q", version, lines)
+			t.Errorf("with the versions %+v, the lines are %q", version, lines)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func Restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 		"cryptoserve app client-key "+
 		"add APPLICATION --out-dir DIR\n",
 		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID,
-		recoveryEffects(s.Cluster))
+		recoveryEffects(s.Cluster, n.cluster.View().Cluster().ProtocolVersion()))
 	if err == nil && len(s.Report.MissingMasterKeys) > 0 {
 		_, err = fmt.Fprintln(out, "WARNING: the restore is incomplete: the HSM lacks the master keys listed "+
 			"above. Restore again with a newer HSM copy, or see runbooks/site-loss.md in the manual")

@@ -49,7 +49,7 @@ func TestRestoreCreatesNewCluster(t *testing.T) {
 	if err := Restore(t.Context(), cfg, "", &out, log); err != nil { // an empty path selects the newest backup
 		t.Fatal(err)
 	}
-	if !bytes.Contains(out.Bytes(), []byte(id)) || !bytes.Contains(out.Bytes(), []byte(recoveryEffects(record))) {
+	if !bytes.Contains(out.Bytes(), []byte(id)) || !bytes.Contains(out.Bytes(), []byte(recoveryEffects(record, NewestCommand()))) {
 		t.Errorf("it says %q", &out)
 	}
 	cfg.Cluster = config.ClusterConfig{}

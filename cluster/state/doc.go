@@ -13,8 +13,8 @@
 //
 // Every version must produce the same result as all released versions for the same entry and state, including the
 // rejection text. A new rule takes effect only once the cluster is finalized at the protocol version that introduced
-// it; see since3 and since4. Versions up to 4 are released, so every new command, stored field, rejection or changed
-// result belongs to version 5. The section "Versions" of cluster/DESIGN.md says how to declare each.
+// it; see since4 and since5. Versions up to 5 are released, so every new command, stored field, rejection or changed
+// result belongs to version 6. The section "Versions" of cluster/DESIGN.md says how to declare each.
 //
 //   - kinds_*.go declare each kind of record once: its table, owner, quota, consistency check, key material,
 //     deadline and recovery. kinds.go and recovery.go define the form of a declaration. Shared code iterates over the

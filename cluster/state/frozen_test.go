@@ -9,19 +9,22 @@ import (
 )
 
 // releasedVersion is the newest cluster protocol version that a release supports.
-const releasedVersion = 4
+const releasedVersion = 5
 
-// Files that describe released protocol versions. No flag rewrites them.
-const (
-	releasedRejectionsFile = "testdata/rejections-v4.golden"
-	releasedSchemaFile     = "testdata/schema-v4.golden"
-)
+// firstSchemaVersion is the oldest version with a schema file. Fields declare no version before it.
+const firstSchemaVersion = 4
 
-// frozenFiles holds the SHA-256 digest of each file, so that a search and replace cannot change a file along with the
-// code that it pins.
+// releasedRejectionsFile has the rejections of all released versions.
+const releasedRejectionsFile = "testdata/rejections-v5.golden"
+
+func schemaFile(version uint32) string { return fmt.Sprintf("testdata/schema-v%d.golden", version) }
+
+// frozenFiles holds the SHA-256 digest of each file that describes a released version, so that neither a flag nor a
+// search and replace can change a file along with the code that it pins.
 var frozenFiles = map[string]string{
-	releasedRejectionsFile: "f27ec2dc2d5499a754b4898fc17a51c56806c460f8d7303b3afdfcb23d5215ee",
-	releasedSchemaFile:     "470da8c156b2eb509338ff63cbb03d4b6ac69d613f60b4906808edf2852717b8",
+	releasedRejectionsFile: "a1ca7de553dfb0d4963e0c6a634041ef3f0907db2e8af40ff1f0a4dfa299e80a",
+	schemaFile(4):          "470da8c156b2eb509338ff63cbb03d4b6ac69d613f60b4906808edf2852717b8",
+	schemaFile(5):          "b91aff466c9aa94c22c3612eea05aa7b0c40b4fb099f245e502cedb9b641d4db",
 }
 
 // frozenLines returns the lines of a file in frozenFiles.

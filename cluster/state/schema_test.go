@@ -13,23 +13,31 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-var writeSchema = flag.String("write-schema", "", "write the schema of the open protocol version to this `file`, to freeze it")
+var writeSchema = flag.String("write-schema", "", "write the schema of releasedVersion to this `file`, to freeze it")
 
-// unreleasedTables lists the tables that no release has. An older node cannot read a snapshot or backup with such a
-// record, so rules must leave these tables empty until the open protocol version is finalized.
-var unreleasedTables = []string{tableHistory, tableDeletedUsers, tableClusterSettings, tableSettingsRequests}
+// addedTables gives the protocol version of each table that was added after firstSchemaVersion. An older node
+// cannot read a snapshot or backup with such a record, so rules must leave a table empty until its version is finalized.
+var addedTables = map[string]uint32{
+	tableHistory: 5, tableDeletedUsers: 5, tableClusterSettings: 5, tableSettingsRequests: 5,
+}
 
 // TestReleasedSchemaIsFrozen requires that the commands and records, less the parts that are declared as newer, are
-// encoded exactly as in the last release.
+// encoded exactly as in each release.
 func TestReleasedSchemaIsFrozen(t *testing.T) {
 	if *writeSchema != "" {
-		text := strings.Join(slices.Sorted(maps.Keys(describeSchema(t, command.LatestVersion()))), "\n") + "\n"
+		text := strings.Join(slices.Sorted(maps.Keys(describeSchema(t, releasedVersion))), "\n") + "\n"
 		if err := os.WriteFile(*writeSchema, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	current := describeSchema(t, releasedVersion)
-	for _, line := range frozenLines(t, releasedSchemaFile) {
+	for version := uint32(firstSchemaVersion); version <= releasedVersion; version++ {
+		t.Run(fmt.Sprint("v", version), func(t *testing.T) { checkSchema(t, version) })
+	}
+}
+
+func checkSchema(t *testing.T, version uint32) {
+	current := describeSchema(t, version)
+	for _, line := range frozenLines(t, schemaFile(version)) {
 		if current[line] == "" {
 			t.Errorf("a released encoding was changed or removed; restore it: %s", line)
 		}
@@ -37,7 +45,7 @@ func TestReleasedSchemaIsFrozen(t *testing.T) {
 	}
 	for _, line := range slices.Sorted(maps.Keys(current)) {
 		t.Errorf(`%[1]s (%[2]s) is not in protocol version %[3]d; give a command the version %[4]d in kinds.go, tag a field `+
-			`since:"%[4]d", or add a table to unreleasedTables`, current[line], line, releasedVersion, command.LatestVersion())
+			`since:"%[4]d", or add a table to addedTables`, current[line], line, version, command.LatestVersion())
 	}
 }
 
@@ -57,7 +65,7 @@ func describeSchema(t *testing.T, version uint32) map[string]string {
 		}
 	}
 	for _, table := range tables {
-		if version > releasedVersion || !slices.Contains(unreleasedTables, table.name) {
+		if addedTables[table.name] <= version {
 			record := table.empty()
 			s.describe(fmt.Sprint("table ", table.number), table.name, reflect.TypeOf(record).Elem(), "")
 		}

@@ -7,6 +7,7 @@ import (
 	"crypto/rsa"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -109,7 +110,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 		"MD5":              {func(j *testbed.Joiner) { j.Says.OAEP = "MD5" }, rejection{field: "oaep_hash"}},
 		"strange method":   {func(j *testbed.Joiner) { j.Says.Method = "mail" }, rejection{field: "method"}},
 		"another's key":    {func(j *testbed.Joiner) { j.Key = stranger }, rejection{kind: fault.Forbidden, cause: "signature"}},
-		"old program":      {func(j *testbed.Joiner) { j.Says.CommandVersion = command.LatestVersion() - 1 }, rejection{kind: fault.Conflict, says: "protocol version 5"}},
+		"old program":      {func(j *testbed.Joiner) { j.Says.CommandVersion = command.LatestVersion() - 1 }, rejection{kind: fault.Conflict, says: fmt.Sprint("protocol version ", command.LatestVersion())}},
 		"named like an ID": {func(j *testbed.Joiner) { j.Says.Name = "node_0123456789abcdef" }, rejection{kind: fault.Malformed, says: "like an ID"}},
 		"no address":       {func(j *testbed.Joiner) { j.Says.Address = "" }, rejection{kind: fault.Malformed, says: "address is invalid"}},
 		"id of a member":   {func(j *testbed.Joiner) { j.Says.Node = "node_1" }, rejection{kind: fault.Conflict, says: "new node ID"}},

@@ -168,7 +168,7 @@ var clusterCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		return oneOf[command.Command](g.world, command.Tick{}, statetest.NewSchedule(1),
-			statetest.NewCustodians(fmt.Sprintf("%08d", g.next()), ""), command.FinalizeVersion{Version: 5})
+			statetest.NewCustodians(fmt.Sprintf("%08d", g.next()), ""), command.FinalizeVersion{Version: newestVersion})
 	},
 	func(g *gen) command.Command {
 		return command.Once{ID: [16]byte(g.bytes()), After: g.site.index, Command: statetest.Encoded(setUserStatus(g))}

@@ -16,13 +16,13 @@ func (w *world) fork(from *backup) {
 	var s *site
 	switch kind := w.IntN(8); {
 	case kind == 0:
-		s = w.newSite(5) // a replacement cluster, for an in-place restore
+		s = w.newSite(newestVersion) // a replacement cluster, for an in-place restore
 		w.try(s, createTenant)
 		w.try(s, createOwner)
 		w.try(s, createContext)
 		w.restore(s, from, w.coin(), false)
 	case kind < 4:
-		s = w.newSite(5)
+		s = w.newSite(newestVersion)
 		w.logf(s, "SITE RESTORE of %s", from.name)
 		copied, err := from.CopyInto(s.view(), w.now, nil)
 		w.must(err)
@@ -73,9 +73,16 @@ func (w *world) restoreAny(s *site) {
 	}
 }
 
-func (w *world) finalize(s *site) {
-	if !s.since5() {
-		w.mustSubmit(s, command.FinalizeVersion{Version: 5})
+func (w *world) finalize(s *site) { w.finalizeAtLeast(s, newestVersion) }
+
+// finalizeFor gives a site the protocol version that a restore of the backup needs.
+func (w *world) finalizeFor(s *site, b *backup) {
+	w.finalizeAtLeast(s, max(5, b.View().Cluster().ProtocolVersion()))
+}
+
+func (w *world) finalizeAtLeast(s *site, version uint32) {
+	if s.view().Cluster().ProtocolVersion() < version {
+		w.mustSubmit(s, command.FinalizeVersion{Version: version})
 	}
 }
 
@@ -89,7 +96,7 @@ func (w *world) restore(s *site, b *backup, rollBack, disturbed bool) {
 		r.options.WaitFrom = w.now + day
 	}
 	r.rehearse()
-	w.finalize(s)
+	w.finalizeFor(s, b)
 	w.logf(s, "RESTORE of %s, roll back: %t", b.name, rollBack)
 	if disturbed {
 		r.runDisturbed()
@@ -216,7 +223,7 @@ func (r *restoration) runDisturbed() {
 // that a restore without a rollback withdraws too.
 func (w *world) restoreAndUndo(s *site, b *backup) {
 	w.undos++
-	w.finalize(s)
+	w.finalizeFor(s, b)
 	undo, plain := w.snapshot(s), s.clone("")
 	w.keep(s, undo)
 	(&restoration{world: w, backup: b, options: entity.RestoreOptions{At: w.now}}).restoreOn(plain)

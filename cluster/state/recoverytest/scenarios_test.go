@@ -177,7 +177,7 @@ func (c *scenario) underRetiredMasterKey(create func(*site)) {
 
 // retireOnOneSite returns a site, and a fork of it that has retired the site's master key.
 func (c *scenario) retireOnOneSite() (a, retired *site) {
-	a = c.start(5)
+	a = c.start(newestVersion)
 	c.createStore(a)
 	c.rotateMasterKey(a)
 	retired = c.promote(a, false)
@@ -219,7 +219,7 @@ func (c *scenario) partlyRetiredKey() {
 }
 
 func (c *scenario) keyOfDisabledContext() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	b := c.promote(a, false)
 	context := c.createTransitKey(a)
 	c.createTransitKey(b)
@@ -243,7 +243,7 @@ func (c *scenario) keyOfDisabledContext() {
 // conflictingHandOver loses a hand-over and a new certificate. The cluster has given both the name and the certificate to
 // another application of the new owner.
 func (c *scenario) conflictingHandOver() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	c.application(a)
 	old := a.view().Tenant(c.tenant).Applications()[0]
 	heir := statetest.NewUser(c.tenant, "heir")
@@ -264,7 +264,7 @@ func (c *scenario) conflictingHandOver() {
 }
 
 func (c *scenario) restoredFormerOwner() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	setStatus := c.application(a)
 	owner, heir := c.owner(a), statetest.NewUser(c.tenant, "heir")
 	heir.User.Roles = []entity.Role{entity.Owner, entity.Operator}
@@ -340,7 +340,7 @@ func (c *scenario) rewrittenSecret() {
 }
 
 func (c *scenario) recreatedSecrets() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	c.createStore(a)
 	c.write(a)
 	b := c.promote(a, false)
@@ -355,7 +355,7 @@ func (c *scenario) recreatedSecrets() {
 
 func (c *scenario) raisedVersionLimit() {
 	for _, ofStore := range []bool{false, true} {
-		a := c.start(5)
+		a := c.start(newestVersion)
 		ref := entity.SecretRef{Tenant: c.tenant, Store: statetest.Cellar, Path: "db"}
 		limit := func(s *site, n uint32) {
 			if change := (entity.RetentionChange{MaxVersions: &n}); ofStore {
@@ -379,7 +379,7 @@ func (c *scenario) raisedVersionLimit() {
 }
 
 func (c *scenario) evictedSecret() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	c.createStore(a)
 	c.write(a)
 	b := c.promote(a, false)
@@ -402,7 +402,7 @@ func (c *scenario) evictedSecret() {
 }
 
 func (c *scenario) missedByRemoval() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	c.createStore(a)
 	c.write(a)
 	b := c.promote(a, false)
@@ -426,7 +426,7 @@ func (c *scenario) createTransitKey(s *site) *entity.Context {
 }
 
 func (c *scenario) reusedTransitName() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	c.mustSubmit(a, command.DeleteTransitKey{Tenant: c.tenant, Name: c.createTransitKey(a).Name, At: c.now, Wait: day})
 	b := c.promote(a, false)
 	c.eraseKeys(a)
@@ -450,7 +450,7 @@ func (c *scenario) recreatedStore() {
 }
 
 func (c *scenario) mergedTransitKey() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	b := c.promote(a, false)
 	key := c.createTransitKey(a)
 	c.createTransitKey(b)
@@ -487,7 +487,7 @@ func (c *scenario) erasedWithOutlivedStore() {
 }
 
 func (c *scenario) undeletedTransitKey() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	key := c.createTransitKey(a)
 	c.mustSubmit(a, command.DeleteTransitKey{Tenant: c.tenant, Name: key.Name, At: c.now, Wait: day})
 	b := c.promote(a, false)
@@ -539,7 +539,7 @@ func (c *scenario) outlivedStore() {
 }
 
 func (c *scenario) mergedStore() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	b := c.promote(a, false)
 	c.createStore(a)
 	c.write(a)
@@ -551,7 +551,7 @@ func (c *scenario) mergedStore() {
 }
 
 func (c *scenario) deletedContext() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	before := c.promote(a, false)
 	c.do(a, createContext)
 	b := c.promote(a, false)
@@ -577,7 +577,7 @@ func (c *scenario) removedPasskey() {
 }
 
 func (c *scenario) absorbedRestriction() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	setStatus := c.application(a)
 	b := c.promote(a, false)
 	setStatus(a, entity.Disabled)
@@ -589,7 +589,7 @@ func (c *scenario) absorbedRestriction() {
 }
 
 func (c *scenario) forkInRestore() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	setStatus := c.application(a)
 	b := c.promote(a, false)
 	setStatus(a, entity.Enabled)
@@ -602,7 +602,7 @@ func (c *scenario) forkInRestore() {
 }
 
 func (c *scenario) rekeyedInRestore() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	c.application(a)
 	b, id := c.promote(a, false), a.view().Tenant(c.tenant).Applications()[0].ID
 	rekey := func(g *gen) command.Command {
@@ -618,7 +618,7 @@ func (c *scenario) rekeyedInRestore() {
 }
 
 func (c *scenario) blockedActiveVersion() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	key := c.createTransitKey(a)
 	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: key.Name, Minimum: 1})
 	b := c.promote(a, false)
@@ -641,7 +641,7 @@ func (c *scenario) blockedActiveVersion() {
 }
 
 func (c *scenario) erasedInRestore() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	c.createStore(a)
 	c.write(a)
 	b := c.promote(a, false)
@@ -650,7 +650,7 @@ func (c *scenario) erasedInRestore() {
 }
 
 func (c *scenario) storeDeletedInRestore() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	c.createStore(a)
 	b := c.promote(a, false)
 	c.do(a, func(g *gen) command.Command {
@@ -668,7 +668,7 @@ func (c *scenario) storeDeletedInRestore() {
 }
 
 func (c *scenario) storeNameTakenInRestore() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	b := c.promote(a, false)
 	c.createStore(a)
 	c.do(a, func(g *gen) command.Command {
@@ -687,7 +687,7 @@ func (c *scenario) storeNameTakenInRestore() {
 }
 
 func (c *scenario) contextDeletedInRestore() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	context := c.createTransitKey(a)
 	b := c.promote(a, false)
 	c.do(a, func(g *gen) command.Command {
@@ -706,7 +706,7 @@ func (c *scenario) contextDeletedInRestore() {
 }
 
 func (c *scenario) blockedInDisabledKey() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	context := c.createTransitKey(a)
 	b := c.promote(a, false)
 	for _, s := range []*site{a, b} {
@@ -724,7 +724,7 @@ func (c *scenario) blockedInDisabledKey() {
 }
 
 func (c *scenario) blockedInDisabledContext() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	b := c.promote(a, false)
 	context := c.createTransitKey(a)
 	c.createTransitKey(b)
@@ -749,7 +749,7 @@ func (c *scenario) reusedSerial() {
 }
 
 func (c *scenario) rotationInRestore() {
-	a := c.start(5)
+	a := c.start(newestVersion)
 	b := c.promote(a, false)
 	c.rotateMasterKey(a)
 	c.do(a, createContext)
@@ -784,7 +784,7 @@ func (c *scenario) restoreSteps(s *site, b *backup, steps int, meanwhile func())
 
 func (c *scenario) departedOperators() {
 	for _, rollBack := range []bool{true, false} {
-		a := c.start(5)
+		a := c.start(newestVersion)
 		b, owner, heir := c.promote(a, false), c.owner(a), statetest.NewUser(c.id("tenant"), c.id("user"))
 		heir.User.Roles = []entity.Role{entity.Owner, entity.Operator}
 		c.mustSubmit(a, statetest.NewTenant(heir.User.Tenant))

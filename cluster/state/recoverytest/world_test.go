@@ -113,7 +113,7 @@ func (w *world) report(play func()) (failure string) {
 
 // run takes random steps.
 func (w *world) run() {
-	first := w.newSite(uint32(4 + min(w.IntN(3), 1)))
+	first := w.newSite(oneOf(w, 4, 5, newestVersion))
 	w.populate(first)
 	w.sites = []*site{first}
 	w.backUp(first)
@@ -177,6 +177,9 @@ func abridge(fields []byte) string {
 	}
 	return strings.Join(kept, " ")
 }
+
+// newestVersion is the protocol version of a new cluster.
+var newestVersion = command.LatestVersion()
 
 // newSite returns a cluster with one member and no tenants.
 func (w *world) newSite(version uint32) *site {

@@ -8,7 +8,7 @@ import (
 // FieldVersion returns the cluster protocol version that introduced a field of a command or record, or 0 if the field
 // does not declare one. Every field that is added after version 4 must declare it, and be omitted when empty:
 //
-//	Purpose string `cbor:"17,keyasint,omitempty" since:"5"`
+//	Purpose string `cbor:"17,keyasint,omitempty" since:"6"`
 func FieldVersion(f reflect.StructField) uint32 {
 	version, _ := strconv.ParseUint(f.Tag.Get("since"), 10, 32) // TestReleasedSchemaIsFrozen reports a malformed tag
 	return uint32(version)
