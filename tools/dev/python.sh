@@ -14,6 +14,7 @@ tools/package/deps.sh black flake8 mypy py.test-3:python3-pytest "$python:python
 	"$packages"/{cryptography:python3-cryptography,httpx:python3-httpx,pip:python3-pip,pydantic:python3-pydantic} \
 	"$packages"/{setuptools:python3-setuptools,sqlalchemy:python3-sqlalchemy,wheel:python3-wheel,yaml:python3-yaml} \
 	"$packages"/{alembic:python3-alembic,asyncpg:python3-asyncpg,greenlet:python3-greenlet,psycopg2:python3-psycopg2} \
+	"$packages"/{gevent:python3-gevent,gunicorn:python3-gunicorn} \
 	"$(compgen -G '/usr/lib/postgresql/*/bin/initdb' | tail -n 1 || echo initdb):postgresql"
 
 cd api/python
@@ -26,9 +27,13 @@ scripts=(../../tools/dev/clients/testdata/*.py ../../appliance/test/systemtest/t
 black --quiet --check --config pyproject.toml "${scripts[@]}"
 flake8 "${scripts[@]}"
 
-# Build from a copy, to keep build artifacts out of the work tree.
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+# Nodes sync their audit log for every request, which is faster in memory. PostgreSQL's account must enter the directory.
+scratch=$(mktemp -d -p "$(../../tools/dev/testdir.sh)")
+chmod 711 "$scratch"
+trap 'rm -rf "$work" "$scratch"' EXIT
+
+# Build from a copy, to keep build artifacts out of the work tree.
 mkdir "$work/source"
 cp -r LICENSE pyproject.toml src "$work/source"
 $python -m pip wheel --quiet --no-build-isolation --no-deps --wheel-dir "$work" "$work/source"
@@ -46,13 +51,15 @@ conda_tests() {
 		return
 	fi
 	micromamba create --quiet --yes --prefix "$work/conda" --override-channels --channel conda-forge \
-		python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx pip pytest pyyaml alembic greenlet psycopg
+		python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx pip pytest pyyaml alembic greenlet psycopg gevent gunicorn
 	"$work/conda/bin/python" -m pip install --quiet --no-index --no-deps --root-user-action ignore "$work"/*.whl
-	"$work/conda/bin/python" -m pytest -p no:cacheprovider "$@"
+	# These modules compare the SDK with the Go programs and the API document, which a quick run does only once.
+	[ -z "${TEST_QUICK:-}" ] || set -- --ignore=tests/test_{calls,forms,hints}.py "$@"
+	TMPDIR=$scratch "$work/conda/bin/python" -m pytest -p no:cacheprovider "$@"
 }
 conda_tests "${@:2}" >"$work/conda.log" 2>&1 &
 status=0
-"$work/venv/bin/python" -m pytest -p no:cacheprovider "${@:2}" || status=$?
+TMPDIR=$scratch "$work/venv/bin/python" -m pytest -p no:cacheprovider "${@:2}" || status=$?
 wait $! || status=$?
 cat "$work/conda.log"
 exit "$status"

@@ -1,4 +1,4 @@
-"""Shared fixtures: a node for each module, and a home directory for each test."""
+"""Shared fixtures: development nodes, and a home directory for each test."""
 
 import json
 import os
@@ -14,6 +14,20 @@ from cryptoserve_appliance.tokens import ApplicationTokens
 
 ROOT = Path(__file__).resolve().parents[3]
 PROGRAMS = Path(os.environ.get("CRYPTOSERVE_PROGRAMS", ROOT / "bin"))
+# These modules change no context, key or setting, so they share one node.
+SHARING = {
+    "test_alembic_modes",
+    "test_fields",
+    "test_go_row_keys",
+    "test_gunicorn",
+    "test_model_guard",
+    "test_offline_rows",
+    "test_row_constraints",
+    "test_row_costs",
+    "test_row_keys",
+    "test_service",
+    "test_sql_guard",
+}
 
 pytest_plugins = ["tests.postgres"]
 
@@ -45,12 +59,8 @@ class Node:
         return Client(self.url, self.session, ca=self.ca)
 
 
-@pytest.fixture(scope="module")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    """Runs a development node.
-
-    The tests of a module share its rate limits, so they may register applications only 10 times in total.
-    """
+def run_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    """Runs a development node."""
     folder = tmp_path_factory.mktemp("node")
     command = [str(PROGRAMS / "cryptoserved"), "dev", "--dir", str(folder), "--listen", "127.0.0.1:0"]
     config = tmp_path_factory.mktemp("config") / "config.yaml"
@@ -64,6 +74,24 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
             yield Node(line.split()[1], folder)
         finally:
             process.terminate()
+
+
+@pytest.fixture(scope="session")
+def shared_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    """The node of the modules in SHARING."""
+    yield from run_node(tmp_path_factory)
+
+
+@pytest.fixture(scope="module")
+def node(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    """A development node.
+
+    The tests on a node share its rate limits, so they may register applications only 10 times in total.
+    """
+    if request.path.stem in SHARING:
+        yield request.getfixturevalue("shared_node")
+    else:
+        yield from run_node(tmp_path_factory)
 
 
 @pytest.fixture(autouse=True)
