@@ -2,13 +2,14 @@
 
 import asyncio
 import socket
+import ssl
 from pathlib import Path
+from typing import Any
 
 import httpx
+import pytest
 
-from cryptoserve_appliance import AsyncCryptoServe, CryptoServe, files, run
-
-from .conftest import Node
+from cryptoserve_appliance import AsyncCryptoServe, CryptoServe
 
 
 def test_round_trip(signed_in: Path) -> None:
@@ -18,11 +19,20 @@ def test_round_trip(signed_in: Path) -> None:
     assert crypto.decrypt(sealed, context="user-pii", associated_data=b"row 7") == b"hello"
 
 
-def test_requests_are_not_delayed(node: Node) -> None:
-    """Nagle's algorithm is off with every supported httpx version."""
-    with httpx.Client(verify=run.trust(files.Place([node.url], node.ca))) as client:
-        connection = client.get(node.url + "/health/live").extensions["network_stream"].get_extra_info("socket")
-        assert connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
+def test_requests_are_not_delayed(crypto: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Nagle's algorithm is off with every supported httpx version, on a socket of the standard class."""
+    sockets = set()
+    original = httpx.Client.send
+
+    def send(*args: Any, **kwargs: Any) -> httpx.Response:
+        response = original(*args, **kwargs)
+        connection = response.extensions["network_stream"].get_extra_info("socket")
+        sockets.add((type(connection), bool(connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY))))
+        return response
+
+    monkeypatch.setattr(httpx.Client, "send", send)
+    crypto.encrypt(b"hello", context="user-pii")
+    assert sockets == {(ssl.SSLSocket, True)}
 
 
 def test_round_trip_awaited(signed_in: Path) -> None:

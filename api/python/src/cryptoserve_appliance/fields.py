@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import functools
 import re
 import sys
 from binascii import a2b_base64, b2a_base64
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future
 from typing import Any, Callable, Dict, List, Optional, Sequence, Tuple, Union
 
-from . import batches, calls
+from . import batches, calls, nodes
 from .errors import CryptoServeError, DecryptionError, KeyStateError, MalformedRequestError
 from .operations import Operations
 from .protocol import Steps
@@ -78,8 +79,14 @@ def _run(work: Work, parts: Sequence[Sequence[Any]]) -> List[List[Result]]:
     runner, operations = client._runner, client._operations
     if len(parts) == 1:
         return [runner.run(work(operations, parts[0]))]
-    with ThreadPoolExecutor(PARALLEL) as pool:  # after an error, map cancels the parts that have not started
-        return list(pool.map(lambda part: runner.run(work(operations, part)), parts))
+    # ThreadPoolExecutor can deadlock on a global lock if it was imported before gevent patched the process.
+    started: List[Future[List[Result]]] = []
+    for part in parts:
+        if len(started) >= PARALLEL:
+            started[-PARALLEL].result()
+        send: Callable[[], Any] = functools.partial(runner.run, work(operations, part))
+        started.append(nodes.background(send))
+    return [future.result() for future in started]
 
 
 async def _run_async(client: AsyncCryptoServe, work: Work, parts: Sequence[Sequence[Any]]) -> List[List[Result]]:
@@ -138,6 +145,13 @@ def _plaintext(result: Any) -> Result:
         return CryptoServeError("the plaintext is not valid UTF-8", hint="use decrypt, which returns bytes")
 
 
+def _text(plaintext: bytes) -> Result:
+    try:
+        return plaintext.decode()
+    except UnicodeError:  # the exception holds the plaintext
+        return DecryptionError("the plaintext is not valid UTF-8", hint="restore the value")
+
+
 def encrypt_all(context: str, associated_data: Optional[bytes], values: Sequence[str]) -> List[Result]:
     """Encrypts strings, and returns them in the stored format."""
 
@@ -178,6 +192,18 @@ def decrypt_all(context: str, associated_data: Optional[bytes], values: Sequence
         return (yield from _halves(work, operations, part))
 
     return _each(work, values)
+
+
+def decrypt_with_each(context: str, value: str, associated_data: Sequence[bytes]) -> List[Result]:
+    """Tries to decrypt one value in the stored format with each candidate for its associated data."""
+    if len(associated_data) == 1:
+        return decrypt_all(context, associated_data[0], [value])
+
+    def work(operations: Operations, part: Sequence[bytes]) -> Steps[List[Result]]:
+        results = yield from operations.decrypt_batch([value] * len(part), context, part)
+        return [result if isinstance(result, CryptoServeError) else _text(result.plaintext) for result in results]
+
+    return _each(work, associated_data)
 
 
 def rewrap_all(context: str, values: Sequence[Tuple[str, Optional[bytes]]]) -> List[Result]:

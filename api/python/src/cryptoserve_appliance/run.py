@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import os
 import socket
 import ssl
@@ -29,16 +30,14 @@ BROKEN = (httpx.TransportError, ssl.SSLError)  # older httpx versions do not wra
 NOT_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, httpx.ProxyError, httpx.UnsupportedProtocol)
 
 
-class _Undelayed(ssl.SSLSocket):
-    """A socket without Nagle's algorithm, which older httpcore versions leave on.
+def _disable_nagle(event: str, info: Dict[str, Any]) -> None:
+    """A callback for httpx's trace extension. Older httpcore versions leave Nagle's algorithm on for blocking sockets.
 
-    A request body would otherwise wait up to 40 ms for the acknowledgment of its headers.
+    A request body would then wait up to 40 ms for the acknowledgment of its headers.
     """
-
-    def do_handshake(self, block: bool = False) -> None:
-        """Sets the option and performs the handshake."""
-        self.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        super().do_handshake(block)
+    if event == "connection.connect_tcp.complete":
+        with suppress(OSError):  # the handshake reports a broken connection
+            info["return_value"].get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
 def trust(place: Place, cert: Optional[Certificate] = None) -> ssl.SSLContext:
@@ -47,7 +46,6 @@ def trust(place: Place, cert: Optional[Certificate] = None) -> ssl.SSLContext:
         context = ssl.create_default_context(cadata=place.ca)
     except ssl.SSLError:
         raise CertificateError(f"{place.ca_source} contains no certificate in PEM format", sent=False) from None
-    context.sslsocket_class = _Undelayed
     if cert is not None:
         parts: Tuple[Any, ...] = tuple(cert) if isinstance(cert, (tuple, list)) else (cert,)
         certificate, key, password = (*parts, None, None)[:3]
@@ -95,20 +93,29 @@ class _Runner:
     """
 
     def __init__(self, place: Place, timeout: float, cert: Optional[Certificate]) -> None:
+        self._trust = functools.partial(trust, place, cert)
+        self._tls = self._trust()
         self._settings: Dict[str, Any] = {
-            "verify": trust(place, cert),
             "timeout": httpx.Timeout(timeout, connect=min(10.0, timeout)),
             "limits": CONNECTIONS,
             "auth": httpx.Auth(),  # otherwise httpx 0.23 replaces the token with a password from ~/.netrc
         }
         self._ca_source = place.ca_source
-        self._probes = _Owned(lambda: httpx.Client(**self._settings), os.getpid)
+        self._probes = _Owned(lambda: self._client(httpx.Client), os.getpid)
         self.nodes = nodes.Nodes(place.nodes, self._get)
         self.nodes.learned = [node for node in place.learned if node not in place.nodes]
 
+    def _client(self, kind: Callable[..., A]) -> A:
+        # gevent replaces the class, with gunicorn --preload after this runner was created. In any other case the
+        # context is kept, because a forked process may be unable to read the client certificate.
+        if not isinstance(self._tls, ssl.SSLContext):
+            self._tls = self._trust()
+        return kind(verify=self._tls, **self._settings)
+
     def _get(self, node: str, path: str, timeout: float) -> Optional[int]:
         try:
-            return int(self._probes.get(node).get(node + path, timeout=timeout).status_code)
+            client = self._probes.get(node)
+            return int(client.get(node + path, timeout=timeout, extensions={"trace": _disable_nagle}).status_code)
         except (*BROKEN, RuntimeError):  # RuntimeError: the client was just closed
             return None
 
@@ -139,7 +146,7 @@ class Blocking(_Runner):
         self, place: Place, timeout: float, cert: Optional[Certificate] = None, concurrency: int = CONCURRENCY
     ) -> None:
         super().__init__(place, timeout, cert)
-        self._pools = _Owned(lambda: httpx.Client(**self._settings), os.getpid)
+        self._pools = _Owned(lambda: self._client(httpx.Client), os.getpid)
 
     def run(self, steps: Steps[A]) -> A:
         """Runs steps to completion and returns their result."""
@@ -175,7 +182,7 @@ class Blocking(_Runner):
     def _send(self, todo: Exchange) -> Answer:
         client = self._pools.get(todo.node)
         try:
-            response = client.send(_request(client, todo), stream=True)
+            response = client.send(_request(client, todo, trace=_disable_nagle), stream=True)
             if todo.stream and response.status_code < 300:
                 return Answer(response.status_code, response.headers, response=response)
             try:
@@ -227,7 +234,7 @@ class Awaiting(_Runner):
         self, place: Place, timeout: float, cert: Optional[Certificate] = None, concurrency: int = CONCURRENCY
     ) -> None:
         super().__init__(place, timeout, cert)
-        self._pools = _Owned(lambda: httpx.AsyncClient(**self._settings), _event_loop)
+        self._pools = _Owned(lambda: self._client(httpx.AsyncClient), _event_loop)
         self._limits = _Owned(lambda: asyncio.Semaphore(concurrency), _event_loop)
 
     def limit(self, name: str) -> asyncio.Semaphore:
@@ -357,8 +364,10 @@ async def _first(sending: asyncio.Future[Any], probe: asyncio.Future[Any]) -> No
         probe.cancel()
 
 
-def _request(client: Any, todo: Exchange) -> httpx.Request:
-    request: httpx.Request = client.build_request(todo.method, todo.url, headers=todo.headers, content=todo.content)
+def _request(client: Any, todo: Exchange, **extensions: Any) -> httpx.Request:
+    request: httpx.Request = client.build_request(
+        todo.method, todo.url, headers=todo.headers, content=todo.content, extensions=extensions
+    )
     return request
 
 
