@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import datetime
 import decimal
 import enum
@@ -15,6 +14,9 @@ from . import fields
 from .errors import DecryptionError
 from .key_spellings import respellings
 from .sql_guard import EncryptedColumnError
+
+# The other keys that a read tries in a first batch. Each attempt counts toward decryption budgets, so the rest wait.
+_LIKELY_KEYS = 3
 
 
 class Place(NamedTuple):
@@ -33,6 +35,7 @@ class Fresh(str):
     key: object  # the row key, in its original type
     place: Optional[Place] = None
     owned = False  # the object for which it was created is being flushed
+    key_loaded = False  # that object has read this key from the database
 
 
 class RowBinding(NamedTuple):
@@ -83,7 +86,9 @@ class RowBinding(NamedTuple):
         try:
             return fields.unseal(stored, self.context, self.of(key), strict=True), False
         except DecryptionError:
-            for former in self.other_keys(model, key):
-                with contextlib.suppress(DecryptionError):
-                    return fields.unseal(stored, self.context, self.of(former), strict=True), True
+            others = self.other_keys(model, key) if fields.is_sealed(stored) else []
+            for keys in (others[:_LIKELY_KEYS], others[_LIKELY_KEYS:]):
+                for result in fields.decrypt_with_each(self.context, stored, [self.of(other) for other in keys]):
+                    if not isinstance(result, DecryptionError):
+                        return fields.only([result]), True
             raise

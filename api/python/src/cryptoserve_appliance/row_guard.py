@@ -1,8 +1,8 @@
 """Keeps row-bound values readable, whichever statement writes them or their row keys.
 
-Only the database knows how it spells a key, so the written rows are read back in the same transaction. A value that is
-bound to the key as it was typed, or to the row's previous key, is re-encrypted. Any other value that does not decrypt
-fails the statement and its transaction.
+Only the database knows how it spells a key, so unless the spelling is already known, the written rows are read back in
+the same transaction. A value that is bound to the key as it was typed, or to the row's previous key, is re-encrypted.
+Any other value that does not decrypt fails the statement and its transaction.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any, Dict, Iterator, List, Optional, Set, Tuple
 import sqlalchemy
 from sqlalchemy import event, orm
 from sqlalchemy.engine import Engine
-from sqlalchemy.sql import elements, expression
+from sqlalchemy.sql import elements, expression, visitors
 
 from . import autocommit, blind_index, bulk_guard, fields, row_models, row_objects, sql_guard, unmapped_tables
 from .errors import AuthorizationError, DecryptionError, KeyStateError
@@ -24,11 +24,22 @@ from .key_spellings import respellings
 from .row_binding import Fresh
 from .row_models import UNKNOWN, Row, Watch
 from .sql_guard import EncryptedColumnError
-from .statements import Values, assigned_by, conflict_target, is_repeatable, is_sql, nested_writes, parts_of, table_of
+from .statements import (
+    Values,
+    assigned_by,
+    conflict_target,
+    is_repeatable,
+    is_sql,
+    nested_writes,
+    parts_of,
+    pinned_by,
+    table_of,
+)
 
 _WRITES = "row_bound_writes"  # execution option: the Write objects to verify after the statement
 _FAILED = "_unreadable_rows"  # key in Connection.info: the transaction and savepoints of a rejected write
 _CHUNK = 200  # rows per query, to stay within every database's parameter limit
+_MAX_PARAMETERS = 999  # the lowest such limit, SQLite's before version 3.32
 _VERSION_1 = sqlalchemy.__version__.startswith("1.")
 
 
@@ -41,6 +52,17 @@ def _is_verbatim(column: Any, key: Any) -> bool:
     if type(key) is int:  # MySQL generates a key in place of 0
         return isinstance(column.type, sqlalchemy.Integer) and key != 0
     return type(key) is uuid.UUID and type(column.type).__name__.upper() == "UUID" and hasattr(column.type, "as_uuid")
+
+
+def _with_values(condition: Any, parameters: Any) -> Any:
+    """Returns a copy of a condition that holds one parameter set, so that several copies can share a query."""
+
+    def replace(part: Any) -> Any:
+        if isinstance(part, elements.BindParameter) and part.key in parameters:
+            return sqlalchemy.bindparam(None, parameters[part.key], part.type)
+        return None
+
+    return visitors.replacement_traverse(condition, {}, replace)
 
 
 class Write:
@@ -64,12 +86,17 @@ class Write:
         self.before: List[Row] = []
         self.overwritten: Set[str] = set()  # ciphertexts that the statement removes from their rows
         self.targets: List[Values] = list(self.inserted)  # the expected values of the affected rows
+        self.rebound: List[Tuple[Row, str]] = []  # rows with their re-encrypted values, until those are written
         self.connection: Any = None
         self.options: Dict[str, Any] = {_WRITES: (), **({"autocommit": False} if _VERSION_1 else {})}
 
     def is_safe(self) -> bool:
         """Whether the rows are known to be readable without asking the database."""
-        if self.rekeys or any(values.get(self.bound.column) is not None for values in self.updated):
+        if self.rekeys:
+            return False
+        if self.statement.is_update:
+            return all(map(self._is_safe_update, self.parameters, self.sources))
+        if any(values.get(self.bound.column) is not None for values in self.updated):
             return False
         return all(
             isinstance(values[self.bound.column], Fresh)
@@ -78,6 +105,16 @@ class Write:
             for values in self.inserted
             if values.get(self.bound.column) is not None
         )
+
+    def _is_safe_update(self, parameters: Any, stored: Any) -> bool:
+        """Whether an UPDATE selects its rows by the key of the new value, as the database spells it."""
+        if not isinstance(stored, Fresh):
+            return stored is None
+        loaded = stored.owned and stored.key_loaded
+        pinned = pinned_by(self.statement, parameters)
+        known = {c: v for c, v in pinned.items() if c in self.watch.keys and (loaded or _is_verbatim(c, v))}
+        row = self.bound.row({**known, self.bound.column: stored})
+        return all(key is not UNKNOWN for _, key in row.keys) and self.is_readable(row)
 
     def _execute(self, statement: Any, parameters: Any = None) -> Any:
         connection = self.connection
@@ -96,7 +133,7 @@ class Write:
             self._execute(sqlalchemy.text("ROLLBACK TO SAVEPOINT row_bound_preview"))
             self._execute(sqlalchemy.text("RELEASE SAVEPOINT row_bound_preview"))
 
-    def _find(self) -> Tuple[List[Row], bool]:
+    def _find(self, targets: List[Values]) -> Tuple[List[Row], bool]:
         """Looks up the target rows by key. Also returns whether as many rows were found as were targeted."""
         table = self.bound.column.table
         choices = [self.bound.primary, list(self.bound.keys)]
@@ -104,12 +141,12 @@ class Write:
             names = conflict_target(clause)
             choices.insert(0, [column for column in table.c if column.name in names])
         for columns in filter(None, choices):
-            if all(v.get(c) is not None and not is_sql(v[c]) for v in self.targets for c in columns):
+            if all(v.get(c) is not None and not is_sql(v[c]) for v in targets for c in columns):
                 rows = []
-                for part in _chunks(self.targets):
+                for part in _chunks(targets):
                     lists = [sqlalchemy.bindparam(None, [v[c] for v in part], c.type, expanding=True) for c in columns]
                     rows += self.bound.select(self._execute, *(c.in_(keys) for c, keys in zip(columns, lists)))
-                return rows, len(rows) >= len(self.targets) and len(columns) == 1
+                return rows, len(rows) >= len(targets) and len(columns) == 1
         return [], False
 
     def prepare(self, connection: Any, options: Any) -> None:
@@ -119,8 +156,8 @@ class Write:
         if "schema_translate_map" in options:
             self.options["schema_translate_map"] = options["schema_translate_map"]
         if self.statement.is_update:
-            for parameters, values in zip(self.parameters, self.updated):
-                self._prepare_update(parameters, values)
+            for parameters, values, rows in zip(self.parameters, self.updated, self._select_together()):
+                self._prepare_update(parameters, values, rows)
             return
         if self.statement._select_names:
             if self.bound.column in self.inserted[0]:
@@ -134,7 +171,7 @@ class Write:
             named = all(getattr(clause, "inferred_target_elements", None) for clause in self.upserts)
             plain = named and not self.statement._select_names and not self.watch.joins
             replaces = all(self.bound.column in values for values in self.updated)
-            self.before = self._find()[0] if plain or replaces else self.bound.select(self._execute)
+            self.before = self._find(self.targets)[0] if plain or replaces else self.bound.select(self._execute)
             held = {row.stored for row in self.before if row.stored is not None}
             sources = [values[self.bound.column] for values in self.updated if self.bound.column in values]
             if replaces and all(not is_sql(s) or isinstance(vars(s).get("table"), expression.Alias) for s in sources):
@@ -142,7 +179,27 @@ class Write:
             elif sources:  # a row may lose its value, so a copy must not be mistaken for that row afterwards
                 self.before += self._holders(held)
 
-    def _prepare_update(self, parameters: Any, values: Values) -> None:
+    def _select_together(self) -> Iterator[Optional[List[Row]]]:
+        """Yields the rows that an UPDATE selects for each parameter set, or None if the set needs its own query."""
+        condition = sqlalchemy.and_(sqlalchemy.true(), *self.statement._where_criteria)
+        parts = list(parts_of(condition))
+        # Text, aliases and subqueries cannot be copied with other parameters.
+        copyable = is_repeatable(condition) and not any(isinstance(part, expression.Selectable) for part in parts)
+        computes_key = any(is_sql(self.updated[0].get(key)) for key in table_of(self.statement).primary_key)
+        binds = 2 * sum(isinstance(part, elements.BindParameter) for part in parts)
+        size = min(len(self.parameters), _CHUNK, _MAX_PARAMETERS // max(binds, 1))
+        if size < 2 or computes_key or not copyable:
+            yield from [None] * len(self.parameters)
+            return
+        for start in range(0, len(self.parameters), size):
+            conditions = [_with_values(condition, row) for row in self.parameters[start : start + size]]
+            flags = [sqlalchemy.case((each, sqlalchemy.literal_column("1"))).label(None) for each in conditions]
+            selected = sqlalchemy.or_(*conditions)
+            rows = self.bound.select(self._execute, selected, *self.watch.joins, lock=self.rekeys, extra=flags)
+            for position in range(len(flags)):
+                yield [row for row in rows if row.extra[position]]
+
+    def _prepare_update(self, parameters: Any, values: Values, rows: Optional[List[Row]]) -> None:
         table, target = table_of(self.statement), blind_index.written_table(self.statement)
         conditions, computed = self.statement._where_criteria, {}
         if isinstance(target, expression.Alias):
@@ -152,11 +209,12 @@ class Write:
         else:  # with their new keys, the rows can be found again without a table scan
             keys = [key for key in table.primary_key if is_repeatable(values.get(key))]
             computed = {key: sqlalchemy.type_coerce(values[key], key.type).label(None) for key in keys}
-        preview = functools.partial(self._preview, parameters=parameters)
-        rows = self.bound.select(preview, *conditions, *self.watch.joins, lock=self.rekeys, extra=computed.values())
+        if rows is None:
+            preview = functools.partial(self._preview, parameters=parameters)
+            rows = self.bound.select(preview, *conditions, *self.watch.joins, lock=self.rekeys, extra=computed.values())
         self.before += rows
         for row in rows:
-            after = {**row.values, **values, **{key: row.values[label] for key, label in computed.items()}}
+            after = {**row.values, **values, **dict(zip(computed, row.extra))}
             for join in reversed(self.watch.joins):
                 if join.right in after:
                     after[join.left] = after[join.right]
@@ -187,7 +245,7 @@ class Write:
         previous = {row.stored: row for row in self.before if row.stored is not None and self.rekeys}
         previous = {stored: row for stored, row in previous.items() if stored not in self.overwritten}
         wanted = {*self.written, *previous}
-        rows, complete = self._find()
+        rows, complete = self._find(self.targets)
         missing = wanted - {row.stored for row in rows}
         if len(rows) < len(self.targets):  # a value that was found can be in a second row too
             missing = wanted
@@ -213,6 +271,8 @@ class Write:
                     f"a value written to {self.name} cannot be decrypted with its row's key",
                     hint="roll back, and set the encrypted attribute instead of copying ciphertext",
                 )
+        if self.rebound:
+            self._write_rebound()
 
     def _paired(self) -> Set[Tuple[str, str]]:
         """Returns each written value with its row's key, as the statement spells it and as it was before."""
@@ -257,22 +317,29 @@ class Write:
             if previous or row.stored.owned or (row.stored, old) in paired or old in respellings(key):
                 with contextlib.suppress(DecryptionError):
                     plaintext, _ = binding.decrypt(self.bound.attributes[position][0], row.stored, old)
-                    self._replace(row, binding.encrypt(plaintext, key))
+                    self.rebound.append((row, binding.encrypt(plaintext, key)))
                     return True
         return False
 
-    def _replace(self, row: Row, stored: str) -> None:
-        table = self.bound.column.table
-        kept = {column: column for column in table.c if column.onupdate is not None}
-        update = table.update().values({**kept, self.bound.column: stored}).where(self._text() == str(row.stored))
-        if self._execute(update.where(*(c == row.values[c] for c in self.bound.primary))).rowcount == 1:
+    def _write_rebound(self) -> None:
+        column = self.bound.column
+        kept = {c: c for c in column.table.c if c.onupdate is not None and c is not column}
+        update = column.table.update().values(kept).where(self._text() == sqlalchemy.bindparam("row_bound_old"))
+        keys = {f"row_bound_key_{n}": key for n, key in enumerate(self.bound.primary)}
+        by_key = update.where(*(key == sqlalchemy.bindparam(name) for name, key in keys.items()))
+        changes = [{column.key: stored, "row_bound_old": str(row.stored)} for row, stored in self.rebound]
+        targets = [row.values for row, _ in self.rebound]
+        keyed = [change | {name: row[key] for name, key in keys.items()} for change, row in zip(changes, targets)]
+        if self._execute(by_key, keyed).rowcount == len(changes):
             return
-        # SQLite can store a key in another spelling than the one that its type returns.
-        if self._execute(update).rowcount != 1:
-            raise EncryptedColumnError(
-                f"a value written to {self.name} could not be bound to its row's key",
-                hint="roll back, and spell the key as the database returns it",
-            )
+        # Some drivers do not count the rows, and SQLite can store a key in another spelling than its type returns.
+        done = {row.stored for row in self._find(targets)[0]}
+        for change in changes:
+            if change[column.key] not in done and self._execute(update, change).rowcount != 1:
+                raise EncryptedColumnError(
+                    f"a value written to {self.name} could not be bound to its row's key",
+                    hint="roll back, and spell the key as the database returns it",
+                )
 
 
 def _reject_attributes(statement: Any, parameters: List[Any]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import threading
 import weakref
-from typing import Any, Dict, Iterable, List, NamedTuple, Optional, Set, Tuple
+from typing import Any, Dict, Iterable, List, NamedTuple, Optional, Sequence, Set, Tuple
 
 import sqlalchemy
 from sqlalchemy import exc, orm
@@ -76,6 +76,7 @@ class Row(NamedTuple):
     stored: Any  # the ciphertext, or None
     keys: List[Tuple[RowBinding, Any]]  # each attribute that reads the column, with the row's key
     values: Dict[Any, Any]  # by column
+    extra: Sequence[Any] = ()  # the values of further expressions in the query
 
     def identity(self) -> Tuple[str, ...]:
         """Returns everything that decryption depends on."""
@@ -91,18 +92,18 @@ class BoundColumn:
         self.attributes: List[Tuple[Any, RowBinding]] = []
         self.keys: Set[Any] = set()
 
-    def row(self, values: Dict[Any, Any]) -> Row:
+    def row(self, values: Dict[Any, Any], extra: Sequence[Any] = ()) -> Row:
         """Returns the row with the given column values."""
         keys = [(binding, row_key(mapper, binding, values)) for mapper, binding in self.attributes]
-        return Row(values.get(self.column), keys, values)
+        return Row(values.get(self.column), keys, values, extra)
 
     def select(self, execute: Any, *conditions: Any, lock: bool = False, extra: Iterable[Any] = ()) -> List[Row]:
         """Reads the rows that meet the conditions, with the values of any extra expressions."""
-        columns = list({self.column, *self.primary, *self.keys, *extra})
-        query = sqlalchemy.select(*columns).select_from(self.mapper.persist_selectable).where(*conditions)
+        columns = list({self.column, *self.primary, *self.keys})
+        query = sqlalchemy.select(*columns, *extra).select_from(self.mapper.persist_selectable).where(*conditions)
         if lock:
             query = query.with_for_update(key_share=True, of=self.column)
-        return [self.row(dict(zip(columns, values))) for values in execute(query)]
+        return [self.row(dict(zip(columns, values)), values[len(columns) :]) for values in execute(query)]
 
 
 class Watch(NamedTuple):
