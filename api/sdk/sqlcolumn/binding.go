@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -81,20 +82,37 @@ func (c *Column) withKeyHint(i int, err error) error {
 		"respelled the row's key, set Config.NormalizedKeys", err)
 }
 
-// sendWithFallback sends items, then retries each one that fails to decrypt with its other bindings in turn.
+// Each attempt counts toward decryption budgets, so sendWithFallback tries several bindings of an item in one request
+// only where that saves many requests per item.
+const (
+	likelyBindings = 3  // tried together, before all the rest
+	manyFailures   = 20 // items that share each request, and so try one binding at a time
+)
+
+// sendWithFallback sends items, then retries each one that fails to decrypt with its other bindings.
 func sendWithFallback(
 	items []sdk.Item, others func(n int) [][]byte, send func([]sdk.Item) ([]sdk.Result, error),
 ) ([]sdk.Result, error) {
 	results, err := send(items)
-	for attempt := 0; err == nil; attempt++ {
+	for tried := 0; err == nil; {
+		var failed []int
+		for n, r := range results {
+			if errors.Is(r.Err, sdk.ErrDecryptFailed) {
+				failed = append(failed, n)
+			}
+		}
+		end := math.MaxInt
+		if len(failed) >= manyFailures {
+			end = tried + 1
+		} else if tried < likelyBindings {
+			end = likelyBindings
+		}
 		var again []sdk.Item
 		var positions []int
-		for n, r := range results {
-			if !errors.Is(r.Err, sdk.ErrDecryptFailed) {
-				continue
-			}
-			if bindings := others(n); attempt < len(bindings) {
-				again = append(again, sdk.Item{Data: items[n].Data, AssociatedData: bindings[attempt]})
+		for _, n := range failed {
+			bindings := others(n)
+			for i := tried; i < min(end, len(bindings)); i++ {
+				again = append(again, sdk.Item{Data: items[n].Data, AssociatedData: bindings[i]})
 				positions = append(positions, n)
 			}
 		}
@@ -103,9 +121,12 @@ func sendWithFallback(
 		}
 		var retried []sdk.Result
 		retried, err = send(again)
-		for n, r := range retried {
-			results[positions[n]] = r
+		for i, r := range retried {
+			if n := positions[i]; errors.Is(results[n].Err, sdk.ErrDecryptFailed) {
+				results[n] = r
+			}
 		}
+		tried = end
 	}
 	return results, err
 }

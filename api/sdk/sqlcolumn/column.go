@@ -3,7 +3,6 @@ package sqlcolumn
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -158,10 +157,6 @@ func (c *Column) wrap(err error) error {
 		return nil
 	}
 	return &Error{Column: c.name, Index: -1, Err: err}
-}
-
-func (c *Column) decryptOne(ctx context.Context, ciphertext, associated []byte) ([]byte, error) {
-	return c.app.Decrypt(ctx, c.cfg.Context, ciphertext, sdk.Bind(associated))
 }
 
 func checkText(text string) error {

@@ -79,19 +79,30 @@ func (w *columnWrites) verify(ctx context.Context, tx *sql.Tx) error {
 			return err
 		}
 	}
+	if err := w.findStoredForms(ctx, tx); err != nil && !isDataException(err) {
+		return err
+	}
 	for _, entry := range w.ordered {
-		if entry.found || entry.discarded {
-			continue
-		}
-		if forms := storedForms(entry.key); forms != nil {
-			if err := w.find(ctx, tx, forms, false); err != nil && !isDataException(err) {
-				return err
-			}
-		}
-		if !entry.found {
+		if !entry.found && !entry.discarded {
 			return w.unreadable(entry.key, "no row with this key holds the exact value; if the database changes the key, "+
 				"insert the row first and use the key that it returns; if the value was deliberately not stored, "+
 				"overwritten or deleted, call Discard")
+		}
+	}
+	return nil
+}
+
+// findStoredForms looks for the missing values under the forms in which SQLite may have stored their keys.
+func (w *columnWrites) findStoredForms(ctx context.Context, tx *sql.Tx) error {
+	var forms []string
+	for _, entry := range w.ordered {
+		if !entry.found && !entry.discarded {
+			forms = append(forms, storedForms(entry.key)...)
+		}
+	}
+	for batch := range slices.Chunk(forms, keysPerQuery) {
+		if err := w.find(ctx, tx, batch, false); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -23,10 +23,9 @@ type Beginner interface {
 // fn must pass its own ctx to Value and EncryptAll, must write through tx, and must not commit. Call Column.Discard for
 // a value that fn does not store, or overwrites or deletes again.
 //
-// The check takes one SELECT by key per column and 500 values, and no request to the appliance. It sees only the rows
-// that were passed to ForRows, so it cannot detect a statement that copies a value to a further row or changes a key
-// without writing the value again, nor a trigger that is deferred until the commit. Discarded values are read
-// inside a savepoint.
+// The check takes one SELECT by key per column and 500 values, and no request to the appliance. Discarded values are
+// read inside a savepoint. It sees only the rows that were passed to ForRows; see "Unchecked writes" in the manual's
+// client reference.
 func Transact(ctx context.Context, db Beginner, opts *sql.TxOptions, fn func(ctx context.Context, tx *sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, opts)
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -127,18 +126,20 @@ func (c *Column) decrypt(ctx context.Context, src any) (sql.NullString, error) {
 	if err != nil {
 		return sql.NullString{}, err
 	}
-	plaintext, err := c.decryptOne(ctx, ciphertext, c.associatedData(0))
-	if errors.Is(err, sdk.ErrDecryptFailed) {
-		for _, other := range c.otherBindings(0) {
-			if plaintext, err = c.decryptOne(ctx, ciphertext, other); !errors.Is(err, sdk.ErrDecryptFailed) {
-				break
-			}
+	send := func(items []sdk.Item) ([]sdk.Result, error) {
+		if len(items) > 1 {
+			return c.app.DecryptBatch(ctx, c.cfg.Context, items)
 		}
+		// The single operation can use a message key or be coalesced.
+		plaintext, err := c.app.Decrypt(ctx, c.cfg.Context, ciphertext, sdk.Bind(items[0].AssociatedData))
+		return []sdk.Result{{Data: plaintext, Err: err}}, nil
 	}
-	if err != nil {
+	item := sdk.Item{Data: ciphertext, AssociatedData: c.associatedData(0)}
+	results, _ := sendWithFallback([]sdk.Item{item}, c.otherBindings, send) // a failed request also sets Result.Err
+	if err := results[0].Err; err != nil {
 		return sql.NullString{}, c.withKeyHint(0, err)
 	}
-	text, err := plaintextString(plaintext)
+	text, err := plaintextString(results[0].Data)
 	return sql.NullString{String: text, Valid: true}, err
 }
 
