@@ -23,6 +23,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/tools/dev/compat"
 )
 
@@ -34,13 +35,15 @@ func TestCompatReleasedNodesOpen(t *testing.T) {
 		t.Fatalf("got released versions %v, %v, want at least one", versions, err)
 	}
 	for _, v := range versions {
-		t.Run(v, func(t *testing.T) { openReleased(t, v) })
+		for _, archive := range compat.Nodes(v) {
+			t.Run(v+" "+archive, func(t *testing.T) { openReleased(t, v, archive) })
+		}
 	}
 }
 
-func openReleased(t *testing.T, version string) {
+func openReleased(t *testing.T, version, archive string) {
 	dir := filepath.Join(t.TempDir(), "D")
-	m, err := compat.Unpack(version, dir)
+	m, err := compat.Unpack(version, archive, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +81,7 @@ func openReleased(t *testing.T, version string) {
 	stop.stop()
 	verifyAudit(t, dir)
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
-		compat.Report(t, "node of "+version, kind, counts[kind])
+		compat.Report(t, archive+" of "+version, kind, counts[kind])
 	}
 }
 
@@ -187,4 +190,45 @@ func TestCompatConfigurationLoads(t *testing.T) {
 		}
 		compat.Report(t, "configuration of "+v, "keys", strings.Count(string(released), ": "))
 	}
+}
+
+// settingsFile sets the keys that exist only as cluster settings, from v5 on.
+const settingsFile = "settings.yaml"
+
+// TestCompatClusterSettingsLoad requires that a node's configuration accepts the cluster settings of each release.
+func TestCompatClusterSettingsLoad(t *testing.T) {
+	versions, err := compat.Versions()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), datadir.ConfigFile)
+	if err := os.WriteFile(path, []byte("version: 1\ndata_dir: /srv/cryptoserve\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := config.Load(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, v := range versions[slices.Index(versions, "v5"):] {
+		values, err := clustersettings.Parse(releasedYAML(t, v, settingsFile))
+		if err == nil {
+			_, err = cfg.WithCluster(values)
+		}
+		if err != nil {
+			t.Errorf("cluster settings of %s: %v", v, err)
+		}
+		compat.Report(t, "cluster settings of "+v, "keys", len(values))
+	}
+}
+
+func releasedYAML(t *testing.T, version, name string) (document map[string]any) {
+	t.Helper()
+	raw, err := compat.File(version, name)
+	if err == nil {
+		err = yaml.Unmarshal(raw, &document)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return document
 }

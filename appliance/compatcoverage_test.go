@@ -4,7 +4,6 @@ package appliance
 
 import (
 	"encoding/json"
-	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/goccy/go-yaml"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
@@ -23,16 +20,13 @@ import (
 
 // emptyTables gives the reason for each table that has no record in the data of the newest release. The only valid
 // reason is that the release cannot create one, as with a table that was added later.
-var emptyTables = map[string]string{
-	"history": "added in cluster protocol version 5", "deletedusers": "added in cluster protocol version 5",
-	"clustersettings": "added in cluster protocol version 5", "settingsrequests": "added in cluster protocol version 5",
-}
+var emptyTables = map[string]string{}
 
 // TestCompatDataCoversEveryTable keeps a kind of record from being forgotten when a release is recorded. A rehearsal
 // counts the records in every table of package state.
 func TestCompatDataCoversEveryTable(t *testing.T) {
 	dir, newest := filepath.Join(t.TempDir(), "D"), newestRelease(t)
-	m, err := compat.Unpack(newest, dir)
+	m, err := compat.Unpack(newest, compat.MainNode, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +61,7 @@ func TestCompatDataCoversEveryTable(t *testing.T) {
 	compat.Report(t, "node of "+newest, "tables with records", len(report.Tables)-len(emptyTables))
 }
 
-// TestCompatConfigurationCoversEveryKey requires the configuration file of the newest release to set every key in that
+// TestCompatConfigurationCoversEveryKey requires the YAML files of the newest release to set every key in that
 // release's reference page.
 func TestCompatConfigurationCoversEveryKey(t *testing.T) {
 	newest := newestRelease(t)
@@ -75,12 +69,11 @@ func TestCompatConfigurationCoversEveryKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, pageErr := os.ReadFile(filepath.Join(source, "appliance/docs/reference/configuration.md"))
-	file, fileErr := compat.File(newest, datadir.ConfigFile)
-	var settings any
-	if err := errors.Join(pageErr, fileErr, yaml.Unmarshal(file, &settings)); err != nil {
+	page, err := os.ReadFile(filepath.Join(source, "appliance/docs/reference/configuration.md"))
+	if err != nil {
 		t.Fatal(err)
 	}
+	settings := []any{releasedYAML(t, newest, datadir.ConfigFile), releasedYAML(t, newest, settingsFile)}
 	keys := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllSubmatch(page, -1)
 	if len(keys) == 0 {
 		t.Fatal("the reference page lists no keys")
@@ -88,7 +81,7 @@ func TestCompatConfigurationCoversEveryKey(t *testing.T) {
 	for _, key := range keys {
 		const exclusive = "hsm.softhsm_dir" // cannot be combined with hsm.slot and others; earlier releases' files set it
 		if string(key[1]) != exclusive && !setsKey(settings, strings.Split(strings.ReplaceAll(string(key[1]), "[]", ""), ".")) {
-			t.Errorf("config.yaml of %s does not set %s", newest, key[1])
+			t.Errorf("neither config.yaml nor settings.yaml of %s sets %s", newest, key[1])
 		}
 	}
 }

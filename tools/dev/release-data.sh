@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Records the stored data of a release for the compatibility tests: tools/dev/release-data.sh COMMIT VERSION
 #
-# VERSION is the release's cluster protocol version (see engine/record/command/kinds.go) with the prefix v, such as v4.
-# The script builds COMMIT, creates a node with one object of every kind, and stores it in
+# VERSION is the release's cluster protocol version (see engine/record/command/kinds.go) with the prefix v, such as v5.
+# The script builds COMMIT, creates nodes with one object of every kind, and stores them in
 # tools/dev/compat/testdata/VERSION. This takes a few minutes. The recorder in tools/dev/compat uses the features of the newest
 # release, so it cannot record an earlier one.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-[ $# -eq 2 ] || { echo "usage: tools/dev/release-data.sh COMMIT VERSION, such as a78d2a4 v4" >&2; exit 2; }
+[ $# -eq 2 ] || { echo "usage: tools/dev/release-data.sh COMMIT VERSION, such as f0539c25 v5" >&2; exit 2; }
 commit=$(git rev-parse --verify "$1^{commit}")
 out=$PWD/tools/dev/compat/testdata/$2
 before=$(printf '%s\n' tools/dev/compat/testdata/v* | sort -V | tail -n 1)
@@ -22,8 +22,11 @@ git archive "$commit" | tar -x -C "$work/source"
 	CGO_ENABLED=1 go build -trimpath -buildvcs=false -o "$work/" ./appliance/cmd/cryptoserved ./tools/cryptoserve
 	RELEASE_DATA=$out go test -trimpath -vet=off -count=1 -run TestCompatCommandLine ./tools/cryptoserve ./appliance/cmd/cryptoserved
 )
-go run -trimpath ./tools/dev/compat/cmd/release-data -daemon "$work/cryptoserved" -command "$work/cryptoserve" -out "$out/node.tar.gz"
+go run -trimpath ./tools/dev/compat/cmd/release-data -daemon "$work/cryptoserved" -command "$work/cryptoserve" -out "$out" \
+	node.tar.gz recovered.tar.gz
 echo "$commit" >"$out/commit"
-[ -e "$out/config.yaml" ] || cp "$before/config.yaml" "$out/config.yaml"
+for file in config.yaml settings.yaml setup.yaml; do
+	[ -e "$out/$file" ] || cp "$before/$file" "$out/$file"
+done
 ls -l "$out"
-echo "Add the keys that are new in this version to $out/config.yaml."
+echo "Add the keys that are new in this version to the YAML files in $out."

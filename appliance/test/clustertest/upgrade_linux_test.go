@@ -15,14 +15,18 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/tools/dev/compat"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestCompatRollingUpgrade upgrades three nodes of each release one at a time under load, rolls one back, finalizes the
 // upgrade, and checks that the released daemon then refuses to start. From version 4 on, the load
-// includes a Vault client and a KMIP client.
+// includes a Vault client and a KMIP client. A quick run upgrades only from the newest release.
 func TestCompatRollingUpgrade(t *testing.T) {
-	const firstRelease = 2
-	for version := uint32(firstRelease); version < command.LatestVersion(); version++ {
+	first := uint32(2)
+	if testenv.Quick() {
+		first = command.LatestVersion() - 1
+	}
+	for version := first; version < command.LatestVersion(); version++ {
 		t.Run(fmt.Sprint("v", version), func(t *testing.T) { rollingUpgrade(t, version) })
 	}
 }

@@ -4,6 +4,9 @@ package compat
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -43,7 +46,7 @@ func TestCompatDeclarativeManifest(t *testing.T) {
 func TestCompatBackupBeforeFinalization(t *testing.T) {
 	t.Parallel()
 	daemon, cli := buildCurrent(t)
-	eachRelease(t, "v4", func(t *testing.T, version string) {
+	eachBuiltRelease(t, "v4", func(t *testing.T, version string) {
 		dir, _ := unpacked(t, version)
 		u, args := newUser(t), []string{"serve", "--config", filepath.Join(dir, configFile)}
 		upgraded := start(t, daemon, args...)
@@ -60,4 +63,81 @@ func TestCompatBackupBeforeFinalization(t *testing.T) {
 		u.await("a rehearsal", func(code int, _ string) bool { return code == 0 }, cli, "backup", "rehearse", run.Backup)
 		Report(t, "daemon of "+version, "current backups rehearsed after a rollback", 1)
 	})
+}
+
+// TestCompatAuditArchive verifies and exports a release's audit archive, before and after the current daemon has added
+// to it.
+func TestCompatAuditArchive(t *testing.T) {
+	t.Parallel()
+	daemon, _ := buildCurrent(t)
+	eachRelease(t, "v5", func(t *testing.T, version string) {
+		dir, _ := unpacked(t, version)
+		u := newUser(t)
+		command := func(name string) []string {
+			return []string{daemon, "audit", name, filepath.Join(dir, backupDir), "--policy", filepath.Join(dir, policyFile)}
+		}
+		u.run("", command("verify-archive")...)
+		records := u.run("", command("export-archive")...)
+		if !strings.Contains(records, `"action":"user.create"`) {
+			t.Errorf("the export lacks the creation of a user: %.1000s", records)
+		}
+		serve(t, daemon, "serve", "--config", filepath.Join(dir, configFile))
+		u.await("a longer archive", func(code int, out string) bool {
+			return code == 0 && len(out) > len(records)
+		}, command("export-archive")...)
+		Report(t, "audit archive of "+version, "records", strings.Count(records, "\n")+1)
+	})
+}
+
+// TestCompatSetupFile sets up a node from each release's setup file. The release must accept the file too, which shows
+// that the file is valid.
+func TestCompatSetupFile(t *testing.T) {
+	t.Parallel()
+	daemon, cli := buildCurrent(t)
+	t.Run("current", func(t *testing.T) {
+		eachRelease(t, "v5", func(t *testing.T, version string) {
+			setUp(t, version, daemon, cli)
+			Report(t, "setup file of "+version, "nodes set up", 1)
+		})
+	})
+	t.Run("released", func(t *testing.T) {
+		eachBuiltRelease(t, "v5", func(t *testing.T, version string) {
+			setUp(t, version, released(t, Daemon, version), released(t, CLI, version))
+		})
+	})
+}
+
+func setUp(t *testing.T, version, daemon, cli string) {
+	dir, u := t.TempDir(), newUser(t)
+	in := func(name string) string { return filepath.Join(dir, name) }
+	answers, fileErr := File(version, "setup.yaml")
+	at, portErr := freeAddresses(replayHost)
+	if err := errors.Join(fileErr, portErr); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{
+		configFile:   fmt.Sprintf("version: 1\ndata_dir: %s\nlisten: %s\nlog: {level: error}\n", in("data"), at.api),
+		"setup.yaml": relocate(string(answers), dirMark, dir, marks, at),
+	} {
+		if err := os.WriteFile(in(name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Mkdir(in(backupDir), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	start(t, daemon, "serve", "--config", in(configFile))
+	u.run("", cli, "init", "--file", in("setup.yaml"), "--out-dir", in("out"), "--setup", in("data/setup.json"))
+	for _, name := range []string{"password-bob.txt", "share-5.txt", "invitation.txt", "force-new.credential", "prometheus"} {
+		if _, err := os.Stat(in("out/" + name)); err != nil {
+			t.Errorf("the output of init is incomplete: %v", err)
+		}
+	}
+	u.run(read(t, in("out/password-alice.txt")), cli, "login", "--server", "https://"+at.api, "--ca", in("out/ca.pem"),
+		"--user", "alice", "--password-stdin")
+	shown := u.run("", cli, "cluster", "settings", "show", "--output", "json")
+	want := object{"values": object{"service_name": "localhost", "vault.enabled": true, "kmip.listen": at.kmip}}
+	if lacks, err := MissingFields([]byte(shown), encode(want)); err != nil || len(lacks) > 0 {
+		t.Errorf("cluster settings: got missing fields %v, %v, want none", lacks, err)
+	}
 }

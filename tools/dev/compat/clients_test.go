@@ -75,7 +75,7 @@ func TestCompatClientsAndCredentialFiles(t *testing.T) {
 	t.Parallel()
 	daemon, currentCLI := buildCurrent(t)
 	currentClients := clientsOf(t, "../../..", currentCLI)
-	eachRelease(t, "v2", func(t *testing.T, version string) {
+	eachBuiltRelease(t, "v2", func(t *testing.T, version string) {
 		releasedCLI := released(t, CLI, version)
 		clients := clientsOf(t, released(t, Source, version), releasedCLI)
 		Report(t, "clients of "+version, "run against the current daemon", len(clients))

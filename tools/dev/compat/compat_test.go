@@ -45,6 +45,19 @@ func TestCompatNamesWhatIsGone(t *testing.T) {
 	}
 }
 
+func TestOnlyAQuickRunOmitsReleases(t *testing.T) {
+	all, err := Versions()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for quick, want := range map[string][]string{"": all, "1": all[len(all)-1:]} {
+		t.Setenv("TEST_QUICK", quick)
+		if got, err := VersionsToBuild(); err != nil || !slices.Equal(got, want) {
+			t.Errorf("TEST_QUICK=%q: got %v, %v, want %v", quick, got, err, want)
+		}
+	}
+}
+
 func TestBreaksHaveReasons(t *testing.T) {
 	if _, err := Breaks(); err != nil {
 		t.Error(err)

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"net"
 	"path/filepath"
+	"strconv"
+	"sync/atomic"
 
 	ber "github.com/go-asn1-ber/asn1-ber"
 
@@ -24,7 +26,8 @@ const (
 
 // startDirectory starts a mock LDAPS server that accepts every bind and returns directoryUser for every search. That is
 // enough for one login, and a recording then does not need slapd. The certificate is server.pem in dir.
-func startDirectory(dir string) (net.Listener, error) {
+// The user's account is locked while "locked" is set.
+func startDirectory(dir string, locked *atomic.Bool) (net.Listener, error) {
 	ldaptest.WriteCertificate(recorderTB{}, dir)
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "server.pem"), filepath.Join(dir, "server.key"))
 	if err != nil {
@@ -36,13 +39,13 @@ func startDirectory(dir string) (net.Listener, error) {
 	}
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go serveDirectory(c)
+			go serveDirectory(c, locked)
 		}
 	}()
 	return l, nil
 }
 
-func serveDirectory(c net.Conn) {
+func serveDirectory(c net.Conn, locked *atomic.Bool) {
 	defer func() { _ = c.Close() }()
 	for {
 		request, err := ber.ReadPacket(c)
@@ -60,6 +63,7 @@ func serveDirectory(c net.Conn) {
 		case ldapSearchRequest:
 			respond(ldapSearchEntry, berString("uid="+directoryUser+",dc=example,dc=org"), berSequence(
 				ldapAttribute("uid", directoryUser), ldapAttribute("cn", "Lena"), ldapAttribute("mail", "lena@example.org"),
+				ldapAttribute("nsAccountLock", strconv.FormatBool(locked.Load())),
 				ldapAttribute("entryUUID", "00000000-0000-4000-8000-000000000017")))
 			respond(ldapSearchDone, success, berString(""), berString(""))
 		default:

@@ -1,7 +1,7 @@
 // Package compat checks that the current source is compatible with the interfaces and stored data of each release.
 //
 // testdata has one directory per released cluster protocol version (command.LatestVersion at that release): v2
-// for 1.0.0, v3 for 1.1.0 and v4 for 1.2.0. Each contains:
+// for 1.0.0, v3 for 1.1.0, v4 for 1.2.0 and v5 for 1.3.0. Each contains:
 //
 //   - commit: the release's commit, from which tests build its daemon, CLI and SDKs.
 //   - node.tar.gz: a node's data directory with its SoftHSM2 store and a backup, and a manifest of recorded requests
@@ -10,8 +10,13 @@
 //     log. From v4 on, every table of the replicated state has a record, and the archive includes a standby, an
 //     evidence pack, the output of 'cryptoserve export', imported transit keys, a key store with adopted keys, and an
 //     OpenID Connect user and an LDAP user with their sessions. The archived configuration names no identity provider.
+//     From v5 on, the backup target holds an audit archive of both nodes.
+//   - recovered.tar.gz, from v5 on: a small node with the fields that only recoveries and outages set. It went through
+//     a site restore, an in-place restore, and a master key rotation without its standby.
 //   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes.
 //   - config.yaml: a configuration file that sets every configuration key.
+//   - settings.yaml and setup.yaml, from v5 on: the keys that exist only as cluster settings, and a file for
+//     'cryptoserve init'.
 //
 // Each request in the manifest reads a stored object, uses a key or presents a credential, through the REST API, the
 // Vault-compatible API or KMIP. Values that differ between two runs of the release itself, such as times and random
@@ -26,14 +31,18 @@
 // is the upgrade-rollback drill, which runs with the other drills. Each release's source and binaries are created once
 // and kept in cryptoserve-compat in the user's cache directory, which is safe to delete between runs.
 //
+// A quick run (TEST_QUICK=1) compiles only the newest release. For the others, it omits the rolling upgrade, the rollback,
+// the released clients and the comparison of the OpenAPI file and the Go SDK. It checks the stored data of all releases.
+//
 // breaks.txt lists the deliberate incompatibilities with their reasons; `make verify-compat` prints it.
 //
 // # Adding a release
 //
 //  1. Extend populate_*.go with the release's new records and credentials, and run tools/dev/release-data.sh. Existing
 //     testdata directories never change.
-//  2. Add the new keys to config.yaml. Tests in package appliance report a missing key or an empty table.
-//  3. In cluster/state, run TestReleasedSchemaIsFrozen with -write-schema, move the lines of rejections.golden to the
-//     file of released rejections, empty unreleasedTables, and update frozen_test.go.
-//  4. Open the next protocol version in engine/record/command/kinds.go.
+//  2. Add the new keys to the YAML files. Tests in package appliance report a missing configuration key, an empty
+//     table, and a new field that no record sets.
+//  3. In cluster/state, raise releasedVersion and run TestReleasedSchemaIsFrozen with -write-schema. Move the lines of
+//     rejections.golden to the file of released rejections, and rename that file. Enter both digests in frozen_test.go.
+//  4. Open the next protocol version in engine/record/command/kinds.go, and add its Since method to entity.Cluster.
 package compat

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cryptoserve/softhsm"
+	"cryptoserve/tools/dev/testenv"
 )
 
 //go:embed testdata breaks.txt
@@ -61,11 +62,24 @@ type Request struct {
 
 const (
 	manifestFile = "manifest.json"
-	nodeArchive  = "node.tar.gz"
 	configFile   = "config.yaml"
 )
 
-// Versions returns the names of the released versions, such as v2.
+// The archived nodes of a release.
+const (
+	MainNode      = "node.tar.gz"
+	RecoveredNode = "recovered.tar.gz" // from v5 on
+)
+
+// Nodes returns the archived nodes that a release has.
+func Nodes(version string) []string {
+	if version < "v5" {
+		return []string{MainNode}
+	}
+	return []string{MainNode, RecoveredNode}
+}
+
+// Versions returns the names of the released versions, such as v2, from oldest to newest.
 func Versions() ([]string, error) {
 	list, err := fs.ReadDir(files, "testdata")
 	if err != nil {
@@ -78,15 +92,25 @@ func Versions() ([]string, error) {
 	return names, nil
 }
 
+// VersionsToBuild is like Versions, for checks that compile a release. That takes minutes, so a quick run has only the
+// newest.
+func VersionsToBuild() ([]string, error) {
+	versions, err := Versions()
+	if err != nil || !testenv.Quick() {
+		return versions, err
+	}
+	return versions[len(versions)-1:], nil
+}
+
 // File returns the contents of a file in the testdata directory of a released version.
 func File(version, name string) ([]byte, error) {
 	return fs.ReadFile(files, "testdata/"+version+"/"+name)
 }
 
-// Unpack extracts the archived node of a release into dir, which must not exist yet. It sets the listen addresses in
+// Unpack extracts one of the Nodes of a release into dir, which must not exist yet. It sets the listen addresses in
 // dir/config.yaml to free ports.
-func Unpack(version, dir string) (*Manifest, error) {
-	raw, err := File(version, nodeArchive)
+func Unpack(version, node, dir string) (*Manifest, error) {
+	raw, err := File(version, node)
 	if err != nil {
 		return nil, err
 	}

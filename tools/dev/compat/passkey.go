@@ -28,21 +28,20 @@ func (recorderTB) Helper()                           {}
 func (recorderTB) Fatal(args ...any)                 { panic(fmt.Sprint(args...)) }
 func (recorderTB) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
-// passkey creates a user with a passkey.
-func (m *populator) passkey() {
-	const name = "with-passkey"
+// userWithPasskey creates a user with a session and a passkey.
+func (m *populator) userWithPasskey(name string) *Passkey {
 	m.do("owner", http.MethodPost, usersPath, object{"name": name, "roles": []string{"viewer"}, "password": password})
 	m.manifest.Tokens[name] = stringAt(m.do("", http.MethodPost, loginPath, object{"username": name, "password": password}), "token")
 	begun := m.do(name, http.MethodPost, "/api/v1/passkeys/begin", object{"password": password})
 	if m.err != nil {
-		return
+		return nil
 	}
 	a := passkeytest.New(recorderTB{}, passkeyOrigin)
 	m.do(name, http.MethodPost, "/api/v1/passkeys",
 		object{"name": "phone", "state": begun["state"], "answer": a.Make(recorderTB{}, stringAt(begun, "options"))})
 	key, err := a.Key.Bytes()
 	m.check(err)
-	m.manifest.Passkey = &Passkey{Key: key, Credential: a.Credential, User: a.User}
+	return &Passkey{Key: key, Credential: a.Credential, User: a.User}
 }
 
 // CheckPasskey fails the test unless the recorded passkey logs in.

@@ -33,14 +33,16 @@ func (m *populator) fail(format string, args ...any) {
 	}
 }
 
-// populate creates one object of each kind. Requests that modify the state are recorded last.
-func (m *populator) populate(p *providers) {
-	if m.err = m.node.trust(m.dir); m.err != nil {
-		return
-	}
+// connect reads the CA certificate and the tokens of a development node.
+func (m *populator) connect() {
+	m.check(m.node.trust(m.dir))
 	for name, file := range map[string]string{"owner": "owner.token", "demo": "app.token", "vault": "vault.token"} {
 		m.manifest.Tokens[name] = strings.TrimSpace(m.read(m.dir, file))
 	}
+}
+
+// populate creates one object of each kind. Requests that modify the state are recorded last.
+func (m *populator) populate(p *providers) {
 	m.providerUsers(p)
 	contexts := m.contexts()
 	m.application(contexts)
@@ -52,22 +54,32 @@ func (m *populator) populate(p *providers) {
 	m.legacy()
 	m.passwords()
 	m.transitKeys()
+	m.transitLimits()
+	m.recreatedTransitKeys()
 	m.secrets()
+	m.secretLimits()
+	m.unversionedSecrets()
+	m.reusedSecretPath()
 	m.kmipObjects()
+	m.kmipLocks()
 	m.credentials()
-	m.passkey()
+	m.manifest.Passkey = m.userWithPasskey("with-passkey")
+	m.incidents()
 	m.users()
 	m.applications()
 	m.policies()
 	m.masterKeys()
+	m.clusterSettings()
 	m.withStandby(m.auditEvidence)
 	m.deletions()
 	m.lastWrite()
 	m.backups() // after the last new key, which would otherwise trigger a backup during the replay
 	m.pendingRequests()
+	m.settingsRequest()
 	m.lists()
 	m.singleUseOperations()
 	m.command("export", "-o", filepath.Join(m.dir, tenantFile))
+	m.awaitAuditArchive()
 }
 
 // send sends a request and returns the response and whether it succeeded.
@@ -168,6 +180,15 @@ func (m *populator) command(args ...string) {
 	if err != nil {
 		m.fail("cryptoserve %v: %w: %s", args, err, out)
 	}
+}
+
+// daemon runs an offline command of the daemon.
+func (r Recorder) daemon(ctx context.Context, args ...string) error {
+	out, err := exec.CommandContext(ctx, r.Daemon, args...).CombinedOutput() // #nosec G204 -- the released daemon
+	if err != nil {
+		return fmt.Errorf("cryptoserved %v: %w: %s", args, err, out)
+	}
+	return nil
 }
 
 // file writes an input file for the CLI.

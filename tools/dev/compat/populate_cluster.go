@@ -1,6 +1,8 @@
 package compat
 
 import (
+	"crypto/rand"
+	"errors"
 	"net/http"
 	"path/filepath"
 	"time"
@@ -21,7 +23,13 @@ const (
 	standbyConfigFile = standbyDir + "/" + configFile
 )
 
-const masterKeysPath = "/api/v1/cluster/master-keys"
+// backupDir is the backup target "local". From v5 on, it also holds the audit archive of the node and its standby.
+const backupDir = "backups"
+
+const (
+	masterKeysPath      = "/api/v1/cluster/master-keys"
+	clusterSettingsPath = "/api/v1/cluster/settings"
+)
 
 // masterKeys rotates the cluster's master key, gives the second tenant a master key of its own, and encrypts data under
 // both new master keys.
@@ -62,6 +70,41 @@ func (m *populator) auditEvidence() {
 	m.command("audit", "policy", "--out", filepath.Join(m.dir, policyFile))
 	m.command("audit", "export", "--out", filepath.Join(m.dir, evidenceDir))
 	m.command("audit", "report", "--out", filepath.Join(m.dir, packDir))
+	m.awaitAuditArchive()
+}
+
+// awaitAuditArchive waits until the release itself verifies the audit archive. Nodes add to it once a minute.
+func (m *populator) awaitAuditArchive() {
+	var last error
+	m.await("a complete audit archive", func() bool {
+		time.Sleep(time.Second) // leave CPU time for the nodes
+		last = m.daemon(m.ctx, "audit", "verify-archive", filepath.Join(m.dir, backupDir), "--policy", filepath.Join(m.dir, policyFile))
+		return last == nil
+	})
+	m.err = errors.Join(m.err, last)
+}
+
+// clusterSettings stores a secret and a quota, and enables the audit archive. The owner created the second operator, so
+// only that operator's changes need approval.
+func (m *populator) clusterSettings() {
+	m.login("operator", "user-operator", password)
+	m.changeSettings(object{"audit": object{"archive": "local"}, "metrics": object{"token": rand.Text() + rand.Text()}}, "owner")
+	change := m.changeSettings(object{"quotas": object{"contexts_per_tenant": 5000}}, "operator")
+	m.do("owner", http.MethodPost, clusterSettingsPath+"/approve", with(pick(change, "request"), "confirm", true))
+}
+
+func (m *populator) changeSettings(values object, as string) object {
+	return m.do(as, http.MethodPatch, clusterSettingsPath, object{"set": values, "confirm": true})
+}
+
+// settingsRequest leaves a change of the cluster settings pending. Its approval decrypts the stored secrets.
+func (m *populator) settingsRequest() {
+	change := m.changeSettings(object{"limits": object{"streams": 99}}, "operator")
+	shown := m.do("owner", http.MethodGet, clusterSettingsPath, nil)
+	m.recordOnly("cluster settings", "owner", clusterSettingsPath, pick(shown, "revision", "values", "changed_by", "changed_at", "request"))
+	m.record("cluster settings", "approved", "owner", http.MethodPost, clusterSettingsPath+"/approve",
+		with(pick(change, "request"), "confirm", true), object{"revision": 3})
+	m.last().partial = true
 }
 
 // lastWrite creates a key shortly before the node is killed, so that the key is stored only in the write-ahead part of the

@@ -3,6 +3,7 @@ package compat
 import (
 	"encoding/binary"
 	"net/http"
+	"time"
 
 	"github.com/ovh/kmip-go"
 	"github.com/ovh/kmip-go/payloads"
@@ -95,23 +96,57 @@ func (m *populator) kmipObjects() {
 	m.recordKMIP("Locate active", "db-2", &payloads.LocateRequestPayload{Attribute: kmipTemplate("active").Attribute})
 }
 
-// createKMIPObjects returns the identifiers of the new objects by name.
-func (m *populator) createKMIPObjects() map[string]string {
-	algorithm := func(a kmip.CryptographicAlgorithm, bits int32) []kmip.Attribute {
+// kmipLocks replaces a key with ReKey, and makes changes to another that an owner can undo.
+func (m *populator) kmipLocks() {
+	create := func(name string, more ...kmip.Attribute) string {
+		more = append(more, kmipAlgorithm(kmip.CryptographicAlgorithmAES, 256)...)
+		return kmipResponse[payloads.CreateResponsePayload](m, &payloads.CreateRequestPayload{
+			ObjectType: kmip.ObjectTypeSymmetricKey, TemplateAttribute: *kmipTemplate(name, more...),
+		}).UniqueIdentifier
+	}
+	replaced := create("rekeyed")
+	replacement := kmipResponse[payloads.RekeyResponsePayload](m, &payloads.RekeyRequestPayload{UniqueIdentifier: replaced}).UniqueIdentifier
+	m.recordKMIP("Get replacement", "db-1", &payloads.GetRequestPayload{UniqueIdentifier: replacement})
+	m.recordKMIP("Locate replacement", "db-1", &payloads.LocateRequestPayload{Attribute: kmipTemplate("rekeyed").Attribute})
+
+	attributes := func(link string, years int) []kmip.Attribute {
 		return []kmip.Attribute{
-			{AttributeName: kmip.AttributeNameCryptographicAlgorithm, AttributeValue: a},
-			{AttributeName: kmip.AttributeNameCryptographicLength, AttributeValue: bits},
+			{AttributeName: "x-volume", AttributeValue: link},
+			{AttributeName: kmip.AttributeNameLink, AttributeValue: kmip.Link{LinkType: kmip.LinkTypeParentLink, LinkedObjectIdentifier: link}},
+			{AttributeName: kmip.AttributeNameProcessStartDate, AttributeValue: time.Now().AddDate(years, 0, 0)},
 		}
 	}
+	locked := create("locked", attributes(replaced, 1)...)
+	for _, a := range kmipTemplate("renamed", attributes(replacement, 2)...).Attribute {
+		m.callKMIP("db-1", &payloads.ModifyAttributeRequestPayload{UniqueIdentifier: locked, Attribute: a})
+	}
+	path := "/api/v1/kmip/objects/" + locked
+	m.do("owner", http.MethodPost, path+"/destroy", object{"reason": "of a release", "wait_days": 30})
+	m.command("kmip", "object", "recover", locked, "--yes")
+	m.record("KMIP object", "locked", "owner", http.MethodGet, path, nil, object{"locks": []object{{}}})
+	m.record("KMIP object", "unlocked", "owner", http.MethodPost, path+"/unlock", object{}, nil)
+	m.last().partial = true
+	m.recordOnly("KMIP object", "owner", path, object{"names": []string{"locked"}})
+}
+
+func kmipAlgorithm(a kmip.CryptographicAlgorithm, bits int32) []kmip.Attribute {
+	return []kmip.Attribute{
+		{AttributeName: kmip.AttributeNameCryptographicAlgorithm, AttributeValue: a},
+		{AttributeName: kmip.AttributeNameCryptographicLength, AttributeValue: bits},
+	}
+}
+
+// createKMIPObjects returns the identifiers of the new objects by name.
+func (m *populator) createKMIPObjects() map[string]string {
 	ids := map[string]string{}
 	for _, name := range []string{"pre-active", "active", "compromised", "destroyed"} {
 		ids[name] = kmipResponse[payloads.CreateResponsePayload](m, &payloads.CreateRequestPayload{
 			ObjectType:        kmip.ObjectTypeSymmetricKey,
-			TemplateAttribute: *kmipTemplate(name, algorithm(kmip.CryptographicAlgorithmAES, 256)...),
+			TemplateAttribute: *kmipTemplate(name, kmipAlgorithm(kmip.CryptographicAlgorithmAES, 256)...),
 		}).UniqueIdentifier
 	}
 	pair := kmipResponse[payloads.CreateKeyPairResponsePayload](m, &payloads.CreateKeyPairRequestPayload{
-		CommonTemplateAttribute:     &kmip.TemplateAttribute{Attribute: algorithm(kmip.CryptographicAlgorithmRSA, 2048)},
+		CommonTemplateAttribute:     &kmip.TemplateAttribute{Attribute: kmipAlgorithm(kmip.CryptographicAlgorithmRSA, 2048)},
 		PrivateKeyTemplateAttribute: kmipTemplate("private"), PublicKeyTemplateAttribute: kmipTemplate("public"),
 	})
 	ids["private"], ids["public"] = pair.PrivateKeyUniqueIdentifier, pair.PublicKeyUniqueIdentifier

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync/atomic"
 
 	"cryptoserve/api/server/signin/signintest"
 )
@@ -16,12 +17,13 @@ const providerSettings = `  providers:
   - {name: sso, preset: oidc, tenant: default, issuer: %q, ca_file: %q, client_id: %q, client_secret_file: %q,
      groups_claim: groups, role_mapping: {developers: [developer]}}
   - {name: corp, preset: ldap, tenant: default, urls: [%q], ca_file: %q, bind_dn: "cn=cryptoserve,dc=example,dc=org",
-     bind_password_file: %q, base_dn: "dc=example,dc=org", default_roles: [viewer], timeout: 10s}
+     bind_password_file: %q, base_dn: "dc=example,dc=org", default_roles: [viewer], timeout: 10s, check_interval: 10s}
 `
 
 // providers are the mock identity providers of a recording. They listen on loopback.
 type providers struct {
 	openID   *signintest.Provider
+	locked   atomic.Bool // the directory has locked its user's account
 	settings string
 	stop     func()
 }
@@ -33,11 +35,12 @@ func (openIDTB) Cleanup(func()) {}
 
 // startProviders starts an OpenID provider and an LDAP directory, and writes their CA certificates and secrets to dir.
 func startProviders(dir string) (*providers, error) {
-	directory, err := startDirectory(dir)
+	p := &providers{}
+	directory, err := startDirectory(dir, &p.locked)
 	if err != nil {
 		return nil, err
 	}
-	p := &providers{openID: signintest.NewProvider(openIDTB{})}
+	p.openID = signintest.NewProvider(openIDTB{})
 	p.stop = func() {
 		p.openID.Stop()
 		_ = directory.Close() // only ends the accept loop

@@ -25,6 +25,7 @@ cluster:
   name: standby
 hsm: {softhsm_dir: "%[1]s/token", pin_file: "%[1]s/token.pin", so_pin_file: "%[1]s/token.so-pin"}
 audit: {segment_bytes: 4194304, keep: 0s, searchable: 0s}
+backup: {targets: [{name: local, directory: "%[4]s"}]}
 vault: {enabled: true}
 log: {level: error}
 `
@@ -75,7 +76,7 @@ func (m *populator) prepareStandby() string {
 	m.check(os.Mkdir(dir, 0o700))
 	for name, text := range map[string]string{
 		"token.pin": pin, "token.so-pin": soPIN,
-		configFile: fmt.Sprintf(standbySettings, dir, m.manifest.at.standbyAPI, m.manifest.at.standbyCluster),
+		configFile: fmt.Sprintf(standbySettings, dir, m.manifest.at.standbyAPI, m.manifest.at.standbyCluster, filepath.Join(m.dir, backupDir)),
 	} {
 		m.check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}

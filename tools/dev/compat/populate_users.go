@@ -20,7 +20,7 @@ func (m *populator) users() {
 		m.record("user", name+" signs in", "", http.MethodPost, loginPath, object{"username": name, "password": password},
 			object{"user": object{"name": name, "roles": []string{role}}})
 	}
-	m.manifest.Tokens["admin"] = stringAt(m.do("", http.MethodPost, loginPath, object{"username": "user-admin", "password": password}), "token")
+	m.login("admin", "user-admin", password)
 	m.record("user", "session of user-admin", "admin", http.MethodGet, "/api/v1/session", nil, object{"user": object{"name": "user-admin"}})
 	gone := m.do("owner", http.MethodPost, usersPath, object{"name": "disabled", "roles": []string{"viewer"}, "password": password})
 	m.do("owner", http.MethodPost, usersPath+"/"+stringAt(gone, "id")+"/disable", nil)
@@ -31,6 +31,36 @@ func (m *populator) users() {
 	m.manifest.Tokens["otto"] = m.accept(stringAt(invited, "code"), "otto")
 	m.record("user", "olga of acme signs in", "", http.MethodPost, loginPath, object{"tenant": "acme", "username": "olga", "password": password},
 		object{"user": object{"name": "olga"}})
+}
+
+// login stores a new session of a user under the name "as".
+func (m *populator) login(as, user, secret string) {
+	m.manifest.Tokens[as] = stringAt(m.do("", http.MethodPost, loginPath, object{"username": user, "password": secret}), "token")
+}
+
+// incidents creates the records that incident responses and deletions leave of users and applications.
+func (m *populator) incidents() {
+	m.do("owner", http.MethodPost, usersPath, object{"name": "contained", "roles": []string{"viewer"}, "password": password})
+	m.command("incident", "person", "contained", "--revoke-keys", "--yes")
+
+	m.userWithPasskey("deleted")
+	id := stringAt(m.do("deleted", http.MethodGet, "/api/v1/session", nil), "user", "id")
+	m.do("owner", http.MethodPost, usersPath+"/"+id+"/password", object{"password": "another " + password})
+	m.do("owner", http.MethodDelete, usersPath+"/"+id, nil)
+	m.command("incident", "person", id, "--revoke-keys", "--yes")
+	m.record("user", "incident plan for a deleted user", "owner", http.MethodPost, "/api/v1/incidents/person",
+		object{"user": id, "revoke_keys": true}, object{"id": id, "name": "deleted"})
+	m.last().partial = true
+
+	m.manifest.Tokens["contained"] = stringAt(m.newApplication("contained", object{}), "access_token")
+	m.command("incident", "application", "contained", "--yes")
+	m.record("credential", "token from before an incident", "contained", http.MethodGet, "/api/v1/auth/application", nil, nil)
+	m.last().Status = http.StatusUnauthorized
+	m.command("app", "rotate", "contained", "--yes")
+
+	public, _ := m.newKey()
+	deleted := m.newApplication("deleted", object{"public_key": b64(string(public))})
+	m.do("owner", http.MethodDelete, applicationsPath+"/"+stringAt(deleted, "application", "id"), nil)
 }
 
 func (m *populator) accept(code, name string) (session string) {

@@ -111,7 +111,16 @@ func (u user) login(cli, url, dir, name string) {
 
 // eachRelease runs a subtest for each released version from the given one on.
 func eachRelease(t *testing.T, from string, test func(t *testing.T, version string)) {
-	versions, err := Versions()
+	eachOf(t, Versions, from, test)
+}
+
+// eachBuiltRelease is like eachRelease, for a test that compiles the release; see VersionsToBuild.
+func eachBuiltRelease(t *testing.T, from string, test func(t *testing.T, version string)) {
+	eachOf(t, VersionsToBuild, from, test)
+}
+
+func eachOf(t *testing.T, list func() ([]string, error), from string, test func(t *testing.T, version string)) {
+	versions, err := list()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,9 +26,15 @@ type Recorder struct {
 	Log     func(format string, args ...any)
 }
 
-// Record creates a node and returns the archive that Unpack reads. To find the expected responses, it replays the
+// Record creates one of the Nodes and returns the archive that Unpack reads. To find the expected responses, it replays the
 // recorded requests twice against the released daemon and omits the values that differ between the two runs.
-func (r Recorder) Record(ctx context.Context) ([]byte, error) {
+func (r Recorder) Record(ctx context.Context, node string) ([]byte, error) {
+	populate, ok := map[string]func(*populator, *providers){
+		MainNode: (*populator).populate, RecoveredNode: (*populator).populateRecovered,
+	}[node]
+	if !ok {
+		return nil, fmt.Errorf("unknown archive; use %s or %s", MainNode, RecoveredNode)
+	}
 	dir := filepath.Join(r.Work, "made")
 	at, err := freeAddresses(recordingHost)
 	if err != nil {
@@ -45,8 +51,9 @@ func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	}
 	manifest := &Manifest{Tokens: map[string]string{}, Certificates: map[string]string{}, at: at}
 	m := &populator{Recorder: r, ctx: ctx, node: n, dir: dir, manifest: manifest}
-	m.populate(p)
-	if err := errors.Join(m.err, n.crash()); err != nil {
+	m.connect()
+	populate(m, p)
+	if err := errors.Join(m.err, m.node.crash()); err != nil {
 		return nil, err
 	}
 	m.manifest.MadeAt = time.Now().UTC().Truncate(time.Second)
@@ -102,9 +109,8 @@ func (r Recorder) provision(ctx context.Context, dir string, at addresses, p *pr
 		{"custodians", "new", "--shares", "5", "--needed", "3", ceremony},
 		{"custodians", "set", "--config", filepath.Join(dir, configFile), filepath.Join(ceremony, "ceremony.pem")},
 	} {
-		out, err := exec.CommandContext(ctx, r.Daemon, args...).CombinedOutput() // #nosec G204 -- the released daemon
-		if err != nil {
-			return nil, fmt.Errorf("cryptoserved %v: %w: %s", args, err, out)
+		if err := r.daemon(ctx, args...); err != nil {
+			return nil, err
 		}
 	}
 	if err := errors.Join(r.createKeyStore(ctx, dir), editConfig(dir, "  providers: []\n", p.settings)); err != nil {

@@ -15,7 +15,7 @@ import (
 func unpacked(t *testing.T, version string) (string, *Manifest) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "node")
-	m, err := Unpack(version, dir)
+	m, err := Unpack(version, MainNode, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func replay(t *testing.T, m *Manifest, dir, url string, selected func(*Request) 
 // the responses that show a scheduled destruction, which may have taken place by now.
 func usesVaultToken(q *Request) bool {
 	return q.As == "vault" && !strings.HasSuffix(q.Name, afterRestore) && q.Status == http.StatusOK &&
-		!strings.HasPrefix(q.Path, secretPath+"metadata/")
+		!strings.Contains(q.Path, "/metadata/")
 }
 
 // TestCompatCustodianRecovery recovers a release's backup into a new HSM with three of that release's shares, and
@@ -57,7 +57,7 @@ func TestCompatCustodianRecovery(t *testing.T) {
 	daemon, cli := buildCurrent(t)
 	eachRelease(t, "v3", func(t *testing.T, version string) {
 		lost, m := unpacked(t, version)
-		backups, err := filepath.Glob(filepath.Join(lost, "backups", "*"))
+		backups, err := filepath.Glob(filepath.Join(lost, backupDir, "*.csbackup"))
 		if err != nil || len(backups) != 1 {
 			t.Fatalf("backups: %v, %v", backups, err)
 		}

@@ -26,7 +26,7 @@ type comparer struct {
 
 // compareAPIs returns what it compared with each release, and the differences that breaks.txt does not list.
 func compareAPIs(ctx context.Context) (lines []compat.Line, differences []string, err error) {
-	versions, err := compat.Versions()
+	versions, err := compat.VersionsToBuild()
 	if err != nil {
 		return nil, nil, err
 	}
