@@ -9,21 +9,32 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/engine/record/command"
 )
 
-const (
-	// previousRelease is the commit of 1.2.0, whose package has unnumberedVersion.
-	previousRelease = "a78d2a43"
-	upgradesPage    = "operate/upgrades.md"
+const upgradesPage = "operate/upgrades.md"
+
+// releasedPackage identifies the packages of a release.
+type releasedPackage struct {
+	commit string
+	// program is the version that the binaries report, and version that of the packages.
+	program, version string
+}
+
+var (
+	previousRelease = releasedPackage{"f0539c25", "1.3.0-dev.20261230121620.gf0539c2", "1.3.0~dev.20261230121620.gf0539c2"}
+	// unnumberedRelease is 1.2.0. Its packages owned config.yaml, and its setup took no backup.
+	unnumberedRelease = releasedPackage{"a78d2a43", "a78d2a43", unnumberedVersion}
 )
 
-// buildPreviousRelease returns the directory with the packages of the previous release, which it builds once.
-func (l *lab) buildPreviousRelease() string {
+// buildRelease returns the directory with the packages of a release, which it builds once.
+func (l *lab) buildRelease(r releasedPackage) string {
 	l.t.Helper()
-	dir := filepath.Join(filepath.Dir(l.root), "release-"+previousRelease)
-	build := exec.CommandContext(l.t.Context(), "../../../tools/package/released.sh", previousRelease, dir)
+	dir := filepath.Join(filepath.Dir(l.root), "release-"+r.commit)
+	build := exec.CommandContext(l.t.Context(), "../../../tools/package/released.sh", r.commit, r.program, dir)
 	if out, err := build.CombinedOutput(); err != nil {
-		l.t.Fatalf("build %s, which must be in the git history: %v\n%s", previousRelease, err, out)
+		l.t.Fatalf("build %s, which must be in the git history: %v\n%s", r.commit, err, out)
 	}
 	return dir
 }
@@ -38,15 +49,21 @@ func (m *host) copyPackage(file, to string) {
 	m.write("root", to, string(content))
 }
 
-// TestPreviousRelease upgrades three nodes with edited configuration files from the package of the previous release,
+// TestPreviousRelease upgrades three nodes with edited configuration files from the package of an earlier release,
 // without a terminal and while clients encrypt. It then recovers from the archive that the upgrade steps describe.
 func TestPreviousRelease(t *testing.T) {
 	t.Parallel()
+	for _, r := range []releasedPackage{previousRelease, unnumberedRelease} {
+		t.Run(r.commit, func(t *testing.T) { upgradeFrom(t, r) })
+	}
+}
+
+func upgradeFrom(t *testing.T, r releasedPackage) {
 	c := &cluster{lab: newLab(t)}
-	previous := c.buildPreviousRelease()
+	previous := c.buildRelease(r)
 	c.startHosts("10.78.5.")
 	c.parallel(c.nodes, func(m *host) {
-		m.copyPackage(filepath.Join(previous, "cryptoserve_"+unnumberedVersion+"-1_amd64.deb"), "/srv/previous.deb")
+		m.copyPackage(filepath.Join(previous, "cryptoserve_"+r.version+"-1_amd64.deb"), "/srv/previous.deb")
 		m.run(noninteractive + "apt-get install --yes /srv/previous.deb")
 	})
 	l := c.form()
@@ -69,7 +86,12 @@ func TestPreviousRelease(t *testing.T) {
 	if strings.Count(members, fmt.Sprintf(`"program": %q`, version(t))) != len(c.nodes) {
 		t.Errorf("not every node runs %s:\n%s", version(t), members)
 	}
-	first.requireOutput(as("alice")+"cryptoserve cluster finalise 5", "WARNING: No current backup exists", "version 5")
+	newest := fmt.Sprint(command.LatestVersion())
+	want := []string{"version " + newest}
+	if r == unnumberedRelease {
+		want = append(want, "WARNING: No current backup exists")
+	}
+	first.requireOutput(as("alice")+"cryptoserve cluster finalise "+newest, want...)
 	first.requireOutput(as("alice")+"cryptoserve cluster digest", "equal")
 	l.decryptAll()
 
@@ -83,10 +105,10 @@ func TestPreviousRelease(t *testing.T) {
 	first.run("apt-get purge --yes cryptoserve; test ! -e " + configFile + "; test -s " + dataDir + "/node.json")
 }
 
-// TestPreviousReleaseRPM upgrades from the rpm of the previous release, in which config.yaml was a %config file.
+// TestPreviousReleaseRPM upgrades from the rpm of 1.2.0, in which config.yaml was a %config file.
 func TestPreviousReleaseRPM(t *testing.T) {
 	l := newLab(t)
-	previous := filepath.Join(l.buildPreviousRelease(), "cryptoserve-"+unnumberedVersion+"-1.x86_64.rpm")
+	previous := filepath.Join(l.buildRelease(unnumberedRelease), "cryptoserve-"+unnumberedVersion+"-1.x86_64.rpm")
 	m := l.start("r2", "10.78.6.1")
 	m.copyPackage(previous, "/srv/previous.rpm")
 	const rpm = "rpm --force-debian --nodeps "
