@@ -74,6 +74,7 @@ func newFakeAppliance(t testing.TB, sizes map[string]int) *fakeAppliance {
 		n.token, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		check(t, err)
 		n.config = notary.Config{Log: n.log, Dir: filepath.Join(dir, "notary"), Cluster: "bank", Node: name, HSMKey: n.token}
+		n.config.WitnessTimeout = time.Minute
 		_, n.config.MemoryKey, err = ed25519.GenerateKey(nil)
 		check(t, err)
 		_, n.config.Cosigner, err = ed25519.GenerateKey(nil)

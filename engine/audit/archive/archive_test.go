@@ -86,6 +86,7 @@ func newSite(t *testing.T) *site {
 	s.notary, err = notary.Open(notary.Config{
 		Log: log, Dir: t.TempDir(), Cluster: testLog.cluster, Node: testLog.node, HSMKey: key, MemoryKey: newKey(),
 		Cosigner: newKey(), Keys: func(string) []string { return nil }, Witnesses: func() []notary.Witness { return nil },
+		WitnessTimeout: time.Minute,
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, errors.Join(s.notary.Close(), log.Close())) })

@@ -26,8 +26,8 @@ const (
 	// is submitted to the witnesses again every witnessRetryInterval.
 	signInterval         = time.Second
 	witnessRetryInterval = 10 * time.Second
-	// witnessTimeout bounds the wait for witnesses, so that an unreachable witness does not block checkpoints.
-	witnessTimeout = time.Second
+	// defaultWitnessTimeout bounds the wait for witnesses, so that an unreachable witness does not block checkpoints.
+	defaultWitnessTimeout = time.Second
 )
 
 // Config configures a Notary.
@@ -44,6 +44,8 @@ type Config struct {
 	Keys func(origin string) []string
 	// Witnesses returns the current witnesses: the other nodes and any external witnesses.
 	Witnesses func() []Witness
+	// WitnessTimeout bounds the wait for their responses (default one second).
+	WitnessTimeout time.Duration
 	// Record stores a checkpoint in the replicated state.
 	Record func(context.Context, *Signed) error
 	// ProofCheckpoint, if not nil, returns an earlier checkpoint that has more authority than the latest one for the
@@ -105,6 +107,9 @@ type Notary struct {
 func Open(c Config) (*Notary, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.WitnessTimeout == 0 {
+		c.WitnessTimeout = defaultWitnessTimeout
 	}
 	n := &Notary{Config: c, feeders: map[string]*witness.Feeder{}, changed: make(chan struct{}), alarms: map[string]string{}, reasons: map[string][]string{}}
 	var err error

@@ -64,7 +64,7 @@ func newCluster(t *testing.T, names ...string) *cluster {
 		n := &node{name: name, dir: t.TempDir()}
 		n.config = Config{
 			Cluster: "bank", Node: name, HSMKey: token, MemoryKey: memory, Cosigner: cosigner, Keys: c.keys, Record: c.record,
-			Witnesses: func() []Witness { return c.others(name) },
+			Witnesses: func() []Witness { return c.others(name) }, WitnessTimeout: time.Minute,
 		}
 		c.nodes[name] = n
 		n.open(t)

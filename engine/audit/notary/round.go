@@ -104,7 +104,7 @@ func (n *Notary) publish(s *Signed) {
 // cosign appends to s the cosignatures of all witnesses that respond in time. The node also acts as its own witness,
 // which gives it a record of what it signed even if its log is altered later.
 func (n *Notary) cosign(ctx context.Context, s *Signed) {
-	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.WitnessTimeout)
 	defer cancel()
 	all := append([]Witness{{Key: n.cosigner.Key(), Post: n.witness.HandleAddCheckpoint}}, n.Witnesses()...)
 	lines := make([][]byte, len(all))
@@ -161,7 +161,7 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 // resubmission prevents a false alarm.
 func (n *Notary) resubmit(ctx context.Context, s *Signed) {
 	n.resubmittedAt = time.Now()
-	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.WitnessTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
 	var rejected atomic.Bool
