@@ -266,6 +266,7 @@ func TestInvariant04TokensEnd(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := testbed.NewAppFixture(t)
+			a.FreezeClock()
 			at := func(ahead time.Duration) *rbac.Subject {
 				s := testbed.Subject(a.Mine)
 				s.IssuedAt = a.Now().Add(ahead).Unix()

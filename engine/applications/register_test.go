@@ -128,6 +128,7 @@ func TestRegisterRefuses(t *testing.T) {
 // Each user can register a burst of ten times, then once every six seconds.
 func TestRegisterIsBounded(t *testing.T) {
 	a := testbed.NewAppFixture(t)
+	a.FreezeClock()
 	register := func(c *usecase.Call) error {
 		_, err := a.Engine.Applications.RegisterApplication(t.Context(), c, applications.RegisterSpec{Name: "service"})
 		return err
@@ -143,7 +144,7 @@ func TestRegisterIsBounded(t *testing.T) {
 	if err := register(testbed.CallOf(a.Other)); err != nil {
 		t.Errorf("another user: %v", err)
 	}
-	a.Clock.Add(int64(7 * time.Second))
+	a.Advance(7 * time.Second)
 	if err := register(testbed.CallOf(a.Developer)); err != nil {
 		t.Errorf("seven seconds later: %v", err)
 	}

@@ -154,6 +154,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 		t.Errorf("the answers differ: %q", answers)
 	}
 	// Guessing codes triggers a backoff.
+	c.FreezeClock()
 	for range 30 {
 		if _, err = wrong.Request(); fault.Of(err) == fault.RateLimited {
 			break
@@ -163,7 +164,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 		t.Errorf("guesses are not bounded: %v", err)
 	}
 	for n := 1; n <= 8; n++ { // the delay grows each time
-		c.Clock.Add(int64(fault.RetryAfterOf(err)))
+		c.Advance(fault.RetryAfterOf(err))
 		if _, err = wrong.Request(); fault.Of(err) != fault.Unauthenticated {
 			t.Fatalf("after the wait: %v", err)
 		}
@@ -183,7 +184,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 		"check value": func(j *entity.Join) { j.Check.Master = []byte("x") },
 		"method":      func(j *entity.Join) { j.Method = entity.JoinShared },
 	} {
-		c.Clock.Add(int64(time.Minute))
+		c.Advance(time.Minute)
 		said := j.Says
 		change(&said)
 		_, err := c.Engine.Membership.RequestJoin(t.Context(), j.Call(), &membership.JoinRequest{Join: said, Signature: signature})

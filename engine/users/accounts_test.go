@@ -407,6 +407,7 @@ func TestDeviceRefused(t *testing.T) {
 func TestUserCodesCannotBeGuessed(t *testing.T) {
 	w := testbed.New(t)
 	c := w.CallAs(entity.Viewer)
+	w.FreezeClock()
 	tried := 0
 	for i := range 200 {
 		call := testbed.CallOf(c.Subject)
@@ -414,7 +415,7 @@ func TestUserCodesCannotBeGuessed(t *testing.T) {
 		if _, err := w.Engine.Users.Device(t.Context(), call, "BCDF-GHJK"); fault.Of(err) == fault.NotFound {
 			tried++
 		}
-		w.SkipAhead(time.Second)
+		w.Advance(time.Second)
 	}
 	if tried > 12 {
 		t.Errorf("%d guesses in 200 s", tried)
