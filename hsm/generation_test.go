@@ -239,6 +239,7 @@ func TestDroppedGeneration(t *testing.T) {
 
 // Operations must wait, even beyond Config.Wait, while MakeGeneration reopens the token.
 func TestOperationsWaitForANewGeneration(t *testing.T) {
+	testenv.Slow(t) // races with a real timeout of 1 ms
 	r := newFixture(t)
 	r.cfg.Wait = time.Millisecond
 	if err := r.open(t).Provision(t.Context()); err != nil {

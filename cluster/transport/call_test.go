@@ -93,9 +93,10 @@ func TestCallErrors(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			limit := tt.limit
-			if limit == 0 {
-				limit = testTimeout
+			limit := testTimeout
+			if tt.limit != 0 {
+				testenv.Slow(t) // the error depends on how far the call gets in real time
+				limit = tt.limit
 			}
 			_, err := a.Call(contextWithTimeout(t, limit), tt.peer, tt.method, tt.request)
 			for _, is := range tt.is {
@@ -455,6 +456,7 @@ func TestCallersBounded(t *testing.T) {
 
 // TestSkew checks clock skew measurement in both directions.
 func TestSkew(t *testing.T) {
+	testenv.Slow(t) // measures real time
 	w := newWorld(t)
 	a := w.node("node_a")
 	b := w.node("node_b", func(c *Config) { c.ClockOffset = 90 * time.Second })

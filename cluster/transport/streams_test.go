@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 var _ raft.StreamLayer = (*StreamLayer[raft.ServerAddress])(nil)
@@ -75,6 +77,7 @@ func TestStreams(t *testing.T) {
 
 // TestDialTimeout checks that Dial honors Raft's timeout.
 func TestDialTimeout(t *testing.T) {
+	testenv.Slow(t) // measures real time
 	w := newWorld(t)
 	a := w.node("node_a")
 	sa := Streams[raft.ServerAddress](a.Transport)
@@ -123,6 +126,7 @@ func (k *recordingFSM) list() string {
 // TestRaft runs a three-node Raft cluster over the transport. It must elect a leader, commit, and elect a new leader
 // after the first is removed.
 func TestRaft(t *testing.T) {
+	testenv.Slow(t) // a stall of 200 ms deposes the leader
 	t.Parallel()
 	w := newWorld(t)
 	type member struct {

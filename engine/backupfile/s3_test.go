@@ -369,6 +369,7 @@ func TestS3ConnectionCutWhileReading(t *testing.T) {
 }
 
 func TestS3SlowServer(t *testing.T) {
+	testenv.Slow(t) // the upload must reach the slow request before a real deadline
 	for name, fits := range map[string]func(*http.Request) bool{
 		"every request": func(*http.Request) bool { return true },
 		"a part":        isPart("1"),

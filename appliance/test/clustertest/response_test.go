@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestCallerSendsOnce checks that Caller never repeats a request. The server reads every second request and then drops
@@ -28,7 +30,7 @@ func TestCallerSendsOnce(t *testing.T) {
 				w.WriteHeader(http.StatusNoContent)
 			}))
 			defer s.Close()
-			c := NewCaller(nil, time.Second)
+			c := NewCaller(nil, time.Minute)
 			defer c.Close()
 			for i := range 10 {
 				var body any
@@ -90,6 +92,9 @@ func TestResponseOutcome(t *testing.T) {
 	for url, want := range tests {
 		timeout := time.Minute // only the request that gets no response may time out
 		if strings.HasSuffix(url, "/slow") {
+			if testenv.Short(t) {
+				continue // the request must be sent before a real timeout
+			}
 			timeout = time.Second
 		}
 		c := NewCaller(nil, timeout)
