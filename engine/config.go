@@ -39,6 +39,9 @@ type Config struct {
 	// Clock protects irreversible operations, such as key destruction, from jumps of the system clock. It must read the
 	// same clock as Now. If it is nil, Now is trusted.
 	Clock *clock.Guard
+	// MinTimeout extends the services' shorter time limits, such as that of an audit search. Tests set it so that their
+	// results do not depend on the host's load. A node leaves it zero.
+	MinTimeout time.Duration
 	// RelyingParty is the WebAuthn relying party ID, a DNS name. If it is empty, passkeys are disabled.
 	RelyingParty string
 

@@ -39,5 +39,6 @@ type Service struct {
 
 // New returns the audit use cases.
 func New(base *usecase.Base, c Config) *Service {
-	return &Service{base: base, config: c, limiter: newSearchLimiter(), proofLock: usecase.NewKeyedLock()}
+	limiter := newSearchLimiter(base.Timeout(searchTimeout))
+	return &Service{base: base, config: c, limiter: limiter, proofLock: usecase.NewKeyedLock()}
 }

@@ -127,7 +127,7 @@ func (s *Service) formerSubjects(ctx context.Context, in *audit.Query, name stri
 
 // lookUp runs q in the scope of another query, and reports whether it searched every log to the end.
 func (s *Service) lookUp(ctx context.Context, in *audit.Query, q audit.Query) (found []audit.Entry, complete bool) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(lookupTimeout))
 	defer cancel()
 	q.Tenant, q.Appliance, complete = in.Tenant, in.Appliance, true
 	for _, p := range s.config.Search(ctx, &q, "", nil) {

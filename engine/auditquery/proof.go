@@ -56,9 +56,9 @@ func (s *Service) proveRecord(ctx context.Context, c *usecase.Call, receipt stri
 	if s.config.Signed == nil {
 		return nil, errNotSigned
 	}
-	wait, cancel := context.WithTimeout(ctx, proofTimeout)
+	wait, cancel := context.WithTimeout(ctx, s.base.Timeout(proofTimeout))
 	defer cancel()
-	unlock, ok := s.proofLock.Lock(wait, c.Subject.ID, proofTimeout)
+	unlock, ok := s.proofLock.Lock(wait, c.Subject.ID, s.base.Timeout(proofTimeout))
 	if !ok {
 		return nil, errProofInProgress
 	}
@@ -105,7 +105,7 @@ func (s *Service) auditFile(ctx context.Context, c *usecase.Call, node, path str
 	if s.config.Signed == nil {
 		return nil, errNotSigned
 	}
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(searchTimeout))
 	defer cancel()
 	file, err := s.config.Signed.File(ctx, node, path)
 	if err != nil {

@@ -23,9 +23,9 @@ const (
 const (
 	// searchTimeout bounds the search on each node. Older records can be fetched with the next page.
 	searchTimeout = 4 * time.Second
-	// searchWait is how long a search waits for an earlier search to finish. It is longer than searchTimeout, so that
-	// the earlier search can finish in time. The wait and the search together still fit within the request timeout.
-	searchWait = searchTimeout + time.Second
+	// searchWaitMargin is how much longer than searchTimeout a search waits for an earlier one, so that the earlier
+	// search can finish in time. The wait and the search together still fit within the request timeout.
+	searchWaitMargin = time.Second
 	// maxSearches limits the concurrent cluster-wide searches started by this node, because each search uses one of the
 	// limited number of concurrent RPCs that this node may send to each peer.
 	maxSearches = 2

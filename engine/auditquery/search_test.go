@@ -81,7 +81,7 @@ func TestParseCursorRejectsInvalidInput(t *testing.T) {
 // ever.
 func TestSearchLimiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSearchLimiter()
+		s := newSearchLimiter(searchTimeout)
 		begin := func(subject string, takes time.Duration) {
 			t.Helper()
 			_, done, err := s.begin(t.Context(), subject)

@@ -109,7 +109,7 @@ func (s *Service) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	// Request one extra row to detect whether another page follows.
 	q := audit.UsageQuery{Tenant: c.Subject.Tenant, Month: req.Month, Limit: limit + 1, Subjects: req.Subjects}
 	if req.Recent {
-		q.Budget = recentUsageBudget
+		q.Budget = s.base.Timeout(recentUsageBudget)
 	}
 	if req.Tenants {
 		q.Tenant, q.Whole = "", true

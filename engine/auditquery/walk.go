@@ -34,7 +34,7 @@ func (s *Service) WalkAudit(
 	}
 	defer done()
 	q.Tenant, q.Limit = c.Subject.Tenant, MaxLimit
-	end := time.Now().Add(searchTimeout / 2) // leave half of the time for the last page
+	end := time.Now().Add(s.limiter.timeout / 2) // leave half of the time for the last page
 	walked := &SearchResult{next: from}
 	for first := true; ; first = false {
 		parts := s.config.Search(ctx, &q, "", walked.next)

@@ -108,7 +108,8 @@ func (s *Service) RefreshBackupStatus() {
 			s.checkBackups(s.runs.ctx, checkTimeout)
 		})
 	}
-	done, wait := c.refresh, refreshWait-time.Since(c.refreshed)
+	done := c.refresh
+	wait := s.base.Timeout(refreshWait) - time.Since(c.refreshed)
 	c.mu.Unlock()
 	select {
 	case <-done:

@@ -125,7 +125,7 @@ func (s *Service) LocalFIPSReport(ctx context.Context, q FIPSQuery) NodeFIPSRepo
 
 // askNodesForFIPS adds the reports of all members to the result and returns the requests that they observed.
 func (s *Service) askNodesForFIPS(ctx context.Context, q FIPSQuery, to *FIPSReport) (requests []inventory.Seen[inventory.Request]) {
-	ctx, cancel := context.WithTimeout(ctx, fipsReportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(fipsReportTimeout))
 	defer cancel()
 	observedSince := q.Since
 	for _, node := range hsmkeys.AskMembers(s.hsmKeys, true, func() NodeFIPSReport { return s.LocalFIPSReport(ctx, q) },

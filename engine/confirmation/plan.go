@@ -162,7 +162,7 @@ const (
 func (s *Service) recentCallers(
 	ctx context.Context, user *entity.User, tenant usecase.TenantView, use impact.Use,
 ) (list []impact.Caller, complete bool) {
-	ctx, cancel := context.WithTimeout(ctx, callerSearchTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(callerSearchTimeout))
 	defer cancel()
 	q := audit.Query{
 		Tenant: user.Tenant, KeyID: use.Target, Subjects: use.Applications, Result: audit.Success.String(),

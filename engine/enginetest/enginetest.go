@@ -39,6 +39,9 @@ const (
 // Start is the initial time of every Clock: 2026-01-01T00:00:00Z, in Unix milliseconds.
 const Start = 1_767_225_600_000
 
+// Timeout replaces the short time limits of a test engine. Only an operation that hangs reaches it.
+const Timeout = 2 * time.Minute
+
 // Clock moves only when a test advances it.
 type Clock struct{ elapsed atomic.Int64 }
 
@@ -91,9 +94,10 @@ func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
 	n.Check(err)
 	config := engine.Config{
 		HSM: vault, Store: n.State, AuditLog: n.Audit, Now: n.Clock.Now, Clock: guard, RelyingParty: RelyingParty,
-		Keyring: keyring.Config{Grace: time.Minute},
-		Nodes:   nodes.Config{ID: NodeID},
-		Users:   users.Config{VerifyPassword: verifyWithoutRehash},
+		MinTimeout: Timeout,
+		Keyring:    keyring.Config{Grace: time.Minute},
+		Nodes:      nodes.Config{ID: NodeID},
+		Users:      users.Config{VerifyPassword: verifyWithoutRehash},
 		Backups: backups.Config{
 			Version: "1.0", Archive: archive{n.State},
 			Targets: []backups.BackupTarget{{Name: "local", Storage: target}},

@@ -124,7 +124,7 @@ func describeProblem(err error) string {
 // fault.Unavailable if the only failures are unreachable nodes.
 func (s *Service) CheckOnEveryMember(ctx context.Context, v *keys.Version) error {
 	k := KeyCheck{Tenant: v.Tenant, Algorithm: v.Algorithm, Blob: v.Wrapped, Public: v.Public}
-	ctx, cancel := context.WithTimeout(ctx, keyCheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(keyCheckTimeout))
 	defer cancel()
 	var problems []string
 	var causes []error

@@ -41,7 +41,7 @@ const listTimeout = keyCheckTimeout - time.Second
 func (s *Service) LocalHSMKeys(ctx context.Context) NodeHSMKeys {
 	out := NodeHSMKeys{Creating: s.resident.creating.Load() > 0}
 	if s.resident.store != nil {
-		ctx, cancel := context.WithTimeout(ctx, listTimeout)
+		ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(listTimeout))
 		defer cancel()
 		var err error
 		out.Objects, err = s.resident.store.ResidentKeys(ctx)
@@ -79,7 +79,7 @@ func (s *Service) HSMKeys(ctx context.Context, c *usecase.Call) ([]HSMKeyReport,
 }
 
 func (s *Service) hsmKeyReports(ctx context.Context) ([]HSMKeyReport, error) {
-	ask, cancel := context.WithTimeout(ctx, keyCheckTimeout)
+	ask, cancel := context.WithTimeout(ctx, s.base.Timeout(keyCheckTimeout))
 	defer cancel()
 	responses := AskMembers(s, true, func() NodeHSMKeys { return s.LocalHSMKeys(ask) },
 		func(node string) (NodeHSMKeys, error) { return s.resident.peers.HSMKeys(ask, node) })

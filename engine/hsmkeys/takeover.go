@@ -41,7 +41,7 @@ func (s *Service) CheckKeysOn(ctx context.Context, node string) string {
 
 // checkKeyOn tests the key of one version on a member, which may be this node.
 func (s *Service) checkKeyOn(ctx context.Context, node string, v *keys.Version) (KeyCheckResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, keyCheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(keyCheckTimeout))
 	defer cancel()
 	k := KeyCheck{Tenant: v.Tenant, Algorithm: v.Algorithm, Blob: v.Wrapped, Public: v.Public}
 	switch {

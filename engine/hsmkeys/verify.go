@@ -49,7 +49,7 @@ func (s *Service) VerifyHSMKeys(ctx context.Context) {
 	half := min(len(retry), maxChecksPerRound/2)
 	round := slices.Concat(retry[:half], others, retry[half:])
 	for _, v := range round[:min(len(round), maxChecksPerRound)] {
-		check, cancel := context.WithTimeout(ctx, keyCheckTimeout)
+		check, cancel := context.WithTimeout(ctx, s.base.Timeout(keyCheckTimeout))
 		err := s.checkLocalKey(check, v)
 		cancel()
 		if ctx.Err() != nil {

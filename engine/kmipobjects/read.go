@@ -64,7 +64,7 @@ const markServedTimeout = 500 * time.Millisecond
 // markServed clears the Fresh attribute. A client that needs its key to start must get it even if the write fails; the
 // next Get then repeats the write.
 func (s *Service) markServed(ctx context.Context, c *usecase.Call, o Object) {
-	ctx, cancel := context.WithTimeout(ctx, markServedTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(markServedTimeout))
 	defer cancel()
 	ref := entity.SecretRef{Tenant: c.Tenant(), Store: o.Store, Path: o.ID}
 	if _, err := s.base.Store.Propose(ctx, command.MarkKMIPObjectRead{Secret: ref}); err != nil {

@@ -123,7 +123,7 @@ func (s *Service) runTasks(ctx context.Context, now time.Time) []error {
 	}
 	if r.spent == nil {
 		began := time.Now() // monotonic, unlike e.now
-		r.spent = func() bool { return time.Since(began) >= roundBudget }
+		r.spent = func() bool { return time.Since(began) >= s.base.Timeout(roundBudget) }
 	}
 	state.latest.Store(r)
 	state.unfinished.Store(r.run(ctx))

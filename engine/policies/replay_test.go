@@ -206,7 +206,8 @@ func TestReplaySeesItsTenantAlone(t *testing.T) {
 
 // Replay evaluates the logs of reachable nodes and reports the unreachable node once.
 func TestReplayWithoutANode(t *testing.T) {
-	testenv.Sequential(t) // and not parallel: a search that reaches its time limit would add a page
+	testenv.Sequential(t)
+	t.Parallel()
 	w := testbed.New(t, testbed.SearchOwnLog, func(c *engine.Config) {
 		own := c.Audit.Search
 		c.Audit.Search = func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult {
@@ -231,6 +232,28 @@ func TestReplayWithoutANode(t *testing.T) {
 	}
 	if judged != auditquery.MaxLimit+1 || missing != 1 {
 		t.Errorf("%d calls were judged, and nodes were missing %d times", judged, missing)
+	}
+}
+
+// TestReplayTimeLimit checks the deadline of a replay's search, on a node and in tests.
+func TestReplayTimeLimit(t *testing.T) {
+	t.Parallel()
+	for minimum, want := range map[time.Duration]time.Duration{0: 4 * time.Second, time.Hour: time.Hour} {
+		var deadline time.Time
+		w := testbed.New(t, func(c *engine.Config) {
+			c.MinTimeout = minimum
+			c.Audit.Search = func(ctx context.Context, _ *audit.Query, _ string, _ map[string]uint64) []auditquery.NodeResult {
+				deadline, _ = ctx.Deadline()
+				return nil
+			}
+		})
+		auditor := w.UserNamed("ann", entity.Auditor)
+		before := time.Now()
+		_, err := w.Engine.Policies.ReplayPolicy(t.Context(), auditor, &policies.PolicyReplay{Expression: "true"})
+		w.Check(err)
+		if began := deadline.Add(-want); began.Before(before) || began.After(time.Now()) {
+			t.Errorf("MinTimeout %v: the search had %v, want %v", minimum, deadline.Sub(before), want)
+		}
 	}
 }
 

@@ -201,7 +201,7 @@ func (s *Service) warnOfFIPS(ctx context.Context, p *settingsProposal) {
 	if !restricts {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, settingsPeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(settingsPeerTimeout))
 	defer cancel()
 	issues, failed := s.checkFIPS(ctx, p.requester, policy.ValidatedOnly)
 	if issues > 0 {

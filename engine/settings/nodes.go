@@ -37,7 +37,7 @@ type NodeCheck struct {
 func (s *Service) checkOnMembers(
 	ctx context.Context, proposed clustersettings.Values, changed []string,
 ) ([]NodeCheck, error) {
-	ctx, cancel := context.WithTimeout(ctx, settingsPeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(settingsPeerTimeout))
 	defer cancel()
 	members := s.settingsMembers()
 	checks, errs := make([]NodeCheck, len(members)), make([]error, len(members))
@@ -83,7 +83,7 @@ func (s *Service) exportSettings(ctx context.Context, node string) (clustersetti
 	if len(members) > 1 {
 		return clustersettings.Export{}, fault.BadField("node", "matches more than one node; give the node's ID")
 	}
-	ctx, cancel := context.WithTimeout(ctx, settingsPeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(settingsPeerTimeout))
 	defer cancel()
 	export, err := s.config.Nodes.ExportSettings(ctx, members[0].ID)
 	if err != nil {

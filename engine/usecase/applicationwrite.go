@@ -37,7 +37,7 @@ func (b *Base) ChangeAsApplication(ctx context.Context, c *Call, r *audit.Record
 		if _, _, err := b.AuthorizeApplication(c, w.Action, w.Target); err != nil {
 			return b.Finish(c, r, err)
 		}
-		done, ok := b.rotations.Lock(ctx, c.Tenant()+" "+w.Target.Context+" "+w.Target.Store+"/"+w.Target.Path, rotationWait)
+		done, ok := b.rotations.Lock(ctx, c.Tenant()+" "+w.Target.Context+" "+w.Target.Store+"/"+w.Target.Path, b.Timeout(rotationWait))
 		if !ok {
 			return b.Finish(c, r, errTargetBusy)
 		}

@@ -51,7 +51,7 @@ func (b *Base) BarrierOnce(ctx context.Context, c *Call) error {
 	if c.barrierDone || b.SingleNode() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, barrierOnceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, b.Timeout(barrierOnceTimeout))
 	defer cancel()
 	return b.barrier(ctx, c)
 }

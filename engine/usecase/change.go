@@ -37,7 +37,7 @@ func (b *Base) ChangeAs(
 		return b.Finish(c, r, err)
 	}
 	if user != nil && (action == rbac.RotateContext || action == rbac.RotateKey) {
-		done, ok := b.rotations.Lock(ctx, c.Tenant()+" "+r.Context+" "+r.Resource, rotationWait)
+		done, ok := b.rotations.Lock(ctx, c.Tenant()+" "+r.Context+" "+r.Resource, b.Timeout(rotationWait))
 		if !ok {
 			return b.Finish(c, r, errRotationBusy)
 		}

@@ -22,6 +22,8 @@ type Base struct {
 	Now   func() time.Time
 	// Guard protects irreversible operations from jumps of the system clock. If it is nil, Now is trusted.
 	Guard *clock.Guard
+	// MinTimeout is the lower bound of Timeout. It is zero except in tests.
+	MinTimeout time.Duration
 
 	audit      AuditLog
 	limits     *limits
@@ -51,6 +53,9 @@ func (b *Base) Clock() clock.Reading {
 	}
 	return b.Guard.Read()
 }
+
+// Timeout returns limit, or MinTimeout if that is longer. Use it for every real-time limit that a busy host could reach.
+func (b *Base) Timeout(limit time.Duration) time.Duration { return max(limit, b.MinTimeout) }
 
 // RandomID returns 8 random bytes, hex-encoded.
 func RandomID() string {

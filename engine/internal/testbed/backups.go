@@ -224,7 +224,7 @@ func NewEmptyNode(t testing.TB, id string, key sensitive.Bytes, targets []backup
 	})
 	k := &BackupFixture{Fixture: w, Archive: &Archive{Store: w.Store}, targets: targets}
 	config := engine.Config{
-		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now,
+		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now, MinTimeout: enginetest.Timeout,
 		Backups: backups.Config{Archive: k.Archive, Targets: targets, Version: "1.0.0"},
 		Nodes:   nodes.Config{ID: "node_9"},
 	}
@@ -267,7 +267,7 @@ func (w *Fixture) Restart() {
 	w.T.Helper()
 	w.Engine.Close()
 	var err error
-	w.Engine, err = engine.New(engine.Config{HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now})
+	w.Engine, err = engine.New(engine.Config{HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now, MinTimeout: enginetest.Timeout})
 	w.Check(err)
 	w.T.Cleanup(w.Engine.Close)
 }

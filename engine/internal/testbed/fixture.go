@@ -73,12 +73,15 @@ func runWithHSM(m *testing.M) (code int, err error) {
 		return 0, err
 	}
 	ctx := context.Background()
-	SharedHSM, err = hsm.Open(ctx, hsm.Config{Module: library, TokenLabel: "engine", PIN: pin, Generation: func(tenant string) uint32 {
+	generation := func(tenant string) uint32 {
 		if w := masterKeyFixture.Load(); w != nil {
 			return w.Store.Node.View().Generation(tenant)
 		}
 		return 1
-	}})
+	}
+	SharedHSM, err = hsm.Open(ctx, hsm.Config{
+		Module: library, TokenLabel: "engine", PIN: pin, Generation: generation, Limit: enginetest.Timeout,
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -167,7 +170,9 @@ func (l *SpyStore) Propose(ctx context.Context, c command.Command) (command.Outc
 			return command.Outcome{}, err
 		}
 	}
-	out, err := l.Node.Propose(ctx, c)
+	bounded, cancel := context.WithTimeout(ctx, enginetest.Timeout) // the node's default is too short for a busy host
+	defer cancel()
+	out, err := l.Node.Propose(bounded, c)
 	if err == nil && l.AfterPropose != nil {
 		l.AfterPropose(ctx, c)
 	}
@@ -289,7 +294,7 @@ func New(t testing.TB, options ...Option) *Fixture {
 		}
 	})
 	config := engine.Config{
-		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now,
+		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now, MinTimeout: enginetest.Timeout,
 		HSMKeys: hsmkeys.Config{KeyStores: &enginetest.Stores{Tenant: "first"}},
 		Audit: auditquery.Config{
 			Search:  func(context.Context, *audit.Query, string, map[string]uint64) []auditquery.NodeResult { return nil },

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/engine"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -36,7 +37,7 @@ func (w *Fixture) MustRunTasks() {
 func (w *Fixture) SecondEngine() *engine.Engine {
 	w.T.Helper()
 	e, err := engine.New(engine.Config{
-		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, DestroyMinimum: -1,
+		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, DestroyMinimum: -1, MinTimeout: enginetest.Timeout,
 		Now: func() time.Time { return time.Now().Add(time.Duration(w.Clock.Load())) },
 	})
 	if err != nil {
