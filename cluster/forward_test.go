@@ -39,7 +39,9 @@ func forwardedEntry(t testing.TB, n *Node, c command.Command) []byte {
 }
 
 // TestForwards checks how the leader handles invalid and duplicate forwarded proposals.
-func TestForwards(t *testing.T) {
+func TestForwards(t *testing.T) { synctest.Test(t, testForwards) }
+
+func testForwards(t *testing.T) {
 	g := newTestCluster(t, 2)
 	leader, follower := g.leader(), g.follower()
 	ask := func(n *Node, data []byte) leaderResponse {
@@ -65,82 +67,82 @@ func TestForwards(t *testing.T) {
 	if !logged(good, first.Index-1) {
 		t.Fatal("the accepted proposal is not in the log")
 	}
-	t.Run("replayed", func(t *testing.T) {
-		r := ask(leader, good)
-		if r.Code != resultOK || r.Outcome.Total != 1 || leasedMessages(leader) != 1 {
-			t.Fatalf("replay: got %+v, want resultOK, Total 1 and one leased message", r)
+
+	// A replayed proposal is applied once.
+	r := ask(leader, good)
+	if r.Code != resultOK || r.Outcome.Total != 1 || leasedMessages(leader) != 1 {
+		t.Fatalf("replay: got %+v, want resultOK, Total 1 and one leased message", r)
+	}
+	if logged(good, first.Index) {
+		t.Fatal("the proposal is in the log twice")
+	}
+
+	// A follower cannot act for other members.
+	for i, c := range []command.Command{
+		command.ResetMembers{Survivor: follower.cfg.NodeID, At: 9}, command.AddMember{}, command.CreateCluster{},
+		command.UpdateMember{ID: leader.cfg.NodeID, Address: "192.0.2.9:8444", CommandVersion: 1 << 20},
+	} {
+		forged := command.Once{ID: [16]byte{2, byte(i)}, Command: statetest.Encoded(c), After: leader.View().Applied()}
+		if r := ask(leader, forwardedEntry(t, follower, forged)); r.Code != resultRejected {
+			t.Errorf("%T: got %+v, want resultRejected", c, r)
 		}
-		if logged(good, first.Index) {
-			t.Fatal("the proposal is in the log twice")
+	}
+	if mayForward(follower.cfg.NodeID, command.Once{Command: statetest.Encoded(command.StartHistory{History: 7, At: 9})}) {
+		t.Error("a follower may start a history")
+	}
+	self := command.UpdateMember{ID: follower.cfg.NodeID, Address: "192.0.2.9:8444", CommandVersion: command.LatestVersion()}
+	if !mayForward(follower.cfg.NodeID, command.Once{Command: statetest.Encoded(self)}) {
+		t.Error("a member may not speak of itself")
+	}
+
+	// Invalid proposals do not reach the log.
+	damaged := append([]byte(nil), good...)
+	damaged[len(damaged)/2] ^= 1
+	another, err := storage.NewKeys(follower.cfg.StorageKey, "another cluster")
+	if err != nil {
+		t.Fatal(err)
+	}
+	foreign, err := another.SealCommand(statetest.Encoded(once))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, data := range map[string][]byte{
+		"nothing": nil, "damaged": damaged, "in clear": statetest.Encoded(once), "of another cluster": foreign,
+		"not once":       forwardedEntry(t, follower, statetest.LeaseOne),
+		"a tick":         forwardedEntry(t, follower, command.Tick{}),
+		"not a command":  mustSeal(t, follower, []byte("x")),
+		"a later type":   mustSeal(t, follower, mustMarshal(t, map[int]any{1: 1, 2: 60000, 3: []byte{0xa0}})),
+		"of version two": forwardedEntry(t, follower, command.Once{ID: [16]byte{9}, Command: statetest.Encoded(command.RecordBackup{})}),
+	} {
+		if r := ask(leader, data); r.Code != resultRejected || r.Detail == "" {
+			t.Errorf("%s: got %+v, want resultRejected with a detail", name, r)
 		}
-	})
-	t.Run("in the name of others", func(t *testing.T) {
-		for i, c := range []command.Command{
-			command.ResetMembers{Survivor: follower.cfg.NodeID, At: 9}, command.AddMember{}, command.CreateCluster{},
-			command.UpdateMember{ID: leader.cfg.NodeID, Address: "192.0.2.9:8444", CommandVersion: 1 << 20},
-		} {
-			forged := command.Once{ID: [16]byte{2, byte(i)}, Command: statetest.Encoded(c), After: leader.View().Applied()}
-			if r := ask(leader, forwardedEntry(t, follower, forged)); r.Code != resultRejected {
-				t.Errorf("%T: got %+v, want resultRejected", c, r)
-			}
+		if leader.fsm.failure() != nil || logged(data, first.Index) {
+			t.Errorf("%s: it reached the log", name)
 		}
-		if mayForward(follower.cfg.NodeID, command.Once{Command: statetest.Encoded(command.StartHistory{History: 7, At: 9})}) {
-			t.Error("a follower may start a history")
+	}
+	if r := ask(follower, good); r.Code != resultNotLeader {
+		t.Errorf("a follower: %+v", r)
+	}
+
+	// Non-members, unknown methods and malformed requests are rejected.
+	for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
+		if _, err := leader.serve(testContext(t), "node-9", method, nil); err == nil || !strings.Contains(err.Error(), "not an active member") {
+			t.Errorf("%s: got %v, want an error containing \"not an active member\"", method, err)
 		}
-		self := command.UpdateMember{ID: follower.cfg.NodeID, Address: "192.0.2.9:8444", CommandVersion: command.LatestVersion()}
-		if !mayForward(follower.cfg.NodeID, command.Once{Command: statetest.Encoded(self)}) {
-			t.Error("a member may not speak of itself")
+	}
+	if _, err := leader.serve(testContext(t), follower.cfg.NodeID, "other", nil); err == nil || !strings.Contains(err.Error(), "not known") {
+		t.Errorf("got %v, want an error containing \"not known\"", err)
+	}
+	for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
+		if _, err := leader.serve(testContext(t), follower.cfg.NodeID, method, []byte{0xff}); !errors.Is(err, command.ErrMalformed) {
+			t.Errorf("%s: got %v, want command.ErrMalformed", method, err)
 		}
-	})
-	t.Run("refused", func(t *testing.T) {
-		damaged := append([]byte(nil), good...)
-		damaged[len(damaged)/2] ^= 1
-		another, err := storage.NewKeys(follower.cfg.StorageKey, "another cluster")
-		if err != nil {
-			t.Fatal(err)
-		}
-		foreign, err := another.SealCommand(statetest.Encoded(once))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for name, data := range map[string][]byte{
-			"nothing": nil, "damaged": damaged, "in clear": statetest.Encoded(once), "of another cluster": foreign,
-			"not once":       forwardedEntry(t, follower, statetest.LeaseOne),
-			"a tick":         forwardedEntry(t, follower, command.Tick{}),
-			"not a command":  mustSeal(t, follower, []byte("x")),
-			"a later type":   mustSeal(t, follower, mustMarshal(t, map[int]any{1: 1, 2: 60000, 3: []byte{0xa0}})),
-			"of version two": forwardedEntry(t, follower, command.Once{ID: [16]byte{9}, Command: statetest.Encoded(command.RecordBackup{})}),
-		} {
-			if r := ask(leader, data); r.Code != resultRejected || r.Detail == "" {
-				t.Errorf("%s: got %+v, want resultRejected with a detail", name, r)
-			}
-			if leader.fsm.failure() != nil || logged(data, first.Index) {
-				t.Errorf("%s: it reached the log", name)
-			}
-		}
-		if r := ask(follower, good); r.Code != resultNotLeader {
-			t.Errorf("a follower: %+v", r)
-		}
-	})
-	t.Run("of a stranger", func(t *testing.T) {
-		for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
-			if _, err := leader.serve(testContext(t), "node-9", method, nil); err == nil || !strings.Contains(err.Error(), "not an active member") {
-				t.Errorf("%s: got %v, want an error containing \"not an active member\"", method, err)
-			}
-		}
-		if _, err := leader.serve(testContext(t), follower.cfg.NodeID, "other", nil); err == nil || !strings.Contains(err.Error(), "not known") {
-			t.Errorf("got %v, want an error containing \"not known\"", err)
-		}
-		for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
-			if _, err := leader.serve(testContext(t), follower.cfg.NodeID, method, []byte{0xff}); !errors.Is(err, command.ErrMalformed) {
-				t.Errorf("%s: got %v, want command.ErrMalformed", method, err)
-			}
-		}
-	})
+	}
 	if leasedMessages(leader) != 1 {
 		t.Fatalf("%d were leased", leasedMessages(leader))
 	}
-	t.Run("traced", func(t *testing.T) { testTracedProposals(t, leader, follower) })
+	testTracedProposals(t, leader, follower)
 	g.assertEqualDigests()
 }
 

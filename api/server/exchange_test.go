@@ -347,14 +347,15 @@ func TestNoResponseWithoutAuditRecord(t *testing.T) {
 // TestOperationTimeout checks that a write that blocks until its context is canceled times out with a retryable error.
 func TestOperationTimeout(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, func(c *server.Config) { c.Limits.ChangeTimeout = 10 * time.Millisecond })
-	f.State.OnPropose(func(ctx context.Context) error {
-		<-ctx.Done()
-		return ctx.Err()
-	})
-	a := f.do(t, "POST", "/api/v1/contexts/user-pii/rotate", "")
-	p := a.problem(t)
-	if a.StatusCode != http.StatusServiceUnavailable || p.Code != "unavailable" || !p.Retryable {
-		t.Errorf("got %s: %s, want a retryable 503 unavailable", a.Status, a.body)
-	}
+	withFakeTime(t, func(t *testing.T, f *fixture) {
+		f.State.OnPropose(func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		a := f.do(t, "POST", piiPath+"/disable", "")
+		p := a.problem(t)
+		if a.StatusCode != http.StatusServiceUnavailable || p.Code != "unavailable" || !p.Retryable {
+			t.Errorf("got %s: %s, want a retryable 503 unavailable", a.Status, a.body)
+		}
+	}, func(c *server.Config) { c.Limits.ChangeTimeout = 10 * time.Millisecond })
 }
