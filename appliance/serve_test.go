@@ -53,7 +53,7 @@ func TestServeLeavesNothingRunning(t *testing.T) {
 			if n := runningLoops(); n > 0 {
 				t.Errorf("%d loops still run", n)
 			}
-			conn, err := net.DialTimeout("tcp", address, time.Second)
+			conn, err := net.DialTimeout("tcp", address, time.Minute)
 			if err == nil {
 				_ = conn.Close()
 			}

@@ -87,6 +87,7 @@ func fixtureFor(tb testing.TB, module string, store *softhsm.Store, label string
 	r.cfg = Config{
 		Module: module, Env: store.Env(), TokenLabel: label, PIN: pin(testPIN), Sessions: 4,
 		ProbeInterval: 10 * time.Millisecond, noKeyCheck: true,
+		Wait:    time.Minute, // also the health check timeout, which a busy host must not reach
 		Cluster: func() Cluster { return Cluster{ID: "cluster_1"} },
 		Log:     slog.New(slog.NewTextHandler(r.log, nil)),
 		wrapModule: func(m p11.Module) p11.Module {

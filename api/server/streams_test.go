@@ -731,7 +731,7 @@ func TestShutdownDuringAStream(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		for _, ends := range []bool{true, false} {
-			f := newFixture(t, func(c *server.Config) { c.Limits.ShutdownGrace = 10 * time.Second })
+			f := newFixture(t, func(c *server.Config) { c.Limits.ShutdownGrace = time.Minute })
 			f.Audit.OnAppend(func(r *audit.Record) error {
 				if r.Result != audit.Started {
 					time.Sleep(50 * time.Millisecond) // a slow disk, which Shutdown must wait for

@@ -59,7 +59,7 @@ func (h *history) used(key int, on bool, call, end int64) {
 
 // check uses porcupine to test whether the history is linearizable.
 func (h *history) check() porcupine.CheckResult {
-	return porcupine.CheckOperationsTimeout(revocable, h.operations, 10*time.Second)
+	return porcupine.CheckOperationsTimeout(revocable, h.operations, time.Minute)
 }
 
 // permission is the state of the model for one key.

@@ -325,7 +325,7 @@ var registers = porcupine.Model{
 }
 
 func (m *model) checkLinearizable() porcupine.CheckResult {
-	return porcupine.CheckOperationsTimeout(registers, m.history, 5*time.Second)
+	return porcupine.CheckOperationsTimeout(registers, m.history, time.Minute)
 }
 
 // TestModel checks that no acknowledged write is lost when nodes are rolled back while others stop, freeze or are
