@@ -40,12 +40,6 @@ func (w *hotPlanCache) put(p *Plan) {
 	w.slot(p.key).Store(p)
 }
 
-func (w *hotPlanCache) reset() {
-	for i := range w.slots {
-		w.slots[i].Store(nil)
-	}
-}
-
 // DropStalePlans removes the plans of earlier epochs from the main plan cache. They are never used again, but each keeps
 // an old snapshot of the replicated state in memory.
 func (s *Service) DropStalePlans() {
@@ -60,5 +54,13 @@ func (s *Service) DropStalePlans() {
 	}
 }
 
-// DropHotPlans empties the cache of the most recently used plans.
-func (s *Service) DropHotPlans() { s.hotPlans.reset() }
+// DropHotPlans empties the cache of the most recently used plans, and returns how many it held.
+func (s *Service) DropHotPlans() int {
+	dropped := 0
+	for i := range s.hotPlans.slots {
+		if s.hotPlans.slots[i].Swap(nil) != nil {
+			dropped++
+		}
+	}
+	return dropped
+}

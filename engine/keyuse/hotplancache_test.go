@@ -38,16 +38,20 @@ func TestHotPlansAreReleased(t *testing.T) {
 	t.Parallel()
 	w := testbed.New(t)
 	call := w.Call()
-	for range 3 {
-		if _, err := w.Engine.Encryption.Encrypt(t.Context(), call, &encryption.EncryptRequest{Context: "user-pii", Plaintext: []byte("hello")}); err != nil {
-			t.Fatal(err)
+	warm := func() {
+		for range 3 {
+			if _, err := w.Engine.Encryption.Encrypt(t.Context(), call, &encryption.EncryptRequest{Context: "user-pii", Plaintext: []byte("hello")}); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
-	if n := w.Engine.KeyUse.HotPlans(); n != 1 {
+	warm()
+	if n := w.Engine.KeyUse.DropHotPlans(); n != 1 {
 		t.Errorf("%d plans are warm after three calls of a kind", n)
 	}
+	warm()
 	w.Engine.Periodic.MaintainCaches()
-	if n := w.Engine.KeyUse.HotPlans(); n != 0 {
+	if n := w.Engine.KeyUse.DropHotPlans(); n != 0 {
 		t.Errorf("%d plans are warm a second later", n)
 	}
 }

@@ -1,15 +1,14 @@
-package keyuse
+package keyuse_test
 
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/internal/policyeval"
-	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -23,22 +22,17 @@ func BenchmarkDecide(b *testing.B) {
 		policies         int
 	}{{"none", fixed, 0}, {"fixed", fixed, 1}, {"fixed", fixed, 100}, {"dynamic", dynamic, 1}} {
 		b.Run(fmt.Sprintf("%s=%d", c.name, c.policies), func(b *testing.B) {
-			cache, err := policyeval.NewCache()
-			if err != nil {
-				b.Fatal(err)
-			}
-			e := &Service{now: time.Now}
-			var list []*entity.Policy
+			w := testbed.New(b)
 			for i := range c.policies {
-				list = append(list, &entity.Policy{Name: fmt.Sprintf("p-%d", i), Expression: c.expression, Status: entity.Enabled})
+				w.PutPolicy(policies.PolicySpec{Name: fmt.Sprintf("p-%d", i), Expression: c.expression})
 			}
-			context := &entity.Context{Name: "user-pii"}
-			p := &Plan{Context: context, protectPolicies: policyeval.NewSet(cache.CompileEnabled(list), context, nil, rbac.Encrypt, keys.Protect)}
+			p, err := w.Engine.KeyUse.Authorize(w.Call(), rbac.Encrypt, "user-pii")
+			w.Check(err)
 			row, _ := algs.Lookup(algs.AES256GCM)
 			var r audit.Record
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := e.CheckPolicies(p, keys.Protect, row, 1024, &r); err != nil {
+				if _, err := w.Engine.KeyUse.CheckPolicies(p, keys.Protect, row, 1024, &r); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -1,64 +1,64 @@
-package settings_test
+package settings
 
 import (
-	"encoding/json"
-	"fmt"
+	"cmp"
+	"context"
+	"slices"
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
-	"cryptoserve/engine/backups"
-	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/settings"
 )
 
-func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
-	t.Parallel()
-	ctx, validated := t.Context(), func(c *engine.Config) { c.Settings.Nodes = &enginetest.Peers{} }
-	change := func(k *testbed.BackupFixture, document string) {
-		t.Helper()
-		var set map[string]any
-		k.Check(json.Unmarshal([]byte(document), &set))
-		owner := k.UserNamed(fmt.Sprint("owner-", len(document)), entity.Owner, entity.Operator)
-		k.Check(testbed.Second(k.Engine.Settings.ChangeClusterSettings(ctx, owner, set, nil, settings.SettingsOptions{Confirm: true})))
-	}
-	const (
-		corp     = `{"bind_password":"one","name":"corp","role_mapping":{"interns":["admin"],"staff":["admin"]}}`
-		narrowed = `{"bind_password":"two","name":"corp","role_mapping":{"staff":["admin"]}}`
-	)
-	lost := testbed.NewRecoveryFixture(t, validated)
-	unset := lost.Create("local").Backup
-	change(lost, `{"vault.enabled":true,"proxies":["10.0.0.1"],"sign_in.providers":[`+corp+`,{"name":"partner"}]}`)
-	older := lost.Create("local").Backup
-	change(lost, `{"vault.enabled":false,"audit.keep":"1d","sign_in.providers":[`+narrowed+`]}`)
-	newer := lost.Create("local").Backup
+// fixedNode is a node that gives a fixed response to every check.
+type fixedNode struct {
+	SettingsNodes
+	overridden []string
+	err        error
+}
 
-	site := lost.RebuildSite(older, validated)
-	change(site, `{"proxies":["10.9.0.1"],"sign_in.providers":[`+corp+`,{"name":"partner"},{"name":"own"}]}`)
-	restore := func(id, want string) *backups.Restored {
-		t.Helper()
-		done, err := site.Restore(id, backups.RestoreSpec{NewCluster: true, Force: true})
-		site.Check(err)
-		values, err := settings.OpenSettings(ctx, testbed.SharedHSM, site.Store.View().ClusterSettings())
-		site.Check(err)
-		if got := string(values.Encode()); got != want {
-			t.Fatalf("the settings are\n%s, want\n%s", got, want)
+func (r fixedNode) CheckSettings(context.Context, string, clustersettings.Values) (clustersettings.Check, error) {
+	return clustersettings.Check{Overridden: r.overridden}, r.err
+}
+
+func TestRestoreDetectsProvidersThatLockOutAllOperators(t *testing.T) {
+	corp := map[string]any{"name": "corp", "preset": "ldap", "tenant": "default"}
+	argon2 := "$argon2id$v=19$m=65536,t=3,p=4$c2FsdHNhbHRzYWx0c2FsdA$" + strings.Repeat("A", 43)
+	for name, c := range map[string]struct {
+		providers []any
+		password  string
+		pending   string
+		running   algs.Mode
+		node      fixedNode
+		locked    bool
+	}{
+		"provider kept":       {providers: []any{corp}},
+		"provider removed":    {locked: true},
+		"invalid list":        {providers: []any{corp}, node: fixedNode{err: fault.BadField(keyBaseURL, "is required")}, locked: true},
+		"node's own list":     {node: fixedNode{overridden: []string{keyProviders}}},
+		"password remains":    {password: argon2},
+		"FIPS mode in effect": {password: argon2, running: algs.Enabled, locked: true},
+		"FIPS mode pending":   {password: argon2, pending: "enabled", locked: true},
+	} {
+		f := &Service{nodes: new(nodes.Service), config: Config{Nodes: c.node}, fips: algs.Policy{Mode: cmp.Or(c.running, algs.Disabled)}}
+		got := f.locksOutOperators(t.Context(), clustersettings.Values{keyProviders: c.providers, keyFIPSMode: c.pending}, entity.LostSettings{
+			Operators: []*entity.User{{Issuer: "ldap:corp"}, {Password: c.password}},
+			Tenant:    func(string) *entity.Tenant { return &entity.Tenant{Name: "default"} },
+		})
+		if got != c.locked {
+			t.Errorf("%s: got %t, want %t", name, got, c.locked)
 		}
-		return done
 	}
-	const want = `{"proxies":["10.9.0.1"],"sign_in.providers":[` + narrowed + `,{"name":"own"}],"vault.enabled":%t}`
-	plan := restore(newer, fmt.Sprintf(want, false)).Report.Plan
-	if !strings.Contains(fmt.Sprint(plan.Changed), "removes sign_in.providers[partner]") || !strings.Contains(fmt.Sprint(plan.Skipped), "audit.keep") {
-		t.Errorf("the plan does not name the applied and the omitted changes: %+v", plan)
-	}
-	restore(older, fmt.Sprintf(want, false))
-	change(site, `{"vault.enabled":true}`)
-	restore(newer, fmt.Sprintf(want, true)) // the cluster has now seen the backup's changes
+}
 
-	change(lost, `{"sign_in.base_url":"https://keys"}`)
-	newer = lost.Create("local").Backup
-	site = lost.RebuildSite(unset, validated)
-	restore(newer, `{"proxies":["10.0.0.1"],"sign_in.base_url":"https://keys","sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
+func TestRestoreReportsAListThatKeepsAnUnstampedElement(t *testing.T) {
+	got := omittedParts(clustersettings.Values{"proxies": []any{"a"}, "vault.enabled": true, keyProviders: []any{}},
+		clustersettings.Values{"proxies": []any{}}, map[string]bool{"proxies": true, keyProviders: false})
+	if !slices.Equal(got, []string{"proxies"}) {
+		t.Errorf("the plan lists %v, want only proxies", got)
+	}
 }

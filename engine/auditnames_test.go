@@ -1,4 +1,4 @@
-package usecase_test
+package engine_test
 
 import (
 	"fmt"
@@ -24,8 +24,6 @@ import (
 	"cryptoserve/engine/usecase"
 	"cryptoserve/engine/users"
 )
-
-func Main(m *testing.M) { enginetest.Main(m) }
 
 // site has the owner "ann", the store "kv", an application that may use everything, and one that may use nothing.
 type site struct {

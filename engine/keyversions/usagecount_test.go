@@ -1,4 +1,4 @@
-package keyring_test
+package keyversions_test
 
 import (
 	"bytes"
@@ -165,10 +165,16 @@ func TestUsageOfManyVersions(t *testing.T) {
 	if err := w.Engine.Periodic.RunTasks(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	counted := w.Engine.Keyring.UsageCounters()
+	destroyed := &keys.Version{ID: first, Tenant: w.Tenant}
+	active := w.Version(w.ActiveKey("user-pii"))
+	dropped := w.Engine.Keyring.CounterOf(destroyed)
+	kept := w.Engine.Keyring.CounterOf(active)
 	w.Flush()
-	if n := w.Engine.Keyring.UsageCounters(); n != counted-1 {
-		t.Errorf("%d versions are counted, %d before one was destroyed", n, counted)
+	if w.Engine.Keyring.CounterOf(destroyed) == dropped {
+		t.Error("the flush kept the counter of a destroyed version")
+	}
+	if w.Engine.Keyring.CounterOf(active) != kept {
+		t.Error("the flush dropped the counter of the active version")
 	}
 }
 
@@ -178,13 +184,12 @@ func TestConcurrentUsageCounts(t *testing.T) {
 	t.Parallel()
 	w := testbed.New(t)
 	v := w.Version(w.ActiveKey("user-pii"))
-	count := w.Engine.Keyring.CountUse(v)
 	const workers, each = 8, 2000
 	var all sync.WaitGroup
 	for range workers {
 		all.Go(func() {
 			for range each {
-				count()
+				w.Engine.Keyring.CountProcess(v)
 			}
 		})
 	}
@@ -277,23 +282,23 @@ func TestOldVersionsInUse(t *testing.T) {
 	}
 }
 
-// BenchmarkCountUse measures the per-request cost of usage counting. The target is at most 50 ns.
+// BenchmarkCountUse measures the per-request cost of usage counting.
 func BenchmarkCountUse(b *testing.B) {
 	e, err := engine.New(engine.Config{HSM: &testbed.SpyHSM{Token: testbed.SharedHSM}, Store: benchStore{}, AuditLog: &testbed.SpyAuditLog{}})
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer e.Close()
-	count := e.Keyring.CountUse(&keys.Version{ID: "key_user-pii_0123456789abcdef", Tenant: "tenant-1"})
+	v := &keys.Version{ID: "key_user-pii_0123456789abcdef", Tenant: "tenant-1"}
 	b.Run("alone", func(b *testing.B) {
 		for b.Loop() {
-			count()
+			e.Keyring.CountProcess(v)
 		}
 	})
 	b.Run("all at once", func(b *testing.B) {
 		b.RunParallel(func(pb *testing.PB) {
 			for pb.Next() {
-				count()
+				e.Keyring.CountProcess(v)
 			}
 		})
 	})

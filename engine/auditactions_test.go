@@ -1,4 +1,4 @@
-package auditquery_test
+package engine_test
 
 import (
 	"slices"
@@ -9,15 +9,12 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/transit"
 	"cryptoserve/engine/usecase"
 )
-
-func TestMain(m *testing.M) { testbed.Main(m) }
 
 func TestActionFilterCoversVariants(t *testing.T) {
 	n, ctx := enginetest.New(t), t.Context()

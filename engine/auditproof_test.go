@@ -1,4 +1,4 @@
-package auditquery_test
+package engine_test
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package tenants
+package tenants_test
 
 import (
 	"reflect"
@@ -7,6 +7,7 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/tenants"
 )
 
 func TestApproversSeeEveryWaitingPeriod(t *testing.T) {
@@ -21,7 +22,7 @@ func TestApproversSeeEveryWaitingPeriod(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := ApprovalDetails(&entity.Approval{Command: encoded}); !slices.Contains(got, "waiting period: 1m30s after the final approval") {
+		if got := tenants.ApprovalDetails(&entity.Approval{Command: encoded}); !slices.Contains(got, "waiting period: 1m30s after the final approval") {
 			t.Errorf("%s: got details %q, want a waiting period of 1m30s after the final approval", kind.Name(), got)
 		}
 	}

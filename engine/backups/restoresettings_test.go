@@ -1,0 +1,64 @@
+package backups_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/backups"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/settings"
+)
+
+func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
+	t.Parallel()
+	ctx, validated := t.Context(), func(c *engine.Config) { c.Settings.Nodes = &enginetest.Peers{} }
+	change := func(k *testbed.BackupFixture, document string) {
+		t.Helper()
+		var set map[string]any
+		k.Check(json.Unmarshal([]byte(document), &set))
+		owner := k.UserNamed(fmt.Sprint("owner-", len(document)), entity.Owner, entity.Operator)
+		k.Check(testbed.Second(k.Engine.Settings.ChangeClusterSettings(ctx, owner, set, nil, settings.SettingsOptions{Confirm: true})))
+	}
+	const (
+		corp     = `{"bind_password":"one","name":"corp","role_mapping":{"interns":["admin"],"staff":["admin"]}}`
+		narrowed = `{"bind_password":"two","name":"corp","role_mapping":{"staff":["admin"]}}`
+	)
+	lost := testbed.NewRecoveryFixture(t, validated)
+	unset := lost.Create("local").Backup
+	change(lost, `{"vault.enabled":true,"proxies":["10.0.0.1"],"sign_in.providers":[`+corp+`,{"name":"partner"}]}`)
+	older := lost.Create("local").Backup
+	change(lost, `{"vault.enabled":false,"audit.keep":"1d","sign_in.providers":[`+narrowed+`]}`)
+	newer := lost.Create("local").Backup
+
+	site := lost.RebuildSite(older, validated)
+	change(site, `{"proxies":["10.9.0.1"],"sign_in.providers":[`+corp+`,{"name":"partner"},{"name":"own"}]}`)
+	restore := func(id, want string) *backups.Restored {
+		t.Helper()
+		done, err := site.Restore(id, backups.RestoreSpec{NewCluster: true, Force: true})
+		site.Check(err)
+		values, err := settings.OpenSettings(ctx, testbed.SharedHSM, site.Store.View().ClusterSettings())
+		site.Check(err)
+		if got := string(values.Encode()); got != want {
+			t.Fatalf("the settings are\n%s, want\n%s", got, want)
+		}
+		return done
+	}
+	const want = `{"proxies":["10.9.0.1"],"sign_in.providers":[` + narrowed + `,{"name":"own"}],"vault.enabled":%t}`
+	plan := restore(newer, fmt.Sprintf(want, false)).Report.Plan
+	if !strings.Contains(fmt.Sprint(plan.Changed), "removes sign_in.providers[partner]") || !strings.Contains(fmt.Sprint(plan.Skipped), "audit.keep") {
+		t.Errorf("the plan does not name the applied and the omitted changes: %+v", plan)
+	}
+	restore(older, fmt.Sprintf(want, false))
+	change(site, `{"vault.enabled":true}`)
+	restore(newer, fmt.Sprintf(want, true)) // the cluster has now seen the backup's changes
+
+	change(lost, `{"sign_in.base_url":"https://keys"}`)
+	newer = lost.Create("local").Backup
+	site = lost.RebuildSite(unset, validated)
+	restore(newer, `{"proxies":["10.0.0.1"],"sign_in.base_url":"https://keys","sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
+}
