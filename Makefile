@@ -16,12 +16,13 @@ LINTTIMEOUT ?= 15m
 # Extra benchmark flags, such as BENCHFLAGS='--sizes 32,1024,65536'.
 BENCHFLAGS ?=
 
+COMPILE := -trimpath -toolexec '"$(CURDIR)/tools/dev/toolexec.sh"'
 # The version is set explicitly, so that builds do not depend on the state of the work tree.
-BUILD := build -trimpath -buildvcs=false
+BUILD := build $(COMPILE) -buildvcs=false
 # The frozen Go Cryptographic Module that the binaries use: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
 export GO FIPS140
-# With GOGC=400 the compiler, the linker and the tests need about 10% less CPU time.
+# With GOGC=400 the go command and the tests need about 10% less CPU time.
 GOVARS = GOGC=400 GOFIPS140=$(FIPS140)
 
 # No target is up to date because a file has its name.
@@ -35,7 +36,7 @@ help: ## List the targets
 	done
 
 deps: ## Install SoftHSM2 if it is missing
-	@$(GOVARS) $(GO) run -trimpath ./softhsm/cmd/softhsm-install
+	@$(GOVARS) $(GO) run $(COMPILE) ./softhsm/cmd/softhsm-install
 
 # Only the cluster tests need these tools.
 netdeps:
@@ -65,12 +66,19 @@ install: build ## Install cryptoserved and cryptoserve in PREFIX/bin (/usr/local
 	install -d $(DESTDIR)$(PREFIX)/bin
 	install -m 755 bin/cryptoserved bin/cryptoserve $(DESTDIR)$(PREFIX)/bin
 
-run: deps build ## Run a development node in .dev
+# Unlike build, this compiles the CLI with cgo, so that it shares all packages with the server and the tests. Debug information
+# would double the time to link.
+dev-build:
+	@[ -e bin/cryptoserved ] || echo 'Building the server and the CLI. The first build takes a few minutes.'
+	@$(GOVARS) CGO_ENABLED=1 $(GO) $(BUILD) -ldflags '-w -X cryptoserve/appliance.Version=$(VERSION) -X main.version=$(VERSION)' \
+		-o bin/ ./appliance/cmd/cryptoserved ./tools/cryptoserve
+
+run: dev-build deps ## Run a development node in .dev
 	@exec tools/run.sh $(DEVDIR) $(LISTEN)
 
 CLUSTERDIR ?= .cluster
 
-cluster: deps build ## Run a three-node development cluster in .cluster
+cluster: dev-build deps ## Run a three-node development cluster in .cluster
 	@exec tools/cluster.sh $(CLUSTERDIR)
 
 # Tests choose their own tier: see tools/dev/testenv. Suites that need other programs are behind build tags and have a target each.
@@ -81,19 +89,16 @@ TIER = $(GOVARS) $(TEST) -p $(TESTJOBS) -timeout $(TESTTIMEOUT)
 # HSMs and logs call fsync thousands of times, so keep TMPDIR in memory. GOTMPDIR would override it. Load tests stay on disk.
 INMEMORY := env -u GOTMPDIR TMPDIR=$$(tools/dev/testdir.sh) TEST_DISK_DIR=$${GOTMPDIR:-$${TMPDIR:-/tmp}}
 
-# A cached result would add nothing to the file TEST_DEFERRED; see test-deferred.
+# With TEST_DEFERRED, this keeps the test binaries for test-deferred. A cached result would add nothing to that file.
 test: deps ## Run the short tests; needs no privileges
-	$(INMEMORY) $(TIER) -short $${TEST_DEFERRED:+-count=1} ./...
+	$(INMEMORY) $(TIER) -short $(if $(TEST_DEFERRED),-count=1 -exec '"$(CURDIR)/tools/dev/deferred.sh" keep') ./...
 
 test-integration: deps netdeps opensc ## Run the slow tests too; those that lack a privilege skip, or fail if CI is set
 	$(INMEMORY) $(TIER) ./...
 
-# CI runs `make test` and then this target, with the same TEST_DEFERRED, so that no test runs twice. Packages start in the
-# given order. The system tests take longest, and would otherwise run alone at the end.
+# CI runs `make test` and then this target, with the same TEST_DEFERRED, so that no test runs twice and no binary is linked twice.
 test-deferred: deps netdeps opensc ## Run only the tests that `make test` skipped or shortened, and listed in the file TEST_DEFERRED
-	@test -s "$${TEST_DEFERRED:?set it to the absolute path of a new file, and run make test first}" || \
-		{ echo "$$TEST_DEFERRED lists no tests; run make test with the same TEST_DEFERRED first" >&2; exit 1; }
-	$(INMEMORY) $(TIER) -exec '$(CURDIR)/tools/dev/deferred.sh' ./appliance/test/systemtest $$(cut -f 1 "$$TEST_DEFERRED" | sort -u)
+	$(INMEMORY) $(GOVARS) tools/dev/deferred.sh run $(TESTJOBS) -test.timeout $(TESTTIMEOUT)
 
 # By default, every process that is built with the race detector sleeps for a second when it exits.
 test-race: deps netdeps opensc ## Run the tests of concurrent packages with the race detector, except those that are marked as sequential
@@ -252,7 +257,8 @@ generate: deps ## Regenerate the API types, the clients and the manual's referen
 	$(TEST) -count=1 ./appliance/metrics -args -update
 
 test-vectors: deps ## Run the published test vectors and print a summary
-	@$(GO) run -trimpath ./tools/dev/vectors ./engine/... ./hsm/...
+	@$(INMEMORY) $(GOVARS) $(GO) run -trimpath ./tools/dev/vectors \
+		$$(grep -rlE --include='*_test.go' '^func Test\w*Vectors' ./engine ./hsm | xargs dirname | sort -u)
 
 # Data size for test-bigfile and test-longlog.
 BYTES ?= 5368709120
@@ -299,7 +305,7 @@ bench-hsm: deps ## Measure startup, TLS handshakes and signing with an HSM that 
 SECONDS ?= 60
 
 bench-abuse: deps build ## Overload a node from one address and measure the service to other clients
-	$(GO) run ./tools/dev/abuse --daemon bin/cryptoserved --dir .cache --seconds $(SECONDS)
+	$(GOVARS) $(GO) run -trimpath ./tools/dev/abuse --daemon bin/cryptoserved --dir .cache --seconds $(SECONDS)
 
 test-fuzz: deps ## Run every fuzz target for FUZZTIME (10s)
 	@tools/dev/fuzz.sh $(FUZZTIME)

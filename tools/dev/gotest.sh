@@ -7,4 +7,5 @@
 set -euo pipefail
 
 export GOFIPS140=${FIPS140:-v1.0.0}
-exec "${GO:-go}" test -trimpath -vet=off -ldflags=-X=runtime.godebugDefault=fips140=off "$@"
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+exec "${GO:-go}" test -toolexec "\"$here/toolexec.sh\"" -trimpath -vet=off -ldflags=-X=runtime.godebugDefault=fips140=off "$@"

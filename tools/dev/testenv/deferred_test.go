@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestEachTestRunsOnceAtFullSize runs testdata/markers in the two passes of CI.
+// TestEachTestRunsOnceAtFullSize runs testdata/markers in the two passes of CI, each of which must report a failure.
 func TestEachTestRunsOnceAtFullSize(t *testing.T) {
 	Slow(t)
 	script, err := filepath.Abs("../deferred.sh")
@@ -16,21 +16,27 @@ func TestEachTestRunsOnceAtFullSize(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("TEST_DEFERRED", filepath.Join(t.TempDir(), "deferred"))
+	short := []string{"../gotest.sh", "-count=1", "-v", "-short", "-exec", "'" + script + "' keep", "./testdata/markers"}
+	deferred := []string{script, "run", "2", "-test.v"}
 	for _, pass := range []struct {
-		flag string
-		want []string
+		command []string
+		failing string
+		want    []string
 	}{
-		{"-short", []string{"fast", "reduced"}},
-		{"-exec=" + script, []string{"slow", "child", "full"}},
+		{short, "", []string{"fast", "reduced"}},
+		{deferred, "", []string{"slow", "child", "full"}},
+		{short, "yes", []string{"fast", "reduced"}},
+		{[]string{script, "run", "2"}, "yes", []string{"full"}},
 	} {
-		out, err := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-vet=off", "-count=1", "-v", pass.flag,
-			"./testdata/markers").CombinedOutput()
+		t.Setenv("MARKERS_FAIL", pass.failing)
+		out, err := exec.CommandContext(t.Context(), pass.command[0], pass.command[1:]...).CombinedOutput()
 		var ran []string
 		for _, m := range regexp.MustCompile(`ran (\w+)`).FindAllSubmatch(out, -1) {
 			ran = append(ran, string(m[1]))
 		}
-		if err != nil || !slices.Equal(ran, pass.want) {
-			t.Errorf("with %s: ran %v with error %v, want %v:\n%s", pass.flag, ran, err, pass.want, out)
+		wantFailure := pass.failing != ""
+		if (err != nil) != wantFailure || !slices.Equal(ran, pass.want) {
+			t.Errorf("%s ran %v with error %v, want %v and failure %t:\n%s", pass.command, ran, err, pass.want, wantFailure, out)
 		}
 	}
 }

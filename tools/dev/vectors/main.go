@@ -1,5 +1,5 @@
 // Command vectors runs the known-answer tests of the given packages, that is, the tests with "Vectors" in their name.
-// It prints one result line for each algorithm and vector source. `make test-vectors` runs it.
+// It prints one result line for each algorithm and vector source. `make test-vectors` runs it in the project root.
 package main
 
 import (
@@ -31,8 +31,8 @@ type line struct {
 }
 
 func main() {
-	args := append([]string{"test", "-trimpath", "-vet=off", "-count=1", "-v", "-run", "Vectors"}, os.Args[1:]...)
-	cmd := exec.Command("go", args...) // #nosec G204 G702 -- developer-supplied package names
+	args := append([]string{"-count=1", "-v", "-run", "Vectors"}, os.Args[1:]...)
+	cmd := exec.Command("tools/dev/gotest.sh", args...) // #nosec G204 G702 -- developer-supplied package names
 	cmd.Stderr = os.Stderr
 	output, err := cmd.Output()
 	if err := errors.Join(run(bytes.NewReader(output), os.Stdout), err); err != nil {

@@ -2,6 +2,7 @@
 package markers
 
 import (
+	"os"
 	"testing"
 
 	"cryptoserve/tools/dev/testenv"
@@ -24,6 +25,9 @@ func TestParent(t *testing.T) {
 }
 
 func TestSized(t *testing.T) {
+	if os.Getenv("MARKERS_FAIL") != "" {
+		t.Fail()
+	}
 	if testenv.Short(t) {
 		t.Log("ran reduced")
 		return
