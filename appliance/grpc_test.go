@@ -5,10 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestOnlyTheKMSPluginLinksGRPC also covers imports through libraries, which TestLayers does not follow.
 func TestOnlyTheKMSPluginLinksGRPC(t *testing.T) {
+	testenv.Slow(t)
 	for program, want := range map[string]bool{
 		"appliance/cmd/cryptoserved": false, "tools/cryptoserve": false, "tools/cryptoserve-kms": true,
 	} {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/release"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // failBuild runs the package build up to its first compilation, which fails, and returns its output.
@@ -59,6 +60,7 @@ func TestPackageUpgradesUnnumberedReleases(t *testing.T) {
 }
 
 func TestPackageVersionsSortByAge(t *testing.T) {
+	testenv.Slow(t)
 	previous := "0~0"
 	for _, tt := range []struct{ described, want string }{
 		{"0a1b2c3", "0~20231114221320.0a1b2c3"},

@@ -175,6 +175,7 @@ func TestReferenceExamplesCanFail(t *testing.T) {
 
 // TestReferenceExamplesAreTheProducts checks the worked examples against the production packages.
 func TestReferenceExamplesAreTheProducts(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	done := map[string]bool{}
 	for _, e := range examples(t) {

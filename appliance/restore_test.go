@@ -20,6 +20,7 @@ import (
 // TestRestoreCreatesNewCluster checks that restoring a backup with the original HSM creates a new cluster with the
 // original CA and data, and that restoring over an existing node is rejected.
 func TestRestoreCreatesNewCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	old := newDevNode(t)
 	run, err := old.engine.Backups.CreateBackup(t.Context(), old.engine.Admission.ApplianceCall("test", ""), "")

@@ -25,6 +25,7 @@ import (
 // TestDerivationsAreDocumented compares the key derivation and domain separation labels in docs/reference/keys.md with
 // those in the code.
 func TestDerivationsAreDocumented(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	label := regexp.MustCompile(`^cryptoserve/(\d+(/[a-z-]+)?|[a-z-]+/\d+|kcv)$`)
 	coded := map[string]bool{}

@@ -81,6 +81,7 @@ func diskKeySnapshotDir(t testing.TB, cfg Config) string {
 // TestImportedKeysOnDisk checks that imported keys are offloaded automatically and stay on disk after a restart, with
 // or without the index from the previous run.
 func TestImportedKeysOnDisk(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		n := nodeWithImportedKeys(t, cfg)

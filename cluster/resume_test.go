@@ -139,6 +139,7 @@ func TestRollbackToShutdownIsDetected(t *testing.T) {
 }
 
 func TestResume(t *testing.T) {
+	testenv.Slow(t)
 	for _, via := range []int{1, 3} {
 		t.Run(nodeID(via), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func nextVersion(n *Node) uint32 { return n.View().Tenant("ten-a").Context("apple").NextVersion() }
@@ -55,6 +56,7 @@ func (g *testCluster) assertNumberReserved(n *Node, lost uint32) {
 }
 
 func TestInvariant16ResumeWithLossStartsHistory(t *testing.T) {
+	testenv.Slow(t)
 	for name, via := range map[string]int{"write on the leader": 3, "forwarded write": 1} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

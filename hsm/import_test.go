@@ -32,6 +32,7 @@ import (
 )
 
 func TestImportPair(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	r := newToken(t)
 	p, other := r.newReceiver(t), r.makeReceiver(t)

@@ -413,6 +413,7 @@ func TestSignDigestRefuses(t *testing.T) {
 
 // A signature that the HSM returns corrupted must not reach the caller.
 func TestFaultySignatureStaysInside(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := provisionedFixture(t)
 	var spoil func([]byte)
@@ -447,6 +448,7 @@ func (s *signatureCorrupter) Sign(h pkcs11.SessionHandle, m p11.Mechanism, key p
 }
 
 func TestAgree(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	r := newToken(t)

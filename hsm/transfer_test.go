@@ -260,6 +260,7 @@ func (r *fixture) has(tb testing.TB, prefix string) (labels []string) {
 }
 
 func TestTransferBetweenTokens(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	giver, joiner := newPair(t)
 	if err := giver.open(t).Load(t.Context()); err != nil {

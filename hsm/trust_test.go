@@ -162,6 +162,7 @@ func TestTrustTriesAWrongPINOnce(t *testing.T) {
 // The security officer cannot log in while the user is logged in within the same process, which is why Trust runs in a
 // separate one.
 func TestOfficerNeedsAnotherProcess(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := openDonor(t)
 	withSession(t, r, func(s *session) {

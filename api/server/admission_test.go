@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/transit"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // refusal is a request that must be rejected before its expensive work starts.
@@ -69,6 +70,7 @@ func refusals(s *site) []refusal {
 // TestRefusalsPrecedeSlowWork fills the queue for slow work, so that a request that reaches it gets another error. A
 // write that only the state machine rejects leaves a "started" record.
 func TestRefusalsPrecedeSlowWork(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := newSite(t)
 	list := refusals(s)
@@ -122,6 +124,7 @@ func TestKeyVersionQuota(t *testing.T) {
 
 // TestLongVaultResponses checks that streamed responses are complete, and that they need memory quota.
 func TestLongVaultResponses(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := newSite(t)
 	const paths, versions = 600, 800 // both take more than one chunk

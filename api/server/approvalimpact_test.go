@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // impactCases has an entry for each approvable command. The function creates a request, whose ID is then <.id>.
@@ -93,6 +94,7 @@ func (f *fixture) impactFor(t *testing.T, user string) *wire.ApprovalImpact {
 }
 
 func TestApproverSeesTheImpactOfEveryCommand(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, kind := range command.Kinds() {
 		if !kind.Implements(reflect.TypeFor[command.Approvable]()) {

@@ -63,6 +63,7 @@ func eachMember(node any, path []string, visit func(path []string, value any)) {
 }
 
 func TestOpenAPIConventions(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	for _, file := range []string{"../openapi.yaml", "../bootstrap/openapi.yaml"} {
@@ -114,6 +115,7 @@ func closedResponseEnums(tree any) (found []string) {
 }
 
 func TestDataOperationsHaveValidExamples(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	d, tree := loadDocument(t), jsonTree(t, server.OpenAPI())
@@ -136,6 +138,7 @@ func TestDataOperationsHaveValidExamples(t *testing.T) {
 }
 
 func TestOpenAPIJSONEqualsYAML(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	closed := newClosedFixture(t, "sealed")

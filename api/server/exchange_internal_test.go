@@ -28,6 +28,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // testServer is a server without a listener in front of a real engine. Its application may use the context user-pii.
@@ -127,6 +128,7 @@ func decoderBuffers(t *testing.T, x *exchange) map[string][]byte {
 // TestNothingSecretStaysInTheBuffers checks that pooled buffers hold no plaintext after each kind of request (invariant
 // 7).
 func TestNothingSecretStaysInTheBuffers(t *testing.T) {
+	testenv.Slow(t)
 	const secretText = "correct horse battery staple"
 	encoded := base64.StdEncoding.EncodeToString([]byte(secretText))
 	escaped := strings.ReplaceAll(encoded, "Y", `\u0059`)

@@ -11,11 +11,13 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/engine/users"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestFailedLoginsNameTheAccount checks that the audit record of a rejected credential identifies the account without
 // making it the subject.
 func TestFailedLoginsNameTheAccount(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	checkAccount := func(what, kind, account string) {

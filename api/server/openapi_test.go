@@ -96,6 +96,7 @@ func rolesOf(r server.RouteInfo) []string {
 
 // TestEachSchemaCompiles compiles every schema, including unused ones.
 func TestEachSchemaCompiles(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	d := loadDocument(t)

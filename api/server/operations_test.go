@@ -160,6 +160,7 @@ const goldenFile = "testdata/operations.golden"
 // TestOperations calls each operation and compares its response, audit records, peer RPCs and effect with the golden
 // file. To update the file, run: go test ./api/server -run 'TestOperations$' -args -update
 func TestOperations(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	text, err := os.ReadFile(goldenFile)
 	if err != nil {

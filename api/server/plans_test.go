@@ -47,6 +47,7 @@ func TestPlanHeader(t *testing.T) {
 
 // TestDocumentedPlanActions checks that the OpenAPI document lists the operations that support plans.
 func TestDocumentedPlanActions(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	document, err := apitest.Load()

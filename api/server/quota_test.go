@@ -23,6 +23,7 @@ func paddedEncrypt(size int) string {
 // TestRequestsShareTheMemory blocks a request that holds a subject's whole memory quota. Another large request from
 // that subject is rejected before its body is sent, while other subjects are served.
 func TestRequestsShareTheMemory(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const all, large = 4 << 20, 1 << 20
 	f := newFixture(t, func(c *server.Config) { c.Limits.CryptoBodyBytes, c.Limits.RequestMemory = 3<<20, all })

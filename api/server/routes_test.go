@@ -123,6 +123,7 @@ func (m *bodyField) wrong() map[string]string {
 
 // TestBadBodiesOfEachRoute checks that every field of every route is parsed as strictly as those of encrypt.
 func TestBadBodiesOfEachRoute(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var mu sync.Mutex // guards d
 	d := loadDocument(t)

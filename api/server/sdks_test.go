@@ -24,6 +24,7 @@ var toldByState = map[string]bool{"live": true, "ready": true, "openapi": true, 
 
 // TestEachOperationIsInBothSDKs checks that the Go and Python SDKs cover every operation in the OpenAPI document.
 func TestEachOperationIsInBothSDKs(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	asked := clientRequests(t)

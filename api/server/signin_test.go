@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/engine/users"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const loginBody = `{"tenant":"default","username":"alice","password":"` + userPassword + `"}`
@@ -48,6 +49,7 @@ func sessionCookieOf(t *testing.T, a response) *http.Cookie {
 
 // TestLoginMakesANewSession checks that login always issues a new token, which prevents session fixation.
 func TestLoginMakesANewSession(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	planted, _ := auth.NewSessionToken()

@@ -289,6 +289,7 @@ func exhaustRateLimit(s *statusTest, r *http.Request) {
 // TestEachDocumentedStatus provokes every status that the document lists for each operation. The client rejects any
 // status that the document does not list.
 func TestEachDocumentedStatus(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	documented := map[string]apitest.Operation{}
 	for _, op := range loadDocument(t).Operations() {

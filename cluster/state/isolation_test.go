@@ -82,6 +82,7 @@ func TestVersionsByOwner(t *testing.T) {
 
 // TestTenantViewAfterDeletion checks that no record of a deleted tenant is visible, even through the empty tenant ID.
 func TestTenantViewAfterDeletion(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	db := worldWithObject(t)
 	given := argumentsFrom(t, ownedBy(t, db)["ten-a"])

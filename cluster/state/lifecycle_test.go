@@ -117,6 +117,7 @@ func inState(t *testing.T, key string, s keys.State) *memdb.MemDB {
 // TestVersionStates checks every combination of state and command against NIST SP 800-57 part 1, section 7.2, for both
 // context keys and named keys. Unlisted transitions must be rejected and change nothing.
 func TestVersionStates(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	const toActive, toSuspended, toDeactivated, toCompromised, schedule = "active", "suspended", "deactivated", "compromised", "schedule"
 	allowed := map[keys.State][]string{

@@ -213,6 +213,7 @@ func TestNoSpaceForTheFirstSegment(t *testing.T) {
 
 // When the disk is slower than the callers, Append blocks so that the queue stays bounded.
 func TestQueueIsBounded(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaultyStorage()
 		cfg := smallConfig(t)

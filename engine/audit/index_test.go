@@ -114,6 +114,7 @@ var indexQueries = []Query{
 
 // Searches return the same results with and without indexes.
 func TestIndexFindsWhatTheRecordsHave(t *testing.T) {
+	testenv.Slow(t)
 	testenv.HeavyUnderRace(t)
 	x := newIndexedLog(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)

@@ -226,6 +226,7 @@ func TestOpenCutsATornLongLine(t *testing.T) {
 
 // The hash chain continues across short and long lines and across segments, and no line overruns its segment.
 func TestMixedLines(t *testing.T) {
+	testenv.Slow(t)
 	for _, d := range []Durability{Strict, Relaxed} {
 		cfg := longConfig(t)
 		cfg.Durability = d

@@ -138,6 +138,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 }
 
 func TestLegacyImportRefuses(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	w := testbed.New(t)
 	ctx := t.Context()

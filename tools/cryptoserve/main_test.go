@@ -26,19 +26,27 @@ func TestMain(m *testing.M) {
 
 func TestSessions(t *testing.T) {
 	testenv.Sequential(t)
-	runScripts(t, "testdata")
+	if testenv.Short(t) {
+		runScripts(t, "testdata/roundtrip.txtar")
+		return
+	}
+	runScripts(t, "testdata/*.txtar")
 }
 
 // TestStreamSessions is separate because streams read and write concurrently, so it runs with the race detector.
 func TestStreamSessions(t *testing.T) {
 	testenv.Slow(t)
-	runScripts(t, "testdata/stream")
+	runScripts(t, "testdata/stream/*.txtar")
 }
 
-// runScripts runs the scripts in dir against a fake node, which the script command `node` controls.
-func runScripts(t *testing.T, dir string) {
+// runScripts runs the matching scripts against a fake node, which the script command `node` controls.
+func runScripts(t *testing.T, pattern string) {
+	files, err := filepath.Glob(pattern)
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no script matches %s: %v", pattern, err)
+	}
 	testscript.Run(t, testscript.Params{
-		Dir:                 dir,
+		Files:               files,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {

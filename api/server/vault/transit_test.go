@@ -117,6 +117,7 @@ func TestBatchAboveTheEngineLimit(t *testing.T) {
 }
 
 func TestBatchResponseIsLimited(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	f := newTransitFixture(t)
 	_, err := f.Engine.Contexts.CreateContext(t.Context(), f.Call(), contexts.ContextSpec{Name: "app", Algorithm: algs.AES256GCMMLKEM1024})

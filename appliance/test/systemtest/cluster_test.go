@@ -17,6 +17,7 @@ import (
 // and no privileges. A key rotation through any node takes effect on all, and each decrypts what the others encrypted.
 // The slow tier adds cluster settings and a rolling restart.
 func TestThreeNodeCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "node-1")
 	first := start(t, dir, memberArgs(t, dir)...)

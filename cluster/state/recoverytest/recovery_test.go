@@ -27,6 +27,9 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 	steps := *stepCount
 	if steps == 0 {
 		steps = defaultSteps
+		if testenv.Short(t) {
+			steps = stepsPerRun
+		}
 	}
 	total, failures := tally{accepted: map[reflect.Type]int{}}, 0
 	// Few runs reach the rarest commands, and every new generator changes which ones do.

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // piped is an in-process syslog collector, so that tests need not wait in real time for records to settle.
@@ -28,6 +30,7 @@ func (piped) ackDelay() time.Duration { return syslogAckDelay }
 // TestCollectorDisconnectsOnARecord uses a collector without acknowledgments that disconnects on two specific records.
 // It must receive their sequence numbers and hashes, and all other records.
 func TestCollectorDisconnectsOnARecord(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		standIns := map[string]bool{}

@@ -19,6 +19,7 @@ func isOAEP(name algs.Name) bool {
 }
 
 func TestEncryptionRoundTrip(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	for _, name := range encrypting {
 		t.Run(string(name), func(t *testing.T) {
@@ -93,6 +94,7 @@ func TestEveryBitCounts(t *testing.T) {
 
 // TestWrongCircumstances decrypts with another key, info, aad or algorithm.
 func TestWrongCircumstances(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	for _, name := range encrypting {
 		t.Run(string(name), func(t *testing.T) {

@@ -2,6 +2,7 @@ package kem
 
 import (
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/tools/dev/testenv"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 type pair struct{ public, private []byte }
@@ -25,7 +27,18 @@ func keyPair(t testing.TB, name algs.Name) pair {
 	if name == algs.ChaCha20Poly1305MLKEM768 {
 		name = algs.AES256GCMMLKEM768
 	}
+	// Generating a large RSA key takes seconds, so the short tests import a fixed one.
+	bits := map[algs.Name]int{algs.RSAOAEP3072: 3072, algs.RSAOAEP4096: 4096}[name]
+	fixed := bits != 0 && testenv.Short(t)
 	maker, _ := pairs.LoadOrStore(name, sync.OnceValues(func() (pair, error) {
+		if fixed {
+			der, err := x509.MarshalPKCS8PrivateKey(testkeys.RSA(bits, 0))
+			if err != nil {
+				return pair{}, err
+			}
+			public, private, err := ImportPKCS8(name, der)
+			return pair{public, private}, err
+		}
 		public, private, err := Generate(name)
 		return pair{public, private}, err
 	}))
@@ -481,6 +494,7 @@ func TestWhatAnAlgorithmDoesNotDo(t *testing.T) {
 
 // TestKeysAreShared uses one key from many goroutines while another destroys it: each gets the right answer or is refused.
 func TestKeysAreShared(t *testing.T) {
+	testenv.Slow(t)
 	for _, name := range all {
 		if name == algs.ChaCha20Poly1305MLKEM768 {
 			continue // its scheme is that of AES-256-GCM+ML-KEM-768

@@ -170,6 +170,7 @@ func TestVectorsWycheproofJWS(t *testing.T) {
 }
 
 func TestJWSRoundTrip(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	payload := []byte("a payload")
 	for _, name := range names() {

@@ -48,6 +48,7 @@ var sizes = map[algs.Name]struct{ public, private, signature int }{
 
 // TestRoundTripAndSizes signs once with every algorithm and checks that invalid variants do not verify.
 func TestRoundTripAndSizes(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	message := []byte("a message")
 	for _, name := range names() {
@@ -308,6 +309,7 @@ func TestPaddingsAndHashesDoNotMix(t *testing.T) {
 }
 
 func TestKeysAreSharedByGoroutines(t *testing.T) {
+	testenv.Slow(t)
 	for _, name := range []algs.Name{algs.Ed25519, algs.ECDSAP256, algs.RSAPSS2048, algs.RSAPKCS12048, algs.MLDSA44,
 		algs.SLHDSASHA2128f, algs.Ed25519MLDSA65} {
 		private, public := testKeys(t, name)

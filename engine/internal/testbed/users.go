@@ -12,7 +12,6 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -121,14 +120,9 @@ func (w *Fixture) SignIn(edit func(*users.Identity)) (users.SessionInfo, error) 
 
 const GoodPassword = "correct horse battery"
 
-// GoodPasswordHash is GoodPassword, hashed once for all tests at the usual cost.
-var GoodPasswordHash = func() string {
-	encoded, err := password.Hash(context.Background(), algs.Argon2id, []byte(GoodPassword), nil)
-	if err != nil {
-		panic(err)
-	}
-	return encoded
-}()
+// GoodPasswordHash is the result of password.Hash for GoodPassword, at the default cost. Computing it would delay every test
+// binary and each of its PKCS#11 helper processes.
+const GoodPasswordHash = "$argon2id$v=19$m=65536,t=3,p=4$gTtmgbFUW8ilGZalu0uj4w$sAQZWfdGIWPCPjETpFSUwBzPeoHRre4Jiyfpk8xfUBI" // #nosec G101 -- for tests
 
 // Account creates a user with GoodPassword, reusing the precomputed hash.
 func (w *Fixture) Account(tenant, name string, roles ...entity.Role) *entity.User {
