@@ -66,19 +66,21 @@ install: build ## Install cryptoserved and cryptoserve in PREFIX/bin (/usr/local
 	install -d $(DESTDIR)$(PREFIX)/bin
 	install -m 755 bin/cryptoserved bin/cryptoserve $(DESTDIR)$(PREFIX)/bin
 
-# Unlike build, this compiles the CLI with cgo, so that it shares all packages with the server and the tests. Debug information
-# would double the time to link.
-dev-build:
-	@[ -e bin/cryptoserved ] || echo 'Building the server and the CLI. The first build takes a few minutes.'
+build-notice:
+	@echo 'Building the server and the CLI. The first build takes a few minutes.'
+
+# Unlike build, this compiles the CLI with cgo, so that it shares all packages with the server and the tests. It also
+# omits debug information, which is slow to link.
+dev-build: build-notice deps
 	@$(GOVARS) CGO_ENABLED=1 $(GO) $(BUILD) -ldflags '-w -X cryptoserve/appliance.Version=$(VERSION) -X main.version=$(VERSION)' \
 		-o bin/ ./appliance/cmd/cryptoserved ./tools/cryptoserve
 
-run: dev-build deps ## Run a development node in .dev
+run: dev-build ## Run a development node in .dev
 	@exec tools/run.sh $(DEVDIR) $(LISTEN)
 
 CLUSTERDIR ?= .cluster
 
-cluster: dev-build deps ## Run a three-node development cluster in .cluster
+cluster: dev-build ## Run a three-node development cluster in .cluster
 	@exec tools/cluster.sh $(CLUSTERDIR)
 
 # Tests choose their own tier: see tools/dev/testenv. Suites that need other programs are behind build tags and have a target each.
