@@ -25,6 +25,7 @@ SHARING = {
     "test_row_constraints",
     "test_row_costs",
     "test_row_keys",
+    "test_row_triggers",
     "test_service",
     "test_sql_guard",
 }

@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from sqlalchemy import orm
 
 from cryptoserve_appliance import DecryptionError
-from cryptoserve_appliance.fastapi import EncryptedColumnError, backfill
+from cryptoserve_appliance.fastapi import Ciphertext, EncryptedColumnError, backfill, encrypted_attribute
 
 from .test_row_keys import A, B, Guid, ciphertext, ibans, model
 
@@ -33,24 +33,24 @@ def assert_bound(engine: Any, account: Any, rows: int) -> None:
 
 
 @pytest.mark.parametrize(
-    "kind, keys, row_key, statements",
+    "kind, keys, row_key",
     [
-        (sa.Integer, range(200), "id", 2),
-        (sa.Text, "abc", "id", 2),
-        (sa.CHAR(4), "abc", "id", 2),
-        (Guid, [A, B], "id", 2),
-        (sa.Integer, NUMBERS, "bank", 4),
-        (sa.Integer, NUMBERS, "composite", 4),
+        (sa.Integer, range(200), "id"),
+        (sa.Text, "abc", "id"),
+        (sa.CHAR(4), "abc", "id"),
+        (Guid, [A, B], "id"),
+        (sa.Integer, NUMBERS, "bank"),
+        (sa.Integer, NUMBERS, "composite"),
     ],
 )
-def test_update_of_loaded_objects(database: Any, kind: Any, keys: Any, row_key: str, statements: int) -> None:
+def test_update_of_loaded_objects(database: Any, kind: Any, keys: Any, row_key: str) -> None:
     account = model(database, kind, row_key)
     fill(database, account, keys)
     verbs = record(database)
     with orm.Session(database) as db, db.begin():
         for row in db.query(account).all():
             row.iban = "CH"
-    assert len(verbs) == statements
+    assert verbs == ["SELECT", "SELECT", "UPDATE", "SELECT"]
     with database.begin() as connection:  # reading takes a request per row
         connection.execute(sa.delete(account).where(account.bank > "001"))
     assert_bound(database, account, 2)
@@ -58,7 +58,7 @@ def test_update_of_loaded_objects(database: Any, kind: Any, keys: Any, row_key: 
 
 @pytest.mark.parametrize(
     "kind, spell, inserting, updating",
-    [(sa.Integer, int, 1, 1), (sa.Text, str, 2, 3), (Guid, "{:032}".format, 3, 4)],
+    [(sa.Integer, int, 1, 3), (sa.Text, str, 2, 3), (Guid, "{:032}".format, 3, 4 + len(NUMBERS))],
 )
 def test_bulk_writes(database: Any, kind: Any, spell: Any, inserting: int, updating: int) -> None:
     account = model(database, kind)
@@ -70,6 +70,31 @@ def test_bulk_writes(database: Any, kind: Any, spell: Any, inserting: int, updat
             getattr(db, write)(account, rows)
         assert len(verbs) == statements
         assert_bound(database, account, len(rows))
+
+
+def test_composite_key_and_version(database: Any) -> None:
+    base: Any = orm.declarative_base()
+
+    class Account(base):  # type: ignore[misc]
+        __tablename__ = "accounts"
+        id = sa.Column(sa.Integer, primary_key=True)
+        bank = sa.Column(sa.Text, primary_key=True)
+        version = sa.Column(sa.Integer, default=1)
+        stored = sa.Column(Ciphertext())
+        iban = encrypted_attribute("stored", "user-pii", associated_data=b"iban", row_key="id")
+
+    base.metadata.create_all(database)
+    fill(database, Account, NUMBERS)
+    update = Account.__table__.update().filter_by(id=sa.bindparam("i"), bank=sa.bindparam("b"))
+    update = update.filter_by(version=sa.bindparam("v"))
+    rows = [{"i": n, "b": f"{n - 1:03}", "v": 1, "stored": ciphertext(Account, n)} for n in NUMBERS]
+    with database.begin() as connection:
+        connection.execute(sa.text("INSERT INTO accounts VALUES (1, '001', 1, 'unreadable, but not updated')"))
+        verbs = record(connection)
+        connection.execute(update, rows)
+        assert verbs == ["SELECT", "UPDATE", "SELECT"]
+        connection.execute(sa.delete(Account).filter_by(id=1, bank="001"))
+    assert ibans(database, Account) == ["CH"] * len(NUMBERS)
 
 
 def test_key_changes(database: Any, monkeypatch: pytest.MonkeyPatch) -> None:

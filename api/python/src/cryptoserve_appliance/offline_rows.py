@@ -21,7 +21,7 @@ from .row_binding import Fresh
 from .row_guard import Write
 from .row_models import UNKNOWN
 from .sql_guard import EncryptedColumnError
-from .statements import Values, compares_loosely, conflict_target, is_repeatable, is_sql, is_text, pinned_by
+from .statements import Values, conflict_target, is_repeatable, is_sql, is_text, pinned_by
 
 # No release accepted row keys of these types, so no working script depends on one that cannot be predicted.
 _ROUNDING_TYPES = sqlalchemy.Numeric, sqlalchemy.Float, sqlalchemy.Date, sqlalchemy.DateTime, sqlalchemy.Time
@@ -135,7 +135,7 @@ class ScriptedWrite:
             if not any(key in assigned or _changes_itself(key) for key in write.watch.keys):
                 return True
             return not write.watch.joins and all(key is not UNKNOWN for _, key in bound.row(kept).keys)
-        values = {**{c: v for c, v in kept.items() if not compares_loosely(c, self.dialect)}, **assigned}
+        values = {**{c: v for c, v in kept.items() if not self._compares_loosely(c)}, **assigned}
         keys = {c: key for c in bound.keys if (key := returned(c, values.get(c), self.dialect)) is not UNKNOWN}
         row = bound.row({**keys, bound.column: values[bound.column]})
         if not isinstance(row.stored, str) or any(key is UNKNOWN for _, key in row.keys):
@@ -162,11 +162,16 @@ class ScriptedWrite:
         elif _TEXT_TYPE.match(key.type.compile(self.dialect)):  # an assignment converts any type to text
             new = sqlalchemy.cast(new, sqlalchemy.Text)
         values = [expected, new]
-        if compares_loosely(key, self.dialect):
+        if self._compares_loosely(key):
             values = [sqlalchemy.cast(value, sqlalchemy.Text).collate("BINARY" if sqlite else "C") for value in values]
         left, right = map(elements.Grouping, values)
         # SQLAlchemy's is_distinct_from does not render literals for SQLite.
         return elements.Grouping(left.bool_op("IS NOT" if sqlite else "IS DISTINCT FROM")(right))
+
+    def _compares_loosely(self, column: Any) -> bool:
+        """Whether different keys can be equal in a column, for example because it ignores case."""
+        kind = column.type.dialect_impl(self.dialect)
+        return bool(getattr(kind, "collation", None)) or "CITEXT" in type(column.type).__name__.upper()
 
     def _violation(self, key: Any, assigned: Values) -> List[Any]:
         """Returns the SQL conditions that together mean that an assignment leaves a row unreadable, if there are any.

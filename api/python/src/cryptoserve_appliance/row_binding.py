@@ -35,7 +35,6 @@ class Fresh(str):
     key: object  # the row key, in its original type
     place: Optional[Place] = None
     owned = False  # the object for which it was created is being flushed
-    key_loaded = False  # that object has read this key from the database
 
 
 class RowBinding(NamedTuple):

@@ -1,8 +1,8 @@
 """Keeps row-bound values readable, whichever statement writes them or their row keys.
 
-Only the database knows how it spells a key, so unless the spelling is already known, the written rows are read back in
-the same transaction. A value that is bound to the key as it was typed, or to the row's previous key, is re-encrypted.
-Any other value that does not decrypt fails the statement and its transaction.
+Only the database knows how it spells a key, so the written rows are read back in the same transaction. A value that is
+bound to the key as it was typed, or to the row's previous key, is re-encrypted. Any other value that does not decrypt
+fails the statement and its transaction.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any, Dict, Iterator, List, Optional, Set, Tuple
 import sqlalchemy
 from sqlalchemy import event, orm
 from sqlalchemy.engine import Engine
-from sqlalchemy.sql import elements, expression, visitors
+from sqlalchemy.sql import elements, expression, operators
 
 from . import autocommit, blind_index, bulk_guard, fields, row_models, row_objects, sql_guard, unmapped_tables
 from .errors import AuthorizationError, DecryptionError, KeyStateError
@@ -24,17 +24,7 @@ from .key_spellings import respellings
 from .row_binding import Fresh
 from .row_models import UNKNOWN, Row, Watch
 from .sql_guard import EncryptedColumnError
-from .statements import (
-    Values,
-    assigned_by,
-    conflict_target,
-    is_repeatable,
-    is_sql,
-    nested_writes,
-    parts_of,
-    pinned_by,
-    table_of,
-)
+from .statements import Values, assigned_by, conflict_target, is_repeatable, is_sql, nested_writes, parts_of, table_of
 
 _WRITES = "row_bound_writes"  # execution option: the Write objects to verify after the statement
 _FAILED = "_unreadable_rows"  # key in Connection.info: the transaction and savepoints of a rejected write
@@ -54,15 +44,20 @@ def _is_verbatim(column: Any, key: Any) -> bool:
     return type(key) is uuid.UUID and type(column.type).__name__.upper() == "UUID" and hasattr(column.type, "as_uuid")
 
 
-def _with_values(condition: Any, parameters: Any) -> Any:
-    """Returns a copy of a condition that holds one parameter set, so that several copies can share a query."""
-
-    def replace(part: Any) -> Any:
-        if isinstance(part, elements.BindParameter) and part.key in parameters:
-            return sqlalchemy.bindparam(None, parameters[part.key], part.type)
-        return None
-
-    return visitors.replacement_traverse(condition, {}, replace)
+def _lookup_columns(update: Any, parameters: Any) -> List[Tuple[Any, str]]:
+    """Returns columns with their parameters' names, if an UPDATE selects by equality alone, as those of a flush do."""
+    lookup = []
+    for condition in update._where_criteria:
+        for term in condition.clauses if getattr(condition, "operator", None) is operators.and_ else [condition]:
+            if getattr(term, "operator", None) is not operators.eq:
+                return []
+            column, bind = term.left._deannotate(), term.right
+            if getattr(column, "table", None) is not table_of(update) or not isinstance(bind, elements.BindParameter):
+                return []
+            if bind.key not in parameters or bind.type is not column.type:
+                return []
+            lookup.append((column, bind.key))
+    return lookup
 
 
 class Write:
@@ -92,11 +87,7 @@ class Write:
 
     def is_safe(self) -> bool:
         """Whether the rows are known to be readable without asking the database."""
-        if self.rekeys:
-            return False
-        if self.statement.is_update:
-            return all(map(self._is_safe_update, self.parameters, self.sources))
-        if any(values.get(self.bound.column) is not None for values in self.updated):
+        if self.rekeys or any(values.get(self.bound.column) is not None for values in self.updated):
             return False
         return all(
             isinstance(values[self.bound.column], Fresh)
@@ -105,16 +96,6 @@ class Write:
             for values in self.inserted
             if values.get(self.bound.column) is not None
         )
-
-    def _is_safe_update(self, parameters: Any, stored: Any) -> bool:
-        """Whether an UPDATE selects its rows by the key of the new value, as the database spells it."""
-        if not isinstance(stored, Fresh):
-            return stored is None
-        loaded = stored.owned and stored.key_loaded
-        pinned = pinned_by(self.statement, parameters)
-        known = {c: v for c, v in pinned.items() if c in self.watch.keys and (loaded or _is_verbatim(c, v))}
-        row = self.bound.row({**known, self.bound.column: stored})
-        return all(key is not UNKNOWN for _, key in row.keys) and self.is_readable(row)
 
     def _execute(self, statement: Any, parameters: Any = None) -> Any:
         connection = self.connection
@@ -181,23 +162,34 @@ class Write:
 
     def _select_together(self) -> Iterator[Optional[List[Row]]]:
         """Yields the rows that an UPDATE selects for each parameter set, or None if the set needs its own query."""
-        condition = sqlalchemy.and_(sqlalchemy.true(), *self.statement._where_criteria)
-        parts = list(parts_of(condition))
-        # Text, aliases and subqueries cannot be copied with other parameters.
-        copyable = is_repeatable(condition) and not any(isinstance(part, expression.Selectable) for part in parts)
+        lookup = _lookup_columns(self.statement, self.parameters[0])
+        aliased = isinstance(blind_index.written_table(self.statement), expression.Alias)
         computes_key = any(is_sql(self.updated[0].get(key)) for key in table_of(self.statement).primary_key)
-        binds = 2 * sum(isinstance(part, elements.BindParameter) for part in parts)
-        size = min(len(self.parameters), _CHUNK, _MAX_PARAMETERS // max(binds, 1))
-        if size < 2 or computes_key or not copyable:
+        if len(self.parameters) == 1 or not lookup or aliased or computes_key:
             yield from [None] * len(self.parameters)
             return
-        for start in range(0, len(self.parameters), size):
-            conditions = [_with_values(condition, row) for row in self.parameters[start : start + size]]
-            flags = [sqlalchemy.case((each, sqlalchemy.literal_column("1"))).label(None) for each in conditions]
-            selected = sqlalchemy.or_(*conditions)
-            rows = self.bound.select(self._execute, selected, *self.watch.joins, lock=self.rekeys, extra=flags)
-            for position in range(len(flags)):
-                yield [row for row in rows if row.extra[position]]
+        columns = [column for column, _ in lookup]
+        keys = [[parameters.get(name) for _, name in lookup] for parameters in self.parameters]
+        size = min(_CHUNK, _MAX_PARAMETERS // len(columns))
+        for start in range(0, len(keys), size):
+            yield from self._select_by(columns, keys[start : start + size])
+
+    def _select_by(self, columns: List[Any], keys: List[List[Any]]) -> List[Optional[List[Row]]]:
+        """Returns the rows that have each key, or None where only the database can tell which rows those are."""
+        if len(columns) == 1:
+            values = sqlalchemy.bindparam(None, [key[0] for key in keys], columns[0].type, expanding=True)
+            condition = columns[0].in_(values)
+        else:
+            terms = ([c == sqlalchemy.literal(value, c.type) for c, value in zip(columns, key)] for key in keys)
+            condition = sqlalchemy.or_(*(sqlalchemy.and_(*each) for each in terms))
+        labels = [column.label(None) for column in columns]
+        found: Dict[Tuple[str, ...], List[Row]] = {}
+        for row in self.bound.select(self._execute, condition, *self.watch.joins, lock=self.rekeys, extra=labels):
+            found.setdefault(tuple(map(str, row.extra)), []).append(row)
+        spellings = [tuple(map(str, key)) for key in keys]
+        if found.keys() - spellings:  # a row in another spelling could belong to any of the keys
+            return [None] * len(keys)
+        return [found.get(spelling) for spelling in spellings]
 
     def _prepare_update(self, parameters: Any, values: Values, rows: Optional[List[Row]]) -> None:
         table, target = table_of(self.statement), blind_index.written_table(self.statement)
@@ -253,6 +245,8 @@ class Write:
             missing = set()
         rows += self._holders(missing)  # no key leads to these values
         unchanged = {row.identity() for row in self.before}
+        if self.statement.is_update:
+            self._check_altered([row for row in rows if row.stored not in wanted and row.identity() not in unchanged])
         changed = {row.identity(): row for row in rows if row.stored in wanted and row.identity() not in unchanged}
         found = {row.identity() for row in rows}
         copies = Counter(identity[0] for identity in unchanged) | Counter(identity[0] for identity in found)
@@ -273,6 +267,23 @@ class Write:
                 )
         if self.rebound:
             self._write_rebound()
+
+    def _check_altered(self, rows: List[Row]) -> None:
+        """Rejects an unreadable value that the database stored in place of the written one."""
+        if not rows:
+            return
+
+        def primary_key(values: Values) -> Tuple[str, ...]:
+            return tuple(str(values[column]) for column in self.bound.primary)
+
+        # A lookup by a composite key also returns rows that the statement did not write.
+        written = {primary_key(values) for values in self.targets if isinstance(values[self.bound.column], str)}
+        for row in rows:
+            if row.stored is not None and primary_key(row.values) in written and not self.is_readable(row):
+                raise EncryptedColumnError(
+                    f"the database changed a value written to {self.name}, so it cannot be decrypted",
+                    hint="roll back, and check the table's triggers and the column's length",
+                )
 
     def _paired(self) -> Set[Tuple[str, str]]:
         """Returns each written value with its row's key, as the statement spells it and as it was before."""

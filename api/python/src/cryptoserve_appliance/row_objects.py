@@ -8,11 +8,10 @@ from __future__ import annotations
 import copy
 from typing import Any
 
-from sqlalchemy import event, orm
+from sqlalchemy import event
 
 from . import row_models
 from .row_binding import Fresh, RowBinding
-from .statements import compares_loosely
 
 
 def note_own(state: Any, binding: RowBinding, key: object) -> None:
@@ -26,40 +25,23 @@ def own_key(state: Any, binding: RowBinding) -> Any:
     return key if stored == state.dict.get(binding.column) else None
 
 
-def _selects_exactly(mapper: Any, dialect: Any) -> bool:
-    """Whether a loaded primary key stops selecting its row once it is respelled. MySQL ignores case by default."""
-    return dialect.name in ("postgresql", "sqlite") and not any(
-        compares_loosely(c, dialect) for c in mapper.primary_key
-    )
-
-
 def _track(mapper: Any, binding: RowBinding) -> None:
     properties = mapper._columntoproperty
     names = {c: properties[c].key for c in row_models.key_columns(mapper, binding) if c in properties}
-    loaded_key = __name__, binding.row_key  # in InstanceState.info: the row key as the database returned it
 
-    def key_from(state: Any, attributes: Any) -> Any:
-        values = {column: state.dict[name] for column, name in names.items() if name in attributes}
-        return row_models.row_key(mapper, binding, values)
-
-    def loaded(state: Any, context: Any, attributes: Any = None) -> None:
-        present = state.dict.keys() if attributes is None else state.dict.keys() & attributes
-        key = key_from(state, present)
-        if isinstance(context, orm.QueryContext) and key is not row_models.UNKNOWN:  # merge also fires this event
-            state.info[loaded_key] = str(key)
-        if binding.column in present and state.dict[binding.column]:
-            if attributes is not None:
-                key = key_from(state, state.dict)
+    def loaded(state: Any, _context: Any, attributes: Any = None) -> None:
+        if state.dict.get(binding.column) and (attributes is None or binding.column in attributes):
+            values = {column: state.dict[name] for column, name in names.items() if name in state.dict}
+            key = row_models.row_key(mapper, binding, values)
             if key is not row_models.UNKNOWN:
                 note_own(state, binding, key)
 
-    def flushing(_mapper: Any, connection: Any, state: Any) -> None:
+    def flushing(_mapper: Any, _connection: Any, state: Any) -> None:
         stored = state.dict.get(binding.column)
         key = binding.key_of(stored)
         if key is not None and (key == own_key(state, binding) or key == str(state.dict.get(binding.row_key))):
             state.dict[binding.column] = stored = copy.copy(stored)  # another object may hold the original
             stored.owned = True
-            stored.key_loaded = key == state.info.get(loaded_key) and _selects_exactly(mapper, connection.dialect)
 
     def flushed(_mapper: Any, _connection: Any, state: Any) -> None:
         if isinstance(state.dict.get(binding.column), Fresh):

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Any, Dict, Iterator, List
 
 from sqlalchemy.sql import elements, expression, functions, operators
-from sqlalchemy.types import TypeDecorator
 
 from . import blind_index, sql_guard
 
@@ -48,12 +47,6 @@ def is_repeatable(value: Any) -> bool:
     )
 
 
-def compares_loosely(column: Any, dialect: Any) -> bool:
-    """Whether different keys can be equal in a column, for example because it ignores case."""
-    kind = column.type.dialect_impl(dialect)
-    return bool(getattr(kind, "collation", None)) or "CITEXT" in type(column.type).__name__.upper()
-
-
 def table_of(statement: Any) -> Any:
     """Returns the table that a statement writes, without its alias."""
     table = blind_index.written_table(statement)
@@ -90,9 +83,7 @@ def pinned_by(update: Any, parameters: Any) -> Values:
         if operator is operators.and_:
             pending += condition.clauses
         elif operator is operators.eq and isinstance(condition.right, elements.BindParameter):
-            column, bind = condition.left._deannotate(), condition.right
-            if not isinstance(bind.type, TypeDecorator) or isinstance(column.type, type(bind.type)):
-                values[column] = parameters.get(bind.key, bind.effective_value)
+            values[condition.left._deannotate()] = parameters.get(condition.right.key, condition.right.effective_value)
     return values
 
 
