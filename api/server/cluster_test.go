@@ -80,10 +80,10 @@ func (f *fixture) requestJoin() {
 	f.vars["fingerprint"] = entity.FormatFingerprint(join.Fingerprint())
 }
 
-// startUpgrade replaces the state with that of a cluster whose newest protocol version is not finalized.
+// startUpgrade replaces the state with that of a cluster that is still at protocol version 4.
 func (f *fixture) startUpgrade() {
 	cluster := *f.State.View().Cluster()
-	cluster.CommandVersion--
+	cluster.CommandVersion = 4
 	f.State.Rollback(enginetest.Snapshot{})
 	f.Apply(command.CreateCluster{Cluster: cluster}, command.CreateTenant{Tenant: entity.Tenant{
 		ID: enginetest.TenantID, Name: "default", Status: entity.Enabled, CreatedAt: enginetest.Start,

@@ -75,6 +75,9 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	r.mixedWrites(c.nodes[0])
 	end() // the load changes the digest too
 	r.rejectedWrites(c.nodes[0], c.nodes[2], before)
+	if before >= 5 {
+		r.mixedRestore(c.nodes[0])
+	}
 	end = load(fmt.Sprintf("rollback and rest of the upgrade from v%d", before))
 	r.requireRejected(r.finalize(newest), "n3 ") // n3 runs the release; the wording depends on the leader
 	r.restartWith(c.nodes[1], released)          // roll back
@@ -214,6 +217,26 @@ func (r *rollingChange) mixedWrites(upgraded *Node) {
 	if err := awaitConvergence(ctx, r.realCluster); err != nil {
 		r.Fatal(err)
 	}
+}
+
+// mixedRestore changes the cluster settings and restores a backup in place through an upgraded node. Released nodes must
+// reach the same state digest.
+func (r *rollingChange) mixedRestore(upgraded *Node) {
+	r.Helper()
+	write := func(method, path string, body map[string]any) (reply Response) {
+		r.retry(method+" "+path, func() (string, bool) {
+			reply = r.send(r.Context(), upgraded, method, "/api/v1/"+path, r.Admin, body)
+			return reply.detail(), reply.Err == nil && reply.Status < http.StatusMultipleChoices
+		})
+		return reply
+	}
+	run, err := Read[wire.BackupRun](write(http.MethodPost, "backups", map[string]any{"target": "local"}))
+	if err != nil {
+		r.Fatal(err)
+	}
+	write(http.MethodPatch, "cluster/settings", map[string]any{"set": map[string]any{"audit.keep": "0"}, "confirm": true})
+	write(http.MethodPost, "backups/"+run.Backup+"/restore", map[string]any{"target": "local", "force": true, "reason": "test"})
+	r.commonDigest()
 }
 
 // rejectedWrites sends writes that only the state machine rejects through an upgraded and a released node. Each must

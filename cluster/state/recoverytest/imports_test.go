@@ -52,7 +52,7 @@ func (c *scenario) mergeUpstream(into *site, from *backup, want int) {
 
 // destroyOneCopy returns two sites that have imported one master key separately. The first has destroyed it.
 func (c *scenario) destroyOneCopy() (a, b *site) {
-	a = c.start(newestVersion)
+	a = c.start(c.version)
 	c.createTransitKey(a)
 	b = c.promote(a, false)
 	c.importUpstream(a)
@@ -98,7 +98,7 @@ func (c *scenario) lostReimport() {
 }
 
 func (c *scenario) lostPartialReimport() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createTransitKey(a)
 	empty := c.promote(a, false)
 	c.importUpstream(a)
@@ -125,7 +125,7 @@ func (c *scenario) lostPartialReimport() {
 
 // reuseImportName returns a site with an imported key, and one that lost it and has given its context's name to a new key.
 func (c *scenario) reuseImportName() (a, b *site) {
-	a = c.start(newestVersion)
+	a = c.start(c.version)
 	c.createTransitKey(a)
 	b = c.promote(a, false)
 	c.importUpstream(a)
@@ -163,7 +163,7 @@ func (c *scenario) reusedNameChangesInRestore() {
 }
 
 func (c *scenario) importOfLostSuccessor() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createTransitKey(a)
 	b := c.promote(a, false)
 	key := c.replaceTransitKey(a)

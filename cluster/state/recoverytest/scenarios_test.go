@@ -80,9 +80,11 @@ func TestRareHistories(t *testing.T) {
 		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(1, &tally{accepted: map[reflect.Type]int{}})
-			if failure := w.report(func() { play(&scenario{world: w}) }); failure != "" {
-				t.Error(failure)
+			for version := uint32(5); version <= newestVersion; version++ {
+				w := newWorld(1, &tally{accepted: map[reflect.Type]int{}})
+				if failure := w.report(func() { play(&scenario{world: w, version: version}) }); failure != "" {
+					t.Errorf("protocol version %d: %s", version, failure)
+				}
 			}
 		})
 	}
@@ -91,7 +93,8 @@ func TestRareHistories(t *testing.T) {
 // scenario plays a fixed history in one tenant. Every restore checks the rules.
 type scenario struct {
 	*world
-	tenant string
+	tenant  string
+	version uint32 // of the first site, unless the scenario is about an older one
 }
 
 func (c *scenario) do(s *site, generate ...generator) {
@@ -177,7 +180,7 @@ func (c *scenario) underRetiredMasterKey(create func(*site)) {
 
 // retireOnOneSite returns a site, and a fork of it that has retired the site's master key.
 func (c *scenario) retireOnOneSite() (a, retired *site) {
-	a = c.start(newestVersion)
+	a = c.start(c.version)
 	c.createStore(a)
 	c.rotateMasterKey(a)
 	retired = c.promote(a, false)
@@ -219,7 +222,7 @@ func (c *scenario) partlyRetiredKey() {
 }
 
 func (c *scenario) keyOfDisabledContext() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	b := c.promote(a, false)
 	context := c.createTransitKey(a)
 	c.createTransitKey(b)
@@ -243,7 +246,7 @@ func (c *scenario) keyOfDisabledContext() {
 // conflictingHandOver loses a hand-over and a new certificate. The cluster has given both the name and the certificate to
 // another application of the new owner.
 func (c *scenario) conflictingHandOver() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.application(a)
 	old := a.view().Tenant(c.tenant).Applications()[0]
 	heir := statetest.NewUser(c.tenant, "heir")
@@ -264,7 +267,7 @@ func (c *scenario) conflictingHandOver() {
 }
 
 func (c *scenario) restoredFormerOwner() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	setStatus := c.application(a)
 	owner, heir := c.owner(a), statetest.NewUser(c.tenant, "heir")
 	heir.User.Roles = []entity.Role{entity.Owner, entity.Operator}
@@ -340,7 +343,7 @@ func (c *scenario) rewrittenSecret() {
 }
 
 func (c *scenario) recreatedSecrets() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createStore(a)
 	c.write(a)
 	b := c.promote(a, false)
@@ -355,7 +358,7 @@ func (c *scenario) recreatedSecrets() {
 
 func (c *scenario) raisedVersionLimit() {
 	for _, ofStore := range []bool{false, true} {
-		a := c.start(newestVersion)
+		a := c.start(c.version)
 		ref := entity.SecretRef{Tenant: c.tenant, Store: statetest.Cellar, Path: "db"}
 		limit := func(s *site, n uint32) {
 			if change := (entity.RetentionChange{MaxVersions: &n}); ofStore {
@@ -379,7 +382,7 @@ func (c *scenario) raisedVersionLimit() {
 }
 
 func (c *scenario) evictedSecret() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createStore(a)
 	c.write(a)
 	b := c.promote(a, false)
@@ -402,7 +405,7 @@ func (c *scenario) evictedSecret() {
 }
 
 func (c *scenario) missedByRemoval() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createStore(a)
 	c.write(a)
 	b := c.promote(a, false)
@@ -426,7 +429,7 @@ func (c *scenario) createTransitKey(s *site) *entity.Context {
 }
 
 func (c *scenario) reusedTransitName() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.mustSubmit(a, command.DeleteTransitKey{Tenant: c.tenant, Name: c.createTransitKey(a).Name, At: c.now, Wait: day})
 	b := c.promote(a, false)
 	c.eraseKeys(a)
@@ -450,7 +453,7 @@ func (c *scenario) recreatedStore() {
 }
 
 func (c *scenario) mergedTransitKey() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	b := c.promote(a, false)
 	key := c.createTransitKey(a)
 	c.createTransitKey(b)
@@ -487,7 +490,7 @@ func (c *scenario) erasedWithOutlivedStore() {
 }
 
 func (c *scenario) undeletedTransitKey() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	key := c.createTransitKey(a)
 	c.mustSubmit(a, command.DeleteTransitKey{Tenant: c.tenant, Name: key.Name, At: c.now, Wait: day})
 	b := c.promote(a, false)
@@ -539,7 +542,7 @@ func (c *scenario) outlivedStore() {
 }
 
 func (c *scenario) mergedStore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	b := c.promote(a, false)
 	c.createStore(a)
 	c.write(a)
@@ -551,7 +554,7 @@ func (c *scenario) mergedStore() {
 }
 
 func (c *scenario) deletedContext() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	before := c.promote(a, false)
 	c.do(a, createContext)
 	b := c.promote(a, false)
@@ -577,7 +580,7 @@ func (c *scenario) removedPasskey() {
 }
 
 func (c *scenario) absorbedRestriction() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	setStatus := c.application(a)
 	b := c.promote(a, false)
 	setStatus(a, entity.Disabled)
@@ -589,7 +592,7 @@ func (c *scenario) absorbedRestriction() {
 }
 
 func (c *scenario) forkInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	setStatus := c.application(a)
 	b := c.promote(a, false)
 	setStatus(a, entity.Enabled)
@@ -602,7 +605,7 @@ func (c *scenario) forkInRestore() {
 }
 
 func (c *scenario) rekeyedInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.application(a)
 	b, id := c.promote(a, false), a.view().Tenant(c.tenant).Applications()[0].ID
 	rekey := func(g *gen) command.Command {
@@ -618,7 +621,7 @@ func (c *scenario) rekeyedInRestore() {
 }
 
 func (c *scenario) blockedActiveVersion() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	key := c.createTransitKey(a)
 	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: key.Name, Minimum: 1})
 	b := c.promote(a, false)
@@ -641,7 +644,7 @@ func (c *scenario) blockedActiveVersion() {
 }
 
 func (c *scenario) erasedInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createStore(a)
 	c.write(a)
 	b := c.promote(a, false)
@@ -650,7 +653,7 @@ func (c *scenario) erasedInRestore() {
 }
 
 func (c *scenario) storeDeletedInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createStore(a)
 	b := c.promote(a, false)
 	c.do(a, func(g *gen) command.Command {
@@ -668,7 +671,7 @@ func (c *scenario) storeDeletedInRestore() {
 }
 
 func (c *scenario) storeNameTakenInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	b := c.promote(a, false)
 	c.createStore(a)
 	c.do(a, func(g *gen) command.Command {
@@ -687,7 +690,7 @@ func (c *scenario) storeNameTakenInRestore() {
 }
 
 func (c *scenario) contextDeletedInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	context := c.createTransitKey(a)
 	b := c.promote(a, false)
 	c.do(a, func(g *gen) command.Command {
@@ -706,7 +709,7 @@ func (c *scenario) contextDeletedInRestore() {
 }
 
 func (c *scenario) blockedInDisabledKey() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	context := c.createTransitKey(a)
 	b := c.promote(a, false)
 	for _, s := range []*site{a, b} {
@@ -724,7 +727,7 @@ func (c *scenario) blockedInDisabledKey() {
 }
 
 func (c *scenario) blockedInDisabledContext() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	b := c.promote(a, false)
 	context := c.createTransitKey(a)
 	c.createTransitKey(b)
@@ -749,7 +752,7 @@ func (c *scenario) reusedSerial() {
 }
 
 func (c *scenario) rotationInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	b := c.promote(a, false)
 	c.rotateMasterKey(a)
 	c.do(a, createContext)
@@ -784,7 +787,7 @@ func (c *scenario) restoreSteps(s *site, b *backup, steps int, meanwhile func())
 
 func (c *scenario) departedOperators() {
 	for _, rollBack := range []bool{true, false} {
-		a := c.start(newestVersion)
+		a := c.start(c.version)
 		b, owner, heir := c.promote(a, false), c.owner(a), statetest.NewUser(c.id("tenant"), c.id("user"))
 		heir.User.Roles = []entity.Role{entity.Owner, entity.Operator}
 		c.mustSubmit(a, statetest.NewTenant(heir.User.Tenant))

@@ -20,7 +20,7 @@ func (c *scenario) recreatedInBackup() {
 			c.createStore(a)
 		},
 	} {
-		a := c.start(newestVersion)
+		a := c.start(c.version)
 		c.createStore(a)
 		c.write(a)
 		old, b := c.snapshot(a), c.promote(a, false)
@@ -41,7 +41,7 @@ func (c *scenario) recreatedInBackup() {
 }
 
 func (c *scenario) longPaths() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createStore(a)
 	b := c.promote(a, false)
 	stem := strings.Repeat("p", entity.MaxSecretName-len(statetest.Cellar)-2)

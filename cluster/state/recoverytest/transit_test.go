@@ -82,7 +82,7 @@ func (c *scenario) requireAlone(s *site, name string, key *entity.Context) {
 }
 
 func (c *scenario) recreatedTransitKey() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	first := c.createTransitKey(a)
 	older, behind, farBehind, diverged := c.snapshot(a), c.promote(a, false), c.promote(a, false), c.promote(a, false)
 	second, third, other := c.replaceTransitKey(a), c.replaceTransitKey(a), c.replaceTransitKey(diverged)
@@ -113,7 +113,7 @@ func (c *scenario) recreatedTransitKey() {
 }
 
 func (c *scenario) recreatedInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	old := c.createTransitKey(a)
 	b := c.promote(a, false)
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(old, 2)} })
@@ -127,7 +127,7 @@ func (c *scenario) recreatedInRestore() {
 }
 
 func (c *scenario) lostTransitMinimums() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	key := c.createTransitKey(a)
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
 	c.mustSubmit(a, command.ConfigureTransitKey{Tenant: c.tenant, Context: key.Name, Minimum: new(uint32(2))})
@@ -174,7 +174,7 @@ func (c *scenario) loseNamedKey(version uint32, name string) {
 }
 
 func (c *scenario) lostDisabling() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.do(a, func(g *gen) command.Command {
 		context, key := g.newContext(), g.newKey(c.tenant, "pear", "pear")
 		context.Name, context.Transit = "pear", &entity.TransitKey{Type: entity.TransitEd25519, DeletionAllowed: true}
@@ -191,7 +191,7 @@ func (c *scenario) lostDisabling() {
 }
 
 func (c *scenario) combinedMinimum() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	b := c.promote(a, false)
 	for _, s := range []*site{a, b} {
 		key := c.createTransitKey(s)
@@ -206,7 +206,7 @@ func (c *scenario) combinedMinimum() {
 }
 
 func (c *scenario) orphanedImportedKey() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createTransitKey(a)
 	b := c.promote(a, false)
 	c.mustSubmit(a, statetest.HSMImport(c.tenant, "import_0000000000000001", c.now, c.now+year))
@@ -225,7 +225,7 @@ func (c *scenario) orphanedImportedKey() {
 }
 
 func (c *scenario) keyChurnInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	b := c.promote(a, false)
 	c.createStore(a)
 	c.must(c.snapshot(a).Restore(b.view, entity.RestoreOptions{At: c.now}, func(proposal command.Command) (command.Outcome, error) {
@@ -241,7 +241,7 @@ func (c *scenario) keyChurnInRestore() {
 }
 
 func (c *scenario) importDestroyedInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createTransitKey(a)
 	c.mustSubmit(a, statetest.HSMImport(c.tenant, "import_0000000000000001", c.now, c.now+year))
 	c.do(a, importLegacy)
@@ -259,7 +259,7 @@ func (c *scenario) importDestroyedInRestore() {
 }
 
 func (c *scenario) importTakesNumberInRestore() {
-	a := c.start(newestVersion)
+	a := c.start(c.version)
 	c.createTransitKey(a)
 	b := c.promote(a, false)
 	importOne := func(s *site) {

@@ -106,7 +106,7 @@ func (w *Fixture) DestroyedObject(material string) (entity.SecretRef, func() *us
 func (c *ClusterFixture) RotateWithoutStandby(spec masterkeys.RotationSpec) {
 	c.T.Helper()
 	c.RotatesMasterKeys()
-	c.Propose(command.FinalizeVersion{Version: 5})
+	c.Propose(command.FinalizeVersion{Version: command.LatestVersion()})
 	c.AddMember(2)
 	c.Propose(command.SetStandby{Members: []string{Member(2)}, Standby: true})
 	if _, err := c.Engine.MasterKeys.RotateMasterKey(c.T.Context(), c.Operator, spec); err != nil {

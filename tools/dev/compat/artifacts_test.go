@@ -65,8 +65,8 @@ func TestCompatBackupBeforeFinalization(t *testing.T) {
 	})
 }
 
-// TestCompatAuditArchive verifies and exports a release's audit archive, before and after the current daemon has added
-// to it.
+// TestCompatAuditArchive verifies and exports a release's audit archive, and exports it again after the current
+// daemon has added to it.
 func TestCompatAuditArchive(t *testing.T) {
 	t.Parallel()
 	daemon, _ := buildCurrent(t)
@@ -82,9 +82,16 @@ func TestCompatAuditArchive(t *testing.T) {
 			t.Errorf("the export lacks the creation of a user: %.1000s", records)
 		}
 		serve(t, daemon, "serve", "--config", filepath.Join(dir, configFile))
+		var later string
 		u.await("a longer archive", func(code int, out string) bool {
+			later = out
 			return code == 0 && len(out) > len(records)
 		}, command("export-archive")...)
+		for record := range strings.Lines(records) {
+			if !strings.Contains(later, strings.TrimSpace(record)) {
+				t.Fatalf("the longer archive lacks a record of the release: %s", record)
+			}
+		}
 		Report(t, "audit archive of "+version, "records", strings.Count(records, "\n")+1)
 	})
 }
