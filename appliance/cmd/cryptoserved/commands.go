@@ -355,7 +355,7 @@ recovery in its log and in 'cryptoserve status'. The user's name appears in
 'cryptoserve cluster status'. During that week, the new user does not count as a second
 approver.
 
-This command also finalizes a pending upgrade, after which nodes cannot be rolled back.`,
+Below cluster protocol version 3, this command also finalizes that version irreversibly.`,
 		Example: `  cryptoserved recover-access --config /etc/cryptoserve/config.yaml
   cryptoserved recover-access --config /etc/cryptoserve/config.yaml --tenant payments --role owner`,
 	}, func(c *cobra.Command, config config.Config) error {
