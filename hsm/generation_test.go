@@ -46,7 +46,6 @@ func TestGenerationMovesBetweenTokens(t *testing.T) {
 	if err := giver.open(t).Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	joiner.cfg.Wait = time.Minute // key pair generation below is slow on a busy host
 	joiner.open(t).mustReceive(t)
 	joiner.run(t)
 	first, blobBefore := giver.mustExpand(t), must(giver.GenerateKey(t.Context(), "acme", algs.HMACSHA256))

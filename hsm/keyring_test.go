@@ -25,7 +25,7 @@ import (
 func ringToken(tb testing.TB, limit int) *fixture {
 	tb.Helper()
 	r := provisionedFixture(tb)
-	r.cfg.UnwrappedKeys, r.cfg.Wait = limit, 30*time.Second // the host may be busy with other tests
+	r.cfg.UnwrappedKeys = limit
 	return r.load(tb)
 }
 

@@ -54,7 +54,7 @@ func (b *Base) Clock() clock.Reading {
 	return b.Guard.Read()
 }
 
-// Timeout returns limit, or MinTimeout if that is longer. Use it for every real-time limit that a busy host could reach.
+// Timeout returns limit, or MinTimeout if that is longer. Use it for real-time limits of less than ten seconds.
 func (b *Base) Timeout(limit time.Duration) time.Duration { return max(limit, b.MinTimeout) }
 
 // RandomID returns 8 random bytes, hex-encoded.

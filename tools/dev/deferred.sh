@@ -4,7 +4,8 @@
 #   go test -short -exec 'deferred.sh keep' PACKAGE...   runs the short tests, and keeps the binaries that deferred any
 #   deferred.sh run JOBS [TEST FLAG...]                  runs the deferred tests, JOBS packages at a time
 #
-# The file TEST_DEFERRED lists the tests; see tools/dev/testenv. The binaries are kept in the directory TEST_DEFERRED.d.
+# The file TEST_DEFERRED lists the tests; see tools/dev/testenv. The binaries are kept in the directory TEST_DEFERRED.d,
+# which the caller removes.
 set -euo pipefail
 
 list=${TEST_DEFERRED:?set it to the absolute path of a new file, and run make test first}
@@ -44,6 +45,10 @@ run_package() {
 run() {
 	if [ ! -s "$list" ]; then
 		echo "deferred: $list lists no tests; run make test with the same TEST_DEFERRED first" >&2
+		return 1
+	fi
+	if [ -n "$(find . -name '.?*' -prune -o -name '*.go' -newer "$list" -print -quit)" ]; then
+		echo "deferred: the source has changed since the test binaries were linked; run make test again" >&2
 		return 1
 	fi
 	# Packages with the most tests start first, so that a long one does not run alone at the end.

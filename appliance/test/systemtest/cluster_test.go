@@ -13,9 +13,8 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-// TestThreeNodeCluster is the cluster smoke test of the short tier: three daemons on loopback, each with its own HSM,
-// and no privileges. A key rotation through any node takes effect on all, and each decrypts what the others encrypted.
-// The slow tier adds cluster settings and a rolling restart.
+// TestThreeNodeCluster runs three daemons on loopback, each with its own HSM, without privileges. A key rotation through
+// any node takes effect on all, and each decrypts what the others encrypted. Cluster settings and a rolling restart follow.
 func TestThreeNodeCluster(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -40,10 +39,8 @@ func TestThreeNodeCluster(t *testing.T) {
 			reader.retrying(appToken).requireDecrypts("user-pii", encrypted.Ciphertext, "hello")
 		}
 	}
-	if !testenv.Short(t) {
-		shareSettings(t, owner, nodes)
-		restartUnderLoad(t, owner, nodes)
-	}
+	shareSettings(t, owner, nodes)
+	restartUnderLoad(t, owner, nodes)
 	for _, n := range nodes {
 		n.stop()
 	}
