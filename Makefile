@@ -103,8 +103,13 @@ test-deferred: deps netdeps opensc ## Run only the tests that `make test` skippe
 	$(INMEMORY) $(GOVARS) tools/dev/deferred.sh run $(TESTJOBS) -test.timeout $(TESTTIMEOUT)
 
 # By default, every process that is built with the race detector sleeps for a second when it exits.
+RACE = $(INMEMORY) TEST_DEFERRED= TEST_SKIP_SEQUENTIAL=1 GORACE="atexit_sleep_ms=0 $${GORACE:-}" $(TIER) -race
+# The slow tests of these packages run whole servers, so a quick run does not repeat them with the race detector.
+SERVERTESTS := ^cryptoserve/(api/server$$|appliance$$|appliance/test/|tools/)
+
 test-race: deps netdeps opensc ## Run the tests of concurrent packages with the race detector, except those that are marked as sequential
-	packages=$$(tools/dev/concurrent.sh); $(INMEMORY) TEST_SKIP_SEQUENTIAL=1 GORACE="atexit_sleep_ms=0 $${GORACE:-}" $(TIER) -race $$packages
+	packages=$$(tools/dev/concurrent.sh | grep -vE '$(SERVERTESTS)'); $(RACE) $$packages
+	packages=$$(tools/dev/concurrent.sh | grep -E '$(SERVERTESTS)'); $(RACE) $(if $(TEST_QUICK),-short) $$packages
 
 test-tokens: deps ## Run the HSM conformance suite on other PKCS#11 modules, such as NSS and a software TPM; needs Debian 12
 	@sh hsm/hsmtest/testdata/tokens/run.sh
