@@ -71,6 +71,7 @@ func TestKeysAreUnwrappedOnce(t *testing.T) {
 
 // Keys evicted from the keyring must be deleted from the token.
 func TestEvictedKeysAreDeleted(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := ringToken(t, 3)
 	var all []tokenKey

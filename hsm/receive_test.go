@@ -343,6 +343,7 @@ func TestNodeLabels(t *testing.T) {
 
 // Two nodes that share a token must have the same cluster keys but separate node keys.
 func TestAdoptKeys(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	first := newToken(t)
 	want, kcvs, node := first.mustExpand(t), first.KeyCheckValues(), spki(first.NodeSigner().Public())

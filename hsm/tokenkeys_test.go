@@ -317,6 +317,7 @@ func (r *fixture) checkHeld(t *testing.T, k *keyKind) {
 }
 
 func TestSignDigestWithEveryHash(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newToken(t)
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.ECDSAP384, algs.ECDSAP521, algs.RSAPSS2048, algs.RSAPKCS12048} {

@@ -18,6 +18,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const (
@@ -162,6 +163,7 @@ func TestSignedLogs(t *testing.T) {
 // TestCachedLogFileIsNotOverwritten checks that the cached checkpoint, which is shared between requests, is never
 // reused as a response buffer.
 func TestCachedLogFileIsNotOverwritten(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.signAuditLogs()

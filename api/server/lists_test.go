@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // listRoutes maps the path of each list route to the response field that holds its items.
@@ -98,6 +99,7 @@ func TestListQueries(t *testing.T) {
 
 // TestLongList checks that a long list is streamed completely, with its audit receipt.
 func TestLongList(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	const more = 2000 // several chunks

@@ -114,6 +114,7 @@ func TestEachSchemaCompiles(t *testing.T) {
 // TestEachCodeIsInTheDocument checks that the Problem schema lists every error code, so that generated clients know
 // them all.
 func TestEachCodeIsInTheDocument(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	s, err := loadDocument(t).Schema("Problem")
@@ -133,6 +134,7 @@ func TestEachCodeIsInTheDocument(t *testing.T) {
 
 // TestRequestsOfTheDocument checks that the schemas and the server accept and reject the same requests.
 func TestRequestsOfTheDocument(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	d := loadDocument(t)

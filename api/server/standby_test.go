@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"cryptoserve/api/server"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInvariant05Standby checks that a standby serves only its health probes and the OpenAPI document. The engine keeps
 // its lease throughout, so only the standby check can reject the requests.
 func TestInvariant05Standby(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var standby atomic.Bool
 	standby.Store(true)

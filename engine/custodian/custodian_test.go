@@ -58,6 +58,7 @@ func enterShare(t *testing.T, digits string) (*Share, error) {
 
 // TestEnoughSharesOpenTheKey types shares as they were printed.
 func TestEnoughSharesOpenTheKey(t *testing.T) {
+	testenv.Slow(t)
 	testenv.HeavyUnderRace(t)
 	c := threeOfFive()
 	text, err := Encode(c.Custodians)
@@ -86,6 +87,28 @@ func TestEnoughSharesOpenTheKey(t *testing.T) {
 			t.Errorf("%v: another key, %v", which, err)
 		}
 		first = key
+	}
+}
+
+func TestStoredSharesOpenTheirKey(t *testing.T) {
+	text, err := os.ReadFile("../enginetest/testdata/shares.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := slices.Collect(strings.Lines(string(text)))
+	var shares []Share
+	for digits := range slices.Chunk(lines, len(lines)/2) {
+		share, err := enterShare(t, strings.Join(digits, ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		shares = append(shares, *share)
+	}
+	if _, err := Open(otherCeremony(t), shares[:1]); err == nil {
+		t.Error("one of two required shares opened the key")
+	}
+	if _, err := Open(otherCeremony(t), shares); err != nil {
+		t.Errorf("both shares did not open the key: %v", err)
 	}
 }
 
@@ -118,6 +141,7 @@ func TestSharesThatDoNotOpenTheKey(t *testing.T) {
 
 // TestMistypedGroupsAreNamed tries each common transcription error at every position.
 func TestMistypedGroupsAreNamed(t *testing.T) {
+	testenv.Slow(t)
 	digits := threeOfFive().shares[1].Digits()
 	words := strings.Fields(digits)
 	refused := func(position int, words []string) {
@@ -172,6 +196,7 @@ func TestMistypedGroupsAreNamed(t *testing.T) {
 }
 
 func TestDescriptionOfACeremonyIsChecked(t *testing.T) {
+	testenv.Slow(t)
 	text, err := Encode(threeOfFive().Custodians)
 	if err != nil {
 		t.Fatal(err)

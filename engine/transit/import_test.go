@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/transit"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func newImportFixture(t *testing.T) testbed.ImportFixture {
@@ -27,6 +28,7 @@ func newImportFixture(t *testing.T) testbed.ImportFixture {
 }
 
 func TestTransitImportIsRepeatable(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, keyType := range []entity.TransitType{entity.TransitAES256, entity.TransitEd25519, entity.TransitHMAC} {
 		t.Run(string(keyType), func(t *testing.T) {
@@ -67,6 +69,7 @@ func TestTransitImportIsRepeatable(t *testing.T) {
 }
 
 func TestTransitImportConflicts(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newImportFixture(t)
 	aes := func(first, last uint32) *transit.Import {

@@ -19,6 +19,7 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secrets"
 	"cryptoserve/engine/transit"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestRebuiltSiteReusesNoVersionNumber(t *testing.T) {
@@ -135,6 +136,7 @@ func TestTransitKeyWithVersionGap(t *testing.T) {
 
 // Vault dictates the numbers of imported versions, so an import may use reserved numbers.
 func TestTransitImportWithVersionGap(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	ctx, lost := t.Context(), testbed.NewRecoveryFixture(t)
 	types := map[string]entity.TransitType{"t-aes": entity.TransitAES256, "t-pair": entity.TransitEd25519}
@@ -170,6 +172,7 @@ func TestTransitImportWithVersionGap(t *testing.T) {
 // A rebuilt site may reuse the name of a lost secret or key. A newer backup of the lost site then restores the secret
 // under another path, and adds the key's versions to the current key. The test changes the HSM's master keys.
 func TestRestoreBesideReusedNames(t *testing.T) {
+	testenv.Slow(t)
 	ctx, lost := t.Context(), testbed.NewRecoveryFixture(t)
 	database, ref := lost.SecretWriter("first"), secrets.Ref{Store: testbed.StoredSecret.Store, Path: "late"}
 	signer := lost.NewApplication(lost.Tenant, "signer", "user-pii")

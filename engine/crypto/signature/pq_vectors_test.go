@@ -39,6 +39,7 @@ func TestVectorsMLDSAVerify(t *testing.T) {
 }
 
 func TestVectorsMLDSASign(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	type group struct {
 		Seed      vectortest.Hex `json:"privateSeed"`

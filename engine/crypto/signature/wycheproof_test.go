@@ -221,6 +221,7 @@ func TestVectorsRSAPKCS1(t *testing.T) {
 }
 
 func TestVectorsRSAPSS(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Sequential(t)
 	for size, kinds := range map[string][]string{
 		"2048": {"sha1_mgf1_20", "sha256_mgf1_0", "sha256_mgf1_32", "sha256_mgf1sha1_20", "sha384_mgf1_48", "sha512_224_mgf1_28",
