@@ -39,6 +39,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "vectors:", err)
 		os.Exit(1)
 	}
+	fmt.Println("PASS: every case passed, or was left out for the reason in its row")
 }
 
 func run(in io.Reader, out io.Writer) error {
