@@ -61,9 +61,9 @@ class Relay:
                 data = source.recv(min(most, 65536))
                 if not data:
                     break
+                self.returned += len(data) * back  # before the client can see the data
                 sink.sendall(data)
                 most -= len(data)
-                self.returned += len(data) * back
         except OSError:
             pass
         for one in (source, sink):
