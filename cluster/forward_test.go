@@ -92,7 +92,7 @@ func testForwards(t *testing.T) {
 	}
 	self := command.UpdateMember{ID: follower.cfg.NodeID, Address: "192.0.2.9:8444", CommandVersion: command.LatestVersion()}
 	if !mayForward(follower.cfg.NodeID, command.Once{Command: statetest.Encoded(self)}) {
-		t.Error("a member may not speak of itself")
+		t.Error("a member cannot forward an update of its own record")
 	}
 
 	// Invalid proposals do not reach the log.
