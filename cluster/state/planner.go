@@ -300,7 +300,7 @@ func (p *planner) change(text string, w write, with ...write) bool {
 	switch {
 	case w.next == nil:
 	case p.step(append(with, w)...):
-		p.note(&p.plan.Changed, w.table, w.next, text)
+		p.noteChange(w, text)
 	case p.retry != nil:
 		p.retries = append(p.retries, p.retry)
 	default:
@@ -352,32 +352,9 @@ func (p *planner) revoke(table string, current, next any, text string) {
 func dropRevoked[R any](table string) func(*planner, *R) {
 	return func(p *planner, r *R) {
 		if t := tablesByName[table]; p.step(write{table: t, old: r}) {
-			p.note(&p.plan.Changed, t, r, "was revoked before the backup and is revoked")
+			p.noteChange(write{table: t, old: r}, "was revoked before the backup and is revoked")
 		}
 	}
-}
-
-// note adds a line about a record to a list of the plan, unless the text is empty. The text must contain no names.
-func (p *planner) note(list *entity.Listing, t *table, record any, text string) {
-	if text == "" {
-		return
-	}
-	if list.Count++; list.Count > entity.ListingMax {
-		return
-	}
-	tenant, noun, name := t.describe(record)
-	if t.name == tableTenants {
-		tenant = ""
-	}
-	list.Lines = append(list.Lines, p.source.names.describe(tenant, tenantName(tenant, p.result, p.backup.View), noun+" %s "+text, name))
-}
-
-// warn is note for a line that must be shown however long the list is.
-func (p *planner) warn(list *entity.Listing, t *table, record any, text string) {
-	var first entity.Listing
-	p.note(&first, t, record, text)
-	list.Lines = slices.Concat(first.Lines, list.Lines[:min(len(list.Lines), entity.ListingMax-1)])
-	list.Count++
 }
 
 // deadline returns when a record of a tenant may be destroyed if the restore schedules that.

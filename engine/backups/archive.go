@@ -7,6 +7,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // Archive exports the replicated state for a backup and loads it for a restore.
@@ -71,6 +72,8 @@ type StateReport struct {
 	MissingMasterKeys []string
 	// Excluded lists the keys that the backup does not contain, each tested on this node.
 	Excluded []ExcludedKey
+	// Relation places the backup in this cluster's history.
+	Relation stamp.Relation
 	// Plan is what a forced in-place restore would do. It is empty for a site restore.
 	Plan entity.RestorePlan
 	// Finalizes is the cluster protocol version that an in-place restore would finalize first, or 0.

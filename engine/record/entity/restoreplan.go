@@ -7,6 +7,8 @@ type RestoreOptions struct {
 	At, WaitFrom int64
 	// RollBack also withdraws the access that was granted after the backup.
 	RollBack bool
+	// UseBackupKeys holds the KeyChoice.Key of each choice that the operator decided for the backup, or AllKeys.
+	UseBackupKeys []string
 	// MergeSettings applies lost restrictions to the cluster settings, which the planner cannot decrypt.
 	MergeSettings func(LostSettings) (MergedSettings, error)
 }
@@ -39,6 +41,8 @@ type RestorePlan struct {
 	Kept Listing
 	// Skipped lists the lost records and the restrictions in the backup that cannot be restored.
 	Skipped Listing
+	// Choices lists the decisions that are the operator's.
+	Choices []KeyChoice
 	// Resumes means that a restore of the same backup was interrupted.
 	Resumes bool
 }
