@@ -192,6 +192,9 @@ func wireReport(m *backupfile.Manifest, r *backups.StateReport) wire.BackupRepor
 	p := &r.Plan
 	out.Added, out.AddedFound, out.Changed, out.ChangedFound = p.Added.Lines, p.Added.Count, p.Changed.Lines, p.Changed.Count
 	out.Kept, out.KeptFound, out.Skipped, out.SkippedFound = p.Kept.Lines, p.Kept.Count, p.Skipped.Lines, p.Skipped.Count
+	for _, lines := range []*[]string{&out.Added, &out.Changed, &out.Kept, &out.Skipped} {
+		*lines = (*lines)[:min(len(*lines), entity.ListingMax)]
+	}
 	out.FinalizesVersion = int(r.Finalizes)
 	out.ExcludedKeys = wireExcludedKeys(r.Excluded)
 	return out

@@ -11,9 +11,7 @@ func (p *planner) note(list *entity.Listing, t *table, record any, text string) 
 	if text == "" {
 		return
 	}
-	if list.Count++; list.Count > entity.ListingMax {
-		return
-	}
+	list.Count++
 	tenant, noun, name := t.describe(record)
 	if t.name == tableTenants {
 		tenant = ""
@@ -25,7 +23,7 @@ func (p *planner) note(list *entity.Listing, t *table, record any, text string) 
 func (p *planner) warn(list *entity.Listing, t *table, record any, text string) {
 	var first entity.Listing
 	p.note(&first, t, record, text)
-	list.Lines = slices.Concat(first.Lines, list.Lines[:min(len(list.Lines), entity.ListingMax-1)])
+	list.Lines = slices.Concat(first.Lines, list.Lines)
 	list.Count++
 }
 

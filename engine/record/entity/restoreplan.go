@@ -47,10 +47,10 @@ type RestorePlan struct {
 	Resumes bool
 }
 
-// ListingMax is the maximum number of lines in a Listing.
+// ListingMax is the number of lines that a shortened Listing has.
 const ListingMax = 100
 
-// Listing holds the first ListingMax lines of a list, and the length of the whole list.
+// Listing is one list of a plan.
 type Listing struct {
 	Lines []string
 	Count int
