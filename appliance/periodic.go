@@ -106,7 +106,7 @@ func (n *node) deleteUnfinishedKeys(ctx context.Context) {
 	if n.peers.Superseded() { // the new cluster may have committed them
 		return
 	}
-	err := n.engine.HSMKeys.DeleteUnfinishedKeys(ctx, n.engine.Backups.UnrecordedSince)
+	err := n.engine.HSMKeys.DeleteUnfinishedKeys(ctx)
 	if n.isNewFailure("unfinished keys", err) {
 		n.log.Warn("failed to delete the HSM object of a key that was not created; retrying", "error", err)
 	}

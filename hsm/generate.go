@@ -29,7 +29,8 @@ func (t *Token) GenerateKey(ctx context.Context, tenant string, name algs.Name) 
 }
 
 // GenerateRecordedKey is like GenerateKey. Before it creates a resident key, it passes the label to record, unless that
-// is nil, so that the caller can delete the key after a crash.
+// is nil, and marks the key so that DropMarkedKey can delete it after a crash. The caller must call UnmarkKey before it
+// commits the key, or when it has given the key up.
 func (t *Token) GenerateRecordedKey(ctx context.Context, tenant string, name algs.Name,
 	record func(label string) error) (public, blob []byte, err error) {
 	const op = "hsm.GenerateKey"

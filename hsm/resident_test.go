@@ -147,6 +147,30 @@ func TestFullHSMRejectsResidentKey(t *testing.T) {
 	}
 }
 
+func TestOnlyMarkedKeysAreDropped(t *testing.T) {
+	t.Parallel()
+	r := newResidentFixture(t)
+	ctx := t.Context()
+	for unmark, want := range map[bool]keys.Creator{false: keys.NoObjects, true: keys.ThisCluster} {
+		_, blob, err := r.GenerateRecordedKey(ctx, "", algs.ECDSAP256, func(string) error { return nil })
+		label := keys.ResidentLabel(blob)
+		if unmark {
+			err = errors.Join(err, r.UnmarkKey(ctx, label))
+		}
+		if err := errors.Join(err, r.DropMarkedKey(ctx, label)); err != nil {
+			t.Fatal(err)
+		}
+		r.requireCreator(t, label, want)
+		r.change(t, func(s *session) error {
+			markers, err := r.findLabel(s, markerLabel(label))
+			if len(markers) > 0 {
+				t.Errorf("got %d markers, want none", len(markers))
+			}
+			return err
+		})
+	}
+}
+
 func TestInvariant14OnlyOwnResidentKeysAreDeleted(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)

@@ -47,11 +47,17 @@ func (t *Token) generateResident(ctx context.Context, op string, k *keyKind, rec
 			}
 		}
 		started = true
-		made, err := t.generate(s, t.residentSpec(k, label))
-		if err == nil {
-			pub, check, err = t.testGenerated(s, k, made)
+		generate := func() error {
+			made, err := t.generate(s, t.residentSpec(k, label))
+			if err == nil {
+				pub, check, err = t.testGenerated(s, k, made)
+			}
+			return fullError(op, err)
 		}
-		return fullError(op, err)
+		if record == nil {
+			return generate()
+		}
+		return t.generateMarked(s, label, generate)
 	})
 	blob = append(blob, check...)
 	if err == nil {

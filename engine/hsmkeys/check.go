@@ -22,6 +22,9 @@ type ResidentStore interface {
 	// GenerateRecordedKey is like keyring.HSM.GenerateKey, but first passes the label of a resident key to record.
 	GenerateRecordedKey(ctx context.Context, tenant string, name algs.Name,
 		record func(label string) error) (public, blob []byte, err error)
+	// DropMarkedKey deletes a key from GenerateRecordedKey, unless the HSM shows that UnmarkKey was called for it.
+	DropMarkedKey(ctx context.Context, label string) error
+	UnmarkKey(ctx context.Context, label string) error
 	// AwaitsKeygen reports whether the HSM is generating a key pair for any node. It does not call the HSM.
 	AwaitsKeygen() bool
 	// CheckKey verifies a key with a test operation. public is a DER SubjectPublicKeyInfo, or nil for a secret key.

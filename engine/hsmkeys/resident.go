@@ -94,10 +94,10 @@ func (k *keyCreation) Generate(ctx context.Context, o *keys.NamedKey, v *keys.Ve
 	if err := e.CheckOnEveryMember(ctx, v); err != nil {
 		return err
 	}
-	if err := ctx.Err(); err != nil { // the outcome of a canceled proposal would be unknown
+	if err := e.resident.endCreation(ctx, k.label); err != nil {
 		return err
 	}
-	return e.resident.journal.remove(k.label)
+	return ctx.Err() // the outcome of a canceled proposal would be unknown
 }
 
 // generateResident generates a resident key, after noting its label in the journal.
@@ -135,14 +135,13 @@ func (k *keyCreation) discard(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 	defer cancel()
-	noteErr := e.resident.journal.add(label) // again, if the proposal was rejected
-	err := e.dropUnfinished(ctx, label)
+	// This node chose the random label. The objects need not carry the cluster's ID, which some HSMs cannot store.
+	err := e.resident.store.DropOrphan(ctx, label, true)
 	if err == nil && !k.interrupted {
-		err = e.resident.journal.remove(label)
+		err = e.resident.endCreation(ctx, label)
 	}
 	if err != nil {
-		e.log.Warn("failed to delete the HSM object of a key that was not created; retrying",
-			"label", label, "error", errors.Join(err, noteErr))
+		e.log.Warn("failed to delete the HSM object of a key that was not created", "label", label, "error", err)
 	}
 }
 

@@ -13,9 +13,9 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// journal is a directory with an empty file for each resident key that this node began to generate and that no Raft
-// command can name. The file is written before the key exists, and removed durably before the key is proposed. The
-// zero value records nothing.
+// journal is a directory with an empty file for each resident key that this node began to generate and has not proposed.
+// A data directory that was rolled back may also have the file of a committed key, so the key's marker in the HSM
+// decides whether it is deleted. The zero value records nothing.
 type journal string
 
 const journalSuffix = ".unfinished"
@@ -42,31 +42,27 @@ func (j journal) remove(label string) error {
 	return atomicfile.SyncDir(string(j))
 }
 
-// LostWrites reports whether a backup may hold writes that were made after a time and that the cluster has lost.
-type LostWrites func(ctx context.Context, since time.Time) (bool, error)
-
 // DeleteUnfinishedKeys deletes the resident keys whose creation on this node was interrupted, for example by a crash.
 // Failed deletions are retried by the next call.
-func (s *Service) DeleteUnfinishedKeys(ctx context.Context, lostWrites LostWrites) error {
+func (s *Service) DeleteUnfinishedKeys(ctx context.Context) error {
 	if s.resident.journal == "" || !s.resident.keepsKeys {
 		return nil
 	}
 	files, err := os.ReadDir(string(s.resident.journal))
 	for _, file := range files {
 		if label, ok := strings.CutSuffix(file.Name(), journalSuffix); ok && keys.ValidResidentLabel(label) {
-			err = errors.Join(err, s.deleteUnfinished(ctx, label, lostWrites))
+			err = errors.Join(err, s.deleteUnfinished(ctx, label))
 		}
 	}
 	return err
 }
 
-func (s *Service) deleteUnfinished(ctx context.Context, label string, lostWrites LostWrites) error {
+func (s *Service) deleteUnfinished(ctx context.Context, label string) error {
 	if s.resident.creating.Load() > 0 {
 		return nil
 	}
 	// The request that wrote the file has ended, so the file is gone if the key was proposed.
-	j := s.resident.journal
-	file, err := os.Stat(j.path(label))
+	file, err := os.Stat(s.resident.journal.path(label))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -75,26 +71,23 @@ func (s *Service) deleteUnfinished(ctx context.Context, label string, lostWrites
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(discardTimeout))
 	defer cancel()
-	// A data directory that was rolled back may still have the file of a key that was committed.
+	// The HSM may have been rolled back too.
 	if err := s.store.Barrier(ctx); err != nil {
 		return err
 	}
 	if s.store.View().LabelInUse(label) {
-		return j.remove(label)
+		return s.resident.endCreation(ctx, label)
 	}
-	// If the whole cluster was rolled back, only a backup has the key's record. The key then remains as an orphan.
-	lost, err := lostWrites(ctx, file.ModTime())
-	if err == nil && !lost {
-		err = s.dropUnfinished(ctx, label)
-	}
-	if err != nil || time.Since(file.ModTime()) < lateKeyWindow {
+	if err := s.resident.store.DropMarkedKey(ctx, label); err != nil || time.Since(file.ModTime()) < lateKeyWindow {
 		return err
 	}
-	return j.remove(label)
+	return s.resident.endCreation(ctx, label)
 }
 
-// dropUnfinished deletes a key whose random label this node chose. Its objects need not carry the cluster's ID, which
-// some HSMs cannot store.
-func (s *Service) dropUnfinished(ctx context.Context, label string) error {
-	return s.resident.store.DropOrphan(ctx, label, true)
+// endCreation removes a key's marker and journal file. DeleteUnfinishedKeys can then no longer delete the key.
+func (r *residentState) endCreation(ctx context.Context, label string) error {
+	if err := r.store.UnmarkKey(ctx, label); err != nil {
+		return err
+	}
+	return r.journal.remove(label)
 }

@@ -5,13 +5,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
-	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
-	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/keys"
@@ -20,8 +15,7 @@ import (
 // The second engine has the journal of the first and no requests, like the first after a crash.
 func TestOnlyUnproposedKeysAreDeletedAfterACrash(t *testing.T) {
 	c := testbed.NewResidentCluster(t)
-	lost := c.Engine.Backups.UnrecordedSince
-	restart := func() error { return c.Second.HSMKeys.DeleteUnfinishedKeys(t.Context(), lost) }
+	restart := func() error { return c.Second.HSMKeys.DeleteUnfinishedKeys(t.Context()) }
 
 	c.OnPeerCall = func() error {
 		err := restart()
@@ -32,7 +26,7 @@ func TestOnlyUnproposedKeysAreDeletedAfterACrash(t *testing.T) {
 	}
 	_, _ = c.Create("unproposed")
 
-	c.OnPeerCall = func() error { return c.Engine.HSMKeys.DeleteUnfinishedKeys(t.Context(), lost) }
+	c.OnPeerCall = func() error { return c.Engine.HSMKeys.DeleteUnfinishedKeys(t.Context()) }
 	c.State.OnPropose(func(context.Context) error { return restart() })
 	info, err := c.Create("proposed")
 	c.Require(err, fault.Unknown, 1)
@@ -52,25 +46,20 @@ func TestOnlyUnproposedKeysAreDeletedAfterACrash(t *testing.T) {
 }
 
 // A disk snapshot that was taken during the generation has the journal file, but not the key's record.
-func TestRollbackKeepsAKeyThatABackupMayName(t *testing.T) {
+func TestRollbackKeepsAProposedKey(t *testing.T) {
 	c := testbed.NewResidentCluster(t)
-	_, blob, err := c.HSM.GenerateKey(t.Context(), "", algs.ECDSAP256)
-	c.Check(err)
-	file, began := filepath.Join(c.JournalDir, keys.ResidentLabel(blob)+".unfinished"), time.Now().Add(-time.Minute)
-	c.Check(os.WriteFile(file, nil, 0o600))
-	c.Check(os.Chtimes(file, began, began))
-	target, err := backupfile.NewDirectory(t.TempDir())
-	c.Check(err)
-	c.Engine.Backups.SetBackupTargets([]backups.BackupTarget{{Name: "share", Storage: target}})
-	restart := func() error {
-		return c.Engine.HSMKeys.DeleteUnfinishedKeys(t.Context(), c.Engine.Backups.UnrecordedSince)
-	}
+	snapshot := t.TempDir()
+	c.OnPeerCall = func() error { return os.CopyFS(snapshot, os.DirFS(c.JournalDir)) }
+	c.State.FailWrites(fault.LedgerUnavailable)
+	_, err := c.Create("lost")
+	c.Require(err, fault.LedgerUnavailable, 1)
+	c.State.FailWrites(nil)
 
-	backup := backupfile.FileName(backupfile.NewID(time.Now(), [8]byte{}))
-	c.Check(target.Put(t.Context(), backup, strings.NewReader("newer than the snapshot")))
-	c.Require(restart(), fault.Unknown, 1)
-	c.Check(target.Delete(t.Context(), backup))
-	c.Require(restart(), fault.Unknown, 0)
+	c.Check(os.CopyFS(c.JournalDir, os.DirFS(snapshot)))
+	if files, _ := filepath.Glob(filepath.Join(c.JournalDir, "*.unfinished")); len(files) != 1 {
+		t.Fatalf("got journal files %v after the rollback, want one", files)
+	}
+	c.Require(c.Engine.HSMKeys.DeleteUnfinishedKeys(t.Context()), fault.Unknown, 1)
 }
 
 func TestNewKeyWaitsForAPeersGeneration(t *testing.T) {
