@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/hsm"
 )
@@ -92,6 +93,8 @@ func (a backupAdapter) Read(r io.Reader) (backups.LoadedState, error) {
 	return backupState{a.cluster, s}, nil
 }
 
+func (backupAdapter) ReadPast(r io.Reader) (*stamp.Past, error) { return state.ReadPast(r) }
+
 type backupState struct {
 	cluster *cluster.Node
 	state   *state.Backup
@@ -110,6 +113,12 @@ func (b backupState) Report() backups.StateReport {
 }
 
 func (b backupState) LimitNames(visible func(tenant string) bool) { b.state.LimitNames(visible) }
+
+func (b backupState) Past() *stamp.Past { return b.state.View().Past() }
+
+func (b backupState) Difference() entity.BackupDifference {
+	return b.state.Difference(b.cluster.View())
+}
 
 func (b backupState) Plan(o entity.RestoreOptions) (entity.RestorePlan, error) {
 	return b.state.Plan(b.cluster.View(), o)

@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
@@ -133,6 +134,7 @@ type declaration interface {
 	birthOf(record any) (id []string, born stamp.Stamp, at int64)
 	traceIn(s *side, record any) bool
 	planRestore(p *planner)
+	compare(cluster, backup *side, d *entity.BackupDifference)
 	renamed(record any, n int) any
 	admits(txn *memdb.Txn, old, next any) bool
 	afterReplace(txn *memdb.Txn, old, next any)

@@ -127,6 +127,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(requestClusterSettings, noEffects),
 		ruleFor(decideClusterSettings, changesAndRevokes),
 		ruleFor(recordBackup, noEffects),
+		ruleFor(setBackupReview, noEffects),
 		ruleFor(beginRestore, noEffects),
 		ruleFor(restoreRecords, changesAndRevokes),
 		ruleFor(finishRestore, noEffects),

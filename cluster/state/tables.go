@@ -126,6 +126,9 @@ func find(txn *memdb.Txn, t *table, record any) any {
 func put(txn *memdb.Txn, table string, record any) {
 	t := tablesByName[table]
 	if !t.hasStamps {
+		if t.class.restored() && t.class != classKey { // usage is bookkeeping, and an import counts once
+			countWrite(txn)
+		}
 		store(txn, table, record)
 		return
 	}
@@ -205,6 +208,7 @@ func drop(txn *memdb.Txn, table string, record any) {
 	adjustRecordCounts(txn, table, record, -1)
 	remove(txn, table, record)
 	if t := tablesByName[table]; t.hasStamps {
+		countWrite(txn)
 		markIfUnseen(txn, t, record)
 	}
 }

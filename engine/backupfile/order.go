@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cryptoserve/engine/record/stamp"
 )
 
 // clockTolerance is how far ahead of the local clock a timestamp may be before it counts as wrong.
@@ -15,56 +17,94 @@ const clockTolerance = 5 * time.Minute
 // FutureDated reports whether a timestamp is too far ahead of now to be explained by ordinary clock skew.
 func FutureDated(t, now time.Time) bool { return t.Sub(now) > clockTolerance }
 
-// Compare orders two backups of one cluster, oldest first, by Raft term and index. Clocks can be wrong, so timestamps
-// only break ties between backups of the same state. When an operator forces a new cluster after quorum loss, the Raft
-// log may resume from an earlier position. Compare therefore looks at Manifest.TimesForced first, so that backups taken
-// after such an event always sort after those taken before it.
+// Compare orders two backups of one cluster, oldest first, by their position in the Raft log, which may resume from an
+// earlier index when a new cluster is forced. Clocks can be wrong, so timestamps only break ties. The order is
+// meaningful only if one backup is an ancestor of the other; see stamp.Place.
 func Compare(a, b *Manifest) int {
 	return cmp.Or(cmp.Compare(a.TimesForced, b.TimesForced), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index),
 		a.CreatedAt.Compare(b.CreatedAt), strings.Compare(a.ID, b.ID))
 }
 
-// ErrAmbiguous means that backups of several clusters could each be the latest.
+// ErrAmbiguous means that backups of several histories could each be the latest.
 var ErrAmbiguous = errors.New("the latest backup cannot be determined")
 
-// clusterRange is the oldest and the latest backup of one cluster.
-type clusterRange struct{ first, last *Manifest }
+// tip is a backup that is no other backup's ancestor.
+type tip struct {
+	*Manifest
+	past *stamp.Past
+}
 
-// Latest returns the most recent backup in list, or nil if list is empty. A cluster that is rebuilt from a backup
-// starts a new Raft log, so backups of different clusters are ordered by Manifest.RestoredFrom and then by timestamp.
-// Latest returns ErrAmbiguous if that order is unreliable for one of these reasons:
+// includes reports whether the other backup is an ancestor of t. One from after a disk rollback only looks like that.
+func (t tip) includes(other tip) bool {
+	rolledBack := t.past.Now.History == other.past.Now.History && stamp.Doubtful(t.past, other.past) &&
+		other.CreatedAt.After(t.CreatedAt)
+	return stamp.Place(t.past, other.past) == stamp.Ancestor && !rolledBack
+}
+
+// Latest returns the backup from which to rebuild a site, or nil if list is empty. It calls pastOf for the backups that
+// it needs to read; nil means that the backup is unreadable. Such a backup is returned if it claims to be the latest,
+// so that the restore reports its problem.
 //
-//   - A timestamp is in the future.
-//   - The newer cluster ran alongside the older one, as in a recovery drill.
-//   - The older cluster created more backups after the one from which the newer cluster was restored.
-func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
-	var spans []clusterRange
-	var superseded []string
-	for _, m := range slices.SortedFunc(slices.Values(list), Compare) {
-		if i := slices.IndexFunc(spans, func(s clusterRange) bool { return s.last.Cluster == m.Cluster }); i >= 0 {
-			spans[i].last = m
-		} else {
-			spans = append(spans, clusterRange{m, m})
-			superseded = append(superseded, m.RestoredFrom...)
+// Latest returns ErrAmbiguous if two backups have a common past and each has writes that the other has neither seen
+// nor dismissed. Unrelated clusters are ordered by time, unless they ran side by side or a clock was wrong.
+func Latest(list []*Manifest, pastOf func(*Manifest) *stamp.Past, now time.Time) (*Manifest, error) {
+	tips, unreadable := findTips(list, pastOf)
+	var latest *Manifest
+	if len(tips) > 0 {
+		latest = tips[0].Manifest
+	}
+	for _, other := range tips[min(1, len(tips)):] {
+		began := firstOf(list, latest.Cluster)
+		alongside := began.After(firstOf(list, other.Cluster)) && began.Before(other.CreatedAt)
+		if stamp.Place(tips[0].past, other.past) != stamp.Unrelated || alongside || FutureDated(latest.CreatedAt, now) {
+			return nil, fmt.Errorf("%w: the candidates are %s from cluster %s and %s from cluster %s, and each has "+
+				"writes that the other lacks; specify the backup to restore",
+				ErrAmbiguous, latest.ID, latest.Cluster, other.ID, other.Cluster)
 		}
 	}
-	spans = slices.DeleteFunc(spans, func(s clusterRange) bool { return slices.Contains(superseded, s.last.ID) })
-	if len(spans) == 0 {
-		return nil, nil //nolint:nilnil // no backups
+	for _, m := range unreadable {
+		if latest == nil || m.CreatedAt.After(latest.CreatedAt) || m.Cluster == latest.Cluster && Compare(m, latest) > 0 {
+			return m, nil
+		}
 	}
-	slices.SortFunc(spans, func(a, b clusterRange) int { return b.last.CreatedAt.Compare(a.last.CreatedAt) })
-	top := spans[0]
-	for _, other := range spans[1:] {
-		began := top.first.CreatedAt
-		alongside := began.After(other.first.CreatedAt) && began.Before(other.last.CreatedAt)
-		forked := slices.ContainsFunc(list, func(m *Manifest) bool {
-			return m.Cluster == other.last.Cluster && slices.Contains(top.last.RestoredFrom, m.ID)
+	return latest, nil
+}
+
+// findTips returns the last backup of each live history, newest first, and the backups that it could not place.
+func findTips(list []*Manifest, pastOf func(*Manifest) *stamp.Past) (tips []tip, unreadable []*Manifest) {
+	descendantsFirst := func(a, b *Manifest) int {
+		return cmp.Or(cmp.Compare(len(b.RestoredFrom), len(a.RestoredFrom)), Compare(b, a))
+	}
+	var read []tip // an ancestor remembers backups that the tip has forgotten
+	for _, m := range slices.SortedFunc(slices.Values(list), descendantsFirst) {
+		if slices.ContainsFunc(read, func(t tip) bool { return t.ID == m.ID || slices.Contains(t.past.Created, m.ID) }) {
+			continue
+		}
+		next := tip{m, pastOf(m)}
+		if next.past == nil {
+			unreadable = append(unreadable, m)
+			continue
+		}
+		if !slices.ContainsFunc(read, func(t tip) bool { return t.includes(next) }) {
+			tips = append(slices.DeleteFunc(tips, next.includes), next)
+		}
+		read = append(read, next)
+	}
+	settled := func(m *Manifest) bool {
+		return slices.ContainsFunc(tips, func(t tip) bool {
+			return t.past.Recorded(m.ID) || slices.Contains(t.past.Settled, m.ID)
 		})
-		if FutureDated(top.last.CreatedAt, now) || alongside || forked {
-			return nil, fmt.Errorf("%w: the candidates are %s from cluster %s and %s from cluster %s; specify the "+
-				"backup to restore",
-				ErrAmbiguous, top.last.ID, top.last.Cluster, other.last.ID, other.last.Cluster)
-		}
 	}
-	return top.last, nil
+	unreadable = slices.DeleteFunc(unreadable, settled)
+	if live := slices.DeleteFunc(slices.Clone(tips), func(t tip) bool { return settled(t.Manifest) }); len(live) > 0 {
+		tips = live
+	}
+	slices.SortStableFunc(tips, func(a, b tip) int { return b.CreatedAt.Compare(a.CreatedAt) })
+	return tips, unreadable
+}
+
+// firstOf returns the time of a cluster's first backup, of which the list must have one.
+func firstOf(list []*Manifest, cluster string) time.Time {
+	own := slices.DeleteFunc(slices.Clone(list), func(m *Manifest) bool { return m.Cluster != cluster })
+	return slices.MinFunc(own, Compare).CreatedAt
 }

@@ -5,42 +5,57 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"cryptoserve/engine/record/stamp"
 )
 
 const day = 24 * time.Hour
 
 func TestLatest(t *testing.T) {
-	of := func(cluster string, days time.Duration, term, index uint64, from ...*Manifest) *Manifest {
-		m := stored(today.Add(days*day), index).Manifest
-		m.Cluster, m.Term = cluster, term
-		for _, ancestor := range from {
-			m.RestoredFrom = append(m.RestoredFrom, ancestor.ID)
+	pasts := map[*Manifest]*stamp.Past{}
+	of := func(cluster string, days time.Duration, history, count uint64, from ...*Manifest) *Manifest {
+		m := stored(today.Add(days*day), count).Manifest
+		m.Cluster, m.TimesForced = cluster, uint32(history)
+		now := stamp.Stamp{History: history, Count: count}
+		p := &stamp.Past{Backup: m.ID, Cluster: cluster, Log: now, Now: now, Seen: stamp.Vector{now}}
+		for _, parent := range from {
+			p.Seen = p.Seen.With(pasts[parent].Seen...)
+			if parent.Cluster == cluster {
+				p.Created = append(p.Created, parent.ID)
+			}
 		}
+		pasts[m] = p
 		return m
 	}
+	pastOf := func(m *Manifest) *stamp.Past { return pasts[m] }
 	old, last, future := of("a", -9, 1, 100), of("a", -5, 1, 200), of("a", 30, 1, 300)
-	forced := of("a", -1, 1, 150)
-	forced.TimesForced = 1
+	drill, dismissed, unreadable := of("a", -8, 2, 5, old), of("a", -4, 1, 201), of("a", -3, 1, 202)
+	pasts[dismissed].Settled = []string{drill.ID}
+	delete(pasts, unreadable)
 	for name, list := range map[string][]*Manifest{ // the first is the latest
-		"after force-new":                 {forced, last},
-		"clock was ahead":                 {of("a", -1, 1, 301), future, old},
-		"clock was behind":                {of("a", -900, 1, 201), last},
-		"term before index":               {of("a", -6, 2, 150), last},
-		"after a site restore":            {of("b", -1, 1, 5), last, old},
-		"restored from a future backup":   {of("b", -1, 1, 5, future), future, old},
-		"restored site with a slow clock": {of("b", -900, 1, 5, last), last},
-		"long after a drill":              {last, old, of("b", -8, 1, 5, old)},
+		"after force-new":                 {of("a", -1, 2, 150, last), last},
+		"clock was ahead":                 {of("a", -1, 1, 301, future), future, old},
+		"clock was behind":                {of("a", -900, 1, 201, last), last},
+		"a later, unrelated cluster":      {of("b", -1, 2, 5), last, old},
+		"restored from a future backup":   {of("b", -1, 2, 5, future), future, old},
+		"restored site with a slow clock": {of("b", -900, 2, 5, last), last},
+		"after a dismissed drill":         {dismissed, drill, old},
+		"after restoring the lost writes": {of("b", -1, 3, 5, last, drill), drill, last, old},
+		"the latest is unreadable":        {unreadable, last},
+		"an older one is unreadable":      {of("a", -1, 1, 203), unreadable},
 	} {
-		if got, err := Latest(list, today); got != list[0] || err != nil {
+		if got, err := Latest(list, pastOf, today); got != list[0] || err != nil {
 			t.Errorf("%s: got %+v, %v, want the first backup in the list", name, got, err)
 		}
 	}
 	for name, list := range map[string][]*Manifest{
-		"future backup of another cluster": {of("b", -1, 1, 5), future},
-		"drill alongside production":       {old, last, of("b", -8, 1, 5, old), of("b", -4, 1, 6, old)},
-		"drill from an older backup":       {old, last, of("b", -4, 1, 5, old)},
+		"future backup of another cluster": {of("b", -1, 2, 5), future},
+		"unrelated clusters side by side":  {old, last, of("b", -8, 2, 5), of("b", -4, 2, 6)},
+		"drill from an older backup":       {old, last, of("b", -4, 2, 5, old)},
+		"production continued":             {old, drill, last},
+		"disk rollback":                    {old, last, of("a", -1, 1, 150, old)},
 	} {
-		if got, err := Latest(list, today); !errors.Is(err, ErrAmbiguous) {
+		if got, err := Latest(list, pastOf, today); !errors.Is(err, ErrAmbiguous) {
 			t.Errorf("%s: got %+v, %v, want ErrAmbiguous", name, got, err)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"cryptoserve/engine/record/stamp"
 )
 
 // Retention is a backup retention policy. Newest is the number of most recent backups to keep. In addition, Daily,
@@ -22,12 +24,16 @@ type Stored struct {
 	Name     string
 	Manifest *Manifest
 	Valid    bool
+	// Relation places the backup in the history of the cluster that prunes.
+	Relation stamp.Relation
+	// Settled means that the backup had unseen writes, and an operator has restored or dismissed it.
+	Settled bool
 }
 
-// Prune returns the names of the backups that may be deleted, oldest first. It considers only valid backups of the
-// given cluster, because an unreadable backup or another cluster's backup may be the only copy of its data. Regardless
-// of the policy, it keeps the latest valid backup by timestamp and the latest by Raft position. The two differ if a
-// clock was wrong.
+// Prune returns the names of the backups that may be deleted, oldest first. It considers only valid backups that the
+// given cluster created and that are ancestors or settled, because any other may be the only copy of its data.
+// Regardless of the policy, it keeps the latest ancestor by timestamp and the latest by Raft position. The two differ
+// if a clock was wrong. A settled backup expires by its timestamp, and never displaces another.
 //
 // Automatic backups outside the schedule (Manifest.Triggered) and backups dated in the future are counted separately,
 // so they never cause a regular backup to be deleted. Up to keep.Newest triggered backups are kept. A triggered backup
@@ -38,11 +44,26 @@ func Prune(cluster string, list []Stored, keep Retention, now time.Time) []strin
 	}
 	good := slices.DeleteFunc(slices.Clone(list), func(s Stored) bool {
 		m := s.Manifest
-		return !s.Valid || m == nil || !m.Authentic || m.Cluster != cluster || IDOf(s.Name) != m.ID
+		return !s.Valid || m == nil || !m.Authentic || m.Cluster != cluster || IDOf(s.Name) != m.ID ||
+			s.Relation != stamp.Ancestor && !s.Settled
 	})
 	slices.SortFunc(good, func(a, b Stored) int { return Compare(b.Manifest, a.Manifest) })
+	own := slices.DeleteFunc(slices.Clone(good), func(s Stored) bool { return s.Settled })
+	kept := retained(own, keep, now)
+	byAge := retained(byTime(good), keep, now)
+	var expired []string
+	for _, s := range slices.Backward(good) {
+		if !kept[s.Name] && (!s.Settled || !byAge[s.Name]) {
+			expired = append(expired, s.Name)
+		}
+	}
+	return expired
+}
+
+// retained returns the names of the backups that the policy keeps.
+func retained(latestFirst []Stored, keep Retention, now time.Time) map[string]bool {
 	var past, future []Stored
-	for _, s := range good {
+	for _, s := range latestFirst {
 		if FutureDated(s.Manifest.CreatedAt, now) {
 			future = append(future, s)
 		} else {
@@ -50,18 +71,12 @@ func Prune(cluster string, list []Stored, keep Retention, now time.Time) []strin
 		}
 	}
 	kept := map[string]bool{}
-	keepLatest(kept, good, keep.Newest)
+	keepLatest(kept, latestFirst, keep.Newest)
 	keepLatest(kept, past, keep.Newest)
 	keepLatest(kept, byTime(past), keep.Newest) // after a disk rollback, newer backups can have lower Raft indexes
 	keepByDate(kept, past, keep)
 	keepByDate(kept, future, keep) // these dates may be right and this node's clock wrong
-	var expired []string
-	for _, s := range slices.Backward(good) {
-		if !kept[s.Name] {
-			expired = append(expired, s.Name)
-		}
-	}
-	return expired
+	return kept
 }
 
 func byTime(list []Stored) []Stored {

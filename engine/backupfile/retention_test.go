@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"cryptoserve/engine/record/stamp"
 )
 
 func stored(at time.Time, n uint64) Stored {
@@ -14,7 +16,7 @@ func stored(at time.Time, n uint64) Stored {
 	binary.BigEndian.PutUint64(random[:], n)
 	m := testManifest()
 	m.ID, m.CreatedAt, m.Index, m.Authentic = NewID(at, random), at, n, true
-	return Stored{Name: FileName(m.ID), Manifest: &m, Valid: true}
+	return Stored{Name: FileName(m.ID), Manifest: &m, Valid: true, Relation: stamp.Ancestor}
 }
 
 const cluster = "cluster_0123456789abcdef"
@@ -151,4 +153,22 @@ func TestPruneProperties(t *testing.T) {
 			t.Fatalf("the second time deletes %v", again)
 		}
 	})
+}
+
+func TestPruneFollowsHistory(t *testing.T) {
+	old, other, last := stored(today.Add(-3*day), 1), stored(today.Add(-2*day), 9), stored(today.Add(-day), 2)
+	other.Manifest.TimesForced = 1
+	check := func(want ...string) {
+		t.Helper()
+		if got := Prune(cluster, []Stored{old, other, last}, Retention{Newest: 1}, today); !slices.Equal(got, want) {
+			t.Errorf("with %+v: deletes %v, want %v", other, got, want)
+		}
+	}
+	for _, other.Relation = range []stamp.Relation{stamp.Unplaced, stamp.Unrelated, stamp.Unseen} {
+		check(old.Name)
+	}
+	other.Settled = true
+	check(old.Name, other.Name)
+	other.Manifest.CreatedAt = today // it must not displace the last ancestor
+	check(old.Name)
 }

@@ -16,6 +16,8 @@ type Archive interface {
 	Take() (*StateBackup, error)
 	// Read decodes the complete output of StateBackup.Write into a separate state. The live state is not affected.
 	Read(r io.Reader) (LoadedState, error)
+	// ReadPast is like Read, but decodes only the history, which is much cheaper.
+	ReadPast(r io.Reader) (*stamp.Past, error)
 }
 
 // StateBackup is a snapshot of the replicated state that is ready to be written to a backup.
@@ -37,6 +39,9 @@ type LoadedState interface {
 	Report() StateReport
 	// Plan returns what restoring the backup in place would do to the current state.
 	Plan(entity.RestoreOptions) (entity.RestorePlan, error)
+	// Past describes the backup's history, and Difference compares its records with the current state.
+	Past() *stamp.Past
+	Difference() entity.BackupDifference
 	// Cluster returns the record of the cluster that created the backup, or nil if the backup has none.
 	Cluster() *entity.Cluster
 	// MasterKeys returns the master key generations (numbered versions of the master key) recorded in the backup. Only

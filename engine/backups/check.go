@@ -303,18 +303,9 @@ func (s *Service) readKeys(ctx context.Context, t *BackupTarget, id string) (key
 		return nil, fault.Wrap(fault.HSMUnavailable, opBackup, "the backup keys are unavailable", err)
 	}
 	defer destroyAll(sealing)
-	return withBackup(ctx, t.Storage, backupfile.FileName(id), func(from *backupFile) (keys.Inventory, error) {
-		m, body, err := backupfile.Open(from, sealing...)
-		if err != nil {
-			return nil, err
-		}
-		if m.ID != id {
-			return nil, fmt.Errorf("%w: the backup file contains a different backup, %s", backupfile.ErrDamaged, m.ID)
-		}
-		state, err := s.config.Archive.Read(body)
-		if err != nil {
-			return nil, err
-		}
-		return state.KeyInventory(), nil
-	})
+	state, err := readBody(ctx, t.Storage, id, sealing, s.config.Archive.Read)
+	if err != nil {
+		return nil, err
+	}
+	return state.KeyInventory(), nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/stamp"
 )
 
 // sortBackups sorts list newest first. This cluster's backups precede those of other clusters, and backups of one
@@ -78,7 +79,17 @@ func (s *Service) newestBackup(ctx context.Context) (dest *BackupTarget, id stri
 		}
 		all = append(append(all, found...), hiddenIn(ctx, t)...)
 	}
-	latest, err := backupfile.Latest(ownManifests(all), s.now())
+	pastOf := func(m *backupfile.Manifest) *stamp.Past {
+		b := all[slices.IndexFunc(all, func(b BackupInfo) bool { return b.Manifest == m })]
+		t := targets[slices.IndexFunc(targets, func(t BackupTarget) bool { return t.Name == b.Target })]
+		past, err := readBody(ctx, t.Storage, b.ID, keys, s.config.Archive.ReadPast)
+		if err != nil {
+			return nil
+		}
+		past.Backup = b.ID
+		return past
+	}
+	latest, err := backupfile.Latest(ownManifests(all), pastOf, s.now())
 	if err != nil {
 		return nil, "", fault.Wrap(fault.Conflict, opBackup, err.Error(), err)
 	}

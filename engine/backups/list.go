@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"time"
@@ -177,6 +178,22 @@ func readManifest(ctx context.Context, dest backupfile.Target, name string, keys
 		return backupfile.Manifest{}, err
 	}
 	return claimed, err
+}
+
+// readBody authenticates a backup and passes its plaintext to decode.
+func readBody[T any](
+	ctx context.Context, dest backupfile.Target, id string, keys []sensitive.Bytes, decode func(io.Reader) (T, error),
+) (T, error) {
+	return withBackup(ctx, dest, backupfile.FileName(id), func(from *backupFile) (none T, _ error) {
+		m, body, err := backupfile.Open(from, keys...)
+		if err != nil {
+			return none, err
+		}
+		if m.ID != id {
+			return none, fmt.Errorf("%w: the backup file contains a different backup, %s", backupfile.ErrDamaged, m.ID)
+		}
+		return decode(body)
+	})
 }
 
 // backupFile is an io.Reader for a backup opened by withBackup.

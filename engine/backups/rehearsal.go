@@ -118,6 +118,7 @@ func (s *Service) OpenBackup(
 		return m, nil, report, fmt.Errorf("%w: the manifest does not match the contents; use another copy of the "+
 			"backup", backupfile.ErrDamaged)
 	}
+	report.Relation = s.relationOf(id, state)
 	return m, state, report, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/stamp"
 	"cryptoserve/engine/usecase"
 )
 
@@ -216,7 +217,8 @@ func (s *Service) prune(ctx context.Context, dest *BackupTarget, schedule *entit
 		rehearsed := rehearsalOf(runs, b.ID)
 		list = append(list, backupfile.Stored{
 			Name: backupfile.FileName(b.ID), Manifest: b.Manifest,
-			Valid: b.Problem == "" && (rehearsed == nil || rehearsed.Succeeded()),
+			Valid:    b.Problem == "" && (rehearsed == nil || rehearsed.Succeeded()),
+			Relation: stamp.Place(view.Past(), &stamp.Past{Backup: b.ID}),
 		})
 	}
 	keep := backupfile.Retention{Newest: int(schedule.Keep), Daily: int(schedule.Days), Weekly: int(schedule.Weeks), Monthly: int(schedule.Months)}

@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 	"cryptoserve/engine/usecase"
 )
 
@@ -163,6 +164,8 @@ func (a archive) Read(r io.Reader) (backups.LoadedState, error) {
 	return &loadedBackup{b.View(), b, a.state}, nil
 }
 
+func (archive) ReadPast(r io.Reader) (*stamp.Past, error) { return state.ReadPast(r) }
+
 type loadedBackup struct {
 	view   *state.View
 	backup *state.Backup
@@ -195,6 +198,12 @@ func (b *loadedBackup) Report() backups.StateReport {
 		report.Tables = append(report.Tables, backups.TableCount(table))
 	}
 	return report
+}
+
+func (b *loadedBackup) Past() *stamp.Past { return b.backup.View().Past() }
+
+func (b *loadedBackup) Difference() entity.BackupDifference {
+	return b.backup.Difference(b.onto.view.Load())
 }
 
 func (b *loadedBackup) Plan(o entity.RestoreOptions) (entity.RestorePlan, error) {

@@ -77,6 +77,9 @@ func (b *Base) buildForApplication(c *Call, w *ApplicationWrite) (command.Comman
 	if err != nil || cmd == nil {
 		return nil, err
 	}
+	if err := b.CheckImplicit(implicitNames(tenant, cmd)...); err != nil {
+		return nil, err
+	}
 	if err := b.CheckVersionQuota(c.Subject, addedVersions(cmd)); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // View is a snapshot of the replicated state. Records are immutable, and lookups return nil for missing records.
@@ -64,6 +65,9 @@ type View interface {
 	AuditMemberships() []*entity.AuditMembership
 	// BackupRuns returns the most recent backup runs, oldest first.
 	BackupRuns() []*entity.BackupRun
+	// Past describes the state's history. Recovery returns that history's ID if a recovery started it, and otherwise 0.
+	Past() *stamp.Past
+	Recovery() uint64
 	// UnfinishedRestore returns the state digest of the backup whose in-place restore has begun but not finished, if any.
 	UnfinishedRestore() (digest [32]byte, found bool)
 	AuditHolds() []*entity.AuditHold // legal holds of all tenants, sorted by ID

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/clock"
+	"cryptoserve/engine/record/entity"
 )
 
 // Base implements the steps common to all engine operations, such as authorization, rate limiting and auditing. All
@@ -26,6 +27,7 @@ type Base struct {
 	MinTimeout time.Duration
 
 	audit      AuditLog
+	implicit   func(entity.ClientName) error // see GuardImplicit
 	limits     *limits
 	throttles  throttles
 	work       workQueues

@@ -31,6 +31,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/transit"
 	"cryptoserve/engine/usecase"
@@ -68,6 +69,8 @@ func (a *Archive) Read(r io.Reader) (backups.LoadedState, error) {
 	return &backupState{a.Store, s, a.Problems, a.OtherKeys}, err
 }
 
+func (*Archive) ReadPast(r io.Reader) (*stamp.Past, error) { return state.ReadPast(r) }
+
 type backupState struct {
 	ledger *SpyStore
 	state  *state.Backup
@@ -82,6 +85,12 @@ func (b *backupState) Report() backups.StateReport {
 		Cluster: f.Cluster, Index: f.Index, Term: f.Term, Digest: f.Digest, Records: f.Records,
 		Problems: append(f.Problems, b.problems...), ProblemCount: f.Found + len(b.problems),
 	}
+}
+
+func (b *backupState) Past() *stamp.Past { return b.state.View().Past() }
+
+func (b *backupState) Difference() entity.BackupDifference {
+	return b.state.Difference(b.ledger.Node.View())
 }
 
 func (b *backupState) Plan(o entity.RestoreOptions) (entity.RestorePlan, error) {

@@ -34,7 +34,8 @@ var notAuthored = map[string]string{
 		ReleaseAuditHold RemoveClientKey RemoveMember RemovePasskey RenewKMIPCertificate RenewOpaqueToken RequestJoin
 		ResealKeys ResetMembers RestoreRecords RevokeAccess RevokeApplicationTokens RevokeCredential RevokeOpaqueToken
 		RevokeRefresh RotateContext RotateKey RotateRefresh ScheduleDestruction ScheduleSecretDestruction
-		ScheduleTenantDeletion SetApplicationStatus SetBackupSchedule SetContextStatus SetCustodians SetKeyDisabled
+		ScheduleTenantDeletion SetApplicationStatus SetBackupReview SetBackupSchedule
+		SetContextStatus SetCustodians SetKeyDisabled
 		SetKeyRotation SetMinimumVersion SetSecretDeleted SetStandby SetTenantStatus SetUserRoles SetUserStatus
 		SetVersionState ShredLegacy ShredSecrets StartHistory Tick TouchSession UpdateKMIPObject UpdateMember
 		SetUserDeparted UseAuthority UsePasskey WaiveStandbys ExpireKMIPLocks`,
@@ -72,7 +73,8 @@ var notApprovable = map[string]string{
 		RecordCheckpoint RecoverKMIPObject RedeemDevice ReleaseAuditHold RemoveClientKey RemoveMember RemovePasskey
 		RenewKMIPCertificate RenewOpaqueToken RequestJoin ResealKeys ResetMembers RevokeAccess RevokeApplicationTokens
 		RevokeCredential RevokeOpaqueToken RevokeRefresh RotateContext RotateRefresh SetApplicationKey
-		SetApplicationStatus SetAuditHold SetBackupSchedule SetContextStatus SetCustodians SetIssuerKeys
+		SetApplicationStatus SetAuditHold SetBackupReview SetBackupSchedule
+		SetContextStatus SetCustodians SetIssuerKeys
 		SetKeyDisabled SetKeyRotation SetMinimumVersion SetPassword SetSecretDeleted SetSecretMetadata SetStandby
 		SetTenantStatus SetUserRoles SetUserStatus SetVersionState StartHistory Tick TouchSession
 		UpdateMember SetUserDeparted UseAuthority UsePasskey WaiveStandbys`,

@@ -389,6 +389,11 @@ var examples = [len(kinds)]Command{
 		Replaced:    UpdateKMIPObject{Secret: secretRef, Object: fullKMIPObject, At: 1760000000120, UndoUntil: 1760000000131},
 		Replacement: NewKMIPObject{Version: fullSecretVersion, Object: fullKMIPObject},
 	},
+	146: SetBackupReview{entity.BackupReview{
+		Revision: 2, Checked: 7, Settled: []string{"backup_1"},
+		Held:     []entity.HeldBackup{{ID: "backup_3", Reason: entity.HoldUnseen, Node: "node_1", Includes: []string{"backup_2"}}},
+		Requests: []entity.DismissalRequest{{ID: "backup_3", By: userID, At: 1760000000149}},
+	}},
 }
 
 var fullSettingsParts = []entity.SettingsPart{{Name: "metrics.token", Changed: stamp.Stamp{History: 3, Count: 9}}}

@@ -158,6 +158,7 @@ var kinds = [...]kind{
 	143: kindOf[DecideClusterSettings](5),
 	144: kindOf[RekeyKMIPObject](5),
 	145: kindOf[ConfigureSecretStore](5),
+	146: kindOf[SetBackupReview](6),
 }
 
 // kind describes one command type.

@@ -51,7 +51,7 @@ var fields = []struct {
 	{keys.LegacyCount{}, "", "Tenant Context Master Algorithm SealedUnder"},
 	{keys.Deletion{}, "", "Label"},
 	{entity.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +
-		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom"},
+		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom BackupReview"},
 	{entity.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas"},
 	{entity.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt Settings.Quotas Settings.Parts"},
 	{entity.Member{}, "", "ID JoinedAt RemovedAt Demoted"},

@@ -73,6 +73,8 @@ type Cluster struct {
 	// version 4.
 	Migrated     bool   `cbor:"30,keyasint,omitempty"`
 	MigratedFrom string `cbor:"31,keyasint,omitempty"`
+	// BackupReview is nil until a check of the backup targets has something to record.
+	BackupReview *BackupReview `cbor:"40,keyasint,omitempty" since:"6"`
 }
 
 // Authority is a CA: a DER certificate and a private key protected like Cluster.CAKey.

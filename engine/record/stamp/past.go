@@ -1,0 +1,74 @@
+package stamp
+
+import "slices"
+
+// Past is what a state, live or in a backup, knows about its own history.
+type Past struct {
+	// Backup is the ID of the backup that holds the state, or empty for a live state.
+	Backup  string
+	Cluster string
+	// Log is the state's position in its Raft log. It is zero if nothing but the backup's ID is known.
+	Log Stamp
+	// Now is the state's latest write, or zero before protocol version 5. Seen has all writes that it has seen.
+	Now  Stamp
+	Seen Vector
+	// CountsDeletions is false before protocol version 6, when a deletion did not advance Now.
+	CountsDeletions bool
+	// Created and Restored are the IDs of the backups of which the state has a record. Records of backups below the
+	// log index Forgotten may have been evicted.
+	Created, Restored []string
+	Forgotten         uint64
+	// Settled lists the reported backups that an operator has restored or dismissed.
+	Settled []string
+}
+
+// Place says where a backup belongs in the history of a state. If the result is Ancestor, see also Doubtful.
+func Place(state, backup *Past) Relation {
+	switch {
+	case state.Recorded(backup.Backup):
+		return Ancestor
+	case state.Log.IsZero() || backup.Log.IsZero():
+		return Unplaced
+	case !related(state, backup):
+		return Unrelated
+	case state.covers(backup):
+		return Ancestor
+	}
+	return Unseen
+}
+
+// Doubtful reports whether only its records can confirm that a backup is the ancestor that its stamps suggest. A disk
+// rollback gives the same stamps to other writes, and before protocol version 6 the last lost writes may be deletions.
+func Doubtful(state, backup *Past) bool {
+	switch {
+	case state.Recorded(backup.Backup) || state.forgot(backup):
+		return false
+	case backup.Now.IsZero():
+		return backup.Log.History == state.Log.History
+	}
+	return backup.Now.History == state.Now.History || !backup.CountsDeletions && slices.Contains(state.Seen, backup.Now)
+}
+
+// Recorded reports whether the state has a record of creating or restoring a backup.
+func (p *Past) Recorded(id string) bool {
+	return id != "" && (slices.Contains(p.Created, id) || slices.Contains(p.Restored, id))
+}
+
+func (p *Past) forgot(backup *Past) bool {
+	return p.Cluster == backup.Cluster && backup.Log.Count < p.Forgotten
+}
+
+func (p *Past) covers(backup *Past) bool {
+	seen := p.Seen.With(p.Log)
+	if _, knowsLog := seen.find(backup.Log); backup.Now.IsZero() && !knowsLog {
+		return p.forgot(backup) // nothing records where that log was forked
+	}
+	return !slices.ContainsFunc(backup.Seen, func(s Stamp) bool { return s.Count > 0 && !seen.Covers(s) })
+}
+
+func related(a, b *Past) bool {
+	histories := a.Seen.With(a.Log)
+	shared := func(s Stamp) bool { return histories.Covers(Stamp{History: s.History}) }
+	return a.Cluster == b.Cluster || slices.ContainsFunc(b.Seen.With(b.Log), shared) ||
+		slices.ContainsFunc(a.Restored, b.Recorded) || slices.ContainsFunc(b.Restored, a.Recorded)
+}
