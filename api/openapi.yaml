@@ -8568,7 +8568,8 @@ paths:
       operationId: restoreBackup
       summary: Restores a backup in place
       description: >-
-        Brings back lost records and applies the backup's restrictions, while the cluster keeps serving. Any node accepts
+        Recovers the writes that only the backup has, and with `force` also rolls back access, while
+        the cluster keeps serving. Any node accepts
         the request. The whole backup is verified before anything changes. If the current state has tenants, it is first
         backed up to the same target. If a restore is interrupted, repeating the request completes it.
       tags: [backups]
@@ -12874,17 +12875,106 @@ components:
       additionalProperties: false
       properties:
         target: { type: string, maxLength: 64, description: "The backup target. By default, all targets are searched." }
+        force: { type: boolean, description: Also rolls back access to the backup. Implies `ignore_problems`. }
+        new_cluster: { type: boolean, description: Confirms that the backup comes from another cluster that no longer exists. }
+        ignore_problems: { type: boolean, description: Restores even if records are inconsistent or the HSM lacks a master key. }
+        use_backup_keys:
+          type: array
+          items: { type: string }
+          description: The `key` of each choice in the plan that is decided for the backup, or `all`.
+        detail:
+          type: string
+          enum: [brief, changes, all]
+          description: >-
+            `brief`, the default, limits each list to 100 entries. `changes` lifts that limit in `plan`. With both, `plan`
+            only counts added and preserved records. `all` lists everything, at about 400 bytes per record.
     RestoreBackupRequest:
       type: object
       additionalProperties: false
       required: [reason]
       properties:
         target: { type: string, maxLength: 64, description: "The backup target. By default, all targets are searched." }
-        force: { type: boolean, description: "Restores even if that changes current records, or if the backup is inconsistent." }
+        force: { type: boolean, description: Also rolls back access to the backup. Implies `ignore_problems`. }
         new_cluster: { type: boolean, description: Confirms that the backup comes from another cluster that no longer exists. }
         reason: { type: string, maxLength: 256 }
+        ignore_problems: { type: boolean, description: Restores even if records are inconsistent or the HSM lacks a master key. }
+        use_backup_keys:
+          type: array
+          items: { type: string }
+          description: The `key` of each choice in the plan that is decided for the backup, or `all`.
+        detail:
+          type: string
+          enum: [brief, changes, all]
+          description: >-
+            `brief`, the default, limits each list to 100 entries. `changes` lifts that limit in `plan`. With both, `plan`
+            only counts added and preserved records. `all` lists everything, at about 400 bytes per record.
+    RestorePlan:
+      type: object
+      description: What a restore does with the request's options.
+      additionalProperties: false
+      required: [rolls_back, choices_found, sections]
+      properties:
+        rejection:
+          type: string
+          description: Why the rehearsed restore would be rejected. If it has to be forced, the plan is that of the forced restore.
+        rolls_back: { type: boolean, description: The plan withdraws access that was granted after the backup. }
+        choices: { type: array, items: { $ref: "#/components/schemas/KeyChoice" } }
+        choices_found: { type: integer, minimum: 0, description: The total number of choices. }
+        sections: { type: array, items: { $ref: "#/components/schemas/RestoreSection" }, description: In order of urgency. }
+    KeyChoice:
+      type: object
+      description: A decision between the cluster's and the backup's side of a key. By default, the cluster's side stays.
+      additionalProperties: false
+      required: [key, text, uses_backup, command]
+      properties:
+        key: { type: string, description: The value for `use_backup_keys`. }
+        text: { type: string }
+        uses_backup: { type: boolean, description: The request chose the backup's side. }
+        command: { type: string, description: The CLI command that chooses the backup's side. }
+    RestoreSection:
+      type: object
+      description: The entries of a restore plan that have one effect.
+      additionalProperties: false
+      required: [effect, title, count]
+      properties:
+        effect: { type: string, x-extensible-enum: [stops, repeat, changed, added, kept] }
+        title: { type: string }
+        count: { type: integer, minimum: 0, description: "The total number of entries, including those that `detail` omits." }
+        kinds: { type: array, items: { $ref: "#/components/schemas/RestoreCount" } }
+        entries: { type: array, items: { $ref: "#/components/schemas/RestoreEntry" } }
+    RestoreCount:
+      type: object
+      description: The number of entries about one kind of record.
+      additionalProperties: false
+      required: [kind, count]
+      properties:
+        kind: { type: string }
+        count: { type: integer, minimum: 0 }
+    RestoreEntry:
+      type: object
+      description: What a restore does with one record. Names and values that the caller may not see are withheld.
+      additionalProperties: false
+      required: [kind, name, text]
+      properties:
+        tenant: { type: string, description: The name of the record's tenant. }
+        kind: { type: string }
+        name: { type: string }
+        text: { type: string }
+        changes: { type: array, items: { $ref: "#/components/schemas/RestoreChange" } }
+    RestoreChange:
+      type: object
+      description: One changed field, as the audit log shows it. An empty value means that the field is unset.
+      additionalProperties: false
+      required: [field, old, new]
+      properties:
+        field: { type: string }
+        old: { type: string }
+        new: { type: string }
     BackupReport:
       type: object
+      description: >-
+        The result of a rehearsal or restore. In a rehearsal, `added`, `changed`, `kept` and `skipped` always describe a
+        forced restore. They are complete if the request's `detail` is `all`.
       additionalProperties: false
       required: [backup, manifest, records, tables, problems_found, problems, took_ms, replaced]
       properties:
@@ -12916,8 +13006,8 @@ components:
         changed:
           type: array
           items: { type: string }
-          description: The first 100 current records that a forced restore changes.
-        changed_found: { type: integer, minimum: 0, description: The total number of current records that a forced restore changes. }
+          description: The first 100 current records that a restore changes.
+        changed_found: { type: integer, minimum: 0, description: The total number of current records that a restore changes. }
         added:
           type: array
           items: { type: string }
@@ -12938,6 +13028,7 @@ components:
           type: array
           items: { $ref: "#/components/schemas/ExcludedKey" }
           description: The keys that the backup does not contain, each tested on the responding node.
+        plan: { $ref: "#/components/schemas/RestorePlan" }
     ExcludedKey:
       type: object
       description: A resident or adopted key version. A backup contains its record, but not its private or secret key.

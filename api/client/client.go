@@ -60,7 +60,8 @@ type Config struct {
 	// OnKeygen, if set, runs when an attempt at such a call begins, for example to show progress. The function that it
 	// returns runs when the attempt ends.
 	OnKeygen func(ctx context.Context) (done func())
-	// MaxAnswerBytes limits the size of a response. The default, 32 MiB, is larger than any API response.
+	// MaxAnswerBytes limits the size of a response. The default, 32 MiB, is larger than any API response
+	// except a restore plan with more than the default detail.
 	MaxAnswerBytes int64
 	// UserAgent is sent with each request. The default is "cryptoserve-go".
 	UserAgent string

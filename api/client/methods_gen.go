@@ -2911,9 +2911,10 @@ func (c *Client) RehearseBackup(ctx context.Context, id string, req wire.Rehears
 
 // RestoreBackup restores a backup in place.
 //
-// Brings back lost records and applies the backup's restrictions, while the cluster keeps serving. Any node accepts
-// the request. The whole backup is verified before anything changes. If the current state has tenants, it is first
-// backed up to the same target. If a restore is interrupted, repeating the request completes it.
+// Recovers the writes that only the backup has, and with force also rolls back access, while the cluster keeps
+// serving. Any node accepts the request. The whole backup is verified before anything changes. If the current state
+// has tenants, it is first backed up to the same target. If a restore is interrupted, repeating the request
+// completes it.
 //
 // It calls POST /api/v1/backups/{backup}/restore. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RestoreBackup(ctx context.Context, id string, req wire.RestoreBackupRequest) (wire.BackupReport, error) {

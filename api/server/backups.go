@@ -171,16 +171,21 @@ func (s *Server) downloadBackup(x *exchange) error {
 }
 
 func (s *Server) rehearseBackup(x *exchange, in *wire.RehearseBackupRequest) error {
-	found, err := s.config.Engine.Backups.RehearseBackup(x.r.Context(), &x.call, x.params.ByName("backup"), in.Target)
+	spec, err := restoreSpec(*in)
 	if err != nil {
 		return err
 	}
-	resp := wireReport(&found.Manifest, &found.Report)
+	found, err := s.config.Engine.Backups.RehearseBackup(x.r.Context(), &x.call, x.params.ByName("backup"), spec)
+	if err != nil {
+		return err
+	}
+	resp := wireReport(&found.Manifest, &found.Report, spec)
+	setPlanLists(&resp, &found.Forced, spec.Detail)
 	resp.TookMS, resp.Tokens = found.Run.Took, found.HSMRedundancy
 	return x.respond(resp)
 }
 
-func wireReport(m *backupfile.Manifest, r *backups.StateReport) wire.BackupReport {
+func wireReport(m *backupfile.Manifest, r *backups.StateReport, in backups.RestoreSpec) wire.BackupReport {
 	out := wire.BackupReport{
 		Backup: m.ID, Manifest: wireManifest(m), Records: r.Records, Tables: make([]wire.BackupTable, 0, len(r.Tables)),
 		ProblemsFound: len(r.MissingMasterKeys) + r.ProblemCount,
@@ -189,12 +194,7 @@ func wireReport(m *backupfile.Manifest, r *backups.StateReport) wire.BackupRepor
 	for _, t := range r.Tables {
 		out.Tables = append(out.Tables, wire.BackupTable(t))
 	}
-	p := &r.Plan
-	out.Added, out.AddedFound, out.Changed, out.ChangedFound = p.Added.Lines, p.Added.Count, p.Changed.Lines, p.Changed.Count
-	out.Kept, out.KeptFound, out.Skipped, out.SkippedFound = p.Kept.Lines, p.Kept.Count, p.Skipped.Lines, p.Skipped.Count
-	for _, lines := range []*[]string{&out.Added, &out.Changed, &out.Kept, &out.Skipped} {
-		*lines = (*lines)[:min(len(*lines), entity.ListingMax)]
-	}
+	out.Plan = wireRestorePlan(m.ID, &r.Preview, in)
 	out.FinalizesVersion = int(r.Finalizes)
 	out.ExcludedKeys = wireExcludedKeys(r.Excluded)
 	return out
@@ -211,13 +211,17 @@ func wireExcludedKeys(list []backups.ExcludedKey) (out []wire.ExcludedKey) {
 }
 
 func (s *Server) restoreBackup(x *exchange, in *wire.RestoreBackupRequest) error {
-	done, err := s.config.Engine.Backups.RestoreBackup(x.r.Context(), &x.call, x.params.ByName("backup"), backups.RestoreSpec{
-		Target: in.Target, Force: in.Force, NewCluster: in.NewCluster, Reason: in.Reason,
-	})
+	spec, err := restoreSpec(in.Rehearsal())
 	if err != nil {
 		return err
 	}
-	resp := wireReport(&done.Manifest, &done.Report)
+	spec.Reason = in.Reason
+	done, err := s.config.Engine.Backups.RestoreBackup(x.r.Context(), &x.call, x.params.ByName("backup"), spec)
+	if err != nil {
+		return err
+	}
+	resp := wireReport(&done.Manifest, &done.Report, spec)
+	setPlanLists(&resp, &done.Report.Plan, spec.Detail)
 	resp.Before, resp.Replaced, resp.TookMS = done.Before, done.Replaced, time.Since(x.call.Start).Milliseconds()
 	return x.respond(resp)
 }

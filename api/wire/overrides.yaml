@@ -192,6 +192,9 @@ fields:
     every_minutes: uint32, keep: uint32, days: uint32, weeks: uint32, months: uint32, rehearse_minutes: uint32,
     revision: uint32,
   }
+  # use_backup_keys is a pointer so that the requests stay comparable, as released.
+  RehearseBackupRequest: {force: omitzero, new_cluster: omitzero, ignore_problems: omitzero, use_backup_keys: "*[]string"}
+  RestoreBackupRequest: {ignore_problems: omitzero, use_backup_keys: "*[]string"}
   BackupReport: {records: uint64, took_ms: int64}
   BackupTable: {records: uint64}
   Join: {standby: omitzero, command_version: uint32}

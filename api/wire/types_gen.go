@@ -3703,21 +3703,114 @@ type CreateBackupRequest struct {
 type RehearseBackupRequest struct {
 	// The backup target. By default, all targets are searched.
 	Target string `json:"target,omitempty"`
+	// Also rolls back access to the backup. Implies ignore_problems.
+	Force bool `json:"force,omitzero"`
+	// Confirms that the backup comes from another cluster that no longer exists.
+	NewCluster bool `json:"new_cluster,omitzero"`
+	// Restores even if records are inconsistent or the HSM lacks a master key.
+	IgnoreProblems bool `json:"ignore_problems,omitzero"`
+	// The key of each choice in the plan that is decided for the backup, or all.
+	UseBackupKeys *[]string `json:"use_backup_keys,omitempty"`
+	// brief, the default, limits each list to 100 entries. changes lifts that limit in plan. With both, plan only
+	// counts added and preserved records. all lists everything, at about 400 bytes per record. One of: brief, changes,
+	// all.
+	Detail string `json:"detail,omitempty"`
 }
 
 // RestoreBackupRequest is the request body of POST /api/v1/backups/{backup}/restore.
 type RestoreBackupRequest struct {
 	// The backup target. By default, all targets are searched.
 	Target string `json:"target,omitempty"`
-	// Restores even if that changes current records, or if the backup is inconsistent.
+	// Also rolls back access to the backup. Implies ignore_problems.
 	Force bool `json:"force,omitempty"`
 	// Confirms that the backup comes from another cluster that no longer exists.
 	NewCluster bool   `json:"new_cluster,omitempty"`
 	Reason     string `json:"reason"`
+	// Restores even if records are inconsistent or the HSM lacks a master key.
+	IgnoreProblems bool `json:"ignore_problems,omitzero"`
+	// The key of each choice in the plan that is decided for the backup, or all.
+	UseBackupKeys *[]string `json:"use_backup_keys,omitempty"`
+	// brief, the default, limits each list to 100 entries. changes lifts that limit in plan. With both, plan only
+	// counts added and preserved records. all lists everything, at about 400 bytes per record. One of: brief, changes,
+	// all.
+	Detail string `json:"detail,omitempty"`
+}
+
+// RestorePlan is used in BackupReport.Plan.
+//
+// What a restore does with the request's options.
+type RestorePlan struct {
+	// Why the rehearsed restore would be rejected. If it has to be forced, the plan is that of the forced restore.
+	Rejection string `json:"rejection,omitempty"`
+	// The plan withdraws access that was granted after the backup.
+	RollsBack bool        `json:"rolls_back"`
+	Choices   []KeyChoice `json:"choices,omitempty"`
+	// The total number of choices.
+	ChoicesFound int `json:"choices_found"`
+	// In order of urgency.
+	Sections []RestoreSection `json:"sections"`
+}
+
+// KeyChoice is used in RestorePlan.Choices.
+//
+// A decision between the cluster's and the backup's side of a key. By default, the cluster's side stays.
+type KeyChoice struct {
+	// The value for use_backup_keys.
+	Key  string `json:"key"`
+	Text string `json:"text"`
+	// The request chose the backup's side.
+	UsesBackup bool `json:"uses_backup"`
+	// The CLI command that chooses the backup's side.
+	Command string `json:"command"`
+}
+
+// RestoreSection is used in RestorePlan.Sections.
+//
+// The entries of a restore plan that have one effect.
+type RestoreSection struct {
+	// One of: stops, repeat, changed, added, kept.
+	Effect string `json:"effect"`
+	Title  string `json:"title"`
+	// The total number of entries, including those that detail omits.
+	Count   int            `json:"count"`
+	Kinds   []RestoreCount `json:"kinds,omitempty"`
+	Entries []RestoreEntry `json:"entries,omitempty"`
+}
+
+// RestoreCount is used in RestoreSection.Kinds.
+//
+// The number of entries about one kind of record.
+type RestoreCount struct {
+	Kind  string `json:"kind"`
+	Count int    `json:"count"`
+}
+
+// RestoreEntry is used in RestoreSection.Entries.
+//
+// What a restore does with one record. Names and values that the caller may not see are withheld.
+type RestoreEntry struct {
+	// The name of the record's tenant.
+	Tenant  string          `json:"tenant,omitempty"`
+	Kind    string          `json:"kind"`
+	Name    string          `json:"name"`
+	Text    string          `json:"text"`
+	Changes []RestoreChange `json:"changes,omitempty"`
+}
+
+// RestoreChange is used in RestoreEntry.Changes.
+//
+// One changed field, as the audit log shows it. An empty value means that the field is unset.
+type RestoreChange struct {
+	Field string `json:"field"`
+	Old   string `json:"old"`
+	New   string `json:"new"`
 }
 
 // BackupReport is the response of POST /api/v1/backups/{backup}/rehearse and the response of POST
 // /api/v1/backups/{backup}/restore.
+//
+// The result of a rehearsal or restore. In a rehearsal, added, changed, kept and skipped always describe a forced
+// restore. They are complete if the request's detail is all.
 type BackupReport struct {
 	Backup        string         `json:"backup"`
 	Manifest      BackupManifest `json:"manifest"`
@@ -3736,9 +3829,9 @@ type BackupReport struct {
 	Kept []string `json:"kept,omitempty"`
 	// The total number of current records and deletions that a restore preserves.
 	KeptFound int `json:"kept_found,omitempty"`
-	// The first 100 current records that a forced restore changes.
+	// The first 100 current records that a restore changes.
 	Changed []string `json:"changed,omitempty"`
-	// The total number of current records that a forced restore changes.
+	// The total number of current records that a restore changes.
 	ChangedFound int `json:"changed_found,omitempty"`
 	// The first 100 records that a restore brings back.
 	Added []string `json:"added,omitempty"`
@@ -3754,6 +3847,7 @@ type BackupReport struct {
 	Tokens string `json:"tokens,omitempty"`
 	// The keys that the backup does not contain, each tested on the responding node.
 	ExcludedKeys []ExcludedKey `json:"excluded_keys,omitempty"`
+	Plan         *RestorePlan  `json:"plan,omitempty"`
 }
 
 // BackupTable is used in BackupReport.Tables.

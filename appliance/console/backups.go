@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
@@ -83,7 +84,7 @@ func backupReportSections(r *wire.BackupReport) []section {
 			"This node cannot use some of the keys that the backup does not contain. They are listed below.",
 		}})
 	}
-	parts := []section{{Alerts: alerts, Facts: []fact{
+	parts := []section{{Title: "Backup", Facts: []fact{
 		{"Backup", mono(r.Backup)}, {"Created", timeCell(r.Manifest.CreatedAt)}, {"Records", countCell(r.Records)},
 	}}}
 	if r.Tokens != "" {
@@ -97,19 +98,38 @@ func backupReportSections(r *wire.BackupReport) []section {
 		parts = append(parts, section{Title: "Finalized by a restore", Text: []string{fmt.Sprintf("Cluster protocol "+
 			"version %d. Nodes cannot be rolled back to an earlier release afterward.", r.FinalizesVersion)}})
 	}
-	if len(r.Added) > 0 {
-		parts = append(parts, section{Title: "Added by a restore", Text: r.Added})
-	}
-	if len(r.Skipped) > 0 {
-		parts = append(parts, section{Title: "Not restorable", Text: r.Skipped})
-	}
-	if len(r.Kept) > 0 {
-		parts = append(parts, section{Title: "Preserved by a restore", Text: r.Kept})
-	}
-	if len(r.Changed) > 0 {
-		parts = append(parts, section{Title: "Changed by a restore", Text: r.Changed})
+	return append(restorePlanSections(r, alerts), parts...)
+}
+
+// restorePlanSections shows the verdict on a backup, and then the plan.
+func restorePlanSections(r *wire.BackupReport, alerts []alert) []section {
+	parts := []section{{Alerts: alerts}}
+	for _, part := range r.PlanText() {
+		parts = append(parts, section{Title: part.Title, Text: strings.Split(strings.Join(part.Lines, "\n"), "\n")})
 	}
 	return parts
+}
+
+// restoreFields returns the options that a rehearsal shares with the restore that it previews.
+func restoreFields() []field {
+	return []field{
+		{
+			Name: "keys", Label: "Use the backup's side of these keys", Kind: textField,
+			Help: "Keys that a rehearsal lists as choices, separated by commas, or all.",
+		},
+		{Name: "ignore-problems", Label: "Ignore inconsistent records and missing master keys", Kind: checkboxField},
+		{Name: "force", Label: "Force a rollback of access, which disables newer users and applications", Kind: checkboxField},
+	}
+}
+
+func restoreRequest(f formValues) wire.RestoreBackupRequest {
+	req := wire.RestoreBackupRequest{
+		Force: f.checked("force"), IgnoreProblems: f.checked("ignore-problems"), Reason: f.text("reason"),
+	}
+	if keys := f.names("keys"); len(keys) > 0 {
+		req.UseBackupKeys = &keys
+	}
+	return req
 }
 
 // backupTargetField offers the backup targets. It keeps the current one, if any, even if this node does not have it.
@@ -143,9 +163,11 @@ var backupOperations = []*operation{
 	{
 		name: "rehearse-backup", permission: rbac.RehearseBackup, label: "Rehearse", title: "Rehearse a restore", button: "Rehearse", returnURL: backupsURL,
 		command: "cryptoserve backup rehearse {}", notice: "Restore rehearsal report",
-		plan: explanation("A rehearsal decrypts and verifies the backup without restoring it."),
-		run: func(v *request, id string, _ formValues) (outcome, error) {
-			r, err := v.api.RehearseBackup(v.ctx, id, wire.RehearseBackupRequest{})
+		plan: explanation("A rehearsal decrypts and verifies the backup and previews the restore with these options. " +
+			"It lists up to 100 records in each part of the plan; the CLI lists all."),
+		fields: func(*request, string) ([]field, error) { return restoreFields(), nil },
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			r, err := v.api.RehearseBackup(v.ctx, id, restoreRequest(f).Rehearsal())
 			if err != nil {
 				return outcome{}, err
 			}
@@ -156,13 +178,10 @@ var backupOperations = []*operation{
 		name: "restore-backup", permission: rbac.RestoreBackup, label: "Restore", title: "Restore backup {}", planName: "backup.restore",
 		returnURL: backupsURL, command: "cryptoserve backup restore {} --reason TEXT", notice: "Backup restored",
 		fields: func(*request, string) ([]field, error) {
-			return []field{
-				reasonField(true),
-				{Name: "force", Label: "Force the restore even if it changes current records, such as disabling newer users", Kind: checkboxField},
-			}, nil
+			return append([]field{reasonField(true)}, restoreFields()...), nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			r, err := v.api.RestoreBackup(v.ctx, id, wire.RestoreBackupRequest{Force: f.checked("force"), Reason: f.text("reason")})
+			r, err := v.api.RestoreBackup(v.ctx, id, restoreRequest(f))
 			if err != nil {
 				return outcome{}, err
 			}

@@ -107,7 +107,7 @@ func TestRestoreReportsThatAnApplicationKeepsItsKey(t *testing.T) {
 		mustApply(t, earlier, afterVersion4(t, enrollment(func(e *command.EnrollKMIPClient) { e.Application.Description = c.description }))...)
 		b := takeBackup(t, earlier)
 		mustApply(t, db, command.RecordBackup{Run: entity.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}})
-		if lost, _ := changedBy(b, NewView(db, 60)); (len(lost) == 0) != (c.want == "") || !strings.HasSuffix(strings.Join(lost, ""), c.want) {
+		if lost, _ := changedBy(b, NewView(db, 60)); (len(lost) == 0) != (c.want == "") || !strings.Contains(strings.Join(lost, ""), c.want) {
 			t.Errorf("%T: got %q, want %q", c.since, lost, c.want)
 		}
 		now, after := tenantA(db).Application("app-array"), tenantA(restoredDB(t, b, db)).Application("app-array")

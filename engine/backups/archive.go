@@ -65,6 +65,8 @@ type LoadedState interface {
 
 // StateReport describes the contents of a backup.
 type StateReport struct {
+	Preview // empty for a site restore
+
 	Cluster      string
 	Index        uint64
 	Term         uint64
@@ -79,8 +81,6 @@ type StateReport struct {
 	Excluded []ExcludedKey
 	// Relation places the backup in this cluster's history.
 	Relation stamp.Relation
-	// Plan is what a forced in-place restore would do. It is empty for a site restore.
-	Plan entity.RestorePlan
 	// Finalizes is the cluster protocol version that an in-place restore would finalize first, or 0.
 	Finalizes uint32
 }

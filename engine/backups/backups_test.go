@@ -33,7 +33,7 @@ func TestBackupCreateListRehearse(t *testing.T) {
 		if !run.Succeeded() || run.Bytes == 0 || run.Target != name {
 			t.Fatalf("got run %+v, want a successful, non-empty backup to %s", run, name)
 		}
-		found, err := k.Engine.Backups.RehearseBackup(t.Context(), k.OperatorCall(), run.Backup, "")
+		found, err := k.Engine.Backups.RehearseBackup(t.Context(), k.OperatorCall(), run.Backup, backups.RestoreSpec{})
 		if err != nil || found.Report.ProblemCount != 0 || found.Report.Digest != run.Digest || !found.Manifest.Authentic {
 			t.Fatalf("RehearseBackup: got %+v, %v, want no problems, the run's digest and an authentic manifest",
 				found, err)

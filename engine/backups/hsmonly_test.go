@@ -67,7 +67,7 @@ func TestBackupReportsNameExcludedKeys(t *testing.T) {
 	expect("backup", c.Engine.Backups.ExcludedKeys(c.Owner().Subject), "ca:", "gone:", "kept:")
 
 	rehearse := func() []backups.ExcludedKey {
-		found, err := c.Engine.Backups.RehearseBackup(ctx, c.Owner(), run.Backup, "")
+		found, err := c.Engine.Backups.RehearseBackup(ctx, c.Owner(), run.Backup, backups.RestoreSpec{})
 		c.Check(err)
 		return found.Report.Excluded
 	}

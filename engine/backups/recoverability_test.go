@@ -37,7 +37,7 @@ func TestRestoreListsMissingMasterKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	rehearsal, err := c.Engine.Backups.RehearseBackup(t.Context(), c.Operator, run.Backup, "")
+	rehearsal, err := c.Engine.Backups.RehearseBackup(t.Context(), c.Operator, run.Backup, backups.RestoreSpec{})
 	if err != nil || rehearsal.Run.Succeeded() {
 		t.Fatalf("the rehearsal did not record a failure: %v", err)
 	}

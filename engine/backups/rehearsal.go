@@ -19,17 +19,18 @@ type Rehearsal struct {
 	Run           *entity.BackupRun
 	Manifest      backupfile.Manifest
 	Report        StateReport
-	HSMRedundancy string // summary of which HSMs can decrypt the backups
+	Forced        entity.RestorePlan // the plan of a rollback, whatever the options
+	HSMRedundancy string             // summary of which HSMs can decrypt the backups
 }
 
-// RehearseBackup reads and verifies an entire backup, as a restore would, without restoring it.
-func (s *Service) RehearseBackup(ctx context.Context, c *usecase.Call, id, target string) (*Rehearsal, error) {
+// RehearseBackup reads and verifies an entire backup, and previews the restore with the given options.
+func (s *Service) RehearseBackup(ctx context.Context, c *usecase.Call, id string, in RestoreSpec) (*Rehearsal, error) {
 	r := c.Begin(rbac.RehearseBackup)
 	r.Resource = id
 	_, err := s.base.AuthorizeUser(c, rbac.RehearseBackup)
 	var dest *BackupTarget
 	if err == nil {
-		dest, err = s.Locate(ctx, id, target)
+		dest, err = s.Locate(ctx, id, in.Target)
 	}
 	if err != nil {
 		return nil, s.base.Finish(c, &r, err)
@@ -38,7 +39,7 @@ func (s *Service) RehearseBackup(ctx context.Context, c *usecase.Call, id, targe
 	var found *Rehearsal
 	err = s.base.AuditBeforeAndAfter(c, &r, func() error {
 		return s.exclusively(func() (err error) {
-			found, err = s.rehearse(ctx, dest, id, s.newRun(dest), s.base.NameFilter(c))
+			found, err = s.rehearse(ctx, dest, id, s.newRun(dest), s.base.NameFilter(c), in)
 			found.HSMRedundancy, _ = s.nodes.HSMRedundancy(ctx)
 			return cmp.Or(err, s.base.RecheckUser(c, rbac.RehearseBackup))
 		})
@@ -54,12 +55,18 @@ func (s *Service) RehearseBackup(ctx context.Context, c *usecase.Call, id, targe
 // has none, because the operators and auditors of all tenants can read it.
 func (s *Service) rehearse(
 	ctx context.Context, dest *BackupTarget, id string, run *entity.BackupRun, visible func(tenant string) bool,
+	in RestoreSpec,
 ) (*Rehearsal, error) {
 	run.Rehearse, run.Backup = true, id
 	found := &Rehearsal{Run: run}
 	m, state, report, err := s.OpenBackup(ctx, dest, id, visible)
 	if err == nil {
-		err = s.planRestore(ctx, state, &report)
+		err = s.planRestore(ctx, m, state, &report, in)
+	}
+	if report.forced != nil {
+		found.Forced = *report.forced
+	} else if err == nil {
+		found.Forced, err = state.Plan(s.restoreOptions(ctx, in, true))
 	}
 	if err == nil {
 		report.Excluded = s.testExcludedKeys(ctx, state, visible)
@@ -78,6 +85,9 @@ func (s *Service) rehearse(
 	}
 	return found, s.finishRun(ctx, run, err)
 }
+
+// unattended holds the options of a scheduled rehearsal. They need only one plan, whose size is bounded.
+var unattended = RestoreSpec{Force: true, Detail: entity.DetailBrief}
 
 // NoNames and AllNames are name filters: for a report that has no particular reader, and for one on a node's host.
 func NoNames(string) bool  { return false }

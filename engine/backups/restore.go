@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -20,11 +19,15 @@ import (
 // RestoreSpec holds the options of a restore.
 type RestoreSpec struct {
 	Target string
-	// Force restores a backup even if that changes current records, or if its records are inconsistent.
+	// Force also rolls back access to the backup. It implies IgnoreProblems.
 	Force bool
 	// NewCluster allows restoring a backup that another cluster created. Set it only if that cluster no longer exists.
 	NewCluster bool
-	Reason     string // written to the node's log
+	// IgnoreProblems restores a backup even if its records are inconsistent or need a master key that the HSM lacks.
+	IgnoreProblems bool
+	UseBackupKeys  []string // see entity.RestoreOptions
+	Detail         entity.PlanDetail
+	Reason         string // written to the node's log
 }
 
 // Restored is the result of a restore.
@@ -74,7 +77,8 @@ func (s *Service) RestoreBackup(ctx context.Context, c *usecase.Call, id string,
 		return nil, err
 	}
 	s.log.Warn("restored backup", "backup", id, "cluster", done.Manifest.Cluster, "index", done.Manifest.Index, "before", done.Before,
-		"replaced", done.Replaced, "forced", in.Force, "reason", in.Reason, "request", c.RequestID)
+		"replaced", done.Replaced, "forced", in.Force, "chosen_keys", len(in.UseBackupKeys), "reason", in.Reason,
+		"request", c.RequestID)
 	return done, nil
 }
 
@@ -82,19 +86,23 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 	run := s.newRun(dest)
 	run.Restore, run.Backup = true, id
 	visible := s.base.NameFilter(c)
+	if err := s.store.Barrier(ctx); err != nil { // to a stale follower, a new backup would seem to have unseen writes
+		return nil, err
+	}
 	m, state, report, err := s.OpenBackup(ctx, dest, id, visible)
 	if err == nil {
 		err = s.store.Barrier(ctx) // a follower must not plan from a stale state
 	}
 	if err == nil {
-		err = s.planRestore(ctx, state, &report)
+		err = s.planRestore(ctx, m, state, &report, in)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.checkRestoreVersion(report), s.checkRestore(m, report, in), s.checkMasterKeysMatch(state)); err != nil {
-		return nil, err
+	if report.Rejection != nil {
+		return nil, report.Rejection
 	}
+	run.ID += in.runSuffix(report.Recovers)
 	user, err := s.base.AuthorizeUser(c, rbac.RestoreBackup)
 	if err == nil {
 		err = s.requireRestoreApproval(ctx, user, run, in)
@@ -124,32 +132,21 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 	}
 	c.AffectAll()
 	c.SkipLease() // the restore may disable the caller
-	if err = state.Restore(s.restoreOptions(ctx, in.Force || in.NewCluster), propose); err != nil {
+	if err = state.Restore(s.restoreOptions(ctx, in, in.rollsBack()), propose); err != nil {
 		err = fault.Wrap(fault.Of(err), opBackup, "the restore is incomplete; repeat it to complete it: "+nodes.ErrorDetail(err), err)
 	}
 	return out, s.finishRun(ctx, run, err)
 }
 
-func (s *Service) restoreOptions(ctx context.Context, rollBack bool) entity.RestoreOptions {
+func (s *Service) restoreOptions(ctx context.Context, in RestoreSpec, rollBack bool) entity.RestoreOptions {
 	// A clock that is behind must not shorten a waiting period.
 	return entity.RestoreOptions{
 		At: s.now().UnixMilli(), WaitFrom: s.base.Clock().Latest().UnixMilli(), RollBack: rollBack,
+		UseBackupKeys: in.UseBackupKeys, Detail: in.Detail,
 		MergeSettings: func(lost entity.LostSettings) (entity.MergedSettings, error) {
 			return s.settings.MergeSettings(ctx, lost)
 		},
 	}
-}
-
-// planRestore adds the plan of a forced restore to a report.
-func (s *Service) planRestore(ctx context.Context, state LoadedState, report *StateReport) (err error) {
-	if s.store.View().Cluster() == nil {
-		return nodes.ErrNoCluster
-	}
-	if !s.store.View().Cluster().Since5() {
-		report.Finalizes = restoreVersion
-	}
-	report.Plan, err = state.Plan(s.restoreOptions(ctx, true))
-	return err
 }
 
 // checkRestoreVersion rejects a restore that needs a protocol version which a member does not support.
@@ -197,9 +194,6 @@ func (s *Service) prepareRestore(
 func (s *Service) checkRestore(m backupfile.Manifest, report StateReport, in RestoreSpec) error {
 	view := s.store.View()
 	cluster := view.Cluster()
-	conflict := func(format string, args ...any) error {
-		return fault.New(fault.Conflict, opBackup, fmt.Sprintf(format, args...))
-	}
 	switch {
 	case nodes.FormatKCV(m.MasterKCV) != nodes.FormatKCV(cluster.MasterKCV):
 		return conflict("the backup requires the master key with check value %s, but this cluster's master key "+
@@ -208,37 +202,59 @@ func (s *Service) checkRestore(m backupfile.Manifest, report StateReport, in Res
 	case m.Commands > max(cluster.ProtocolVersion(), restoreVersion):
 		return conflict("the backup requires cluster protocol version %d, but this cluster uses version %d; run "+
 			"'cryptoserve cluster finalise %d' first", m.Commands, cluster.ProtocolVersion(), m.Commands)
-	case m.Cluster != cluster.ID && !in.NewCluster:
+	case m.Cluster != cluster.ID && !in.NewCluster && report.RollsBack:
 		return conflict("the backup belongs to cluster %s, but this is cluster %s; set new_cluster (--new-cluster) if the "+
-			"original cluster no longer exists and this one replaces it",
-			m.Cluster, cluster.ID)
+			"original cluster no longer exists and this one replaces it%s", m.Cluster, cluster.ID, report.recoveryHint())
 	case m.Cluster == cluster.ID && in.NewCluster:
 		return conflict("the backup belongs to this cluster; omit new_cluster (--new-cluster)")
 	case in.Force:
 		return nil
+	case in.IgnoreProblems:
 	case len(report.MissingMasterKeys) > 0:
-		return conflict("%s. Load the missing keys into the HSM, or force the restore (--force) without them",
+		return conflict("%s. Load the missing keys into the HSM, or restore without them (--ignore-problems)",
 			strings.Join(report.MissingMasterKeys, ". "))
 	case report.ProblemCount > 0:
-		return conflict("the backup has %d inconsistent records (first: %s); use another backup or force the restore (--force)",
-			report.ProblemCount, report.Problems[0])
+		return conflict("the backup has %d inconsistent records (first: %s); use another backup, or restore the rest "+
+			"(--ignore-problems)", report.ProblemCount, report.Problems[0])
 	}
-	if changed := report.Plan.Changed; m.Cluster == cluster.ID && changed.Count > 0 {
-		return conflict("restoring the backup from %s would change %d current "+
-			"records: %s. All keys are preserved, so data encrypted since the backup remains decryptable. "+
-			"Rehearse the backup to review the changes, or force the restore (--force)", m.CreatedAt.Format(time.RFC3339), changed.Count,
-			nodes.SummarizeNames(changed.Lines))
-	}
-	if m.Cluster != cluster.ID && !report.Plan.Resumes {
+	return checkRollback(view, m, &report.Preview)
+}
+
+// checkRollback rejects a rollback that needs RestoreSpec.Force.
+func checkRollback(view usecase.View, m backupfile.Manifest, p *Preview) error {
+	own := m.Cluster == view.Cluster().ID
+	switch changed := p.Plan.Changed; {
+	case !p.RollsBack:
+	case own && changed.Count > 0:
+		var names []string
+		for _, e := range changed.Entries[:min(len(changed.Entries), entity.ListingMax)] {
+			names = append(names, e.Kind+" "+e.Name)
+		}
+		return conflict("restoring the backup from %s would change %d current records: %s. All keys are preserved, so "+
+			"data encrypted since the backup remains decryptable. Rehearse the backup to review the changes, or force "+
+			"the restore (--force)", m.CreatedAt.Format(time.RFC3339), changed.Count, nodes.SummarizeNames(names))
+	case !own && !p.Plan.Resumes:
 		for _, t := range view.Tenants() {
 			if v := view.Tenant(t.ID); len(v.Applications())+len(v.NamedKeys()) > 0 {
 				return conflict("this cluster is in use: tenant %s has applications or keys, which would remain "+
 					"alongside those from the backup. Users and applications that are newer than the backup would be "+
-					"disabled. Rehearse the backup to review the changes, or force the restore (--force)", t.Name)
+					"disabled. Rehearse the backup to review the changes, or force the restore (--force)%s",
+					t.Name, p.recoveryHint())
 			}
 		}
 	}
 	return nil
+}
+
+func (p *Preview) recoveryHint() string {
+	if !p.Recovers {
+		return ""
+	}
+	return ". To recover the lost writes without a rollback, omit both --force and --new-cluster"
+}
+
+func conflict(format string, args ...any) error {
+	return fault.New(fault.Conflict, opBackup, fmt.Sprintf(format, args...))
 }
 
 // checkMasterKeysMatch rejects a backup if one of its master key generations has a different key or tenant than the
@@ -285,14 +301,14 @@ func (s *Service) requireRestoreApproval(ctx context.Context, u *entity.User, ru
 	if u == nil || p.Satisfied(nil, u) {
 		return nil
 	}
-	forced, since := in.Force || in.NewCluster, run.At-(24*time.Hour).Milliseconds()
+	forced, since := in.rollsBack(), run.At-(24*time.Hour).Milliseconds()
 	var asked []*entity.BackupRun
 	for _, r := range view.BackupRuns() {
 		switch {
 		case !r.Restore || r.Backup != run.Backup:
 		case r.Succeeded():
 			since = r.At // earlier requests were used up by this restore
-		case r.AskedBy != "" && r.Forced == forced:
+		case r.AskedBy != "" && r.Forced == forced && in.matchesRun(r):
 			asked = append(asked, r)
 		}
 	}

@@ -31,7 +31,7 @@ func TestRestoreFinalizesVersion5(t *testing.T) {
 	operator, backup := k.OperatorCall(), k.Create("local").Backup
 	announces := func(want bool) {
 		t.Helper()
-		found, err := k.Engine.Backups.RehearseBackup(ctx, operator, backup, "")
+		found, err := k.Engine.Backups.RehearseBackup(ctx, operator, backup, backups.RestoreSpec{})
 		k.Check(err)
 		plan, err := k.Engine.Confirmation.PlanAction(ctx, operator, string(rbac.RestoreBackup), backup)
 		k.Check(err)
@@ -47,7 +47,7 @@ func TestRestoreFinalizesVersion5(t *testing.T) {
 		t.Fatalf("RestoreBackup: got %+v, %v, want Finalizes = 5", done, err)
 	}
 	announces(false)
-	if before, err := k.Engine.Backups.RehearseBackup(ctx, operator, done.Before, ""); err != nil || before.Manifest.Commands != 5 {
+	if before, err := k.Engine.Backups.RehearseBackup(ctx, operator, done.Before, backups.RestoreSpec{}); err != nil || before.Manifest.Commands != 5 {
 		t.Errorf("the pre-restore backup predates the finalization: %+v, %v", before, err)
 	}
 }

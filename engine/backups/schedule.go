@@ -187,7 +187,7 @@ func (s *Service) scheduledRehearsal(ctx context.Context, dest *BackupTarget) {
 			return s.finishRun(ctx, run, err)
 		}
 		r.Resource = id
-		_, err = s.rehearse(ctx, dest, id, run, NoNames)
+		_, err = s.rehearse(ctx, dest, id, run, NoNames, unattended)
 		return err
 	})
 }

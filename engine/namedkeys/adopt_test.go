@@ -144,7 +144,7 @@ func TestRehearsalTestsExcludedKeys(t *testing.T) {
 		{func() { n.Stores.Fail(fault.New(fault.HSMUnavailable, "test", "down")) }, backups.KeyUnchecked},
 	} {
 		step.change()
-		found, err := n.Engine.Backups.RehearseBackup(t.Context(), enginetest.UserCall(testbed.Adopter), run.Backup, "")
+		found, err := n.Engine.Backups.RehearseBackup(t.Context(), enginetest.UserCall(testbed.Adopter), run.Backup, backups.RestoreSpec{})
 		n.Check(err)
 		list := found.Report.Excluded
 		if len(list) != 1 || list[0].State != step.want || !strings.HasSuffix(list[0].URI, "=ca") || !found.Run.Succeeded() {

@@ -164,7 +164,7 @@ func TestTransitImportWithVersionGap(t *testing.T) {
 			t.Errorf("%s: filling the gap changed the active version: %+v, %v", name, info, err)
 		}
 	}
-	if found, err := k.Engine.Backups.RehearseBackup(ctx, k.OperatorCall(), k.Create("local").Backup, ""); err != nil || found.Report.ProblemCount > 0 {
+	if found, err := k.Engine.Backups.RehearseBackup(ctx, k.OperatorCall(), k.Create("local").Backup, backups.RestoreSpec{}); err != nil || found.Report.ProblemCount > 0 {
 		t.Errorf("got %+v, %v, want a rehearsal without problems", found, err)
 	}
 }

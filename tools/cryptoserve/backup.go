@@ -143,31 +143,30 @@ func backupRunsView(list []wire.BackupRun) table {
 }
 
 func (a *app) backupRehearseCommand() *cobra.Command {
-	var req wire.RehearseBackupRequest
+	var o restoreOptions
 	cmd := &cobra.Command{
 		Use: "rehearse BACKUP", Short: "Test a backup without restoring it",
 		Long: `Check that a backup can be restored. The node authenticates all of the backup's data,
-recomputes the state digest and checks that the records are consistent. It then lists what
-a forced restore would add, change and preserve. Nothing is changed.
+recomputes the state digest and checks that the records are consistent. It then prints the
+plan of 'backup restore' with the same flags: what stops working, what you must repeat or
+choose, and other changes. Added and preserved records are counted; --output json lists
+them too. Nothing is changed.
 
 The exit code is 5 if the backup is damaged or the node's HSM cannot decrypt it. It is 1 if
-records are inconsistent or need a master key that the HSM lacks. Resident and adopted keys,
-which backups do not contain, are tested on the node and listed, but do not affect the exit
-code.`,
+records are inconsistent or need a master key that the HSM lacks, or if you give restore
+flags that would be rejected. Resident and adopted keys, which backups do not contain, are
+tested on the node and listed, but do not affect the exit code.`,
 		Example: "  cryptoserve backup rehearse backup_20260304t050607z_0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			report, err := callLongRunning(cmd, a, "reading the backup", withArgs((*client.Client).RehearseBackup, args[0], req))
+			report, err := o.send(cmd, a, "reading the backup", args[0], rehearse)
 			if err != nil {
 				return withBackupIDHint(err)
 			}
 			a.warnUnusableKeys(report.ExcludedKeys)
-			if err = a.print(report, backupReportView(report)); err == nil && report.ProblemsFound > 0 {
-				err = fmt.Errorf("the rehearsal failed; problems found: %d", report.ProblemsFound)
-			}
-			return err
+			return cmp.Or(a.printBackupReport(report), o.rehearsalError(&report))
 		},
 	}
-	cmd.Flags().StringVar(&req.Target, "target", "", "`name` of the backup target (default: search all targets)")
+	o.flags(cmd)
 	return cmd
 }
 
@@ -196,18 +195,6 @@ func backupReportView(r wire.BackupReport) table {
 	if r.FinalizesVersion != 0 {
 		view = append(view, []any{"finalized by restore", fmt.Sprintf("cluster protocol version %d; nodes cannot be "+
 			"rolled back to an earlier release afterward", r.FinalizesVersion)})
-	}
-	if r.AddedFound > 0 {
-		view = append(view, []any{"added by restore", fmt.Sprintf("%d records", r.AddedFound)}).addAll("", r.Added)
-	}
-	if r.SkippedFound > 0 {
-		view = append(view, []any{"not restorable", fmt.Sprintf("%d records", r.SkippedFound)}).addAll("", r.Skipped)
-	}
-	if r.ChangedFound > 0 {
-		view = append(view, []any{"changed by restore", fmt.Sprintf("%d current records", r.ChangedFound)}).addAll("", r.Changed)
-	}
-	if r.KeptFound > 0 {
-		view = append(view, []any{"preserved by restore", fmt.Sprintf("%d current records and deletions", r.KeptFound)}).addAll("", r.Kept)
 	}
 	if r.Before != "" {
 		view = append(view, []any{"previous state", "saved in " + r.Before}, []any{"replaced", fmt.Sprintf("%d records", r.Replaced)})
@@ -316,13 +303,16 @@ var errRestoreArguments = errors.New("a restore changes the cluster state; to pr
 	"same backup ID")
 
 func (a *app) backupRestoreCommand() *cobra.Command {
-	var req wire.RestoreBackupRequest
+	var o restoreOptions
 	var confirm string
 	cmd := &cobra.Command{
 		Use: "restore BACKUP", Short: "Restore a backup into the running cluster",
-		Long: `Bring back the records that the cluster has lost, and apply the restrictions in the backup.
-The node first verifies the backup and backs up the current state. The cluster keeps
-serving. 'backup rehearse' prints the same plan. If a restore is interrupted, repeat it.
+		Long: `Recover the writes that only the backup has, such as those lost in a failover. The node
+first verifies the backup and backs up the current state. The cluster keeps serving.
+'backup rehearse' with the same flags prints the plan. If a restore is interrupted, repeat it.
+
+If the plan offers a choice for a key, the cluster's side stays. To take the backup's, add
+--use-backup-key, now or in a later restore.
 
 BACKUP is an ID from 'backup list'. To restore a file, first copy it into a backup target
 as ID.csbackup.
@@ -331,13 +321,13 @@ With --force, the restore also withdraws access that was granted after the backu
 disables newer users and applications. Keys are never rolled back, and destroyed keys stay
 destroyed.
 
-To restore a lost cluster's backup into a running replacement cluster, add --new-cluster.
-The replacement's HSM must hold the lost cluster's keys. If no node is left to send the
-request to, use 'cryptoserved restore' instead.`,
+To restore a lost cluster's backup into an unrelated replacement cluster, add --new-cluster,
+which also withdraws newer access. The replacement's HSM must hold the lost cluster's keys.
+If no node is left to send the request to, use 'cryptoserved restore' instead.`,
 		Example: "  cryptoserve backup restore B --confirm B --reason 'policies were deleted by mistake'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case req.Reason == "":
+			case o.Reason == "":
 				return commandUsageError(cmd, "--reason is required")
 			case confirm == "" && isTerminal(a.stdin):
 				if err := a.confirmOperation(cmd, "backup.restore", true, targetFromArg, args); err != nil {
@@ -346,10 +336,9 @@ request to, use 'cryptoserved restore' instead.`,
 			case confirm != args[0]:
 				return commandUsageError(cmd, "%w", errRestoreArguments)
 			}
-			restore := withArgs((*client.Client).RestoreBackup, args[0], req)
-			report, err := callLongRunning(cmd, a, "restoring the backup", restore)
+			report, err := o.send(cmd, a, "restoring the backup", args[0], (*client.Client).RestoreBackup)
 			if errors.Is(err, client.ErrNotLeader) && a.redirectToLeader(cmd.Context()) { // before 1.3.0, only the leader restores
-				report, err = callLongRunning(cmd, a, "restoring the backup", restore)
+				report, err = o.send(cmd, a, "restoring the backup", args[0], (*client.Client).RestoreBackup)
 			}
 			if _, unreachable := errors.AsType[*client.ConnectError](err); unreachable && a.leader != "" {
 				return &hintError{err: err, hint: "run the command on the leader's host, or move leadership to a " +
@@ -367,14 +356,12 @@ request to, use 'cryptoserved restore' instead.`,
 				a.note("warning: %d records or restrictions could not be restored; keep the backup", report.SkippedFound)
 			}
 			a.note("restore complete")
-			return a.print(report, backupReportView(report))
+			return a.printBackupReport(report)
 		},
 	}
+	o.flags(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&req.Target, "target", "", "`name` of the backup target (default: search all targets)")
-	flags.StringVar(&req.Reason, "reason", "", "reason `text` to record in the node's log (required)")
+	flags.StringVar(&o.Reason, "reason", "", "reason `text` to record in the node's log (required)")
 	flags.StringVar(&confirm, "confirm", "", "repeat the backup `id` to confirm (default: prompt on a terminal)")
-	flags.BoolVar(&req.Force, "force", false, "restore even if that changes current records, or if the backup is inconsistent")
-	flags.BoolVar(&req.NewCluster, "new-cluster", false, "restore a backup from another cluster that no longer exists")
 	return cmd
 }

@@ -143,7 +143,8 @@ func (a *app) connect(to connection) (*client.Client, error) {
 	cfg := client.Config{
 		Server: to.server, CA: to.ca, CASource: to.caFrom, UserAgent: "cryptoserve/" + version, Timeout: a.timeout,
 		Token: to.token, Discover: to.discover, Learned: to.learned, OnKeygen: a.awaitKeygen,
-		OnDiscovery: func(found client.Addresses) { a.noteAddresses(&to, found) },
+		MaxAnswerBytes: a.maxResponseBytes,
+		OnDiscovery:    func(found client.Addresses) { a.noteAddresses(&to, found) },
 	}
 	if !a.timeoutSet {
 		cfg.KeygenTimeout = wire.KeygenTimeout

@@ -82,6 +82,7 @@ type app struct {
 	timeout                   time.Duration
 	keygenWaited              time.Duration                    // in earlier calls, such as the polls of a join
 	timeoutSet                bool                             // --timeout was given
+	maxResponseBytes          int64                            // 0 means the client's default
 	setup                     string                           // --setup of status and doctor
 	leader                    string                           // if set, the URL that replaces the selected server; see redirectToLeader
 	oneNode                   bool                             // see addressesOneNode

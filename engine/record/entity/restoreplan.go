@@ -9,6 +9,8 @@ type RestoreOptions struct {
 	RollBack bool
 	// UseBackupKeys holds the KeyChoice.Key of each choice that the operator decided for the backup, or AllKeys.
 	UseBackupKeys []string
+	// Detail limits the entries that the plan holds.
+	Detail PlanDetail
 	// MergeSettings applies lost restrictions to the cluster settings, which the planner cannot decrypt.
 	MergeSettings func(LostSettings) (MergedSettings, error)
 }
@@ -43,15 +45,92 @@ type RestorePlan struct {
 	Skipped Listing
 	// Choices lists the decisions that are the operator's.
 	Choices []KeyChoice
+	// Totals counts the entries of all lists by effect, including those that RestoreOptions.Detail omits.
+	Totals [PlanEffects]PlanTotal
 	// Resumes means that a restore of the same backup was interrupted.
 	Resumes bool
 }
 
-// ListingMax is the number of lines that a shortened Listing has.
+// Entries returns the entries with an effect, the urgent ones first.
+func (p *RestorePlan) Entries(effect PlanEffect) []*PlanEntry {
+	var urgent, others []*PlanEntry
+	for _, list := range []Listing{p.Changed, p.Skipped, p.Added, p.Kept} {
+		for i := range list.Entries {
+			switch e := &list.Entries[i]; {
+			case e.Effect != effect:
+			case e.Urgent:
+				urgent = append(urgent, e)
+			default:
+				others = append(others, e)
+			}
+		}
+	}
+	return append(urgent, others...)
+}
+
+// ListingMax is the number of entries in a shortened list.
 const ListingMax = 100
 
-// Listing is one list of a plan.
+// Listing is one list of a plan. It holds its first ListingMax entries and those that RestoreOptions.Detail selects.
 type Listing struct {
-	Lines []string
-	Count int
+	Entries []PlanEntry
+	Lines   []string // the text of each entry
+	Count   int      // the length of the whole list
+}
+
+// PlanEntry says what a restore does with one record. Names and values may be Withheld.
+type PlanEntry struct {
+	Effect     PlanEffect
+	Urgent     bool
+	Tenant     string // the tenant's name, or "" for the appliance's records
+	Kind, Name string
+	Text       string // a sentence that includes the kind, the name and the changes
+	Changes    []FieldChange
+}
+
+// FieldChange has the values of a field as the audit log shows them. An empty value means that the field is unset.
+type FieldChange struct{ Field, Old, New string }
+
+// PlanEffect says what a plan's entry means for the operator.
+type PlanEffect uint8
+
+// The effects, in order of urgency.
+const (
+	PlanStops   PlanEffect = iota // requests that succeed now may fail
+	PlanRepeat                    // a lost write does not come back
+	PlanChanged                   // any other change, or a record that comes back altered
+	PlanAdded                     // a record comes back as it was
+	PlanKept                      // the cluster's state stays
+	PlanEffects                   // the number of effects
+)
+
+// PlanTotal counts entries.
+type PlanTotal struct {
+	Count  int
+	ByKind map[string]int
+}
+
+// Add counts an entry and returns the new count.
+func (t *PlanTotal) Add(kind string) int {
+	if t.ByKind == nil {
+		t.ByKind = map[string]int{}
+	}
+	t.ByKind[kind]++
+	t.Count++
+	return t.Count
+}
+
+// PlanDetail selects the entries that a plan lists. The others are only counted.
+type PlanDetail uint8
+
+// The levels of detail.
+const (
+	DetailAll     PlanDetail = iota
+	DetailChanges            // all but PlanAdded and PlanKept
+	DetailBrief              // of those, the first ListingMax of each effect
+)
+
+// Lists reports whether the nth entry with an effect is listed. The first is number 1.
+func (d PlanDetail) Lists(effect PlanEffect, n int) bool {
+	return d == DetailAll || effect < PlanAdded && (d == DetailChanges || n <= ListingMax)
 }

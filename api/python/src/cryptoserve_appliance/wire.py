@@ -2348,6 +2348,11 @@ class CreateBackupRequest(TypedDict):
 
 class RehearseBackupRequest(TypedDict):
     target: NotRequired[str]
+    force: NotRequired[bool]
+    new_cluster: NotRequired[bool]
+    ignore_problems: NotRequired[bool]
+    use_backup_keys: NotRequired[list[str]]
+    detail: NotRequired[str]
 
 
 class RestoreBackupRequest(TypedDict):
@@ -2355,6 +2360,51 @@ class RestoreBackupRequest(TypedDict):
     force: NotRequired[bool]
     new_cluster: NotRequired[bool]
     reason: str
+    ignore_problems: NotRequired[bool]
+    use_backup_keys: NotRequired[list[str]]
+    detail: NotRequired[str]
+
+
+class RestorePlan(TypedDict):
+    rejection: NotRequired[str]
+    rolls_back: bool
+    choices: NotRequired[list[KeyChoice]]
+    choices_found: int
+    sections: list[RestoreSection]
+
+
+class KeyChoice(TypedDict):
+    key: str
+    text: str
+    uses_backup: bool
+    command: str
+
+
+class RestoreSection(TypedDict):
+    effect: str
+    title: str
+    count: int
+    kinds: NotRequired[list[RestoreCount]]
+    entries: NotRequired[list[RestoreEntry]]
+
+
+class RestoreCount(TypedDict):
+    kind: str
+    count: int
+
+
+class RestoreEntry(TypedDict):
+    tenant: NotRequired[str]
+    kind: str
+    name: str
+    text: str
+    changes: NotRequired[list[RestoreChange]]
+
+
+class RestoreChange(TypedDict):
+    field: str
+    old: str
+    new: str
 
 
 class BackupReportTables(TypedDict):
@@ -2383,6 +2433,7 @@ class BackupReport(TypedDict):
     finalizes_version: NotRequired[int]
     tokens: NotRequired[str]
     excluded_keys: NotRequired[list[ExcludedKey]]
+    plan: NotRequired[RestorePlan]
 
 
 class ExcludedKey(TypedDict):

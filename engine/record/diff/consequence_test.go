@@ -1,0 +1,87 @@
+package diff
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine/audit"
+)
+
+func TestConsequence(t *testing.T) {
+	for _, tt := range []struct {
+		object, field, old, next, phrase string
+		stops                            bool
+	}{
+		{"context", "deleted", "", "yes", "is deleted", true},
+		{"context", "status", "active", "disabled", "is disabled", true},
+		{"context", "status", "disabled", "active", "", false},
+		{"policy", "status", "disabled", "active", "", true},
+		{"kmip-object", "names", "disk", "", "loses a name, as after a ReKey", true},
+		{"application", "grants.a.b", "encrypt,decrypt", "decrypt", "loses permissions", true},
+		{"application", "grants.a", "", "decrypt", "", false},
+		{"user", "password", Hidden, Hidden, "loses a credential", true},
+		{"key", "minimum_version", "9", "10", "rejects older versions", true},
+		{"key", "minimum_version", "10", "9", "", false},
+		{"key", "description", "a", "b", "", false},
+		{"key", "unknown", "a", "b", "", true},
+	} {
+		change := audit.Change{Object: tt.object, Field: tt.field, Old: tt.old, New: tt.next}
+		if phrase, stops := Consequence([]Change{{Change: change}}); phrase != tt.phrase || stops != tt.stops {
+			t.Errorf("%+v: got %q, %v, want %q, %v", change, phrase, stops, tt.phrase, tt.stops)
+		}
+	}
+}
+
+// doubtful lists the fields of which every change counts as one that can make requests fail.
+const doubtful = `
+activation_at address_rate adopted adversaries algorithm allowed_algorithms allowed_ciphers allowed_modes
+allowed_regions application approvals approved_by attack_vectors attributes audience batch_operations budget budgets
+category claims client_key_seconds compromise_occurred_at compromised_at consistency context context_rate contexts
+convergent count cross_border_allowed deactivation_at delete_version_after deletion_allowed deletion_method
+derivation derived destroy_wait enforcement environment expires_at expression forbid_transit_format format
+frameworks frequency from generated imported issuer key_bytes kind kmip kmip_certificate_expires_at
+latency_requirement_ms length locks max_keys max_versions minimum_bits not_after not_extractable
+notification_required operations operations_per_second operator_audit_scope parent passkey_roles pci phi pii
+process_start_at prohibited_regions protect_stop_at protection protection_lifetime_days provider purpose requester
+require_cas require_quantum_safe required resident_key_limit resource retention_maximum_days retention_minimum_days
+revocation_code revoked_by_admin search_required self_service sensitive sensitivity service subcategory subject
+subject_rate team to transit_format transit_type ttl type unversioned usage_context usage_mask user`
+
+func TestEveryFieldHasAConsequence(t *testing.T) {
+	classified := slices.Concat(harmless, strings.Fields(doubtful))
+	for _, rule := range consequences {
+		classified = append(classified, rule.fields...)
+	}
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var described []string
+	call := regexp.MustCompile(`(?:\(o, |\bo\.\w+\(|\badd\()"([a-z_]+)`)
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "cluster") { // the appliance's are all doubtful
+			continue
+		}
+		source, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range call.FindAllStringSubmatch(string(source), -1) {
+			described = append(described, match[1])
+		}
+	}
+	for _, field := range described {
+		if !slices.Contains(classified, field) {
+			t.Errorf("add %s to consequences, harmless or doubtful", field)
+		}
+	}
+	for _, field := range classified {
+		if !slices.Contains(described, field) {
+			t.Errorf("no record has the field %s", field)
+		}
+	}
+}
