@@ -19,8 +19,25 @@ import (
 // effects is what a call has changed since its last outcome record.
 type effects struct {
 	changes []diff.Change
+	// backlog holds the writes that follow changes, once there are more than a batch. Their changes would take several
+	// times the memory of the records, and a restore writes millions.
+	backlog []command.Write
 	index   uint64 // log index of the last write
 	unknown bool   // a write may have been applied, but its effects are not known
+}
+
+const changeBatch = 1000
+
+// batches yields the changes in order, a part at a time.
+func (e *effects) batches(yield func([]diff.Change) bool) {
+	if !yield(e.changes) {
+		return
+	}
+	for writes := range slices.Chunk(e.backlog, changeBatch) {
+		if !yield(diff.Of(writes)) {
+			return
+		}
+	}
 }
 
 // TraceAlso adds the changes that describe derives from each of the call's writes to its audit record. It is for values
@@ -41,7 +58,12 @@ func (c *Call) Traced(ctx context.Context, write func(context.Context) error) er
 	ctx, trace := command.WithTrace(ctx)
 	err := write(ctx)
 	e := c.effectsSoFar()
-	e.changes, e.index = append(e.changes, diff.Of(trace.Writes)...), trace.Index
+	e.index = trace.Index
+	if len(e.backlog) > 0 || len(e.changes)+len(trace.Writes) > changeBatch {
+		e.backlog = append(e.backlog, trace.Writes...)
+	} else {
+		e.changes = append(e.changes, diff.Of(trace.Writes)...)
+	}
 	if c.describe != nil {
 		for _, w := range trace.Writes {
 			for _, ch := range c.describe(w) {
@@ -69,56 +91,96 @@ func (b *Base) attachChanges(c *Call, r *audit.Record) {
 	if !b.Store.View().Cluster().Since4() { // older releases cannot open an audit log with these fields
 		return
 	}
-	if !mutating {
-		e.changes = slices.DeleteFunc(e.changes, func(ch diff.Change) bool { return ch.Routine })
-	}
-	if len(e.changes) == 0 && (!mutating || r.Result == audit.Denied) {
-		return
-	}
 	if e.unknown {
 		e.index = 0
 	}
-	own, separate := divideChanges(r, e.changes)
-	for _, tenant := range slices.Sorted(maps.Keys(separate)) {
-		for i, part := range audit.SplitChanges(separate[tenant]) {
-			more := audit.Record{
-				Time: r.Time, RequestID: r.RequestID, Tenant: tenant, Subject: r.Subject, Kind: r.Kind, Source: r.Source,
-				Action: string(rbac.ChangeValues), Result: audit.Success, Cause: r.Action, CommitIndex: e.index,
-				Changes: part, Administrative: r.Administrative && i == 0, // a restore must not use up the reserve
-			}
-			if r.Tenant != "" && tenant != "" && tenant != r.Tenant && r.Kind != rbac.KindAppliance.String() {
-				more.Kind = audit.ExternalUserKind
-			}
-			if _, err := b.appendCopy(&more); err != nil {
-				b.Log.Error("failed to write old and new values to the audit log", "request", r.RequestID, "error", err)
-				e.index = 0
-				break
-			}
+	w := &changeWriter{log: b.appendValues, outcome: r, index: e.index}
+	for changes := range e.batches {
+		if !mutating {
+			changes = slices.DeleteFunc(changes, func(ch diff.Change) bool { return ch.Routine })
 		}
+		w.add(changes)
 	}
-	r.Changes, r.CommitIndex = own, e.index
+	if w.count > 0 || mutating && r.Result != audit.Denied {
+		w.finish()
+	}
 }
 
-// divideChanges returns the changes to put in r, and the remaining ones by tenant.
-func divideChanges(r *audit.Record, changes []diff.Change) (own []audit.Change, separate map[string][]audit.Change) {
-	separate = map[string][]audit.Change{}
-	// Operators see the appliance's records, so those must not describe what is in a tenant.
-	private := r.Tenant != "" && !audit.ConcernsAppliance(r.Action)
+func (b *Base) appendValues(r *audit.Record) error {
+	_, err := b.appendCopy(r)
+	if err != nil {
+		b.Log.Error("failed to write old and new values to the audit log", "request", r.RequestID, "error", err)
+	}
+	return err
+}
+
+// changeWriter divides changes between an outcome record and the rbac.ChangeValues records before it.
+type changeWriter struct {
+	log     func(*audit.Record) error
+	outcome *audit.Record
+	index   uint64
+	count   int
+	own     []audit.Change   // those that the readers of the outcome record may see
+	written map[string]error // the result of each tenant's latest record
+}
+
+// private reports whether the outcome record may describe what is in its tenant. Operators see the appliance's records.
+func (w *changeWriter) private() bool {
+	return w.outcome.Tenant != "" && !audit.ConcernsAppliance(w.outcome.Action)
+}
+
+func (w *changeWriter) add(changes []diff.Change) {
+	w.count += len(changes)
+	separate := map[string][]audit.Change{}
+	private := w.private()
 	for i := range changes {
 		ch := &changes[i]
-		if ch.Tenant == "" || ch.Shared || private && ch.Tenant == r.Tenant {
-			own = append(own, ch.Change)
+		if ch.Tenant == "" || ch.Shared || private && ch.Tenant == w.outcome.Tenant {
+			w.own = append(w.own, ch.Change)
 		}
-		if ch.Tenant != "" && (ch.Tenant != r.Tenant || !private && !ch.Shared) {
+		if ch.Tenant != "" && (ch.Tenant != w.outcome.Tenant || !private && !ch.Shared) {
 			separate[ch.Tenant] = append(separate[ch.Tenant], ch.Change)
 		}
 	}
-	if parts := audit.SplitChanges(own); len(parts) > 1 {
-		tenant := ""
-		if private {
-			tenant = r.Tenant
-		}
-		own, separate[tenant] = parts[0], append(separate[tenant], own[len(parts[0]):]...)
+	for _, tenant := range slices.Sorted(maps.Keys(separate)) {
+		w.write(tenant, separate[tenant])
 	}
-	return own, separate
+}
+
+func (w *changeWriter) finish() {
+	if parts := audit.SplitChanges(w.own); len(parts) > 1 {
+		tenant := ""
+		if w.private() {
+			tenant = w.outcome.Tenant
+		}
+		w.write(tenant, w.own[len(parts[0]):])
+		w.own = parts[0]
+	}
+	w.outcome.Changes, w.outcome.CommitIndex = w.own, w.index
+}
+
+// write appends records to a tenant's log, until one fails.
+func (w *changeWriter) write(tenant string, changes []audit.Change) {
+	if w.written == nil {
+		w.written = map[string]error{}
+	}
+	r := w.outcome
+	for _, part := range audit.SplitChanges(changes) {
+		err, begun := w.written[tenant]
+		if err != nil {
+			return
+		}
+		more := audit.Record{
+			Time: r.Time, RequestID: r.RequestID, Tenant: tenant, Subject: r.Subject, Kind: r.Kind, Source: r.Source,
+			Action: string(rbac.ChangeValues), Result: audit.Success, Cause: r.Action, CommitIndex: w.index,
+			Changes: part, Administrative: r.Administrative && !begun, // a restore must not use up the reserve
+		}
+		if r.Tenant != "" && tenant != "" && tenant != r.Tenant && r.Kind != rbac.KindAppliance.String() {
+			more.Kind = audit.ExternalUserKind
+		}
+		if err = w.log(&more); err != nil {
+			w.index = 0
+		}
+		w.written[tenant] = err
+	}
 }

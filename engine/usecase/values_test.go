@@ -1,12 +1,17 @@
 package usecase
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/diff"
+	"cryptoserve/engine/record/entity"
 )
 
 // TestValuesStayInTheirTenant checks which record gets each change.
@@ -35,9 +40,38 @@ func TestValuesStayInTheirTenant(t *testing.T) {
 		{"key.shred", "", "[node a b] [a a-user] [b b-user]", changes},
 		{"policy.change", "a", "[long] [long] []", []diff.Change{long, long}},
 	} {
-		own, separate := divideChanges(&audit.Record{Action: c.action, Tenant: c.tenant}, c.changes)
-		if got := fmt.Sprint(ids(own), ids(separate["a"]), ids(separate["b"])); got != c.want {
+		separate := map[string][]audit.Change{}
+		w := &changeWriter{outcome: &audit.Record{Action: c.action, Tenant: c.tenant}, log: func(r *audit.Record) error {
+			separate[r.Tenant] = append(separate[r.Tenant], r.Changes...)
+			return nil
+		}}
+		w.add(c.changes[:1])
+		w.add(c.changes[1:])
+		w.finish()
+		if got := fmt.Sprint(ids(w.outcome.Changes), ids(separate["a"]), ids(separate["b"])); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.action, got, c.want)
 		}
+	}
+}
+
+func TestBatchesHaveEveryChangeInOrder(t *testing.T) {
+	var c Call
+	var all []command.Write
+	for _, count := range []int{1, changeBatch + 1, 1} {
+		err := c.Traced(t.Context(), func(ctx context.Context) error {
+			first := len(all)
+			for range count {
+				all = append(all, command.Write{New: &entity.Tenant{ID: strconv.Itoa(len(all))}})
+			}
+			command.TraceOf(ctx).Writes = all[first:]
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	batches := slices.Collect(c.effects.batches)
+	if got, want := slices.Concat(batches...), diff.Of(all); len(batches) != 3 || !slices.Equal(got, want) {
+		t.Errorf("got %d changes in %d batches, want %d in 3, in the order of the writes", len(got), len(batches), len(want))
 	}
 }
