@@ -47,6 +47,7 @@ info:
     `x-roles` lists who may call an operation: `application`, user roles, or `anybody`. `x-states` lists the node states
     in which the operation is served. `x-generates-key` marks an operation that may generate a key pair in the HSM,
     which can take minutes. The node enforces the deadline, so clients should wait for the response and not retry.
+    The same holds for `x-long-running`, which marks an operation whose duration grows with the number of records.
 servers:
   - url: /
 security:
@@ -8470,6 +8471,7 @@ paths:
       tags: [backups]
       x-roles: [operator, backup]
       x-states: [operational, degraded]
+      x-long-running: true
       parameters:
         - $ref: "#/components/parameters/RequestID"
       requestBody:
@@ -8534,6 +8536,7 @@ paths:
       tags: [backups]
       x-roles: [operator]
       x-states: [operational, degraded]
+      x-long-running: true
       parameters:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/BackupID"
@@ -8575,6 +8578,7 @@ paths:
       tags: [backups]
       x-roles: [operator]
       x-states: [operational, degraded]
+      x-long-running: true
       parameters:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/BackupID"

@@ -154,7 +154,7 @@ func RecoverAccess(
 	if err := n.start(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
+	ctx, cancel := deadline.WithTimeout(ctx, recoverTimeout)
 	defer cancel()
 	if n.awaitQuorum(ctx); ctx.Err() != nil {
 		return errors.New("the cluster has no quorum; start the other nodes and retry, or see 'cryptoserved " +

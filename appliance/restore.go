@@ -26,7 +26,7 @@ import (
 	"cryptoserve/hsm"
 )
 
-// restoreTimeout limits the duration of a site restore.
+// restoreTimeout limits how long a site restore may make no progress.
 const restoreTimeout = 30 * time.Minute
 
 // Restore creates the first node of a new cluster from a backup and a copy of the HSM, after all nodes have been lost.
@@ -58,6 +58,7 @@ func Restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 	if err := n.beginRestore(settings); err != nil {
 		return err
 	}
+	host.TuneGC()
 	ctx, cancel := deadline.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	if err := n.openForRestore(ctx); err != nil {

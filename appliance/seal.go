@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/hsm"
 )
 
@@ -84,7 +85,7 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 	}
 	if reason == nil {
 		defer n.systemd().ExtendStartup()()
-		opening, cancel := context.WithTimeout(ctx, openTimeout)
+		opening, cancel := deadline.WithTimeout(ctx, openTimeout)
 		defer cancel()
 		if err := n.openKeys(opening, sensitive.Bytes{}); err != nil {
 			return false, err
@@ -104,7 +105,7 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 		return false, err
 	}
 	defer n.systemd().ExtendStartup()()
-	opening, cancel := context.WithTimeout(ctx, openTimeout)
+	opening, cancel := deadline.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	return true, n.openServices(opening)
 }

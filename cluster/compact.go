@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 )
 
 // compactTrailingLogs is the number of log entries that Compact keeps. One entry must remain, because the startup check
@@ -91,10 +90,5 @@ func (n *Node) snapshot(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-time.After(snapshotTimeout):
-		return fmt.Errorf("snapshot timed out after %v", snapshotTimeout)
 	}
 }
-
-// snapshotTimeout bounds the wait for a snapshot, which takes minutes on a busy host with millions of imported keys.
-const snapshotTimeout = 10 * time.Minute

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/deadline"
 )
 
 // ErrClosed is returned by operations on a closed Node.
@@ -124,6 +125,8 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if n.forks.own, err = storage.PendingFork(cfg.Dir); err != nil {
 		return nil, err
 	}
+	loaded := sync.OnceFunc(deadline.Pause(ctx))
+	defer loaded()
 	if n.storage, err = storage.Open(n.storageConfig()); err != nil {
 		return nil, err
 	}
@@ -154,6 +157,7 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.start(); err != nil {
 		return nil, err
 	}
+	loaded()
 	if err := n.checkSoleVoter(); err != nil {
 		return nil, err
 	}
@@ -276,7 +280,9 @@ func (n *Node) startSingleNode(ctx context.Context) error {
 		case <-ctx.Done():
 			return fmt.Errorf("failed to become the leader: %w", context.Cause(ctx))
 		}
+		replayed := deadline.Pause(ctx)
 		err := n.await(ctx, n.raft.Barrier(0))
+		replayed()
 		if failure := n.fsm.failure(); failure != nil {
 			return failure
 		}
@@ -297,7 +303,17 @@ func (n *Node) Ready(ctx context.Context) error {
 	if n.solo.Load() {
 		return nil
 	}
-	if _, err := n.awaitBarrier(ctx, n.sharedBarrierIndex); err != nil {
+	caughtUp := func() {}
+	_, err := n.awaitBarrier(ctx, func(ctx context.Context) (uint64, error) {
+		index, err := n.sharedBarrierIndex(ctx)
+		if err == nil { // there is a quorum, and the rest may take a whole snapshot
+			caughtUp()
+			caughtUp = deadline.Pause(ctx)
+		}
+		return index, err
+	})
+	caughtUp()
+	if err != nil {
 		return err
 	}
 	for n.fence.Remaining() < fenceLease/2 && !n.Standby() {

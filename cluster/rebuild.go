@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -13,13 +12,10 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/sys/deadline"
 )
 
-const (
-	opRebuild = "cluster.Rebuild"
-	// rebuildTimeout bounds the wait for in-flight entries and, separately, the wait for Raft to install the state.
-	rebuildTimeout = 30 * time.Second
-)
+const opRebuild = "cluster.Rebuild"
 
 // Rebuild gives a new single-node cluster the state of a lost cluster's backup, at the given time in Unix milliseconds;
 // see Backup.CopyInto. It installs that state as a snapshot, which Raft supports only in a new cluster, so the node must
@@ -38,24 +34,24 @@ func (n *Node) rebuild(ctx context.Context, b *state.Backup, at int64) error {
 	if err := n.stoppedErr(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, rebuildTimeout)
-	defer cancel()
 	term := n.raft.CurrentTerm()
-	if err := n.await(ctx, n.raft.Barrier(rebuildTimeout)); err != nil {
+	if err := n.await(ctx, n.raft.Barrier(0)); err != nil {
 		return err
 	}
+	defer deadline.Pause(ctx)()
 	empty := n.View()
 	rebuilt, err := b.CopyInto(empty, at, n.newScratch)
 	if err != nil {
 		return err
 	}
-	err = n.raft.Restore(&raft.SnapshotMeta{Version: storage.SnapshotVersion}, &restoreSource{term, rebuilt}, rebuildTimeout)
+	// Raft would keep a timeout running while it installs the state.
+	err = n.raft.Restore(&raft.SnapshotMeta{Version: storage.SnapshotVersion}, &restoreSource{term, rebuilt}, 0)
 	if err := errors.Join(err, n.fsm.failure()); err != nil {
 		return err
 	}
 	n.renewSoloLease()
 	if t := command.TraceOf(ctx); t != nil {
-		t.Index, t.Writes = n.View().Applied(), empty.WritesTo(rebuilt)
+		t.Index, t.Writes = n.View().Applied(), empty.WritesTo(n.View())
 	}
 	return nil
 }
@@ -84,5 +80,7 @@ func (r *restoreSource) WriteTo(w io.Writer) (int64, error) {
 	if sink.Meta.Term != r.term {
 		return 0, errors.New("cluster: the leader changed during the restore")
 	}
-	return 0, sink.WriteState(sink.Meta.Index, r.view.EncodeItems)
+	view := r.view
+	r.view = nil // Raft loads the snapshot next, and the memory is sized for only two copies of the state
+	return 0, sink.WriteState(sink.Meta.Index, view.EncodeItems)
 }

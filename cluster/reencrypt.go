@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/sys/deadline"
 )
 
 var errReencryptIncomplete = errors.New("data encrypted under an older master key remains on disk")
@@ -39,6 +40,7 @@ func (n *Node) reencryptDisk(ctx context.Context, generation uint32, storageKey 
 	if err := n.awaitNewEntry(ctx); err != nil {
 		return err
 	}
+	defer deadline.Pause(ctx)()
 	if err := n.compact(ctx); err != nil {
 		return err
 	}

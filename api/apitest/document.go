@@ -35,8 +35,8 @@ type Operation struct {
 	Tag    string // the operation's OpenAPI tag
 	Roles  []string
 	States []string
-	// GeneratesKey is x-generates-key.
-	GeneratesKey bool
+	// GeneratesKey is x-generates-key, and LongRunning is x-long-running.
+	GeneratesKey, LongRunning bool
 	// Anonymous operations need no credential.
 	Anonymous bool
 	HasBody   bool
@@ -142,10 +142,10 @@ func (d *Document) collect() {
 			d.operations = append(d.operations, Operation{
 				ID: text(op["operationId"]), Method: strings.ToUpper(method), Path: path,
 				Tag: strings.Join(texts(op["tags"]), " "), Roles: texts(op["x-roles"]), States: texts(op["x-states"]),
-				GeneratesKey: op["x-generates-key"] == true,
-				Anonymous:    overridden && len(security) == 0,
-				HasBody:      op["requestBody"] != nil,
-				Statuses:     statuses(op),
+				GeneratesKey: op["x-generates-key"] == true, LongRunning: op["x-long-running"] == true,
+				Anonymous: overridden && len(security) == 0,
+				HasBody:   op["requestBody"] != nil,
+				Statuses:  statuses(op),
 			})
 		}
 	}

@@ -72,6 +72,8 @@ type operation struct {
 	repeatable bool
 	// generatesKey marks an operation that may wait for the HSM to generate a key pair.
 	generatesKey bool
+	// longRunning marks an operation whose duration grows with the number of records.
+	longRunning bool
 	// blocksCalls marks a token refresh, which is not repeatable but must not wait for an unresponsive node, because
 	// other calls wait for it. The node is probed first. If it stops responding afterward, the refresh fails.
 	blocksCalls bool
@@ -238,6 +240,9 @@ func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
 // the attempt failed earlier. The last attempt of a call is never abandoned.
 func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any, last bool) (*clusterNode, error) {
 	timeout := c.timeout
+	if op.longRunning {
+		timeout = c.longTimeout
+	}
 	if op.generatesKey {
 		timeout = c.keygenTimeout
 		if c.onKeygen != nil {

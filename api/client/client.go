@@ -52,7 +52,8 @@ type Config struct {
 	// Retry configures retries. The zero value selects the defaults.
 	Retry Retry
 	// Timeout limits one attempt, from dialing to the last byte of the response. The default is 30 s. Use the call's
-	// context to limit all attempts together. For streams, Timeout is an idle timeout.
+	// context to limit all attempts together. For streams, Timeout is an idle timeout. Backups, rehearsals and restores have
+	// no default.
 	Timeout time.Duration
 	// KeygenTimeout replaces Timeout for calls that may generate a key pair in the HSM, such as CreateKey. The default is
 	// Timeout if that is set, and otherwise wire.KeygenTimeout, which leaves the deadline to the node.
@@ -82,6 +83,7 @@ type Client struct {
 	retry            Retry
 	timeout          time.Duration
 	keygenTimeout    time.Duration
+	longTimeout      time.Duration
 	onKeygen         func(context.Context) func()
 	maxResponseBytes int64
 	userAgent        string
@@ -115,6 +117,7 @@ func New(cfg Config) (*Client, error) {
 		retry:            retry,
 		timeout:          orDefault(cfg.Timeout, defaultTimeout),
 		keygenTimeout:    cmp.Or(cfg.KeygenTimeout, cfg.Timeout, wire.KeygenTimeout),
+		longTimeout:      cmp.Or(cfg.Timeout, wire.NoTimeout),
 		onKeygen:         cfg.OnKeygen,
 		maxResponseBytes: orDefault(cfg.MaxAnswerBytes, int64(defaultMaxResponseBytes)),
 		userAgent:        orDefault(cfg.UserAgent, "cryptoserve-go"),

@@ -2887,25 +2887,29 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 //
 // Set Config.Timeout high enough for the backup to finish.
 //
-// It calls POST /api/v1/backups. It is not retried if the outcome of an attempt is unknown.
+// It calls POST /api/v1/backups. It is not retried if the outcome of an attempt is unknown. It has no timeout
+// unless Config.Timeout is set.
 func (c *Client) CreateBackup(ctx context.Context, req wire.CreateBackupRequest) (wire.BackupRun, error) {
 	return call[wire.BackupRun](ctx, c, operation{
 		method:        http.MethodPost,
 		endpoint:      apiPath("backups"),
 		body:          req,
 		authenticated: true,
+		longRunning:   true,
 	})
 }
 
 // RehearseBackup rehearses a restore without changing anything.
 //
-// It calls POST /api/v1/backups/{backup}/rehearse. It is not retried if the outcome of an attempt is unknown.
+// It calls POST /api/v1/backups/{backup}/rehearse. It is not retried if the outcome of an attempt is unknown. It
+// has no timeout unless Config.Timeout is set.
 func (c *Client) RehearseBackup(ctx context.Context, id string, req wire.RehearseBackupRequest) (wire.BackupReport, error) {
 	return call[wire.BackupReport](ctx, c, operation{
 		method:        http.MethodPost,
 		endpoint:      apiPath("backups", id, "rehearse"),
 		body:          req,
 		authenticated: true,
+		longRunning:   true,
 	})
 }
 
@@ -2916,13 +2920,15 @@ func (c *Client) RehearseBackup(ctx context.Context, id string, req wire.Rehears
 // has tenants, it is first backed up to the same target. If a restore is interrupted, repeating the request
 // completes it.
 //
-// It calls POST /api/v1/backups/{backup}/restore. It is not retried if the outcome of an attempt is unknown.
+// It calls POST /api/v1/backups/{backup}/restore. It is not retried if the outcome of an attempt is unknown. It has
+// no timeout unless Config.Timeout is set.
 func (c *Client) RestoreBackup(ctx context.Context, id string, req wire.RestoreBackupRequest) (wire.BackupReport, error) {
 	return call[wire.BackupReport](ctx, c, operation{
 		method:        http.MethodPost,
 		endpoint:      apiPath("backups", id, "restore"),
 		body:          req,
 		authenticated: true,
+		longRunning:   true,
 	})
 }
 

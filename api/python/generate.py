@@ -145,6 +145,8 @@ def call(document, types, path, method, operation):
         parts.append("repeatable=True")
     if operation.get("x-generates-key"):
         parts.append("generates_key=True")
+    if operation.get("x-long-running"):
+        parts.append("long_running=True")
     if answer == "bytes":
         parts.append("raw=True")
     head = listed(f"def {snake(name)}", arguments, f" -> Request[{answer}]:")

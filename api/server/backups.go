@@ -15,8 +15,7 @@ import (
 const (
 	backupsPath        = "/api/v1/backups"
 	backupSchedulePath = "/api/v1/backup-schedule"
-	// backupTimeout is the time limit for backup operations, which read or write the entire replicated state. It also
-	// replaces the connection's read and write timeouts for these requests.
+	// backupTimeout is how long a backup operation may make no progress.
 	backupTimeout = 30 * time.Minute
 )
 
@@ -40,17 +39,11 @@ func backupRoutes(l Limits) []route {
 	}
 }
 
-// withBackupTimeout extends a route's timeout and its connection deadlines to backupTimeout.
+// withBackupTimeout marks a route whose work grows with the state, like x-long-running in openapi.yaml. It fails only
+// after backupTimeout without progress.
 func withBackupTimeout(r route) route {
-	handle := r.handle
 	r.timeout = backupTimeout
-	r.handle = func(s *Server, x *exchange) error {
-		control, end := http.NewResponseController(x.w), time.Now().Add(backupTimeout)
-		// Only test response writers, which do not support deadlines, return errors here.
-		_ = control.SetReadDeadline(end)
-		_ = control.SetWriteDeadline(end.Add(time.Minute))
-		return handle(s, x)
-	}
+	r.longRunning = true
 	return r
 }
 

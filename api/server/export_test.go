@@ -16,6 +16,7 @@ type RouteInfo struct {
 	Anonymous    bool
 	BodyBytes    int64
 	GeneratesKey bool
+	LongRunning  bool
 }
 
 // LingerFor sets how long the server keeps draining a rejected stream.
@@ -25,7 +26,7 @@ func (l *Limits) LingerFor(d time.Duration) { l.linger = d }
 func RouteTable() []RouteInfo {
 	var list []RouteInfo
 	for _, r := range routes(DefaultLimits()) {
-		list = append(list, RouteInfo{r.method, r.path, r.action, r.access == accessPublic, r.bodyBytes, r.generatesKey})
+		list = append(list, RouteInfo{r.method, r.path, r.action, r.access == accessPublic, r.bodyBytes, r.generatesKey, r.longRunning})
 	}
 	return list
 }

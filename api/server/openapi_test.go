@@ -55,6 +55,9 @@ func TestRoutesAreTheDocument(t *testing.T) {
 		if op.Anonymous != r.Anonymous {
 			t.Errorf("%s: anonymous is %v in the document, %v in the table", name, op.Anonymous, r.Anonymous)
 		}
+		if op.LongRunning != r.LongRunning {
+			t.Errorf("%s: x-long-running is %v, want %v as in the table", name, op.LongRunning, r.LongRunning)
+		}
 		if op.GeneratesKey != r.GeneratesKey {
 			t.Errorf("%s: x-generates-key is %v, want %v as in the table", name, op.GeneratesKey, r.GeneratesKey)
 		}

@@ -31,6 +31,8 @@ type route struct {
 	timeout time.Duration
 	// generatesKey is set by withHSMKeygen.
 	generatesKey bool
+	// longRunning is set by withBackupTimeout.
+	longRunning bool
 	// secretResponse marks a response that must be zeroized before its buffer is reused.
 	secretResponse bool
 	// query is true if the route accepts query parameters. Other routes reject them.

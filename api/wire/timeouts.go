@@ -11,3 +11,7 @@ const (
 	// SetupTimeout limits a step of the initial setup, which generates several keys.
 	SetupTimeout = 2 * time.Hour
 )
+
+// NoTimeout is a timeout that never expires in practice. It applies to operations with x-long-running, whose work grows
+// with the state. The node ends those when they stop making progress.
+const NoTimeout = 100 * 365 * 24 * time.Hour

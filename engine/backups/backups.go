@@ -19,6 +19,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
 )
 
@@ -166,7 +167,9 @@ func (s *Service) writeBackup(ctx context.Context, dest *BackupTarget, run *enti
 		return backupfile.Manifest{}, err
 	}
 	id := run.Backup
+	resume := deadline.Pause(ctx)
 	state, err := s.config.Archive.Take()
+	resume()
 	if err != nil {
 		return backupfile.Manifest{}, err
 	}
@@ -205,7 +208,7 @@ func (s *Service) writeBackup(ctx context.Context, dest *BackupTarget, run *enti
 		_ = to.CloseWithError(err) // always returns nil
 		written <- err
 	}()
-	err = dest.Storage.Put(ctx, backupfile.FileName(id), from)
+	err = dest.Storage.Put(ctx, backupfile.FileName(id), deadline.Reader(ctx, from))
 	_ = from.CloseWithError(errors.Join(err, io.ErrClosedPipe)) // always returns nil
 	if wrote := <-written; err == nil {
 		err = wrote

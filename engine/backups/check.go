@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/sys/deadline"
 )
 
 const (
@@ -131,7 +132,7 @@ func (s *Service) checkBackups(ctx context.Context, limit time.Duration) {
 	if s.config.Archive == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := deadline.WithTimeout(ctx, limit)
 	defer cancel()
 	c := &s.checker
 	select {

@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
 )
 
@@ -87,6 +88,7 @@ func (s *Service) testExcludedKeys(
 			limited, cancel := context.WithTimeout(ctx, keyTestTimeout)
 			err = s.checkKey(limited, v.TenantName, v.Version)
 			cancel()
+			deadline.Renew(ctx)
 		}
 		switch kind := fault.Of(err); {
 		case err == nil:

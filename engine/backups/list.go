@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
 )
 
@@ -210,7 +211,7 @@ func withBackup[T any](ctx context.Context, dest backupfile.Target, name string,
 		var none T
 		return none, err
 	}
-	got, err := work(&backupFile{from.Read})
+	got, err := work(&backupFile{deadline.Reader(ctx, from).Read})
 	_ = from.Close() // opened read-only
 	return got, err
 }

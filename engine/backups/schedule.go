@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
+	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
 )
 
@@ -22,8 +23,8 @@ const (
 	// failure, up to maxBackupRetry.
 	backupRetry    = 5 * time.Minute
 	maxBackupRetry = time.Hour
-	// backupTimeout is the time limit for a scheduled backup or rehearsal. If a run is still recorded as pending after
-	// this time, the node that started it is assumed to have stopped.
+	// backupTimeout is how long a scheduled backup or rehearsal may make no progress. If a run is still recorded as
+	// pending after this time, another node may start one.
 	backupTimeout = 2 * time.Hour
 	// takeoverDelay is how long followers wait for the leader to start a due backup or rehearsal before they start it
 	// themselves.
@@ -62,7 +63,7 @@ func (s *Service) runSchedule(schedule *entity.BackupSchedule, now time.Time, le
 		return
 	}
 	defer s.runs.release()
-	ctx, cancel := context.WithTimeout(s.runs.ctx, backupTimeout)
+	ctx, cancel := deadline.WithTimeout(s.runs.ctx, backupTimeout)
 	defer cancel()
 	switch {
 	case err != nil:

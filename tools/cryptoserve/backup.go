@@ -16,9 +16,6 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// backupTimeout is the default timeout for backup operations.
-const backupTimeout = 30 * time.Minute
-
 func (a *app) backupCommand() *cobra.Command {
 	return groupCommand("backup", "Create, verify and restore backups", []*cobra.Command{
 		a.backupCreateCommand(), a.backupListCommand(), a.backupRehearseCommand(), a.backupDownloadCommand(), a.backupScheduleCommand(),
@@ -26,10 +23,10 @@ func (a *app) backupCommand() *cobra.Command {
 	})
 }
 
-// callLongRunning sends a request with a default timeout of backupTimeout and reports progress every 10 seconds.
+// callLongRunning sends a request without a default timeout, and reports progress every 10 seconds.
 func callLongRunning[T any](cmd *cobra.Command, a *app, doing string, request func(*client.Client, context.Context) (T, error)) (T, error) {
 	if !cmd.Flags().Changed("timeout") {
-		a.timeout = backupTimeout
+		a.timeout = wire.NoTimeout
 	}
 	began := time.Now()
 	done := make(chan struct{})

@@ -1,10 +1,12 @@
-// Package deadline provides timeouts that exclude the time spent in a step with its own deadline, such as key generation
-// in an HSM. The step pauses them, so its callers need not know how long it may take.
+// Package deadline provides timeouts that detect a hang without limiting useful work. A step with its own deadline, such
+// as key generation in an HSM, pauses them, and so does a computation over the whole state. I/O that grows with the
+// state renews them as it progresses. The callers need not know how long these steps may take.
 package deadline
 
 import (
 	"context"
 	"errors"
+	"io"
 	"sync"
 	"time"
 )
@@ -15,6 +17,7 @@ type pausable struct {
 	context.Context // the parent
 	canceled        context.Context
 	timer           *time.Timer
+	timeout         time.Duration
 
 	mu     sync.Mutex
 	pauses int
@@ -26,7 +29,7 @@ type pausable struct {
 // which the context can expire.
 func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	canceled, cancel := context.WithCancelCause(parent)
-	p := &pausable{Context: parent, canceled: canceled, end: time.Now().Add(timeout)}
+	p := &pausable{Context: parent, canceled: canceled, timeout: timeout, end: time.Now().Add(timeout)}
 	p.timer = time.AfterFunc(timeout, func() { cancel(context.DeadlineExceeded) })
 	return p, func() {
 		p.timer.Stop()
@@ -54,6 +57,37 @@ func Pause(ctx context.Context) (resume func()) {
 		resumeParent()
 	}
 }
+
+// Renew reports progress: every WithTimeout in ctx that has not expired starts again.
+func Renew(ctx context.Context) {
+	p, ok := ctx.Value(key{}).(*pausable)
+	if !ok {
+		return
+	}
+	Renew(p.Context)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.left = p.timeout
+	if p.pauses == 0 && p.timer.Stop() {
+		p.end = time.Now().Add(p.timeout)
+		p.timer.Reset(p.timeout)
+	}
+}
+
+// Reader returns a reader that calls Renew whenever r returns data.
+func Reader(ctx context.Context, r io.Reader) io.Reader {
+	return readerFunc(func(p []byte) (int, error) {
+		n, err := r.Read(p)
+		if n > 0 {
+			Renew(ctx)
+		}
+		return n, err
+	})
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 func (p *pausable) resume() {
 	p.mu.Lock()

@@ -1,6 +1,7 @@
 package deadline
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"testing"
@@ -45,6 +46,26 @@ func TestPauseKeepsTheCallersDeadline(t *testing.T) {
 		<-ctx.Done()
 		if took := time.Since(began); took != time.Minute {
 			t.Errorf("expired after %v, want 1m", took)
+		}
+	})
+}
+
+func TestOnlyAStalledReaderExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		outer, cancel := WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		ctx, cancel := WithTimeout(outer, time.Minute)
+		defer cancel()
+		const size = 100
+		want := time.Now().Add((size + 1) * time.Second)
+		r := Reader(ctx, bytes.NewReader(make([]byte, size)))
+		for ctx.Err() == nil {
+			_, _ = r.Read(make([]byte, 1)) // EOF is not progress
+			time.Sleep(time.Second)
+			synctest.Wait()
+		}
+		if !time.Now().Equal(want) {
+			t.Errorf("expired at %v, want %v", time.Now(), want)
 		}
 	})
 }

@@ -232,6 +232,10 @@ func (s *methodSet) addCall(op *operation, result *field, paged bool) error {
 		literal += "generatesKey: true,\n"
 		notes = append(notes, "It may take minutes; see Config.KeygenTimeout.")
 	}
+	if op.get("x-long-running") != nil {
+		literal += "longRunning: true,\n"
+		notes = append(notes, "It has no timeout unless Config.Timeout is set.")
+	}
 	if op.get("responses", "204") != nil {
 		literal += "acceptNoContent: true,\n"
 		notes = append(notes, "It returns the zero value and no error for status 204.")

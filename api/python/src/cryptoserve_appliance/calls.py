@@ -1473,7 +1473,7 @@ def list_backups() -> Request[wire.Backups]:
 
 def create_backup(body: wire.CreateBackupRequest) -> Request[wire.BackupRun]:
     """Backs up the replicated state to a target."""
-    return Request("POST", "/api/v1/backups", body)
+    return Request("POST", "/api/v1/backups", body, long_running=True)
 
 
 def read_backup(backup: str) -> Request[bytes]:
@@ -1483,12 +1483,12 @@ def read_backup(backup: str) -> Request[bytes]:
 
 def rehearse_backup(backup: str, body: wire.RehearseBackupRequest) -> Request[wire.BackupReport]:
     """Rehearses a restore without changing anything."""
-    return Request("POST", f"/api/v1/backups/{one(backup)}/rehearse", body)
+    return Request("POST", f"/api/v1/backups/{one(backup)}/rehearse", body, long_running=True)
 
 
 def restore_backup(backup: str, body: wire.RestoreBackupRequest) -> Request[wire.BackupReport]:
     """Restores a backup in place."""
-    return Request("POST", f"/api/v1/backups/{one(backup)}/restore", body)
+    return Request("POST", f"/api/v1/backups/{one(backup)}/restore", body, long_running=True)
 
 
 def read_backup_schedule() -> Request[wire.BackupSchedule]:

@@ -44,6 +44,7 @@ class Exchange:
     watched: bool = False  # abandon the request if it is slow and the node fails a liveness probe
     ends_turn: bool = False  # see Turn
     generates_key: bool = False  # see Request
+    long_running: bool = False
 
     @property
     def node(self) -> str:
@@ -190,7 +191,15 @@ class Protocol:
             at_once = False
             try:
                 answer: Answer = yield Exchange(
-                    request.method, node + path, sent, content, stream, watch, queued, request.generates_key
+                    request.method,
+                    node + path,
+                    sent,
+                    content,
+                    stream,
+                    watch,
+                    queued,
+                    request.generates_key,
+                    request.long_running,
                 )
                 if asks:
                     self.nodes.learn(node, answer.headers.get("cluster-servers"))

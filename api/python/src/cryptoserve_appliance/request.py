@@ -22,6 +22,7 @@ class Request(Generic[A]):
     raw: bool = False  # the response is bytes rather than JSON
     plan: str = ""
     generates_key: bool = False  # may wait minutes for the HSM
+    long_running: bool = False  # the duration grows with the number of records
 
     def planned(self, digest: str) -> Request[A]:
         """Returns a copy that runs only if its effects still match the ``calls.plan_act`` preview with ``digest``."""

@@ -107,6 +107,8 @@ class _Runner:
         }
         read = KEYGEN_TIMEOUT if isinstance(timeout, DefaultTimeout) else timeout
         self._keygen_timeout = httpx.Timeout(timeout, connect=min(10.0, timeout), read=read)
+        unlimited = None if isinstance(timeout, DefaultTimeout) else timeout
+        self._long_timeout = httpx.Timeout(timeout, connect=min(10.0, timeout), read=unlimited)
         self._ca_source = place.ca_source
         self._probes = _Owned(lambda: self._client(httpx.Client), os.getpid)
         self.nodes = nodes.Nodes(place.nodes, self._get)
@@ -122,6 +124,8 @@ class _Runner:
     def _request(self, client: Any, todo: Exchange, **extensions: Any) -> httpx.Request:
         if todo.generates_key:
             extensions["timeout"] = self._keygen_timeout.as_dict()
+        if todo.long_running:
+            extensions["timeout"] = self._long_timeout.as_dict()
         request: httpx.Request = client.build_request(
             todo.method, todo.url, headers=todo.headers, content=todo.content, extensions=extensions
         )
