@@ -10407,6 +10407,7 @@ components:
           description: >-
             The estimated days until the audit disk is full at the current growth rate, capped at 3650. Absent shortly
             after startup.
+        drill: { type: boolean, description: "Set if the node runs a recovery drill, and is not production." }
     Reason:
       type: object
       description: A problem or notice about a node, with the next step for its operator.
@@ -12004,6 +12005,7 @@ components:
           type: array
           description: The addresses for KMIP clients. Absent if KMIP is disabled on the responding node.
           items: { type: string }
+        drill: { type: boolean, description: "Set if the node runs a recovery drill, and is not production." }
     CreateInvitationRequest:
       type: object
       additionalProperties: false
@@ -12752,6 +12754,7 @@ components:
           description: The leader's pending background work. Absent if there is none or the leader does not report it.
           type: array
           items: { $ref: "#/components/schemas/Backlog" }
+        drill: { type: boolean, description: "Set if the node runs a recovery drill, and is not production." }
     Backlog:
       type: object
       description: The progress of one type of background work.

@@ -28,7 +28,7 @@ func (n *node) openAudit() error {
 	}
 	n.onClose(n.audit)
 	n.openClock()
-	return nil
+	return n.recordDrill()
 }
 
 // recordOperation writes the audit record of an operation on this node. The given record must already identify the
@@ -117,7 +117,7 @@ func (n *node) auditFindings() (list []finding.Finding) {
 			copies++
 		}
 	}
-	return append(list, finding.CheckAuditSinks(copies, n.dev)...)
+	return append(list, finding.CheckAuditSinks(copies, n.dev || n.cfg.InDrill())...)
 }
 
 // openRetention prepares the worker that compresses and deletes old audit log segments.

@@ -162,7 +162,7 @@ func (s *bootstrapState) pages(
 ) func(http.Handler) (http.Handler, error) {
 	return func(api http.Handler) (http.Handler, error) {
 		if s.setup == nil {
-			return console.NewSealed(api, s.state.Reasons[0], log.With("part", "console"))
+			return console.NewSealed(api, s.state.Reasons[0], s.state.Drill, log.With("part", "console"))
 		}
 		return console.NewSetup(api, entity.FormatFingerprint(sha256.Sum256(certificate.Raw)),
 			log.With("part", "console"))
@@ -192,7 +192,8 @@ func (n *node) publishSetupCodes(
 		}
 		n.announce(out, "%s %s\n%scertificate fingerprint %s\nnext: %s (run on this host as root or the "+
 			"service account; the setup code is in %s)\n",
-			mode.state.State, access.Server, codeLine, access.Fingerprint, mode.next, n.cfg.Dir().Path(datadir.AccessFile))
+			mode.state.State, access.Server, codeLine, access.Fingerprint, mode.next,
+			datadir.Dir(n.cfg.DataDir).Path(datadir.AccessFile))
 		for expiry := time.After(setupCodeLifetime); expiry != nil; {
 			select {
 			case <-ctx.Done():

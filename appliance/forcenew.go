@@ -24,6 +24,9 @@ import (
 // ForceNew turns a stopped node into a single-node cluster after a permanent quorum loss. It requires the credential
 // that was written when the cluster was created, and fails if a majority of the members is reachable.
 func ForceNew(ctx context.Context, cfg config.Config, credentialFile string, out io.Writer, log *slog.Logger) error {
+	if err := rejectDrill(&cfg); err != nil {
+		return err
+	}
 	check := func(n *node, view *cluster.View) error { return n.checkForceNew(ctx, view) }
 	recovered, effects, err := forceNew(ctx, cfg, credentialFile, log, check)
 	if err != nil {
@@ -105,7 +108,7 @@ func forceNew(
 	}
 	recovered, err := n.auditForceNew(func(begin func() error) (*cluster.Recovered, error) {
 		return cluster.RecoverIf(cluster.Config{
-			Dir: n.cfg.Dir().RaftDir(), Outside: cfg.DataDir, NodeID: n.identity.NodeID,
+			Dir: n.cfg.Dir().RaftDir(), Outside: string(cfg.Dir()), NodeID: n.identity.NodeID,
 			ClusterID: n.identity.ClusterID, StorageKey: key, Covers: n.storageKeys, Log: log.With("part", "cluster"),
 		}, func(view *cluster.View) error {
 			if err := checkForceNewCredential(view, credential); err != nil {
@@ -114,8 +117,10 @@ func forceNew(
 			if err := check(n, view); err != nil {
 				return err
 			}
-			if err := n.peers.SavePreviousCluster(view, credential.Reveal()); err != nil {
-				return err
+			if !cfg.InDrill() { // without this record, the node never contacts the removed members
+				if err := n.peers.SavePreviousCluster(view, credential.Reveal()); err != nil {
+					return err
+				}
 			}
 			effects = recoveryEffects(view.Cluster(), forcedVersion)
 			return begin()

@@ -38,6 +38,9 @@ func joinWith(
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+	if err := rejectDrill(&cfg); err != nil {
+		return err
+	}
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}

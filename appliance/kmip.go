@@ -35,7 +35,7 @@ func (n *node) prepareKMIP(next *config.Config) (commit, abort func(), err error
 			n.log.Info("serving KMIP", "address", listeners[0].Addr().String())
 			var serving sync.WaitGroup
 			for _, l := range listeners {
-				serving.Go(func() { _ = server.ServeKMIP(l) }) // fails only when l is closed
+				serving.Go(func() { _ = server.ServeKMIP(n.forClients(l)) }) // fails only when l is closed
 			}
 			return func() {
 				n.kmipBound.Store(nil)

@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/tenants"
+	"cryptoserve/hsm"
 )
 
 // ChangePIN changes the HSM PIN of a stopped node and updates the PIN file. The "next" argument is the path of a file
@@ -29,6 +30,9 @@ import (
 // An interrupted change is completed by repeating the call or by the next start of the node. A rejected PIN is never
 // tried twice.
 func ChangePIN(cfg config.Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
+	if cfg.InDrill() { // before the PIN files are touched
+		return hsm.ErrReadOnly
+	}
 	if !cfg.HSM.LogsIn() {
 		return errors.New("the HSM has no PIN to change because hsm.login is false")
 	}

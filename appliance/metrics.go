@@ -66,7 +66,7 @@ func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
 	var ended sync.WaitGroup
 	for _, l := range listeners {
 		ended.Go(func() {
-			err := s.ServeTLS(server.Bounded(l, metricsConnections), "", "")
+			err := s.ServeTLS(server.Bounded(n.forClients(l), metricsConnections), "", "")
 			if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 				log.Error("metrics server failed", "error", err)
 			}

@@ -41,6 +41,9 @@ func (n *node) prepare() error {
 	if err := n.lock(); err != nil {
 		return err
 	}
+	if err := rejectUnfinishedDrill(&n.cfg); err != nil {
+		return err
+	}
 	if err := n.selfTest(); err != nil {
 		return err
 	}
@@ -214,8 +217,9 @@ func (n *node) openCluster(ctx context.Context) error {
 	n.servePeers()
 	cfg := cluster.Config{
 		Dir: n.cfg.Dir().RaftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key,
-		Covers: maps.Clone(n.storageKeys), Log: n.peerLog().With("part", "cluster"), Program: Version, Outside: n.cfg.DataDir,
-		Unfit: n.notReadyReason, UnusableKeys: n.unusableKeys, Resuming: n.resumedBy, MemoryFull: memoryFull,
+		Covers: maps.Clone(n.storageKeys), Log: n.peerLog().With("part", "cluster"), Program: Version,
+		Outside: string(n.cfg.Dir()),
+		Unfit:   n.notReadyReason, UnusableKeys: n.unusableKeys, Resuming: n.resumedBy, MemoryFull: memoryFull,
 	}
 	if n.peers.Standalone() {
 		cfg.ElectionTimeout = standaloneElectionTimeout
@@ -259,6 +263,10 @@ func (n *node) openEngine() error {
 	if err != nil {
 		return err
 	}
+	drillTarget, err := n.openDrillTarget()
+	if err != nil {
+		return err
+	}
 
 	n.engine, err = engine.New(engine.Config{
 		FIPS: mode, ValidatedOnly: n.cfg.FIPS.ValidatedOnly, Now: host.Now, Clock: n.clock,
@@ -271,7 +279,7 @@ func (n *node) openEngine() error {
 		},
 		Backups: backups.Config{
 			Version: Version, Archive: backupAdapter{n.cluster, n.hsm}, Targets: n.currentBackupTargets(),
-			RemoteTargets: n.peers.RemoteBackups,
+			RemoteTargets: n.peers.RemoteBackups, Drill: drillTarget,
 		},
 		HSMKeys: hsmkeys.Config{
 			Resident: n.hsm, KeepsKeys: n.hsm.GeneratesResidentKeys(), Peers: n.peers,

@@ -36,6 +36,13 @@ var errAlreadyPromoted = errors.New("this node is already the only member")
 // Promote turns a stopped standby into a single-node cluster after the loss of the primary site. It works like ForceNew,
 // but first reports what may be lost, and fails if any primary node is reachable.
 func Promote(ctx context.Context, cfg config.Config, o PromoteOptions, out io.Writer, log *slog.Logger) error {
+	if err := rejectDrill(&cfg); err != nil {
+		return err
+	}
+	return promote(ctx, cfg, o, out, log)
+}
+
+func promote(ctx context.Context, cfg config.Config, o PromoteOptions, out io.Writer, log *slog.Logger) error {
 	check := func(n *node, view *cluster.View) error { return n.checkPromotion(ctx, view, o, out) }
 	recovered, effects, err := forceNew(ctx, cfg, o.CredentialFile, log, check)
 	var result string
@@ -50,6 +57,9 @@ func Promote(ctx context.Context, cfg config.Config, o PromoteOptions, out io.Wr
 	}
 	if err := cfg.Dir().SetStandby(false); err != nil {
 		return err
+	}
+	if cfg.InDrill() {
+		return reportDrill(out, &cfg, "promoted a copy of this standby; only this host and --drill-client can connect")
 	}
 	_, err = fmt.Fprintf(out, "%s\n%sStart this node and repeat recent revocations. The removed nodes, including other "+
 		"standbys, can rejoin only with empty data directories.\n", result, effects)
@@ -78,9 +88,12 @@ func (n *node) checkPromotion(ctx context.Context, view *cluster.View, o Promote
 		return errors.New("this node is not a standby; after quorum loss, use " +
 			"'cryptoserved cluster force-new --config FILE --credential FILE'")
 	}
-	newer, err := n.peers.CheckPrimaryLost(ctx, view)
-	if err != nil {
-		return err
+	var newer []string
+	if !n.cfg.InDrill() {
+		var err error
+		if newer, err = n.peers.CheckPrimaryLost(ctx, view); err != nil {
+			return err
+		}
 	}
 	missing := n.missingKeys(ctx, view)
 
@@ -106,7 +119,7 @@ func (n *node) checkPromotion(ctx context.Context, view *cluster.View, o Promote
 	}
 
 	switch {
-	case !o.PrimaryIsFenced:
+	case !o.PrimaryIsFenced && !n.cfg.InDrill():
 		return errors.New("nothing was changed; make sure that no primary node runs or can start again, then " +
 			"confirm this with --primary-is-fenced")
 	case len(missing) > 0 && !o.AcceptMissingKeys:

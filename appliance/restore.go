@@ -33,7 +33,14 @@ const restoreTimeout = 30 * time.Minute
 // The "from" argument is a file path, the ID of a backup in a configured target, or empty for the newest backup. The
 // data directory must not contain a node. An interrupted restore starts over. The new cluster keeps the old CA, so
 // clients continue to trust it.
-func Restore(ctx context.Context, cfg config.Config, from string, out io.Writer, log *slog.Logger) (err error) {
+func Restore(ctx context.Context, cfg config.Config, from string, out io.Writer, log *slog.Logger) error {
+	if err := rejectDrill(&cfg); err != nil {
+		return err
+	}
+	return restore(ctx, cfg, from, out, log)
+}
+
+func restore(ctx context.Context, cfg config.Config, from string, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log, adoptHSM: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	settings, err := n.cfg.PrepareRecovery()
@@ -82,6 +89,10 @@ func Restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 	}
 	if err := n.reportMigration(ctx, out, s.Cluster); err != nil {
 		return err
+	}
+	if cfg.InDrill() {
+		return reportDrill(out, &cfg, fmt.Sprintf("restored %s (age %s): %d records from %s",
+			s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID))
 	}
 	if err := n.warnSharedPartition(out, s.Cluster.ID); err != nil {
 		return err
@@ -183,10 +194,17 @@ func (n *node) openForRestore(ctx context.Context) error {
 	if err := n.openAudit(); err != nil {
 		return err
 	}
+	beforeHSM := len(n.closers)
 	if err := n.openHSM(ctx, sensitive.Bytes{}); err != nil {
 		return err
 	}
 	err := n.hsm.Load(ctx)
+	if errors.Is(err, hsm.ErrNotProvisioned) && n.cfg.InDrill() { // a production node may need the default label
+		n.identity.NodeLabel = hsm.LabelDrillNode
+		if err := errors.Join(n.closeFrom(beforeHSM), n.openHSM(ctx, sensitive.Bytes{})); err != nil {
+			return err
+		}
+	}
 	if errors.Is(err, hsm.ErrNotProvisioned) {
 		// The HSM may come from a node that used the "shared" or "preloaded" join method. Such a node's key pair has a
 		// nonstandard label that Load does not find, so generate a new node key pair.

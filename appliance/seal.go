@@ -97,7 +97,7 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 	err = n.serveBootstrap(ctx, out, bootstrapState{
 		state: wire.State{
 			State: wire.StateSealed, Reasons: []wire.Reason{*reason}, Version: Version, Node: n.identity.NodeID,
-			Cluster: n.identity.ClusterID,
+			Cluster: n.identity.ClusterID, Drill: n.cfg.InDrill(),
 		},
 		unseal: s.unseal, done: s.opened, next: "cryptoserve unseal",
 	})

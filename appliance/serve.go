@@ -82,7 +82,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	served := make(chan error, len(listeners))
 	var serving sync.WaitGroup
 	for _, l := range listeners {
-		serving.Go(func() { served <- server.Serve(l) })
+		serving.Go(func() { served <- server.Serve(n.forClients(l)) })
 	}
 
 	stopLocal := n.serveLocal()
@@ -244,7 +244,9 @@ func (n *node) newAPIServer() (*server.Server, error) {
 	if n.cfg.Audit.Public {
 		cfg.LogFiles = n.signer.File
 	}
-	cfg.Pages = func(api http.Handler) (http.Handler, error) { return console.New(api, n.log.With("part", "console")) }
+	cfg.Pages = func(api http.Handler) (http.Handler, error) {
+		return console.New(api, n.cfg.InDrill(), n.log.With("part", "console"))
+	}
 	return server.New(cfg)
 }
 

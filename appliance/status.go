@@ -41,6 +41,7 @@ func (n *node) state() wire.State {
 	return wire.State{
 		State: report.State, Reasons: report.Reasons, Version: Version, Node: n.identity.NodeID,
 		Cluster: n.identity.ClusterID, AuditDaysLeft: n.audit.Status().DaysLeft, CanFail: n.canFail(),
+		Drill: n.cfg.InDrill(),
 	}
 }
 
@@ -194,6 +195,9 @@ func (n *node) unitStatus() string {
 	if why, ok := errors.AsType[*fault.Error](n.ready()); ok {
 		return "not serving: " + why.Detail
 	}
+	if n.cfg.InDrill() {
+		return "serving a drill"
+	}
 	if n.state().State == wire.StateDegraded {
 		return "serving, degraded: run 'cryptoserve status'"
 	}
@@ -266,7 +270,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 		list = append(list, finding.CheckDisk(uint64(max(free, 0)))...)
 	}
 	if n.engine.Admission.HasLease() { // without a lease, the replica may lack the latest backup records
-		list = append(list, health.BackupFindings(n.engine.Backups.BackupStatus(), n.dev)...)
+		list = append(list, health.BackupFindings(n.engine.Backups.BackupStatus(), n.dev || n.cfg.InDrill())...)
 		list = append(list, finding.CheckFIPS(n.engine.Compliance.BlockedByFIPS())...)
 	}
 	list = append(list, memoryFindings(host.ReadMemory())...)
@@ -306,6 +310,9 @@ func (n *node) health() wire.State {
 		healthy += " Development mode."
 	}
 	state.Summary = finding.Summary(list, healthy) + health.DescribeBacklog(n.engine.Periodic.Backlog())
+	if state.Drill {
+		state.Summary = drillSummary + " " + state.Summary
+	}
 	if n.hsm.AwaitsKeygen() && n.hsm.BlockedWithin(time.Second) {
 		state.Summary += " The HSM is busy generating a key."
 	}

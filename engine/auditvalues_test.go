@@ -17,6 +17,7 @@ var withoutValues = map[rbac.Action]string{
 	rbac.UnsealNode:      "always from sealed to unsealed, and recorded before the protocol version is known",
 	rbac.ResumeCluster:   "always from paused to serving, and recorded before the protocol version is known",
 	rbac.ForceNewCluster: "always to the node in the record as the only member, and recorded before the protocol version is known",
+	rbac.RunDrill:        "only marks the log, before the protocol version is known",
 	rbac.SupersedeNode:   "always from serving to superseded, and recorded before the protocol version is known",
 	rbac.ReinstateNode:   "always from superseded to serving, and recorded before the protocol version is known",
 	rbac.RemoveAudit:     "the record names the removed range, and the signed retention statement has the values",

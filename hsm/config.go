@@ -79,6 +79,9 @@ type Config struct {
 	// Cluster, if set, identifies the cluster that uses the HSM. If it is nil, new HSM objects are not tagged with a
 	// cluster ID.
 	Cluster func() Cluster
+	// ReadOnly protects an HSM that a recovery drill shares with production. Creating or changing a persistent object or
+	// a PIN fails with ErrReadOnly, and deleting a persistent object does nothing.
+	ReadOnly bool
 	// Log receives a record for each change in HSM health. If nil, slog.Default() is used.
 	Log *slog.Logger
 

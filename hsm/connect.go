@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/miekg/pkcs11"
 
@@ -45,6 +46,9 @@ func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess
 	}
 	if c.wrapModule != nil {
 		m = c.wrapModule(m)
+	}
+	if c.ReadOnly {
+		m = readOnlyModule{m, cmp.Or(c.Log, slog.Default())}
 	}
 	return namedCalls{m}, process, nil
 }

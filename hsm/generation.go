@@ -217,6 +217,9 @@ func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, er
 // would prevent generating the keys.
 func (t *Token) CanMakeGeneration(ctx context.Context, generation uint32) error {
 	const op = "hsm.MakeGeneration"
+	if t.cfg.ReadOnly {
+		return ErrReadOnly
+	}
 	return t.doSearch(ctx, op, func(s *session) error {
 		if err := t.rejectForeign(op, s, labels(t.generationSpecs(generation))...); err != nil {
 			return err

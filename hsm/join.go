@@ -324,7 +324,7 @@ func (t *Token) deleteLabel(s *session, label string) error {
 			return err
 		}
 	}
-	if len(found) == 0 {
+	if len(found) == 0 || t.cfg.ReadOnly {
 		return nil
 	}
 	if found, err = t.findLabel(s, label); err == nil && len(found) > 0 {

@@ -452,7 +452,7 @@ func (t *Token) verifyUnwrapRejected(s *session, key pkcs11.ObjectHandle, mechan
 			"; this PKCS#11 module cannot protect wrapped keys, so a new cluster needs 'keys: derive-only' in its "+
 			"profile"), t.module.DestroyObject(s.handle, h))
 	}
-	if classOf(err) != classRequest {
+	if classOf(err) != classRequest && !errors.Is(err, ErrReadOnly) {
 		return err
 	}
 	return nil

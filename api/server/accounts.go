@@ -96,6 +96,7 @@ func (s *Server) whoAmI(x *exchange) error {
 		User: wireUser(self.User), Tenant: self.Tenant.Name, TenantID: self.Tenant.ID,
 		Session: wireSession(self.Record, self.Record.Hash), Actions: toStrings(self.Actions),
 		PasskeyNeeded: string(self.Needs), PasskeyAddress: s.passkeyOrigin(), Features: s.features(self.Tenant),
+		Drill: s.config.State().Drill,
 	})
 }
 

@@ -100,6 +100,7 @@ func (s *Server) getCluster(x *exchange) error {
 		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups,
 		Tokens: status.HSMRedundancy, CACertificate: certificatesPEM(status.Trusted),
 		Members: make([]wire.ClusterMember, 0, len(status.Members)), Process: (*wire.NodeProcess)(status.Process),
+		Drill: s.config.State().Drill,
 	}
 	if u := status.Upgrade; u != nil {
 		resp.Upgrade, resp.UpgradeWarning = u.Detail+" "+u.NextStep, u.Warning

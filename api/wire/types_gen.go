@@ -1303,6 +1303,8 @@ type State struct {
 	AuditDaysLeft int `json:"audit_days_left,omitzero"`
 	// The number of additional node failures that the cluster can tolerate. Absent for a single node or if unknown.
 	CanFail *int `json:"can_fail,omitempty"`
+	// Set if the node runs a recovery drill, and is not production.
+	Drill bool `json:"drill,omitempty"`
 }
 
 // Reason is used in State.Reasons.
@@ -2905,6 +2907,8 @@ type WhoAmIResponse struct {
 	CACertificates string `json:"ca_certificates,omitempty"`
 	// The addresses for KMIP clients. Absent if KMIP is disabled on the responding node.
 	KMIPServers []string `json:"kmip_servers,omitempty"`
+	// Set if the node runs a recovery drill, and is not production.
+	Drill bool `json:"drill,omitempty"`
 }
 
 // CreateInvitationRequest is the request body of POST /api/v1/invitations.
@@ -3418,6 +3422,8 @@ type Cluster struct {
 	Activity []Minute `json:"activity,omitempty"`
 	// The leader's pending background work. Absent if there is none or the leader does not report it.
 	Backlog []Backlog `json:"backlog,omitempty"`
+	// Set if the node runs a recovery drill, and is not production.
+	Drill bool `json:"drill,omitempty"`
 }
 
 // NodeProcess is used in Cluster.Process.

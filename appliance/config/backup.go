@@ -23,6 +23,8 @@ type BackupConfig struct {
 	// Targets lists the backup targets. Each has either `directory` or `s3`.
 	// If none is set, initial setup adds one in `DATA_DIR/backups`. Default: none.
 	Targets []BackupTargetConfig `yaml:"targets"`
+
+	readOnly bool // see isolateDrill
 }
 
 // BackupTargetConfig is a backup target: a directory or an S3 bucket.
@@ -164,6 +166,10 @@ func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]backups.BackupT
 		}
 		if err != nil {
 			return nil, fmt.Errorf("backup target %q: %w", t.Name, err)
+		}
+		if c.readOnly {
+			targets = append(targets, backups.BackupTarget{Name: t.Name, Storage: backups.ReadOnly{Target: place}})
+			continue
 		}
 		if d, ok := place.(*backupfile.Directory); ok {
 			d.Track(dataDir, t.Name)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -82,6 +83,8 @@ type Config struct {
 	generated bool
 	// tolerated is the reason why the file had to be read as earlier releases did, or nil.
 	tolerated error
+	// drill is the data directory of the recovery drill that the node runs, if any.
+	drill datadir.Dir
 }
 
 // AuditConfig configures audit log storage, retention and forwarding.
@@ -266,8 +269,8 @@ func (c *Config) AuditDir() string {
 	return c.Dir().Path("audit")
 }
 
-// Dir returns the data directory.
-func (c *Config) Dir() datadir.Dir { return datadir.Dir(c.DataDir) }
+// Dir returns the directory of the node's state: the data directory, or that of a drill inside it.
+func (c *Config) Dir() datadir.Dir { return cmp.Or(c.drill, datadir.Dir(c.DataDir)) }
 
 // File returns the path that the configuration was read from. It is empty if there was no file.
 func (c *Config) File() string { return c.file }

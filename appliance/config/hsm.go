@@ -67,6 +67,7 @@ type HSMConfig struct {
 	owner int
 	// formerLabel is the label that an earlier release would have given a SoftHSM2 token, if it is not TokenLabel.
 	formerLabel string
+	readOnly    bool // see isolateDrill
 }
 
 // GracePeriod returns hsm.grace or its default.
@@ -106,7 +107,7 @@ func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 	return hsm.Config{
 		Module: library, Env: env, Profile: profile, Parameters: c.Parameters,
 		TokenLabel: label, TokenSerial: c.TokenSerial, Slot: c.Slot,
-		UserType: userType, NoLogin: !c.LogsIn(),
+		UserType: userType, NoLogin: !c.LogsIn(), ReadOnly: c.readOnly,
 		Sessions: c.Sessions, Limit: c.CallTimeout, Wait: c.Wait, ProbeInterval: c.ProbeInterval,
 	}, store, nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 
 	"github.com/goccy/go-yaml"
@@ -84,9 +83,9 @@ func resolve(path string, file *yamlfile.Document, generated bool, tolerated err
 	}
 	// Ignore a damaged identity file here; it is reported when the node starts.
 	if id, err := c.Dir().ReadIdentity(); err == nil {
-		if dir := c.DataDir; len(id.Settings) > 0 {
+		if dir := c.Dir(); len(id.Settings) > 0 {
 			c, err = build(path, file, id.Settings)
-			c.HSM.owner = host.OwnerOf(filepath.Join(dir, datadir.IdentityFile))
+			c.HSM.owner = host.OwnerOf(dir.Path(datadir.IdentityFile))
 		}
 		if c.generated, c.tolerated = generated, tolerated; err != nil {
 			return c, err
@@ -157,6 +156,7 @@ func build(path string, file *yamlfile.Document, settings []byte) (Config, error
 		problems = append(problems, err)
 	}
 	c.HSM.keepFormerLabel(file, inheritedLabel)
+	c.DetectDrill()
 	return c, errors.Join(append(problems, c.locate(c.misplacedContents()...))...)
 }
 

@@ -134,6 +134,7 @@ func (c *Config) merge(values clustersettings.Values) (*Config, error) {
 			next.layer.keys = append(next.layer.keys, key)
 		}
 	}
+	next.isolateDrill()
 	return next, nil
 }
 

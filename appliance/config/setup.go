@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -81,11 +82,12 @@ func settingNames(place string, tree map[string]any) []string {
 func (c *Config) setupDefaults() map[string]any {
 	more := map[string]any{}
 	if c.HSM.SoftHSMDir != "" && c.HSM.PINFile == "" {
-		more["hsm.pin_file"] = c.Dir().Path("token.pin")
-		more["hsm.so_pin_file"] = DefaultSOPINFile(c.Dir().Path("token.pin"))
+		file := filepath.Join(c.DataDir, "token.pin")
+		more["hsm.pin_file"] = file
+		more["hsm.so_pin_file"] = DefaultSOPINFile(file)
 	}
 	if len(c.Backup.Targets) == 0 {
-		more["backup.targets"] = []any{map[string]any{"name": "local", "directory": c.Dir().Path("backups")}}
+		more["backup.targets"] = []any{map[string]any{"name": "local", "directory": filepath.Join(c.DataDir, "backups")}}
 	}
 	return more
 }
@@ -215,12 +217,20 @@ func (c *Config) PrepareRecovery() (settings json.RawMessage, err error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	if owner := host.OwnerOf(c.DataDir); owner != 0 && os.Geteuid() == 0 {
-		return nil, fmt.Errorf("the service account could not read files that root creates in %s: "+
-			"run this command as that account, 'runuser -u \"$(id -nu %d)\" -- COMMAND'", c.DataDir, owner)
+	if err := c.CheckOwner(); err != nil {
+		return nil, err
 	}
 	if err := host.ForbidCoreDumps(); err != nil {
 		return nil, err
 	}
 	return c.ApplySetupDefaults("")
+}
+
+// CheckOwner keeps root from creating files in another user's data directory.
+func (c *Config) CheckOwner() error {
+	if owner := host.OwnerOf(c.DataDir); owner != 0 && os.Geteuid() == 0 {
+		return fmt.Errorf("the service account could not read files that root creates in %s: "+
+			"run this command as that account, 'runuser -u \"$(id -nu %d)\" -- COMMAND'", c.DataDir, owner)
+	}
+	return nil
 }

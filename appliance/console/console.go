@@ -45,6 +45,7 @@ type Console struct {
 	transport localTransport // for API requests that do not use the api client
 	log       *slog.Logger
 	assets    *assets
+	drill     bool // the node runs a recovery drill
 	mux       *http.ServeMux
 	origins   *http.CrossOriginProtection
 	sessions  memcache.Cache[[32]byte, *wire.WhoAmIResponse] // keyed by session token hash
@@ -73,8 +74,8 @@ func newConsole(api http.Handler, timeout time.Duration, log *slog.Logger) (*Con
 	return c, err
 }
 
-// New returns a console that sends its API requests to the handler api.
-func New(api http.Handler, log *slog.Logger) (*Console, error) {
+// New returns a console that sends its API requests to the handler api. If drill is set, every page says so.
+func New(api http.Handler, drill bool, log *slog.Logger) (*Console, error) {
 	c, err := newConsole(api, 0, log)
 	if err != nil {
 		return nil, err
@@ -91,6 +92,7 @@ func New(api http.Handler, log *slog.Logger) (*Console, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.drill = drill
 	c.mux = c.routes()
 	return c, nil
 }

@@ -28,7 +28,7 @@ func TestEveryObjectPageHasAProfile(t *testing.T) {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 		_, _ = io.WriteString(w, `{"id":"a","name":"a","context":"a","store":"a","path":"a"}`)
-	}), slog.New(slog.DiscardHandler))
+	}), false, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

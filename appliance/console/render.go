@@ -97,6 +97,7 @@ type layoutData struct {
 	CurrentURL   string // return URL for the theme switcher
 	Search       string
 	Notice       string // success message of the preceding operation
+	Drill        bool
 }
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
@@ -111,6 +112,7 @@ func (c *Console) render(v *request, status int, p *page) {
 	}
 	f := layoutData{
 		page: p, Theme: themeOf(v.r), CurrentURL: v.r.URL.RequestURI(), Search: v.query("q"), Notice: noticeOf(v),
+		Drill: c.drill,
 	}
 	if v.user != nil {
 		f.User, f.Tenant = v.user.User.Name, v.user.Tenant

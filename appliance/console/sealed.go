@@ -9,11 +9,12 @@ import (
 
 // NewSealed returns the console of a sealed node. Every page shows why the node is sealed and how to unseal it, with
 // status 503. The pages need no authentication, because /health/state publishes the same reason.
-func NewSealed(api http.Handler, reason wire.Reason, log *slog.Logger) (http.Handler, error) {
+func NewSealed(api http.Handler, reason wire.Reason, drill bool, log *slog.Logger) (http.Handler, error) {
 	c, err := newConsole(api, 0, log)
 	if err != nil {
 		return nil, err
 	}
+	c.drill = drill
 	sealed := &page{
 		Title: "This node is sealed",
 		Lead:  "The console and the API are unavailable on this node until it is unsealed.",

@@ -60,6 +60,9 @@ func Examine(ctx context.Context, path, version string, out io.Writer) error {
 	}
 	d.clock()
 	if cfg, err := config.Parse(path); err == nil {
+		if cfg.InDrill() {
+			d.printf("notice DRILL: this node is not production; its state is in %s", cfg.Dir())
+		}
 		for _, warning := range cfg.Warnings(ctx) {
 			d.printf("notice %s", warning)
 		}

@@ -120,6 +120,7 @@ func reportRecovery(out io.Writer, cluster, from string, m *hsmops.Migration) er
 	}
 	if len(m.Failed) == 0 {
 		fmt.Fprintf(&text, "next, restore the site: cryptoserved restore --config FILE %s\n"+
+			"(add --drill if this is a drill)\n"+
 			"or, to add this host to a running cluster: cryptoserved join --config FILE --method preloaded CODE\n", from)
 	}
 	if _, err := io.WriteString(out, text.String()); err != nil || len(m.Failed) == 0 {

@@ -102,6 +102,9 @@ type Manifest struct {
 	RestoredFrom []string `json:"restored_from,omitempty"`
 	TimesForced  uint32   `json:"times_forced,omitempty"`
 
+	// Drill marks the backup of a recovery drill. Releases before 1.4.0 reject a manifest with this field.
+	Drill bool `json:"drill,omitempty"`
+
 	// Bytes and SHA256 are the size and hash of the file without its trailer. They are set once the file has been
 	// completely written or read.
 	Bytes  int64 `json:"-"`

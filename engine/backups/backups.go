@@ -87,7 +87,7 @@ func (s *Service) CreateBackup(ctx context.Context, c *usecase.Call, target stri
 	_, err := s.base.AuthorizeUser(c, rbac.CreateBackup)
 	var dest *BackupTarget
 	if err == nil {
-		dest, err = s.target(target)
+		dest, err = s.destination(target)
 	}
 	if err != nil {
 		return nil, s.base.Finish(c, &r, err)
@@ -189,6 +189,7 @@ func (s *Service) writeBackup(ctx context.Context, dest *BackupTarget, run *enti
 		Commands: cluster.ProtocolVersion(), Triggered: run.Triggered, RestoredFrom: cluster.RestoredFrom,
 		TimesForced: cluster.TimesForced,
 	}
+	m.Drill = s.inDrill()
 	if !cluster.Since4() { // the previous release must be able to restore this backup after a rollback
 		m.Program = backupfile.PortableVersion(m.Program)
 	}

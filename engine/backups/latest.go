@@ -132,7 +132,7 @@ const hiddenProblem = "the backup is hidden by a delete marker (see operate/back
 // hiddenIn returns the backups in an S3 target that are hidden by delete markers. It returns nil for other targets, and
 // if this node cannot list the bucket's object versions.
 func hiddenIn(ctx context.Context, t *BackupTarget) (list []BackupInfo) {
-	bucket, ok := t.Storage.(*backupfile.S3)
+	bucket, ok := bucketOf(t.Storage)
 	if !ok {
 		return nil
 	}

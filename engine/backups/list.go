@@ -161,7 +161,7 @@ func (s *Service) listTarget(ctx context.Context, t *BackupTarget, keys []sensit
 		})
 	}
 	wait.Wait()
-	return list, nil
+	return slices.DeleteFunc(list, s.isStrayDrillBackup), nil
 }
 
 // readManifest returns the authenticated manifest of a backup. If the backup was encrypted under a different key, it

@@ -110,6 +110,9 @@ func (s *Service) OpenBackup(
 		if m, body, err = backupfile.Open(counted, keys...); err != nil {
 			return nil, err
 		}
+		if m.Drill && !s.inDrill() {
+			return nil, errDrillBackup
+		}
 		if m.Commands > command.LatestVersion() {
 			return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("the backup requires cluster protocol "+
 				"version %d, but this node supports only version %d; use cryptoserved %s or later", m.Commands, command.LatestVersion(), m.Program))

@@ -54,7 +54,7 @@ func (s *Service) RunBackupSchedule(now time.Time, leads bool) <-chan struct{} {
 }
 
 func (s *Service) runSchedule(schedule *entity.BackupSchedule, now time.Time, leads bool) {
-	dest, err := s.target(schedule.Target)
+	dest, err := s.destination(schedule.Target)
 	backups, rehearsals := s.summarizeRuns(false, now), s.summarizeRuns(true, now)
 	scheduled := backups.due(schedule.EveryMinutes, now)
 	backUp := s.shouldStartRun(false, scheduled || s.triggerDue(backups, now), backups, now, leads, err == nil)
@@ -71,7 +71,7 @@ func (s *Service) runSchedule(schedule *entity.BackupSchedule, now time.Time, le
 		return
 	case s.hsmIsBusy(ctx): // not a failure; retry in the next round
 		return
-	case backUp:
+	case backUp || s.inDrill(): // a drill may have no backup to rehearse yet
 		s.scheduledBackup(ctx, dest, schedule, !scheduled)
 	}
 	if rehearse {

@@ -20,6 +20,8 @@ type Config struct {
 	// Archive and Targets are required for backups. Target names must be unique.
 	Archive Archive
 	Targets []BackupTarget
+	// Drill is set if the node runs a recovery drill. It is an additional target that receives all new backups.
+	Drill *BackupTarget
 	// Version is the software version that backup manifests record.
 	Version string
 	// RemoteTargets returns the backup directories of the other nodes as read-only targets. A node that could not be

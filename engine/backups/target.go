@@ -31,10 +31,14 @@ func (s *Service) SetBackupTargets(targets []BackupTarget) { s.targets.Store(&ta
 
 // BackupTargets returns this node's backup targets. The caller must not modify them.
 func (s *Service) BackupTargets() []BackupTarget {
-	if targets := s.targets.Load(); targets != nil {
-		return *targets
+	targets := s.config.Targets
+	if replaced := s.targets.Load(); replaced != nil {
+		targets = *replaced
 	}
-	return s.config.Targets
+	if s.inDrill() {
+		return append([]BackupTarget{*s.config.Drill}, targets...)
+	}
+	return targets
 }
 
 // BackupDirectory returns the path of this node's directory target with the given name, or "" if it has none.
@@ -126,10 +130,10 @@ func (s *Service) remoteTargets(ctx context.Context) []BackupTarget {
 // another node's read-only directory, and localTarget returns the local target with the same name. If there is none, it
 // returns the first local target.
 func (s *Service) localTarget(dest *BackupTarget) (*BackupTarget, error) {
-	if dest.Node == "" {
+	if dest.Node == "" && !s.inDrill() {
 		return dest, nil
 	}
-	if own, err := s.target(dest.Name); err == nil {
+	if own, err := s.destination(dest.Name); err == nil {
 		return own, nil
 	}
 	targets := s.BackupTargets()

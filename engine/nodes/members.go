@@ -25,7 +25,8 @@ func (s *Service) BackupSchedule() *entity.BackupSchedule {
 var (
 	ErrClusterUnavailable = fault.New(fault.Unavailable, "engine.cluster", "cluster operations are unavailable on this node")
 	ErrNoClusterPort      = fault.New(fault.Conflict, "engine.cluster",
-		"other nodes cannot join because this node has no cluster port; set cluster.listen and restart the node")
+		"other nodes cannot join because this node has no cluster port; set cluster.listen and restart the node, "+
+			"unless it runs a drill, which no node can join")
 	ErrNoMember = fault.New(fault.NotFound, "engine.cluster", "node not found in the cluster")
 )
 

@@ -153,8 +153,8 @@ The exit code is 4 if too few nodes are available to commit writes.`,
 				{"cluster CA", "SHA-256 " + s.CAFingerprint},
 			}.addIfSet("backups", s.Backups).addIfSet("HSM redundancy", s.Tokens).addIfSet("upgrade", s.Upgrade).
 				addIfSet("upgrade warning", s.UpgradeWarning).addReasons("notice", s.Notices)
-			err = a.print(s, slices.Concat(view, table{nil}, membersView(s, false), table{nil}, certificatesView(s), nodeHSMsView(s),
-				standbysView(s), backlogView(s.Backlog)))
+			err = a.print(s, slices.Concat(drillView(s.Drill), view, table{nil}, membersView(s, false), table{nil},
+				certificatesView(s), nodeHSMsView(s), standbysView(s), backlogView(s.Backlog)))
 			if err == nil && s.CanFail < 0 {
 				err = &hintError{err: fmt.Errorf("%w: too few nodes are healthy", errNotReady), hint: "start or repair the unavailable nodes"}
 			}

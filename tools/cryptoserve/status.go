@@ -45,7 +45,7 @@ next one.`,
 			if err != nil {
 				return err
 			}
-			view := append(table{}.addIfSet("summary", state.Summary),
+			view := append(drillView(state.Drill).addIfSet("summary", state.Summary),
 				table{{"state", state.State}, {"node", state.Node}, {"cluster", state.Cluster}, {"version", state.Version}}...)
 			switch days := state.AuditDaysLeft; {
 			case days >= 3650:
@@ -68,6 +68,14 @@ next one.`,
 	})
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait up to --timeout until the node is ready")
 	return cmd
+}
+
+// drillView returns the first row of a drill's status.
+func drillView(drill bool) table {
+	if !drill {
+		return nil
+	}
+	return table{{"mode", "DRILL, not production"}}
 }
 
 // pendingApprovals returns the items that await the logged-in user's decision. It returns nil without a saved session

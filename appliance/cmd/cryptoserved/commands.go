@@ -260,6 +260,7 @@ If the command is interrupted, run it again with the same code.
 
 func restoreCommand() *cobra.Command {
 	var file string
+	var drill bool
 	c := &cobra.Command{
 		Use:   "restore --config FILE [BACKUP]",
 		Short: "Rebuild a lost cluster from a backup",
@@ -286,9 +287,14 @@ again. Then start the node with 'cryptoserved serve' and join the other nodes.`,
 			if err != nil {
 				return err
 			}
-			return appliance.Restore(c.Context(), config, strings.Join(args, ""), c.OutOrStdout(), log)
+			restore := appliance.Restore
+			if drill {
+				restore = appliance.RestoreDrill
+			}
+			return restore(c.Context(), config, strings.Join(args, ""), c.OutOrStdout(), log)
 		},
 	}
+	c.Flags().BoolVar(&drill, "drill", false, "practice without affecting production; see runbooks/drill.md")
 	c.Flags().StringVar(&file, "config", "", "configuration `FILE`")
 	return c
 }

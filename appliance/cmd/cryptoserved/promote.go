@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 
+	"github.com/realclientip/realclientip-go"
 	"github.com/spf13/cobra"
 
 	"cryptoserve/appliance"
@@ -12,6 +13,8 @@ import (
 
 func promoteCommand() *cobra.Command {
 	var options appliance.PromoteOptions
+	var drill bool
+	var clients []string
 	c := withConfig(&cobra.Command{
 		Use:   "promote --config FILE --credential FILE",
 		Short: "Promote this standby after the loss of the primary site",
@@ -23,16 +26,26 @@ The command prints the standby's last contact with the primary and the keys that
 lacks. It changes nothing until you add --primary-is-fenced.
 
 Recent keys and revocations may be lost. All other nodes, including other standbys, are
-removed and can rejoin only with empty data directories.`,
+removed and can rejoin only with empty data directories.
+
+With --drill, the command promotes a copy of the standby while the primary site keeps
+running. See runbooks/drill.md in the manual.`,
 		Example: "  cryptoserved cluster promote --config /etc/cryptoserve/config.yaml " +
 			"--credential /media/usb/force-new.credential --primary-is-fenced",
 	}, func(c *cobra.Command, config config.Config) error {
 		if options.CredentialFile == "" {
 			return usageError{errors.New("--credential FILE is required")}
 		}
+		networks, err := realclientip.AddressesAndRangesToIPNets(clients...)
+		if err != nil || len(clients) > 0 && !drill {
+			return usageError{errors.New("--drill-client requires --drill, and an IP address or a CIDR range")}
+		}
 		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
 		if err != nil {
 			return err
+		}
+		if drill {
+			return appliance.PromoteDrill(c.Context(), config, options, networks, c.OutOrStdout(), log)
 		}
 		return appliance.Promote(c.Context(), config, options, c.OutOrStdout(), log)
 	})
@@ -40,6 +53,9 @@ removed and can rejoin only with empty data directories.`,
 	c.Flags().BoolVar(&options.PrimaryIsFenced, "primary-is-fenced", false,
 		"confirm that no primary node runs or can start again")
 	c.Flags().BoolVar(&options.AcceptMissingKeys, "accept-missing-keys", false, "promote even if the HSM lacks keys")
+	c.Flags().BoolVar(&drill, "drill", false, "practice on a copy, without affecting production")
+	c.Flags().StringSliceVar(&clients, "drill-client", nil,
+		"IP address or CIDR range of other hosts that may connect to the drill")
 	return c
 }
 

@@ -61,7 +61,7 @@ func (d Dir) Create() error {
 
 // Lock takes an exclusive lock on the data directory. Close the result to release it.
 func (d Dir) Lock() (io.Closer, error) {
-	lock, err := filelock.Try(d.Path("lock"))
+	lock, err := filelock.Try(d.outer().Path("lock"))
 	if errors.Is(err, filelock.ErrLocked) {
 		return nil, fmt.Errorf("another cryptoserved process is using %s; stop it, or choose a different data "+
 			"directory", d)

@@ -14,12 +14,14 @@ import (
 )
 
 // WriteAccess replaces AccessFile.
-func (d Dir) WriteAccess(access *wire.SetupAccess) error { return d.writeIndented(AccessFile, access) }
+func (d Dir) WriteAccess(access *wire.SetupAccess) error {
+	return d.outer().writeIndented(AccessFile, access)
+}
 
 // ReadAccess returns the content of AccessFile, or the zero value if it cannot be read.
 func (d Dir) ReadAccess() wire.SetupAccess {
 	var access wire.SetupAccess
-	if raw, err := os.ReadFile(d.Path(AccessFile)); err != nil || json.Unmarshal(raw, &access) != nil {
+	if raw, err := os.ReadFile(d.outer().Path(AccessFile)); err != nil || json.Unmarshal(raw, &access) != nil {
 		return wire.SetupAccess{}
 	}
 	return access

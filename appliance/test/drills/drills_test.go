@@ -36,6 +36,7 @@ var drills = map[string]drill{
 	"enable-fips":         enableFIPS,
 	"failed-node":         deadNode,
 	"disk-full":           diskFull,
+	"drill":               drillBesideProduction,
 	"locked-out":          lockedOut,
 	"failed-hsm":          lostHSM,
 	"quorum-loss":         quorumLoss,
@@ -70,7 +71,7 @@ func TestDrills(t *testing.T) {
 				program = buildPreviousRelease(t)
 			case "migrate-hsm":
 				nodes = 1 // a pilot
-			case "standby":
+			case "standby", "drill":
 				nodes = 1 // the lifecycle test covers a primary site of three nodes
 			}
 			s := newSite(t, nodes, program)

@@ -11,6 +11,7 @@ import (
 
 // unpackaged rewrites commands for the installed package into their equivalents for a node that a drill runs itself.
 var unpackaged = strings.NewReplacer("/etc/cryptoserve/config.yaml", "FILE",
+	"systemctl start cryptoserve", "cryptoserved serve --config FILE",
 	"systemctl enable --now cryptoserve", "cryptoserved serve --config FILE")
 
 // runbookCommands returns the lines of the block that a page of docs/runbooks begins with, without comments.

@@ -251,6 +251,10 @@ func (s *site) follow(commands []string, m *host) {
 	s.t.Helper()
 	joining := false
 	for _, c := range commands {
+		if c == "systemctl stop cryptoserve" {
+			s.stop(m)
+			continue
+		}
 		program, _, _ := strings.Cut(c, " ")
 		if program != "cryptoserved" {
 			s.mustRun(c)

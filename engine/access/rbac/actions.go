@@ -366,6 +366,8 @@ var (
 	// that.
 	SupersedeNode = define("node.supersede", noRole, mutating, NoConfirm, EventUpdate)
 	ReinstateNode = define("node.reinstate", noRole, mutating, NoConfirm, EventResume)
+	// RunDrill records that the node runs a recovery drill, so that its audit log is not production's.
+	RunDrill = define("node.drill", noRole, mutating, NoConfirm, EventUpdate)
 	// ResumeCluster resumes a cluster that stopped serving because it could not rule out that its data had been rolled
 	// back to an older copy.
 	ResumeCluster = define("cluster.resume", noRole, mutating, NoConfirm, EventResume)

@@ -791,6 +791,7 @@ class State(TypedDict):
     cluster: str
     can_fail: NotRequired[int]
     audit_days_left: NotRequired[int]
+    drill: NotRequired[bool]
 
 
 class Reason(TypedDict):
@@ -1768,6 +1769,7 @@ class WhoAmIResponse(TypedDict):
     server: NotRequired[str]
     ca_certificates: NotRequired[str]
     kmip_servers: NotRequired[list[str]]
+    drill: NotRequired[bool]
 
 
 class CreateInvitationRequest(TypedDict):
@@ -2247,6 +2249,7 @@ class Cluster(TypedDict):
     certificates: NotRequired[list[ClusterCertificates]]
     activity: NotRequired[list[ClusterActivity]]
     backlog: NotRequired[list[Backlog]]
+    drill: NotRequired[bool]
 
 
 class Backlog(TypedDict):
