@@ -8608,6 +8608,48 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/backups/{backup}/dismiss:
+    post:
+      operationId: dismissBackup
+      summary: Gives up the unseen writes in a backup
+      description: >-
+        Clears the finding about a backup without restoring it. Retention may then delete it and its ancestors. Under
+        dual control, a second operator must send the same request within 24 hours.
+      tags: [backups]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - name: backup
+          in: path
+          required: true
+          description: The ID that a finding names, or "unchecked" to end the check of the targets after a recovery.
+          schema: { type: string }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/DismissBackupRequest" }
+      responses:
+        "200":
+          description: The finding was dismissed.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/DismissBackupResponse" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/backup-schedule:
     get:
       operationId: readBackupSchedule
@@ -10778,6 +10820,7 @@ components:
         - cluster.ca-rotate
         - audit.hold-release
         - backup.restore
+        - backup.dismiss
         - settings.change
         - approval.decide
     ActPlan:
@@ -12810,6 +12853,7 @@ components:
         runs: { type: array, items: { $ref: "#/components/schemas/BackupRun" }, description: "Recent backup runs, oldest first." }
         schedule: { $ref: "#/components/schemas/BackupSchedule", description: Absent if no backups are scheduled. }
         problem: { type: string, description: "The problem with scheduled backups, if any, and how to fix it." }
+        unchecked: { type: boolean, description: The targets have not all been checked for lost writes since a recovery. }
     BackupTarget:
       type: object
       additionalProperties: false
@@ -12835,6 +12879,11 @@ components:
         problem: { type: string, description: Why the backup cannot be restored on this cluster. }
         rehearsed_at: { type: string, format: date-time }
         rehearsal_failed: { type: string, description: Why the latest rehearsal failed. }
+        history:
+          type: string
+          description: Where the backup belongs in this cluster's history. A settled backup was restored or dismissed.
+          x-extensible-enum: [ancestor, unseen, settled, unrelated, unplaced]
+        held: { type: boolean, description: A finding names the backup until an operator restores or dismisses it. }
     BackupManifest:
       type: object
       additionalProperties: false
@@ -12877,6 +12926,18 @@ components:
       additionalProperties: false
       properties:
         target: { type: string, maxLength: 64, description: "The backup target. The default is the only configured target, or the schedule's target." }
+    DismissBackupRequest:
+      type: object
+      additionalProperties: false
+      required: [reason]
+      properties:
+        reason: { type: string, description: Why the writes are not needed. }
+    DismissBackupResponse:
+      type: object
+      additionalProperties: false
+      required: [backup]
+      properties:
+        backup: { type: string }
     RehearseBackupRequest:
       type: object
       additionalProperties: false

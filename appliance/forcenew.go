@@ -27,7 +27,13 @@ func ForceNew(ctx context.Context, cfg config.Config, credentialFile string, out
 	if err := rejectDrill(&cfg); err != nil {
 		return err
 	}
-	check := func(n *node, view *cluster.View) error { return n.checkForceNew(ctx, view) }
+	check := func(n *node, view *cluster.View) error {
+		if err := n.checkForceNew(ctx, view); err != nil {
+			return err
+		}
+		_, err := io.WriteString(out, n.unseenWrites(ctx, view))
+		return err
+	}
 	recovered, effects, err := forceNew(ctx, cfg, credentialFile, log, check)
 	if err != nil {
 		return err

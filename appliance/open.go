@@ -280,6 +280,8 @@ func (n *node) openEngine() error {
 		Backups: backups.Config{
 			Version: Version, Archive: backupAdapter{n.cluster, n.hsm}, Targets: n.currentBackupTargets(),
 			RemoteTargets: n.peers.RemoteBackups, Drill: drillTarget,
+			ReviewFile:     n.cfg.Dir().Path("backup-review.cbor"),
+			TargetsPending: func() bool { return !n.usesCurrent("backup") },
 		},
 		HSMKeys: hsmkeys.Config{
 			Resident: n.hsm, KeepsKeys: n.hsm.GeneratesResidentKeys(), Peers: n.peers,

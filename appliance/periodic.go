@@ -30,6 +30,9 @@ var periodicInterval = seam.Interval(time.Minute, 100*time.Millisecond)
 // tick. Failed tasks are retried on a later tick. Tasks that exceeded a round's time budget continue between ticks.
 func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 	for {
+		if n.engine.Admission.HasLease() && !n.peers.Superseded() {
+			n.engine.Backups.WatchTargets()
+		}
 		select {
 		case <-ctx.Done():
 			return

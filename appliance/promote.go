@@ -112,6 +112,7 @@ func (n *node) checkPromotion(ctx context.Context, view *cluster.View, o Promote
 	if len(missing) == 0 {
 		report.WriteString("missing from the HSM: none of the keys that this standby knows\n")
 	}
+	report.WriteString(n.unseenWrites(ctx, view))
 	report.WriteString("Recent keys and revocations may be lost: data encrypted under a lost key version cannot be " +
 		"decrypted, and a lost revocation must be repeated.\n")
 	if _, err := io.WriteString(out, report.String()); err != nil {

@@ -87,6 +87,9 @@ func restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 	if err := n.restoreSite(ctx, s); err != nil {
 		return err
 	}
+	if _, err := io.WriteString(out, n.unseenWrites(ctx, n.cluster.View())); err != nil {
+		return err
+	}
 	if err := n.reportMigration(ctx, out, s.Cluster); err != nil {
 		return err
 	}

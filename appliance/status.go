@@ -271,6 +271,9 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	}
 	if n.engine.Admission.HasLease() { // without a lease, the replica may lack the latest backup records
 		list = append(list, health.BackupFindings(n.engine.Backups.BackupStatus(), n.dev || n.cfg.InDrill())...)
+		for _, p := range n.engine.Backups.HistoryFindings() {
+			list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
+		}
 		list = append(list, finding.CheckFIPS(n.engine.Compliance.BlockedByFIPS())...)
 	}
 	list = append(list, memoryFindings(host.ReadMemory())...)

@@ -114,7 +114,9 @@ func (e *Engine) addKeyManagement(base *usecase.Base, c *Config, fips *fipsgate.
 	if e.KeyUse, err = keyuse.New(base, keyuse.Deps{FIPS: fips, Keyring: e.Keyring, PolicyCache: rules}); err != nil {
 		return err
 	}
-	e.HSMKeys = hsmkeys.New(base, hsmkeys.Deps{Keyring: e.Keyring, Nodes: e.Nodes}, c.HSMKeys)
+	e.HSMKeys = hsmkeys.New(base, hsmkeys.Deps{
+		Keyring: e.Keyring, Nodes: e.Nodes, CheckBackups: func() error { return e.Backups.CheckNoUnseenWrites() },
+	}, c.HSMKeys)
 	e.Contexts = contexts.New(base, contexts.Deps{FIPS: fips, Keyring: e.Keyring})
 	e.Policies = policies.New(base, policies.Deps{
 		Audit: e.Audit, Contexts: e.Contexts, FIPS: fips, KeyUse: e.KeyUse, PolicyCache: rules,

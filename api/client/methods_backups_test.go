@@ -23,6 +23,9 @@ var backupRoutes = []routeTest{
 	{"restore a backup", func(ctx context.Context, c *Client) (any, error) {
 		return c.RestoreBackup(ctx, "b/1", wire.RestoreBackupRequest{Force: true, NewCluster: true, Reason: "r"})
 	}, `POST /api/v1/backups/b%2F1/restore {"force":true,"new_cluster":true,"reason":"r"}`, `{"backup":"b"}`, false},
+	{"dismiss a backup", func(ctx context.Context, c *Client) (any, error) {
+		return c.DismissBackup(ctx, "b", wire.DismissBackupRequest{Reason: "r"})
+	}, `POST /api/v1/backups/b/dismiss {"reason":"r"}`, `{"backup":"b"}`, false},
 	{"backup schedule", func(ctx context.Context, c *Client) (any, error) { return c.BackupSchedule(ctx) },
 		`GET /api/v1/backup-schedule `, `{"keep":1}`, true},
 	{"set the backup schedule", func(ctx context.Context, c *Client) (any, error) {

@@ -2932,6 +2932,21 @@ func (c *Client) RestoreBackup(ctx context.Context, id string, req wire.RestoreB
 	})
 }
 
+// DismissBackup gives up the unseen writes in a backup.
+//
+// Clears the finding about a backup without restoring it. Retention may then delete it and its ancestors. Under
+// dual control, a second operator must send the same request within 24 hours.
+//
+// It calls POST /api/v1/backups/{backup}/dismiss. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) DismissBackup(ctx context.Context, id string, req wire.DismissBackupRequest) (wire.DismissBackupResponse, error) {
+	return call[wire.DismissBackupResponse](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("backups", id, "dismiss"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
 // BackupSchedule returns the backup schedule.
 //
 // It calls GET /api/v1/backup-schedule.

@@ -33,6 +33,8 @@ func backupRoutes(l Limits) []route {
 			withOptionalBody((*Server).rehearseBackup))),
 		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/restore", rbac.RestoreBackup,
 			withBody((*Server).restoreBackup))),
+		writeRoute(l, http.MethodPost, backupsPath+"/:backup/dismiss", rbac.DismissBackup,
+			withBody((*Server).dismissBackup)),
 		getRoute(l, backupSchedulePath, rbac.ListBackups, (*Server).getBackupSchedule),
 		writeRoute(l, http.MethodPut, backupSchedulePath, rbac.SetBackupSchedule,
 			withBody((*Server).setBackupSchedule)),
@@ -54,7 +56,7 @@ func (s *Server) listBackups(x *exchange) error {
 	}
 	resp := wire.Backups{
 		Targets: make([]wire.BackupTarget, 0, len(list.Targets)), Backups: make([]wire.Backup, 0, len(list.Backups)),
-		Runs: make([]wire.BackupRun, 0, len(list.Runs)),
+		Runs: make([]wire.BackupRun, 0, len(list.Runs)), Unchecked: list.Unchecked,
 	}
 	for _, t := range list.Targets {
 		resp.Targets = append(resp.Targets, wire.BackupTarget(t))
@@ -78,7 +80,10 @@ func (s *Server) listBackups(x *exchange) error {
 func wireBackup(b *backups.BackupInfo) wire.Backup {
 	out := wire.Backup{
 		ID: b.ID, Target: b.Target, Node: b.Node, Bytes: b.Bytes, StoredAt: formatUnixMilli(b.Stored.UnixMilli()),
-		Problem: b.Problem,
+		Problem: b.Problem, History: b.Relation.String(), Held: b.Held,
+	}
+	if b.Settled {
+		out.History = "settled"
 	}
 	if b.Manifest != nil {
 		m := wireManifest(b.Manifest)
@@ -88,6 +93,14 @@ func wireBackup(b *backups.BackupInfo) wire.Backup {
 		out.RehearsedAt, out.RehearsalFailed = formatUnixMilli(b.Rehearsed.At), b.Rehearsed.Failed
 	}
 	return out
+}
+
+func (s *Server) dismissBackup(x *exchange, in *wire.DismissBackupRequest) error {
+	id := x.params.ByName("backup")
+	if err := s.config.Engine.Backups.DismissBackup(x.r.Context(), &x.call, id, in.Reason); err != nil {
+		return err
+	}
+	return x.respond(wire.DismissBackupResponse{Backup: id})
 }
 
 func wireManifest(m *backupfile.Manifest) wire.BackupManifest {

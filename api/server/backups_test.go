@@ -58,6 +58,14 @@ var backupOperations = map[string]operation{
 		request: "POST " + backupPath + `/restore {"target":"local","force":true,"reason":"lost"}`,
 		random:  backupFields, extraFields: `"new_cluster":true`,
 	},
+	"dismissBackup": {
+		prepare: func(f *fixture) {
+			f.vars[".backup"] = "backup_20260101t000000z_0123456789abcdef"
+			held := []entity.HeldBackup{{ID: f.vars[".backup"], Reason: entity.HoldUnseen}}
+			f.Apply(command.SetBackupReview{Review: entity.BackupReview{Held: held}})
+		},
+		request: "POST " + backupPath + `/dismiss {"reason":"drill"}`,
+	},
 	"readBackupSchedule": {setup: []string{setSchedule}, request: "GET /api/v1/backup-schedule"},
 	"setBackupSchedule":  {request: setSchedule},
 }

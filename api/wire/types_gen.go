@@ -1610,7 +1610,7 @@ type ActPlan struct {
 	// cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
 	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
 	// cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
-	// settings.change, approval.decide.
+	// backup.dismiss, settings.change, approval.decide.
 	Act    string `json:"act"`
 	Target string `json:"target,omitempty"`
 	// The target's display name.
@@ -1641,7 +1641,7 @@ type ActRequest struct {
 	// cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
 	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
 	// cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
-	// settings.change, approval.decide.
+	// backup.dismiss, settings.change, approval.decide.
 	Act string `json:"act"`
 	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT,
 	// APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use
@@ -3587,6 +3587,8 @@ type Backups struct {
 	Schedule *BackupSchedule `json:"schedule,omitempty"`
 	// The problem with scheduled backups, if any, and how to fix it.
 	Problem string `json:"problem,omitempty"`
+	// The targets have not all been checked for lost writes since a recovery.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 // BackupTarget is used in Backups.Targets.
@@ -3616,6 +3618,11 @@ type Backup struct {
 	RehearsedAt string `json:"rehearsed_at,omitempty"`
 	// Why the latest rehearsal failed.
 	RehearsalFailed string `json:"rehearsal_failed,omitempty"`
+	// Where the backup belongs in this cluster's history. A settled backup was restored or dismissed. One of: ancestor,
+	// unseen, settled, unrelated, unplaced.
+	History string `json:"history,omitempty"`
+	// A finding names the backup until an operator restores or dismisses it.
+	Held bool `json:"held,omitempty"`
 }
 
 // BackupManifest is used in Backup.Manifest.
@@ -3703,6 +3710,17 @@ type BackupSchedule struct {
 type CreateBackupRequest struct {
 	// The backup target. The default is the only configured target, or the schedule's target.
 	Target string `json:"target,omitempty"`
+}
+
+// DismissBackupRequest is the request body of POST /api/v1/backups/{backup}/dismiss.
+type DismissBackupRequest struct {
+	// Why the writes are not needed.
+	Reason string `json:"reason"`
+}
+
+// DismissBackupResponse is the response of POST /api/v1/backups/{backup}/dismiss.
+type DismissBackupResponse struct {
+	Backup string `json:"backup"`
 }
 
 // RehearseBackupRequest is the request body of POST /api/v1/backups/{backup}/rehearse.

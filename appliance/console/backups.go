@@ -22,6 +22,9 @@ func backupsPage(v *request) (*page, error) {
 	if b.Problem != "" {
 		p.Alert = &alert{Level: "warn", Lines: []string{b.Problem}}
 	}
+	if b.Unchecked {
+		p.Buttons = append(p.Buttons, v.buttons("unchecked", "dismiss-backup")...)
+	}
 	schedule := []fact{{"Frequency", text("manual only")}}
 	if s := b.Schedule; s != nil {
 		schedule = []fact{
@@ -29,7 +32,10 @@ func backupsPage(v *request) (*page, error) {
 			{"Retention", text(fmt.Sprintf("%d latest, %d daily, %d weekly, %d monthly", s.Keep, s.Days, s.Weeks, s.Months))},
 		}
 	}
-	stored := &table{Columns: []string{"Backup", "Created", "Target", "Size", "Last rehearsal", ""}, Empty: "No backups found. Create a backup and set up a schedule."}
+	stored := &table{
+		Columns: []string{"Backup", "Created", "Target", "Size", "History", "Last rehearsal", ""},
+		Empty:   "No backups found. Create a backup and set up a schedule.",
+	}
 	for i := range b.Backups {
 		one := &b.Backups[i]
 		rehearsed := timeCell(one.RehearsedAt)
@@ -43,8 +49,14 @@ func backupsPage(v *request) (*page, error) {
 		if one.Node != "" {
 			target.Items = []cell{text(one.Target), v.nodeLink(one.Node, one.Node)}
 		}
+		history, buttons := text(one.History), v.buttons(one.ID, "rehearse-backup", "restore-backup")
+		if one.Held {
+			history.State = "bad"
+			buttons = append(buttons, v.buttons(one.ID, "dismiss-backup")...)
+		}
 		stored.Rows = append(stored.Rows, []cell{
-			mono(one.ID), timeCell(one.StoredAt), target, sizeCell(one.Bytes), rehearsed, {Buttons: append(v.buttons(one.ID, "rehearse-backup", "restore-backup"), downloadButton(v, one.ID)...)},
+			mono(one.ID), timeCell(one.StoredAt), target, sizeCell(one.Bytes), history, rehearsed,
+			{Buttons: append(buttons, downloadButton(v, one.ID)...)},
 		})
 	}
 	runs := &table{Columns: []string{"Time", "Type", "Status", "Node", "Duration", "Details"}, Empty: "No backups or rehearsals have run yet."}
@@ -186,6 +198,16 @@ var backupOperations = []*operation{
 				return outcome{}, err
 			}
 			return outcome{sections: backupReportSections(&r)}, nil
+		},
+	},
+	{
+		name: "dismiss-backup", permission: rbac.DismissBackup, label: "Dismiss", title: "Dismiss backup finding {}",
+		planName: "backup.dismiss", returnURL: backupsURL, command: "cryptoserve backup dismiss {} --reason TEXT",
+		notice: "The finding was dismissed.",
+		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			_, err := v.api.DismissBackup(v.ctx, id, wire.DismissBackupRequest{Reason: f.text("reason")})
+			return outcome{}, err
 		},
 	},
 	{

@@ -38,6 +38,8 @@ var Kinds = []Kind{
 	{"state-conflict", Page},
 	{"state-diverged", Page},
 	{"audit-log-changed", Page},
+	{"backup-unseen-writes", Page},
+	{"backup-unchecked", Page},
 	// Requests fail, or will after one more failure.
 	{"hsm-unavailable", Page},
 	{"audit-unavailable", Page},
@@ -56,6 +58,7 @@ var Kinds = []Kind{
 	{"keys-not-backed-up", Ticket},
 	{"backup-late", Ticket},
 	{"restore-unfinished", Ticket},
+	{"backup-kept", Ticket},
 	{"records-put-back", Ticket},
 	{"standby-keys-missing", Ticket},
 	{"standby-disconnected", Ticket},

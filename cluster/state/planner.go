@@ -131,6 +131,7 @@ func (p *planner) mark(tenant, id string) {
 
 // skipKey reports key material that cannot be restored.
 func (p *planner) skipKey(t *table, record any, text string) {
+	p.plan.SkipsKeys = true
 	p.leaveOut(t, record)
 	p.note(&p.plan.Skipped, t, record, text)
 }

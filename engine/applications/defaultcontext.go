@@ -27,6 +27,9 @@ func (s *Service) prepareGrants(ctx context.Context, c *usecase.Call, user *enti
 	if err != nil || !create {
 		return err
 	}
+	if err := s.base.CheckImplicit(entity.NameOfKey(c.Tenant(), classify.DefaultName)); err != nil {
+		return err
+	}
 	err = s.createDefault(ctx, c)
 	tenant = s.store.View().Tenant(c.Tenant())
 	if fault.Of(err) == fault.Conflict && tenant.Context(classify.DefaultName) != nil {

@@ -234,6 +234,10 @@ func (s *Service) buildRegistration(
 		return nil, nil, err
 	}
 	app := s.newApplication(c.Tenant(), user, &of)
+	name := entity.NameOfApplication(app.Tenant, app.CreatedBy, app.Name, app.Environment)
+	if err := s.base.CheckImplicit(name); err != nil {
+		return nil, nil, err
+	}
 	if err := s.SetKey(ctx, app, ApplicationKey{}); err != nil {
 		return nil, nil, err
 	}

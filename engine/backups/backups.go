@@ -141,9 +141,13 @@ func (s *Service) finishRun(ctx context.Context, run *entity.BackupRun, err erro
 }
 
 // backupKeys derives the backup encryption key of each master key generation in this node's HSM.
-func (s *Service) backupKeys(ctx context.Context) (list []sensitive.Bytes, err error) {
-	for _, generation := range s.hsm.Held() {
-		key, err := derive.Key(ctx, s.hsm, generation, derive.Backup)
+func (s *Service) backupKeys(ctx context.Context) ([]sensitive.Bytes, error) {
+	return deriveBackupKeys(ctx, s.hsm)
+}
+
+func deriveBackupKeys(ctx context.Context, hsm derive.HSM) (list []sensitive.Bytes, err error) {
+	for _, generation := range hsm.Held() {
+		key, err := derive.Key(ctx, hsm, generation, derive.Backup)
 		if err != nil {
 			destroyAll(list)
 			return nil, err

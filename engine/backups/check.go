@@ -96,6 +96,7 @@ func (s *Service) expectedBackups() []*entity.BackupRun {
 // RefreshBackupStatus checks the backup targets now, so that a status request does not have to rely on the last
 // periodic check. It waits at most refreshWait. A check that takes longer continues in the background.
 func (s *Service) RefreshBackupStatus() {
+	defer s.waitForSurvey(s.startSurvey(refreshInterval))
 	if len(s.expectedBackups()) == 0 {
 		return
 	}
@@ -242,32 +243,39 @@ func indexOf(items []backupfile.Item, id string) int {
 	return slices.IndexFunc(items, func(item backupfile.Item) bool { return item.Name == name })
 }
 
-// list returns the backups in a target. It calls the target from a separate goroutine, because calls to an unresponsive
-// network share cannot be canceled.
+// list returns the backups in a target.
 func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
-	l, ok := p.listed[t.Name]
-	if ok {
-		return l
+	if _, ok := p.listed[t.Name]; !ok {
+		p.listed[t.Name] = p.f.listWithin(ctx, t.Name, t)
 	}
+	return p.listed[t.Name]
+}
+
+// listWithin lists a target within listTimeout. Calls to an unresponsive network share cannot be canceled, so it uses a
+// separate goroutine, and at most one for each key.
+func (s *Service) listWithin(ctx context.Context, key string, t *BackupTarget) listing {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	l = listing{err: errors.New("the backup target is not responding")}
-	if _, stuck := p.f.checker.listing.LoadOrStore(t.Name, true); !stuck {
+	if _, stuck := s.checker.listing.LoadOrStore(key, true); !stuck {
 		done := make(chan listing, 1)
 		go func() {
-			items, err := t.Storage.List(ctx)
-			d, isDirectory := t.Storage.(*backupfile.Directory)
-			onHost := isDirectory && err == nil && !d.Mounted()
-			p.f.checker.listing.Delete(t.Name)
-			done <- listing{items, onHost, err}
+			l := listNow(ctx, t)
+			s.checker.listing.Delete(key)
+			done <- l
 		}()
 		select {
-		case l = <-done:
+		case l := <-done:
+			return l
 		case <-ctx.Done():
 		}
 	}
-	p.listed[t.Name] = l
-	return l
+	return listing{err: errors.New("the backup target is not responding")}
+}
+
+func listNow(ctx context.Context, t *BackupTarget) listing {
+	items, err := t.Storage.List(ctx)
+	d, isDirectory := t.Storage.(*backupfile.Directory)
+	return listing{items, isDirectory && err == nil && !d.Mounted(), err}
 }
 
 // open returns the keys in a backup. It reads and authenticates the whole file unless the result is cached.

@@ -59,9 +59,16 @@ func describeLastSuccess(good int64) string {
 	return "the last success was at " + nodes.FormatMillis(good)
 }
 
+func (s *Service) firstProblem() *nodes.Problem {
+	if list := s.HistoryFindings(); len(list) > 0 {
+		return &list[0]
+	}
+	return s.BackupProblem()
+}
+
 // BackupSummary describes the scheduled backups for the cluster status.
 func (s *Service) BackupSummary() string {
-	if t := s.BackupProblem(); t != nil {
+	if t := s.firstProblem(); t != nil {
 		return t.String()
 	}
 	switch status := s.BackupStatus(); {

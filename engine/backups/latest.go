@@ -14,7 +14,8 @@ import (
 )
 
 // sortBackups sorts list newest first. This cluster's backups precede those of other clusters, and backups of one
-// cluster are ordered by Raft term and index. A backup without a readable manifest is placed by the timestamp in its ID.
+// cluster are ordered by Raft position. A backup of another branch, or without a readable manifest, is placed by the
+// timestamp in its ID.
 func (s *Service) sortBackups(list []BackupInfo) {
 	slices.SortStableFunc(list, func(a, b BackupInfo) int { return strings.Compare(b.ID, a.ID) })
 	rank := map[string]int{}
@@ -22,8 +23,9 @@ func (s *Service) sortBackups(list []BackupInfo) {
 		rank[c.ID] = -1
 	}
 	var readable []BackupInfo
+	byTime := func(b BackupInfo) bool { return b.Manifest == nil || b.offBranch() && b.Relation != stamp.Unrelated }
 	for i, b := range list {
-		if b.Manifest == nil {
+		if byTime(b) {
 			continue
 		}
 		if _, ok := rank[b.Manifest.Cluster]; !ok {
@@ -35,13 +37,19 @@ func (s *Service) sortBackups(list []BackupInfo) {
 		return cmp.Or(cmp.Compare(rank[a.Manifest.Cluster], rank[b.Manifest.Cluster]), backupfile.Compare(b.Manifest, a.Manifest))
 	})
 	for i := range list {
-		if list[i].Manifest != nil {
+		if !byTime(list[i]) {
 			list[i], readable = readable[0], readable[1:]
 		}
 	}
 }
 
-// latestIn returns the ID of the latest backup in a target, as ordered by sortBackups.
+// offBranch reports whether the backup was taken in another history, even if it has been restored since.
+func (b BackupInfo) offBranch() bool {
+	return b.Relation == stamp.Unseen || b.Relation == stamp.Unrelated || b.Held || b.Settled
+}
+
+// latestIn returns the ID of the latest backup in a target, as ordered by sortBackups, that is not known to belong to
+// another history.
 func (s *Service) latestIn(ctx context.Context, dest *BackupTarget) (string, error) {
 	keys, err := s.backupKeys(ctx)
 	if err != nil {
@@ -49,6 +57,7 @@ func (s *Service) latestIn(ctx context.Context, dest *BackupTarget) (string, err
 	}
 	defer destroyAll(keys)
 	list, err := s.listTarget(ctx, dest, keys)
+	list = slices.DeleteFunc(list, BackupInfo.offBranch)
 	if err != nil || len(list) == 0 {
 		return "", cmp.Or(err, error(errNoBackup))
 	}

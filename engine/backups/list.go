@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/stamp"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
@@ -30,6 +31,9 @@ type BackupInfo struct {
 	Problem  string               // why this node cannot restore the backup
 	// Rehearsed is the most recent restore rehearsal (a trial restore that changes nothing) of the backup.
 	Rehearsed *entity.BackupRun
+	Relation  stamp.Relation
+	// Held means that a finding names the backup, and Settled that an operator has restored or dismissed it since.
+	Held, Settled bool
 }
 
 // TargetInfo describes a backup target. Problem is set if the target could not be listed.
@@ -43,7 +47,9 @@ type BackupList struct {
 	Backups  []BackupInfo // newest first
 	Runs     []*entity.BackupRun
 	Schedule *entity.BackupSchedule // nil if there is no schedule
-	Problem  *nodes.Problem         // see BackupProblem
+	Problem  *nodes.Problem         // the first of HistoryFindings, or else BackupProblem
+	// Unchecked means that the targets have not all been read since a recovery.
+	Unchecked bool
 	// UnreadableNodes describes each other node whose backup directories could not be listed, with the reason.
 	UnreadableNodes []string
 }
@@ -58,6 +64,7 @@ func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList
 	}
 	list := &BackupList{}
 	if err == nil {
+		s.awaitSurvey(0)
 		s.checkBackups(ctx, recordTimeout)
 		err = cmp.Or(s.ListTargets(ctx, list), s.base.RecheckUser(c, rbac.ListBackups))
 	}
@@ -74,7 +81,8 @@ func (s *Service) ListTargets(ctx context.Context, list *BackupList) error {
 		return err
 	}
 	defer destroyAll(keys)
-	list.Schedule, list.Runs, list.Problem = s.nodes.BackupSchedule(), s.store.View().BackupRuns(), s.BackupProblem()
+	list.Schedule, list.Runs, list.Problem = s.nodes.BackupSchedule(), s.store.View().BackupRuns(), s.firstProblem()
+	list.Unchecked = s.unchecked(s.review())
 	targets := s.BackupTargets()
 	for i := range targets {
 		t := &targets[i]
@@ -161,6 +169,7 @@ func (s *Service) listTarget(ctx context.Context, t *BackupTarget, keys []sensit
 		})
 	}
 	wait.Wait()
+	s.annotate(list)
 	return slices.DeleteFunc(list, s.isStrayDrillBackup), nil
 }
 

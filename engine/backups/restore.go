@@ -132,7 +132,8 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 	}
 	c.AffectAll()
 	c.SkipLease() // the restore may disable the caller
-	if err = state.Restore(s.restoreOptions(ctx, in, in.rollsBack()), propose); err != nil {
+	apply := func() error { return state.Restore(s.restoreOptions(ctx, in, in.rollsBack()), propose) }
+	if err = s.restoreAndSettle(ctx, id, state, &report, apply); err != nil {
 		err = fault.Wrap(fault.Of(err), opBackup, "the restore is incomplete; repeat it to complete it: "+nodes.ErrorDetail(err), err)
 	}
 	return out, s.finishRun(ctx, run, err)

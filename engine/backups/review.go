@@ -1,10 +1,210 @@
 package backups
 
-import "cryptoserve/engine/record/stamp"
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
 
-// relationOf places a backup that has been read in the history of this cluster.
-func (s *Service) relationOf(id string, state LoadedState) stamp.Relation {
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/stamp"
+	"cryptoserve/engine/sys/atomicfile"
+)
+
+// These limits keep a review within the size of a command. A backup that exceeds one is still kept, and is reported
+// once the others are settled.
+const (
+	maxHeld     = 8 // for each reason
+	maxIncludes = 100
+	maxSettled  = 2000
+)
+
+// localReview stands in for the replicated review before protocol version 6, which cannot store one.
+type localReview struct {
+	mu      sync.Mutex // serializes writes
+	current atomic.Pointer[entity.BackupReview]
+}
+
+// loadLocalReview reads Config.ReviewFile. Without that file, the next survey starts afresh.
+func (s *Service) loadLocalReview() {
+	var review entity.BackupReview
+	data, err := os.ReadFile(s.config.ReviewFile)
+	if err == nil {
+		err = command.Unmarshal(data, &review)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.log.Warn("failed to read backup findings", "error", err)
+		review = entity.BackupReview{}
+	}
+	s.local.current.Store(&review)
+}
+
+// review returns the current review, which must not be modified.
+func (s *Service) review() *entity.BackupReview {
+	if c := s.store.View().Cluster(); c != nil && c.BackupReview != nil {
+		return c.BackupReview
+	}
+	return s.local.current.Load()
+}
+
+func copyOf(r *entity.BackupReview) *entity.BackupReview {
+	next := *r
+	next.Held, next.Settled, next.Requests = slices.Clone(r.Held), slices.Clone(r.Settled), slices.Clone(r.Requests)
+	return &next
+}
+
+// saveReview stores the next review if it differs. It fails with fault.Conflict if "before" is out of date.
+func (s *Service) saveReview(ctx context.Context, before, next *entity.BackupReview) error {
+	cluster := s.store.View().Cluster()
+	old, oldErr := command.Marshal(before)
+	data, err := command.Marshal(next)
+	justFinalized := cluster.Since6() && cluster.BackupReview == nil && before.Revision > 0
+	if err = cmp.Or(err, oldErr, ctx.Err()); err != nil || bytes.Equal(old, data) && !justFinalized {
+		return err
+	}
+	next.Revision++
+	if !cluster.Since6() {
+		return s.saveLocalReview(before, next)
+	}
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	_, err = s.store.Propose(ctx, command.SetBackupReview{Review: *next})
+	return err
+}
+
+func (s *Service) saveLocalReview(before, next *entity.BackupReview) error {
+	s.local.mu.Lock()
+	defer s.local.mu.Unlock()
+	if !s.local.current.CompareAndSwap(before, next) {
+		return fault.New(fault.Conflict, opBackup, "the backup findings were changed concurrently; retry")
+	}
+	data, err := command.Marshal(next)
+	if err != nil || s.config.ReviewFile == "" {
+		return err
+	}
+	return atomicfile.Replace(s.config.ReviewFile, data)
+}
+
+// editReview applies an operator's decision, again if a survey has changed the review meanwhile.
+func (s *Service) editReview(ctx context.Context, edit func(*entity.BackupReview)) (err error) {
+	const attempts = 5
+	for range attempts {
+		before := s.review()
+		next := copyOf(before)
+		edit(next)
+		if err = s.saveReview(ctx, before, next); !errors.Is(err, fault.Conflict) {
+			break
+		}
+	}
+	return err
+}
+
+// reviewWith returns a copy of the review with the findings of a survey. A backup with unseen writes stays held even if
+// it has disappeared. Nodes may see different files, so only the node that added an entry withdraws it.
+func (s *Service) reviewWith(
+	before *entity.BackupReview, found *placement, recovering, complete bool,
+) *entity.BackupReview {
+	unreadable := entity.HoldUnplaced
+	if recovering {
+		unreadable = entity.HoldSuspect
+	}
+	next, holds := copyOf(before), found.holds(unreadable)
+	next.Held = slices.DeleteFunc(next.Held, func(h entity.HeldBackup) bool {
+		relation, listed := found.relations[h.ID]
+		finder := s.store.View().Member(h.Node)
+		switch {
+		case h.Reason == entity.HoldPartial:
+			return false
+		case h.Reason != entity.HoldUnseen && relation == stamp.Unseen:
+			return true // it is added again below
+		case h.Node != s.nodes.ID && finder != nil && finder.Primary():
+			return false
+		case h.Reason == entity.HoldUnseen:
+			return relation == stamp.Unseen && includedIn(holds, h.ID)
+		}
+		return relation != stamp.Unplaced || h.Reason == entity.HoldUnplaced && complete && !listed
+	})
+	count := map[entity.HoldReason]int{}
+	for _, h := range next.Held {
+		count[h.Reason]++
+	}
+	for _, h := range holds {
+		if next.Hold(h.ID).Reason == 0 && count[h.Reason] < maxHeld {
+			h.Node, h.Includes = s.nodes.ID, h.Includes[:min(len(h.Includes), maxIncludes)]
+			next.Held = append(next.Held, h)
+			count[h.Reason]++
+		}
+	}
+	return next
+}
+
+func includedIn(list []entity.HeldBackup, id string) bool {
+	return slices.ContainsFunc(list, func(h entity.HeldBackup) bool { return slices.Contains(h.Includes, id) })
+}
+
+// holdsUnseen reports whether a backup is known to have unseen writes.
+func holdsUnseen(r *entity.BackupReview, id string) bool {
+	return slices.ContainsFunc(r.Held, func(h entity.HeldBackup) bool {
+		return h.Reason == entity.HoldUnseen && (h.ID == id || slices.Contains(h.Includes, id))
+	})
+}
+
+// settle releases a backup and its ancestors. An ancestor that is held in its own right stays held, because this backup
+// may be gone.
+func settle(r *entity.BackupReview, id string) {
+	ids := append([]string{id}, r.Hold(id).Includes...)
+	r.Held = slices.DeleteFunc(r.Held, func(h entity.HeldBackup) bool { return h.ID == id })
+	for _, id := range ids {
+		if r.Hold(id).Reason == 0 && !slices.Contains(r.Settled, id) {
+			r.Settled = append(r.Settled, id)
+		}
+	}
+	r.Settled = r.Settled[max(0, len(r.Settled)-maxSettled):]
+}
+
+// settleRestore releases a restored backup and its ancestors. If the restore was partial, the backup itself stays held.
+func settleRestore(r *entity.BackupReview, restored *stamp.Past, partial bool) {
+	id := restored.Backup
+	for _, h := range slices.Clone(r.Held) {
+		if h.Reason != entity.HoldPartial && slices.Contains(restored.Created, h.ID) {
+			settle(r, h.ID)
+		}
+	}
+	settle(r, id)
+	if partial {
+		r.Settled = slices.DeleteFunc(r.Settled, func(other string) bool { return other == id })
+		r.Held = append(r.Held, entity.HeldBackup{ID: id, Reason: entity.HoldPartial})
+	}
+}
+
+// restoreAndSettle runs a restore and updates the review. The restored backup counts as an ancestor afterward, so one
+// with unseen writes is held first: an interruption must not leave it to retention.
+func (s *Service) restoreAndSettle(
+	ctx context.Context, id string, state LoadedState, report *StateReport, restore func() error,
+) error {
+	if report.Relation != stamp.Unseen && s.review().Hold(id).Reason == 0 {
+		return restore()
+	}
+	err := s.editReview(ctx, func(r *entity.BackupReview) {
+		if r.Hold(id).Reason == 0 {
+			r.Held = append(r.Held, entity.HeldBackup{ID: id, Reason: entity.HoldUnseen, Node: s.nodes.ID})
+		}
+	})
+	if err == nil {
+		err = restore()
+	}
+	if err != nil {
+		return err
+	}
 	past := state.Past()
 	past.Backup = id
-	return stamp.Place(s.store.View().Past(), past)
+	partial := report.Plan.SkipsKeys || state.Difference().LostKeys
+	return s.editReview(ctx, func(r *entity.BackupReview) { settleRestore(r, past, partial) })
 }

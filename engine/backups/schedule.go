@@ -13,7 +13,6 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/record/stamp"
 	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
 )
@@ -45,6 +44,7 @@ func (s *Service) RunBackupSchedule(now time.Time, leads bool) <-chan struct{} {
 	s.base.InBackground(func() {
 		defer close(done)
 		defer s.runs.scheduling.Store(false)
+		s.awaitSurvey(0)
 		s.checkBackups(s.runs.ctx, checkTimeout)
 		if schedule := s.nodes.BackupSchedule(); schedule != nil && s.runs.ctx.Err() == nil {
 			s.runSchedule(schedule, now, leads)
@@ -218,8 +218,8 @@ func (s *Service) prune(ctx context.Context, dest *BackupTarget, schedule *entit
 		rehearsed := rehearsalOf(runs, b.ID)
 		list = append(list, backupfile.Stored{
 			Name: backupfile.FileName(b.ID), Manifest: b.Manifest,
-			Valid:    b.Problem == "" && (rehearsed == nil || rehearsed.Succeeded()),
-			Relation: stamp.Place(view.Past(), &stamp.Past{Backup: b.ID}),
+			Valid:    b.Problem == "" && !b.Held && (rehearsed == nil || rehearsed.Succeeded()),
+			Relation: b.Relation, Settled: b.Settled,
 		})
 	}
 	keep := backupfile.Retention{Newest: int(schedule.Keep), Daily: int(schedule.Days), Weekly: int(schedule.Weeks), Monthly: int(schedule.Months)}

@@ -27,6 +27,10 @@ type Config struct {
 	// RemoteTargets returns the backup directories of the other nodes as read-only targets. A node that could not be
 	// queried has an entry with Problem set. RemoteTargets may be nil.
 	RemoteTargets func(ctx context.Context) []BackupTarget
+	// TargetsPending reports whether the cluster settings may name targets that the node has not opened. It may be nil.
+	TargetsPending func() bool
+	// ReviewFile stores the findings about unseen writes before protocol version 6. If empty, they stay in memory.
+	ReviewFile string
 }
 
 // Deps holds the parts of the engine that the service uses. All are required.
@@ -56,6 +60,8 @@ type Service struct {
 	targets  atomic.Pointer[[]BackupTarget] // replaces config.Targets
 	runs     backupState
 	checker  backupChecker
+	surveyor surveyor
+	local    localReview
 	keyCount keyCountCache
 	started  time.Time
 }
@@ -70,5 +76,9 @@ func New(base *usecase.Base, d Deps, c Config) *Service {
 	s.runs.dueSince = map[bool]time.Time{}
 	s.runs.busy, s.checker.running = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.runs.ctx, s.runs.cancel = context.WithCancel(context.Background())
+	s.surveyor.placer = s.newPlacer()
+	s.surveyor.result.Store(&survey{})
+	s.loadLocalReview()
+	base.GuardImplicit(s.checkImplicit)
 	return s
 }

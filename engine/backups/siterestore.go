@@ -64,6 +64,9 @@ func (s *Service) ReadSiteBackup(ctx context.Context, id string, dest *BackupTar
 func (s *Service) RestoreSite(ctx context.Context, c *usecase.Call, site *SiteBackup, cluster entity.Cluster) error {
 	ancestors := append(slices.Clone(site.Cluster.RestoredFrom), site.Manifest.ID)
 	cluster.RestoredFrom, cluster.MountedTargets = ancestors[max(0, len(ancestors)-maxAncestors):], site.Cluster.MountedTargets
+	if review := site.Cluster.BackupReview; review != nil {
+		cluster.BackupReview = &entity.BackupReview{Held: review.Held, Settled: review.Settled}
+	}
 	if err := s.nodes.CreateCluster(ctx, c, cluster); err != nil {
 		return err
 	}

@@ -123,6 +123,9 @@ func (s *Service) DeleteOrphanedKey(ctx context.Context, c *usecase.Call, label 
 			return nil, fault.New(fault.Conflict, opHSMKey, "deleting an orphaned key requires cluster protocol "+
 				"version 4; upgrade every node and run 'cryptoserve cluster finalise 4'")
 		}
+		if err := s.checkBackups(); err != nil {
+			return nil, err
+		}
 		reports, err := s.hsmKeyReports(ctx)
 		if err != nil {
 			return nil, err

@@ -28,6 +28,8 @@ type Config struct {
 type Deps struct {
 	Keyring *keyring.Service
 	Nodes   *nodes.Service
+	// CheckBackups fails while an HSM object without a record may belong to a key that only a backup has.
+	CheckBackups func() error
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
@@ -38,6 +40,8 @@ type Service struct {
 	keyring *keyring.Service
 	nodes   *nodes.Service
 
+	checkBackups func() error
+
 	stores   storeSet
 	resident residentState
 }
@@ -45,7 +49,7 @@ type Service struct {
 // New returns a Service.
 func New(base *usecase.Base, d Deps, c Config) *Service {
 	return &Service{
-		base: base, store: base.Store, log: base.Log, keyring: d.Keyring, nodes: d.Nodes,
+		base: base, store: base.Store, log: base.Log, keyring: d.Keyring, nodes: d.Nodes, checkBackups: d.CheckBackups,
 		stores:   newStoreSet(c.KeyStores),
 		resident: residentState{store: c.Resident, peers: c.Peers, keepsKeys: c.KeepsKeys, journal: journal(c.JournalDir)},
 	}

@@ -40,6 +40,11 @@ func (s *Service) RetireMasterKey(
 	var waiting error
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *entity.User) (command.Command, error) {
 		waiting = nil
+		if !in.Abandon {
+			if err := s.backups.CheckNoUnseenWrites(); err != nil {
+				return nil, err
+			}
+		}
 		m, err := s.checkRetirement(generation, in)
 		if err == nil && !in.Abandon && !in.DeleteInherited {
 			err = s.rejectInherited(ctx, m)

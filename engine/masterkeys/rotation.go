@@ -44,6 +44,9 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 			return nil, fault.New(fault.Conflict, opMaster, "master key rotation requires cluster protocol "+
 				"version 3; run 'cryptoserve cluster finalise 3' first")
 		}
+		if err := s.backups.CheckNoUnseenWrites(); err != nil {
+			return nil, err
+		}
 		begin := command.BeginMasterKey{Maker: s.nodes.ID, RotateKeys: in.RotateKeys, At: s.now().UnixMilli()}
 		if in.Tenant != "" {
 			found := usecase.FindTenant(view, in.Tenant)
@@ -174,6 +177,9 @@ func (s *Service) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterK
 			return nil, fault.New(fault.Conflict, opMaster, "no master key rotation is in progress")
 		case !view.Cluster().Since4():
 			return nil, needsVersion4("canceling a rotation")
+		}
+		if err := s.backups.CheckNoUnseenWrites(); err != nil { // the lost writes may have activated it
+			return nil, err
 		}
 		r.Resource = masterResource(m.Generation, m.Tenant)
 		c.Affect(m.Tenant)

@@ -23,6 +23,8 @@ type KeySpec struct {
 	Derived, Convergent bool
 	KeyBytes            int           // for type hmac, where it defaults to 32; ignored for other types
 	RotationPeriod      time.Duration // see rotationFields; 0 disables automatic rotation
+	// OnFirstUse is set if the client has only used the name, and has not asked to create a key.
+	OnFirstUse bool
 }
 
 var errTransitNameReserved = fault.New(fault.Conflict, opTransitKey, "a key with this name was deleted, and the name is "+
@@ -38,6 +40,10 @@ func (s *Service) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) 
 			return nil, nil
 		case built != nil:
 			return built, nil
+		case spec.OnFirstUse:
+			if err := s.base.CheckImplicit(entity.NameOfKey(c.Tenant(), spec.Name)); err != nil {
+				return nil, err
+			}
 		}
 		k, err := s.newTransitRecords(c.Tenant(), spec)
 		if err != nil {

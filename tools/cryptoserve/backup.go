@@ -19,7 +19,7 @@ import (
 func (a *app) backupCommand() *cobra.Command {
 	return groupCommand("backup", "Create, verify and restore backups", []*cobra.Command{
 		a.backupCreateCommand(), a.backupListCommand(), a.backupRehearseCommand(), a.backupDownloadCommand(), a.backupScheduleCommand(),
-		a.backupRestoreCommand(),
+		a.backupRestoreCommand(), a.backupDismissCommand(),
 	})
 }
 
@@ -108,7 +108,7 @@ backup, rehearsal (restore test) and restore attempts and the reasons for any fa
 }
 
 func backupsView(list []wire.Backup) table {
-	view := table{{"ID", "TARGET", "CREATED", "BYTES", "INDEX", "CLUSTER", "REHEARSED", "PROBLEM"}}
+	view := table{{"ID", "TARGET", "CREATED", "BYTES", "INDEX", "CLUSTER", "HISTORY", "REHEARSED", "PROBLEM"}}
 	for _, b := range list {
 		var made, index, cluster any = "", "", ""
 		if m := b.Manifest; m != nil {
@@ -122,7 +122,9 @@ func backupsView(list []wire.Backup) table {
 		if b.Node != "" {
 			target += " on " + b.Node
 		}
-		view = append(view, []any{b.ID, target, made, b.Bytes, index, cluster, rehearsed, cmp.Or(b.Problem, b.RehearsalFailed)})
+		view = append(view, []any{
+			b.ID, target, made, b.Bytes, index, cluster, b.History, rehearsed, cmp.Or(b.Problem, b.RehearsalFailed),
+		})
 	}
 	return view
 }

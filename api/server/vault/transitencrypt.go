@@ -185,7 +185,7 @@ func (a *Adapter) createOnFirstUse(r *Request, derived bool) error {
 	r.nextCall()
 	spec := transit.KeySpec{
 		Name: r.Name, Type: entity.TransitType(r.Body.Text("type")), Derived: derived,
-		Convergent: r.Body.Bool("convergent_encryption"),
+		Convergent: r.Body.Bool("convergent_encryption"), OnFirstUse: true,
 	}
 	if spec.Type != "" && !spec.Type.Symmetric() && !strings.HasPrefix(string(spec.Type), "rsa-") {
 		r.Body.Fail("type", "must be an AES, ChaCha20 or RSA type for a key that is created on first use")

@@ -303,6 +303,29 @@ groups:
           summary: "A scheduled backup or rehearsal is overdue"
           description: "No node has completed the scheduled run."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservebackuplate
+      - alert: CryptoServeBackupUnseenWrites
+        expr: cryptoserve_finding{code="backup-unseen-writes"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "A backup has writes that the cluster has not seen"
+          description: "Keys, secrets and revocations may be missing until the backup is restored."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservebackupunseenwrites
+      - alert: CryptoServeBackupUnchecked
+        expr: cryptoserve_finding{code="backup-unchecked"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The backup targets have not been checked since a recovery"
+          description: "Lost writes may go unnoticed, and requests cannot create keys or secrets implicitly."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservebackupunchecked
+      - alert: CryptoServeBackupKept
+        expr: cryptoserve_finding{code="backup-kept"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A backup is unreadable or was not fully restored"
+          description: "It may have the only copy of some keys, so retention keeps it."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservebackupkept
       - alert: CryptoServeRestoreUnfinished
         expr: cryptoserve_finding{code="restore-unfinished"} == 1
         for: 10m

@@ -38,6 +38,9 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-missing"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-future-dated"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-late"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-unseen-writes"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-unchecked"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-kept"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restore-unfinished"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="kmip-certificate-expiring"}', values: '1x15'}
@@ -94,6 +97,9 @@ tests:
           - {labels: '{alertname="CryptoServeBackupMissing"}', value: 1}
           - {labels: '{alertname="CryptoServeBackupFutureDated"}', value: 1}
           - {labels: '{alertname="CryptoServeBackupLate"}', value: 1}
+          - {labels: '{alertname="CryptoServeBackupUnseenWrites"}', value: 1}
+          - {labels: '{alertname="CryptoServeBackupUnchecked"}', value: 1}
+          - {labels: '{alertname="CryptoServeBackupKept"}', value: 1}
           - {labels: '{alertname="CryptoServeRestoreUnfinished"}', value: 1}
           - {labels: '{alertname="CryptoServeCertificateEnds"}', value: 1}
           - {labels: '{alertname="CryptoServeKMIPCertificateExpiring"}', value: 1}
@@ -162,6 +168,9 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="keys-not-backed-up"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-future-dated"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-late"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-unseen-writes"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-unchecked"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-kept"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restore-unfinished"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="kmip-certificate-expiring"}', values: '0x60'}

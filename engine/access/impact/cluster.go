@@ -88,6 +88,7 @@ var clusterOperations = []Operation{
 			"are older than audit.keep and not covered by another legal hold.")), nil
 	}},
 	{Action: rbac.RestoreBackup, plan: planRestoreBackup},
+	{Action: rbac.DismissBackup, plan: planDismissBackup},
 	{Action: rbac.ChangeSettings, approvalRule: entity.ActionChangeSettings, plan: planChangeSettings},
 }
 
@@ -154,6 +155,13 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 			"abandon it instead.", plural(needed, "record still depends on this master key", "records still depend on this master key")))
 	}
 	return f.requireSecondOperator(p), nil
+}
+
+func planDismissBackup(f *Facts, id string) (*Plan, error) {
+	return f.requireSecondOperator(newPlan(id,
+		effect("The lost writes are not recovered, and clients can create other keys and secrets under their names."),
+		effect("Retention may delete a dismissed backup. Data encrypted under its lost keys is then permanently "+
+			"unrecoverable."))), nil
 }
 
 func planRestoreBackup(f *Facts, id string) (*Plan, error) {

@@ -288,6 +288,7 @@ var (
 var (
 	RehearseBackup    = define("backup.rehearse", operator|appliance, 0, NoConfirm, EventUse)
 	RestoreBackup     = define("backup.restore", operator, mutating, ConfirmName, EventUpdate)
+	DismissBackup     = define("backup.dismiss", operator, mutating, ConfirmName, EventUpdate)
 	SetBackupSchedule = define("backup.schedule", operator, mutating, NoConfirm, EventUpdate)
 	CreateBackup      = define("backup.create", operator|backup|appliance, 0, NoConfirm, EventCreate)
 )

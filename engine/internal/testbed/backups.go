@@ -281,8 +281,8 @@ func (w *Fixture) Restart() {
 	w.T.Cleanup(w.Engine.Close)
 }
 
-// ForceNew stops the node, forces a new cluster as force-new and a promotion do, and starts the node again.
-func (w *Fixture) ForceNew() {
+// whileStopped stops the node, calls work with its configuration, and starts it again.
+func (w *Fixture) whileStopped(work func(cluster.Config) error) {
 	w.T.Helper()
 	key, err := derive.Key(w.T.Context(), SharedHSM, 1, derive.Storage, w.T.Name())
 	w.Check(err)
@@ -290,13 +290,28 @@ func (w *Fixture) ForceNew() {
 		Dir: filepath.Join(w.dir, "raft"), NodeID: "node_1", ClusterID: "cluster_1", StorageKey: key,
 		ElectionTimeout: 5 * time.Millisecond,
 	}
-	w.AddSelf("node_1", command.LatestVersion())
 	w.Engine.Admission.WaitBackground()
 	w.Check(w.Store.Close())
-	w.Check(Second(cluster.Recover(config)))
+	w.Check(work(config))
 	w.Store.Node, err = cluster.Open(w.T.Context(), config)
 	w.Check(err)
+}
+
+// ForceNew stops the node, forces a new cluster as force-new and a promotion do, and starts the node again.
+func (w *Fixture) ForceNew() {
+	w.T.Helper()
+	w.AddSelf("node_1", command.LatestVersion())
+	w.whileStopped(func(c cluster.Config) error { return Second(cluster.Recover(c)) })
 	w.Restart()
+}
+
+// RollBackAfter calls a function and then undoes its writes with a disk rollback. The caller must replace the engine.
+func (w *Fixture) RollBackAfter(writes func()) {
+	w.T.Helper()
+	saved := filepath.Join(w.dir, "saved")
+	w.whileStopped(func(c cluster.Config) error { return os.CopyFS(saved, os.DirFS(c.Dir)) })
+	writes()
+	w.whileStopped(func(c cluster.Config) error { return errors.Join(os.RemoveAll(c.Dir), os.Rename(saved, c.Dir)) })
 }
 
 // DeterministicOutputs returns the results that clients store and compare, each from its key's active version.

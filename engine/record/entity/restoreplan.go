@@ -47,6 +47,8 @@ type RestorePlan struct {
 	Choices []KeyChoice
 	// Totals counts the entries of all lists by effect, including those that RestoreOptions.Detail omits.
 	Totals [PlanEffects]PlanTotal
+	// SkipsKeys means that Skipped includes key material, of which the backup may have the only copy.
+	SkipsKeys bool
 	// Resumes means that a restore of the same backup was interrupted.
 	Resumes bool
 }

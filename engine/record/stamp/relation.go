@@ -13,3 +13,7 @@ const (
 	// Unrelated means that they have no past in common.
 	Unrelated
 )
+
+func (r Relation) String() string {
+	return [...]string{"unplaced", "ancestor", "unseen", "unrelated"}[r]
+}

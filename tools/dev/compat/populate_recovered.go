@@ -23,6 +23,9 @@ func (m *populator) populateRecovered(p *providers) {
 	m.useConflictingNames("lost")
 	newer := m.backUp()
 
+	// The newer backup turns up later. Otherwise, the rebuilt site would not reuse its names.
+	stored, hidden := filepath.Join(m.dir, backupDir, newer+".csbackup"), filepath.Join(m.Work, newer)
+	m.check(os.Rename(stored, hidden))
 	m.rebuildSite(older)
 	m.vault(http.MethodPost, transitPath+"keys/kept/rotate", nil)
 	m.encryptTransit("kept", "after the site restore")
@@ -30,6 +33,7 @@ func (m *populator) populateRecovered(p *providers) {
 	m.putSecret("kept", "third")
 	m.eraseSecrets()
 	rolledBack := m.newApplication("rolled-back", object{})
+	m.check(os.Rename(hidden, stored))
 	m.do("owner", http.MethodPost, "/api/v1/backups/"+newer+"/restore", object{"reason": "a drill", "force": true, "new_cluster": true})
 
 	m.recordSecret("kept", "third")

@@ -1491,6 +1491,11 @@ def restore_backup(backup: str, body: wire.RestoreBackupRequest) -> Request[wire
     return Request("POST", f"/api/v1/backups/{one(backup)}/restore", body, long_running=True)
 
 
+def dismiss_backup(backup: str, body: wire.DismissBackupRequest) -> Request[wire.DismissBackupResponse]:
+    """Gives up the unseen writes in a backup."""
+    return Request("POST", f"/api/v1/backups/{one(backup)}/dismiss", body)
+
+
 def read_backup_schedule() -> Request[wire.BackupSchedule]:
     """Returns the backup schedule."""
     return Request("GET", "/api/v1/backup-schedule", repeatable=True)

@@ -2295,6 +2295,7 @@ class Backups(TypedDict):
     runs: list[BackupRun]
     schedule: NotRequired[BackupSchedule]
     problem: NotRequired[str]
+    unchecked: NotRequired[bool]
 
 
 class BackupTarget(TypedDict):
@@ -2313,6 +2314,8 @@ class Backup(TypedDict):
     problem: NotRequired[str]
     rehearsed_at: NotRequired[str]
     rehearsal_failed: NotRequired[str]
+    history: NotRequired[str]
+    held: NotRequired[bool]
 
 
 class BackupManifest(TypedDict):
@@ -2347,6 +2350,14 @@ class BackupRun(TypedDict):
 
 class CreateBackupRequest(TypedDict):
     target: NotRequired[str]
+
+
+class DismissBackupRequest(TypedDict):
+    reason: str
+
+
+class DismissBackupResponse(TypedDict):
+    backup: str
 
 
 class RehearseBackupRequest(TypedDict):

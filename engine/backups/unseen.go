@@ -1,0 +1,188 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+// Unchecked is the ID with which DismissBackup gives up checking the targets after a recovery.
+const Unchecked = "unchecked"
+
+// unchecked reports whether the cluster has recovered, and its targets have not all been read since.
+func (s *Service) unchecked(review *entity.BackupReview) bool {
+	view := s.store.View()
+	recovery := view.Recovery()
+	return recovery != 0 && review.Checked != recovery && (s.targetsPending() || s.CanBackUp()) &&
+		!nodes.IsStandby(view, s.nodes.ID)
+}
+
+// HistoryFindings returns the findings about backups that have, or may have, writes that the cluster lacks, most urgent
+// first. It does not contact other nodes or targets.
+func (s *Service) HistoryFindings() []nodes.Problem { return s.findingsThrough(entity.HoldUnplaced) }
+
+// findingsThrough omits the holds whose reason is less urgent than the given one.
+func (s *Service) findingsThrough(last entity.HoldReason) (list []nodes.Problem) {
+	review, critical := s.review(), 0
+	byUrgency := func(a, b entity.HeldBackup) int {
+		return cmp.Or(cmp.Compare(a.Reason, b.Reason), strings.Compare(b.ID, a.ID))
+	}
+	for _, h := range slices.SortedFunc(slices.Values(review.Held), byUrgency) {
+		if h.Reason <= last {
+			list = append(list, describeHold(h))
+		}
+		if h.Reason.Critical() {
+			critical++
+		}
+	}
+	if !s.unchecked(review) {
+		return list
+	}
+	cause := "The check has not finished."
+	if unread := s.surveyor.result.Load().unread; len(unread) > 0 {
+		cause = "Cannot read " + strings.Join(unread, " or ") + "."
+	}
+	return slices.Insert(list, critical, nodes.Problem{
+		Code: "backup-unchecked",
+		Detail: "The backup targets have not been checked for lost writes since the recovery, so requests cannot " +
+			"create keys or secrets implicitly. " + cause,
+		NextStep: "Make every target readable; the check repeats automatically. If a target is lost, run " +
+			"'cryptoserve backup dismiss unchecked --reason TEXT'.",
+	})
+}
+
+func describeHold(h entity.HeldBackup) nodes.Problem {
+	p := nodes.Problem{Code: "backup-kept"}
+	if h.Reason.Critical() {
+		p.Code = "backup-unseen-writes"
+	}
+	switch h.Reason {
+	case entity.HoldUnseen:
+		p.Detail = "Backup " + h.ID + " has writes that this cluster has not seen. Keys, secrets and revocations may " +
+			"be missing."
+		p.NextStep = "Recover them with 'cryptoserve backup restore " + h.ID + " --reason TEXT'."
+	case entity.HoldPartial:
+		p.Detail = "Backup " + h.ID + " has keys or secrets that its restore could not bring back."
+		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to list them, fix the cause and restore it again."
+	case entity.HoldSuspect, entity.HoldUnplaced:
+		p.Detail = "Backup " + h.ID + " cannot be read or decrypted, and may have writes that this cluster has not seen."
+		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to see the cause, then load its master key into " +
+			"the HSM or replace the file."
+	}
+	p.NextStep += " To give them up, run 'cryptoserve backup dismiss " + h.ID + " --reason TEXT'."
+	return p
+}
+
+// CheckNoUnseenWrites returns an error while a backup has, or may have, keys that the cluster lacks. Call it before
+// anything that could make that backup unrestorable: deleting HSM objects, or taking a master key generation number.
+func (s *Service) CheckNoUnseenWrites() error {
+	s.awaitSurvey(0)
+	list := s.findingsThrough(entity.HoldPartial)
+	if len(list) == 0 {
+		return nil
+	}
+	return fault.New(fault.Conflict, opBackup, "this operation could make lost keys unrecoverable. "+
+		list[0].Detail+" "+list[0].NextStep)
+}
+
+var errNameHeld = &fault.Error{
+	Kind: fault.Unavailable, Op: opBackup, RetryAfter: 5 * time.Second,
+	Detail: "this name cannot be created automatically, because it may exist in a backup that has not been restored; " +
+		"retry later, or ask an operator to run 'cryptoserve status'",
+}
+
+// checkImplicit implements usecase.Base.CheckImplicit.
+func (s *Service) checkImplicit(name entity.ClientName) error {
+	held, known := s.holdsName(name)
+	if !held && !known {
+		s.awaitSurvey(refreshInterval)
+		held, known = s.holdsName(name)
+	}
+	if held || !known {
+		return errNameHeld
+	}
+	return nil
+}
+
+// holdsName reports whether a backup with unseen writes has a name, and whether all such backups have been read.
+func (s *Service) holdsName(name entity.ClientName) (held, known bool) {
+	review, names := s.review(), s.surveyor.result.Load().names
+	known = !s.unchecked(review)
+	for _, h := range review.Held {
+		if h.Reason.Critical() {
+			held = held || names[h.ID][name]
+			known = known && names[h.ID] != nil
+		}
+	}
+	return held, known
+}
+
+// DismissBackup gives up the writes in a held backup and in its ancestors, which retention may then delete. The ID may
+// also be Unchecked. Under dual control, the first operator's call only records the request.
+func (s *Service) DismissBackup(ctx context.Context, c *usecase.Call, id, reason string) error {
+	r := c.Begin(rbac.DismissBackup)
+	r.Resource = id
+	user, err := s.base.AuthorizeUser(c, rbac.DismissBackup)
+	if err == nil {
+		err = s.base.CheckReason(reason)
+	}
+	if err == nil && !s.dismissible(id) {
+		s.awaitSurvey(0)
+	}
+	if err == nil && !s.dismissible(id) {
+		err = fault.New(fault.NotFound, opBackup, "no finding has this ID; see 'cryptoserve status'")
+	}
+	if err != nil {
+		return s.base.Finish(c, &r, err)
+	}
+	r.Administrative = true
+	return s.base.AuditBeforeAndAfter(c, &r, func() error {
+		if err := s.base.RecheckUser(c, rbac.DismissBackup); err != nil {
+			return err
+		}
+		c.SkipLease()
+		var waiting error
+		err := s.editReview(ctx, func(review *entity.BackupReview) { waiting = s.dismiss(review, id, user) })
+		if err = cmp.Or(err, waiting); err == nil {
+			s.log.Warn("dismissed backup", "backup", id, "reason", reason, "request", c.RequestID)
+		}
+		return err
+	})
+}
+
+func (s *Service) dismissible(id string) bool {
+	review := s.review()
+	return review.Hold(id).Reason != 0 || id == Unchecked && s.unchecked(review)
+}
+
+// dismiss applies a dismissal to the review. If that needs a second approver, it adds the request and returns an error.
+func (s *Service) dismiss(review *entity.BackupReview, id string, user *entity.User) error {
+	view, now := s.store.View(), s.now().UnixMilli()
+	var requester *entity.User
+	review.Requests = slices.DeleteFunc(review.Requests, func(r entity.DismissalRequest) bool {
+		expired := r.At < now-(24*time.Hour).Milliseconds()
+		if r.ID == id && !expired {
+			requester = view.User(r.By)
+		}
+		return r.ID == id || expired
+	})
+	if p := nodes.DualControl(view, now); user != nil && !p.Satisfied(requester, user) {
+		review.Requests = append(review.Requests, entity.DismissalRequest{ID: id, By: user.ID, At: now})
+		return nodes.SecondApproverError(p, user, "dismissing a backup", user.Name+" has requested it, and another "+
+			"operator must run the same command within 24 hours.")
+	}
+	if id == Unchecked {
+		review.Checked = view.Recovery()
+	} else {
+		settle(review, id)
+	}
+	return nil
+}
