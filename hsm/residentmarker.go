@@ -3,6 +3,7 @@ package hsm
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"cryptoserve/engine/crypto/algs"
@@ -16,12 +17,39 @@ func markerLabel(label string) string {
 	return "cs-new-" + strings.TrimPrefix(label, keys.ResidentLabelPrefix)
 }
 
-// addMarker creates the marker of a key. An HSM that rejects it goes without, so a crash leaves an orphan there.
+// addMarker creates the marker of a key. An HSM that cannot create and delete markers goes without.
 func (t *Token) addMarker(s *session, label string) error {
-	_, err := t.generate(s, t.residentSpec(keyKindsByName[algs.HMACSHA256], markerLabel(label)))
-	if class := classOf(err); class == classNone || class == classRequest || class == classUnspecific {
+	err := t.tryMarker(s)
+	if err == nil {
+		err = t.generateMarker(s, label)
+	}
+	rejected := []errorClass{classNone, classRequest, classUnspecific, classObject}
+	if err != nil && slices.Contains(rejected, classOf(err)) {
+		t.cfg.Log.Info("the HSM cannot mark a new key; a crash would leave an orphan", "label", label, "cause", err.Error())
 		return nil
 	}
+	return err
+}
+
+func (t *Token) generateMarker(s *session, label string) error {
+	_, err := t.generate(s, t.residentSpec(keyKindsByName[algs.HMACSHA256], markerLabel(label)))
+	return err
+}
+
+// tryMarker checks that the HSM deletes markers. One that deletes nothing is left with a single trial marker.
+func (t *Token) tryMarker(s *session) error {
+	const trial = "trial"
+	if t.deletesMarkers.Load() {
+		return nil
+	}
+	if err := t.deleteLabel(s, markerLabel(trial)); err != nil {
+		return err
+	}
+	if err := t.generateMarker(s, trial); err != nil {
+		return err
+	}
+	err := t.deleteLabel(s, markerLabel(trial))
+	t.deletesMarkers.Store(err == nil)
 	return err
 }
 
@@ -44,12 +72,7 @@ func (t *Token) generateMarked(s *session, label string, generate func() error) 
 func (t *Token) UnmarkKey(ctx context.Context, label string) error {
 	const op = "hsm.UnmarkKey"
 	return t.doSearch(ctx, op, func(s *session) error {
-		err := t.deleteLabel(s, markerLabel(label))
-		if classOf(err) == classRequest && isRefusal(err) { // it deletes no keys either
-			t.cfg.Log.Warn("the HSM does not permit deleting an unused object", "label", markerLabel(label))
-			return nil
-		}
-		if err != nil {
+		if err := t.deleteLabel(s, markerLabel(label)); err != nil {
 			return err
 		}
 		return t.syncFiles(op)

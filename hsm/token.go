@@ -20,7 +20,8 @@ type Token struct {
 	pool    *pool
 	specs   []keySpec // this node's persistent keys
 	// healthTimeout is how long an idle HSM may stay silent, and how long recovery waits for running calls.
-	healthTimeout time.Duration
+	healthTimeout  time.Duration
+	deletesMarkers atomic.Bool // see tryMarker
 
 	// A goroutine must hold at least one session to read these fields, and all sessions to write them.
 	slot        uint

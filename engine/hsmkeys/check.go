@@ -154,9 +154,14 @@ func describeProblem(err error) string {
 // fault.Unavailable if the only failures are unreachable nodes. It waits for a node that is generating another key,
 // and fails with fault.HSMUnavailable after busyMemberTimeout.
 func (s *Service) CheckOnEveryMember(ctx context.Context, v *keys.Version) error {
+	return whenHSMIsFree(ctx, func() error { return s.checkMembersOnce(ctx, v) })
+}
+
+// whenHSMIsFree repeats a step of a key creation while another node's key generation may be occupying the HSM.
+func whenHSMIsFree(ctx context.Context, step func() error) error {
 	defer deadline.Pause(ctx)()
 	for giveUp := time.After(busyMemberTimeout); ; {
-		err := s.checkMembersOnce(ctx, v)
+		err := step()
 		if fault.Of(err) != fault.HSMUnavailable {
 			return err
 		}

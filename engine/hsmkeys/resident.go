@@ -22,6 +22,8 @@ type residentState struct {
 	// keepsKeys is Config.KeepsKeys.
 	keepsKeys bool
 	journal   journal
+	// discarded holds the labels in the journal that this process has given up. Deleting those needs no marker.
+	discarded sync.Map
 	// creating counts this node's requests that may have generated a resident key whose record is not committed yet.
 	creating atomic.Int64
 
@@ -94,7 +96,7 @@ func (k *keyCreation) Generate(ctx context.Context, o *keys.NamedKey, v *keys.Ve
 	if err := e.CheckOnEveryMember(ctx, v); err != nil {
 		return err
 	}
-	if err := e.resident.endCreation(ctx, k.label); err != nil {
+	if err := whenHSMIsFree(ctx, func() error { return e.resident.endCreation(ctx, k.label) }); err != nil {
 		return err
 	}
 	return ctx.Err() // the outcome of a canceled proposal would be unknown
@@ -141,7 +143,9 @@ func (k *keyCreation) discard(ctx context.Context) {
 		err = e.resident.endCreation(ctx, label)
 	}
 	if err != nil {
-		e.log.Warn("failed to delete the HSM object of a key that was not created", "label", label, "error", err)
+		e.resident.discarded.Store(label, true)
+		e.log.Warn("failed to delete the HSM object of a key that was not created; retrying",
+			"label", label, "error", errors.Join(err, e.resident.journal.add(label)))
 	}
 }
 

@@ -78,7 +78,12 @@ func (s *Service) deleteUnfinished(ctx context.Context, label string) error {
 	if s.store.View().LabelInUse(label) {
 		return s.resident.endCreation(ctx, label)
 	}
-	if err := s.resident.store.DropMarkedKey(ctx, label); err != nil || time.Since(file.ModTime()) < lateKeyWindow {
+	if _, discarded := s.resident.discarded.Load(label); discarded {
+		err = s.resident.store.DropOrphan(ctx, label, true)
+	} else {
+		err = s.resident.store.DropMarkedKey(ctx, label)
+	}
+	if err != nil || time.Since(file.ModTime()) < lateKeyWindow {
 		return err
 	}
 	return s.resident.endCreation(ctx, label)
@@ -89,5 +94,6 @@ func (r *residentState) endCreation(ctx context.Context, label string) error {
 	if err := r.store.UnmarkKey(ctx, label); err != nil {
 		return err
 	}
+	r.discarded.Delete(label)
 	return r.journal.remove(label)
 }
