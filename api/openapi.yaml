@@ -8408,6 +8408,7 @@ paths:
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
+      x-long-running: true
       parameters:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/Generation"
@@ -8444,6 +8445,7 @@ paths:
       tags: [backups]
       x-roles: [operator, auditor, backup]
       x-states: [operational, degraded]
+      x-long-running: true
       parameters:
         - $ref: "#/components/parameters/RequestID"
       responses:

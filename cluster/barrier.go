@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/sys/deadline"
 )
 
 // barrierGroup lets concurrent callers share one barrier. A barrier is an empty log entry: a node that has applied it
@@ -89,6 +90,23 @@ func (n *Node) awaitBarrier(ctx context.Context, get func(context.Context) (uint
 				"up to date; retry, or use another node", err)
 		}
 	}
+}
+
+// catchUp is like sharedBarrierIndex, but also waits for the index, which may take a whole snapshot. It renews the
+// timeouts of ctx for as long as the cluster has a quorum.
+func (n *Node) catchUp(ctx context.Context) (uint64, error) {
+	index, err := n.sharedBarrierIndex(ctx)
+	for err == nil {
+		deadline.Renew(ctx)
+		round, cancel := context.WithTimeout(ctx, proposeTimeout)
+		err = n.fence.WaitApplied(round, index)
+		cancel()
+		if err == nil || ctx.Err() != nil || n.stoppedErr() != nil {
+			break
+		}
+		_, err = n.sharedBarrierIndex(ctx)
+	}
+	return index, err
 }
 
 // sharedBarrierIndex is like barrierIndex, but concurrent callers share one barrier entry.

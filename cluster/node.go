@@ -303,17 +303,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	if n.solo.Load() {
 		return nil
 	}
-	caughtUp := func() {}
-	_, err := n.awaitBarrier(ctx, func(ctx context.Context) (uint64, error) {
-		index, err := n.sharedBarrierIndex(ctx)
-		if err == nil { // there is a quorum, and the rest may take a whole snapshot
-			caughtUp()
-			caughtUp = deadline.Pause(ctx)
-		}
-		return index, err
-	})
-	caughtUp()
-	if err != nil {
+	if _, err := n.awaitBarrier(ctx, n.catchUp); err != nil {
 		return err
 	}
 	for n.fence.Remaining() < fenceLease/2 && !n.Standby() {

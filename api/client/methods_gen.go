@@ -2859,25 +2859,27 @@ func (c *Client) WaiveStandbys(ctx context.Context, req wire.WaiveStandbysReques
 // second operator must send the same request within one day.
 //
 // It calls DELETE /api/v1/cluster/master-keys/{generation}. It is not retried if the outcome of an attempt is
-// unknown.
+// unknown. It has no timeout unless Config.Timeout is set.
 func (c *Client) RetireMasterKey(ctx context.Context, generation string, req wire.RetireMasterKeyRequest) (wire.MasterKeys, error) {
 	return call[wire.MasterKeys](ctx, c, operation{
 		method:        http.MethodDelete,
 		endpoint:      apiPath("cluster/master-keys", generation),
 		body:          req,
 		authenticated: true,
+		longRunning:   true,
 	})
 }
 
 // Backups lists the backups in the node's targets and recent backup runs.
 //
-// It calls GET /api/v1/backups.
+// It calls GET /api/v1/backups. It has no timeout unless Config.Timeout is set.
 func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 	return call[wire.Backups](ctx, c, operation{
 		method:        http.MethodGet,
 		endpoint:      apiPath("backups"),
 		authenticated: true,
 		repeatable:    true,
+		longRunning:   true,
 	})
 }
 

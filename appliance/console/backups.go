@@ -5,16 +5,27 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/sys/deadline"
 )
 
 // maxBackupRuns is the number of recent runs in the backup history.
 const maxBackupRuns = 20
 
+// backupListTimeout is how long a page waits for a backup target that returns nothing.
+const backupListTimeout = 30 * time.Second
+
+func readBackups(v *request) (wire.Backups, error) {
+	ctx, cancel := deadline.WithTimeout(v.ctx, backupListTimeout)
+	defer cancel()
+	return v.api.Backups(ctx)
+}
+
 func backupsPage(v *request) (*page, error) {
-	b, err := v.api.Backups(v.ctx)
+	b, err := readBackups(v)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +158,7 @@ func restoreRequest(f formValues) wire.RestoreBackupRequest {
 // backupTargetField offers the backup targets. It keeps the current one, if any, even if this node does not have it.
 func backupTargetField(v *request, current string) (field, error) {
 	f := field{Name: "target", Label: "Target", Kind: selectField}
-	b, err := v.api.Backups(v.ctx)
+	b, err := readBackups(v)
 	missing := current != ""
 	for _, t := range b.Targets {
 		f.Choices = append(f.Choices, choice{Value: t.Name, Label: t.Name + ": " + t.Place, Selected: t.Name == current})

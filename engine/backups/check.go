@@ -133,7 +133,11 @@ func (s *Service) checkBackups(ctx context.Context, limit time.Duration) {
 	if s.config.Archive == nil {
 		return
 	}
-	ctx, cancel := deadline.WithTimeout(ctx, limit)
+	withTimeout := deadline.WithTimeout
+	if limit < checkTimeout { // a request is waiting, and the periodic check will do the rest
+		withTimeout = context.WithTimeout
+	}
+	ctx, cancel := withTimeout(ctx, limit)
 	defer cancel()
 	c := &s.checker
 	select {

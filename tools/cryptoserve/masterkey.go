@@ -126,7 +126,11 @@ within one day.`,
 			retire := func(c *client.Client, ctx context.Context, generation string) (wire.MasterKeys, error) {
 				return c.RetireMasterKey(ctx, generation, req)
 			}
-			return callAndPrint(cmd.Context(), a, withArg(retire, args[0]), masterKeysView)
+			list, err := callLongRunning(cmd, a, "checking the backups", withArg(retire, args[0]))
+			if err != nil {
+				return err
+			}
+			return a.print(list, masterKeysView(list))
 		},
 	}
 	cmd.Flags().BoolVar(&req.LoseBackups, "lose-backups", false, "retire the master key even if backups depend on "+

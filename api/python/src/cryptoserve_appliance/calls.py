@@ -1463,12 +1463,12 @@ def waive_standbys(body: wire.WaiveStandbysRequest) -> Request[wire.MasterKeys]:
 
 def retire_master_key(generation: str, body: wire.RetireMasterKeyRequest) -> Request[wire.MasterKeys]:
     """Deletes an unused master key generation from every HSM."""
-    return Request("DELETE", f"/api/v1/cluster/master-keys/{one(generation)}", body)
+    return Request("DELETE", f"/api/v1/cluster/master-keys/{one(generation)}", body, long_running=True)
 
 
 def list_backups() -> Request[wire.Backups]:
     """Lists the backups in the node's targets and recent backup runs."""
-    return Request("GET", "/api/v1/backups", repeatable=True)
+    return Request("GET", "/api/v1/backups", repeatable=True, long_running=True)
 
 
 def create_backup(body: wire.CreateBackupRequest) -> Request[wire.BackupRun]:
