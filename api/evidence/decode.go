@@ -16,7 +16,7 @@ import (
 // decodeRecords is like mergeRecords, but decodes the lines and joins each values line to its record. If skip is not
 // nil, it selects lines to leave out.
 func (x *exporter) decodeRecords(skip func(line []byte, at time.Time) bool, do func(*wire.AuditRecord) error) error {
-	pending := map[string]*wire.AuditRecord{} // values lines by node
+	joiner := newValuesJoiner(do)
 	err := x.mergeRecords(func(line []byte, at time.Time) error {
 		if skip != nil && skip(line, at) {
 			return nil
@@ -25,26 +25,49 @@ func (x *exporter) decodeRecords(skip func(line []byte, at time.Time) bool, do f
 		if err != nil {
 			return err
 		}
-		if v := pending[r.Node]; v != nil {
-			delete(pending, r.Node)
-			if v.Sequence+1 == r.Sequence && v.Action == audit.ValuesAction(r.Action) && v.Time == r.Time {
-				r.Changes, r.CommitIndex = v.Changes, v.CommitIndex
-			} else if err := do(v); err != nil { // its record was lost in a crash
-				return err
-			}
-		}
-		if audit.IsValuesAction(r.Action) {
-			pending[r.Node] = r
-			return nil
-		}
-		return do(r)
+		return joiner.add(r)
 	})
-	for _, node := range slices.Sorted(maps.Keys(pending)) {
-		if err == nil {
-			err = do(pending[node])
+	if err != nil {
+		return err
+	}
+	return joiner.flush()
+}
+
+// valuesJoiner joins each values line to its record, and passes the records on.
+type valuesJoiner struct {
+	pending map[string]*wire.AuditRecord // values lines by node
+	do      func(*wire.AuditRecord) error
+}
+
+func newValuesJoiner(do func(*wire.AuditRecord) error) valuesJoiner {
+	return valuesJoiner{map[string]*wire.AuditRecord{}, do}
+}
+
+func (j valuesJoiner) add(r *wire.AuditRecord) error {
+	if v := j.pending[r.Node]; v != nil {
+		delete(j.pending, r.Node)
+		if v.Sequence+1 == r.Sequence && v.Action == audit.ValuesAction(r.Action) && v.Time == r.Time {
+			r.Changes, r.CommitIndex = v.Changes, v.CommitIndex
+		} else if err := j.do(v); err != nil { // its record was lost in a crash
+			return err
 		}
 	}
-	return err
+	if audit.IsValuesAction(r.Action) {
+		j.pending[r.Node] = r
+		return nil
+	}
+	return j.do(r)
+}
+
+// flush passes on the values lines that end a log.
+func (j valuesJoiner) flush() error {
+	defer clear(j.pending)
+	for _, node := range slices.Sorted(maps.Keys(j.pending)) {
+		if err := j.do(j.pending[node]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func decodeRecord(line []byte) (*wire.AuditRecord, error) {

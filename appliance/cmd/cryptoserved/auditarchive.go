@@ -62,36 +62,53 @@ type archiveOptions struct{ config, policy, from, to, receipt string }
 
 func (o *archiveOptions) register(c *cobra.Command) *cobra.Command {
 	c.Args = exactArgs(1)
+	o.sourceFlags(c)
 	f := c.Flags()
-	f.StringVar(&o.config, "config", "", "configuration `FILE` that defines the target")
-	f.StringVar(&o.policy, "policy", "", "`FILE` with the trusted keys, from 'cryptoserve audit policy'")
 	f.StringVar(&o.from, "from", "", "start `TIME` (inclusive): a UTC date or an RFC 3339 time")
 	f.StringVar(&o.to, "to", "", "end `TIME` (exclusive), which the log of every member must reach")
 	f.StringVar(&o.receipt, "receipt", "", "`RECEIPT` of a record that must be in the archive")
 	return c
 }
 
+func (o *archiveOptions) sourceFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&o.config, "config", "", "configuration `FILE` that defines the target")
+	f.StringVar(&o.policy, "policy", "", "`FILE` with the trusted keys, from 'cryptoserve audit policy'")
+}
+
 func (o *archiveOptions) run(ctx context.Context, target string, records, out io.Writer) error {
-	want, err := o.check(ctx)
+	report, err := o.verify(ctx, target, records)
 	if err != nil {
 		return err
+	}
+	if _, err := io.WriteString(out, report.String()); err != nil {
+		return err
+	}
+	return verdictError(report.Verdict(), "the audit archive in "+target)
+}
+
+func (o *archiveOptions) verify(ctx context.Context, target string, records io.Writer) (*archive.Report, error) {
+	want, err := o.check(ctx)
+	if err != nil {
+		return nil, err
 	}
 	want.Records = records
 	store, err := o.open(target)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	report, err := archive.Verify(ctx, store, want)
-	if err != nil {
-		return err
-	}
-	switch _, err := io.WriteString(out, report.String()); {
-	case err != nil || report.Verdict() == audit.Verified:
-		return err
-	case report.Verdict() == audit.Incomplete:
+	return archive.Verify(ctx, store, want)
+}
+
+func verdictError(verdict audit.Verdict, source string) error {
+	switch verdict {
+	case audit.Verified:
+		return nil
+	case audit.Incomplete:
 		return errIncomplete
+	default:
+		return fmt.Errorf("%s failed verification", source)
 	}
-	return fmt.Errorf("the audit archive in %s failed verification", target)
 }
 
 func (o *archiveOptions) check(ctx context.Context) (want archive.Check, err error) {
@@ -109,20 +126,26 @@ func (o *archiveOptions) check(ctx context.Context) (want archive.Check, err err
 			return want, usageError{errors.New("--receipt must have the form NODE/NUMBER/HASH")}
 		}
 	}
+	_, want.Policy, err = o.readPolicy(ctx)
+	return want, err
+}
+
+// readPolicy returns the trust policy and its text, or nil without --policy.
+func (o *archiveOptions) readPolicy(ctx context.Context) (text []byte, policy *checkpoint.Policy, err error) {
 	if o.policy == "" {
-		return want, nil
+		return nil, nil, nil
 	}
-	text, err := userfile.Read(ctx, o.policy, maxPolicyBytes)
+	text, err = userfile.Read(ctx, o.policy, maxPolicyBytes)
 	if err == nil {
 		if decoded, err := userfile.Text(text); err == nil { // the format allows names that are not UTF-8
 			text = decoded
 		}
-		want.Policy, err = checkpoint.ParsePolicy(text)
+		policy, err = checkpoint.ParsePolicy(text)
 	}
 	if err != nil {
-		return want, fmt.Errorf("--policy %s: %w", o.policy, err)
+		return nil, nil, fmt.Errorf("--policy %s: %w", o.policy, err)
 	}
-	return want, nil
+	return text, policy, nil
 }
 
 // parseTimeFlag returns the zero time for an empty value.

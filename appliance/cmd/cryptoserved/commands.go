@@ -52,7 +52,8 @@ Exit codes:
 	hsm := &cobra.Command{Use: "hsm", Short: "Test and manage the HSM"}
 	hsm.AddCommand(hsmProbeCommand(), hsmDrillCommand(), hsmPINCommand())
 	auditCommand := &cobra.Command{Use: "audit", Short: "Read and verify audit logs offline"}
-	auditCommand.AddCommand(auditVerifyCommand(), auditPrintCommand(), verifyArchiveCommand(), exportArchiveCommand())
+	auditCommand.AddCommand(auditVerifyCommand(), auditPrintCommand(), verifyArchiveCommand(), exportArchiveCommand(),
+		auditChangesCommand())
 	cluster := &cobra.Command{Use: "cluster", Short: "Manage this node's cluster data offline"}
 	cluster.AddCommand(clusterCACommand(), forceNewCommand(), promoteCommand(), rebuildCommand(), reinstateCommand())
 	custodians, certificates := custodiansCommand(), certificateCommand()

@@ -1,0 +1,215 @@
+package evidence
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+)
+
+// Point is a position in a cluster's history. A zero field does not restrict it.
+type Point struct {
+	Time  time.Time
+	Index uint64 // Raft log index
+}
+
+// ChangeLog collects the changes after a point. Each node's records must arrive in order. It verifies nothing.
+type ChangeLog struct {
+	after  Point
+	joiner valuesJoiner
+	nodes  map[string]*nodeChanges
+}
+
+type nodeChanges struct {
+	LogExtent
+
+	changes []*wire.AuditRecord
+	started map[string]*wire.AuditRecord // requests without an outcome so far
+	before  uint64                       // the last record whose commit index shows that it precedes the point
+}
+
+// LogExtent is the part of a node's log that was read.
+type LogExtent struct {
+	Node        string
+	First, Last time.Time
+}
+
+// NewChangeLog returns an empty ChangeLog.
+func NewChangeLog(after Point) *ChangeLog {
+	l := &ChangeLog{after: after, nodes: map[string]*nodeChanges{}}
+	l.joiner = newValuesJoiner(l.add)
+	return l
+}
+
+// ReadExport reads the directory of an export.
+func (l *ChangeLog) ReadExport(dir string) error {
+	f, err := openExportDir(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // read-only
+	m, err := f.readManifest()
+	if err != nil {
+		return err
+	}
+	x := exporter{dir: f, manifest: m}
+	return x.decodeRecords(nil, l.add)
+}
+
+// Write reads whole lines as a node wrote them.
+func (l *ChangeLog) Write(lines []byte) (int, error) {
+	for line := range bytes.Lines(lines) {
+		r, err := decodeRecord(line)
+		if err == nil {
+			err = l.joiner.add(r)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return len(lines), nil
+}
+
+// ReadJSON reads a sequence or an array of records, with any spacing.
+func (l *ChangeLog) ReadJSON(from io.Reader) error {
+	buffered := bufio.NewReader(from)
+	start, _ := buffered.Peek(buffered.Size()) // the decoder reports errors
+	isArray := bytes.HasPrefix(bytes.TrimSpace(start), []byte("["))
+	d := json.NewDecoder(buffered)
+	if isArray {
+		_, _ = d.Token() // the bracket
+	}
+	n := 0
+	for ; d.More(); n++ {
+		r := new(wire.AuditRecord)
+		err := d.Decode(r)
+		if err == nil {
+			err = l.joiner.add(r)
+		}
+		if err != nil {
+			return fmt.Errorf("record %d: %w", n+1, err)
+		}
+	}
+	if isArray {
+		if _, err := d.Token(); err != nil {
+			return fmt.Errorf("the array is truncated after record %d", n)
+		}
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("unreadable data after record %d", n)
+	}
+	if n == 0 {
+		return errors.New("there are no records")
+	}
+	return l.joiner.flush()
+}
+
+func (l *ChangeLog) add(r *wire.AuditRecord) error {
+	at, err := time.Parse(time.RFC3339Nano, r.Time)
+	if err != nil || r.Node == "" || r.Sequence == 0 || r.Action == "" || r.Result == "" {
+		return errors.New("an audit record needs seq, node, action, result and an RFC 3339 time")
+	}
+	n := l.nodes[r.Node]
+	if n == nil {
+		n = &nodeChanges{LogExtent: LogExtent{Node: r.Node, First: at}, started: map[string]*wire.AuditRecord{}}
+		l.nodes[r.Node] = n
+	}
+	if at.After(n.Last) {
+		n.Last = at
+	}
+	mutating := rbac.Action(r.Action).Mutating()
+	request := r.RequestID + " " + r.Action
+	delete(n.started, request)
+	switch {
+	case r.CommitIndex != 0 && r.CommitIndex <= l.after.Index:
+		n.before = r.Sequence
+	case at.Before(l.after.Time):
+	case mutating && r.Result == audit.Started.String():
+		n.started[request] = r
+	// The first condition is that of a search for changes. The second adds side effects and partial failures.
+	case mutating && r.Result == audit.Success.String(), len(r.Changes) > 0:
+		n.changes = append(n.changes, r)
+	}
+	return nil
+}
+
+// Finish returns the changes in time order, and the extent of each log. A change whose outcome is not in the log has
+// the result "started". One without a commit index is included unless its node's log shows that it precedes the point.
+func (l *ChangeLog) Finish() (changes []*wire.AuditRecord, logs []LogExtent, err error) {
+	err = l.joiner.flush()
+	for _, node := range slices.Sorted(maps.Keys(l.nodes)) {
+		n := l.nodes[node]
+		logs = append(logs, n.LogExtent)
+		changes = slices.AppendSeq(changes, maps.Values(n.started))
+		for _, r := range n.changes {
+			if r.CommitIndex != 0 || r.Sequence > n.before {
+				changes = append(changes, r)
+			}
+		}
+	}
+	timeOf := func(r *wire.AuditRecord) time.Time {
+		at, _ := time.Parse(time.RFC3339Nano, r.Time) // add has checked it
+		return at
+	}
+	slices.SortFunc(changes, func(a, b *wire.AuditRecord) int {
+		return cmp.Or(timeOf(a).Compare(timeOf(b)), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Sequence, b.Sequence))
+	})
+	return changes, logs, err
+}
+
+// ReachesPoint reports whether any record shows that the input begins before the point.
+func (l *ChangeLog) ReachesPoint() bool {
+	for _, n := range l.nodes {
+		if n.before != 0 || !n.First.After(l.after.Time) {
+			return true
+		}
+	}
+	return false
+}
+
+// DescribeChange returns a line for a record, and an indented line for each old and new value.
+func DescribeChange(r *wire.AuditRecord) string {
+	line := fmt.Sprintf("%s  %s %s  by %s  tenant %s  on %s", r.Time, r.Action, cmp.Or(r.About(), r.Cause),
+		cmp.Or(r.Subject, "-"), cmp.Or(r.Tenant, "-"), r.Node)
+	if r.CommitIndex != 0 {
+		line += fmt.Sprintf("  index %d", r.CommitIndex)
+	}
+	if r.Result != audit.Success.String() {
+		line += "  (" + r.Result + "; may have taken effect)"
+	}
+	lines := []string{printable(line)}
+	for _, c := range r.Changes {
+		object := strings.TrimSpace(c.Object + " " + c.Name)
+		if c.ID != c.Name {
+			object += " (" + c.ID + ")"
+		}
+		lines = append(lines, fmt.Sprintf("    %s %q -> %q", printable(object+": "+c.Field), c.Old, c.New))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// printable keeps text from a log from adding lines or controlling the terminal.
+func printable(text string) string {
+	if strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return strconv.Quote(text)
+	}
+	return text
+}
+
+func (e LogExtent) String() string {
+	return fmt.Sprintf("%s: read from %s to %s; later changes are unknown", printable(e.Node), formatTime(e.First),
+		formatTime(e.Last))
+}
