@@ -20,10 +20,11 @@ import (
 )
 
 const (
-	backupsPath  = "/api/v1/backups"
-	backupPath   = backupsPath + "/<.backup>"
-	createBackup = "POST " + backupsPath + ` {"target":"local"}`
-	setSchedule  = `PUT /api/v1/backup-schedule {"every_minutes":60,"target":"local","keep":3,"days":4,"weeks":5,` +
+	backupsPath   = "/api/v1/backups"
+	backupPath    = backupsPath + "/<.backup>"
+	createBackup  = "POST " + backupsPath + ` {"target":"local"}`
+	restoreFields = `"new_cluster":true,"ignore_problems":true,"use_backup_keys":["all"],"detail":"all"`
+	setSchedule   = `PUT /api/v1/backup-schedule {"every_minutes":60,"target":"local","keep":3,"days":4,"weeks":5,` +
 		`"months":6,` +
 		`"rehearse_minutes":120,"revision":0}`
 )
@@ -51,12 +52,13 @@ var backupOperations = map[string]operation{
 	"rehearseBackup": {
 		setup:   []string{createBackup, "DELETE /api/v1/users/user_3"},
 		request: "POST " + backupPath + `/rehearse {"target":"local"}`, random: backupFields,
+		extraFields: `"force":true,` + restoreFields,
 	},
 	"restoreBackup": {
 		setup: []string{createBackup, `POST /api/v1/contexts {"name":"new"}`, "POST " + carolPath + "/disable",
 			`POST /api/v1/applications {"name":"newer","keyless":true}`, createPolicy},
 		request: "POST " + backupPath + `/restore {"target":"local","force":true,"reason":"lost"}`,
-		random:  backupFields, extraFields: `"new_cluster":true`,
+		random:  backupFields, extraFields: restoreFields,
 	},
 	"dismissBackup": {
 		prepare: func(f *fixture) {

@@ -66,7 +66,7 @@ func (s *Service) rehearse(
 	if report.forced != nil {
 		found.Forced = *report.forced
 	} else if err == nil {
-		found.Forced, err = state.Plan(s.restoreOptions(ctx, in, true))
+		found.Forced, err = s.plan(ctx, state, in, true)
 	}
 	if err == nil {
 		report.Excluded = s.testExcludedKeys(ctx, state, visible)

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
+	"cryptoserve/engine/sys/deadline"
 )
 
 // Preview is what an in-place restore does with the options that it was given.
@@ -41,7 +42,7 @@ func (s *Service) planRestore(
 	report.Recovers = s.recovers(m.ID, report.Relation, in)
 	// Any other backup is restored without a flag only if a rollback would change nothing.
 	report.RollsBack = in.rollsBack() || !report.Recovers
-	plan, err := state.Plan(s.restoreOptions(ctx, in, report.RollsBack))
+	plan, err := s.plan(ctx, state, in, report.RollsBack)
 	if err != nil {
 		return err
 	}
@@ -53,9 +54,14 @@ func (s *Service) planRestore(
 		s.checkMasterKeysMatch(state), s.checkChoices(m.ID, plan.Choices, in))
 	if report.Rejection == nil && report.RollsBack && !in.rollsBack() {
 		report.RollsBack = false
-		report.Plan, err = state.Plan(s.restoreOptions(ctx, in, false))
+		report.Plan, err = s.plan(ctx, state, in, false)
 	}
 	return err
+}
+
+func (s *Service) plan(ctx context.Context, state LoadedState, in RestoreSpec, rollBack bool) (entity.RestorePlan, error) {
+	defer deadline.Pause(ctx)() // the work grows with the state
+	return state.Plan(s.restoreOptions(ctx, in, rollBack))
 }
 
 // recovers reports whether a restore recovers lost writes, repeats such a restore, or makes a choice that one left open.

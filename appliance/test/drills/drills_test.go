@@ -38,6 +38,7 @@ var drills = map[string]drill{
 	"disk-full":           diskFull,
 	"drill":               drillBesideProduction,
 	"locked-out":          lockedOut,
+	"lost-writes":         lostWrites,
 	"failed-hsm":          lostHSM,
 	"quorum-loss":         quorumLoss,
 	"rolled-back-node":    rolledBackNode,
@@ -69,6 +70,8 @@ func TestDrills(t *testing.T) {
 			switch page {
 			case "upgrade-rollback":
 				program = buildPreviousRelease(t)
+			case "lost-writes":
+				nodes = 1
 			case "migrate-hsm":
 				nodes = 1 // a pilot
 			case "standby", "drill":
