@@ -308,7 +308,7 @@ func (a *app) backupRestoreCommand() *cobra.Command {
 		Use: "restore BACKUP", Short: "Restore a backup into the running cluster",
 		Long: `Recover the writes that only the backup has, such as those lost in a failover. The node
 first verifies the backup and backs up the current state. The cluster keeps serving.
-'backup rehearse' with the same flags prints the plan. If a restore is interrupted, repeat it.
+'backup rehearse' with the same flags prints the plan. Repeat an interrupted restore.
 
 If the plan offers a choice for a key, the cluster's side stays. To take the backup's, add
 --use-backup-key, now or in a later restore.
