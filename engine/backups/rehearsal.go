@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
 )
 
@@ -124,6 +125,7 @@ func (s *Service) OpenBackup(
 	if err != nil {
 		return m, nil, report, err
 	}
+	defer deadline.Pause(ctx)() // checking the records takes time that grows with the state
 	state.LimitNames(visible)
 	report = state.Report()
 	report.MissingMasterKeys = s.missingMasterKeys(state)

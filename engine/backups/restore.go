@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/sys/seam"
 	"cryptoserve/engine/usecase"
 )
@@ -114,6 +115,7 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 	out.Report.Excluded = s.testExcludedKeys(ctx, state, visible)
 	propose := func(cmd command.Command) (outcome command.Outcome, err error) {
 		seam.RestoreCommand()
+		defer deadline.Renew(ctx)
 		err = c.Traced(ctx, func(ctx context.Context) error {
 			outcome, err = s.store.Propose(ctx, cmd)
 			return err

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/backups"
+	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/entity"
@@ -49,4 +50,26 @@ func TestRepeatingAnOlderBackupStillNeedsForce(t *testing.T) {
 	k.Check(testbed.Second(k.Restore(backup, backups.RestoreSpec{Force: true})))
 	k.NewApplication(k.Tenant, "newer", "user-pii")
 	k.RejectsRestore(backup, backups.RestoreSpec{}, fault.Conflict, "would change")
+}
+
+func TestApprovalBindsRestoreOptions(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	targets, _ := testbed.NewTargets(t)
+	key, err := derive.Key(ctx, testbed.SharedHSM, 1, derive.Storage, "new")
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := testbed.NewEmptyNode(t, "cluster_2", key, targets)
+	cluster := entity.Cluster{ID: "cluster_2", MasterKCV: testbed.SharedHSM.MasterKCV(), TwoPeople: true}
+	k.Check(k.Engine.Nodes.CreateCluster(ctx, k.Appliance(""), cluster))
+	k.Tenant = k.NewTenant("operators")
+	alice, bob := k.UserNamed("alice", entity.Operator), k.UserNamed("bob", entity.Operator)
+	id, asked := k.Create("local").Backup, backups.RestoreSpec{IgnoreProblems: true}
+	restore := k.Engine.Backups.RestoreBackup
+	k.WantRejected(testbed.Second(restore(ctx, alice, id, asked)), fault.Forbidden, "second approver")
+	for _, other := range []backups.RestoreSpec{{}, {Force: true, IgnoreProblems: true}} {
+		k.WantRejected(testbed.Second(restore(ctx, bob, id, other)), fault.Forbidden, "second approver")
+	}
+	k.Check(testbed.Second(restore(ctx, bob, id, asked)))
 }

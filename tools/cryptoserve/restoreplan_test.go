@@ -1,10 +1,15 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestPlanText(t *testing.T) {
@@ -27,5 +32,26 @@ func TestPlanText(t *testing.T) {
 		if err := (&app{stdout: &out}).printBackupReport(report); err != nil || !strings.HasPrefix(out.String(), want) {
 			t.Errorf("got %q, %v, want it to begin with %q", &out, err, want)
 		}
+	}
+}
+
+// The node rejects "detail", as 1.3.0 does, and its response exceeds the client's default limit.
+func TestRehearsalFallsBackAndReadsLargePlans(t *testing.T) {
+	testenv.Slow(t)
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var in map[string]any
+		if json.NewDecoder(r.Body).Decode(&in) != nil || len(in) > 0 {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusBadRequest)
+			_, _ = fmt.Fprint(w, `{"code":"malformed-request","errors":[{"field":"detail","detail":"is not recognized"}]}`)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = fmt.Fprintf(w, `{%s"changed":["the last record"],"changed_found":1}`, strings.Repeat(" ", 33<<20))
+	}))
+	defer server.Close()
+	code, out := runAgainst(t, server, server.Certificate(), "backup", "rehearse", "b")
+	if code != 0 || !strings.Contains(out, "earlier release") || !strings.Contains(out, "the last record") {
+		t.Errorf("got exit code %d, want 0, a note and the plan:\n%s", code, out)
 	}
 }

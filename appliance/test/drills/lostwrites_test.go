@@ -38,19 +38,21 @@ func lostWrites(s *site) *outcome {
 	s.mustRun("cryptoserve user create responder --role viewer --password-file <(printf 'one more long password')")
 	s.awaitUnseenWrites(true)
 
-	s.placeholders["BACKUP"] = unwanted
-	s.follow(sectionCommands(s.t, "lost-writes", "Dismiss a backup"), fresh)
 	s.placeholders["BACKUP"] = newer
 	s.mustRun(runbookCommands(s.t, "lost-writes")[0])
 	s.placeholders["KEY"] = s.find(`--use-backup-key (\S+/tags)`)
 	s.placeholders["INDEX"] = s.find(`log index +(\d+)`)
-	s.followRunbook("lost-writes", fresh)
+	s.mustRun(runbookCommands(s.t, "lost-writes")[1])
+	s.placeholders["BACKUP"] = unwanted
+	s.follow(sectionCommands(s.t, "lost-writes", "Dismiss a backup"), fresh)
+	s.placeholders["BACKUP"] = newer
+	s.awaitUnseenWrites(false)
+	s.followRunbook("lost-writes", fresh) // the backup is an ancestor by now
 	for range 2 { // repeating a choice is harmless
 		s.follow(sectionCommands(s.t, "lost-writes", "Choose a key"), fresh)
 	}
 	s.find(`replaced +(0) records`)
 	s.requireUserStatus("responder", "active")
-	s.awaitUnseenWrites(false)
 	o.recoveryTime = time.Since(o.began)
 
 	for _, source := range []string{target, export} {

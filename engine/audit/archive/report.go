@@ -64,5 +64,6 @@ func (r *Report) String() string {
 		line("FOUND %s", text)
 	}
 	return b.String() + r.Verdict().Result(proven) +
-		"An archive cannot reveal that its newest files were deleted. Check the times above, or pass --to or --receipt.\n"
+		"An archive cannot reveal that its newest files were deleted. Check the times above, or pass --to or --receipt " +
+		"to verify-archive.\n"
 }

@@ -267,6 +267,7 @@ func (k *BackupFixture) RebuildSite(id string, options ...Option) *BackupFixture
 	s, err := next.Engine.Backups.ReadSiteBackup(ctx, id, nil)
 	k.Check(err)
 	k.Check(next.Engine.Backups.RestoreSite(ctx, next.Appliance(""), s, entity.Cluster{ID: "cluster_2", MasterKCV: SharedHSM.MasterKCV()}))
+	next.path = k.path
 	next.Tenant, next.App, next.issuedAt = k.Tenant, k.App, next.Now().Unix()+2 // earlier access tokens are revoked
 	return next
 }

@@ -34,8 +34,7 @@ var consequences = []struct {
 	{[]string{"keys"}, losesItem, "loses a credential"},
 	{[]string{"tokens_revoked_at"}, isSet, "loses its tokens"},
 	{[]string{"minimum_version", "minimum_version_floor", "min_encryption_version"}, rises, "rejects older versions"},
-	{[]string{"active_key"}, becomes(""), "has no active version"},
-	{[]string{"active_key"}, wasSet, "has another active version"},
+	{[]string{"active_key"}, becomes(""), "has no active version"}, // a rotation that clients notice is a choice
 }
 
 // harmless lists the fields that no request depends on.
