@@ -175,7 +175,7 @@ func (e *Engine) addAdministration(base *usecase.Base, c *Config, fips *fipsgate
 	}, c.Settings)
 	e.Backups = backups.New(base, backups.Deps{
 		Nodes: e.Nodes, Settings: e.Settings, HSM: hsm, CheckKey: e.HSMKeys.CheckKeyOf,
-		AwaitsKeygen: e.HSMKeys.AwaitsKeygen,
+		AwaitsKeygen: e.HSMKeys.AwaitsKeygen, LocalUsage: e.Keyring.LocalUsage,
 	}, c.Backups)
 	e.MasterKeys = masterkeys.New(base, masterkeys.Deps{Backups: e.Backups, Nodes: e.Nodes, HSM: hsm})
 	e.Membership = membership.New(base, membership.Deps{

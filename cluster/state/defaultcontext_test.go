@@ -45,7 +45,7 @@ func TestDefaultContextDoesNotMakeLostKeySelfService(t *testing.T) {
 	mustApply(t, lost, own)
 	mustApply(t, current, command.StartHistory{History: 7, At: 500}, newDefaultContext())
 	view := mustRestore(backupOf(lost), NewView(current, 0), 5000)
-	own.Version.Shadowed = true // the current context has a version 1 too
+	own.Version.Context, own.Version.FormerContext = NewView(lost, 0).Tenant("ten-a").Context("default").NamesakeName(), "default"
 	if c := view.Tenant("ten-a").Context("default"); c.SelfService || !canDecrypt(view, &own.Version) {
 		t.Errorf("default context: got %+v, want SelfService off and its own version still able to decrypt", c)
 	}

@@ -137,6 +137,7 @@ type declaration interface {
 	compare(cluster, backup *side, d *entity.BackupDifference)
 	renamed(record any, n int) any
 	admits(txn *memdb.Txn, old, next any) bool
+	removeRecord(txn *memdb.Txn, record any) bool
 	afterReplace(txn *memdb.Txn, old, next any)
 	fromBackup(f *fork, record any) any
 	afterFork(f *fork, record any) any

@@ -24,6 +24,9 @@ type planner struct {
 	fork            *fork
 	now             stamp.Stamp // stamps the changes that the restore makes
 
+	unseen bool            // the backup has writes that the cluster has not seen
+	chosen map[string]bool // the set of UseBackupKeys
+
 	plan entity.RestorePlan
 	emit func(step command.RestoreStep, size int) error // nil for a rehearsal
 	err  error
@@ -33,6 +36,7 @@ type planner struct {
 	retries []func()
 	retry   func()   // plans the current record again; nil during the retries
 	last    []func() // plans the steps that must follow all others
+	reviews []func() // reports what has not come back, without counting as a failed change; see absorbing
 
 	gone    map[recordKey]bool                  // owners of keys that are in the backup and do not come back
 	blocked map[string]bool                     // versions that noteLostBlocks has reported
@@ -68,7 +72,22 @@ func (b *Backup) plan(
 		p.cluster.recall(b)
 	}
 	p.backup.recallSources()
-	displaced := p.alignKeyNames()
+	p.chosen = map[string]bool{}
+	for _, key := range o.UseBackupKeys {
+		p.chosen[key] = true
+	}
+	p.unseen = !p.cluster.seen.Covers(there.vector()...)
+	p.planRecords()
+	if p.unseen && !p.RollBack {
+		p.mark("", p.recoveryID())
+	}
+	return p.plan, cmp.Or(p.err, b.view.DiskKeyError(), current.DiskKeyError())
+}
+
+func (p *planner) planRecords() {
+	aligned := p.backup.fork()
+	displaced := p.alignKeyNames(aligned)
+	displacedKeys := p.alignNamedKeys(aligned)
 	byClass := func(a, b table) int { return cmp.Compare(a.class, b.class) }
 	for _, t := range slices.SortedStableFunc(slices.Values(tables), byClass) {
 		if t.class.restored() {
@@ -82,12 +101,20 @@ func (b *Backup) plan(
 	for _, plan := range p.last {
 		plan()
 	}
+	for _, review := range p.reviews {
+		if p.emit == nil {
+			review()
+		}
+	}
 	for _, c := range displaced {
 		p.returnName(c)
 		p.restrictSuccessor(c)
 	}
+	for _, o := range displacedKeys {
+		p.assignKeyName(o)
+	}
 	p.restoreOrphanedImports()
-	return p.plan, cmp.Or(p.err, b.view.DiskKeyError(), current.DiskKeyError())
+	p.noteNeverRestored()
 }
 
 func (p *planner) hasTenant(id string) bool { return p.result.Tenant(id).Record() != nil }
@@ -147,15 +174,6 @@ func (p *planner) staysDeleted(t *table, record any) {
 		p.note(&p.plan.Kept, t, record, "remains deleted")
 	}
 }
-
-// noteCancellation reports a destruction whose cancellation was lost. A restore relaxes nothing, so it stays scheduled.
-func (p *planner) noteCancellation(table string, current, backup any, o order) {
-	if t := tablesByName[table]; o == backupNewer && *t.deadlineOf(current) != 0 && *t.deadlineOf(backup) == 0 {
-		p.note(&p.plan.Skipped, t, current, lostCancellation)
-	}
-}
-
-const lostCancellation = "remains scheduled for destruction, although the backup shows a cancellation; cancel it again"
 
 // joinsDeletion stamps and reports a lost version that got a deadline, because the cluster has deleted what holds it.
 func (p *planner) joinsDeletion(table string, record any, set *stamp.Set) {
@@ -302,9 +320,7 @@ func (p *planner) change(text string, w write, with ...write) bool {
 	case w.next == nil:
 	case p.step(append(with, w)...):
 		p.noteChange(w, text)
-	case p.retry != nil:
-		p.retries = append(p.retries, p.retry)
-	default:
+	case !p.postpone():
 		p.note(&p.plan.Skipped, w.table, w.old, "is not changed, because the result would be invalid or leave "+
 			"the tenant without an owner or the appliance without an operator")
 		return false

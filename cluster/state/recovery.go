@@ -23,7 +23,7 @@ const (
 	classKey
 	// classAccess grants or restricts access: a user, application, policy, issuer or legal hold.
 	classAccess
-	// classCredential is revoked by deleting its record. A restore deletes no other class.
+	// classCredential is revoked by deleting its record.
 	classCredential
 	// classTombstone records a deletion or revocation.
 	classTombstone
@@ -52,7 +52,13 @@ type recovery[R any] struct {
 
 	// lost and deleted handle a record that only the backup has. By default, a deleted record stays deleted.
 	lost, deleted func(p *planner, backup *R)
-	// both handles a record that differs between the cluster and the backup.
+	// A record that only the backup has changed is taken whole. keep, if set, copies into that record the bookkeeping
+	// that each state does for itself. whole, if set, adjusts and writes the result, or returns false to decline.
+	keep  func(next, current *R)
+	whole func(p *planner, current, next, backup *R) bool
+	// erased, if set, reports whether a record is what remains of destroyed key material.
+	erased func(*R) bool
+	// both handles any other record that differs between the cluster and the backup.
 	both func(p *planner, current, backup *R, o order)
 	// revoked and newer handle a record that only the cluster has: one that the backup's state has deleted, and one that
 	// it never had. By default, a newer record is left alone.
@@ -62,6 +68,8 @@ type recovery[R any] struct {
 	rename func(r *R, n int)
 	// admits, if set, is a further condition for a restore to write a record. old is nil if there is none yet.
 	admits func(txn *memdb.Txn, old, next *R) bool
+	// remove, if set, deletes a record of classAccess with those that depend on it, or returns false if it must stay.
+	remove func(txn *memdb.Txn, r *R) bool
 	// replaced, if set, applies the side effects of a restore's change to a record.
 	replaced func(txn *memdb.Txn, old, next *R)
 
@@ -104,6 +112,13 @@ func addLost[R any](table string) func(*planner, *R) {
 // planRestore calls the recovery functions for every record of the kind.
 func (k *recordKind[R]) planRestore(p *planner) {
 	t, r := tablesByName[k.name], &k.recovery
+	if t.deletable(p.txn) { // first, because a lost record may have taken the name
+		for record := range allRecords(p.cluster.txn, k.name) {
+			if k.counterpart(p.backup.txn, t, record.(*R)) == nil {
+				p.takeDeletion(t, record)
+			}
+		}
+	}
 	for record := range allRecords(p.backup.txn, k.name) {
 		if p.err != nil {
 			return
@@ -140,15 +155,18 @@ func (k *recordKind[R]) planFromBackup(p *planner, t *table, backup *R) {
 	r := &k.recovery
 	if current := k.counterpart(p.txn, t, backup); current != nil {
 		if !bytes.Equal(encodedRecord(current), encodedRecord(backup)) {
-			o := p.orderOf(k.stampsOf(current), k.stampsOf(backup))
-			p.absorbing(t, current, k.stampsOf(backup), o, func() { r.both(p, current, backup, o) })
+			k.planBoth(p, t, current, backup)
 		}
 		return
 	}
+	deleted := p.deletedHere(t, backup)
+	if changed := k.stampsOf(backup).Changed; deleted && r.class == classAccess && !changed.IsZero() && !p.cluster.saw(changed) {
+		p.note(&p.plan.Skipped, t, backup, "has lost changes, but the cluster has deleted it")
+	}
 	switch {
-	case !p.deletedHere(t, backup):
+	case !deleted:
 		r.lost(p, backup)
-	case r.deleted != nil:
+	case r.deleted != nil && (r.class != classAccess || p.revives(t, backup)):
 		r.deleted(p, backup)
 	default:
 		p.staysDeleted(t, backup)
@@ -158,11 +176,15 @@ func (k *recordKind[R]) planFromBackup(p *planner, t *table, backup *R) {
 func (k *recordKind[R]) planFromCluster(p *planner, t *table, before *R) {
 	r := &k.recovery
 	current, _ := find(p.txn, t, before).(*R)
-	if current == nil || k.name != tableTenants && p.spares(t.tenantOf(before)) {
+	if current == nil || !k.isSame(current, before) || k.name != tableTenants && p.spares(t.tenantOf(before)) {
 		return
 	}
 	switch deleted, _ := p.backup.deleted(t, before); {
+	case deleted && p.takeDeletion(t, current): // its successor as an owner or operator is back
 	case deleted:
+		if r.class == classAccess && p.retry != nil {
+			p.noteLostDeletion(t, current)
+		}
 		p.absorbing(t, current, stamp.Set{}, diverged, func() { r.revoked(p, current) })
 	case r.newer != nil:
 		r.newer(p, current)
@@ -214,6 +236,19 @@ func (k *recordKind[R]) afterReplace(txn *memdb.Txn, old, next any) {
 	if k.recovery.replaced != nil {
 		k.recovery.replaced(txn, old.(*R), next.(*R))
 	}
+}
+
+func (k *recordKind[R]) removeRecord(txn *memdb.Txn, record any) bool {
+	if k.recovery.remove != nil {
+		return k.recovery.remove(txn, record.(*R))
+	}
+	drop(txn, k.name, record)
+	return true
+}
+
+// deletable reports whether a restore may delete the table's records although they are not credentials.
+func (t table) deletable(txn *memdb.Txn) bool {
+	return t.class == classAccess && t.hasStamps && (&View{txn: txn}).Cluster().Since6()
 }
 
 // withStamps returns a copy of a record with the given stamps.

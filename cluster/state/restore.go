@@ -14,6 +14,8 @@ import (
 //   - recovery.go calls the functions that each kind declares for those cases. They are in restorekeys.go,
 //     restoresecrets.go, restoreobjects.go, restorelegacy.go, restoreusers.go, restoreapplications.go and
 //     restoresettings.go.
+//   - restorewhole.go has the default for a record that only the backup has changed. restorerotation.go and
+//     restorenamesakes.go have the cases that the operator decides.
 //   - planner.go collects their writes into steps, and restoresteps.go applies the steps.
 //
 // No progress is stored. Planning again after any step yields the steps that remain.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
@@ -22,14 +23,26 @@ func applicationRecovery() recovery[entity.Application] {
 			next := p.withValidReferences(r)
 			p.removeRevokedKeys(next, &entity.Application{})
 			next.ClientKeys = slices.DeleteFunc(slices.Clone(r.ClientKeys), func(k entity.ClientKey) bool { return p.containedHere(k.CreatedBy) })
-			p.add(tableApplications, next)
+			if p.add(tableApplications, next) && p.differs(next, r) {
+				p.noteDifference(tablesByName[tableApplications], next, r)
+			}
 		},
 		deleted: func(p *planner, r *entity.Application) {
 			next := *r
 			note := p.removeReplacedKeys(&next, p.cluster.View)
 			p.addDisabled(&next, "was deleted after the backup and is restored as disabled"+note)
 		},
-		both: mergeApplication,
+		keep: func(next, current *entity.Application) {
+			next.SealedKey, next.NotBefore, next.OnlyRestored = sealedKeyOf(current, next), current.NotBefore, current.OnlyRestored
+			next.ClientKeysAdded, next.TokensIssued = current.ClientKeysAdded, current.TokensIssued
+			next.Rekeyed, next.Contained = current.Rekeyed, current.Contained
+		},
+		whole: takeApplication,
+		both:  mergeApplication,
+		remove: func(txn *memdb.Txn, r *entity.Application) bool {
+			dropApplication(txn, r)
+			return true
+		},
 		revoked: func(p *planner, r *entity.Application) {
 			next, note := disabledApplication(r), ""
 			if len(r.ClientKeys) > 0 || r.Status == entity.Enabled {
@@ -100,7 +113,7 @@ func (p *planner) removeRevokedKeys(next, current *entity.Application) {
 		removeCertificate(next)
 	}
 	if key || certificate {
-		p.note(&p.plan.Kept, tablesByName[tableApplications], next, "does not get its key or certificate back, because the "+
+		p.review(tablesByName[tableApplications], next, "does not get its key or certificate back, because the "+
 			"access of its issuer was revoked")
 	}
 }
@@ -123,6 +136,27 @@ func (p *planner) newerThanBackup(table string, record any) bool {
 	}
 	deleted, _ := p.backup.deleted(t, record)
 	return !deleted
+}
+
+// takeApplication leaves the credentials to mergeCredentials, because the cluster can revoke those of an issuer without
+// changing the application.
+func takeApplication(p *planner, current, next, backup *entity.Application) bool {
+	if p.containedHere(backup.CreatedBy) {
+		return false
+	}
+	next = p.withValidReferences(next)
+	if next.Rekeyed != backup.Rekeyed {
+		setApplicationKeys(next, current)
+	}
+	next.ClientKeys = current.ClientKeys
+	p.mergeCredentials(next, p.withValidReferences(backup), backupNewer)
+	return p.take(tableApplications, current, next, backup)
+}
+
+func setApplicationKeys(a, from *entity.Application) {
+	a.KeyID, a.PublicKey, a.SealedKey, a.Rekeyed = from.KeyID, from.PublicKey, sealedKeyOf(a, from), from.Rekeyed
+	a.Certificate, a.KMIPCertificate, a.Proved = from.Certificate, from.KMIPCertificate, from.Proved
+	a.KeyIssuedBy, a.CertificateIssuedBy = from.KeyIssuedBy, from.CertificateIssuedBy
 }
 
 func mergeApplication(p *planner, current, backup *entity.Application, o order) {
@@ -177,9 +211,7 @@ func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 	}
 	if rekeyed == backupNewer {
 		current := *next
-		next.KeyID, next.PublicKey, next.SealedKey, next.Rekeyed = backup.KeyID, backup.PublicKey, sealedKeyOf(next, backup), backup.Rekeyed
-		next.Certificate, next.KMIPCertificate, next.Proved = backup.Certificate, backup.KMIPCertificate, backup.Proved
-		next.KeyIssuedBy, next.CertificateIssuedBy = backup.KeyIssuedBy, backup.CertificateIssuedBy
+		setApplicationKeys(next, backup)
 		p.removeRevokedKeys(next, &current)
 	}
 	next.ClientKeys = mergeMembers(p, next.Tenant, next.ID, next.ClientKeys, backup.ClientKeys, o,
@@ -267,7 +299,7 @@ func (p *planner) mayRestoreCredential(t *table, record any, application, issuer
 		!p.containedHere(issuer) {
 		return true
 	}
-	p.note(&p.plan.Kept, t, record, "is not restored, because the access of its application or issuer was revoked")
+	p.review(t, record, "is not restored, because the access of its application or issuer was revoked")
 	return false
 }
 
@@ -285,6 +317,9 @@ func tokenRecovery() recovery[entity.OpaqueToken] {
 				p.add(tableTokens, r)
 			}
 		},
+		keep: func(next, current *entity.OpaqueToken) { // both states may have renewed it
+			next.RenewedAt, next.ExpiresAt = max(next.RenewedAt, current.RenewedAt), max(next.ExpiresAt, current.ExpiresAt)
+		},
 		both:    keepCurrent[entity.OpaqueToken],
 		revoked: dropRevoked[entity.OpaqueToken](tableTokens),
 		copied:  issued, // some clients cannot obtain another token, unless they obtained it themselves
@@ -299,6 +334,11 @@ func refreshRecovery() recovery[entity.RefreshFamily] {
 		p.revoke(tableRefresh, current, &next, "is revoked")
 	}
 	r.revoked = revoke
+	r.keep = func(next, current *entity.RefreshFamily) { // a lost refresh token may have been used since
+		revoked := next.Revoked || current.Revoked
+		*next = *current
+		next.Revoked = revoked
+	}
 	r.both = func(p *planner, current, backup *entity.RefreshFamily, _ order) {
 		if backup.Revoked {
 			revoke(p, current)
@@ -355,11 +395,15 @@ func issuerRecovery() recovery[entity.WorkloadIssuer] {
 		class:  classAccess,
 		stamps: func(r *entity.WorkloadIssuer) *stamp.Set { return &r.Stamps },
 		lost:   func(p *planner, r *entity.WorkloadIssuer) { p.add(tableIssuers, trusted(p, r)) },
+		whole: func(p *planner, current, next, backup *entity.WorkloadIssuer) bool {
+			return p.take(tableIssuers, current, trusted(p, next), backup)
+		},
+		remove: func(txn *memdb.Txn, r *entity.WorkloadIssuer) bool {
+			return deleteIssuer(txn, command.DeleteIssuer{Tenant: r.Tenant, Issuer: r.ID}).Refused == 0
+		},
 		both: func(p *planner, current, backup *entity.WorkloadIssuer, o order) {
 			next := current
 			switch {
-			case o == backupNewer:
-				next = trusted(p, backup)
 			case o != diverged || current.UsesDiscovery() && backup.UsesDiscovery():
 			case backup.Stamps.Last().IsZero():
 				if current.UsesDiscovery() || slices.ContainsFunc(current.Keys, func(k entity.IssuerKey) bool { return !backup.Trusts(&k) }) {

@@ -9,6 +9,9 @@ func masterKeyRecovery() recovery[entity.MasterKey] {
 			p.addAs("is restored", p.adding(tableMasterKeys, p.source.withCheckValues(r)))
 		},
 		both: func(p *planner, current, backup *entity.MasterKey, _ order) {
+			if p.unseen && backup.RetiredAt != 0 && current.RetiredAt == 0 {
+				p.note(&p.plan.Skipped, tablesByName[tableMasterKeys], current, "was retired before the backup; retire it again")
+			}
 			// Lost keys may depend on it, so its rotation can no longer be canceled.
 			if next := *current; current.Pending() && current.Generated() && backup.ActiveAt != 0 {
 				next.ActiveAt = backup.ActiveAt
@@ -24,7 +27,13 @@ func masterKeyRecovery() recovery[entity.MasterKey] {
 
 func custodiansRecovery() recovery[entity.Custodians] {
 	return recovery[entity.Custodians]{
-		class: classMasterKey, lost: addLost[entity.Custodians](tableCustodians), both: keepCurrent[entity.Custodians],
+		class: classMasterKey, lost: addLost[entity.Custodians](tableCustodians),
+		both: func(p *planner, current, backup *entity.Custodians, _ order) {
+			if p.unseen && current.ID != backup.ID { // without stamps, either may have replaced the other
+				p.note(&p.plan.Skipped, tablesByName[tableCustodians], backup, "is not restored, because the cluster has "+
+					"another; unless that one is newer, hold a new ceremony")
+			}
+		},
 	}
 }
 

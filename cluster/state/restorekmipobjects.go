@@ -28,8 +28,7 @@ func (p *planner) restoreObject(backup *entity.Secret) {
 	}
 	next, material := p.withFreeNames(backup), *v
 	if next != backup {
-		if p.retry != nil { // a later record may free the name, as a key does that this one replaced
-			p.retries = append(p.retries, p.retry)
+		if p.postpone() { // a later record may free the name, as a key does that this one replaced
 			return
 		}
 		text += "; it is renamed, because a current object has its name"
@@ -62,7 +61,29 @@ func (p *planner) destroyedObject(s *entity.Secret, material *entity.SecretVersi
 	return next
 }
 
-// mergeObject applies the lost changes of an object. It never undoes a revocation, a destruction or an export
+// takeObject takes an object whole, together with the cancellation of its destruction.
+func (p *planner) takeObject(current, next, backup *entity.Secret) bool {
+	v := secretVersionOf(p.txn, current.SecretRef, 1)
+	if v == nil || backup.KMIP.Erased {
+		return false
+	}
+	next.UpdatedAt = backup.UpdatedAt
+	material := *v
+	if material.DestroyAt = 0; backup.KMIP.Destroyed() {
+		next.KMIP.DestroyedAt, material = backup.KMIP.DestroyedAt, *v
+		p.scheduleSecretVersion(&material)
+	}
+	named := p.withFreeNames(next)
+	if named != next && p.postpone() {
+		return true
+	}
+	if p.mergeLocks(current, backup, named); p.differs(named, current) {
+		named.KMIP.Revision = current.KMIP.Revision + 1
+	}
+	return p.take(tableSecrets, current, named, backup, write{tablesByName[tableSecretVersions], v, &material})
+}
+
+// mergeObject applies the lost changes of any other object. It never undoes a revocation, a destruction or an export
 // restriction.
 func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
 	now, then := current.KMIP, backup.KMIP
@@ -70,9 +91,6 @@ func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
 		if o = backupOlder; then.Revision > now.Revision {
 			o = backupNewer
 		}
-	}
-	if o == backupNewer && now.Destroyed() && !now.Erased && !then.Destroyed() {
-		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, lostCancellation)
 	}
 	next, object := *current, *now
 	if o == backupNewer && !now.Destroyed() && !then.Erased {
@@ -95,9 +113,6 @@ func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
 	merged := p.withFreeNames(&next)
 	if !now.Erased {
 		p.mergeLocks(current, backup, merged)
-	}
-	if o == backupNewer && !then.Erased && len(current.Locks) > 0 && (now.Sensitive && !then.Sensitive || now.NotExtractable && !then.NotExtractable) {
-		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, "remains locked, although the backup shows an undo; recover it again")
 	}
 	if merged.KMIP.Revision = now.Revision; p.differs(merged, current) {
 		merged.KMIP.Revision++

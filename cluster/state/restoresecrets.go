@@ -31,14 +31,30 @@ func storeRecovery() recovery[entity.SecretStore] {
 				}
 			case current.KMIP == r.KMIP && current.Unversioned == r.Unversioned:
 				mergeStore(p, current, r, diverged)
+				p.note(&p.plan.Skipped, t, r, "is combined with another store that has its name; check its settings")
 			default: // the store cannot be renamed, because its values are encrypted under its name
 				p.skipKey(t, r, "is not restored, because a store of another kind has its name; delete that "+
 					"store and restore again")
 			}
 		},
-		both:    mergeStore,
-		revoked: ignore[entity.SecretStore], // its values are scheduled for destruction
-		admits:  func(txn *memdb.Txn, _, next *entity.SecretStore) bool { return overlappingStore(txn, next) == nil },
+		keep: func(next, current *entity.SecretStore) { // the stores may have been combined
+			next.ID, next.CreatedAt, next.CreatedBy = current.ID, current.CreatedAt, current.CreatedBy
+			next.MergedIDs, next.PrunedThrough = current.MergedIDs, current.PrunedThrough
+		},
+		whole: func(p *planner, current, next, backup *entity.SecretStore) bool {
+			taken := p.take(tableSecretStores, current, next, backup)
+			if taken {
+				mergeStore(p, secretStoreOf(p.txn, next.Tenant, next.Name), backup, backupOlder)
+			}
+			return taken
+		},
+		both: mergeStore,
+		revoked: func(p *planner, r *entity.SecretStore) { // its values are scheduled for destruction
+			if secretStoreOf(p.backup.txn, r.Tenant, r.Name) == nil {
+				p.noteLostDeletion(tablesByName[tableSecretStores], r)
+			}
+		},
+		admits: func(txn *memdb.Txn, _, next *entity.SecretStore) bool { return overlappingStore(txn, next) == nil },
 	}
 }
 
@@ -84,9 +100,8 @@ func mayBeErasedWithStore(in *side, v *entity.SecretVersion) bool {
 
 func mergeStore(p *planner, current, backup *entity.SecretStore, o order) {
 	if next := *current; o.lostChanges() && current.Unversioned == backup.Unversioned {
-		if next.RequireCAS = current.RequireCAS || backup.RequireCAS; o == backupNewer {
-			next.Retention = backup.Retention
-		} else if backup.Retention.MaxVersionsSet || !sameStore(current, backup) {
+		next.RequireCAS = current.RequireCAS || backup.RequireCAS
+		if backup.Retention.MaxVersionsSet || !sameStore(current, backup) {
 			raiseVersionLimit(&next.Retention, current.Retention, backup.Retention)
 		}
 		p.change(mergeTexts[o], p.changing(tableSecretStores, current, &next, backup.Stamps, o))
@@ -131,12 +146,19 @@ func secretRecovery() recovery[entity.Secret] {
 			case secretOf(p.txn, r.SecretRef) == nil:
 				p.addAs("", p.adding(tableSecrets, r), p.addingNewest(r, r)...)
 			default: // its versions get another path, and so do its erasures
-				if w := p.besideSecret(r); len(p.erasedThere(r)) > 0 && w.next != nil && p.differs(w.old, w.next) {
+				if w := p.besideSecret(r); r.Versions == 0 && !r.Removed && w.old == nil {
+					p.addAs("is restored under this path, because another secret has its name", w)
+				} else if len(p.erasedThere(r)) > 0 && w.next != nil && p.differs(w.old, w.next) {
 					p.step(w)
 				}
 				p.last = append(p.last, func() { p.returnPath(r) })
 			}
 		},
+		keep: keepOfSecret,
+		whole: func(p *planner, current, next, backup *entity.Secret) bool { // mergeSecret takes other secrets whole
+			return next.KMIP != nil && !p.isGone(tableSecretStores, next.Tenant, next.Store) && p.takeObject(current, next, backup)
+		},
+		erased: func(r *entity.Secret) bool { return r.Erased || r.KMIP != nil && r.KMIP.Erased },
 		both: func(p *planner, current, backup *entity.Secret, o order) {
 			switch {
 			case p.isGone(tableSecretStores, backup.Tenant, backup.Store):
@@ -160,6 +182,20 @@ func secretRecovery() recovery[entity.Secret] {
 				r.Erased = r.Removed && !hasSecretVersions(f.from.txn, r.SecretRef) // a backup may predate the field
 			}
 		},
+	}
+}
+
+func keepOfSecret(next, current *entity.Secret) {
+	next.SecretRef, next.FirstPath, next.UpdatedAt = current.SecretRef, current.FirstPath, current.UpdatedAt
+	next.Reserved, next.Erasures, next.Erased = current.Reserved, current.Erasures, current.Erased
+	next.Locks, next.LocksDueAt = current.Locks, current.LocksDueAt
+	if now := current.KMIP; now != nil {
+		object := *next.KMIP
+		object.Revision, object.Fresh = now.Revision, object.Fresh && now.Fresh
+		if object.Destroyed() {
+			object.DestroyedAt = now.DestroyedAt
+		}
+		next.KMIP = &object
 	}
 }
 
@@ -245,8 +281,10 @@ func (p *planner) schedules(v *entity.SecretVersion) bool {
 func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 	next := *current
 	if o == backupNewer {
-		next.Labels, next.Retention, next.Removed = backup.Labels, backup.Retention, false
-		next.CreatedAt, next.CreatedBy, next.UpdatedAt = backup.CreatedAt, backup.CreatedBy, backup.UpdatedAt
+		next = *backup
+		keepOfSecret(&next, current)
+		next.UpdatedAt, next.Versions = backup.UpdatedAt, current.Versions
+		next.Removed, next.RemovedThrough = false, min(current.RemovedThrough, backup.RemovedThrough)
 	}
 	here, there := secretStoreOf(p.txn, current.Tenant, current.Store), secretStoreOf(p.backup.txn, backup.Tenant, backup.Store)
 	if o == diverged && backup.Retention.MaxVersionsSet && here != nil && there != nil {
@@ -269,7 +307,7 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 			text += "; that version is destroyed or scheduled for destruction, so write the secret again"
 		}
 	case next.RemovedThrough != current.RemovedThrough || next.RequireCAS != current.RequireCAS || next.Retention != current.Retention:
-		text = mergeTexts[diverged]
+		text = recoveredWhole
 	}
 	p.change(text, w, newest...)
 }
@@ -296,9 +334,18 @@ func secretVersionRecovery() recovery[entity.SecretVersion] {
 				p.staysDeleted(t, r)
 			}
 		},
+		keep: func(next, current *entity.SecretVersion) {
+			next.SecretRef, next.SealedPath, next.Sealed = current.SecretRef, current.SealedPath, current.Sealed
+			if next.KMIP { // it changes with its object
+				next.DestroyAt = current.DestroyAt
+			}
+		},
+		whole: func(p *planner, current, next, backup *entity.SecretVersion) bool {
+			s := secretOf(p.txn, next.SecretRef) // its removal does not stamp a version that has a deadline already
+			return s != nil && (next.DestroyAt != 0 || next.Number > s.RemovedThrough) && p.take(tableSecretVersions, current, next, backup)
+		},
 		both: func(p *planner, current, backup *entity.SecretVersion, o order) {
 			if next := *current; o.lostChanges() && !current.KMIP {
-				p.noteCancellation(tableSecretVersions, current, backup, o)
 				next.ExpiresAt = min(cmp.Or(current.ExpiresAt, backup.ExpiresAt), cmp.Or(backup.ExpiresAt, current.ExpiresAt))
 				next.Pruned = current.Pruned || backup.Pruned
 				if next.DeletedAt = cmp.Or(next.DeletedAt, backup.DeletedAt); backup.DestroyAt != 0 {
@@ -449,14 +496,10 @@ func (p *planner) returnPath(r *entity.Secret) {
 	writtenThere := func(v *entity.SecretVersion) bool { return v.SealedPath != r.Path }
 	inUse := lost.Versions > r.Versions || movedSecret(p.backup.txn, lost) != nil ||
 		slices.ContainsFunc(secretVersionsNumbered(p.txn, lost.SecretRef, nil), writtenThere)
-	writes := []write{{t, holder, holder}, {t, lost, lost}}
-	step, size := encodeStep(p.txn, writes)
-	if inUse || !exchangeNames(p.txn, writes) {
+	if inUse || !p.exchange(write{t, holder, holder}, write{t, lost, lost}) {
 		p.note(&p.plan.Skipped, t, lost, "keeps this path, which may be in use; its first path has no value, so write it there")
 		return
 	}
-	step.Exchange = true
-	p.emitStep(step, size)
 	p.note(&p.plan.Changed, t, lost, "returns to its first path, and the deleted secret there is set aside")
 	p.mergeSecret(secretOf(p.txn, r.SecretRef), r, p.orderOf(lost.Stamps, r.Stamps)) // an earlier restore may have added it
 }

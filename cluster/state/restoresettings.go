@@ -35,12 +35,13 @@ func clusterSettingsRecovery() recovery[entity.ClusterSettings] {
 	}
 }
 
-// mergeSettings applies the restrictions among the changes that only the backup has seen. current may be nil.
+// mergeSettings applies the changes that only the backup has seen. current may be nil.
 func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
 	t, stamps := tablesByName[tableClusterSettings], partStamps(current)
 	lost := entity.LostSettings{
 		Current: current, Backup: backup, Parts: map[string]bool{}, Operators: operators(p.txn),
-		Tenant: func(id string) *entity.Tenant { return p.result.Tenant(id).Record() },
+		Distrusted: p.containedHere(backup.ChangedBy),
+		Tenant:     func(id string) *entity.Tenant { return p.result.Tenant(id).Record() },
 	}
 	for _, part := range backup.Parts {
 		here, changed := stamps[part.Name]

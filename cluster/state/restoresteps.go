@@ -93,7 +93,10 @@ func encodeStep(txn *memdb.Txn, writes []write) (step command.RestoreStep, size 
 func decodeStep(txn *memdb.Txn, step command.RestoreStep) (writes []write) {
 	for _, encoded := range step.Writes {
 		at := slices.IndexFunc(tables, func(t table) bool { return t.number == encoded.Table })
-		if at < 0 || !tables[at].class.restored() || len(encoded.New) == 0 && tables[at].class != classCredential {
+		if at < 0 || !tables[at].class.restored() {
+			return nil
+		}
+		if len(encoded.New) == 0 && tables[at].class != classCredential && (len(step.Writes) > 1 || !tables[at].deletable(txn)) {
 			return nil
 		}
 		w, data := write{table: &tables[at]}, encoded.New
@@ -121,6 +124,9 @@ func decodeStep(txn *memdb.Txn, step command.RestoreStep) (writes []write) {
 // applyStep applies all the writes, or none if they would leave the state inconsistent. Quotas do not apply.
 func applyStep(txn *memdb.Txn, writes []write) bool {
 	if w := writes[0]; len(writes) == 1 {
+		if w.next == nil && w.table.class == classAccess {
+			return w.table.removeRecord(txn, w.old)
+		}
 		if !admissible(txn, w) || !consistent(txn, w.table, w.next) && consistent(txn, w.table, w.old) {
 			return false
 		}

@@ -12,6 +12,7 @@ import (
 // The two states of a restore may have one transit key under different names, and different keys under one name. The
 // planner therefore works on a copy of the backup in which each key has the name that it has in the cluster, and a lost
 // key whose name is in use is set aside. At the end, such a key takes its name back from a key that is deleted.
+// restorenamesakes.go handles two keys that are both in use.
 
 func sameContext(a, b *entity.Context) bool {
 	return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt
@@ -34,28 +35,33 @@ func (p *planner) nameInCluster(c *entity.Context) string {
 	return ""
 }
 
-// staysApart reports whether a context that only the backup has must not be combined with the cluster's context of that
-// name, because the name has passed from one transit key to another.
-func (p *planner) staysApart(c *entity.Context) bool {
+// nameApart returns the name for a context that only the backup has, or "" if it needs no other. A transit key is only
+// set aside if the name has passed from one key to the other, or either is deleted.
+func (p *planner) nameApart(c *entity.Context) string {
 	t, here := tablesByName[tableContexts], p.cluster.Tenant(c.Tenant).Context(c.Name)
-	if here == nil || here.Transit == nil || c.Transit == nil {
-		return false
+	if here == nil {
+		return ""
 	}
-	if p.deletedHere(t, c) {
-		return here.Transit.Recreated // the grants for the name remain valid
+	if here.Transit != nil && c.Transit != nil {
+		erased, _ := p.backup.deleted(t, here)
+		replaced := erased || p.backup.Tenant(c.Tenant).Context(here.AsideName()) != nil
+		switch deleted := p.deletedHere(t, c); {
+		case deleted && !here.Transit.Recreated: // otherwise, the grants for the name remain valid
+			return ""
+		case deleted, replaced, here.Transit.Deleted, c.Transit.Deleted:
+			return c.AsideName()
+		}
 	}
-	erased, _ := p.backup.deleted(t, here)
-	return erased || here.Transit.Recreated || c.Transit.Recreated || here.Transit.Deleted || c.Transit.Deleted
+	if !p.standsAlone(tableContexts, c, c.ActiveKey) {
+		return ""
+	}
+	return c.NamesakeName()
 }
 
-// alignKeyNames replaces the planner's view of the backup with the copy, if any name differs. It returns the contexts
+// alignKeyNames replaces the planner's view of the backup with the copy, which it edits in txn. It returns the contexts
 // that have left their first name.
-func (p *planner) alignKeyNames() (displaced []*entity.Context) {
-	var txn *memdb.Txn
+func (p *planner) alignKeyNames(txn *memdb.Txn) (displaced []*entity.Context) {
 	rename := func(c *entity.Context, name string) {
-		if txn == nil {
-			txn = p.backup.fork()
-		}
 		t := (&View{txn: txn}).Tenant(c.Tenant)
 		if t.Context(c.Name) != c || t.Context(name) != nil || t.NamedKey(name) != nil && ownNamedKey(txn, c) != nil {
 			return
@@ -68,8 +74,8 @@ func (p *planner) alignKeyNames() (displaced []*entity.Context) {
 	for record := range allRecords(p.backup.txn, tableContexts) {
 		c := record.(*entity.Context)
 		switch name := p.nameInCluster(c); {
-		case name == "" && p.staysApart(c):
-			rename(c, c.AsideName())
+		case name == "" && p.nameApart(c) != "":
+			rename(c, p.nameApart(c))
 		case name == "", name == c.Name:
 		case name == c.FormerName:
 			returning = append(returning, c)
@@ -78,17 +84,23 @@ func (p *planner) alignKeyNames() (displaced []*entity.Context) {
 		}
 	}
 	for _, c := range returning {
-		if other := p.backup.Tenant(c.Tenant).Context(c.FormerName); other != nil && p.nameInCluster(other) == "" {
-			rename(other, other.AsideName())
+		switch other := p.backup.Tenant(c.Tenant).Context(c.FormerName); {
+		case other == nil && p.unseen:
+			p.note(&p.plan.Skipped, tablesByName[tableContexts], c, "has its first name in the cluster, and keeps it")
+		case other != nil && p.nameInCluster(other) == "":
+			rename(other, cmp.Or(p.nameApart(other), other.AsideName()))
 		}
 		rename(c, c.FormerName)
 	}
-	if txn != nil {
-		p.backup.View = ViewInTxn(txn, p.backup.applied)
-	}
+	p.backup.View = ViewInTxn(txn, p.backup.applied)
 	for _, c := range displaced { // the grants for a transit key do not pass to a native context
 		here := p.cluster.Tenant(c.Tenant).Context(c.FormerName)
-		if (here == nil || here.Transit == nil) && p.backup.Tenant(c.Tenant).Context(c.FormerName) == nil {
+		namesake := entity.IsNamesakeOf(c.Name, c.FormerName)
+		if namesake && c.Status != entity.Enabled { // its named keys stay with the name
+			p.noteLostBlocks(slices.Collect(p.backup.Tenant(c.Tenant).VersionsInContext(c.FormerName)))
+		}
+		passes := here != nil && (here.Transit != nil || namesake)
+		if !passes && p.backup.Tenant(c.Tenant).Context(c.FormerName) == nil {
 			p.leaveOut(tablesByName[tableContexts], &entity.Context{Tenant: c.Tenant, Name: c.FormerName})
 		}
 	}
@@ -122,20 +134,28 @@ func revokeContext(p *planner, r *entity.Context) {
 func (p *planner) returnName(c *entity.Context) {
 	t, tenant := tablesByName[tableContexts], p.result.Tenant(c.Tenant)
 	holder, lost := tenant.Context(c.FormerName), tenant.Context(c.Name)
-	if holder == nil || lost == nil || !sameContext(lost, c) || p.cluster.saw(c.Stamps.Born) {
+	if holder == nil || lost == nil || !sameContext(lost, c) {
 		return
 	}
-	if holder.TransitDeleted() || p.source.view.Tenant(c.Tenant).Context(holder.AsideName()) != nil {
-		w := p.inheriting(lost, holder)
-		writes := []write{{t, holder, holder}, {t, lost, cmp.Or(w.next, w.old)}}
-		if step, size := encodeStep(p.txn, writes); exchangeNames(p.txn, writes) {
-			step.Exchange = true
-			p.emitStep(step, size)
+	if entity.IsNamesakeOf(c.Name, c.FormerName) && !lost.TransitDeleted() {
+		p.assignContextName(holder, lost)
+		return
+	}
+	if p.cluster.saw(c.Stamps.Born) {
+		return
+	}
+	aside := p.source.view.Tenant(c.Tenant).Context(holder.AsideName()) != nil
+	if holder.TransitDeleted() || aside {
+		w := write{table: t, old: lost}
+		if before := p.cluster.Tenant(c.Tenant).Context(holder.Name); before == nil || !p.backup.sawChange(before.Stamps.Last()) {
+			w = p.inheriting(lost, holder)
+		}
+		if p.exchange(write{t, holder, holder}, write{t, lost, cmp.Or(w.next, w.old)}) {
 			p.note(&p.plan.Changed, t, holder, "is set aside, and the key that replaced it in the backup takes its name")
 			return
 		}
 	}
-	p.note(&p.plan.Kept, t, lost, "remains set aside, because another key has its name")
+	p.note(&p.plan.Skipped, t, lost, "remains set aside, because another key has its name")
 }
 
 // restrictSuccessor applies the lost restrictions of a displaced key to a re-created key that only the cluster has.
@@ -173,13 +193,16 @@ func (p *planner) restoreOrphan(r *keys.NamedKey) {
 	next := *r
 	next.Disabled = true
 	if p.addKey(tableNamedKeys, &next, r.Tenant, r.ActiveKey); !p.isGone(tableNamedKeys, r.Tenant, r.Name) {
-		p.note(&p.plan.Kept, t, r, "remains unusable: it is disabled, because its context was replaced; check the grants, then enable it")
+		p.review(t, r, "remains unusable: it is disabled, because its context was replaced; check the grants, then enable it")
 	}
 }
 
 // leftItsName reports whether the backup's context with a name is a transit key that is erased or set aside.
 func (p *planner) leftItsName(tenant, name string) bool {
 	lost, aligned := p.source.view.Tenant(tenant).Context(name), p.backup.Tenant(tenant).Context(name)
+	if lost != nil && aligned != lost && p.backup.Tenant(tenant).Context(lost.NamesakeName()) != nil {
+		return false // the grants for the name cover both keys
+	}
 	return lost != nil && (aligned == nil || !sameContext(aligned, lost) || lost.Transit != nil && p.isGone(tableContexts, tenant, name))
 }
 
@@ -248,9 +271,20 @@ func exchangeNames(txn *memdb.Txn, writes []write) bool {
 	if writes[0].table.name == tableSecrets {
 		return exchangePaths(txn, writes)
 	}
+	since6 := (&View{txn: txn}).Cluster().Since6()
+	if holder, ok := writes[0].old.(*keys.NamedKey); ok {
+		lost, ok := writes[1].old.(*keys.NamedKey)
+		return ok && since6 && exchangeNamedKeys(txn, holder, lost)
+	}
 	holder, _ := writes[0].old.(*entity.Context)
 	lost, _ := writes[1].next.(*entity.Context)
-	if holder == nil || lost == nil || lost.Tenant != holder.Tenant || lost.FormerName != holder.Name || holder.Transit == nil {
+	if holder == nil || lost == nil || lost.Tenant != holder.Tenant || lost.FormerName != holder.Name {
+		return false
+	}
+	if since6 && entity.IsNamesakeOf(lost.Name, holder.Name) && !holder.TransitDeleted() {
+		return exchangeContexts(txn, holder, writes[1])
+	}
+	if holder.Transit == nil {
 		return false
 	}
 	protects := slices.ContainsFunc(ownVersions(txn, holder), func(v *keys.Version) bool { return v.Allows(keys.Protect, false) })

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -10,7 +11,7 @@ import (
 	"cryptoserve/engine/record/stamp"
 )
 
-// Where the cluster and the backup disagree about access, the stricter one wins. The exception is an undo, which lifts
+// Where both states have changed access, and in a rollback, the stricter one wins. The exception is an undo, which lifts
 // only what an earlier restore imposed; see stamp.Set.
 
 func tenantRecovery() recovery[entity.Tenant] {
@@ -19,6 +20,7 @@ func tenantRecovery() recovery[entity.Tenant] {
 		stamps: func(r *entity.Tenant) *stamp.Set { return &r.Stamps },
 		trace:  func(in *side, r *entity.Tenant) bool { return markedDeleted(in.txn, r.ID, "") },
 		lost:   restoreTenant,
+		keep:   keepOfTenant,
 		both:   mergeTenant,
 		revoked: func(p *planner, r *entity.Tenant) {
 			next := *r
@@ -50,6 +52,16 @@ func restoreTenant(p *planner, r *entity.Tenant) {
 	p.add(tableTenants, r)
 }
 
+func keepOfTenant(next, current *entity.Tenant) {
+	next.Name = current.Name // only a restore renames a tenant
+	next.DefaultPending = next.DefaultPending && current.DefaultPending
+	now := current.EffectiveSettings()
+	settings := withRevision(new(*next.EffectiveSettings()), now.Revision)
+	if next.Settings = current.Settings; !bytes.Equal(encodedRecord(settings), encodedRecord(now)) {
+		next.Settings = withRevision(settings, now.Revision+1)
+	}
+}
+
 func mergeTenant(p *planner, current, backup *entity.Tenant, o order) {
 	if current.DefaultPending && !backup.DefaultPending {
 		cleared := *current
@@ -59,7 +71,6 @@ func mergeTenant(p *planner, current, backup *entity.Tenant, o order) {
 	if !p.applies(o) {
 		return
 	}
-	p.noteCancellation(tableTenants, current, backup, o)
 	next, now := *current, current.EffectiveSettings()
 	settings := now.Stricter(backup.EffectiveSettings())
 	next.Status, next.FirstUser = stricterStatus(current.Status, backup.Status), cmp.Or(current.FirstUser, backup.FirstUser)
@@ -89,7 +100,10 @@ func userRecovery() recovery[entity.User] {
 		stamps:  func(r *entity.User) *stamp.Set { return &r.Stamps },
 		lost:    addLost[entity.User](tableUsers),
 		deleted: restoreDeletedUser,
+		keep:    keepOfUser,
+		whole:   takeUser,
 		both:    mergeUser,
+		remove:  removeUser,
 		revoked: disableDeletedUser,
 		newer: func(p *planner, r *entity.User) {
 			if p.RollBack {
@@ -180,6 +194,44 @@ func disabledCopy(u *entity.User) *entity.User {
 		next.Status, next.Revision = entity.Disabled, u.Revision+1
 	}
 	return &next
+}
+
+// removeUser is deleteUser without the record of the deletion, which comes from the backup.
+func removeUser(txn *memdb.Txn, u *entity.User) bool {
+	if checkLastRoleHolder(txn, u).Refused != 0 {
+		return false
+	}
+	withdrawApprovals(txn, u)
+	revokeAllPending(txn, u)
+	dropUser(txn, u)
+	return true
+}
+
+// keepOfUser keeps what logins change: the hash of an unchanged password, and the replay protection of passkeys.
+func keepOfUser(next, current *entity.User) {
+	if next.Rekeyed == current.Rekeyed && !next.Rekeyed.IsZero() {
+		next.Password = current.Password
+	}
+	next.Revision, next.Contained, next.Passkeys = current.Revision, current.Contained, slices.Clone(next.Passkeys)
+	for i, k := range next.Passkeys {
+		if used := current.Passkey(k.ID); used != nil {
+			next.Passkeys[i] = *used
+		}
+	}
+}
+
+func takeUser(p *planner, current, next, backup *entity.User) bool {
+	if p.rekeyOrder(next.Tenant, next.ID, current.Rekeyed, backup.Rekeyed) != backupNewer {
+		next.Password, next.PasswordBy, next.Rekeyed = current.Password, current.PasswordBy, current.Rekeyed
+	}
+	if next.Departed && !current.Departed && checkLastRoleHolder(p.txn, current).Refused != 0 {
+		return false // mergeUser warns of the lockout
+	}
+	next.Contained = p.laterContainment(current.Contained, backup.Contained)
+	if next.Status != current.Status || next.Departed != current.Departed || !slices.Equal(next.Roles, current.Roles) {
+		next.Revision++
+	}
+	return p.take(tableUsers, current, next, backup)
 }
 
 func mergeUser(p *planner, current, backup *entity.User, o order) {
@@ -310,6 +362,7 @@ func (p *planner) containedHere(user string) bool {
 func signInRecovery[R any](table string, stamps func(*R) *stamp.Set) recovery[R] {
 	return recovery[R]{
 		class: classCredential, stamps: stamps, lost: ignore[R], both: keepCurrent[R], revoked: dropRevoked[R](table),
+		keep:   func(next, current *R) { *next = *current },
 		copied: func(*R, int64) bool { return false },
 	}
 }
@@ -350,6 +403,7 @@ func (p *planner) addBesidePolicy(current, lost *entity.Policy) {
 	next, sameRule := *lost, *lost
 	sameRule.Stamps, sameRule.CreatedAt, sameRule.UpdatedAt = current.Stamps, current.CreatedAt, current.UpdatedAt
 	next.Name = fmt.Sprintf("%.40s-restored-%d", lost.Name, lost.UpdatedAt)
+	next.Stamps = stamp.Set{Born: p.now} // to a site that has the original, it is a new policy
 	if lost.Status == entity.Enabled && p.differs(&sameRule, current) && p.result.Tenant(lost.Tenant).Policy(next.Name) == nil {
 		p.addAs("is restored under this name, because the current policy differs", p.adding(tablePolicies, &next))
 	}

@@ -145,7 +145,7 @@ func (s *Service) restoreOptions(ctx context.Context, in RestoreSpec, rollBack b
 	// A clock that is behind must not shorten a waiting period.
 	return entity.RestoreOptions{
 		At: s.now().UnixMilli(), WaitFrom: s.base.Clock().Latest().UnixMilli(), RollBack: rollBack,
-		UseBackupKeys: in.UseBackupKeys, Detail: in.Detail,
+		UseBackupKeys: in.UseBackupKeys, Detail: in.Detail, LocalUsage: s.localUsage,
 		MergeSettings: func(lost entity.LostSettings) (entity.MergedSettings, error) {
 			return s.settings.MergeSettings(ctx, lost)
 		},

@@ -48,10 +48,10 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 		}
 		return done
 	}
-	const want = `{"proxies":["10.9.0.1"],"sign_in.providers":[` + narrowed + `,{"name":"own"}],"vault.enabled":%t}`
+	const want = `{"audit.keep":"1d","proxies":["10.9.0.1"],"sign_in.providers":[` + narrowed + `,{"name":"own"}],"vault.enabled":%t}`
 	plan := restore(newer, fmt.Sprintf(want, false)).Report.Plan
-	if !strings.Contains(fmt.Sprint(plan.Changed), "removes sign_in.providers[partner]") || !strings.Contains(fmt.Sprint(plan.Skipped), "audit.keep") {
-		t.Errorf("the plan does not name the applied and the omitted changes: %+v", plan)
+	if !strings.Contains(fmt.Sprint(plan.Changed), "removes sign_in.providers[partner]") || !strings.Contains(fmt.Sprint(plan.Changed), "audit.keep") {
+		t.Errorf("the plan does not name the changes: %+v", plan)
 	}
 	restore(older, fmt.Sprintf(want, false))
 	change(site, `{"vault.enabled":true}`)
@@ -60,5 +60,5 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 	change(lost, `{"sign_in.base_url":"https://keys"}`)
 	newer = lost.Create("local").Backup
 	site = lost.RebuildSite(unset, validated)
-	restore(newer, `{"proxies":["10.0.0.1"],"sign_in.base_url":"https://keys","sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
+	restore(newer, `{"audit.keep":"1d","proxies":["10.0.0.1"],"sign_in.base_url":"https://keys","sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
 }

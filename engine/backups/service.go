@@ -42,6 +42,8 @@ type Deps struct {
 	CheckKey func(ctx context.Context, tenantName string, v *keys.Version) error
 	// AwaitsKeygen reports whether the HSM is generating a key pair.
 	AwaitsKeygen func() bool
+	// LocalUsage is entity.RestoreOptions.LocalUsage.
+	LocalUsage func(keyID string) keys.Usage
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
@@ -55,6 +57,7 @@ type Service struct {
 	hsm          derive.HSM
 	checkKey     func(ctx context.Context, tenantName string, v *keys.Version) error
 	awaitsKeygen func() bool
+	localUsage   func(keyID string) keys.Usage
 
 	config   Config
 	targets  atomic.Pointer[[]BackupTarget] // replaces config.Targets
@@ -70,7 +73,7 @@ type Service struct {
 func New(base *usecase.Base, d Deps, c Config) *Service {
 	s := &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, nodes: d.Nodes, settings: d.Settings, hsm: d.HSM,
-		checkKey: d.CheckKey, awaitsKeygen: d.AwaitsKeygen,
+		checkKey: d.CheckKey, awaitsKeygen: d.AwaitsKeygen, localUsage: d.LocalUsage,
 		config: c, started: base.Now(),
 	}
 	s.runs.dueSince = map[bool]time.Time{}

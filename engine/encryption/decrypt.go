@@ -304,7 +304,7 @@ func (s *Service) recheckDecrypt(
 // ciphertext header is untrusted, so it is checked against the stored version.
 func unusableCause(v *keys.Version, p *keyuse.Plan, f *envelope.Frame) fault.Cause {
 	switch {
-	case v == nil || v.Context != p.Context.Name || v.KeyName != "":
+	case !p.Covers(v) || v.KeyName != "":
 		return CauseKey
 	case !p.MayProcess(v):
 		return CauseKeyState

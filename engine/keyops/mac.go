@@ -170,6 +170,7 @@ func (s *Service) MACItems(
 			return MACBatchResult{}, err
 		}
 		if !again {
+			p.Counter.NoteMAC()
 			s.keyUse.CountUses(p, v, len(items)-out.Failed())
 			return out, nil
 		}

@@ -21,6 +21,7 @@ type UsageCounter struct {
 	key, tenant              string
 	protected, processed     atomic.Uint64 // each batch item counts as one operation
 	lastProtect, lastProcess atomic.Int64  // Unix milliseconds, updated once a second; a flush does not reset them
+	macs                     atomic.Bool   // see keys.Usage.MACs
 }
 
 // usageCounters holds the counters of each key version that this node has used.
@@ -100,6 +101,23 @@ func (s *Service) CounterOf(v *keys.Version) *UsageCounter { return s.counters.f
 // UnflushedUsage returns the counts of a key version that this node has not committed yet.
 func (s *Service) UnflushedUsage(keyID string) keys.Usage { return s.counters.unflushed(keyID) }
 
+// NoteMAC records that the version has computed a MAC.
+func (u *UsageCounter) NoteMAC() {
+	if !u.macs.Load() { // avoids cache line contention
+		u.macs.Store(true)
+	}
+}
+
+// LocalUsage implements entity.RestoreOptions.LocalUsage.
+func (s *Service) LocalUsage(keyID string) keys.Usage {
+	found, ok := s.counters.byKey.Load(keyID)
+	if !ok {
+		return keys.Usage{}
+	}
+	u := found.(*UsageCounter)
+	return keys.Usage{LastProtect: u.lastProtect.Load(), MACs: u.macs.Load()}
+}
+
 // CountLegacy counts a decryption with a key that was imported from upstream CryptoServe.
 func (s *Service) CountLegacy(k *keys.LegacyKey) {
 	s.counters.forLegacy(k).addProcess(s.coarseNow.Load())
@@ -150,6 +168,7 @@ func (s *Service) FlushUsage(ctx context.Context) error {
 			return true
 		}
 		if now := u.read(func(n *atomic.Uint64) uint64 { return n.Swap(0) }); now.Protected+now.Processed > 0 {
+			now.MACs = u.macs.Load() && s.store.View().Cluster().Since6()
 			usage = append(usage, now)
 		}
 		return true

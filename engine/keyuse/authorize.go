@@ -37,6 +37,7 @@ type Plan struct {
 	DefaultSuite    Suite
 	DefaultSuiteErr error
 	NamedKey        *keys.NamedKey // nil if the action uses the context key
+	namesakes       []keyref.TransitKey
 	// Key versions numbered below minVersion cannot be used. If allowCompromised is true, the subject may use versions
 	// marked as compromised to decrypt or verify existing data.
 	minVersion       uint32
@@ -142,6 +143,7 @@ func (s *Service) compilePlan(subject *rbac.Subject, action rbac.Action, name st
 		allowCompromised: grant.Compromised, Budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
 	p.DefaultSuite, p.DefaultSuiteErr = s.DefaultSuite(context)
+	p.namesakes = p.findNamesakes()
 	s.attachPolicies(p, app, action, epoch)
 	return p, nil
 }
@@ -212,6 +214,7 @@ func (s *Service) compileKeyPlan(subject *rbac.Subject, action rbac.Action, name
 		minVersion:       key.MinimumVersion,
 		allowCompromised: grant.Compromised, Budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
+	p.namesakes = p.findNamesakes()
 	s.attachPolicies(p, app, action, epoch)
 	return p, nil
 }

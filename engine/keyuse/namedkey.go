@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
@@ -155,23 +156,12 @@ func (s *Service) ProcessWith(
 			return err
 		}
 		warnings := usecase.MergeWarnings(s.fips.Warnings(row), policyWarnings)
-		keyID := choice.KeyID
-		if choice.Number != 0 {
-			v, err := p.NumberedVersion(choice.Number)
-			if err != nil {
-				return err
-			}
-			if keyID != "" && keyID != v.ID {
-				return fault.BadField("version", "is not the number of the version that key_id selects")
-			}
-			keyID = v.ID
-		}
-		candidates, err := p.candidates(keyID)
+		candidates, err := p.candidates(choice)
 		if err != nil {
 			return err
 		}
-		if keyID != "" {
-			r.KeyID = keyID
+		if choice != (VersionChoice{}) {
+			r.KeyID = candidates[0].ID
 		}
 		var unusable error // the first version that is missing from its HSM or was replaced there
 		for _, v := range candidates {
@@ -215,34 +205,50 @@ func (s *Service) ProcessWith(
 // with the Raft log and retry.
 var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no key version matched")
 
-// candidates returns the usable versions of the named key that p authorizes, newest first. If KeyID is set, only that
-// version is considered.
-func (p *Plan) candidates(keyID string) ([]*keys.Version, error) {
-	if keyID == "" && p.NamedKey.Versions == 1 && p.NamedKey.Reserved == 0 { // after a recovery, two versions can share a number
-		return p.processable([]*keys.Version{p.Active})
+// candidates returns the usable versions that a request selects, newest first. Those of p's key precede its namesakes'.
+func (p *Plan) candidates(choice VersionChoice) ([]*keys.Version, error) {
+	own, err := p.selected(choice)
+	others := p.NamesakeVersions(choice.Number)
+	others = slices.DeleteFunc(others, func(v *keys.Version) bool { return choice.KeyID != "" && v.ID != choice.KeyID })
+	if list := append(p.processable(own), p.processable(others)...); len(list) > 0 {
+		return list, nil
 	}
-	if keyID != "" {
-		v := p.Tenant.Version(keyID)
+	if err != nil && len(others) == 0 {
+		return nil, err
+	}
+	return nil, fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the "+
+		"version's state and the key's minimum version")
+}
+
+// selected returns the versions of p's own key that a request selects.
+func (p *Plan) selected(choice VersionChoice) ([]*keys.Version, error) {
+	switch {
+	case choice.Number != 0:
+		v, err := p.NumberedVersion(choice.Number)
+		if err != nil {
+			return nil, err
+		}
+		if choice.KeyID != "" && choice.KeyID != v.ID {
+			return nil, fault.BadField("version", "is not the number of the version that key_id selects")
+		}
+		return []*keys.Version{v}, nil
+	case choice.KeyID != "":
+		v := p.Tenant.Version(choice.KeyID)
 		if v == nil || v.Context != p.Context.Name || v.KeyName != p.TransitKey().KeyName() {
 			return nil, fault.New(fault.NotFound, "engine.key", "key version not found")
 		}
-		return p.processable([]*keys.Version{v})
+		return []*keys.Version{v}, nil
+	case p.NamedKey.Versions == 1 && p.NamedKey.Reserved == 0: // after a recovery, two versions can share a number
+		return []*keys.Version{p.Active}, nil
+	default:
+		return p.Tenant.NamedKeyVersions(p.NamedKey.Name), nil
 	}
-	return p.processable(p.Tenant.NamedKeyVersions(p.NamedKey.Name))
 }
 
-func (p *Plan) processable(list []*keys.Version) ([]*keys.Version, error) {
-	var may []*keys.Version
-	for _, v := range list {
-		if p.MayProcess(v) && len(may) < maxCandidateVersions {
-			may = append(may, v)
-		}
-	}
-	if len(may) == 0 {
-		return nil, fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the "+
-			"version's state and the key's minimum version")
-	}
-	return may, nil
+// processable filters a list in place.
+func (p *Plan) processable(list []*keys.Version) []*keys.Version {
+	list = slices.DeleteFunc(list, func(v *keys.Version) bool { return !p.MayProcess(v) })
+	return list[:min(len(list), maxCandidateVersions)]
 }
 
 // recheckProcess is like recheckDecrypt for a named key: it confirms that the subject may still perform the operation

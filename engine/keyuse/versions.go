@@ -35,7 +35,8 @@ func (ActiveVersion) Requested() (number uint32, selectable bool) { return 0, fa
 
 // MayProcess reports whether p's subject may use key version v on existing data, for example to decrypt or verify.
 func (p *Plan) MayProcess(v *keys.Version) bool {
-	return v.Allows(keys.Process, p.allowCompromised) && v.Number >= p.minVersion
+	key, covered := p.KeyOf(v)
+	return covered && v.Allows(keys.Process, p.allowCompromised) && v.Number >= key.Minimum()
 }
 
 // Version returns the key version with the given ID in the subject's tenant, or nil if there is none.
@@ -144,6 +145,7 @@ func (p *Plan) FormatOf(v *keys.Version) int {
 
 // TransitFormat returns the parameters of v's ciphertexts in the transit format.
 func (p *Plan) TransitFormat(v *keys.Version) transitcipher.Params {
-	t := p.TransitKey().Properties()
+	key, _ := p.KeyOf(v)
+	t := key.Properties()
 	return transitcipher.Params{Algorithm: v.Algorithm, Derived: t.Derived, Convergent: t.Convergent}
 }

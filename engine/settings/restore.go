@@ -21,7 +21,10 @@ func (s *Service) MergeSettings(ctx context.Context, in entity.LostSettings) (ou
 	if err != nil {
 		return out, err
 	}
-	next := current.Restrict(backup, in.Parts)
+	next := current.Recover(backup, in.Parts)
+	if in.Distrusted || s.rejects(ctx, next) {
+		next = current.Restrict(backup, in.Parts)
+	}
 	// Without a base URL, required passkeys are not enforced and nodes reject single sign-on.
 	_, lostURL := in.Parts[keyBaseURL]
 	if (lostURL || slices.Contains(current.Changed(next), keyProviders)) &&
@@ -42,6 +45,15 @@ func (s *Service) MergeSettings(ctx context.Context, in entity.LostSettings) (ou
 		out.Settings, err = s.sealSettings(ctx, in.Current, current, next)
 	}
 	return out, err
+}
+
+// rejects reports whether this node finds settings invalid, as a combination of two sites' changes may be.
+func (s *Service) rejects(ctx context.Context, next clustersettings.Values) bool {
+	if s.config.Nodes == nil {
+		return false
+	}
+	_, err := s.config.Nodes.CheckSettings(ctx, s.nodes.ID, next)
+	return err != nil
 }
 
 // locksOutOperators reports whether no operator can log in with the restored login providers. The restore proceeds even

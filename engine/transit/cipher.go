@@ -121,12 +121,30 @@ func (s *Service) openTransit(
 	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, in *decryption, r *audit.Record,
 ) (o encryption.DecryptedFrame, err error) {
 	if p.NamedKey != nil {
-		o.Row, err = s.namedKeyCipher(p, algs.Process)
-	} else {
-		err = p.TransitFormat(p.Active).CheckContext(in.context)
+		if o.Row, err = s.namedKeyCipher(p, algs.Process); err != nil {
+			return o, err
+		}
 	}
-	if err != nil {
+	row := o.Row
+	if o, err = s.openWithOwnKey(ctx, c, action, p, row, in, r); err == nil || in.source == 0 {
 		return o, err
+	}
+	for _, v := range p.NamesakeVersions(in.source) {
+		if o, err := s.openTransitVersion(ctx, c, action, p, v, row, in, r); !errors.Is(err, fault.DecryptFailed) {
+			return o, err
+		}
+	}
+	return o, err
+}
+
+// openWithOwnKey is openTransit without the key's namesakes.
+func (s *Service) openWithOwnKey(
+	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, row algs.Row, in *decryption, r *audit.Record,
+) (o encryption.DecryptedFrame, err error) {
+	if o.Row = row; p.NamedKey == nil {
+		if err := p.TransitFormat(p.Active).CheckContext(in.context); err != nil {
+			return o, err
+		}
 	}
 	if in.source == 0 {
 		return o, encryption.ErrInvalidFrame
@@ -135,7 +153,6 @@ func (s *Service) openTransit(
 	if err != nil {
 		return o, cmp.Or(s.base.RequireReadable(), encryption.DecryptFailed(encryption.CauseKey))
 	}
-	row := o.Row
 	if o, err = s.openTransitVersion(ctx, c, action, p, v, row, in, r); !errors.Is(err, fault.DecryptFailed) {
 		return o, err
 	}

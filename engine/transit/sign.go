@@ -169,7 +169,7 @@ func (s *Service) Verify(ctx context.Context, c *usecase.Call, in *SignRequest, 
 	}, in.encoding(), "signature", text)
 	return s.keyOps.VerifyWith(ctx, c, find, use, &r, func(v *keys.Version, public *signature.PublicKey) error {
 		o, err := in.options(found.TransitKey(), v)
-		if err == nil && found.TransitKey().Properties().Derived {
+		if key, _ := found.KeyOf(v); err == nil && key.Properties().Derived && len(in.Context) > 0 {
 			public, err = s.derivedPublicKey(found.WithCaller(ctx, c), v, in.Context)
 		}
 		if err != nil {

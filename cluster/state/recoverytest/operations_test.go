@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 // fork starts a new site from a backup or a stale replica. The old site continues.
@@ -26,7 +27,7 @@ func (w *world) fork(from *backup) {
 		w.logf(s, "SITE RESTORE of %s", from.name)
 		copied, err := from.CopyInto(s.view(), w.now, nil)
 		w.must(err)
-		s.db, s.knowledge = w.reload(copied), from.knowledge
+		s.db, s.knowledge, s.restored = w.reload(copied), from.knowledge, from.restored
 		w.checkFork(s, from, true)
 	default:
 		s = from.clone(w.id("site"))
@@ -68,6 +69,8 @@ func (w *world) restoreAny(s *site) {
 	case entity.ConflictingGeneration(s.view().MasterKeys(), b.MasterKeys()) != 0, !s.since5() && w.coin():
 	case n == 0:
 		w.restoreAndUndo(s, b)
+	case w.IntN(4) == 0:
+		w.restore(s, b, w.coin(), n < 3, entity.AllKeys)
 	default:
 		w.restore(s, b, w.coin(), n < 3)
 	}
@@ -89,20 +92,30 @@ func (w *world) finalizeAtLeast(s *site, version uint32) {
 var errInterrupted = errors.New("interrupted")
 
 // restore restores a backup in place and checks the result.
-func (w *world) restore(s *site, b *backup, rollBack, disturbed bool) {
+func (w *world) restore(s *site, b *backup, rollBack, disturbed bool, choices ...string) {
 	w.now++
-	r := &restoration{world: w, site: s, backup: b, options: entity.RestoreOptions{At: w.now, RollBack: rollBack}}
+	s.restored++
+	r := &restoration{world: w, site: s, backup: b, options: w.restoreOptions(rollBack)}
 	if w.IntN(4) == 0 {
 		r.options.WaitFrom = w.now + day
 	}
+	r.options.UseBackupKeys = choices
+	if b.View().Cluster().Since6() { // a restore finalizes only version 5
+		w.finalizeFor(s, b)
+	}
 	r.rehearse()
 	w.finalizeFor(s, b)
-	w.logf(s, "RESTORE of %s, roll back: %t", b.name, rollBack)
+	w.logf(s, "RESTORE of %s, roll back: %t, choices: %q", b.name, rollBack, choices)
 	if disturbed {
 		r.runDisturbed()
 	} else {
 		r.run()
 	}
+}
+
+func (w *world) restoreOptions(rollBack bool) entity.RestoreOptions {
+	noRequests := func(string) keys.Usage { return keys.Usage{} }
+	return entity.RestoreOptions{At: w.now, RollBack: rollBack, LocalUsage: noRequests}
 }
 
 // restoration is one in-place restore.
@@ -226,7 +239,7 @@ func (w *world) restoreAndUndo(s *site, b *backup) {
 	w.finalizeFor(s, b)
 	undo, plain := w.snapshot(s), s.clone("")
 	w.keep(s, undo)
-	(&restoration{world: w, backup: b, options: entity.RestoreOptions{At: w.now}}).restoreOn(plain)
+	(&restoration{world: w, backup: b, options: w.restoreOptions(false)}).restoreOn(plain)
 	w.restore(s, b, true, false)
 	w.restore(s, undo, true, false)
 	kept, after := factsOf(plain.view()), factsOf(s.view())

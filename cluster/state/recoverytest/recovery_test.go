@@ -44,10 +44,13 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 			failures++
 		}
 	}
-	t.Logf("%d steps, with %d forks, %d completed restores, %d interrupted restores and %d undos",
-		total.steps, total.forks, total.restores, total.interrupted, total.undos)
+	t.Logf("%d steps, with %d forks, %d completed restores, %d interrupted restores, %d undos and %d untouched forks",
+		total.steps, total.forks, total.restores, total.interrupted, total.undos, total.recoveries)
 	if t.Failed() || steps < defaultSteps || *firstSeed != 0 {
 		return
+	}
+	if total.pruned == 0 || total.recoveries == 0 {
+		t.Error("no backup expired, or no untouched fork was recovered")
 	}
 	for _, kind := range command.Kinds() {
 		if total.accepted[kind] == 0 {
@@ -58,7 +61,7 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 
 // tally counts what all runs have done.
 type tally struct {
-	steps, forks, restores, interrupted, undos int
-	accepted                                   map[reflect.Type]int
-	onAccepted                                 func(before *state.View, c command.Command) // may be nil
+	steps, forks, restores, interrupted, undos, recoveries, pruned int
+	accepted                                                       map[reflect.Type]int
+	onAccepted                                                     func(before *state.View, c command.Command) // may be nil
 }

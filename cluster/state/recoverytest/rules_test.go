@@ -29,7 +29,8 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	r.checkRevocations(before, after, knew, event)
 	r.checkDeadlines(before, after, knew)
 	r.checkKeys(before, after, r.backup)
-	r.checkPolicies(before, after)
+	r.checkPolicies(before, after, knew)
+	r.checkNames(before, after)
 	r.checkStores(after)
 	r.checkTransitKeys(before, after)
 	if complete {
@@ -128,10 +129,33 @@ func (r *restoration) checkNothingRemoved(before, after *facts) {
 		if _, token := d.record.(*entity.OpaqueToken); token && r.releasedFork && anyIn(r.granted[p], r.unstamped) {
 			continue // both sides may have issued its serial number
 		}
-		if !after.has(d.subject) && !revoked && !p.endsWithUser() {
+		if !after.has(d.subject) && !revoked && !p.endsWithUser() && !r.lostDeletion(d, after) {
 			r.failf("%s was removed", d.subject)
 		}
 	}
+}
+
+// lostDeletion reports whether the backup's state has deleted an access record, or the one that a credential depends on.
+func (r *restoration) lostDeletion(d *description, after *facts) bool {
+	switch v := d.record.(type) {
+	case *entity.User, *entity.Application, *entity.WorkloadIssuer, *entity.AuditHold:
+		return !r.backup.facts.has(d.subject) && (r.mayHaveDeleted(d.subject, r.backup.knowledge) ||
+			r.mayHaveDeleted(d.tenant, r.backup.knowledge) || anyIn(r.leftOut[d.subject], r.backup.maybe))
+	case *entity.OpaqueToken:
+		return !after.has(v.Application)
+	case *entity.RefreshFamily:
+		return !after.has(v.Application)
+	case *entity.WorkloadBinding:
+		return !after.has(v.Application) || !after.has(v.Issuer)
+	}
+	return false
+}
+
+// lostGrant reports whether the backup's state has given a permit unknown to the site. checkRevocations checks that this
+// overrides no revocation.
+func (r *restoration) lostGrant(p permit, knew knowledge) bool {
+	lost := func(event int) bool { return r.backup.maybe.has(event) && !knew.sure.has(event) }
+	return r.backup.facts.permits[p] && slices.ContainsFunc(r.granted[p], lost)
 }
 
 // checkNothingRelaxed checks the permits that a restore adds.
@@ -151,12 +175,13 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 			if deleted && !returnsDisabled(d) && (!hold || !anyIn(r.revoked[p], r.unstamped)) && r.stillRevoked(p, r.site.knowledge) {
 				r.failf("%s was deleted and has returned", p.subject)
 			}
+		case r.lostGrant(p, knew):
 		case before.has(p.subject) && !strings.HasPrefix(p.what, accepts) && !anyIn(r.withdrawn[p], knew.maybe):
 			r.failf("a restriction was relaxed: %v", p)
 		}
 	}
 	for _, a := range recordsOf[entity.Application](before) {
-		if after.Application(a.ID).NotBefore < a.NotBefore {
+		if now := after.Application(a.ID); now != nil && now.NotBefore < a.NotBefore {
 			r.failf("the revoked access tokens of %s are valid again", a.ID)
 		}
 	}
@@ -167,7 +192,8 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 func (r *restoration) noteLeftOut(after *facts, event int) {
 	for _, d := range r.backup.facts.subjects {
 		switch d.record.(type) {
-		case *entity.Context, *keys.NamedKey, *keys.Version, *keys.LegacyMaster, *entity.SecretVersion, *entity.Approval:
+		case *entity.Context, *keys.NamedKey, *keys.Version, *keys.LegacyMaster, *entity.SecretVersion, *entity.Approval,
+			*entity.WorkloadIssuer:
 			if !after.has(d.subject) {
 				r.leftOut[d.subject] = append(r.leftOut[d.subject], event)
 			}
@@ -302,7 +328,7 @@ func (r *restoration) checkDeadlines(before, after *facts, knew knowledge) {
 	for _, d := range after.subjects {
 		old, p := before.bySubject[d.subject], permit{d.subject, usable}
 		switch {
-		case old != nil && old.deadline == d.deadline, old == nil && d.deadline == 0:
+		case old != nil && old.deadline == d.deadline, d.deadline == 0: // see checkNothingRelaxed
 		case d.deadline < max(r.options.At, r.options.WaitFrom)+entity.DefaultDestroyWait:
 			r.failf("%s has no full waiting period", d.subject)
 		case old != nil && old.deadline == 0 && !anyIn(r.revoked[p], r.backup.maybe) && !r.backup.facts.has(d.subject) &&
@@ -412,15 +438,21 @@ func (w *world) checkKeys(before, after *facts, b *backup) {
 			w.failf("%s was removed", old.ID)
 		}
 		was, is := numbersOf(before, old), numbersOf(after, v)
+		var there keyNumbers
+		if b != nil && b.facts.Tenant(v.Tenant).Version(is.active) != nil {
+			there = numbersOf(b.facts, b.facts.Tenant(v.Tenant).Version(is.active))
+		}
+		asInBackup := is.active == there.active
 		switch {
 		case before.Tenant(v.Tenant).VersionNumbered(old.Context, old.KeyName, v.Number).ID != t.VersionNumbered(v.Context, v.KeyName, v.Number).ID:
 			w.failf("the number of %s names another version", v.ID)
-		case is.minimum < was.minimum || is.next < was.next || v.Leased < old.Leased:
+		case is.minimum < was.minimum && (!asInBackup || is.minimum != there.minimum) || is.next < was.next || v.Leased < old.Leased:
 			w.failf("the minimum version, next number or message count of %s went back", v.ID)
 		case was.active == v.ID && is.active != v.ID && t.Version(is.active).Number <= v.Number:
 			w.failf("the active version went back from %s to %s", v.ID, is.active)
 		case old.Leased < keys.RotateAt && v.Leased >= keys.RotateAt:
 			w.failf("the allowance makes %s rotate", v.ID)
+		case is.active != v.ID && asInBackup: // see checkNames
 		case encrypts(before, old) && !encrypts(after, v) && (b == nil || !w.withdrew(b, v)):
 			w.failf("%s no longer encrypts", v.ID)
 		}
@@ -445,11 +477,15 @@ func (w *world) withdrew(b *backup, v *keys.Version) bool {
 	return !then.Allows(keys.Process, false) || then.Number < n.minimum || n.active == v.ID && then.State != keys.Active
 }
 
-// checkPolicies checks that the policies in force stay in force, unless an undo disables one again.
-func (r *restoration) checkPolicies(before, after *facts) {
+// checkPolicies checks that the policies in force stay in force, unless an undo or a lost write ends that.
+func (r *restoration) checkPolicies(before, after *facts, knew knowledge) {
 	for _, old := range recordsOf[entity.Policy](before) {
 		p, then := after.Tenant(old.Tenant).Policy(old.Name), r.backup.facts.Tenant(old.Tenant).Policy(old.Name)
 		undone := old.Stamps.RolledBack && then != nil
+		asInBackup := p == nil && then == nil || p != nil && then != nil && p.Expression == then.Expression
+		if (asInBackup || p == nil) && r.backup.maybe.has(r.policies[old.Expression]) && r.backup.maybe.union(knew.sure) != knew.sure {
+			continue
+		}
 		if p == nil || old.Status == entity.Enabled && (p.Status != old.Status || p.Expression != old.Expression) && !undone {
 			r.failf("policy %s is no longer in force", old.Name)
 		}
@@ -479,8 +515,10 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 		}
 		t, excused := from.Tenant(d.tenant), true
 		switch v := d.record.(type) {
-		case *entity.Tenant, *entity.User, *entity.Application:
+		case *entity.Tenant:
 			excused = false
+		case *entity.User, *entity.Application:
+			excused = !r.options.RollBack && gone(d.subject)
 		case *entity.AuditHold, *keys.LegacyMaster:
 			excused = gone(d.subject)
 		case *keys.LegacyKey:
@@ -513,10 +551,9 @@ func (r *restoration) checkPlan(before, after *facts) {
 		r.failf("the restore added records: %t, and withdrew permits: %t, but the plan was %+v", added, changed, r.plan)
 	}
 	lists := func(name, text string) bool {
-		return max(r.plan.Added.Count, r.plan.Changed.Count) > entity.ListingMax ||
-			slices.ContainsFunc(slices.Concat(r.plan.Added.Lines, r.plan.Changed.Lines), func(line string) bool {
-				return strings.Contains(line, name) && strings.Contains(line, text)
-			})
+		return slices.ContainsFunc(slices.Concat(r.plan.Added.Lines, r.plan.Changed.Lines), func(line string) bool {
+			return strings.Contains(line, name) && strings.Contains(line, text)
+		})
 	}
 	for _, d := range after.subjects {
 		name, old := "", before.bySubject[d.subject]

@@ -49,7 +49,10 @@ func TestRareHistories(t *testing.T) {
 		"re-creating a key sheds no lost disabling of its named key":   (*scenario).lostDisabling,
 		"an application cannot lower the minimum of a combined key":    (*scenario).combinedMinimum,
 		"a lost administrator's minimum cannot be lowered":             (*scenario).lostTransitMinimums,
-		"a lost cancellation of a deletion is reported":                (*scenario).undeletedTransitKey,
+		"a recovery leaves the emergency's writes alone":               (*scenario).emergencyWrites,
+		"the rotation of a used key waits for a choice":                (*scenario).chosenRotation,
+		"a reused name changes hands only by choice":                   (*scenario).chosenName,
+		"a lost cancellation of a deletion returns":                    (*scenario).undeletedTransitKey,
 		"evicted tombstones cost no KMIP object":                       (*scenario).evictedTombstones,
 		"a store that outlived its deletion gets its lost values":      (*scenario).outlivedStore,
 		"a lost key is not deleted with an older key of its name":      (*scenario).reusedTransitName,
@@ -231,11 +234,11 @@ func (c *scenario) keyOfDisabledContext() {
 	c.merge(earlier, a)
 	c.mustSubmit(a, command.SetContextStatus{Tenant: c.tenant, Name: context.Name, Status: entity.Disabled})
 	plan, err := c.snapshot(a).Plan(earlier.view(), entity.RestoreOptions{At: c.now})
-	if c.must(err); plan.Skipped.Count != 2 {
+	if c.must(err); skipped(plan, "stays usable") != 1 {
 		c.failf("the plan does not list the versions that an earlier restore added: %+v", plan)
 	}
 	plan, err = c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
-	if c.must(err); plan.Skipped.Count != 0 {
+	if c.must(err); skipped(plan, "stays usable") != 0 {
 		c.failf("the plan lists a key that returns disabled as usable: %+v", plan)
 	}
 	if c.merge(b, a); !b.view().Tenant(c.tenant).NamedKeys()[0].Disabled {
@@ -457,7 +460,7 @@ func (c *scenario) mergedTransitKey() {
 	b := c.promote(a, false)
 	key := c.createTransitKey(a)
 	c.createTransitKey(b)
-	c.merge(b, a)
+	c.combine(b, a)
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
 	c.mustSubmit(b, command.DeleteTransitKey{Tenant: c.tenant, Name: key.Name, At: c.now, Wait: day})
 	if c.merge(b, a); !b.view().Tenant(c.tenant).Context(key.Name).TransitDeleted() {
@@ -496,11 +499,10 @@ func (c *scenario) undeletedTransitKey() {
 	b := c.promote(a, false)
 	c.mustSubmit(a, command.ScheduleDestruction{Tenant: c.tenant, Key: key.ActiveKey, At: c.now, Cancel: true})
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
-	plan, err := c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
-	if c.must(err); plan.Skipped.Count != 2 {
-		c.failf("the plan does not ask to repeat the cancellation: %+v", plan)
-	}
 	c.merge(b, a)
+	if t := b.view().Tenant(c.tenant); t.Context(key.Name).TransitDeleted() || t.Version(key.ActiveKey).DestroyAt != 0 {
+		c.failf("the key is still deleted")
+	}
 }
 
 func (c *scenario) evictedTombstones() {
@@ -636,7 +638,7 @@ func (c *scenario) blockedActiveVersion() {
 	third := c.promote(b, false)
 	setStatus(third, entity.Enabled)
 	plan, err := c.snapshot(a).Plan(b.view(), entity.RestoreOptions{At: c.now})
-	if c.must(err); plan.Skipped.Count != 1 {
+	if c.must(err); skipped(plan, "raise the minimum") != 1 {
 		c.failf("the plan does not ask to raise the minimum version: %+v", plan)
 	}
 	c.merge(b, a)
@@ -715,7 +717,7 @@ func (c *scenario) blockedInDisabledKey() {
 	for _, s := range []*site{a, b} {
 		c.do(s, func(g *gen) command.Command { return g.newKey(c.tenant, context.Name, "press") })
 	}
-	c.merge(b, a)
+	c.combine(b, a)
 	key := a.view().Tenant(c.tenant).NamedKey("press")
 	c.do(a, func(g *gen) command.Command { return command.RotateKey{Version: g.keyVersion(key, 2)} })
 	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: context.Name, KeyName: key.Name, Minimum: 2})
@@ -731,7 +733,7 @@ func (c *scenario) blockedInDisabledContext() {
 	b := c.promote(a, false)
 	context := c.createTransitKey(a)
 	c.createTransitKey(b)
-	c.merge(b, a)
+	c.combine(b, a)
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(context, 2)} })
 	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: context.Name, Minimum: 2})
 	c.mustSubmit(b, command.SetContextStatus{Tenant: c.tenant, Name: context.Name, Status: entity.Disabled})

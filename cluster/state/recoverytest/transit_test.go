@@ -42,7 +42,7 @@ func (r *restoration) checkTransitKeys(before, after *facts) {
 		switch {
 		case old != nil && old.CreatedIn() != v.CreatedIn(), then != nil && then.CreatedIn() != v.CreatedIn():
 			r.failf("%s is derived from another name", v.ID)
-		case old != nil && old.Context != v.Context && entity.IsAsideName(v.Context) && encrypts(after, v):
+		case old != nil && old.Context != v.Context && entity.IsAsideName(v.Context) && encrypts(after, v) && r.options.UseBackupKeys == nil:
 			r.failf("%s still encrypts, but was set aside", v.ID)
 		case old == nil && after.has(keyOf(r.backup.facts.View, then)) && keyOf(r.backup.facts.View, then) != keyOf(after.View, v):
 			r.failf("%s was added to another key", v.ID)
@@ -90,7 +90,7 @@ func (c *scenario) recreatedTransitKey() {
 	c.merge(behind, a)
 	c.merge(diverged, a)
 	c.requireAlone(diverged, "pear", other)
-	c.requireAlone(diverged, third.AsideName(), third)
+	c.requireAlone(diverged, third.NamesakeName(), third)
 	for _, s := range []*site{a, behind} {
 		c.requireAlone(s, "pear", third)
 		for _, old := range []*entity.Context{first, second} {
@@ -199,7 +199,7 @@ func (c *scenario) combinedMinimum() {
 	}
 	c.mustSubmit(a, command.SetMinimumVersion{Tenant: c.tenant, Context: "pear", Minimum: 2})
 	c.mustSubmit(b, command.ConfigureTransitKey{Tenant: c.tenant, Context: "pear", Minimum: new(uint32(2))})
-	c.merge(b, a)
+	c.combine(b, a)
 	if c.submit(b, command.ConfigureTransitKey{Tenant: c.tenant, Context: "pear", Minimum: new(uint32(1))}).Refused == 0 {
 		c.failf("an application unblocked a version that an administrator blocked")
 	}

@@ -37,6 +37,8 @@ type truth struct {
 	pasts                       []eventSet       // by event number
 	granted, revoked, withdrawn map[permit][]int // a restore withdraws; a command revokes
 	unstamped                   eventSet         // the events before protocol version 5
+	writes                      eventSet         // the commands that granted or revoked a permit
+	policies                    map[string]int   // the event that defined each expression
 	numbers                     map[string]string
 	values                      map[string][]string // the values that each version number of a secret has had
 	removals                    map[string][]int    // the removals of a whole secret or transit key, by tenant and name
@@ -48,7 +50,7 @@ func newTruth() truth {
 	return truth{
 		granted: map[permit][]int{}, revoked: map[permit][]int{}, withdrawn: map[permit][]int{},
 		numbers: map[string]string{}, values: map[string][]string{}, leftOut: map[string][]int{},
-		removals: map[string][]int{}, unusable: map[string]bool{},
+		removals: map[string][]int{}, unusable: map[string]bool{}, policies: map[string]int{},
 	}
 }
 
@@ -89,6 +91,9 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 	}
 	for _, change := range byIdentity(changes) {
 		before, after := describe(change.Before), describe(change.After)
+		if !slices.Equal(before.permits, after.permits) {
+			w.writes.add(event)
+		}
 		for _, what := range after.permits {
 			if p := (permit{after.subject, what}); !slices.Contains(before.permits, what) {
 				w.granted[p] = append(w.granted[p], event)
@@ -121,6 +126,8 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 		if name := c.Tenant + " " + firstName(c.Name); c.Below == 0 {
 			w.removals[name] = append(w.removals[name], event)
 		}
+	case command.PutPolicy:
+		w.policies[c.Policy.Expression] = event
 	case command.SetUserStatus:
 		if c.Status == entity.Disabled {
 			disabled = c.User

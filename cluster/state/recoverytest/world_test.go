@@ -48,6 +48,7 @@ type site struct {
 	index uint64
 	knowledge
 	unfinished *backup // the backup of an interrupted restore
+	restored   int     // the number of in-place restores in its past
 }
 
 func (s *site) view() *state.View { return state.NewView(s.db, s.index) }
@@ -55,7 +56,7 @@ func (s *site) view() *state.View { return state.NewView(s.db, s.index) }
 func (s *site) since5() bool { return state.ViewInTxn(s.db.Txn(false), s.index).Cluster().Since5() }
 
 func (s *site) clone(name string) *site {
-	return &site{name: name, db: s.db.Snapshot(), index: s.index, knowledge: s.knowledge}
+	return &site{name: name, db: s.db.Snapshot(), index: s.index, knowledge: s.knowledge, restored: s.restored}
 }
 
 // backup is a backup, and also a stale replica of its site.
@@ -63,6 +64,8 @@ type backup struct {
 	*state.Backup
 	*site
 	facts *facts
+	of    *site
+	at    int64
 }
 
 type logLine struct {
@@ -122,10 +125,14 @@ func (w *world) run() {
 		switch s, n := oneOf(w, w.sites...), w.IntN(200); {
 		case n < 6:
 			w.backUp(s)
+			w.checkRetention(s)
+			w.checkDefaultBackup()
 		case n < 8:
 			w.fork(oneOf(w, w.backups...))
 		case n < 14:
 			w.restoreAny(s)
+		case n < 18:
+			w.recoverUntouched(s)
 		default:
 			w.ordinary(s)
 		}
@@ -285,7 +292,7 @@ func (w *world) snapshot(s *site) *backup {
 	view := s.view()
 	b, err := state.NewBackup(view, view.Cluster().ID, 1)
 	w.must(err)
-	return &backup{Backup: b, site: s.clone(w.id("backup")), facts: factsOf(view)}
+	return &backup{Backup: b, site: s.clone(fmt.Sprintf("backup_20270101t000000z_%016d", w.next())), facts: factsOf(view), of: s, at: w.now}
 }
 
 func (w *world) backUp(s *site) { w.keep(s, w.snapshot(s)) }

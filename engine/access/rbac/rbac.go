@@ -95,7 +95,10 @@ func ApplicationMay(s *Subject, app *entity.Application, a Action, context strin
 		return true
 	}
 	if s.AllowedContexts != nil && !slices.Contains(s.AllowedContexts, context) {
-		return false
+		name, namesake := entity.SharedName(context)
+		if !namesake || need != appDecrypt && need != appEither && need != appAny || !ApplicationMay(s, app, a, name) {
+			return false
+		}
 	}
 	g, ok := app.EffectiveGrant(context)
 	if !ok {

@@ -294,10 +294,11 @@ func (w *Fixture) ForkedBackup(commands ...command.Command) *state.Backup {
 }
 
 // RestoreState restores a backup in place, without rolling access back.
-func (w *Fixture) RestoreState(b *state.Backup) {
+func (w *Fixture) RestoreState(b *state.Backup, useBackupKeys ...string) {
 	w.T.Helper()
 	propose := func(c command.Command) (command.Outcome, error) { return w.Store.Propose(w.T.Context(), c) }
-	w.Check(b.Restore(w.Store.Node.View, entity.RestoreOptions{At: w.Now().UnixMilli()}, propose))
+	options := entity.RestoreOptions{At: w.Now().UnixMilli(), UseBackupKeys: useBackupKeys, LocalUsage: w.Engine.Keyring.LocalUsage}
+	w.Check(b.Restore(w.Store.Node.View, options, propose))
 }
 
 var (

@@ -9,7 +9,7 @@ import (
 // A part is the unit in which a restore tracks changes: a key, or an element of a list, such as
 // sign_in.providers[corp] or proxies[10.0.0.1].
 
-// access says how a setting admits callers, and thereby which of its lost changes a restore applies.
+// access says how a setting admits callers, and thereby which of its lost changes Restrict applies.
 type access uint8
 
 const (
@@ -18,7 +18,7 @@ const (
 	admitsItems                      // a list of trusted addresses
 	admitsEntries                    // a list of trusted servers
 	admitsBySecret                   // a credential
-	weakensIfOn                      // like admitsIfOn, but a restore never turns it on
+	weakensIfOn                      // like admitsIfOn, but Restrict never turns it on
 )
 
 // Part returns the name of the part for an entry of a list.
@@ -54,6 +54,41 @@ func (v Values) ChangedParts(next Values) (parts []string) {
 	}
 	slices.Sort(parts)
 	return slices.Compact(parts)
+}
+
+// Recover is like Restrict, but takes whole each setting that only the backup has changed. So it does with the entries
+// of a list that admits nobody. In other lists, the cluster's removal of an entry from initial setup leaves no stamp.
+func (v Values) Recover(backup Values, lost map[string]bool) Values {
+	next, backup := v.Restrict(backup, lost), backup.clone()
+	for _, k := range allKeys {
+		switch diverged, isLost := lost[k.Name]; {
+		case !isLost:
+		case !diverged && backup[k.Name] == nil:
+			delete(next, k.Name)
+		case !diverged:
+			next[k.Name] = backup[k.Name]
+		case k.List && k.access == admitsNobody && next[k.Name] != nil:
+			next[k.Name] = recoverEntries(k.Name, next[k.Name], backup[k.Name], lost)
+		}
+	}
+	return next
+}
+
+func recoverEntries(key string, current, backup any, lost map[string]bool) []any {
+	parts, here := elements(key, current)
+	added, there := elements(key, backup)
+	added = slices.DeleteFunc(added, func(part string) bool { return here[part] != nil })
+	next := []any{}
+	for _, part := range slices.Concat(parts, added) {
+		entry := here[part]
+		if diverged, isLost := lost[part]; isLost && !diverged {
+			entry = there[part]
+		}
+		if entry != nil {
+			next = append(next, entry)
+		}
+	}
+	return next
 }
 
 // Restrict returns v without the access that lost changes have removed from a backup's settings. The keys of "lost" are

@@ -12,8 +12,7 @@ func TestEveryKeyDeclaresItsAccess(t *testing.T) {
 
 func TestRestrict(t *testing.T) {
 	const a, a2, b = `{"name":"a"}`, `{"name":"a","tenant":"t"}`, `{"name":"b"}`
-	// Each site has changed the common value. "" stands for a key that is unset.
-	for _, c := range []struct{ key, common, cluster, backup, want string }{
+	for _, c := range []mergeCase{
 		{"vault.enabled", `true`, `true`, `false`, `false`},
 		{"vault.enabled", `true`, `true`, ``, ``},
 		{"vault.enabled", `false`, `false`, `true`, `false`},
@@ -41,26 +40,50 @@ func TestRestrict(t *testing.T) {
 		{"sign_in.providers", `[]`, `[` + a + `]`, `[` + a2 + `]`, `[]`},
 		{"sign_in.providers", `[]`, `[` + a + `]`, `[` + a + `]`, `[` + a + `]`},
 	} {
-		parse := func(value string) Values {
-			if value == "" {
-				return Values{}
-			}
-			v, err := Decode([]byte(`{"` + c.key + `":` + value + `}`))
-			if err != nil {
-				t.Fatal(err)
-			}
-			return v
+		c.check(t, Values.Restrict)
+	}
+}
+
+func TestRecover(t *testing.T) {
+	const a, a2, b, c = `{"name":"a"}`, `{"name":"a","url":"u"}`, `{"name":"b"}`, `{"name":"c"}`
+	cases := []mergeCase{
+		{"audit.keep", `"9d"`, `"8d"`, `"1d"`, `"8d"`},
+		{"audit.sinks", `[` + a + `]`, `[` + a + `,` + b + `]`, `[` + c + `]`, `[` + b + `,` + c + `]`},
+		{"audit.sinks", `[]`, `[` + a + `]`, `[` + a2 + `]`, `[` + a + `]`},
+		{"sign_in.providers", ``, `[]`, `[` + a + `]`, `[]`},
+	}
+	for _, k := range allKeys {
+		cases = append(cases, mergeCase{k.Name, ``, ``, `[` + a + `]`, `[` + a + `]`}, mergeCase{k.Name, `[]`, `[]`, ``, ``})
+	}
+	for _, c := range cases {
+		c.check(t, Values.Recover)
+	}
+}
+
+// mergeCase has the common value of a key, and the values after each site's changes. "" stands for a key that is unset.
+type mergeCase struct{ key, common, cluster, backup, want string }
+
+func (c mergeCase) check(t *testing.T, merge func(v, backup Values, lost map[string]bool) Values) {
+	t.Helper()
+	parse := func(value string) Values {
+		if value == "" {
+			return Values{}
 		}
-		changed, lost := map[string]bool{}, map[string]bool{}
-		for _, part := range parse(c.common).ChangedParts(parse(c.cluster)) {
-			changed[part] = true
+		v, err := Decode([]byte(`{"` + c.key + `":` + value + `}`))
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, part := range parse(c.common).ChangedParts(parse(c.backup)) {
-			lost[part] = changed[part]
-		}
-		got := parse(c.cluster).Restrict(parse(c.backup), lost)
-		if again := got.Restrict(parse(c.backup), lost); !equal(got, parse(c.want)) || !equal(again, got) {
-			t.Errorf("%+v: got %s, and %s the second time", c, got.Encode(), again.Encode())
-		}
+		return v
+	}
+	changed, lost := map[string]bool{}, map[string]bool{}
+	for _, part := range parse(c.common).ChangedParts(parse(c.cluster)) {
+		changed[part] = true
+	}
+	for _, part := range parse(c.common).ChangedParts(parse(c.backup)) {
+		lost[part] = changed[part]
+	}
+	got := merge(parse(c.cluster), parse(c.backup), lost)
+	if again := merge(got, parse(c.backup), lost); !equal(got, parse(c.want)) || !equal(again, got) {
+		t.Errorf("%+v: got %s, and %s the second time", c, got.Encode(), again.Encode())
 	}
 }

@@ -24,11 +24,13 @@ type RestoreRecords struct {
 type RestoreStep struct {
 	Writes []RestoreWrite `cbor:"1,keyasint"`
 	// Exchange means that the writes are to two contexts or secrets, and that the second then takes the name of the first.
+	// From protocol version 6 on, they can be any context or named key and its namesake.
 	Exchange bool `cbor:"2,keyasint,omitempty"`
 }
 
 // RestoreWrite replaces one encoded record with another. Old is empty if the record must not exist yet, and New is
-// empty if the record is a credential that the write revokes.
+// empty if the record is a credential that the write revokes. From protocol version 6 on, a step with one write can also
+// delete a user, application, policy, issuer or legal hold.
 type RestoreWrite struct {
 	Table uint8  `cbor:"1,keyasint"`
 	Old   []byte `cbor:"2,keyasint,omitempty"`

@@ -77,7 +77,7 @@ type Context struct {
 	Transit *TransitKey `cbor:"25,keyasint,omitempty"`
 	// MinimumFloor is set if an application raised MinimumVersion; see keys.LowestMinimum.
 	MinimumFloor uint32 `cbor:"26,keyasint,omitempty" since:"5"`
-	// FormerName is set if the context has left that name to another transit key; see AsideName.
+	// FormerName is set if the context has left that name to another key; see AsideName and NamesakeName.
 	FormerName string `cbor:"27,keyasint,omitempty" since:"5"`
 	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`

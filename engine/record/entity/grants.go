@@ -105,6 +105,12 @@ func (a *Application) PatternGrants() PatternGrants {
 // up, and the strictest budget that any of them sets applies. The second result is false if no grant covers the context.
 func (a *Application) EffectiveGrant(context string) (Grant, bool) {
 	g, ok := a.Grant(context)
+	if name, namesake := SharedName(context); namesake { // it decrypts for the clients of that name
+		if shared, _ := a.EffectiveGrant(name); shared.Decrypt {
+			ok = true
+			g.Context, g.Decrypt, g.Compromised = context, true, g.Compromised || shared.Compromised
+		}
+	}
 	for _, p := range a.PrefixGrants {
 		if p.Covers(context) {
 			ok = true

@@ -1,5 +1,7 @@
 package entity
 
+import "cryptoserve/engine/record/keys"
+
 // RestoreOptions holds the inputs of a restore plan other than the two states.
 type RestoreOptions struct {
 	// At is the time of the restore, and WaitFrom the time from which new waiting periods run, if that is later. Both are
@@ -11,7 +13,10 @@ type RestoreOptions struct {
 	UseBackupKeys []string
 	// Detail limits the entries that the plan holds.
 	Detail PlanDetail
-	// MergeSettings applies lost restrictions to the cluster settings, which the planner cannot decrypt.
+	// LocalUsage returns the LastProtect and MACs of a key version since this node started, whether or not it has
+	// recorded them. If it is nil, every version may have been used.
+	LocalUsage func(keyID string) keys.Usage
+	// MergeSettings applies lost changes to the cluster settings, which the planner cannot decrypt.
 	MergeSettings func(LostSettings) (MergedSettings, error)
 }
 
@@ -20,6 +25,8 @@ type LostSettings struct {
 	Current, Backup *ClusterSettings // Current is nil if the cluster has none
 	// Parts has the name of each changed SettingsPart. Its value is true if the cluster has changed that part too.
 	Parts map[string]bool
+	// Distrusted means that the cluster has since revoked the access of the user who last changed the backup's settings.
+	Distrusted bool
 	// Operators and Tenant describe the state after the restore.
 	Operators []*User
 	Tenant    func(id string) *Tenant

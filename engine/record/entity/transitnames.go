@@ -28,7 +28,7 @@ func (c *Context) AsideName() string {
 
 // KnownAs reports whether the header of one of the context's ciphertexts may have the given context name.
 func (c *Context) KnownAs(name string) bool {
-	return name == c.Name || name == c.FirstName() || IsAsideName(name) && name == c.AsideName()
+	return name == c.Name || name == c.FirstName() || IsAsideName(name) && (name == c.AsideName() || name == c.NamesakeName())
 }
 
 // InheritSettings copies the settings that only administrators control from the deleted transit key that had the name.

@@ -125,7 +125,7 @@ type NamedKey struct {
 	Adopted bool `cbor:"20,keyasint,omitempty"`
 	// MinimumFloor is set if an application raised MinimumVersion; see LowestMinimum.
 	MinimumFloor uint32 `cbor:"26,keyasint,omitempty" since:"5"`
-	// FormerName is set if the key was set aside with its context, and is the name that both had.
+	// FormerName is set if the key was set aside, alone or with its context, and is the name that it had.
 	FormerName string `cbor:"27,keyasint,omitempty" since:"5"`
 	// Reserved is the highest version number that a recovery has set aside; see NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`

@@ -9,6 +9,8 @@ type Usage struct {
 	Processed   uint64 `cbor:"4,keyasint,omitempty"`
 	LastProtect int64  `cbor:"5,keyasint,omitempty"` // Unix milliseconds; 0 if never used
 	LastProcess int64  `cbor:"6,keyasint,omitempty"`
+	// MACs means that the version has computed a MAC, so a rotation changes values that clients compare.
+	MACs bool `cbor:"7,keyasint,omitempty" since:"6"`
 }
 
 // Add returns the sum of two usage records of the same version.
@@ -17,6 +19,7 @@ func (u Usage) Add(more Usage) Usage {
 	u.Processed += more.Processed
 	u.LastProtect = max(u.LastProtect, more.LastProtect)
 	u.LastProcess = max(u.LastProcess, more.LastProcess)
+	u.MACs = u.MACs || more.MACs
 	return u
 }
 
@@ -25,5 +28,6 @@ func (u *Usage) Max(o *Usage) *Usage {
 	return &Usage{
 		Key: u.Key, Tenant: u.Tenant, Protected: max(u.Protected, o.Protected), Processed: max(u.Processed, o.Processed),
 		LastProtect: max(u.LastProtect, o.LastProtect), LastProcess: max(u.LastProcess, o.LastProcess),
+		MACs: u.MACs || o.MACs,
 	}
 }

@@ -1,0 +1,114 @@
+package recoverytest
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+)
+
+// exceptions lists what may differ between a recovered fork and its original without a line of its own in the plan. A
+// field is KIND or KIND.PATH, and "*" stands for any kind.
+var exceptions = []struct {
+	reason, fields string
+	onlyIf         func(difference) bool
+}{
+	{reason: "it describes one cluster: its membership, CA and logs", fields: "Cluster history Member Join JoinInvitation " +
+		"BackupRun StoredOutcome AuditLog AuditMembership Deletion MasterKey.Holders MasterKey.WaivedStandbys"},
+	{reason: "it may have been used since, so the plan only counts it", fields: "Device Import SettingsRequest " +
+		"Session.missing Invitation.missing RefreshFamily Approval"},
+	{reason: "its holder can log in again, so the plan only counts it", fields: "OpaqueToken.missing",
+		onlyIf: func(d difference) bool { return d.want.(*entity.OpaqueToken).Kind.Derived() }},
+	{reason: "the settings are encrypted; packages clustersettings and settings test them", fields: "ClusterSettings"},
+	{reason: "it orders writes or records a deletion", fields: "*.Stamps *.Revision Tenant.Settings.Revision " +
+		"Secret.KMIP.Revision deletedRecord DeletedUser Secret.Erasures Secret.Erased SecretStore.MergedIDs"},
+	{reason: "nil stands for the defaults", fields: "Tenant.Settings", onlyIf: func(d difference) bool {
+		want, got := *d.want.(*entity.Tenant).EffectiveSettings(), d.got.(*entity.Tenant).EffectiveSettings()
+		want.Revision = got.Revision
+		return reflect.DeepEqual(&want, got)
+	}},
+	{reason: "an earlier restore has combined two records", onlyIf: func(d difference) bool { return d.backup.restored > 0 },
+		fields: "Secret.UpdatedAt SecretStore.ID SecretStore.CreatedAt SecretStore.CreatedBy"},
+	{reason: "a fork reserves numbers and charges an allowance", fields: "*.Reserved Version.Leased"},
+	{reason: "it is a statistic or replay counter of each site", fields: "Usage Session.SeenAt Secret.KMIP.Fresh " +
+		"User.Passkeys.Counter User.Passkeys.UsedAt User.Passkeys.Answers"},
+	{reason: "a restore rejects earlier access tokens", fields: "Application.NotBefore Application.OnlyRestored",
+		onlyIf: func(d difference) bool {
+			return d.got.(*entity.Application).NotBefore >= d.want.(*entity.Application).NotBefore
+		}},
+	{reason: "it has expired, or its application is gone", fields: "RevokedToken", onlyIf: func(d difference) bool {
+		return d.want == nil || d.want.(*entity.RevokedToken).ExpiresAt <= d.now
+	}},
+	{reason: "each site re-encrypts for itself", fields: "*.Sealed Version.Origin Application.SealedKey",
+		onlyIf: func(d difference) bool {
+			sealed := func(record any) string { return payload(firstField(record, "Sealed", "SealedKey").([]byte)) }
+			return sealed(d.want) == sealed(d.got)
+		}},
+	{reason: "each site rehashes for itself", fields: "User.Password", onlyIf: func(d difference) bool {
+		return slices.Equal(describe(d.want).permits, describe(d.got).permits)
+	}},
+	{reason: "the steps of a master key rotation involve each site's HSMs", fields: "MasterKey.RotateKeys " +
+		"MasterKey.RetireBy MasterKey.RetireAskedAt MasterKey.LeftAt MasterKey.Abandon MasterKey.Check Custodians.Keys"},
+	{reason: "the rotation was not activated", fields: "MasterKey", onlyIf: func(d difference) bool {
+		return d.want == nil || d.want.(*entity.MasterKey).ActiveAt == 0
+	}},
+	{reason: "waiting periods start again", fields: "*.DestroyAt Tenant.DeleteAt", onlyIf: func(d difference) bool {
+		return describe(d.want).deadline != 0 && describe(d.got).deadline != 0
+	}},
+	{reason: "the periods for an undo start again", fields: "Secret.Locks Secret.LocksDueAt"},
+	{reason: "a destroyed secret leaves its path only to a live one", fields: "Secret SecretVersion",
+		onlyIf: func(d difference) bool { return unreadable(d.want) && unreadable(d.got) }},
+	{reason: "a lost destruction gets a waiting period", fields: "*", onlyIf: difference.awaitsDestruction},
+}
+
+func (d difference) excepted() bool {
+	matches := func(field string) bool {
+		return strings.HasPrefix(d.kind+"."+d.field+".", strings.Replace(field, "*", d.kind, 1)+".")
+	}
+	for _, e := range exceptions {
+		if slices.ContainsFunc(strings.Fields(e.fields), matches) && (e.onlyIf == nil || e.onlyIf(d)) {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitsDestruction reports whether the original has erased a record, and the fork has scheduled that.
+func (d difference) awaitsDestruction() bool {
+	if m, ok := d.want.(*keys.LegacyMaster); ok && m.Tenant == "" {
+		return true // what remains of a deleted tenant's key
+	}
+	if d.got == nil || d.want != nil && describe(d.want).subject != "" {
+		return false
+	}
+	id := firstField(d.got, "Tenant", "ID")
+	tenant := d.site.view().Tenant(reflect.ValueOf(id).String())
+	if t := tenant.Record(); t != nil && d.backup.View().Tenant(t.ID).Record() == nil {
+		return t.DeleteAt != 0 || d.listsAsLost(t, false)
+	}
+	lives := func(v *keys.Version) bool { return v.State != keys.Destroyed && v.DestroyAt == 0 }
+	switch r := d.got.(type) {
+	case *keys.Version:
+		return !lives(r)
+	case *entity.Context:
+		return !slices.ContainsFunc(tenant.ContextVersions(r.Name), lives)
+	case *keys.NamedKey:
+		return !slices.ContainsFunc(tenant.NamedKeyVersions(r.Name), lives)
+	case *keys.LegacyKey:
+		return tenant.LegacyMaster(r.Master).Scheduled()
+	case *entity.Secret: // its versions are compared too
+		return d.want == nil || r.KMIP != nil && r.KMIP.Destroyed()
+	default:
+		return describe(d.got).deadline != 0
+	}
+}
+
+// unreadable reports whether a secret or secret version, which may be nil, gives clients nothing.
+func unreadable(record any) bool {
+	if s, ok := record.(*entity.Secret); ok {
+		return s.Removed
+	}
+	return record == nil || describe(record).deadline != 0
+}

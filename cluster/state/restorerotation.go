@@ -1,0 +1,210 @@
+package state
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+)
+
+// A lost rotation returns unless clients could notice that in values that they compare. The operator then decides. That
+// decision depends on the versions and not on stamps, so it stays open for a repeated restore.
+
+// choose adds a choice about a context or named key to the plan, and reports whether the operator chose the backup's
+// side. The text completes the sentence "the record ..." and describes both sides.
+func (p *planner) choose(t *table, record any, text string) bool {
+	tenant, noun, name := t.describe(record)
+	owner := tenantName(tenant, p.result)
+	_, born, at := t.birthOf(record)
+	sum := sha256.Sum256(fmt.Appendln(nil, tenant, name, born, at))
+	key := fmt.Sprintf("%s/@%x", owner, sum[:8]) // a second approver may not see the name
+	if !p.source.names.hides(tenant) && !p.chosen[key] {
+		key = owner + "/" + name
+	}
+	choice := entity.KeyChoice{Key: key, UsesBackup: p.chosen[key] || p.chosen[entity.AllKeys]}
+	choice.Text = p.source.names.describe(tenant, owner, noun+" %s "+text, name)
+	p.plan.Choices = append(p.plan.Choices, choice)
+	return choice.UsesBackup
+}
+
+// mayHaveLookups reports whether a version may have produced deterministic outputs since the backup's state last saw it.
+func (p *planner) mayHaveLookups(v *keys.Version) bool {
+	tenant := p.result.Tenant(v.Tenant)
+	here, there := usageIn(p.cluster, v), usageIn(p.backup, v)
+	local := keys.Usage{LastProtect: p.At} // without a count, anything is possible
+	if p.LocalUsage != nil {
+		local = p.LocalUsage(v.ID)
+	}
+	c, o := tenant.Context(v.Context), tenant.NamedKey(v.KeyName)
+	switch {
+	case o != nil && o.Purpose == keys.PurposeAgree: // its peers use it without a request
+		return true
+	case o != nil && o.Purpose == keys.PurposeMAC, c != nil && c.Transit != nil && ofTransitKey(c, v):
+	case !here.MACs && !there.MACs && !local.MACs: // the Vault-compatible API also computes HMACs with a native context
+		return false
+	}
+	// Nodes record their counts late, so only a node that serves alone knows that a key is unused.
+	servers := slices.DeleteFunc(activeMembers(p.txn), func(m *entity.Member) bool { return m.Standby })
+	recorded := here.Protected != 0 && (here.Protected != there.Protected || here.LastProtect != there.LastProtect)
+	return recorded || local.LastProtect != 0 || len(servers) > 1
+}
+
+func usageIn(s *side, v *keys.Version) keys.Usage {
+	if u := first[keys.Usage](s.txn, tableUsage, indexID, v.ID); u != nil {
+		return *u
+	}
+	return keys.Usage{}
+}
+
+// rotation makes the backup's active version that of a key, if it is newer and may return. It returns the writes to the
+// previous and the new version. "current" is the key's record in the cluster.
+func (p *planner) rotation(table string, current any, here, there keyNumbers, o order) []write {
+	tenant, backup := p.result.Tenant(here.tenant), p.backup.Tenant(here.tenant)
+	active, later := tenant.Version(*here.active), backup.Version(*there.active)
+	if active == nil || later == nil || later.Number <= active.Number || !p.mayActivate(later, o) {
+		return nil
+	}
+	then := backup.Version(active.ID)
+	withdrawnHere := !active.Allows(keys.Protect, false) && !p.backup.sawChange(active.Stamps.Last())
+	if !o.lostChanges() || then == nil || withdrawnHere || p.mayHaveLookups(active) {
+		if !p.chooseRotation(tablesByName[table], current, active, later) {
+			return nil
+		}
+	}
+	*here.active = later.ID
+	return []write{p.retiring(active, then), p.activating(later)}
+}
+
+func (p *planner) chooseRotation(t *table, key any, active, later *keys.Version) bool {
+	text := fmt.Sprintf("uses version %d in the cluster and version %d in the backup; both decrypt and verify, but "+
+		"their HMACs and convergent ciphertexts differ", active.Number, later.Number)
+	next := fmt.Sprintf("to return to version %d, repeat the restore and choose the backup's key", later.Number)
+	if later.State != keys.Active {
+		next = "the backup has replaced it, so rotate the key"
+	} else if p.choose(t, key, text) {
+		return true
+	}
+	p.reviews = append(p.reviews, func() {
+		p.note(&p.plan.Skipped, t, key, fmt.Sprintf("stays at version %d, which may be in use; %s", active.Number, next))
+	})
+	return false
+}
+
+// mayActivate reports whether the backup's active version can be that of its key in the cluster.
+func (p *planner) mayActivate(v *keys.Version, o order) bool {
+	tenant := p.result.Tenant(v.Tenant)
+	c, current := tenant.Context(v.Context), tenant.Version(v.ID)
+	undeletes := o == backupNewer && v.KeyName == ""
+	switch {
+	case v.State != keys.Active && o != backupNewer:
+		return false
+	case v.State == keys.Active && c != nil && c.TransitDeleted() && ofTransitKey(c, v) && !undeletes:
+		return false
+	case current == nil:
+		return !p.deletedHere(tablesByName[tableVersions], v) && (v.State == keys.Destroyed || !isRetired(p.txn, v)) &&
+			tenant.VersionNumbered(v.Context, v.KeyName, v.Number) == nil
+	default:
+		return v.State == keys.Active && current.State == keys.Deactivated && current.DestroyAt == 0 && !current.Shadowed
+	}
+}
+
+// retiring returns the write that ends a version's time as the active one. "then" is its record in the backup, or nil.
+func (p *planner) retiring(v, then *keys.Version) write {
+	next := *v
+	if v.State == keys.Active {
+		next.State, next.DeactivatedAt = keys.Deactivated, p.At
+		if then != nil && then.DeactivatedAt != 0 {
+			next.DeactivatedAt = then.DeactivatedAt // see keys.Version.Superseded
+		}
+	}
+	return write{tablesByName[tableVersions], v, &next} // it keeps its stamps, so that its own lost changes follow
+}
+
+// activating returns the write that gives the backup's active version its state there.
+func (p *planner) activating(v *keys.Version) write {
+	current := p.result.Tenant(v.Tenant).Version(v.ID)
+	if current == nil {
+		return p.adding(tableVersions, v)
+	}
+	next := *current
+	next.State, next.DeactivatedAt, next.Leased = keys.Active, 0, max(current.Leased, v.Leased)
+	p.fork.chargeVersion(&next)
+	return write{tablesByName[tableVersions], current, &next}
+}
+
+// raiseMinimum applies the backup's minimum version to a key, as far as its active version allows.
+func (p *planner) raiseMinimum(here, there keyNumbers) {
+	active, later := p.versionAfter(here.tenant, *here.active), p.backup.Tenant(here.tenant).Version(*there.active)
+	if active == nil || later == nil {
+		return
+	}
+	here.raiseFloor(there.lowestMinimum())
+	minimum := *here.minimum
+	// The two sides may have used different ranges of numbers, so block only the versions that the backup has blocked.
+	for v := range p.backup.Tenant(here.tenant).VersionsBelow(later.Context, later.KeyName, max(*there.minimum, 1)) {
+		if p.cluster.Tenant(here.tenant).Version(v.ID) != nil {
+			minimum = max(minimum, v.Number+1)
+			break
+		}
+	}
+	if *here.minimum = max(*here.minimum, min(minimum, active.Number)); *here.minimum < minimum {
+		p.reviews = append(p.reviews, func() {
+			p.note(&p.plan.Skipped, tablesByName[tableVersions], active, fmt.Sprintf("is still the active version, so the "+
+				"backup's minimum version does not apply; rotate its key, then raise the minimum version to %d", minimum))
+		})
+	}
+}
+
+// versionAfter returns a version that the cluster has or the current step adds.
+func (p *planner) versionAfter(tenant, id string) *keys.Version {
+	if v := p.result.Tenant(tenant).Version(id); v != nil {
+		return v
+	}
+	return p.backup.Tenant(tenant).Version(id)
+}
+
+// takeNumbers adjusts the whole copy of a key to the versions that the cluster has, and returns the writes of a rotation.
+func (p *planner) takeNumbers(table string, current any, here, next, there keyNumbers) []write {
+	*next.active = *here.active
+	p.raiseNumbers(next.newest, next.reserved, *there.newest, *there.reserved)
+	writes := p.rotation(table, current, next, there, backupNewer)
+	if *next.active != *there.active {
+		*next.minimum, *next.floor = *here.minimum, *here.floor
+		p.raiseMinimum(next, there)
+	}
+	return writes
+}
+
+// withMinEncryption adds to the rotation of a transit key's named key the write that lets the minimum encryption
+// version, which its context holds, follow.
+func (p *planner) withMinEncryption(o *keys.NamedKey, rotation []write) []write {
+	c, then := p.result.Tenant(o.Tenant).Context(o.Name), p.backup.Tenant(o.Tenant).Context(o.Name)
+	if len(rotation) == 0 || c == nil || then == nil || then.Transit == nil || ownNamedKey(p.txn, c) == nil {
+		return rotation
+	}
+	next := *c
+	editTransitKey(&next).MinEncryption = max(c.Transit.MinEncryption, then.Transit.MinEncryption)
+	return append(rotation, write{tablesByName[tableContexts], c, &next})
+}
+
+// rotate applies the write of a key together with those of its rotation, and reports whether it could.
+func (p *planner) rotate(key write, rotation []write) bool {
+	if !p.step(append([]write{key}, rotation...)...) { // the key first; see numberIsCounted
+		return false
+	}
+	p.noteChange(key, "continues with the backup's newer version")
+	if added := rotation[1]; added.old == nil {
+		p.noteAdded(added, restoredAsIs)
+	}
+	return true
+}
+
+// takeKey is take for a context or named key.
+func (p *planner) takeKey(table string, current, next, backup any, rotation []write) bool {
+	if len(rotation) == 0 {
+		return p.take(table, current, next, backup)
+	}
+	return p.rotate(p.changing(table, current, next, tablesByName[table].stampsOf(backup), backupNewer), rotation)
+}

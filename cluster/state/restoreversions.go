@@ -1,0 +1,168 @@
+package state
+
+import (
+	"cmp"
+
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+)
+
+// addingVersion returns the write that adds a lost version, as its key's active version or only for decryption.
+func (p *planner) addingVersion(v *keys.Version, active bool) write {
+	next, tenant := *v, p.result.Tenant(v.Tenant)
+	if !active && (v.State == keys.Active || v.State == keys.PreActivation) {
+		next.State, next.DeactivatedAt = keys.Deactivated, p.At
+	}
+	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && ofTransitKey(c, v) {
+		if p.scheduleVersion(&next); next.DestroyAt != v.DestroyAt {
+			p.joinsDeletion(tableVersions, &next, &next.Stamps)
+		}
+	}
+	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && p.blocksInBackup(v)&^blocksOf(p.result, v) != 0 {
+		next.State, next.Reason = keys.Suspended, restoredBlock
+	}
+	next.Shadowed = tenant.VersionNumbered(v.Context, v.KeyName, v.Number) != nil
+	return p.adding(tableVersions, &next)
+}
+
+// restoredBlock is the reason for a suspension that stands in for a lost setting of the version's key.
+const restoredBlock = "blocked in a restored backup"
+
+// blocks is a set of the settings of a key that block a version. Each can be lifted separately.
+type blocks uint8
+
+const (
+	contextDisabled blocks = 1 << iota
+	keyDisabled
+	belowMinimum
+)
+
+func blocksOf(in *View, v *keys.Version) (found blocks) {
+	c, o := in.Tenant(v.Tenant).Context(v.Context), in.Tenant(v.Tenant).NamedKey(v.KeyName)
+	if c != nil && c.Status != entity.Enabled {
+		found |= contextDisabled
+	}
+	if o != nil && o.Disabled {
+		found |= keyDisabled
+	}
+	if o != nil && v.Number < o.MinimumVersion || o == nil && c != nil && v.Number < c.MinimumVersion {
+		found |= belowMinimum
+	}
+	return found
+}
+
+// retiredMasterKey completes the line of the plan for key material that cannot be decrypted.
+const retiredMasterKey = "is not restored, because its master key was retired"
+
+func restoreVersion(p *planner, v *keys.Version) {
+	contextGone := p.isGone(tableContexts, v.Tenant, v.Context) && !besideTransitKey(p.backupContext(v.Tenant, v.Context), v.KeyName)
+	switch {
+	case contextGone || p.isGone(tableNamedKeys, v.Tenant, v.KeyName):
+		if v.State == keys.Destroyed { // another backup may have the version in a key that can be restored
+			p.mark(v.Tenant, tombstoneID(tablesByName[tableVersions], v))
+		}
+	case v.State != keys.Destroyed && isRetired(p.txn, v):
+		p.skipKey(tablesByName[tableVersions], v, retiredMasterKey)
+	default:
+		p.addAs("is restored", p.addingVersion(v, false))
+	}
+}
+
+// scheduleVersion schedules the destruction of a version, which the cluster may have used since the backup's state
+// destroyed it.
+func (p *planner) scheduleVersion(v *keys.Version) {
+	if v.State == keys.Destroyed || v.DestroyAt != 0 {
+		return
+	}
+	if !v.State.MayBecome(keys.Destroyed) {
+		v.State, v.DeactivatedAt = keys.Deactivated, p.At
+	}
+	v.DestroyAt, v.Reason = p.deadline(v.Tenant), cmp.Or(v.Reason, restoredDestruction)
+}
+
+// restoredDestruction is the reason for a destruction that a restore schedules.
+const restoredDestruction = "destroyed in a restored backup"
+
+// restrictedVersion returns a copy of a version with the restrictions that only the backup knows. A destruction and a
+// compromise cannot be reversed, so they apply even if the stamps suggest that the cluster has seen them.
+func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version {
+	next, lost := *current, p.orderOf(current.Stamps, backup.Stamps).lostChanges()
+	switch {
+	case lost && backup.State == keys.Deactivated && (current.TransitFormat || current.WithHMACKey) &&
+		current.Superseded(p.cluster.Tenant(current.Tenant)) && !backup.Superseded(p.backup.Tenant(backup.Tenant)):
+		next.DeactivatedAt = backup.DeactivatedAt // so that key_version can no longer select it
+	case current.State == keys.Destroyed || current.State == keys.Compromised || current.State == backup.State:
+	case backup.State == keys.Compromised, lost && backup.State == keys.Suspended && current.DestroyAt == 0:
+		next.State, next.Reason = backup.State, backup.Reason
+	case lost && backup.State == keys.Deactivated && current.State == keys.Active && activeKey(p.backup.txn, backup) == backup.ID:
+		next.State, next.DeactivatedAt, next.Reason = backup.State, backup.DeactivatedAt, backup.Reason // not by a rotation
+	}
+	if backup.State == keys.Destroyed || lost && backup.DestroyAt != 0 {
+		p.scheduleVersion(&next)
+	}
+	return &next
+}
+
+func keepOfVersion(next, current *keys.Version) {
+	next.Context, next.FormerContext, next.KeyName = current.Context, current.FormerContext, current.KeyName
+	next.Sealed, next.Origin, next.Leased, next.Shadowed = current.Sealed, current.Origin, current.Leased, current.Shadowed
+}
+
+func takeVersion(p *planner, current, next, backup *keys.Version) bool {
+	c, active := p.result.Tenant(next.Tenant).Context(next.Context), activeKey(p.txn, current) == current.ID
+	switch {
+	case current.State == keys.Destroyed || backup.State == keys.Destroyed,
+		current.State == keys.Compromised && backup.State != keys.Compromised,
+		current.State == keys.Suspended && current.Reason == restoredBlock,
+		next.DestroyAt == 0 && c != nil && c.TransitDeleted() && ofTransitKey(c, next):
+		return false
+	case next.State == keys.Active && !active:
+		next.State, next.DeactivatedAt = keys.Deactivated, cmp.Or(current.DeactivatedAt, p.At)
+	case current.State == keys.Active && activeKey(p.backup.txn, backup) != backup.ID: // the rotation has not returned
+		return false
+	}
+	current = p.chargeLostMessages(current, backup)
+	next.Leased = current.Leased
+	return p.take(tableVersions, current, next, backup)
+}
+
+// chargeLostMessages raises a version's message count above the backup's, and returns the resulting record.
+func (p *planner) chargeLostMessages(current, backup *keys.Version) *keys.Version {
+	t, counted := tablesByName[tableVersions], *current
+	if counted.Leased = charge(backup.Leased); backup.Leased <= current.Leased || !p.step(write{t, current, &counted}) {
+		return current
+	}
+	p.note(&p.plan.Kept, t, current, "is charged an allowance for messages that were lost from its count")
+	return &counted
+}
+
+func mergeVersion(p *planner, current, backup *keys.Version, _ order) {
+	t := tablesByName[tableVersions]
+	current = p.chargeLostMessages(current, backup)
+	next := p.restrictedVersion(current, backup)
+	text := versionChange(current, next)
+	if next.State != keys.Active && current.State == keys.Active {
+		text += "; rotate its key to encrypt again"
+	}
+	w := p.changing(tableVersions, current, next, backup.Stamps, diverged)
+	if w.next == nil && (current.State != backup.State || current.DestroyAt != 0 && backup.DestroyAt == 0) {
+		p.note(&p.plan.Kept, t, current, "remains "+versionCondition(current))
+	}
+	p.change(text, w)
+}
+
+func versionChange(current, next *keys.Version) string {
+	if next.DestroyAt != current.DestroyAt {
+		return scheduledAsInBackup
+	}
+	return "becomes " + next.State.String()
+}
+
+const scheduledAsInBackup = "is scheduled for destruction, as in the backup"
+
+func versionCondition(v *keys.Version) string {
+	if v.DestroyAt != 0 {
+		return "scheduled for destruction"
+	}
+	return v.State.String()
+}

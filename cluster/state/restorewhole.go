@@ -1,0 +1,171 @@
+package state
+
+import (
+	"fmt"
+
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/diff"
+	"cryptoserve/engine/record/entity"
+)
+
+// Where only the backup has changed a record, a restore takes it whole. This file does that for every kind with stamps,
+// and reports the lost writes that do not come back. A kind declares only its exceptions; see recovery.
+
+// recoveredWhole is the plan's text for such a record.
+const recoveredWhole = "takes the changes that were lost"
+
+// planBoth plans a record that differs between the two states.
+func (k *recordKind[R]) planBoth(p *planner, t *table, current, backup *R) {
+	here, there := k.stampsOf(current), k.stampsOf(backup)
+	o := p.orderOf(here, there)
+	p.absorbing(t, current, there, o, func() {
+		// A rollback is the cluster's own change, although it leaves no stamp.
+		if !t.hasStamps || o != backupNewer || here.RolledBack || !k.takeWhole(p, current, backup) {
+			k.recovery.both(p, current, backup, o)
+		}
+	})
+	lostRollback := p.unseen && here.Last() == there.Last() && (here.RolledBack || there.RolledBack)
+	if t.hasStamps && (o.lostChanges() || lostRollback) && p.retry != nil {
+		p.reviews = append(p.reviews, func() { k.noteLostHalf(p, t, backup) })
+	}
+}
+
+// wholeCopy returns the backup's version of a record with the cluster's bookkeeping.
+func (k *recordKind[R]) wholeCopy(p *planner, current, backup *R) *R {
+	next := k.withStamps(backup, k.stampsOf(current)).(*R)
+	if at := k.deadlineOf(next); at != nil && *at != 0 {
+		if *at = *k.deadlineOf(current); *at == 0 {
+			tenant, _ := k.ownerOf(next)
+			*at = p.deadline(tenant)
+		}
+	}
+	if k.recovery.keep != nil {
+		k.recovery.keep(next, current)
+	}
+	return next
+}
+
+func (k *recordKind[R]) takeWhole(p *planner, current, backup *R) bool {
+	next := k.wholeCopy(p, current, backup)
+	if k.recovery.whole != nil {
+		return k.recovery.whole(p, current, next, backup)
+	}
+	return p.take(k.name, current, next, backup)
+}
+
+// take writes a record that only the backup has changed, together with any further writes. It returns false if that is
+// impossible even after all other records are restored.
+func (p *planner) take(table string, current, next, backup any, with ...write) bool {
+	t, text := tablesByName[table], recoveredWhole
+	if at := t.deadlineOf(next); at != nil && *at != 0 && *t.deadlineOf(current) == 0 && table != tableSecrets {
+		text = scheduledAsInBackup
+	}
+	switch w := p.changing(table, current, next, t.stampsOf(backup), backupNewer); {
+	case w.next == nil:
+	case p.step(append(with, w)...):
+		p.noteChange(w, text)
+	default:
+		return p.postpone()
+	}
+	return true
+}
+
+// postpone plans the current record again after all others. It returns false if this is already that attempt.
+func (p *planner) postpone() bool {
+	if p.retry != nil {
+		p.retries = append(p.retries, p.retry)
+	}
+	return p.retry != nil
+}
+
+// deletedOnlyThere reports whether the backup's state has deleted a record, and had seen all of its changes.
+func (p *planner) deletedOnlyThere(t *table, record any) bool {
+	deleted, _ := p.backup.deleted(t, record)
+	return deleted && p.unseen && p.backup.sawChange(t.stampsOf(record).Last()) && !p.spares(t.tenantOf(record))
+}
+
+// takeDeletion applies the lost deletion of a record that the backup lacks, and reports whether it did.
+func (p *planner) takeDeletion(t *table, record any) bool {
+	w := write{table: t, old: record}
+	if !t.deletable(p.txn) || !p.deletedOnlyThere(t, record) || !p.step(w) {
+		return false
+	}
+	p.noteChange(w, "was deleted before the backup and is deleted")
+	return true
+}
+
+// noteLostDeletion reports a record that remains although the backup's state has deleted it.
+func (p *planner) noteLostDeletion(t *table, record any) {
+	if p.unseen {
+		p.reviews = append(p.reviews, func() {
+			p.note(&p.plan.Skipped, t, record, "still exists, although it was deleted before the backup; delete it again")
+		})
+	}
+}
+
+// noteLostHalf reports how a record with lost changes still differs from the backup.
+func (k *recordKind[R]) noteLostHalf(p *planner, t *table, backup *R) {
+	now := k.counterpart(p.txn, t, backup)
+	if now == nil || k.recovery.erased != nil && k.recovery.erased(backup) {
+		return
+	}
+	if want := k.wholeCopy(p, now, backup); p.differs(now, want) {
+		p.noteDifference(t, now, want)
+	}
+}
+
+func (p *planner) noteDifference(t *table, now, want any) {
+	p.report(&p.plan.Skipped, entity.PlanRepeat, t, now, "differs from the backup; repeat the lost changes that you need",
+		diff.Of([]command.Write{{Old: now, New: want}})...)
+}
+
+// recoveryID marks, in the table of tombstones, a backup whose lost writes this cluster has recovered. The backup is an
+// ancestor from then on, but repeating its restore must still revive nothing.
+func (p *planner) recoveryID() string {
+	return fmt.Sprintf("=%x/%x", p.fork.history, p.source.Digest[:16])
+}
+
+// revives reports whether the restore brings back a user, application or policy that the cluster has deleted. A recovery
+// of lost writes does so only in doubt.
+func (p *planner) revives(t *table, record any) bool {
+	recovers := p.unseen || markedDeleted(p.cluster.txn, "", p.recoveryID())
+	return p.RollBack || !recovers || !p.certainlyDeletedHere(t, record)
+}
+
+// noteNeverRestored counts the lost records of the kinds that no restore copies, and reports the lost settings of the
+// cluster record.
+func (p *planner) noteNeverRestored() {
+	cluster, here, there := tablesByName[tableCluster], p.cluster.Cluster(), p.backup.Cluster()
+	if !p.unseen || here == nil || there == nil {
+		return
+	}
+	for _, kind := range []struct{ table, plural string }{
+		{tableSessions, "sessions and service user credentials"}, {tableRefresh, "refresh tokens"},
+		{tableTokens, "login and child tokens"}, {tableInvitations, "invitations"}, {tableDevices, "device logins"},
+		{tableApprovals, "pending approval requests"}, {tableSettingsRequests, "pending settings changes"},
+		{tableImports, "pending key imports"}, {tableMasterKeys, "unfinished master key rotations"},
+		{tableMembers, "members"},
+	} {
+		if kind.table == tableMembers && here.ID != there.ID {
+			continue
+		}
+		if n := p.countNeverRestored(tablesByName[kind.table]); n > 0 {
+			p.note(&p.plan.Skipped, cluster, here, fmt.Sprintf("does not get the backup's %s (%d)", kind.plural, n))
+		}
+	}
+	want := *here
+	want.Backups, want.TwoPeople = there.Backups, there.TwoPeople
+	if p.differs(here, &want) {
+		p.noteDifference(cluster, here, &want)
+	}
+}
+
+func (p *planner) countNeverRestored(t *table) (n int) {
+	for record := range allRecords(p.backup.txn, t.name) {
+		copied := t.class.restored() && t.fromBackup(p.fork, record) != nil
+		if !copied && find(p.txn, t, record) == nil && !p.deletedHere(t, record) {
+			n++
+		}
+	}
+	return n
+}

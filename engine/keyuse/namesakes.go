@@ -1,0 +1,65 @@
+package keyuse
+
+import (
+	"cryptoserve/engine/internal/keyref"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+)
+
+// Clients cannot tell which of two keys with one name protected a value, so a request for the name also decrypts and
+// verifies with its namesakes; see entity.NamesakeName. A namesake's own status and minimum version apply.
+
+// findNamesakes returns the enabled namesakes that can serve a request for p's key.
+func (p *Plan) findNamesakes() (found []keyref.TransitKey) {
+	span := entity.Span{Prefix: entity.NamesakePrefix(p.TransitKey().Name())}
+	covered := func(c *entity.Context) bool { // by the grant that authorized p
+		return c != nil && c.Status == entity.Enabled && c.FirstName() == p.Context.Name
+	}
+	if p.NamedKey == nil {
+		for c := range p.Tenant.ContextsIn(span) {
+			if covered(c) {
+				found = append(found, keyref.TransitKey{Context: c})
+			}
+		}
+		return found
+	}
+	for o := range p.Tenant.NamedKeysIn(span) {
+		alike := o.FormerName == p.NamedKey.Name && o.Algorithm == p.NamedKey.Algorithm && o.Protection == p.NamedKey.Protection
+		if c := p.Tenant.Context(o.Context); alike && !o.Disabled && covered(c) {
+			found = append(found, keyref.TransitKey{Context: c, NamedKey: o})
+		}
+	}
+	return found
+}
+
+// KeyOf returns p's key or the namesake that has a version. If none has it, KeyOf returns p's key and false.
+func (p *Plan) KeyOf(v *keys.Version) (keyref.TransitKey, bool) {
+	has := func(k keyref.TransitKey) bool { return v.Context == k.Context.Name && v.KeyName == k.KeyName() }
+	for _, k := range p.namesakes {
+		if has(k) {
+			return k, true
+		}
+	}
+	return p.TransitKey(), has(p.TransitKey())
+}
+
+// Covers reports whether a version, which may be nil, belongs to p's key or to one of its namesakes.
+func (p *Plan) Covers(v *keys.Version) bool {
+	if v == nil {
+		return false
+	}
+	_, ok := p.KeyOf(v)
+	return ok
+}
+
+// NamesakeVersions returns the namesakes' versions with a number, or all their versions for 0.
+func (p *Plan) NamesakeVersions(number uint32) (list []*keys.Version) {
+	for _, k := range p.namesakes {
+		for v := range p.Tenant.VersionsBelow(k.Context.Name, k.KeyName(), 0) {
+			if number == 0 || v.Number == number {
+				list = append(list, v)
+			}
+		}
+	}
+	return list
+}
