@@ -88,7 +88,8 @@ func rejectUnfinishedDrill(cfg *config.Config) error {
 		return nil
 	}
 	if _, err := cfg.Dir().ReadIdentity(); errors.Is(err, datadir.ErrUnprovisioned) || cfg.Dir().Standby() {
-		return errors.New("this node has an unfinished drill; repeat the command with --drill, or " + endDrillAdvice(cfg))
+		return errors.New("this node has an unfinished drill; repeat the command with --drill, or " +
+			endDrillAdvice(cfg))
 	}
 	return nil
 }

@@ -36,7 +36,8 @@ func TestDrillRejectsProductionClients(t *testing.T) {
 	n := &node{}
 	n.cfg.DataDir = t.TempDir()
 	allowed := net.IPNet{IP: net.IP{198, 51, 100, 0}, Mask: net.CIDRMask(24, 32)}
-	for _, mark := range []datadir.Drill{{Restored: true}, {Clients: []net.IPNet{allowed}}} { // the first needs no standby
+	// The first mark creates the directory without a standby.
+	for _, mark := range []datadir.Drill{{Restored: true}, {Clients: []net.IPNet{allowed}}} {
 		if err := n.cfg.Dir().BeginDrill(mark); err != nil {
 			t.Fatal(err)
 		}

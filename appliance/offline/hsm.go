@@ -36,7 +36,8 @@ func ProbeToken(ctx context.Context, cfg config.Config, out, progress io.Writer)
 	if store != nil {
 		c.AfterLogin = store.Sync
 	}
-	c.ReadOnly = false                                                                       // in a drill too, the probe needs its test keys, and its sandbox hides all others
+	// In a drill too, the probe needs its test keys, and its sandbox hides all others.
+	c.ReadOnly = false
 	say := func(format string, a ...any) { _, _ = fmt.Fprintf(progress, format+"\n", a...) } // the report has the results
 	prober := hsm.Prober{Progress: func(feature string) { say("testing: %s", feature) }}
 	if cfg.HSM.SOPINPath() != "" {

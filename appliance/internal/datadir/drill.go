@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// drillDir is the data directory of a drill, inside that of its host. The host's node runs the drill while it exists.
+	// drillDir is the data directory of a drill, inside that of its host. The node runs the drill while it exists.
 	drillDir = "drill"
-	// drillScratch holds drillDir while it is created or deleted, so that a drill's data is never there without its mark.
+	// drillScratch holds drillDir while it is created or deleted, so that a drill's data never lacks its mark.
 	drillScratch = ".drill.tmp"
 	// drillFile holds the Drill. It marks the directory even if that is moved.
 	drillFile = "drill.json"

@@ -54,6 +54,9 @@ audit: {dir: %[3]s/audit, segment_bytes: 4194304, archive: local, sinks: [{name:
 	s.checkDrill(standby)
 	s.mustRun("cryptoserve backup restore BACKUP --confirm BACKUP --reason practice")
 	s.decryptSamples()
+	s.until(func() bool { // the guard for unseen writes rejects it first
+		return s.tryRun("cryptoserve cluster rotate-master-key") != nil && strings.Contains(s.output, "runs a drill")
+	})
 	s.mustRun("cryptoserve backup create --output json")
 	practice := field(s.t, s.output, "backup")
 
@@ -120,7 +123,6 @@ func (s *site) checkDrill(m *host) {
 		{"cryptoserved audit print " + m.dir + "/data/drill/audit", "node.drill"},
 		{"cryptoserve backup create --target local", "drill-private"},
 		{"cryptoserve cluster invite", "runs a drill"},
-		{"cryptoserve cluster rotate-master-key --yes", "runs a drill"},
 	} {
 		if err := s.tryRun(c.command); !strings.Contains(s.output, c.want) {
 			s.t.Errorf("%s: got %v, want %q in:\n%s", c.command, err, c.want, s.output)
