@@ -20,6 +20,7 @@ var withoutValues = map[rbac.Action]string{
 	rbac.RunDrill:        "only marks the log, before the protocol version is known",
 	rbac.SupersedeNode:   "always from serving to superseded, and recorded before the protocol version is known",
 	rbac.ReinstateNode:   "always from superseded to serving, and recorded before the protocol version is known",
+	rbac.DismissBackup:   "always from reported to dismissed, for the backup in the record",
 	rbac.RemoveAudit:     "the record names the removed range, and the signed retention statement has the values",
 	rbac.ChangeValues:    "holds the values of another action",
 }

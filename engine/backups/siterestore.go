@@ -65,7 +65,7 @@ func (s *Service) RestoreSite(ctx context.Context, c *usecase.Call, site *SiteBa
 	ancestors := append(slices.Clone(site.Cluster.RestoredFrom), site.Manifest.ID)
 	cluster.RestoredFrom, cluster.MountedTargets = ancestors[max(0, len(ancestors)-maxAncestors):], site.Cluster.MountedTargets
 	if review := site.Cluster.BackupReview; review != nil {
-		cluster.BackupReview = &entity.BackupReview{Held: review.Held, Settled: review.Settled}
+		cluster.BackupReview = &entity.BackupReview{Revision: 1, Held: review.Held, Settled: review.Settled}
 	}
 	if err := s.nodes.CreateCluster(ctx, c, cluster); err != nil {
 		return err

@@ -35,7 +35,12 @@ type survey struct {
 
 func (s *Service) newPlacer() Placer {
 	return Placer{
-		HSM: s.hsm, View: s.store.View, Barrier: s.store.Barrier,
+		HSM: s.hsm, View: s.store.View,
+		Barrier: func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+			defer cancel()
+			return s.store.Barrier(ctx)
+		},
 		ReadPast: func(r io.Reader) (*stamp.Past, error) { return s.config.Archive.ReadPast(r) },
 		Compare: func(r io.Reader) (entity.BackupDifference, error) {
 			state, err := s.config.Archive.Read(r)
@@ -96,7 +101,7 @@ func (s *Service) startSurvey(maxAge time.Duration) (done <-chan struct{}, start
 func (s *Service) runSurvey(ctx context.Context) error {
 	view, placer := s.store.View(), &s.surveyor.placer
 	if s.config.Archive == nil || view.Cluster() == nil || nodes.IsStandby(view, s.nodes.ID) ||
-		s.store.Expired(s.store.Lease()) || ctx.Err() != nil {
+		s.store.Lease() == 0 || ctx.Err() != nil {
 		return nil
 	}
 	before, recovery := s.review(), view.Recovery()

@@ -92,7 +92,7 @@ func TestActionPlans(t *testing.T) {
 		"secret.delete": {}, "secret.destroy": {}, "secret-store.delete": {}, // see TestSecretPlans in package server
 		"kmip-object.destroy": {}, "kmip-object.destroy-all": {}, // see TestPlansAccountForKMIPObjects in package server
 		"approval.decide":           {}, // see TestApproverSeesTheImpactOfEveryCommand in package server
-		"backup.dismiss":            {"", "permanently"},
+		"backup.dismiss":            {"backup_1", "permanently"},
 		"cluster.orphan-delete":     {"", "permanently"},
 		"cluster.master-key-waive":  {"", "unusable"},
 		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "permanently deletes"}, "backup.restore": {"backup_1", "Lost records come back"}, "settings.change": {"", "application"},

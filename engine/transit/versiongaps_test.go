@@ -189,6 +189,7 @@ func TestRestoreBesideReusedNames(t *testing.T) {
 	created := lost.Store.View().Tenant(lost.Tenant).Secret(ref.Store, ref.Path).CreatedAt
 	newer := lost.Create("local").Backup
 	k := lost.RebuildSite(older, func(c *engine.Config) { c.Nodes.MasterKeys = &testbed.HSMMasterKeys{} })
+	k.Check(k.Engine.Backups.DismissBackup(ctx, k.OperatorCall(), newer, "frees its names"))
 	signatures = append(signatures, reuse(k, "current"))
 	k.Check(testbed.Second(k.Restore(newer, backups.RestoreSpec{NewCluster: true, Force: true})))
 
