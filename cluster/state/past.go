@@ -24,7 +24,7 @@ func (v *View) Past() *stamp.Past {
 		Cluster: c.ID, Log: log[0], Seen: log, CountsDeletions: c.Since6(), Restored: slices.Clone(c.RestoredFrom),
 	}
 	if h := historyOf(v.txn); h != nil {
-		p.Now, p.Seen = h.Now, h.vector()
+		p.Now, p.Seen, p.Unstamped = h.Now, h.vector(), h.Unstamped
 	}
 	if c.BackupReview != nil {
 		p.Settled = c.BackupReview.Settled

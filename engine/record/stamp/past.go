@@ -12,6 +12,8 @@ type Past struct {
 	// Now is the state's latest write, or zero before protocol version 5. Seen has all writes that it has seen.
 	Now  Stamp
 	Seen Vector
+	// Unstamped holds the stamps that stand for writes before protocol version 5, even if their count is 0.
+	Unstamped Vector
 	// CountsDeletions is false before protocol version 6, when a deletion did not advance Now.
 	CountsDeletions bool
 	// Created and Restored are the IDs of the backups of which the state has a record. Records of backups below the
@@ -63,7 +65,9 @@ func (p *Past) covers(backup *Past) bool {
 	if _, knowsLog := seen.find(backup.Log); backup.Now.IsZero() && !knowsLog {
 		return p.forgot(backup) // nothing records where that log was forked
 	}
-	return !slices.ContainsFunc(backup.Seen, func(s Stamp) bool { return s.Count > 0 && !seen.Covers(s) })
+	return !slices.ContainsFunc(backup.Seen, func(s Stamp) bool {
+		return (s.Count > 0 || backup.Unstamped.Covers(s)) && !seen.Covers(s)
+	})
 }
 
 func related(a, b *Past) bool {
