@@ -80,8 +80,11 @@ func (p *planner) postpone() bool {
 
 // deletedOnlyThere reports whether the backup's state has deleted a record, and had seen all of its changes.
 func (p *planner) deletedOnlyThere(t *table, record any) bool {
+	if tenant := t.tenantOf(record); tenant != "" && p.backup.Tenant(tenant).Record() == nil {
+		return false // the tenant's deletion can still be canceled
+	}
 	deleted, _ := p.backup.deleted(t, record)
-	return deleted && p.unseen && p.backup.sawChange(t.stampsOf(record).Last()) && !p.spares(t.tenantOf(record))
+	return deleted && p.unseen && p.backup.sawChange(t.stampsOf(record).Last())
 }
 
 // takeDeletion applies the lost deletion of a record that the backup lacks, and reports whether it did.

@@ -170,7 +170,7 @@ func TestTransitImportWithVersionGap(t *testing.T) {
 }
 
 // A rebuilt site may reuse the name of a lost secret or key. A newer backup of the lost site then restores the secret
-// under another path, and adds the key's versions to the current key. The test changes the HSM's master keys.
+// under another path, and the key as a namesake of the current one. The test changes the HSM's master keys.
 func TestRestoreBesideReusedNames(t *testing.T) {
 	testenv.Slow(t)
 	ctx, lost := t.Context(), testbed.NewRecoveryFixture(t)

@@ -103,6 +103,7 @@ func (w *world) replaceSite(n *node, b *backup, report string, lost []uint32) {
 	clear(w.appTokens)
 	w.start(n)
 	for _, generation := range lost {
+		w.operator("dismiss the lost backups", w.dismissLostBackups)
 		w.retire(generation, wire.RetireMasterKeyRequest{Abandon: true})
 	}
 	w.startAll()

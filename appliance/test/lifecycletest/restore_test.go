@@ -3,6 +3,7 @@
 package lifecycletest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -110,22 +111,22 @@ func (m *model) restoreContexts(b *backup, actual *model) {
 	}
 }
 
-// restoreKeys adds the lost versions of keys and secrets, and applies the destructions that only the backup knows.
+// restoreKeys adds the lost versions of keys and secrets, and applies the lost rotations and destructions.
 func (m *model) restoreKeys(b *model) {
 	for _, old := range cloneAll(b.versions) {
-		if m.version(old.id) == nil {
-			old.active = false
-			m.versions = append(m.versions, old)
+		if m.version(old.id) != nil {
+			continue
 		}
+		current := find(m.versions, func(v *version) bool { return v.active && v.sameKey(old) })
+		if old.active = old.active && current != nil && current.number < old.number; old.active {
+			current.active = false
+		}
+		m.versions = append(m.versions, old)
 	}
 	for _, old := range b.versionsIn(destroyed) {
 		v := m.version(old.id)
 		if v.state != live {
 			continue
-		}
-		successor := find(b.versions, func(other *version) bool { return other.active && other.sameKey(v) })
-		if v.active && successor != nil {
-			m.version(successor.id).active = true
 		}
 		v.state, v.active = scheduled, false
 	}
@@ -142,7 +143,26 @@ func (m *model) restoreKeys(b *model) {
 // startHistory records a site restore or a promotion, which reserves version numbers and rotates no key.
 func (w *world) startHistory() {
 	w.model.reserved = slices.Clone(tenants)
+	w.operator("dismiss the lost backups", w.dismissLostBackups)
 	w.checkNoRotation()
+}
+
+// dismissLostBackups lifts the guards for the unseen writes of backups, which can still be restored afterward.
+func (w *world) dismissLostBackups(c *client.Client) error {
+	list, err := c.Backups(w.ctx)
+	if err != nil {
+		return err
+	}
+	if list.Unchecked {
+		return pending("the backup targets are not checked yet")
+	}
+	for _, b := range list.Backups {
+		if b.Held {
+			_, err := c.DismissBackup(w.ctx, b.ID, wire.DismissBackupRequest{Reason: "test"})
+			return cmp.Or(ignore(err, "conflict"), pending("%s was held", b.ID)) // a dismissal covers earlier backups too
+		}
+	}
+	return nil
 }
 
 // checkNoRotation verifies that a recovery has created no key version. The periodic tasks may still rotate a key whose

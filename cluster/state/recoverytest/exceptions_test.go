@@ -23,14 +23,15 @@ var exceptions = []struct {
 		onlyIf: func(d difference) bool { return d.want.(*entity.OpaqueToken).Kind.Derived() }},
 	{reason: "the settings are encrypted; packages clustersettings and settings test them", fields: "ClusterSettings"},
 	{reason: "it orders writes or records a deletion", fields: "*.Stamps *.Revision Tenant.Settings.Revision " +
-		"Secret.KMIP.Revision deletedRecord DeletedUser Secret.Erasures Secret.Erased SecretStore.MergedIDs"},
+		"Secret.KMIP.Revision Application.TokensIssued Application.ClientKeysAdded " +
+		"deletedRecord DeletedUser Secret.Erasures Secret.Erased SecretStore.MergedIDs"},
 	{reason: "nil stands for the defaults", fields: "Tenant.Settings", onlyIf: func(d difference) bool {
 		want, got := *d.want.(*entity.Tenant).EffectiveSettings(), d.got.(*entity.Tenant).EffectiveSettings()
 		want.Revision = got.Revision
 		return reflect.DeepEqual(&want, got)
 	}},
 	{reason: "an earlier restore has combined two records", onlyIf: func(d difference) bool { return d.backup.restored > 0 },
-		fields: "Secret.UpdatedAt SecretStore.ID SecretStore.CreatedAt SecretStore.CreatedBy"},
+		fields: "Version.Shadowed Secret.UpdatedAt SecretStore.ID SecretStore.CreatedAt SecretStore.CreatedBy"},
 	{reason: "a fork reserves numbers and charges an allowance", fields: "*.Reserved Version.Leased"},
 	{reason: "it is a statistic or replay counter of each site", fields: "Usage Session.SeenAt Secret.KMIP.Fresh " +
 		"User.Passkeys.Counter User.Passkeys.UsedAt User.Passkeys.Answers"},
@@ -39,7 +40,8 @@ var exceptions = []struct {
 			return d.got.(*entity.Application).NotBefore >= d.want.(*entity.Application).NotBefore
 		}},
 	{reason: "it has expired, or its application is gone", fields: "RevokedToken", onlyIf: func(d difference) bool {
-		return d.want == nil || d.want.(*entity.RevokedToken).ExpiresAt <= d.now
+		want, _ := d.want.(*entity.RevokedToken)
+		return want == nil || want.ExpiresAt <= d.now || d.site.view().Application(want.Application) == nil
 	}},
 	{reason: "each site re-encrypts for itself", fields: "*.Sealed Version.Origin Application.SealedKey",
 		onlyIf: func(d difference) bool {

@@ -167,6 +167,9 @@ func (r *restoration) run() {
 	if replica.view().Digest() != after.digest { // which also shows that planning modified no shared record
 		r.failf("a second replica has another digest")
 	}
+	if r.releasedFork && r.reports("is combined with another store") {
+		return // nothing tells the stores' unstamped secrets apart, so a repetition may schedule a value that it listed
+	}
 	r.options.At += 1000
 	if again := r.restoreOn(s.clone("")); len(again) != 2 {
 		first := r.plan
@@ -247,6 +250,9 @@ func (w *world) restoreAndUndo(s *site, b *backup) {
 		if key, ok := undo.facts.bySubject[p.subject].record.(*entity.Context); ok &&
 			!sameNameAndVersion(kept.bySubject[p.subject].record.(*entity.Context), key) {
 			continue // the change of its name or active version is not a rollback, and ends the chance to undo one
+		}
+		if p.what == "allows short keys" && undo.sure.union(b.maybe) != undo.sure {
+			continue // a recovered algorithm policy and the earlier one may each allow them by another field
 		}
 		// The plain restore may have spared a last owner or operator from a lost revocation, which no undo reverses.
 		if kept.permits[p] && !after.permits[p] && !p.endsWithUser() && !w.stillRevoked(p, undo.with(b.knowledge)) {

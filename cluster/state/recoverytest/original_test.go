@@ -173,7 +173,7 @@ func (r *restoration) listsAsLost(record any, ordinary bool) bool {
 		switch {
 		case !slices.ContainsFunc(names, says):
 			return false
-		case says("differs from the backup"), says("remains deleted"), says("was deleted after"):
+		case says("differs from the backup"), says("remains deleted"), says("is restored as disabled"):
 			return !ordinary || says("_aside.") // a grant does not follow a key to another name
 		default:
 			return e.Effect == entity.PlanRepeat || e.Urgent || says("renamed") || says("under this")

@@ -82,6 +82,12 @@ func (w *world) checkDefaultBackup() {
 		if untraced && b.View().Cluster().ID != latest.Cluster {
 			continue
 		}
+		if w.releasedFork && !b.since5() { // two sites that were forced from one cluster may have the same log ID
+			continue
+		}
+		if past := b.past(); !past.CountsDeletions && b.of != of(latest).of && of(latest).past().Seen.Covers(past.Now) {
+			continue // its last writes may be deletions, which a node finds by comparing records after the restore
+		}
 		if w.holdsUnseen(b, of(latest).knowledge) {
 			w.failf("a site restore chooses %s, which lacks writes of %s", latest.ID, b.name)
 		}

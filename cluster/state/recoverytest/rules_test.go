@@ -139,7 +139,7 @@ func (r *restoration) checkNothingRemoved(before, after *facts) {
 func (r *restoration) lostDeletion(d *description, after *facts) bool {
 	switch v := d.record.(type) {
 	case *entity.User, *entity.Application, *entity.WorkloadIssuer, *entity.AuditHold:
-		return !r.backup.facts.has(d.subject) && (r.mayHaveDeleted(d.subject, r.backup.knowledge) ||
+		return !r.backup.facts.has(d.subject) && r.backup.facts.has(d.tenant) && (r.mayHaveDeleted(d.subject, r.backup.knowledge) ||
 			r.mayHaveDeleted(d.tenant, r.backup.knowledge) || anyIn(r.leftOut[d.subject], r.backup.maybe))
 	case *entity.OpaqueToken:
 		return !after.has(v.Application)
@@ -346,13 +346,16 @@ func (r *restoration) removedHere(d *description, knew knowledge) bool {
 	var name string
 	switch v := d.record.(type) {
 	case *keys.Version:
+		if c := r.compared[2].Tenant(v.Tenant).Context(v.Context); r.mayHaveDeleted(describe(c).subject, knew) {
+			return true
+		}
 		name = v.Tenant + " " + firstName(v.Context)
 	case *entity.SecretVersion:
 		if name = secretName(v.SecretRef); v.KMIP {
 			return v.Stamps.Born.IsZero() // its tombstone may have been evicted
 		}
-		if r.releasedFork && v.SealedPath != "" && anyIn(r.removals[name], r.backup.maybe) {
-			return r.reports(versionName(v) + " belongs to a deleted") // its number was taken, and its other path was removed
+		if v.SealedPath != "" && anyIn(r.removals[name], r.backup.maybe) && r.reports(versionName(v)+" belongs to a deleted") {
+			return true // its path or number was taken, and its other path was removed
 		}
 	}
 	return slices.ContainsFunc(r.removals[name], func(event int) bool {
@@ -460,11 +463,17 @@ func (w *world) checkKeys(before, after *facts, b *backup) {
 	for _, old := range recordsOf[entity.SecretVersion](before) {
 		if v := after.Tenant(old.Tenant).SecretVersion(old.Store, old.Path, old.Number); v == nil || payload(v.Sealed) != payload(old.Sealed) {
 			moved := after.bySubject[describe(old).subject]
-			if b == nil || moved == nil || moved.deadline == 0 && moved.record.(*entity.SecretVersion).Path != old.SealedPath {
+			if b == nil || moved == nil || !mayMove(after, old, moved.record.(*entity.SecretVersion)) {
 				w.failf("%s names another value", old.ID())
 			}
 		}
 	}
+}
+
+// mayMove reports whether a version is being destroyed, or has returned to its first path. A concurrent write can delay
+// the deadline of a removed secret's version; see checkNothingHidden.
+func mayMove(after *facts, old, v *entity.SecretVersion) bool {
+	return v.DestroyAt != 0 || v.Path == old.SealedPath || after.Tenant(v.Tenant).Secret(v.Store, v.Path).Removed
 }
 
 // withdrew reports whether a backup forbids encryption with a version for another reason than a rotation.
