@@ -58,7 +58,9 @@ func ReadPast(r io.Reader) (*stamp.Past, error) {
 	in := &backupReader{r: bufio.NewReader(r)}
 	txn := New().Txn(true)
 	defer txn.Abort()
-	needed := []uint8{tableNamed(tableCluster).number, tableNamed(tableBackupRuns).number, tableNamed(tableHistory).number}
+	needed := []uint8{
+		tableNamed(tableCluster).number, tableNamed(tableBackupRuns).number, tableNamed(tableHistory).number,
+	}
 	header, err := in.header()
 	for err == nil {
 		var i item

@@ -63,7 +63,8 @@ func Latest(list []*Manifest, pastOf func(*Manifest) *stamp.Past, now time.Time)
 		}
 	}
 	for _, m := range unreadable {
-		if latest == nil || m.CreatedAt.After(latest.CreatedAt) || m.Cluster == latest.Cluster && Compare(m, latest) > 0 {
+		if latest == nil || m.CreatedAt.After(latest.CreatedAt) ||
+			m.Cluster == latest.Cluster && Compare(m, latest) > 0 {
 			return m, nil
 		}
 	}
@@ -77,7 +78,8 @@ func findTips(list []*Manifest, pastOf func(*Manifest) *stamp.Past) (tips []tip,
 	}
 	var read []tip // an ancestor remembers backups that the tip has forgotten
 	for _, m := range slices.SortedFunc(slices.Values(list), descendantsFirst) {
-		if slices.ContainsFunc(read, func(t tip) bool { return t.ID == m.ID || slices.Contains(t.past.Created, m.ID) }) {
+		knows := func(t tip) bool { return t.ID == m.ID || slices.Contains(t.past.Created, m.ID) }
+		if slices.ContainsFunc(read, knows) {
 			continue
 		}
 		next := tip{m, pastOf(m)}

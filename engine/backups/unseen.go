@@ -73,7 +73,8 @@ func describeHold(h entity.HeldBackup) nodes.Problem {
 		p.Detail = "Backup " + h.ID + " has keys or secrets that its restore could not bring back."
 		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to list them, fix the cause and restore it again."
 	case entity.HoldSuspect, entity.HoldUnplaced:
-		p.Detail = "Backup " + h.ID + " cannot be read or decrypted, and may have writes that this cluster has not seen."
+		p.Detail = "Backup " + h.ID + " cannot be read or decrypted, and may have writes that this cluster has " +
+			"not seen."
 		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to see the cause, then load its master key into " +
 			"the HSM or replace the file."
 	}

@@ -268,7 +268,8 @@ func TestUnseenWritesHoldBackNamesAndMasterKeys(t *testing.T) {
 			return testbed.Second(k.Engine.KMIP.CreateObject(ctx, client(), draft))
 		},
 		"application": func(name string) error {
-			call, spec := testbed.CallOf(developer.Subject), applications.RegisterSpec{Name: name, Contexts: []string{"open"}}
+			call := testbed.CallOf(developer.Subject)
+			spec := applications.RegisterSpec{Name: name, Contexts: []string{"open"}}
 			return testbed.Second(k.Engine.Applications.RegisterApplication(ctx, call, spec))
 		},
 	}
@@ -315,8 +316,8 @@ func TestUndecryptableBackupIsReported(t *testing.T) {
 	store := func(n byte, firstKey []byte) string {
 		now := k.Now().UTC().Truncate(time.Second)
 		m := backupfile.Manifest{
-			ID: backupfile.NewID(now, [8]byte{n}), Cluster: "cluster_1", Node: "node_2", CreatedAt: now, Index: uint64(n),
-			Term: 1, StateDigest: make([]byte, 32), MasterKCV: firstKey, Program: "1", Commands: 6,
+			ID: backupfile.NewID(now, [8]byte{n}), Cluster: "cluster_1", Node: "node_2", CreatedAt: now,
+			Index: uint64(n), Term: 1, StateDigest: make([]byte, 32), MasterKCV: firstKey, Program: "1", Commands: 6,
 		}
 		var file bytes.Buffer
 		key := sensitive.New(slices.Repeat([]byte{1}, 32))
