@@ -326,11 +326,16 @@ func (n *node) openEngine() error {
 	if err != nil {
 		return err
 	}
+	if n.cfg.InDrill() {
+		n.issuer = n.issuer.ForDrill()
+	}
 	workloads := &auth.WorkloadConfig{Directory: n.engine.Authn, FIPS: mode, Log: n.log.With("part", "auth")}
 	if workloads.Discovery, err = n.config().WorkloadIdentity.Open(); err != nil {
 		return err
 	}
-	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{Directory: n.engine.Authn, Now: host.Now, Workloads: workloads})
+	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{
+		Directory: n.engine.Authn, Now: host.Now, Workloads: workloads, Drill: n.cfg.InDrill(),
+	})
 	if err != nil {
 		return err
 	}

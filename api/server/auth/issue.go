@@ -73,9 +73,18 @@ func NewIssuer(authority Authority, now func() time.Time) (*Issuer, error) {
 	return &Issuer{
 		authority: authority,
 		now:       now,
-		refresh:   newProfile(jwt.SigningMethodHS256, refreshAudience, refreshType, RefreshLifetime, now),
-		access:    newAccessProfile(now),
+		refresh:   newProfile(jwt.SigningMethodHS256, refreshType, RefreshLifetime, now, refreshAudience),
+		access:    newAccessProfile(now, false),
 	}, nil
+}
+
+// ForDrill returns the issuer of a recovery drill, whose tokens production rejects. It rejects production's refresh
+// tokens, because a client would replace its only valid one with the drill's.
+func (i *Issuer) ForDrill() *Issuer {
+	drill := *i
+	drill.refresh = newProfile(jwt.SigningMethodHS256, refreshType, RefreshLifetime, i.now, drillAudience)
+	drill.access = newAccessProfile(i.now, true)
+	return &drill
 }
 
 // IssueAccess returns an access token that lists the contexts for which the application currently has grants. If the
@@ -95,7 +104,7 @@ func (i *Issuer) issueAccess(ctx context.Context, app *entity.Application, famil
 	if err != nil {
 		return "", time.Time{}, fmt.Errorf("failed to load the signing key of application %s: %w", app.ID, err)
 	}
-	c := i.newClaims(app, accessAudience, accessType, AccessLifetime)
+	c := i.access.newClaims(app)
 	if app.NotBefore != 0 {
 		c.IssuedAt = max(c.IssuedAt, unixSeconds(app.NotBefore/1000+1))
 		if err := i.waitUntilValid(ctx, c.IssuedAt); err != nil {
@@ -329,7 +338,7 @@ func (i *Issuer) parseRefresh(
 }
 
 func (i *Issuer) signRefresh(key sensitive.Bytes, app *entity.Application, family string) (string, time.Time, error) {
-	c := i.newClaims(app, refreshAudience, refreshType, RefreshLifetime)
+	c := i.refresh.newClaims(app)
 	c.Family = family
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, c).SignedString(key.Reveal())
 	if err != nil {
@@ -338,13 +347,13 @@ func (i *Issuer) signRefresh(key sensitive.Bytes, app *entity.Application, famil
 	return token, c.ExpiresAt.time(), nil
 }
 
-func (i *Issuer) newClaims(app *entity.Application, aud, kind string, lifetime time.Duration) *claims {
-	now := i.now()
+func (p profile) newClaims(app *entity.Application) *claims {
+	now := p.now()
 	return &claims{
-		Issuer: issuer, Subject: app.ID, Audience: audience{aud}, Type: kind, Tenant: app.Tenant,
+		Issuer: issuer, Subject: app.ID, Audience: audience{p.audience}, Type: p.kind, Tenant: app.Tenant,
 		ID:        base64.RawURLEncoding.EncodeToString(random16()),
 		IssuedAt:  unixSeconds(now.Unix()),
-		ExpiresAt: unixSeconds(now.Add(lifetime).Unix()),
+		ExpiresAt: unixSeconds(now.Add(p.lifetime).Unix()),
 	}
 }
 

@@ -218,3 +218,33 @@ func TestRefreshTokenSurvivesClockCorrection(t *testing.T) {
 	_, err = f.issuer.Refresh(t.Context(), &usecase.Call{}, revoked)
 	wantUnauthenticated(t, err, nil)
 }
+
+func TestDrillTokensStayInTheDrill(t *testing.T) {
+	f := newFixture(t)
+	drill := f.issuer.ForDrill()
+	verifier, err := NewVerifier(VerifierConfig{Directory: f.fakeDirectory, Now: f.clock.now, Drill: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	tokens, err := drill.Issue(t.Context(), &usecase.Call{}, f.Application(shop), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.verifier.Verify(tokens.Access); !errors.Is(err, errClaims) {
+		t.Errorf("the drill's access token in production: %v", err)
+	}
+	if _, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, tokens.Refresh); !errors.Is(err, errClaims) {
+		t.Errorf("the drill's refresh token in production: %v", err)
+	}
+	if _, err := drill.Refresh(t.Context(), &usecase.Call{}, f.refreshToken(t, shop)); !errors.Is(err, errClaims) {
+		t.Errorf("production's refresh token in the drill: %v", err)
+	}
+	if tokens, err = drill.Refresh(t.Context(), &usecase.Call{}, tokens.Refresh); err != nil {
+		t.Fatal(err)
+	}
+	for _, token := range []string{tokens.Access, f.accessToken(t, shop)} {
+		if _, err := verifier.Verify(token); err != nil {
+			t.Errorf("an access token in the drill: %v", err)
+		}
+	}
+}

@@ -32,6 +32,9 @@ const (
 	refreshAudience = "cryptoserve-refresh"
 	accessType      = "access"
 	refreshType     = "refresh"
+	// drillAudience marks the tokens of a recovery drill. A drill has production's signing keys, but neither its later
+	// revocations nor its audit log, so production must reject them.
+	drillAudience = "cryptoserve-drill"
 
 	// leeway is the tolerated clock skew: how far a token issuer's clock may be ahead of this node's. It does not
 	// extend a token's lifetime.
@@ -199,6 +202,7 @@ func expired(s *rbac.Subject) error {
 // profile defines the required header and claims of one kind of token. It is immutable.
 type profile struct {
 	algorithms []string // accepted "alg" values, all naming the same algorithm
+	audience   string   // of new tokens
 	kind       string
 	lifetime   time.Duration
 	parser     *jwt.Parser
@@ -212,7 +216,10 @@ func init() {
 	jwt.RegisterSigningMethod(algEd25519, func() jwt.SigningMethod { return jwt.SigningMethodEdDSA })
 }
 
-func newProfile(method jwt.SigningMethod, audience, kind string, lifetime time.Duration, now func() time.Time) profile {
+// newProfile returns a profile that accepts any of the audiences, and issues tokens for the first.
+func newProfile(
+	method jwt.SigningMethod, kind string, lifetime time.Duration, now func() time.Time, audiences ...string,
+) profile {
 	algorithms := []string{method.Alg()}
 	if method == jwt.SigningMethodEdDSA {
 		algorithms = append(algorithms, algEd25519)
@@ -220,7 +227,7 @@ func newProfile(method jwt.SigningMethod, audience, kind string, lifetime time.D
 	options := []jwt.ParserOption{
 		jwt.WithValidMethods([]string{method.Alg()}),
 		jwt.WithIssuer(issuer),
-		jwt.WithAudience(audience),
+		jwt.WithAudience(audiences...),
 		jwt.WithExpirationRequired(),
 		jwt.WithLeeway(leeway),
 		jwt.WithStrictDecoding(),
@@ -232,7 +239,10 @@ func newProfile(method jwt.SigningMethod, audience, kind string, lifetime time.D
 	if kind != refreshType {
 		options = append(options, jwt.WithIssuedAt())
 	}
-	return profile{algorithms: algorithms, kind: kind, lifetime: lifetime, now: now, parser: jwt.NewParser(options...)}
+	return profile{
+		algorithms: algorithms, audience: audiences[0], kind: kind, lifetime: lifetime, now: now,
+		parser: jwt.NewParser(options...),
+	}
 }
 
 // keyFunc returns the key for verifying a token's signature, given the token's key ID and its still unverified claims.

@@ -41,6 +41,8 @@ type VerifierConfig struct {
 	CacheEntries int
 	// Workloads enables the tokens of trusted issuers. If it is nil, they are rejected.
 	Workloads *WorkloadConfig
+	// Drill also accepts the access tokens of a recovery drill.
+	Drill bool
 }
 
 // Verifier authenticates requests. It is safe for concurrent use.
@@ -81,7 +83,7 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 	v := &Verifier{
 		directory: c.Directory,
 		now:       c.Now,
-		access:    newAccessProfile(c.Now),
+		access:    newAccessProfile(c.Now, c.Drill),
 		verified:  verified,
 		certified: certified,
 	}
@@ -196,8 +198,12 @@ func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 }
 
 // newAccessProfile returns the profile for access tokens.
-func newAccessProfile(now func() time.Time) profile {
-	return newProfile(jwt.SigningMethodEdDSA, accessAudience, accessType, AccessLifetime, now)
+func newAccessProfile(now func() time.Time, drill bool) profile {
+	audiences := []string{accessAudience}
+	if drill {
+		audiences = []string{drillAudience, accessAudience}
+	}
+	return newProfile(jwt.SigningMethodEdDSA, accessType, AccessLifetime, now, audiences...)
 }
 
 // accessKey returns the public key that verifies app's access tokens, after checking that the token's tenant and key ID
