@@ -74,7 +74,7 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 	var serving sync.WaitGroup
 	accepting := cmp.Or(mode.accepting, new(sync.WaitGroup))
 	for _, l := range listener.lend() {
-		accepting.Go(func() { ended <- server.Serve(l) })
+		accepting.Go(func() { ended <- server.Serve(n.forClients(l)) })
 	}
 	showing, stop := context.WithCancel(ctx)
 	reloaded := make(chan struct{}, 1)

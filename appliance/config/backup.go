@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ type BackupConfig struct {
 	// If none is set, initial setup adds one in `DATA_DIR/backups`. Default: none.
 	Targets []BackupTargetConfig `yaml:"targets"`
 
-	readOnly bool // see isolateDrill
+	drillDir string // if set, the targets are read-only; see isolateDrill
 }
 
 // BackupTargetConfig is a backup target: a directory or an S3 bucket.
@@ -167,12 +168,12 @@ func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]backups.BackupT
 		if err != nil {
 			return nil, fmt.Errorf("backup target %q: %w", t.Name, err)
 		}
-		if c.readOnly {
+		if d, ok := place.(*backupfile.Directory); ok {
+			d.Track(cmp.Or(c.drillDir, dataDir), t.Name)
+		}
+		if c.drillDir != "" {
 			targets = append(targets, backups.BackupTarget{Name: t.Name, Storage: backups.ReadOnly{Target: place}})
 			continue
-		}
-		if d, ok := place.(*backupfile.Directory); ok {
-			d.Track(dataDir, t.Name)
 		}
 		if err := atomicfile.CheckWritable(t.Directory); err != nil {
 			log.Error("backup target is read-only; backups to it will fail", "target", t.Name, "error", err)

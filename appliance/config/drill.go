@@ -21,6 +21,6 @@ func (c *Config) isolateDrill() {
 	c.Audit.Archive = ""
 	c.Audit.Sinks = nil
 	c.Audit.Witnesses = nil
-	c.Backup.readOnly = true
+	c.Backup.drillDir = string(c.drill)
 	c.HSM.readOnly = true
 }

@@ -1,14 +1,17 @@
 package config
 
 import (
+	"errors"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/backups"
 	"cryptoserve/engine/sys/yamlfile"
 )
@@ -89,5 +92,30 @@ cluster: {listen: "a:1", advertise: "a:1", address_map: {"b:1": "c:1"}}`},
 		if _, ok := targets[0].Storage.(backups.ReadOnly); !ok {
 			t.Errorf("%s: the backup target is a %T, want it read-only", name, targets[0].Storage)
 		}
+	}
+}
+
+func TestDrillDetectsAnUnmountedShare(t *testing.T) {
+	c := Config{DataDir: t.TempDir()}
+	share := t.TempDir()
+	c.Backup.Targets = []BackupTargetConfig{{Name: "share", Directory: share}}
+	list := func() error {
+		targets, err := c.Backup.Open(c.DataDir, slog.New(slog.DiscardHandler))
+		if err == nil {
+			_, err = targets[0].Storage.List(t.Context())
+		}
+		return err
+	}
+	marker := filepath.Join(share, backupfile.Marker)
+	if err := errors.Join(os.WriteFile(marker, nil, 0o600), list(), os.Remove(marker)); err != nil {
+		t.Fatal(err)
+	}
+	dir := c.Dir()
+	err := errors.Join(dir.SetStandby(true), os.Mkdir(dir.RaftDir(), 0o700), dir.BeginDrill(datadir.Drill{}))
+	if c.DetectDrill(); err != nil || !c.InDrill() {
+		t.Fatalf("no drill: %v", err)
+	}
+	if err := list(); !errors.Is(err, backupfile.ErrNoTarget) {
+		t.Errorf("got %v, want ErrNoTarget", err)
 	}
 }

@@ -27,6 +27,10 @@ import (
 func Recover(
 	ctx context.Context, cfg config.Config, from string, in io.Reader, out io.Writer, log *slog.Logger,
 ) (err error) {
+	if cfg.InDrill() { // before the custodians enter their shares
+		return fmt.Errorf("a drill cannot store keys in the HSM; stop the node, delete %s and repeat this command",
+			cfg.Dir())
+	}
 	if _, err := cfg.PrepareRecovery(); err != nil {
 		return err
 	}

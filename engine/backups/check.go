@@ -278,7 +278,7 @@ func (s *Service) listWithin(ctx context.Context, key string, t *BackupTarget) l
 
 func listNow(ctx context.Context, t *BackupTarget) listing {
 	items, err := t.Storage.List(ctx)
-	d, isDirectory := t.Storage.(*backupfile.Directory)
+	d, isDirectory := forReading(t.Storage).(*backupfile.Directory)
 	return listing{items, isDirectory && err == nil && !d.Mounted(), err}
 }
 

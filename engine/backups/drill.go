@@ -23,13 +23,12 @@ func (ReadOnly) Put(context.Context, string, io.Reader) error { return errReadOn
 // Delete fails.
 func (ReadOnly) Delete(context.Context, string) error { return errReadOnly }
 
-// bucketOf returns the S3 bucket of a target, for reading.
-func bucketOf(t backupfile.Target) (bucket *backupfile.S3, ok bool) {
+// forReading returns a target without its ReadOnly wrapper, so that the caller can inspect its type.
+func forReading(t backupfile.Target) backupfile.Target {
 	if shared, wrapped := t.(ReadOnly); wrapped {
-		t = shared.Target
+		return shared.Target
 	}
-	bucket, ok = t.(*backupfile.S3)
-	return bucket, ok
+	return t
 }
 
 func (s *Service) inDrill() bool { return s.config.Drill != nil }

@@ -141,7 +141,7 @@ const hiddenProblem = "the backup is hidden by a delete marker (see operate/back
 // hiddenIn returns the backups in an S3 target that are hidden by delete markers. It returns nil for other targets, and
 // if this node cannot list the bucket's object versions.
 func hiddenIn(ctx context.Context, t *BackupTarget) (list []BackupInfo) {
-	bucket, ok := bucketOf(t.Storage)
+	bucket, ok := forReading(t.Storage).(*backupfile.S3)
 	if !ok {
 		return nil
 	}

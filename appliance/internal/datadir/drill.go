@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"cryptoserve/engine/sys/atomicfile"
 )
@@ -27,6 +28,8 @@ type Drill struct {
 	// know, and accepts connections only from its own host and from Clients.
 	Restored bool        `json:"restored,omitempty"`
 	Clients  []net.IPNet `json:"clients,omitempty"`
+	// Contact is the standby's last contact with the primary when the drill began, in Unix seconds.
+	Contact int64 `json:"contact,omitempty"`
 }
 
 func (d Dir) isDrill() bool {
@@ -36,13 +39,24 @@ func (d Dir) isDrill() bool {
 
 // FindDrill returns the data directory of the drill in d, or "" if there is none.
 func (d Dir) FindDrill() Dir {
-	if inner := Dir(d.Path(drillDir)); inner.isDrill() {
+	if inner := Dir(d.Path(drillDir)); inner.isDrill() && !d.ranSince(inner.ReadDrill()) {
 		return inner
 	}
 	if d.isDrill() {
 		return d
 	}
 	return ""
+}
+
+// ranSince reports whether the node in d has run since a drill began, which releases before 1.4.0 allow. It may be
+// production by now, so the drill must not replace it after an upgrade.
+func (d Dir) ranSince(mark Drill) bool {
+	if _, err := os.Lstat(d.Path(IdentityFile)); err != nil {
+		return false
+	}
+	contact, standby := d.LastContact()
+	replicated := mark.Contact != 0 && contact.Unix() != mark.Contact // a damaged mark does not end a drill
+	return mark.Restored || !standby || replicated
 }
 
 // outer returns the directory with the lock and AccessFile, which a drill shares with its host's node.
@@ -64,8 +78,14 @@ func (d Dir) ReadDrill() (mark Drill) {
 // BeginDrill atomically creates the data directory of a drill in d, or updates the mark of an existing one. Unless the
 // drill is a site restore, it starts as a copy of the standby. The caller must hold the lock.
 func (d Dir) BeginDrill(mark Drill) error {
+	if contact, standby := d.outer().LastContact(); standby {
+		mark.Contact = contact.Unix()
+	}
 	if d.isDrill() {
 		return d.writeIndented(drillFile, mark)
+	}
+	if _, err := os.Lstat(d.Path(drillDir)); err == nil {
+		return fmt.Errorf("%s exists, but is not a current drill; delete or move it", d.Path(drillDir))
 	}
 	scratch := Dir(d.Path(drillScratch))
 	if err := errors.Join(os.RemoveAll(string(scratch)), scratch.Create()); err != nil {
@@ -103,7 +123,7 @@ func copiedToDrill(name string) bool {
 	case standbyFile, CertificateFile, RequestFile:
 		return true
 	}
-	return filepath.Ext(name) == ".json"
+	return filepath.Ext(name) == ".json" || strings.HasPrefix(name, "backup-target.") // see backupfile.Directory.Track
 }
 
 func (d Dir) copyStandby(to Dir) error {

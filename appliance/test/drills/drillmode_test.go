@@ -88,6 +88,7 @@ func (s *site) practiceSiteRestore(m *host) {
 	s.placeholders["FILE"] = m.config()
 	s.mustFail("cryptoserved restore --config FILE --drill missing.csbackup", "missing.csbackup")
 	s.mustFail("cryptoserved serve --config FILE", "unfinished drill")
+	s.mustFail("cryptoserved recover --config FILE BACKUP", "a drill cannot store keys")
 	s.mustFail("cryptoserved restore --config FILE BACKUP", "never becomes production")
 	s.follow(sectionCommands(s.t, "drill", "Practice a site restore"), m)
 	s.target = m
