@@ -76,14 +76,15 @@ type backupChecker struct {
 }
 
 // expectedBackups returns the records of the successful backup runs, newest first. Their backups should be retrievable.
-// If a schedule is active, only runs that used the schedule's target are included. Backups that this cluster was
-// restored from come last.
+// If a schedule is active, only runs that used the schedule's target or a drill's are included. Backups that this
+// cluster was restored from come last.
 func (s *Service) expectedBackups() []*entity.BackupRun {
 	var created, restored []*entity.BackupRun
 	schedule := s.activeSchedule()
 	for _, r := range slices.Backward(s.store.View().BackupRuns()) {
+		counts := schedule == nil || r.Target == schedule.Target || s.inDrill() && r.Target == s.config.Drill.Name
 		switch {
-		case !r.Succeeded() || r.Rehearse || schedule != nil && r.Target != schedule.Target:
+		case !r.Succeeded() || r.Rehearse || !counts:
 		case r.Restore:
 			restored = append(restored, r)
 		default:

@@ -57,8 +57,13 @@ audit: {dir: %[3]s/audit, segment_bytes: 4194304, archive: local, sinks: [{name:
 	s.until(func() bool { // the guard for unseen writes rejects it first
 		return s.tryRun("cryptoserve cluster rotate-master-key") != nil && strings.Contains(s.output, "runs a drill")
 	})
-	s.mustRun("cryptoserve backup create --output json")
+	s.mustRun("cryptoserve backup schedule --every 1h --target local")
+	s.mustRun("cryptoserve key create practice --context general --algorithm ECDSA-P256")
+	s.until(func() bool { return s.tryRun("cryptoserve backup create --output json") == nil }) // the schedule may run
 	practice := field(s.t, s.output, "backup")
+	s.until(func() bool {
+		return s.tryRun("cryptoserve status") == nil && !strings.Contains(s.output, "keys-not-backed-up")
+	})
 
 	s.target = primary
 	s.mustRun(fmt.Sprintf("cp %s/drill/drill-backups/* %s/backups", data, primary.dir))
