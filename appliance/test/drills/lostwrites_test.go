@@ -48,7 +48,7 @@ func lostWrites(s *site) *outcome {
 	s.placeholders["BACKUP"] = newer
 	s.awaitUnseenWrites(false)
 	s.followRunbook("lost-writes", fresh) // the backup is an ancestor by now
-	for range 2 { // repeating a choice is harmless
+	for range 2 {                         // repeating a choice is harmless
 		s.follow(sectionCommands(s.t, "lost-writes", "Choose a key"), fresh)
 	}
 	s.find(`replaced +(0) records`)
