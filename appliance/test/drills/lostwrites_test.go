@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-const createTagsKey = "cryptoserve key create tags --context general --algorithm HMAC-SHA256"
+const createTagsKey = "cryptoserve key create tags --context general --algorithm MAC"
 
 // lostWrites rebuilds a site from an old backup, and then recovers from a newer backup and from the audit log.
 func lostWrites(s *site) *outcome {
 	first, fresh := s.hosts[0], s.newHost()
 	target, export := filepath.Join(first.dir, "backups"), filepath.Join(s.dir, "export")
 	s.placeholders["POLICY"] = filepath.Join(s.dir, "audit.policy")
-	s.addRescuer()
+	s.placeholders["MAC"] = "HMAC-SHA256"
 	s.mustRun("cryptoserve cluster settings set audit.archive=local")
 	oldest := s.createBackup()
 	s.mustRun(createTagsKey)
@@ -33,7 +33,8 @@ func lostWrites(s *site) *outcome {
 		"echo 'backup: {targets: [{name: local, directory: %[3]s}]}' >> %[2]s/config.yaml", first.dir, fresh.dir, target))
 	s.target = fresh
 	s.follow([]string{"cryptoserved restore --config FILE " + oldest, "cryptoserved serve --config FILE"}, fresh)
-	s.signInAgain("rescuer")
+	s.mustRun("cryptoserve login --user owner --password-stdin < " + filepath.Join(first.dir, "owner.password"))
+	s.renewTokens()
 	s.mustRun(createTagsKey)
 	s.mustRun("cryptoserve user create responder --role viewer --password-file <(printf 'one more long password')")
 	s.awaitUnseenWrites(true)
@@ -48,7 +49,8 @@ func lostWrites(s *site) *outcome {
 	s.placeholders["BACKUP"] = newer
 	s.awaitUnseenWrites(false)
 	s.followRunbook("lost-writes", fresh) // the backup is an ancestor by now
-	for range 2 {                         // repeating a choice is harmless
+
+	for range 2 { // repeating a choice is harmless
 		s.follow(sectionCommands(s.t, "lost-writes", "Choose a key"), fresh)
 	}
 	s.find(`replaced +(0) records`)

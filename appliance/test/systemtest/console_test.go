@@ -549,6 +549,10 @@ func TestConsoleForcedRestore(t *testing.T) {
 		_, text := b.open("/console/contexts/invoices", nil)
 		return strings.Contains(text, "before the backup")
 	}
+	rehearse := strings.Replace(restore, "restore-", "rehearse-", 1)
+	if plan, _ := b.submit(rehearse, "force", "yes"); !strings.Contains(plan, "description: after the backup -") {
+		t.Errorf("the rehearsal does not show the old and new description:\n%s", plan)
+	}
 	if _, rejection := b.submit(restore, fields...); !strings.Contains(rejection, "force the restore") || restored() {
 		t.Fatalf("without force: rejection %q, restored = %t", rejection, restored())
 	}
