@@ -24,7 +24,7 @@ func lostWrites(s *site) *outcome {
 	newer := s.createBackup()
 	s.mustRun("cryptoserve app create latecomer --keyless")
 	unwanted := s.createBackup()
-	s.mustRun("cryptoserve audit policy --out POLICY && cryptoserve audit export --out " + export)
+	s.mustRun("cryptoserve audit export --out " + export)
 	s.stop(first)
 
 	o := &outcome{began: time.Now(), served: true, symptom: "backup-unseen-writes"}
@@ -57,9 +57,13 @@ func lostWrites(s *site) *outcome {
 	s.requireUserStatus("responder", "active")
 	o.recoveryTime = time.Since(o.began)
 
+	listing := sectionCommands(s.t, "lost-writes", "Repeat later writes")
+	s.mustRun(listing[0])
+	s.decryptSamples()
+	s.stop(fresh) // the rest needs no node
 	for _, source := range []string{target, export} {
 		s.placeholders["SOURCE"] = source
-		s.mustRun(sectionCommands(s.t, "lost-writes", "Repeat later writes")[0])
+		s.mustRun(listing[1])
 		if !strings.Contains(s.output, `name "" -> "latecomer"`) || strings.Contains(s.output, "context.rotate") {
 			s.t.Errorf("%s: want only the changes after the backup, got:\n%s", source, s.output)
 		}
