@@ -13,7 +13,8 @@ func changeLines() []string {
 			`"result":%q%s}`, seq, second, node, action, result, rest)
 	}
 	values := func(index int) string {
-		return fmt.Sprintf(`,"commit_index":%d,"changes":[{"object":"user","id":"u","name":"a\n","field":"f","new":"x"}]`, index)
+		return fmt.Sprintf(`,"commit_index":%d,"changes":`+
+			`[{"object":"user","id":"u","name":"a\n","field":"f","new":"x"}]`, index)
 	}
 	return []string{
 		line("a", 1, 1, "context.create", "success", ""),
@@ -49,7 +50,8 @@ func TestChangeLog(t *testing.T) {
 			if err != nil || strings.Join(got, " ") != want || logs[0].Last.Second() != 7 || logs[1].Last.Second() != 8 {
 				t.Fatalf("after %v: got %v in %v, %v, want %s", after, got, logs, err, want)
 			}
-			if text := DescribeChange(changes[len(changes)-3]); strings.Count(text, "\n") != 1 || !strings.HasSuffix(text, `"" -> "x"`) {
+			text := DescribeChange(changes[len(changes)-3])
+			if strings.Count(text, "\n") != 1 || !strings.HasSuffix(text, `"" -> "x"`) {
 				t.Errorf("got %q, want the record and one line of values", text)
 			}
 			if l.ReachesPoint() == (after == Point{}) {
@@ -61,7 +63,9 @@ func TestChangeLog(t *testing.T) {
 
 func TestChangeLogRejectsPartialInput(t *testing.T) {
 	line := changeLines()[0]
-	for _, text := range []string{"", "time,node", `{"records":[]}`, line + line[:20], "[" + line, "[" + line + "][]", line + "]"} {
+	for _, text := range []string{
+		"", "time,node", `{"records":[]}`, line + line[:20], "[" + line, "[" + line + "][]", line + "]",
+	} {
 		if err := NewChangeLog(Point{}).ReadJSON(strings.NewReader(text)); err == nil {
 			t.Errorf("%q was accepted", text)
 		}

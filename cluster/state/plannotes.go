@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-// Each function here adds an entry about a record to the plan, unless the text is empty. The text completes the sentence
-// "the record ...". It is a format without arguments, and must contain no names.
+// Each function here adds an entry about a record to the plan, unless the text is empty. The text completes the
+// sentence "the record ...". It is a format without arguments, and must contain no names.
 
 // restoredAsIs is the text for a record that comes back with nothing to point out.
 const restoredAsIs = "is restored"

@@ -61,7 +61,8 @@ func TestPlanDetail(t *testing.T) {
 		}
 		p.note(&p.plan.Added, users, user, "is restored as disabled")
 		p.warn(&p.plan.Skipped, users, user, "is locked out")
-		if len(p.plan.Entries(entity.PlanChanged)) != 1 || p.plan.Entries(entity.PlanStops)[0].Text != "user u is locked out" {
+		if len(p.plan.Entries(entity.PlanChanged)) != 1 ||
+			p.plan.Entries(entity.PlanStops)[0].Text != "user u is locked out" {
 			t.Errorf("detail %d: long lists hide an altered addition or a warning", detail)
 		}
 	}

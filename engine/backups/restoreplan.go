@@ -59,12 +59,14 @@ func (s *Service) planRestore(
 	return err
 }
 
-func (s *Service) plan(ctx context.Context, state LoadedState, in RestoreSpec, rollBack bool) (entity.RestorePlan, error) {
+func (s *Service) plan(
+	ctx context.Context, state LoadedState, in RestoreSpec, rollBack bool,
+) (entity.RestorePlan, error) {
 	defer deadline.Pause(ctx)() // the work grows with the state
 	return state.Plan(s.restoreOptions(ctx, in, rollBack))
 }
 
-// recovers reports whether a restore recovers lost writes, repeats such a restore, or makes a choice that one left open.
+// recovers reports whether a restore recovers lost writes, repeats such a restore, or makes a later choice.
 func (s *Service) recovers(id string, relation stamp.Relation, in RestoreSpec) bool {
 	if relation != stamp.Ancestor {
 		return relation == stamp.Unseen

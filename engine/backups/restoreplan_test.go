@@ -38,7 +38,8 @@ func TestRecoveringLostWritesNeedsNoFlag(t *testing.T) {
 			t.Errorf("%+v: the plan is %+v, want the rehearsal's, %+v", in, done.Report.Plan, preview.Report.Plan)
 		}
 		if !enabled(lost) || enabled(emergency) == in.Force || (done.Replaced > 0) != in.Force {
-			t.Errorf("%+v changed %q, want the lost application back, and a rollback only if forced", in, done.Report.Plan.Changed.Lines)
+			t.Errorf("%+v changed %q, want the lost application back, and a rollback only if forced",
+				in, done.Report.Plan.Changed.Lines)
 		}
 	}
 }

@@ -37,7 +37,9 @@ func (o *restoreOptions) flags(cmd *cobra.Command) {
 // planRequest is a rehearsal or a restore.
 type planRequest func(*client.Client, context.Context, string, wire.RestoreBackupRequest) (wire.BackupReport, error)
 
-func rehearse(c *client.Client, ctx context.Context, id string, r wire.RestoreBackupRequest) (wire.BackupReport, error) {
+func rehearse(
+	c *client.Client, ctx context.Context, id string, r wire.RestoreBackupRequest,
+) (wire.BackupReport, error) {
 	return c.RehearseBackup(ctx, id, r.Rehearsal())
 }
 

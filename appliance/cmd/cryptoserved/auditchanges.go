@@ -101,7 +101,9 @@ func (o *changesOptions) list(ctx context.Context, source string, out, notes io.
 const startsLate = "no record shows that the source reaches back to the given point, so earlier changes may be missing"
 
 // read adds a source's records to the log. The verdict is empty if the source cannot be verified.
-func (o *changesOptions) read(ctx context.Context, source string, log *evidence.ChangeLog) (string, audit.Verdict, error) {
+func (o *changesOptions) read(
+	ctx context.Context, source string, log *evidence.ChangeLog,
+) (string, audit.Verdict, error) {
 	if info, err := os.Stat(source); o.config == "" && err == nil && !info.IsDir() {
 		report, err := o.readFile(ctx, source, log)
 		return report, "", err
@@ -117,7 +119,9 @@ func (o *changesOptions) read(ctx context.Context, source string, log *evidence.
 	return report.String(), report.Verdict(), nil
 }
 
-func (o *changesOptions) readExport(ctx context.Context, dir string, log *evidence.ChangeLog) (string, audit.Verdict, error) {
+func (o *changesOptions) readExport(
+	ctx context.Context, dir string, log *evidence.ChangeLog,
+) (string, audit.Verdict, error) {
 	policy, _, err := o.readPolicy(ctx)
 	if err != nil {
 		return "", "", err
@@ -136,7 +140,9 @@ func (o *changesOptions) readExport(ctx context.Context, dir string, log *eviden
 	return report.String(), report.Verdict, err
 }
 
-func (o *changesOptions) readFile(ctx context.Context, name string, log *evidence.ChangeLog) (report string, err error) {
+func (o *changesOptions) readFile(
+	ctx context.Context, name string, log *evidence.ChangeLog,
+) (report string, err error) {
 	if o.policy != "" {
 		return "", usageError{errors.New("a file has no signatures; omit --policy, or name the archive or export directory")}
 	}
