@@ -76,7 +76,7 @@ func (b *Backup) plan(
 	for _, key := range o.UseBackupKeys {
 		p.chosen[key] = true
 	}
-	p.unseen = !p.cluster.seen.Covers(there.vector()...)
+	p.unseen = !p.cluster.seen.Covers(there.vector()...) || p.lostOnlyDeletions(here, there)
 	p.planRecords()
 	if p.unseen && !p.RollBack {
 		p.mark("", p.recoveryID())

@@ -160,7 +160,8 @@ func (k *recordKind[R]) planFromBackup(p *planner, t *table, backup *R) {
 		return
 	}
 	deleted := p.deletedHere(t, backup)
-	if changed := k.stampsOf(backup).Changed; deleted && r.class == classAccess && !changed.IsZero() && !p.cluster.saw(changed) {
+	changed := k.stampsOf(backup).Changed
+	if deleted && r.class == classAccess && !changed.IsZero() && !p.cluster.saw(changed) {
 		p.note(&p.plan.Skipped, t, backup, "has lost changes, but the cluster has deleted it")
 	}
 	switch {

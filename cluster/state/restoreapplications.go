@@ -33,7 +33,8 @@ func applicationRecovery() recovery[entity.Application] {
 			p.addDisabled(&next, "was deleted after the backup and is restored as disabled"+note)
 		},
 		keep: func(next, current *entity.Application) {
-			next.SealedKey, next.NotBefore, next.OnlyRestored = sealedKeyOf(current, next), current.NotBefore, current.OnlyRestored
+			next.SealedKey = sealedKeyOf(current, next)
+			next.NotBefore, next.OnlyRestored = current.NotBefore, current.OnlyRestored
 			next.ClientKeysAdded, next.TokensIssued = current.ClientKeysAdded, current.TokensIssued
 			next.Rekeyed, next.Contained = current.Rekeyed, current.Contained
 		},
@@ -394,7 +395,11 @@ func issuerRecovery() recovery[entity.WorkloadIssuer] {
 	return recovery[entity.WorkloadIssuer]{
 		class:  classAccess,
 		stamps: func(r *entity.WorkloadIssuer) *stamp.Set { return &r.Stamps },
-		lost:   func(p *planner, r *entity.WorkloadIssuer) { p.add(tableIssuers, trusted(p, r)) },
+		lost: func(p *planner, r *entity.WorkloadIssuer) {
+			if next := trusted(p, r); p.add(tableIssuers, next) && next != r {
+				p.noteDifference(tablesByName[tableIssuers], next, r)
+			}
+		},
 		whole: func(p *planner, current, next, backup *entity.WorkloadIssuer) bool {
 			return p.take(tableIssuers, current, trusted(p, next), backup)
 		},

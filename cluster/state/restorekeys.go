@@ -166,7 +166,8 @@ func (p *planner) shareName(table string, current, next any, here, there keyNumb
 	*here.reserved = max(*here.reserved, 1) // version numbers are not consecutive
 	here.raiseFloor(there.lowestMinimum())
 	p.amend(table, current, next)
-	p.review(tablesByName[table], current, "keeps its current settings, and decrypts with the versions of a lost key of the same name")
+	p.review(tablesByName[table], current,
+		"keeps its current settings, and decrypts with the versions of a lost key of the same name")
 }
 
 // noteLostBlocks reports those versions of a lost key that an earlier restore has added to a key with the same name, and
@@ -218,7 +219,8 @@ func keepOfContext(next, current *entity.Context) {
 }
 
 func takeContext(p *planner, current, next, backup *entity.Context) bool {
-	rotation := p.takeNumbers(tableContexts, current, contextNumbers(current), contextNumbers(next), contextNumbers(backup))
+	rotation := p.takeNumbers(tableContexts, current,
+		contextNumbers(current), contextNumbers(next), contextNumbers(backup))
 	if next.ActiveKey != backup.ActiveKey {
 		next.Algorithm, next.Format = current.Algorithm, current.Format
 		if !next.AllowsOwnAlgorithm() {
@@ -350,7 +352,8 @@ func takeNamedKey(p *planner, current, next, backup *keys.NamedKey) bool {
 	if here == nil || there == nil || !sameContext(here, there) { // restoreNamedKey may have disabled it without a stamp
 		next.Disabled = next.Disabled || current.Disabled
 	}
-	rotation := p.takeNumbers(tableNamedKeys, current, namedKeyNumbers(current), namedKeyNumbers(next), namedKeyNumbers(backup))
+	rotation := p.takeNumbers(tableNamedKeys, current,
+		namedKeyNumbers(current), namedKeyNumbers(next), namedKeyNumbers(backup))
 	return p.takeKey(tableNamedKeys, current, next, backup, p.withMinEncryption(current, rotation))
 }
 

@@ -89,11 +89,13 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 		p.masters[backup.Number] = current.Number
 		// Without stamps, any lost write may be the one that scheduled the destruction.
 		lostWrites := historyOf(p.backup.txn) != nil && !p.cluster.seen.Covers(p.backup.seen...)
-		if p.unseen && current.Scheduled() && !backup.Scheduled() && !backup.Destroyed() {
-			p.note(&p.plan.Skipped, t, current, "remains scheduled for destruction, although it is not in the backup; "+
-				"cancel that to keep it")
-		}
-		if !current.Scheduled() && (backup.Destroyed() || backup.Scheduled() && lostWrites) {
+		switch {
+		case current.Scheduled() == (backup.Destroyed() || backup.Scheduled()):
+		case current.Scheduled():
+			p.review(t, current, "remains scheduled for destruction, unlike in the backup; cancel that to keep it")
+		case backup.Scheduled() && !lostWrites:
+			p.review(t, current, "is kept, although the backup has its destruction scheduled")
+		default:
 			next = *current
 			next.DestroyAt = p.deadline(current.Tenant)
 			if p.change("", write{t, current, &next}) {

@@ -10,8 +10,8 @@ import (
 )
 
 // If the cluster has given the name of a lost key to another, both stay. One holds the name, and the other becomes its
-// namesake; see entity.NamesakeName. The lost key always arrives as the namesake, and an exchange follows if the operator
-// chooses it, so a later choice has the same result.
+// namesake; see entity.NamesakeName. The lost key always arrives as the namesake, and an exchange follows if the
+// operator chooses it, so a later choice has the same result.
 
 func sameNamedKey(a, b *keys.NamedKey) bool {
 	return a.Stamps.Born == b.Stamps.Born && a.CreatedAt == b.CreatedAt
@@ -91,7 +91,8 @@ func renameNamedKey(txn *memdb.Txn, o *keys.NamedKey, name string) *keys.NamedKe
 	return &next
 }
 
-// guardNamesake ends the self-service of a name before a key without it becomes a namesake, which the name's grants cover.
+// guardNamesake ends the self-service of a name before a key without it becomes a namesake, which the name's grants
+// cover.
 func (p *planner) guardNamesake(c *entity.Context) {
 	holder := p.result.Tenant(c.Tenant).Context(c.FormerName)
 	if holder == nil || !holder.SelfService || c.SelfService || !entity.IsNamesakeOf(c.Name, c.FormerName) {
@@ -107,7 +108,7 @@ func (p *planner) guardNamesake(c *entity.Context) {
 func (p *planner) assignContextName(holder, lost *entity.Context) {
 	next := *lost
 	next.Revision = max(lost.Revision, holder.Revision) + 1 // a concurrent ChangeContext is meant for the other
-	vacant := !p.keepsAny(ownVersions(p.txn, holder))
+	vacant := !anyLives(ownVersions(p.txn, holder))
 	next.SelfService = lost.SelfService && (holder.SelfService || vacant)
 	p.assignName(tablesByName[tableContexts], holder, lost, &next, vacant)
 }
@@ -118,18 +119,20 @@ func (p *planner) assignKeyName(o *keys.NamedKey) {
 	switch holder, lost := tenant.NamedKey(o.FormerName), tenant.NamedKey(o.Name); {
 	case lost == nil || !sameNamedKey(lost, o):
 	case holder != nil:
-		p.assignName(t, holder, lost, lost, !p.keepsAny(tenant.NamedKeyVersions(holder.Name)))
+		p.assignName(t, holder, lost, lost, !anyLives(tenant.NamedKeyVersions(holder.Name)))
 	case p.unseen:
 		p.note(&p.plan.Skipped, t, lost, "keeps this name, because another key had its first name")
 	}
 }
 
-func (*planner) keepsAny(versions []*keys.Version) bool {
-	return slices.ContainsFunc(versions, func(v *keys.Version) bool { return v.State != keys.Destroyed && v.DestroyAt == 0 })
+func anyLives(versions []*keys.Version) bool {
+	return slices.ContainsFunc(versions, func(v *keys.Version) bool {
+		return v.State != keys.Destroyed && v.DestroyAt == 0
+	})
 }
 
-// assignName gives a lost key its name back if the operator chooses that, or if the holder is being destroyed. "next" is
-// the lost key's record in that case.
+// assignName gives a lost key its name back if the operator chooses that, or if the holder is being destroyed. "next"
+// is the lost key's record in that case.
 func (p *planner) assignName(t *table, holder, lost, next any, vacant bool) {
 	const sides = "is one key in the cluster and another in the backup; the key that holds the name protects new " +
 		"data, and both decrypt and verify"
@@ -171,7 +174,8 @@ func exchangeContexts(txn *memdb.Txn, holder *entity.Context, w write) bool {
 	case len(slices.Collect(tenant.VersionsInContext(lost.Name))) != len(ownVersions(txn, lost)):
 		return false
 	case holder.Status != entity.Enabled && lost.Status == entity.Enabled && // the keys that stay would become usable
-		(slices.ContainsFunc(tenant.NamedKeysInContext(holder.Name), further) || slices.ContainsFunc(tenant.LegacyCounts(), imported)):
+		(slices.ContainsFunc(tenant.NamedKeysInContext(holder.Name), further) ||
+			slices.ContainsFunc(tenant.LegacyCounts(), imported)):
 		return false
 	case !applyStep(txn, []write{w}):
 		return false

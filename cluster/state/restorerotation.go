@@ -29,7 +29,8 @@ func (p *planner) choose(t *table, record any, text string) bool {
 	return choice.UsesBackup
 }
 
-// mayHaveLookups reports whether a version may have produced deterministic outputs since the backup's state last saw it.
+// mayHaveLookups reports whether a version may have produced deterministic outputs since the backup's state last saw
+// it.
 func (p *planner) mayHaveLookups(v *keys.Version) bool {
 	tenant := p.result.Tenant(v.Tenant)
 	here, there := usageIn(p.cluster, v), usageIn(p.backup, v)
@@ -165,7 +166,8 @@ func (p *planner) versionAfter(tenant, id string) *keys.Version {
 	return p.backup.Tenant(tenant).Version(id)
 }
 
-// takeNumbers adjusts the whole copy of a key to the versions that the cluster has, and returns the writes of a rotation.
+// takeNumbers adjusts the whole copy of a key to the versions that the cluster has, and returns the writes of a
+// rotation.
 func (p *planner) takeNumbers(table string, current any, here, next, there keyNumbers) []write {
 	*next.active = *here.active
 	p.raiseNumbers(next.newest, next.reserved, *there.newest, *there.reserved)

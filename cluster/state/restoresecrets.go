@@ -156,7 +156,8 @@ func secretRecovery() recovery[entity.Secret] {
 		},
 		keep: keepOfSecret,
 		whole: func(p *planner, current, next, backup *entity.Secret) bool { // mergeSecret takes other secrets whole
-			return next.KMIP != nil && !p.isGone(tableSecretStores, next.Tenant, next.Store) && p.takeObject(current, next, backup)
+			return next.KMIP != nil && !p.isGone(tableSecretStores, next.Tenant, next.Store) &&
+				p.takeObject(current, next, backup)
 		},
 		erased: func(r *entity.Secret) bool { return r.Erased || r.KMIP != nil && r.KMIP.Erased },
 		both: func(p *planner, current, backup *entity.Secret, o order) {
@@ -342,7 +343,8 @@ func secretVersionRecovery() recovery[entity.SecretVersion] {
 		},
 		whole: func(p *planner, current, next, backup *entity.SecretVersion) bool {
 			s := secretOf(p.txn, next.SecretRef) // its removal does not stamp a version that has a deadline already
-			return s != nil && (next.DestroyAt != 0 || next.Number > s.RemovedThrough) && p.take(tableSecretVersions, current, next, backup)
+			return s != nil && (next.DestroyAt != 0 || next.Number > s.RemovedThrough) &&
+				p.take(tableSecretVersions, current, next, backup)
 		},
 		both: func(p *planner, current, backup *entity.SecretVersion, o order) {
 			if next := *current; o.lostChanges() && !current.KMIP {

@@ -96,7 +96,8 @@ func decodeStep(txn *memdb.Txn, step command.RestoreStep) (writes []write) {
 		if at < 0 || !tables[at].class.restored() {
 			return nil
 		}
-		if len(encoded.New) == 0 && tables[at].class != classCredential && (len(step.Writes) > 1 || !tables[at].deletable(txn)) {
+		if len(encoded.New) == 0 && tables[at].class != classCredential &&
+			(len(step.Writes) > 1 || !tables[at].deletable(txn)) {
 			return nil
 		}
 		w, data := write{table: &tables[at]}, encoded.New

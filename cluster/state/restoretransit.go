@@ -147,7 +147,8 @@ func (p *planner) returnName(c *entity.Context) {
 	aside := p.source.view.Tenant(c.Tenant).Context(holder.AsideName()) != nil
 	if holder.TransitDeleted() || aside {
 		w := write{table: t, old: lost}
-		if before := p.cluster.Tenant(c.Tenant).Context(holder.Name); before == nil || !p.backup.sawChange(before.Stamps.Last()) {
+		before := p.cluster.Tenant(c.Tenant).Context(holder.Name)
+		if before == nil || !p.backup.sawChange(before.Stamps.Last()) {
 			w = p.inheriting(lost, holder)
 		}
 		if p.exchange(write{t, holder, holder}, write{t, lost, cmp.Or(w.next, w.old)}) {

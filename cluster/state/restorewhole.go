@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/diff"
@@ -78,6 +79,12 @@ func (p *planner) postpone() bool {
 	return p.retry != nil
 }
 
+// lostOnlyDeletions reports whether the cluster forked just before deletions, which protocol version 5 does not count.
+func (p *planner) lostOnlyDeletions(here, there *history) bool {
+	return slices.Contains(here.Seen, there.Now) && !p.backup.Cluster().Since6() &&
+		p.source.Difference(p.cluster.View).LostChanges && !markedDeleted(p.cluster.txn, "", p.recoveryID())
+}
+
 // deletedOnlyThere reports whether the backup's state has deleted a record, and had seen all of its changes.
 func (p *planner) deletedOnlyThere(t *table, record any) bool {
 	if tenant := t.tenantOf(record); tenant != "" && p.backup.Tenant(tenant).Record() == nil {
@@ -128,8 +135,8 @@ func (p *planner) recoveryID() string {
 	return fmt.Sprintf("=%x/%x", p.fork.history, p.source.Digest[:16])
 }
 
-// revives reports whether the restore brings back a user, application or policy that the cluster has deleted. A recovery
-// of lost writes does so only in doubt.
+// revives reports whether the restore brings back a user, application or policy that the cluster has deleted. A
+// recovery of lost writes does so only in doubt.
 func (p *planner) revives(t *table, record any) bool {
 	recovers := p.unseen || markedDeleted(p.cluster.txn, "", p.recoveryID())
 	return p.RollBack || !recovers || !p.certainlyDeletedHere(t, record)

@@ -24,7 +24,8 @@ func (p *Plan) findNamesakes() (found []keyref.TransitKey) {
 		return found
 	}
 	for o := range p.Tenant.NamedKeysIn(span) {
-		alike := o.FormerName == p.NamedKey.Name && o.Algorithm == p.NamedKey.Algorithm && o.Protection == p.NamedKey.Protection
+		alike := o.FormerName == p.NamedKey.Name && o.Algorithm == p.NamedKey.Algorithm &&
+			o.Protection == p.NamedKey.Protection
 		if c := p.Tenant.Context(o.Context); alike && !o.Disabled && covered(c) {
 			found = append(found, keyref.TransitKey{Context: c, NamedKey: o})
 		}

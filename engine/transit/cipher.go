@@ -139,7 +139,8 @@ func (s *Service) openTransit(
 
 // openWithOwnKey is openTransit without the key's namesakes.
 func (s *Service) openWithOwnKey(
-	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, row algs.Row, in *decryption, r *audit.Record,
+	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, row algs.Row, in *decryption,
+	r *audit.Record,
 ) (o encryption.DecryptedFrame, err error) {
 	if o.Row = row; p.NamedKey == nil {
 		if err := p.TransitFormat(p.Active).CheckContext(in.context); err != nil {

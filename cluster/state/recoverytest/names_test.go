@@ -88,7 +88,8 @@ func (c *scenario) chosenRotation() {
 	c.do(a, func(g *gen) command.Command { return command.RotateContext{Version: g.contextVersion(key, 2)} })
 	two := new(uint32(2))
 	c.mustSubmit(a, command.ConfigureTransitKey{Tenant: c.tenant, Context: key.Name, Minimum: two, MinEncryption: two})
-	c.mustSubmit(b, command.MergeUsage{Usage: []keys.Usage{{Key: key.ActiveKey, Tenant: c.tenant, Protected: 1, LastProtect: c.now}}})
+	use := keys.Usage{Key: key.ActiveKey, Tenant: c.tenant, Protected: 1, LastProtect: c.now}
+	c.mustSubmit(b, command.MergeUsage{Usage: []keys.Usage{use}})
 	c.merge(b, a)
 	newer := c.snapshot(a)
 	c.restore(b, newer, false, false, c.onlyChoice(b, newer))

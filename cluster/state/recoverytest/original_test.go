@@ -69,8 +69,8 @@ type difference struct {
 	want, got   any // the records
 }
 
-// compareWithOriginal checks the property. Listing everything would satisfy it, so if the original has had only ordinary
-// writes, the plan's general line about a record's other fields is no excuse.
+// compareWithOriginal checks the property. Listing everything would satisfy it, so if the original has had only
+// ordinary writes, the plan's general line about a record's other fields is no excuse.
 func (r *restoration) compareWithOriginal(ordinary bool) {
 	want, got := byName(r.backup.View()), byName(r.site.view())
 	all := maps.Clone(got)
@@ -168,7 +168,8 @@ func (r *restoration) listsAsLost(record any, ordinary bool) bool {
 	default:
 		names = []string{fmt.Sprint(firstField(record, "Name", "KeyID")), fmt.Sprint(firstField(record, "ID"))}
 	}
-	return slices.ContainsFunc(slices.Concat(r.plan.Skipped.Entries, r.plan.Added.Entries, r.plan.Kept.Entries), func(e entity.PlanEntry) bool {
+	entries := slices.Concat(r.plan.Skipped.Entries, r.plan.Added.Entries, r.plan.Kept.Entries)
+	return slices.ContainsFunc(entries, func(e entity.PlanEntry) bool {
 		says := func(text string) bool { return text != "" && strings.Contains(e.Text, text) }
 		switch {
 		case !slices.ContainsFunc(names, says):

@@ -61,7 +61,8 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 
 // tally counts what all runs have done.
 type tally struct {
-	steps, forks, restores, interrupted, undos, recoveries, pruned int
-	accepted                                                       map[reflect.Type]int
-	onAccepted                                                     func(before *state.View, c command.Command) // may be nil
+	steps, forks, restores, interrupted, undos int
+	recoveries, pruned                         int
+	accepted                                   map[reflect.Type]int
+	onAccepted                                 func(before *state.View, c command.Command) // may be nil
 }

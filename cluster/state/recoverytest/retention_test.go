@@ -14,7 +14,8 @@ import (
 func (b *backup) manifest() *backupfile.Manifest {
 	c := b.View().Cluster()
 	return &backupfile.Manifest{
-		ID: b.name, Cluster: c.ID, TimesForced: c.TimesForced, Index: b.Index, CreatedAt: time.UnixMilli(b.at), Authentic: true,
+		ID: b.name, Cluster: c.ID, TimesForced: c.TimesForced, Index: b.Index,
+		CreatedAt: time.UnixMilli(b.at), Authentic: true,
 	}
 }
 
@@ -50,7 +51,9 @@ func (w *world) holdsUnseen(b *backup, k knowledge) bool {
 func (w *world) checkRetention(s *site) {
 	var list []backupfile.Stored
 	for _, b := range w.backups {
-		list = append(list, backupfile.Stored{Name: backupfile.FileName(b.name), Manifest: b.manifest(), Valid: true, Relation: b.relationTo(s)})
+		list = append(list, backupfile.Stored{
+			Name: backupfile.FileName(b.name), Manifest: b.manifest(), Valid: true, Relation: b.relationTo(s),
+		})
 	}
 	expired := backupfile.Prune(s.view().Cluster().ID, list, backupfile.Retention{Newest: 1}, time.UnixMilli(w.now))
 	w.pruned += len(expired)
@@ -80,9 +83,6 @@ func (w *world) checkDefaultBackup() {
 		// that of a backup without stamps.
 		untraced := w.unstamped != eventSet{} || b.sure != b.maybe || of(latest).sure != of(latest).maybe
 		if untraced && b.View().Cluster().ID != latest.Cluster {
-			continue
-		}
-		if w.releasedFork && !b.since5() { // two sites that were forced from one cluster may have the same log ID
 			continue
 		}
 		if past := b.past(); !past.CountsDeletions && b.of != of(latest).of && of(latest).past().Seen.Covers(past.Now) {

@@ -139,8 +139,9 @@ func (r *restoration) checkNothingRemoved(before, after *facts) {
 func (r *restoration) lostDeletion(d *description, after *facts) bool {
 	switch v := d.record.(type) {
 	case *entity.User, *entity.Application, *entity.WorkloadIssuer, *entity.AuditHold:
-		return !r.backup.facts.has(d.subject) && r.backup.facts.has(d.tenant) && (r.mayHaveDeleted(d.subject, r.backup.knowledge) ||
-			r.mayHaveDeleted(d.tenant, r.backup.knowledge) || anyIn(r.leftOut[d.subject], r.backup.maybe))
+		return !r.backup.facts.has(d.subject) && r.backup.facts.has(d.tenant) &&
+			(r.mayHaveDeleted(d.subject, r.backup.knowledge) ||
+				r.mayHaveDeleted(d.tenant, r.backup.knowledge) || anyIn(r.leftOut[d.subject], r.backup.maybe))
 	case *entity.OpaqueToken:
 		return !after.has(v.Application)
 	case *entity.RefreshFamily:
@@ -449,7 +450,8 @@ func (w *world) checkKeys(before, after *facts, b *backup) {
 		switch {
 		case before.Tenant(v.Tenant).VersionNumbered(old.Context, old.KeyName, v.Number).ID != t.VersionNumbered(v.Context, v.KeyName, v.Number).ID:
 			w.failf("the number of %s names another version", v.ID)
-		case is.minimum < was.minimum && (!asInBackup || is.minimum != there.minimum) || is.next < was.next || v.Leased < old.Leased:
+		case is.minimum < was.minimum && (!asInBackup || is.minimum != there.minimum),
+			is.next < was.next || v.Leased < old.Leased:
 			w.failf("the minimum version, next number or message count of %s went back", v.ID)
 		case was.active == v.ID && is.active != v.ID && t.Version(is.active).Number <= v.Number:
 			w.failf("the active version went back from %s to %s", v.ID, is.active)
@@ -492,7 +494,8 @@ func (r *restoration) checkPolicies(before, after *facts, knew knowledge) {
 		p, then := after.Tenant(old.Tenant).Policy(old.Name), r.backup.facts.Tenant(old.Tenant).Policy(old.Name)
 		undone := old.Stamps.RolledBack && then != nil
 		asInBackup := p == nil && then == nil || p != nil && then != nil && p.Expression == then.Expression
-		if (asInBackup || p == nil) && r.backup.maybe.has(r.policies[old.Expression]) && r.backup.maybe.union(knew.sure) != knew.sure {
+		if (asInBackup || p == nil) && r.backup.maybe.has(r.policies[old.Expression]) &&
+			r.backup.maybe.union(knew.sure) != knew.sure {
 			continue
 		}
 		if p == nil || old.Status == entity.Enabled && (p.Status != old.Status || p.Expression != old.Expression) && !undone {

@@ -42,7 +42,8 @@ func (r *restoration) checkTransitKeys(before, after *facts) {
 		switch {
 		case old != nil && old.CreatedIn() != v.CreatedIn(), then != nil && then.CreatedIn() != v.CreatedIn():
 			r.failf("%s is derived from another name", v.ID)
-		case old != nil && old.Context != v.Context && entity.IsAsideName(v.Context) && encrypts(after, v) && r.options.UseBackupKeys == nil:
+		case old != nil && old.Context != v.Context && entity.IsAsideName(v.Context) && encrypts(after, v) &&
+			r.options.UseBackupKeys == nil:
 			r.failf("%s still encrypts, but was set aside", v.ID)
 		case old == nil && after.has(keyOf(r.backup.facts.View, then)) && keyOf(r.backup.facts.View, then) != keyOf(after.View, v):
 			r.failf("%s was added to another key", v.ID)

@@ -292,7 +292,8 @@ func (w *world) snapshot(s *site) *backup {
 	view := s.view()
 	b, err := state.NewBackup(view, view.Cluster().ID, 1)
 	w.must(err)
-	return &backup{Backup: b, site: s.clone(fmt.Sprintf("backup_20270101t000000z_%016d", w.next())), facts: factsOf(view), of: s, at: w.now}
+	id := fmt.Sprintf("backup_20270101t000000z_%016d", w.next())
+	return &backup{Backup: b, site: s.clone(id), facts: factsOf(view), of: s, at: w.now}
 }
 
 func (w *world) backUp(s *site) { w.keep(s, w.snapshot(s)) }

@@ -297,7 +297,8 @@ func (w *Fixture) ForkedBackup(commands ...command.Command) *state.Backup {
 func (w *Fixture) RestoreState(b *state.Backup, useBackupKeys ...string) {
 	w.T.Helper()
 	propose := func(c command.Command) (command.Outcome, error) { return w.Store.Propose(w.T.Context(), c) }
-	options := entity.RestoreOptions{At: w.Now().UnixMilli(), UseBackupKeys: useBackupKeys, LocalUsage: w.Engine.Keyring.LocalUsage}
+	options := entity.RestoreOptions{At: w.Now().UnixMilli(), UseBackupKeys: useBackupKeys}
+	options.LocalUsage = w.Engine.Keyring.LocalUsage
 	w.Check(b.Restore(w.Store.Node.View, options, propose))
 }
 

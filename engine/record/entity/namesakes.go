@@ -34,7 +34,8 @@ func IsNamesakeOf(name, first string) bool {
 	return strings.HasPrefix(name, asidePrefix) && strings.HasPrefix(name, NamesakePrefix(first))
 }
 
-// SharedName returns the first name of a namesake. It returns false for other names, and if the first name may be cut off.
+// SharedName returns the first name of a namesake. It returns false for other names, and if the first name may be cut
+// off.
 func SharedName(name string) (string, bool) {
 	rest, aside := strings.CutPrefix(name, asidePrefix)
 	if !aside || len(name) >= ContextNameMax {

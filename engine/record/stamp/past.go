@@ -61,7 +61,11 @@ func (p *Past) forgot(backup *Past) bool {
 }
 
 func (p *Past) covers(backup *Past) bool {
-	seen := p.Seen.With(p.Log)
+	seen := p.Seen
+	// A log that began at version 5 has no backups without stamps, although a sibling's log may have its ID.
+	if p.Now.IsZero() || p.Unstamped.Covers(Stamp{History: p.Now.History}) {
+		seen = seen.With(p.Log)
+	}
 	if _, knowsLog := seen.find(backup.Log); backup.Now.IsZero() && !knowsLog {
 		return p.forgot(backup) // nothing records where that log was forked
 	}
