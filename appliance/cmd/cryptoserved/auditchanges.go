@@ -32,7 +32,8 @@ func auditChangesCommand() *cobra.Command {
 		Short: "List the changes in an audit archive or export",
 		Long: `List the changes after a point, oldest first, with their old and new values, so that you
 can repeat writes that no backup has. No node or HSM is needed. SOURCE is a backup target as
-in verify-archive, a directory from 'cryptoserve audit export', or a file from export-archive.
+in verify-archive, a directory from 'cryptoserve audit export', or a file from
+export-archive.
 
 --after-index takes a backup's log index, or the Raft index that 'cluster promote' printed.
 It depends on no clock. If the source covers several clusters, add --after.
