@@ -1,28 +1,43 @@
-package backups
+package backups_test
 
 import (
 	"testing"
 
+	"cryptoserve/engine/backups"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/transit"
 )
 
-func TestRunMatchesOnlyItsOptions(t *testing.T) {
-	specs := []RestoreSpec{
-		{}, {IgnoreProblems: true}, {Force: true, NewCluster: true}, {UseBackupKeys: []string{"t/a", "t/b"}},
-		{UseBackupKeys: []string{"t/a"}}, {UseBackupKeys: []string{entity.AllKeys}},
+func TestApprovalBindsKeyChoices(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, func(c *entity.Cluster) { c.TwoPeople = true })
+	alice := k.Account(k.Tenant, "alice", entity.Operator)
+	bob := k.Account(k.Tenant, "bob", entity.Operator)
+	createKeys := func() {
+		k.CreateTransitKey(transit.KeySpec{Name: "t-a"})
+		k.CreateTransitKey(transit.KeySpec{Name: "t-b"})
 	}
-	for i, asked := range specs {
-		run := &entity.BackupRun{ID: "run_" + runTimeLayout + "_0123456789abcdef" + asked.runSuffix(true)}
-		if len(run.ID) > entity.BackupNameMax {
-			t.Errorf("the state machine would reject the ID %s", run.ID)
-		}
-		for j, approved := range specs {
-			if approved.matchesRun(run) != (i == j) {
-				t.Errorf("%+v matches the run of %+v: got %v", approved, asked, i != j)
-			}
-		}
+	lost := k.lose(createKeys)
+	k.fork()
+	createKeys()
+
+	preview, err := k.Engine.Backups.RehearseBackup(t.Context(), k.SignedIn(alice), lost, backups.RestoreSpec{})
+	k.Check(err)
+	choices := preview.Report.Plan.Choices
+	if len(choices) != 2 {
+		t.Fatalf("the choices are %+v, want one for each key", choices)
 	}
-	if reordered := (RestoreSpec{UseBackupKeys: []string{"t/b", "t/a", "t/b"}}); reordered.digest() != specs[3].digest() {
-		t.Error("the order of the keys matters")
+	a, b := choices[0].Key, choices[1].Key
+	restore := func(user *entity.User, keys ...string) error {
+		in := backups.RestoreSpec{UseBackupKeys: keys}
+		return testbed.Second(k.Engine.Backups.RestoreBackup(t.Context(), k.SignedIn(user), lost, in))
 	}
+
+	k.WantRejected(restore(alice, a, b), fault.Forbidden, "second approver")
+	for _, other := range [][]string{nil, {a}, {entity.AllKeys}} {
+		k.WantRejected(restore(bob, other...), fault.Forbidden, "second approver")
+	}
+	k.Check(restore(bob, b, a, b)) // neither order nor repetition matters
 }
