@@ -285,11 +285,16 @@ func TestUnseenWritesHoldBackNamesAndMasterKeys(t *testing.T) {
 	}
 	k.AddSelf("node_1", 6)
 	k.Propose(command.BeginMasterKey{Generation: 2, Maker: "node_1", At: 1})
+	k.Propose(command.HoldMasterKey{
+		Generation: 2, Node: "node_1", Check: k.config.Nodes.MasterKeys.MasterKeys()[1], At: 1,
+	})
 	for _, err := range []error{
 		testbed.Second(k.Engine.MasterKeys.RotateMasterKey(ctx, k.OperatorCall(), masterkeys.RotationSpec{})),
 		testbed.Second(k.Engine.MasterKeys.CancelRotation(ctx, k.OperatorCall())),
 		testbed.Second(k.Engine.MasterKeys.RetireMasterKey(ctx, k.OperatorCall(), 2,
 			masterkeys.RetirementSpec{LoseBackups: true})),
+		testbed.Second(k.Engine.MasterKeys.RetireMasterKey(ctx, k.OperatorCall(), 2,
+			masterkeys.RetirementSpec{Abandon: true})),
 		k.Engine.HSMKeys.DeleteOrphanedKey(ctx, k.OperatorCall(), "cs-key-0123456789abcdef01234567", true),
 	} {
 		k.WantRejected(err, fault.Conflict, lost)

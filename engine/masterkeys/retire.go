@@ -40,7 +40,7 @@ func (s *Service) RetireMasterKey(
 	var waiting error
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *entity.User) (command.Command, error) {
 		waiting = nil
-		if !in.Abandon {
+		if !in.Abandon || !s.isLost(generation) { // a restore skips the keys under an abandoned generation too
 			if err := s.backups.CheckNoUnseenWrites(); err != nil {
 				return nil, err
 			}
@@ -84,6 +84,14 @@ func (s *Service) RetireMasterKey(
 	return s.masterKeys(ctx), nil
 }
 
+// isLost reports whether a master key generation exists, but no node has it.
+func (s *Service) isLost(generation uint32) bool {
+	view := s.store.View()
+	return s.nodes.MasterKeys != nil && slices.ContainsFunc(view.MasterKeys(), func(m *entity.MasterKey) bool {
+		return m.Generation == generation && len(holdersOf(view, m)) == 0 && !s.hasMasterKey(m)
+	})
+}
+
 // checkRetirement returns an error if a master key generation cannot be retired. If records still depend on the
 // generation, the error lists them.
 func (s *Service) checkRetirement(generation uint32, in RetirementSpec) (*entity.MasterKey, error) {
@@ -124,7 +132,7 @@ func (s *Service) checkRetirement(generation uint32, in RetirementSpec) (*entity
 					t.Name, rotateCommand(t.Name))
 			}
 			return conflict("master key generation %d is in use; rotate it first with '%s'", generation, rotateCommand(""))
-		case len(names) > 0 && len(holdersOf(view, m)) == 0 && !s.hasMasterKey(m):
+		case len(names) > 0 && s.isLost(generation):
 			if in.Abandon {
 				return m, nil
 			}
@@ -149,7 +157,7 @@ func (s *Service) checkRetirement(generation uint32, in RetirementSpec) (*entity
 // restored from another cluster's backup, the other cluster may share the HSM partition and still use those keys.
 func (s *Service) rejectInherited(ctx context.Context, m *entity.MasterKey) error {
 	view := s.store.View()
-	if len(holdersOf(view, m)) == 0 && !s.hasMasterKey(m) {
+	if s.isLost(m.Generation) {
 		return nil // there is nothing to delete
 	}
 	creator, err := s.nodes.MasterKeys.MasterKeyCreator(ctx, m.Generation)
