@@ -112,10 +112,16 @@ func (p *Placer) placeFile(ctx context.Context, f storedFile, held bool, found *
 	case held:
 		relation = stamp.Unseen // after a disk rollback, the cluster's stamps catch up with the backup's
 	case stamp.Doubtful(here, e.past):
-		if err := p.compare(ctx, e); err != nil {
+		switch err := p.compare(ctx, e); {
+		case err == nil:
+			relation = confirm(*e.difference)
+		case errors.Is(err, backupfile.ErrNotFound):
+			return nil
+		case ctx.Err() != nil || errors.Is(err, fault.HSMUnavailable):
 			return err
+		default: // unreadable until the next attempt
+			e, relation = &examined{storedFile: f, manifest: e.manifest}, stamp.Unplaced
 		}
-		relation = confirm(*e.difference)
 	}
 	if relation != stamp.Ancestor && e.past != nil && e.past.Now.IsZero() && !held &&
 		slices.ContainsFunc(found.ancestors, func(a *examined) bool { return a.includes(e) }) {

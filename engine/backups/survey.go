@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
+	"cryptoserve/engine/sys/deadline"
 )
 
 // A survey lists this node's targets, places every backup and records what it finds in the review.
@@ -104,6 +105,8 @@ func (s *Service) runSurvey(ctx context.Context) error {
 		s.store.Lease() == 0 || ctx.Err() != nil {
 		return nil
 	}
+	ctx, cancel := deadline.WithTimeout(ctx, checkTimeout) // a stalled download must not prevent all later surveys
+	defer cancel()
 	before, recovery := s.review(), view.Recovery()
 	recovering := recovery != 0 && before.Checked != recovery
 	files, unread := s.listFiles(ctx, recovering || len(before.Held) > 0)
@@ -164,16 +167,24 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 }
 
 // settleRestored settles the backups that another node has restored before protocol version 6, when it cannot change
-// this node's review.
+// this node's review. If this node joined later, it has never held them, but its retention must spare them too if the
+// restore was partial.
 func (s *Service) settleRestored(ctx context.Context, review *entity.BackupReview, found *placement) {
-	for _, h := range slices.Clone(review.Held) {
-		e := found.read[h.ID]
-		if h.Reason != entity.HoldUnseen || found.relations[h.ID] != stamp.Ancestor || e == nil || e.past == nil {
+	here := s.store.View().Past()
+	for _, id := range here.Restored {
+		e, reason := found.read[id], review.Hold(id).Reason
+		if e == nil || e.past == nil || found.relations[id] != stamp.Ancestor {
 			continue
 		}
-		e.difference = nil
+		prunable := reason == 0 && e.past.Cluster == here.Cluster && !slices.Contains(review.Settled, id)
+		if reason != entity.HoldUnseen && !prunable {
+			continue
+		}
+		e.difference = nil // it may predate the restore
 		if s.surveyor.placer.compare(ctx, e) == nil {
 			settleRestore(review, e.past, e.difference.LostKeys)
+		} else {
+			found.relations[id] = stamp.Unplaced
 		}
 	}
 }
@@ -197,7 +208,7 @@ func (s *Service) heldNames(
 }
 
 // annotate adds the results of the last survey to a list. A backup that is newer than that survey is unplaced, unless
-// the cluster has recorded it.
+// the cluster has created it.
 func (s *Service) annotate(list []BackupInfo) {
 	here, review, last := s.store.View().Past(), s.review(), s.surveyor.result.Load()
 	for i := range list {
@@ -205,7 +216,7 @@ func (s *Service) annotate(list []BackupInfo) {
 		switch {
 		case holdsUnseen(review, b.ID):
 			b.Relation = stamp.Unseen
-		case here.Recorded(b.ID):
+		case slices.Contains(here.Created, b.ID):
 			b.Relation = stamp.Ancestor
 		default:
 			b.Relation = last.relations[b.ID]

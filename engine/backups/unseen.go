@@ -100,10 +100,12 @@ var errNameHeld = &fault.Error{
 		"retry later, or ask an operator to run 'cryptoserve status'",
 }
 
-// checkImplicit implements usecase.Base.CheckImplicit.
+// checkImplicit implements usecase.Base.CheckImplicit. It briefly waits for the node's first survey, because nothing
+// else reveals a disk rollback.
 func (s *Service) checkImplicit(name entity.ClientName) error {
 	held, known := s.holdsName(name)
-	if !held && !known {
+	surveyed := s.surveyor.result.Load().relations != nil || !s.CanBackUp()
+	if !held && (!known || !surveyed) {
 		s.awaitSurvey(refreshInterval)
 		held, known = s.holdsName(name)
 	}

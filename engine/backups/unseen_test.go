@@ -96,6 +96,12 @@ func (k *site) restart() {
 	k.T.Cleanup(k.Engine.Close)
 }
 
+// becomeNewNode discards what the node knows apart from the replicated state.
+func (k *site) becomeNewNode() {
+	k.config.Backups.ReviewFile = filepath.Join(k.T.TempDir(), "review")
+	k.restart()
+}
+
 // lose makes writes and a backup of them, which it returns, and then rolls the disk back.
 func (k *site) lose(writes func()) (backup string) {
 	k.RollBackAfter(func() {
@@ -303,16 +309,65 @@ func TestUnseenWritesHoldBackNamesAndMasterKeys(t *testing.T) {
 
 func TestPartlyRestoredBackupIsKept(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
-	k.ScheduleEvery(60)
-	lost := k.lose(func() { k.WriteSecret("lost") })
+	for _, version := range []uint32{5, 6} {
+		k := newSite(t, atVersion(version))
+		k.ScheduleEvery(60)
+		lost := k.lose(func() { k.WriteSecret("lost") })
+		k.fork()
+		const overlapping = "team"
+		k.Check(testbed.Second(k.Engine.Secrets.CreateSecretStore(t.Context(), k.Appliance(k.Tenant), overlapping)))
+		k.Check(testbed.Second(k.Restore(lost, backups.RestoreSpec{})))
+		k.wantFinding("backup-kept", lost)
+		k.becomeNewNode()
+		k.wantFinding("backup-kept", lost)
+		k.wantRetained(true, lost)
+		k.Check(k.dismiss(lost))
+		k.wantRetained(false, lost)
+	}
+}
+
+func TestRestoreSettlesABackupWhoseNamesWereReused(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, atVersion(5))
+	create := func() {
+		k.CreateTransitKey(transit.KeySpec{Name: "t-reused"})
+		k.CreateTransitKey(transit.KeySpec{Name: "t-pair", Type: "ed25519"})
+		k.WriteSecret("reused")
+	}
+	lost := k.lose(create)
+	k.share.down.Store(true)
+	create()
+	k.share.down.Store(false)
 	k.fork()
-	k.Check(testbed.Second(k.Engine.Secrets.CreateSecretStore(t.Context(), k.Appliance(k.Tenant), "team"))) // overlaps
 	k.Check(testbed.Second(k.Restore(lost, backups.RestoreSpec{})))
+	k.wantFinding("", "")
+	k.becomeNewNode()
+	k.wantFinding("", "")
+}
+
+func TestFirstRequestAfterADiskRollbackCreatesNoLostName(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, atVersion(6))
+	k.lose(func() { k.Check(k.upsert("t-lost")) })
+	k.wantHeldBack("a lost name", k.upsert("t-lost"))
+}
+
+// unloadable reads the history of a backup, but not its records.
+type unloadable struct{ backups.Archive }
+
+func (unloadable) Read(io.Reader) (backups.LoadedState, error) {
+	return nil, errors.New("no space left for scratch files")
+}
+
+func TestBackupThatCannotBeComparedIsReported(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, atVersion(6))
+	k.config.Backups.Archive = unloadable{k.Archive}
+	lost := k.lose(func() { k.Check(k.upsert("t-lost")) })
+	for range 10 { // these writes reuse all lost stamps
+		k.OperatorCall()
+	}
 	k.wantFinding("backup-kept", lost)
-	k.wantRetained(true, lost)
-	k.Check(k.dismiss(lost))
-	k.wantRetained(false, lost)
 }
 
 func TestUndecryptableBackupIsReported(t *testing.T) {

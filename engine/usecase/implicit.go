@@ -6,7 +6,7 @@ import (
 )
 
 // A client that does not find its key or secret usually creates it, and cannot know that a recovery has lost it. Every
-// path that creates a name without an administrator's decision must therefore call CheckImplicit.
+// path that creates a name as a side effect of using it must therefore call CheckImplicit.
 
 // GuardImplicit sets the function behind CheckImplicit. Call it before the engine serves requests.
 func (b *Base) GuardImplicit(guard func(entity.ClientName) error) { b.implicit = guard }
