@@ -69,9 +69,13 @@ func (s *Service) deleteUnfinished(ctx context.Context, label string) error {
 	if err != nil {
 		return err
 	}
+	// The HSM may have been rolled back too, as a software token is. The key's record is then in the Raft log or, if
+	// the whole cluster was rolled back, only in a backup.
+	if err := s.checkBackups(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(discardTimeout))
 	defer cancel()
-	// The HSM may have been rolled back too.
 	if err := s.store.Barrier(ctx); err != nil {
 		return err
 	}

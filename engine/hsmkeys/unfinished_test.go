@@ -7,8 +7,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -67,4 +70,19 @@ func TestNewKeyWaitsForAPeersGeneration(t *testing.T) {
 	c.BusyChecks = 1
 	_, err := c.Create("patient")
 	c.Require(err, fault.Unknown, 1)
+}
+
+// A software token returns with the disk, so it has the marker of a key that was committed after the snapshot.
+func TestMarkedKeyIsKeptWhileABackupHasUnseenWrites(t *testing.T) {
+	c := testbed.NewResidentCluster(t)
+	_, _, err := c.HSM.GenerateRecordedKey(t.Context(), "", algs.ECDSAP256, func(label string) error {
+		return os.WriteFile(filepath.Join(c.JournalDir, label+".unfinished"), nil, 0o600)
+	})
+	c.Check(err)
+	held := entity.HeldBackup{ID: "backup_20260304t050607z_0123456789abcdef", Reason: entity.HoldUnseen, Node: "node_1"}
+	c.Apply(command.SetBackupReview{Review: entity.BackupReview{Revision: 1, Held: []entity.HeldBackup{held}}})
+	c.Require(c.Engine.HSMKeys.DeleteUnfinishedKeys(t.Context()), fault.Conflict, 1)
+
+	c.Apply(command.SetBackupReview{Review: entity.BackupReview{Revision: 2}})
+	c.Require(c.Engine.HSMKeys.DeleteUnfinishedKeys(t.Context()), fault.Unknown, 0)
 }
