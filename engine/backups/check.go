@@ -65,7 +65,7 @@ type writtenBackup struct {
 type backupChecker struct {
 	result  atomic.Pointer[checkResult]
 	written atomic.Pointer[writtenBackup]
-	listing sync.Map // names of the targets with a List call that has not returned
+	listing sync.Map // by target, the start time of a List call that has not returned
 
 	running chan struct{} // semaphore, held while a check runs
 	read    map[fileVersion]readResult
@@ -251,30 +251,41 @@ func indexOf(items []backupfile.Item, id string) int {
 // list returns the backups in a target.
 func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 	if _, ok := p.listed[t.Name]; !ok {
-		p.listed[t.Name] = p.f.listWithin(ctx, t.Name, t)
+		p.listed[t.Name] = p.f.listWithin(ctx, t)
 	}
 	return p.listed[t.Name]
 }
 
+var errNotResponding = fault.New(fault.Unavailable, opBackup,
+	"the backup target is not responding; check its share or network")
+
 // listWithin lists a target within listTimeout. Calls to an unresponsive network share cannot be canceled, so it uses a
-// separate goroutine, and at most one for each key.
-func (s *Service) listWithin(ctx context.Context, key string, t *BackupTarget) listing {
+// separate goroutine, and starts no more while one is overdue.
+func (s *Service) listWithin(ctx context.Context, t *BackupTarget) listing {
+	place := t.Node + "/" + t.Name + "/" + t.Storage.String()
+	began, running := s.checker.listing.LoadOrStore(place, time.Now())
+	if time.Since(began.(time.Time)) > listTimeout {
+		return listing{err: errNotResponding}
+	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	if _, stuck := s.checker.listing.LoadOrStore(key, true); !stuck {
-		done := make(chan listing, 1)
-		go func() {
-			l := listNow(ctx, t)
-			s.checker.listing.Delete(key)
-			done <- l
-		}()
-		select {
-		case l := <-done:
-			return l
-		case <-ctx.Done():
+	done := make(chan listing, 1)
+	go func() {
+		l := listNow(ctx, t)
+		if !running {
+			s.checker.listing.Delete(place)
 		}
+		done <- l
+	}()
+	select {
+	case l := <-done:
+		return l
+	case <-ctx.Done():
 	}
-	return listing{err: errors.New("the backup target is not responding")}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return listing{err: ctx.Err()}
+	}
+	return listing{err: errNotResponding}
 }
 
 func listNow(ctx context.Context, t *BackupTarget) listing {

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -125,6 +126,9 @@ func (s *Service) claimDirectory(ctx context.Context, dest *BackupTarget, run *e
 	cluster := view.Cluster()
 	if !ok || cluster == nil {
 		return nil
+	}
+	if l := s.listWithin(ctx, dest); errors.Is(l.err, errNotResponding) || errors.Is(l.err, context.Canceled) {
+		return l.err // a write to a hung share could not be canceled
 	}
 	created, err := d.Claim(ctx, backupfile.History{
 		Mounted: slices.Contains(cluster.MountedTargets, dest.Name),

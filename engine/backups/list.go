@@ -138,10 +138,11 @@ func rehearsalOf(runs []*entity.BackupRun, id string) (found *entity.BackupRun) 
 
 // listTarget returns the backups in a target with their manifests, sorted by file name.
 func (s *Service) listTarget(ctx context.Context, t *BackupTarget, keys []sensitive.Bytes) ([]BackupInfo, error) {
-	items, err := t.Storage.List(ctx)
-	if err != nil {
-		return nil, err
+	listed := s.listWithin(ctx, t)
+	if listed.err != nil {
+		return nil, listed.err
 	}
+	items := listed.items
 	written := map[string]int64{} // file size by backup ID
 	for _, r := range s.store.View().BackupRuns() {
 		if isRun(r, false) && r.Succeeded() {

@@ -152,7 +152,7 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 			}
 			continue
 		}
-		l := s.listWithin(ctx, "survey/"+t.Node+"/"+t.Name, &t)
+		l := s.listWithin(ctx, &t)
 		perNode = perNode || l.onHost && scheduled(t)
 		found, err := filesIn(&t, l, view.Cluster())
 		if err != nil {

@@ -3,7 +3,6 @@ package backups
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	"cryptoserve/engine/backupfile"
@@ -96,9 +95,9 @@ func (s *Service) Locate(ctx context.Context, id, target string) (*BackupTarget,
 	}
 	var failed error
 	has := func(t *BackupTarget) bool {
-		items, err := t.Storage.List(ctx)
-		failed = errors.Join(failed, err)
-		return slices.ContainsFunc(items, func(item backupfile.Item) bool { return item.Name == backupfile.FileName(id) })
+		l := s.listWithin(ctx, t)
+		failed = errors.Join(failed, l.err)
+		return indexOf(l.items, id) >= 0
 	}
 	for i := range places {
 		if has(&places[i]) {
