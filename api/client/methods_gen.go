@@ -2887,8 +2887,6 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 //
 // The duration depends on the size of the state. A node runs only one backup, rehearsal or restore at a time.
 //
-// Set Config.Timeout high enough for the backup to finish.
-//
 // It calls POST /api/v1/backups. It is not retried if the outcome of an attempt is unknown. It has no timeout
 // unless Config.Timeout is set.
 func (c *Client) CreateBackup(ctx context.Context, req wire.CreateBackupRequest) (wire.BackupRun, error) {

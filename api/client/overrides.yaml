@@ -90,5 +90,4 @@ methods:
   seal: {result: nodes}
   shutdownCluster: {result: nodes}
   finaliseVersion: {arguments: [version], result: command_version}
-  createBackup: {note: "Set Config.Timeout high enough for the backup to finish."}
   confirmFirstRun: {arguments: [node]}
