@@ -171,6 +171,13 @@ var clusterCommands = []generator{
 			statetest.NewCustodians(fmt.Sprintf("%08d", g.next()), ""), command.FinalizeVersion{Version: newestVersion})
 	},
 	func(g *gen) command.Command {
+		review := entity.BackupReview{Revision: 1}
+		if now := pick[entity.Cluster](g, "cluster").BackupReview; now != nil {
+			review.Revision += now.Revision
+		}
+		return command.SetBackupReview{Review: review}
+	},
+	func(g *gen) command.Command {
 		return command.Once{ID: [16]byte(g.bytes()), After: g.site.index, Command: statetest.Encoded(setUserStatus(g))}
 	},
 }

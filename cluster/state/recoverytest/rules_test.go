@@ -521,6 +521,10 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 		return gone(describe(t.Context(name)).subject) || activeRetired(t, firstName(name), t.Context(name).ActiveKey) ||
 			slices.ContainsFunc(t.ContextVersions(name), func(v *keys.Version) bool { return gone("context of " + v.ID) })
 	}
+	// Further keys stay with a name when its transit key is set aside, and wait until a context has the name again.
+	awaitsContext := func(tenant, name string) bool {
+		return after.Tenant(tenant).Context(name) == nil && r.reports("create a context with the same name")
+	}
 	for _, d := range from.subjects {
 		if after.has(d.subject) || gone(d.tenant) {
 			continue
@@ -535,10 +539,11 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 			excused = gone(d.subject)
 		case *keys.LegacyKey:
 			excused = gone(d.subject, describe(t.LegacyMaster(v.Master)).subject) || contextGone(t, v.Context) ||
-				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}]
+				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}] || awaitsContext(v.Tenant, v.Context)
 		case *keys.Version:
 			excused = gone(v.ID, keyOf(from.View, v)) || contextGone(t, v.Context) || retired(v.MasterKey()) ||
 				r.reports(firstName(v.KeyName)+" is not restored, because a key of another kind") ||
+				v.KeyName != "" && v.KeyName != v.Context && awaitsContext(v.Tenant, v.Context) ||
 				v.KeyName != "" && activeRetired(t, firstName(v.KeyName), numbersOf(from, v).active)
 		case *entity.SecretVersion:
 			generation, _ := keys.SealedUnder(v.Sealed)
