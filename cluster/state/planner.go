@@ -374,7 +374,7 @@ func dropRevoked[R any](table string) func(*planner, *R) {
 	}
 }
 
-// deadline returns when a record of a tenant may be destroyed if the restore schedules that.
+// deadline returns the earliest time at which a record of a tenant may be destroyed if the restore schedules that.
 func (p *planner) deadline(tenant string) int64 {
 	return max(p.fork.deadline(), max(p.At, p.WaitFrom)+p.result.Tenant(tenant).Record().EffectiveSettings().DestructionDelay())
 }

@@ -97,7 +97,7 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 			p.review(t, current, "is kept, although the backup has its destruction scheduled")
 		default:
 			next = *current
-			next.DestroyAt = p.deadline(current.Tenant)
+			next.DestroyAt = max(backup.DestroyAt, p.deadline(current.Tenant))
 			if p.change("", write{t, current, &next}) {
 				p.warn(&p.plan.Changed, t, current, "was deleted before the backup and is scheduled for destruction")
 			}

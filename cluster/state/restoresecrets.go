@@ -167,6 +167,7 @@ func secretRecovery() recovery[entity.Secret] {
 				p.mergeObject(current, backup, o)
 			default:
 				p.mergeSecret(current, backup, o)
+				p.noteLostMove(current, backup)
 			}
 		},
 		revoked: func(p *planner, r *entity.Secret) {
@@ -229,8 +230,12 @@ func (p *planner) addingSecretVersion(v *entity.SecretVersion, s *entity.Secret)
 }
 
 func (p *planner) scheduleSecretVersion(v *entity.SecretVersion) {
-	if v.DestroyAt == 0 {
-		v.DestroyAt, v.Reason = p.deadline(v.Tenant), restoredDestruction
+	if v.DestroyAt != 0 {
+		return
+	}
+	v.DestroyAt, v.Reason = p.deadline(v.Tenant), restoredDestruction
+	if then := movedSecretVersion(p.backup.txn, v); then != nil {
+		v.DestroyAt = max(v.DestroyAt, then.DestroyAt)
 	}
 }
 
@@ -311,6 +316,19 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 		text = recoveredWhole
 	}
 	p.change(text, w, newest...)
+}
+
+// noteLostMove reports a secret that keeps a path at which the backup's state has removed it.
+func (p *planner) noteLostMove(current, backup *entity.Secret) {
+	if !p.unseen || current.FirstPath != "" || backup.FirstPath == "" {
+		return
+	}
+	p.reviews = append(p.reviews, func() {
+		if now := movedSecret(p.txn, backup); now != nil && now.FirstPath == "" && !now.Removed {
+			p.note(&p.plan.Skipped, tablesByName[tableSecrets], now, "stays readable at this path, although it was "+
+				"deleted here before the backup; delete or replace it again")
+		}
+	})
 }
 
 func secretVersionRecovery() recovery[entity.SecretVersion] {

@@ -78,7 +78,7 @@ func mergeTenant(p *planner, current, backup *entity.Tenant, o order) {
 		next.Status, *settings = backup.Status, *backup.EffectiveSettings()
 	}
 	if o.lostChanges() && backup.DeleteAt != 0 {
-		next.DeleteAt = cmp.Or(next.DeleteAt, p.deadline(next.ID))
+		next.DeleteAt = cmp.Or(next.DeleteAt, max(backup.DeleteAt, p.deadline(next.ID)))
 	}
 	if settings.Revision = now.Revision; !settings.Equal(now) && !settings.Equal(withRevision(now.Stricter(now), now.Revision)) {
 		next.Settings = withRevision(settings, now.Revision+1)

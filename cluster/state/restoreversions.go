@@ -78,6 +78,9 @@ func (p *planner) scheduleVersion(v *keys.Version) {
 		v.State, v.DeactivatedAt = keys.Deactivated, p.At
 	}
 	v.DestroyAt, v.Reason = p.deadline(v.Tenant), cmp.Or(v.Reason, restoredDestruction)
+	if then := p.backup.Tenant(v.Tenant).Version(v.ID); then != nil {
+		v.DestroyAt = max(v.DestroyAt, then.DestroyAt)
+	}
 }
 
 // restoredDestruction is the reason for a destruction that a restore schedules.

@@ -35,9 +35,11 @@ func (k *recordKind[R]) planBoth(p *planner, t *table, current, backup *R) {
 func (k *recordKind[R]) wholeCopy(p *planner, current, backup *R) *R {
 	next := k.withStamps(backup, k.stampsOf(current)).(*R)
 	if at := k.deadlineOf(next); at != nil && *at != 0 {
-		if *at = *k.deadlineOf(current); *at == 0 {
+		if now := *k.deadlineOf(current); now >= *at {
+			*at = now
+		} else {
 			tenant, _ := k.ownerOf(next)
-			*at = p.deadline(tenant)
+			*at = max(*at, p.deadline(tenant))
 		}
 	}
 	if k.recovery.keep != nil {

@@ -57,7 +57,8 @@ var exceptions = []struct {
 		return d.want == nil || d.want.(*entity.MasterKey).ActiveAt == 0
 	}},
 	{reason: "waiting periods start again", fields: "*.DestroyAt Tenant.DeleteAt", onlyIf: func(d difference) bool {
-		return describe(d.want).deadline != 0 && describe(d.got).deadline != 0
+		want, got := describe(d.want).deadline, describe(d.got).deadline
+		return want != 0 && (got >= want || got != 0 && d.backup.restored > 0)
 	}},
 	{reason: "the periods for an undo start again", fields: "Secret.Locks Secret.LocksDueAt"},
 	{reason: "a destroyed secret leaves its path only to a live one", fields: "Secret SecretVersion",

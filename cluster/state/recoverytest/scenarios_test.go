@@ -52,6 +52,8 @@ func TestRareHistories(t *testing.T) {
 		"a recovery leaves the emergency's writes alone":               (*scenario).emergencyWrites,
 		"the rotation of a used key waits for a choice":                (*scenario).chosenRotation,
 		"a reused name changes hands only by choice":                   (*scenario).chosenName,
+		"a lost destruction keeps its long waiting period":             (*scenario).longWaitingPeriods,
+		"a secret that the backup has under another path is reported":  (*scenario).recoveredAside,
 		"a lost cancellation of a deletion returns":                    (*scenario).undeletedTransitKey,
 		"evicted tombstones cost no KMIP object":                       (*scenario).evictedTombstones,
 		"a store that outlived its deletion gets its lost values":      (*scenario).outlivedStore,
@@ -503,6 +505,64 @@ func (c *scenario) undeletedTransitKey() {
 	if t := b.view().Tenant(c.tenant); t.Context(key.Name).TransitDeleted() || t.Version(key.ActiveKey).DestroyAt != 0 {
 		c.failf("the key is still deleted")
 	}
+}
+
+func (c *scenario) longWaitingPeriods() {
+	a := c.start(c.version)
+	key := c.createTransitKey(a)
+	c.mustSubmit(a, statetest.NewSecretStore(c.tenant, statetest.Cellar))
+	c.write(a)
+	c.mustSubmit(a, command.SetVersionState{Tenant: c.tenant, Key: key.ActiveKey, State: keys.Deactivated, At: c.now})
+	c.mustSubmit(a, statetest.NewTenant("operators"))
+	c.do(a, func(g *gen) command.Command {
+		u := g.newUser("operators")
+		u.Roles = []entity.Role{entity.Owner, entity.Operator}
+		return command.CreateUser{User: u}
+	})
+	schedule := func(s *site, wait int64, cancel bool) {
+		secret := statetest.SecretDestruction(c.tenant, "db", 1)
+		secret.At, secret.Wait, secret.Cancel = c.now, wait, cancel
+		c.mustSubmit(s, secret)
+		c.mustSubmit(s, command.ScheduleDestruction{
+			Tenant: c.tenant, Key: key.ActiveKey, At: c.now, Wait: wait, Cancel: cancel,
+		})
+		c.mustSubmit(s, command.ScheduleTenantDeletion{Tenant: c.tenant, At: c.now, Wait: wait, Cancel: cancel})
+	}
+	untouched, diverged := c.promote(a, false), c.promote(a, false)
+	schedule(diverged, day, false)
+	schedule(diverged, day, true)
+	schedule(a, day, false)
+	scheduled := c.promote(a, false)
+	schedule(a, day, true)
+	want := c.now + 90*day
+	schedule(a, 90*day, false)
+	for _, s := range []*site{untouched, diverged, scheduled} {
+		c.merge(s, a)
+		t := s.view().Tenant(c.tenant)
+		secret := t.SecretVersion(statetest.Cellar, "db", 1)
+		got := []int64{t.Version(key.ActiveKey).DestroyAt, secret.DestroyAt, t.Record().DeleteAt}
+		if slices.Min(got) < want {
+			c.failf("%s has the deadlines %d, want %d", s.name, got, want)
+		}
+	}
+}
+
+func (c *scenario) recoveredAside() {
+	a := c.start(c.version)
+	c.mustSubmit(a, statetest.NewSecretStore(c.tenant, statetest.Cellar))
+	c.write(a)
+	b := c.promote(a, false)
+	c.remove(a)
+	c.write(a)
+	c.do(a, func(g *gen) command.Command {
+		aside := pick(g, "secrets", func(s *entity.Secret) bool { return s.FirstPath != "" })
+		return command.ScheduleSecretDestruction{Secret: aside.SecretRef, Newest: 1, At: c.now, Cancel: true}
+	})
+	plan, err := c.snapshot(a).Plan(b.view(), c.restoreOptions(false))
+	if c.must(err); skipped(plan, "stays readable at this path") != 1 {
+		c.failf("the plan does not report the path: %q", plan.Skipped.Lines)
+	}
+	c.merge(b, a)
 }
 
 func (c *scenario) evictedTombstones() {
