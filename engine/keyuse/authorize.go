@@ -38,9 +38,7 @@ type Plan struct {
 	DefaultSuiteErr error
 	NamedKey        *keys.NamedKey // nil if the action uses the context key
 	namesakes       []keyref.TransitKey
-	// Key versions numbered below minVersion cannot be used. If allowCompromised is true, the subject may use versions
-	// marked as compromised to decrypt or verify existing data.
-	minVersion       uint32
+	// If allowCompromised is true, the subject may use versions marked as compromised to decrypt or verify existing data.
 	allowCompromised bool
 	Budget           limit.Allowance // the subject's decryption budget
 	// protectPolicies apply when the action protects new data (encrypts or signs), and processPolicies when it
@@ -139,7 +137,6 @@ func (s *Service) compilePlan(subject *rbac.Subject, action rbac.Action, name st
 	grant := app.GrantIn(context)
 	p := &Plan{
 		Epoch: epoch, Tenant: tenant, Context: context, Active: active, Counter: s.keyring.CounterOf(active),
-		minVersion:       context.MinimumVersion,
 		allowCompromised: grant.Compromised, Budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
 	p.DefaultSuite, p.DefaultSuiteErr = s.DefaultSuite(context)
@@ -211,7 +208,6 @@ func (s *Service) compileKeyPlan(subject *rbac.Subject, action rbac.Action, name
 	p := &Plan{
 		Epoch: epoch, Tenant: tenant, Context: context, Active: active, Counter: s.keyring.CounterOf(active),
 		NamedKey:         key,
-		minVersion:       key.MinimumVersion,
 		allowCompromised: grant.Compromised, Budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
 	p.namesakes = p.findNamesakes()

@@ -208,7 +208,7 @@ var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no key versio
 // candidates returns the usable versions that a request selects, newest first. Those of p's key precede its namesakes'.
 func (p *Plan) candidates(choice VersionChoice) ([]*keys.Version, error) {
 	own, err := p.selected(choice)
-	others := p.NamesakeVersions(choice.Number)
+	others := p.OtherVersions(choice.Number)
 	others = slices.DeleteFunc(others, func(v *keys.Version) bool { return choice.KeyID != "" && v.ID != choice.KeyID })
 	if list := append(p.processable(own), p.processable(others)...); len(list) > 0 {
 		return list, nil
@@ -220,7 +220,7 @@ func (p *Plan) candidates(choice VersionChoice) ([]*keys.Version, error) {
 		"version's state and the key's minimum version")
 }
 
-// selected returns the versions of p's own key that a request selects.
+// selected returns the versions of p's own key that a request selects, apart from OtherVersions.
 func (p *Plan) selected(choice VersionChoice) ([]*keys.Version, error) {
 	switch {
 	case choice.Number != 0:

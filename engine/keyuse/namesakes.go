@@ -1,6 +1,8 @@
 package keyuse
 
 import (
+	"slices"
+
 	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -53,11 +55,22 @@ func (p *Plan) Covers(v *keys.Version) bool {
 	return ok
 }
 
-// NamesakeVersions returns the namesakes' versions with a number, or all their versions for 0.
-func (p *Plan) NamesakeVersions(number uint32) (list []*keys.Version) {
-	for _, k := range p.namesakes {
-		for v := range p.Tenant.VersionsBelow(k.Context.Name, k.KeyName(), 0) {
-			if number == 0 || v.Number == number {
+// OtherVersions returns the versions that share a number with that of NumberedVersion: those of p's key if a restore
+// has kept two with the number, and then the namesakes'. For 0, it returns all versions of the namesakes.
+func (p *Plan) OtherVersions(number uint32) (list []*keys.Version) {
+	if number == 0 {
+		for _, k := range p.namesakes {
+			list = slices.AppendSeq(list, p.Tenant.VersionsBelow(k.Context.Name, k.KeyName(), 0))
+		}
+		return list
+	}
+	own, _ := p.NumberedVersion(number)
+	for _, k := range append([]keyref.TransitKey{p.TransitKey()}, p.namesakes...) {
+		for v := range p.Tenant.VersionsBelow(k.Context.Name, k.KeyName(), number+1) {
+			if v.Number != number {
+				break
+			}
+			if own == nil || v.ID != own.ID {
 				list = append(list, v)
 			}
 		}

@@ -129,7 +129,7 @@ func (s *Service) openTransit(
 	if o, err = s.openWithOwnKey(ctx, c, action, p, row, in, r); err == nil || in.source == 0 {
 		return o, err
 	}
-	for _, v := range p.NamesakeVersions(in.source) {
+	for _, v := range p.OtherVersions(in.source) {
 		if o, err := s.openTransitVersion(ctx, c, action, p, v, row, in, r); !errors.Is(err, fault.DecryptFailed) {
 			return o, err
 		}
@@ -137,7 +137,7 @@ func (s *Service) openTransit(
 	return o, err
 }
 
-// openWithOwnKey is openTransit without the key's namesakes.
+// openWithOwnKey is openTransit without the other versions that a restore has kept under the ciphertext's number.
 func (s *Service) openWithOwnKey(
 	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, row algs.Row, in *decryption,
 	r *audit.Record,
@@ -154,22 +154,7 @@ func (s *Service) openWithOwnKey(
 	if err != nil {
 		return o, cmp.Or(s.base.RequireReadable(), encryption.DecryptFailed(encryption.CauseKey))
 	}
-	if o, err = s.openTransitVersion(ctx, c, action, p, v, row, in, r); !errors.Is(err, fault.DecryptFailed) {
-		return o, err
-	}
-	// If the cluster lost a version and reused its number, a restore keeps both, and either may be the right one.
-	for other := range p.Tenant.VersionsBelow(v.Context, v.KeyName, v.Number+1) {
-		if other.Number != v.Number {
-			break
-		}
-		if other.ID == v.ID {
-			continue
-		}
-		if o, err := s.openTransitVersion(ctx, c, action, p, other, row, in, r); !errors.Is(err, fault.DecryptFailed) {
-			return o, err
-		}
-	}
-	return o, err
+	return s.openTransitVersion(ctx, c, action, p, v, row, in, r)
 }
 
 // openTransitVersion decrypts a transit ciphertext with one key version. For a named key, row is its cipher.
