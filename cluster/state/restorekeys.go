@@ -223,6 +223,7 @@ func takeContext(p *planner, current, next, backup *entity.Context) bool {
 		contextNumbers(current), contextNumbers(next), contextNumbers(backup))
 	if next.ActiveKey != backup.ActiveKey {
 		next.Algorithm, next.Format = current.Algorithm, current.Format
+		next.RotationDays, next.RotateAfter = current.RotationDays, current.RotateAfter // they might replace the version
 		if !next.AllowsOwnAlgorithm() {
 			next.SetAlgorithmPolicy(current)
 		}
@@ -249,6 +250,9 @@ func mergeContext(p *planner, current, backup *entity.Context, o order) {
 	}
 	if len(rotation) > 0 {
 		next.Algorithm, next.Format = backup.Algorithm, backup.Format
+	}
+	if len(rotation) > 0 && !o.lostChanges() { // takeContext has left them for this choice
+		next.RotationDays, next.RotateAfter = backup.RotationDays, backup.RotateAfter
 	}
 	if o.lostChanges() || len(rotation) > 0 {
 		p.raiseMinimum(contextNumbers(&next), contextNumbers(backup))
@@ -354,6 +358,9 @@ func takeNamedKey(p *planner, current, next, backup *keys.NamedKey) bool {
 	}
 	rotation := p.takeNumbers(tableNamedKeys, current,
 		namedKeyNumbers(current), namedKeyNumbers(next), namedKeyNumbers(backup))
+	if next.ActiveKey != backup.ActiveKey {
+		next.RotationDays = current.RotationDays // it might replace the version
+	}
 	return p.takeKey(tableNamedKeys, current, next, backup, p.withMinEncryption(current, rotation))
 }
 
@@ -362,6 +369,9 @@ func mergeNamedKey(p *planner, current, backup *keys.NamedKey, o order) {
 	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
 	next := numbered
 	rotation := p.rotation(tableNamedKeys, current, namedKeyNumbers(&next), namedKeyNumbers(backup), o.partial())
+	if len(rotation) > 0 && !o.lostChanges() { // takeNamedKey has left it for this choice
+		next.RotationDays = backup.RotationDays
+	}
 	if o.lostChanges() || len(rotation) > 0 {
 		p.raiseMinimum(namedKeyNumbers(&next), namedKeyNumbers(backup))
 	}

@@ -3,6 +3,7 @@ package transit_test
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
@@ -157,6 +158,56 @@ func TestLostRotationChangesNoHMACInUse(t *testing.T) {
 			if got := w.ActiveKey(name) == first.ActiveKey(name); got != (byDefault || choices != nil) {
 				t.Errorf("choices %q: the rotation of %s returned: %t", choices, name, got)
 			}
+		}
+	}
+}
+
+// The cluster's version may be older than a lost rotation period, and an automatic rotation would preempt the choice.
+func TestLostRotationPeriodWaitsForTheChoice(t *testing.T) {
+	t.Parallel()
+	first, names := testbed.NewTransitKeyFixture(t), []string{"t-aes", "t-hmac"}
+	first.CreateTransitKey(transit.KeySpec{Name: "t-aes"})
+	first.CreateTransitKey(transit.KeySpec{Name: "t-hmac", Type: entity.TransitHMAC})
+	w, period := secondSite(t, first), 48*time.Hour
+	for _, name := range names {
+		first.Check(testbed.Second(first.ConfigureTransitKey(name, transit.KeyConfig{RotationPeriod: &period})))
+		first.Check(testbed.Second(first.Engine.Transit.RotateKey(t.Context(), first.Call(), name)))
+		hmacOf(w, name)
+	}
+	check := func(want time.Duration, choices ...string) {
+		t.Helper()
+		w.RestoreState(first.ForkedBackup(), choices...)
+		for _, name := range names {
+			info, err := w.Engine.Transit.ReadKey(t.Context(), w.Call(), name)
+			if w.Check(err); info.RotationPeriod() != want {
+				t.Errorf("choices %q: %s rotates after %v, want %v", choices, name, info.RotationPeriod(), want)
+			}
+		}
+	}
+	check(0)
+	check(period, entity.AllKeys)
+}
+
+// Release 1.3.0 added a lost key's versions to the key that had its name.
+func TestCombinedKeysBothVerify(t *testing.T) {
+	t.Parallel()
+	const versionsTable = 4
+	first := testbed.NewTransitKeyFixture(t)
+	w := secondSite(t, first)
+	lost := *first.CreateTransitKey(transit.KeySpec{Name: "t-key"}).Versions[0]
+	w.CreateTransitKey(transit.KeySpec{Name: "t-key"})
+	lost.State, lost.Shadowed = keys.Deactivated, true
+	encoded, err := command.Marshal(&lost)
+	w.Check(err)
+	begun, err := w.Store.Propose(t.Context(), command.BeginRestore{})
+	w.Check(err)
+	step := command.RestoreStep{Writes: []command.RestoreWrite{{Table: versionsTable, New: encoded}}}
+	w.Propose(command.RestoreRecords{Restore: begun.Total, Steps: []command.RestoreStep{step}})
+	w.Check(testbed.Second(w.TransitDecrypt(first.TransitSealed(transit.Request{Key: "t-key"}))))
+	for site, tag := range map[string][]byte{"lost": hmacOf(first, "t-key"), "current": hmacOf(w, "t-key")} {
+		out, err := w.Engine.Transit.VerifyHMAC(t.Context(), w.Call(), &transit.HMACRequest{Key: "t-key"}, tag)
+		if w.Check(err); !out.Valid {
+			t.Errorf("the HMAC of the %s key is invalid", site)
 		}
 	}
 }
