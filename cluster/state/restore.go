@@ -12,8 +12,8 @@ import (
 //
 //   - deletions.go decides whether a record that one state lacks was lost or deleted.
 //   - recovery.go calls the functions that each kind declares for those cases. They are in restorekeys.go,
-//     restoresecrets.go, restoreobjects.go, restorelegacy.go, restoreusers.go, restoreapplications.go and
-//     restoresettings.go.
+//     restoreversions.go, restoresecrets.go, restorekmipobjects.go, restorelegacy.go, restoreusers.go,
+//     restoreapplications.go, restoresettings.go and restorecluster.go.
 //   - restorewhole.go has the default for a record that only the backup has changed. restorerotation.go and
 //     restorenamesakes.go have the cases that the operator decides.
 //   - planner.go collects their writes into steps, and restoresteps.go applies the steps.
