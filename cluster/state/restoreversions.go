@@ -64,7 +64,10 @@ func restoreVersion(p *planner, v *keys.Version) {
 	case v.State != keys.Destroyed && isRetired(p.txn, v):
 		p.skipKey(tablesByName[tableVersions], v, retiredMasterKey)
 	default:
-		p.addAs("is restored", p.addingVersion(v, false))
+		w := p.addingVersion(v, false)
+		if p.addAs("is restored", w) && w.next.(*keys.Version).State == keys.Suspended && v.State != keys.Suspended {
+			p.review(w.table, w.next, "is suspended, because the backup blocks it by a setting that its key lacks here")
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package recoverytest
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"strings"
@@ -63,6 +64,8 @@ var exceptions = []struct {
 	{reason: "the periods for an undo start again", fields: "Secret.Locks Secret.LocksDueAt"},
 	{reason: "a destroyed secret leaves its path only to a live one", fields: "Secret SecretVersion",
 		onlyIf: func(d difference) bool { return unreadable(d.want) && unreadable(d.got) }},
+	{reason: "a deleted namesake may be set aside like any deleted key", onlyIf: difference.hasOtherAsideName,
+		fields: "Context.missing Context.extra NamedKey.missing NamedKey.extra Version.Context Version.KeyName"},
 	{reason: "a lost destruction gets a waiting period", fields: "*", onlyIf: difference.awaitsDestruction},
 }
 
@@ -76,6 +79,16 @@ func (d difference) excepted() bool {
 		}
 	}
 	return false
+}
+
+// hasOtherAsideName reports whether a record belongs to a deleted key that is a namesake only in the original.
+func (d difference) hasOtherAsideName() bool {
+	record := cmp.Or(d.want, d.got)
+	tenant, name := firstField(record, "Tenant").(string), firstField(record, "Context", "Name")
+	return slices.ContainsFunc(d.backup.View().Tenant(tenant).Contexts(), func(c *entity.Context) bool {
+		return c.TransitDeleted() && c.Name == c.NamesakeName() && (name == c.Name || name == c.AsideName()) &&
+			d.site.view().Tenant(tenant).Context(c.AsideName()) != nil
+	})
 }
 
 // awaitsDestruction reports whether the original has erased a record, and the fork has scheduled that.

@@ -85,6 +85,13 @@ func (w *world) checkDefaultBackup() {
 		if untraced && b.View().Cluster().ID != latest.Cluster {
 			continue
 		}
+		continues := func(other *backup) bool {
+			return stamp.Place(other.past(), b.past()) == stamp.Ancestor &&
+				stamp.Place(of(latest).past(), other.past()) == stamp.Unrelated
+		}
+		if w.unstamped != (eventSet{}) && slices.ContainsFunc(w.backups, continues) {
+			continue // nothing relates the cluster that was rebuilt from it to a fork from before protocol version 5
+		}
 		if past := b.past(); !past.CountsDeletions && b.of != of(latest).of && of(latest).past().Seen.Covers(past.Now) {
 			continue // its last writes may be deletions, which a node finds by comparing records after the restore
 		}
