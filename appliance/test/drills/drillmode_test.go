@@ -58,7 +58,7 @@ audit: {dir: %[3]s/audit, segment_bytes: 4194304, archive: local, sinks: [{name:
 		return s.tryRun("cryptoserve cluster rotate-master-key") != nil && strings.Contains(s.output, "runs a drill")
 	})
 	s.mustRun("cryptoserve backup schedule --every 1h --target local")
-	s.mustRun("cryptoserve key create practice --context general --algorithm ECDSA-P256")
+	s.mustRun("cryptoserve key create practice --context general --algorithm Ed25519")
 	s.until(func() bool { return s.tryRun("cryptoserve backup create --output json") == nil }) // the schedule may run
 	practice := field(s.t, s.output, "backup")
 	s.until(func() bool {
