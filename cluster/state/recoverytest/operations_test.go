@@ -254,6 +254,10 @@ func (w *world) restoreAndUndo(s *site, b *backup) {
 		if p.what == "allows short keys" && undo.sure.union(b.maybe) != undo.sure {
 			continue // a recovered algorithm policy and the earlier one may each allow them by another field
 		}
+		if a, ok := undo.facts.bySubject[p.subject].record.(*entity.Application); ok && kept.permits[p] &&
+			!reflect.DeepEqual(a.PrefixGrants, kept.Application(a.ID).PrefixGrants) {
+			continue // likewise, a recovered prefix grant may have replaced a grant, or the reverse
+		}
 		// The plain restore may have spared a last owner or operator from a lost revocation, which no undo reverses.
 		if kept.permits[p] && !after.permits[p] && !p.endsWithUser() && !w.stillRevoked(p, undo.with(b.knowledge)) {
 			w.failf("the undo did not bring back %v", p)
