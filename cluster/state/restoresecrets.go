@@ -301,7 +301,11 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 		next.RequireCAS, next.RemovedThrough = next.RequireCAS || backup.RequireCAS, p.removedThrough(&next, backup)
 		next.Removed = next.Removed || backup.Removed && next.RemovedThrough == next.Versions
 	}
-	w := p.changing(tableSecrets, current, &next, backup.Stamps, o.forward())
+	stamps := backup.Stamps
+	if !o.lostChanges() { // an older stamp would hide the cluster's changes from a later restore
+		stamps = current.Stamps
+	}
+	w := p.changing(tableSecrets, current, &next, stamps, o.forward())
 	var newest []write
 	if next.Versions > current.Versions {
 		newest = p.addingNewest(&next, backup)

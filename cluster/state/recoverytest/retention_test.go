@@ -92,7 +92,8 @@ func (w *world) checkDefaultBackup() {
 		if w.unstamped != (eventSet{}) && slices.ContainsFunc(w.backups, continues) {
 			continue // nothing relates the cluster that was rebuilt from it to a fork from before protocol version 5
 		}
-		if past := b.past(); !past.CountsDeletions && b.of != of(latest).of && of(latest).past().Seen.Covers(past.Now) {
+		covered := b.since5() && b.past().Now.Count == 0 || of(latest).past().Seen.Covers(b.past().Now)
+		if !b.past().CountsDeletions && b.of != of(latest).of && covered {
 			continue // its last writes may be deletions, which a node finds by comparing records after the restore
 		}
 		if w.holdsUnseen(b, of(latest).knowledge) {

@@ -498,6 +498,10 @@ func (r *restoration) checkPolicies(before, after *facts, knew knowledge) {
 			r.backup.maybe.union(knew.sure) != knew.sure {
 			continue
 		}
+		listed := slices.Contains(r.plan.Changed.Lines, "policy "+old.Name+" was deleted before the backup and is deleted")
+		if p == nil && then == nil && listed && !r.backup.View().Cluster().Since6() {
+			continue // protocol version 5 cannot tell a lost deletion from one that an earlier restore has reversed
+		}
 		if p == nil || old.Status == entity.Enabled && (p.Status != old.Status || p.Expression != old.Expression) && !undone {
 			r.failf("policy %s is no longer in force", old.Name)
 		}

@@ -54,6 +54,7 @@ func TestRareHistories(t *testing.T) {
 		"a reused name changes hands only by choice":                   (*scenario).chosenName,
 		"a lost destruction keeps its long waiting period":             (*scenario).longWaitingPeriods,
 		"a secret that the backup has under another path is reported":  (*scenario).recoveredAside,
+		"an older backup does not hide a secret's later change":        (*scenario).olderStamp,
 		"a lost cancellation of a deletion returns":                    (*scenario).undeletedTransitKey,
 		"evicted tombstones cost no KMIP object":                       (*scenario).evictedTombstones,
 		"a store that outlived its deletion gets its lost values":      (*scenario).outlivedStore,
@@ -563,6 +564,19 @@ func (c *scenario) recoveredAside() {
 		c.failf("the plan does not report the path: %q", plan.Skipped.Lines)
 	}
 	c.merge(b, a)
+}
+
+func (c *scenario) olderStamp() {
+	a := c.start(c.version)
+	c.mustSubmit(a, statetest.NewSecretStore(c.tenant, statetest.Cellar))
+	c.write(a)
+	c.write(a)
+	b, sibling := c.promote(a, false), c.promote(a, false)
+	c.remove(a)
+	c.merge(a, sibling) // it takes the reserved numbers
+	if c.merge(b, a); !b.view().Tenant(c.tenant).Secret(statetest.Cellar, "db").Removed {
+		c.failf("the lost removal did not return")
+	}
 }
 
 func (c *scenario) evictedTombstones() {
