@@ -61,6 +61,11 @@ var exceptions = []struct {
 		want, got := describe(d.want).deadline, describe(d.got).deadline
 		return want != 0 && (got >= want || got != 0 && d.backup.restored > 0)
 	}},
+	{reason: "the restore repeats the destruction of a combined record", fields: "Secret.KMIP.DestroyedAt",
+		onlyIf: func(d difference) bool {
+			destroyed := func(record any) bool { return record.(*entity.Secret).KMIP.Destroyed() }
+			return d.backup.restored > 0 && destroyed(d.want) && destroyed(d.got)
+		}},
 	{reason: "the periods for an undo start again", fields: "Secret.Locks Secret.LocksDueAt"},
 	{reason: "a destroyed secret leaves its path only to a live one", fields: "Secret SecretVersion",
 		onlyIf: func(d difference) bool { return unreadable(d.want) && unreadable(d.got) }},
