@@ -36,15 +36,27 @@ type ChangeLog struct {
 type nodeChanges struct {
 	LogExtent
 
-	changes []*wire.AuditRecord
-	started map[string]*wire.AuditRecord // requests without an outcome so far
-	before  uint64                       // the last record whose commit index shows that it precedes the point
+	changes    []Change
+	started    map[string]*wire.AuditRecord // requests without an outcome so far
+	values     map[valuesKey]Change         // change.values records without an outcome so far
+	before     uint64                       // the last record whose commit index shows that it precedes the point
+	newHistory []*wire.AuditRecord          // records that begin a history
 }
+
+// valuesKey identifies the change that a change.values record belongs to.
+type valuesKey struct {
+	request, action string
+	index           uint64
+}
+
+// Change is a record, followed by the change.values records that belong to it.
+type Change []*wire.AuditRecord
 
 // LogExtent is the part of a node's log that was read.
 type LogExtent struct {
 	Node        string
 	First, Last time.Time
+	Omitted     Omission
 }
 
 // NewChangeLog returns an empty ChangeLog.
@@ -124,50 +136,82 @@ func (l *ChangeLog) add(r *wire.AuditRecord) error {
 	}
 	n := l.nodes[r.Node]
 	if n == nil {
-		n = &nodeChanges{LogExtent: LogExtent{Node: r.Node, First: at}, started: map[string]*wire.AuditRecord{}}
+		n = &nodeChanges{
+			LogExtent: LogExtent{Node: r.Node, First: at},
+			started:   map[string]*wire.AuditRecord{}, values: map[valuesKey]Change{},
+		}
 		l.nodes[r.Node] = n
 	}
 	if at.After(n.Last) {
 		n.Last = at
 	}
+	if r.CommitIndex != 0 && r.CommitIndex <= l.after.Index {
+		n.before = r.Sequence
+	}
+	if beginsHistory(r) {
+		n.newHistory = append(n.newHistory, r)
+	}
 	mutating := rbac.Action(r.Action).Mutating()
 	request := r.RequestID + " " + r.Action
 	delete(n.started, request)
+	key := valuesKey{r.RequestID, r.Action, r.CommitIndex}
 	switch {
-	case r.CommitIndex != 0 && r.CommitIndex <= l.after.Index:
-		n.before = r.Sequence
 	case at.Before(l.after.Time):
+	case r.Action == string(rbac.ChangeValues):
+		key.action = r.Cause
+		n.values[key] = append(n.values[key], r)
 	case mutating && r.Result == audit.Started.String():
 		n.started[request] = r
-	// The first condition is that of a search for changes. The second adds side effects and partial failures.
-	case mutating && r.Result == audit.Success.String(), len(r.Changes) > 0:
-		n.changes = append(n.changes, r)
+	// The first condition is that of a search for changes. The others add side effects and partial failures.
+	case mutating && r.Result == audit.Success.String(), len(r.Changes) > 0, len(n.values[key]) > 0:
+		n.collect(append(Change{r}, n.values[key]...), l.after.Index)
+		delete(n.values, key)
 	}
 	return nil
 }
 
+// collect keeps a change, or only counts it if its commit index is at most the given one.
+func (n *nodeChanges) collect(c Change, index uint64) {
+	if r := c[0]; r.CommitIndex != 0 && r.CommitIndex <= index {
+		n.Omitted.add(timeOf(r))
+		return
+	}
+	n.changes = append(n.changes, c)
+}
+
 // Finish returns the changes in time order, and the extent of each log. A change whose outcome is not in the log has
 // the result "started". One without a commit index is included unless its node's log shows that it precedes the point.
-func (l *ChangeLog) Finish() (changes []*wire.AuditRecord, logs []LogExtent, err error) {
+// Call it once.
+func (l *ChangeLog) Finish() (changes []Change, logs []LogExtent, err error) {
 	err = l.joiner.flush()
 	for _, node := range slices.Sorted(maps.Keys(l.nodes)) {
 		n := l.nodes[node]
-		logs = append(logs, n.LogExtent)
-		changes = slices.AppendSeq(changes, maps.Values(n.started))
-		for _, r := range n.changes {
-			if r.CommitIndex != 0 || r.Sequence > n.before {
-				changes = append(changes, r)
+		for _, r := range n.started {
+			changes = append(changes, Change{r})
+		}
+		for _, c := range n.values {
+			n.collect(c, l.after.Index)
+		}
+		for _, c := range n.changes {
+			if r := c[0]; r.CommitIndex != 0 || r.Sequence > n.before {
+				changes = append(changes, c)
+			} else {
+				n.Omitted.add(timeOf(r))
 			}
 		}
+		logs = append(logs, n.LogExtent)
 	}
-	timeOf := func(r *wire.AuditRecord) time.Time {
-		at, _ := time.Parse(time.RFC3339Nano, r.Time) // add has checked it
-		return at
-	}
-	slices.SortFunc(changes, func(a, b *wire.AuditRecord) int {
-		return cmp.Or(timeOf(a).Compare(timeOf(b)), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Sequence, b.Sequence))
-	})
+	slices.SortFunc(changes, func(a, b Change) int { return compareRecords(a[0], b[0]) })
 	return changes, logs, err
+}
+
+func compareRecords(a, b *wire.AuditRecord) int {
+	return cmp.Or(timeOf(a).Compare(timeOf(b)), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Sequence, b.Sequence))
+}
+
+func timeOf(r *wire.AuditRecord) time.Time {
+	at, _ := time.Parse(time.RFC3339Nano, r.Time) // add has checked it
+	return at
 }
 
 // ReachesPoint reports whether any record shows that the input begins before the point.
@@ -180,9 +224,14 @@ func (l *ChangeLog) ReachesPoint() bool {
 	return false
 }
 
-// DescribeChange returns a line for a record, and an indented line for each old and new value.
-func DescribeChange(r *wire.AuditRecord) string {
-	line := fmt.Sprintf("%s  %s %s  by %s  tenant %s  on %s", r.Time, r.Action, cmp.Or(r.About(), r.Cause),
+// String returns a line for the change, and an indented line for each old and new value.
+func (c Change) String() string {
+	r := c[0]
+	action, about := r.Action, cmp.Or(r.About(), r.Cause)
+	if onlyValues(r) {
+		action, about = cmp.Or(r.Cause, r.Action), "(values only)"
+	}
+	line := fmt.Sprintf("%s  %s %s  by %s  tenant %s  on %s", r.Time, action, about,
 		cmp.Or(r.Subject, "-"), cmp.Or(r.Tenant, "-"), r.Node)
 	if r.CommitIndex != 0 {
 		line += fmt.Sprintf("  index %d", r.CommitIndex)
@@ -191,14 +240,26 @@ func DescribeChange(r *wire.AuditRecord) string {
 		line += "  (" + r.Result + "; may have taken effect)"
 	}
 	lines := []string{printable(line)}
-	for _, c := range r.Changes {
+	tenant := r.Tenant
+	for _, part := range c {
+		if part.Tenant != tenant {
+			tenant = part.Tenant
+			lines = append(lines, "  in tenant "+printable(cmp.Or(tenant, "-"))+":")
+		}
+		lines = appendValues(lines, part.Changes)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func appendValues(lines []string, values []wire.AuditChange) []string {
+	for _, c := range values {
 		object := strings.TrimSpace(c.Object + " " + c.Name)
 		if c.ID != c.Name {
 			object += " (" + c.ID + ")"
 		}
 		lines = append(lines, fmt.Sprintf("    %s %q -> %q", printable(object+": "+c.Field), c.Old, c.New))
 	}
-	return strings.Join(lines, "\n")
+	return lines
 }
 
 // printable keeps text from a log from adding lines or controlling the terminal.

@@ -44,13 +44,13 @@ func TestChangeLog(t *testing.T) {
 			}
 			changes, logs, err := l.Finish()
 			var got []string
-			for _, r := range changes {
-				got = append(got, fmt.Sprint(r.Node, r.Sequence))
+			for _, c := range changes {
+				got = append(got, fmt.Sprint(c[0].Node, c[0].Sequence))
 			}
 			if err != nil || strings.Join(got, " ") != want || logs[0].Last.Second() != 7 || logs[1].Last.Second() != 8 {
 				t.Fatalf("after %v: got %v in %v, %v, want %s", after, got, logs, err, want)
 			}
-			text := DescribeChange(changes[len(changes)-3])
+			text := changes[len(changes)-3].String()
 			if strings.Count(text, "\n") != 1 || !strings.HasSuffix(text, `"" -> "x"`) {
 				t.Errorf("got %q, want the record and one line of values", text)
 			}

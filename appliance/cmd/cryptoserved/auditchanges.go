@@ -36,11 +36,14 @@ in verify-archive, a directory from 'cryptoserve audit export', or a file from
 export-archive.
 
 --after-index takes a backup's log index, or the Raft index that 'cluster promote' printed.
-It depends on no clock. If the source covers several clusters, add --after.
+It depends on no clock, but is valid only in the history that it came from: a promotion, a
+forced new cluster and a site restore each begin another. For the other histories, use
+only --after. With both flags, a change must be after both.
 
-Standard error shows whether the source was verified and where each log ends. The exit
-codes are those of verify-archive. A file cannot be verified; its exit code is 0 if it is
-readable.`,
+Standard error shows what the index omitted from each log, where each log ends, and whether
+the source was verified. The exit codes are those of verify-archive. A file cannot be
+verified; its exit code is 0 if it is readable. In JSON, a change's record is followed by
+its change.values records, which hold further values.`,
 		Example: `  cryptoserved audit changes /mnt/backups --after-index 48211 --policy audit.policy
   cryptoserved audit changes q4.ndjson --after 2026-12-24T18:00:00Z`,
 		Args: exactArgs(1),
@@ -77,10 +80,8 @@ func (o *changesOptions) list(ctx context.Context, source string, out, notes io.
 		return err
 	}
 	w := bufio.NewWriter(out) // Flush reports errors
-	for _, r := range changes {
-		if o.output != "json" {
-			_, _ = fmt.Fprintln(w, evidence.DescribeChange(r))
-		} else if err := json.NewEncoder(w).Encode(r); err != nil {
+	for _, change := range changes {
+		if err := o.print(w, change); err != nil {
 			return err
 		}
 	}
@@ -88,7 +89,8 @@ func (o *changesOptions) list(ctx context.Context, source string, out, notes io.
 		return err
 	}
 	w.Reset(notes)
-	_, _ = fmt.Fprintf(w, "changes listed: %d\n", len(changes))
+	_, _ = fmt.Fprintln(w, countChanges(len(changes), extents))
+	_, _ = w.WriteString(log.DescribeOmissions())
 	for _, extent := range extents {
 		_, _ = fmt.Fprintln(w, extent)
 	}
@@ -97,6 +99,30 @@ func (o *changesOptions) list(ctx context.Context, source string, out, notes io.
 		return err
 	}
 	return verdictError(verdict, source)
+}
+
+func (o *changesOptions) print(w io.Writer, change evidence.Change) error {
+	if o.output != "json" {
+		_, err := fmt.Fprintln(w, change)
+		return err
+	}
+	for _, r := range change {
+		if err := json.NewEncoder(w).Encode(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func countChanges(listed int, extents []evidence.LogExtent) string {
+	omitted := 0
+	for _, extent := range extents {
+		omitted += extent.Omitted.Count
+	}
+	if omitted == 0 {
+		return fmt.Sprintf("changes listed: %d", listed)
+	}
+	return fmt.Sprintf("changes listed: %d; omitted by --after-index: %d", listed, omitted)
 }
 
 const startsLate = "no record shows that the source reaches back to the given point, so earlier changes may be missing"
