@@ -12933,7 +12933,7 @@ components:
       additionalProperties: false
       required: [reason]
       properties:
-        reason: { type: string, maxLength: 256, description: Why the writes are not needed. }
+        reason: { type: string, maxLength: 512, description: Why the writes are not needed. }
     DismissBackupResponse:
       type: object
       additionalProperties: false
