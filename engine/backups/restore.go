@@ -3,6 +3,7 @@ package backups
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -264,12 +265,18 @@ func conflict(format string, args ...any) error {
 // generation with the same number in this cluster. This happens if the cluster rotated its master key before the
 // restore. An HSM holds only one key per generation, so RestoreSpec.Force does not override this check.
 func (s *Service) checkMasterKeysMatch(state LoadedState) error {
-	if generation := entity.ConflictingGeneration(s.store.View().MasterKeys(), state.MasterKeys()); generation != 0 {
-		return fault.New(fault.Conflict, opBackup, fmt.Sprintf("master key generation %d in the backup has a "+
-			"different key or tenant than in this cluster, because this cluster rotated its master key before "+
-			"the restore; recreate the cluster and restore the backup before rotating", generation))
+	own := s.store.View().MasterKeys()
+	generation := entity.ConflictingGeneration(own, state.MasterKeys())
+	if generation == 0 {
+		return nil
 	}
-	return nil
+	if slices.ContainsFunc(own, func(m *entity.MasterKey) bool { return m.Generation == generation && !m.Generated() }) {
+		return conflict("the backup has master key generation %d, which this cluster is about to generate; run "+
+			"'cryptoserve cluster cancel-rotation', then repeat the restore", generation)
+	}
+	return conflict("master key generation %d in the backup has a different key or tenant than in this cluster, "+
+		"because this cluster rotated its master key before the restore; recreate the cluster and restore the backup "+
+		"before rotating", generation)
 }
 
 // CodeRestoreUnfinished is the code of the notice about an interrupted restore.

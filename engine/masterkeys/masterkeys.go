@@ -210,6 +210,9 @@ func (s *Service) ensureMasterKey(
 		if m.Maker != self && (isActive(view, m.Maker) || !s.store.Leads()) {
 			return s.requestEscrow(ctx, view, m, progress) // another node generates the key
 		}
+		if err := s.backups.CheckNoUnseenWrites(); err != nil { // the lost writes may have generated it
+			return err
+		}
 		if generated, err := s.generateMasterKey(ctx, view, m, progress); err != nil || !generated {
 			return err
 		}

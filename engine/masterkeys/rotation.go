@@ -178,8 +178,10 @@ func (s *Service) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterK
 		case !view.Cluster().Since4():
 			return nil, needsVersion4("canceling a rotation")
 		}
-		if err := s.backups.CheckNoUnseenWrites(); err != nil { // the lost writes may have activated it
-			return nil, err
+		if m.Generated() { // otherwise, canceling deletes nothing
+			if err := s.backups.CheckNoUnseenWrites(); err != nil { // the lost writes may have activated it
+				return nil, err
+			}
 		}
 		r.Resource = masterResource(m.Generation, m.Tenant)
 		c.Affect(m.Tenant)
