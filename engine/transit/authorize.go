@@ -7,11 +7,23 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/keyuse"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // ErrNoKey means that the caller has a grant for the name, but no key has that name.
 var ErrNoKey = fault.New(fault.NotFound, "engine.transit", "key not found; create it first")
+
+var errKeyMayBeLost = fault.Wrap(fault.NotFound, "engine.transit", "key not found; do not create it, because it may "+
+	"exist in a backup that has not been restored; ask an operator to run 'cryptoserve status'", ErrNoKey)
+
+// explainMissing replaces the advice of ErrNoKey if a recovery may have lost the key.
+func (s *Service) explainMissing(c *usecase.Call, name string, err error) error {
+	if errors.Is(err, ErrNoKey) && s.base.CheckImplicit(entity.NameOfKey(c.Tenant(), name)) != nil {
+		return errKeyMayBeLost
+	}
+	return err
+}
 
 // authorizeTransit is like KeyUse.Authorize for a transit key, which is a context's own key or a named key.
 func (s *Service) authorizeTransit(c *usecase.Call, action rbac.Action, name string) (*keyuse.Plan, error) {
@@ -21,7 +33,7 @@ func (s *Service) authorizeTransit(c *usecase.Call, action rbac.Action, name str
 	lease := s.store.Lease() // the lease covers only state that is read after it
 	p, err := s.transitPlanFor(c, action, name)
 	if err := s.base.CheckLease(c, lease, p.Strict(), err); err != nil {
-		return nil, err
+		return nil, s.explainMissing(c, name, err)
 	}
 	return p, nil
 }

@@ -113,7 +113,7 @@ func (s *Service) ReadDerivedKey(ctx context.Context, c *usecase.Call, name stri
 		return s.derivePublicKeys(ctx, c, &info, derivation)
 	})
 	if err := s.base.Finish(c, &r, err); err != nil {
-		return KeyInfo{}, err
+		return KeyInfo{}, s.explainMissing(c, name, err)
 	}
 	return info, nil
 }
