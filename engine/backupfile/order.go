@@ -57,9 +57,9 @@ func Latest(list []*Manifest, pastOf func(*Manifest) *stamp.Past, now time.Time)
 		began := firstOf(list, latest.Cluster)
 		alongside := began.After(firstOf(list, other.Cluster)) && began.Before(other.CreatedAt)
 		if stamp.Place(tips[0].past, other.past) != stamp.Unrelated || alongside || FutureDated(latest.CreatedAt, now) {
-			return nil, fmt.Errorf("%w: the candidates are %s from cluster %s and %s from cluster %s, and each has "+
-				"writes that the other lacks; specify the backup to restore",
-				ErrAmbiguous, latest.ID, latest.Cluster, other.ID, other.Cluster)
+			return nil, fmt.Errorf("%w: the candidates are %s and %s, and each has writes that the other lacks; "+
+				"specify the backup of the site that served clients last, and restore the other in place afterward",
+				ErrAmbiguous, latest.origin(), other.origin())
 		}
 	}
 	for _, m := range unreadable {
@@ -69,6 +69,10 @@ func Latest(list []*Manifest, pastOf func(*Manifest) *stamp.Past, now time.Time)
 		}
 	}
 	return latest, nil
+}
+
+func (m *Manifest) origin() string {
+	return fmt.Sprintf("%s (node %s of cluster %s)", m.ID, m.Node, m.Cluster)
 }
 
 // findTips returns the last backup of each live history, newest first, and the backups that it could not place.

@@ -86,7 +86,7 @@ func (s *Service) checkChoices(id string, choices []entity.KeyChoice, in Restore
 		return nil
 	}
 	return conflict("use_backup_keys (--use-backup-key): %.200q matches no open "+
-		"choice; rehearse the backup to list the choices", in.UseBackupKeys[i])
+		"choice; rehearse the backup to list the choices, and name one as TENANT/NAME", in.UseBackupKeys[i])
 }
 
 // wasRestored reports whether a matching restore of a backup has started.
