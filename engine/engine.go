@@ -115,7 +115,9 @@ func (e *Engine) addKeyManagement(base *usecase.Base, c *Config, fips *fipsgate.
 		return err
 	}
 	e.HSMKeys = hsmkeys.New(base, hsmkeys.Deps{
-		Keyring: e.Keyring, Nodes: e.Nodes, CheckBackups: func() error { return e.Backups.CheckNoUnseenWrites() },
+		Keyring: e.Keyring, Nodes: e.Nodes,
+		CheckBackups:   func() error { return e.Backups.CheckNoUnseenWrites() },
+		ConfirmBackups: func() error { return e.Backups.ConfirmNoUnseenWrites() },
 	}, c.HSMKeys)
 	e.Contexts = contexts.New(base, contexts.Deps{FIPS: fips, Keyring: e.Keyring})
 	e.Policies = policies.New(base, policies.Deps{

@@ -68,7 +68,9 @@ func describeHold(h entity.HeldBackup) nodes.Problem {
 	case entity.HoldUnseen:
 		p.Detail = "Backup " + h.ID + " has writes that this cluster has not seen. Keys, secrets and revocations may " +
 			"be missing."
-		p.NextStep = "Recover them with 'cryptoserve backup restore " + h.ID + " --reason TEXT'."
+		p.NextStep = "Review them with 'cryptoserve backup rehearse " + h.ID + "', and recover them with " +
+			"'cryptoserve backup restore " + h.ID + " --confirm " + h.ID + " --reason TEXT'. The runbook " +
+			"\"Recover lost writes\" also covers writes after that backup."
 	case entity.HoldPartial:
 		p.Detail = "Backup " + h.ID + " has keys or secrets that its restore could not bring back."
 		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to list them, fix the cause and restore it again."
@@ -78,7 +80,7 @@ func describeHold(h entity.HeldBackup) nodes.Problem {
 		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to see the cause, then load its master key into " +
 			"the HSM or replace the file."
 	}
-	p.NextStep += " To give them up, run 'cryptoserve backup dismiss " + h.ID + " --reason TEXT'."
+	p.NextStep += " To give up the backup's writes, run 'cryptoserve backup dismiss " + h.ID + " --reason TEXT'."
 	return p
 }
 
@@ -92,6 +94,22 @@ func (s *Service) CheckNoUnseenWrites() error {
 	}
 	return fault.New(fault.Conflict, opBackup, "this operation could make lost keys unrecoverable. "+
 		list[0].Detail+" "+list[0].NextStep)
+}
+
+// ConfirmNoUnseenWrites is like CheckNoUnseenWrites, but also fails unless every target has been read. It is for
+// automatic deletions, which can wait.
+func (s *Service) ConfirmNoUnseenWrites() error {
+	if err := s.CheckNoUnseenWrites(); err != nil {
+		return err
+	}
+	hasTargets := s.targetsPending() || s.CanBackUp()
+	if !hasTargets || nodes.IsStandby(s.store.View(), s.nodes.ID) {
+		return nil
+	}
+	if last := s.surveyor.result.Load(); last.relations == nil || len(last.unread) > 0 {
+		return fault.New(fault.Unavailable, opBackup, "not every backup target has been checked for lost writes")
+	}
+	return nil
 }
 
 var errNameHeld = &fault.Error{

@@ -30,6 +30,8 @@ type Deps struct {
 	Nodes   *nodes.Service
 	// CheckBackups fails while an HSM object without a record may belong to a key that only a backup has.
 	CheckBackups func() error
+	// ConfirmBackups also fails while a backup target has not been read.
+	ConfirmBackups func() error
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
@@ -40,7 +42,7 @@ type Service struct {
 	keyring *keyring.Service
 	nodes   *nodes.Service
 
-	checkBackups func() error
+	checkBackups, confirmBackups func() error
 
 	stores   storeSet
 	resident residentState
@@ -49,7 +51,8 @@ type Service struct {
 // New returns a Service.
 func New(base *usecase.Base, d Deps, c Config) *Service {
 	return &Service{
-		base: base, store: base.Store, log: base.Log, keyring: d.Keyring, nodes: d.Nodes, checkBackups: d.CheckBackups,
+		base: base, store: base.Store, log: base.Log, keyring: d.Keyring, nodes: d.Nodes,
+		checkBackups: d.CheckBackups, confirmBackups: d.ConfirmBackups,
 		stores:   newStoreSet(c.KeyStores),
 		resident: residentState{store: c.Resident, peers: c.Peers, keepsKeys: c.KeepsKeys, journal: journal(c.JournalDir)},
 	}

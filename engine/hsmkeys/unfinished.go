@@ -71,7 +71,7 @@ func (s *Service) deleteUnfinished(ctx context.Context, label string) error {
 	}
 	// The HSM may have been rolled back too, as a software token is. The key's record is then in the Raft log or, if
 	// the whole cluster was rolled back, only in a backup.
-	if err := s.checkBackups(); err != nil {
+	if err := s.confirmBackups(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(discardTimeout))
