@@ -379,7 +379,14 @@ func policyRecovery() recovery[entity.Policy] {
 		class:  classAccess,
 		stamps: func(r *entity.Policy) *stamp.Set { return &r.Stamps },
 		same:   func(a, b *entity.Policy) bool { return a.Stamps.Born == b.Stamps.Born },
-		lost:   add, deleted: add, // a policy only restricts
+		lost:   add,
+		deleted: func(p *planner, r *entity.Policy) { // a policy only restricts
+			next := *r
+			if p.certainlyDeletedHere(tablesByName[tablePolicies], r) {
+				next.Stamps.Changed = p.now // or a later definition from before the deletion would count as the newer
+			}
+			add(p, &next)
+		},
 		both: func(p *planner, current, backup *entity.Policy, o order) {
 			switch next := *backup; {
 			case !p.applies(o):
