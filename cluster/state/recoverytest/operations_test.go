@@ -5,6 +5,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -254,7 +255,8 @@ func (w *world) restoreAndUndo(s *site, b *backup) {
 		if p.what == "allows short keys" && undo.sure.union(b.maybe) != undo.sure {
 			continue // a recovered algorithm policy and the earlier one may each allow them by another field
 		}
-		if a, ok := undo.facts.bySubject[p.subject].record.(*entity.Application); ok && kept.permits[p] &&
+		grant := strings.Contains(p.what, "crypts in ") || strings.HasPrefix(p.what, "manages ")
+		if a, ok := undo.facts.bySubject[p.subject].record.(*entity.Application); ok && grant && kept.permits[p] &&
 			!reflect.DeepEqual(a.PrefixGrants, kept.Application(a.ID).PrefixGrants) {
 			continue // likewise, a recovered prefix grant may have replaced a grant, or the reverse
 		}

@@ -499,7 +499,7 @@ func (r *restoration) checkPolicies(before, after *facts, knew knowledge) {
 			continue
 		}
 		listed := slices.Contains(r.plan.Changed.Lines, "policy "+old.Name+" was deleted before the backup and is deleted")
-		if p == nil && then == nil && listed && !r.backup.View().Cluster().Since6() {
+		if p == nil && then == nil && listed && !r.backup.View().Cluster().Since6() && r.site.restored > 1 {
 			continue // protocol version 5 cannot tell a lost deletion from one that an earlier restore has reversed
 		}
 		if p == nil || old.Status == entity.Enabled && (p.Status != old.Status || p.Expression != old.Expression) && !undone {

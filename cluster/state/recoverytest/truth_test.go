@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // eventSet is a set of event numbers.
@@ -40,6 +41,7 @@ type truth struct {
 	writes                      eventSet         // the commands that granted or revoked a permit
 	policies                    map[string]int   // the event that defined each expression
 	numbers                     map[string]string
+	numberedIn                  map[string]uint64   // the history that wrote each entry of numbers
 	values                      map[string][]string // the values that each version number of a secret has had
 	removals                    map[string][]int    // the removals of a whole secret or transit key, by tenant and name
 	unusable                    map[string]bool     // the signing keys that were restored after their master key was retired
@@ -51,6 +53,7 @@ func newTruth() truth {
 		granted: map[permit][]int{}, revoked: map[permit][]int{}, withdrawn: map[permit][]int{},
 		numbers: map[string]string{}, values: map[string][]string{}, leftOut: map[string][]int{},
 		removals: map[string][]int{}, unusable: map[string]bool{}, policies: map[string]int{},
+		numberedIn: map[string]uint64{},
 	}
 }
 
@@ -206,8 +209,11 @@ func (w *world) checkNewNumber(s *site, record any, value string) {
 	default:
 		return
 	}
-	if other := w.numbers[name]; other != "" && !w.releasedFork {
+	// A history picks the size of its reservation from 990,000, so two may pick the same.
+	history, first := firstField(record, "Stamps").(stamp.Set).Born.History, w.numberedIn[name]
+	sameSize := history != first && history%990_000 == first%990_000
+	if other := w.numbers[name]; other != "" && !w.releasedFork && !sameSize {
 		w.failf("%s names both %s and %s", name, other, value)
 	}
-	w.numbers[name] = value
+	w.numbers[name], w.numberedIn[name] = value, history
 }
