@@ -27,6 +27,8 @@ type planner struct {
 	unseen bool            // the backup has writes that the cluster has not seen
 	chosen map[string]bool // the set of UseBackupKeys
 
+	undecided map[string]bool // the two versions of each lost rotation that the operator has not chosen
+
 	plan entity.RestorePlan
 	emit func(step command.RestoreStep, size int) error // nil for a rehearsal
 	err  error
@@ -72,7 +74,7 @@ func (b *Backup) plan(
 		p.cluster.recall(b)
 	}
 	p.backup.recallSources()
-	p.chosen = map[string]bool{}
+	p.chosen, p.undecided = map[string]bool{}, map[string]bool{}
 	for _, key := range o.UseBackupKeys {
 		p.chosen[key] = true
 	}

@@ -24,7 +24,7 @@ func applicationRecovery() recovery[entity.Application] {
 			p.removeRevokedKeys(next, &entity.Application{})
 			next.ClientKeys = slices.DeleteFunc(slices.Clone(r.ClientKeys), func(k entity.ClientKey) bool { return p.containedHere(k.CreatedBy) })
 			if p.add(tableApplications, next) && p.differs(next, r) {
-				p.noteDifference(tablesByName[tableApplications], next, r)
+				p.noteDifference(tablesByName[tableApplications], next, r, diverged)
 			}
 		},
 		deleted: func(p *planner, r *entity.Application) {
@@ -397,7 +397,7 @@ func issuerRecovery() recovery[entity.WorkloadIssuer] {
 		stamps: func(r *entity.WorkloadIssuer) *stamp.Set { return &r.Stamps },
 		lost: func(p *planner, r *entity.WorkloadIssuer) {
 			if next := trusted(p, r); p.add(tableIssuers, next) && next != r {
-				p.noteDifference(tablesByName[tableIssuers], next, r)
+				p.noteDifference(tablesByName[tableIssuers], next, r, diverged)
 			}
 		},
 		whole: func(p *planner, current, next, backup *entity.WorkloadIssuer) bool {

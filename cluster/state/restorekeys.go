@@ -218,12 +218,19 @@ func keepOfContext(next, current *entity.Context) {
 	}
 }
 
+func copyRotationPeriod(next, from *entity.Context) {
+	next.RotationDays, next.RotateAfter = from.RotationDays, from.RotateAfter
+	if next.Transit != nil && from.Transit != nil {
+		editTransitKey(next).RotationSeconds = from.Transit.RotationSeconds
+	}
+}
+
 func takeContext(p *planner, current, next, backup *entity.Context) bool {
 	rotation := p.takeNumbers(tableContexts, current,
 		contextNumbers(current), contextNumbers(next), contextNumbers(backup))
 	if next.ActiveKey != backup.ActiveKey {
 		next.Algorithm, next.Format = current.Algorithm, current.Format
-		next.RotationDays, next.RotateAfter = current.RotationDays, current.RotateAfter // they might replace the version
+		copyRotationPeriod(next, current) // the backup's might replace the version
 		if !next.AllowsOwnAlgorithm() {
 			next.SetAlgorithmPolicy(current)
 		}
@@ -232,6 +239,10 @@ func takeContext(p *planner, current, next, backup *entity.Context) bool {
 		t := editTransitKey(next)
 		t.Deleted = t.Deleted && !p.keepsVersionOf(next)
 		t.MinEncryption = min(t.MinEncryption, p.activeNumber(next))
+		here, there := ownNamedKey(p.txn, current), ownNamedKey(p.backup.txn, backup)
+		if here != nil && there != nil && here.ActiveKey != there.ActiveKey {
+			t.RotationSeconds = current.Transit.RotationSeconds // see withTransitSettings
+		}
 	}
 	if p.differs(current, next) {
 		next.Revision++
@@ -252,7 +263,7 @@ func mergeContext(p *planner, current, backup *entity.Context, o order) {
 		next.Algorithm, next.Format = backup.Algorithm, backup.Format
 	}
 	if len(rotation) > 0 && !o.lostChanges() { // takeContext has left them for this choice
-		next.RotationDays, next.RotateAfter = backup.RotationDays, backup.RotateAfter
+		copyRotationPeriod(&next, backup)
 	}
 	if o.lostChanges() || len(rotation) > 0 {
 		p.raiseMinimum(contextNumbers(&next), contextNumbers(backup))
@@ -331,6 +342,9 @@ func restoreNamedKey(p *planner, r *keys.NamedKey) {
 		p.skipKey(t, r, "is not restored, because its context is gone and another key has its name")
 	case gone && p.deletedHere(tablesByName[tableContexts], context):
 		p.staysDeleted(t, r)
+	case gone && p.result.Tenant(r.Tenant).Context(r.Context) == nil &&
+		p.backup.Tenant(r.Tenant).Context(r.Context) == nil: // its context has another name here
+		p.skipKey(t, r, awaitsContext)
 	case gone:
 		p.skipKey(t, r, "is not restored, because its context cannot be restored")
 	case current == nil:
@@ -361,7 +375,7 @@ func takeNamedKey(p *planner, current, next, backup *keys.NamedKey) bool {
 	if next.ActiveKey != backup.ActiveKey {
 		next.RotationDays = current.RotationDays // it might replace the version
 	}
-	return p.takeKey(tableNamedKeys, current, next, backup, p.withMinEncryption(current, rotation))
+	return p.takeKey(tableNamedKeys, current, next, backup, p.withTransitSettings(current, rotation))
 }
 
 func mergeNamedKey(p *planner, current, backup *keys.NamedKey, o order) {
@@ -378,7 +392,7 @@ func mergeNamedKey(p *planner, current, backup *keys.NamedKey, o order) {
 	if p.applies(o) {
 		next.Disabled = backup.Disabled || next.Disabled && o != rolledBack
 	}
-	p.mergedKey(tableNamedKeys, current, &numbered, &next, backup, o, p.withMinEncryption(current, rotation))
+	p.mergedKey(tableNamedKeys, current, &numbered, &next, backup, o, p.withTransitSettings(current, rotation))
 }
 
 // stricterStatus returns Enabled only if both statuses are Enabled.

@@ -121,7 +121,7 @@ func (p *planner) assignKeyName(o *keys.NamedKey) {
 	case holder != nil:
 		p.assignName(t, holder, lost, lost, !anyLives(tenant.NamedKeyVersions(holder.Name)))
 	case p.unseen:
-		p.note(&p.plan.Skipped, t, lost, "keeps this name, because another key had its first name")
+		p.note(&p.plan.Skipped, t, lost, "keeps this name, because another key had its original name")
 	}
 }
 
@@ -136,7 +136,7 @@ func anyLives(versions []*keys.Version) bool {
 func (p *planner) assignName(t *table, holder, lost, next any, vacant bool) {
 	const sides = "is one key in the cluster and another in the backup; the key that holds the name protects new " +
 		"data, and both decrypt and verify"
-	const apart = "has this name, because another key has its first name; "
+	const apart = "is the backup's key, renamed because another key has its original name; "
 	if (!vacant || !p.unseen) && !p.choose(t, holder, sides) {
 		p.note(&p.plan.Skipped, t, lost, apart+"to exchange them, repeat the restore and choose the backup's key")
 		return

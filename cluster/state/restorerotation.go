@@ -82,14 +82,34 @@ func (p *planner) chooseRotation(t *table, key any, active, later *keys.Version)
 	text := fmt.Sprintf("uses version %d in the cluster and version %d in the backup; both decrypt and verify, but "+
 		"their HMACs and convergent ciphertexts differ", active.Number, later.Number)
 	next := fmt.Sprintf("to return to version %d, repeat the restore and choose the backup's key", later.Number)
-	if later.State != keys.Active {
+	switch {
+	case later.State != keys.Active:
 		next = "the backup has replaced it, so rotate the key"
-	} else if p.choose(t, key, text) {
+	case p.choose(t, key, text):
 		return true
+	default:
+		p.undecided[active.ID], p.undecided[later.ID] = true, true
 	}
 	p.reviews = append(p.reviews, func() {
 		p.note(&p.plan.Skipped, t, key, fmt.Sprintf("stays at version %d, which may be in use; %s", active.Number, next))
 	})
+	return false
+}
+
+// awaitsChoice is the plan's text for what returns with a lost rotation.
+const awaitsChoice = "waits for the key choice"
+
+// isUndecided reports whether a record is a key or version whose lost rotation awaits the operator's choice.
+func (p *planner) isUndecided(record any) bool {
+	switch r := record.(type) {
+	case *keys.Version:
+		return p.undecided[r.ID]
+	case *keys.NamedKey:
+		return p.undecided[r.ActiveKey]
+	case *entity.Context:
+		o := ownNamedKey(p.txn, r)
+		return p.undecided[r.ActiveKey] || o != nil && p.undecided[o.ActiveKey]
+	}
 	return false
 }
 
@@ -152,8 +172,12 @@ func (p *planner) raiseMinimum(here, there keyNumbers) {
 	}
 	if *here.minimum = max(*here.minimum, min(minimum, active.Number)); *here.minimum < minimum {
 		p.reviews = append(p.reviews, func() {
+			text := "does not apply;"
+			if p.undecided[active.ID] {
+				text = awaitsChoice + "; otherwise,"
+			}
 			p.note(&p.plan.Skipped, tablesByName[tableVersions], active, fmt.Sprintf("is still the active version, so the "+
-				"backup's minimum version does not apply; rotate its key, then raise the minimum version to %d", minimum))
+				"backup's minimum version %s rotate its key, then raise the minimum version to %d", text, minimum))
 		})
 	}
 }
@@ -179,15 +203,18 @@ func (p *planner) takeNumbers(table string, current any, here, next, there keyNu
 	return writes
 }
 
-// withMinEncryption adds to the rotation of a transit key's named key the write that lets the minimum encryption
-// version, which its context holds, follow.
-func (p *planner) withMinEncryption(o *keys.NamedKey, rotation []write) []write {
+// withTransitSettings adds to the rotation of a transit key's named key the write that lets the minimum encryption
+// version and the exact rotation period, which its context holds, follow.
+func (p *planner) withTransitSettings(o *keys.NamedKey, rotation []write) []write {
 	c, then := p.result.Tenant(o.Tenant).Context(o.Name), p.backup.Tenant(o.Tenant).Context(o.Name)
 	if len(rotation) == 0 || c == nil || then == nil || then.Transit == nil || ownNamedKey(p.txn, c) == nil {
 		return rotation
 	}
 	next := *c
 	editTransitKey(&next).MinEncryption = max(c.Transit.MinEncryption, then.Transit.MinEncryption)
+	if p.backup.sawChange(c.Stamps.Last()) { // otherwise, the cluster may have set its own
+		next.Transit.RotationSeconds = then.Transit.RotationSeconds
+	}
 	return append(rotation, write{tablesByName[tableContexts], c, &next})
 }
 

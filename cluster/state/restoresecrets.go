@@ -167,7 +167,7 @@ func secretRecovery() recovery[entity.Secret] {
 				p.mergeObject(current, backup, o)
 			default:
 				p.mergeSecret(current, backup, o)
-				p.noteLostMove(current, backup)
+				p.noteLostMove(current, backup, o)
 			}
 		},
 		revoked: func(p *planner, r *entity.Secret) {
@@ -323,16 +323,29 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 }
 
 // noteLostMove reports a secret that keeps a path at which the backup's state has removed it.
-func (p *planner) noteLostMove(current, backup *entity.Secret) {
-	if !p.unseen || current.FirstPath != "" || backup.FirstPath == "" {
+func (p *planner) noteLostMove(current, backup *entity.Secret, o order) {
+	other := secretOf(p.backup.txn, current.SecretRef)
+	movedAgain := other != nil && !sameSecret(other, current) || o == backupNewer && current.Path != backup.Path
+	if !p.unseen || current.FirstPath != "" && !movedAgain || backup.FirstPath == "" {
 		return
 	}
 	p.reviews = append(p.reviews, func() {
-		if now := movedSecret(p.txn, backup); now != nil && now.FirstPath == "" && !now.Removed {
+		if now := movedSecret(p.txn, backup); now != nil && now.FirstPath == current.FirstPath && !now.Removed {
 			p.note(&p.plan.Skipped, tablesByName[tableSecrets], now, "stays readable at this path, although it was "+
 				"deleted here before the backup; delete or replace it again")
 		}
 	})
+}
+
+// onlyHasNewerVersion reports whether a record is a secret that differs from "want" only by a higher current version.
+func (p *planner) onlyHasNewerVersion(record, want any) bool {
+	now, ok := record.(*entity.Secret)
+	if !ok {
+		return false
+	}
+	same := *now
+	same.Versions = want.(*entity.Secret).Versions
+	return now.Versions > same.Versions && !now.Removed && !p.differs(&same, want)
 }
 
 func secretVersionRecovery() recovery[entity.SecretVersion] {

@@ -183,12 +183,16 @@ func besideTransitKey(c *entity.Context, object string) bool {
 	return c != nil && c.Transit != nil && !ofTransitKey(c, &keys.Version{KeyName: object})
 }
 
+// awaitsContext is the plan's text for a named key whose context's name is vacant.
+const awaitsContext = "is not restored, because its context is gone; create a context with the same name, and " +
+	"repeat the restore"
+
 // restoreOrphan restores a lost named key whose context was erased with a transit key. An application can cause that
 // erasure, so it must not cost an administrator's key. The key returns disabled, because the grants may differ now.
 func (p *planner) restoreOrphan(r *keys.NamedKey) {
 	t := tablesByName[tableNamedKeys]
 	if p.result.Tenant(r.Tenant).Context(r.Context) == nil {
-		p.skipKey(t, r, "is not restored, because its context is gone; create a context with the same name, and repeat the restore")
+		p.skipKey(t, r, awaitsContext)
 		return
 	}
 	next := *r
@@ -198,11 +202,12 @@ func (p *planner) restoreOrphan(r *keys.NamedKey) {
 	}
 }
 
-// leftItsName reports whether the backup's context with a name is a transit key that is erased or set aside.
+// leftItsName reports whether the backup's context with a name is a transit key that is erased or set aside, or a
+// namesake of a name that is vacant.
 func (p *planner) leftItsName(tenant, name string) bool {
 	lost, aligned := p.source.view.Tenant(tenant).Context(name), p.backup.Tenant(tenant).Context(name)
 	if lost != nil && aligned != lost && p.backup.Tenant(tenant).Context(lost.NamesakeName()) != nil {
-		return false // the grants for the name cover both keys
+		return p.isGone(tableContexts, tenant, name) // otherwise, the grants for the name cover both keys
 	}
 	return lost != nil && (aligned == nil || !sameContext(aligned, lost) || lost.Transit != nil && p.isGone(tableContexts, tenant, name))
 }

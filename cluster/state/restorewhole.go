@@ -27,7 +27,7 @@ func (k *recordKind[R]) planBoth(p *planner, t *table, current, backup *R) {
 	})
 	lostRollback := p.unseen && here.Last() == there.Last() && (here.RolledBack || there.RolledBack)
 	if t.hasStamps && (o.lostChanges() || lostRollback) && p.retry != nil {
-		p.reviews = append(p.reviews, func() { k.noteLostHalf(p, t, backup) })
+		p.reviews = append(p.reviews, func() { k.noteLostHalf(p, t, backup, o) })
 	}
 }
 
@@ -116,18 +116,27 @@ func (p *planner) noteLostDeletion(t *table, record any) {
 }
 
 // noteLostHalf reports how a record with lost changes still differs from the backup.
-func (k *recordKind[R]) noteLostHalf(p *planner, t *table, backup *R) {
+func (k *recordKind[R]) noteLostHalf(p *planner, t *table, backup *R, o order) {
 	now := k.counterpart(p.txn, t, backup)
 	if now == nil || k.recovery.erased != nil && k.recovery.erased(backup) {
 		return
 	}
 	if want := k.wholeCopy(p, now, backup); p.differs(now, want) {
-		p.noteDifference(t, now, want)
+		p.noteDifference(t, now, want, o)
 	}
 }
 
-func (p *planner) noteDifference(t *table, now, want any) {
-	p.report(&p.plan.Skipped, entity.PlanRepeat, t, now, "differs from the backup; repeat the lost changes that you need",
+func (p *planner) noteDifference(t *table, now, want any, o order) {
+	text := "; repeat the lost changes that you need"
+	switch undecided := p.isUndecided(now); {
+	case undecided && o == backupNewer:
+		text = " and " + awaitsChoice
+	case undecided: // a choice does not settle what both sides changed
+		text = "; the rotation " + awaitsChoice + ", but repeat any other lost changes that you need"
+	case p.onlyHasNewerVersion(now, want):
+		text = ": the cluster's newer version stays current"
+	}
+	p.report(&p.plan.Skipped, entity.PlanRepeat, t, now, "differs from the backup"+text,
 		diff.Of([]command.Write{{Old: now, New: want}})...)
 }
 
@@ -168,7 +177,7 @@ func (p *planner) noteNeverRestored() {
 	want := *here
 	want.Backups, want.TwoPeople = there.Backups, there.TwoPeople
 	if p.differs(here, &want) {
-		p.noteDifference(cluster, here, &want)
+		p.noteDifference(cluster, here, &want, diverged)
 	}
 }
 

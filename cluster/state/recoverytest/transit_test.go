@@ -176,13 +176,7 @@ func (c *scenario) loseNamedKey(version uint32, name string) {
 
 func (c *scenario) lostDisabling() {
 	a := c.start(c.version)
-	c.do(a, func(g *gen) command.Command {
-		context, key := g.newContext(), g.newKey(c.tenant, "pear", "pear")
-		context.Name, context.Transit = "pear", &entity.TransitKey{Type: entity.TransitEd25519, DeletionAllowed: true}
-		v := g.contextVersion(&context, 1)
-		context.ActiveKey = v.ID
-		return command.CreateTransitKey{Context: context, Versions: []keys.Version{key.Version}, NamedKey: &key.NamedKey, ContextVersion: &v}
-	})
+	c.createSigningTransitKey(a)
 	b := c.promote(a, false)
 	c.mustSubmit(a, command.SetKeyDisabled{Tenant: c.tenant, Name: "pear", Disabled: true})
 	c.replaceTransitKey(b)
