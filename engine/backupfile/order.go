@@ -56,10 +56,12 @@ func Latest(list []*Manifest, pastOf func(*Manifest) *stamp.Past, now time.Time)
 	for _, other := range tips[min(1, len(tips)):] {
 		began := firstOf(list, latest.Cluster)
 		alongside := began.After(firstOf(list, other.Cluster)) && began.Before(other.CreatedAt)
-		if stamp.Place(tips[0].past, other.past) != stamp.Unrelated || alongside || FutureDated(latest.CreatedAt, now) {
-			return nil, fmt.Errorf("%w: the candidates are %s and %s, and each has writes that the other lacks; "+
-				"specify the backup of the site that served clients last, and restore the other in place afterward",
-				ErrAmbiguous, latest.origin(), other.origin())
+		switch {
+		case stamp.Place(tips[0].past, other.past) != stamp.Unrelated:
+			return nil, ambiguous(latest, other.Manifest,
+				"specify the backup of the site that served clients last, and restore the other in place afterward")
+		case alongside || FutureDated(latest.CreatedAt, now):
+			return nil, ambiguous(latest, other.Manifest, "specify the backup to restore")
 		}
 	}
 	for _, m := range unreadable {
@@ -71,8 +73,10 @@ func Latest(list []*Manifest, pastOf func(*Manifest) *stamp.Past, now time.Time)
 	return latest, nil
 }
 
-func (m *Manifest) origin() string {
-	return fmt.Sprintf("%s (node %s of cluster %s)", m.ID, m.Node, m.Cluster)
+func ambiguous(a, b *Manifest, fix string) error {
+	origin := func(m *Manifest) string { return fmt.Sprintf("%s (node %s of cluster %s)", m.ID, m.Node, m.Cluster) }
+	return fmt.Errorf("%w: the candidates are %s and %s, and each has writes that the other lacks; %s",
+		ErrAmbiguous, origin(a), origin(b), fix)
 }
 
 // findTips returns the last backup of each live history, newest first, and the backups that it could not place.
