@@ -88,25 +88,31 @@ func describeHold(h entity.HeldBackup) nodes.Problem {
 // anything that could make that backup unrestorable: deleting HSM objects, or taking a master key generation number.
 func (s *Service) CheckNoUnseenWrites() error {
 	s.awaitSurvey(0)
-	list := s.findingsThrough(entity.HoldPartial)
-	if len(list) == 0 {
+	return endangers(s.findingsThrough(entity.HoldPartial))
+}
+
+// endangers returns an error for the first finding, if there is one.
+func endangers(findings []nodes.Problem) error {
+	if len(findings) == 0 {
 		return nil
 	}
 	return fault.New(fault.Conflict, opBackup, "this operation could make lost keys unrecoverable. "+
-		list[0].Detail+" "+list[0].NextStep)
+		findings[0].Detail+" "+findings[0].NextStep)
 }
 
-// ConfirmNoUnseenWrites is like CheckNoUnseenWrites, but also fails unless every target has been read. It is for
-// automatic deletions, which can wait.
+// ConfirmNoUnseenWrites is like CheckNoUnseenWrites, but also fails unless every target and backup has been read. It is
+// for automatic deletions, which can wait.
 func (s *Service) ConfirmNoUnseenWrites() error {
-	if err := s.CheckNoUnseenWrites(); err != nil {
+	s.awaitSurvey(0)
+	last := s.surveyor.result.Load() // before the findings, which a survey saves first
+	if err := endangers(s.HistoryFindings()); err != nil {
 		return err
 	}
 	hasTargets := s.targetsPending() || s.CanBackUp()
 	if !hasTargets || nodes.IsStandby(s.store.View(), s.nodes.ID) {
 		return nil
 	}
-	if last := s.surveyor.result.Load(); last.relations == nil || len(last.unread) > 0 {
+	if last.relations == nil || len(last.unread) > 0 {
 		return fault.New(fault.Unavailable, opBackup, "not every backup target has been checked for lost writes")
 	}
 	return nil

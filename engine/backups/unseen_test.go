@@ -368,6 +368,7 @@ func TestBackupThatCannotBeComparedIsReported(t *testing.T) {
 		k.OperatorCall()
 	}
 	k.wantFinding("backup-kept", lost)
+	k.WantRejected(k.Engine.Backups.ConfirmNoUnseenWrites(), fault.Conflict, lost)
 }
 
 func TestUndecryptableBackupIsReported(t *testing.T) {

@@ -1,6 +1,8 @@
 package backups_test
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"cryptoserve/engine/fault"
@@ -45,10 +47,14 @@ func TestClientIsNotAdvisedToCreateALostKey(t *testing.T) {
 	k := newSite(t, atVersion(6))
 	k.lose(func() { k.Check(k.upsert("t-lost")) })
 	k.fork()
-	for name, advice := range map[string]string{"t-lost": "do not create it", "t-new": "create it first"} {
-		_, err := k.Engine.Transit.HMAC(t.Context(), k.Call(), &transit.HMACRequest{Key: name})
-		k.WantRejected(err, fault.NotFound, advice)
-		_, err = k.Engine.Transit.ReadKey(t.Context(), k.Call(), name)
-		k.WantRejected(err, fault.NotFound, advice)
+	for name, lost := range map[string]bool{"t-lost": true, "t-new": false} {
+		for _, err := range []error{
+			testbed.Second(k.Engine.Transit.HMAC(t.Context(), k.Call(), &transit.HMACRequest{Key: name})),
+			testbed.Second(k.Engine.Transit.ReadKey(t.Context(), k.Call(), name)),
+		} {
+			if !errors.Is(err, transit.ErrNoKey) || strings.Contains(err.Error(), "do not create it") != lost {
+				t.Errorf("%s: got %v, want a missing key, with a warning only if it was lost", name, err)
+			}
+		}
 	}
 }
