@@ -46,8 +46,8 @@ func TestFailover(t *testing.T) {
 		t.Fatal("every check passes before the restore, so the standby did not lag")
 	}
 	restore := s.match(`'(cryptoserve backup restore [^']+)'`, status)
-	if out, err := s.desk.try(asUser("alice", restore)); err == nil {
-		t.Fatalf("one operator restored a backup alone:\n%s", out)
+	if out, err := s.desk.try(asUser("alice", restore)); err == nil || !strings.Contains(out, "second approver") {
+		t.Fatalf("got %v, want the restore to wait for a second approver:\n%s", err, out)
 	}
 	t.Log(status, s.desk.run(asUser("bob", restore)))
 	s.desk.await(asUser("alice", "! cryptoserve status 2>&1 | grep 'backup restore'"))
