@@ -113,7 +113,7 @@ func (s *site) drill(c *clients, production, standby, spare *host) {
 			s.block(setupPage, "login --user alice", serviceName, m.fqdn(), "password-alice.txt", "password") +
 			fmt.Sprintf(ciphertext, "decrypt", m.fqdn()) + ` drill.enc | grep drill
 cryptoserve status | grep DRILL
-curl -fsSL --cacert ca.pem https://` + m.fqdn() + `:8443/ | grep DRILL
+curl -fsSL --cacert ca.pem https://` + m.fqdn() + `:8443/console/ | grep DRILL
 cryptoserve app disable emergency --yes
 cryptoserve backup create`)
 	}
