@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"io"
 	"io/fs"
@@ -126,6 +127,7 @@ cp value /media/share/canary`, canary)
 func (l *lab) search(values []string) secrets {
 	l.t.Helper()
 	found := secrets{}
+	index := indexPatterns(values)
 	matches := map[[sha256.Size]byte][]string{} // most bytes are in files that all hosts have
 	err := fs.WalkDir(os.DirFS(l.state), ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() || path == "switch" { // a network namespace
@@ -137,10 +139,7 @@ func (l *lab) search(values []string) secrets {
 		}
 		sum := sha256.Sum256(content)
 		if _, seen := matches[sum]; !seen {
-			content = append(content, decompress(content)...)
-			matches[sum] = slices.DeleteFunc(slices.Clone(values), func(value string) bool {
-				return !slices.ContainsFunc(patterns(value), func(p []byte) bool { return bytes.Contains(content, p) })
-			})
+			matches[sum] = index.find(append(content, decompress(content)...))
 		}
 		for _, value := range matches[sum] {
 			found[value] = append(found[value], path)
@@ -149,6 +148,38 @@ func (l *lab) search(values []string) secrets {
 	})
 	if err != nil {
 		l.t.Fatal(err)
+	}
+	return found
+}
+
+// patternIndex holds the patterns of secrets by their first two bytes. There are hundreds, so a pass over the files for
+// each would take minutes.
+type patternIndex [1 << 16][]pattern
+
+type pattern struct {
+	text   []byte
+	secret string
+}
+
+func indexPatterns(values []string) *patternIndex {
+	index := new(patternIndex)
+	for _, secret := range values {
+		for _, text := range patterns(secret) {
+			start := binary.BigEndian.Uint16(text)
+			index[start] = append(index[start], pattern{text, secret})
+		}
+	}
+	return index
+}
+
+// find returns the secrets that content contains.
+func (x *patternIndex) find(content []byte) (found []string) {
+	for rest := content; len(rest) >= 2; rest = rest[1:] {
+		for _, p := range x[binary.BigEndian.Uint16(rest)] {
+			if bytes.HasPrefix(rest, p.text) && !slices.Contains(found, p.secret) {
+				found = append(found, p.secret)
+			}
+		}
 	}
 	return found
 }
