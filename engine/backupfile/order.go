@@ -34,12 +34,18 @@ type tip struct {
 	past *stamp.Past
 }
 
-// includes reports whether the other backup is an ancestor of t. One from after a disk rollback only looks like that.
+// includes reports whether the other backup is an ancestor of t. Of the doubtful ones, a newer backup may follow a disk
+// rollback, and one of another history may have deletions that were not counted.
 func (t tip) includes(other tip) bool {
-	rolledBack := t.past.Now.History == other.past.Now.History && stamp.Doubtful(t.past, other.past) &&
-		other.CreatedAt.After(t.CreatedAt)
-	return stamp.Place(t.past, other.past) == stamp.Ancestor && !rolledBack
+	if stamp.Place(t.past, other.past) != stamp.Ancestor {
+		return false
+	}
+	forked := !other.past.Now.IsZero() && other.past.Now.History != t.past.Now.History
+	suspect := forked || other.CreatedAt.After(t.CreatedAt)
+	return !suspect || !stamp.Doubtful(t.past, other.past)
 }
+
+func (t tip) relatedTo(other tip) bool { return stamp.Place(t.past, other.past) != stamp.Unrelated }
 
 // Latest returns the backup from which to rebuild a site, or nil if list is empty. It calls pastOf for the backups that
 // it needs to read; nil means that the backup is unreadable. Such a backup is returned if it claims to be the latest,
@@ -48,7 +54,7 @@ func (t tip) includes(other tip) bool {
 // Latest returns ErrAmbiguous if two backups have a common past and each has writes that the other has neither seen
 // nor dismissed. Unrelated clusters are ordered by time, unless they ran side by side or a clock was wrong.
 func Latest(list []*Manifest, pastOf func(*Manifest) *stamp.Past, now time.Time) (*Manifest, error) {
-	tips, unreadable := findTips(list, pastOf)
+	tips, read, unreadable := findTips(list, pastOf)
 	var latest *Manifest
 	if len(tips) > 0 {
 		latest = tips[0].Manifest
@@ -56,8 +62,9 @@ func Latest(list []*Manifest, pastOf func(*Manifest) *stamp.Past, now time.Time)
 	for _, other := range tips[min(1, len(tips)):] {
 		began := firstOf(list, latest.Cluster)
 		alongside := began.After(firstOf(list, other.Cluster)) && began.Before(other.CreatedAt)
+		links := func(t tip) bool { return tips[0].relatedTo(t) && other.relatedTo(t) }
 		switch {
-		case stamp.Place(tips[0].past, other.past) != stamp.Unrelated:
+		case slices.ContainsFunc(read, links): // a fork from before protocol version 5 does not record its origin
 			return nil, ambiguous(latest, other.Manifest,
 				"specify the backup of the site that served clients last, and restore the other in place afterward")
 		case alongside || FutureDated(latest.CreatedAt, now):
@@ -75,19 +82,18 @@ func Latest(list []*Manifest, pastOf func(*Manifest) *stamp.Past, now time.Time)
 
 func ambiguous(a, b *Manifest, fix string) error {
 	origin := func(m *Manifest) string { return fmt.Sprintf("%s (node %s of cluster %s)", m.ID, m.Node, m.Cluster) }
-	return fmt.Errorf("%w: the candidates are %s and %s, and each has writes that the other lacks; %s",
+	return fmt.Errorf("%w: the candidates are %s and %s, and each may have writes that the other lacks; %s",
 		ErrAmbiguous, origin(a), origin(b), fix)
 }
 
-// findTips returns the last backup of each live history, newest first, and the backups that it could not place.
-func findTips(list []*Manifest, pastOf func(*Manifest) *stamp.Past) (tips []tip, unreadable []*Manifest) {
+// findTips returns the last backup of each live history, newest first, and the backups that it has and has not read.
+func findTips(list []*Manifest, pastOf func(*Manifest) *stamp.Past) (tips, read []tip, unreadable []*Manifest) {
 	descendantsFirst := func(a, b *Manifest) int {
 		return cmp.Or(cmp.Compare(len(b.RestoredFrom), len(a.RestoredFrom)), Compare(b, a))
 	}
-	var read []tip // an ancestor remembers backups that the tip has forgotten
 	for _, m := range slices.SortedFunc(slices.Values(list), descendantsFirst) {
 		knows := func(t tip) bool { return t.ID == m.ID || slices.Contains(t.past.Created, m.ID) }
-		if slices.ContainsFunc(read, knows) {
+		if slices.ContainsFunc(read, knows) { // an ancestor remembers backups that the tip has forgotten
 			continue
 		}
 		next := tip{m, pastOf(m)}
@@ -110,7 +116,7 @@ func findTips(list []*Manifest, pastOf func(*Manifest) *stamp.Past) (tips []tip,
 		tips = live
 	}
 	slices.SortStableFunc(tips, func(a, b tip) int { return b.CreatedAt.Compare(a.CreatedAt) })
-	return tips, unreadable
+	return tips, read, unreadable
 }
 
 // firstOf returns the time of a cluster's first backup, of which the list must have one.

@@ -17,7 +17,7 @@ func TestLatest(t *testing.T) {
 		m := stored(today.Add(days*day), count).Manifest
 		m.Cluster, m.TimesForced = cluster, uint32(history)
 		now := stamp.Stamp{History: history, Count: count}
-		p := &stamp.Past{Backup: m.ID, Cluster: cluster, Log: now, Now: now, Seen: stamp.Vector{now}}
+		p := &stamp.Past{Backup: m.ID, Cluster: cluster, Log: now, Now: now, Seen: stamp.Vector{now}, CountsDeletions: true}
 		for _, parent := range from {
 			p.Seen = p.Seen.With(pasts[parent].Seen...)
 			if parent.Cluster == cluster {
@@ -32,7 +32,13 @@ func TestLatest(t *testing.T) {
 	drill, dismissed, unreadable := of("a", -8, 2, 5, old), of("a", -4, 1, 201), of("a", -3, 1, 202)
 	pasts[dismissed].Settled = []string{drill.ID}
 	delete(pasts, unreadable)
-	for name, list := range map[string][]*Manifest{ // the first is the latest
+	version5 := func(m *Manifest) *Manifest {
+		pasts[m].CountsDeletions = false
+		return m
+	}
+	deleting, standby := version5(of("a", -7, 1, 100, old)), version5(of("a", -6, 2, 5, old))
+	rebuilt, fork4 := of("b", -4, 2, 5, old), of("a", -1, 3, 5) // the fork's stamps do not name its origin
+	for name, list := range map[string][]*Manifest{             // the first is the latest
 		"after force-new":                 {of("a", -1, 2, 150, last), last},
 		"clock was ahead":                 {of("a", -1, 1, 301, future), future, old},
 		"clock was behind":                {of("a", -900, 1, 201, last), last},
@@ -53,6 +59,9 @@ func TestLatest(t *testing.T) {
 		"unrelated clusters side by side":  {old, last, of("b", -8, 2, 5), of("b", -4, 2, 6)},
 		"drill from an older backup":       {old, last, of("b", -4, 2, 5, old)},
 		"production continued":             {old, drill, last},
+		"lost deletions at version 5":      {old, deleting, standby},
+		"a fork with only deletions":       {old, last, version5(of("a", -8, 4, 0, old))},
+		"an old fork and a rebuilt site":   {old, rebuilt, fork4},
 		"disk rollback":                    {old, last, of("a", -1, 1, 150, old)},
 	} {
 		if got, err := Latest(list, pastOf, today); !errors.Is(err, ErrAmbiguous) {

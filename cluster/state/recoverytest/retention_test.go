@@ -85,17 +85,6 @@ func (w *world) checkDefaultBackup() {
 		if untraced && b.View().Cluster().ID != latest.Cluster {
 			continue
 		}
-		continues := func(other *backup) bool {
-			return stamp.Place(other.past(), b.past()) == stamp.Ancestor &&
-				stamp.Place(of(latest).past(), other.past()) == stamp.Unrelated
-		}
-		if w.unstamped != (eventSet{}) && slices.ContainsFunc(w.backups, continues) {
-			continue // nothing relates the cluster that was rebuilt from it to a fork from before protocol version 5
-		}
-		covered := b.since5() && b.past().Now.Count == 0 || of(latest).past().Seen.Covers(b.past().Now)
-		if !b.past().CountsDeletions && b.of != of(latest).of && covered {
-			continue // its last writes may be deletions, which a node finds by comparing records after the restore
-		}
 		if w.holdsUnseen(b, of(latest).knowledge) {
 			w.failf("a site restore chooses %s, which lacks writes of %s", latest.ID, b.name)
 		}

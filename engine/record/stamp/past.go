@@ -48,7 +48,8 @@ func Doubtful(state, backup *Past) bool {
 	case backup.Now.IsZero():
 		return backup.Log.History == state.Log.History
 	}
-	return backup.Now.History == state.Now.History || !backup.CountsDeletions && slices.Contains(state.Seen, backup.Now)
+	next := Stamp{History: backup.Now.History, Count: backup.Now.Count + 1}
+	return backup.Now.History == state.Now.History || !backup.CountsDeletions && !state.Seen.Covers(next)
 }
 
 // Recorded reports whether the state has a record of creating or restoring a backup.
