@@ -50,9 +50,12 @@ var localFileSystems = []int64{
 }
 
 // Remote reports whether the directory appears to be on another host. Unlike Mounted, it is false for a second disk.
-func (d *Directory) Remote() bool {
-	var stat syscall.Statfs_t
-	return d.Mounted() && syscall.Statfs(d.path, &stat) == nil && !slices.Contains(localFileSystems, int64(stat.Type))
+func (d *Directory) Remote(ctx context.Context) (bool, error) {
+	return query(ctx, d, func() (bool, error) {
+		var stat syscall.Statfs_t
+		known := d.mounted() && syscall.Statfs(d.path, &stat) == nil
+		return known && !slices.Contains(localFileSystems, int64(stat.Type)), nil
+	})
 }
 
 type directoryArchive struct{ d *Directory }
@@ -62,7 +65,7 @@ func (a directoryArchive) locate(ctx context.Context, name string) (string, erro
 	if name != "" && !filepath.IsLocal(name) {
 		return "", fmt.Errorf("backup: %q is not a path inside the archive", name)
 	}
-	return filepath.Join(a.d.path, ArchiveDir, name), errors.Join(ctx.Err(), a.d.check())
+	return filepath.Join(a.d.path, ArchiveDir, name), a.d.do(ctx, a.d.check)
 }
 
 func (a directoryArchive) Create(ctx context.Context, name string, data []byte) error {
@@ -70,13 +73,11 @@ func (a directoryArchive) Create(ctx context.Context, name string, data []byte) 
 	if err != nil {
 		return err
 	}
-	if err = a.makeDir(filepath.Dir(path)); err == nil {
-		err = atomicfile.Write(path, data, atomicfile.Options{Exclusive: true, Unnamed: true})
-	}
+	err = a.d.do(ctx, func() error { return a.d.wrapError("write to", a.makeDir(filepath.Dir(path))) })
 	if err != nil {
-		return a.d.wrapError("write to", err)
+		return err
 	}
-	return nil
+	return a.d.writeFile(ctx, path, atomicfile.Options{Exclusive: true, Unnamed: true}, bytes.NewReader(data))
 }
 
 // makeDir durably creates a directory and its parents below the target.
@@ -98,14 +99,13 @@ func (a directoryArchive) Open(ctx context.Context, name string) (io.ReadCloser,
 	if err != nil {
 		return nil, err
 	}
-	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // opening a named pipe would block
-		return nil, fmt.Errorf("backup: %q is not a regular file; replace it with the file itself", path)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, a.d.wrapError("read from", err)
-	}
-	return f, nil
+	return a.d.openFile(ctx, func() (*os.File, error) {
+		if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // opening a named pipe would block
+			return nil, fmt.Errorf("backup: %q is not a regular file; replace it with the file itself", path)
+		}
+		f, err := os.Open(path)
+		return f, a.d.wrapError("read from", err)
+	})
 }
 
 func (a directoryArchive) List(ctx context.Context, dir string) (names []string, err error) {
@@ -113,9 +113,12 @@ func (a directoryArchive) List(ctx context.Context, dir string) (names []string,
 	if err != nil {
 		return nil, err
 	}
-	entries, err := os.ReadDir(path)
+	entries, err := query(ctx, a.d, func() ([]fs.DirEntry, error) {
+		entries, err := os.ReadDir(path)
+		return entries, a.d.wrapError("list", err)
+	})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, a.d.wrapError("list", err)
+		return nil, err
 	}
 	for _, e := range entries {
 		if e.IsDir() {
@@ -152,10 +155,10 @@ func (a s3Archive) Create(ctx context.Context, name string, data []byte) (err er
 }
 
 func (a s3Archive) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	body, _, _, err := a.s.core.GetObject(ctx, a.s.bucket, a.key(name), minio.GetObjectOptions{})
+	body, err := a.s.openObject(ctx, a.key(name))
 	switch {
 	case err == nil:
-		return &object{body, a.s, ctx}, nil
+		return body, nil
 	case minio.ToErrorResponse(err).Code == minio.NoSuchKey:
 		return nil, fmt.Errorf("backup: %s in %s: %w", name, a.s.name, fs.ErrNotExist)
 	}

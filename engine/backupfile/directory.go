@@ -12,14 +12,17 @@ import (
 	"time"
 
 	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/stall"
 )
 
 // staleTempAge is the age at which a temporary file is assumed to belong to a dead process.
 const staleTempAge = 24 * time.Hour
 
 // Directory is a Target that stores backups as files with mode 0600 in a local directory or on a network share.
+// A share may hang, so its exported methods reach the file system only through the functions in share.go.
 type Directory struct {
-	path string
+	path  string
+	guard *stall.Guard
 	// These fields are set by Track. dataDir is the node's data directory. The node creates a file in dataDir once it
 	// has seen the Marker file. The record field is that file's path, and recordPrefix is the prefix of its name.
 	dataDir, record, recordPrefix string
@@ -31,8 +34,9 @@ func NewDirectory(path string) (*Directory, error) {
 	if !filepath.IsAbs(path) {
 		return nil, fmt.Errorf("backup: directory %q must be an absolute path", path)
 	}
-	d := &Directory{path: filepath.Clean(path)}
-	return d, d.check()
+	path = filepath.Clean(path)
+	d := &Directory{path: path, guard: stall.For(path)}
+	return d, d.do(context.Background(), d.check)
 }
 
 // Path returns the directory's absolute path.
@@ -60,36 +64,26 @@ func (d *Directory) Put(ctx context.Context, name string, r io.Reader) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
+	final := filepath.Join(d.path, name)
+	if err := d.do(ctx, func() error { return d.prepare(final) }); err != nil {
+		return err
+	}
+	err := d.writeFile(ctx, final, atomicfile.Options{}, r)
+	if errors.As(err, new(*atomicfile.SyncDirError)) {
+		return errors.Join(err, d.do(ctx, func() error { return removeIfExists(final) }))
+	}
+	return err
+}
+
+// prepare checks that a backup can be stored at a path.
+func (d *Directory) prepare(path string) error {
 	if err := d.check(); err != nil {
 		return err
 	}
-	final := filepath.Join(d.path, name)
-	if _, err := os.Lstat(final); err == nil {
-		return fmt.Errorf("backup: %w: %s", ErrExists, name)
+	if _, err := os.Lstat(path); err == nil {
+		return fmt.Errorf("backup: %w: %s", ErrExists, filepath.Base(path))
 	}
 	d.removeStaleTemps()
-	f, err := atomicfile.New(final, atomicfile.Options{})
-	if err != nil {
-		return d.wrapError("write to", err)
-	}
-	defer f.Discard()
-	if _, err := io.Copy(f, &contextReader{ctx: ctx, r: r}); err != nil {
-		return d.wrapError("write to", err)
-	}
-	// Sync before checking ctx, although Commit syncs too. If ctx is canceled during a slow sync, the backup must not
-	// be committed.
-	if err := f.Temp().Sync(); err != nil {
-		return d.wrapError("write to", err)
-	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	switch err := f.Commit(); {
-	case errors.As(err, new(*atomicfile.SyncDirError)):
-		return errors.Join(d.wrapError("write to", err), removeIfExists(final))
-	case err != nil:
-		return d.wrapError("write to", err)
-	}
 	return nil
 }
 
@@ -112,28 +106,25 @@ func (d *Directory) Get(ctx context.Context, name string) (io.ReadCloser, error)
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	f, err := os.Open(filepath.Join(d.path, name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.Join(d.check(), fmt.Errorf("backup: %w: %s", ErrNotFound, name))
-	}
-	if err != nil {
-		return nil, d.wrapError("read from", err)
-	}
-	return &sourceCloser{contextReader{ctx: ctx, r: f}, f}, nil
-}
-
-// sourceCloser adds a Close method to a contextReader.
-type sourceCloser struct {
-	contextReader
-	io.Closer
+	return d.openFile(ctx, func() (*os.File, error) {
+		f, err := os.Open(filepath.Join(d.path, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, errors.Join(d.check(), fmt.Errorf("backup: %w: %s", ErrNotFound, name))
+		}
+		return f, d.wrapError("read from", err)
+	})
 }
 
 // Part reads part of a backup file, starting at offset. The "most" parameter is the maximum number of bytes to return.
 // Part returns an empty slice at the end of the file.
-func (d *Directory) Part(name string, offset int64, most int) (part []byte, err error) {
+func (d *Directory) Part(ctx context.Context, name string, offset int64, most int) ([]byte, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
+	return query(ctx, d, func() ([]byte, error) { return d.part(name, offset, most) })
+}
+
+func (d *Directory) part(name string, offset int64, most int) (part []byte, err error) {
 	f, err := os.Open(filepath.Join(d.path, name))
 	if err != nil {
 		return nil, d.wrapError("read from", err)
@@ -148,7 +139,9 @@ func (d *Directory) Part(name string, offset int64, most int) (part []byte, err 
 }
 
 // List implements Target.
-func (d *Directory) List(ctx context.Context) ([]Item, error) {
+func (d *Directory) List(ctx context.Context) ([]Item, error) { return query(ctx, d, d.list) }
+
+func (d *Directory) list() ([]Item, error) {
 	if err := d.check(); err != nil {
 		return nil, err
 	}
@@ -158,9 +151,6 @@ func (d *Directory) List(ctx context.Context) ([]Item, error) {
 	}
 	items := []Item{}
 	for _, e := range entries {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
 		if IDOf(e.Name()) == "" || !e.Type().IsRegular() {
 			continue
 		}
@@ -181,9 +171,10 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
+	return d.do(ctx, func() error { return d.remove(name) })
+}
+
+func (d *Directory) remove(name string) error {
 	err := os.Remove(filepath.Join(d.path, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(d.check(), fmt.Errorf("backup: %w: %s", ErrNotFound, name))
@@ -191,20 +182,14 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 	if err != nil {
 		return d.wrapError("delete from", err)
 	}
-	return d.sync()
+	return d.wrapError("write to", atomicfile.SyncDir(d.path))
 }
 
-// sync makes the directory's entries durable.
-func (d *Directory) sync() error {
-	if err := atomicfile.SyncDir(d.path); err != nil {
-		return d.wrapError("write to", err)
-	}
-	return nil
-}
-
-// wrapError wraps err with the matching sentinel error and a suggested fix.
+// wrapError wraps err with the matching sentinel error and a suggested fix. It returns nil if err is nil.
 func (d *Directory) wrapError(what string, err error) error {
 	switch {
+	case err == nil:
+		return nil
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
 		return fmt.Errorf("backup: %w: free up space in %s or keep fewer backups: %w", ErrFull, d.path, err)
 	case errors.Is(err, syscall.EROFS): // omit the temporary file name, which differs on every attempt

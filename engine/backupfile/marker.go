@@ -32,7 +32,11 @@ func (d *Directory) Track(dataDir, name string) {
 
 // Mounted reports whether the directory is on a separate file system from both the root directory and the data
 // directory.
-func (d *Directory) Mounted() bool {
+func (d *Directory) Mounted(ctx context.Context) (bool, error) {
+	return query(ctx, d, func() (bool, error) { return d.mounted(), nil })
+}
+
+func (d *Directory) mounted() bool {
 	own, ok := device(d.path)
 	root, _ := device("/")
 	data, _ := device(d.dataDir)
@@ -49,7 +53,7 @@ func device(path string) (id uint64, ok bool) {
 // directory does not need one, because the node creates it and it is not a mount point.
 func (d *Directory) needsMarker() bool {
 	below, err := filepath.Rel(d.dataDir, d.path)
-	return err != nil || !filepath.IsLocal(below) || d.Mounted()
+	return err != nil || !filepath.IsLocal(below) || d.mounted()
 }
 
 // checkMarker reports whether the Marker file exists in the directory. It returns an error if the file is missing
@@ -92,17 +96,21 @@ type History struct {
 //
 // Claim fails if a previously used target is now empty or is no longer a mount point. Both suggest an unmounted share.
 func (d *Directory) Claim(ctx context.Context, h History) (created bool, err error) {
+	return query(ctx, d, func() (bool, error) { return d.claim(h) })
+}
+
+func (d *Directory) claim(h History) (created bool, err error) {
 	if d.record == "" || !d.needsMarker() {
 		return false, nil
 	}
-	items, err := d.List(ctx)
+	items, err := d.list()
 	if err != nil {
 		return false, err
 	}
 	if marked, err := d.checkMarker(); marked || err != nil {
 		return false, err
 	}
-	if h.Mounted && !d.Mounted() || len(items) == 0 && h.UsedHere && !d.moved() {
+	if h.Mounted && !d.mounted() || len(items) == 0 && h.UsedHere && !d.moved() {
 		return false, d.notMounted()
 	}
 	if err := atomicfile.Replace(filepath.Join(d.path, Marker), []byte(markerText)); err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/sys/stall"
 )
 
 const (
@@ -199,19 +200,30 @@ func (s *S3) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	body, _, _, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
+	body, err := s.openObject(ctx, s.prefix+name)
 	if err != nil {
 		return nil, s.wrapError(ctx, "read backup", err)
 	}
-	return &object{body, s, ctx}, nil
+	return body, nil
 }
 
-// object reads the body of an S3 object. It reports a dropped connection as an error that cannot be mistaken for the
-// end of the object.
+func (s *S3) openObject(ctx context.Context, key string) (*object, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	body, _, _, err := s.core.GetObject(ctx, s.bucket, key, minio.GetObjectOptions{})
+	if err != nil {
+		cancel(nil)
+		return nil, err
+	}
+	return &object{body, s, ctx, cancel}, nil
+}
+
+// object reads the body of an S3 object. It reports a dropped or stalled connection as an error that cannot be mistaken
+// for the end of the object.
 type object struct {
-	io.ReadCloser
-	s   *S3
-	ctx context.Context // context of the Get call
+	body   io.ReadCloser
+	s      *S3
+	ctx    context.Context // context of the request
+	cancel context.CancelCauseFunc
 }
 
 // Read implements io.Reader.
@@ -219,17 +231,25 @@ func (o *object) Read(p []byte) (int, error) {
 	if err := o.ctx.Err(); err != nil {
 		return 0, o.s.wrapError(o.ctx, "read backup", err)
 	}
-	n, err := o.ReadCloser.Read(p)
+	stalled := time.AfterFunc(responseTimeout, func() { o.cancel(ErrNotResponding) })
+	defer stalled.Stop()
+	n, err := o.body.Read(p)
 	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped io.EOF is a failure, not the end
 		err = o.s.wrapError(o.ctx, "read backup", err)
 	}
 	return n, err
 }
 
+// Close implements io.Closer.
+func (o *object) Close() error {
+	defer o.cancel(nil)
+	return o.body.Close()
+}
+
 // List implements Target.
 func (s *S3) List(ctx context.Context) ([]Item, error) {
-	ctx, cancel := context.WithCancel(ctx) // stops the library's goroutine on an early return
-	defer cancel()
+	ctx, cancel := context.WithTimeoutCause(ctx, stall.Limit, ErrNotResponding)
+	defer cancel() // stops the library's goroutine on an early return
 	items := []Item{}
 	for o := range s.core.Client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + "backup_"}) {
 		if o.Err != nil {
@@ -240,7 +260,7 @@ func (s *S3) List(ctx context.Context) ([]Item, error) {
 		}
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, err
+		return nil, s.wrapError(ctx, "list backups", err)
 	}
 	return sorted(items), nil
 }
@@ -262,6 +282,9 @@ func (s *S3) Delete(ctx context.Context, name string) error {
 
 // wrapError wraps err with the matching sentinel error and a suggested fix.
 func (s *S3) wrapError(ctx context.Context, what string, err error) error {
+	if errors.Is(context.Cause(ctx), ErrNotResponding) {
+		return fmt.Errorf("backup: %w: check %s and the network", ErrNotResponding, s.name)
+	}
 	if ended := ctx.Err(); ended != nil {
 		return fmt.Errorf("backup: %s in %s: %w", what, s.name, ended)
 	}

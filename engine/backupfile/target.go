@@ -13,8 +13,9 @@ import (
 // Target is a storage location for backups, such as a Directory or an S3 bucket. Every name must come from FileName. A
 // Target is safe for concurrent use, and several nodes may share one location.
 //
-// Methods return ErrNotFound, ErrExists, ErrNoTarget, ErrCredentials or ErrFull, wrapped with a suggested fix, or an
-// error from the reader or the underlying system.
+// Methods return ErrNotFound, ErrExists, ErrNoTarget, ErrCredentials, ErrFull or ErrNotResponding, wrapped with a
+// suggested fix, or an error from the reader or the underlying system. They return when ctx is canceled, even if the
+// storage hangs.
 type Target interface {
 	// Put stores the contents of r under a name that is not yet in use. It is atomic: after a failure, the backup is
 	// either absent or complete. The backup is durable when Put returns nil. Only io.EOF from r ends the data; any
@@ -49,6 +50,8 @@ var (
 	ErrCredentials = errors.New("access to the backup target was denied")
 	// ErrFull means that the target has no space left.
 	ErrFull = errors.New("the backup target is full")
+	// ErrNotResponding means that the target has made no progress in time.
+	ErrNotResponding = errors.New("the backup target is not responding")
 )
 
 // checkName rejects names that FileName cannot produce, which also prevents path traversal.

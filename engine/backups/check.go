@@ -19,7 +19,6 @@ import (
 
 const (
 	checkTimeout = 10 * time.Minute // for one check of the targets, which may read a whole backup
-	listTimeout  = 30 * time.Second // for listing one target
 	// maxCheckReads is the maximum number of backups that one check reads, newest first, to find a retrievable one.
 	maxCheckReads = 3
 	// A status request can start a check of the backup targets. refreshInterval is the minimum time between two such
@@ -65,7 +64,6 @@ type writtenBackup struct {
 type backupChecker struct {
 	result  atomic.Pointer[checkResult]
 	written atomic.Pointer[writtenBackup]
-	listing sync.Map // by target, the start time of a List call that has not returned
 
 	running chan struct{} // semaphore, held while a check runs
 	read    map[fileVersion]readResult
@@ -97,7 +95,7 @@ func (s *Service) expectedBackups() []*entity.BackupRun {
 // RefreshBackupStatus checks the backup targets now, so that a status request does not have to rely on the last
 // periodic check. It waits at most refreshWait. A check that takes longer continues in the background.
 func (s *Service) RefreshBackupStatus() {
-	defer s.waitForSurvey(s.startSurvey(refreshInterval))
+	defer s.waitForSurvey(s.startSurvey(refreshInterval), refreshWait)
 	if len(s.expectedBackups()) == 0 {
 		return
 	}
@@ -251,47 +249,22 @@ func indexOf(items []backupfile.Item, id string) int {
 // list returns the backups in a target.
 func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 	if _, ok := p.listed[t.Name]; !ok {
-		p.listed[t.Name] = p.f.listWithin(ctx, t)
+		p.listed[t.Name] = listNow(ctx, t)
 	}
 	return p.listed[t.Name]
-}
-
-var errNotResponding = fault.New(fault.Unavailable, opBackup,
-	"the backup target is not responding; check its share or network")
-
-// listWithin lists a target within listTimeout. Calls to an unresponsive network share cannot be canceled, so it uses a
-// separate goroutine, and starts no more while one is overdue.
-func (s *Service) listWithin(ctx context.Context, t *BackupTarget) listing {
-	place := t.Node + "/" + t.Name + "/" + t.Storage.String()
-	began, running := s.checker.listing.LoadOrStore(place, time.Now())
-	if time.Since(began.(time.Time)) > listTimeout {
-		return listing{err: errNotResponding}
-	}
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	done := make(chan listing, 1)
-	go func() {
-		l := listNow(ctx, t)
-		if !running {
-			s.checker.listing.Delete(place)
-		}
-		done <- l
-	}()
-	select {
-	case l := <-done:
-		return l
-	case <-ctx.Done():
-	}
-	if errors.Is(ctx.Err(), context.Canceled) {
-		return listing{err: ctx.Err()}
-	}
-	return listing{err: errNotResponding}
 }
 
 func listNow(ctx context.Context, t *BackupTarget) listing {
 	items, err := t.Storage.List(ctx)
 	d, isDirectory := forReading(t.Storage).(*backupfile.Directory)
-	return listing{items, isDirectory && err == nil && !d.Mounted(), err}
+	if !isDirectory || err != nil {
+		return listing{items: items, err: err}
+	}
+	mounted, err := d.Mounted(ctx)
+	if err != nil {
+		return listing{err: err}
+	}
+	return listing{items: items, onHost: !mounted}
 }
 
 // open returns the keys in a backup. It reads and authenticates the whole file unless the result is cached.

@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -127,9 +126,6 @@ func (s *Service) claimDirectory(ctx context.Context, dest *BackupTarget, run *e
 	if !ok || cluster == nil {
 		return nil
 	}
-	if l := s.listWithin(ctx, dest); errors.Is(l.err, errNotResponding) || errors.Is(l.err, context.Canceled) {
-		return l.err // a write to a hung share could not be canceled
-	}
 	created, err := d.Claim(ctx, backupfile.History{
 		Mounted: slices.Contains(cluster.MountedTargets, dest.Name),
 		UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *entity.BackupRun) bool {
@@ -139,6 +135,8 @@ func (s *Service) claimDirectory(ctx context.Context, dest *BackupTarget, run *e
 	if created {
 		s.log.Info("marked directory as backup target", "target", dest.Name, "place", d.String())
 	}
-	run.Mounted = err == nil && cluster.Since4() && d.Mounted()
+	if err == nil && cluster.Since4() {
+		run.Mounted, err = d.Mounted(ctx)
+	}
 	return err
 }

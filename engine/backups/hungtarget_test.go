@@ -2,45 +2,68 @@ package backups_test
 
 import (
 	"context"
-	"errors"
+	"io"
 	"testing"
+	"time"
 
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/backups"
-	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/fault"
 )
 
-// hungShare cancels its caller's context, but like a hung network share it does not return.
-type hungShare struct {
+// slowShare delays one kind of call until it is released.
+type slowShare struct {
 	backupfile.Target
-	cancel  context.CancelFunc
-	release <-chan struct{}
+	slowList bool
+	released chan struct{}
 }
 
-func (h hungShare) List(context.Context) ([]backupfile.Item, error) {
-	h.cancel()
-	<-h.release
-	return nil, errors.New("released")
+func (s slowShare) wait(ctx context.Context, slow bool) {
+	if slow {
+		select {
+		case <-s.released:
+		case <-ctx.Done():
+		}
+	}
 }
 
-// Clients have no timeout for these operations, so the node must end them.
-func TestHungShareDoesNotBlockRequests(t *testing.T) {
+func (s slowShare) List(ctx context.Context) ([]backupfile.Item, error) {
+	s.wait(ctx, s.slowList)
+	return s.Target.List(ctx)
+}
+
+func (s slowShare) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	s.wait(ctx, !s.slowList)
+	return s.Target.Get(ctx, name)
+}
+
+// After a disk rollback, the first survey may take longer than any request waits.
+func TestSlowFirstSurveyFailsClosed(t *testing.T) {
 	t.Parallel()
-	targets, path := testbed.NewTargets(t)
-	k := testbed.NewBackupFixture(t, targets, path)
-	id := k.Create("local").Backup
-	hang := func() context.Context {
-		ctx, cancel := context.WithCancel(t.Context())
-		share := hungShare{targets[0].Storage, cancel, t.Context().Done()}
-		k.Engine.Backups.SetBackupTargets([]backups.BackupTarget{{Name: "local", Storage: share}})
-		return ctx
+	k := newSite(t, atVersion(6))
+	lost := k.lose(func() { k.Check(k.upsert("t-lost")) })
+	released := make(chan struct{})
+	k.config.MinTimeout = 0
+	k.config.Backups.Targets = []backups.BackupTarget{
+		{Name: "hung", Storage: slowShare{k.share, true, released}},
+		{Name: "local", Storage: slowShare{k.share, false, released}},
 	}
-	if _, err := k.Engine.Backups.Locate(hang(), id, ""); err == nil {
-		t.Error("found a backup on a hung share")
+	k.restart()
+	k.wantHeldBack("a lost name", k.upsert("t-lost"))
+	k.wantHeldBack("a destructive operation", k.Engine.Backups.CheckNoUnseenWrites())
+	close(released)
+	for k.upsert("t-new") != nil { // until the survey has ended
+		time.Sleep(10 * time.Millisecond)
 	}
-	var list backups.BackupList
-	k.Check(k.Engine.Backups.ListTargets(hang(), &list))
-	if list.Targets[0].Problem == "" {
-		t.Error("the list does not report the hung share")
-	}
+	k.wantHeldBack("a lost name after the survey", k.upsert("t-lost"))
+	k.WantRejected(k.Engine.Backups.CheckNoUnseenWrites(), fault.Conflict, lost)
+}
+
+func TestHungTargetBlocksNoImplicitCreation(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, atVersion(6))
+	k.config.MinTimeout = 0
+	k.config.Backups.Targets = []backups.BackupTarget{{Name: "hung", Storage: slowShare{k.share, true, nil}}}
+	k.restart()
+	k.Check(k.upsert("t-new"))
 }

@@ -64,7 +64,7 @@ func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList
 	}
 	list := &BackupList{}
 	if err == nil {
-		s.awaitSurvey(0)
+		s.waitForSurvey(s.startSurvey(0), refreshWait)
 		s.checkBackups(ctx, recordTimeout)
 		err = cmp.Or(s.ListTargets(ctx, list), s.base.RecheckUser(c, rbac.ListBackups))
 	}
@@ -138,7 +138,7 @@ func rehearsalOf(runs []*entity.BackupRun, id string) (found *entity.BackupRun) 
 
 // listTarget returns the backups in a target with their manifests, sorted by file name.
 func (s *Service) listTarget(ctx context.Context, t *BackupTarget, keys []sensitive.Bytes) ([]BackupInfo, error) {
-	listed := s.listWithin(ctx, t)
+	listed := listNow(ctx, t)
 	if listed.err != nil {
 		return nil, listed.err
 	}

@@ -245,8 +245,7 @@ func (f *placement) holds(unreadable entity.HoldReason) (list []entity.HeldBacku
 	return list
 }
 
-// Preview returns the findings that a target will raise after a recovery from the placer's state. It blocks for as long
-// as the target does.
+// Preview returns the findings that a target will raise after a recovery from the placer's state.
 func (p *Placer) Preview(ctx context.Context, t BackupTarget) (list []nodes.Problem, _ error) {
 	cluster := p.View().Cluster()
 	files, err := filesIn(&t, listNow(ctx, &t), cluster)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
@@ -20,10 +21,17 @@ import (
 type surveyor struct {
 	placer Placer // used by the running survey only
 	result atomic.Pointer[survey]
+	// suspect is set from when a target that may not have been read before lists a backup of which the cluster has no
+	// record, until a survey has ended. Nothing else reveals a disk rollback.
+	suspect atomic.Bool
 
-	mu      sync.Mutex
+	mu     sync.Mutex
+	latest surveyRun
+}
+
+type surveyRun struct {
 	started time.Time
-	done    chan struct{} // closed when the latest survey has ended
+	done    chan struct{} // closed when the survey has ended
 }
 
 // survey is the immutable result of a survey.
@@ -33,6 +41,12 @@ type survey struct {
 	names     map[string]map[entity.ClientName]bool // by held backup; absent until it has been read
 	unread    []string                              // names of targets and nodes
 }
+
+// ended reports whether any survey has ended since the node started.
+func (v *survey) ended() bool { return v.relations != nil }
+
+// complete reports whether the survey has read every target.
+func (v *survey) complete() bool { return v.ended() && len(v.unread) == 0 }
 
 func (s *Service) newPlacer() Placer {
 	return Placer{
@@ -53,40 +67,47 @@ func (s *Service) newPlacer() Placer {
 	}
 }
 
-// surveyRetry is the pause between the attempts of WatchTargets.
-const surveyRetry = 5 * time.Second
+const (
+	// surveyRetry is the pause between the attempts of WatchTargets.
+	surveyRetry = 5 * time.Second
+	// surveyWait is how long a request that depends on a survey waits for it.
+	surveyWait = 5 * time.Second
+)
 
-// WatchTargets starts a survey if none has ended since the node started or the review changed, or if the targets are
-// unchecked after a recovery. It does not block. Call it every second while the node has a lease.
+// WatchTargets starts a survey if none has ended since the node started or opened its targets or the review changed, or
+// if the targets are unchecked after a recovery. It does not block. Call it every second while the node has a lease.
 func (s *Service) WatchTargets() {
 	last, review := s.surveyor.result.Load(), s.review()
-	if !s.targetsPending() && (last.relations == nil || last.revision != review.Revision || s.unchecked(review)) {
+	outdated := !last.ended() || last.revision != review.Revision || slices.Contains(last.unread, pendingTargets)
+	if !s.targetsPending() && (outdated || s.unchecked(review)) {
 		s.startSurvey(surveyRetry)
 	}
 }
 
-// awaitSurvey is like startSurvey, but waits until the survey has ended or has run for refreshWait.
-func (s *Service) awaitSurvey(maxAge time.Duration) { s.waitForSurvey(s.startSurvey(maxAge)) }
+// awaitSurvey is like startSurvey, but waits until the survey has ended or has run for surveyWait.
+func (s *Service) awaitSurvey(maxAge time.Duration) {
+	s.waitForSurvey(s.startSurvey(maxAge), surveyWait)
+}
 
-func (s *Service) waitForSurvey(done <-chan struct{}, started time.Time) {
+func (s *Service) waitForSurvey(run surveyRun, limit time.Duration) {
 	select {
-	case <-done:
+	case <-run.done:
 	case <-s.runs.ctx.Done():
-	case <-time.After(s.base.Timeout(refreshWait) - time.Since(started)):
+	case <-time.After(s.base.Timeout(limit) - time.Since(run.started)):
 	}
 }
 
 // startSurvey starts a survey, unless one is running or has started within maxAge.
-func (s *Service) startSurvey(maxAge time.Duration) (done <-chan struct{}, started time.Time) {
+func (s *Service) startSurvey(maxAge time.Duration) surveyRun {
 	v := &s.surveyor
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.done != nil && (!isClosed(v.done) || time.Since(v.started) < maxAge) {
-		return v.done, v.started
+	if v.latest.done != nil && (!isClosed(v.latest.done) || time.Since(v.latest.started) < maxAge) {
+		return v.latest
 	}
 	ended := make(chan struct{})
-	v.done, v.started = ended, time.Now()
-	go func() { // shutdown must not wait for it, because a read from a hung share cannot be canceled
+	v.latest = surveyRun{time.Now(), ended}
+	go func() { // shutdown need not wait for it, because it saves nothing once s.runs.ctx is canceled
 		defer close(ended)
 		err := s.runSurvey(s.runs.ctx)
 		if errors.Is(err, fault.Conflict) { // another node has recorded its findings first
@@ -96,7 +117,7 @@ func (s *Service) startSurvey(maxAge time.Duration) (done <-chan struct{}, start
 			s.log.Warn("failed to check backups for unseen writes; retrying", "error", err)
 		}
 	}()
-	return v.done, v.started
+	return v.latest
 }
 
 func (s *Service) runSurvey(ctx context.Context) error {
@@ -105,7 +126,7 @@ func (s *Service) runSurvey(ctx context.Context) error {
 		s.store.Lease() == 0 || ctx.Err() != nil {
 		return nil
 	}
-	ctx, cancel := deadline.WithTimeout(ctx, checkTimeout) // a stalled download must not prevent all later surveys
+	ctx, cancel := deadline.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	before, recovery := s.review(), view.Recovery()
 	recovering := recovery != 0 && before.Checked != recovery
@@ -126,8 +147,12 @@ func (s *Service) runSurvey(ctx context.Context) error {
 		return err
 	}
 	s.surveyor.result.Store(&survey{next.Revision, found.relations, s.heldNames(ctx, next, found), unread})
+	s.surveyor.suspect.Store(false)
 	return nil
 }
+
+// pendingTargets stands for the targets that the node has not opened yet.
+const pendingTargets = "the targets in the cluster settings"
 
 func (s *Service) targetsPending() bool {
 	return s.config.TargetsPending != nil && s.config.TargetsPending()
@@ -137,7 +162,7 @@ func (s *Service) targetsPending() bool {
 // also names the places that may have backups but could not be listed.
 func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []storedFile, unread []string) {
 	if s.targetsPending() {
-		unread = append(unread, "the targets in the cluster settings")
+		unread = append(unread, pendingTargets)
 	}
 	view, targets := s.store.View(), s.BackupTargets()
 	if withPeers {
@@ -145,14 +170,15 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 	}
 	schedule, perNode := s.activeSchedule(), false
 	scheduled := func(t BackupTarget) bool { return schedule != nil && t.Name == schedule.Target }
-	for _, t := range targets {
+	listings := s.listAll(ctx, targets)
+	for i, t := range targets {
 		if t.Problem != "" {
 			if perNode { // otherwise, that node's scheduled backups are in a shared target
 				unread = append(unread, "the directory of an unreachable node")
 			}
 			continue
 		}
-		l := s.listWithin(ctx, &t)
+		l := listings[i]
 		perNode = perNode || l.onHost && scheduled(t)
 		found, err := filesIn(&t, l, view.Cluster())
 		if err != nil {
@@ -164,6 +190,36 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 		unread = append(unread, "target "+schedule.Target+", which is not configured on this node")
 	}
 	return files, slices.Compact(unread)
+}
+
+// listAll lists the targets concurrently, so that one which hangs does not hide a suspect backup in another.
+func (s *Service) listAll(ctx context.Context, targets []BackupTarget) []listing {
+	listings := make([]listing, len(targets))
+	var calls sync.WaitGroup
+	for i := range targets {
+		if targets[i].Problem == "" {
+			calls.Go(func() {
+				listings[i] = listNow(ctx, &targets[i])
+				s.noteSuspects(listings[i].items)
+			})
+		}
+	}
+	calls.Wait()
+	return listings
+}
+
+// noteSuspects sets surveyor.suspect if necessary.
+func (s *Service) noteSuspects(items []backupfile.Item) {
+	here, review, last := s.store.View().Past(), s.review(), s.surveyor.result.Load()
+	if last.complete() {
+		return
+	}
+	for _, item := range items {
+		id := backupfile.IDOf(item.Name)
+		if _, placed := last.relations[id]; !placed && !here.Recorded(id) && !slices.Contains(review.Settled, id) {
+			s.surveyor.suspect.Store(true)
+		}
+	}
 }
 
 // settleRestored settles the backups that another node has restored before protocol version 6, when it cannot change

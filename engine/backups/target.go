@@ -95,7 +95,7 @@ func (s *Service) Locate(ctx context.Context, id, target string) (*BackupTarget,
 	}
 	var failed error
 	has := func(t *BackupTarget) bool {
-		l := s.listWithin(ctx, t)
+		l := listNow(ctx, t)
 		failed = errors.Join(failed, l.err)
 		return indexOf(l.items, id) >= 0
 	}
@@ -155,7 +155,8 @@ func StorageFault(err error) error {
 		errors.Is(err, backupfile.ErrNewer), errors.Is(err, backupfile.ErrNotBackup):
 		kind, detail = fault.Conflict, trimErrorPrefix(err)
 	case errors.Is(err, backupfile.ErrNoTarget), errors.Is(err, backupfile.ErrCredentials),
-		errors.Is(err, backupfile.ErrFull), errors.Is(err, backupfile.ErrExists):
+		errors.Is(err, backupfile.ErrFull), errors.Is(err, backupfile.ErrExists),
+		errors.Is(err, backupfile.ErrNotResponding):
 		detail = trimErrorPrefix(err)
 	}
 	return fault.Wrap(kind, opBackup, detail, err)

@@ -19,10 +19,8 @@ const Unchecked = "unchecked"
 
 // unchecked reports whether the cluster has recovered, and its targets have not all been read since.
 func (s *Service) unchecked(review *entity.BackupReview) bool {
-	view := s.store.View()
-	recovery := view.Recovery()
-	return recovery != 0 && review.Checked != recovery && (s.targetsPending() || s.CanBackUp()) &&
-		!nodes.IsStandby(view, s.nodes.ID)
+	recovery := s.store.View().Recovery()
+	return recovery != 0 && review.Checked != recovery && s.surveys()
 }
 
 // HistoryFindings returns the findings about backups that have, or may have, writes that the cluster lacks, most urgent
@@ -88,7 +86,22 @@ func describeHold(h entity.HeldBackup) nodes.Problem {
 // anything that could make that backup unrestorable: deleting HSM objects, or taking a master key generation number.
 func (s *Service) CheckNoUnseenWrites() error {
 	s.awaitSurvey(0)
-	return endangers(s.findingsThrough(entity.HoldPartial))
+	// A survey saves its findings first, so read them last.
+	undecided := s.surveyor.suspect.Load() || s.surveys() && !s.surveyor.result.Load().ended()
+	if err := endangers(s.findingsThrough(entity.HoldPartial)); err != nil || !undecided {
+		return err
+	}
+	return errSurveying
+}
+
+var errSurveying = &fault.Error{
+	Kind: fault.Unavailable, Op: opBackup, RetryAfter: 5 * time.Second,
+	Detail: "this node is still checking the backup targets for lost writes; retry later",
+}
+
+// surveys reports whether this node has, or may have, targets to check.
+func (s *Service) surveys() bool {
+	return (s.targetsPending() || s.CanBackUp()) && !nodes.IsStandby(s.store.View(), s.nodes.ID)
 }
 
 // endangers returns an error for the first finding, if there is one.
@@ -104,15 +117,11 @@ func endangers(findings []nodes.Problem) error {
 // for automatic deletions, which can wait.
 func (s *Service) ConfirmNoUnseenWrites() error {
 	s.awaitSurvey(0)
-	last := s.surveyor.result.Load() // before the findings, which a survey saves first
+	complete := s.surveyor.result.Load().complete() // before the findings, which a survey saves first
 	if err := endangers(s.HistoryFindings()); err != nil {
 		return err
 	}
-	hasTargets := s.targetsPending() || s.CanBackUp()
-	if !hasTargets || nodes.IsStandby(s.store.View(), s.nodes.ID) {
-		return nil
-	}
-	if last.relations == nil || len(last.unread) > 0 {
+	if !complete && s.surveys() {
 		return fault.New(fault.Unavailable, opBackup, "not every backup target has been checked for lost writes")
 	}
 	return nil
@@ -124,11 +133,11 @@ var errNameHeld = &fault.Error{
 		"retry later, or ask an operator to run 'cryptoserve status'",
 }
 
-// checkImplicit implements usecase.Base.CheckImplicit. It briefly waits for the node's first survey, because nothing
-// else reveals a disk rollback.
+// checkImplicit implements usecase.Base.CheckImplicit. It waits for the node's first survey, because nothing else reveals
+// a disk rollback. A target that has not been listed within surveyWait is unreadable for now, and blocks nothing.
 func (s *Service) checkImplicit(name entity.ClientName) error {
+	surveyed := s.surveyor.result.Load().ended() || !s.surveys()
 	held, known := s.holdsName(name)
-	surveyed := s.surveyor.result.Load().relations != nil || !s.CanBackUp()
 	if !held && (!known || !surveyed) {
 		s.awaitSurvey(refreshInterval)
 		held, known = s.holdsName(name)
@@ -141,8 +150,9 @@ func (s *Service) checkImplicit(name entity.ClientName) error {
 
 // holdsName reports whether a backup with unseen writes has a name, and whether all such backups have been read.
 func (s *Service) holdsName(name entity.ClientName) (held, known bool) {
+	suspect := s.surveyor.suspect.Load() // before the findings, which a survey saves first
 	review, names := s.review(), s.surveyor.result.Load().names
-	known = !s.unchecked(review)
+	known = !suspect && !s.unchecked(review)
 	for _, h := range review.Held {
 		if h.Reason.Critical() {
 			held = held || names[h.ID][name]

@@ -140,7 +140,7 @@ func (a *Archive) follow(ctx context.Context, t *archiveTarget, s *Signer, witne
 		if ctx.Err() != nil {
 			return
 		}
-		a.record(t, began, err)
+		a.record(ctx, t, began, err)
 		delay := archiveInterval - time.Since(began)
 		if err == nil {
 			retry, logged = archiveRetry, ""
@@ -176,9 +176,11 @@ func (t *archiveTarget) pause(ctx context.Context, s *Signer, witnesses []string
 }
 
 // record stores the outcome of a pass.
-func (a *Archive) record(t *archiveTarget, began time.Time, err error) {
-	d, isDirectory := t.Storage.(*backupfile.Directory)
-	offHost := err == nil && (!isDirectory || d.Remote()) // may block, so it precedes the lock
+func (a *Archive) record(ctx context.Context, t *archiveTarget, began time.Time, err error) {
+	offHost := true
+	if d, isDirectory := t.Storage.(*backupfile.Directory); isDirectory && err == nil {
+		offHost, err = d.Remote(ctx)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err == nil {

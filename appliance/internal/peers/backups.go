@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 	"time"
 
 	"cryptoserve/engine/backupfile"
@@ -18,8 +17,6 @@ const (
 	partBytes = 256 << 10
 	// partTimeout limits the time to fetch one part of a backup.
 	partTimeout = 10 * time.Second
-	// maxDirectoryCalls limits the concurrent calls that peers make to one backup directory.
-	maxDirectoryCalls = 16
 )
 
 // backupListing lists the backups in one of a node's backup directories.
@@ -39,59 +36,25 @@ type backupPartRequest struct {
 // ServeBackups lets other members list and read the backups in this node's directory targets. S3 targets are not
 // served, because all nodes use the same buckets.
 func (s *Service) ServeBackups(targets func() []backups.BackupTarget) {
-	calls := &directoryCalls{}
 	methodBackups.Handle(s, func(ctx context.Context, _ string, _ None) ([]backupListing, error) {
-		return listBackups(ctx, calls, targets()), nil
+		return listBackups(ctx, targets()), nil
 	})
 	methodBackupPart.Handle(s, func(ctx context.Context, _ string, p backupPartRequest) ([]byte, error) {
 		for _, t := range targets() {
 			if d, ok := t.Storage.(*backupfile.Directory); ok && t.Name == p.Target {
-				part := func() ([]byte, error) { return d.Part(p.Name, p.Offset, partBytes) }
-				return callDirectory(ctx, calls, d, part)
+				return d.Part(ctx, p.Name, p.Offset, partBytes)
 			}
 		}
 		return nil, errors.New("unknown backup directory target")
 	})
 }
 
-// directoryCalls has a semaphore for the path of each backup directory.
-type directoryCalls struct{ slots sync.Map }
-
-// callDirectory returns the result of call, or gives up when ctx is canceled. A call to a hung share cannot be
-// canceled, and handlers that waited for it would use up the slots that all RPCs from a peer share.
-func callDirectory[T any](
-	ctx context.Context, calls *directoryCalls, d *backupfile.Directory, call func() (T, error),
-) (none T, _ error) {
-	stored, _ := calls.slots.LoadOrStore(d.Path(), make(chan struct{}, maxDirectoryCalls))
-	slots, _ := stored.(chan struct{})
-	select {
-	case slots <- struct{}{}:
-	case <-ctx.Done():
-		return none, ctx.Err()
-	}
-	var result T
-	done := make(chan error, 1)
-	go func() {
-		defer func() { <-slots }()
-		var err error
-		result, err = call()
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return result, err
-	case <-ctx.Done():
-		return none, ctx.Err()
-	}
-}
-
-func listBackups(ctx context.Context, calls *directoryCalls, targets []backups.BackupTarget) (list []backupListing) {
+func listBackups(ctx context.Context, targets []backups.BackupTarget) (list []backupListing) {
 	for _, t := range targets {
 		if d, ok := t.Storage.(*backupfile.Directory); ok {
 			listing := backupListing{Target: t.Name}
-			items := func() ([]backupfile.Item, error) { return d.List(ctx) }
 			var err error
-			if listing.Items, err = callDirectory(ctx, calls, d, items); err != nil {
+			if listing.Items, err = d.List(ctx); err != nil {
 				listing.Problem = "its backup target " + t.Name + " cannot be read"
 			}
 			list = append(list, listing)

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/backups"
+	"cryptoserve/engine/sys/stall"
 )
 
 // A node that is unreachable or cannot read its backup directory must be reported, because it may hold relevant backups.
@@ -23,7 +24,7 @@ func TestUnreadableRemoteBackupsAreReported(t *testing.T) {
 	targets := []backups.BackupTarget{{Name: "local", Storage: place}}
 	problem := func(callErr error) string {
 		t.Helper()
-		listings := listBackups(t.Context(), &directoryCalls{}, targets)
+		listings := listBackups(t.Context(), targets)
 		places := New(Config{}).remoteTargets(Member{ID: "node_2"}, listings, callErr)
 		if len(places) != 1 || places[0].Node != "node_2" {
 			t.Fatalf("got remote targets %+v, want one, on node_2", places)
@@ -58,11 +59,11 @@ func TestHungShareHoldsNoPeerRPC(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range maxDirectoryCalls + 1 {
+	for range stall.MaxCalls + 1 {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		_, err := s.handlers[methodBackupPart.name](ctx, "node_2", request)
 		cancel()
-		if !errors.Is(err, context.DeadlineExceeded) {
+		if !errors.Is(err, backupfile.ErrNotResponding) && !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want a timeout", err)
 		}
 	}

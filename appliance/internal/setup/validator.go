@@ -217,8 +217,7 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 		if err != nil {
 			found.problem(name, host.WithAdvice(err, c.Backup.Targets[i].Directory).Error())
 		}
-		if d, ok := target.Storage.(*backupfile.Directory); ok && !d.Mounted() && found.derived(name) &&
-			!c.Backup.Targets[i].Inside(c.DataDir) {
+		if onHost(ctx, target.Storage) && found.derived(name) && !c.Backup.Targets[i].Inside(c.DataDir) {
 			found.note(name, "This directory is not a mounted share, so its backups would be lost with this host.")
 		}
 		if below, err := filepath.Rel(c.DataDir, c.Backup.Targets[i].Directory); err == nil &&
@@ -227,4 +226,14 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 				"disk. Add an external target to backup.targets in the configuration file.")
 		}
 	}
+}
+
+// onHost reports whether a target is known to be a directory on one of the host's own disks.
+func onHost(ctx context.Context, target backupfile.Target) bool {
+	d, isDirectory := target.(*backupfile.Directory)
+	if !isDirectory {
+		return false
+	}
+	mounted, err := d.Mounted(ctx)
+	return err == nil && !mounted
 }
