@@ -291,6 +291,9 @@ func (s *S3) wrapError(ctx context.Context, what string, err error) error {
 	if from := (sourceError{}); errors.As(err, &from) {
 		return fmt.Errorf("backup: %w", from)
 	}
+	if failed, ok := errors.AsType[net.Error](err); ok && failed.Timeout() {
+		return fmt.Errorf("backup: %w: %s in %s: %w", ErrNotResponding, what, s.name, err)
+	}
 	response := minio.ToErrorResponse(err)
 	switch {
 	case response.Code == minio.NoSuchKey:

@@ -30,10 +30,13 @@ func query[T any](ctx context.Context, d *Directory, call func() (T, error)) (T,
 }
 
 func (d *Directory) explainStall(err error) error {
-	if errors.Is(err, stall.ErrNotResponding) {
-		return fmt.Errorf("backup: %w: check the share that is mounted at %s", ErrNotResponding, d.path)
+	switch {
+	case !errors.Is(err, stall.ErrNotResponding):
+		return err
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("backup: %w: waited for %s: %w", ErrNotResponding, d.path, context.DeadlineExceeded)
 	}
-	return err
+	return fmt.Errorf("backup: %w: check the share that is mounted at %s", ErrNotResponding, d.path)
 }
 
 // fileCalls runs the calls to one open file.

@@ -63,7 +63,7 @@ func TestHungShareBlocksNoCall(t *testing.T) {
 		"entries": func(ctx context.Context) error { return second(archive.List(ctx, "")) },
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		if err := call(ctx); !errors.Is(err, ErrNotResponding) && !errors.Is(err, context.DeadlineExceeded) {
+		if err := call(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%s: got %v, want a timeout", name, err)
 		}
 		cancel()

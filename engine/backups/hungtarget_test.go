@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/backups"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 )
 
@@ -52,18 +53,61 @@ func TestSlowFirstSurveyFailsClosed(t *testing.T) {
 	k.wantHeldBack("a lost name", k.upsert("t-lost"))
 	k.wantHeldBack("a destructive operation", k.Engine.Backups.CheckNoUnseenWrites())
 	close(released)
-	for k.upsert("t-new") != nil { // until the survey has ended
-		time.Sleep(10 * time.Millisecond)
-	}
+	k.awaitUpsert("t-new")
 	k.wantHeldBack("a lost name after the survey", k.upsert("t-lost"))
 	k.WantRejected(k.Engine.Backups.CheckNoUnseenWrites(), fault.Conflict, lost)
+}
+
+// awaitUpsert retries an implicit creation, as a client does.
+func (k *site) awaitUpsert(name string) {
+	k.T.Helper()
+	err := k.upsert(name)
+	for end := time.Now().Add(enginetest.Timeout); err != nil && time.Now().Before(end); err = k.upsert(name) {
+		time.Sleep(10 * time.Millisecond)
+	}
+	k.Check(err)
 }
 
 func TestHungTargetBlocksNoImplicitCreation(t *testing.T) {
 	t.Parallel()
 	k := newSite(t, atVersion(6))
 	k.config.MinTimeout = 0
-	k.config.Backups.Targets = []backups.BackupTarget{{Name: "hung", Storage: slowShare{k.share, true, nil}}}
+	hung := backups.BackupTarget{Name: "hung", Storage: slowShare{k.share, true, nil}}
+	k.config.Backups.Targets = append(k.config.Backups.Targets, hung)
 	k.restart()
 	k.Check(k.upsert("t-new"))
+}
+
+// Old backups outlive their records, so most restarts find a suspect.
+func TestHungTargetDoesNotDelayTheSurveyOfAnother(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, atVersion(6))
+	k.lose(func() { k.Check(k.upsert("t-lost")) })
+	k.config.MinTimeout = 0
+	hung := backups.BackupTarget{Name: "hung", Storage: slowShare{k.share, true, nil}}
+	k.config.Backups.Targets = append(k.config.Backups.Targets, hung)
+	k.restart()
+	k.awaitUpsert("t-new")
+	k.wantHeldBack("a lost name", k.upsert("t-lost"))
+}
+
+// stalledShare lists its backups, but every read times out.
+type stalledShare struct{ *share }
+
+func (s stalledShare) Get(context.Context, string) (io.ReadCloser, error) {
+	s.reads.Add(1)
+	return nil, backupfile.ErrNotResponding
+}
+
+func TestSurveyWaitsForAStalledTargetOnce(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, atVersion(6))
+	k.lose(func() { k.Create("local") })
+	stalled := stalledShare{&share{Target: k.share}}
+	k.config.Backups.Targets = []backups.BackupTarget{{Name: "local", Storage: stalled}}
+	k.restart()
+	k.Check(k.upsert("t-new"))
+	if reads := stalled.reads.Load(); reads != 1 {
+		t.Errorf("the survey waited for %d reads", reads)
+	}
 }

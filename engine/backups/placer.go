@@ -32,6 +32,8 @@ type Placer struct {
 	Compare  func(io.Reader) (entity.BackupDifference, error)
 
 	cache map[fileVersion]*examined
+	// stalled has the targets on which a read has timed out during this placement. Their other files are not tried.
+	stalled map[string]bool
 }
 
 // storedFile is one copy of a backup.
@@ -73,6 +75,7 @@ type placement struct {
 func (p *Placer) place(ctx context.Context, files []storedFile, review *entity.BackupReview) (*placement, error) {
 	found := &placement{relations: map[string]stamp.Relation{}, read: map[string]*examined{}}
 	here := p.View().Past()
+	p.stalled = map[string]bool{}
 	// An ancestor has records of older backups, which then need not be read.
 	slices.SortStableFunc(files, func(a, b storedFile) int {
 		restoredFirst := cmp.Compare(slices.Index(here.Restored, b.id), slices.Index(here.Restored, a.id))
@@ -166,6 +169,9 @@ func (p *Placer) examine(ctx context.Context, f storedFile) (*examined, error) {
 		e.storedFile = f
 		return e, nil
 	}
+	if p.stalled[f.storage.String()] {
+		return &examined{storedFile: f}, nil
+	}
 	if err := p.Barrier(ctx); err != nil { // to a lagging node, a new backup would seem to have unseen writes
 		return nil, err
 	}
@@ -184,6 +190,9 @@ func (p *Placer) examine(ctx context.Context, f storedFile) (*examined, error) {
 		past.Backup, e.past = f.id, past
 	case ctx.Err() != nil || errors.Is(err, backupfile.ErrNotFound):
 		return nil, err
+	case errors.Is(err, backupfile.ErrNotResponding):
+		p.stalled[f.storage.String()] = true
+		return e, nil
 	case fault.Of(StorageFault(err)) != fault.Conflict && !errors.Is(err, command.ErrMalformed):
 		return e, nil // the next attempt may succeed
 	}

@@ -72,6 +72,8 @@ const (
 	surveyRetry = 5 * time.Second
 	// surveyWait is how long a request that depends on a survey waits for it.
 	surveyWait = 5 * time.Second
+	// slowListing leaves a part of surveyWait for reading a suspect backup.
+	slowListing = 3 * time.Second
 )
 
 // WatchTargets starts a survey if none has ended since the node started or opened its targets or the review changed, or
@@ -192,15 +194,21 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 	return files, slices.Compact(unread)
 }
 
-// listAll lists the targets concurrently, so that one which hangs does not hide a suspect backup in another.
+// listAll lists the targets concurrently, so that one which hangs does not hide a suspect backup in another. Once
+// there is one, requests are waiting for the survey, so it leaves slow targets to the next.
 func (s *Service) listAll(ctx context.Context, targets []BackupTarget) []listing {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	listings := make([]listing, len(targets))
 	var calls sync.WaitGroup
 	for i := range targets {
 		if targets[i].Problem == "" {
 			calls.Go(func() {
 				listings[i] = listNow(ctx, &targets[i])
-				s.noteSuspects(listings[i].items)
+				if s.hasSuspect(listings[i].items) {
+					s.surveyor.suspect.Store(true)
+					time.AfterFunc(s.base.Timeout(slowListing), cancel)
+				}
 			})
 		}
 	}
@@ -208,18 +216,14 @@ func (s *Service) listAll(ctx context.Context, targets []BackupTarget) []listing
 	return listings
 }
 
-// noteSuspects sets surveyor.suspect if necessary.
-func (s *Service) noteSuspects(items []backupfile.Item) {
+// hasSuspect reports whether a listing sets surveyor.suspect.
+func (s *Service) hasSuspect(items []backupfile.Item) bool {
 	here, review, last := s.store.View().Past(), s.review(), s.surveyor.result.Load()
-	if last.complete() {
-		return
-	}
-	for _, item := range items {
+	return !last.complete() && slices.ContainsFunc(items, func(item backupfile.Item) bool {
 		id := backupfile.IDOf(item.Name)
-		if _, placed := last.relations[id]; !placed && !here.Recorded(id) && !slices.Contains(review.Settled, id) {
-			s.surveyor.suspect.Store(true)
-		}
-	}
+		_, placed := last.relations[id]
+		return !placed && !here.Recorded(id) && !slices.Contains(review.Settled, id)
+	})
 }
 
 // settleRestored settles the backups that another node has restored before protocol version 6, when it cannot change

@@ -136,9 +136,11 @@ var errNameHeld = &fault.Error{
 // checkImplicit implements usecase.Base.CheckImplicit. It waits for the node's first survey, because nothing else reveals
 // a disk rollback. A target that has not been listed within surveyWait is unreadable for now, and blocks nothing.
 func (s *Service) checkImplicit(name entity.ClientName) error {
-	surveyed := s.surveyor.result.Load().ended() || !s.surveys()
+	if !s.surveyor.result.Load().ended() && s.surveys() {
+		s.awaitSurvey(0) // a recent one may have been skipped, because the node had no lease
+	}
 	held, known := s.holdsName(name)
-	if !held && (!known || !surveyed) {
+	if !held && !known {
 		s.awaitSurvey(refreshInterval)
 		held, known = s.holdsName(name)
 	}

@@ -63,7 +63,7 @@ func TestHungShareHoldsNoPeerRPC(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		_, err := s.handlers[methodBackupPart.name](ctx, "node_2", request)
 		cancel()
-		if !errors.Is(err, backupfile.ErrNotResponding) && !errors.Is(err, context.DeadlineExceeded) {
+		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want a timeout", err)
 		}
 	}

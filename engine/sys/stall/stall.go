@@ -15,10 +15,10 @@ import (
 const (
 	// Limit is the time after which a call is overdue. Split work that grows with the data into several calls.
 	Limit = 30 * time.Second
-	// MaxCalls is the number of concurrent calls to one place. Further callers wait for their turn.
+	// MaxCalls is the number of concurrent calls to one directory. Further callers wait for their turn.
 	MaxCalls = 16
-	// maxRunning also counts the calls of past outages. A share may answer some calls from a cache while others hang.
-	maxRunning = 4 * MaxCalls
+	// mountCheckInterval is how often a Guard that is in use looks for a new mount.
+	mountCheckInterval = time.Second
 	// cleanupWait is how long Session.End waits.
 	cleanupWait = 3 * time.Second
 )
@@ -26,30 +26,33 @@ const (
 // ErrNotResponding means that a call has not returned in time. It may still take effect.
 var ErrNotResponding = errors.New("not responding")
 
-// Guard runs the calls to one place, and is safe for concurrent use.
+// Guard runs the calls to one directory, and is safe for concurrent use.
 //
-// While a call is overdue, others fail immediately. A call to a share that has since been replaced never returns, so one
-// call is admitted as a probe whenever the outage has doubled in length. Any call that returns ends the outage.
+// While a call is overdue, others fail immediately. That ends when the call returns, or when the share is unmounted or
+// replaced, after which the call may never return.
 type Guard struct {
-	running atomic.Int32
+	mountID func() string
 
-	mu sync.Mutex
-	// slots has an element for each call that is running, apart from those of an outage that has ended.
-	slots chan struct{}
-	// hungSince is the start of the first overdue call, or zero if there is no outage.
-	hungSince, nextProbe time.Time
+	mu      sync.Mutex
+	current *mount
+	checked time.Time
+}
+
+// mount holds the calls that were made to one mounted file system.
+type mount struct {
+	id      string
+	slots   chan struct{} // semaphore
+	overdue atomic.Int32
 }
 
 var guards sync.Map
 
-// For returns this process's Guard for a place, such as a directory's path.
-func For(place string) *Guard {
-	stored, _ := guards.LoadOrStore(place, newGuard())
+// For returns this process's Guard for a directory.
+func For(path string) *Guard {
+	stored, _ := guards.LoadOrStore(path, &Guard{mountID: func() string { return mountsAbove(path) }})
 	guard, _ := stored.(*Guard)
 	return guard
 }
-
-func newGuard() *Guard { return &Guard{slots: make(chan struct{}, MaxCalls)} }
 
 // Do returns the result of call. If it returns ErrNotResponding or ctx's error instead, call may still be running.
 func (g *Guard) Do(ctx context.Context, call func() error) error {
@@ -75,30 +78,31 @@ func (g *Guard) run(ctx context.Context, call func() error) (abandoned <-chan st
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	slots, admitted := g.admit()
-	if !admitted {
+	m := g.mount()
+	if m.overdue.Load() > 0 {
 		return nil, ErrNotResponding
 	}
 	select {
-	case slots <- struct{}{}:
+	case m.slots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, waitError(ctx)
 	case <-time.After(Limit):
 		return nil, ErrNotResponding
 	}
 	var err error
-	returned, overdue, began := make(chan struct{}), make(chan struct{}), time.Now()
+	returned, overdue := make(chan struct{}), make(chan struct{})
 	timer := time.AfterFunc(Limit, func() {
-		g.beginOutage(began, returned)
+		m.overdue.Add(1)
 		close(overdue)
 	})
-	g.running.Add(1)
 	go func() {
+		defer close(returned)
 		err = call()
-		timer.Stop()
-		g.running.Add(-1)
-		<-slots
-		g.endOutage(returned)
+		if !timer.Stop() {
+			<-overdue
+			m.overdue.Add(-1)
+		}
+		<-m.slots
 	}()
 	select {
 	case <-returned:
@@ -117,40 +121,15 @@ func waitError(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// admit returns the semaphore for a new call, unless there is an outage and no probe is due.
-func (g *Guard) admit() (slots chan struct{}, admitted bool) {
+func (g *Guard) mount() *mount {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	now := time.Now()
-	switch {
-	case g.running.Load() >= maxRunning:
-		return nil, false
-	case g.hungSince.IsZero():
-		return g.slots, true
-	case now.Before(g.nextProbe):
-		return nil, false
+	if g.current != nil && time.Since(g.checked) < mountCheckInterval {
+		return g.current
 	}
-	g.nextProbe = now.Add(now.Sub(g.hungSince))
-	return make(chan struct{}, 1), true
-}
-
-func (g *Guard) beginOutage(began time.Time, returned <-chan struct{}) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	select {
-	case <-returned:
-	default:
-		if g.hungSince.IsZero() {
-			g.hungSince, g.nextProbe = began, began.Add(2*Limit)
-		}
+	g.checked = time.Now()
+	if id := g.mountID(); g.current == nil || id != g.current.id {
+		g.current = &mount{id: id, slots: make(chan struct{}, MaxCalls)}
 	}
-}
-
-func (g *Guard) endOutage(returned chan<- struct{}) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if !g.hungSince.IsZero() {
-		g.hungSince, g.slots = time.Time{}, make(chan struct{}, MaxCalls)
-	}
-	close(returned)
+	return g.current
 }

@@ -24,6 +24,8 @@ func (s *share) call() error {
 	return nil
 }
 
+func newGuard() *Guard { return &Guard{mountID: func() string { return "" }} }
+
 func succeed() error { return nil }
 
 func wantError(t *testing.T, what string, got, want error) {
@@ -45,7 +47,7 @@ func TestHungCallsDoNotPileUp(t *testing.T) {
 			callers.Go(func() { wantError(t, "a burst", g.Do(t.Context(), s.call), ErrNotResponding) })
 		}
 		callers.Wait()
-		if got := s.calls.Load(); got > 2*MaxCalls {
+		if got := s.calls.Load(); got > MaxCalls {
 			t.Errorf("%d calls are hanging", got)
 		}
 		close(s.released)
@@ -54,36 +56,35 @@ func TestHungCallsDoNotPileUp(t *testing.T) {
 	})
 }
 
-func TestPartlyHungShareIsBoundedToo(t *testing.T) {
+func TestRemountEndsAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, s := newGuard(), newShare()
-		defer close(s.released)
-		for range 10 * maxRunning {
-			wantError(t, "a hung call", g.Do(t.Context(), s.call), ErrNotResponding)
-			time.Sleep(2 * Limit)
-			_ = g.Do(t.Context(), succeed) // from a cache
-		}
-		if got := s.calls.Load(); got > maxRunning {
-			t.Errorf("%d calls are hanging", got)
-		}
-	})
-}
-
-func TestReplacedShareIsProbed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g, s := newGuard(), newShare()
+		id, s := "old", newShare()
+		g := &Guard{mountID: func() string { return id }}
 		defer close(s.released)
 		for range 2 * MaxCalls { // impatient callers never see a call become overdue
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			wantError(t, "a hung call", g.Do(ctx, s.call), ErrNotResponding)
 			cancel()
 		}
-		wantError(t, "before the probe", g.Do(t.Context(), succeed), ErrNotResponding)
-		time.Sleep(Limit)
-		for range 2 {
-			wantError(t, "a call to the new share", g.Do(t.Context(), succeed), nil)
-		}
+		wantError(t, "before the remount", g.Do(t.Context(), succeed), ErrNotResponding)
+		id = "new"
+		time.Sleep(mountCheckInterval)
+		wantError(t, "after the remount", g.Do(t.Context(), succeed), nil)
 	})
+}
+
+func TestOnlyMountsAboveThePathCount(t *testing.T) {
+	table := `22 1 8:1 / / rw - ext4 /dev/sda1 rw
+30 22 0:50 / /mnt/site\040one rw - nfs4 nas:/one rw
+31 22 0:51 / /mnt/site rw - nfs4 nas:/two rw
+`
+	for path, want := range map[string]string{
+		"/mnt/site one/backups": "22 8:1 30 0:50", "/mnt/site": "22 8:1 31 0:51", "/mnt/sites": "22 8:1",
+	} {
+		if got := selectMounts(table, path); got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
 }
 
 func TestSlowShareIsNotAnOutage(t *testing.T) {
