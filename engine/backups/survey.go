@@ -72,8 +72,6 @@ const (
 	surveyRetry = 5 * time.Second
 	// surveyWait is how long a request that depends on a survey waits for it.
 	surveyWait = 5 * time.Second
-	// slowListing leaves a part of surveyWait for reading a suspect backup.
-	slowListing = 3 * time.Second
 )
 
 // WatchTargets starts a survey if none has ended since the node started or opened its targets or the review changed, or
@@ -195,11 +193,11 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 }
 
 // listAll lists the targets concurrently, so that one which hangs does not hide a suspect backup in another. Once
-// there is one, requests are waiting for the survey, so it leaves slow targets to the next.
+// there is one, requests are waiting for the survey, so it leaves targets that exceed surveyWait to the next.
 func (s *Service) listAll(ctx context.Context, targets []BackupTarget) []listing {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	listings := make([]listing, len(targets))
+	listings, began := make([]listing, len(targets)), time.Now()
 	var calls sync.WaitGroup
 	for i := range targets {
 		if targets[i].Problem == "" {
@@ -207,7 +205,7 @@ func (s *Service) listAll(ctx context.Context, targets []BackupTarget) []listing
 				listings[i] = listNow(ctx, &targets[i])
 				if s.hasSuspect(listings[i].items) {
 					s.surveyor.suspect.Store(true)
-					time.AfterFunc(s.base.Timeout(slowListing), cancel)
+					time.AfterFunc(s.base.Timeout(surveyWait)-time.Since(began), cancel)
 				}
 			})
 		}

@@ -8,21 +8,21 @@ import (
 // Session is a sequence of calls that share a resource, such as an open file. Its calls never overlap, even if one is
 // abandoned, so they may share variables and buffers. A Session is not safe for concurrent use.
 type Session struct {
-	guard     *Guard
+	mount     *mount // an open file stays on its file system
 	started   bool
 	abandoned <-chan struct{}
 	err       error // why the call was abandoned
 }
 
 // Session starts a Session, which the caller must end.
-func (g *Guard) Session() *Session { return &Session{guard: g} }
+func (g *Guard) Session() *Session { return &Session{mount: g.mount()} }
 
 // Do is like Guard.Do. After it has abandoned a call, it keeps returning that error.
 func (s *Session) Do(ctx context.Context, call func() error) error {
 	if s.abandoned != nil {
 		return s.err
 	}
-	s.abandoned, s.err = s.guard.run(ctx, func() error {
+	s.abandoned, s.err = s.mount.run(ctx, func() error {
 		s.started = true
 		return call()
 	})

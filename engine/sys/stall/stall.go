@@ -56,7 +56,7 @@ func For(path string) *Guard {
 
 // Do returns the result of call. If it returns ErrNotResponding or ctx's error instead, call may still be running.
 func (g *Guard) Do(ctx context.Context, call func() error) error {
-	_, err := g.run(ctx, call)
+	_, err := g.mount().run(ctx, call)
 	return err
 }
 
@@ -74,11 +74,10 @@ func Get[T any](ctx context.Context, g *Guard, call func() (T, error)) (T, error
 }
 
 // run implements Do. If it stops waiting for the call, it returns a channel that is closed when the call has returned.
-func (g *Guard) run(ctx context.Context, call func() error) (abandoned <-chan struct{}, _ error) {
+func (m *mount) run(ctx context.Context, call func() error) (abandoned <-chan struct{}, _ error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	m := g.mount()
 	if m.overdue.Load() > 0 {
 		return nil, ErrNotResponding
 	}
