@@ -24,107 +24,22 @@ const (
 
 var urgencyOrder = []Urgency{Page, Ticket, Notice}
 
-// Kind is a finding code and its urgency.
-type Kind struct {
-	Code    string
-	Urgency Urgency
-}
-
-// Kinds lists every finding that a node can report. The order ranks the findings of one urgency by consequence, with
-// permanent loss first. Each has an alert in appliance/deploy/prometheus/rules.yml, unless its urgency is Notice.
-var Kinds = []Kind{
-	// Histories differ, so writes or evidence are being lost.
-	{"split-brain", Page},
-	{"state-conflict", Page},
-	{"state-diverged", Page},
-	{"audit-log-changed", Page},
-	{"backup-unseen-writes", Page},
-	{"backup-unchecked", Page},
-	// Requests fail, or will after one more failure.
-	{"hsm-unavailable", Page},
-	{"audit-unavailable", Page},
-	{"stale-replica", Page},
-	{"no-majority", Page},
-	{"ledger-unavailable", Page},
-	{"settings-unavailable", Page},
-	{"data-disk-full", Page},
-	{"memory-full", Page},
-	{"peer-diverged", Page},
-	{"no-spare-node", Page},
-	// Keys, data or audit records are lost, or would be with the cluster.
-	{"master-key-missing", Ticket},
-	{"backup-failed", Ticket},
-	{"backup-missing", Ticket},
-	{"keys-not-backed-up", Ticket},
-	{"backup-late", Ticket},
-	{"restore-unfinished", Ticket},
-	{"backup-kept", Ticket},
-	{"records-put-back", Ticket},
-	{"standby-keys-missing", Ticket},
-	{"standby-disconnected", Ticket},
-	{"standby-behind", Ticket},
-	{"audit-sink-gap", Ticket},
-	{"audit-sink-behind", Ticket},
-	{"audit-archive-behind", Ticket},
-	{"audit-log-unsigned", Ticket},
-	// Access may be compromised.
-	{"access-recovered", Ticket},
-	{"hsm-weak-keys", Ticket},
-	// Some requests fail.
-	{"hsm-key-unusable", Ticket},
-	{"key-store-unavailable", Ticket},
-	{"key-store-unstable", Ticket},
-	{"directory-unavailable", Ticket},
-	{"issuer-keys-unavailable", Ticket},
-	{"directory-misconfigured", Ticket},
-	{"directory-check-incomplete", Ticket},
-	{"settings-differ", Ticket},
-	{"settings-rejected", Ticket},
-	{"fips-blocked", Ticket},
-	{membership.FIPSMismatch, Ticket},
-	// Requests will fail unless an operator acts.
-	{"certificate-ends", Ticket},
-	{"kmip-certificate-expiring", Ticket},
-	{"memory-low", Ticket},
-	{"quota-nearly-full", Ticket},
-	{"audit-disk-filling", Ticket},
-	{"clock-untrusted", Ticket},
-	{"clock-skew", Ticket},
-	// Maintenance is unfinished, or the service is slow.
-	{"master-key-rotation-stalled", Ticket},
-	{"configuration-not-taken", Ticket},
-	{"backup-future-dated", Ticket},
-	{"restart-needed", Ticket},
-	{"slow-disk", Ticket},
-	// The setup risks a permanent loss.
-	{"master-key-not-exportable", Notice},
-	{"backup-unscheduled", Notice},
-	{"backup-target-missing", Notice},
-	{"backup-on-host", Notice},
-	{"audit-not-forwarded", Notice},
-	{"one-owner", Notice},
-	{"one-operator", Notice},
-	// Other notices.
-	{"issuer-keys-revoked", Notice},
-	{"address-unreachable", Notice},
-	{"name-not-applied", Notice},
-	{"upgrade-not-finalised", Notice},
-	{"standby", Notice},
-}
-
 // Finding is a condition that requires operator action.
 type Finding struct {
 	Code             string
 	Detail, NextStep string
 }
 
-// Urgency returns the urgency of the finding's code. An unknown code gets the highest urgency, Page.
-func (f *Finding) Urgency() Urgency {
+// Kind returns the declaration of the finding's code. An unknown code gets the highest urgency, Page.
+func (f *Finding) Kind() Kind {
 	if i := f.rank(); i < len(Kinds) {
-		return Kinds[i].Urgency
+		return Kinds[i]
 	}
-	return Page
+	return node(f.Code, Page, "")
 }
+
+// Urgency returns the urgency of the finding's code.
+func (f *Finding) Urgency() Urgency { return f.Kind().Urgency }
 
 // rank returns the position of the finding's code in Kinds, or len(Kinds) for an unknown code.
 func (f *Finding) rank() int {

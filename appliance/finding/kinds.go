@@ -1,0 +1,110 @@
+package finding
+
+import "cryptoserve/engine/membership"
+
+// Scope is what a finding is about.
+type Scope string
+
+// The health report lists a Node finding under each node that has it, and a Cluster finding once.
+const (
+	Node    Scope = "node"
+	Cluster Scope = "cluster"
+)
+
+// Kind declares a finding.
+type Kind struct {
+	Code    string
+	Urgency Urgency
+	Scope   Scope
+	Meaning string // for docs/reference/findings.md, which 'make generate' writes
+}
+
+func node(code string, u Urgency, meaning string) Kind {
+	return Kind{Code: code, Urgency: u, Scope: Node, Meaning: meaning}
+}
+
+func cluster(code string, u Urgency, meaning string) Kind {
+	return Kind{Code: code, Urgency: u, Scope: Cluster, Meaning: meaning}
+}
+
+// Kinds lists every finding that a node can report. The order ranks the findings of one urgency by consequence, with
+// permanent loss first. Each has an alert in appliance/deploy/prometheus/rules.yml, unless its urgency is Notice.
+var Kinds = []Kind{
+	// Histories differ, so writes or evidence are being lost.
+	node("split-brain", Page, "The previous cluster still runs after a promotion or a forced new cluster"),
+	node("state-conflict", Page, "The nodes' states differ, and no majority agrees"),
+	node("state-diverged", Page, "The node's state differs from the majority's, so it has stopped serving"),
+	node("audit-log-changed", Page, "An audit log was rolled back, truncated or rewritten"),
+	cluster("backup-unseen-writes", Page, "A backup has writes that the cluster has not seen"),
+	cluster("backup-unchecked", Page, "The backup targets have not been checked since a recovery"),
+	// Requests fail, or will after one more failure.
+	node("hsm-unavailable", Page, "The HSM does not respond, or rejects the PIN"),
+	node("audit-unavailable", Page, "Audit records cannot be written, or the audit disk is full"),
+	node("stale-replica", Page, "The node is running but cannot reach a quorum"),
+	cluster("no-majority", Page, "Too few voters are healthy for a quorum"),
+	node("ledger-unavailable", Page, "Writes cannot be committed"),
+	node("settings-unavailable", Page, "The node cannot apply settings that it needs to serve applications"),
+	node("data-disk-full", Page, "The data disk is nearly full"),
+	node("memory-full", Page, "The node rejects new records for lack of memory"),
+	cluster("peer-diverged", Page, "A node's state differs from the majority's"),
+	cluster("no-spare-node", Page, "A voter is down, and one more failure causes quorum loss"),
+	// Keys, data or audit records are lost, or would be with the cluster.
+	node("master-key-missing", Ticket, "The HSM lacks a master key"),
+	cluster("backup-failed", Ticket, "The last scheduled backup or rehearsal failed"),
+	node("backup-missing", Ticket, "The node cannot retrieve the latest backup"),
+	cluster("keys-not-backed-up", Ticket, "The latest backup lacks keys that are in use"),
+	cluster("backup-late", Ticket, "A scheduled backup or rehearsal is overdue"),
+	cluster("restore-unfinished", Ticket, "A restore has not finished"),
+	cluster("backup-kept", Ticket, "A backup is unreadable or was not fully restored"),
+	node("records-put-back", Ticket, "The node started from a rolled-back copy of its data"),
+	cluster("standby-keys-missing", Ticket, "A standby's HSM lacks keys"),
+	node("standby-disconnected", Ticket, "The node is a standby and is not replicating"),
+	cluster("standby-behind", Ticket, "A standby is unreachable, unhealthy or behind"),
+	node("audit-sink-gap", Ticket, "A collector has permanently missed audit records"),
+	node("audit-sink-behind", Ticket, "Audit forwarding is failing or behind"),
+	node("audit-archive-behind", Ticket, "The audit archive is failing or behind"),
+	node("audit-log-unsigned", Ticket, "An audit log is not being signed or cosigned"),
+	// Access may be compromised.
+	cluster("access-recovered", Ticket, "Access recovery was run on a node's host"),
+	node("hsm-weak-keys", Ticket, "The HSM protects keys less than requested"),
+	// Some requests fail.
+	node("hsm-key-unusable", Ticket, "A key that exists only in an HSM failed its test"),
+	node("key-store-unavailable", Ticket, "A key store is unavailable"),
+	node("key-store-unstable", Ticket, "A key store keeps failing and reconnecting"),
+	node("directory-unavailable", Ticket, "An LDAP directory is unavailable"),
+	node("issuer-keys-unavailable", Ticket, "The keys of a workload issuer cannot be fetched"),
+	node("directory-misconfigured", Ticket, "An LDAP directory's tenant, group or users cannot be found"),
+	node("directory-check-incomplete", Ticket, "The last check of an LDAP directory did not cover every user"),
+	cluster("settings-differ", Ticket, "Nodes differ in settings that affect clients"),
+	node("settings-rejected", Ticket, "The node cannot apply some cluster settings"),
+	node("fips-blocked", Ticket, "FIPS mode blocks users, contexts or keys that are in service"),
+	cluster(membership.FIPSMismatch, Ticket, "Nodes run in different FIPS modes"),
+	// Requests will fail unless an operator acts.
+	node("certificate-ends", Ticket, "A certificate expires soon"),
+	cluster("kmip-certificate-expiring", Ticket, "The certificate of a KMIP client expires soon"),
+	node("memory-low", Ticket, "The node needs more memory"),
+	cluster("quota-nearly-full", Ticket, "A record quota is at least 80% full"),
+	node("audit-disk-filling", Ticket, "The audit disk will be full within three weeks"),
+	node("clock-untrusted", Ticket, "The system clock is far from the node's reference time"),
+	cluster("clock-skew", Ticket, "The nodes' clocks differ by more than a second"),
+	// Maintenance is unfinished, or the service is slow.
+	cluster("master-key-rotation-stalled", Ticket, "A master key rotation is stalled"),
+	node("configuration-not-taken", Ticket, "The node failed to load its new configuration"),
+	cluster("backup-future-dated", Ticket, "A backup is dated in the future"),
+	node("restart-needed", Ticket, "An installed version or a setting awaits a restart"),
+	cluster("slow-disk", Ticket, "A node's Raft log writes are slow"),
+	// The setup risks a permanent loss.
+	node("master-key-not-exportable", Notice, "The HSM vendor's utility cannot back up a master key"),
+	cluster("backup-unscheduled", Notice, "No backups are scheduled"),
+	node("backup-target-missing", Notice, "The node lacks the target of the scheduled backups"),
+	node("backup-on-host", Notice, "Scheduled backups are stored on the node's own disk"),
+	node("audit-not-forwarded", Notice, "The audit log has no copy off the host"),
+	cluster("one-owner", Notice, "A tenant has fewer than two owners"),
+	cluster("one-operator", Notice, "The cluster has fewer than two operators"),
+	// Other notices.
+	cluster("issuer-keys-revoked", Notice, "The keys of a workload issuer were revoked"),
+	node("address-unreachable", Notice, "Other hosts cannot reach a configured address"),
+	node("name-not-applied", Notice, "The node keeps its previous name"),
+	cluster("upgrade-not-finalised", Notice, "An upgrade has not been finalized"),
+	node("standby", Notice, "The node is a standby and serves no requests"),
+}

@@ -1,0 +1,55 @@
+package finding
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var updateReference = flag.Bool("update-reference", false, "rewrite the manual's list of findings")
+
+const referenceHead = `# Findings
+
+<!-- Generated from appliance/finding/kinds.go by 'make generate'. Do not edit. -->
+
+A finding is a condition that requires operator action: immediately (page), within days (ticket) or when convenient
+(notice). [Monitoring](../operate/monitoring.md) shows where findings appear. A linked code leads to its runbook.
+
+| Code | Urgency | Scope | Meaning |
+|---|---|---|---|
+`
+
+// TestReference checks that the manual lists exactly the declared findings.
+func TestReference(t *testing.T) {
+	const page = "../docs/reference/findings.md"
+	runbook, err := os.ReadFile("../docs/runbooks/alerts.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	alerts := map[string]string{}
+	for _, m := range regexp.MustCompile("### (\\w+)\n\n`([a-z-]+)`:").FindAllStringSubmatch(string(runbook), -1) {
+		alerts[m[2]] = strings.ToLower(m[1])
+	}
+	var want strings.Builder
+	want.WriteString(referenceHead)
+	for _, k := range Kinds {
+		code := "`" + k.Code + "`"
+		if alert := alerts[k.Code]; alert != "" {
+			code = "[" + code + "](../runbooks/alerts.md#" + alert + ")"
+		} else if k.Urgency != Notice {
+			t.Errorf("%s has no entry in the alert runbook", k.Code)
+		}
+		fmt.Fprintf(&want, "| %s | %s | %s | %s |\n", code, k.Urgency, k.Scope, k.Meaning)
+	}
+	if *updateReference {
+		if err := os.WriteFile(page, []byte(want.String()), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(page); err != nil || string(got) != want.String() {
+		t.Errorf("%s differs from Kinds; run this test with -args -update-reference (%v)", page, err)
+	}
+}
