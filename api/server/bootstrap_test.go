@@ -18,6 +18,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/fault"
 )
 
 // stubSetup implements initial setup without provisioning anything.
@@ -41,7 +42,10 @@ func (s *stubSetup) FirstRun(context.Context, *wire.FirstRun) (wire.FirstRunReco
 
 func (s *stubSetup) ConfirmFirstRun(context.Context, *wire.ConfirmFirstRun) error { return nil }
 
-func (s *stubSetup) JoinCluster(context.Context, *wire.JoinCluster) (wire.JoinProgress, error) {
+func (s *stubSetup) JoinCluster(_ context.Context, in *wire.JoinCluster) (wire.JoinProgress, error) {
+	if in.Code == "used" {
+		return wire.JoinProgress{}, fault.New(fault.Unauthenticated, "join.client", "the invitation was used")
+	}
 	return wire.JoinProgress{State: "waiting", Join: "j", Fingerprint: "f"}, nil
 }
 
@@ -181,5 +185,16 @@ func TestBootstrapRejections(t *testing.T) {
 	if next := f.code.Renew(); f.do(http.MethodPost, "/api/v1/setup", next, good).Code != http.StatusOK ||
 		f.do(http.MethodPost, "/api/v1/setup", code, good).Code != http.StatusUnauthorized {
 		t.Error("the next code does not take the place of the one before")
+	}
+}
+
+func TestOnlyAWrongSetupCodeIsReportedAsOne(t *testing.T) {
+	t.Parallel()
+	f := newClosedFixture(t, "unprovisioned")
+	for code, want := range map[string]string{f.code.Renew(): "the invitation was used", "wrong": "setup code"} {
+		w := f.do(http.MethodPost, "/api/v1/setup/join", code, `{"version":1,"code":"used"}`)
+		if (w.Code == http.StatusUnauthorized) != (code == "wrong") || !strings.Contains(w.Body.String(), want) {
+			t.Errorf("got %d %s, want %q, and status 401 only for a wrong setup code", w.Code, w.Body, want)
+		}
 	}
 }

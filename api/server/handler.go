@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
 )
 
 // handler processes one request, which is held in the exchange.
@@ -147,6 +148,9 @@ func (x *exchange) respondError(err error) {
 	}
 	if p.Status == http.StatusUnauthorized {
 		h["Www-Authenticate"] = problem.Challenge
+		if x.route.action == rbac.AcceptInvitation || users.RejectsInvitation(err) {
+			p.Detail = users.InvalidInvitation
+		}
 		// The hint does not apply to a login, a browser or a workload.
 		if x.route.access != accessPublic && len(x.r.CookiesNamed(sessionCookie)) == 0 && p.Reason == "" {
 			p.Detail += "; send a valid access or session token in the header 'Authorization: Bearer TOKEN'"

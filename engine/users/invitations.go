@@ -17,9 +17,15 @@ import (
 // InvitationLifetime is how long an invitation can be accepted.
 const InvitationLifetime = 7 * 24 * time.Hour
 
-var errNoInvitation = fault.Wrap(
-	fault.Unauthenticated, "engine.invitation", "the invitation is unknown, already used or expired; ask for a "+
-		"new one", causeInvitation)
+// InvalidInvitation is the message for every rejected invitation, so that it reveals nothing about a guessed code.
+const InvalidInvitation = "the invitation is unknown, already used or expired; ask for a new one"
+
+var errNoInvitation = fault.Wrap(fault.Unauthenticated, "engine.invitation", InvalidInvitation, causeInvitation)
+
+// RejectsInvitation reports whether a login failed because of its invitation.
+func RejectsInvitation(err error) bool {
+	return fault.CauseOf(err) == causeInvitation || fault.CauseOf(err) == causeInviter
+}
 
 // InvitationSpec describes a new invitation. Hash is the SHA-256 hash of its code.
 type InvitationSpec struct {
@@ -102,7 +108,7 @@ func (s *Service) invitation(view usecase.View, hash [32]byte) (*entity.Invitati
 	}
 	if actor == nil || actor.Status != entity.Enabled || !rbac.UserMay(actor.Roles, rbac.CreateInvitation) ||
 		CheckAssignable(actor, i.Roles...) != nil {
-		return nil, fault.Wrap(fault.Unauthenticated, "engine.invitation", errNoInvitation.Detail, causeInviter)
+		return nil, fault.Wrap(fault.Unauthenticated, "engine.invitation", InvalidInvitation, causeInviter)
 	}
 	return i, nil
 }

@@ -277,7 +277,11 @@ because arguments are visible to other users.`,
 				if req.Password, err = a.newPassword(ctx, passwordFile); err != nil {
 					return session, err
 				}
-				return callWithTimeout(ctx, a, c, withArg((*client.Client).AcceptInvitation, req))
+				session, err = callWithTimeout(ctx, a, c, withArg((*client.Client).AcceptInvitation, req))
+				if errors.Is(err, client.ErrUnauthenticated) {
+					err = &hintError{err: err, hint: "if you have already accepted it, run 'cryptoserve login'"}
+				}
+				return session, err
 			})
 		},
 	}
