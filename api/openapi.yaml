@@ -13526,6 +13526,16 @@ components:
           type: array
           items: { type: string }
           description: "The keys that take effect when the node restarts."
+        probes: { type: array, items: { $ref: "#/components/schemas/SettingProbe" } }
+    SettingProbe:
+      type: object
+      description: A node's attempt to use a server that the change adds or modifies. It never blocks the change.
+      additionalProperties: false
+      required: [setting, result]
+      properties:
+        setting: { type: string, description: "The key and the entry's name, such as audit.sinks[siem]." }
+        result: { type: string, x-extensible-enum: [passed, failed, not-checked] }
+        detail: { type: string, description: "The cause, unless the result is passed." }
     SwitchoverRequest:
       type: object
       additionalProperties: false

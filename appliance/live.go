@@ -64,7 +64,7 @@ func (n *node) components() []component {
 		{
 			[]string{
 				"names", "tls.certificate_file", "tls.key_file", "tls.password_file", "tls.subject",
-				"tls.default_certificate", "service_name",
+				"tls.default_certificate", "service_name", "previous_service_names",
 			},
 			n.prepareCertificates,
 		},

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
@@ -45,6 +46,14 @@ func (n localSettings) Check(proposed clustersettings.Values) (check clustersett
 		return proposed[key] == nil && !slices.Contains(changed, key)
 	})
 	return check, nil
+}
+
+// Probe contacts the servers that the given parts of the proposed cluster settings name.
+func (n localSettings) Probe(
+	ctx context.Context, proposed clustersettings.Values, parts []string,
+) []clustersettings.Probe {
+	next, _ := n.appliedSettings().file.WithUsable(proposed, func(*config.Config) error { return nil }) // see Check
+	return next.ProbeParts(ctx, parts)
 }
 
 // Export returns the replicated keys that this node sets by itself.

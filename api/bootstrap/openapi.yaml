@@ -134,7 +134,7 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/JoinProgress" }
         default:
-          description: An error. Status 400 lists each invalid answer.
+          description: An error. Status 400 lists each invalid answer, and 403 reports a used or expired invitation.
           content:
             application/problem+json:
               schema: { type: object }
@@ -250,6 +250,7 @@ components:
         properties:
           answer: { type: string, description: "The name of the answer, such as config.hsm." }
           detail: { type: string }
+          warning: { type: boolean, description: "The setting is ignored, or its check did not pass." }
     FirstRunCheck:
       type: object
       additionalProperties: false

@@ -16,14 +16,18 @@ import (
 const clusterSettingsPath = clusterPath + "/settings"
 
 func clusterSettingsRoutes(l Limits) []route {
+	probing := func(r route) route {
+		r.timeout += settings.ProbeWait
+		return r
+	}
 	return []route{
 		getRoute(l, clusterSettingsPath, rbac.ReadClusterSettings, (*Server).getClusterSettings),
-		writeRoute(l, http.MethodPatch, clusterSettingsPath, rbac.ChangeClusterSettings,
-			withBody((*Server).changeClusterSettings)),
-		writeRoute(l, http.MethodPost, clusterSettingsPath+"/adopt", rbac.AdoptClusterSettings,
-			withOptionalBody((*Server).adoptClusterSettings)),
-		writeRoute(l, http.MethodPost, clusterSettingsPath+"/approve", rbac.ApproveClusterSettings,
-			withBody((*Server).approveClusterSettings)),
+		probing(writeRoute(l, http.MethodPatch, clusterSettingsPath, rbac.ChangeClusterSettings,
+			withBody((*Server).changeClusterSettings))),
+		probing(writeRoute(l, http.MethodPost, clusterSettingsPath+"/adopt", rbac.AdoptClusterSettings,
+			withOptionalBody((*Server).adoptClusterSettings))),
+		probing(writeRoute(l, http.MethodPost, clusterSettingsPath+"/approve", rbac.ApproveClusterSettings,
+			withBody((*Server).approveClusterSettings))),
 		writeRoute(l, http.MethodPost, clusterSettingsPath+"/reject", rbac.RejectClusterSettings,
 			withBody((*Server).rejectClusterSettings)),
 	}
@@ -109,9 +113,13 @@ func wireSettingsChange(c *settings.SettingsChange) wire.ClusterSettingsChange {
 		Warnings: c.Warnings, NeedsApproval: c.NeedsApproval, Approvers: c.Approvers, Request: c.Request, Skipped: c.Skipped,
 	}
 	for _, n := range c.Nodes {
-		out.Nodes = append(out.Nodes, wire.NodeSettingsCheck{
+		node := wire.NodeSettingsCheck{
 			ID: n.ID, Name: n.Name, Checked: n.Checked, Overridden: n.Overridden, Restart: n.Restart,
-		})
+		}
+		for _, p := range n.Probes {
+			node.Probes = append(node.Probes, wire.SettingProbe{Setting: p.Part, Result: string(p.Result), Detail: p.Detail})
+		}
+		out.Nodes = append(out.Nodes, node)
 	}
 	return out
 }

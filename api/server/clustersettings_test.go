@@ -208,3 +208,57 @@ func TestQuotaSettings(t *testing.T) {
 	f.expectSettings(alice, changeClusterSettings+`{"unset":["`+name+`"]}`, http.StatusOK, 2)
 	f.expectSettings(alice, create("second"), http.StatusCreated, 2)
 }
+
+func TestAFailedProbeIsReportedAndStopsNothing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	const sink = changeClusterSettings + `{"set":{"audit.sinks":[{"name":"siem"}]}`
+	results := []string{
+		`"setting":"audit.sinks[siem]","result":"failed","detail":"contacted"`,
+		`"not-checked","detail":"the node runs an older version`, `"not-checked","detail":"the node did not respond"`,
+	}
+	f.expectSettings(alice, sink+`,"dry_run":true}`, http.StatusOK, 0, results...)
+	f.expectSettings(alice, sink+`}`, http.StatusOK, 1, results...)
+}
+
+func TestAProbeUsesNoStoredSecretAtAnUnapprovedPlace(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.requireTwoOperators()
+	target := func(bucket, secret string) string {
+		return changeClusterSettings + fmt.Sprintf(`{"set":{"audit.archive":%q,"backup.targets":[`+
+			`{"name":"s3","s3":{"bucket":%q,"secret_key":%q}}]}}`, map[string]string{"b": "s3"}[bucket], bucket, secret)
+	}
+	const contacted, withheld = `s3]","result":"failed"`, `","result":"not-checked","detail":"the stored secret`
+	f.expectSettings(alice, target("a", "hunter2"), http.StatusOK, 0, contacted)
+	f.expectSettings(bob, approveSettings, http.StatusOK, 1)
+	f.expectSettings(alice, target("b", "hunter3"), http.StatusOK, 1, contacted)
+	f.expectSettings(alice, target("b", "REDACTED"), http.StatusOK, 1, "s3]"+withheld, "audit.archive"+withheld)
+	f.expectSettings(bob, approveSettings, http.StatusOK, 2, contacted)
+}
+
+func TestAReplacedServiceNameIsKept(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for i, step := range []struct{ body, want string }{
+		{`{"set":{"service_name":"a:1"}}`, `{"service_name":"a:1"}`},
+		{`{"set":{"service_name":"a"}}`, `{"service_name":"a"}`},
+		{`{"set":{"service_name":"b"}}`, `{"previous_service_names":["a"],"service_name":"b"}`},
+		{`{"set":{"service_name":"a"}}`, `{"previous_service_names":["b"],"service_name":"a"}`},
+		{`{"unset":["service_name"]}`, `{"previous_service_names":["b","a"]}`},
+		{`{"unset":["previous_service_names"]}`, `{}`},
+	} {
+		f.expectSettings(alice, changeClusterSettings+step.body, http.StatusOK, uint64(i+1))
+		if got := string(f.State.View().ClusterSettings().Values); got != step.want {
+			t.Errorf("%s: got %s, want %s", step.body, got, step.want)
+		}
+	}
+}
+
+func TestARejectedInvitationIsNamed(t *testing.T) {
+	t.Parallel()
+	a := newFixture(t).run(`POST /api/v1/auth/invitations/accept {"code":"a","name":"b","password":"a long password"}`)
+	if a.StatusCode != http.StatusUnauthorized || !strings.Contains(string(a.body), "already used or expired") {
+		t.Errorf("got %s %s, want status 401 and the cause", a.Status, a.body)
+	}
+}

@@ -2,24 +2,58 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
-// Summary describes the outcome of the change in one line.
+// Summary describes the outcome of the change in one line. It calls a change valid only if every check passed.
 func (c *ClusterSettingsChange) Summary() string {
+	verdict, suffix := "the change is valid", ""
+	switch {
+	case len(c.FailedChecks()) > 0:
+		verdict, suffix = "the change failed a check", "; a check failed"
+	case len(c.SkippedChecks()) > 0 || slices.ContainsFunc(c.Nodes, func(n NodeSettingsCheck) bool { return !n.Checked }):
+		verdict, suffix = "the change was not fully checked", "; not fully checked"
+	}
 	switch {
 	case c.Outcome == "applied":
-		return fmt.Sprintf("applied as revision %d", c.Revision)
+		return fmt.Sprintf("applied as revision %d%s", c.Revision, suffix)
 	case c.Outcome == "unchanged":
 		return "nothing to change"
 	case c.Outcome == "pending":
-		return "approval required; nothing has changed yet"
+		return "approval required; nothing has changed yet" + suffix
 	case c.Outcome != "planned":
 		return c.Outcome
 	case c.NeedsApproval:
-		return "the change is valid and would require approval; nothing was changed"
+		return verdict + " and would require approval; nothing was changed"
 	}
-	return "the change is valid; nothing was changed"
+	return verdict + "; nothing was changed"
+}
+
+// FailedChecks describes each server that a node could not use, with the cause.
+func (c *ClusterSettingsChange) FailedChecks() []string {
+	return c.describeProbes(func(result string) bool { return result == "failed" })
+}
+
+// SkippedChecks describes each server that a node did not check, with the reason.
+func (c *ClusterSettingsChange) SkippedChecks() []string {
+	setsServer := func(s SettingChange) bool { return s.After != "" && strings.Contains(s.Field, "[") }
+	hasProbes := func(n NodeSettingsCheck) bool { return len(n.Probes) > 0 }
+	if slices.ContainsFunc(c.Changes, setsServer) && !slices.ContainsFunc(c.Nodes, hasProbes) {
+		return []string{"no server was contacted, because the responding node runs an older version"}
+	}
+	return c.describeProbes(func(result string) bool { return result != "failed" && result != "passed" })
+}
+
+func (c *ClusterSettingsChange) describeProbes(selected func(result string) bool) (lines []string) {
+	for _, n := range c.Nodes {
+		for _, p := range n.Probes {
+			if selected(p.Result) {
+				lines = append(lines, p.Setting+" on node "+n.Name+": "+p.Detail)
+			}
+		}
+	}
+	return lines
 }
 
 // Notes lists the nodes on which the change does not take effect immediately, and the entries that it leaves out.

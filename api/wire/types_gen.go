@@ -4208,7 +4208,20 @@ type NodeSettingsCheck struct {
 	// The changed keys for which the node's own configuration wins.
 	Overridden []string `json:"overridden,omitempty"`
 	// The keys that take effect when the node restarts.
-	Restart []string `json:"restart,omitempty"`
+	Restart []string       `json:"restart,omitempty"`
+	Probes  []SettingProbe `json:"probes,omitempty"`
+}
+
+// SettingProbe is used in NodeSettingsCheck.Probes.
+//
+// A node's attempt to use a server that the change adds or modifies. It never blocks the change.
+type SettingProbe struct {
+	// The key and the entry's name, such as audit.sinks[siem].
+	Setting string `json:"setting"`
+	// One of: passed, failed, not-checked.
+	Result string `json:"result"`
+	// The cause, unless the result is passed.
+	Detail string `json:"detail,omitempty"`
 }
 
 // SwitchoverRequest is the request body of POST /api/v1/cluster/switchover.
@@ -4565,6 +4578,8 @@ type AnswerNote struct {
 	// The name of the answer, such as config.hsm.
 	Answer string `json:"answer"`
 	Detail string `json:"detail"`
+	// The setting is ignored, or its check did not pass.
+	Warning bool `json:"warning,omitempty"`
 }
 
 // FirstRunRecord is the response of POST /api/v1/setup.

@@ -17,6 +17,7 @@ var comparedValues = []string{
 	"service_name", "tls.allow_tls12", "tls.client_certificates", "tls.default_certificate", "vault.enabled",
 	"vault.transit_mounts", "sign_in.base_url", "limits.connections", "limits.streams", "limits.request_memory_bytes",
 	"audit.public", "keys.destroy_minimum", keyFIPSMode, "fips.validated_only", "kmip.allow_legacy_tls",
+	"previous_service_names",
 }
 
 // Visible describes the settings that affect clients, for clustersettings.Report. It omits what sites may choose for

@@ -41,6 +41,9 @@ type Config struct {
 	// ServiceName is the DNS name or IP address at which clients reach the active site, followed by `:PORT` if that
 	// differs from the port in `listen`. It is added to the API certificate, and new credential files and logins use it.
 	ServiceName string `yaml:"service_name,omitempty"`
+	// PreviousServiceNames lists DNS names and IP addresses that stay in the certificates for existing clients. Changing
+	// the cluster's `service_name` adds the previous one.
+	PreviousServiceNames []string `yaml:"previous_service_names,omitempty"`
 	// Cluster configures the connection to the other nodes. Without this section the node is standalone.
 	Cluster ClusterConfig `yaml:"cluster"`
 	// Backup configures where backups are stored.

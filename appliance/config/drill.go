@@ -17,6 +17,7 @@ func (c *Config) isolateDrill() {
 	}
 	c.Cluster = ClusterConfig{Name: c.Cluster.Name}
 	c.ServiceName = "" // new logins and credential files would lead to production
+	c.PreviousServiceNames = nil
 	c.Audit.Dir = ""
 	c.Audit.Archive = ""
 	c.Audit.Sinks = nil

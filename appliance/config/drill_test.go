@@ -18,7 +18,7 @@ import (
 
 // disabledInDrill lists the settings that isolateDrill clears.
 var disabledInDrill = strings.Fields(`service_name cluster.listen cluster.advertise cluster.address_map
-	audit.dir audit.archive audit.sinks audit.witnesses`)
+	audit.dir audit.archive audit.sinks audit.witnesses previous_service_names`)
 
 // keptInDrill lists the settings through which a drill writes nothing outside its own directory. The backup targets and
 // the HSM are opened read-only.

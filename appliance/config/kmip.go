@@ -21,8 +21,8 @@ type KMIPConfig struct {
 // KMIPEndpoint describes the open KMIP port for its certificate.
 func (c *Config) KMIPEndpoint(listeners []net.Listener) *pki.KMIPEndpoint {
 	e := &pki.KMIPEndpoint{Names: c.CertificateNames(), Bound: hostOf(c.KMIP.Listen), Port: host.Port(listeners[0])}
-	if service := c.withServiceName(nil); len(service) > 0 {
-		e.Service = service[0]
+	if name, _ := c.splitServiceName(); CheckName(name) == nil {
+		e.Service = name
 	}
 	return e
 }

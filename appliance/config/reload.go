@@ -13,7 +13,7 @@ func LiveKeys() []string {
 		"proxies", "proxy_protocol", "names", "service_name", "log", "audit.searchable", "audit.keep",
 		"tls.certificate_file", "tls.key_file", "tls.password_file", "tls.subject", "tls.default_certificate",
 		"tls.allow_tls12", "tls.client_certificates", "vault", "kmip", "sign_in", "workload_identity", "audit.sinks",
-		"audit.archive", "backup", "metrics", "limits",
+		"audit.archive", "backup", "metrics", "limits", "previous_service_names",
 	}
 }
 

@@ -101,6 +101,30 @@ func (c *Config) Overridden() (keys []string) {
 	return keys
 }
 
+// Replaced returns the node's own keys, and list entries such as audit.sinks[1], that the cluster settings replace.
+func (c *Config) Replaced() (keys []string) {
+	own := c.Own()
+	for _, k := range clustersettings.Keys {
+		before, after := own.field(k.Name), c.field(k.Name)
+		if !k.List {
+			if !sameValue(before, after) {
+				keys = append(keys, k.Name)
+			}
+			continue
+		}
+		kept, _ := plain(after).([]any)
+		for i := range before.Len() {
+			if !slices.ContainsFunc(kept, func(e any) bool { return reflect.DeepEqual(e, plain(before.Index(i))) }) {
+				keys = append(keys, fmt.Sprintf("%s[%d]", k.Name, i))
+			}
+		}
+	}
+	if own.Metrics.TokenFile != c.Metrics.TokenFile {
+		keys = append(keys, "metrics.token_file")
+	}
+	return keys
+}
+
 // WithCluster returns c with other cluster settings. They override the settings from initial setup, and the file
 // overrides them. If the result has a problem that c does not have by itself, the error is a fault.BadField.
 func (c *Config) WithCluster(values clustersettings.Values) (*Config, error) {

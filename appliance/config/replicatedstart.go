@@ -11,7 +11,9 @@ import (
 
 // startSections lists the sections that a node takes from its copy of the cluster settings as it starts. They have no
 // secrets and open no port. The node applies the others once it has opened its HSM.
-var startSections = []string{"fips", "limits", "proxies", "proxy_protocol", "service_name", "tls", "vault"}
+var startSections = []string{
+	"fips", "limits", "previous_service_names", "proxies", "proxy_protocol", "service_name", "tls", "vault",
+}
 
 // withCopy returns c with the selected keys of the node's copy of the cluster settings, which has no secrets. It ignores
 // a damaged copy, which the node replaces when it has read the replicated state.

@@ -27,6 +27,10 @@ func (c *Config) checkServiceName() error {
 	if number, err := strconv.ParseUint(port, 10, 16); name != c.ServiceName && (err != nil || number == 0) {
 		return fmt.Errorf("the port %q is not a number from 1 to 65535", port)
 	}
+	return checkServiceHost(name)
+}
+
+func checkServiceHost(name string) error {
 	if strings.HasPrefix(name, "*") || unspecified(name) {
 		return errors.New("must be one name that clients can connect to, such as keys.example.org")
 	}
@@ -41,10 +45,13 @@ func (c *Config) ServiceURL() string {
 	return "https://" + net.JoinHostPort(c.splitServiceName())
 }
 
-// withServiceName adds the host of service_name to a list of certificate names.
+// withServiceName adds the host of service_name and the previous ones to a list of certificate names.
 func (c *Config) withServiceName(names []string) []string {
-	if name, _ := c.splitServiceName(); CheckName(name) == nil && !slices.Contains(names, name) {
-		return append(names, name)
+	current, _ := c.splitServiceName()
+	for _, name := range append([]string{current}, c.PreviousServiceNames...) {
+		if CheckName(name) == nil && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
 	return names
 }

@@ -29,6 +29,9 @@ func (c *Config) valueProblems() error {
 	}
 	problems = append(problems, c.portProblems()...)
 	problems = append(problems, inSetting("service_name", c.checkServiceName()))
+	for _, name := range c.PreviousServiceNames {
+		problems = append(problems, inSetting("previous_service_names", checkServiceHost(name)))
+	}
 	if _, err := c.ProxyNetworks(); err != nil {
 		bad("proxies: %w", err)
 	}

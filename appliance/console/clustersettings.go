@@ -270,12 +270,24 @@ func settingsOutcome(c wire.ClusterSettingsChange, err error) (outcome, error) {
 	if c.Outcome == "pending" {
 		result.Level, result.Next = "notice", "Ask one of these operators to approve it: "+strings.Join(c.Approvers, ", ")+"."
 	}
+	if c.Outcome == "planned" {
+		result.Level = "notice"
+	}
+	for _, line := range c.FailedChecks() {
+		result.Level, result.Lines = "bad", append(result.Lines, sentence("check failed: "+line))
+	}
+	for _, line := range c.SkippedChecks() {
+		if result.Level != "bad" {
+			result.Level = "warn"
+		}
+		result.Lines = append(result.Lines, sentence("not checked: "+line))
+	}
 	result.Lines = append(result.Lines, c.Warnings...)
 	for _, note := range c.Notes() {
 		result.Lines = append(result.Lines, sentence(note))
 	}
 	if c.Outcome == "planned" {
-		result.Level, result.Lines = "notice", append(result.Lines, settingChangeLines(c.Changes)...)
+		result.Lines = append(result.Lines, settingChangeLines(c.Changes)...)
 		return outcome{preview: &result}, err
 	}
 	return outcome{sections: []section{{Alerts: []alert{result}, Table: settingChangesTable(c.Changes)}}}, err

@@ -35,3 +35,16 @@ func (p *Peers) ExportSettings(_ context.Context, node string) (clustersettings.
 		Skipped: []string{"backup.targets[local]: is a path on this host"},
 	}, nil
 }
+
+// ProbeSettings implements settings.SettingsNodes. Every probe fails, and node_2 runs a version without probes.
+func (p *Peers) ProbeSettings(
+	_ context.Context, node string, _ clustersettings.Values, parts []string,
+) (probes []clustersettings.Probe, err error) {
+	if node == "node_2" {
+		return nil, errUnreachable
+	}
+	for _, part := range parts {
+		probes = append(probes, clustersettings.Probe{Part: part, Result: clustersettings.Failed, Detail: "contacted"})
+	}
+	return probes, nil
+}

@@ -151,13 +151,18 @@ func (s *Service) changeSettings(
 	if err == nil && len(p.keys) > 0 {
 		err = s.chooseApproval(ctx, p, user)
 	}
+	unconfirmed := len(p.Warnings) > 0 && !o.Confirm && !o.DryRun
+	if err == nil && !unconfirmed && len(p.before.PartsToProbe(p.next)) > 0 {
+		s.probeOnMembers(ctx, p)
+		err = s.base.RecheckUser(c, action) // so does a silent server
+	}
 	switch {
 	case err != nil:
 	case len(p.keys) == 0:
 		p.Outcome, r.Cause = SettingsUnchanged, string(SettingsUnchanged)
 	case o.DryRun:
 		p.Outcome, r.Cause = SettingsPlanned, "dry-run"
-	case len(p.Warnings) > 0 && !o.Confirm:
+	case unconfirmed:
 		err = fault.New(fault.Conflict, opSettings, "nothing was changed, because the change needs confirmation. "+
 			strings.Join(p.Warnings, " "))
 	default:
@@ -192,6 +197,9 @@ func (s *Service) prepareSettings(
 		return err
 	}
 	if err := propose(p); err != nil {
+		return err
+	}
+	if err := s.keepServiceNames(ctx, p); err != nil {
 		return err
 	}
 	if p.keys, p.Changes = p.before.Changed(p.next), p.before.Diff(p.next); len(p.keys) == 0 {

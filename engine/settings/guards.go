@@ -24,9 +24,9 @@ import (
 const (
 	keyProviders     = "sign_in.providers"
 	keyBaseURL       = "sign_in.base_url"
-	keyTargets       = "backup.targets"
+	keyTargets       = clustersettings.KeyTargets
 	keyAuditKeep     = "audit.keep"
-	keyAuditArchive  = "audit.archive"
+	keyAuditArchive  = clustersettings.KeyArchive
 	keyFIPSMode      = "fips.mode"
 	keyValidatedOnly = "fips.validated_only"
 )

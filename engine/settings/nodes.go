@@ -19,6 +19,10 @@ type SettingsNodes interface {
 	// CheckSettings tests whether a member could run with the proposed settings, which contain their secrets. It
 	// changes nothing.
 	CheckSettings(ctx context.Context, node string, proposed clustersettings.Values) (clustersettings.Check, error)
+	// ProbeSettings has a member contact the servers that the given parts of the proposed settings name.
+	ProbeSettings(
+		ctx context.Context, node string, proposed clustersettings.Values, parts []string,
+	) ([]clustersettings.Probe, error)
 	// ExportSettings returns the replicated keys that a member's own configuration sets.
 	ExportSettings(ctx context.Context, node string) (clustersettings.Export, error)
 }
@@ -30,6 +34,7 @@ const settingsPeerTimeout = 2 * time.Second
 type NodeCheck struct {
 	ID, Name string
 	Checked  bool // false if the member did not respond
+	Probes   []clustersettings.Probe
 	clustersettings.Check
 }
 

@@ -297,5 +297,9 @@ func settingsChangeView(c *wire.ClusterSettingsChange) []table {
 	if c.Outcome == "pending" {
 		result = append(result, approvalStep(c.Request, c.Approvers)...)
 	}
-	return []table{settingChangesView(c.Changes), result.addAll("warning", c.Warnings).addAll("note", c.Notes())}
+	return []table{
+		settingChangesView(c.Changes),
+		table{}.addAll("CHECK FAILED", c.FailedChecks()).addAll("NOT CHECKED", c.SkippedChecks()),
+		result.addAll("warning", c.Warnings).addAll("note", c.Notes()),
+	}
 }

@@ -43,6 +43,8 @@ var (
 	// values for them. Both messages contain secrets.
 	methodCheckSettings  = newQuery("settings-check", asBytes, asJSON[settingsResponse]())
 	methodExportSettings = newQuery("settings-export", empty, asJSON[settingsResponse]())
+	// methodProbeSettings has a node contact the servers in proposed cluster settings. The request contains secrets.
+	methodProbeSettings = newQuery("settings-probe", asJSON[probeRequest](), asJSON[[]clustersettings.Probe]())
 	// methodSettingsReport describes the settings in effect on a node.
 	methodSettingsReport = newQuery("settings-report", empty, asJSON[*clustersettings.Report]())
 

@@ -12,6 +12,7 @@ import (
 // LocalSettings answers questions about the cluster settings for this node; see settings.SettingsNodes.
 type LocalSettings interface {
 	Check(proposed clustersettings.Values) (clustersettings.Check, error)
+	Probe(ctx context.Context, proposed clustersettings.Values, parts []string) []clustersettings.Probe
 	Export() (clustersettings.Export, error)
 	Report() *clustersettings.Report // nil if unknown
 }
@@ -20,6 +21,11 @@ type LocalSettings interface {
 type Settings struct {
 	service *Service
 	local   LocalSettings
+}
+
+type probeRequest struct {
+	Values json.RawMessage `json:"values"`
+	Parts  []string        `json:"parts"`
 }
 
 // settingsResponse is the response to a check or an export.
@@ -55,6 +61,13 @@ func (s *Service) ServeSettings(local LocalSettings) *Settings {
 		}
 		return r.withRejection(err)
 	})
+	methodProbeSettings.Handle(s, func(ctx context.Context, _ string, r probeRequest) ([]clustersettings.Probe, error) {
+		proposed, err := clustersettings.Decode(r.Values)
+		if err != nil {
+			return nil, err
+		}
+		return local.Probe(ctx, proposed, r.Parts), nil
+	})
 	methodExportSettings.Handle(s, func(context.Context, string, None) (settingsResponse, error) {
 		export, err := local.Export()
 		return settingsResponse{Values: export.Values.Encode(), Skipped: export.Skipped}.withRejection(err)
@@ -74,6 +87,16 @@ func (s *Settings) CheckSettings(
 	}
 	r, err := callMember(ctx, s.service, methodCheckSettings, node, proposed.Encode())
 	return r.Check, r.rejection(err)
+}
+
+// ProbeSettings implements settings.SettingsNodes.
+func (s *Settings) ProbeSettings(
+	ctx context.Context, node string, proposed clustersettings.Values, parts []string,
+) ([]clustersettings.Probe, error) {
+	if node == s.service.nodeID {
+		return s.local.Probe(ctx, proposed, parts), nil
+	}
+	return callMember(ctx, s.service, methodProbeSettings, node, probeRequest{proposed.Encode(), parts})
 }
 
 // ExportSettings implements settings.SettingsNodes.

@@ -78,4 +78,29 @@ func TestLDAP(t *testing.T) {
 	}
 }
 
+// TestLDAPPreview checks a directory's settings against OpenLDAP before they are applied.
+func TestLDAPPreview(t *testing.T) {
+	slapd := ldaptest.Start(t)
+	ca, err := os.ReadFile(slapd.CAFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	owner := dev(t, filepath.Join(t.TempDir(), "D")).as("owner.token")
+	for _, c := range []struct{ password, group, want string }{
+		{ldaptest.ServicePassword, ldaptest.Admins, "is valid"},
+		{"mistyped", ldaptest.Admins, "Invalid Credentials"},
+		{ldaptest.ServicePassword, "cn=absent," + ldaptest.Base, "does not exist"},
+	} {
+		change := requestOK[wire.ClusterSettingsChange](owner, http.MethodPatch, clusterSettingsPath,
+			wire.ChangeClusterSettingsRequest{DryRun: true, Set: map[string]any{"sign_in.providers": []any{map[string]any{
+				"name": "corp", "preset": "ldap", "tenant": "default", "urls": []string{slapd.URL}, "ca": string(ca),
+				"bind_dn": ldaptest.Service, "bind_password": c.password, "base_dn": ldaptest.Base,
+				"role_mapping": map[string]any{c.group: []string{"admin"}},
+			}}}})
+		if got := change.Summary() + strings.Join(change.FailedChecks(), " "); !strings.Contains(got, c.want) {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
 var signInSection = regexp.MustCompile(`(?m)^sign_in:.*\n(?: .*\n)*`)

@@ -55,6 +55,12 @@ func (d *daemon) servesVault() bool {
 // last of the nodes with a new process.
 func shareSettings(t *testing.T, owner *caller, nodes []*daemon) {
 	t.Helper()
+	sink := map[string]any{"name": "down", "kind": "relp", "address": programs.FreeAddress(t)}
+	preview := requestOK[wire.ClusterSettingsChange](owner, http.MethodPatch, clusterSettingsPath,
+		wire.ChangeClusterSettingsRequest{Set: map[string]any{"audit.sinks": []any{sink}}, DryRun: true})
+	if got := preview.FailedChecks(); len(got) != len(nodes) {
+		t.Errorf("got %q, want every node to report the sink", got)
+	}
 	changeSettings(owner, map[string]any{"vault.enabled": true})
 	for _, n := range nodes {
 		waitFor(t, "the Vault-compatible API on "+n.url, n.servesVault)

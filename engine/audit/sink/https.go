@@ -112,13 +112,9 @@ func (c *httpsCollector) post(ctx context.Context, records []record, variant str
 	}
 	request.Header.Set("Content-Type", kind.mediaType)
 	request.Header.Set("User-Agent", "cryptoserve")
-	last := &records[len(records)-1]
-	hash := hashOf(last.line) // include the hash, because a rolled-back log reuses sequence numbers
-	name := fmt.Sprintf("%s/%d-%d-%x", c.encoder.node, records[0].sequence, last.sequence, hash[:idHashBytes])
-	if records[0].rejected != "" {
-		name += "/refused" // a placeholder needs a different Idempotency-Key than the rejected record
+	if len(records) > 0 { // a probe has none
+		request.Header.Set("Idempotency-Key", c.batchName(records)+variant)
 	}
-	request.Header.Set("Idempotency-Key", name+variant)
 	if c.OrgID != "" {
 		request.Header.Set("X-Scope-OrgID", c.OrgID)
 	}
@@ -153,6 +149,16 @@ func (c *httpsCollector) post(ctx context.Context, records []record, variant str
 	default:
 		return 0, fmt.Errorf("the collector returned %d%s", status, reason(body))
 	}
+}
+
+func (c *httpsCollector) batchName(records []record) string {
+	last := &records[len(records)-1]
+	hash := hashOf(last.line) // include the hash, because a rolled-back log reuses sequence numbers
+	name := fmt.Sprintf("%s/%d-%d-%x", c.encoder.node, records[0].sequence, last.sequence, hash[:idHashBytes])
+	if records[0].rejected != "" {
+		name += "/refused" // a placeholder needs a different Idempotency-Key than the rejected record
+	}
+	return name
 }
 
 // reason formats a collector's error response for logging, redacted and truncated.

@@ -139,6 +139,12 @@ func TestRsyslogExample(t *testing.T) {
 	r := newRsyslog(t, strings.NewReplacer(
 		`port="2514"`, `address="127.0.0.1" port="PORT"`, "/etc/rsyslog.d/tls", "DIR", "/var/log/cryptoserve.log", "DIR/out",
 	).Replace(string(example[1])), func(dir string) { ca.write(dir, ca.server()) })
+	for trusted, by := range map[bool]*authority{true: ca, false: newAuthority(t)} {
+		verified, err := Probe(t.Context(), &RELP{Stream{Address: r.address, TLS: by.trusting()}})
+		if verified != trusted || (err == nil) != trusted {
+			t.Errorf("probe: got %t, %v, want %t", verified, err, trusted)
+		}
+	}
 	to, err := (&RELP{Stream{Address: r.address, TLS: ca.trusting()}}).open(t.Context(), options{timeout: time.Minute})
 	check(t, err)
 	defer to.close()

@@ -12,7 +12,7 @@ import (
 type Key struct {
 	Name    string
 	Summary string
-	// List is true if the value is a list of named entries.
+	// List is true if the value is a list of named entries, each of which names a server.
 	List bool
 	// Boolean is true if the value is true or false.
 	Boolean bool
@@ -25,6 +25,7 @@ type Key struct {
 // Keys lists the replicated settings that are part of a node's configuration.
 var Keys = []Key{
 	{Name: "service_name", access: admitsNobody, Summary: "DNS name at which clients reach the active site"},
+	{Name: "previous_service_names", access: admitsNobody, Summary: "Earlier service names that still work"},
 	{Name: "proxies", access: admitsItems, Summary: "Reverse proxies whose X-Forwarded-For header is trusted"},
 	{Name: "proxy_protocol", access: admitsItems, Summary: "Load balancers that may send a PROXY protocol header"},
 	{Name: "tls.allow_tls12", access: admitsIfOn, Summary: "Accept TLS 1.2", Boolean: true},

@@ -2720,6 +2720,13 @@ class NodeSettingsCheck(TypedDict):
     checked: bool
     overridden: NotRequired[list[str]]
     restart: NotRequired[list[str]]
+    probes: NotRequired[list[SettingProbe]]
+
+
+class SettingProbe(TypedDict):
+    setting: str
+    result: str
+    detail: NotRequired[str]
 
 
 class SwitchoverRequest(TypedDict):
