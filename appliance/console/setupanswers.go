@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"cryptoserve/api/client"
@@ -162,11 +163,17 @@ func reviewForm(b *setupSession, why *alert) *page {
 	for _, q := range interview.Settings(b.host) {
 		facts = append(facts, fact{q.Name, text(cmp.Or(formValues{b.answers}.text(q.Field), q.Default))})
 	}
+	notes := slices.DeleteFunc(slices.Clone(b.checked.notes), func(n wire.AnswerNote) bool { return n.Warning })
+	warnings := slices.DeleteFunc(slices.Clone(b.checked.notes), func(n wire.AnswerNote) bool { return !n.Warning })
+	verdict := "All settings are valid."
+	if len(warnings) > 0 {
+		verdict, why = "Some settings may not work.", cmp.Or(why, &alert{Level: "warn", Lines: noteLines(warnings)})
+	}
 	return &page{
 		Title: "Review settings", Parent: &link{Text: "Edit settings", URL: setupPath}, Alert: why,
-		Lead: "All settings are valid. Provisioning takes a few seconds, or several minutes with some HSMs.",
+		Lead: verdict + " Provisioning takes a few seconds, or several minutes with some HSMs.",
 		Sections: []section{
-			{Title: "Notes", Text: noteLines(b.checked.notes)},
+			{Title: "Notes", Text: noteLines(notes)},
 			{Title: "Settings", Facts: facts, Form: &formSpec{
 				URL: setupPath + "/make", Hidden: []field{{Name: "plan", Value: b.checked.plan}}, Button: "Provision node",
 				GeneratesKey: true,

@@ -128,18 +128,32 @@ func (a *app) initNode(ctx context.Context, node *newNode, answers, out, outDir 
 	})
 }
 
-// checkAnswers prepares the host for the answers of a setup file, and prints the node's warnings about custodians.
+// checkAnswers prepares the host for the answers of a setup file, and prints the node's warnings.
 func (a *app) checkAnswers(ctx context.Context, node *newNode, in *wire.FirstRun) error {
-	if in.Custodians != wire.NoCustodians && !node.packaged {
-		return nil // provision runs the same checks
-	}
 	return node.prepare(ctx, in.Host, in.Config, func() error {
 		check, err := node.client.CheckFirstRun(ctx, *in)
 		if err == nil && in.Custodians == wire.NoCustodians {
 			a.showCustodianNotes(check.Notes)
 		}
-		return err
+		a.showSetupWarnings(check.Notes)
+		return withSetupCodeHint(err)
 	})
+}
+
+// showSetupWarnings prints the ignored settings and the checks that did not pass.
+func (a *app) showSetupWarnings(notes []wire.AnswerNote) {
+	for _, n := range notes {
+		if n.Warning {
+			a.note("WARNING: %s", stripControlChars(n.Detail))
+		}
+	}
+}
+
+func withSetupCodeHint(err error) error {
+	if problemCode(err) != "unauthenticated" {
+		return err
+	}
+	return &hintError{err: err, hint: "the setup code may have changed; run the same command again"}
 }
 
 func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutput, error) {
@@ -169,7 +183,9 @@ func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wi
 		if err := readCeremony(&in); err != nil {
 			return wire.FirstRunCheck{}, custodiansProblem(err.Error())
 		}
-		return c.CheckFirstRun(ctx, in)
+		result, err := c.CheckFirstRun(ctx, in)
+		a.showSetupWarnings(result.Notes)
+		return result, err
 	}
 	return a.interview(ctx, interview.Questions(place), confirmingCustodians(check))
 }
@@ -234,15 +250,12 @@ func provision(
 	if entersFIPS(err) && node.reconnect(ctx) == nil {
 		made, err = node.client.FirstRun(ctx, in)
 	}
-	if problemCode(err) == "unauthenticated" {
-		err = &hintError{err: err, hint: "the setup code may have changed; run the same command again"}
-	}
 	if err == nil {
 		err = out.Write(&made, typed)
 	}
 	if err != nil {
 		out.Discard()
-		return made, err
+		return made, withSetupCodeHint(err)
 	}
 	// Keep the setup record even if the confirmation fails: the node may have committed the setup before the response
 	// was lost.

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/engine/users"
 )
@@ -41,6 +43,24 @@ func (k *checks) derived(setting string) bool { return k.field(setting) != setti
 
 func (k *checks) note(field, format string, args ...any) {
 	k.notes = append(k.notes, wire.AnswerNote{Answer: k.field(field), Detail: fmt.Sprintf(format, args...)})
+}
+
+// warn adds a note that clients show before any key is generated.
+func (k *checks) warn(field, format string, args ...any) {
+	k.notes = append(k.notes, wire.AnswerNote{Answer: field, Detail: fmt.Sprintf(format, args...), Warning: true})
+}
+
+// servers warns of the directories, identity providers, issuers, sinks and witnesses that the node cannot use.
+func (k *checks) servers(ctx context.Context, c *config.Config) {
+	for _, p := range c.ProbeServers(ctx) {
+		switch p.Result {
+		case clustersettings.Failed:
+			k.warn(p.Part, "The check of %s failed: %s.", p.Part, p.Detail)
+		case clustersettings.NotChecked:
+			k.warn(p.Part, "Setting %s was not checked: %s.", p.Part, p.Detail)
+		case clustersettings.Passed:
+		}
+	}
 }
 
 func (k *checks) problem(field, detail string) {

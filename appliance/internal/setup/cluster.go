@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
@@ -67,16 +68,31 @@ func (k *checks) clusterValues(s nodeSettings, in *wire.FirstRun) clustersetting
 		k.propose(s, clusterSection+".service_name", "listen", apiListen)
 	}
 	for _, key := range clustersettings.Keys {
-		switch {
-		case values[key.Name] == nil || key.List:
-		case file.get(key.Name) == nil:
+		if values[key.Name] != nil && !key.List && file.get(key.Name) == nil {
 			k.origins = append(k.origins, origin{"config." + key.Name, clusterSection + "." + key.Name})
-		default:
-			k.note(clusterSection+"."+key.Name, "The configuration file overrides it. Remove it there, so that this "+
-				"node follows the cluster.")
 		}
 	}
+	if len(in.PrometheusTargets) > 0 && listen == "" {
+		k.warn("prometheus_targets", "Setup ignores prometheus_targets, because metrics.listen is empty.")
+	}
 	return values
+}
+
+// ignored warns of the values in the setup input that another source overrides in c. The argument "given" lists the
+// node settings of the input.
+func (k *checks) ignored(c *config.Config, given []string) {
+	for _, name := range c.Replaced() {
+		if key, _, _ := strings.Cut(name, "["); slices.Contains(given, key) {
+			k.warn("config."+name, "Setup ignores config.%s, because the cluster settings override it. Set it only in %s.",
+				name, clusterSection)
+		}
+	}
+	for _, key := range c.Overridden() {
+		if name := clusterSection + "." + key; c.ClusterValues()[key] != nil {
+			k.warn(name, "This node ignores %s, or an entry of it, because its own configuration overrides it. Remove "+
+				"it there, so that this node follows the cluster.", name)
+		}
+	}
 }
 
 // prometheusJob returns the job that scrapes the hosts, or else this node. It is nil unless the cluster settings enable

@@ -3,12 +3,12 @@ package setup
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +18,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/sys/stall"
 )
 
 // Validator checks setup input for an unprovisioned node.
@@ -74,6 +75,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 	if len(found.problems) > before {
 		return Result{}, found.err()
 	}
+	given := config.SettingNames(node.input) // MergeSettings adds defaults
 	c, settings, err := v.Base.MergeSettings(node.input)
 	if err != nil {
 		found.settingProblems(err)
@@ -86,13 +88,18 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 			return Result{}, found.err()
 		}
 		c = *layered
+		found.ignored(&c, given)
 	}
 	v.checkSettings(ctx, found, &c, node.input)
+	if in.Host != nil && !slices.Contains(c.CertificateNames(), in.Host.Name) {
+		found.warn("host.name", "The API certificate ignores host.name, because 'names' is set. Add the name there.")
+	}
 	if c.FIPS.ValidatedOnly && custodians.New() {
 		found.problem("custodians", "secret sharing is not an approved service, and fips.validated_only is set; run "+
 			"'cryptoserved custodians new DIR' on an offline host and use its ceremony.pem")
 	}
-	if len(found.problems) == 0 { // probe the HSM last, because a wrong PIN uses up a login attempt
+	if len(found.problems) == 0 { // probe these last, because a wrong password or PIN uses up a login attempt
+		found.servers(ctx, &c)
 		found.hsm(ctx, &c, custodians.Wanted())
 	}
 	return Result{
@@ -200,6 +207,8 @@ func (v *Validator) checkAddresses(ctx context.Context, found *checks, c *config
 
 // checkBackups writes and deletes a test file in each backup target.
 func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.Config) {
+	ctx, cancel := context.WithTimeout(ctx, stall.Limit)
+	defer cancel()
 	targets, err := c.Backup.Open(c.DataDir, v.Log)
 	if err != nil {
 		found.problem("config.backup", host.WithAdvice(err, c.DataDir).Error())
@@ -207,14 +216,7 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 	}
 	for i, target := range targets {
 		name := fmt.Sprintf("config.backup.targets[%d]", i)
-		var random [8]byte
-		rand.Read(random[:])
-		file := backupfile.FileName(backupfile.NewID(time.Unix(0, 0), random)) // dated 1970, so it is never mistaken for the latest backup
-		err := target.Storage.Put(ctx, file, strings.NewReader("write test from initial setup\n"))
-		if err == nil {
-			err = target.Storage.Delete(ctx, file)
-		}
-		if err != nil {
+		if err := config.ProbeTarget(ctx, target.Storage); err != nil {
 			found.problem(name, host.WithAdvice(err, c.Backup.Targets[i].Directory).Error())
 		}
 		if onHost(ctx, target.Storage) && found.derived(name) && !c.Backup.Targets[i].Inside(c.DataDir) {

@@ -3,6 +3,7 @@ package setup
 import (
 	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -121,6 +122,40 @@ func TestPrometheusJobMatchesTheSettings(t *testing.T) {
 			c.token && values["metrics.token"] != job.Token {
 			t.Errorf("%+v: got job %+v, %v, want targets %v, with metrics.token: %t",
 				c, job, found.problems, c.targets, c.token)
+		}
+	}
+}
+
+func TestSetupWarnsOfIgnoredValuesAndFailedChecks(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	closed := l.Addr().String()
+	_ = l.Close()
+	const sinks = "{audit: {sinks: [{name: a, kind: file, path: /nonexistent/a}]}}"
+	for _, c := range []struct{ file, answers, want string }{
+		{"", "config: {audit: {keep: 900d}}\ncluster_settings: {audit: {keep: 800d}}", "config.audit.keep"},
+		{"", "config: {audit: {keep: 800d}}\ncluster_settings: {audit: {keep: 800d}}", ""},
+		{"", "cluster_settings: {audit: {keep: 800d}}", ""},
+		{"vault: {enabled: false}", "cluster_settings: {vault: {enabled: true}}", "cluster_settings.vault.enabled"},
+		{"", "config: {audit: {sinks: [{name: a, kind: relp, address: '" + closed + "'}]}}\n" +
+			"cluster_settings: {audit: {sinks: [{name: a, kind: relp, address: '" + closed + "', format: ecs}]}}",
+			"config.audit.sinks[0] audit.sinks[a]"},
+		{"names: [other]", "", "host.name"},
+		{"", "config: " + sinks, "audit.sinks[a]"},
+	} {
+		v, in := newInput(t, "listen: 127.0.0.1:0\ncluster: {listen: '127.0.0.1:0'}\n"+c.file,
+			"host: {name: localhost, hsm: softhsm}\n"+c.answers)
+		result, err := v.CheckFirstRun(t.Context(), in)
+		var warned []string
+		for _, n := range result.Notes {
+			if n.Warning {
+				warned = append(warned, n.Answer)
+			}
+		}
+		if err != nil || strings.Join(warned, " ") != c.want {
+			t.Errorf("%+v: got %v, %#v", c, warned, err)
 		}
 	}
 }
