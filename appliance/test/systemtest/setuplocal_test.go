@@ -63,8 +63,8 @@ func TestSetupOnCorporateHost(t *testing.T) {
 tls: {certificate_file: %[2]s/tls.pem, key_file: %[2]s/tls.pem}
 sign_in:
   base_url: https://%[1]s
-  providers: [{name: corp, preset: oidc, issuer: "https://127.0.0.1:1", client_id: c, client_secret_file: %[2]s/secret, tenant: default}]
-`, name, f.dir))
+  providers: [{name: corp, preset: oidc, issuer: "https://%[3]s", client_id: c, client_secret_file: %[2]s/secret, tenant: default}]
+`, name, f.dir, proxy.Listener.Addr()))
 	edit(t, f.answers, "none, I accept the loss", "2 of 3")
 	edit(t, f.answers, "config:", "config:\n  audit: {keep: 800d}")
 	d, lines := f.serve("unprovisioned")
@@ -74,6 +74,9 @@ sign_in:
 	out := f.dir + "/out"
 	printed := f.expect(0, "share-3.txt", "", "init", "--file", f.answers, "--out-dir", out)
 	f.awaitState(d, lines, "ready")
+	if !strings.Contains(printed, "WARNING: The check of sign_in.providers[corp] failed") {
+		t.Errorf("init does not warn of the unusable provider:\n%s", printed)
+	}
 	record, password := f.read(out+"/record.txt"), strings.TrimSpace(f.read(out+"/password-bob.txt"))
 	if !strings.Contains(record, "800 days") || !strings.Contains(record, "force-new.credential") ||
 		strings.Contains(record+printed, password) || strings.Contains(f.read(out+"/ca.pem"), "PRIVATE") {
