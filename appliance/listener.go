@@ -13,7 +13,6 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/tlscheck"
 )
 
@@ -38,7 +37,7 @@ func (n *node) openListener(ctx context.Context) (*apiListener, error) {
 			return nil, err
 		}
 	}
-	listeners, err := host.Listen(ctx, n.cfg.Listen)
+	listeners, err := n.resolver().Listen(ctx, n.cfg.Listen)
 	if err != nil {
 		return nil, err
 	}

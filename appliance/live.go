@@ -179,10 +179,7 @@ func (n *node) prepareDiscovery(next *config.Config) (commit, abort func(), err 
 	if config.Unchanged(n.config(), next, &next.WorkloadIdentity, current) {
 		return nil, nil, nil
 	}
-	fetchers, err := next.WorkloadIdentity.Open()
-	if err != nil {
-		return nil, nil, err
-	}
+	fetchers := next.WorkloadIdentity.Open()
 	var kept []string
 	for _, d := range next.WorkloadIdentity.Discovery {
 		if config.Unchanged(n.config(), next, d, current.Discovery...) {

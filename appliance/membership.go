@@ -75,6 +75,7 @@ func (n *node) newPeers() *peers.Service {
 	return peers.New(peers.Config{
 		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID, Dir: n.cfg.Dir(), PKI: n.pki,
 		Cluster: n.openedCluster.Load, Halt: n.haltSuperseded, AddressMap: n.cfg.Cluster.AddressMap, Log: n.log,
+		Substitute: n.resolver().Substitute,
 	})
 }
 
@@ -87,7 +88,8 @@ func (n *node) openNetwork() error {
 	if err := n.peers.Members().Load(); err != nil || n.cfg.Cluster.Listen == "" {
 		return err
 	}
-	if err := n.peers.Listen(n.cfg.Cluster.Listen, n.cfg.Cluster.Advertise); err != nil {
+	address := n.resolver().Substitute(context.Background(), n.cfg.Cluster.Listen)
+	if err := n.peers.Listen(address, n.cfg.Cluster.Advertise); err != nil {
 		return err
 	}
 	n.onClose(n.peers)

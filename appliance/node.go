@@ -90,6 +90,7 @@ type node struct {
 	proxyProtocol *server.ProxyProtocol
 	apiServer     *server.Server
 
+	dependencies    dependencyState
 	addressWarnings atomic.Pointer[[]*config.Problem] // nil until watchAddresses has run
 
 	// Results of the background tasks.

@@ -330,9 +330,7 @@ func (n *node) openEngine() error {
 		n.issuer = n.issuer.ForDrill()
 	}
 	workloads := &auth.WorkloadConfig{Directory: n.engine.Authn, FIPS: mode, Log: n.log.With("part", "auth")}
-	if workloads.Discovery, err = n.config().WorkloadIdentity.Open(); err != nil {
-		return err
-	}
+	workloads.Discovery = n.config().WorkloadIdentity.Open()
 	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{
 		Directory: n.engine.Authn, Now: host.Now, Workloads: workloads, Drill: n.cfg.InDrill(),
 	})

@@ -40,10 +40,10 @@ func (n *node) preparePort(p *port, c portChange) (commit, abort func(), err err
 	var listeners []net.Listener
 	moved := c.address != p.configured
 	if moved && c.preferred != "" {
-		listeners, _ = listen(c.preferred)
+		listeners, _ = listen(n.resolver(), c.preferred)
 	}
 	if moved && c.address != "" && len(listeners) == 0 {
-		if listeners, err = p.bind(c.address); err != nil {
+		if listeners, err = p.bind(n.resolver(), c.address); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", c.key, err)
 		}
 	}
@@ -64,7 +64,7 @@ func (n *node) preparePort(p *port, c portChange) (commit, abort func(), err err
 		}
 		if listeners == nil {
 			var err error
-			if listeners, err = listen(c.address); err != nil {
+			if listeners, err = listen(n.resolver(), c.address); err != nil {
 				n.log.Error("failed to listen on the new address", "setting", c.key, "error", err)
 				p.lost.Store(true)
 				return
@@ -76,13 +76,13 @@ func (n *node) preparePort(p *port, c portChange) (commit, abort func(), err err
 
 // bind opens the sockets of an address. If the port's own sockets are in the way, as in a move from 127.0.0.1:5696 to
 // 0.0.0.0:5696, it only checks the host part and returns none.
-func (p *port) bind(address string) ([]net.Listener, error) {
-	listeners, err := listen(address)
+func (p *port) bind(r host.Resolver, address string) ([]net.Listener, error) {
+	listeners, err := listen(r, address)
 	if !errors.Is(err, syscall.EADDRINUSE) || !p.blocks(err) {
 		return listeners, err
 	}
 	name, _, _ := net.SplitHostPort(address) // listen has parsed it
-	listeners, err = listen(net.JoinHostPort(name, "0"))
+	listeners, err = listen(r, net.JoinHostPort(name, "0"))
 	closeListeners(listeners)
 	return nil, err
 }
@@ -103,10 +103,10 @@ func (p *port) blocks(err error) bool {
 	return false
 }
 
-func listen(address string) ([]net.Listener, error) {
+func listen(r host.Resolver, address string) ([]net.Listener, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), bindTimeout)
 	defer cancel()
-	return host.Listen(ctx, address)
+	return r.Listen(ctx, address)
 }
 
 func (p *port) close() {

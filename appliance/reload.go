@@ -15,7 +15,7 @@ func (n *node) reload() {
 	defer func() { n.systemd().Ready(n.unitStatus()) }()
 	next, err := config.Parse(n.cfg.File())
 	if err == nil {
-		err = next.CheckReload(&n.cfg)
+		err = next.CheckReload(n.config())
 	}
 	if err == nil {
 		err = n.applyConfig(&next)

@@ -263,6 +263,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	list = append(list, n.directoryFindings()...)
 	list = append(list, n.portFindings()...)
 	list = append(list, n.issuerFindings()...)
+	list = append(list, n.dependencyFindings(time.Now())...)
 	if installed := n.upgrades.installedVersion.Load(); installed != nil {
 		list = append(list, finding.CheckInstalledVersion(Version, *installed)...)
 	}

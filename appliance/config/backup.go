@@ -2,8 +2,8 @@ package config
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -16,7 +16,6 @@ import (
 	"cryptoserve/engine/backups"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/engine/sys/atomicfile"
 )
 
 // BackupConfig lists the backup targets.
@@ -25,7 +24,8 @@ type BackupConfig struct {
 	// If none is set, initial setup adds one in `DATA_DIR/backups`. Default: none.
 	Targets []BackupTargetConfig `yaml:"targets"`
 
-	drillDir string // if set, the targets are read-only; see isolateDrill
+	drillDir  string               // if set, the targets are read-only; see isolateDrill
+	unchecked []BackupTargetConfig // fileProblems skips their directories
 }
 
 // BackupTargetConfig is a backup target: a directory or an S3 bucket.
@@ -86,7 +86,7 @@ func (c *BackupConfig) problems() []error {
 		case t.Directory != "" && !filepath.IsAbs(t.Directory):
 			bad(".directory: %q is not an absolute path", t.Directory)
 		case t.S3 != nil:
-			if _, err := backupfile.NewS3(t.S3.targetConfig(sensitive.New([]byte("to be read")), nil)); err != nil {
+			if _, err := backupfile.NewS3(t.S3.targetConfig(nil)); err != nil {
 				bad(".s3: %v", err)
 			}
 			if t.S3.SecretKey == "" && !filepath.IsAbs(t.S3.SecretKeyFile) {
@@ -104,67 +104,93 @@ func (c *BackupConfig) problems() []error {
 func (c *BackupConfig) fileProblems() []error {
 	var problems []error
 	for i := range c.Targets {
-		if _, err := c.Targets[i].open(); err != nil {
+		t := &c.Targets[i]
+		if t.S3 == nil && slices.ContainsFunc(c.unchecked, func(u BackupTargetConfig) bool { return u.Directory == t.Directory }) {
+			continue
+		}
+		if err := t.check(); err != nil {
 			problems = append(problems, fmt.Errorf("backup.targets[%d]: %w", i, err))
 		}
 	}
 	return problems
 }
 
-func (c *S3Config) targetConfig(key sensitive.Bytes, roots *x509.CertPool) backupfile.S3Config {
+func (c *S3Config) targetConfig(roots *x509.CertPool) backupfile.S3Config {
 	return backupfile.S3Config{
 		Endpoint: c.Endpoint, Region: c.Region, Bucket: c.Bucket, Prefix: c.Prefix, AccessKey: c.AccessKey,
-		SecretKey: key, PathStyle: c.PathStyle, Roots: roots,
+		SecretKey: unreadSecret(), PathStyle: c.PathStyle, Roots: roots,
 	}
 }
 
-// open returns the backup target. For a directory target, it checks that the directory exists. For an S3 target, it
-// makes no network requests.
+// readFiles reads the secret key and the CA certificates.
+func (c *S3Config) readFiles() (sensitive.Bytes, *x509.CertPool, error) {
+	key, err := readSecret(c.SecretKey, c.SecretKeyFile, "S3 secret key")
+	if err != nil {
+		return key, nil, err
+	}
+	roots, err := readRoots(c.CA, c.CAFile)
+	return key, roots, err
+}
+
+// check verifies that the target's directory exists or that its files are usable. It makes no network requests.
+func (t *BackupTargetConfig) check() error {
+	if t.S3 != nil {
+		key, _, err := t.S3.readFiles()
+		key.Destroy()
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), host.FileWait)
+	defer cancel()
+	return backupfile.DirectoryAt(t.Directory).Check(ctx)
+}
+
+// open returns the backup target, even if its directory, server or files are unavailable.
 func (t *BackupTargetConfig) open() (backupfile.Target, error) {
 	if t.S3 == nil {
-		return backupfile.NewDirectory(t.Directory)
+		return backupfile.DirectoryAt(t.Directory), nil
 	}
-	key, err := readSecret(t.S3.SecretKey, t.S3.SecretKeyFile, "S3 secret key")
-	if err != nil {
-		return nil, err
-	}
-	defer key.Destroy() // the target copies it
-	roots, err := readRoots(t.S3.CA, t.S3.CAFile)
-	if err != nil {
-		return nil, err
-	}
-	target := t.S3.targetConfig(key, roots)
-	target.CurrentSecretKey = host.RotatingSecret(t.S3.SecretKeyFile, "S3 secret key", key)
+	files := openCredentials(t.S3.SecretKeyFile, "S3 secret key", t.S3.CA+t.S3.CAFile != "", t.S3.readFiles)
+	target := t.S3.targetConfig(files.roots)
+	target.CurrentSecretKey, target.Ready = files.secret, files.load
 	return backupfile.NewS3(target)
 }
 
 // OpenArchive opens the target's audit archive for use without a node.
 func (t *BackupTargetConfig) OpenArchive() (backupfile.Archive, error) {
-	target, err := t.open()
+	if t.S3 == nil {
+		d, err := backupfile.NewDirectory(t.Directory)
+		if err != nil {
+			return nil, err
+		}
+		return backupfile.ArchiveOf(d), nil
+	}
+	key, roots, err := t.S3.readFiles()
+	defer key.Destroy() // the target copies it
 	if err != nil {
 		return nil, err
 	}
-	return backupfile.ArchiveOf(target), nil
+	target := t.S3.targetConfig(roots)
+	target.SecretKey = key
+	bucket, err := backupfile.NewS3(target)
+	if err != nil {
+		return nil, err
+	}
+	return backupfile.ArchiveOf(bucket), nil
 }
 
-// Open opens the backup targets and creates any target directories that are inside the data directory. If a directory
-// elsewhere is missing, Open logs the problem and continues, so that the node can still serve. Backups to that target
-// fail until the directory exists.
+// Open opens the backup targets and creates any target directories that are inside the data directory. It fails only
+// for invalid values. A target that is unavailable fails each call until it is repaired.
 func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]backups.BackupTarget, error) {
 	targets := make([]backups.BackupTarget, 0, len(c.Targets))
 	for i := range c.Targets {
 		t := &c.Targets[i]
-		if t.Inside(dataDir) {
-			if err := os.MkdirAll(t.Directory, 0o700); err != nil {
-				return nil, fmt.Errorf("backup target %q: %w", t.Name, err)
+		if t.Inside(dataDir) { // it may still be a mount point
+			create := func() (bool, error) { return true, os.MkdirAll(t.Directory, 0o700) }
+			if _, err := host.Bounded(t.Directory, create); err != nil {
+				log.Error("failed to create backup directory", "target", t.Name, "error", err)
 			}
 		}
 		place, err := t.open()
-		if errors.Is(err, backupfile.ErrNoTarget) {
-			log.Error("backup target is missing; backups to it will fail",
-				"target", t.Name, "error", err)
-			err = nil
-		}
 		if err != nil {
 			return nil, fmt.Errorf("backup target %q: %w", t.Name, err)
 		}
@@ -172,11 +198,7 @@ func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]backups.BackupT
 			d.Track(cmp.Or(c.drillDir, dataDir), t.Name)
 		}
 		if c.drillDir != "" {
-			targets = append(targets, backups.BackupTarget{Name: t.Name, Storage: backups.ReadOnly{Target: place}})
-			continue
-		}
-		if err := atomicfile.CheckWritable(t.Directory); err != nil {
-			log.Error("backup target is read-only; backups to it will fail", "target", t.Name, "error", err)
+			place = backups.ReadOnly{Target: place}
 		}
 		targets = append(targets, backups.BackupTarget{Name: t.Name, Storage: place})
 	}

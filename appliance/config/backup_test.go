@@ -60,7 +60,7 @@ func TestBackupConfig(t *testing.T) {
 		}
 	}
 	missing := BackupConfig{Targets: []BackupTargetConfig{s3(func(c *S3Config) { c.SecretKeyFile = filepath.Join(dir, "none") })}}
-	if _, err := missing.Open(dir, slog.New(slog.DiscardHandler)); err == nil {
-		t.Error("a secret key that is not there")
+	if _, err := missing.Open(dir, slog.New(slog.DiscardHandler)); err != nil || len(missing.fileProblems()) != 1 {
+		t.Errorf("a missing secret key must fail the check, but not the start: %v", err)
 	}
 }

@@ -47,10 +47,10 @@ func (c *Config) StartupProblems() []*Problem {
 }
 
 // CheckReload is like Check for a configuration that is to replace the running one. It accepts the unusable values that
-// the node already runs with, and skips the files of key stores, whose absence fails only that store.
+// the node already runs with, and skips the files of key stores and the backup directories that are already in use.
 func (c *Config) CheckReload(running *Config) error {
 	files := *c
-	files.HSM.Stores = nil
+	files.HSM.Stores, files.Backup.unchecked = nil, running.Backup.Targets
 	known := Problems(running.locate(running.unusableValues()...))
 	var problems []error
 	for _, p := range Problems(c.check(&files)) {
@@ -61,11 +61,11 @@ func (c *Config) CheckReload(running *Config) error {
 	return errors.Join(problems...)
 }
 
-// CheckNewNode is like Check, but for an unprovisioned node. It skips the backup targets and the files that setup will
+// CheckNewNode is like Check, but for an unprovisioned node. It skips backup directories and the files that setup will
 // create. It also verifies that the node can create its directories and its certificate.
 func (c *Config) CheckNewNode() error {
 	existing := *c
-	existing.Backup = BackupConfig{}
+	existing.Backup.unchecked = c.Backup.Targets
 	for _, path := range []*string{&existing.HSM.SoftHSMDir, &existing.HSM.PINFile, &existing.HSM.SOPINFile} {
 		if slices.Contains(c.HSM.CreatedFiles(), *path) {
 			*path = ""

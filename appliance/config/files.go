@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"cryptoserve/appliance/internal/host"
 )
 
 // eachFile calls visit with the path in each *_file field of a section or list entry.
@@ -19,20 +21,28 @@ func eachFile(part any, visit func(path string)) {
 
 // hashFiles records the digests of the files that a node reads only when it opens a provider, issuer or backup target.
 func (c *Config) hashFiles() {
-	const maxBytes = 16 << 20
 	for _, section := range []any{c.SignIn, c.WorkloadIdentity, c.Backup} {
 		eachFile(section, func(path string) {
-			if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxBytes {
-				return // reading would consume a pipe
+			digest, err := host.Bounded(path, func() ([sha256.Size]byte, error) { return hashFile(path) })
+			if err != nil {
+				return // UnusableFiles reports it
 			}
-			data, _ := os.ReadFile(path) // opening the entry reports the error
-			defer clear(data)
 			if c.digests == nil {
 				c.digests = map[string][sha256.Size]byte{}
 			}
-			c.digests[path] = sha256.Sum256(data)
+			c.digests[path] = digest
 		})
 	}
+}
+
+func hashFile(path string) (digest [sha256.Size]byte, err error) {
+	const maxBytes = 16 << 20
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxBytes {
+		return digest, err // reading would consume a pipe
+	}
+	data, err := os.ReadFile(path)
+	defer clear(data)
+	return sha256.Sum256(data), err
 }
 
 // Unchanged reports whether a section or list entry of next equals one of the given ones of current, including the

@@ -63,7 +63,7 @@ func readSecret(content, file, what string) (sensitive.Bytes, error) {
 	if content != "" {
 		return sensitive.New([]byte(content)), nil
 	}
-	return host.ReadSecret(file, what)
+	return host.Bounded(file, func() (sensitive.Bytes, error) { return host.ReadSecret(file, what) })
 }
 
 // readRoots returns the CA certificates that are given as content or as a file, or nil if the system roots apply.
@@ -73,7 +73,7 @@ func readRoots(content, file string) (*x509.CertPool, error) {
 		certificates, err := certfile.Certificates([]byte(content), nil)
 		return certfile.Pool(certificates), err
 	case file != "":
-		return host.ReadCertPool(file)
+		return host.Bounded(file, func() (*x509.CertPool, error) { return host.ReadCertPool(file) })
 	}
 	return nil, nil //nolint:nilnil // crypto/tls takes nil for the system roots
 }

@@ -155,11 +155,7 @@ func (c *SignInConfig) probe(ctx context.Context) error {
 }
 
 func (d *DiscoveryConfig) probe(ctx context.Context) error {
-	one := WorkloadIdentityConfig{Discovery: []DiscoveryConfig{*d}}
-	fetchers, err := one.Open()
-	if err == nil {
-		_, err = fetchers[d.Issuer](ctx)
-	}
+	_, err := d.fetch(ctx)
 	return err
 }
 

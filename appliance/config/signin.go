@@ -11,7 +11,6 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/passkey"
 	"cryptoserve/api/server/signin"
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/users"
@@ -137,10 +136,9 @@ func (c *SignInConfig) problems() []error {
 			}
 		}
 	}
-	stand := sensitive.New([]byte("stands for a key and for secrets")) // placeholder of key length, 32 bytes
+	stand := sensitive.New([]byte("stands for the login state's key")) // placeholder of key length, 32 bytes
 	defer stand.Destroy()
-	if _, err := c.build(stand,
-		func(*ProviderConfig) (sensitive.Bytes, *x509.CertPool, error) { return stand, nil, nil }); err != nil {
+	if _, err := c.build(stand, func(*ProviderConfig) *credentials { return new(credentials) }); err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			bad("%s", strings.TrimPrefix(line, "signin: "))
 		}
@@ -182,11 +180,8 @@ func (p *ProviderConfig) readFiles() (sensitive.Bytes, *x509.CertPool, error) {
 	return clientSecret, pool, nil
 }
 
-// build constructs the identity providers. It obtains each provider's client secret and CA pool from the "files"
-// callback.
-func (c *SignInConfig) build(
-	key sensitive.Bytes, files func(*ProviderConfig) (sensitive.Bytes, *x509.CertPool, error),
-) (*signin.SignIn, error) {
+// build constructs the identity providers with the credentials that the function open returns.
+func (c *SignInConfig) build(key sensitive.Bytes, open func(*ProviderConfig) *credentials) (*signin.SignIn, error) {
 	cfg := signin.Config{
 		Key: key, Callback: func(provider string) string { return c.BaseURL + server.CallbackPath + provider },
 	}
@@ -195,16 +190,12 @@ func (c *SignInConfig) build(
 		if p.isDirectory() {
 			continue
 		}
-		clientSecret, roots, err := files(p)
-		if err != nil {
-			return nil, fmt.Errorf("sign_in.providers[%d]: %w", i, err)
-		}
+		files := open(p)
 		cfg.Providers = append(cfg.Providers, signin.ProviderConfig{
 			Name: p.Name, Preset: signin.Preset(p.Preset), Issuer: p.Issuer, TenantID: p.TenantID, ClientID: p.ClientID,
-			ClientSecret: clientSecret, Scopes: p.Scopes, AllowedDomains: p.AllowedDomains, GroupsClaim: p.GroupsClaim,
+			ClientSecret: unreadSecret(), Scopes: p.Scopes, AllowedDomains: p.AllowedDomains, GroupsClaim: p.GroupsClaim,
 			RoleMapping: p.RoleMapping, DefaultRoles: p.DefaultRoles, Tenant: p.Tenant,
-			GitHubOrganizations: p.Organisations, RootCAs: roots,
-			CurrentClientSecret: host.RotatingSecret(p.ClientSecretFile, "client secret", clientSecret),
+			GitHubOrganizations: p.Organisations, RootCAs: files.roots, CurrentClientSecret: files.secret, Ready: files.load,
 		})
 	}
 	return signin.New(cfg)
@@ -229,8 +220,10 @@ func (c *SignInConfig) RelyingPartyID() string {
 	return id
 }
 
-// Open reads the client secrets and CA files of the identity providers and returns the providers. key encrypts the
-// login state that is stored in the browser.
+// Open returns the identity providers. One whose files are unusable fails its logins until they are repaired. key
+// encrypts the login state that is stored in the browser.
 func (c *SignInConfig) Open(key sensitive.Bytes) (*signin.SignIn, error) {
-	return c.build(key, (*ProviderConfig).readFiles)
+	return c.build(key, func(p *ProviderConfig) *credentials {
+		return openCredentials(p.ClientSecretFile, "client secret", p.CA+p.CAFile != "", p.readFiles)
+	})
 }

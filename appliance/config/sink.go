@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/sensitive"
@@ -243,7 +244,10 @@ func (c *SinkConfig) tlsConfig() (*tls.Config, error) {
 	case c.Certificate != "":
 		own, err = inlineCertificate(c.Certificate, c.Key)
 	case c.CertificateFile != "":
-		own, _, err = c.clientFiles().ClientCertificate() // UnusableFiles reports an invalid chain
+		own, err = host.Bounded(c.CertificateFile, func() (*tls.Certificate, error) {
+			own, _, err := c.clientFiles().ClientCertificate() // UnusableFiles reports an invalid chain
+			return own, err
+		})
 	default:
 		return cfg, nil
 	}

@@ -130,7 +130,7 @@ func (c *HSMConfig) StoreClientConfig(store StoreConfig) (hsm.StoreConfig, error
 		UserType: userType, NoLogin: !store.logsIn(),
 	}}
 	if store.PINFile != "" {
-		client.ReadPIN = func() (sensitive.Bytes, error) { return host.ReadPIN(store.PINFile) }
+		client.ReadPIN = func() (sensitive.Bytes, error) { return readSecret("", store.PINFile, "PIN") }
 	}
 	return client, nil
 }

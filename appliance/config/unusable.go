@@ -25,32 +25,41 @@ var secretSetting = regexp.MustCompile(`(pin|token|secret|secret_key|password|hm
 // UnusableFiles checks every secret file, CA file and client certificate. Unlike CheckFiles, it also reports problems
 // that the node tolerates, such as one damaged certificate in a CA bundle. It does not read named pipes.
 func (c *Config) UnusableFiles() (problems []FileProblem) {
-	add := func(setting string, err error) {
-		if err != nil {
+	add := func(setting, path string, check func() error) {
+		if _, err := host.Bounded(path, func() (bool, error) { return true, check() }); err != nil {
 			problems = append(problems, FileProblem{setting, err})
 		}
 	}
 	visitStrings(reflect.ValueOf(c), "", func(setting, path string) {
-		switch {
-		case !strings.HasSuffix(setting, "_file"), host.IsPipe(path):
-		case setting == "tls.password_file": // checked with the certificate
-		case strings.HasSuffix(setting, "ca_file"):
-			add(setting, checkCAFile(path))
-		case secretSetting.MatchString(setting):
-			value, err := host.ReadSecret(path, "secret")
-			value.Destroy()
-			if setting != "hsm.so_pin_file" || !errors.Is(err, fs.ErrNotExist) { // it may be stored offline
-				add(setting, err)
-			}
+		if strings.HasSuffix(setting, "ca_file") || secretSetting.MatchString(setting) {
+			add(setting, path, func() error { return checkFile(setting, path) })
 		}
 	})
 	for i := range c.Audit.Sinks {
 		if s := &c.Audit.Sinks[i]; s.CertificateFile != "" {
-			_, defect, err := s.clientFiles().ClientCertificate()
-			add(fmt.Sprintf("audit.sinks[%d].certificate_file", i), cmp.Or(err, defect))
+			add(fmt.Sprintf("audit.sinks[%d].certificate_file", i), s.CertificateFile, func() error {
+				_, defect, err := s.clientFiles().ClientCertificate()
+				return cmp.Or(err, defect)
+			})
 		}
 	}
 	return problems
+}
+
+// checkFile checks the CA file or secret file in a setting.
+func checkFile(setting, path string) error {
+	switch {
+	case host.IsPipe(path), setting == "tls.password_file": // the password is checked with the certificate
+		return nil
+	case strings.HasSuffix(setting, "ca_file"):
+		return checkCAFile(path)
+	}
+	value, err := host.ReadSecret(path, "secret")
+	value.Destroy()
+	if setting == "hsm.so_pin_file" && errors.Is(err, fs.ErrNotExist) { // it may be stored offline
+		return nil
+	}
+	return err
 }
 
 // checkCAFile reports damaged certificates, and a file in which no certificate is currently valid.

@@ -3,8 +3,8 @@ package config
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/audit/notary"
 	"cryptoserve/engine/audit/witness"
@@ -97,17 +96,16 @@ func (c *WitnessConfig) Open() notary.Witness {
 }
 
 func (c *WitnessConfig) client() (*http.Client, error) {
-	var roots *x509.CertPool
-	if c.CAFile != "" {
-		var err error
-		if roots, err = host.ReadCertPool(c.CAFile); err != nil {
-			return nil, fmt.Errorf("ca_file: %w", err)
-		}
+	roots, err := readRoots("", c.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("ca_file: %w", err)
 	}
 	return &http.Client{
 		Timeout: witnessTimeout,
 		Transport: &http.Transport{
-			Proxy:           http.ProxyFromEnvironment,
+			Proxy: http.ProxyFromEnvironment,
+			// A connection attempt outlives its request, so a witness that hangs would otherwise get one more each second.
+			DialContext: (&net.Dialer{Timeout: witnessTimeout}).DialContext, TLSHandshakeTimeout: witnessTimeout,
 			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -1,7 +1,7 @@
 package config
 
 import (
-	"crypto/x509"
+	"context"
 	"fmt"
 	"slices"
 
@@ -43,36 +43,31 @@ func (c *WorkloadIdentityConfig) problems() []error {
 // fileProblems reports the CA files that are missing or unusable.
 func (c *WorkloadIdentityConfig) fileProblems() []error {
 	var list []error
-	for i := range c.Discovery {
-		if _, err := c.readRoots(i); err != nil {
-			list = append(list, err)
+	for i, d := range c.Discovery {
+		if _, err := readRoots(d.CA, d.CAFile); err != nil {
+			list = append(list, fmt.Errorf("workload_identity.discovery[%d].ca_file: %w", i, err))
 		}
 	}
 	return list
 }
 
-// readRoots reads the CA file of the issuer at index i. It returns nil if the system roots apply.
-func (c *WorkloadIdentityConfig) readRoots(i int) (*x509.CertPool, error) {
-	roots, err := readRoots(c.Discovery[i].CA, c.Discovery[i].CAFile)
-	if err != nil {
-		return nil, fmt.Errorf("workload_identity.discovery[%d].ca_file: %w", i, err)
+// Open returns the function that fetches each issuer's keys. Each fetch reads the issuer's CA file.
+func (c *WorkloadIdentityConfig) Open() map[string]auth.FetchKeys {
+	fetchers := make(map[string]auth.FetchKeys, len(c.Discovery))
+	for _, d := range c.Discovery {
+		fetchers[d.Issuer] = d.fetch
 	}
-	return roots, nil
+	return fetchers
 }
 
-// Open reads the CA files and returns the function that fetches each issuer's keys. It does not contact the issuers.
-func (c *WorkloadIdentityConfig) Open() (map[string]auth.FetchKeys, error) {
-	fetchers := make(map[string]auth.FetchKeys, len(c.Discovery))
-	for i, d := range c.Discovery {
-		roots, err := c.readRoots(i)
-		if err != nil {
-			return nil, err
-		}
-		keys, err := signin.NewKeySet(d.Issuer, roots)
-		if err != nil {
-			return nil, fmt.Errorf("workload_identity.discovery[%d].issuer: %w", i, err)
-		}
-		fetchers[d.Issuer] = keys.Fetch
+func (d DiscoveryConfig) fetch(ctx context.Context) ([]byte, error) {
+	roots, err := readRoots(d.CA, d.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("ca_file: %w", err)
 	}
-	return fetchers, nil
+	keys, err := signin.NewKeySet(d.Issuer, roots)
+	if err != nil {
+		return nil, err
+	}
+	return keys.Fetch(ctx)
 }

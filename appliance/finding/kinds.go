@@ -73,6 +73,7 @@ var Kinds = []Kind{
 	node("key-store-unstable", Ticket, "A key store keeps failing and reconnecting"),
 	node("directory-unavailable", Ticket, "An LDAP directory is unavailable"),
 	node("issuer-keys-unavailable", Ticket, "The keys of a workload issuer cannot be fetched"),
+	node("dependency-unavailable", Ticket, "A backup target, a witness or DNS is unavailable"),
 	node("directory-misconfigured", Ticket, "An LDAP directory's tenant, group or users cannot be found"),
 	node("directory-check-incomplete", Ticket, "The last check of an LDAP directory did not cover every user"),
 	cluster("settings-differ", Ticket, "Nodes differ in settings that affect clients"),
@@ -104,6 +105,7 @@ var Kinds = []Kind{
 	// Other notices.
 	cluster("issuer-keys-revoked", Notice, "The keys of a workload issuer were revoked"),
 	node("address-unreachable", Notice, "Other hosts cannot reach a configured address"),
+	node("unit-depends-on-share", Notice, "A systemd drop-in keeps the service from starting without a share"),
 	node("name-not-applied", Notice, "The node keeps its previous name"),
 	cluster("upgrade-not-finalised", Notice, "An upgrade has not been finalized"),
 	node("standby", Notice, "The node is a standby and serves no requests"),

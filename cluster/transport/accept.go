@@ -170,7 +170,11 @@ func (t *Transport) dial(ctx context.Context, peer Peer, proto string) (*memberC
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	tcp, cancelTCP := context.WithTimeout(ctx, connectTimeout)
-	raw, err := t.cfg.Dial(tcp, "tcp", cmp.Or(t.cfg.AddressMap[peer.Address], peer.Address))
+	address := cmp.Or(t.cfg.AddressMap[peer.Address], peer.Address)
+	if t.cfg.Substitute != nil {
+		address = t.cfg.Substitute(tcp, address)
+	}
+	raw, err := t.cfg.Dial(tcp, "tcp", address)
 	cancelTCP()
 	if err != nil {
 		return nil, err

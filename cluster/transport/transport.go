@@ -25,6 +25,8 @@ const closeTimeout = 5 * time.Second
 type Config struct {
 	// AddressMap gives the address to dial in place of an outdated peer address. It does not affect authentication.
 	AddressMap map[string]string
+	// Substitute, if not nil, returns the address to dial in place of one whose hostname may not resolve.
+	Substitute func(ctx context.Context, address string) string
 
 	ClusterID, NodeID string // letters, digits, and "_-."
 	// Listen is the host:port to listen on; port 0 picks a free port. Advertise is the address that peers dial, and

@@ -28,16 +28,24 @@ type Directory struct {
 	dataDir, record, recordPrefix string
 }
 
-// NewDirectory returns a target for an existing directory. It never creates the directory, so that an unmounted share
-// is detected.
+// NewDirectory is like DirectoryAt, but also checks that the directory exists.
 func NewDirectory(path string) (*Directory, error) {
 	if !filepath.IsAbs(path) {
 		return nil, fmt.Errorf("backup: directory %q must be an absolute path", path)
 	}
-	path = filepath.Clean(path)
-	d := &Directory{path: path, guard: stall.For(path)}
-	return d, d.do(context.Background(), d.check)
+	d := DirectoryAt(path)
+	return d, d.Check(context.Background())
 }
+
+// DirectoryAt returns a target for an absolute path, without accessing it. The target never creates the directory, so
+// that an unmounted share is detected.
+func DirectoryAt(path string) *Directory {
+	path = filepath.Clean(path)
+	return &Directory{path: path, guard: stall.For(path)}
+}
+
+// Check verifies that the directory exists.
+func (d *Directory) Check(ctx context.Context) error { return d.do(ctx, d.check) }
 
 // Path returns the directory's absolute path.
 func (d *Directory) Path() string { return d.path }
@@ -194,7 +202,8 @@ func (d *Directory) wrapError(what string, err error) error {
 		return fmt.Errorf("backup: %w: free up space in %s or keep fewer backups: %w", ErrFull, d.path, err)
 	case errors.Is(err, syscall.EROFS): // omit the temporary file name, which differs on every attempt
 		err = &fs.PathError{Op: what, Path: d.path, Err: syscall.EROFS}
-		return fmt.Errorf("backup: %w: %w", ErrCredentials, atomicfile.Explain(err))
+		return fmt.Errorf("backup: %w: %w; for a share, ReadWritePaths= must name the parent of its mount point instead",
+			ErrCredentials, atomicfile.Explain(err))
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("backup: %w: grant the service account permission to %s %s: %w", ErrCredentials, what, d.path, err)
 	}

@@ -79,8 +79,8 @@ func (d *Directory) checkMarker() (marked bool, err error) {
 }
 
 func (d *Directory) notMounted() error {
-	return fmt.Errorf("backup: %w: %s has no marker file, so the share is probably not mounted; mount the share and "+
-		"restart the service, or run 'touch %s' if this is the intended directory", ErrNoTarget, d.path, filepath.Join(d.path, Marker))
+	return fmt.Errorf("backup: %w: %s has no marker file, so the share is probably not mounted; mount the share, "+
+		"or run 'touch %s' if this is the intended directory", ErrNoTarget, d.path, filepath.Join(d.path, Marker))
 }
 
 // History summarizes what the cluster has recorded about earlier backups to a target.

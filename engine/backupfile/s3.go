@@ -50,6 +50,18 @@ type S3Config struct {
 	CurrentSecretKey func() string
 	PathStyle        bool           // use https://host/bucket instead of https://bucket.host
 	Roots            *x509.CertPool // trusted root CAs; nil means the system roots
+	// Ready, if set, is called before each request, and its error fails the request. Roots is not used until it succeeds.
+	Ready func() error
+}
+
+// proxy is the transport's first step in each request.
+func (c S3Config) proxy(r *http.Request) (*url.URL, error) {
+	if c.Ready != nil {
+		if err := c.Ready(); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrCredentials, err)
+		}
+	}
+	return http.ProxyFromEnvironment(r)
 }
 
 var (
@@ -128,7 +140,7 @@ func NewS3(c S3Config) (*S3, error) {
 		Creds:  creds,
 		Secure: secure, Region: region, BucketLookup: lookup, MaxRetries: maxAttempts,
 		Transport: &http.Transport{
-			Proxy:                 http.ProxyFromEnvironment,
+			Proxy:                 c.proxy,
 			DialContext:           (&net.Dialer{Timeout: dialTimeout}).DialContext,
 			TLSClientConfig:       &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: c.Roots},
 			TLSHandshakeTimeout:   dialTimeout,

@@ -64,9 +64,13 @@ func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList
 	}
 	list := &BackupList{}
 	if err == nil {
-		s.waitForSurvey(s.startSurvey(0), refreshWait)
-		s.checkBackups(ctx, recordTimeout)
-		err = cmp.Or(s.ListTargets(ctx, list), s.base.RecheckUser(c, rbac.ListBackups))
+		run := s.startSurvey(0)
+		own, remote := s.listPromptly(ctx)
+		s.waitForSurvey(run, refreshWait)
+		if !slices.ContainsFunc(own, isHung) {
+			s.checkBackups(ctx, recordTimeout)
+		}
+		err = cmp.Or(s.listTargets(ctx, list, own, remote), s.base.RecheckUser(c, rbac.ListBackups))
 	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
@@ -76,6 +80,10 @@ func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList
 
 // ListTargets fills in the backups of every target, without authorization.
 func (s *Service) ListTargets(ctx context.Context, list *BackupList) error {
+	return s.listTargets(ctx, list, s.BackupTargets(), s.remoteTargets(ctx))
+}
+
+func (s *Service) listTargets(ctx context.Context, list *BackupList, targets, remote []BackupTarget) error {
 	keys, err := s.backupKeys(ctx)
 	if err != nil {
 		return err
@@ -83,7 +91,6 @@ func (s *Service) ListTargets(ctx context.Context, list *BackupList) error {
 	defer destroyAll(keys)
 	list.Schedule, list.Runs, list.Problem = s.nodes.BackupSchedule(), s.store.View().BackupRuns(), s.firstProblem()
 	list.Unchecked = s.unchecked(s.review())
-	targets := s.BackupTargets()
 	for i := range targets {
 		t := &targets[i]
 		info := TargetInfo{Name: t.Name, Place: t.Storage.String()}
@@ -93,7 +100,7 @@ func (s *Service) ListTargets(ctx context.Context, list *BackupList) error {
 		}
 		list.Targets, list.Backups = append(list.Targets, info), append(list.Backups, found...)
 	}
-	for _, t := range s.remoteTargets(ctx) {
+	for _, t := range remote {
 		if t.Problem != "" {
 			list.UnreadableNodes = append(list.UnreadableNodes, "node "+nodes.MemberName(s.store.View().Member(t.Node), t.Node)+": "+t.Problem)
 			continue

@@ -24,6 +24,7 @@ type surveyor struct {
 	// suspect is set from when a target that may not have been read before lists a backup of which the cluster has no
 	// record, until a survey has ended. Nothing else reveals a disk rollback.
 	suspect atomic.Bool
+	targets sync.Map // availability by Target.String
 
 	mu     sync.Mutex
 	latest surveyRun
@@ -75,11 +76,13 @@ const (
 )
 
 // WatchTargets starts a survey if none has ended since the node started or opened its targets or the review changed, or
-// if the targets are unchecked after a recovery. It does not block. Call it every second while the node has a lease.
+// if a target is failing or unchecked after a recovery. It does not block. Call it every second while the node has a
+// lease.
 func (s *Service) WatchTargets() {
 	last, review := s.surveyor.result.Load(), s.review()
 	outdated := !last.ended() || last.revision != review.Revision || slices.Contains(last.unread, pendingTargets)
-	if !s.targetsPending() && (outdated || s.unchecked(review)) {
+	failing := slices.ContainsFunc(s.BackupTargets(), func(t BackupTarget) bool { return s.availabilityOf(&t).err != nil })
+	if !s.targetsPending() && (outdated || failing || s.unchecked(review)) {
 		s.startSurvey(surveyRetry)
 	}
 }
@@ -202,7 +205,7 @@ func (s *Service) listAll(ctx context.Context, targets []BackupTarget) []listing
 	for i := range targets {
 		if targets[i].Problem == "" {
 			calls.Go(func() {
-				listings[i] = listNow(ctx, &targets[i])
+				listings[i] = s.listTracked(ctx, &targets[i])
 				if s.hasSuspect(listings[i].items) {
 					s.surveyor.suspect.Store(true)
 					time.AfterFunc(s.base.Timeout(surveyWait)-time.Since(began), cancel)

@@ -16,13 +16,13 @@ import (
 	"unicode"
 
 	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/dropin"
 )
 
 // The package's systemd service.
 const (
 	serviceUnit    = "cryptoserve.service"
 	serviceAccount = "cryptoserve"
-	dropInDir      = "/etc/systemd/system/" + serviceUnit + ".d"
 )
 
 // canManageService reports whether this process runs as root on a host whose systemd has the package's service.
@@ -65,11 +65,11 @@ func (g *backupGrant) add(dir string) error {
 		}
 	}
 	g.handOver(dir, info)
-	path := filepath.Join(dropInDir, name)
+	path := filepath.Join(dropin.Dir, name)
 	if _, err := os.Stat(path); err == nil {
 		return nil // from an earlier attempt
 	}
-	if err := os.MkdirAll(dropInDir, 0o755); err != nil { // #nosec G301 -- systemd's directories are public
+	if err := os.MkdirAll(dropin.Dir, 0o755); err != nil { // #nosec G301 -- systemd's directories are public
 		return err
 	}
 	if err := atomicfile.Replace(path, []byte(content)); err != nil {
@@ -125,11 +125,8 @@ func backupDropIn(dir string) (name, content string, err error) {
 		return "", "", fmt.Errorf("backup directory %s: the service cannot access %s; use a directory such as "+
 			"/mnt/backups", dir, hiddenDirs[hidden])
 	}
-	// The "-" lets the node start while the share is missing.
-	content = "# Written by cryptoserve init or join.\n[Unit]\nAfter=remote-fs.target local-fs.target\n[Service]\n" +
-		`ReadWritePaths="-` + strings.ReplaceAll(dir, "%", "%%") + "\"\n"
 	escaped := strings.NewReplacer("/", "-", "-", "_2d", "_", "_5f", " ", "_20").Replace(dir)
-	return "backup" + escaped + ".conf", content, nil
+	return "backup" + escaped + ".conf", dropin.HostShares().Content(dir), nil
 }
 
 // unmounted returns a mount point of dir that is in fstab but not in mounts, or "". Both have the format of fstab(5).

@@ -11,11 +11,11 @@ import (
 func TestBackupDropIn(t *testing.T) {
 	names := map[string]bool{}
 	for dir, want := range map[string]string{
-		"/mnt/backups/":     `ReadWritePaths="-/mnt/backups"`,
-		"/mnt/a-b":          `ReadWritePaths="-/mnt/a-b"`,
-		"/mnt/a/b":          `ReadWritePaths="-/mnt/a/b"`,
-		"/mnt/100% of keys": `ReadWritePaths="-/mnt/100%% of keys"`,
-		"/homely":           `ReadWritePaths="-/homely"`,
+		"/mnt/backups/":       `ReadWritePaths="-/mnt"`,
+		"/mnt/a-b":            `ReadWritePaths="-/mnt"`,
+		"/mnt/a/b":            `ReadWritePaths="-/mnt/a"`,
+		"/mnt/100% of keys/a": `ReadWritePaths="-/mnt/100%% of keys"`,
+		"/homely":             `ReadWritePaths="-/homely"`,
 	} {
 		name, content, err := backupDropIn(dir)
 		if err != nil || !strings.HasSuffix(content, "\n"+want+"\n") || names[name] || strings.Contains(name, "/") {

@@ -15,9 +15,9 @@ const (
 
 // newClient returns the HTTP client for one provider. It does not follow redirects, so requests go only to the URLs
 // that the provider published. It rejects responses longer than maxResponseBytes.
-func newClient(roots *x509.CertPool, timeout time.Duration) *http.Client {
+func newClient(roots *x509.CertPool, ready func() error, timeout time.Duration) *http.Client {
 	return &http.Client{
-		Transport: limitedTransport{&http.Transport{
+		Transport: limitedTransport{ready: ready, next: &http.Transport{
 			Proxy:                  http.ProxyFromEnvironment,
 			TLSClientConfig:        &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 			TLSHandshakeTimeout:    timeout,
@@ -32,9 +32,17 @@ func newClient(roots *x509.CertPool, timeout time.Duration) *http.Client {
 }
 
 // limitedTransport limits the size of each response body, after decompression.
-type limitedTransport struct{ next *http.Transport }
+type limitedTransport struct {
+	ready func() error // see ProviderConfig.Ready
+	next  *http.Transport
+}
 
 func (b limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if b.ready != nil {
+		if err := b.ready(); err != nil {
+			return nil, err
+		}
+	}
 	resp, err := b.next.RoundTrip(r)
 	if err != nil {
 		return nil, err

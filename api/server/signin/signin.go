@@ -155,7 +155,7 @@ func newProvider(raw ProviderConfig, c *Config) (*provider, error) {
 	if err := checkURL(p.callback, c.Loopback); err != nil {
 		return nil, fmt.Errorf("signin: provider %q: the callback %w", p.Name, err)
 	}
-	client := newClient(p.RootCAs, c.Timeout)
+	client := newClient(p.RootCAs, p.Ready, c.Timeout)
 	if p.Preset == GitHub {
 		g := newGitHub(&p.ProviderConfig, client)
 		p.protocol, p.scopes = g, g.scopes()

@@ -44,7 +44,7 @@ func main() {
 	err := appliance.InitProcess()
 	ctx, stop := cmdutil.SignalContext()
 	root := newRootCommand(service.OriginalPaths(os.Stdout), service.OriginalPaths(os.Stderr))
-	root.AddCommand(cmdutil.ManCommand("8"))
+	root.AddCommand(cmdutil.ManCommand("8"), migrateDropInsCommand())
 	cmdutil.CheckBuiltinArgs(root, func(err error) error { return usageError{err} })
 	cmd := root
 	if err == nil {

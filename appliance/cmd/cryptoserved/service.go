@@ -17,6 +17,7 @@ import (
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/service"
+	"cryptoserve/engine/sys/dropin"
 )
 
 // directVariable, if set, makes a command run as its caller.
@@ -192,4 +193,20 @@ func commandLine(c *cobra.Command, args []string, pass func(path string) (string
 		line = append(line, arg)
 	}
 	return line, failed
+}
+
+// migrateDropInsCommand is for the package's installation scripts.
+func migrateDropInsCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "migrate-drop-ins", Short: "Update generated systemd drop-ins and check the others", Hidden: true,
+		Args: exactArgs(0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			shares := dropin.HostShares()
+			err := shares.Migrate(dropin.Dir)
+			for _, b := range shares.Blockers(dropin.Dir) {
+				c.PrintErrln("cryptoserve: warning:", b)
+			}
+			return err
+		},
+	}
 }

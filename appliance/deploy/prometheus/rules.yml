@@ -509,6 +509,14 @@ groups:
           summary: "A node cannot fetch the keys of a workload issuer"
           description: "The issuer's tokens are rejected once the node has no cached keys. See the node's log."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveissuerkeysunavailable
+      - alert: CryptoServeDependencyUnavailable
+        expr: cryptoserve_finding{code="dependency-unavailable"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A backup target, a witness or DNS is unavailable"
+          description: "The node keeps serving. 'cryptoserve status' names the service, and the node's log has the error."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservedependencyunavailable
       - alert: CryptoServeDirectoryMisconfigured
         expr: cryptoserve_finding{code="directory-misconfigured"} == 1
         for: 5m

@@ -56,6 +56,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-mode-mismatch"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="issuer-keys-unavailable"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="dependency-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-misconfigured"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-check-incomplete"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-skew"}', values: '1x15'}
@@ -115,6 +116,7 @@ tests:
           - {labels: '{alertname="CryptoServeFIPSModeMismatch"}', value: 1}
           - {labels: '{alertname="CryptoServeDirectoryUnavailable"}', value: 1}
           - {labels: '{alertname="CryptoServeIssuerKeysUnavailable"}', value: 1}
+          - {labels: '{alertname="CryptoServeDependencyUnavailable"}', value: 1}
           - {labels: '{alertname="CryptoServeDirectoryMisconfigured"}', value: 1}
           - {labels: '{alertname="CryptoServeDirectoryCheckIncomplete"}', value: 1}
           - {labels: '{alertname="CryptoServeClockSkew"}', value: 1}
@@ -186,6 +188,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="fips-mode-mismatch"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="issuer-keys-unavailable"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="dependency-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-misconfigured"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="directory-check-incomplete"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-skew"}', values: '0x60'}

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -60,6 +61,8 @@ type Signer struct {
 	notary      atomic.Pointer[notary.Notary] // nil until signing has started
 	unsigned    atomic.Pointer[nodes.Problem] // the latest result of Watch
 	fetchErrors rate.Sometimes                // limits log lines about unreadable logs of other members
+
+	failingWitnesses sync.Map // start of the outage by key
 }
 
 // NewSigner returns a Signer and registers its peer RPCs.
@@ -149,7 +152,7 @@ func (s *Signer) runNotary(ctx context.Context) error {
 	}
 	outside := make([]notary.Witness, len(s.external))
 	for i := range outside {
-		outside[i] = s.external[i].Open()
+		outside[i] = s.tracked(s.external[i].Open())
 	}
 	opened, err := notary.Open(notary.Config{
 		Log: s.audit, Dir: dir, Cluster: s.clusterID, Node: s.nodeID, HSMKey: s.hsm.NodeSigner(), MemoryKey: memory,

@@ -86,7 +86,7 @@ func BackupFindings(s backups.BackupStatus, dev bool) (list []finding.Finding) {
 			Code:   "backup-target-missing",
 			Detail: "This node lacks the backup target " + s.MissingTarget + ", so it cannot take the scheduled backups.",
 			NextStep: "Add a target with that name to backup.targets in this node's configuration file. For a share, also " +
-				"mount it and add its path to ReadWritePaths= with 'systemctl edit cryptoserve'. Then restart the node.",
+				"mount it and add its parent to ReadWritePaths= with 'systemctl edit cryptoserve'. Then restart the node.",
 		})
 	case s.OnHost:
 		list = append(list, finding.Finding{

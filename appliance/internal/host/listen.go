@@ -6,13 +6,17 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"syscall"
 )
 
+// Listen is Resolver.Listen without remembered addresses.
+func Listen(ctx context.Context, address string) ([]net.Listener, error) {
+	return Resolver{}.Listen(ctx, address)
+}
+
 // Listen listens on host:port. For a hostname it listens on every local address that the name resolves to, because a
 // client may try any of them.
-func Listen(ctx context.Context, address string) (listeners []net.Listener, err error) {
+func (r Resolver) Listen(ctx context.Context, address string) (listeners []net.Listener, err error) {
 	if listeners = takeInherited(address); listeners != nil {
 		return listeners, nil
 	}
@@ -27,19 +31,15 @@ func Listen(ctx context.Context, address string) (listeners []net.Listener, err 
 		}
 		return []net.Listener{l}, nil
 	}
-	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
-	if err != nil {
+	addresses, err := r.lookup(ctx, name, r.remembered()[name])
+	if len(addresses) == 0 {
 		return nil, err
 	}
-	for i := range addresses {
-		addresses[i] = addresses[i].Unmap()
-	}
-	slices.SortFunc(addresses, netip.Addr.Compare)
 	// Retry when the requested port is 0, because the port assigned on the first address may already be in use on the
 	// second.
 	const attempts = 10
 	for attempt := 1; ; attempt++ {
-		listeners, err = listenAll(ctx, slices.Compact(addresses), port)
+		listeners, err = listenAll(ctx, addresses, port)
 		if port != "0" || attempt == attempts || !errors.Is(err, syscall.EADDRINUSE) {
 			return listeners, err
 		}

@@ -1,10 +1,14 @@
 package host
 
 import (
+	"io/fs"
 	"math"
 	"os"
+	"path"
 	"runtime/debug"
 	"runtime/metrics"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,7 +31,7 @@ const minSoftLimit = 512 << 20
 // Memory describes the process's memory in bytes.
 type Memory struct {
 	Live      uint64 // the heap after the latest collection
-	Available uint64 // the cgroup's limit, or the host's memory if that is less
+	Available uint64 // the cgroup's MemoryMax or MemoryHigh, or the host's memory if that is less
 	Override  uint64 // GOMEMLIMIT, or 0
 }
 
@@ -69,7 +73,7 @@ func availableMemory() uint64 {
 	available.Lock()
 	defer available.Unlock()
 	if time.Since(available.at) > 10*time.Second {
-		available.bytes, available.at = math.MaxInt64, time.Now()
+		available.bytes, available.at = memoryHigh(os.DirFS("/")), time.Now()
 		for _, read := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup} {
 			if limit, err := read(); err == nil && limit > 0 { // otherwise, there is no such limit
 				available.bytes = min(available.bytes, limit)
@@ -77,4 +81,22 @@ func availableMemory() uint64 {
 		}
 	}
 	return available.bytes
+}
+
+// memoryHigh returns the lowest MemoryHigh of this process's cgroup and its ancestors, or math.MaxInt64. The kernel
+// throttles a process above it, until a node misses its heartbeats.
+func memoryHigh(root fs.FS) uint64 {
+	lowest := uint64(math.MaxInt64)
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // only cgroup v2 has this limit
+	_, group, _ := strings.Cut("\n"+string(groups), "\n0::")
+	group, _, _ = strings.Cut(group, "\n")
+	for group = path.Join("/", group); ; group = path.Dir(group) {
+		text, _ := fs.ReadFile(root, path.Join("sys/fs/cgroup", group, "memory.high"))
+		if limit, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 63); err == nil && limit > 0 { // or "max"
+			lowest = min(lowest, limit)
+		}
+		if group == "/" {
+			return lowest
+		}
+	}
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"math"
 	"testing"
+	"testing/fstest"
 )
 
 func TestMemoryFollowsTheHost(t *testing.T) {
@@ -25,5 +26,24 @@ func TestMemoryFollowsTheHost(t *testing.T) {
 	}
 	if m := ReadMemory(); m.Available <= m.Live || m.Available == math.MaxInt64 {
 		t.Errorf("this host's memory is unknown: %+v", m)
+	}
+}
+
+func TestMemoryHigh(t *testing.T) {
+	for groups, want := range map[string]uint64{
+		"0::/system.slice/a.service\n":                 1000,
+		"1:name=systemd:/\n0::/system.slice/b.service": 2000,
+		"0::/\n":                              math.MaxInt64,
+		"10:memory:/system.slice/a.service\n": math.MaxInt64,
+	} {
+		root := fstest.MapFS{
+			"proc/self/cgroup":                                 {Data: []byte(groups)},
+			"sys/fs/cgroup/system.slice/memory.high":           {Data: []byte("2000\n")},
+			"sys/fs/cgroup/system.slice/a.service/memory.high": {Data: []byte("1000\n")},
+			"sys/fs/cgroup/system.slice/b.service/memory.high": {Data: []byte("max\n")},
+		}
+		if got := memoryHigh(root); got != want {
+			t.Errorf("%q: got %d, want %d", groups, got, want)
+		}
 	}
 }

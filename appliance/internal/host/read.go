@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"sync"
+	"sync/atomic"
+	"time"
 
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/certfile"
+	"cryptoserve/engine/sys/stall"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -117,18 +119,33 @@ func IsPipe(path string) bool {
 // RotatingSecret returns a function that rereads a secret file on every call, so that the secret can be rotated while
 // the node runs. While the file is unusable, the function returns the last usable value, at first the initial one.
 func RotatingSecret(path, what string, initial sensitive.Bytes) func() string {
-	var mu sync.Mutex
-	last := string(initial.Reveal())
+	var last atomic.Pointer[string]
+	last.Store(new(string(initial.Reveal())))
 	return func() string {
-		mu.Lock()
-		defer mu.Unlock()
-		if IsPipe(path) {
-			return last
+		current, _ := Bounded(path, func() (sensitive.Bytes, error) { // config.Config.UnusableFiles reports the error
+			if IsPipe(path) {
+				return sensitive.Bytes{}, nil
+			}
+			return ReadSecret(path, what)
+		})
+		defer current.Destroy()
+		if current.Len() > 0 {
+			last.Store(new(string(current.Reveal())))
 		}
-		if current, err := ReadSecret(path, what); err == nil {
-			last = string(current.Reveal())
-			current.Destroy()
-		}
-		return last
+		return *last.Load()
 	}
+}
+
+// FileWait is how long a node waits for a file or directory that it can run without.
+const FileWait = 3 * time.Second
+
+// Bounded returns the result of a function that accesses path, or an error after FileWait.
+func Bounded[T any](path string, access func() (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), FileWait)
+	defer cancel()
+	result, err := stall.Get(ctx, stall.For(path), access)
+	if errors.Is(err, stall.ErrNotResponding) {
+		err = fmt.Errorf("%s is %w; check the file system that holds it", path, stall.ErrNotResponding)
+	}
+	return result, err
 }

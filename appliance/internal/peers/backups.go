@@ -50,6 +50,8 @@ func (s *Service) ServeBackups(targets func() []backups.BackupTarget) {
 }
 
 func listBackups(ctx context.Context, targets []backups.BackupTarget) (list []backupListing) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout*3/4) // so that a hung share does not look like a dead node
+	defer cancel()
 	for _, t := range targets {
 		if d, ok := t.Storage.(*backupfile.Directory); ok {
 			listing := backupListing{Target: t.Name}

@@ -23,6 +23,8 @@ import (
 type Config struct {
 	// AddressMap is transport.Config.AddressMap.
 	AddressMap map[string]string
+	// Substitute is transport.Config.Substitute.
+	Substitute func(ctx context.Context, address string) string
 
 	ClusterID, NodeID string
 	Dir               datadir.Dir
@@ -51,6 +53,7 @@ type Service struct {
 	joins    joinGate
 
 	addressMap map[string]string
+	substitute func(ctx context.Context, address string) string
 
 	engine     atomic.Pointer[engine.Engine]         // nil until SetEngine
 	splitBrain atomic.Pointer[splitBrainObservation] // latest observation; nil if there is none
@@ -63,7 +66,7 @@ type Service struct {
 func New(c Config) *Service {
 	s := &Service{
 		clusterID: c.ClusterID, nodeID: c.NodeID, dir: c.Dir, pki: c.PKI, cluster: c.Cluster, log: c.Log,
-		handlers: map[string]handler{}, addressMap: c.AddressMap, halt: c.Halt,
+		handlers: map[string]handler{}, addressMap: c.AddressMap, substitute: c.Substitute, halt: c.Halt,
 	}
 	s.supersession.record.Store(&datadir.Supersession{})
 	s.supersession.stopped = make(chan struct{})
@@ -98,7 +101,7 @@ func (s *Service) Listen(address, advertise string) (err error) {
 	s.port, err = transport.Listen(transport.Config{
 		ClusterID: s.clusterID, NodeID: s.nodeID, Listen: address, Advertise: advertise, AddressMap: s.addressMap,
 		Certificate: s.pki.OpenPeer(log).Get, Authority: s.pki.CACertificate,
-		Member: s.members.Key, Unknown: s.discover, Join: &s.joins, Log: log,
+		Member: s.members.Key, Unknown: s.discover, Join: &s.joins, Substitute: s.substitute, Log: log,
 	})
 	if err != nil {
 		return fmt.Errorf("cluster port: %w", err)

@@ -205,6 +205,6 @@ func (s *Service) temporaryPort(
 ) (*transport.Transport, error) {
 	return transport.Listen(transport.Config{
 		ClusterID: s.clusterID, NodeID: s.nodeID, Listen: "127.0.0.1:0", AddressMap: s.addressMap,
-		Certificate: certificate.Get, Authority: s.pki.CACertificate, Member: member, Log: log,
+		Certificate: certificate.Get, Authority: s.pki.CACertificate, Member: member, Substitute: s.substitute, Log: log,
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/stall"
 )
 
 // File is a Target that appends one record per line to a file for a local log agent. Each batch is synced. If the file
@@ -18,33 +19,54 @@ type File struct{ Path string }
 // fileMode makes the file group-readable, so that the log agent does not need to run as root.
 const fileMode = 0o640
 
-func (t *File) open(_ context.Context, o options) (collector, error) {
-	info, err := os.Stat(t.Path)
+// cancelGrace lets a write finish when the sink stops, because its records would otherwise be written again.
+const cancelGrace = 2 * time.Second
+
+func (t *File) open(ctx context.Context, o options) (collector, error) {
+	c := &fileCollector{File: t, calls: stall.For(t.Path).Session(), encoder: encoder{format: o.format, node: o.node}}
+	if err := c.do(ctx, c.openFile); err != nil {
+		c.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// do runs a call to the file system, which may be a share that hangs.
+func (c *fileCollector) do(ctx context.Context, call func() error) error {
+	patient, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(cancelGrace, cancel) })()
+	err := c.calls.Do(patient, call)
+	if errors.Is(err, stall.ErrNotResponding) {
+		return fmt.Errorf("%s is %w", c.Path, err)
+	}
+	return err
+}
+
+func (c *fileCollector) openFile() error {
+	info, err := os.Stat(c.Path)
 	if err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is not a regular file", t.Path)
+		return fmt.Errorf("%s is not a regular file", c.Path)
 	}
 	isNew := errors.Is(err, fs.ErrNotExist)
-	f, err := os.OpenFile(t.Path, os.O_CREATE|os.O_APPEND|os.O_RDWR, fileMode) // #nosec G302 G304 -- read by a log agent; operator-supplied path
+	c.file, err = os.OpenFile(c.Path, os.O_CREATE|os.O_APPEND|os.O_RDWR, fileMode) // #nosec G302 G304 -- read by a log agent; operator-supplied path
 	if err != nil {
-		return nil, atomicfile.Explain(err)
+		return atomicfile.Explain(err)
 	}
 	if isNew {
-		err = f.Chmod(fileMode) // override the service's umask
+		err = c.file.Chmod(fileMode) // override the service's umask
 		if atomicfile.Unsupported(err) || errors.Is(err, fs.ErrPermission) {
 			err = nil // on some shares, the mount options determine the mode
 		}
 	}
-	c := &fileCollector{File: t, file: f, encoder: encoder{format: o.format, node: o.node}}
-	if err := errors.Join(err, c.endLine()); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return c, nil
+	return errors.Join(err, c.endLine())
 }
 
 func (*File) ackDelay() time.Duration { return 0 }
 
 type fileCollector struct {
 	*File
+	calls   *stall.Session
 	file    *os.File
 	encoder encoder
 	text    []byte
@@ -65,22 +87,26 @@ func (c *fileCollector) endLine() error {
 	return err
 }
 
-func (c *fileCollector) send(_ context.Context, records []record) (int, error) {
-	size, err := c.follow()
-	if err != nil {
-		return 0, err
-	}
+func (c *fileCollector) send(ctx context.Context, records []record) (int, error) {
 	c.text = c.text[:0]
 	for i := range records {
 		c.text = append(c.encoder.append(c.text, &records[i]), '\n')
 	}
-	if _, err := c.file.Write(c.text); err != nil {
-		return 0, errors.Join(err, c.file.Truncate(size)) // a full disk may leave a partial line
-	}
-	if err := c.file.Sync(); err != nil {
+	if err := c.do(ctx, c.write); err != nil {
 		return 0, err
 	}
 	return len(records), nil
+}
+
+func (c *fileCollector) write() error {
+	size, err := c.follow()
+	if err != nil {
+		return err
+	}
+	if _, err := c.file.Write(c.text); err != nil {
+		return errors.Join(err, c.file.Truncate(size)) // a full disk may leave a partial line
+	}
+	return c.file.Sync()
 }
 
 // errMoved means that the file was moved or deleted, as by logrotate. It makes the sink reopen the path.
@@ -101,4 +127,6 @@ func (c *fileCollector) follow() (int64, error) {
 
 func (c *fileCollector) ended() <-chan struct{} { return nil }
 
-func (c *fileCollector) close() { _ = c.file.Close() } // delivered records are already synced
+func (c *fileCollector) close() {
+	c.calls.End(func() { _ = c.file.Close() }) // delivered records are already synced; a nil file returns an error
+}
