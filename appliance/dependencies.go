@@ -52,8 +52,8 @@ func (n *node) checkNames(ctx context.Context) {
 	n.dependencies.unresolved.Store(err != nil)
 }
 
-// checkDropIns looks for drop-ins that name the share of a backup target or a file sink. Other shares may hold files that
-// the node requires.
+// checkDropIns looks for drop-ins that name the share of a backup target or a file sink. Other shares may hold files
+// that the node requires.
 func (n *node) checkDropIns(shares dropin.Shares, dir string) {
 	var optional []string
 	add := func(path string) {
@@ -66,7 +66,9 @@ func (n *node) checkDropIns(shares dropin.Shares, dir string) {
 	for _, s := range n.config().Audit.Sinks {
 		add(s.Path)
 	}
-	found := slices.DeleteFunc(shares.Blockers(dir), func(b dropin.Blocker) bool { return !slices.Contains(optional, b.Share) })
+	found := slices.DeleteFunc(shares.Blockers(dir), func(b dropin.Blocker) bool {
+		return !slices.Contains(optional, b.Share)
+	})
 	if before := n.dependencies.blocked.Swap(len(found) > 0); !before {
 		for _, b := range found {
 			n.log.Warn("systemd drop-in depends on a share", "problem", b.String())

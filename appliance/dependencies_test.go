@@ -93,7 +93,8 @@ func runOutage(t *testing.T, o outage) {
 
 func (l liveNode) post(path, token, body string, status int) {
 	l.t.Helper()
-	r, err := http.NewRequestWithContext(l.t.Context(), http.MethodPost, "https://"+l.address+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(l.t.Context(), http.MethodPost, "https://"+l.address+path,
+		strings.NewReader(body))
 	l.must(err)
 	r.Header.Set("Authorization", "Bearer "+token)
 	r.Header.Set("Content-Type", "application/json")

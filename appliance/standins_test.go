@@ -61,7 +61,8 @@ type standIn struct {
 var standIns = map[string]func(liveNode) standIn{
 	"Backup directory": func(l liveNode) standIn {
 		dir := l.t.TempDir()
-		l.cfg.Backup.Targets = append(l.cfg.Backup.Targets, config.BackupTargetConfig{Name: "share", Directory: dir + "/link"})
+		l.cfg.Backup.Targets = append(l.cfg.Backup.Targets,
+			config.BackupTargetConfig{Name: "share", Directory: dir + "/link"})
 		return standIn{set: faultyLink(l, dir+"/link", l.t.TempDir(), ""), reported: targetReported("share")}
 	},
 	"Backup bucket": func(l liveNode) standIn {
@@ -94,7 +95,8 @@ var standIns = map[string]func(liveNode) standIn{
 	},
 	"Audit collector": func(l liveNode) standIn {
 		s := newFaultyServer(l, serveHTTP)
-		l.cfg.Audit.Sinks = append(l.cfg.Audit.Sinks, config.SinkConfig{Name: "web", Kind: "https", URL: s.url, CAFile: s.caFile})
+		l.cfg.Audit.Sinks = append(l.cfg.Audit.Sinks,
+			config.SinkConfig{Name: "web", Kind: "https", URL: s.url, CAFile: s.caFile})
 		return standIn{set: s.set, reported: sinkReported("web")}
 	},
 	"Audit file sink": func(l liveNode) standIn {
@@ -121,7 +123,9 @@ var standIns = map[string]func(liveNode) standIn{
 	"SSO provider": func(l liveNode) standIn {
 		s := newFaultyServer(l, serveHTTP)
 		addProvider(l, "sso", s, s.caFile)
-		return standIn{set: s.set, cached: true, reported: func(l liveNode, _ string) bool { return !canBeginLogin(l, "sso") }}
+		return standIn{set: s.set, cached: true, reported: func(l liveNode, _ string) bool {
+			return !canBeginLogin(l, "sso")
+		}}
 	},
 	"Workload issuer": func(l liveNode) standIn {
 		s := newFaultyServer(l, serveHTTP)
@@ -298,7 +302,8 @@ func newFaultyServer(l liveNode, serve func(net.Conn)) *faultyServer {
 	s := &faultyServer{t: l.t, address: fmt.Sprint("127.0.0.1:", bound.(*syscall.SockaddrInet4).Port), stop: func() {}}
 	s.url, s.caFile = "https://"+s.address, filepath.Join(l.t.TempDir(), "ca.pem")
 	s.serve = func(c net.Conn) { serve(tls.Server(c, example.TLS)) }
-	l.must(os.WriteFile(s.caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: example.Certificate().Raw}), 0o600))
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: example.Certificate().Raw})
+	l.must(os.WriteFile(s.caFile, ca, 0o600))
 	l.t.Cleanup(func() {
 		s.stop()
 		syscall.Close(fd)
@@ -369,7 +374,8 @@ func serveHTTP(c net.Conn) {
 	if strings.HasPrefix(r.URL.Path, "/.well-known/") {
 		key := base64.RawURLEncoding.EncodeToString(standInKey.Public().(ed25519.PublicKey))
 		body = strings.ReplaceAll(`{"issuer":"URL","jwks_uri":"URL/.well-known/keys","authorization_endpoint":"URL/a",
-"token_endpoint":"URL/t","id_token_signing_alg_values_supported":["ES256"],"keys":[{"kty":"OKP","crv":"Ed25519","x":"`+key+`"}]}`,
+"token_endpoint":"URL/t","id_token_signing_alg_values_supported":["ES256"],
+"keys":[{"kty":"OKP","crv":"Ed25519","x":"`+key+`"}]}`,
 			"URL", "https://"+r.Host)
 	}
 	_, _ = fmt.Fprintf(c, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", len(body), body)

@@ -105,7 +105,8 @@ func (c *BackupConfig) fileProblems() []error {
 	var problems []error
 	for i := range c.Targets {
 		t := &c.Targets[i]
-		if t.S3 == nil && slices.ContainsFunc(c.unchecked, func(u BackupTargetConfig) bool { return u.Directory == t.Directory }) {
+		same := func(u BackupTargetConfig) bool { return u.Directory == t.Directory }
+		if t.S3 == nil && slices.ContainsFunc(c.unchecked, same) {
 			continue
 		}
 		if err := t.check(); err != nil {

@@ -93,7 +93,7 @@ type ProviderConfig struct {
 	GitHubEndpoints     GitHubEndpoints
 	// RootCAs verifies the provider's TLS certificate. If nil, the system roots are used.
 	RootCAs *x509.CertPool
-	// Ready, if set, is called before each request, and its error fails the request. RootCAs is not used until it succeeds.
+	// Ready, if set, is called before each request, and its error fails the request. RootCAs is used only afterward.
 	Ready func() error
 }
 

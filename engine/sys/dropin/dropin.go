@@ -26,11 +26,13 @@ const maxLinks = 40
 
 var (
 	// shareType matches the file systems that another host or process serves. A bind mount (none) may lead to one.
-	shareType = regexp.MustCompile(`^(nfs4?|cifs|smb3|fuse(\..*)?|ceph|glusterfs|9p|virtiofs|lustre|gpfs|afs|davfs|autofs|none)$`)
+	shareType = regexp.MustCompile(
+		`^(nfs4?|cifs|smb3|fuse(\..*)?|ceph|glusterfs|9p|virtiofs|lustre|gpfs|afs|davfs|autofs|none)$`)
 	// unsuitable matches the paths that must stay read-only, or that a unit file cannot hold.
 	unsuitable = regexp.MustCompile(`^/$|^/(usr|etc|boot|efi)(/|$)|["\\[:cntrl:]]`)
 	// former matches a drop-in as release 1.3.0 wrote it.
-	former = regexp.MustCompile(`^# Written by cryptoserve init or join\.\n\[Unit]\nAfter=remote-fs\.target local-fs\.target\n` +
+	former = regexp.MustCompile(`^# Written by cryptoserve init or join\.\n` +
+		`\[Unit]\nAfter=remote-fs\.target local-fs\.target\n` +
 		`\[Service]\nReadWritePaths="-(/[^"\n]*)"\n$`)
 	pathSetting = regexp.MustCompile(`(?m)^\s*\w+(?:Paths|Directories|MountsFor)\s*=(.*)$`)
 	pathWord    = regexp.MustCompile(`"[^"]*"|\S+`)
@@ -57,8 +59,8 @@ func ParseShares(table string) (s Shares) {
 	return s
 }
 
-// Locate returns the mount point of the share that holds an absolute path. If there is none, it returns the path without
-// its symbolic links, and false.
+// Locate returns the mount point of the share that holds an absolute path. If there is none, it returns the path
+// without its symbolic links, and false.
 func (s Shares) Locate(path string) (place string, shared bool) {
 	place, rest := "/", strings.Split(path, "/")
 	for links := 0; len(rest) > 0 && links <= maxLinks; {
