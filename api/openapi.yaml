@@ -7685,6 +7685,43 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/accept-finding:
+    post:
+      operationId: acceptFinding
+      summary: Accepts a finding instead of fixing it
+      description: >-
+        Only a finding that the health report lists as acceptable can be accepted. It is reported again if its detail
+        changes, or if it recurs after it was resolved. Requires cluster protocol version 6.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/AcceptFindingRequest" }
+      responses:
+        "200":
+          description: The finding was accepted.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/AcceptedFinding" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/cluster/transfer:
     post:
       operationId: transferLeadership
@@ -10466,6 +10503,61 @@ components:
           x-extensible-enum: [page, ticket, notice]
           description: >-
             How soon operator action is required: immediately (page), within days (ticket) or when convenient (notice).
+    HealthReport:
+      type: object
+      description: The findings of a cluster and of each of its nodes.
+      additionalProperties: false
+      required: [status, summary, findings, nodes]
+      properties:
+        status:
+          type: string
+          x-extensible-enum: [healthy, problems, unknown]
+          description: >-
+            The verdict is problems if any finding is more urgent than a notice, and otherwise unknown if a node did not
+            report its findings.
+        summary: { type: string, description: "A short summary that names the most severe finding, or reports that the cluster is healthy." }
+        findings:
+          type: array
+          description: The cluster-wide findings, most severe first.
+          items: { $ref: "#/components/schemas/Reason" }
+        acceptable:
+          type: array
+          description: The codes of the cluster-wide findings that can be accepted instead of fixed.
+          items: { type: string }
+        accepted:
+          type: array
+          description: The current findings that have been accepted.
+          items: { $ref: "#/components/schemas/AcceptedFinding" }
+        nodes:
+          type: array
+          description: The active members, sorted by name.
+          items: { $ref: "#/components/schemas/NodeHealth" }
+    NodeHealth:
+      type: object
+      description: A node's entry in a health report.
+      additionalProperties: false
+      required: [id, name, state, findings]
+      properties:
+        id: { type: string }
+        name: { type: string }
+        state: { type: string, x-extensible-enum: [operational, degraded, failed, sealed, unknown] }
+        findings:
+          type: array
+          description: The node's findings, most severe first.
+          items: { $ref: "#/components/schemas/Reason" }
+    AcceptFindingRequest:
+      type: object
+      additionalProperties: false
+      required: [code]
+      properties:
+        code: { type: string, maxLength: 64, description: The finding's code. }
+    AcceptedFinding:
+      type: object
+      additionalProperties: false
+      required: [code, detail]
+      properties:
+        code: { type: string }
+        detail: { type: string, description: The condition that was accepted. }
     Overview:
       type: object
       additionalProperties: false
@@ -10473,6 +10565,7 @@ components:
       properties:
         summary: { type: string, description: "A short status summary that names the most severe finding, or reports that the node is healthy." }
         state: { $ref: "#/components/schemas/NodeState", description: The state of the responding node. }
+        health: { $ref: "#/components/schemas/HealthReport", description: The findings of all nodes. }
         reasons:
           type: array
           description: Findings that require operator action, most severe first.
@@ -12754,6 +12847,7 @@ components:
         majority: { type: integer, minimum: 1, description: The quorum size. }
         can_fail: { type: integer, description: The number of additional node failures that the cluster can tolerate. Negative after quorum loss. }
         fault_tolerance: { type: string, description: "A description of how many node failures the cluster can tolerate, with any recommended operator action." }
+        health: { $ref: "#/components/schemas/HealthReport", description: The findings of all nodes. }
         upgrade: { type: string, description: The remaining upgrade steps. Absent once the newest cluster protocol version is finalized. }
         upgrade_warning: { type: string, description: "A reason not to finalize the upgrade yet: no current backup is known to exist." }
         notices:

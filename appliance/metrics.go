@@ -87,6 +87,7 @@ func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 		Traffic: server.Traffic(), SignIns: server.SignIns(), Quotas: server.Held(), KMIP: server.KMIPTraffic(),
 		Cluster: metrics.Cluster{FaultTolerance: -1},
 	}
+	r.Findings = append(r.Findings, n.silentPeerFindings()...)
 	r.KeyCaches = n.engine.Keyring.KeyCaches()
 	r.Stores, r.StoresUnavailable = n.countStores()
 	mode, err := n.cfg.FIPS.EffectiveMode()

@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/auth"
+	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/auditing"
 	"cryptoserve/appliance/internal/datadir"
@@ -105,6 +106,8 @@ type node struct {
 
 	polledWithLease atomic.Bool // the node held a lease when it polled clusterStatus
 	clusterPoll     health.SharedPoll
+	peerHealth      atomic.Pointer[[]wire.NodeHealth] // nil until the node serves
+	healthPoll      health.SharedPoll
 }
 
 type closerFunc func() error

@@ -75,6 +75,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.signer.Run(background) })
 	loops.Go(func() { n.archive.Run(background, n.signer, n.cfg.Audit.WitnessKeys()) })
 	loops.Go(func() { n.watchCluster(background) })
+	loops.Go(func() { n.watchPeerHealth(background) })
 	loops.Go(func() { n.peers.WatchSharedHSM(background, n.cfg.Dir(), n.allFacts) })
 	loops.Go(func() { n.peers.WatchPreviousCluster(background) })
 	loops.Go(func() { n.peers.RelaySupersession(background) })
@@ -235,7 +236,8 @@ func (n *node) newAPIServer() (*server.Server, error) {
 	}
 	cfg := server.Config{
 		Proxies: proxies, Now: host.Now, Engine: n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state,
-		Health: n.health, Ready: n.ready, Standby: n.cluster.Standby, Sealing: n.seal.done(),
+		Health: n.health, HealthReport: n.healthReport, Ready: n.ready, Standby: n.cluster.Standby,
+		Sealing: n.seal.done(),
 		Stopped: n.stopped, Refuses: n.refusal, AwaitSettings: n.awaitSettings, Log: n.log.With("part", "api"),
 		TLS: tlsConfig, ProxyProtocol: proxyProtocol,
 		SignIn: signIn.SignIn, Rules: signIn.Rules, BaseURL: signIn.BaseURL, Passkeys: signIn.Passkeys,

@@ -21,6 +21,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/membership"
 	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"
 )
 
@@ -109,15 +110,20 @@ func (n *node) pollCluster(ctx context.Context) {
 func (n *node) refreshStatus() {
 	var checks sync.WaitGroup
 	checks.Go(n.engine.Backups.RefreshBackupStatus)
+	n.refreshMembers()
+	checks.Wait()
+}
+
+func (n *node) refreshMembers() {
 	if len(n.cluster.View().ActiveMembers()) > 1 && !n.isolatedStandby() && !n.peers.Superseded() {
 		n.pollCluster(context.Background()) // other requests share the result, so this one must not cancel it
 	}
-	checks.Wait()
 }
 
 func (n *node) watchCluster(ctx context.Context) {
 	for {
 		n.pollCluster(ctx)
+		n.dropResolvedAcceptances(ctx)
 		n.engine.MasterKeys.WatchRotation(ctx)
 		installed, _ := n.upgrades.installed.Version(ctx, Version) // ignore the error; an upgrade attempt reports it
 		n.upgrades.installedVersion.Store(&installed)
@@ -240,20 +246,36 @@ func (n *node) ready() error {
 	return nil
 }
 
-// findings returns all conditions that require operator action, most urgent first. They are state.Reasons plus the
-// cluster, version, disk and backup findings.
+// findings returns the conditions that require operator action and have not been accepted, most urgent first.
 func (n *node) findings(state *wire.State) []finding.Finding {
+	accepted := n.acceptedFindings()
+	return slices.DeleteFunc(n.raisedFindings(state), func(f finding.Finding) bool {
+		return slices.Contains(accepted, entity.AcceptedFinding{Code: f.Code, Detail: f.Detail})
+	})
+}
+
+// raisedFindings returns localFindings plus the findings about the members' Raft status, most urgent first.
+func (n *node) raisedFindings(state *wire.State) []finding.Finding {
+	list := n.localFindings(state)
+	// If the running nodes are blocked waiting for a stopped node, state.Reasons already gives the fix. Omit the
+	// cluster findings, whose advice to start nodes or force a new cluster would be misleading.
+	misleading := n.cluster.Status().Blocked != nil || n.isolatedStandby() || n.peers.Superseded()
+	if status := n.knownCluster(); status != nil && !misleading {
+		list = append(list, finding.CheckCluster(status)...)
+	}
+	finding.Sort(list)
+	return list
+}
+
+// localFindings returns state.Reasons plus the version, disk, backup and other findings, most urgent first. Peers wait
+// for it, so it must use cached results and never call the HSM, a peer or another dependency.
+func (n *node) localFindings(state *wire.State) []finding.Finding {
 	var list []finding.Finding
 	for _, r := range state.Reasons {
 		list = append(list, finding.Finding{Code: r.Code, Detail: r.Detail, NextStep: r.NextStep})
 	}
 	if n.peers.Superseded() { // advice on repairing the previous cluster would be misleading
 		return list
-	}
-	// If the running nodes are blocked waiting for a stopped node, state.Reasons already gives the fix. Omit the
-	// cluster findings, whose advice to start nodes or force a new cluster would be misleading.
-	if status := n.knownCluster(); status != nil && n.cluster.Status().Blocked == nil && !n.isolatedStandby() {
-		list = append(list, finding.CheckCluster(status)...)
 	}
 	_, unavailable := n.countStores()
 	list = append(list, finding.CheckStores(unavailable)...)
@@ -298,22 +320,8 @@ func (n *node) health() wire.State {
 	n.refreshStatus()
 	state := n.state()
 	list := n.findings(&state)
-	state.Reasons = make([]wire.Reason, 0, len(list))
-	for i := range list {
-		f := &list[i]
-		state.Reasons = append(state.Reasons, wire.Reason{
-			Code: f.Code, Detail: f.Detail, NextStep: f.NextStep, Urgency: string(f.Urgency()),
-		})
-	}
-	view := n.cluster.View()
-	healthy := health.Describe(n.knownCluster(), view.Members(), n.engine.Backups.BackupStatus(), view.BackupRuns())
-	if n.cluster.Standby() {
-		healthy = "This standby is replicating."
-	}
-	if n.dev {
-		healthy += " Development mode."
-	}
-	state.Summary = finding.Summary(list, healthy) + health.DescribeBacklog(n.engine.Periodic.Backlog())
+	state.Reasons = finding.Reasons(list)
+	state.Summary = finding.Summary(list, n.describeHealthy()) + health.DescribeBacklog(n.engine.Periodic.Backlog())
 	if state.Drill {
 		state.Summary = drillSummary + " " + state.Summary
 	}
@@ -324,6 +332,19 @@ func (n *node) health() wire.State {
 		state.Summary += " The status of users, upgrades and backups is unknown until the node reaches a quorum."
 	}
 	return state
+}
+
+// describeHealthy returns the summary of a cluster without problems.
+func (n *node) describeHealthy() string {
+	view := n.cluster.View()
+	text := health.Describe(n.knownCluster(), view.Members(), n.engine.Backups.BackupStatus(), view.BackupRuns())
+	if n.cluster.Standby() {
+		text = "This standby is replicating."
+	}
+	if n.dev {
+		text += " Development mode."
+	}
+	return text
 }
 
 // watchState runs every second. It drops the cached keys once an HSM outage has outlasted the grace period, and it

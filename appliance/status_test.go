@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,26 +22,26 @@ import (
 // finding.Kinds. An unlisted code would have no rank, no metric and no alert.
 func TestEveryReasonCodeIsRegistered(t *testing.T) {
 	found := map[string]bool{}
-	for _, pattern := range []string{"*.go", "finding/*.go", "internal/*/*.go", "../engine/membership/*.go",
-		"../engine/backups/*.go", "../engine/masterkeys/*.go", "../engine/nodes/*.go", "../engine/settings/*.go"} {
-		files, err := filepath.Glob(pattern)
+	raises := regexp.MustCompile(`(?m)^package finding$|finding\.Finding|nodes\.(Problem|Notice)|wire\.Reason|addCode\(`)
+	codes := regexp.MustCompile(`(?:\bCode(?::| =) +|addCode\([\w.]+, |Finding\{+\s*)"([a-z0-9-]+)"`)
+	for _, root := range []string{".", "../engine"} {
+		err := filepath.WalkDir(root, func(name string, _ fs.DirEntry, err error) error {
+			if err != nil || filepath.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+				return err
+			}
+			source, err := os.ReadFile(name)
+			if raises.Match(source) {
+				for _, m := range codes.FindAllSubmatch(source, -1) {
+					found[string(m[1])] = true
+				}
+			}
+			return err
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range files {
-			if strings.HasSuffix(name, "_test.go") {
-				continue
-			}
-			source, err := os.ReadFile(name)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, m := range regexp.MustCompile(`(?:\bCode: +|addCode\(\w+, |Finding\{+\s*)"([a-z-]+)"`).FindAllStringSubmatch(string(source), -1) {
-				found[m[1]] = true
-			}
-		}
 	}
-	if len(found) < 8 {
+	if len(found) < 55 {
 		t.Fatalf("found %v: the search is broken", found)
 	}
 	for code := range found {

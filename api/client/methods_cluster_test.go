@@ -28,6 +28,8 @@ var clusterRoutes = []routeTest{
 	{"remove a node", func(ctx context.Context, c *Client) (any, error) {
 		return c.RemoveMember(ctx, "n", wire.RemoveMemberRequest{Force: true, Reason: "r"})
 	}, `DELETE /api/v1/cluster/members/n {"force":true,"reason":"r"}`, `{}`, false},
+	{"accept a finding", func(ctx context.Context, c *Client) (any, error) { return c.AcceptFinding(ctx, "c") },
+		`POST /api/v1/cluster/accept-finding {"code":"c"}`, `{"code":"c"}`, false},
 	{"confirm clock", func(ctx context.Context, c *Client) (any, error) { return nil, c.ConfirmClock(ctx) },
 		`POST /api/v1/cluster/confirm-clock `, `{}`, false},
 	{"cancel legacy destruction", func(ctx context.Context, c *Client) (any, error) { return nil, c.CancelLegacyDestruction(ctx, 3) },

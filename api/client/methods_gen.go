@@ -2553,6 +2553,21 @@ func (c *Client) ConfirmClock(ctx context.Context) error {
 	return err
 }
 
+// AcceptFinding accepts a finding instead of fixing it.
+//
+// Only a finding that the health report lists as acceptable can be accepted. It is reported again if its detail
+// changes, or if it recurs after it was resolved. Requires cluster protocol version 6.
+//
+// It calls POST /api/v1/cluster/accept-finding. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) AcceptFinding(ctx context.Context, code string) (wire.AcceptedFinding, error) {
+	return call[wire.AcceptedFinding](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/accept-finding"),
+		body:          wire.AcceptFindingRequest{Code: code},
+		authenticated: true,
+	})
+}
+
 // TransferLeadership transfers leadership to another node.
 //
 // It calls POST /api/v1/cluster/transfer. It is not retried if the outcome of an attempt is unknown.

@@ -44,6 +44,7 @@ methods:
   verifyMAC: {note: "A nil error does not mean that the MAC is valid: check Valid."}
   verifyPassword: {note: "A nil error does not mean that the password is correct: check Valid."}
   encapsulate: {arguments: [key]}
+  acceptFinding: {arguments: [code]}
   keyEncrypt: {name: EncryptWithKey}
   keyDecrypt: {name: DecryptWithKey}
   random: {arguments: [bytes], result: random}

@@ -60,6 +60,8 @@ func clusterRoutes(l Limits) []route {
 		switchover,
 		writeRoute(l, http.MethodPost, clusterPath+"/confirm-clock", rbac.ConfirmClock,
 			withoutBody((*Server).confirmClock)),
+		writeRoute(l, http.MethodPost, clusterPath+"/accept-finding", rbac.AcceptFinding,
+			withBody((*Server).acceptFinding)),
 		writeRoute(l, http.MethodPost, clusterPath+"/seal", rbac.SealNode, withOptionalBody((*Server).seal)),
 		writeRoute(l, http.MethodPost, clusterPath+"/shutdown", rbac.ShutdownCluster,
 			withoutBody((*Server).shutdownCluster)),
@@ -100,7 +102,7 @@ func (s *Server) getCluster(x *exchange) error {
 		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups,
 		Tokens: status.HSMRedundancy, CACertificate: certificatesPEM(status.Trusted),
 		Members: make([]wire.ClusterMember, 0, len(status.Members)), Process: (*wire.NodeProcess)(status.Process),
-		Drill: s.config.State().Drill,
+		Drill: s.config.State().Drill, Health: s.healthReport(),
 	}
 	if u := status.Upgrade; u != nil {
 		resp.Upgrade, resp.UpgradeWarning = u.Detail+" "+u.NextStep, u.Warning

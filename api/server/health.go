@@ -53,6 +53,22 @@ func (s *Server) health() wire.State {
 	return state
 }
 
+// healthReport returns the findings of all nodes. Call it only after the caller has been authorized.
+func (s *Server) healthReport() *wire.HealthReport {
+	if s.config.HealthReport == nil {
+		return nil
+	}
+	return new(s.config.HealthReport())
+}
+
+func (s *Server) acceptFinding(x *exchange, in *wire.AcceptFindingRequest) error {
+	accepted, err := s.config.Engine.Membership.AcceptFinding(x.r.Context(), &x.call, in.Code)
+	if err != nil {
+		return err
+	}
+	return x.respond(wire.AcceptedFinding(accepted))
+}
+
 // OpenAPI returns the document that describes this API, in YAML. The caller must not change it.
 func OpenAPI() []byte { return api.Document }
 

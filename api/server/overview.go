@@ -13,7 +13,7 @@ func (s *Server) getOverview(x *exchange) error {
 	}
 	health := s.health()
 	resp := wire.Overview{
-		Summary: health.Summary, State: health.State, Reasons: health.Reasons,
+		Summary: health.Summary, State: health.State, Reasons: health.Reasons, Health: s.healthReport(),
 		Waiting: make([]wire.Waiting, 0, len(list)),
 	}
 	for _, w := range list {

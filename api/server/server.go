@@ -116,6 +116,9 @@ type Config struct {
 	// Health returns the node's state including all problems that require operator action, for /health/state and the
 	// overview. If nil, State is used.
 	Health func() wire.State
+	// HealthReport returns the findings of all nodes, for authenticated callers. It does not check the backup targets,
+	// so call it after Health or ClusterStatus. It may be nil.
+	HealthReport func() wire.HealthReport
 	// Ready returns nil if the node can serve requests, or the reason that it cannot. It must be fast and make no
 	// remote calls.
 	Ready func() error

@@ -160,6 +160,7 @@ var specialTriggers = map[string]map[int]trigger{
 		s.Peers.Skewed.Store(true)
 		s.undo = func() { s.Peers.Skewed.Store(false) }
 	}},
+	"acceptFinding":  {404: replaceInBody("acceptable", "unknown")},
 	"createBackup":   {409: duringBackup},
 	"rehearseBackup": {409: duringBackup},
 	"restoreBackup":  {409: duringBackup},

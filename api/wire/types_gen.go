@@ -1319,12 +1319,58 @@ type Reason struct {
 	Urgency string `json:"urgency,omitempty"`
 }
 
+// HealthReport is used in Overview.Health.
+//
+// The findings of a cluster and of each of its nodes.
+type HealthReport struct {
+	// The verdict is problems if any finding is more urgent than a notice, and otherwise unknown if a node did not
+	// report its findings. One of: healthy, problems, unknown.
+	Status string `json:"status"`
+	// A short summary that names the most severe finding, or reports that the cluster is healthy.
+	Summary string `json:"summary"`
+	// The cluster-wide findings, most severe first.
+	Findings []Reason `json:"findings"`
+	// The codes of the cluster-wide findings that can be accepted instead of fixed.
+	Acceptable []string `json:"acceptable,omitempty"`
+	// The current findings that have been accepted.
+	Accepted []AcceptedFinding `json:"accepted,omitempty"`
+	// The active members, sorted by name.
+	Nodes []NodeHealth `json:"nodes"`
+}
+
+// AcceptedFinding is the response of POST /api/v1/cluster/accept-finding.
+type AcceptedFinding struct {
+	Code string `json:"code"`
+	// The condition that was accepted.
+	Detail string `json:"detail"`
+}
+
+// NodeHealth is used in HealthReport.Nodes.
+//
+// A node's entry in a health report.
+type NodeHealth struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// One of: operational, degraded, failed, sealed, unknown.
+	State string `json:"state"`
+	// The node's findings, most severe first.
+	Findings []Reason `json:"findings"`
+}
+
+// AcceptFindingRequest is the request body of POST /api/v1/cluster/accept-finding.
+type AcceptFindingRequest struct {
+	// The finding's code.
+	Code string `json:"code"`
+}
+
 // Overview is the response of GET /api/v1/overview.
 type Overview struct {
 	// A short status summary that names the most severe finding, or reports that the node is healthy.
 	Summary string `json:"summary"`
 	// The state of the responding node. One of: unprovisioned, sealed, operational, degraded, failed.
 	State string `json:"state"`
+	// The findings of all nodes.
+	Health *HealthReport `json:"health,omitempty"`
 	// Findings that require operator action, most severe first.
 	Reasons []Reason `json:"reasons"`
 	// Decisions awaiting the caller, sorted by deadline.
@@ -3402,6 +3448,8 @@ type Cluster struct {
 	CanFail int `json:"can_fail"`
 	// A description of how many node failures the cluster can tolerate, with any recommended operator action.
 	FaultTolerance string `json:"fault_tolerance"`
+	// The findings of all nodes.
+	Health *HealthReport `json:"health,omitempty"`
 	// The remaining upgrade steps. Absent once the newest cluster protocol version is finalized.
 	Upgrade string `json:"upgrade,omitempty"`
 	// A reason not to finalize the upgrade yet: no current backup is known to exist.

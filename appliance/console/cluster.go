@@ -35,7 +35,10 @@ func membersTable(c *wire.Cluster) *table {
 		newest = max(newest, m.Now.LastIndex)
 	}
 	for _, m := range members {
-		row := []cell{linkCell(m.Name, "nodes", m.ID), memberHealth(m.Now), text(memberRole(m)), text("–"), text("–"), text("–"), text(m.Program)}
+		row := []cell{
+			linkCell(m.Name, "nodes", m.ID), memberHealth(c, m), text(memberRole(m)),
+			text("–"), text("–"), text("–"), text(m.Program),
+		}
 		if m.Now.Reachable {
 			row[3] = text(formatLag(newest - min(newest, m.Now.Applied)))
 			row[4] = text(strconv.FormatFloat(float64(m.Now.LogWriteUS)/1000, 'f', 1, 64) + " ms")
@@ -104,17 +107,6 @@ func canFinalize(c *wire.Cluster) bool {
 	return !slices.ContainsFunc(activeMembers(c), func(m *wire.ClusterMember) bool { return m.CommandVersion <= c.CommandVersion })
 }
 
-func memberHealth(now *wire.MemberState) cell {
-	switch {
-	case now.Healthy:
-		return stateCell("healthy")
-	case now.Reachable:
-		return stateCell("unhealthy")
-	default:
-		return stateCell("unreachable")
-	}
-}
-
 func memberRole(m *wire.ClusterMember) string {
 	switch now := m.Now; {
 	case m.Standby:
@@ -134,7 +126,12 @@ func memberRole(m *wire.ClusterMember) string {
 
 // memberAlert explains why a member is unhealthy. The reason of an unreachable member is a peer RPC error, which names
 // neither the node nor a fix.
-func memberAlert(m *wire.ClusterMember) *alert {
+func memberAlert(c *wire.Cluster, m *wire.ClusterMember) *alert {
+	if nodeHealth(c, m.ID).State == wire.StateSealed {
+		return &alert{
+			Level: "warn", Lines: []string{m.Name + " is sealed."}, Next: "Run 'cryptoserve unseal' on its host.",
+		}
+	}
 	if m.Now.Reachable {
 		return &alert{Level: "warn", Lines: []string{m.Name + ": " + m.Now.Reason}}
 	}
@@ -156,7 +153,8 @@ func nodesPage(v *request) (*page, error) {
 	}
 	if c.Voters <= 1 {
 		p.Alert.Level = "notice"
-	} else if c.CanFail <= 0 {
+	}
+	if c.Voters > 1 && c.CanFail <= 0 || toleranceReduced(&c) {
 		p.Alert.Level = "warn"
 	}
 	if c.Healthy < c.Majority {
@@ -165,7 +163,7 @@ func nodesPage(v *request) (*page, error) {
 	p.Sections = []section{{Title: "Members", Table: membersTable(&c)}}
 	for _, m := range activeMembers(&c) {
 		if m.Now.Reason != "" {
-			p.Sections[0].Alerts = append(p.Sections[0].Alerts, *memberAlert(m))
+			p.Sections[0].Alerts = append(p.Sections[0].Alerts, *memberAlert(&c, m))
 		}
 		if m.Now.MissingKeys != "" {
 			line := "The HSM of standby " + m.Name + " lacks " + m.Now.MissingKeys + "."
@@ -250,9 +248,9 @@ func nodePage(v *request) (*page, error) {
 		}
 		if m.Now != nil {
 			p.Buttons = v.buttons(m.ID, nodeActions(&c, m)...)
-			facts = append(facts, fact{"Health", memberHealth(m.Now)}, fact{"Role", text(memberRole(m))})
+			facts = append(facts, fact{"Health", memberHealth(&c, m)}, fact{"Role", text(memberRole(m))})
 			if m.Now.Reason != "" {
-				p.Alert = memberAlert(m)
+				p.Alert = memberAlert(&c, m)
 			}
 		} else {
 			facts = append(facts, fact{"Removed", timeCell(m.RemovedAt)})
@@ -260,7 +258,8 @@ func nodePage(v *request) (*page, error) {
 				p.Alert = &alert{Level: "notice", Lines: []string{m.StillKnows}}
 			}
 		}
-		p.Sections = []section{{Facts: facts}, {Title: "Certificates", Table: certificatesTable(&c, m.ID)}}
+		p.Sections = append([]section{{Facts: facts}}, findingsSections(v, nodeHealth(&c, m.ID).Findings, nil)...)
+		p.Sections = append(p.Sections, section{Title: "Certificates", Table: certificatesTable(&c, m.ID)})
 		return p, nil
 	}
 	return nil, errNotFound

@@ -128,6 +128,14 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
+		name: "accept-finding", permission: rbac.AcceptFinding, label: "Accept", title: "Accept the finding {}",
+		returnURL: nodesURL, command: "cryptoserve cluster accept-finding {}", notice: "The finding was accepted.",
+		run: func(v *request, code string, _ formValues) (outcome, error) {
+			_, err := v.api.AcceptFinding(v.ctx, code)
+			return outcome{}, err
+		},
+	},
+	{
 		name: "confirm-clock", permission: rbac.ConfirmClock, label: "Confirm clock",
 		title: "Confirm that the clock is correct", planName: "cluster.confirm-clock", returnURL: nodesURL,
 		command: "cryptoserve cluster confirm-clock", notice: "The clock is now trusted.",

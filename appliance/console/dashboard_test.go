@@ -64,6 +64,29 @@ func TestClusterTiles(t *testing.T) {
 	}
 }
 
+func TestOtherNodesFindingsAreShown(t *testing.T) {
+	c := healthyCluster()
+	disconnect(c, 1)
+	full := wire.Reason{Code: "data-disk-full", Detail: "Full.", Urgency: "page"}
+	c.Health = &wire.HealthReport{Status: wire.HealthProblems, Nodes: []wire.NodeHealth{
+		{ID: "node-10", Name: "node-10", State: wire.HealthUnknown},
+		{ID: "node-2", Name: "node-2", State: wire.StateOperational, Findings: []wire.Reason{full}},
+		{ID: "node-1", Name: "node-1", State: wire.StateSealed},
+	}}
+	for i, want := range []string{"unknown", "needs attention", "sealed"} {
+		if got := memberHealth(c, &c.Members[i]).Text; got != want {
+			t.Errorf("%s is %q, want %q", c.Members[i].Name, got, want)
+		}
+	}
+	o := &wire.Overview{State: wire.StateOperational, Health: c.Health}
+	if got := healthTile(o, healthyCluster()); got.Level != "warn" {
+		t.Errorf("got the tile %+v, want a warning", got)
+	}
+	if got := allFindings(o); len(got) != 1 || got[0].Detail != "Node node-2: Full." {
+		t.Errorf("got %+v, want the finding of node-2", got)
+	}
+}
+
 func TestBacklogSections(t *testing.T) {
 	if got := backlogSections(nil); got != nil {
 		t.Errorf("without a backlog: %+v", got)

@@ -59,7 +59,7 @@ func (v *request) remedies(code string) []link {
 	case "hsm-unavailable":
 		return page("HSMs", "tokens")
 	case "no-majority", "no-spare-node", "slow-disk", "clock-skew", "restart-needed", "records-put-back",
-		"state-conflict", "peer-diverged":
+		"state-conflict", "peer-diverged", "failure-tolerance-reduced", "sealed", "node-unreachable":
 		return page("Nodes", "nodes")
 	default:
 		return nil
@@ -126,15 +126,15 @@ func overviewPage(v *request) (*page, error) {
 		backups = listBackups(v)
 		p.Tiles = append(p.Tiles, backupTile(backups, now))
 	}
-	if !slices.ContainsFunc(o.Reasons, func(r wire.Reason) bool { return r.Urgency == "page" }) { // critical findings come first
+	findings := allFindings(&o)
+	// Critical findings come first.
+	if !slices.ContainsFunc(findings, func(r wire.Reason) bool { return r.Urgency == "page" }) {
 		p.Checklist = v.checklist(backups, cluster)
 	}
 	if v.can(rbac.ReadCluster) {
 		p.Tiles = append(p.Tiles, certificateTile(&o, cluster, now))
 	}
-	if len(o.Reasons) > 0 {
-		p.Sections = append(p.Sections, findingsSection(v, o.Reasons))
-	}
+	p.Sections = append(p.Sections, findingsSections(v, findings, o.Health)...)
 	if len(o.Waiting) > 0 || cluster == nil {
 		p.Sections = append(p.Sections, pendingSection(o.Waiting))
 	}
@@ -172,17 +172,6 @@ func listBackups(v *request) *wire.Backups {
 		return nil
 	}
 	return &b
-}
-
-// findingsSection lists the problems that the node has detected, most urgent first.
-func findingsSection(v *request, findings []wire.Reason) section {
-	t := &table{Columns: []string{"Severity", "Finding", ""}, Compact: true}
-	for _, r := range findings {
-		t.Rows = append(t.Rows, []cell{
-			severityCell(r.Urgency), {Text: sentence(r.Detail), Note: sentence(r.NextStep)}, {Buttons: v.remedies(r.Code)},
-		})
-	}
-	return section{Title: "Warnings", Table: t}
 }
 
 // pendingSection lists the approval and join requests that the user can decide.

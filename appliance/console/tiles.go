@@ -62,6 +62,10 @@ func healthTile(o *wire.Overview, c *wire.Cluster) tile {
 		return t.with("warn", "Degraded", detail)
 	case o.State != "operational":
 		return t.with("warn", "Degraded", "This node is "+o.State)
+	case o.Health != nil && o.Health.Status == wire.HealthProblems:
+		return t.with("warn", "Needs attention", "See the warnings below")
+	case o.Health != nil && o.Health.Status == wire.HealthUnknown:
+		return t.unknown("Not every node reported its findings")
 	default:
 		return t.with("good", "Healthy", detail)
 	}
@@ -77,6 +81,8 @@ func toleranceTile(c *wire.Cluster) tile {
 	switch {
 	case c.CanFail < 0:
 		return t.with("bad", value, detail)
+	case toleranceReduced(c):
+		return t.with("warn", value, detail)
 	case c.Voters == 1:
 		return t.with("quiet", value, "Single-node cluster")
 	case c.CanFail == 0:
@@ -84,6 +90,10 @@ func toleranceTile(c *wire.Cluster) tile {
 	default:
 		return t.with("good", value, detail)
 	}
+}
+
+func toleranceReduced(c *wire.Cluster) bool {
+	return c.Health != nil && hasFinding(c.Health.Findings, "failure-tolerance-reduced")
 }
 
 // hsmTile reports the HSMs as available only if every member has confirmed that its HSM responds.
@@ -193,7 +203,7 @@ func certificateTile(o *wire.Overview, c *wire.Cluster, now time.Time) tile {
 	switch total := len(activeMembers(c)); {
 	case !expiry.After(now):
 		return t.with("bad", "Expired", detail)
-	case hasFinding(o.Reasons, "certificate-ends"), use == "cluster", caExpiresSoon(use, expiry, now):
+	case hasFinding(allFindings(o), "certificate-ends"), use == "cluster", caExpiresSoon(use, expiry, now):
 		return t.with("warn", value, detail)
 	case len(reported) < total:
 		return t.with("quiet", value, fmt.Sprintf("%s; only %d of %d nodes reported", detail, len(reported), total))

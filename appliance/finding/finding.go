@@ -30,30 +30,20 @@ type Finding struct {
 	Detail, NextStep string
 }
 
-// Kind returns the declaration of the finding's code. An unknown code gets the highest urgency, Page.
-func (f *Finding) Kind() Kind {
-	if i := f.rank(); i < len(Kinds) {
-		return Kinds[i]
-	}
-	return node(f.Code, Page, "")
-}
-
 // Urgency returns the urgency of the finding's code.
-func (f *Finding) Urgency() Urgency { return f.Kind().Urgency }
+func (f *Finding) Urgency() Urgency { return KindOf(f.Code).Urgency }
 
-// rank returns the position of the finding's code in Kinds, or len(Kinds) for an unknown code.
-func (f *Finding) rank() int {
-	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Code == f.Code }); i >= 0 {
-		return i
-	}
-	return len(Kinds)
+// Covers reports whether the finding has the code, or is a cluster-wide emergency that may be reported in its place.
+func (f *Finding) Covers(code string) bool {
+	kind := KindOf(f.Code)
+	return f.Code == code || kind.Scope == Cluster && kind.Urgency == Page
 }
 
 // Sort sorts findings by urgency and then by consequence, most serious first. The sort is stable.
 func Sort(list []Finding) {
 	slices.SortStableFunc(list, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(slices.Index(urgencyOrder, a.Urgency()), slices.Index(urgencyOrder, b.Urgency())),
-			cmp.Compare(a.rank(), b.rank()))
+			cmp.Compare(rank(a.Code), rank(b.Code)))
 	})
 }
 
@@ -66,14 +56,7 @@ const (
 
 // CheckCluster returns the quorum, clock skew, slow disk, standby and FIPS mode findings. They include node names.
 func CheckCluster(s *membership.ClusterStatus) (list []Finding) {
-	if spare := s.Quorum.Spare(); s.Quorum.Voters >= 3 && spare <= 0 {
-		code := "no-spare-node"
-		if spare < 0 {
-			code = "no-majority"
-		}
-		what, next, _ := strings.Cut(s.FaultTolerance, "; ")
-		list = append(list, Finding{code, sentence(what), sentence(next)})
-	}
+	list = checkTolerance(s)
 	var slow, skewed []string
 	for i := range s.Members {
 		m := &s.Members[i]
@@ -131,27 +114,6 @@ func sentence(text string) string {
 		return ""
 	}
 	return strings.ToUpper(text[:1]) + text[1:] + "."
-}
-
-// Summary returns a short status text for findings that are sorted by urgency. It describes the most urgent finding, or
-// reports the node as healthy if all findings are only notices.
-func Summary(list []Finding, healthyDetail string) string {
-	serious := 0
-	for i := range list {
-		if list[i].Urgency() != Notice {
-			serious++
-		}
-	}
-	switch {
-	case serious > 1:
-		return fmt.Sprintf("%s This is the most urgent of %d problems.", list[0].Detail, serious)
-	case serious == 1:
-		return list[0].Detail
-	case len(list) > 0:
-		return fmt.Sprintf("Healthy. %s Notices: %d.", healthyDetail, len(list))
-	default:
-		return "Healthy. " + healthyDetail
-	}
 }
 
 // CheckExportable returns a finding for each master key generation that the HSM vendor's utility cannot back up.

@@ -1,6 +1,10 @@
 package finding
 
-import "cryptoserve/engine/membership"
+import (
+	"slices"
+
+	"cryptoserve/engine/membership"
+)
 
 // Scope is what a finding is about.
 type Scope string
@@ -17,6 +21,9 @@ type Kind struct {
 	Urgency Urgency
 	Scope   Scope
 	Meaning string // for docs/reference/findings.md, which 'make generate' writes
+	// Acceptable lets an operator accept a Cluster finding instead of fixing it. The acceptance applies to the finding's
+	// detail, which must therefore change only when the condition does.
+	Acceptable bool
 }
 
 func node(code string, u Urgency, meaning string) Kind {
@@ -25,6 +32,27 @@ func node(code string, u Urgency, meaning string) Kind {
 
 func cluster(code string, u Urgency, meaning string) Kind {
 	return Kind{Code: code, Urgency: u, Scope: Cluster, Meaning: meaning}
+}
+
+func acceptable(k Kind) Kind {
+	k.Acceptable = true
+	return k
+}
+
+// KindOf returns the declaration of a code. An unknown code gets the highest urgency, Page.
+func KindOf(code string) Kind {
+	if i := rank(code); i < len(Kinds) {
+		return Kinds[i]
+	}
+	return node(code, Page, "")
+}
+
+// rank returns the position of a code in Kinds, or len(Kinds) for an unknown code.
+func rank(code string) int {
+	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Code == code }); i >= 0 {
+		return i
+	}
+	return len(Kinds)
 }
 
 // Kinds lists every finding that a node can report. The order ranks the findings of one urgency by consequence, with
@@ -67,6 +95,10 @@ var Kinds = []Kind{
 	// Access may be compromised.
 	cluster("access-recovered", Ticket, "Access recovery was run on a node's host"),
 	node("hsm-weak-keys", Ticket, "The HSM protects keys less than requested"),
+	// The cluster has lost a node.
+	node("sealed", Ticket, "The node is sealed"),
+	node("node-unreachable", Ticket, "The node did not respond to its peers, so its findings are unknown"),
+	acceptable(cluster("failure-tolerance-reduced", Ticket, "Unavailable or removed voters lower failure tolerance")),
 	// Some requests fail.
 	node("hsm-key-unusable", Ticket, "A key that exists only in an HSM failed its test"),
 	node("key-store-unavailable", Ticket, "A key store is unavailable"),
@@ -107,6 +139,7 @@ var Kinds = []Kind{
 	node("address-unreachable", Notice, "Other hosts cannot reach a configured address"),
 	node("unit-depends-on-share", Notice, "A systemd drop-in keeps the service from starting without a share"),
 	node("name-not-applied", Notice, "The node keeps its previous name"),
+	node("findings-unknown", Notice, "The node's version does not report its findings to its peers"),
 	cluster("upgrade-not-finalised", Notice, "An upgrade has not been finalized"),
 	node("standby", Notice, "The node is a standby and serves no requests"),
 }

@@ -42,6 +42,9 @@ func TestReference(t *testing.T) {
 		} else if k.Urgency != Notice {
 			t.Errorf("%s has no entry in the alert runbook", k.Code)
 		}
+		if k.Acceptable {
+			k.Meaning += ". Can be [accepted](../operate/monitoring.md#accept-a-finding)"
+		}
 		fmt.Fprintf(&want, "| %s | %s | %s | %s |\n", code, k.Urgency, k.Scope, k.Meaning)
 	}
 	if *updateReference {

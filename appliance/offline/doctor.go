@@ -152,6 +152,9 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 		d.fail(r.Code, r.Detail, r.NextStep)
 	}
 	d.printf("\n%s", state.Summary)
+	if state.CanFail != nil {
+		d.printf("This check covers one node. For the findings of all nodes, log in and run 'cryptoserve status'.")
+	}
 }
 
 // fetchState requests /health/state from the node on this host.

@@ -35,6 +35,8 @@ var notVerifiers = []string{
 	// Digests, algorithm names and key material.
 	"AuditLog.Root", "BackupRun.Digest", "history.Restoring", "Import.Hash", "KeyCheckValues.WrapSecret", "KeyTransfer.WrapSecret",
 	"Version.Hash",
+	// Names of findings.
+	"AcceptedFinding.Code",
 }
 
 // TestEveryCredentialIsDeclared requires a revocation for each kind, and a kind for each field that can verify one.

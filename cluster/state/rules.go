@@ -128,6 +128,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(decideClusterSettings, changesAndRevokes),
 		ruleFor(recordBackup, noEffects),
 		ruleFor(setBackupReview, noEffects),
+		ruleFor(setAcceptedFinding, noEffects),
 		ruleFor(beginRestore, noEffects),
 		ruleFor(restoreRecords, changesAndRevokes),
 		ruleFor(finishRestore, noEffects),

@@ -73,6 +73,9 @@ func (p *Peers) configure(c *engine.Config) {
 		p.record("restart %s by %s", id, by)
 		return nil
 	}
+	c.Membership.AcceptableFinding = func(code string) string {
+		return map[string]string{"acceptable": "The condition."}[code]
+	}
 	c.Membership.NewAuthority = func(context.Context) (entity.Authority, error) {
 		return entity.Authority{Certificate: []byte("next CA"), Key: []byte("next CA key")}, nil
 	}

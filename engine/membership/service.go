@@ -29,6 +29,9 @@ type Config struct {
 	Upgrade func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
 	// Restart restarts a node into the version that it runs.
 	Restart func(ctx context.Context, id, by string, interrupt bool) error
+	// AcceptableFinding returns the detail of the current finding with a code, or "" if there is none that can be
+	// accepted.
+	AcceptableFinding func(code string) string
 }
 
 // Deps holds the parts of the engine that the service uses. All are required.

@@ -115,6 +115,7 @@ automatically.`,
 		a.clusterShutdownCommand(),
 		a.clusterResumeCommand(),
 		a.confirmClockCommand(),
+		a.acceptFindingCommand(),
 		a.clusterDigestCommand(),
 		a.finalizeCommand(),
 		{
@@ -153,6 +154,13 @@ The exit code is 4 if too few nodes are available to commit writes.`,
 				{"cluster CA", "SHA-256 " + s.CAFingerprint},
 			}.addIfSet("backups", s.Backups).addIfSet("HSM redundancy", s.Tokens).addIfSet("upgrade", s.Upgrade).
 				addIfSet("upgrade warning", s.UpgradeWarning).addReasons("notice", s.Notices)
+			if report := s.Health; report != nil {
+				others := *report // the notices above also name the affected tenants
+				others.Findings = slices.DeleteFunc(slices.Clone(report.Findings), func(f wire.Reason) bool {
+					return slices.ContainsFunc(s.Notices, func(n wire.Reason) bool { return n.Code == f.Code })
+				})
+				view = view.addIfSet("health", report.Summary).addHealth("finding", &others)
+			}
 			err = a.print(s, slices.Concat(drillView(s.Drill), view, table{nil}, membersView(s, false), table{nil},
 				certificatesView(s), nodeHSMsView(s), standbysView(s), backlogView(s.Backlog)))
 			if err == nil && s.CanFail < 0 {

@@ -27,8 +27,9 @@ func (a *app) doctorCommand() *cobra.Command {
 	var config string
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Diagnose a node and suggest fixes",
-		Long: `Check a node and its cluster for problems and suggest a fix for each. With --config, also
-check this host's clock, disks and certificates; the node does not need to be running.
+		Long: `Check a node and its cluster for problems and suggest a fix for each. If you are logged
+in, the check includes the findings of every node. With --config, check the local node and
+this host's clock, disks and certificates; the node does not need to be running.
 
 The exit code is 0 if no problems are found, 1 if there are problems and 4 if the node is
 not serving or is unreachable.`,
@@ -42,17 +43,20 @@ not serving or is unreachable.`,
 			if err != nil {
 				return err
 			}
-			state, err := a.nodeState(cmd.Context(), to)
+			d, err := a.diagnose(cmd.Context(), to, true)
 			if err != nil {
 				return &hintError{err: err, hint: "on the node's host, run 'cryptoserve doctor --config " + daemonConfig + "'"}
 			}
-			if err := a.print(state, table{{"summary", cmp.Or(state.Summary, "The node is "+state.State+".")}}.addReasons("finding", state.Reasons)); err != nil {
+			state := d.State
+			view := table{{"summary", cmp.Or(d.summary(state), "The node is "+state.State+".")}}
+			if err := a.print(d, d.addFindings(view, "finding", state)); err != nil {
 				return err
 			}
 			switch {
 			case state.State != wire.StateOperational && state.State != wire.StateDegraded:
 				return &hintError{err: fmt.Errorf("%w (state: %s)", errNotReady, stripControlChars(state.State)), hint: "follow the next steps above"}
-			case slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool { return r.Urgency != urgencyNotice }):
+			case d.Health != nil && d.Health.Status == wire.HealthProblems,
+				slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool { return r.Urgency != urgencyNotice }):
 				return &hintError{err: errDoctorFailed, hint: "follow the next steps above"}
 			}
 			return nil

@@ -20,14 +20,15 @@ func (a *app) statusCommand() *cobra.Command {
 	cmd := a.localFlag(&cobra.Command{
 		Use: "status", Short: "Show a node's status",
 		Long: `Show a node's state, the reasons for it and the recommended next steps. No login is
-required. If you are logged in, the output also lists requests that await your approval.
-If no server is configured, the command queries the node on this host, which requires root
-or the service account.
+required. If you are logged in, the output also lists the findings of every node and the
+requests that await your approval. If the node does not answer, another node that your
+login knows reports instead. If no server is configured, the command queries the node on
+this host, which requires root or the service account.
 
 The exit code is 0 if the node is serving (operational or degraded) and 4 if it is not
 serving or is unreachable. With --wait, the command first waits up to --timeout for the
-node to pass its readiness probe. Use it after restarting a node, before you restart the
-next one.`,
+node to pass its readiness probe, and reports only that node. Use it after restarting a
+node, before you restart the next one.`,
 		Example: `  cryptoserve status
   cryptoserve status --server https://node-1:8443 --ca ca.pem
   cryptoserve status --wait --timeout 5m --output json`,
@@ -41,11 +42,12 @@ next one.`,
 			if err != nil {
 				return err
 			}
-			state, err := a.nodeState(cmd.Context(), to)
+			d, err := a.diagnose(cmd.Context(), to, !wait)
 			if err != nil {
 				return err
 			}
-			view := append(drillView(state.Drill).addIfSet("summary", state.Summary),
+			state := d.State
+			view := append(drillView(state.Drill).addIfSet("summary", d.summary(state)),
 				table{{"state", state.State}, {"node", state.Node}, {"cluster", state.Cluster}, {"version", state.Version}}...)
 			switch days := state.AuditDaysLeft; {
 			case days >= 3650:
@@ -53,11 +55,11 @@ next one.`,
 			case days > 0:
 				view = append(view, []any{"audit disk", fmt.Sprintf("full in about %d days", days)})
 			}
-			view = view.addReasons("reason", state.Reasons)
-			for _, w := range a.pendingApprovals(cmd.Context()) {
+			view = d.addFindings(view, "reason", state)
+			for _, w := range d.waiting {
 				view = append(view, []any{"pending decision", w.Kind + " " + w.ID + ": " + w.What + ", due " + w.Due}, []any{"next step", w.NextStep})
 			}
-			if err := a.print(state, view); err != nil || serves(&state) {
+			if err := a.print(d, view); err != nil || serves(state) {
 				return cmp.Or(err, notReady)
 			}
 			return &hintError{
@@ -76,24 +78,6 @@ func drillView(drill bool) table {
 		return nil
 	}
 	return table{{"mode", "DRILL, not production"}}
-}
-
-// pendingApprovals returns the items that await the logged-in user's decision. It returns nil without a saved session
-// or on any error.
-func (a *app) pendingApprovals(ctx context.Context) []wire.Waiting {
-	to, err := a.connection(true)
-	if err != nil || !to.saved || a.output != outputTable {
-		return nil
-	}
-	c, err := a.connect(to)
-	if err != nil {
-		return nil
-	}
-	overview, err := callWithTimeout(ctx, a, c, (*client.Client).Overview)
-	if err != nil {
-		return nil
-	}
-	return overview.Waiting
 }
 
 // addReasons appends each reason under the given label, followed by its next step.

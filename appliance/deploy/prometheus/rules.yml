@@ -174,6 +174,30 @@ groups:
           summary: "The cluster has no failure tolerance left"
           description: "Service is unaffected, but one more node failure causes quorum loss."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveonemorefailurestopswrites
+      - alert: CryptoServeFailureToleranceReduced
+        expr: cryptoserve_finding{code="failure-tolerance-reduced"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The cluster tolerates fewer failures than before"
+          description: "A voter is unavailable or was removed. Restore the tolerance, or accept the finding."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservefailuretolerancereduced
+      - alert: CryptoServeNodeSealed
+        expr: cryptoserve_finding{code="sealed"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Another node is sealed"
+          description: "It serves no requests until it is unsealed. Run 'cryptoserve status' for its name."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenodesealed
+      - alert: CryptoServeNodeUnreachable
+        expr: cryptoserve_finding{code="node-unreachable"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Another node does not respond to this one"
+          description: "Its findings are unknown. Run 'cryptoserve status' for its name."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenodeunreachable
       - alert: CryptoServeSettingsUnavailable
         expr: cryptoserve_finding{code="settings-unavailable"} == 1
         for: 5m

@@ -22,6 +22,9 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-stalled"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="failure-tolerance-reduced"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="sealed"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="node-unreachable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-archive-behind"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="quota-nearly-full"}', values: '1x15'}
@@ -82,6 +85,9 @@ tests:
           - {labels: '{alertname="CryptoServeMasterKeyRotationStalled"}', value: 1}
           - {labels: '{alertname="CryptoServeNoMajority"}', value: 1}
           - {labels: '{alertname="CryptoServeOneMoreFailureStopsWrites"}', value: 1}
+          - {labels: '{alertname="CryptoServeFailureToleranceReduced"}', value: 1}
+          - {labels: '{alertname="CryptoServeNodeSealed"}', value: 1}
+          - {labels: '{alertname="CryptoServeNodeUnreachable"}', value: 1}
           - {labels: '{alertname="CryptoServeDataDiskFull"}', value: 1}
           - {labels: '{alertname="CryptoServeAuditArchiveBehind"}', value: 1}
           - {labels: '{alertname="CryptoServeQuotaNearlyFull"}', value: 1}
@@ -153,6 +159,9 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-stalled"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="failure-tolerance-reduced"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="sealed"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="node-unreachable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-archive-behind"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="quota-nearly-full"}', values: '0x60'}

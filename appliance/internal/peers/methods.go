@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/compliance"
@@ -19,6 +20,8 @@ var (
 	methodAuthority = newMethod("authority", empty, asBytes)
 	// methodFacts returns a node's Facts.
 	methodFacts = newQuery("facts", empty, asJSON[Facts]())
+	// methodHealth returns a node's state and findings.
+	methodHealth = newQuery("health", empty, asJSON[wire.NodeHealth]())
 	// methodSpent reports how much the calling node has decrypted, so that peers can update their decryption budget
 	// counts.
 	methodSpent = newMethod("spent", asJSON[[]usecase.Spent](), empty)

@@ -178,6 +178,10 @@ var clusterCommands = []generator{
 		return command.SetBackupReview{Review: review}
 	},
 	func(g *gen) command.Command {
+		accepted := entity.AcceptedFinding{Code: "code", Detail: oneOf(g.world, "", "a", "b")}
+		return command.SetAcceptedFinding{Finding: accepted}
+	},
+	func(g *gen) command.Command {
 		return command.Once{ID: [16]byte(g.bytes()), After: g.site.index, Command: statetest.Encoded(setUserStatus(g))}
 	},
 }

@@ -256,6 +256,7 @@ var (
 	ShutdownCluster  = define("cluster.shutdown", operator, mutating, ConfirmName, EventUpdate)
 	SwitchOver       = define("cluster.switchover", operator, mutating, ConfirmPlan, EventUpdate)
 	ConfirmClock     = define("cluster.confirm-clock", operator, mutating, ConfirmPlan, EventUpdate)
+	AcceptFinding    = define("cluster.accept-finding", operator, mutating, NoConfirm, EventUpdate)
 )
 
 // Cluster settings. Some of them also require the owner role; see package settings.

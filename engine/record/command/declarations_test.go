@@ -34,7 +34,7 @@ var notAuthored = map[string]string{
 		ReleaseAuditHold RemoveClientKey RemoveMember RemovePasskey RenewKMIPCertificate RenewOpaqueToken RequestJoin
 		ResealKeys ResetMembers RestoreRecords RevokeAccess RevokeApplicationTokens RevokeCredential RevokeOpaqueToken
 		RevokeRefresh RotateContext RotateKey RotateRefresh ScheduleDestruction ScheduleSecretDestruction
-		ScheduleTenantDeletion SetApplicationStatus SetBackupReview SetBackupSchedule
+		ScheduleTenantDeletion SetAcceptedFinding SetApplicationStatus SetBackupReview SetBackupSchedule
 		SetContextStatus SetCustodians SetKeyDisabled
 		SetKeyRotation SetMinimumVersion SetSecretDeleted SetStandby SetTenantStatus SetUserRoles SetUserStatus
 		SetVersionState ShredLegacy ShredSecrets StartHistory Tick TouchSession UpdateKMIPObject UpdateMember
@@ -73,7 +73,7 @@ var notApprovable = map[string]string{
 		RecordCheckpoint RecoverKMIPObject RedeemDevice ReleaseAuditHold RemoveClientKey RemoveMember RemovePasskey
 		RenewKMIPCertificate RenewOpaqueToken RequestJoin ResealKeys ResetMembers RevokeAccess RevokeApplicationTokens
 		RevokeCredential RevokeOpaqueToken RevokeRefresh RotateContext RotateRefresh SetApplicationKey
-		SetApplicationStatus SetAuditHold SetBackupReview SetBackupSchedule
+		SetAcceptedFinding SetApplicationStatus SetAuditHold SetBackupReview SetBackupSchedule
 		SetContextStatus SetCustodians SetIssuerKeys
 		SetKeyDisabled SetKeyRotation SetMinimumVersion SetPassword SetSecretDeleted SetSecretMetadata SetStandby
 		SetTenantStatus SetUserRoles SetUserStatus SetVersionState StartHistory Tick TouchSession

@@ -389,6 +389,7 @@ var examples = [len(kinds)]Command{
 		Replaced:    UpdateKMIPObject{Secret: secretRef, Object: fullKMIPObject, At: 1760000000120, UndoUntil: 1760000000131},
 		Replacement: NewKMIPObject{Version: fullSecretVersion, Object: fullKMIPObject},
 	},
+	147: SetAcceptedFinding{entity.AcceptedFinding{Code: "failure-tolerance-reduced", Detail: "2 of 2"}},
 	146: SetBackupReview{entity.BackupReview{
 		Revision: 2, Checked: 7, Settled: []string{"backup_1"},
 		Held:     []entity.HeldBackup{{ID: "backup_3", Reason: entity.HoldUnseen, Node: "node_1", Includes: []string{"backup_2"}}},

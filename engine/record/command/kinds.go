@@ -159,6 +159,7 @@ var kinds = [...]kind{
 	144: kindOf[RekeyKMIPObject](5),
 	145: kindOf[ConfigureSecretStore](5),
 	146: kindOf[SetBackupReview](6),
+	147: kindOf[SetAcceptedFinding](6),
 }
 
 // kind describes one command type.

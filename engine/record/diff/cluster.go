@@ -20,6 +20,11 @@ func cluster(c *entity.Cluster) *object {
 	}
 	o.hidden("recovery_credential", string(c.Credential))
 	o.flag("dual_control", c.TwoPeople)
+	var accepted []string
+	for _, f := range c.Accepted {
+		accepted = append(accepted, f.Code+": "+f.Detail)
+	}
+	list(o, "accepted_findings", accepted)
 	if s := c.Backups; s != nil {
 		set(o, "backup_every_minutes", s.EveryMinutes)
 		set(o, "backup_target", s.Target)

@@ -75,6 +75,8 @@ type Cluster struct {
 	MigratedFrom string `cbor:"31,keyasint,omitempty"`
 	// BackupReview is nil until a check of the backup targets has something to record.
 	BackupReview *BackupReview `cbor:"40,keyasint,omitempty" since:"6"`
+	// Accepted has at most one entry for each finding code.
+	Accepted []AcceptedFinding `cbor:"41,keyasint,omitempty" since:"6"`
 }
 
 // Authority is a CA: a DER certificate and a private key protected like Cluster.CAKey.

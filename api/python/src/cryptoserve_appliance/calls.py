@@ -1361,6 +1361,11 @@ def confirm_clock() -> Request[dict[str, object]]:
     return Request("POST", "/api/v1/cluster/confirm-clock", {})
 
 
+def accept_finding(body: wire.AcceptFindingRequest) -> Request[wire.AcceptedFinding]:
+    """Accepts a finding instead of fixing it."""
+    return Request("POST", "/api/v1/cluster/accept-finding", body)
+
+
 def transfer_leadership(body: wire.TransferRequest) -> Request[dict[str, object]]:
     """Transfers leadership to another node."""
     return Request("POST", "/api/v1/cluster/transfer", body)

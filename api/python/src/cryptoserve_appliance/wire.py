@@ -801,9 +801,35 @@ class Reason(TypedDict):
     urgency: NotRequired[str]
 
 
+class HealthReport(TypedDict):
+    status: str
+    summary: str
+    findings: list[Reason]
+    acceptable: NotRequired[list[str]]
+    accepted: NotRequired[list[AcceptedFinding]]
+    nodes: list[NodeHealth]
+
+
+class NodeHealth(TypedDict):
+    id: str
+    name: str
+    state: str
+    findings: list[Reason]
+
+
+class AcceptFindingRequest(TypedDict):
+    code: str
+
+
+class AcceptedFinding(TypedDict):
+    code: str
+    detail: str
+
+
 class Overview(TypedDict):
     summary: str
     state: str
+    health: NotRequired[HealthReport]
     reasons: list[Reason]
     waiting: list[Waiting]
 
@@ -2239,6 +2265,7 @@ class Cluster(TypedDict):
     majority: int
     can_fail: int
     fault_tolerance: str
+    health: NotRequired[HealthReport]
     upgrade: NotRequired[str]
     upgrade_warning: NotRequired[str]
     notices: NotRequired[list[Reason]]

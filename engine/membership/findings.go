@@ -1,0 +1,33 @@
+package membership
+
+import (
+	"context"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+// AcceptFinding accepts the current condition of a finding, so that the nodes stop reporting it as a problem.
+func (s *Service) AcceptFinding(ctx context.Context, c *usecase.Call, code string) (entity.AcceptedFinding, error) {
+	r := c.Begin(rbac.AcceptFinding)
+	accepted := entity.AcceptedFinding{Code: code}
+	err := s.base.ChangeAs(ctx, c, &r, rbac.AcceptFinding, func(*entity.User) (command.Command, error) {
+		if cluster := s.store.View().Cluster(); cluster == nil || !cluster.Since6() {
+			return nil, fault.New(fault.Conflict, "engine.cluster", "accepting a finding requires cluster protocol "+
+				"version 6; upgrade every node, then run 'cryptoserve cluster finalise 6'")
+		}
+		if s.config.AcceptableFinding != nil {
+			accepted.Detail = s.config.AcceptableFinding(code)
+		}
+		if accepted.Detail == "" {
+			return nil, fault.New(fault.NotFound, "engine.cluster", "no current finding with this code can be "+
+				"accepted; run 'cryptoserve status' for the findings and their next steps")
+		}
+		r.Resource = code
+		return command.SetAcceptedFinding{Finding: accepted}, nil
+	})
+	return accepted, err
+}

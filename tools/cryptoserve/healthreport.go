@@ -1,0 +1,172 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/credentials"
+	"cryptoserve/api/wire"
+)
+
+const (
+	// answerTimeout is how long a node has to answer its readiness probe before a peer is asked instead.
+	answerTimeout = 3 * time.Second
+	// reportTimeout limits a request for a health report, for which a node waits up to three seconds for its peers.
+	reportTimeout = 6 * time.Second
+)
+
+// diagnosis is the output of 'status' and 'doctor'.
+type diagnosis struct {
+	*wire.State // of the selected node; nil if it did not answer
+
+	// Health is nil unless the caller is logged in.
+	Health *wire.HealthReport `json:"health,omitempty"`
+	// Peer is the state of the node that answered instead of the selected one.
+	Peer *wire.State `json:"peer,omitempty"`
+
+	waiting  []wire.Waiting // decisions that await the user of the saved session
+	loggedIn bool
+}
+
+// diagnose queries the selected node, and asks it about all nodes if withReport is set. If the node does not answer,
+// diagnose prints a peer's report, if it can get one, and still returns the error.
+func (a *app) diagnose(ctx context.Context, to connection, withReport bool) (*diagnosis, error) {
+	user, err := a.connection(true)
+	d := &diagnosis{loggedIn: err == nil}
+	peers := user.peers()
+	if peers != "" {
+		if _, err := callWithin(ctx, a, to, answerTimeout, (*client.Client).Readiness); exitCode(err) == exitNotReady {
+			user.server, user.local = peers, nil
+			return nil, a.printPeerReport(ctx, d, user, &hintError{
+				err:  fmt.Errorf("%s did not answer: %w", to.server, err),
+				hint: "check the node's host, service and network",
+			})
+		}
+	}
+	state, err := a.nodeState(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	d.State = &state
+	if withReport {
+		a.addReport(ctx, d, user, &state)
+	}
+	return d, nil
+}
+
+// peers returns the other addresses of the cluster that the saved session or the token file names.
+func (c *connection) peers() string {
+	var known string
+	switch {
+	case c.session != nil:
+		known = c.session.Nodes()
+	case c.app != nil && credentials.SameCluster(c.app.Nodes(), c.server):
+		known = c.app.Nodes()
+	}
+	selected := func(server string) bool { return credentials.SameCluster(server, c.server) }
+	return strings.Join(slices.DeleteFunc(credentials.SplitServers(known), selected), ",")
+}
+
+// printPeerReport prints what one of the peers reports, and returns the selected node's failure.
+func (a *app) printPeerReport(ctx context.Context, d *diagnosis, peers connection, failure error) error {
+	state, err := callWithin(ctx, a, peers, reportTimeout, (*client.Client).State)
+	if err != nil {
+		return failure
+	}
+	d.Peer = &state
+	a.addReport(ctx, d, peers, &state)
+	view := table{{"state", "unreachable"}, {"reported by", state.Node + " (" + state.State + ")"}}
+	view = view.addIfSet("summary", d.summary(&state))
+	if err := a.print(d, d.addFindings(view, "reason", &state)); err != nil {
+		return err
+	}
+	return failure
+}
+
+// addReport fetches the health report from a node with the given state. A failure leaves the report out, because the
+// exit code of 'status' depends only on the state.
+func (a *app) addReport(ctx context.Context, d *diagnosis, user connection, state *wire.State) {
+	standby := slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool { return r.Code == "standby" })
+	if !d.loggedIn || !serves(state) || standby { // such a node cannot authenticate the caller
+		return
+	}
+	overview, err := callWithin(ctx, a, user, reportTimeout, (*client.Client).Overview)
+	d.loggedIn = exitCode(err) != exitDenied
+	d.Health = overview.Health
+	if user.saved {
+		d.waiting = overview.Waiting
+	}
+}
+
+// callWithin sends a request with a deadline that is shorter than --timeout.
+func callWithin[T any](
+	ctx context.Context, a *app, to connection, limit time.Duration,
+	request func(*client.Client, context.Context) (T, error),
+) (T, error) {
+	c, err := a.connect(to)
+	if err != nil {
+		return *new(T), err
+	}
+	defer c.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return callWithTimeout(ctx, a, c, request)
+}
+
+// summary returns the cluster's summary, or else that of the node that answered.
+func (d *diagnosis) summary(node *wire.State) string {
+	if d.Health != nil {
+		return d.Health.Summary
+	}
+	return node.Summary
+}
+
+// addFindings appends the health report, or else the findings of the node that answered.
+func (d *diagnosis) addFindings(view table, label string, node *wire.State) table {
+	if d.Health != nil {
+		return view.addHealth(label, d.Health)
+	}
+	view = view.addReasons(label, node.Reasons)
+	switch {
+	case node.CanFail == nil: // standalone, or without quorum
+		return view
+	case d.loggedIn:
+		return append(view, []any{"scope", "one node; the findings of other nodes are not shown"})
+	default:
+		return append(view, []any{"scope", "one node; log in to see the findings of all nodes"})
+	}
+}
+
+// addHealth appends the cluster's findings, and then each node's state and findings.
+func (t table) addHealth(label string, report *wire.HealthReport) table {
+	t = t.addReasons(label, report.Findings)
+	for _, f := range report.Accepted {
+		t = append(t, []any{"accepted", f.Code + ": " + f.Detail})
+	}
+	for _, n := range report.Nodes {
+		if len(report.Nodes) > 1 {
+			t = append(t, []any{"member", n.Name + ": " + n.State})
+		}
+		t = t.addReasons(label, n.Findings)
+	}
+	return t
+}
+
+func (a *app) acceptFindingCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "accept-finding CODE", Short: "Accept a finding instead of fixing it",
+		Long: `Accept a finding whose next step offers this, such as the lower failure tolerance of a
+cluster that you have made smaller. The finding then raises no alert and is listed as
+accepted. It is reported again if its condition changes, or recurs after it was resolved.`,
+		Example: "  cryptoserve cluster accept-finding failure-tolerance-reduced",
+		RunE: printResultOfArg(a, (*client.Client).AcceptFinding, func(f wire.AcceptedFinding) table {
+			return table{{"accepted", f.Code + ": " + f.Detail}}
+		}),
+	}
+}
