@@ -2,12 +2,14 @@ package appliance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/auditing"
+	"cryptoserve/cluster"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
@@ -93,12 +95,14 @@ func (n *node) selectArchive(c *config.Config) {
 	n.archive.Set(c.Audit.Archive, n.currentBackupTargets(), n.audit)
 }
 
-// flushArchive makes the final upload of a clean stop. It does not delay a seal, a restart or a stop after a failure.
+// flushArchive makes the final upload of a clean stop or a removal. It does not delay a seal, a restart or a stop after
+// a failure.
 func (n *node) flushArchive(ctx context.Context, failure error) {
-	if failure != nil {
+	removed := errors.Is(failure, cluster.ErrRemoved)
+	if failure != nil && !removed {
 		return
 	}
-	if err := n.archive.Flush(ctx); err != nil {
+	if err := n.archive.Flush(ctx, n.signer, removed); err != nil {
 		n.log.Warn("failed to archive the last audit records; archiving resumes at the next start", "error", err)
 	}
 }

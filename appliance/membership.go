@@ -108,6 +108,7 @@ func (n *node) servePeers() {
 		Identity: n.identity, Dir: n.cfg.Dir(), Audit: n.audit, HSM: n.hsm, Cluster: n.openedCluster.Load,
 		Peers: n.peers, Witnesses: n.cfg.Audit.Witnesses, Log: n.peerLog(),
 	})
+	n.archive.ServeHeartbeats(n.signer)
 	peers.MethodSeal.Handle(n.peers, n.handleSeal)
 	peers.MethodShutdown.Handle(n.peers, n.handleShutdown)
 	peers.MethodUpgrade.Handle(n.peers, n.restartHandler(rbac.UpgradeNode))

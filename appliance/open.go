@@ -300,7 +300,7 @@ func (n *node) openEngine() error {
 		Applications: applications.Config{ClientCA: n.pki},
 		Audit: auditquery.Config{
 			Signed: n.signer, Witnesses: n.cfg.Audit.WitnessKeys(), Search: n.auditLogs.Search,
-			Usage: n.auditLogs.Usage, Extents: n.auditLogs.Extents, Lines: n.auditLogs.Lines,
+			Usage: n.auditLogs.Usage, Extents: n.auditLogs.Extents, Lines: n.auditLogs.Lines, Archive: n.archive.Store,
 		},
 	})
 	if err != nil {

@@ -82,6 +82,8 @@ type Report struct {
 	Findings []Finding `json:"findings"`
 	// Unproven describes the properties that the export cannot prove.
 	Unproven []string `json:"unproven"`
+	// Notes describes limits of the evidence that do not change the verdict.
+	Notes []string `json:"notes,omitempty"`
 
 	receiptFound bool            // the receipt's record is in the export
 	checked      map[string]bool // the files whose contents are accounted for; see verifyfiles.go
@@ -282,6 +284,9 @@ func (r *Report) String() string {
 	if r.Own {
 		fmt.Fprintf(&b, "keys: using the trust policy from the export itself (SHA-256 %s); compare it with the "+
 			"output of 'cryptoserve audit policy', or pass --policy\n", r.PolicySum)
+	}
+	for _, text := range r.Notes {
+		fmt.Fprintf(&b, "note: %s\n", oneLine(text))
 	}
 	for _, text := range r.Unproven {
 		fmt.Fprintf(&b, "not proven: %s\n", oneLine(text))

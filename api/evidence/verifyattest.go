@@ -82,6 +82,11 @@ func (r *Report) checkAttestation(f exportDir, policy *checkpoint.Policy) (none 
 	if r.Scope, r.SignedAt = &says.Scope, by.SignedAt; err != nil {
 		a.until = time.Time{}
 	}
+	for _, l := range says.Logs {
+		if l.Note != "" {
+			r.Notes = append(r.Notes, l.Node+": "+l.Note)
+		}
+	}
 	for _, gap := range says.Gaps {
 		r.addUnproven("%s: records of this period may be missing: %s; choose a later start, and use an earlier "+
 			"export for the rest", gap.Node, gap.Reason)

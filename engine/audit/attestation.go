@@ -40,6 +40,7 @@ type AttestedLog struct {
 	// Expired reports that retention may have removed records of the interval, which would precede the extent.
 	Expired bool   `json:"expired,omitempty"`
 	Problem string `json:"problem,omitempty"` // why the extent could not be determined
+	Note    string `json:"note,omitempty"`    // a limit of the evidence that does not change the verdict
 }
 
 // AttestedGap explains why records of a node are unavailable.

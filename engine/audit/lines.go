@@ -57,11 +57,16 @@ func (l *Log) Lines(ctx context.Context, q LinesQuery) ([]byte, error) {
 	if run.Last > last {
 		text = linesUpTo(text, last)
 	}
-	if q.Tenant != "" {
-		s := newSearch(&Query{Tenant: q.Tenant, Appliance: q.Appliance})
-		text = withhold(text, func(line []byte) bool { return s.visible(line) || IsTally(line) })
+	return q.Withhold(text), nil
+}
+
+// Withhold reduces the records that the query may not see to their sequence numbers and hashes.
+func (q LinesQuery) Withhold(lines []byte) []byte {
+	if q.Tenant == "" {
+		return lines
 	}
-	return text, nil
+	s := newSearch(&Query{Tenant: q.Tenant, Appliance: q.Appliance})
+	return withhold(lines, func(line []byte) bool { return s.visible(line) || IsTally(line) })
 }
 
 // linesUpTo returns the leading lines whose sequence numbers do not exceed the given one.
@@ -111,6 +116,18 @@ func withhold(lines []byte, visible func(line []byte) bool) []byte {
 type Extent struct {
 	First uint64 `json:"first,omitempty"`
 	Last  uint64 `json:"last,omitempty"`
+}
+
+// ExtentOf returns the range of the given records that covers the interval [from, to). A zero time means no bound.
+func ExtentOf(lines []byte, from, to time.Time) (e Extent) {
+	s := newSearch(&Query{From: from, To: to})
+	for line := range bytes.Lines(lines) {
+		if s.matches(line) {
+			e.Last, _ = sequenceOf(line)
+			e.First = cmp.Or(e.First, e.Last)
+		}
+	}
+	return e
 }
 
 // Extent returns the range of records in the interval [from, to). A zero time means no bound. If the search times out,

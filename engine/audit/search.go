@@ -154,6 +154,13 @@ func newSearch(q *Query) *search {
 	return s
 }
 
+// newUserSearch is like newSearch, but shows values lines only on request.
+func newUserSearch(q *Query) *search {
+	s := newSearch(q)
+	s.hideValues = q.Action == "" && len(q.Actions) == 0 && q.Sequence == 0
+	return s
+}
+
 // maxSearches limits the concurrent searches of a log, both local and from peers, because each can saturate the disk.
 const maxSearches = 2
 
@@ -200,8 +207,7 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 	if q.Sequence > 0 {
 		q.Before, known = q.Sequence+1, nil // lookups by sequence number bypass the index
 	}
-	s, out := newSearch(&q), SearchResult{Records: []Entry{}}
-	s.hideValues = q.Action == "" && len(q.Actions) == 0 && q.Sequence == 0 // shown only on request
+	s, out := newUserSearch(&q), SearchResult{Records: []Entry{}}
 	// A segment that starts before q.From does not end the search, because the clock may have been behind. Indexes
 	// make the older segments cheap to skip.
 	for _, ref := range slices.Backward(refs) {
@@ -214,7 +220,10 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 		var matches SearchResult
 		began, err := s.segment(ref, known.lookup(ref, s), &matches)
 		if err == nil {
-			matches.Records, err = s.joinValues(ref, known, matches.Records)
+			matches.Records, err = s.joinValues(ref.first, matches.Records, func(values *search, to *SearchResult) error {
+				_, err := values.segment(ref, known.lookup(ref, values), to)
+				return err
+			})
 		}
 		if errors.Is(err, fs.ErrNotExist) { // removed concurrently, along with all older segments
 			break
@@ -222,11 +231,7 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 		if err != nil {
 			return SearchResult{}, err
 		}
-		if out.Records = append(out.Records, matches.Records...); s.full && q.Sequence == 0 {
-			out.Next, out.Reached = out.Records[len(out.Records)-1].Sequence, time.Time{}
-			if len(out.Records) < q.Limit {
-				out.Reached = earliest(out.Records)
-			}
+		if s.addRecords(&out, matches.Records) {
 			return out, nil
 		}
 		if out.Next, out.Reached = ref.first, began; q.Sequence > 0 {
@@ -235,6 +240,19 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 	}
 	out.Next, out.Reached = 0, time.Time{}
 	return out, nil
+}
+
+// addRecords adds matches to a page. If the page is full, it sets Next and Reached and returns true.
+func (s *search) addRecords(out *SearchResult, records []Entry) (full bool) {
+	out.Records = append(out.Records, records...)
+	if !s.full || s.Sequence > 0 {
+		return false
+	}
+	out.Next, out.Reached = out.Records[len(out.Records)-1].Sequence, time.Time{}
+	if len(out.Records) < s.Limit {
+		out.Reached = earliest(out.Records)
+	}
+	return true
 }
 
 // defaultSearchTimeout applies if the context has no deadline.
@@ -461,7 +479,7 @@ func (s *search) matches(line []byte) bool {
 	if s.Before > 0 && sequence >= s.Before || s.Sequence > 0 && sequence != s.Sequence || !s.visible(line) || s.Hash != "" && !hasHash(line, s.Hash) {
 		return false
 	}
-	if s.Tenant != "" && s.Action != tallyAction && IsTally(line) { // users see tallies only on request
+	if s.Tenant != "" && IsBookkeeping(line) && s.Action != string(actionOf(line)) { // shown only on request
 		return false
 	}
 	if s.hideValues && bytes.HasSuffix(actionOf(line), []byte(valuesSuffix)) {

@@ -40,13 +40,13 @@ func splitValues(r *Record) (values, main *Record) {
 // addition to maxResultBytes.
 const maxJoinedBytes = 512 << 10
 
-// joinValues adds their values to records, which are the matches in one segment, newest first. If the values do not
-// fit, it ends the page and drops the oldest records.
-func (s *search) joinValues(ref segmentRef, known *indexCache, records []Entry) ([]Entry, error) {
+// joinValues adds their values to records, which are the matches in one segment, newest first. The segment starts
+// at record first, and scan searches it. If the values do not fit, it ends the page and drops the oldest records.
+func (s *search) joinValues(first uint64, records []Entry, scan func(*search, *SearchResult) error) ([]Entry, error) {
 	q := Query{Mentions: valuesSuffix, Limit: len(records), From: earliest(records)}
 	byValuesLine := map[uint64]*Entry{}
 	for i := range records {
-		if r := &records[i]; r.Result != Started.String() && len(r.Items) == 0 && r.Sequence > ref.first {
+		if r := &records[i]; r.Result != Started.String() && len(r.Items) == 0 && r.Sequence > first {
 			byValuesLine[r.Sequence-1] = r
 			if action := ValuesAction(r.Action); !slices.Contains(q.Actions, action) {
 				q.Actions = append(q.Actions, action)
@@ -66,7 +66,7 @@ func (s *search) joinValues(ref segmentRef, known *indexCache, records []Entry) 
 		return byValuesLine[sequence] != nil
 	}})
 	var found SearchResult
-	if _, err := values.segment(ref, known.lookup(ref, values), &found); err != nil {
+	if err := scan(values, &found); err != nil {
 		return nil, err
 	}
 	s.joined = values.size - (maxResultBytes - maxJoinedBytes)

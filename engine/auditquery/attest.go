@@ -49,6 +49,7 @@ func (s *Service) attest(ctx context.Context, c *usecase.Call, from, to time.Tim
 	if tenant := view.Tenant(in.Tenant).Record(); tenant != nil {
 		p.Scope.TenantName = tenant.Name
 	}
+	addRemoved := s.attestRemoved(ctx, from, to)
 	extents := s.config.Extents(ctx, from, to)
 	if allBusy(extents) {
 		return nil, errTooManySearches
@@ -57,7 +58,9 @@ func (s *Service) attest(ctx context.Context, c *usecase.Call, from, to time.Tim
 		p.Logs = append(p.Logs, audit.AttestedLog{Node: e.Node, Extent: e.Extent, Problem: e.Problem})
 	}
 	s.markExpired(ctx, p)
-	p.Gaps = append(expiredLogs(p), formerLogs(view.AuditLogs(), p)...)
+	p.Gaps = expiredLogs(p)
+	addRemoved(p)
+	p.Gaps = append(p.Gaps, formerLogs(view.AuditLogs(), p)...)
 	if err := s.recheckScope(c, in); err != nil {
 		return nil, err
 	}
@@ -99,8 +102,8 @@ func expiredLogs(p *audit.Attestation) (gaps []audit.AttestedGap) {
 }
 
 // formerLogs returns the logs that can no longer be read although they were written during or after the period: those
-// of former members, and those that a member replaced after it lost records. A period with an open start
-// begins with this cluster, not with a cluster that it was restored from.
+// of former members that p lacks, and those that a member replaced after it lost records. A period with an
+// open start begins with this cluster, not with a cluster that it was restored from.
 func formerLogs(known []*entity.AuditLog, p *audit.Attestation) (gaps []audit.AttestedGap) {
 	active, cluster := ActiveLogs(known), ""
 	for _, l := range p.Logs {

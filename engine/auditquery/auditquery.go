@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/audit/archive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -24,6 +25,8 @@ type Config struct {
 	Lines func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
 	// Signed serves inclusion proofs and the checkpoints and tiles of the nodes' audit logs.
 	Signed SignedLogs
+	// Archive returns the audit archive, from which the logs of removed members are read, or nil if there is none.
+	Archive func() archive.Store
 	// Witnesses are the verifier keys of the external witnesses that cosign the log of this node.
 	Witnesses []string
 }
@@ -35,6 +38,7 @@ type Service struct {
 	limiter   searchLimiter
 	proofLock *usecase.KeyedLock // limits each caller to one proof request at a time
 	reads     readLog
+	archives  archiveReaders
 }
 
 // New returns the audit use cases.

@@ -130,7 +130,8 @@ func (s *Service) lookUp(ctx context.Context, in *audit.Query, q audit.Query) (f
 	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(lookupTimeout))
 	defer cancel()
 	q.Tenant, q.Appliance, complete = in.Tenant, in.Appliance, true
-	for _, p := range s.config.Search(ctx, &q, "", nil) {
+	parts, _ := s.searchAll(ctx, &q, "", nil)
+	for _, p := range parts {
 		found, complete = append(found, p.Records...), complete && p.Problem == "" && p.Next == 0
 	}
 	return found, complete
@@ -180,7 +181,7 @@ func (s *Service) rejectUnknown(ctx context.Context, q *audit.Query) error {
 }
 
 // unsearched returns a warning for each node whose matching records may be missing although no search failed.
-func unsearched(view usecase.View, q *audit.Query) (warnings []string) {
+func unsearched(view usecase.View, q *audit.Query, searched []NodeResult) (warnings []string) {
 	// Releases before cluster protocol version 4 ignore batch items, the creation of a context and the versions of a
 	// key, and stop at a segment that was written while the clock was behind.
 	newFilter := !q.From.IsZero() || q.Context != "" || q.Code != "" || len(q.KeyVersions) > 0 ||
@@ -188,7 +189,8 @@ func unsearched(view usecase.View, q *audit.Query) (warnings []string) {
 	for _, m := range view.Members() {
 		switch {
 		case m.Status == entity.MemberRemoved:
-			if q.From.IsZero() || q.From.UnixMilli() <= m.RemovedAt {
+			archived := slices.ContainsFunc(searched, func(p NodeResult) bool { return p.Node == m.ID })
+			if !archived && (q.From.IsZero() || q.From.UnixMilli() <= m.RemovedAt) {
 				warnings = append(warnings, fmt.Sprintf("the log of %s was not searched because the node was removed; "+
 					"read its audit directory with 'cryptoserved audit print DIR'", m.ID))
 			}

@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/audit/archive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -130,12 +131,9 @@ func (s *Service) auditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	q := audit.LinesQuery{
 		After: req.After, Last: req.Last, Tenant: in.Tenant, Appliance: in.Appliance,
 	}
-	lines, known, err := s.config.Lines(ctx, req.Node, q)
-	if !known {
-		return nil, errUnknownNode
-	}
+	lines, err := s.readLines(ctx, req.Node, q)
 	if err != nil {
-		return nil, errLogUnavailable
+		return nil, err
 	}
 	if req.Version3 {
 		lines = audit.WithholdSince4(lines)
@@ -143,6 +141,22 @@ func (s *Service) auditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	// Authorize again, because the caller's permissions may have changed during the read.
 	if err := s.recheckScope(c, in); err != nil {
 		return nil, err
+	}
+	return lines, nil
+}
+
+// readLines reads from a member's log, or from the archive of a removed member.
+func (s *Service) readLines(ctx context.Context, node string, q audit.LinesQuery) ([]byte, error) {
+	lines, removed, err := s.readIfRemoved(node, func(r *archive.Reader) ([]byte, error) { return r.Lines(ctx, q) })
+	if removed {
+		return lines, err
+	}
+	lines, known, err := s.config.Lines(ctx, node, q)
+	if !known {
+		return nil, errUnknownNode
+	}
+	if err != nil {
+		return nil, errLogUnavailable
 	}
 	return lines, nil
 }

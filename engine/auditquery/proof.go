@@ -6,6 +6,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/audit/archive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -107,7 +108,10 @@ func (s *Service) auditFile(ctx context.Context, c *usecase.Call, node, path str
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(searchTimeout))
 	defer cancel()
-	file, err := s.config.Signed.File(ctx, node, path)
+	file, removed, err := s.readIfRemoved(node, func(r *archive.Reader) ([]byte, error) { return r.File(ctx, path) })
+	if !removed {
+		file, err = s.config.Signed.File(ctx, node, path)
+	}
 	if err != nil {
 		return nil, err
 	}

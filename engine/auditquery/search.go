@@ -188,8 +188,8 @@ func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 			q.From = since
 		}
 	}
-	parts := s.config.Search(ctx, &q, only, from)
-	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem != ProblemBusy }) {
+	parts, unarchived := s.searchAll(ctx, &q, only, from)
+	if allSearchesBusy(parts) {
 		return nil, errTooManySearches
 	}
 	result := merge(parts, from, q.Limit)
@@ -201,13 +201,17 @@ func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	if err := cmp.Or(s.recheckScope(c, in), unknown); err != nil {
 		return nil, err
 	}
-	if result.Since, result.Warnings = since, warnings; req.Receipt == "" {
-		result.Warnings = append(warnings, unsearched(s.base.Store.View(), &q)...)
+	if result.Since, result.Warnings = since, append(warnings, unarchived...); req.Receipt == "" {
+		result.Warnings = append(result.Warnings, unsearched(s.base.Store.View(), &q, parts)...)
 	}
 	if req.Receipt != "" && len(result.Records) == 0 && len(result.Missing) == 0 {
 		result.Absent = absentMessage
 	}
 	return result, nil
+}
+
+func allSearchesBusy(parts []NodeResult) bool {
+	return len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem != ProblemBusy })
 }
 
 // lastSession returns the start of the caller's previous session according to the audit logs, or the zero time if there
@@ -251,7 +255,7 @@ func (s *Service) RecentRecords(ctx context.Context, subject string, q *audit.Qu
 		return nil, false
 	}
 	defer done()
-	complete = len(unsearched(s.base.Store.View(), q)) == 0
+	complete = len(unsearched(s.base.Store.View(), q, nil)) == 0
 	for _, p := range s.config.Search(ctx, q, "", nil) {
 		all, complete = append(all, p.Records...), complete && p.Problem == "" && p.Next == 0
 	}

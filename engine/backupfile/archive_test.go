@@ -7,6 +7,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/johannesboyne/gofakes3"
+	"github.com/minio/minio-go/v7"
 )
 
 func TestArchiveIsAppendOnlyAndHiddenFromBackups(t *testing.T) {
@@ -43,6 +46,34 @@ func TestArchiveIsAppendOnlyAndHiddenFromBackups(t *testing.T) {
 		if got := names(t, target); len(got) > 0 {
 			t.Errorf("%s lists the backups %v", target, got)
 		}
+	}
+}
+
+func TestArchiveListsDeleteMarkers(t *testing.T) {
+	store, ctx := newStore(t, false), t.Context()
+	a := s3Archive{store.target(t)}
+	if err := a.Create(ctx, "log/0/a", []byte("a")); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := a.Hidden(ctx); err != nil || len(got) > 0 {
+		t.Errorf("without versioning: got %v, %v, want nothing", got, err)
+	}
+	versioning := gofakes3.VersioningConfiguration{Status: gofakes3.VersioningEnabled}
+	err := store.backend.SetVersioningConfiguration(testBucket, versioning)
+	for _, name := range []string{"log/0/b", "log/0/c"} {
+		err = errors.Join(err, a.Create(ctx, name, []byte(name)),
+			a.s.core.RemoveObject(ctx, testBucket, a.key(name), minio.RemoveObjectOptions{}))
+	}
+	if err = errors.Join(err, a.Create(ctx, "log/0/b", []byte("again"))); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := a.Hidden(ctx); err != nil || strings.Join(got, " ") != "log/0/c" {
+		t.Errorf("got %v, %v, want log/0/c", got, err)
+	}
+	store.during(func(r *http.Request) bool { return r.URL.Query().Has("versions") },
+		func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	if _, err := a.Hidden(ctx); !errors.Is(err, ErrCredentials) {
+		t.Errorf("got %v, want ErrCredentials", err)
 	}
 }
 

@@ -43,6 +43,9 @@ type Archive struct {
 	mu      sync.Mutex
 	current *archiveTarget     // nil if archiving is disabled
 	restart context.CancelFunc // makes Run pick up another target
+
+	beating sync.Mutex // serializes heartbeats, and guards stopped
+	stopped bool       // the last heartbeat is written
 }
 
 // archiveTarget is the progress toward one target. Its Storage is nil if the node lacks the target.
@@ -51,6 +54,7 @@ type archiveTarget struct {
 	writer   archive.Writer
 	selector archive.Selector
 	flush    chan chan<- error // requests the final upload
+	wake     chan struct{}     // requests an early upload
 
 	// These fields are guarded by Archive.mu.
 	caughtUp time.Time // when the last successful pass began, or when the target was selected
@@ -76,7 +80,7 @@ func (a *Archive) Set(name string, targets []backups.BackupTarget, log *audit.Lo
 	if a.current = nil; name != "" {
 		a.current = &archiveTarget{
 			BackupTarget: target, writer: archive.Writer{Log: log, Store: backupfile.ArchiveOf(target.Storage)},
-			caughtUp: time.Now(), flush: make(chan chan<- error),
+			caughtUp: time.Now(), flush: make(chan chan<- error), wake: make(chan struct{}, 1),
 		}
 	}
 	if a.restart != nil {
@@ -108,17 +112,37 @@ func (a *Archive) Run(ctx context.Context, s *Signer, witnesses []string) {
 	}
 }
 
-// Flush uploads the remaining cosigned records and ends archiving to the current target. It returns within
-// archiveFlushTimeout. Run and the Signer must still be running.
-func (a *Archive) Flush(ctx context.Context) error {
+// usable returns the current target, or nil if archiving is disabled or the node lacks the target.
+func (a *Archive) usable() *archiveTarget {
 	a.mu.Lock()
-	t := a.current
-	a.mu.Unlock()
-	if t == nil || t.Storage == nil {
+	defer a.mu.Unlock()
+	if a.current == nil || a.current.Storage == nil {
+		return nil
+	}
+	return a.current
+}
+
+// Store returns the archive of the current target, or nil.
+func (a *Archive) Store() archive.Store {
+	if t := a.usable(); t != nil {
+		return t.writer.Store
+	}
+	return nil
+}
+
+// Flush writes the last heartbeat, unless the node was removed and so has no cosigners. It then uploads the remaining
+// cosigned records and ends archiving to the current target. It returns within archiveFlushTimeout. Run and the Signer
+// must still be running.
+func (a *Archive) Flush(ctx context.Context, s *Signer, removed bool) error {
+	t := a.usable()
+	if t == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, archiveFlushTimeout)
 	defer cancel()
+	if !removed {
+		a.finalHeartbeats(ctx, s)
+	}
 	result := make(chan error, 1)
 	select {
 	case t.flush <- result:
@@ -134,14 +158,19 @@ func (a *Archive) Flush(ctx context.Context) error {
 
 // follow keeps one target up to date until ctx is canceled or the target is flushed.
 func (a *Archive) follow(ctx context.Context, t *archiveTarget, s *Signer, witnesses []string) {
+	cause, due := audit.HeartbeatStart, time.Now()
 	for retry, logged := archiveRetry, ""; ; {
 		began := time.Now()
+		if !began.Before(due) {
+			a.heartbeat(ctx, s, cause)
+			cause, due = audit.HeartbeatInterval, began.Add(archiveInterval)
+		}
 		err := t.sync(ctx, s, witnesses)
 		if ctx.Err() != nil {
 			return
 		}
 		a.record(ctx, t, began, err)
-		delay := archiveInterval - time.Since(began)
+		delay := time.Until(due)
 		if err == nil {
 			retry, logged = archiveRetry, ""
 		} else {
@@ -151,6 +180,9 @@ func (a *Archive) follow(ctx context.Context, t *archiveTarget, s *Signer, witne
 				logged = err.Error()
 				s.log.Error("failed to archive audit log; retrying", "target", t.Name, "error", err)
 			}
+		}
+		if errors.Is(err, errNotCosigned) { // the notary retries sooner if the log grows
+			due = time.Now()
 		}
 		if !t.pause(ctx, s, witnesses, delay) {
 			return
@@ -165,6 +197,8 @@ func (t *archiveTarget) pause(ctx context.Context, s *Signer, witnesses []string
 		case <-ctx.Done():
 			return false
 		case <-due:
+			return true
+		case <-t.wake:
 			return true
 		case result := <-t.flush:
 			result <- t.syncFinal(ctx, s, witnesses)
@@ -204,7 +238,13 @@ func (t *archiveTarget) observe(s *Signer, witnesses []string) (*notary.Notary, 
 	if err != nil {
 		return nil, nil, err
 	}
-	t.selector.Observe(opened.Newest(), parsed, time.Now())
+	// The newest checkpoint may have replaced the last cosigned one between two observations.
+	newest, cosigned := opened.Newest(), t.selector.Cosigned()
+	recorded := s.recordedCheckpoint(newest)
+	if recorded != nil && !opened.Forked() && (cosigned == nil || cosigned.N < recorded.N) {
+		t.selector.Observe(recorded, parsed, time.Now())
+	}
+	t.selector.Observe(newest, parsed, time.Now())
 	return opened, policy, nil
 }
 
@@ -214,8 +254,12 @@ func (t *archiveTarget) sync(ctx context.Context, s *Signer, witnesses []string)
 		return err
 	}
 	selected, waiting := t.selector.Select(time.Now())
-	if selected != nil {
-		err = t.writer.Sync(ctx, opened, selected, policy)
+	cosigned := t.selector.Cosigned()
+	if cosigned != nil {
+		err = t.writer.Sync(ctx, opened, cosigned, policy)
+	}
+	if err == nil && selected != cosigned {
+		err = t.writer.SyncUncosigned(ctx, opened, selected, policy)
 	}
 	if err == nil && waiting {
 		return errNotCosigned

@@ -73,6 +73,8 @@ var (
 	MethodProve = newQuery("audit-prove", asText, asBytes)
 	// MethodTile takes the path of a checkpoint or Merkle tree tile of a node's audit log, and returns its content.
 	MethodTile = newQuery("audit-tile", asText, asBytes)
+	// MethodHeartbeat has a node write an audit heartbeat, and returns when a checkpoint covers it.
+	MethodHeartbeat = newMethod("audit-heartbeat", empty, empty)
 
 	// MethodSeal seals a node.
 	MethodSeal = newMethod("seal", asJSON[StopRequest](), empty)

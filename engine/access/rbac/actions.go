@@ -392,6 +392,7 @@ var (
 	MergeUsage        = define("key.usage-merge", appliance, 0, NoConfirm, EventUse)
 	RemoveAudit       = define("audit.remove", noRole, mutating, NoConfirm, EventDelete)
 	TallyAudit        = define("audit.tally", noRole, 0, NoConfirm, EventRead)
+	HeartbeatAudit    = define("audit.heartbeat", noRole, 0, NoConfirm, EventRead)
 )
 
 // ChangeValues is the action of an audit record that holds old and new values for another record with the same request

@@ -104,7 +104,7 @@ func (c *confirmation) seek(ctx context.Context, sequence uint64) error {
 	if err != nil {
 		return err
 	}
-	last, err := new(audit.Chain).Next(p.lines[bytes.LastIndexByte(p.lines[:len(p.lines)-1], '\n')+1:])
+	last, err := new(audit.Chain).Next(p.lastLine())
 	if err == nil {
 		_, _, err = c.id.checkInclusion(p.Proof, &last)
 	}

@@ -1,4 +1,5 @@
-// Package archive copies a node's audit log to append-only storage, and verifies such copies without a node.
+// Package archive copies a node's audit log to append-only storage, verifies such copies without a node, and reads
+// the copies of removed nodes for searches and exports.
 //
 // # Layout
 //

@@ -9,6 +9,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -41,6 +42,16 @@ type part struct {
 	Policy  string `json:"policy"`
 
 	lines []byte // at least one, each with its newline
+}
+
+// began returns the time of the first record, or zero if that line is invalid.
+func (p *part) began() time.Time {
+	line, _ := new(audit.Chain).Next(p.lines[:bytes.IndexByte(p.lines, '\n')+1])
+	return timeOf(&line)
+}
+
+func (p *part) lastLine() []byte {
+	return p.lines[bytes.LastIndexByte(p.lines[:len(p.lines)-1], '\n')+1:]
 }
 
 // logID identifies a signed log.

@@ -14,6 +14,8 @@ type Report struct {
 	Logs []Log
 	// Findings lists what contradicts its hashes or signatures. Unproven lists gaps and missing signatures.
 	Findings, Unproven []string
+	// Notes lists observations and limits of the verification that do not change the verdict.
+	Notes []string
 	// EmptyPeriod is set if a period was selected and no record was found in it.
 	EmptyPeriod bool
 }
@@ -56,6 +58,9 @@ func (r *Report) String() string {
 	}
 	if r.EmptyPeriod {
 		line("found no records in the selected period; check --from and --to")
+	}
+	for _, text := range r.Notes {
+		line("note: %s", text)
 	}
 	for _, text := range r.Unproven {
 		line("not proven: %s", text)

@@ -39,7 +39,16 @@ type verifier struct {
 	store        Store
 	members      map[string]bool // the nodes that must have a log
 	finalMembers map[string]bool // the nodes whose log must reach To
+	known        map[string]bool // the nodes that the trusted policies list
+	named        map[string]bool // the members that the archive's heartbeats and policies name
 	receiptFound bool
+}
+
+func newVerifier(s Store, want Check) *verifier {
+	return &verifier{
+		Check: want, store: s, members: map[string]bool{}, finalMembers: map[string]bool{},
+		known: map[string]bool{}, named: map[string]bool{},
+	}
 }
 
 // Verify verifies an archive. It returns an error only if the archive is empty or cannot be read.
@@ -48,10 +57,11 @@ func Verify(ctx context.Context, s Store, want Check) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(dirs) == 0 {
+	v := newVerifier(s, want)
+	hidden := v.listHidden(ctx)
+	if len(dirs)+len(hidden) == 0 {
 		return nil, errors.New("no audit archive found; specify the backup target that contains the directory audit-archive")
 	}
-	v := &verifier{Check: want, store: s, members: map[string]bool{}, finalMembers: map[string]bool{}}
 	v.EmptyPeriod = !v.From.IsZero() || !v.To.IsZero() // until a record is found
 	for _, id := range v.parseLogs(dirs) {
 		if !v.To.IsZero() && slices.ContainsFunc(v.Logs, func(l Log) bool {
@@ -65,6 +75,11 @@ func Verify(ctx context.Context, s Store, want Check) (*Report, error) {
 	}
 	for _, node := range slices.Sorted(maps.Keys(v.members)) {
 		v.checkMember(node)
+	}
+	v.reportUnknownMembers()
+	v.reportHidden(hidden)
+	if len(dirs) == 0 {
+		v.addUnproven("the archive has no visible files")
 	}
 	if at := want.Receipt; at.Sequence > 0 && !v.receiptFound {
 		v.addUnproven("%s: the receipt's record %d is not among the verified records", at.Node, at.Sequence)
@@ -103,6 +118,7 @@ func (v *verifier) checkMember(node string) {
 
 // expectMembers notes the nodes that a policy lists for the period.
 func (v *verifier) expectMembers(p *checkpoint.Policy, cluster string) {
+	v.noteKnown(p)
 	for _, node := range p.Members(cluster, v.From, v.To) {
 		v.members[node] = true
 	}

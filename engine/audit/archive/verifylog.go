@@ -34,11 +34,12 @@ type logVerifier struct {
 	signed uint64 // the last record that a checkpoint covers
 	// pending is the first record that no trusted checkpoint covers yet, or 0. The hash chain lets a later part vouch
 	// for one that was written while a witness was unavailable.
-	pending uint64
-	reason  error     // why the records are pending
-	newest  time.Time // the latest time in the pending parts and the current one
-	before  uint64    // a record that must precede the period, because the earlier ones are skipped
-	held    []heldPart
+	pending        uint64
+	reason         error     // why the records are pending
+	newest         time.Time // the latest time in the pending parts and the current one
+	before         uint64    // a record that must precede the period, because the earlier ones are skipped
+	held           []heldPart
+	archivedPolicy string // from the last part that was read
 }
 
 func (v *logVerifier) run(ctx context.Context) error {
@@ -77,6 +78,9 @@ func (v *logVerifier) run(ctx context.Context) error {
 			"not finish", v.node, v.next, v.signed)
 	}
 	v.reportPending()
+	if archived, err := checkpoint.ParsePolicy([]byte(v.archivedPolicy)); err == nil {
+		v.noteNamed(archived.Members(v.cluster, v.From, v.To))
+	}
 	if v.result.First > 0 {
 		v.Logs = append(v.Logs, v.result)
 	}
@@ -129,8 +133,8 @@ func (v *logVerifier) startedBefore(ctx context.Context, parts []uint64) int {
 		if err != nil {
 			return true
 		}
-		line, err := new(audit.Chain).Next(p.lines[:bytes.IndexByte(p.lines, '\n')+1])
-		return err != nil || !timeOf(&line).Before(v.From)
+		began := p.began()
+		return began.IsZero() || !began.Before(v.From)
 	})
 }
 
@@ -153,11 +157,8 @@ func (v *logVerifier) addPart(ctx context.Context, first uint64) error {
 	} else if err != nil {
 		return err
 	}
-	signedByNode := false
-	last, err := v.checkLines(p.lines, first)
-	if err == nil {
-		signedByNode, err = v.checkProof(p.Proof, first, &last)
-	}
+	v.archivedPolicy = p.Policy
+	last, signedByNode, err := v.checkPart(p, first)
 	if err != nil {
 		v.addFinding(name + ": " + err.Error())
 		return nil
@@ -167,6 +168,14 @@ func (v *logVerifier) addPart(ctx context.Context, first uint64) error {
 	}
 	v.result.Last, v.result.LastTime, v.next = last.Sequence, timeOf(&last), last.Sequence+1
 	return v.export(ctx, name, p.lines, signedByNode)
+}
+
+// checkPart verifies a part's records and proof, and returns its last record.
+func (v *logVerifier) checkPart(p *part, first uint64) (last audit.Line, signedByNode bool, err error) {
+	if last, err = v.checkLines(p.lines, first); err == nil {
+		signedByNode, err = v.checkProof(p.Proof, first, &last)
+	}
+	return last, signedByNode, err
 }
 
 // checkLines verifies the hash chain of a part, and returns its last record.
@@ -188,6 +197,9 @@ func (v *logVerifier) checkLines(lines []byte, sequence uint64) (last audit.Line
 			return last, errChanged
 		}
 		v.EmptyPeriod = v.EmptyPeriod && !v.inPeriod(at)
+		if _, members := audit.ParseHeartbeat(text); v.inPeriod(at) {
+			v.noteNamed(members)
+		}
 		if at.After(v.newest) {
 			v.newest = at
 		}

@@ -61,16 +61,50 @@ func (w *Writer) Uploaded(s audit.Span) bool { return w.end.Load().covers(s) }
 
 // Sync archives the records up to one of the notary's checkpoints.
 func (w *Writer) Sync(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte) error {
-	return w.sync(ctx, n, latest, policy, false)
+	return w.sync(ctx, n, latest, policy, allRecords)
 }
 
 // Flush is like Sync, but fails if the records need more than one part. Canceling it therefore cannot leave a checkpoint
 // in the archive without its records.
 func (w *Writer) Flush(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte) error {
-	return w.sync(ctx, n, latest, policy, true)
+	return w.sync(ctx, n, latest, policy, singlePart)
 }
 
-func (w *Writer) sync(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte, single bool) (err error) {
+// SyncUncosigned is like Sync for a checkpoint that lacks cosignatures. It leaves out the heartbeats and tallies of an
+// idle node, which would make the archive incomplete without preserving anything.
+func (w *Writer) SyncUncosigned(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte) error {
+	return w.sync(ctx, n, latest, policy, unlessIdle)
+}
+
+// syncMode selects among Sync, Flush and SyncUncosigned.
+type syncMode int
+
+const (
+	allRecords syncMode = iota
+	singlePart
+	unlessIdle
+)
+
+// idle reports whether the log has nothing but heartbeats and tallies in a range.
+func (w *Writer) idle(ctx context.Context, q audit.LinesQuery) bool {
+	for q.After < q.Last {
+		lines, err := w.Log.Lines(ctx, q)
+		if err != nil || len(lines) == 0 {
+			return false
+		}
+		for line := range bytes.Lines(lines) {
+			if !audit.IsBookkeeping(line) {
+				return false
+			}
+		}
+		q.After = audit.LastLine(lines)
+	}
+	return true
+}
+
+func (w *Writer) sync(
+	ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte, mode syncMode,
+) (err error) {
 	w.writing.Lock()
 	defer w.writing.Unlock()
 	w.source = source{n, latest, policy}
@@ -85,6 +119,9 @@ func (w *Writer) sync(ctx context.Context, n *notary.Notary, latest *notary.Sign
 		return err
 	}
 	w.end.Store(end)
+	if mode == unlessIdle && w.idle(ctx, audit.LinesQuery{After: end.last, Last: latest.Next() - 1}) {
+		return nil
+	}
 	oldest, err := w.Log.Oldest()
 	if err != nil {
 		return err
@@ -102,7 +139,7 @@ func (w *Writer) sync(ctx context.Context, n *notary.Notary, latest *notary.Sign
 		if err != nil {
 			return err
 		}
-		if single && next.last+1 < latest.Next() {
+		if mode == singlePart && next.last+1 < latest.Next() {
 			return errBacklog
 		}
 		worked = time.Since(began)

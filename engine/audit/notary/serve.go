@@ -3,8 +3,6 @@ package notary
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 
 	"golang.org/x/mod/sumdb/tlog"
 
@@ -111,16 +109,11 @@ func (n *Notary) File(path string) ([]byte, error) {
 	if path == "checkpoint" {
 		return s.Text, nil
 	}
-	t, err := parseTile(path)
-	if err != nil {
+	t, ok := checkpoint.ParseTile(path, s.N)
+	if !ok {
 		return nil, errNoTile
 	}
-	if t.N > s.N { // prevents overflow below
-		return nil, errNoTile
-	}
-	if end := t.N<<checkpoint.TileHeight + int64(t.W); end > s.N>>(checkpoint.TileHeight*max(t.L, 0)) {
-		return nil, errNoTile
-	}
+	var err error
 	var data []byte
 	if t.L < 0 {
 		data, err = n.tree.Entries(t.N<<checkpoint.TileHeight, t.W)
@@ -131,20 +124,4 @@ func (n *Notary) File(path string) ([]byte, error) {
 		return nil, errNoTile
 	}
 	return data, err
-}
-
-// parseTile parses a C2SP tile path by converting it to the form that package tlog uses, which includes the tile height
-// and has "data" in place of "entries".
-func parseTile(path string) (tlog.Tile, error) {
-	rest, ok := strings.CutPrefix(path, "tile/")
-	if entries, is := strings.CutPrefix(rest, "entries/"); is {
-		rest = "data/" + entries
-	} else if strings.HasPrefix(rest, "data/") {
-		ok = false
-	}
-	t, err := tlog.ParseTilePath(fmt.Sprintf("tile/%d/%s", checkpoint.TileHeight, rest))
-	if !ok || err != nil || t.L > 5 {
-		return tlog.Tile{}, errNoTile
-	}
-	return t, nil
 }

@@ -1,0 +1,102 @@
+package auditing
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/audit/notary"
+	"cryptoserve/engine/audit/tree"
+	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/record/entity"
+)
+
+const (
+	// heartbeatWait limits the wait for a heartbeat's checkpoint, which is checked every heartbeatPoll.
+	heartbeatWait = 3 * time.Second
+	heartbeatPoll = 50 * time.Millisecond
+)
+
+// ServeHeartbeats lets a member that is stopping request a heartbeat.
+func (a *Archive) ServeHeartbeats(s *Signer) {
+	peers.MethodHeartbeat.Handle(s.peers, func(ctx context.Context, _ string, _ peers.None) (peers.None, error) {
+		if t := a.usable(); t != nil {
+			a.heartbeat(ctx, s, audit.HeartbeatPeerStop)
+			select {
+			case t.wake <- struct{}{}:
+			default:
+			}
+		}
+		return peers.None{}, nil
+	})
+}
+
+// finalHeartbeats has this node and the other members write a heartbeat while this node still cosigns, because the last
+// member to stop has no cosigners. It returns within heartbeatWait.
+func (a *Archive) finalHeartbeats(ctx context.Context, s *Signer) {
+	ctx, cancel := context.WithTimeout(ctx, heartbeatWait)
+	defer cancel()
+	var all sync.WaitGroup
+	all.Go(func() { a.heartbeat(ctx, s, audit.HeartbeatStop) })
+	for _, m := range s.peers.Others() {
+		all.Go(func() { _, _ = peers.MethodHeartbeat.Call(ctx, s.peers, m, peers.None{}) }) // it may have stopped
+	}
+	go func() { // a hung audit disk must not block the stop
+		all.Wait()
+		cancel()
+	}()
+	<-ctx.Done()
+}
+
+// heartbeat writes a heartbeat, unless the one for the stop is already written. It then waits up to heartbeatWait for
+// the cluster to record a checkpoint that covers the log.
+func (a *Archive) heartbeat(ctx context.Context, s *Signer, cause string) {
+	ctx, cancel := context.WithTimeout(ctx, heartbeatWait)
+	defer cancel()
+	var members []string
+	for _, m := range s.cluster().View().Members() {
+		if m.Status == entity.MemberActive {
+			members = append(members, m.ID)
+		}
+	}
+	a.beating.Lock()
+	stopping := a.stopped
+	if !stopping {
+		_ = s.audit.Heartbeat(ctx, cause, members) // a full or failed audit disk has its own finding
+		a.stopped = cause == audit.HeartbeatStop
+	}
+	a.beating.Unlock()
+	if stopping && cause != audit.HeartbeatPeerStop {
+		return // the final upload must not wait behind this call
+	}
+	for last := s.audit.Status().Sequence; ctx.Err() == nil; {
+		if l := s.recordedLog(); l != nil && signedUpTo(l) >= last {
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(heartbeatPoll):
+		}
+	}
+}
+
+// recordedLog returns the cluster's record of this node's log, or nil.
+func (s *Signer) recordedLog() *entity.AuditLog {
+	return auditquery.ActiveLogs(s.cluster().View().AuditLogs())[s.nodeID]
+}
+
+// recordedCheckpoint returns the checkpoint that the cluster has recorded, if it precedes newest, or nil.
+func (s *Signer) recordedCheckpoint(newest *notary.Signed) *notary.Signed {
+	l := s.recordedLog()
+	if l == nil || l.Origin != newest.Origin || l.Size > newest.N {
+		return nil
+	}
+	return &notary.Signed{
+		Head:   tree.Head{Tree: tlog.Tree{N: l.Size, Hash: l.Root}, First: newest.First},
+		Origin: l.Origin, Text: l.Checkpoint, At: time.UnixMilli(l.At),
+	}
+}
