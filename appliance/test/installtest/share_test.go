@@ -60,7 +60,7 @@ func TestHungShare(t *testing.T) {
 		m.run(useShare)
 		m.requireOutput(noninteractive+"apt-get install --yes --reinstall cryptoserve", "handwritten.conf names the share")
 		m.run("rm /etc/systemd/system/cryptoserve.service.d/handwritten.conf; systemctl daemon-reload")
-		m.requireOutput("systemctl show --property ProtectSystem cryptoserve", "strict")
+		m.requireOutput("systemctl show --property ProtectSystem,ReadWritePaths cryptoserve", "=strict", "=-/mnt\n")
 		restart(m)
 	}
 	backUp := as("alice") + "cryptoserve backup create --target share"

@@ -29,7 +29,10 @@ var (
 	shareType = regexp.MustCompile(
 		`^(nfs4?|cifs|smb3|fuse(\..*)?|ceph|glusterfs|9p|virtiofs|lustre|gpfs|afs|davfs|autofs|none)$`)
 	// unsuitable matches the paths that must stay read-only, or that a unit file cannot hold.
-	unsuitable = regexp.MustCompile(`^/$|^/(usr|etc|boot|efi)(/|$)|["\\[:cntrl:]]`)
+	unsuitable = regexp.MustCompile(`^/(opt|run|var|var/(cache|lib|local|log|opt|spool))?$|` +
+		`^/(bin|boot|dev|efi|etc|home|lib|lib64|proc|root|sbin|sys|tmp|usr|var/tmp)(/|$)|["\\[:cntrl:]]`)
+	// mountArea matches the paths that may be mount points even if no table lists them.
+	mountArea = regexp.MustCompile(`^/(mnt|media)/`)
 	// former matches a drop-in as release 1.3.0 wrote it.
 	former = regexp.MustCompile(`^# Written by cryptoserve init or join\.\n` +
 		`\[Unit]\nAfter=remote-fs\.target local-fs\.target\n` +
@@ -78,12 +81,12 @@ func (s Shares) Locate(path string) (place string, shared bool) {
 	return place, false
 }
 
-// Content returns the drop-in that makes dir writable. A local directory is treated as a future mount point. If the
-// parent must stay read-only, the drop-in names dir, and Blockers reports it if it is on a share.
+// Content returns the drop-in that makes dir writable. It names the parent of a mount point, unless that must stay
+// read-only. Otherwise it names dir, and Blockers reports it if it is on a share.
 func (s Shares) Content(dir string) string {
-	place, _ := s.Locate(dir)
+	place, shared := s.Locate(dir)
 	writable := filepath.Dir(place)
-	if unsuitable.MatchString(writable) {
+	if !shared && !mountArea.MatchString(place) || unsuitable.MatchString(writable) {
 		writable = dir
 	}
 	return "# Written by cryptoserve for the backup directory " + dir + ".\n[Service]\n" +

@@ -15,6 +15,10 @@ nas:/x /srv/my\040keys/ nfs4 rw
 x /mnt/share fuse.sshfs rw
 x /mnt/share/a/b fuse.sshfs rw
 /dev/b /top ext4 _netdev
+nas:/x /var/nas nfs rw
+nas:/x /var/lib/nas nfs rw
+nas:/x /opt/nas nfs rw
+nas:/x /opt/site/nas nfs rw
 `
 
 func check(t *testing.T, err error) {
@@ -30,9 +34,10 @@ func TestContentAvoidsTheShare(t *testing.T) {
 	check(t, os.Symlink("/a\nUser=root/b", links+"/odd"))
 	check(t, os.Symlink("loop", links+"/loop"))
 	for dir, want := range map[string]string{
-		"/mnt/share": "/mnt", "/mnt/share/a/b/c": "/mnt", "/srv/my keys/a": "/srv", "/srv/old/a": "/srv/old",
-		"/top/a": "/top/a", "/etc/backups": "/etc/backups",
-		links + "/share/b": "/mnt", links + "/odd": links + "/odd", links + "/loop": filepath.Dir(links),
+		"/mnt/share": "/mnt", "/mnt/share/a/b/c": "/mnt", "/srv/my keys/a": "/srv", "/srv/old/a": "/srv/old/a",
+		"/top/a": "/top/a", "/etc/backups": "/etc/backups", "/var/backups": "/var/backups", "/mnt/later": "/mnt",
+		"/var/nas": "/var/nas", "/var/lib/nas/a": "/var/lib/nas/a", "/opt/nas": "/opt/nas", "/opt/site/nas": "/opt/site",
+		links + "/share/b": "/mnt", links + "/odd": links + "/odd", links + "/loop": links + "/loop",
 	} {
 		if got := ParseShares(table).Content(dir); !strings.HasSuffix(got, "\nReadWritePaths=\"-"+want+"\"\n") {
 			t.Errorf("%s: got %q, want %s", dir, got, want)
