@@ -130,10 +130,15 @@ func (f *sharedFile) Read(p []byte) (int, error) {
 
 // Close implements io.Closer.
 func (f *sharedFile) Close() error {
-	f.session.End(func() {
+	release := func() {
 		if f.file != nil {
 			_ = f.file.Close() // opened read-only
 		}
-	})
+	}
+	if f.ctx.Err() != nil {
+		go f.session.End(release) // the caller has stopped waiting for the share
+	} else {
+		f.session.End(release)
+	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/sys/deadline"
 )
 
 // listWait is how long a target may take to list its backups before ListBackups gives up, and before it is reported.
@@ -88,9 +90,35 @@ func (l listedTarget) List(context.Context) ([]backupfile.Item, error) {
 	return l.listing.items, l.listing.err
 }
 
-func isHung(t BackupTarget) bool {
-	l, _ := t.Storage.(listedTarget)
-	return errors.Is(l.listing.err, backupfile.ErrNotResponding)
+// fillPromptly is like ListTargets, but refreshes the findings and does not wait for a target that hangs.
+func (s *Service) fillPromptly(ctx context.Context, list *BackupList) error {
+	run, checked := s.startSurvey(0), make(chan struct{})
+	checking, cancel := context.WithTimeout(ctx, s.base.Timeout(listWait))
+	defer cancel()
+	s.base.InBackground(func() {
+		defer close(checked)
+		s.checkBackups(s.runs.ctx, recordTimeout)
+	})
+	own, remote := s.listPromptly(ctx)
+	s.waitForSurvey(run, refreshWait)
+	err := s.listTargets(ctx, list, own, remote, s.readPromptly)
+	select {
+	case <-checked:
+	case <-checking.Done():
+	}
+	list.Problem = s.firstProblem()
+	return err
+}
+
+// readPromptly is like listTarget, but gives up on the manifests once the target stops returning data.
+func (s *Service) readPromptly(ctx context.Context, t *BackupTarget, keys []sensitive.Bytes) ([]BackupInfo, error) {
+	ctx, cancel := deadline.WithTimeout(ctx, s.patience(s.availabilityOf(t)))
+	defer cancel()
+	return s.listTarget(ctx, t, keys)
+}
+
+func notResponding(t *BackupTarget) error {
+	return fmt.Errorf("backup: %w: check the %s", backupfile.ErrNotResponding, t.Storage)
 }
 
 // listPromptly lists the targets of this node and of the others concurrently, without waiting for those that hang.
@@ -105,7 +133,7 @@ func (s *Service) listPromptly(ctx context.Context) (own, remote []BackupTarget)
 			defer cancel()
 			l := listNow(ctx, t)
 			if l.err != nil && ctx.Err() != nil {
-				l.err = fmt.Errorf("backup: %w: check the %s", backupfile.ErrNotResponding, t.Storage)
+				l.err = notResponding(t)
 			}
 			t.Storage = listedTarget{t.Storage, l}
 		})

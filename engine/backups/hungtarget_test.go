@@ -3,6 +3,7 @@ package backups_test
 import (
 	"context"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,5 +110,23 @@ func TestSurveyWaitsForAStalledTargetOnce(t *testing.T) {
 	k.Check(k.upsert("t-new"))
 	if reads := stalled.reads.Load(); reads != 1 {
 		t.Errorf("the survey waited for %d reads", reads)
+	}
+}
+
+func TestListDoesNotWaitForHungReads(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, atVersion(6))
+	k.Create("local")
+	k.config.MinTimeout = 0
+	k.config.Backups.Targets = []backups.BackupTarget{{Name: "local", Storage: slowShare{k.share, false, nil}}}
+	k.restart()
+	list, err := k.Engine.Backups.ListBackups(t.Context(), k.OperatorCall())
+	k.Check(err)
+	problems := list.Targets[0].Problem
+	for _, b := range list.Backups {
+		problems += b.Problem
+	}
+	if !strings.Contains(problems, backupfile.ErrNotResponding.Error()) {
+		t.Errorf("the list reports %q", problems)
 	}
 }

@@ -64,13 +64,7 @@ func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList
 	}
 	list := &BackupList{}
 	if err == nil {
-		run := s.startSurvey(0)
-		own, remote := s.listPromptly(ctx)
-		s.waitForSurvey(run, refreshWait)
-		if !slices.ContainsFunc(own, isHung) {
-			s.checkBackups(ctx, recordTimeout)
-		}
-		err = cmp.Or(s.listTargets(ctx, list, own, remote), s.base.RecheckUser(c, rbac.ListBackups))
+		err = cmp.Or(s.fillPromptly(ctx, list), s.base.RecheckUser(c, rbac.ListBackups))
 	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
@@ -80,10 +74,13 @@ func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList
 
 // ListTargets fills in the backups of every target, without authorization.
 func (s *Service) ListTargets(ctx context.Context, list *BackupList) error {
-	return s.listTargets(ctx, list, s.BackupTargets(), s.remoteTargets(ctx))
+	return s.listTargets(ctx, list, s.BackupTargets(), s.remoteTargets(ctx), s.listTarget)
 }
 
-func (s *Service) listTargets(ctx context.Context, list *BackupList, targets, remote []BackupTarget) error {
+func (s *Service) listTargets(
+	ctx context.Context, list *BackupList, targets, remote []BackupTarget,
+	read func(context.Context, *BackupTarget, []sensitive.Bytes) ([]BackupInfo, error),
+) error {
 	keys, err := s.backupKeys(ctx)
 	if err != nil {
 		return err
@@ -94,7 +91,7 @@ func (s *Service) listTargets(ctx context.Context, list *BackupList, targets, re
 	for i := range targets {
 		t := &targets[i]
 		info := TargetInfo{Name: t.Name, Place: t.Storage.String()}
-		found, err := s.listTarget(ctx, t, keys)
+		found, err := read(ctx, t, keys)
 		if err != nil {
 			info.Problem = nodes.ErrorDetail(StorageFault(err))
 		}
@@ -105,7 +102,8 @@ func (s *Service) listTargets(ctx context.Context, list *BackupList, targets, re
 			list.UnreadableNodes = append(list.UnreadableNodes, "node "+nodes.MemberName(s.store.View().Member(t.Node), t.Node)+": "+t.Problem)
 			continue
 		}
-		found, err := s.listTarget(ctx, &BackupTarget{Name: t.Name, Node: t.Node, Storage: dedupedTarget{t.Storage, t.Name, list.Backups}}, keys)
+		t.Storage = dedupedTarget{t.Storage, t.Name, list.Backups}
+		found, err := read(ctx, &t, keys)
 		if err == nil && len(found) > 0 {
 			list.Backups = append(list.Backups, found...)
 		}
@@ -165,6 +163,9 @@ func (s *Service) listTarget(ctx context.Context, t *BackupTarget, keys []sensit
 			defer func() { <-places }()
 			list[i] = BackupInfo{ID: backupfile.IDOf(item.Name), Target: t.Name, Node: t.Node, Bytes: item.Bytes, Stored: item.Modified}
 			m, err := readManifest(ctx, t.Storage, item.Name, keys)
+			if errors.Is(err, context.DeadlineExceeded) {
+				err = notResponding(t)
+			}
 			if m.ID != "" {
 				list[i].Manifest = &m
 			}

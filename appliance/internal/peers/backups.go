@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"cryptoserve/engine/backupfile"
@@ -49,19 +50,25 @@ func (s *Service) ServeBackups(targets func() []backups.BackupTarget) {
 	})
 }
 
-func listBackups(ctx context.Context, targets []backups.BackupTarget) (list []backupListing) {
+func listBackups(ctx context.Context, targets []backups.BackupTarget) []backupListing {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout*3/4) // so that a hung share does not look like a dead node
 	defer cancel()
-	for _, t := range targets {
-		if d, ok := t.Storage.(*backupfile.Directory); ok {
-			listing := backupListing{Target: t.Name}
-			var err error
-			if listing.Items, err = d.List(ctx); err != nil {
-				listing.Problem = "its backup target " + t.Name + " cannot be read"
+	directories := slices.DeleteFunc(slices.Clone(targets), func(t backups.BackupTarget) bool {
+		_, ok := t.Storage.(*backupfile.Directory)
+		return !ok
+	})
+	list := make([]backupListing, len(directories))
+	var calls sync.WaitGroup // one that hangs must not use up the time of the others
+	for i, t := range directories {
+		calls.Go(func() {
+			items, err := t.Storage.List(ctx)
+			list[i] = backupListing{Target: t.Name, Items: items}
+			if err != nil {
+				list[i].Problem = "its backup target " + t.Name + " cannot be read"
 			}
-			list = append(list, listing)
-		}
+		})
 	}
+	calls.Wait()
 	return list
 }
 
