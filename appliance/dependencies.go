@@ -8,18 +8,20 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/sys/dropin"
 )
 
-// dependencyCheckInterval is how often a node resolves its own and its peers' hostnames, and reads its drop-ins.
+// dependencyCheckInterval is the pause between the checks of watchDependencies.
 const dependencyCheckInterval = 15 * time.Second
 
 // dependencyState holds the results of watchDependencies.
 type dependencyState struct {
 	lookup              func(ctx context.Context, network, name string) ([]netip.Addr, error) // replaces DNS in tests
 	unresolved, blocked atomic.Bool
+	providers           atomic.Pointer[signin.SignIn] // nil without single sign-on
 }
 
 func (n *node) resolver() host.Resolver {
@@ -31,6 +33,9 @@ func (n *node) watchDependencies(ctx context.Context) {
 	for {
 		n.checkDropIns(dropin.HostShares(), dropin.Dir)
 		n.checkNames(ctx)
+		if providers := n.dependencies.providers.Load(); providers != nil {
+			providers.Recheck(ctx)
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -79,6 +84,11 @@ func (n *node) checkDropIns(shares dropin.Shares, dir string) {
 // dependencyFindings reports the unavailable dependencies that have no finding of their own, and blocking drop-ins.
 func (n *node) dependencyFindings(now time.Time) (list []finding.Finding) {
 	details := slices.Concat(n.engine.Backups.UnavailableTargets(), n.signer.UnavailableWitnesses(now))
+	if providers := n.dependencies.providers.Load(); providers != nil {
+		for _, name := range providers.Unavailable() {
+			details = append(details, "The SSO provider "+name+" is unreachable or returns errors.")
+		}
+	}
 	if n.dependencies.unresolved.Load() {
 		details = append(details, "DNS does not resolve a node's hostname, so its last known address is used.")
 	}

@@ -78,6 +78,7 @@ func (n *node) prepareProviders(ctx context.Context, c *config.SignInConfig) (co
 		}
 	}
 	settings, providers := server.SignInConfig{Rules: c.Rules(), BaseURL: c.BaseURL}, state.providers
+	var active *signin.SignIn
 	if c.RelyingPartyID() != "" {
 		if settings.Passkeys, err = passkey.New(c.BaseURL, state.key, nil); err != nil {
 			return nil, fmt.Errorf("sign_in.base_url: %w", err)
@@ -90,10 +91,11 @@ func (n *node) prepareProviders(ctx context.Context, c *config.SignInConfig) (co
 		if state.providers != nil {
 			providers.Replace(state.providers)
 		}
-		settings.SignIn = providers
+		settings.SignIn, active = providers, providers
 	}
 	return func() {
 		state.settings, state.providers = settings, providers
+		n.dependencies.providers.Store(active)
 		if n.live.phase == phaseServing {
 			n.apiServer.SetSignIn(settings)
 		}

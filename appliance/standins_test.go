@@ -123,9 +123,16 @@ var standIns = map[string]func(liveNode) standIn{
 	"SSO provider": func(l liveNode) standIn {
 		s := newFaultyServer(l, serveHTTP)
 		addProvider(l, "sso", s, s.caFile)
-		return standIn{set: s.set, cached: true, reported: func(l liveNode, _ string) bool {
-			return !canBeginLogin(l, "sso")
-		}}
+		return standIn{
+			set: s.set,
+			reported: func(l liveNode, code string) bool {
+				ctx, cancel := context.WithTimeout(l.t.Context(), 2*time.Second)
+				defer cancel()
+				_, _ = l.signIn.providers.Probe(ctx, "sso") // makes the requests of a login
+				return l.reports(code, "provider sso ")
+			},
+			works: func(l liveNode) bool { return canBeginLogin(l, "sso") },
+		}
 	},
 	"Workload issuer": func(l liveNode) standIn {
 		s := newFaultyServer(l, serveHTTP)
@@ -198,6 +205,7 @@ var standIns = map[string]func(liveNode) standIn{
 		s.set(none)
 		addBucket(l, "files", s, ca)
 		addProvider(l, "files", s, ca)
+		l.cfg.Audit.Sinks = append(l.cfg.Audit.Sinks, config.SinkConfig{Name: "files", Kind: "https", URL: s.url, CAFile: ca})
 		return standIn{
 			set: faultyLink(l, ca, s.caFile, ""),
 			reported: func(l liveNode, code string) bool {
@@ -205,7 +213,8 @@ var standIns = map[string]func(liveNode) standIn{
 				return len(c.UnusableFiles()) > 0 && unusableFilesFinding([]string{"ca_file"}).Code == code
 			},
 			works: func(l liveNode) bool {
-				return canBeginLogin(l, "files") && !targetReported("files")(l, "dependency-unavailable")
+				return canBeginLogin(l, "files") && !targetReported("files")(l, "dependency-unavailable") &&
+					!sinkReported("files")(l, "audit-sink-behind")
 			},
 		}
 	},

@@ -4,7 +4,7 @@ package config
 type Dependency struct {
 	Name     string
 	Settings []string // the keys that name it, without list indexes
-	Finding  string   // the code that reports it; empty if the node contacts it only for a user
+	Finding  string   // the code that reports it
 }
 
 // Dependencies lists everything that a node uses besides its own files, its HSM and the other nodes. Tests check that
@@ -17,7 +17,7 @@ var Dependencies = []Dependency{
 	{"Audit file sink", []string{"audit.sinks.path"}, "audit-sink-behind"},
 	{"Witness", []string{"audit.witnesses.url"}, "dependency-unavailable"},
 	{"LDAP directory", []string{"sign_in.providers.urls"}, "directory-unavailable"},
-	{"SSO provider", []string{"sign_in.providers.issuer"}, ""},
+	{"SSO provider", []string{"sign_in.providers.issuer"}, "dependency-unavailable"},
 	{"Workload issuer", []string{"workload_identity.discovery.issuer"}, "issuer-keys-unavailable"},
 	{"Key store", []string{"hsm.stores.module", "hsm.stores.pin_file"}, "key-store-unavailable"},
 	{"DNS", []string{"listen", "cluster.listen", "kmip.listen", "metrics.listen"}, "dependency-unavailable"},

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -44,7 +43,7 @@ func TestEveryDependencyIsDeclared(t *testing.T) {
 	var declared []string
 	for _, d := range Dependencies {
 		declared = append(declared, d.Settings...)
-		row := "| " + d.Name + " | " + cmp.Or(d.Finding, "None") + " |"
+		row := "| " + d.Name + " | " + d.Finding + " |"
 		if !strings.Contains(strings.ReplaceAll(string(page), "`", ""), row) {
 			t.Errorf("the manual lacks %q", row)
 		}

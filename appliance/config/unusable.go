@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
+	"sync"
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/sys/certfile"
@@ -25,10 +26,12 @@ var secretSetting = regexp.MustCompile(`(pin|token|secret|secret_key|password|hm
 // UnusableFiles checks every secret file, CA file and client certificate. Unlike CheckFiles, it also reports problems
 // that the node tolerates, such as one damaged certificate in a CA bundle. It does not read named pipes.
 func (c *Config) UnusableFiles() (problems []FileProblem) {
+	var results []*FileProblem
+	var checks sync.WaitGroup // concurrent, so that many files on a hung share do not delay shutdown
 	add := func(setting, path string, check func() error) {
-		if _, err := host.Bounded(path, func() (bool, error) { return true, check() }); err != nil {
-			problems = append(problems, FileProblem{setting, err})
-		}
+		result := &FileProblem{Setting: setting}
+		results = append(results, result)
+		checks.Go(func() { _, result.Err = host.Bounded(path, func() (bool, error) { return true, check() }) })
 	}
 	visitStrings(reflect.ValueOf(c), "", func(setting, path string) {
 		if strings.HasSuffix(setting, "ca_file") || secretSetting.MatchString(setting) {
@@ -41,6 +44,12 @@ func (c *Config) UnusableFiles() (problems []FileProblem) {
 				_, defect, err := s.clientFiles().ClientCertificate()
 				return cmp.Or(err, defect)
 			})
+		}
+	}
+	checks.Wait()
+	for _, result := range results {
+		if result.Err != nil {
+			problems = append(problems, *result)
 		}
 	}
 	return problems

@@ -105,7 +105,7 @@ var Kinds = []Kind{
 	node("key-store-unstable", Ticket, "A key store keeps failing and reconnecting"),
 	node("directory-unavailable", Ticket, "An LDAP directory is unavailable"),
 	node("issuer-keys-unavailable", Ticket, "The keys of a workload issuer cannot be fetched"),
-	node("dependency-unavailable", Ticket, "A backup target, a witness or DNS is unavailable"),
+	node("dependency-unavailable", Ticket, "A backup target, a witness, an SSO provider or DNS is unavailable"),
 	node("directory-misconfigured", Ticket, "An LDAP directory's tenant, group or users cannot be found"),
 	node("directory-check-incomplete", Ticket, "The last check of an LDAP directory did not cover every user"),
 	cluster("settings-differ", Ticket, "Nodes differ in settings that affect clients"),

@@ -15,26 +15,30 @@ const (
 
 // newClient returns the HTTP client for one provider. It does not follow redirects, so requests go only to the URLs
 // that the provider published. It rejects responses longer than maxResponseBytes.
-func newClient(roots *x509.CertPool, ready func() error, timeout time.Duration) *http.Client {
+func newClient(next *outageTracker, ready func() error, timeout time.Duration) *http.Client {
 	return &http.Client{
-		Transport: limitedTransport{ready: ready, next: &http.Transport{
-			Proxy:                  http.ProxyFromEnvironment,
-			TLSClientConfig:        &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-			TLSHandshakeTimeout:    timeout,
-			MaxResponseHeaderBytes: maxHeaderBytes,
-			MaxIdleConns:           4,
-			IdleConnTimeout:        time.Minute,
-			ForceAttemptHTTP2:      true,
-		}},
+		Transport:     limitedTransport{ready: ready, next: next},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Timeout:       timeout,
 	}
 }
 
+func newTransport(roots *x509.CertPool, timeout time.Duration) *outageTracker {
+	return &outageTracker{Transport: &http.Transport{
+		Proxy:                  http.ProxyFromEnvironment,
+		TLSClientConfig:        &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		TLSHandshakeTimeout:    timeout,
+		MaxResponseHeaderBytes: maxHeaderBytes,
+		MaxIdleConns:           4,
+		IdleConnTimeout:        time.Minute,
+		ForceAttemptHTTP2:      true,
+	}}
+}
+
 // limitedTransport limits the size of each response body, after decompression.
 type limitedTransport struct {
 	ready func() error // see ProviderConfig.Ready
-	next  *http.Transport
+	next  *outageTracker
 }
 
 func (b limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -31,7 +31,7 @@ func NewKeySet(issuer string, roots *x509.CertPool) (*KeySet, error) {
 	if strings.Contains(issuer, "?") {
 		return nil, errors.New("must not have a query")
 	}
-	return &KeySet{issuer: issuer, client: newClient(roots, nil, keySetTimeout)}, nil
+	return &KeySet{issuer: issuer, client: newClient(newTransport(roots, keySetTimeout), nil, keySetTimeout)}, nil
 }
 
 // Fetch reads the issuer's discovery document (OpenID Connect Discovery 1.0 section 4) and returns the document at its

@@ -87,6 +87,7 @@ type metadata struct {
 type provider struct {
 	ProviderConfig
 	protocol protocol
+	outage   *outageTracker
 	callback string
 	scopes   []string
 }
@@ -155,7 +156,8 @@ func newProvider(raw ProviderConfig, c *Config) (*provider, error) {
 	if err := checkURL(p.callback, c.Loopback); err != nil {
 		return nil, fmt.Errorf("signin: provider %q: the callback %w", p.Name, err)
 	}
-	client := newClient(p.RootCAs, p.Ready, c.Timeout)
+	p.outage = newTransport(p.RootCAs, c.Timeout)
+	client := newClient(p.outage, p.Ready, c.Timeout)
 	if p.Preset == GitHub {
 		g := newGitHub(&p.ProviderConfig, client)
 		p.protocol, p.scopes = g, g.scopes()

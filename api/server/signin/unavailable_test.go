@@ -264,3 +264,23 @@ func TestPostedSecret(t *testing.T) {
 		t.Errorf("%d good token requests, want one", seen.Load())
 	}
 }
+
+func TestOutageEndsWithoutALogin(t *testing.T) {
+	var status atomic.Int32
+	status.Store(http.StatusBadGateway)
+	token := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(int(status.Load()))
+	}))
+	defer token.Close()
+	n, p := newOIDCNode(t, nil)
+	p.EditDiscovery(func(d map[string]any) { d["token_endpoint"] = token.URL })
+	_, _, err := n.finish(t, "corp", n.attempt(t, "corp", "ann"))
+	wantUnavailable(t, err, signin.CauseToken)
+	for _, want := range []string{"corp", ""} {
+		n.Recheck(t.Context())
+		if got := strings.Join(n.Unavailable(), " "); got != want {
+			t.Errorf("status %d: got %q, want %q", status.Load(), got, want)
+		}
+		status.Store(http.StatusMethodNotAllowed)
+	}
+}

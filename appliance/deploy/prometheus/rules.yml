@@ -538,7 +538,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "A backup target, a witness or DNS is unavailable"
+          summary: "A backup target, a witness, an SSO provider or DNS is unavailable"
           description: "The node keeps serving. 'cryptoserve status' names the service, and the node's log has the error."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservedependencyunavailable
       - alert: CryptoServeDirectoryMisconfigured
