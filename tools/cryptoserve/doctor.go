@@ -43,7 +43,7 @@ not serving or is unreachable.`,
 			if err != nil {
 				return err
 			}
-			d, err := a.diagnose(cmd.Context(), to, true)
+			d, err := a.diagnose(cmd.Context(), to)
 			if err != nil {
 				return &hintError{err: err, hint: "on the node's host, run 'cryptoserve doctor --config " + daemonConfig + "'"}
 			}

@@ -14,12 +14,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-const (
-	// answerTimeout is how long a node has to answer its readiness probe before a peer is asked instead.
-	answerTimeout = 3 * time.Second
-	// reportTimeout limits a request for a health report, for which a node waits up to three seconds for its peers.
-	reportTimeout = 6 * time.Second
-)
+// reportTimeout limits each further request of a diagnosis, so that a slow report or peer cannot hold up the result.
+const reportTimeout = 10 * time.Second
 
 // diagnosis is the output of 'status' and 'doctor'.
 type diagnosis struct {
@@ -34,28 +30,44 @@ type diagnosis struct {
 	loggedIn bool
 }
 
-// diagnose queries the selected node, and asks it about all nodes if withReport is set. If the node does not answer,
-// diagnose prints a peer's report, if it can get one, and still returns the error.
-func (a *app) diagnose(ctx context.Context, to connection, withReport bool) (*diagnosis, error) {
+// diagnose queries the selected node, and asks it about all nodes. If the node does not answer, diagnose prints a
+// peer's report, if it can get one, and still returns the error.
+func (a *app) diagnose(ctx context.Context, to connection) (*diagnosis, error) {
 	user, err := a.connection(true)
 	d := &diagnosis{loggedIn: err == nil}
-	peers := user.peers()
-	if peers != "" {
-		if _, err := callWithin(ctx, a, to, answerTimeout, (*client.Client).Readiness); exitCode(err) == exitNotReady {
-			user.server, user.local = peers, nil
-			return nil, a.printPeerReport(ctx, d, user, &hintError{
-				err:  fmt.Errorf("%s did not answer: %w", to.server, err),
-				hint: "check the node's host, service and network",
-			})
-		}
+	peers, limited := user.peers(), ctx
+	if peers != "" && !a.timeoutSet {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
 	}
-	state, err := a.nodeState(ctx, to)
+	state, err := a.nodeState(limited, to)
+	if peers != "" && exitCode(err) == exitNotReady {
+		user.server, user.local = peers, nil
+		return nil, a.printPeerReport(ctx, d, user, &hintError{
+			err:  fmt.Errorf("%s did not answer: %w", to.server, err),
+			hint: "check the node's host, service and network",
+		})
+	}
 	if err != nil {
 		return nil, err
 	}
 	d.State = &state
-	if withReport {
+	a.addReport(ctx, d, user, &state)
+	return d, nil
+}
+
+// diagnoseNode is like diagnose, but neither asks nor reports on other nodes.
+func (a *app) diagnoseNode(ctx context.Context, to connection) (*diagnosis, error) {
+	state, err := a.nodeState(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	user, err := a.connection(true)
+	d := &diagnosis{State: &state, loggedIn: err == nil}
+	if user.saved && a.output == outputTable {
 		a.addReport(ctx, d, user, &state)
+		d.Health = nil // only the pending decisions are shown
 	}
 	return d, nil
 }
@@ -75,7 +87,7 @@ func (c *connection) peers() string {
 
 // printPeerReport prints what one of the peers reports, and returns the selected node's failure.
 func (a *app) printPeerReport(ctx context.Context, d *diagnosis, peers connection, failure error) error {
-	state, err := callWithin(ctx, a, peers, reportTimeout, (*client.Client).State)
+	state, err := callBriefly(ctx, a, peers, (*client.Client).State)
 	if err != nil {
 		return failure
 	}
@@ -96,7 +108,7 @@ func (a *app) addReport(ctx context.Context, d *diagnosis, user connection, stat
 	if !d.loggedIn || !serves(state) || standby { // such a node cannot authenticate the caller
 		return
 	}
-	overview, err := callWithin(ctx, a, user, reportTimeout, (*client.Client).Overview)
+	overview, err := callBriefly(ctx, a, user, (*client.Client).Overview)
 	d.loggedIn = exitCode(err) != exitDenied
 	d.Health = overview.Health
 	if user.saved {
@@ -104,17 +116,16 @@ func (a *app) addReport(ctx context.Context, d *diagnosis, user connection, stat
 	}
 }
 
-// callWithin sends a request with a deadline that is shorter than --timeout.
-func callWithin[T any](
-	ctx context.Context, a *app, to connection, limit time.Duration,
-	request func(*client.Client, context.Context) (T, error),
+// callBriefly sends a request that may take up to reportTimeout or --timeout, whichever is shorter.
+func callBriefly[T any](
+	ctx context.Context, a *app, to connection, request func(*client.Client, context.Context) (T, error),
 ) (T, error) {
 	c, err := a.connect(to)
 	if err != nil {
 		return *new(T), err
 	}
 	defer c.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	return callWithTimeout(ctx, a, c, request)
 }

@@ -34,7 +34,9 @@ node, before you restart the next one.`,
   cryptoserve status --wait --timeout 5m --output json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var notReady error
+			diagnose := a.diagnose
 			if wait {
+				diagnose = a.diagnoseNode
 				notReady = a.awaitReady(cmd.Context())
 				a.timeout = min(a.timeout, probeTimeout)
 			}
@@ -42,7 +44,7 @@ node, before you restart the next one.`,
 			if err != nil {
 				return err
 			}
-			d, err := a.diagnose(cmd.Context(), to, !wait)
+			d, err := diagnose(cmd.Context(), to)
 			if err != nil {
 				return err
 			}

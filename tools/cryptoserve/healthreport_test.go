@@ -1,0 +1,56 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"cryptoserve/api/credentials"
+	"cryptoserve/api/wire"
+)
+
+func TestStatusListsPendingDecisions(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		writeResponse(w, 200, "application/json", map[string]any{
+			"/health/ready": wire.Health{Status: "ok"},
+			"/health/state": wire.State{State: wire.StateOperational},
+			"/api/v1/overview": wire.Overview{
+				Health: &wire.HealthReport{Summary: "all nodes"}, Waiting: []wire.Waiting{{ID: "approval_1"}},
+			},
+		}[r.URL.Path])
+	}))
+	defer server.Close()
+	home := t.TempDir()
+	env := map[string]string{
+		"CRYPTOSERVE_HOME": home, "CRYPTOSERVE_SERVER": server.URL, "CRYPTOSERVE_CA": filepath.Join(home, "ca.pem"),
+		"CRYPTOSERVE_SETUP": filepath.Join(home, "setup.json"),
+	}
+	session, err := json.Marshal(credentials.Session{Server: server.URL, Token: goodToken})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, content := range map[string][]byte{
+		credentials.Store{Dir: home}.SessionPath(): session,
+
+		env["CRYPTOSERVE_CA"]: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
+	} {
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	getenv := func(name string) string { return env[name] }
+	for line, wantReport := range map[string]bool{"status": true, "status --wait": false} {
+		var out bytes.Buffer
+		code := run(t.Context(), strings.Fields(line), getenv, strings.NewReader(""), &out, &out)
+		text := out.String()
+		if code != 0 || !strings.Contains(text, "approval_1") || strings.Contains(text, "all nodes") != wantReport {
+			t.Errorf("%s: exit code %d: %s", line, code, text)
+		}
+	}
+}
