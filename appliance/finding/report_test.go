@@ -96,6 +96,7 @@ func TestCheckTolerance(t *testing.T) {
 		{"two of five down", 5, 3, nil, "no-spare-node"},
 		{"a third node is joining", 2, 2, []entity.Member{active(1), active(2), active(3)}, ""},
 		{"one of three removed", 2, 2, []entity.Member{active(1), active(2), removed}, reduced},
+		{"one of the other two is unhealthy", 2, 1, []entity.Member{active(1), active(2), removed}, reduced},
 		{"its replacement is catching up", 2, 2, []entity.Member{active(1), active(2), removed, active(11)}, reduced},
 		{"replaced after the removal", 3, 3, []entity.Member{active(1), active(2), removed, active(11)}, ""},
 		{"replaced before the removal", 3, 3, []entity.Member{active(1), active(2), removed, active(9)}, ""},

@@ -13,12 +13,13 @@ func checkTolerance(s *membership.ClusterStatus) []Finding {
 	q := s.Quorum
 	what, next, _ := strings.Cut(s.FaultTolerance, "; ")
 	size := max(q.Voters, sizeBeforeRemovals(s.Members))
-	switch full := (size - 1) / 2; {
+	full, spare := (size-1)/2, max(q.Spare(), 0)
+	switch {
 	case q.Voters >= 3 && q.Spare() < 0:
 		return []Finding{{"no-majority", sentence(what), sentence(next)}}
 	case q.Voters >= 3 && q.Spare() == 0:
 		return []Finding{{"no-spare-node", sentence(what), sentence(next)}}
-	case q.Spare() < 0 || q.Spare() >= full:
+	case spare >= full:
 		return nil
 	default:
 		next = "Join a node to replace each removed one."
@@ -28,7 +29,7 @@ func checkTolerance(s *membership.ClusterStatus) []Finding {
 		return []Finding{{
 			"failure-tolerance-reduced",
 			fmt.Sprintf("Failure tolerance has dropped from %d to %d: %d of %d voters are healthy.",
-				full, q.Spare(), q.Healthy, q.Voters),
+				full, spare, q.Healthy, q.Voters),
 			next + " To accept the lower tolerance, run 'cryptoserve cluster accept-finding failure-tolerance-reduced'.",
 		}}
 	}
