@@ -14,6 +14,9 @@ import (
 	"cryptoserve/engine/sys/stall"
 )
 
+// unreachablePeerWait is enough for a poll of members that have all recovered.
+const unreachablePeerWait = 500 * time.Millisecond
+
 // healthForPeer returns this node's entry in another member's health report. It omits the findings about the members'
 // Raft status, which each node derives from its own, more recent poll.
 func (n *node) healthForPeer(ctx context.Context) (wire.NodeHealth, error) {
@@ -53,12 +56,44 @@ func (n *node) watchPeerHealth(ctx context.Context) {
 	}
 }
 
+// refreshPeers polls the other members. If one is already known to be unreachable, it waits only briefly and lets the
+// polls finish in the background, so that a frozen node does not add its timeout to every console page.
+func (n *node) refreshPeers() {
+	var limit <-chan time.Time
+	unreachable := func(f finding.Finding) bool { return f.Code == "node-unreachable" }
+	if slices.ContainsFunc(n.silentPeerFindings(), unreachable) {
+		limit = time.After(unreachablePeerWait)
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		var polls sync.WaitGroup
+		polls.Go(n.refreshMembers)
+		n.pollPeerHealth(context.Background()) // other requests share the result, so this one must not cancel it
+		polls.Wait()
+	}()
+	select {
+	case <-done:
+	case <-limit:
+	}
+}
+
+// polledPeers returns the result of the last poll, without the members that have been removed since.
+func (n *node) polledPeers() []wire.NodeHealth {
+	polled := n.peerHealth.Load()
+	if polled == nil {
+		return nil
+	}
+	view := n.cluster.View()
+	return slices.DeleteFunc(slices.Clone(*polled), func(p wire.NodeHealth) bool {
+		m := view.Member(p.ID)
+		return m != nil && m.Status != entity.MemberActive
+	})
+}
+
 // healthReport returns the findings of the cluster and of every member. Only authenticated callers may see it.
 func (n *node) healthReport() wire.HealthReport {
-	var polls sync.WaitGroup
-	polls.Go(n.refreshMembers)
-	n.pollPeerHealth(context.Background()) // other requests share the result, so this one must not cancel it
-	polls.Wait()
+	n.refreshPeers()
 	state := n.state()
 	own := wire.NodeHealth{
 		ID: n.identity.NodeID, Name: n.identity.NodeID, State: state.State,
@@ -67,17 +102,15 @@ func (n *node) healthReport() wire.HealthReport {
 	if m := n.cluster.View().Member(own.ID); m != nil {
 		own.Name = m.Name
 	}
-	all := append([]wire.NodeHealth{own}, *n.peerHealth.Load()...)
-	return finding.Report(all, n.acceptedFindings(), n.describeHealthy())
+	all := append([]wire.NodeHealth{own}, n.polledPeers()...)
+	report := finding.Report(all, n.acceptedFindings(), n.describeHealthy())
+	report.Summary = n.annotate(report.Summary)
+	return report
 }
 
 // silentPeerFindings returns the findings about members that could not report their own, and so export no metrics.
 func (n *node) silentPeerFindings() (list []finding.Finding) {
-	peers := n.peerHealth.Load()
-	if peers == nil {
-		return nil
-	}
-	for _, p := range *peers {
+	for _, p := range n.polledPeers() {
 		for _, r := range p.Findings {
 			if p.State == wire.StateSealed || p.State == wire.HealthUnknown {
 				list = append(list, finding.Finding{Code: r.Code})

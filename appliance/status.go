@@ -321,17 +321,23 @@ func (n *node) health() wire.State {
 	state := n.state()
 	list := n.findings(&state)
 	state.Reasons = finding.Reasons(list)
-	state.Summary = finding.Summary(list, n.describeHealthy()) + health.DescribeBacklog(n.engine.Periodic.Backlog())
-	if state.Drill {
-		state.Summary = drillSummary + " " + state.Summary
+	state.Summary = n.annotate(finding.Summary(list, n.describeHealthy()))
+	return state
+}
+
+// annotate adds the drill mode, the background work and the limits of this node's knowledge to a summary of findings.
+func (n *node) annotate(summary string) string {
+	summary += health.DescribeBacklog(n.engine.Periodic.Backlog())
+	if n.cfg.InDrill() {
+		summary = drillSummary + " " + summary
 	}
 	if n.hsm.AwaitsKeygen() && n.hsm.BlockedWithin(time.Second) {
-		state.Summary += " The HSM is busy generating a key."
+		summary += " The HSM is busy generating a key."
 	}
 	if !n.engine.Admission.HasLease() && !n.cluster.Standby() && n.stopped() == nil {
-		state.Summary += " The status of users, upgrades and backups is unknown until the node reaches a quorum."
+		summary += " The status of users, upgrades and backups is unknown until the node reaches a quorum."
 	}
-	return state
+	return summary
 }
 
 // describeHealthy returns the summary of a cluster without problems.

@@ -122,6 +122,7 @@ func (s *site) checkDrill(m *host) {
 		{"cryptoserve status --setup " + m.dir + "/data/setup.json", "DRILL"},
 		{"cryptoserve status --output json", `"drill": true`},
 		{"cryptoserve cluster status", "DRILL"},
+		{"cryptoserve doctor", "DRILL"},
 		{"cryptoserved doctor --config FILE", "DRILL"},
 		{page, "DRILL"},
 		{page + "no-such-page", "DRILL"},

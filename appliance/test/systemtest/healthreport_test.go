@@ -59,16 +59,12 @@ func TestHealthReport(t *testing.T) {
 	})
 	noError(t, err)
 	noError(t, os.WriteFile(credentials.Store{Dir: home}.SessionPath(), session, 0o600))
-	cli := func(want int, server *daemon, args ...string) string {
-		t.Helper()
+	cli := func(server *daemon, args ...string) (stdout string, code int) {
 		args = append(args, "--server", server.url, "--ca", filepath.Join(dir, "ca.pem"))
 		cmd := exec.CommandContext(t.Context(), cliPath(t), args...)
 		cmd.Env = []string{"CRYPTOSERVE_HOME=" + home, "CRYPTOSERVE_SETUP=" + filepath.Join(home, "none")}
-		out, err := cmd.Output()
-		if cmd.ProcessState.ExitCode() != want {
-			t.Fatalf("%v: %v, want exit code %d\n%s", args, err, want, out)
-		}
-		return string(out)
+		out, _ := cmd.Output() // callers repeat the command, because an election can change its exit code
+		return string(out), cmd.ProcessState.ExitCode()
 	}
 
 	awaitVoters()
@@ -85,7 +81,10 @@ func TestHealthReport(t *testing.T) {
 	if strings.Contains(string(public), reload) {
 		t.Errorf("a caller who is not logged in sees another node's finding: %s", public)
 	}
-	waitFor(t, "doctor to name the finding", func() bool { return strings.Contains(cli(1, first, "doctor"), reload) })
+	waitFor(t, "doctor to name the finding", func() bool {
+		out, code := cli(first, "doctor")
+		return code == 1 && strings.Contains(out, reload)
+	})
 
 	requestOK[json.RawMessage](owner, http.MethodPost, "/api/v1/cluster/seal", wire.SealRequest{Node: id})
 	awaitThird(wire.StateSealed, "sealed")
@@ -96,8 +95,8 @@ func TestHealthReport(t *testing.T) {
 		Health *wire.HealthReport
 	}
 	waitFor(t, "a peer's report", func() bool {
-		out := cli(4, third, "status", "--output", "json")
-		return json.Unmarshal([]byte(out), &answer) == nil && answer.Health != nil
+		out, code := cli(third, "status", "--output", "json")
+		return code == 4 && json.Unmarshal([]byte(out), &answer) == nil && answer.Health != nil
 	})
 	if answer.State != nil {
 		t.Errorf("status reports the state %q for a node that did not answer", *answer.State)
@@ -105,14 +104,16 @@ func TestHealthReport(t *testing.T) {
 
 	requestOK[wire.ClusterMember](owner, http.MethodDelete, "/api/v1/cluster/members/"+id, nil)
 	await("the reduced tolerance", func(r *wire.HealthReport) bool { return hasCode(r.Findings, reduced) })
-	requestOK[wire.AcceptedFinding](owner, http.MethodPost, "/api/v1/cluster/accept-finding",
-		wire.AcceptFindingRequest{Code: reduced})
+	waitFor(t, "the acceptance for two healthy voters", func() bool { // an election changes the finding's detail
+		_, _, body := owner.do(http.MethodPost, "/api/v1/cluster/accept-finding", wire.AcceptFindingRequest{Code: reduced})
+		return strings.Contains(string(body), "2 of 2")
+	})
 	await("the acceptance", func(r *wire.HealthReport) bool {
 		return len(r.Accepted) == 1 && !hasCode(r.Findings, reduced)
 	})
-	if hasCode(requestOK[wire.State](owner, http.MethodGet, "/health/state", nil).Reasons, reduced) {
-		t.Error("the node still reports the accepted finding")
-	}
+	waitFor(t, "the node to omit the accepted finding", func() bool {
+		return !hasCode(requestOK[wire.State](owner, http.MethodGet, "/health/state", nil).Reasons, reduced)
+	})
 
 	fourth := joinNode(t, owner, "node-4")
 	awaitVoters()
