@@ -134,7 +134,7 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/JoinProgress" }
         default:
-          description: An error. Status 400 lists each invalid answer, and 403 reports a used or expired invitation.
+          description: An error. Status 400 lists each invalid answer, and 401 a rejected setup code or invitation.
           content:
             application/problem+json:
               schema: { type: object }

@@ -108,10 +108,10 @@ func parseAnswers(questions []interview.Question, f formValues) wire.FirstRun {
 }
 
 // answersAlert converts an API error to an alert that names invalid fields by their form labels. It returns nil for
-// authentication errors and errors that did not come from the API.
+// errors that did not come from the API. withSetupCode has verified the code, so status 401 concerns an invitation.
 func answersAlert(questions []interview.Question, err error) *alert {
 	apiErr, ok := errors.AsType[*client.Error](err)
-	if !ok || apiErr.Status == http.StatusUnauthorized {
+	if !ok {
 		return nil
 	}
 	a := &alert{Level: "bad", Lines: []string{sentence(cmp.Or(apiErr.Detail, apiErr.Title))}}

@@ -60,10 +60,10 @@ use 'cryptoserve cluster approve'. If the command is interrupted, run it again. 
 				req.Config, err = a.joinSettings(cmd, node.client, req)
 			}
 			if err != nil {
-				return withMethodHint(err)
+				return withJoinHint(err)
 			}
 			if err := a.awaitJoin(cmd.Context(), node, req); err != nil {
-				return withMethodHint(a.setupFile.locate(err))
+				return withJoinHint(a.setupFile.locate(err))
 			}
 			return a.awaitUnsealed(cmd.Context(), node.setup, nil)
 		},
@@ -188,6 +188,14 @@ func (a *app) awaitJoin(ctx context.Context, node *newNode, req wire.JoinCluster
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// withJoinHint omits the advice to log in. The error names the rejected setup code or invitation, and the fix.
+func withJoinHint(err error) error {
+	if errors.Is(err, client.ErrUnauthenticated) {
+		return &hintError{err: err}
+	}
+	return withMethodHint(err)
 }
 
 // withMethodHint replaces the general hint for "algorithm-disallowed". During a join, that error means that an HSM

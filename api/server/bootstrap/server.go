@@ -203,13 +203,12 @@ func (s *Server) handler(handle func(*Server, http.ResponseWriter, *http.Request
 		if err == nil {
 			return
 		}
-		if e, ok := errors.AsType[*fault.Error](err); ok && e.Kind == fault.Unauthenticated && !errors.Is(e, errSetupCode) {
-			// The cluster has rejected an invitation. Status 401 would make clients ask for the setup code again.
-			err = fault.Wrap(fault.Forbidden, e.Op, e.Detail, err)
-		}
 		p := problem.Of(err)
 		if p.Status == http.StatusUnauthorized {
 			p.Detail = "a valid setup code is required; find it in setup.json in the node's data directory"
+			if e, ok := errors.AsType[*fault.Error](err); ok && !errors.Is(e, errSetupCode) {
+				p.Detail = e.Detail // the cluster has rejected an invitation
+			}
 			h["Www-Authenticate"] = problem.Challenge
 		}
 		p.RequestID, p.Instance, p.State = id, problem.InstancePrefix+id, s.config.State.State
