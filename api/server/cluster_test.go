@@ -82,9 +82,12 @@ func (f *fixture) requestJoin() {
 }
 
 // startUpgrade replaces the state with that of a cluster that is still at protocol version 4.
-func (f *fixture) startUpgrade() {
+func (f *fixture) startUpgrade() { f.startAtVersion(4) }
+
+// startAtVersion replaces the state with that of a cluster at the given protocol version.
+func (f *fixture) startAtVersion(version uint32) {
 	cluster := *f.State.View().Cluster()
-	cluster.CommandVersion = 4
+	cluster.CommandVersion = version
 	f.State.Rollback(enginetest.Snapshot{})
 	f.Apply(command.CreateCluster{Cluster: cluster}, command.CreateTenant{Tenant: entity.Tenant{
 		ID: enginetest.TenantID, Name: "default", Status: entity.Enabled, CreatedAt: enginetest.Start,

@@ -255,6 +255,19 @@ func TestAReplacedServiceNameIsKept(t *testing.T) {
 	}
 }
 
+func TestAServiceNameChangeBeforeVersion6OnlyWarns(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.startAtVersion(5)
+	f.expectSettings(alice, changeClusterSettings+`{"set":{"service_name":"a"}}`, http.StatusOK, 1)
+	f.expectSettings(alice, changeClusterSettings+`{"set":{"service_name":"b"}}`, http.StatusOK, 2, "the name a will fail")
+	if got := string(f.State.View().ClusterSettings().Values); got != `{"service_name":"b"}` {
+		t.Errorf("got %s, want no key of version 6", got)
+	}
+	f.expectSettings(alice, changeClusterSettings+`{"set":{"previous_service_names":["a"]}}`, http.StatusBadRequest, 2,
+		"version 6")
+}
+
 func TestARejectedInvitationIsNamed(t *testing.T) {
 	t.Parallel()
 	a := newFixture(t).run(`POST /api/v1/auth/invitations/accept {"code":"a","name":"b","password":"a long password"}`)

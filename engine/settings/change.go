@@ -27,7 +27,7 @@ type SettingsOptions struct {
 	Revision *uint64
 	// DryRun validates and describes the change without making it.
 	DryRun bool
-	// Confirm accepts the change's warnings. Without it, a change that has any is rejected.
+	// Confirm accepts the change's warnings. Without it, a change that has any, except advisories, is rejected.
 	Confirm bool
 }
 
@@ -65,6 +65,8 @@ type settingsProposal struct {
 	requester    *entity.User
 	// request is the pending request that the caller approves, if any.
 	request *entity.SettingsRequest
+	// advisories are warnings that need no confirmation, because released clients make such a change without one.
+	advisories []string
 	SettingsChange
 }
 
@@ -152,6 +154,7 @@ func (s *Service) changeSettings(
 		err = s.chooseApproval(ctx, p, user)
 	}
 	unconfirmed := len(p.Warnings) > 0 && !o.Confirm && !o.DryRun
+	p.Warnings = append(p.Warnings, p.advisories...)
 	if err == nil && !unconfirmed && len(p.before.PartsToProbe(p.next)) > 0 {
 		s.probeOnMembers(ctx, p)
 		err = s.base.RecheckUser(c, action) // so does a silent server

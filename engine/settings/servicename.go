@@ -33,8 +33,8 @@ func (s *Service) keepServiceNames(ctx context.Context, p *settingsProposal) err
 			kept = append(slices.DeleteFunc(kept, func(other any) bool { return other == next }), name)
 			p.next[keyPreviousNames] = kept
 		default:
-			p.Warnings = append(p.Warnings, "Clients that use the name "+name+" will fail the TLS handshake. To keep "+
-				"it working, run 'cryptoserve cluster finalise 6' before you request the change.")
+			p.advisories = append(p.advisories, "Clients that use the name "+name+" will fail the TLS handshake. To "+
+				"keep it working, add it to names in each node's configuration file.")
 		}
 	}
 	return nil
