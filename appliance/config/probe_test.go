@@ -18,6 +18,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
+	"cryptoserve/engine/audit/witness"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/sys/certfile"
 )
@@ -50,6 +51,9 @@ func TestProbesUseTheSettings(t *testing.T) {
 			status = http.StatusUnauthorized
 		}
 		w.WriteHeader(status)
+		if path.Dir(r.URL.Path) == "/splunk" {
+			_, _ = io.WriteString(w, `{"text":"No data","code":5}`)
+		}
 	}))
 	web.Config.ErrorLog = log.New(io.Discard, "", 0)
 	web.StartTLS()
@@ -76,7 +80,9 @@ func TestProbesUseTheSettings(t *testing.T) {
 		collector + "url: 'WEB/204', token: hunter2}]":               "passed: ",
 		collector + "url: 'WEB/204', token: hunter3}]":               "failed: 401",
 		collector + "url: 'WEB/400', token: hunter2}]":               "not-checked: credentials",
-		collector + "url: 'WEB/400', token: hunter2, body: splunk}]": "passed: ",
+		collector + "url: 'WEB/400', token: hunter2, body: splunk}]": "not-checked: credentials",
+
+		collector + "url: 'WEB/splunk/400', token: hunter2, body: splunk}]": "passed: ",
 
 		"audit.sinks: [{name: a, kind: syslog, address: 'LDAP'}]":      "failed: certificate",
 		"audit.sinks: [{name: a, kind: relp, address: 'PORT', TRUST}]": "failed: RELP",
@@ -115,6 +121,21 @@ func TestProbesUseTheSettings(t *testing.T) {
 	next := with(t, own, expand(collector+"url: 'WEB'}]"))
 	if got := next.ProbeParts(t.Context(), []string{"audit.sinks[a]"}); len(got) > 0 {
 		t.Errorf("got %v for an entry that the node overrides, want no result", got)
+	}
+}
+
+func TestWitnessProbe(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST "+witness.AddPath, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusBadRequest)
+	})
+	web := httptest.NewServer(mux)
+	defer web.Close()
+	var c Config
+	c.Audit.Witnesses = []WitnessConfig{{URL: web.URL}, {URL: web.URL + "/mistyped"}}
+	got := c.ProbeServers(t.Context())
+	if len(got) != 2 || got[0].Result != clustersettings.Passed || !strings.Contains(got[1].Detail, "status 404") {
+		t.Errorf("got %v, want only the first URL to pass", got)
 	}
 }
 

@@ -3,6 +3,7 @@ package sink
 import (
 	"context"
 	"errors"
+	"regexp"
 	"time"
 )
 
@@ -13,6 +14,10 @@ const (
 	// rejects a client certificate only after the handshake.
 	probeLinger = 300 * time.Millisecond
 )
+
+// emptyBatch matches how Splunk, Elasticsearch and Loki reject an empty batch, which they do after authentication. The
+// status alone is no evidence: a proxy may also return 400 for a missing client certificate.
+var emptyBatch = regexp.MustCompile(`No data|request body is required|at least one valid stream`)
 
 // Probe connects to a collector as a sink does, but sends no record. An HTTPS collector gets an empty batch, so that it
 // checks the credentials. If its response shows neither success nor failure, verified is false and err is nil.
@@ -25,7 +30,7 @@ func Probe(ctx context.Context, t Target) (verified bool, err error) {
 	switch c := to.(type) {
 	case *httpsCollector:
 		if _, err = c.send(ctx, nil); errors.As(err, new(rejectedError)) {
-			return c.Body != Lines, nil // the known products authenticate before they reject an empty batch
+			return emptyBatch.MatchString(err.Error()), nil
 		}
 	case *syslogCollector:
 		select {
