@@ -194,6 +194,10 @@ test-enterprise: deps ## Test against third-party load balancers and directory s
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise ./api/server/signin/ldap
 	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -tags enterprise -run '^TestLDAP' ./appliance/test/systemtest
 
+test-s3: ## Test S3 targets against MinIO, which it installs with micromamba
+	micromamba create --quiet --yes --prefix "$(CURDIR)/.cache/minio" --override-channels --channel conda-forge minio-server
+	PATH="$(CURDIR)/.cache/minio/bin:$$PATH" $(TEST) -count=1 -v -tags minio -run '^TestMinIO' ./appliance/config
+
 test-samba: ## Test Active Directory login against a Samba domain controller, which it downloads; needs root, not run in CI
 	@tools/package/deps.sh ip:iproute2
 	@tools/dev/unpack.sh '$(SERVERS)-samba' samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
