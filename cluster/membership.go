@@ -134,7 +134,9 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 	}
 	for id := range in {
 		if m := v.Member(id); id != n.cfg.NodeID && m != nil && m.Status == entity.MemberRemoved {
-			if !r.gracePeriodOver(id) {
+			// The other of two voters exits when it learns of its removal, and the leader would lose quorum during the
+			// grace period. Raft sends it the last entries anyway.
+			if needed := in[id] == raft.Voter && countVoters(servers) == 2; !needed && !r.gracePeriodOver(id) {
 				continue
 			}
 			return n.awaitConfigChange(ctx, "remove node "+id, n.raft.RemoveServer(raft.ServerID(id), index, configChangeTimeout))

@@ -123,6 +123,26 @@ func TestRemoveFollower(t *testing.T) {
 	})
 }
 
+// TestRemoveFollowerOfTwo removes a follower that exits as soon as it learns of its removal, as a real node does.
+func TestRemoveFollowerOfTwo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newTestCluster(t, 2)
+		leader, gone := g.leader(), g.follower()
+		ctx, removed := testContext(t), make(chan error, 1)
+		go func() {
+			_, err := leader.Propose(ctx, command.RemoveMember{ID: gone.cfg.NodeID, At: 5})
+			removed <- err
+		}()
+		g.awaitFailure(gone, ErrRemoved)
+		g.stop(gone)
+		if err := <-removed; err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "single-node mode", leader.solo.Load)
+		mustPropose(t, leader, statetest.LeaseOne)
+	})
+}
+
 // TestRemovePartitionedNode removes a node that is partitioned and cannot learn of it. The node's lease must expire
 // before the removal returns.
 func TestRemovePartitionedNode(t *testing.T) {
