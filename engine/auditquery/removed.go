@@ -108,11 +108,11 @@ func readRemoved[T any](s *Service, l removedLog, read func(*archive.Reader) (T,
 func (l removedLog) tail(end archive.End, from, to time.Time) (text string, known bool) {
 	_, _, first, _ := checkpoint.ParseOrigin(l.Origin) // validated by the state machine
 	signed := first + uint64(l.Size) - 1               // #nosec G115 -- a size
-	signedAt := time.UnixMilli(l.At).UTC()
+	signedAt, behind := time.UnixMilli(l.At).UTC(), signed > max(end.Last, first-1)
 	switch at := end.Time.UTC().Format(time.RFC3339); {
 	case !to.IsZero() && !end.Time.Before(to):
 		return "", false
-	case signed > max(end.Last, first-1) && !signedAt.Before(from):
+	case behind && (end.Last == 0 || !signedAt.Before(from)): // an absent log proves nothing about any period
 		return fmt.Sprintf("the node was removed, and its records %d to %d, signed up to %s, are not in the audit "+
 			"archive", max(end.Last+1, first), signed, signedAt.Format(time.RFC3339)), true
 	case end.Unproven:
@@ -120,9 +120,9 @@ func (l removedLog) tail(end archive.End, from, to time.Time) (text string, know
 			end.Last), true
 	case end.Last == 0:
 		return "the node was removed, and has no records in the audit archive", false
-	case !end.Stopped:
-		return "the node was removed, and its archive ends at " + at + " without a shutdown record; any records " +
-			"that it had not signed yet are not in the archive", false
+	case !end.Stopped || behind:
+		return "the node was removed, and its archive ends at " + at + " without a record of its last shutdown; " +
+			"any records that it had not signed yet are not in the archive", false
 	}
 	return "", false
 }

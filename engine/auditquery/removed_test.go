@@ -21,12 +21,14 @@ func TestUnarchivedTail(t *testing.T) {
 		known    bool
 	}{
 		"clean stop":        {end: archive.End{Last: 9, Stopped: true}},
-		"crash":             {end: archive.End{Last: 9}, text: "without a shutdown record"},
+		"crash":             {end: archive.End{Last: 9}, text: "its last shutdown"},
 		"behind":            {end: early, text: "records 7 to 9", known: true},
 		"never archived":    {text: "records 1 to 9", known: true},
 		"unproven":          {end: archive.End{Last: 9, Unproven: true}, text: "after record 9", known: true},
+		"nothing to check":  {from: time.Unix(6, 0), text: "records 1 to 9", known: true},
+		"restart and crash": {end: archive.End{Last: 6, Stopped: true}, from: time.Unix(6, 0), text: "its last shutdown"},
 		"after the period":  {end: early, to: time.Unix(2, 0)},
-		"before the period": {end: early, from: time.Unix(6, 0), text: "without a shutdown record"},
+		"before the period": {end: early, from: time.Unix(6, 0), text: "its last shutdown"},
 	} {
 		text, known := l.tail(tt.end, tt.from, tt.to)
 		if known != tt.known || !strings.Contains(text, tt.text) || (text == "") != (tt.text == "") {
