@@ -54,7 +54,7 @@ func Examine(ctx context.Context, path, version string, out io.Writer) error {
 	d := &diagnosis{out: out, version: version}
 	if err := config.Check(path); err != nil {
 		d.fail("configuration", strings.ReplaceAll(err.Error(), "\n", "; "),
-			"Correct the configuration file, then run 'cryptoserved config check "+path+"'.")
+			"Correct the configuration file or restore what it refers to, then run 'cryptoserved config check "+path+"'.")
 	} else {
 		d.pass("configuration", path)
 	}

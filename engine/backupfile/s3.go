@@ -126,7 +126,8 @@ func NewS3(c S3Config) (*S3, error) {
 		return nil, fmt.Errorf("backup: S3: %w", err)
 	}
 	lookup, region := minio.BucketLookupDNS, c.Region
-	if c.PathStyle {
+	endpoint := url.URL{Host: host}
+	if c.PathStyle || net.ParseIP(endpoint.Hostname()) != nil { // an IP address has no subdomains
 		lookup = minio.BucketLookupPath
 	}
 	if region == "" {

@@ -105,6 +105,10 @@ func (s *store) target(t testing.TB, change ...func(*S3Config)) *S3 {
 	return target
 }
 
+func TestS3AtAnIPAddressUsesPathStyle(t *testing.T) {
+	mustPut(t, newStore(t, false).target(t, func(c *S3Config) { c.PathStyle = false }), fileName(1), []byte("x"))
+}
+
 // unfinishedUploads counts what costs space and nobody sees.
 func unfinishedUploads(t testing.TB, s *S3) (n int) {
 	t.Helper()

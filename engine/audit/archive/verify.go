@@ -111,8 +111,8 @@ func (v *verifier) checkMember(node string) {
 	if !slices.ContainsFunc(v.Logs, func(l Log) bool { return l.Node == node }) {
 		v.addUnproven("%s: the archive has no records of this member", node)
 	} else if !slices.ContainsFunc(v.Logs, func(l Log) bool { return l.Node == node && !l.LastTime.Before(end) }) {
-		v.addUnproven("%s: the archive ends before %s; it was truncated, or the node archived nothing later", node,
-			end.Format(time.RFC3339))
+		v.addUnproven("%s: the archive ends before %s; it was truncated, or the node archived nothing later. "+
+			"If the node has been removed, pass a newer trust policy", node, end.Format(time.RFC3339))
 	}
 }
 
