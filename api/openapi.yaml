@@ -7241,6 +7241,72 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/requests:
+    get:
+      operationId: clusterRequests
+      summary: Lists the requests that await a second operator
+      description: >-
+        The list is empty unless the caller is an operator or auditor. To approve a request, call the operation of its
+        kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey or dismissBackup.
+      tags: [approvals]
+      x-roles: [viewer, developer, admin, owner, operator, auditor]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      responses:
+        "200":
+          description: The pending requests, sorted by expiry.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/ClusterRequests" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/requests/reject:
+    post:
+      operationId: rejectClusterRequest
+      summary: Rejects or withdraws a request that awaits a second operator
+      description: >-
+        Rejecting a restore or the retirement of a master key requires cluster protocol version 6.
+      tags: [approvals]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/ClusterRequestRejection" }
+      responses:
+        "200":
+          description: The request is no longer pending.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Empty" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/approvals/{approval}:
     get:
       operationId: readApproval
@@ -10771,11 +10837,11 @@ components:
         new: { type: string }
     Waiting:
       type: object
-      description: An approval request or join request that is waiting for the caller's decision.
+      description: A request that is waiting for the caller's decision.
       additionalProperties: false
       required: [kind, id, what, due, next_step]
       properties:
-        kind: { type: string, x-extensible-enum: [approval, join] }
+        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, dismissal] }
         id: { type: string }
         what: { type: string }
         due: { type: string, format: date-time, description: The deadline for the decision. }
@@ -11063,6 +11129,7 @@ components:
         revoke_applications: { type: boolean, description: "Whether to revoke the tokens, client keys and workload bindings of the applications that the user created, and those that the user issued for other applications, along with the static issuer keys that the user set." }
         revoke_keys: { type: boolean, description: "Like revoke_applications, but also revokes client certificates and self-managed keys. Requires cluster protocol version 5." }
         hand_over_to: { type: string, maxLength: 128, description: The ID of another user who takes over the applications that this user created. }
+        overlap_seconds: { type: integer, format: uint32, minimum: 0, maximum: 2592000, description: "With hand_over_to, how long the current credentials of those applications stay valid. The default, 0, sets no limit. Requires cluster protocol version 6." }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     NodeIncident:
       type: object
@@ -13022,6 +13089,47 @@ components:
       additionalProperties: false
       properties:
         target: { type: string, maxLength: 64, description: "The backup target. The default is the only configured target, or the schedule's target." }
+    ClusterRequests:
+      type: object
+      additionalProperties: false
+      required: [requests]
+      properties:
+        requests:
+          type: array
+          items: { $ref: "#/components/schemas/ClusterRequest" }
+    ClusterRequest:
+      type: object
+      description: An operation on the cluster that awaits a second operator.
+      additionalProperties: false
+      required: [id, kind, act, resource, details, requester, created_at, expires_at]
+      properties:
+        id: { type: string }
+        kind: { type: string, x-extensible-enum: [settings, join, restore, retirement, dismissal] }
+        act: { type: string, description: The audit action of the operation. }
+        resource: { type: string, description: "The settings revision, node name, backup ID or master key generation." }
+        details: { type: array, items: { type: string }, description: A description of the requested operation. }
+        requester: { type: string, description: The name of the operator who made the request or invited the node. }
+        created_at: { type: string, format: date-time }
+        expires_at: { type: string, format: date-time }
+        restore: { $ref: "#/components/schemas/RequestedRestore" }
+        abandon: { type: boolean, description: Whether a retirement keeps the master key in the HSMs. }
+    RequestedRestore:
+      type: object
+      description: >-
+        The options that the approver of a restore must repeat. Before cluster protocol version 6, they are not recorded.
+      additionalProperties: false
+      required: [force, new_cluster, ignore_problems, use_backup_keys]
+      properties:
+        force: { type: boolean }
+        new_cluster: { type: boolean }
+        ignore_problems: { type: boolean }
+        use_backup_keys: { type: array, items: { type: string } }
+    ClusterRequestRejection:
+      type: object
+      additionalProperties: false
+      required: [request]
+      properties:
+        request: { type: string, maxLength: 128, description: The ID of the pending request. }
     DismissBackupRequest:
       type: object
       additionalProperties: false

@@ -177,7 +177,7 @@ var auditGroups = []auditGroup{
 	{
 		"automatic operations",
 		"cluster.create cluster.member-update cluster.master-key-move cluster.master-key-activate " +
-			"key.usage-merge audit.remove", "2", "",
+			"key.usage-merge audit.remove application.overlap-end", "2", "",
 	},
 	{"further values of a change", "change.values", "1", ""},
 	{readGroup, "", "1", ""},

@@ -119,7 +119,8 @@ func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 	}
 	view := n.cluster.View()
 	r.Records = n.recordCounts.Read(func() metrics.Records {
-		counted := metrics.CountRecords(view, now)
+		counted := metrics.CountRecords(view)
+		counted.ApprovalsWaiting = n.engine.Confirmation.CountPending()
 		counted.DecryptUsed = n.engine.Admission.BudgetUsed()
 		return counted
 	})

@@ -186,10 +186,11 @@ func (e *Engine) addAdministration(base *usecase.Base, c *Config, fips *fipsgate
 	}, c.Membership)
 	e.Confirmation = confirmation.New(base, confirmation.Deps{
 		Audit: e.Audit, Keyring: e.Keyring, NamedKeys: e.NamedKeys, Nodes: e.Nodes,
+		Backups: e.Backups, Membership: e.Membership, Settings: e.Settings,
 	})
 	e.Periodic = periodic.New(base, periodic.Deps{
 		Authn: e.Authn, Backups: e.Backups, Contexts: e.Contexts, HSMKeys: e.HSMKeys, Imports: e.Imports,
-		Keyring: e.Keyring, KeyUse: e.KeyUse, NamedKeys: e.NamedKeys, Tenants: e.Tenants,
+		Keyring: e.Keyring, KeyUse: e.KeyUse, NamedKeys: e.NamedKeys, Tenants: e.Tenants, Incidents: e.Incidents,
 	})
 }
 

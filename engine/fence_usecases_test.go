@@ -358,6 +358,13 @@ func addReadUseCases(w *testbed.Fixture, t *testing.T, all map[string]func() (an
 		}
 		return l, err
 	})
+	record("ClusterRequests", func() (any, error) {
+		l, err := e.Confirmation.ClusterRequests(ctx, call())
+		if err == nil {
+			return "nothing yet", nil
+		}
+		return l, err
+	})
 	record("Legacies", func() (any, error) { return e.Imports.Legacies(ctx, call()) })
 	record("KeyUsage", func() (any, error) { return testbed.ListAllOf(e.KeyVersions.KeyUsage)(ctx, call(), "") })
 	record("Version", func() (any, error) {

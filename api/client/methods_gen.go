@@ -2388,6 +2388,36 @@ func (c *Client) AllApprovals(ctx context.Context, p *Page) iter.Seq2[wire.Appro
 	})
 }
 
+// ClusterRequests lists the requests that await a second operator.
+//
+// The list is empty unless the caller is an operator or auditor. To approve a request, call the operation of its
+// kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey or dismissBackup.
+//
+// It calls GET /api/v1/cluster/requests.
+func (c *Client) ClusterRequests(ctx context.Context) (wire.ClusterRequests, error) {
+	return call[wire.ClusterRequests](ctx, c, operation{
+		method:        http.MethodGet,
+		endpoint:      apiPath("cluster/requests"),
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
+// RejectClusterRequest rejects or withdraws a request that awaits a second operator.
+//
+// Rejecting a restore or the retirement of a master key requires cluster protocol version 6.
+//
+// It calls POST /api/v1/cluster/requests/reject. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) RejectClusterRequest(ctx context.Context, req wire.ClusterRequestRejection) error {
+	_, err := call[struct{}](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/requests/reject"),
+		body:          req,
+		authenticated: true,
+	})
+	return err
+}
+
 // Approval returns an approval request and its current impact.
 //
 // It calls GET /api/v1/approvals/{approval}.

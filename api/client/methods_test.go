@@ -109,6 +109,10 @@ func TestRoutes(t *testing.T) {
 		}, `POST /api/v1/audit/holds {"name":"case-17","reason":"r","from":"t"}`, `{}`, false},
 		{"release audit hold", func(ctx context.Context, c *Client) (any, error) { return nil, c.ReleaseAuditHold(ctx, "a/b") },
 			`DELETE /api/v1/audit/holds/a%2Fb `, `{}`, false},
+		{"cluster requests", func(ctx context.Context, c *Client) (any, error) { return c.ClusterRequests(ctx) }, `GET /api/v1/cluster/requests `, `{}`, true},
+		{"reject a cluster request", func(ctx context.Context, c *Client) (any, error) {
+			return nil, c.RejectClusterRequest(ctx, wire.ClusterRequestRejection{Request: "r"})
+		}, `POST /api/v1/cluster/requests/reject {"request":"r"}`, `{}`, false},
 		{"overview", func(ctx context.Context, c *Client) (any, error) { return c.Overview(ctx) }, `GET /api/v1/overview `, `{}`, true},
 		{"keys", func(ctx context.Context, c *Client) (any, error) { return c.Keys(ctx) }, `GET /api/v1/keys `, `{"keys":[{}]}`, true},
 		{"key", func(ctx context.Context, c *Client) (any, error) { return c.Key(ctx, "a/b") }, `GET /api/v1/keys/a%2Fb `, `{}`, true},

@@ -74,3 +74,30 @@ func decideApproval(approve bool) handler {
 func (s *Server) cancelApproval(x *exchange) error {
 	return x.respondApproval(s.config.Engine.Tenants.CancelApproval(x.r.Context(), &x.call, x.params.ByName("approval")))
 }
+
+func (s *Server) listClusterRequests(x *exchange) error {
+	list, err := s.config.Engine.Confirmation.ClusterRequests(x.r.Context(), &x.call)
+	if err != nil {
+		return err
+	}
+	out := wire.ClusterRequests{Requests: make([]wire.ClusterRequest, 0, len(list))}
+	for _, r := range list {
+		next := wire.ClusterRequest{
+			ID: r.ID, Kind: r.Kind, Act: r.Act, Resource: r.Resource, Details: append([]string{}, r.Details...),
+			Requester: r.Requester, CreatedAt: formatUnixMilli(r.CreatedAt), ExpiresAt: formatUnixMilli(r.ExpiresAt),
+			Abandon: r.Abandon,
+		}
+		if o := r.Restore; o != nil {
+			next.Restore = &wire.RequestedRestore{
+				Force: o.Force, NewCluster: o.NewCluster, IgnoreProblems: o.IgnoreProblems,
+				UseBackupKeys: append([]string{}, o.UseBackupKeys...),
+			}
+		}
+		out.Requests = append(out.Requests, next)
+	}
+	return x.respond(out)
+}
+
+func (s *Server) rejectClusterRequest(x *exchange, in *wire.ClusterRequestRejection) error {
+	return x.respondEmpty(s.config.Engine.Confirmation.RejectClusterRequest(x.r.Context(), &x.call, in.Request))
+}

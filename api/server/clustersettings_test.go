@@ -38,6 +38,11 @@ var clusterSettingsOperations = map[string]operation{
 		prepare: (*fixture).requireTwoOperators, setup: []string{setMetricsToken}, token: sessionToken(bob),
 		request: strings.TrimSuffix(approveSettings, "}") + `,"dry_run":false}`,
 	},
+	"clusterRequests": {
+		prepare: (*fixture).requireTwoOperators, setup: []string{setMetricsToken}, request: listClusterRequests,
+		contains: []string{"changes limits.streams from not set to 12"},
+	},
+	"rejectClusterRequest": {prepare: (*fixture).requestDismissal, request: rejectClusterRequest},
 	"rejectClusterSettings": {
 		prepare: (*fixture).requireTwoOperators, setup: []string{setMetricsToken}, then: []string{approveSettings},
 		request: "POST " + clusterPath + `/settings/reject {"request":"<.request>"}`,

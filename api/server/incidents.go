@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/incident"
@@ -28,6 +30,7 @@ func (s *Server) containApplication(x *exchange, in *wire.ApplicationIncident) e
 func (s *Server) containUser(x *exchange, in *wire.PersonIncident) error {
 	plan, err := s.config.Engine.Incidents.ContainUser(x.r.Context(), &x.call, in.User, incidents.UserIncident{
 		Offboard: in.Left, Revoke: in.RevokeApplications, RevokeKeys: in.RevokeKeys, NewOwner: in.HandOverTo,
+		Overlap: time.Duration(in.OverlapSeconds) * time.Second,
 	}, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }

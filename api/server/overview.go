@@ -19,12 +19,14 @@ func (s *Server) getOverview(x *exchange) error {
 	for _, w := range list {
 		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve " + w.ID + "' or " +
 			"'reject' with the same ID."
-		if w.Kind == confirmation.WaitingJoin {
+		what := w.Act + " " + w.Resource
+		if w.Kind == confirmation.KindJoin {
+			what = w.Resource
 			next = "Run 'cryptoserve cluster joins' and compare the listed fingerprint with the fingerprint that " +
 				"the new node displays."
 		}
 		resp.Waiting = append(resp.Waiting, wire.Waiting{
-			Kind: w.Kind, ID: w.ID, What: w.What, Due: formatUnixMilli(w.Due.UnixMilli()), NextStep: next,
+			Kind: w.Kind, ID: w.ID, What: what, Due: formatUnixMilli(w.ExpiresAt), NextStep: next,
 		})
 	}
 	return x.respond(resp)

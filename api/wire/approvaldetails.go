@@ -42,3 +42,12 @@ func spellDurations(s string) string {
 		return strings.Join(parts, " ")
 	})
 }
+
+// Request returns the restore request that repeats the options.
+func (o *RequestedRestore) Request(reason string) RestoreBackupRequest {
+	r := RestoreBackupRequest{Force: o.Force, NewCluster: o.NewCluster, IgnoreProblems: o.IgnoreProblems, Reason: reason}
+	if len(o.UseBackupKeys) > 0 {
+		r.UseBackupKeys = &o.UseBackupKeys
+	}
+	return r
+}

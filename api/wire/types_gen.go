@@ -1379,9 +1379,9 @@ type Overview struct {
 
 // Waiting is used in Overview.Waiting.
 //
-// An approval request or join request that is waiting for the caller's decision.
+// A request that is waiting for the caller's decision.
 type Waiting struct {
-	// One of: approval, join.
+	// One of: approval, join, settings, restore, retirement, dismissal.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	What string `json:"what"`
@@ -1874,6 +1874,9 @@ type PersonIncident struct {
 	RevokeKeys bool `json:"revoke_keys,omitempty"`
 	// The ID of another user who takes over the applications that this user created.
 	HandOverTo string `json:"hand_over_to,omitempty"`
+	// With hand_over_to, how long the current credentials of those applications stay valid. The default, 0, sets no
+	// limit. Requires cluster protocol version 6.
+	OverlapSeconds uint32 `json:"overlap_seconds,omitempty"`
 	// If omitted, nothing is changed and the response previews the effects (the plan). To apply them, send the digest
 	// from that preview, or "any" to skip the preview. If the effects have changed since the preview, the request fails
 	// and the problem document contains the new plan.
@@ -3758,6 +3761,51 @@ type BackupSchedule struct {
 type CreateBackupRequest struct {
 	// The backup target. The default is the only configured target, or the schedule's target.
 	Target string `json:"target,omitempty"`
+}
+
+// ClusterRequests is the response of GET /api/v1/cluster/requests.
+type ClusterRequests struct {
+	Requests []ClusterRequest `json:"requests"`
+}
+
+// ClusterRequest is used in ClusterRequests.Requests.
+//
+// An operation on the cluster that awaits a second operator.
+type ClusterRequest struct {
+	ID string `json:"id"`
+	// One of: settings, join, restore, retirement, dismissal.
+	Kind string `json:"kind"`
+	// The audit action of the operation.
+	Act string `json:"act"`
+	// The settings revision, node name, backup ID or master key generation.
+	Resource string `json:"resource"`
+	// A description of the requested operation.
+	Details []string `json:"details"`
+	// The name of the operator who made the request or invited the node.
+	Requester string `json:"requester"`
+	// An RFC 3339 time.
+	CreatedAt string `json:"created_at"`
+	// An RFC 3339 time.
+	ExpiresAt string            `json:"expires_at"`
+	Restore   *RequestedRestore `json:"restore,omitempty"`
+	// Whether a retirement keeps the master key in the HSMs.
+	Abandon bool `json:"abandon,omitempty"`
+}
+
+// RequestedRestore is used in ClusterRequest.Restore.
+//
+// The options that the approver of a restore must repeat. Before cluster protocol version 6, they are not recorded.
+type RequestedRestore struct {
+	Force          bool     `json:"force"`
+	NewCluster     bool     `json:"new_cluster"`
+	IgnoreProblems bool     `json:"ignore_problems"`
+	UseBackupKeys  []string `json:"use_backup_keys"`
+}
+
+// ClusterRequestRejection is the request body of POST /api/v1/cluster/requests/reject.
+type ClusterRequestRejection struct {
+	// The ID of the pending request.
+	Request string `json:"request"`
 }
 
 // DismissBackupRequest is the request body of POST /api/v1/backups/{backup}/dismiss.

@@ -174,12 +174,15 @@ func listBackups(v *request) *wire.Backups {
 	return &b
 }
 
-// pendingSection lists the approval and join requests that the user can decide.
+// pendingSection lists the requests that the user can decide.
 func pendingSection(waiting []wire.Waiting) section {
 	t := &table{Columns: []string{"Request", "Expires", ""}, Empty: "No requests are waiting for your approval."}
 	for _, w := range waiting {
-		request := linkCell(w.What, "approvals", w.ID)
-		if w.Kind == "join" {
+		request := linkCell(w.What, "approvals")
+		switch w.Kind {
+		case "approval":
+			request = linkCell(w.What, "approvals", w.ID)
+		case "join":
 			request = linkCell("Join request from "+w.What, "nodes")
 		}
 		t.Rows = append(t.Rows, []cell{request, timeCell(w.Due), {Buttons: []link{{Text: "Review", URL: request.URL, Primary: true}}}})

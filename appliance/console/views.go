@@ -31,7 +31,7 @@ func views() []view {
 	secrets := []string{wire.FeatureSecrets, wire.FeatureKMIP} // KMIP stores are secret stores
 	return []view{
 		{path: "{$}", group: "Dashboard", name: "Dashboard", permission: rbac.ReadOverview, show: overviewPage},
-		{path: "approvals", group: "Approvals", name: "Approvals", permission: rbac.ListApprovals, show: approvalsPage},
+		{path: "approvals", group: "Approvals", name: "Approvals", permission: rbac.ListClusterRequests, show: approvalsPage},
 		{path: "contexts", group: "Contexts", name: "Contexts", permission: rbac.ListContexts, show: contextsPage},
 		{path: "keys", group: "Keys", name: "Named keys", permission: rbac.ListKeys, show: keysPage},
 		{path: "kmip-objects", group: "Keys", name: "KMIP objects", permission: rbac.ListKMIPObjects, show: kmipObjectsPage, features: kmip},

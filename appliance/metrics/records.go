@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"cryptoserve/cluster"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -18,19 +17,15 @@ type Records struct {
 	ApprovalsWaiting     int
 }
 
-// CountRecords computes Records from a read-only view of the replicated state. It leaves DecryptUsed unset.
-func CountRecords(view *cluster.View, now time.Time) (r Records) {
+// CountRecords computes Records from a read-only view of the replicated state. It leaves DecryptUsed and
+// ApprovalsWaiting unset.
+func CountRecords(view *cluster.View) (r Records) {
 	for _, t := range view.Tenants() {
 		tenant := view.Tenant(t.ID)
 		for _, v := range tenant.Versions() {
 			r.Versions[v.State]++
 			if v.State == keys.Active {
 				r.KeyUsed = max(r.KeyUsed, float64(v.Leased)/float64(keys.GCMRandomNonceLimit))
-			}
-		}
-		for a := range tenant.ApprovalsIn(entity.Span{}) {
-			if a.State == entity.ApprovalPending && a.ExpiresAt > now.UnixMilli() {
-				r.ApprovalsWaiting++
 			}
 		}
 	}

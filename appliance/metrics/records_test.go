@@ -15,14 +15,11 @@ func TestCountRecords(t *testing.T) {
 	db := state.New()
 	statetest.MustApply(t, db, state.Apply, statetest.World()...)
 	statetest.MustApply(t, db, state.Apply, command.LeaseUsage{Key: statetest.OrchardKey(1, 2), Count: keys.GCMRandomNonceLimit / 4})
-	got := CountRecords(state.NewView(db, 1), time.UnixMilli(statetest.ExpiryTime-1))
-	want := Records{KeyUsed: 0.25, ApprovalsWaiting: 2}
+	got := CountRecords(state.NewView(db, 1))
+	want := Records{KeyUsed: 0.25}
 	want.Versions[keys.Active], want.Versions[keys.Deactivated] = 4, 2
 	if got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
-	}
-	if late := CountRecords(state.NewView(db, 1), time.UnixMilli(statetest.ExpiryTime)); late.ApprovalsWaiting != 0 {
-		t.Errorf("%d requests wait that have expired", late.ApprovalsWaiting)
 	}
 }
 

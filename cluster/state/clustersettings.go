@@ -59,6 +59,9 @@ func requestClusterSettings(txn *memdb.Txn, c command.RequestClusterSettings) co
 	if !validKey(r.ID) || !requestIsOpen(txn, r, r.Settings.ChangedAt) {
 		return rejection(fault.Malformed, "the cluster settings are not valid")
 	}
+	if old := settingsRequestOf(txn); old != nil && keepsRequests(txn) && requestIsOpen(txn, old, r.Settings.ChangedAt) {
+		return requestChanged
+	}
 	put(txn, tableSettingsRequests, r)
 	return accepted
 }

@@ -41,6 +41,9 @@ func revokeAccess(txn *memdb.Txn, c command.RevokeAccess) command.Outcome {
 }
 
 func containApplication(txn *memdb.Txn, c command.ContainApplication) command.Outcome {
+	if c.EndOverlap {
+		return endOverlap(txn, c)
+	}
 	out := revokeApplicationTokens(txn, command.RevokeApplicationTokens{
 		Tenant: c.Tenant, Application: c.Application, NotBefore: c.NotBefore,
 	})
@@ -50,6 +53,28 @@ func containApplication(txn *memdb.Txn, c command.ContainApplication) command.Ou
 	return setApplicationStatus(txn, command.SetApplicationStatus{
 		Tenant: c.Tenant, Application: c.Application, Status: entity.Disabled,
 	})
+}
+
+func endOverlap(txn *memdb.Txn, c command.ContainApplication) command.Outcome {
+	a := applicationOf(txn, c.Tenant, c.Application)
+	if a == nil {
+		return applicationNotFound
+	}
+	if a.Overlap == nil || a.Overlap.Until > c.NotBefore {
+		return accepted // an earlier leader has ended it
+	}
+	revokeCredentials(txn, credential.ForOverlap(credentialsIn(txn), a), a.Overlap.Since)
+	a = applicationOf(txn, c.Tenant, c.Application)
+	return replace(txn, tableApplications, a, func(n *entity.Application) { n.Overlap = nil })
+}
+
+// startOverlap returns the overlap that a hand-over starts. It does not extend an earlier one.
+func startOverlap(a *entity.Application, c command.ContainUser) *entity.Overlap {
+	o := &entity.Overlap{Since: c.OverlapSince, Until: c.OverlapUntil, PublicKey: a.PublicKey, Certificate: a.Certificate}
+	if a.Overlap != nil {
+		o.Until = min(o.Until, a.Overlap.Until)
+	}
+	return o
 }
 
 func containUser(txn *memdb.Txn, c command.ContainUser) command.Outcome {
@@ -88,6 +113,9 @@ func containUser(txn *memdb.Txn, c command.ContainUser) command.Outcome {
 		for _, a := range applicationsOf(txn, u) {
 			next := *a
 			next.CreatedBy = heir.ID
+			if c.OverlapUntil != 0 {
+				next.Overlap = startOverlap(a, c)
+			}
 			recount(txn, tableApplications, a, &next)
 		}
 	}

@@ -23,6 +23,12 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 		return masterKeyNotFound
 	case c.At <= 0 || by == nil:
 		return rejection(fault.Malformed, "nobody retires the master key, or at no time")
+	case c.Rejects != 0 && c.Rejects != m.RetireAskedAt:
+		return requestChanged
+	case c.Rejects != 0:
+		return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
+			n.RetireBy, n.RetireAskedAt, n.Abandon = "", 0, false
+		})
 	case c.Abandon && !since4(txn):
 		return rejection(fault.Conflict, "abandoning a master key requires cluster protocol version 4")
 	case m.RetiredAt != 0:
@@ -47,6 +53,10 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 		asked = first[entity.User](txn, tableUsers, indexID, id)
 	}
 	if !dualControl(txn, c.At).Satisfied(asked, by) {
+		earlier := first[entity.User](txn, tableUsers, indexID, m.RetireRequester(c.At, m.Abandon))
+		if earlier != nil && earlier.Active() && keepsRequests(txn) && (earlier.ID != c.By || m.Abandon != c.Abandon) {
+			return requestChanged
+		}
 		return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
 			n.RetireBy, n.RetireAskedAt, n.Abandon = c.By, c.At, c.Abandon
 		})

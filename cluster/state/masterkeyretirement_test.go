@@ -3,6 +3,7 @@ package state
 import (
 	"testing"
 
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -108,5 +109,26 @@ func TestRetirementNeedsDualControl(t *testing.T) {
 		if m := NewView(db, 0).MasterKeys()[0]; (m.RetiredAt != 0) != c.retired {
 			t.Errorf("after user %d at %d: %+v", c.by, c.at, m)
 		}
+	}
+}
+
+func TestRetirementRequestIsKeptUntilRejected(t *testing.T) {
+	db := withOperators(t)
+	mustApply(t, db, secondReplaced()...)
+	edit(db, func(txn *memdb.Txn) {
+		cluster := *first[entity.Cluster](txn, tableCluster, indexID, "")
+		cluster.CommandVersion = 6
+		put(txn, tableCluster, &cluster)
+	})
+	abandon, reject := retireSecond, retireSecond
+	abandon.By, abandon.Abandon = statetest.UserID("ten-a", 1), true
+	reject.Rejects = retireSecond.At
+	mustApply(t, db, retireSecond)
+	if out := applyAll(t, db, abandon)[0]; out.Refused != fault.Conflict {
+		t.Errorf("a request with other options: got %+v, want a conflict", out)
+	}
+	mustApply(t, db, reject)
+	if m := NewView(db, 0).MasterKeys()[0]; m.RetiredAt != 0 || m.RetireBy != "" {
+		t.Errorf("got %+v, want neither a retirement nor a request", m)
 	}
 }

@@ -222,6 +222,9 @@ func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 	next.ClientKeys = slices.DeleteFunc(next.ClientKeys, func(k entity.ClientKey) bool {
 		return p.cluster.Application(next.ID).ClientKey(k.ID) == nil && p.containedHere(k.CreatedBy)
 	})
+	if lost := backup.Overlap; lost != nil && (next.Overlap == nil || lost.Since > next.Overlap.Since) {
+		next.Overlap = lost
+	}
 	revoked := next.WasRevoked() || backup.WasRevoked()
 	if next.KeyID == backup.KeyID { // otherwise, the key may have been replaced to correct a cutoff from a wrong clock
 		next.NotBefore = max(next.NotBefore, backup.NotBefore)

@@ -311,23 +311,17 @@ func (s *Service) requireRestoreApproval(ctx context.Context, u *entity.User, ru
 	if u == nil || p.Satisfied(nil, u) {
 		return nil
 	}
-	forced, since := in.rollsBack(), run.At-(24*time.Hour).Milliseconds()
-	var asked []*entity.BackupRun
-	for _, r := range view.BackupRuns() {
-		switch {
-		case !r.Restore || r.Backup != run.Backup:
-		case r.Succeeded():
-			since = r.At // earlier requests were used up by this restore
-		case r.AskedBy != "" && r.Forced == forced && in.matchesRun(r):
-			asked = append(asked, r)
-		}
-	}
-	for _, r := range asked {
-		if r.At >= since && p.Satisfied(view.User(r.AskedBy), u) {
+	for _, r := range RestoreRequests(view, run.At) {
+		if r.Backup == run.Backup && r.Forced == in.rollsBack() && in.matchesRun(r) && p.Satisfied(view.User(r.AskedBy), u) {
 			return nil
 		}
 	}
-	run.AskedBy, run.Forced = u.ID, forced
+	run.AskedBy, run.Forced = u.ID, in.rollsBack()
+	if view.Cluster().Since6() {
+		run.Asked = &entity.AskedRestore{
+			Force: in.Force, NewCluster: in.NewCluster, IgnoreProblems: in.IgnoreProblems, UseBackupKeys: in.chosenKeys(),
+		}
+	}
 	return s.finishRun(ctx, run, nodes.SecondApproverError(p, u, "restoring a backup", u.Name+" has requested it, and another "+
 		"operator must run the same command within 24 hours."))
 }

@@ -41,3 +41,29 @@ func TestApprovalBindsKeyChoices(t *testing.T) {
 	}
 	k.Check(restore(bob, b, a, b)) // neither order nor repetition matters
 }
+
+func TestRejectedRestoreCannotBeApproved(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, func(c *entity.Cluster) { c.TwoPeople = true })
+	alice := k.Account(k.Tenant, "alice", entity.Operator)
+	bob := k.Account(k.Tenant, "bob", entity.Operator)
+	lost := k.lose(func() { k.CreateTransitKey(transit.KeySpec{Name: "t-a"}) })
+	k.fork()
+	restore := func(user *entity.User) error {
+		in := backups.RestoreSpec{IgnoreProblems: true}
+		return testbed.Second(k.Engine.Backups.RestoreBackup(t.Context(), k.SignedIn(user), lost, in))
+	}
+
+	k.WantRejected(restore(alice), fault.Forbidden, "second approver")
+	k.WantRejected(restore(alice), fault.Forbidden, "second approver")
+	list, err := k.Engine.Confirmation.ClusterRequests(t.Context(), k.SignedIn(bob))
+	if err != nil || len(list) != 1 || !list[0].Restore.IgnoreProblems || k.Engine.Confirmation.CountPending() != 1 {
+		t.Fatalf("got %+v, %v, want one request with its options", list, err)
+	}
+	k.Check(k.Engine.Confirmation.RejectClusterRequest(t.Context(), k.SignedIn(bob), list[0].ID))
+	k.WantRejected(restore(bob), fault.Forbidden, "second approver")
+	k.Check(restore(alice))
+	if n := k.Engine.Confirmation.CountPending(); n != 0 {
+		t.Errorf("%d requests are pending after the restore, want 0", n)
+	}
+}

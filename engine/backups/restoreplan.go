@@ -119,13 +119,21 @@ func (in *RestoreSpec) digest() string {
 	if len(in.UseBackupKeys) == 0 && !in.IgnoreProblems && !both {
 		return ""
 	}
-	chosen := slices.Compact(slices.Sorted(slices.Values(in.UseBackupKeys)))
-	sum := sha256.Sum256(fmt.Appendf(nil, "%t %t %q", both, in.IgnoreProblems, chosen))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%t %t %q", both, in.IgnoreProblems, in.chosenKeys()))
 	return fmt.Sprintf("%.9x", sum[:]) // as much as fits in entity.BackupNameMax
+}
+
+func (in *RestoreSpec) chosenKeys() []string {
+	return slices.Compact(slices.Sorted(slices.Values(in.UseBackupKeys)))
+}
+
+// runDigest returns the RestoreSpec.digest of a restore's run.
+func runDigest(r *entity.BackupRun) string {
+	_, digest, _ := strings.Cut(r.ID, optionsMark)
+	return digest
 }
 
 // matchesRun reports whether a run has the same digest.
 func (in *RestoreSpec) matchesRun(r *entity.BackupRun) bool {
-	_, digest, _ := strings.Cut(r.ID, optionsMark)
-	return digest == in.digest()
+	return runDigest(r) == in.digest()
 }

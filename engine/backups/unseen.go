@@ -205,19 +205,17 @@ func (s *Service) dismissible(id string) bool {
 // dismiss applies a dismissal to the review. If that needs a second approver, it adds the request and returns an error.
 func (s *Service) dismiss(review *entity.BackupReview, id string, user *entity.User) error {
 	view, now := s.store.View(), s.now().UnixMilli()
-	var requester *entity.User
+	p := nodes.DualControl(view, now)
 	review.Requests = slices.DeleteFunc(review.Requests, func(r entity.DismissalRequest) bool {
-		expired := r.At < now-(24*time.Hour).Milliseconds()
-		if r.ID == id && !expired {
-			requester = view.User(r.By)
-		}
-		return r.ID == id || expired
+		return r.At < now-RequestLifetime || r.ID == id && user != nil && r.By == user.ID
 	})
-	if p := nodes.DualControl(view, now); user != nil && !p.Satisfied(requester, user) {
+	approves := func(r entity.DismissalRequest) bool { return r.ID == id && p.Satisfied(view.User(r.By), user) }
+	if user != nil && !p.Satisfied(nil, user) && !slices.ContainsFunc(review.Requests, approves) {
 		review.Requests = append(review.Requests, entity.DismissalRequest{ID: id, By: user.ID, At: now})
 		return nodes.SecondApproverError(p, user, "dismissing a backup", user.Name+" has requested it, and another "+
 			"operator must run the same command within 24 hours.")
 	}
+	review.Requests = slices.DeleteFunc(review.Requests, func(r entity.DismissalRequest) bool { return r.ID == id })
 	if id == Unchecked {
 		review.Checked = view.Recovery()
 	} else {

@@ -1,14 +1,17 @@
 // Package confirmation previews the effects of destructive operations and approval requests, checks the plans that
-// users confirm, and lists the decisions that await a user.
+// users confirm, and keeps the queue of requests that await a decision.
 package confirmation
 
 import (
 	"time"
 
 	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/backups"
 	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/membership"
 	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/settings"
 	"cryptoserve/engine/usecase"
 )
 
@@ -18,6 +21,11 @@ type Deps struct {
 	Keyring   *keyring.Service
 	NamedKeys *namedkeys.Service
 	Nodes     *nodes.Service
+
+	// These hold requests that await a second operator.
+	Backups    *backups.Service
+	Membership *membership.Service
+	Settings   *settings.Service
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
@@ -29,12 +37,16 @@ type Service struct {
 	keyring   *keyring.Service
 	namedKeys *namedkeys.Service
 	nodes     *nodes.Service
+
+	backups    *backups.Service
+	membership *membership.Service
+	settings   *settings.Service
 }
 
 // New returns a Service.
 func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
 		base: base, store: base.Store, now: base.Now, audit: d.Audit, keyring: d.Keyring, namedKeys: d.NamedKeys,
-		nodes: d.Nodes,
+		nodes: d.Nodes, backups: d.Backups, membership: d.Membership, settings: d.Settings,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -42,6 +43,8 @@ type UserIncident struct {
 	// RevokeKeys is like Revoke, but includes certificates and self-managed keys.
 	RevokeKeys bool
 	NewOwner   string
+	// Overlap, if not 0, is how long the current credentials of the applications that NewOwner takes over stay valid.
+	Overlap time.Duration
 }
 
 // ContainUser revokes a user's credentials, sessions, and pending invitations and approvals. If the "seen" argument
@@ -68,7 +71,10 @@ func (s *Service) ContainUser(ctx context.Context, c *usecase.Call, id string, i
 			if !view.Cluster().Since5() && (in.RevokeKeys || deleted && seen != "") {
 				return nil, nil, errResponseNeedsVersion5
 			}
-			choices := incident.UserOptions{Offboard: in.Offboard}
+			if err := in.checkOverlap(view.Cluster()); err != nil {
+				return nil, nil, err
+			}
+			choices := incident.UserOptions{Offboard: in.Offboard, Overlap: in.Overlap}
 			if in.NewOwner != "" {
 				if choices.NewOwner, err = s.newApplicationOwner(c, in.NewOwner); err != nil {
 					return nil, nil, err
@@ -76,6 +82,9 @@ func (s *Service) ContainUser(ctx context.Context, c *usecase.Call, id string, i
 			}
 			cmd := command.ContainUser{
 				Tenant: u.Tenant, User: u.ID, Left: in.Offboard, Heir: in.NewOwner, Keys: in.RevokeKeys, Deleted: deleted,
+			}
+			if in.Overlap != 0 {
+				cmd.OverlapSince, cmd.OverlapUntil = now.UnixMilli(), now.Add(in.Overlap).UnixMilli()
 			}
 			if in.Revoke || in.RevokeKeys {
 				cmd.NotBefore = now.Add(authn.TokenLeeway).UnixMilli()

@@ -72,6 +72,12 @@ func (s *Service) RetireMasterKey(
 			r.Cause = "asked"
 			waiting = nodes.SecondApproverError(p, by, "retiring a master key", by.Name+" has requested it, and another "+
 				"operator must run the same command within 24 hours.")
+			earlier := view.User(m.RetireRequester(at, m.Abandon))
+			if earlier != nil && earlier.Active() && (earlier.ID != by.ID || m.Abandon != in.Abandon) {
+				return nil, nodes.SecondApproverError(p, earlier, "retiring a master key", fmt.Sprintf("%s has already "+
+					"requested it (abandon: %t), and your request was not recorded. See 'cryptoserve approval list'.",
+					earlier.Name, m.Abandon))
+			}
 		}
 		return command.RetireMasterKey{Generation: generation, By: by.ID, At: at, Abandon: in.Abandon}, nil
 	})

@@ -73,6 +73,7 @@ func (s *Service) RunTasks(ctx context.Context) error {
 	var errs []error
 	if s.store.Leads() {
 		errs = append(s.runTasks(ctx, s.now()), s.tenants.PurgeTenants(ctx), s.authn.PurgeOpaqueTokens(ctx))
+		errs = append(errs, s.incidents.EndOverlaps(ctx))
 		s.keyring.SweepKeyCaches()
 	} else {
 		s.tasks.latest.Store(nil)

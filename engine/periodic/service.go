@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/backups"
 	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/hsmkeys"
+	"cryptoserve/engine/incidents"
 	"cryptoserve/engine/keyimport"
 	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/keyuse"
@@ -25,6 +26,7 @@ type Deps struct {
 	Contexts  *contexts.Service
 	HSMKeys   *hsmkeys.Service
 	Imports   *keyimport.Service
+	Incidents *incidents.Service
 	Keyring   *keyring.Service
 	KeyUse    *keyuse.Service
 	NamedKeys *namedkeys.Service
@@ -43,6 +45,7 @@ type Service struct {
 	contexts  *contexts.Service
 	hsmKeys   *hsmkeys.Service
 	imports   *keyimport.Service
+	incidents *incidents.Service
 	keyring   *keyring.Service
 	keyUse    *keyuse.Service
 	namedKeys *namedkeys.Service
@@ -57,6 +60,7 @@ func New(base *usecase.Base, d Deps) *Service {
 		base: base, store: base.Store, log: base.Log, now: base.Now, hsm: d.Keyring.HSM(), authn: d.Authn,
 		backups: d.Backups, contexts: d.Contexts, hsmKeys: d.HSMKeys, imports: d.Imports, keyring: d.Keyring,
 		keyUse: d.KeyUse, namedKeys: d.NamedKeys, tenants: d.Tenants,
-		tasks: taskState{retryAt: map[string]time.Time{}},
+		incidents: d.Incidents,
+		tasks:     taskState{retryAt: map[string]time.Time{}},
 	}
 }

@@ -165,6 +165,8 @@ func (s *Service) changeSettings(
 		p.Outcome, r.Cause = SettingsUnchanged, string(SettingsUnchanged)
 	case o.DryRun:
 		p.Outcome, r.Cause = SettingsPlanned, "dry-run"
+	case p.Request != "": // it repeats the pending request
+		p.Outcome, r.Cause = SettingsPending, string(SettingsUnchanged)
 	case unconfirmed:
 		err = fault.New(fault.Conflict, opSettings, "nothing was changed, because the change needs confirmation. "+
 			strings.Join(p.Warnings, " "))
@@ -234,18 +236,14 @@ func (s *Service) prepareSettings(
 func (s *Service) chooseApproval(ctx context.Context, p *settingsProposal, user *entity.User) error {
 	view := s.store.View()
 	rule := nodes.DualControl(view, s.now().UnixMilli())
-	if p.request != nil || rule.Satisfied(nil, user) {
+	if p.request != nil {
 		return nil
 	}
-	if r := s.openSettingsRequest(view); r != nil && rule.Satisfied(view.User(r.Settings.ChangedBy), user) {
-		requested, err := OpenSettings(ctx, s.hsm, &r.Settings)
-		if err != nil {
-			return err
-		}
-		if len(requested.Changed(p.next)) == 0 {
-			p.request = r
-			return nil
-		}
+	if r := s.openSettingsRequest(view); r != nil {
+		return s.meetRequest(ctx, p, r, user)
+	}
+	if rule.Satisfied(nil, user) {
+		return nil
 	}
 	if p.NeedsApproval, p.Approvers = true, s.secondApprovers(view, user); len(p.Approvers) == 0 {
 		return nodes.SecondApproverError(rule, user, "a change of the cluster settings", "")

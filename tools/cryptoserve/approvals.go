@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,9 +17,12 @@ import (
 func (a *app) approvalCommand() *cobra.Command {
 	var names userNames
 	list := configureList(a, &cobra.Command{
-		Use: "list", Short: "List approval requests", Long: "List pending and closed approval requests.",
+		Use: "list", Short: "List approval requests",
+		Long: `List the tenant's pending and closed approval requests. Operators and auditors also see the
+requests that await a second operator, such as settings changes, joins and restores. Those
+come last, have the state "waiting", and are omitted with --limit.`,
 		Example: "  cryptoserve approval list",
-	}, false, (*client.Client).AllApprovals, []any{"ID", "OPERATION", "RESOURCE", "STATE", "APPROVED", "REQUESTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
+	}, false, allApprovals, []any{"ID", "OPERATION", "RESOURCE", "STATE", "APPROVED", "REQUESTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
 		return []any{p.ID, p.Act, p.Resource, p.State, approvalCountText(p), cmp.Or(names[p.Requester], p.Requester), p.ExpiresAt, p.Reason}
 	})
 	view := func(p wire.Approval) table { return approvalView(p, names) }
@@ -28,13 +32,14 @@ func (a *app) approvalCommand() *cobra.Command {
 			Use: "show ID", Short: "Show an approval request",
 			Long: `Show an approval request and the decisions on it. For a pending request, admins and owners
 also see the impact that the operation would have now.`,
-			Example: "  cryptoserve approval show approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Approval, view),
+			Example: "  cryptoserve approval show approval_0123456789abcdef", RunE: printResultOfArg(a, readApproval, view),
 		},
 		a.approveCommand(&names),
-		a.approvalDecideCommand("reject", "Reject", false, &names),
+		a.rejectCommand(&names),
+		a.approvalRequireCommand(),
 		{
 			Use: "cancel ID", Short: "Cancel your own approval request", Long: `Cancel one of your own pending approval requests.`,
-			Example: "  cryptoserve approval cancel approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).CancelApproval, view),
+			Example: "  cryptoserve approval cancel approval_0123456789abcdef", RunE: printResultOfArg(a, cancelApproval, view),
 		},
 	}
 	for _, cmd := range commands {
@@ -132,15 +137,44 @@ required number of approvals. A single rejection closes the request.`,
 	return cmd
 }
 
+func (a *app) rejectCommand(names *userNames) *cobra.Command {
+	cmd := a.approvalDecideCommand("reject", "Reject", false, names)
+	cmd.Long += `
+
+Any operator can reject a request of the cluster, including the requester.`
+	decide := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !isClusterRequest(args[0]) {
+			return decide(cmd, args)
+		}
+		reject := withoutResult((*client.Client).RejectClusterRequest)
+		return callAndPrint(cmd.Context(), a, withArg(reject, wire.ClusterRequestRejection{Request: args[0]}),
+			printDone("request rejected; nothing was changed"))
+	}
+	return cmd
+}
+
 func (a *app) approveCommand(names *userNames) *cobra.Command {
 	cmd := a.approvalDecideCommand("approve", "Approve", true, names)
 	cmd.Long += `
 
 The command prints the operation's current impact. With --review, it then asks for
-confirmation, and approves only if the impact has not changed in the meantime.`
+confirmation, and approves only if the impact has not changed in the meantime.
+
+A request of the cluster always asks for confirmation, or needs --yes, which also accepts
+the warnings of a settings change. A join needs --fingerprint instead; take it from the new
+node's own output. A restore runs with the requester's options.`
+	cmd.Flags().Bool("yes", false, "approve a request of the cluster without the confirmation prompt")
+	cmd.Flags().String("fingerprint", "", "at least 16 `digits` of the fingerprint that the joining node displays")
 	cmd.Flags().Bool("review", false, "ask for confirmation after printing the impact")
 	decide := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("fingerprint") != strings.HasPrefix(args[0], "join_") {
+			return commandUsageError(cmd, "--fingerprint is required for a join, and invalid for other requests")
+		}
+		if isClusterRequest(args[0]) {
+			return a.approveClusterRequest(cmd, args[0])
+		}
 		if err := a.reviewApproval(cmd, args[0], *names); err != nil {
 			return err
 		}

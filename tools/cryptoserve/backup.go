@@ -350,12 +350,7 @@ If no node is left to send the request to, use 'cryptoserved restore' instead.`,
 			if err != nil {
 				return withBackupIDHint(err)
 			}
-			a.warnUnusableKeys(report.ExcludedKeys)
-			if report.SkippedFound > 0 {
-				a.note("warning: %d records or restrictions could not be restored; keep the backup", report.SkippedFound)
-			}
-			a.note("restore complete")
-			return a.printBackupReport(report)
+			return a.printRestored(report)
 		},
 	}
 	o.flags(cmd)
@@ -363,4 +358,13 @@ If no node is left to send the request to, use 'cryptoserved restore' instead.`,
 	flags.StringVar(&o.Reason, "reason", "", "reason `text` to record in the node's log (required)")
 	flags.StringVar(&confirm, "confirm", "", "repeat the backup `id` to confirm (default: prompt on a terminal)")
 	return cmd
+}
+
+func (a *app) printRestored(report wire.BackupReport) error {
+	a.warnUnusableKeys(report.ExcludedKeys)
+	if report.SkippedFound > 0 {
+		a.note("warning: %d records or restrictions could not be restored; keep the backup", report.SkippedFound)
+	}
+	a.note("restore complete")
+	return a.printBackupReport(report)
 }

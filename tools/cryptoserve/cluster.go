@@ -86,12 +86,7 @@ node cannot approve it.`,
 			Example: "  cryptoserve cluster approve join_0123456789abcdef 0123 4567 89ab cdef",
 			Args:    argsValidator("approve JOIN FINGERPRINT..."), // spaces split a fingerprint into several arguments
 			RunE: func(cmd *cobra.Command, args []string) error {
-				join, err := call(cmd.Context(), a, withArgs((*client.Client).ApproveJoin, args[0], strings.Join(args[1:], " ")))
-				if err != nil {
-					return withMethodHint(err)
-				}
-				a.warn(join.Warnings)
-				return a.print(join, joinView(join))
+				return a.admitNode(cmd.Context(), args[0], strings.Join(args[1:], " "))
 			},
 		},
 		{
@@ -422,4 +417,13 @@ If any node does not report a digest for that index, the result is "unknown".`,
 			return err
 		},
 	}
+}
+
+func (a *app) admitNode(ctx context.Context, id, fingerprint string) error {
+	join, err := call(ctx, a, withArgs((*client.Client).ApproveJoin, id, fingerprint))
+	if err != nil {
+		return withMethodHint(err)
+	}
+	a.warn(join.Warnings)
+	return a.print(join, joinView(join))
 }

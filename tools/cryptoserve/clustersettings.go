@@ -62,11 +62,7 @@ A node's file still wins afterward. Remove the adopted keys from each node's fil
 'cryptoserve cluster settings show', which also prints its ID.`,
 			Example: "  cryptoserve cluster settings approve REQUEST",
 		}, func(_ *cobra.Command, args []string) (settingsRequest, error) {
-			return func(c *client.Client, ctx context.Context, o settingsOptions) (wire.ClusterSettingsChange, error) {
-				return c.ApproveClusterSettings(ctx, wire.ApproveClusterSettingsRequest{
-					Request: args[0], DryRun: o.dryRun, Confirm: o.confirm,
-				})
-			}, nil
+			return approveSettingsRequest(args[0]), nil
 		}),
 		{
 			Use: "reject REQUEST", Short: "Reject or withdraw a pending change of the cluster settings",
@@ -167,6 +163,14 @@ func changeSettings(set clustersettings.Values, unset []string) settingsRequest 
 	}
 }
 
+func approveSettingsRequest(id string) settingsRequest {
+	return func(c *client.Client, ctx context.Context, o settingsOptions) (wire.ClusterSettingsChange, error) {
+		return c.ApproveClusterSettings(ctx, wire.ApproveClusterSettingsRequest{
+			Request: id, DryRun: o.dryRun, Confirm: o.confirm,
+		})
+	}
+}
+
 // settingsChangeCommand makes cmd send the request that prepare returns, and print the outcome.
 func (a *app) settingsChangeCommand(
 	cmd *cobra.Command, prepare func(*cobra.Command, []string) (settingsRequest, error),
@@ -179,18 +183,22 @@ func (a *app) settingsChangeCommand(
 		if err != nil {
 			return err
 		}
-		change, err := call(cmd.Context(), a, withArg(request, o))
-		if errors.Is(err, client.ErrConflict) && !o.confirm && !o.dryRun {
-			change, err = a.confirmSettings(cmd.Context(), request, err)
-		}
-		if err != nil {
-			return err
-		}
-		return a.show(&streamSink{out: a.stdout}, change, func(w io.Writer) error {
-			return writeTables(w, settingsChangeView(&change)...)
-		})
+		return a.sendSettings(cmd.Context(), request, o)
 	}
 	return cmd
+}
+
+func (a *app) sendSettings(ctx context.Context, request settingsRequest, o settingsOptions) error {
+	change, err := call(ctx, a, withArg(request, o))
+	if errors.Is(err, client.ErrConflict) && !o.confirm && !o.dryRun {
+		change, err = a.confirmSettings(ctx, request, err)
+	}
+	if err != nil {
+		return err
+	}
+	return a.show(&streamSink{out: a.stdout}, change, func(w io.Writer) error {
+		return writeTables(w, settingsChangeView(&change)...)
+	})
 }
 
 // confirmSettings repeats a request that failed with a conflict, if it has warnings and the user accepts them.

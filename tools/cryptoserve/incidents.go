@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -152,6 +153,7 @@ func (a *app) incidentUserCommand() *cobra.Command {
 	var req wire.PersonIncident
 	var o planOptions
 	var heir string
+	var overlap time.Duration
 	cmd := &cobra.Command{
 		Use: "person USER", Short: "Revoke a user's access after a lost device or offboarding",
 		Long: `Revoke a user's sessions and password, and cancel their open invitations, approvals and
@@ -162,10 +164,19 @@ and static issuer keys that the user issued, which can stop other users' applica
 Client certificates and self-managed keys are revoked only with --revoke-keys. The command
 also works for a user who has been deleted.
 
+To rotate credentials without an outage, use --hand-over with --overlap. The applications'
+current credentials are then revoked after that period, in which the new owner deploys new
+ones. Workload bindings remain.
+
 ` + usersHelp + planHelp,
 		Example: `  cryptoserve incident person alice --dry-run
-  cryptoserve incident person alice --left --revoke-applications --hand-over bob`,
+  cryptoserve incident person alice --left --revoke-applications --hand-over bob
+  cryptoserve incident person alice --left --hand-over bob --overlap 72h`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("overlap") && (overlap <= 0 || overlap > 720*time.Hour || overlap%time.Second != 0) {
+				return commandUsageError(cmd, "--overlap must be whole seconds from 1s to 720h")
+			}
+			req.OverlapSeconds = uint32(overlap.Seconds())
 			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (_ wire.IncidentPlan, err error) {
 				if req.User, err = userID(c, ctx, args[0]); errors.Is(err, errNotFound) {
 					req.User = args[0] // the server knows the names of deleted users
@@ -189,6 +200,8 @@ also works for a user who has been deleted.
 	flags.BoolVar(&req.RevokeKeys, "revoke-keys", false, "like --revoke-applications, but also revoke certificates and "+
 		"self-managed keys")
 	flags.StringVar(&heir, "hand-over", "", "transfer the user's applications to this `user`")
+	flags.DurationVar(&overlap, "overlap", 0, "with --hand-over, revoke those applications' current credentials "+
+		"after this `period` (at most 720h)")
 	o.register(cmd)
 	return cmd
 }

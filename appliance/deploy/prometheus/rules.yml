@@ -96,7 +96,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "An operation is waiting for approval"
-          description: "The request expires unless an approver acts. Have an administrator run 'cryptoserve approval list'."
+          description: "The request expires unless an approver acts. Have an administrator or operator run 'cryptoserve approval list'."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveapprovalspending
       - alert: CryptoServeTokenDown
         expr: cryptoserve_finding{code="hsm-unavailable"} == 1

@@ -24,6 +24,7 @@ var hintAudiences = []struct{ roles, files string }{
 	{"operator founder", `^appliance/internal/setup/|^engine/membership/notices`},
 	{"operator", `^(appliance|cluster|hsm|tools/package|api/(evidence|interview|credentials))/|^api/\w+/(cluster|restore)`},
 	{"operator", `^engine/(audit\w*|backup\w+|hsmkeys|masterkeys|membership|nodes|settings|record)/|/(adopt|recovery)\.go`},
+	{"operator", `^engine/confirmation/(kinds|queue)`},
 	{"operator", `^tools/cryptoserve/(audit|backup|cluster|doctor|init|join|local|master|readiness|restart|seal|setup|shutdown)`},
 	{"developer admin operator", `^api/server/overview|^engine/(access/impact|inventory)/`},
 	{"developer admin", `^engine/(keyimport|users|kmipobjects/admin|secrets/stores|applications/kmip)|^tools/manifest/`},

@@ -2,6 +2,7 @@ package incident
 
 import (
 	"slices"
+	"time"
 
 	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
@@ -23,6 +24,8 @@ type Person struct {
 type UserOptions struct {
 	Offboard bool         // disable the user, who has left the organization
 	NewOwner *entity.User // if set, takes over their applications
+	// Overlap, if not 0, is how long the current credentials of those applications stay valid.
+	Overlap time.Duration
 }
 
 // User returns the incident response plan for a user who lost a device or left the organization.
@@ -34,6 +37,9 @@ func User(who *Person, c UserOptions, now int64) *Plan {
 	case c.NewOwner != nil:
 		p.Revoked = append(p.Revoked, listItem("the user's ownership of these applications, which "+c.NewOwner.Name+" takes over",
 			namesWhere(who.Tenant.Applications(), who.Response.HoldsApplication, applicationLabel), "")...)
+		if c.Overlap != 0 {
+			p.addOverlap(namesWhere(who.Tenant.Applications(), who.Response.HoldsApplication, applicationLabel), c.Overlap)
+		}
 	case c.Offboard || who.Deleted:
 		p.FollowUps = append(p.FollowUps, textItem("transfer the user's applications to another user",
 			"cryptoserve incident person "+u.ID+" --left --hand-over USER")...)
@@ -57,6 +63,16 @@ func User(who *Person, c UserOptions, now int64) *Plan {
 		p.FollowUps = append(p.FollowUps, adminFollowUps(who.Tenant)...)
 	}
 	return p
+}
+
+// addOverlap lists the delayed revocation of the applications' credentials, and how to replace them in time.
+func (p *Plan) addOverlap(applications []string, overlap time.Duration) {
+	p.Revoked = append(p.Revoked, listItem("in "+overlap.String()+", the current tokens, secret IDs, client keys, "+
+		"certificates and self-managed keys of these applications, which are unaffected until then", applications, "")...)
+	for _, k := range []*credential.Kind{credential.ClientKey, credential.OpaqueToken, credential.Certificate} {
+		p.FollowUps = append(p.FollowUps, textItem("before the overlap ends, deploy new "+k.Name+" to the clients "+
+			"that use them", k.Replace)...)
+	}
 }
 
 // plan returns what the plans for a user have in common. respond is the command that responds for another user.

@@ -237,6 +237,9 @@ var (
 var (
 	DecideApproval = define("approval.decide", admins, mutating|repairsSettings, ConfirmPlan, EventUpdate)
 	CancelApproval = define("approval.cancel", admins|operator, mutating|repairsSettings, NoConfirm, EventUpdate)
+	// ListClusterRequests returns only the requests whose subject the caller may also read.
+	ListClusterRequests  = define("approval.cluster-list", readers|operator, repairsSettings, NoConfirm, EventRead)
+	RejectClusterRequest = define("approval.cluster-reject", operator, mutating, NoConfirm, EventUpdate)
 )
 
 // Cluster membership and nodes.
@@ -329,6 +332,9 @@ var (
 
 // ChangeSettings changes a tenant's settings.
 var ChangeSettings = define("settings.change", owner, mutating|repairsSettings, ConfirmPlan, EventUpdate)
+
+// EndOverlap revokes the credentials that an application had before its hand-over.
+var EndOverlap = define("application.overlap-end", appliance, mutating, NoConfirm, EventUpdate)
 
 // ReadBackup downloads a backup.
 var ReadBackup = define("backup.read", backup, 0, NoConfirm, EventRead)

@@ -680,6 +680,30 @@ var extendedExamples = map[string]Command{
 		c.RecoveredAt, c.Keys, c.Deleted = 1760000000047, true, true
 		return c
 	}(),
+	"ContainUser-overlap": func() Command {
+		c := example[ContainUser]()
+		c.RecoveredAt, c.Keys, c.Deleted = 1760000000047, true, true
+		c.OverlapSince, c.OverlapUntil = 1760000000047, 1760003600047
+		return c
+	}(),
+	"ContainApplication-overlap": ContainApplication{
+		Tenant: tenantID, Application: applicationID, NotBefore: 1760003600047, Disable: true, EndOverlap: true,
+	},
+	"CreateApplication-overlap": func() Command {
+		c := example[CreateApplication]()
+		c.Application.Overlap = &entity.Overlap{Since: 1, Until: 2, PublicKey: fill(32, 1), Certificate: fill(32, 2)}
+		return c
+	}(),
+	"RetireMasterKey-rejected": RetireMasterKey{
+		Generation: 2, By: userID, At: 1760000000048, Abandon: true, Rejects: 1760000000047,
+	},
+	"RecordBackup-rejected": func() Command {
+		c := example[RecordBackup]()
+		c.Run.AskedBy, c.Run.Forced, c.Run.Triggered, c.Run.Mounted = userID, true, true, true
+		c.Run.RejectedBy = userID
+		c.Run.Asked = &entity.AskedRestore{Force: true, NewCluster: true, IgnoreProblems: true, UseBackupKeys: []string{"all"}}
+		return c
+	}(),
 	"ContainUser-recovered": func() Command {
 		c := example[ContainUser]()
 		c.RecoveredAt = 1760000000054

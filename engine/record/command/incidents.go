@@ -16,6 +16,8 @@ type ContainApplication struct {
 	Application string `cbor:"2,keyasint"`
 	NotBefore   int64  `cbor:"3,keyasint"`
 	Disable     bool   `cbor:"4,keyasint,omitempty"`
+	// EndOverlap revokes only the old credentials of the application's entity.Overlap, if that ends by NotBefore.
+	EndOverlap bool `cbor:"5,keyasint,omitempty" since:"6"`
 }
 
 // ContainUser responds to a user's compromise or departure. It revokes all of the user's credentials (sessions,
@@ -41,6 +43,9 @@ type ContainUser struct {
 	Keys        bool  `cbor:"7,keyasint,omitempty" since:"5"`
 	// Deleted means that the account no longer exists, so only what the user issued or owned is revoked.
 	Deleted bool `cbor:"8,keyasint,omitempty" since:"5"`
+	// OverlapSince and OverlapUntil start an entity.Overlap for each application that Heir takes over.
+	OverlapSince int64 `cbor:"19,keyasint,omitempty" since:"6"`
+	OverlapUntil int64 `cbor:"20,keyasint,omitempty" since:"6"`
 }
 
 // ContainNode responds to a compromised node. It removes the member as RemoveMember does, and revokes all open

@@ -86,6 +86,8 @@ type RetireMasterKey struct {
 	// member's HSM holds the generation, it can be abandoned even while records depend on it. Abandon requires protocol
 	// version 4.
 	Abandon bool `cbor:"4,keyasint,omitempty"`
+	// Rejects, if not 0, retires nothing, and drops the request that was made at this time.
+	Rejects int64 `cbor:"5,keyasint,omitempty" since:"6"`
 }
 
 // CancelRotation cancels the rotation to a master key generation that is not active yet.

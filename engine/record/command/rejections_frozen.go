@@ -19,6 +19,7 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"another restore or a recovery has started since this restore began",
 	},
 	{"the backup findings have changed; retry", "the backup findings were changed concurrently; retry"},
+	{"the pending request has changed", "the pending request was changed concurrently; review it and retry"},
 	{"the cluster settings are not valid", "the cluster settings need values, an operator and cluster protocol version 5"},
 	{"the cluster settings need a second approver", "a change of the cluster settings requires a second approver"},
 	{

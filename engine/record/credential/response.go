@@ -1,6 +1,7 @@
 package credential
 
 import (
+	"bytes"
 	"slices"
 
 	"cryptoserve/engine/record/entity"
@@ -13,6 +14,7 @@ type Response struct {
 	user    *entity.User
 	options Options
 	keep    [32]byte
+	overlap *entity.Overlap
 }
 
 // Options extends or limits the response for a user. By default, it revokes the user's own credentials, the invitations
@@ -35,6 +37,29 @@ func ForUser(s State, u *entity.User, o Options) *Response {
 // certificate.
 func ForApplication(s State, a *entity.Application) *Response {
 	return &Response{scope: scope{State: s, tenant: s.tenantOf(a.Tenant), application: a}}
+}
+
+// ForOverlap returns the response that ends an application's overlap. It spares workload bindings, which hold no secret
+// that could be replaced.
+func ForOverlap(s State, a *entity.Application) *Response {
+	r := ForApplication(s, a)
+	r.overlap = a.Overlap
+	return r
+}
+
+// isOld reports whether a credential predates an overlap. A derived token ends with its parent.
+func isOld(c *Credential, o *entity.Overlap) bool {
+	switch r := c.Record.(type) {
+	case *entity.RefreshFamily:
+		return r.CreatedAt <= o.Since
+	case *entity.ClientKey:
+		return r.CreatedAt <= o.Since
+	case *entity.OpaqueToken:
+		return !r.Kind.Derived() && r.CreatedAt <= o.Since
+	}
+	return c.Kind == AccessToken ||
+		c.Kind == SigningKey && bytes.Equal(c.Application.PublicKey, o.PublicKey) ||
+		c.Kind == Certificate && bytes.Equal(c.Application.Certificate, o.Certificate)
 }
 
 // ForNode returns the response for a compromised node. It keeps the session with the given token hash.
@@ -83,6 +108,8 @@ func (r *Response) selects(c *Credential) bool {
 		return c.User == r.user.ID
 	case k.external:
 		return false
+	case r.overlap != nil:
+		return isOld(c, r.overlap)
 	case r.application != nil:
 		return !k.ownKey
 	case r.user == nil:

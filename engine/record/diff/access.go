@@ -124,6 +124,9 @@ func application(a *entity.Application) *object {
 		o.time("kmip_certificate_expires_at", c.NotAfter)
 	}
 	o.time("tokens_revoked_at", a.NotBefore)
+	if a.Overlap != nil {
+		o.time("old_credentials_expire_at", a.Overlap.Until)
+	}
 	for _, k := range a.ClientKeys {
 		set(o, "client_keys."+k.ID, strings.TrimSpace(k.Name+" "+fingerprint(k.PublicKey)))
 	}

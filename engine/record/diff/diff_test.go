@@ -28,7 +28,8 @@ var fields = []struct {
 	{entity.Session{}, "Hash", "Tenant CreatedAt SeenAt Source Passkey"},
 	{entity.Invitation{}, "Hash", "ID Tenant Email CreatedBy CreatedAt"},
 	{entity.Application{}, "SealedKey", "ID Tenant Proved ClientKeysAdded TokensIssued RevokedByAdmin.Budget ClientKeys.CreatedAt " +
-		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy OnlyRestored"},
+		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy OnlyRestored " +
+		"Overlap.Since Overlap.PublicKey Overlap.Certificate"},
 	{entity.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
 	{entity.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial Child.Ancestors Child.Meta Child.MaxTTL"},
 	{entity.RevokedToken{}, "Token", "Tenant Application"},

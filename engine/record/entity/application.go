@@ -71,8 +71,19 @@ type Application struct {
 	// Rekeyed is the latest replacement of the key or certificate, and Contained the latest revocation of all tokens.
 	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`
+	// Overlap is set while the credentials from before a hand-over await their revocation.
+	Overlap *Overlap `cbor:"52,keyasint,omitempty" since:"6"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
+}
+
+// Overlap is the period in which an application's old credentials work alongside their replacements.
+type Overlap struct {
+	Since int64 `cbor:"1,keyasint"` // credentials created up to this time are old
+	Until int64 `cbor:"2,keyasint"`
+	// PublicKey and Certificate are the application's at the time Since.
+	PublicKey   []byte `cbor:"3,keyasint,omitempty"`
+	Certificate []byte `cbor:"4,keyasint,omitempty"`
 }
 
 // WasRevoked reports whether all of the application's tokens were ever revoked. A restore before cluster protocol

@@ -258,6 +258,18 @@ type BackupRun struct {
 	// separately mounted file system. Both are recorded since protocol version 4.
 	Triggered bool `cbor:"17,keyasint,omitempty"`
 	Mounted   bool `cbor:"18,keyasint,omitempty"`
+	// Asked holds the options of a restore request, for its approver.
+	Asked *AskedRestore `cbor:"19,keyasint,omitempty" since:"6"`
+	// RejectedBy is the operator who rejected the earlier requests that this run repeats.
+	RejectedBy string `cbor:"20,keyasint,omitempty" since:"6"`
+}
+
+// AskedRestore holds the options that both operators of a restore must give.
+type AskedRestore struct {
+	Force          bool     `cbor:"1,keyasint,omitempty"`
+	NewCluster     bool     `cbor:"2,keyasint,omitempty"`
+	IgnoreProblems bool     `cbor:"3,keyasint,omitempty"`
+	UseBackupKeys  []string `cbor:"4,keyasint,omitempty"`
 }
 
 // Succeeded reports whether the run completed without error.

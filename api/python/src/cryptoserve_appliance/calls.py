@@ -1276,6 +1276,16 @@ def list_approvals(
     )
 
 
+def cluster_requests() -> Request[wire.ClusterRequests]:
+    """Lists the requests that await a second operator."""
+    return Request("GET", "/api/v1/cluster/requests", repeatable=True)
+
+
+def reject_cluster_request(body: wire.ClusterRequestRejection) -> Request[dict[str, object]]:
+    """Rejects or withdraws a request that awaits a second operator."""
+    return Request("POST", "/api/v1/cluster/requests/reject", body)
+
+
 def read_approval(approval: str) -> Request[wire.Approval]:
     """Returns an approval request and its current impact."""
     return Request("GET", f"/api/v1/approvals/{one(approval)}", repeatable=True)

@@ -1094,6 +1094,7 @@ class PersonIncident(TypedDict):
     revoke_applications: NotRequired[bool]
     revoke_keys: NotRequired[bool]
     hand_over_to: NotRequired[str]
+    overlap_seconds: NotRequired[int]
     plan: NotRequired[str]
 
 
@@ -2377,6 +2378,34 @@ class BackupRun(TypedDict):
 
 class CreateBackupRequest(TypedDict):
     target: NotRequired[str]
+
+
+class ClusterRequests(TypedDict):
+    requests: list[ClusterRequest]
+
+
+class ClusterRequest(TypedDict):
+    id: str
+    kind: str
+    act: str
+    resource: str
+    details: list[str]
+    requester: str
+    created_at: str
+    expires_at: str
+    restore: NotRequired[RequestedRestore]
+    abandon: NotRequired[bool]
+
+
+class RequestedRestore(TypedDict):
+    force: bool
+    new_cluster: bool
+    ignore_problems: bool
+    use_backup_keys: list[str]
+
+
+class ClusterRequestRejection(TypedDict):
+    request: str
 
 
 class DismissBackupRequest(TypedDict):

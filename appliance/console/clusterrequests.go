@@ -1,0 +1,122 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+)
+
+// clusterRequestSections lists the requests that await a second operator.
+func clusterRequestSections(v *request) ([]section, error) {
+	if !v.can(rbac.ListJoins) {
+		return nil, nil
+	}
+	list, err := v.api.ClusterRequests(v.ctx)
+	if len(list.Requests) == 0 && v.can(rbac.ListApprovals) {
+		return nil, err
+	}
+	t := &table{
+		Columns: []string{"Operation", "Details", "Requester", "Expires", ""},
+		Empty:   "No requests are waiting for a second operator.",
+	}
+	approve := map[string]string{
+		"settings": "approve-cluster-settings", "join": "approve-join", "restore": "approve-restore",
+		"retirement": "approve-retirement", "dismissal": "approve-dismissal",
+	}
+	for _, r := range list.Requests {
+		buttons := v.buttons(r.ID, "reject-request")
+		if name, known := approve[r.Kind]; known {
+			buttons = append(v.buttons(r.ID, name), buttons...)
+		}
+		t.Rows = append(t.Rows, []cell{
+			text(r.Act), text(strings.Join(r.Details, "; ")), text(r.Requester), timeCell(r.ExpiresAt),
+			{Buttons: buttons},
+		})
+	}
+	return []section{{Title: "Cluster requests", Table: t}}, err
+}
+
+func clusterRequest(v *request, id string) (wire.ClusterRequest, error) {
+	list, err := v.api.ClusterRequests(v.ctx)
+	if i := slices.IndexFunc(list.Requests, func(r wire.ClusterRequest) bool { return r.ID == id }); i >= 0 {
+		return list.Requests[i], nil
+	}
+	return wire.ClusterRequest{}, cmp.Or(err, error(errNotFound))
+}
+
+func clusterRequestLines(v *request, id string) ([]string, error) {
+	r, err := clusterRequest(v, id)
+	lines := []string{r.Act + ", requested by " + r.Requester + ":"}
+	for _, detail := range r.Details {
+		lines = append(lines, sentence(detail))
+	}
+	return lines, err
+}
+
+func approvalsURL(string) string { return pageURL("approvals") }
+
+// approveOperation returns the operation that approves a request by repeating it.
+func approveOperation(
+	kind string, action rbac.Action, fields []field, run func(*request, *wire.ClusterRequest, formValues) (outcome, error),
+) *operation {
+	return &operation{
+		name: "approve-" + kind, permission: action, label: "Approve", title: "Approve the " + kind + " of {}",
+		planName: string(action), plan: clusterRequestLines, command: "cryptoserve approval approve {}",
+		returnURL: approvalsURL, notice: "The request was approved.",
+		targetName: func(v *request, id string) (string, error) {
+			r, err := clusterRequest(v, id)
+			return r.Resource, err
+		},
+		fields: func(*request, string) ([]field, error) { return slices.Clone(fields), nil },
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			r, err := clusterRequest(v, id)
+			if err != nil || r.Kind != kind {
+				return outcome{}, cmp.Or(err, error(errNotFound))
+			}
+			return run(v, &r, f)
+		},
+	}
+}
+
+var clusterRequestOperations = []*operation{
+	approveOperation("restore", rbac.RestoreBackup, []field{reasonField(true)}, approveRestore),
+	approveOperation("dismissal", rbac.DismissBackup, []field{reasonField(true)}, approveDismissal),
+	approveOperation("retirement", rbac.RetireMasterKey, []field{
+		{Name: "lose", Label: "Retire the key even if backups may depend on it", Kind: checkboxField},
+		{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
+	}, approveRetirement),
+	{
+		name: "reject-request", permission: rbac.RejectClusterRequest, label: "Reject", title: "Reject the request",
+		plan: clusterRequestLines, command: "cryptoserve approval reject {}", returnURL: approvalsURL,
+		notice: "The request was rejected. No changes were made.",
+		run: func(v *request, id string, _ formValues) (outcome, error) {
+			return outcome{}, v.api.RejectClusterRequest(v.ctx, wire.ClusterRequestRejection{Request: id})
+		},
+	},
+}
+
+func approveRestore(v *request, r *wire.ClusterRequest, f formValues) (outcome, error) {
+	if r.Restore == nil {
+		return outcome{}, &fieldError{"options", "were not recorded; repeat the restore on the Backups page"}
+	}
+	report, err := v.api.RestoreBackup(v.ctx, r.Resource, r.Restore.Request(f.text("reason")))
+	if err != nil {
+		return outcome{}, err
+	}
+	return outcome{sections: backupReportSections(&report)}, nil
+}
+
+func approveDismissal(v *request, r *wire.ClusterRequest, f formValues) (outcome, error) {
+	_, err := v.api.DismissBackup(v.ctx, r.Resource, wire.DismissBackupRequest{Reason: f.text("reason")})
+	return outcome{}, err
+}
+
+func approveRetirement(v *request, r *wire.ClusterRequest, f formValues) (outcome, error) {
+	_, err := v.api.RetireMasterKey(v.ctx, r.Resource, wire.RetireMasterKeyRequest{
+		LoseBackups: f.checked("lose"), DeleteInherited: f.checked("inherited"), Abandon: r.Abandon,
+	})
+	return outcome{}, err
+}

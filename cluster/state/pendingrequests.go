@@ -1,0 +1,15 @@
+package state
+
+import (
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/entity"
+)
+
+var requestChanged = rejection(fault.Conflict, "the pending request has changed")
+
+// keepsRequests reports whether the state machine stops one pending request from replacing another. The use cases
+// always check that, but cannot see a concurrent request.
+func keepsRequests(txn *memdb.Txn) bool {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since6()
+}

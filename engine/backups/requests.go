@@ -1,0 +1,69 @@
+package backups
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+// RequestLifetime is how long a restore or a dismissal waits for a second approver, in milliseconds.
+const RequestLifetime = int64(24 * time.Hour / time.Millisecond)
+
+// RestoreRequests returns the runs that await a second approver, oldest first.
+func RestoreRequests(view usecase.View, now int64) (open []*entity.BackupRun) {
+	for _, r := range view.BackupRuns() {
+		if !r.Restore {
+			continue
+		}
+		open = slices.DeleteFunc(open, func(earlier *entity.BackupRun) bool { return closes(r, earlier) })
+		if r.AskedBy != "" && r.RejectedBy == "" && r.At >= now-RequestLifetime {
+			open = append(open, r)
+		}
+	}
+	return open
+}
+
+// closes reports whether a run uses up, rejects or renews an earlier request.
+func closes(r, request *entity.BackupRun) bool {
+	same := r.Forced == request.Forced && runDigest(r) == runDigest(request)
+	return r.Backup == request.Backup && (r.Succeeded() || same && (r.RejectedBy != "" || r.AskedBy == request.AskedBy))
+}
+
+// RequestedOptions returns the options of a restore request, or nil if it predates protocol version 6 and has any.
+func RequestedOptions(r *entity.BackupRun) *entity.AskedRestore {
+	if r.Asked == nil && !r.Forced && runDigest(r) == "" {
+		return &entity.AskedRestore{}
+	}
+	return r.Asked
+}
+
+// DropRestoreRequest closes a request, and those that repeat it. It requires protocol version 6.
+func (s *Service) DropRestoreRequest(ctx context.Context, request *entity.BackupRun, by *entity.User) error {
+	run := s.newRun(&BackupTarget{Name: request.Target})
+	if digest := runDigest(request); digest != "" {
+		run.ID += optionsMark + digest
+	}
+	run.Restore, run.Backup, run.AskedBy, run.Forced = true, request.Backup, request.AskedBy, request.Forced
+	run.RejectedBy, run.Failed = by.ID, "the request was rejected"
+	_, err := s.store.Propose(ctx, command.RecordBackup{Run: *run})
+	return err
+}
+
+// DismissalRequests returns the dismissals that await a second approver. Before protocol version 6, each node has its
+// own.
+func (s *Service) DismissalRequests(now int64) []entity.DismissalRequest {
+	return slices.DeleteFunc(slices.Clone(s.review().Requests), func(r entity.DismissalRequest) bool {
+		return r.At < now-RequestLifetime || !s.dismissible(r.ID)
+	})
+}
+
+// DropDismissalRequests closes the requests to dismiss a backup.
+func (s *Service) DropDismissalRequests(ctx context.Context, id string) error {
+	return s.editReview(ctx, func(review *entity.BackupReview) {
+		review.Requests = slices.DeleteFunc(review.Requests, func(r entity.DismissalRequest) bool { return r.ID == id })
+	})
+}

@@ -1,0 +1,118 @@
+package confirmation
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+const opQueue = "engine.approval"
+
+// Request is an operation that awaits a decision. It is approved through the use case of its kind, with all the guards
+// of that use case.
+type Request struct {
+	Kind, ID             string
+	Act, Resource        string
+	Details              []string
+	Requester            string // a name, or the ID of a deleted user
+	CreatedAt, ExpiresAt int64
+	// Restore and Abandon are the options that the approver of a restore or retirement must repeat.
+	Restore *entity.AskedRestore
+	Abandon bool
+
+	by         string   // the requester's ID
+	approvedBy []string // user IDs
+	drop       func(ctx context.Context, by *entity.User) error
+}
+
+// open returns the pending requests of the selected kinds, sorted by expiry.
+func (s *Service) open(reader *entity.User, selects func(kind) bool) (list []Request) {
+	view, now := s.store.View(), s.now().UnixMilli()
+	for _, k := range kinds {
+		if !selects(k) {
+			continue
+		}
+		for _, r := range k.open(s, view, reader, now) {
+			r.Kind, r.Requester = k.name, r.by
+			if u := view.User(r.by); u != nil {
+				r.Requester = u.Name
+			}
+			list = append(list, r)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Request) int { return cmp.Compare(a.ExpiresAt, b.ExpiresAt) })
+	return list
+}
+
+// CountPending returns the number of pending requests of all tenants and of the cluster.
+func (s *Service) CountPending() int {
+	return len(s.open(nil, func(kind) bool { return true }))
+}
+
+// ClusterRequests returns the pending requests of the cluster that the subject may read.
+func (s *Service) ClusterRequests(_ context.Context, c *usecase.Call) ([]Request, error) {
+	return usecase.Read(s.base, c, rbac.ListClusterRequests, "", func() ([]Request, error) {
+		user := s.store.View().User(c.Subject.ID)
+		return s.open(user, func(k kind) bool {
+			return k.name != KindApproval && user != nil && rbac.UserMay(user.Roles, k.read)
+		}), nil
+	})
+}
+
+// Waiting returns the requests that await the subject's decision.
+func (s *Service) Waiting(ctx context.Context, c *usecase.Call) ([]Request, error) {
+	r := c.Begin(rbac.ReadOverview)
+	err := s.base.AuthorizeKeyless(ctx, c, rbac.ReadOverview)
+	var list []Request
+	if err == nil {
+		list = s.awaiting(s.store.View().Tenant(c.Subject.Tenant).User(c.Subject.ID))
+	}
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
+func (s *Service) awaiting(user *entity.User) []Request {
+	if user == nil || user.Service { // applications and service users cannot approve requests
+		return nil
+	}
+	list := s.open(user, func(k kind) bool { return rbac.UserMay(user.Roles, k.decide) })
+	return slices.DeleteFunc(list, func(r Request) bool {
+		// Without dual control, the operator who invited a node also approves it.
+		return r.by == user.ID && r.Kind != KindJoin || slices.Contains(r.approvedBy, user.ID)
+	})
+}
+
+// RejectClusterRequest closes a pending request of the cluster. Any operator may do so, including the requester.
+func (s *Service) RejectClusterRequest(ctx context.Context, c *usecase.Call, id string) error {
+	name, _, _ := strings.Cut(id, "_")
+	if i := slices.IndexFunc(kinds, func(k kind) bool { return k.name == name }); i >= 0 && kinds[i].reject != nil {
+		return kinds[i].reject(s, ctx, c, id)
+	}
+	r := c.Begin(rbac.RejectClusterRequest)
+	user, err := s.base.AuthorizeUser(c, rbac.RejectClusterRequest)
+	if err != nil {
+		return s.base.Finish(c, &r, err)
+	}
+	list := s.open(user, func(k kind) bool { return k.name == name })
+	i := slices.IndexFunc(list, func(q Request) bool { return q.ID == id && q.drop != nil })
+	if i < 0 || user == nil {
+		return s.base.Finish(c, &r, fault.New(fault.NotFound, opQueue, "no request of the cluster with this ID is "+
+			"pending; see 'cryptoserve approval list'"))
+	}
+	r.Resource, r.Cause, r.Administrative = list[i].Resource, list[i].Act, true
+	return s.base.AuditBeforeAndAfter(c, &r, func() error {
+		if err := s.base.RecheckUser(c, rbac.RejectClusterRequest); err != nil {
+			return err
+		}
+		c.SkipLease()
+		return list[i].drop(ctx, user)
+	})
+}

@@ -1,0 +1,51 @@
+package incidents_test
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"cryptoserve/engine/applications"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/incidents"
+	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/usecase"
+)
+
+func TestHandOverWithOverlap(t *testing.T) {
+	t.Parallel()
+	defer testbed.ExpectValues(t, "application.overlap-end")
+	a := testbed.NewAppFixture(t)
+	addKey := func(seed byte) string {
+		key := a.Engine.Applications.NewClientKey(nil, &applications.ClientKeySpec{PublicKey: bytes.Repeat([]byte{seed}, 32)})
+		a.Propose(command.AddClientKey{Tenant: a.Tenant, Application: a.Mine.ID, Key: *key})
+		return key.ID
+	}
+	handOver := func(in incidents.UserIncident) error {
+		_, err := a.Engine.Incidents.ContainUser(t.Context(), testbed.CallOf(a.Admin), a.Developer.ID, in, usecase.AnyPlan)
+		return err
+	}
+	for _, in := range []incidents.UserIncident{
+		{Overlap: time.Hour},
+		{Overlap: 31 * testbed.Day, NewOwner: a.Other.ID},
+		{Overlap: time.Hour, NewOwner: a.Other.ID, RevokeKeys: true},
+	} {
+		if err := handOver(in); fault.Of(err) != fault.Malformed {
+			t.Errorf("%+v: got %v, want it rejected as malformed", in, err)
+		}
+	}
+
+	old := addKey(1)
+	a.Check(handOver(incidents.UserIncident{Offboard: true, Overlap: time.Hour, NewOwner: a.Other.ID}))
+	a.Clock.Add(int64(time.Minute))
+	replacement := addKey(2)
+	for _, keepsOld := range []bool{true, false} {
+		a.MustRunTasks()
+		app := a.Engine.Authn.Application(a.Mine.ID)
+		if (app.ClientKey(old) != nil) != keepsOld || (app.Overlap != nil) != keepsOld || app.ClientKey(replacement) == nil {
+			t.Fatalf("got %+v, want the new key, and the old key and the overlap: %t", app, keepsOld)
+		}
+		a.Clock.Add(int64(time.Hour))
+	}
+}
