@@ -7856,10 +7856,12 @@ paths:
       summary: Changes cluster settings
       description: >-
         Every reachable node validates the change first. Returns 400 if one rejects a setting, or if the change would
-        lock out the caller or all operators. Returns 409 if the change has warnings and confirm is not set. Under dual
+        lock out the caller or all operators. Returns 409 if a warning requires confirm and it is not set; warnings that
+        only describe an effect do not. Under dual
         control, the change stays pending for one day, until a second operator approves it or sends the same request; it
-        replaces an earlier pending change. The sections sign_in, workload_identity and audit also require the owner
-        role. Requires cluster protocol version 5.
+        replaces an earlier pending change. The sections sign_in, workload_identity and audit, and moving the audit
+        archive's target, also require the owner role. Returns 403 if a provider lacks its tenant's consent.
+        Requires cluster protocol version 5.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -13533,7 +13535,11 @@ components:
         revision: { type: integer, format: uint32, minimum: 0, description: "0 if the settings were never set." }
         values:
           type: object
-          description: "The settings that are set, by dotted name. Each secret reads REDACTED."
+          description: "The settings that are set, by dotted name. Each secret, and a sink URL's own path, reads REDACTED."
+        authors:
+          type: array
+          items: { $ref: "#/components/schemas/SettingAuthors" }
+          description: "Who changed each setting, as recorded since cluster protocol version 6."
         changed_by: { type: string, description: "The name of the user who requested the revision." }
         changed_at: { type: string, format: date-time }
         keys:
@@ -13610,6 +13616,13 @@ components:
       properties:
         node: { type: string, description: "The node's name." }
         value: { type: string, description: "A description of the value." }
+    SettingAuthors:
+      type: object
+      additionalProperties: false
+      required: [setting, users]
+      properties:
+        setting: { type: string, description: "A key, or an entry such as audit.sinks[siem]." }
+        users: { type: array, items: { type: string }, description: "The names of the latest users, oldest first." }
     PendingSettings:
       type: object
       additionalProperties: false
@@ -13620,6 +13633,10 @@ components:
         requested_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time }
         changes: { type: array, items: { $ref: "#/components/schemas/SettingChange" } }
+        effects:
+          type: array
+          items: { type: string }
+          description: "Whom the change admits, where it sends data, and what it weakens or hides."
         approvers:
           type: array
           items: { type: string }
@@ -13696,7 +13713,14 @@ components:
           minimum: 0
           description: "The current revision after the request."
         changes: { type: array, items: { $ref: "#/components/schemas/SettingChange" } }
-        warnings: { type: array, items: { type: string }, description: "Consequences that require confirm." }
+        effects:
+          type: array
+          items: { type: string }
+          description: "Whom the change admits, where it sends data, and what it weakens or hides."
+        warnings:
+          type: array
+          items: { type: string }
+          description: "Consequences to review. Only some require confirm; without it, the request then returns 409."
         needs_approval:
           type: boolean
           description: "The change takes effect only when a second operator approves it."
@@ -14045,6 +14069,18 @@ components:
           description: >-
             Whether encryption in the transit format, which has no key commitment, is forbidden. Existing ciphertexts still
             decrypt, and new or rotated transit keys use format 4. If omitted from an update, the setting is unchanged.
+        allowed_providers:
+          type: array
+          items: { type: string, maxLength: 512 }
+          description: >-
+            The IDs of up to 32 login providers and workload issuers that operators may configure for the tenant. If omitted
+            from an update, the list is unchanged. Requires cluster protocol version 6.
+        providers:
+          type: array
+          items: { type: string, maxLength: 512 }
+          description: >-
+            The login providers that name the tenant, by ID, or by name if a node's own configuration has them. An update
+            cannot change this list.
     ChangeSettingsRequest:
       type: object
       additionalProperties: false
@@ -14085,6 +14121,18 @@ components:
           description: >-
             Whether encryption in the transit format, which has no key commitment, is forbidden. Existing ciphertexts still
             decrypt, and new or rotated transit keys use format 4. If omitted from an update, the setting is unchanged.
+        allowed_providers:
+          type: array
+          items: { type: string, maxLength: 512 }
+          description: >-
+            The IDs of up to 32 login providers and workload issuers that operators may configure for the tenant. If omitted
+            from an update, the list is unchanged. Requires cluster protocol version 6.
+        providers:
+          type: array
+          items: { type: string, maxLength: 512 }
+          description: >-
+            The login providers that name the tenant, by ID, or by name if a node's own configuration has them. An update
+            cannot change this list.
         reason: { type: string, maxLength: 512, description: The reason for the change; shown to the approvers. }
     Rate:
       type: object

@@ -28,6 +28,7 @@ var steps = strings.Fields(`
 var withoutCaller = strings.Fields(`
 	Applications.APIAddresses Applications.KMIPTrust Applications.ServerURLs Applications.UsableContexts
 	Backups.BackupDirectory Backups.ExcludedKeys HSMKeys.StoreKinds Nodes.HSMRedundancy Tenants.IsTenant
+	Tenants.Providers
 `)
 
 func isUseCase(service string, m reflect.Method) bool {

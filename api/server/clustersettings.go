@@ -48,6 +48,9 @@ func (s *Server) getClusterSettings(x *exchange) error {
 	for _, k := range clustersettings.Keys {
 		out.Keys = append(out.Keys, wire.SettingKey{Name: k.Name, Summary: k.Summary, List: k.List, Restart: k.Restart})
 	}
+	for _, a := range status.Authors {
+		out.Authors = append(out.Authors, wire.SettingAuthors{Setting: a.Part, Users: a.Users})
+	}
 	for _, q := range status.Quotas {
 		out.Quotas = append(out.Quotas, wire.RecordQuota{
 			Name: q.Setting(), Limit: int64(q.Limit), Default: int64(q.Default), Used: int64(q.Used),
@@ -73,6 +76,7 @@ func (s *Server) getClusterSettings(x *exchange) error {
 		out.Request = &wire.PendingSettings{
 			ID: r.ID, RequestedBy: r.RequestedBy, RequestedAt: formatUnixMilli(r.RequestedAt),
 			ExpiresAt: formatUnixMilli(r.ExpiresAt), Changes: wireFieldChanges(r.Changes), Approvers: r.Approvers,
+			Effects: r.Effects,
 		}
 	}
 	return x.respond(out)
@@ -111,6 +115,7 @@ func wireSettingsChange(c *settings.SettingsChange) wire.ClusterSettingsChange {
 	out := wire.ClusterSettingsChange{
 		Outcome: string(c.Outcome), Revision: wireRevision(c.Revision), Changes: wireFieldChanges(c.Changes),
 		Warnings: c.Warnings, NeedsApproval: c.NeedsApproval, Approvers: c.Approvers, Request: c.Request, Skipped: c.Skipped,
+		Effects: c.Effects,
 	}
 	for _, n := range c.Nodes {
 		node := wire.NodeSettingsCheck{

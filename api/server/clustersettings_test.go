@@ -26,7 +26,7 @@ const (
 var clusterSettingsOperations = map[string]operation{
 	"clusterSettings": {
 		setup: []string{setMetricsToken}, request: showClusterSettings,
-		contains: []string{`"revision":1,"values":{"limits.streams":12,"metrics.token":"REDACTED"},"changed_by":"alice"`},
+		contains: []string{`"revision":1,"values":{"limits.streams":12,"metrics.token":"REDACTED"}`, `"changed_by":"alice"`},
 	},
 	"changeClusterSettings": {
 		setup: []string{setMetricsToken},

@@ -37,7 +37,13 @@ func settingsRoutes(l Limits) []route {
 const day = 24 * time.Hour
 
 func (s *Server) getSettings(x *exchange) error {
-	return respondAs(x, wireSettings)(s.config.Engine.Tenants.Settings(x.r.Context(), &x.call))
+	settings, err := s.config.Engine.Tenants.Settings(x.r.Context(), &x.call)
+	if err != nil {
+		return err
+	}
+	out := wireSettings(settings)
+	out.Providers = s.config.Engine.Tenants.Providers(x.call.Tenant(), s.signIn.Load().Rules)
+	return x.respond(out)
 }
 
 func wireSettings(s *entity.Settings) wire.Settings {
@@ -48,6 +54,7 @@ func wireSettings(s *entity.Settings) wire.Settings {
 		DestroyWaitDays: int(s.DestroyWait / day.Milliseconds()), Revision: s.Revision,
 		PasskeyRoles: toStrings(s.PasskeyRoles), ResidentKeyLimit: s.MaxResidentKeys(),
 		OperatorAuditScope: string(s.OperatorScope()), ForbidTransitFormat: new(s.ForbidTransitFormat),
+		AllowedProviders: s.AllowedProviders,
 	}
 	for _, r := range s.Approvals {
 		out.Approvals = append(out.Approvals, wire.ApprovalRule{Act: string(r.Act), Approvers: int(r.Approvers)})
@@ -76,6 +83,7 @@ func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 		ContextRate: entity.Rate(in.ContextRate), Budget: parseBudget(in.DecryptBudget),
 		DestroyWait: int64(in.DestroyWaitDays) * day.Milliseconds(), Revision: in.Revision,
 		ResidentKeyLimit: in.ResidentKeyLimit, OperatorAuditScope: entity.AuditScope(in.OperatorAuditScope),
+		AllowedProviders: in.AllowedProviders,
 	}
 	if in.PasskeyRoles != nil {
 		next.PasskeyRoles = parseRoles(in.PasskeyRoles)

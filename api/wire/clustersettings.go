@@ -56,6 +56,11 @@ func (c *ClusterSettingsChange) describeProbes(selected func(result string) bool
 	return lines
 }
 
+// OtherEffects returns the effects that are not among the warnings.
+func (c *ClusterSettingsChange) OtherEffects() []string {
+	return slices.DeleteFunc(slices.Clone(c.Effects), func(e string) bool { return slices.Contains(c.Warnings, e) })
+}
+
 // Notes lists the nodes on which the change does not take effect immediately, and the entries that it leaves out.
 func (c *ClusterSettingsChange) Notes() (notes []string) {
 	for _, n := range c.Nodes {

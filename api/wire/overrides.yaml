@@ -210,6 +210,6 @@ fields:
   WaiveStandbysRequest: {generation: uint32}
   MasterKeys: {active: uint32}
   MasterKey: {generation: uint32}
-  Settings: {forbid_transit_format: "*bool", resident_key_limit: omitzero, passkey_roles: omitzero, revision: uint32}
+  Settings: {allowed_providers: omitzero, forbid_transit_format: "*bool", resident_key_limit: omitzero, passkey_roles: omitzero, revision: uint32}
   Rate: {per_second: uint32, burst: uint32}
   Budget: {records: uint32, bytes: uint32, seconds: uint32}

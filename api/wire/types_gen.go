@@ -4136,8 +4136,10 @@ type RemoveMemberRequest struct {
 type ClusterSettings struct {
 	// 0 if the settings were never set.
 	Revision uint32 `json:"revision"`
-	// The settings that are set, by dotted name. Each secret reads REDACTED.
+	// The settings that are set, by dotted name. Each secret, and a sink URL's own path, reads REDACTED.
 	Values map[string]any `json:"values"`
+	// Who changed each setting, as recorded since cluster protocol version 6.
+	Authors []SettingAuthors `json:"authors,omitempty"`
 	// The name of the user who requested the revision.
 	ChangedBy string `json:"changed_by,omitempty"`
 	// An RFC 3339 time.
@@ -4149,6 +4151,14 @@ type ClusterSettings struct {
 	// The settings that affect clients and differ between the nodes that reported.
 	Differences []SettingDifference `json:"differences,omitempty"`
 	Request     *PendingSettings    `json:"request,omitempty"`
+}
+
+// SettingAuthors is used in ClusterSettings.Authors.
+type SettingAuthors struct {
+	// A key, or an entry such as audit.sinks[siem].
+	Setting string `json:"setting"`
+	// The names of the latest users, oldest first.
+	Users []string `json:"users"`
 }
 
 // SettingKey is used in ClusterSettings.Keys.
@@ -4219,6 +4229,8 @@ type PendingSettings struct {
 	// An RFC 3339 time.
 	ExpiresAt string          `json:"expires_at"`
 	Changes   []SettingChange `json:"changes"`
+	// Whom the change admits, where it sends data, and what it weakens or hides.
+	Effects []string `json:"effects,omitempty"`
 	// The names of the operators who can approve the change.
 	Approvers []string `json:"approvers,omitempty"`
 }
@@ -4282,7 +4294,9 @@ type ClusterSettingsChange struct {
 	// The current revision after the request.
 	Revision uint32          `json:"revision"`
 	Changes  []SettingChange `json:"changes"`
-	// Consequences that require confirm.
+	// Whom the change admits, where it sends data, and what it weakens or hides.
+	Effects []string `json:"effects,omitempty"`
+	// Consequences to review. Only some require confirm; without it, the request then returns 409.
 	Warnings []string `json:"warnings,omitempty"`
 	// The change takes effect only when a second operator approves it.
 	NeedsApproval bool `json:"needs_approval"`
@@ -4557,6 +4571,12 @@ type Settings struct {
 	// Whether encryption in the transit format, which has no key commitment, is forbidden. Existing ciphertexts still
 	// decrypt, and new or rotated transit keys use format 4. If omitted from an update, the setting is unchanged.
 	ForbidTransitFormat *bool `json:"forbid_transit_format,omitempty"`
+	// The IDs of up to 32 login providers and workload issuers that operators may configure for the tenant. If omitted
+	// from an update, the list is unchanged. Requires cluster protocol version 6.
+	AllowedProviders []string `json:"allowed_providers,omitzero"`
+	// The login providers that name the tenant, by ID, or by name if a node's own configuration has them. An update
+	// cannot change this list.
+	Providers []string `json:"providers,omitempty"`
 }
 
 // Rate is used in Settings.AddressRate.

@@ -67,6 +67,15 @@ func (c *Config) ClusterValues() clustersettings.Values {
 	return c.layer.values
 }
 
+// Referenced returns the effective values of the keys in clustersettings.Referenced.
+func (c *Config) Referenced() clustersettings.Values {
+	values := clustersettings.Values{}
+	for _, key := range clustersettings.Referenced {
+		values[key] = plain(c.field(key))
+	}
+	return values
+}
+
 // overrides reports whether the file or the environment decides a replicated key. c has no cluster settings.
 func (c *Config) overrides(key string) bool {
 	switch {

@@ -205,7 +205,9 @@ func (c *SignInConfig) build(key sensitive.Bytes, open func(*ProviderConfig) *cr
 func (c *SignInConfig) Rules() map[string]users.ProviderRules {
 	rules := make(map[string]users.ProviderRules, len(c.Providers))
 	for _, p := range c.Providers {
-		rules[p.Name] = users.ProviderRules{ManagesRoles: len(p.RoleMapping) > 0, ApplianceRoles: p.ApplianceRoles}
+		rules[p.Name] = users.ProviderRules{
+			ManagesRoles: len(p.RoleMapping) > 0, ApplianceRoles: p.ApplianceRoles, Tenant: p.Tenant,
+		}
 	}
 	return rules
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 
 	"cryptoserve/api/wire"
@@ -31,6 +32,7 @@ func clusterSettingsPage(v *request) (*page, error) {
 			Title: "Change awaiting approval",
 			Facts: []fact{
 				{"Requester", text(r.RequestedBy)}, {"Expires", timeCell(r.ExpiresAt)}, {"Approvers", listCell(r.Approvers, "none")},
+				{"Effects", text(cmp.Or(strings.Join(r.Effects, " "), "none"))},
 			},
 			Table:   settingChangesTable(r.Changes),
 			Buttons: v.buttons(r.ID, "approve-cluster-settings", "reject-cluster-settings"),
@@ -42,6 +44,11 @@ func clusterSettingsPage(v *request) (*page, error) {
 		value := text("not set")
 		if brief := clustersettings.Values(s.Values).Brief(k.Name); brief != "" {
 			value = mono(brief)
+		}
+		for _, a := range s.Authors {
+			if entry, ok := strings.CutPrefix(a.Setting, k.Name); ok && (entry == "" || entry[0] == '[') {
+				value.Note = strings.TrimSpace(value.Note + " " + entry + " Set by " + strings.Join(a.Users, ", ") + ".")
+			}
 		}
 		values.Rows = append(values.Rows, []cell{{Text: k.Name, Mono: true, Note: k.Summary}, value})
 	}
@@ -220,7 +227,8 @@ func pendingSettingsLines(v *request, id string) ([]string, error) {
 	if err != nil || s.Request == nil || s.Request.ID != id {
 		return nil, cmp.Or(err, error(errNotFound))
 	}
-	return append([]string{"Requested by " + s.Request.RequestedBy + ":"}, settingChangeLines(s.Request.Changes)...), nil
+	r := s.Request
+	return slices.Concat([]string{"Requested by " + r.RequestedBy + ":"}, r.Effects, settingChangeLines(r.Changes)), nil
 }
 
 // changeClusterSettings replaces the cluster settings with those in the form.
@@ -282,7 +290,7 @@ func settingsOutcome(c wire.ClusterSettingsChange, err error) (outcome, error) {
 		}
 		result.Lines = append(result.Lines, sentence("not checked: "+line))
 	}
-	result.Lines = append(result.Lines, c.Warnings...)
+	result.Lines = slices.Concat(result.Lines, c.OtherEffects(), c.Warnings)
 	for _, note := range c.Notes() {
 		result.Lines = append(result.Lines, sentence(note))
 	}

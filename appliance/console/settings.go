@@ -32,6 +32,8 @@ func settingsPage(v *request) (*page, error) {
 				{"Resident key versions (maximum)", countCell(int(s.ResidentKeyLimit))},
 				{"Audit scope of operators", text(s.OperatorAuditScope)},
 				{"Transit format", text(transitFormatSetting(&s))},
+				{"Login providers", listCell(s.Providers, "none")},
+				{"Providers that operators may configure", listCell(s.AllowedProviders, "none")},
 			}},
 			{Title: "Operations that require approval", Table: approvals},
 		},

@@ -28,7 +28,8 @@ type Rehearsal struct {
 func (s *Service) RehearseBackup(ctx context.Context, c *usecase.Call, id string, in RestoreSpec) (*Rehearsal, error) {
 	r := c.Begin(rbac.RehearseBackup)
 	r.Resource = id
-	_, err := s.base.AuthorizeUser(c, rbac.RehearseBackup)
+	var err error
+	in.by, err = s.base.AuthorizeUser(c, rbac.RehearseBackup)
 	var dest *BackupTarget
 	if err == nil {
 		dest, err = s.Locate(ctx, id, in.Target)

@@ -30,6 +30,8 @@ type RestoreSpec struct {
 	UseBackupKeys  []string // see entity.RestoreOptions
 	Detail         entity.PlanDetail
 	Reason         string // written to the node's log
+
+	by *entity.User // the caller; nil for the appliance
 }
 
 // Restored is the result of a restore.
@@ -52,7 +54,8 @@ const restoreVersion = 5
 func (s *Service) RestoreBackup(ctx context.Context, c *usecase.Call, id string, in RestoreSpec) (*Restored, error) {
 	r := c.Begin(rbac.RestoreBackup)
 	r.Resource = id
-	_, err := s.base.AuthorizeUser(c, rbac.RestoreBackup)
+	var err error
+	in.by, err = s.base.AuthorizeUser(c, rbac.RestoreBackup)
 	var dest *BackupTarget
 	switch {
 	case err != nil:
@@ -148,7 +151,7 @@ func (s *Service) restoreOptions(ctx context.Context, in RestoreSpec, rollBack b
 		At: s.now().UnixMilli(), WaitFrom: s.base.Clock().Latest().UnixMilli(), RollBack: rollBack,
 		UseBackupKeys: in.UseBackupKeys, Detail: in.Detail, LocalUsage: s.localUsage,
 		MergeSettings: func(lost entity.LostSettings) (entity.MergedSettings, error) {
-			return s.settings.MergeSettings(ctx, lost)
+			return s.settings.MergeSettings(ctx, in.by, lost)
 		},
 	}
 }

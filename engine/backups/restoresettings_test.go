@@ -62,3 +62,31 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 	site = lost.RebuildSite(unset, validated)
 	restore(newer, `{"audit.keep":"1d","proxies":["10.0.0.1"],"sign_in.base_url":"https://keys","sign_in.providers":[`+narrowed+`],"vault.enabled":false}`)
 }
+
+func TestRestoreOfSettingsNeedsTheRolesOfTheirEffects(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	k := testbed.NewRecoveryFixture(t, func(c *engine.Config) { c.Settings.Nodes = &enginetest.Peers{} })
+	author := k.UserNamed("author", entity.Owner, entity.Operator)
+	k.Check(testbed.Second(k.Engine.Settings.ChangeClusterSettings(ctx, author, map[string]any{"audit.keep": "1d"}, nil,
+		settings.SettingsOptions{Confirm: true})))
+	view := k.Store.View()
+	owner, operator := view.User(author.Subject.ID), &entity.User{Roles: []entity.Role{entity.Operator}}
+	for name, c := range map[string]struct {
+		by        *entity.User
+		remaining []*entity.User
+		applied   int
+	}{
+		"an owner restores":      {by: owner, applied: 1},
+		"the author is an owner": {by: operator, remaining: []*entity.User{owner}, applied: 1},
+		"neither":                {by: operator},
+	} {
+		got, err := k.Engine.Settings.MergeSettings(ctx, c.by, entity.LostSettings{
+			Backup: view.ClusterSettings(), Parts: map[string]bool{"audit.keep": false}, Operators: c.remaining,
+		})
+		k.Check(err)
+		if len(got.Applied) != c.applied || len(got.Omitted) != 1-c.applied || len(got.Settings.Origins) != c.applied {
+			t.Errorf("%s: applied %q, omitted %q, origins %v", name, got.Applied, got.Omitted, got.Settings.Origins)
+		}
+	}
+}

@@ -47,6 +47,7 @@ type SettingsChange struct {
 	Outcome  SettingsOutcome
 	Revision uint64 // the current revision after the call
 	Changes  []clustersettings.FieldChange
+	Effects  []string // whom it admits, where it sends data, and what it weakens or hides
 	Warnings []string
 	// NeedsApproval reports whether the change takes effect only when one of Approvers approves it. Request is its ID
 	// once it is pending.
@@ -210,10 +211,13 @@ func (s *Service) prepareSettings(
 	if p.keys, p.Changes = p.before.Changed(p.next), p.before.Diff(p.next); len(p.keys) == 0 {
 		return nil
 	}
-	if err := p.checkRoles(); err != nil {
+	if err := checkRoles(p.requester, effectsOf(view, p.before, p.next, nil)); err != nil { // before any node is asked
 		return err
 	}
 	if p.Nodes, err = s.checkOnMembers(ctx, p.next, p.keys); err != nil {
+		return err
+	}
+	if err := p.checkEffects(s.store.View()); err != nil {
 		return err
 	}
 	if err := s.checkLogins(p); err != nil {
@@ -224,7 +228,6 @@ func (s *Service) prepareSettings(
 	}
 	p.warnOfUnknownTenants(s.store.View())
 	p.warnOfFullQuotas(s.store.View())
-	p.warnOfAuditDeletion()
 	p.warnOfHSMOutages()
 	p.warnOfOldMetricsAccess()
 	s.warnOfFIPS(ctx, p)
@@ -267,7 +270,18 @@ func (s *Service) commitSettings(
 	} else {
 		p.Outcome, p.Revision = SettingsApplied, p.Revision+1
 	}
-	return s.base.CommitRecorded(ctx, c, r, cmd)
+	if p.NeedsApproval {
+		return s.base.CommitRecorded(ctx, c, r, cmd)
+	}
+	if err := s.recordAdmissions(*r, p, audit.Started); err != nil {
+		return err
+	}
+	return s.base.AuditBeforeAndAfter(c, r, func() error {
+		if err := s.base.Commit(ctx, c, cmd); err != nil {
+			return err
+		}
+		return s.recordAdmissions(*r, p, audit.Success)
+	})
 }
 
 func (s *Service) settingsCommand(
@@ -280,6 +294,7 @@ func (s *Service) settingsCommand(
 	if err != nil {
 		return nil, err
 	}
+	settings.Origins = p.origins(s.store.View())
 	if settings.ChangedBy = user.ID; !p.NeedsApproval {
 		return command.SetClusterSettings{Settings: *settings}, nil
 	}
@@ -290,17 +305,26 @@ func (s *Service) settingsCommand(
 	}}, nil
 }
 
-// ownerSections lists the sections that decide who gets which role, and which evidence is kept.
-var ownerSections = []string{"sign_in", "workload_identity", "audit"}
-
-// checkRoles requires for ownerSections that the requester can already assign every role.
-func (p *settingsProposal) checkRoles() error {
-	i := slices.IndexFunc(p.keys, func(key string) bool {
-		return slices.Contains(ownerSections, clustersettings.Section(key))
-	})
-	if i < 0 || p.requester.Has(entity.Owner) {
+// checkRoles requires the roles that the effects call for.
+func checkRoles(requester *entity.User, effects []effect) error {
+	i := slices.IndexFunc(effects, func(e effect) bool { return e.owner })
+	if i < 0 || requester.Has(entity.Owner) {
 		return nil
 	}
-	return fault.New(fault.Forbidden, opSettings, "permission denied: changing "+p.keys[i]+" requires both the operator "+
-		"and the owner role; ask a user who has both")
+	return fault.New(fault.Forbidden, opSettings, "permission denied: changing "+effects[i].part+" requires both the "+
+		"operator and the owner role; ask a user who has both. "+effects[i].text)
+}
+
+// checkEffects applies the guards that follow from the proposal's effects on the nodes, and describes those.
+func (p *settingsProposal) checkEffects(view usecase.View) error {
+	effects := effectsOf(view, p.before, p.next, p.Nodes)
+	p.Effects = textsOf(effects)
+	for _, e := range effects {
+		if e.confirm {
+			p.Warnings = append(p.Warnings, e.text)
+		} else if e.kind == weakens || e.kind == hides {
+			p.advisories = append(p.advisories, e.text)
+		}
+	}
+	return cmp.Or(checkRoles(p.requester, effects), p.checkConsent(view))
 }

@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -16,13 +15,15 @@ import (
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/engine/usecase"
 )
 
 // Keys whose changes have guards of their own.
 const (
-	keyProviders     = "sign_in.providers"
+	keyProviders     = clustersettings.KeyProviders
+	keyDiscovery     = clustersettings.KeyDiscovery
+	keyVault         = "vault.enabled"
+	keyMounts        = "vault.transit_mounts"
 	keyBaseURL       = "sign_in.base_url"
 	keyTargets       = clustersettings.KeyTargets
 	keyAuditKeep     = "audit.keep"
@@ -254,25 +255,6 @@ func (p *settingsProposal) warnOfFullQuotas(view usecase.View) {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("A limit of %d for %s leaves no room for new records, because "+
 				"the highest usage is %d.", limit, u.Setting(), u.Used))
 		}
-	}
-}
-
-// warnOfAuditDeletion warns unless the proposal is certain to keep audit records at least as long as before.
-func (p *settingsProposal) warnOfAuditDeletion() {
-	if !slices.Contains(p.keys, keyAuditKeep) {
-		return
-	}
-	period := func(value any) time.Duration {
-		d, _ := userfile.Duration(fmt.Sprint(value)) // 0, which keeps all records, if it is unset
-		return d
-	}
-	switch before, next := period(p.before[keyAuditKeep]), period(p.next[keyAuditKeep]); {
-	case p.next[keyAuditKeep] == nil:
-		p.Warnings = append(p.Warnings, "Each node returns to its own audit.keep, and permanently deletes older audit "+
-			"records that no legal hold covers.")
-	case next > 0 && (before == 0 || next < before):
-		p.Warnings = append(p.Warnings, "Each node permanently deletes the audit records that are older than "+
-			userfile.DurationText(next)+" and not covered by a legal hold.")
 	}
 }
 

@@ -11,8 +11,10 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-// MergeSettings implements entity.RestoreOptions.MergeSettings.
-func (s *Service) MergeSettings(ctx context.Context, in entity.LostSettings) (out entity.MergedSettings, err error) {
+// MergeSettings implements entity.RestoreOptions.MergeSettings for the user who restores, which is nil for the appliance.
+func (s *Service) MergeSettings(
+	ctx context.Context, by *entity.User, in entity.LostSettings,
+) (out entity.MergedSettings, err error) {
 	current, err := OpenSettings(ctx, s.hsm, in.Current)
 	if err != nil {
 		return out, err
@@ -22,8 +24,12 @@ func (s *Service) MergeSettings(ctx context.Context, in entity.LostSettings) (ou
 		return out, err
 	}
 	next := current.Recover(backup, in.Parts)
+	restricted := current.Restrict(backup, in.Parts)
+	if by != nil {
+		s.omitUnauthorized(by, in, restricted, next)
+	}
 	if in.Distrusted || s.rejects(ctx, next) {
-		next = current.Restrict(backup, in.Parts)
+		next = restricted
 	}
 	// Without a base URL, required passkeys are not enforced and nodes reject single sign-on.
 	_, lostURL := in.Parts[keyBaseURL]
@@ -42,9 +48,34 @@ func (s *Service) MergeSettings(ctx context.Context, in entity.LostSettings) (ou
 	}
 	out.Omitted = omittedParts(next, backup, in.Parts)
 	if out.Settings = in.Current; len(out.Applied) > 0 || in.Current == nil {
-		out.Settings, err = s.sealSettings(ctx, in.Current, current, next)
+		if out.Settings, err = s.sealSettings(ctx, in.Current, current, next); err != nil {
+			return out, err
+		}
+		// A provider comes back with its need for consent.
+		out.Settings.Origins = nextOrigins(s.store.View(), in.Current, current, next,
+			func(o entity.SettingOrigin) entity.SettingOrigin { return in.Backup.Origin(o.Part) })
 	}
-	return out, err
+	return out, nil
+}
+
+// omitUnauthorized resets each key of next to its restricted value if neither the user who restores nor the author of
+// the lost change has the roles for its effects. As with an approval, the author's roles count while they last.
+func (s *Service) omitUnauthorized(by *entity.User, in entity.LostSettings, restricted, next clustersettings.Values) {
+	for _, e := range effectsOf(s.store.View(), restricted, next, nil) {
+		author := in.Backup.ChangedBy
+		if users := in.Backup.Origin(e.part).Users; len(users) > 0 {
+			author = users[len(users)-1]
+		}
+		may := func(u *entity.User) bool { return checkRoles(u, []effect{e}) == nil }
+		if author == "" || may(by) ||
+			slices.ContainsFunc(in.Operators, func(u *entity.User) bool { return u.ID == author && may(u) }) {
+			continue
+		}
+		key, _, _ := strings.Cut(e.part, "[")
+		if next[key] = restricted[key]; next[key] == nil {
+			delete(next, key)
+		}
+	}
 }
 
 // rejects reports whether this node finds settings invalid, as a combination of two sites' changes may be.

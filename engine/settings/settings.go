@@ -21,11 +21,18 @@ type SettingsStatus struct {
 	Values    clustersettings.Values
 	ChangedBy string // a user's name, or "" for initial setup
 	ChangedAt int64
+	Authors   []SettingAuthors
 	Quotas    []entity.QuotaUsage
 	Nodes     []NodeSettings
 	// Differences lists the settings that affect clients and differ between the nodes that have a report.
 	Differences []clustersettings.Difference
 	Request     *PendingSettings // nil unless a change awaits a second approver
+}
+
+// SettingAuthors names the latest users to change a key or an entry, oldest first.
+type SettingAuthors struct {
+	Part  string
+	Users []string
 }
 
 // NodeSettings describes the settings in effect on one node.
@@ -41,6 +48,7 @@ type PendingSettings struct {
 	ID, RequestedBy        string
 	RequestedAt, ExpiresAt int64
 	Changes                []clustersettings.FieldChange
+	Effects                []string
 	Approvers              []string // names of the operators who can approve it
 }
 
@@ -57,7 +65,14 @@ func (s *Service) ClusterSettings(ctx context.Context, c *usecase.Call) (*Settin
 		if err != nil {
 			return nil, fault.Wrap(fault.Internal, opSettings, "", err)
 		}
-		status.Revision, status.Values, status.Differences = record.Revision, values, compareSettings(status.Nodes)
+		status.Revision, status.Values, status.Differences = record.Revision, values.Displayed(), compareSettings(status.Nodes)
+		for _, o := range record.Origins {
+			authors := SettingAuthors{Part: o.Part}
+			for _, id := range o.Users {
+				authors.Users = append(authors.Users, userName(view, id))
+			}
+			status.Authors = append(status.Authors, authors)
+		}
 		status.ChangedBy, status.ChangedAt, status.Quotas = userName(view, record.ChangedBy), record.ChangedAt, view.QuotaUsage()
 		if request := s.openSettingsRequest(view); request != nil {
 			status.Request, err = s.describeRequest(view, request, values)
@@ -140,6 +155,7 @@ func (s *Service) describeRequest(
 	p := &PendingSettings{
 		ID: r.ID, RequestedBy: requester.Name, RequestedAt: r.Settings.ChangedAt, ExpiresAt: r.ExpiresAt,
 		Changes: current.Diff(next), Approvers: s.secondApprovers(view, requester),
+		Effects: textsOf(effectsOf(view, current, next, nil)),
 	}
 	for _, revision := range r.Settings.SecretRevisions {
 		listed := slices.ContainsFunc(p.Changes, func(c clustersettings.FieldChange) bool { return c.Field == revision.Field })

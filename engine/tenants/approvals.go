@@ -55,6 +55,9 @@ func settingsDetails(s *entity.Settings) []string {
 	} else {
 		list = append(list, "transit format: allowed")
 	}
+	for _, id := range s.AllowedProviders {
+		list = append(list, "allowed provider: "+id)
+	}
 	for _, r := range s.Approvals {
 		list = append(list, fmt.Sprintf("approvers required for %s: %d", r.Act, r.Approvers))
 	}

@@ -59,6 +59,9 @@ func (s *Service) ChangeSettings(
 		if err := s.resolveOperatorScope(tenant.Record().EffectiveSettings(), &next); err != nil {
 			return nil, err
 		}
+		if err := s.resolveAllowedProviders(tenant.Record().EffectiveSettings(), &next); err != nil {
+			return nil, err
+		}
 		if slices.Contains(omitted, OmittedTransitFormat) {
 			next.ForbidTransitFormat = tenant.Record().EffectiveSettings().ForbidTransitFormat
 		}

@@ -12,6 +12,7 @@ const (
 	causeDisabled    fault.Cause = "disabled"    // the user is disabled
 	causeChanged     fault.Cause = "changed"     // the user was modified during the login
 	causeTenant      fault.Cause = "tenant"      // the provider's tenant is unknown or disabled
+	causeConsent     fault.Cause = "consent"     // the tenant has not allowed the provider
 	causeRoles       fault.Cause = "roles"       // the provider maps the user to no role
 	causeDirectory   fault.Cause = "directory"   // the LDAP directory is unavailable
 	causeUnknownUser fault.Cause = "unknown-user"

@@ -8,6 +8,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -21,6 +22,8 @@ type ProviderRules struct {
 	// ApplianceRoles lets the provider's role mapping also assign and remove the appliance-wide roles: operator,
 	// auditor and backup.
 	ApplianceRoles bool
+	// Tenant is the name of the tenant whose roles it manages.
+	Tenant string
 }
 
 // Identity is a user as authenticated by an identity provider.
@@ -93,13 +96,17 @@ func (s *Service) signIn(
 	if user != nil && user.Status != entity.Enabled {
 		return deny(signInDenied(causeDisabled))
 	}
+	if !admitsProvider(view, tenant, principal) {
+		return deny(signInDenied(causeConsent))
+	}
 	if principal.Rules.ManagesRoles && len(principal.roles()) == 0 {
 		if user != nil {
 			s.endSessions(ctx, c, user)
 		}
 		return deny(signInDenied(causeRoles))
 	}
-	create, err := s.newUserCommand(view, tenant, principal)
+	id := "user_" + usecase.RandomID()
+	create, err := s.newUserCommand(view, tenant, principal, id)
 	if user == nil && err != nil {
 		return deny(err)
 	}
@@ -108,7 +115,10 @@ func (s *Service) signIn(
 	err = s.base.AuditBeforeAndAfter(c, r, func() (err error) {
 		if user == nil {
 			r.Cause = "new-user"
-			if err = s.base.Commit(ctx, c, create); err == nil {
+			created := c.Begin(rbac.CreateUser)
+			created.Tenant, created.Resource, created.Cause = tenant.ID, id, "identity-provider"
+			created.Subject, created.Kind = id, rbac.KindUser.String()
+			if err = s.base.CommitRecorded(ctx, c, &created, create); err == nil {
 				user = s.store.View().Tenant(tenant.ID).UserIdentified(principal.Issuer, principal.Subject)
 			}
 		} else if user, err = s.storeVerdict(ctx, user, ""); user != nil && principal.Rules.ManagesRoles {
@@ -129,13 +139,23 @@ func (s *Service) signIn(
 	return info, nil
 }
 
+// admitsProvider reports whether a tenant accepts logins through a provider. It needs no consent if the tenant has no
+// owner yet, or if an enabled owner logs in through it.
+func admitsProvider(view usecase.View, tenant *entity.Tenant, principal *Identity) bool {
+	t := view.Tenant(tenant.ID)
+	return clustersettings.Consented(view.ClusterSettings(), tenant, principal.Provider) || !HasOwner(t) ||
+		slices.ContainsFunc(t.PrivilegedUsers(), func(u *entity.User) bool {
+			return u.Has(entity.Owner) && u.Status == entity.Enabled && u.Issuer == principal.Issuer
+		})
+}
+
 // newUserCommand returns the command that creates a user for an unknown identity. It returns an error if the identity
 // has neither a role nor a valid invitation.
 func (s *Service) newUserCommand(
-	view usecase.View, tenant *entity.Tenant, principal *Identity,
+	view usecase.View, tenant *entity.Tenant, principal *Identity, id string,
 ) (command.Command, error) {
 	u := entity.User{
-		ID: "user_" + usecase.RandomID(), Tenant: tenant.ID, Name: s.unusedName(view.Tenant(tenant.ID), principal),
+		ID: id, Tenant: tenant.ID, Name: s.unusedName(view.Tenant(tenant.ID), principal),
 		Roles:  principal.roles(),
 		Status: entity.Enabled, CreatedAt: s.now().UnixMilli(), Email: principal.Email, Issuer: principal.Issuer,
 		Subject: principal.Subject,

@@ -261,9 +261,14 @@ func clusterSettingsView(s *wire.ClusterSettings) []table {
 		}
 		problems = append(problems, []any{"nodes differ in", difference})
 	}
-	tables := []table{head, values, quotasView(s.Quotas), nodes, problems}
+	var authors table
+	for _, a := range s.Authors {
+		authors = append(authors, []any{"set by " + strings.Join(a.Users, ", "), a.Setting})
+	}
+	tables := []table{head, values, authors, quotasView(s.Quotas), nodes, problems}
 	if r := s.Request; r != nil {
 		request := table{{"pending request", r.ID}, {"requested by", r.RequestedBy}, {"expires", r.ExpiresAt}}
+		request = request.addAll("effect", r.Effects)
 		tables = append(tables, append(request, approvalStep(r.ID, r.Approvers)...), settingChangesView(r.Changes))
 	}
 	return tables
@@ -308,6 +313,6 @@ func settingsChangeView(c *wire.ClusterSettingsChange) []table {
 	return []table{
 		settingChangesView(c.Changes),
 		table{}.addAll("CHECK FAILED", c.FailedChecks()).addAll("NOT CHECKED", c.SkippedChecks()),
-		result.addAll("warning", c.Warnings).addAll("note", c.Notes()),
+		result.addAll("effect", c.OtherEffects()).addAll("warning", c.Warnings).addAll("note", c.Notes()),
 	}
 }

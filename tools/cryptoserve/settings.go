@@ -21,6 +21,7 @@ for 'cryptoserve settings set'.`,
 			Example: "  cryptoserve settings show --output json > settings.json", RunE: printResult(a, (*client.Client).Settings, settingsView),
 		},
 		a.settingsSetCommand(),
+		a.allowProviderCommand(),
 	})
 }
 
@@ -49,7 +50,7 @@ func settingsView(s wire.Settings) table {
 		{"destruction delay", fmt.Sprintf("%d days", wait)}, {"passkey required", cmp.Or(strings.Join(s.PasskeyRoles, ", "), "none")},
 		{"resident key limit", s.ResidentKeyLimit}, {"operator audit scope", cmp.Or(s.OperatorAuditScope, "tenant")},
 		{"transit format forbidden", s.ForbidTransitFormat != nil && *s.ForbidTransitFormat}, {"revision", s.Revision},
-	}
+	}.addAll("login provider", s.Providers).addAll("allowed provider", s.AllowedProviders)
 }
 
 func (a *app) settingsSetCommand() *cobra.Command {

@@ -86,7 +86,8 @@ func (who *Person) plan(incident string, disable bool, respond string, now int64
 	p.FollowUps = slices.Concat(listItem("revoke the access of any of these users that you do not "+
 		"recognize, even if they are disabled or deleted; this user created, invited or enabled them, or set their "+
 		"roles or password", namesWhere(who.Response.Controlled(now), func(*entity.User) bool { return true },
-		func(o *entity.User) string { return o.Name + " (" + o.ID + ")" }), respond), approvedNodeItems(who.Cluster, u))
+		func(o *entity.User) string { return o.Name + " (" + o.ID + ")" }), respond), approvedNodeItems(who.Cluster, u),
+		settingsItems(who.Cluster.ClusterSettings(), u))
 	report := who.Response.Report(now)
 	p.addCredentials(report, who.Tenant)
 	p.Revoked = append(p.Revoked, approvalItems(who.Tenants, u, now)...)

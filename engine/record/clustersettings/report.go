@@ -29,7 +29,12 @@ type Check struct {
 	Restart []string
 	// HSMDown means that the node could not decrypt a new revision.
 	HSMDown bool
+	// Before and After hold the node's effective values of the Referenced keys. Older versions omit them.
+	Before, After Values
 }
+
+// Referenced lists the keys that the effects of a change depend on, even if only a node's own configuration sets them.
+var Referenced = []string{KeyArchive, "vault.enabled", "vault.transit_mounts", "fips.mode", "fips.validated_only"}
 
 // Export is the part of a node's own configuration that the cluster can adopt.
 type Export struct {

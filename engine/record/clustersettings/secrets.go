@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -22,6 +23,52 @@ func (v Values) Public() Values {
 		}
 	})
 	return public
+}
+
+// sinkURL is the field whose path can hold a credential, as that of a webhook does.
+const sinkURL = "audit.sinks.url"
+
+// standardPaths lists the paths that the collectors' protocols define.
+var standardPaths = []string{"", "/", "/_bulk", "/services/collector/event", "/loki/api/v1/push"}
+
+// withoutPath returns a sink's URL with Redacted in place of any other path.
+func withoutPath(value any) string {
+	u, err := url.Parse(fmt.Sprint(value))
+	if err != nil || u.Host == "" {
+		return Redacted
+	}
+	if !slices.Contains(standardPaths, u.Path) {
+		u.Path = "/" + Redacted
+	}
+	return u.Scheme + "://" + u.Host + u.Path
+}
+
+// Displayed is like Public, but also redacts the paths of sink URLs.
+func (v Values) Displayed() Values {
+	public := v.Public()
+	public.walk(func(f field) {
+		if f.path == sinkURL && f.value() != "" {
+			f.parent[f.name] = withoutPath(f.value())
+		}
+	})
+	return public
+}
+
+// keepPaths restores each sink URL that v gives as Displayed returns it.
+func (v Values) keepPaths(previous Values) (problem error) {
+	known := previous.leaves()
+	v.walk(func(f field) {
+		text, _ := f.value().(string)
+		if f.path != sinkURL || !strings.HasSuffix(text, "/"+Redacted) {
+			return
+		}
+		if old, ok := known[f.id]; ok && withoutPath(old.value()) == text {
+			f.parent[f.name] = old.value()
+		} else {
+			problem = fault.BadField(f.key, "has no stored path for this server to keep; give the whole URL")
+		}
+	})
+	return problem
 }
 
 // keepSecrets replaces each Redacted in v with the secret in previous. Whoever may change the settings must not be able
@@ -120,6 +167,8 @@ func (f field) text() string {
 	switch content := contents[f.path]; {
 	case content.Secret:
 		return Redacted
+	case f.path == sinkURL && f.value() != "":
+		return string(encode(withoutPath(f.value())))
 	case content.PEM:
 		return fmt.Sprintf("PEM with SHA-256 %x", sha256.Sum256(fmt.Append(nil, f.value())))
 	}

@@ -109,7 +109,7 @@ func (v Values) checkFields() error {
 				"content in "+strings.TrimSuffix(f.name, fileSuffix))
 		case slices.Contains(hostPaths, f.path):
 			problem = fault.BadField(f.key, "is a path on a host; set it in each node's configuration file")
-		case f.path == "audit.sinks.url" && strings.Contains(fmt.Sprint(f.value()), "?"):
+		case f.path == sinkURL && strings.Contains(fmt.Sprint(f.value()), "?"):
 			problem = fault.BadField(f.key, "has a query, which can hold a credential and would not be secret; use "+
 				"token, or set this sink in each node's configuration file")
 		case isContent && !isText && content.Secret:
@@ -204,6 +204,9 @@ func (v Values) Change(set Values, unset []string) (Values, error) {
 		delete(next, key)
 	}
 	maps.Copy(next, set.clone())
+	if err := next.keepPaths(v); err != nil {
+		return nil, err
+	}
 	if err := next.keepSecrets(v); err != nil {
 		return nil, err
 	}

@@ -32,6 +32,7 @@ func settings(t *entity.Tenant) *object {
 	set(o, "resident_key_limit", s.ResidentKeyLimit)
 	set(o, "operator_audit_scope", s.OperatorAuditScope)
 	o.mark("forbid_transit_format", s.ForbidTransitFormat)
+	sorted(o, "allowed_providers", s.AllowedProviders)
 	return o
 }
 

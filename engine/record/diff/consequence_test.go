@@ -39,7 +39,7 @@ func TestConsequence(t *testing.T) {
 // doubtful lists the fields of which every change counts as one that can make requests fail.
 const doubtful = `
 activation_at address_rate adopted adversaries algorithm allowed_algorithms allowed_ciphers allowed_modes
-allowed_regions application approvals approved_by attack_vectors attributes audience batch_operations budget budgets
+allowed_providers allowed_regions application approvals approved_by attack_vectors attributes audience batch_operations budget budgets
 category claims client_key_seconds compromise_occurred_at compromised_at consistency context context_rate contexts
 convergent count cross_border_allowed deactivation_at delete_version_after deletion_allowed deletion_method
 derivation derived destroy_wait enforcement environment expires_at expression forbid_transit_format format

@@ -53,8 +53,9 @@ var fields = []struct {
 	{keys.Deletion{}, "", "Label"},
 	{entity.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +
 		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom BackupReview"},
-	{entity.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas"},
-	{entity.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt Settings.Quotas Settings.Parts"},
+	{entity.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas Origins"},
+	{entity.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt Settings.Quotas Settings.Parts " +
+		"Settings.Origins"},
 	{entity.Member{}, "", "ID JoinedAt RemovedAt Demoted"},
 	{entity.JoinInvitation{}, "Hash", "ID CreatedBy CreatedAt"},
 	{entity.Join{}, "Hash Check Transfer", "ID Invitation Name API JoinKey OAEP CommandVersion Program CreatedAt " +

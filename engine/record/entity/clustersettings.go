@@ -1,6 +1,10 @@
 package entity
 
-import "cryptoserve/engine/record/stamp"
+import (
+	"slices"
+
+	"cryptoserve/engine/record/stamp"
+)
 
 // ClusterSettings is one revision of the settings that all nodes share; see package clustersettings.
 type ClusterSettings struct {
@@ -21,6 +25,30 @@ type ClusterSettings struct {
 	Parts []SettingsPart `cbor:"8,keyasint,omitempty"`
 	// Quotas repeats the quotas in Values, so that the state machine need not parse JSON.
 	Quotas []QuotaLimit `cbor:"9,keyasint,omitempty" since:"5"`
+	// Origins has an element for each key and named entry that is set, and that a user changed under protocol version 6.
+	Origins []SettingOrigin `cbor:"30,keyasint,omitempty" since:"6"`
+}
+
+// SettingOrigin records who set a key or a named entry of a list.
+type SettingOrigin struct {
+	Part  string   `cbor:"1,keyasint"`
+	Users []string `cbor:"2,keyasint,omitempty"` // IDs of the latest users to change it, oldest first
+	// Admits is set for a login provider: to the ID of the tenant whose owner decided whom it admits, or to
+	// AdmitsByConsent. It is empty if initial setup or an earlier protocol version decided that.
+	Admits string `cbor:"3,keyasint,omitempty"`
+}
+
+// AdmitsByConsent marks a login provider that its tenant must list in Settings.AllowedProviders.
+const AdmitsByConsent = "consent"
+
+// Origin returns the origin of a part, which has only that name if none is recorded. s may be nil.
+func (s *ClusterSettings) Origin(part string) SettingOrigin {
+	if s != nil {
+		if i := slices.IndexFunc(s.Origins, func(o SettingOrigin) bool { return o.Part == part }); i >= 0 {
+			return s.Origins[i]
+		}
+	}
+	return SettingOrigin{Part: part}
 }
 
 // SettingsPart records the latest change of a key or list entry, including its removal.

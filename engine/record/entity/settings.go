@@ -76,7 +76,13 @@ type Settings struct {
 	// ForbidTransitFormat blocks encryption in the transit format; existing ciphertexts still decrypt. New and rotated
 	// transit keys then use format 4. It requires cluster protocol version 4.
 	ForbidTransitFormat bool `cbor:"20,keyasint,omitempty"`
+	// AllowedProviders lists the providers that operators may configure for the tenant, by the IDs of
+	// clustersettings.Admission.
+	AllowedProviders []string `cbor:"41,keyasint,omitempty" since:"6"`
 }
+
+// MaxAllowedProviders limits Settings.AllowedProviders.
+const MaxAllowedProviders = 32
 
 // AuditScope is a part of the audit log.
 type AuditScope string

@@ -50,6 +50,11 @@ func (s *Settings) Stricter(o *Settings) *Settings {
 	if o.DestructionDelay() > s.DestructionDelay() {
 		next.DestroyWait = o.DestroyWait
 	}
+	for _, id := range s.AllowedProviders {
+		if slices.Contains(o.AllowedProviders, id) {
+			next.AllowedProviders = append(next.AllowedProviders, id)
+		}
+	}
 	for _, r := range Roles {
 		if slices.Contains(s.PasskeyRoles, r) || slices.Contains(o.PasskeyRoles, r) {
 			next.PasskeyRoles = append(next.PasskeyRoles, r)
@@ -75,7 +80,7 @@ func StricterRules(a, b []ApprovalRule) []ApprovalRule {
 func (s *Settings) Equal(o *Settings) bool {
 	sameBudget := (s.Budget == nil) == (o.Budget == nil) && (s.Budget == nil || *s.Budget == *o.Budget)
 	return sameBudget && s.MaxResidentKeys() == o.MaxResidentKeys() && s.OperatorScope() == o.OperatorScope() &&
-		s.ForbidTransitFormat == o.ForbidTransitFormat &&
+		s.ForbidTransitFormat == o.ForbidTransitFormat && slices.Equal(s.AllowedProviders, o.AllowedProviders) &&
 		s.AddressRate == o.AddressRate && s.SubjectRate == o.SubjectRate && s.ContextRate == o.ContextRate &&
 		s.DestructionDelay() == o.DestructionDelay() && s.Revision == o.Revision && slices.Equal(s.Approvals, o.Approvals) && slices.Equal(s.PasskeyRoles, o.PasskeyRoles)
 }

@@ -2671,6 +2671,7 @@ class RemoveMemberRequest(TypedDict):
 class ClusterSettings(TypedDict):
     revision: int
     values: dict[str, object]
+    authors: NotRequired[list[SettingAuthors]]
     changed_by: NotRequired[str]
     changed_at: NotRequired[str]
     keys: list[SettingKey]
@@ -2718,12 +2719,18 @@ class SettingOnNode(TypedDict):
     value: str
 
 
+class SettingAuthors(TypedDict):
+    setting: str
+    users: list[str]
+
+
 class PendingSettings(TypedDict):
     id: str
     requested_by: str
     requested_at: str
     expires_at: str
     changes: list[SettingChange]
+    effects: NotRequired[list[str]]
     approvers: NotRequired[list[str]]
 
 
@@ -2762,6 +2769,7 @@ class ClusterSettingsChange(TypedDict):
     outcome: str
     revision: int
     changes: list[SettingChange]
+    effects: NotRequired[list[str]]
     warnings: NotRequired[list[str]]
     needs_approval: bool
     approvers: NotRequired[list[str]]
@@ -2922,6 +2930,8 @@ class Settings(TypedDict):
     resident_key_limit: NotRequired[int]
     operator_audit_scope: NotRequired[str]
     forbid_transit_format: NotRequired[bool]
+    allowed_providers: NotRequired[list[str]]
+    providers: NotRequired[list[str]]
 
 
 class ChangeSettingsRequest(TypedDict):
@@ -2936,6 +2946,8 @@ class ChangeSettingsRequest(TypedDict):
     resident_key_limit: NotRequired[int]
     operator_audit_scope: NotRequired[str]
     forbid_transit_format: NotRequired[bool]
+    allowed_providers: NotRequired[list[str]]
+    providers: NotRequired[list[str]]
     reason: NotRequired[str]
 
 

@@ -1,0 +1,232 @@
+package server_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/users"
+)
+
+func setSettings(members string) string { return changeClusterSettings + `{"set":{` + members + `}}` }
+
+// TestSettingsGuardMatrix previews a change of every setting with every role, alone and with the operator role.
+func TestSettingsGuardMatrix(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	const entries = `[{"name":"a","tenant":"default"}]`
+	forOwners := map[string]string{
+		"sign_in.base_url": `"https://a"`, "sign_in.providers": entries, "workload_identity.discovery": `[{"issuer":"https://a"}]`,
+		"audit.sinks": entries, "audit.searchable": `"1d"`, "audit.keep": `"1d"`, "audit.archive": `"a"`,
+	}
+	values := map[string]string{
+		"service_name": `"a"`, "previous_service_names": `["a"]`, "proxies": `["10.0.0.1"]`, "proxy_protocol": `["10.0.0.1"]`,
+		"tls.allow_tls12": "true", "tls.client_certificates": `"request"`, "tls.default_certificate": `"auto"`,
+		"vault.enabled": "true", "vault.transit_mounts": `["a"]`, "kmip.listen": `":2"`, "kmip.allow_legacy_tls": "true",
+		"backup.targets": entries, "metrics.listen": `":3"`, "metrics.token": `"hunter2"`, "limits.connections": "9",
+		"limits.streams": "9", "limits.request_memory_bytes": "9", "fips.mode": `"preferred"`, "fips.validated_only": "false",
+	}
+	var keys []string
+	for _, k := range clustersettings.Keys {
+		keys = append(keys, k.Name)
+	}
+	for _, q := range entity.Quotas {
+		keys, values[q.Setting()] = append(keys, q.Setting()), fmt.Sprint(q.Default)
+	}
+	for _, role := range entity.Roles {
+		for _, roles := range [][]entity.Role{{role}, slices.Compact([]entity.Role{role, entity.Operator})} {
+			f.changeSettings(func(s *entity.Settings) { s.PasskeyRoles = nil })
+			f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: carol, Roles: roles})
+			for _, key := range keys {
+				value, status := values[key]+forOwners[key], http.StatusForbidden
+				if value == "" {
+					t.Fatalf("add %s to this test", key)
+				}
+				if slices.Contains(roles, entity.Operator) && (forOwners[key] == "" || role == entity.Owner) {
+					status = http.StatusOK
+				}
+				f.expectSettings(carol, changeClusterSettings+fmt.Sprintf(`{"set":{%q:%s},"dry_run":true}`, key, value), status, 0)
+			}
+		}
+	}
+}
+
+func TestMovingTheArchiveTargetNeedsAnOwner(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	target := func(bucket, secret string) string {
+		return fmt.Sprintf(`"backup.targets":[{"name":"s3","s3":{"bucket":%q,"secret_key":%q}}]`, bucket, secret)
+	}
+	f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: carol, Roles: []entity.Role{entity.Operator}})
+	f.expectSettings(alice, setSettings(target("a", "hunter2")+`,"audit.archive":"s3"`), http.StatusOK, 1)
+	f.expectSettings(carol, setSettings(target("b", "hunter2")), http.StatusForbidden, 1, "owner role")
+	f.expectSettings(carol, setSettings(target("a", "hunter3")), http.StatusOK, 2)
+}
+
+func TestWeakeningAndHidingWarnWithoutConfirmation(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.mustRun(`POST /api/v1/secret-stores {"name":"team"}`)
+	f.expectSettings(alice, setSettings(`"fips.mode":"preferred","vault.enabled":true`), http.StatusOK, 1)
+	f.expectSettings(alice, setSettings(`"fips.mode":"disabled"`), http.StatusOK, 2, `"warnings":["FIPS mode is lowered`)
+	f.expectSettings(alice, setSettings(`"vault.transit_mounts":["team"]`), http.StatusOK, 3,
+		`"warnings":["The transit mount team hides`)
+}
+
+func TestASinkPathIsNeverShown(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.requireTwoOperators()
+	sink := func(url string) string { return setSettings(`"audit.sinks":[{"name":"siem","url":"` + url + `"}]`) }
+	f.expectSettings(alice, sink("https://a/hunter2"), http.StatusOK, 0, "https://a/REDACTED")
+	f.expectSettings(bob, showClusterSettings, http.StatusOK, 0, `"effects":["The sink siem sends the audit records of all tenants to a."]`)
+	f.expectSettings(alice, sink("https://b/REDACTED"), http.StatusBadRequest, 0, "whole URL")
+	f.expectSettings(bob, "POST "+clusterPath+`/settings/approve {"request":"`+f.State.View().SettingsRequest().ID+`"}`,
+		http.StatusOK, 1)
+	f.expectSettings(bob, showClusterSettings, http.StatusOK, 1, `{"setting":"audit.sinks[siem]","users":["alice"]}`)
+	f.expectSettings(alice, sink("https://a/REDACTED"), http.StatusOK, 1, `"unchanged"`)
+	if log := fmt.Sprintf("%+v", f.Audit.Records()); strings.Contains(log, "hunter") {
+		t.Errorf("the audit log has the path: %s", log)
+	}
+}
+
+// acmeOwner owns the tenant acme, and is no operator.
+const acmeOwner = "user_9"
+
+func (f *fixture) addAcme() (id string) {
+	tenant, err := f.Engine.Tenants.CreateInitialTenant(f.tb.Context(), f.Call(), "acme")
+	f.Check(err)
+	f.Apply(command.CreateUser{User: entity.User{
+		ID: acmeOwner, Tenant: tenant.ID, Name: "olga", Roles: []entity.Role{entity.Owner}, Status: entity.Enabled,
+		CreatedAt: enginetest.Start,
+	}}, command.CreateSession{Session: entity.Session{
+		Hash: enginetest.SessionHash(acmeOwner), User: acmeOwner, Tenant: tenant.ID, Provider: "password",
+		CreatedAt: enginetest.Start, ExpiresAt: enginetest.Start + usecase.SessionLifetime.Milliseconds(),
+	}})
+	return tenant.ID
+}
+
+func acmeProvider(more string) string {
+	return changeClusterSettings + `{"confirm":true,"set":{"sign_in.providers":[{"name":"side","preset":"ldap",` +
+		`"tenant":"acme","default_roles":["admin"]` + more + `}]}}`
+}
+
+// allow replaces the list of providers that acme allows.
+func (f *fixture) allow(list string) {
+	f.tb.Helper()
+	view := f.State.View()
+	body := fmt.Sprintf(`{"address_rate":%[1]s,"subject_rate":%[1]s,"context_rate":%[1]s,"approvals":[],`+
+		`"destroy_wait_days":0,"revision":%[2]d,"allowed_providers":[%[3]s]}`,
+		`{"per_second":0,"burst":0}`, view.TenantNamed("acme").EffectiveSettings().Revision, list)
+	f.expectSettings(acmeOwner, "PUT /api/v1/settings "+body, http.StatusOK, view.ClusterSettings().CurrentRevision())
+}
+
+// providerID returns the quoted ID in the response to a request.
+func (f *fixture) providerID(user, request string) string {
+	body := f.run(request, withToken(sessionToken(user))).body
+	return `"` + string(regexp.MustCompile(`(side|workload)/[^/]+/\w+/[0-9a-f]{32}`).Find(body)) + `"`
+}
+
+func (f *fixture) entersAcme(subject string) bool {
+	_, err := f.Engine.Users.SignIn(f.tb.Context(), &usecase.Call{Source: "192.0.2.9"}, &users.Identity{
+		Provider: "side", Tenant: "acme", Issuer: "ldap:side", Subject: subject, Name: subject, Roles: []entity.Role{entity.Admin},
+	}, sha256.Sum256([]byte(subject)))
+	return err == nil
+}
+
+func TestAProviderNeedsItsTenantsConsent(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	acme := f.addAcme()
+	f.expectSettings(alice, acmeProvider(""), http.StatusForbidden, 0, "allow-provider side/ldap/admin/")
+	id := f.providerID(alice, acmeProvider(""))
+	f.allow(id)
+	f.expectSettings(alice, acmeProvider(""), http.StatusOK, 1)
+	f.expectSettings(acmeOwner, "GET /api/v1/settings", http.StatusOK, 1, `"providers":[`+id)
+	for _, field := range []string{`"urls":["ldaps://b"]`, `"ca":"b"`, `"role_mapping":{"b":["admin"]}`} {
+		f.expectSettings(alice, acmeProvider(","+field), http.StatusForbidden, 1, "consent")
+	}
+	f.expectSettings(alice, acmeProvider(`,"bind_password":"hunter2"`), http.StatusOK, 2)
+	if !f.entersAcme("robin") {
+		t.Error("an allowed provider admits nobody")
+	}
+	f.allow("")
+	if f.entersAcme("sam") {
+		t.Error("a provider admits users after the consent was withdrawn")
+	}
+	f.expectSettings(alice, changeClusterSettings+`{"unset":["sign_in.providers"],"confirm":true}`, http.StatusOK, 3)
+
+	var log strings.Builder
+	for _, r := range f.Audit.Records() {
+		if r.Tenant == acme && r.Result == audit.Success {
+			fmt.Fprintln(&log, r.Action, r.Changes)
+		}
+	}
+	for _, want := range []string{`settings-change .*admits  side/`, `user.create .*robin.*admin`, `settings-change .*admits side/`} {
+		if !regexp.MustCompile(want).MatchString(log.String()) {
+			t.Errorf("the tenant's log lacks %q:\n%s", want, &log)
+		}
+	}
+}
+
+func TestAProviderForALaterTenantNeedsConsent(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.expectSettings(alice, acmeProvider(""), http.StatusOK, 1)
+	f.addAcme()
+	if f.entersAcme("robin") {
+		t.Error("the provider admits users without consent")
+	}
+	f.allow(f.providerID(acmeOwner, "GET /api/v1/settings"))
+	if !f.entersAcme("robin") {
+		t.Error("an allowed provider admits nobody")
+	}
+}
+
+func TestAnEarlierProviderKeepsWorking(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.startAtVersion(5)
+	f.expectSettings(alice, acmeProvider(""), http.StatusOK, 1)
+	f.addAcme()
+	f.expectSettings(alice, acmeProvider(`,"ca":"b"`), http.StatusForbidden, 1, "finalise 6")
+	f.expectSettings(acmeOwner, "GET /api/v1/settings", http.StatusOK, 1, `"providers":["side/`)
+	if origins := f.State.View().ClusterSettings().Origins; origins != nil || !f.entersAcme("robin") {
+		t.Errorf("got the origins %v, want none and a working provider", origins)
+	}
+}
+
+func TestWorkloadDiscoveryNeedsConsent(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	discovery := func(ca string) string {
+		return setSettings(`"workload_identity.discovery":[{"issuer":"https://a","ca":"` + ca + `"}]`)
+	}
+	f.expectSettings(alice, discovery("a"), http.StatusOK, 1)
+	f.Apply(command.CreateIssuer{Issuer: entity.WorkloadIssuer{
+		ID: "issuer_0123456789abcdef", Tenant: f.addAcme(), Name: "a", Issuer: "https://a", Audience: "b",
+		CreatedAt: enginetest.Start, UpdatedAt: enginetest.Start,
+	}})
+	f.expectSettings(alice, discovery("b"), http.StatusForbidden, 1, "consent")
+	f.allow(f.providerID(alice, discovery("b")))
+	f.expectSettings(alice, discovery("b"), http.StatusOK, 2)
+}
+
+func TestAnIncidentPlanListsTheUsersSettings(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: bob, Roles: []entity.Role{entity.Owner, entity.Operator}})
+	f.expectSettings(bob, setSettings(`"audit.sinks":[{"name":"a"}],"backup.targets":[{"name":"b"}]`), http.StatusOK, 1)
+	f.expectSettings(alice, setSettings(`"audit.sinks":[{"name":"a","format":"ecs"},{"name":"c"}]`), http.StatusOK, 2)
+	f.expectSettings(alice, postIncident+`person {"user":"`+bob+`"}`, http.StatusOK, 2, `["audit.sinks[a]","backup.targets[b]"]`)
+}
