@@ -100,6 +100,14 @@ func TestASinkPathIsNeverShown(t *testing.T) {
 	}
 }
 
+func TestTheQueueShowsTheEffectsOfASettingsChange(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.requireTwoOperators()
+	f.expectSettings(alice, setSettings(`"audit.sinks":[{"name":"siem","url":"https://a/hunter2"}]`), http.StatusOK, 0)
+	f.expectSettings(bob, listClusterRequests, http.StatusOK, 0, "The sink siem sends the audit records of all tenants to a.")
+}
+
 // acmeOwner owns the tenant acme, and is no operator.
 const acmeOwner = "user_9"
 

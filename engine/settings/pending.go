@@ -37,7 +37,7 @@ func (s *Service) meetRequest(
 	return nil
 }
 
-// PendingChange returns the change that awaits a second approver and its description, or nil for both.
+// PendingChange returns the change that awaits a second approver with its effects and fields, or nil for both.
 func (s *Service) PendingChange(view usecase.View) (*entity.SettingsRequest, []string) {
 	r := s.openSettingsRequest(view)
 	if r == nil {
@@ -51,7 +51,7 @@ func (s *Service) PendingChange(view usecase.View) (*entity.SettingsRequest, []s
 	if err != nil {
 		return r, []string{"this node cannot decode the requested change"}
 	}
-	var lines []string
+	lines := pending.Effects
 	for _, c := range pending.Changes {
 		lines = append(lines, "changes "+c.Field+" from "+cmp.Or(c.Before, "not set")+" to "+cmp.Or(c.After, "not set"))
 	}
