@@ -78,8 +78,6 @@ func recordActions(r *wire.AuditRecord) []string {
 		return []string{r.Action, act}
 	case onlyValues(r):
 		return []string{r.Action, r.Cause}
-	case r.Cause == "new-user": // the first login through an identity provider
-		return []string{r.Action, string(rbac.CreateUser)}
 	case r.Cause == "plan": // a preview changes nothing
 		return nil
 	default:
@@ -94,7 +92,10 @@ func onlyValues(r *wire.AuditRecord) bool {
 
 // writeEvents writes the event tables in one pass over the logs.
 func (d *deriver) writeEvents() ([]packTable, error) {
-	w := eventWriter{deriver: d, byTable: map[string]*csvTable{}, unfinished: map[operationKey]*wire.AuditRecord{}}
+	w := eventWriter{
+		deriver: d, byTable: map[string]*csvTable{}, unfinished: map[operationKey]*wire.AuditRecord{},
+		created: map[string]bool{},
+	}
 	err := w.open()
 	if err == nil {
 		err = d.decodeRecords(nil, w.writeRecord)
@@ -122,6 +123,19 @@ type eventWriter struct {
 	*deriver
 	byTable    map[string]*csvTable               // by table name
 	unfinished map[operationKey]*wire.AuditRecord // started, with no outcome yet
+	created    map[string]bool                    // IDs of the users whose creation by a provider is listed
+}
+
+// actions is like recordActions, but lists each user that an identity provider creates once. The first login stands for
+// the creation in logs that have no separate record of it.
+func (w *eventWriter) actions(r *wire.AuditRecord) []string {
+	switch {
+	case r.Action == string(rbac.CreateUser) && r.Cause == "identity-provider":
+		w.created[r.Subject] = true
+	case r.Cause == "new-user" && !w.created[r.Subject]:
+		return []string{r.Action, string(rbac.CreateUser)}
+	}
+	return recordActions(r)
 }
 
 // operationKey identifies an operation, so that the audit record of its start can be matched with the record of its
@@ -167,7 +181,7 @@ func (w *eventWriter) writeRecord(r *wire.AuditRecord) error {
 			return err
 		}
 	}
-	acts := recordActions(r)
+	acts := w.actions(r)
 	for i := range eventTables {
 		if slices.ContainsFunc(acts, eventTables[i].includes) {
 			if err := w.writeEvent(eventTables[i].name, r); err != nil {
