@@ -7859,7 +7859,8 @@ paths:
         lock out the caller or all operators. Returns 409 if a warning requires confirm and it is not set; warnings that
         only describe an effect do not. Under dual
         control, the change stays pending for one day, until a second operator approves it or sends the same request; it
-        replaces an earlier pending change. The sections sign_in, workload_identity and audit, and moving the audit
+        replaces the caller's own pending change, with a warning. Returns 409 if another operator's change is pending.
+        The sections sign_in, workload_identity and audit, and moving the audit
         archive's target, also require the owner role. Returns 403 if a provider lacks its tenant's consent.
         Requires cluster protocol version 5.
       tags: [cluster]

@@ -2630,9 +2630,10 @@ func (c *Client) ClusterSettings(ctx context.Context) (wire.ClusterSettings, err
 // Every reachable node validates the change first. Returns 400 if one rejects a setting, or if the change would
 // lock out the caller or all operators. Returns 409 if a warning requires confirm and it is not set; warnings that
 // only describe an effect do not. Under dual control, the change stays pending for one day, until a second operator
-// approves it or sends the same request; it replaces an earlier pending change. The sections sign_in,
-// workload_identity and audit, and moving the audit archive's target, also require the owner role. Returns 403 if a
-// provider lacks its tenant's consent. Requires cluster protocol version 5.
+// approves it or sends the same request; it replaces the caller's own pending change, with a warning. Returns 409
+// if another operator's change is pending. The sections sign_in, workload_identity and audit, and moving the audit
+// archive's target, also require the owner role. Returns 403 if a provider lacks its tenant's consent. Requires
+// cluster protocol version 5.
 //
 // It calls PATCH /api/v1/cluster/settings. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ChangeClusterSettings(ctx context.Context, req wire.ChangeClusterSettingsRequest) (wire.ClusterSettingsChange, error) {

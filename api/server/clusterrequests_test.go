@@ -51,3 +51,17 @@ func TestSettingsRequestIsQueuedAndKept(t *testing.T) {
 	f.expectSettings(alice, rejectClusterRequest, http.StatusOK, 0)
 	f.expectSettings(alice, listClusterRequests, http.StatusOK, 0, `"requests":[]`)
 }
+
+func TestRequesterCorrectsSettingsRequest(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.requireTwoOperators()
+	f.expectSettings(alice, setMetricsToken, http.StatusOK, 0, `"pending"`)
+	first := f.pendingRequest().ID
+	corrected := changeClusterSettings + `{"set":{"limits.streams":13}}`
+	f.expectSettings(alice, corrected, http.StatusOK, 0, `"pending"`, "replaces the pending request "+first)
+	if f.pendingRequest().ID == first {
+		t.Error("the corrected request kept its ID, so an approval of the first would apply it")
+	}
+	f.expectSettings(bob, corrected, http.StatusOK, 1, `"applied"`)
+}

@@ -100,7 +100,7 @@ var clusterRequestOperations = []*operation{
 
 func approveRestore(v *request, r *wire.ClusterRequest, f formValues) (outcome, error) {
 	if r.Restore == nil {
-		return outcome{}, &fieldError{"options", "were not recorded; repeat the restore on the Backups page"}
+		return outcome{}, &fieldError{"options", "are withheld or not recorded; repeat the restore on the Backups page"}
 	}
 	report, err := v.api.RestoreBackup(v.ctx, r.Resource, r.Restore.Request(f.text("reason")))
 	if err != nil {

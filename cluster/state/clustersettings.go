@@ -59,7 +59,9 @@ func requestClusterSettings(txn *memdb.Txn, c command.RequestClusterSettings) co
 	if !validKey(r.ID) || !requestIsOpen(txn, r, r.Settings.ChangedAt) {
 		return rejection(fault.Malformed, "the cluster settings are not valid")
 	}
-	if old := settingsRequestOf(txn); old != nil && keepsRequests(txn) && requestIsOpen(txn, old, r.Settings.ChangedAt) {
+	old := settingsRequestOf(txn)
+	ofAnother := old != nil && old.Settings.ChangedBy != r.Settings.ChangedBy
+	if ofAnother && keepsRequests(txn) && requestIsOpen(txn, old, r.Settings.ChangedAt) {
 		return requestChanged
 	}
 	put(txn, tableSettingsRequests, r)

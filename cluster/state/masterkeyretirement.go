@@ -54,7 +54,7 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 	}
 	if !dualControl(txn, c.At).Satisfied(asked, by) {
 		earlier := first[entity.User](txn, tableUsers, indexID, m.RetireRequester(c.At, m.Abandon))
-		if earlier != nil && earlier.Active() && keepsRequests(txn) && (earlier.ID != c.By || m.Abandon != c.Abandon) {
+		if earlier != nil && earlier.Active() && keepsRequests(txn) && earlier.ID != c.By {
 			return requestChanged
 		}
 		return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {

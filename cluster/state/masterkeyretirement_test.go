@@ -123,7 +123,9 @@ func TestRetirementRequestIsKeptUntilRejected(t *testing.T) {
 	abandon, reject := retireSecond, retireSecond
 	abandon.By, abandon.Abandon = statetest.UserID("ten-a", 1), true
 	reject.Rejects = retireSecond.At
-	mustApply(t, db, retireSecond)
+	corrected := retireSecond
+	corrected.Abandon = true
+	mustApply(t, db, corrected, retireSecond) // a requester can change their own request
 	if out := applyAll(t, db, abandon)[0]; out.Refused != fault.Conflict {
 		t.Errorf("a request with other options: got %+v, want a conflict", out)
 	}

@@ -8,8 +8,8 @@ import (
 
 var requestChanged = rejection(fault.Conflict, "the pending request has changed")
 
-// keepsRequests reports whether the state machine stops one pending request from replacing another. The use cases
-// always check that, but cannot see a concurrent request.
+// keepsRequests reports whether the state machine stops a request from replacing that of another user. The use cases
+// check that too, but cannot see a concurrent request.
 func keepsRequests(txn *memdb.Txn) bool {
 	return first[entity.Cluster](txn, tableCluster, indexID, "").Since6()
 }

@@ -3,6 +3,7 @@ package confirmation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -122,6 +123,10 @@ func (s *Service) openRestores(view usecase.View, reader *entity.User, now int64
 			},
 		}
 		r.Details = restoreDetails(run, r.Restore)
+		if r.Restore != nil && !slices.Equal(r.Restore.UseBackupKeys, backups.RequestedOptions(run).UseBackupKeys) {
+			r.Restore = nil // repeating a withheld name would request another restore
+			r.Details = append(r.Details, "has key names that are withheld; to approve it, run the requester's command")
+		}
 		list = append(list, r)
 	}
 	return list

@@ -2,6 +2,8 @@ package incidents_test
 
 import (
 	"bytes"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,5 +49,19 @@ func TestHandOverWithOverlap(t *testing.T) {
 			t.Fatalf("got %+v, want the new key, and the old key and the overlap: %t", app, keepsOld)
 		}
 		a.Clock.Add(int64(time.Hour))
+	}
+}
+
+func TestSecondHandOverShowsEarlierDeadline(t *testing.T) {
+	t.Parallel()
+	a := testbed.NewAppFixture(t)
+	first := incidents.UserIncident{Overlap: time.Hour, NewOwner: a.Other.ID}
+	_, err := a.Engine.Incidents.ContainUser(t.Context(), testbed.CallOf(a.Admin), a.Developer.ID, first, usecase.AnyPlan)
+	a.Check(err)
+	second := incidents.UserIncident{Overlap: testbed.Day, NewOwner: a.Developer.ID}
+	plan, err := a.Engine.Incidents.ContainUser(t.Context(), testbed.CallOf(a.Admin), a.Other.ID, second, "")
+	a.Check(err)
+	if got := fmt.Sprint(plan.Revoked); !strings.Contains(got, "when their earlier overlap ends") {
+		t.Errorf("got %s, want the earlier deadline", got)
 	}
 }

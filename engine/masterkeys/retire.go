@@ -70,14 +70,17 @@ func (s *Service) RetireMasterKey(
 		}
 		if p := nodes.DualControl(view, at); !p.Satisfied(asked, by) {
 			r.Cause = "asked"
-			waiting = nodes.SecondApproverError(p, by, "retiring a master key", by.Name+" has requested it, and another "+
-				"operator must run the same command within 24 hours.")
-			earlier := view.User(m.RetireRequester(at, m.Abandon))
-			if earlier != nil && earlier.Active() && (earlier.ID != by.ID || m.Abandon != in.Abandon) {
+			next := by.Name + " has requested it, and another operator must run the same command within 24 hours."
+			switch earlier := view.User(m.RetireRequester(at, m.Abandon)); {
+			case earlier == nil || !earlier.Active():
+			case earlier.ID != by.ID && view.Cluster().Since6(): // before version 6, it cannot be rejected
 				return nil, nodes.SecondApproverError(p, earlier, "retiring a master key", fmt.Sprintf("%s has already "+
 					"requested it (abandon: %t), and your request was not recorded. See 'cryptoserve approval list'.",
 					earlier.Name, m.Abandon))
+			case earlier.ID != by.ID || m.Abandon != in.Abandon:
+				next += fmt.Sprintf(" This replaces the request by %s (abandon: %t).", earlier.Name, m.Abandon)
 			}
+			waiting = nodes.SecondApproverError(p, by, "retiring a master key", next)
 		}
 		return command.RetireMasterKey{Generation: generation, By: by.ID, At: at, Abandon: in.Abandon}, nil
 	})

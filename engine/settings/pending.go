@@ -11,7 +11,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// meetRequest decides what a proposal means for the pending request r, which it never replaces silently.
+// meetRequest decides what a proposal means for the pending request r, which it never replaces silently. A
+// requester can correct their own request.
 func (s *Service) meetRequest(
 	ctx context.Context, p *settingsProposal, r *entity.SettingsRequest, user *entity.User,
 ) error {
@@ -23,10 +24,17 @@ func (s *Service) meetRequest(
 		return nil
 	}
 	requested, err := OpenSettings(ctx, s.hsm, &r.Settings)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case len(requested.Changed(p.next)) > 0:
+	}
+	differs := len(requested.Changed(p.next)) > 0
+	switch {
+	case differs && r.Settings.ChangedBy == user.ID:
+		p.advisories = append(p.advisories, "This change replaces the pending "+pending+".")
+		if p.NeedsApproval, p.Approvers = true, s.secondApprovers(view, user); len(p.Approvers) == 0 {
+			return nodes.SecondApproverError(rule, user, "a change of the cluster settings", "")
+		}
+	case differs:
 		return fault.New(fault.Conflict, opSettings, "nothing was changed, because the settings "+pending+" is "+
 			"pending; have it approved, or run 'cryptoserve cluster settings reject "+r.ID+"'")
 	case rule.Satisfied(requester, user):

@@ -135,7 +135,7 @@ func (a *app) approveJoin(cmd *cobra.Command, r *wire.ClusterRequest) error {
 
 func (a *app) approveRestore(cmd *cobra.Command, r *wire.ClusterRequest) error {
 	if r.Restore == nil {
-		return errors.New("the options of this restore were not recorded; run the requester's command")
+		return errors.New("the options of this restore are withheld or were not recorded; run the requester's command")
 	}
 	o := restoreOptions{RestoreBackupRequest: r.Restore.Request(approvalReason(cmd, r))}
 	report, err := o.send(cmd, a, "restoring the backup", r.Resource, (*client.Client).RestoreBackup)

@@ -38,7 +38,7 @@ func User(who *Person, c UserOptions, now int64) *Plan {
 		p.Revoked = append(p.Revoked, listItem("the user's ownership of these applications, which "+c.NewOwner.Name+" takes over",
 			namesWhere(who.Tenant.Applications(), who.Response.HoldsApplication, applicationLabel), "")...)
 		if c.Overlap != 0 {
-			p.addOverlap(namesWhere(who.Tenant.Applications(), who.Response.HoldsApplication, applicationLabel), c.Overlap)
+			p.addOverlap(who, c.Overlap, now)
 		}
 	case c.Offboard || who.Deleted:
 		p.FollowUps = append(p.FollowUps, textItem("transfer the user's applications to another user",
@@ -65,10 +65,24 @@ func User(who *Person, c UserOptions, now int64) *Plan {
 	return p
 }
 
-// addOverlap lists the delayed revocation of the applications' credentials, and how to replace them in time.
-func (p *Plan) addOverlap(applications []string, overlap time.Duration) {
-	p.Revoked = append(p.Revoked, listItem("in "+overlap.String()+", the current tokens, secret IDs, client keys, "+
-		"certificates and self-managed keys of these applications, which are unaffected until then", applications, "")...)
+// addOverlap lists the delayed revocation of the applications' credentials, and how to replace them in time. An
+// overlap that is already running keeps its deadline if that is earlier.
+func (p *Plan) addOverlap(who *Person, overlap time.Duration, now int64) {
+	const what = "the current tokens, secret IDs, client keys, certificates and self-managed keys of these " +
+		"applications, which are unaffected until then"
+	var full, shorter []string
+	for _, a := range who.Tenant.Applications() {
+		switch {
+		case !who.Response.HoldsApplication(a):
+		case a.Overlap != nil && a.Overlap.Until < now+overlap.Milliseconds():
+			until := time.UnixMilli(a.Overlap.Until).UTC().Format(time.RFC3339)
+			shorter = append(shorter, applicationLabel(a)+" at "+until)
+		default:
+			full = append(full, applicationLabel(a))
+		}
+	}
+	p.Revoked = append(p.Revoked, listItem("in "+overlap.String()+", "+what, full, "")...)
+	p.Revoked = append(p.Revoked, listItem("when their earlier overlap ends, "+what, shorter, "")...)
 	for _, k := range []*credential.Kind{credential.ClientKey, credential.OpaqueToken, credential.Certificate} {
 		p.FollowUps = append(p.FollowUps, textItem("before the overlap ends, deploy new "+k.Name+" to the clients "+
 			"that use them", k.Replace)...)

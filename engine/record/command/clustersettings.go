@@ -12,8 +12,8 @@ type SetClusterSettings struct {
 // Author implements Authored.
 func (c SetClusterSettings) Author() string { return c.Settings.ChangedBy }
 
-// RequestClusterSettings stores the next revision of the cluster settings for a second approver. Before protocol
-// version 6, it replaces a pending request.
+// RequestClusterSettings stores the next revision of the cluster settings for a second approver. It replaces a pending
+// request; since protocol version 6, only one of the same user.
 type RequestClusterSettings struct {
 	Request entity.SettingsRequest `cbor:"1,keyasint"`
 }
