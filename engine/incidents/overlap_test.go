@@ -55,8 +55,8 @@ func TestHandOverWithOverlap(t *testing.T) {
 func TestSecondHandOverShowsEarlierDeadline(t *testing.T) {
 	t.Parallel()
 	a := testbed.NewAppFixture(t)
-	first := incidents.UserIncident{Overlap: time.Hour, NewOwner: a.Other.ID}
-	_, err := a.Engine.Incidents.ContainUser(t.Context(), testbed.CallOf(a.Admin), a.Developer.ID, first, usecase.AnyPlan)
+	in := incidents.UserIncident{Overlap: time.Hour, NewOwner: a.Other.ID}
+	_, err := a.Engine.Incidents.ContainUser(t.Context(), testbed.CallOf(a.Admin), a.Developer.ID, in, usecase.AnyPlan)
 	a.Check(err)
 	second := incidents.UserIncident{Overlap: testbed.Day, NewOwner: a.Developer.ID}
 	plan, err := a.Engine.Incidents.ContainUser(t.Context(), testbed.CallOf(a.Admin), a.Other.ID, second, "")
