@@ -7247,7 +7247,7 @@ paths:
       summary: Lists the requests that await a second operator
       description: >-
         The list is empty unless the caller is an operator or auditor. To approve a request, call the operation of its
-        kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey or dismissBackup.
+        kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey, dismissBackup or changeDualControl.
       tags: [approvals]
       x-roles: [viewer, developer, admin, owner, operator, auditor]
       x-states: [operational, degraded]
@@ -7777,6 +7777,44 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/AcceptedFinding" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/dual-control:
+    post:
+      operationId: changeDualControl
+      summary: Changes the recorded approvers
+      description: >-
+        If the change needs a second approver, it is stored and the status is 403. It is applied when another approver
+        sends the same request within 24 hours. Only an owner can request to enable or disable the mode. Requires
+        cluster protocol version 6.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/DualControlChange" }
+      responses:
+        "200":
+          description: The change was applied.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/DualControl" }
         "400": { $ref: "#/components/responses/Malformed" }
         "401": { $ref: "#/components/responses/Unauthenticated" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -10614,6 +10652,28 @@ components:
           type: array
           description: The node's findings, most severe first.
           items: { $ref: "#/components/schemas/Reason" }
+    DualControlChange:
+      type: object
+      additionalProperties: false
+      required: [action]
+      properties:
+        action: { type: string, maxLength: 16, enum: [enable, add, remove, disable] }
+        users:
+          type: array
+          maxItems: 32
+          description: "User IDs, or names in the caller's tenant. Empty for disable."
+          items: { type: string, maxLength: 64 }
+    DualControl:
+      type: object
+      description: Who can complete a join, a restore or a change of the cluster settings alone.
+      additionalProperties: false
+      required: [mode, summary, approvers, can_act_alone, emergency_routes]
+      properties:
+        mode: { type: string, x-extensible-enum: [recorded, inferred, "off"], description: How the approvers are determined. }
+        summary: { type: string }
+        approvers: { type: array, items: { type: string }, description: "The recorded approvers, by name or, in another tenant, by ID." }
+        can_act_alone: { type: array, items: { type: string }, description: "The operators who need no second approver, by name or ID." }
+        emergency_routes: { type: array, items: { type: string }, description: How one person can come to act alone. }
     AcceptFindingRequest:
       type: object
       additionalProperties: false
@@ -10844,7 +10904,7 @@ components:
       additionalProperties: false
       required: [kind, id, what, due, next_step]
       properties:
-        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, dismissal] }
+        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, dismissal, approvers] }
         id: { type: string }
         what: { type: string }
         due: { type: string, format: date-time, description: The deadline for the decision. }
@@ -12918,6 +12978,7 @@ components:
         can_fail: { type: integer, description: The number of additional node failures that the cluster can tolerate. Negative after quorum loss. }
         fault_tolerance: { type: string, description: "A description of how many node failures the cluster can tolerate, with any recommended operator action." }
         health: { $ref: "#/components/schemas/HealthReport", description: The findings of all nodes. }
+        dual_control: { $ref: "#/components/schemas/DualControl" }
         upgrade: { type: string, description: The remaining upgrade steps. Absent once the newest cluster protocol version is finalized. }
         upgrade_warning: { type: string, description: "A reason not to finalize the upgrade yet: no current backup is known to exist." }
         notices:
@@ -13107,9 +13168,9 @@ components:
       required: [id, kind, act, resource, details, requester, created_at, expires_at]
       properties:
         id: { type: string }
-        kind: { type: string, x-extensible-enum: [settings, join, restore, retirement, dismissal] }
+        kind: { type: string, x-extensible-enum: [settings, join, restore, retirement, dismissal, approvers] }
         act: { type: string, description: The audit action of the operation. }
-        resource: { type: string, description: "The settings revision, node name, backup ID or master key generation." }
+        resource: { type: string, description: "The settings revision, node name, backup ID, master key generation, or the action and users of changeDualControl." }
         details: { type: array, items: { type: string }, description: A description of the requested operation. }
         requester: { type: string, description: The name of the operator who made the request or invited the node. }
         created_at: { type: string, format: date-time }

@@ -88,6 +88,7 @@ func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 		Cluster: metrics.Cluster{FaultTolerance: -1},
 	}
 	r.Findings = append(r.Findings, n.silentPeerFindings()...)
+	r.ActingAlone = len(n.engine.Membership.DualControlStatus(func(string) bool { return false }).ActingAlone)
 	r.KeyCaches = n.engine.Keyring.KeyCaches()
 	r.Stores, r.StoresUnavailable = n.countStores()
 	mode, err := n.cfg.FIPS.EffectiveMode()

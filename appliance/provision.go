@@ -18,6 +18,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/setup"
 	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
@@ -298,7 +299,10 @@ func (n *node) createOwners(
 		}
 		owners, first = append(owners, owner), cmp.Or(first, user.ID)
 	}
-	return owners, first, nil
+	if in.DualControl == setup.DualControlEnabled {
+		_, err = n.engine.Membership.ChangeDualControl(ctx, call(), membership.EnableDualControl, in.Owners)
+	}
+	return owners, first, err
 }
 
 // firstBackupTimeout bounds how long initial setup waits for the first backup.

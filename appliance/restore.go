@@ -266,7 +266,7 @@ func (n *node) restoreSite(ctx context.Context, s *backups.SiteBackup) error {
 		ID: id.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: id.CACertificate, CAKey: id.CAKey,
 		Credential: credential, Backups: old.Backups, TwoPeople: old.TwoPeople, LegacyUsesSince: old.LegacyUsesSince,
 		APIAuthority: old.APIAuthority, NextAuthority: old.NextAuthority, InheritedKeys: true,
-		Migrated: n.migrated(old),
+		Migrated: n.migrated(old), Approvers: old.Approvers,
 	}
 	if cluster.Migrated && !old.Migrated {
 		cluster.MigratedFrom = old.ID

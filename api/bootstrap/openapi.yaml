@@ -184,6 +184,10 @@ components:
           uniqueItems: true
           items: { type: string, minLength: 1, maxLength: 64 }
           description: The initial owners of the appliance. Approvals require at least two.
+        dual_control:
+          type: string
+          maxLength: 16
+          description: "With `enabled`, the owners are recorded as approvers. With `disabled`, the default, approvers are inferred."
         custodians:
           type: string
           description: >-

@@ -28,6 +28,9 @@ var clusterRoutes = []routeTest{
 	{"remove a node", func(ctx context.Context, c *Client) (any, error) {
 		return c.RemoveMember(ctx, "n", wire.RemoveMemberRequest{Force: true, Reason: "r"})
 	}, `DELETE /api/v1/cluster/members/n {"force":true,"reason":"r"}`, `{}`, false},
+	{"change dual control", func(ctx context.Context, c *Client) (any, error) {
+		return c.ChangeDualControl(ctx, wire.DualControlChange{Action: "disable"})
+	}, `POST /api/v1/cluster/dual-control {"action":"disable"}`, `{"mode":"inferred"}`, false},
 	{"accept a finding", func(ctx context.Context, c *Client) (any, error) { return c.AcceptFinding(ctx, "c") },
 		`POST /api/v1/cluster/accept-finding {"code":"c"}`, `{"code":"c"}`, false},
 	{"confirm clock", func(ctx context.Context, c *Client) (any, error) { return nil, c.ConfirmClock(ctx) },

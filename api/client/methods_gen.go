@@ -2391,7 +2391,7 @@ func (c *Client) AllApprovals(ctx context.Context, p *Page) iter.Seq2[wire.Appro
 // ClusterRequests lists the requests that await a second operator.
 //
 // The list is empty unless the caller is an operator or auditor. To approve a request, call the operation of its
-// kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey or dismissBackup.
+// kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey, dismissBackup or changeDualControl.
 //
 // It calls GET /api/v1/cluster/requests.
 func (c *Client) ClusterRequests(ctx context.Context) (wire.ClusterRequests, error) {
@@ -2594,6 +2594,22 @@ func (c *Client) AcceptFinding(ctx context.Context, code string) (wire.AcceptedF
 		method:        http.MethodPost,
 		endpoint:      apiPath("cluster/accept-finding"),
 		body:          wire.AcceptFindingRequest{Code: code},
+		authenticated: true,
+	})
+}
+
+// ChangeDualControl changes the recorded approvers.
+//
+// If the change needs a second approver, it is stored and the status is 403. It is applied when another approver
+// sends the same request within 24 hours. Only an owner can request to enable or disable the mode. Requires cluster
+// protocol version 6.
+//
+// It calls POST /api/v1/cluster/dual-control. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) ChangeDualControl(ctx context.Context, req wire.DualControlChange) (wire.DualControl, error) {
+	return call[wire.DualControl](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/dual-control"),
+		body:          req,
 		authenticated: true,
 	})
 }

@@ -81,7 +81,9 @@ func (p *packer) pack(ctx context.Context, verified *Report) error {
 	if err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{p.writeUsers, p.writeApplications, p.writeKeys, p.writeCryptoInventory, p.writeApprovals} {
+	for _, step := range []func(context.Context) error{
+		p.writeUsers, p.writeApplications, p.writeKeys, p.writeCryptoInventory, p.writeApprovals, p.writeDualControl,
+	} {
 		if err := step(ctx); err != nil {
 			return err
 		}

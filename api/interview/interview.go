@@ -32,7 +32,7 @@ const Custodians = "custodians"
 
 // Questions returns the questions for the first node of a new cluster.
 func Questions(p wire.SetupPlace) []Question {
-	return append([]Question{
+	questions := append([]Question{
 		{
 			Field: "owners", Name: "Owners", Consequence: "Comma-separated names of the users who manage the " +
 				"appliance. Dual control requires at least two.",
@@ -52,6 +52,12 @@ func Questions(p wire.SetupPlace) []Question {
 			set: func(in *wire.FirstRun, text string) { in.Custodians = text },
 		},
 	}, Settings(p)...)
+	return append(questions, Question{
+		Field: "dual_control", Name: "Dual control", Default: "enabled", Choices: []string{"enabled", "disabled"},
+		Consequence: "'enabled' records the owners as approvers. Once there are two, joins, restores and cluster " +
+			"settings need both. With 'disabled', approvers are inferred from who invited whom.",
+		set: func(in *wire.FirstRun, text string) { in.DualControl = text },
+	})
 }
 
 // Settings returns the questions for any new node, omitting settings that are already in its configuration file.

@@ -62,6 +62,8 @@ func clusterRoutes(l Limits) []route {
 			withoutBody((*Server).confirmClock)),
 		writeRoute(l, http.MethodPost, clusterPath+"/accept-finding", rbac.AcceptFinding,
 			withBody((*Server).acceptFinding)),
+		writeRoute(l, http.MethodPost, clusterPath+"/dual-control", rbac.ChangeDualControl,
+			withBody((*Server).changeDualControl)),
 		writeRoute(l, http.MethodPost, clusterPath+"/seal", rbac.SealNode, withOptionalBody((*Server).seal)),
 		writeRoute(l, http.MethodPost, clusterPath+"/shutdown", rbac.ShutdownCluster,
 			withoutBody((*Server).shutdownCluster)),
@@ -102,7 +104,7 @@ func (s *Server) getCluster(x *exchange) error {
 		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups,
 		Tokens: status.HSMRedundancy, CACertificate: certificatesPEM(status.Trusted),
 		Members: make([]wire.ClusterMember, 0, len(status.Members)), Process: (*wire.NodeProcess)(status.Process),
-		Drill: s.config.State().Drill, Health: s.healthReport(),
+		Drill: s.config.State().Drill, Health: s.healthReport(), DualControl: new(wireDualControl(status.DualControl)),
 	}
 	if u := status.Upgrade; u != nil {
 		resp.Upgrade, resp.UpgradeWarning = u.Detail+" "+u.NextStep, u.Warning
@@ -110,7 +112,8 @@ func (s *Server) getCluster(x *exchange) error {
 	for _, n := range status.Notices {
 		if len(n.Names) > 0 {
 			kind := "tenants"
-			if n.Code == "access-recovered" {
+			if n.Code == "access-recovered" || n.Code == membership.CodeDualControlOff ||
+				n.Code == membership.CodeApproverRevoked {
 				kind = "users"
 			}
 			n.Detail += " Affected " + kind + ": " + strings.Join(n.Names, ", ") + "."

@@ -43,6 +43,7 @@ var clusterOperations = map[string]operation{
 	"denyJoin":           {prepare: (*fixture).requestJoin, request: denyJoin, random: []string{"fingerprint"}},
 	"removeMember":       {request: removeMember},
 	"acceptFinding":      {request: "POST " + clusterPath + `/accept-finding {"code":"acceptable"}`},
+	"changeDualControl":  {request: "POST " + clusterPath + `/dual-control {"action":"enable","users":["alice"]}`},
 	"confirmClock":       {request: "POST " + clusterPath + "/confirm-clock {}"},
 	"transferLeadership": {request: "POST " + clusterPath + `/transfer {"to":"node_2"}`},
 	"seal": {

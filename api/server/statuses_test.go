@@ -160,10 +160,11 @@ var specialTriggers = map[string]map[int]trigger{
 		s.Peers.Skewed.Store(true)
 		s.undo = func() { s.Peers.Skewed.Store(false) }
 	}},
-	"acceptFinding":  {404: replaceInBody("acceptable", "unknown")},
-	"createBackup":   {409: duringBackup},
-	"rehearseBackup": {409: duringBackup},
-	"restoreBackup":  {409: duringBackup},
+	"acceptFinding":     {404: replaceInBody("acceptable", "unknown")},
+	"changeDualControl": {404: replaceInBody("alice", "unknown")},
+	"createBackup":      {409: duringBackup},
+	"rehearseBackup":    {409: duringBackup},
+	"restoreBackup":     {409: duringBackup},
 }
 
 // unreachable lists the documented statuses that the engine does not return for an operation.

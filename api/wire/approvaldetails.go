@@ -51,3 +51,9 @@ func (o *RequestedRestore) Request(reason string) RestoreBackupRequest {
 	}
 	return r
 }
+
+// DualControlChange returns the request that repeats a pending change of the approvers.
+func (r *ClusterRequest) DualControlChange() DualControlChange {
+	action, users, _ := strings.Cut(r.Resource, " ")
+	return DualControlChange{Action: action, Users: strings.Fields(users)}
+}

@@ -1357,6 +1357,29 @@ type NodeHealth struct {
 	Findings []Reason `json:"findings"`
 }
 
+// DualControlChange is the request body of POST /api/v1/cluster/dual-control.
+type DualControlChange struct {
+	// One of: enable, add, remove, disable.
+	Action string `json:"action"`
+	// User IDs, or names in the caller's tenant. Empty for disable.
+	Users []string `json:"users,omitempty"`
+}
+
+// DualControl is the response of POST /api/v1/cluster/dual-control.
+//
+// Who can complete a join, a restore or a change of the cluster settings alone.
+type DualControl struct {
+	// How the approvers are determined. One of: recorded, inferred, off.
+	Mode    string `json:"mode"`
+	Summary string `json:"summary"`
+	// The recorded approvers, by name or, in another tenant, by ID.
+	Approvers []string `json:"approvers"`
+	// The operators who need no second approver, by name or ID.
+	CanActAlone []string `json:"can_act_alone"`
+	// How one person can come to act alone.
+	EmergencyRoutes []string `json:"emergency_routes"`
+}
+
 // AcceptFindingRequest is the request body of POST /api/v1/cluster/accept-finding.
 type AcceptFindingRequest struct {
 	// The finding's code.
@@ -1381,7 +1404,7 @@ type Overview struct {
 //
 // A request that is waiting for the caller's decision.
 type Waiting struct {
-	// One of: approval, join, settings, restore, retirement, dismissal.
+	// One of: approval, join, settings, restore, retirement, dismissal, approvers.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	What string `json:"what"`
@@ -3452,7 +3475,8 @@ type Cluster struct {
 	// A description of how many node failures the cluster can tolerate, with any recommended operator action.
 	FaultTolerance string `json:"fault_tolerance"`
 	// The findings of all nodes.
-	Health *HealthReport `json:"health,omitempty"`
+	Health      *HealthReport `json:"health,omitempty"`
+	DualControl *DualControl  `json:"dual_control,omitempty"`
 	// The remaining upgrade steps. Absent once the newest cluster protocol version is finalized.
 	Upgrade string `json:"upgrade,omitempty"`
 	// A reason not to finalize the upgrade yet: no current backup is known to exist.
@@ -3773,11 +3797,11 @@ type ClusterRequests struct {
 // An operation on the cluster that awaits a second operator.
 type ClusterRequest struct {
 	ID string `json:"id"`
-	// One of: settings, join, restore, retirement, dismissal.
+	// One of: settings, join, restore, retirement, dismissal, approvers.
 	Kind string `json:"kind"`
 	// The audit action of the operation.
 	Act string `json:"act"`
-	// The settings revision, node name, backup ID or master key generation.
+	// The settings revision, node name, backup ID, master key generation, or the action and users of changeDualControl.
 	Resource string `json:"resource"`
 	// A description of the requested operation.
 	Details []string `json:"details"`
@@ -4634,6 +4658,8 @@ type FirstRun struct {
 	Config map[string]any `json:"config,omitempty"`
 	// The initial owners of the appliance. Approvals require at least two.
 	Owners []string `json:"owners"`
+	// With enabled, the owners are recorded as approvers. With disabled, the default, approvers are inferred.
+	DualControl string `json:"dual_control,omitempty"`
 	// The custodian scheme: a threshold such as "3 of 5" to generate shares during setup, the contents of a
 	// ceremony.pem whose shares the custodians already hold, or "none, I accept the loss".
 	Custodians string     `json:"custodians"`

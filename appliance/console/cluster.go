@@ -142,6 +142,17 @@ func memberAlert(c *wire.Cluster, m *wire.ClusterMember) *alert {
 	}
 }
 
+func dualControlSection(d *wire.DualControl) section {
+	facts := []fact{
+		{"Status", text(d.Summary)}, {"Mode", text(d.Mode)}, {"Approvers", listCell(d.Approvers, "none recorded")},
+		{"Can act alone", listCell(d.CanActAlone, "nobody")},
+	}
+	for _, route := range d.EmergencyRoutes {
+		facts = append(facts, fact{"Emergency route", text(route)})
+	}
+	return section{Title: "Dual control", Facts: facts}
+}
+
 func nodesPage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {
@@ -176,6 +187,9 @@ func nodesPage(v *request) (*page, error) {
 			upgrade.Buttons = v.buttons("", "finalise")
 		}
 		p.Sections = append(p.Sections, upgrade)
+	}
+	if d := c.DualControl; d != nil {
+		p.Sections = append(p.Sections, dualControlSection(d))
 	}
 	if v.can(rbac.ListJoins) {
 		joins, err := joinSections(v)

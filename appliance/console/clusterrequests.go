@@ -89,6 +89,19 @@ var clusterRequestOperations = []*operation{
 		{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
 	}, approveRetirement),
 	{
+		name: "approve-approvers", permission: rbac.ChangeDualControl, label: "Approve",
+		title: "Approve the change of dual control", plan: clusterRequestLines, returnURL: approvalsURL,
+		command: "cryptoserve approval approve {}", notice: "The request was approved.",
+		run: func(v *request, id string, _ formValues) (outcome, error) {
+			r, err := clusterRequest(v, id)
+			if err != nil || r.Kind != "approvers" {
+				return outcome{}, cmp.Or(err, error(errNotFound))
+			}
+			_, err = v.api.ChangeDualControl(v.ctx, r.DualControlChange())
+			return outcome{}, err
+		},
+	},
+	{
 		name: "reject-request", permission: rbac.RejectClusterRequest, label: "Reject", title: "Reject the request",
 		plan: clusterRequestLines, command: "cryptoserve approval reject {}", returnURL: approvalsURL,
 		notice: "The request was rejected. No changes were made.",

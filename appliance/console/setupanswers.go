@@ -160,6 +160,7 @@ func reviewForm(b *setupSession, why *alert) *page {
 		custodians = "from ceremony.pem"
 	}
 	facts := []fact{{"Owners", listCell(in.Owners, "none")}, {"Custodians", text(custodians)}}
+	facts = append(facts, fact{"Dual control", text(in.DualControl)})
 	for _, q := range interview.Settings(b.host) {
 		facts = append(facts, fact{q.Name, text(cmp.Or(formValues{b.answers}.text(q.Field), q.Default))})
 	}

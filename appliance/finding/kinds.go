@@ -94,6 +94,7 @@ var Kinds = []Kind{
 	node("audit-log-unsigned", Ticket, "An audit log is not being signed or cosigned"),
 	// Access may be compromised.
 	cluster("access-recovered", Ticket, "Access recovery was run on a node's host"),
+	cluster(membership.CodeApproverRevoked, Ticket, "An approver was revoked without a second approver's consent"),
 	node("hsm-weak-keys", Ticket, "The HSM protects keys less than requested"),
 	// The cluster has lost a node.
 	node("sealed", Ticket, "The node is sealed"),
@@ -135,6 +136,7 @@ var Kinds = []Kind{
 	cluster("one-owner", Notice, "A tenant has fewer than two owners"),
 	cluster("one-operator", Notice, "The cluster has fewer than two operators"),
 	// Other notices.
+	acceptable(cluster(membership.CodeDualControlOff, Notice, "One of several operators can act alone")),
 	cluster("issuer-keys-revoked", Notice, "The keys of a workload issuer were revoked"),
 	node("address-unreachable", Notice, "Other hosts cannot reach a configured address"),
 	node("unit-depends-on-share", Notice, "A systemd drop-in keeps the service from starting without a share"),

@@ -51,6 +51,7 @@ type Snapshot struct {
 	Disks        []Disk
 	Backups      Backups
 	JoinsWaiting int
+	ActingAlone  int // operators who need no second approver
 	Records      Records
 }
 

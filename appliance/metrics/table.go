@@ -341,6 +341,10 @@ var table = []Metric{
 			s.timestamp(c.NotAfter, c.Purpose)
 		}
 	}},
+	{
+		"operators_acting_alone", gauge, nil, "Operators who need no second approver; 0 under dual control.",
+		func(r *Snapshot, s emitter) { s.value(float64(r.ActingAlone)) },
+	},
 	{"joins_waiting", gauge, nil, "Join requests awaiting approval.", func(r *Snapshot, s emitter) { s.value(float64(r.JoinsWaiting)) }},
 	{"approvals_waiting", gauge, nil, "Operations awaiting approval, updated about once a minute.", func(r *Snapshot, s emitter) {
 		s.value(float64(r.Records.ApprovalsWaiting))

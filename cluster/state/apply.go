@@ -48,7 +48,16 @@ func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 }
 
 // execute applies a command that needs no approval or has been approved.
-func execute(txn *memdb.Txn, c command.Command) command.Outcome { return ruleOf(c).apply(txn, c) }
+func execute(txn *memdb.Txn, c command.Command) command.Outcome {
+	r := ruleOf(c)
+	if r.effects&revokesPermissions == 0 {
+		return r.apply(txn, c)
+	}
+	approvers := currentApprovers(txn)
+	out := r.apply(txn, c)
+	revokeApprovers(txn, approvers, c)
+	return out
+}
 
 func rejection(kind fault.Kind, detail string) command.Outcome {
 	return command.Outcome{Refused: kind, Detail: detail}

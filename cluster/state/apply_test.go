@@ -158,7 +158,7 @@ func oneOfEachType() []command.Command {
 		command.CreateIssuer{}, command.SetIssuerKeys{}, command.DeleteIssuer{}, command.CreateBinding{}, command.DeleteBinding{},
 	}, statetest.MembershipCommands(), []command.Command{
 		command.DropJoinInvitation{}, command.BeginRestore{}, command.RestoreRecords{}, command.FinishRestore{},
-		command.SetBackupReview{}, command.SetAcceptedFinding{},
+		command.SetBackupReview{}, command.SetAcceptedFinding{}, command.ChangeApprovers{}, command.SetConsent{},
 		command.StartHistory{}, command.SetClusterSettings{}, command.RequestClusterSettings{}, command.DecideClusterSettings{},
 	})
 }

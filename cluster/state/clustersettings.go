@@ -85,7 +85,8 @@ func decideClusterSettings(txn *memdb.Txn, c command.DecideClusterSettings) comm
 		if out := checkNextSettings(txn, &next); out.Refused != 0 {
 			return out
 		}
-		if !dualControl(txn, c.At).Satisfied(first[entity.User](txn, tableUsers, indexID, next.ChangedBy), by) {
+		requester := first[entity.User](txn, tableUsers, indexID, next.ChangedBy)
+		if !dualControl(txn, c.At).SatisfiedFor(r.ID, requester, by) {
 			return settingsNeedApprover
 		}
 		next.ApprovedBy, next.ChangedAt = c.By, c.At

@@ -21,7 +21,7 @@ func dualControl(txn *memdb.Txn, at int64) entity.DualControl {
 		First:   func(tenant string) string { return firstUser(txn, tenant) },
 		At:      at,
 	}
-	if p.Cluster == nil || !p.Cluster.TwoPeople {
+	if p.Cluster == nil || !p.Cluster.TwoPeople && !p.Recorded() {
 		return p // dual control is off
 	}
 	p.Operators = operators(txn)

@@ -39,6 +39,9 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	if out := checkAdminRestrictions(txn, user, inside); out.Refused != 0 {
 		return out
 	}
+	if out := checkApproverAccount(txn, g.User, inside); out.Refused != 0 {
+		return out
+	}
 	if d, ok := inside.(command.DeleteUser); ok && recentlyRecovered(txn, d.User, g.At) {
 		return rejection(fault.Conflict, "access was recovered for this user less than a week ago, and everybody is to see it: disable them instead")
 	}
@@ -53,6 +56,7 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	if out.Refused == 0 {
 		recordAdminRestriction(txn, user, inside)
 		recordAppointment(txn, g.User, inside)
+		startWaitingPeriod(txn, g.At)
 		if ended {
 			recordOperatorRemoval(txn, g.User, others, g.At)
 		}

@@ -140,7 +140,7 @@ func TestChangesPermissions(t *testing.T) {
 		command.RedeemDevice{}, command.UsePasskey{}, command.MergeUsage{}, command.RequestApproval{}, command.CancelApproval{},
 		command.Tick{}, command.AddMember{}, command.UpdateMember{}, command.CreateJoinInvitation{}, command.DropJoinInvitation{},
 		command.RequestJoin{}, command.DecideJoin{}, command.CompleteJoin{}, command.SetBackupSchedule{}, command.RecordBackup{},
-		command.SetBackupReview{}, command.SetAcceptedFinding{},
+		command.SetBackupReview{}, command.SetAcceptedFinding{}, command.SetConsent{},
 		command.SetCustodians{}, command.RecordCheckpoint{}, command.ReleaseAuditHold{},
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
 		command.CreateSecretStore{}, command.PutSecret{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},

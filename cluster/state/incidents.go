@@ -153,6 +153,7 @@ func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
 	}
 	revokeCredentials(txn, credential.ForNode(credentialsIn(txn), c.Keep), 0)
 	dropAll(txn, tableSettingsRequests, indexID) // the node could have made it in any operator's name
+	dropConsents(txn, func(entity.Consent) bool { return true })
 	return accepted
 }
 

@@ -217,7 +217,8 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 // control. It also returns true if the approver is the appliance itself rather than a user.
 func joinHasSecondApprover(txn *memdb.Txn, j *entity.Join, c command.DecideJoin) bool {
 	approver := first[entity.User](txn, tableUsers, indexID, c.By)
-	return approver == nil || dualControl(txn, c.At).Satisfied(first[entity.User](txn, tableUsers, indexID, j.InvitedBy), approver)
+	inviter := first[entity.User](txn, tableUsers, indexID, j.InvitedBy)
+	return approver == nil || dualControl(txn, c.At).SatisfiedFor(j.ID, inviter, approver)
 }
 
 // validTransfer reports whether a key transfer contains the wrapped master key, both wrapped wrapping keys and their

@@ -176,6 +176,9 @@ func (p *planner) noteNeverRestored() {
 	}
 	want := *here
 	want.Backups, want.TwoPeople = there.Backups, there.TwoPeople
+	if here.Approvers == nil || there.Approvers == nil || !slices.Equal(here.Approvers.Users, there.Approvers.Users) {
+		want.Approvers = there.Approvers
+	}
 	if p.differs(here, &want) {
 		p.noteDifference(cluster, here, &want, diverged)
 	}

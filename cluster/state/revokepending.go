@@ -22,6 +22,7 @@ func revokePending(txn *memdb.Txn, u *entity.User, since int64) {
 			denyJoin(txn, j)
 		}
 	}
+	dropConsents(txn, func(c entity.Consent) bool { return c.By == u.ID && c.At >= since })
 	byUser := func(d entity.Decision) bool { return d.User == u.ID && d.At >= since }
 	for _, a := range all[entity.Approval](txn, tableApprovals, indexPending) {
 		next := *a

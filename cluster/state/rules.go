@@ -129,6 +129,8 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(recordBackup, noEffects),
 		ruleFor(setBackupReview, noEffects),
 		ruleFor(setAcceptedFinding, noEffects),
+		ruleFor(changeApprovers, changesPermissions), // refreshes the notices
+		ruleFor(setConsent, noEffects),
 		ruleFor(beginRestore, noEffects),
 		ruleFor(restoreRecords, changesAndRevokes),
 		ruleFor(finishRestore, noEffects),

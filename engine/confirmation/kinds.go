@@ -23,6 +23,7 @@ const (
 	KindRestore    = "restore"
 	KindRetirement = "retirement"
 	KindDismissal  = "dismissal"
+	KindApprovers  = "approvers"
 )
 
 // kind declares a kind of request that awaits a decision.
@@ -46,6 +47,7 @@ var kinds = []kind{
 	{KindRestore, rbac.ListBackups, rbac.RestoreBackup, (*Service).openRestores, nil},
 	{KindRetirement, rbac.ReadMasterKeys, rbac.RetireMasterKey, (*Service).openRetirements, nil},
 	{KindDismissal, rbac.ListBackups, rbac.DismissBackup, (*Service).openDismissals, nil},
+	{KindApprovers, rbac.ReadCluster, rbac.ChangeDualControl, (*Service).openApproverChanges, nil},
 }
 
 var errRejectionNeedsVersion6 = fault.New(fault.Conflict, opQueue, "rejecting this request requires cluster protocol "+
@@ -220,6 +222,53 @@ func (s *Service) openDismissals(view usecase.View, _ *entity.User, now int64) (
 		})
 	}
 	return list
+}
+
+// openApproverChanges lists each change of the recorded approvers once. Its resource is the action and the user IDs.
+func (s *Service) openApproverChanges(view usecase.View, reader *entity.User, now int64) (list []Request) {
+	cluster := view.Cluster()
+	if cluster == nil {
+		return nil
+	}
+	for _, c := range cluster.Consents {
+		if c.Change == nil || !c.Open(now) {
+			continue
+		}
+		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == c.Request }); i >= 0 {
+			list[i].approvedBy, list[i].ExpiresAt = append(list[i].approvedBy, c.By), c.Expiry()
+			continue
+		}
+		resource := c.Change.String()
+		if cluster.Approvers == nil {
+			resource = "enable " + strings.Join(c.Change.Add, " ")
+		}
+		list = append(list, Request{
+			ID: c.Request, Act: string(rbac.ChangeDualControl), Resource: resource, by: c.By,
+			Details: s.approverDetails(view, reader, c.Change), CreatedAt: c.At, ExpiresAt: c.Expiry(),
+			drop: func(ctx context.Context, by *entity.User) error {
+				_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
+				return err
+			},
+		})
+	}
+	return list
+}
+
+func (s *Service) approverDetails(view usecase.View, reader *entity.User, c *entity.ApproverChange) (lines []string) {
+	if c.Disable {
+		return []string{"stops recording approvers, so an operator may be able to act alone"}
+	}
+	verb := "adds"
+	if len(c.Remove) > 0 {
+		verb = "removes"
+	}
+	for _, id := range slices.Concat(c.Add, c.Remove) {
+		if u := view.User(id); u != nil && s.base.NamesVisible(reader, u.Tenant) {
+			id = u.Name + " (" + id + ")"
+		}
+		lines = append(lines, verb+" the approver "+id)
+	}
+	return lines
 }
 
 // isActive reports whether a user's request still counts.

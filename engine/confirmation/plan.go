@@ -124,7 +124,7 @@ func (s *Service) computePlan(
 	tenant := view.Tenant(c.Subject.Tenant)
 	f := &impact.Facts{
 		Now: s.now(), Tenant: tenant, Cluster: view, Credentials: credential.In(view), Node: s.nodes.ID,
-		NeedsSecondOperator: s.nodes.NeedsSecondApprover(user),
+		NeedsSecondOperator: s.nodes.NeedsSecondApprover(user), DualControlWithout: s.nodes.DualControlWithout,
 		FindTenant: func(ref string) impact.Tenant {
 			if t := usecase.FindTenant(view, ref); t != nil {
 				return view.Tenant(t.ID)

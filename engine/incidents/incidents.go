@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
@@ -89,7 +90,14 @@ func (s *Service) ContainUser(ctx context.Context, c *usecase.Call, id string, i
 			if in.Revoke || in.RevokeKeys {
 				cmd.NotBefore = now.Add(authn.TokenLeeway).UnixMilli()
 			}
-			return incident.User(personOf(view, u, &cmd), choices, now.UnixMilli()), cmd, nil
+			plan := incident.User(personOf(view, u, &cmd), choices, now.UnixMilli())
+			// A local approver who loses their password and passkeys is revoked, even if the account stays enabled.
+			if !deleted && (in.Offboard || u.Issuer == "" && view.Cluster().Approvers.Has(u.ID)) {
+				if effect := nodes.DescribeOffboarding(view, u, now.UnixMilli()); effect != "" {
+					plan.FollowUps = append(plan.FollowUps, incident.Item{Description: "review dual control. " + effect})
+				}
+			}
+			return plan, cmd, nil
 		})
 }
 

@@ -51,6 +51,7 @@ type ClusterStatus struct {
 	Notices       []nodes.Notice
 	Backups       string // summary of the scheduled backups
 	HSMRedundancy string // summary of which HSMs can decrypt the backups
+	DualControl   *DualControlStatus
 	// Activity holds the per-minute request statistics of the reachable nodes for the last hour, oldest first.
 	Activity []nodes.MinuteActivity
 	// Backlog is the leader's pending background work.
@@ -83,7 +84,11 @@ func (s *Service) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterS
 		}
 		status.Backups = s.backups.BackupSummary() // now includes the refreshed status
 		notices := collectNotices(s.store.View(), s.now().UnixMilli(), s.base.NameFilter(c))
-		status.Notices = append(status.Notices, s.notices.relevant(notices)...)
+		notices = slices.DeleteFunc(s.notices.relevant(notices), func(n nodes.Notice) bool {
+			return slices.Contains(status.Record.Accepted, entity.AcceptedFinding{Code: n.Code, Detail: n.Detail})
+		})
+		status.Notices = append(status.Notices, notices...)
+		status.DualControl = s.DualControlStatus(s.base.NameFilter(c))
 		if s.nodes.Info == nil {
 			return status, nil
 		}

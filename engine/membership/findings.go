@@ -14,11 +14,16 @@ import (
 func (s *Service) AcceptFinding(ctx context.Context, c *usecase.Call, code string) (entity.AcceptedFinding, error) {
 	r := c.Begin(rbac.AcceptFinding)
 	accepted := entity.AcceptedFinding{Code: code}
-	err := s.base.ChangeAs(ctx, c, &r, rbac.AcceptFinding, func(*entity.User) (command.Command, error) {
+	err := s.base.ChangeAs(ctx, c, &r, rbac.AcceptFinding, func(by *entity.User) (command.Command, error) {
 		if cluster := s.store.View().Cluster(); cluster == nil || !cluster.Since6() {
 			return nil, fault.New(fault.Conflict, "engine.cluster", "accepting a finding requires cluster protocol "+
 				"version 6; upgrade every node, then run 'cryptoserve cluster finalise 6'")
 		}
+		if code == CodeDualControlOff && by != nil && (!by.Has(entity.Owner) || by.Service) {
+			return nil, fault.New(fault.Forbidden, "engine.cluster", "permission denied: only an operator who is "+
+				"also an owner, and not a service user, can accept this finding")
+		}
+		s.notices.expire() // the cluster status may already show a newer notice
 		if s.config.AcceptableFinding != nil {
 			accepted.Detail = s.config.AcceptableFinding(code)
 		}

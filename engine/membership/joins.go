@@ -256,7 +256,11 @@ func (s *Service) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerpr
 			return nil, err
 		}
 		view := s.store.View()
-		if p := nodes.DualControl(view, s.now().UnixMilli()); by != nil && !p.Satisfied(view.User(j.InvitedBy), by) {
+		inviter := view.User(j.InvitedBy)
+		if p := nodes.DualControl(view, s.now().UnixMilli()); by != nil && !p.SatisfiedFor(j.ID, inviter, by) {
+			if err := nodes.RecordFirstApproval(ctx, s.base, c, rbac.DecideJoin, j.ID, inviter, by); err != nil {
+				return nil, err
+			}
 			if by.Service {
 				return nil, fault.New(fault.Forbidden, "engine.join", "a service user cannot approve a join under "+
 					"dual control; an operator must log in, verify the fingerprint and approve the join")

@@ -41,6 +41,13 @@ func (s *Service) Notices() []nodes.Notice {
 	return n.list
 }
 
+// expire makes the next call of Notices recompute them.
+func (n *noticeCache) expire() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.at = time.Time{}
+}
+
 // restoreEnded reports whether the notices name an unfinished restore that has finished since. Finishing a restore
 // changes no permission, so the epoch does not show it.
 func (s *Service) restoreEnded(list []nodes.Notice) bool {
@@ -110,6 +117,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 				"that host.",
 		})
 	}
+	list = append(list, dualControlNotices(view, now, visible)...)
 	if operators < 2 {
 		list = append(list, nodes.Notice{
 			Code: "one-operator",

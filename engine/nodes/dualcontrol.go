@@ -1,9 +1,12 @@
 package nodes
 
 import (
+	"context"
 	"strings"
 
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
@@ -13,9 +16,6 @@ func DualControl(view usecase.View, at int64) entity.DualControl {
 	p := entity.DualControl{At: at, Cluster: view.Cluster(), First: func(id string) string {
 		return view.Tenant(id).FirstUserID()
 	}}
-	if p.Cluster == nil || !p.Cluster.TwoPeople {
-		return p
-	}
 	for _, t := range view.Tenants() {
 		if t.Status != entity.Enabled {
 			continue
@@ -36,11 +36,68 @@ func SecondApproverError(p entity.DualControl, u *entity.User, what, next string
 	for _, o := range p.SecondApprovers(u) {
 		names = append(names, o.Name)
 	}
-	if len(names) == 0 {
+	switch {
+	case p.Recorded() && len(p.Approvers()) == 0:
+		return fault.New(fault.Forbidden, "engine.two-people", what+" requires an approver, but none is left; one day "+
+			"after the last was revoked, an operator from 'cryptoserved recover-access' can add new ones")
+	case p.Recorded() && len(names) == 0:
+		return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver, but the other "+
+			"one was revoked; retry one day after the revocation, which 'cryptoserve cluster status' shows")
+	case p.Recorded() && !u.Service && !p.IsApprover(u):
+		return fault.New(fault.Forbidden, "engine.two-people", what+" requires a first and a second approver, and "+
+			u.Name+" is not an approver. Eligible approvers: "+strings.Join(names, ", "))
+	case len(names) == 0:
 		return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver, but the other "+
 			"operator was removed or left the directory less than a day ago; "+
 			"retry one day after the removal, or grant the operator role to a user who signs in through an "+
 			"identity provider")
 	}
 	return fault.New(fault.Forbidden, "engine.two-people", what+" requires a second approver: "+next+" Eligible approvers: "+strings.Join(names, ", "))
+}
+
+// RecordFirstApproval handles an approver who cannot complete a request because its initiator does not count as one. It
+// stores the approver's consent, so that a second approver can complete the request, and returns an error that says so.
+// In any other case it does nothing and returns nil.
+func RecordFirstApproval(
+	ctx context.Context, b *usecase.Base, c *usecase.Call, action rbac.Action, request string, initiator, by *entity.User,
+) error {
+	p := DualControl(b.Store.View(), b.Now().UnixMilli())
+	if !p.IsApprover(by) || p.IsApprover(initiator) || p.SatisfiedFor(request, initiator, by) {
+		return nil
+	}
+	cmd, err := b.GuardCommand(c.Subject, by, command.SetConsent{Request: request, By: by.ID, At: p.At})
+	if err != nil {
+		return err
+	}
+	r := c.Begin(action)
+	r.Resource, r.Cause = request, "asked"
+	if err := b.CommitRecorded(ctx, c, &r, cmd); err != nil {
+		return err
+	}
+	return SecondApproverError(p, by, "this request", "your approval is recorded, and another approver must give "+
+		"theirs within 24 hours.")
+}
+
+// DescribeOffboarding describes how disabling u affects dual control. It returns "" if u does not count toward it.
+func DescribeOffboarding(view usecase.View, u *entity.User, at int64) string {
+	if !u.MayApprove() {
+		return ""
+	}
+	p := DualControl(view, at)
+	if !p.Enabled() || p.Recorded() && !p.IsApprover(u) {
+		return ""
+	}
+	after, text := p.After(u), "Dual control stays in force."
+	switch alone := len(after.ActingAlone()) > 0; {
+	case p.Recorded() && len(after.Approvers()) == 0:
+		text = "This leaves no approver, so joins, restores and cluster settings need an access recovery."
+	case alone && len(p.ActingAlone()) == 0:
+		text = "This ends dual control: after a waiting period of one day, an operator can act alone."
+	case alone:
+		text = "Dual control remains ineffective: an operator can act alone."
+	}
+	if p.Recorded() {
+		text += " The user stops being an approver, which raises the finding approver-revoked."
+	}
+	return text
 }

@@ -22,3 +22,8 @@ func (s *Service) NodeStates(ctx context.Context) []entity.NodeStatus {
 func (s *Service) NeedsSecondApprover(u *entity.User) bool {
 	return !DualControl(s.store.View(), s.now().UnixMilli()).Satisfied(nil, u)
 }
+
+// DualControlWithout describes how disabling u affects dual control, or returns "" if it does not.
+func (s *Service) DualControlWithout(u *entity.User) string {
+	return DescribeOffboarding(s.store.View(), u, s.now().UnixMilli())
+}

@@ -115,7 +115,13 @@ func (s *Service) ApproveClusterSettings(
 			return errNoSettingsRequest
 		}
 		p.requester = view.User(p.request.Settings.ChangedBy)
-		if rule := nodes.DualControl(view, s.now().UnixMilli()); !rule.Satisfied(p.requester, approver) {
+		if rule := nodes.DualControl(view, s.now().UnixMilli()); !rule.SatisfiedFor(id, p.requester, approver) {
+			if !o.DryRun {
+				err = nodes.RecordFirstApproval(ctx, s.base, c, rbac.ApproveClusterSettings, id, p.requester, approver)
+			}
+			if err != nil {
+				return err
+			}
 			return nodes.SecondApproverError(rule, p.requester, "a change of the cluster settings",
 				"an operator who is independent of "+p.requester.Name+" must approve it.")
 		}

@@ -37,7 +37,7 @@ func (s *Service) meetRequest(
 	case differs:
 		return fault.New(fault.Conflict, opSettings, "nothing was changed, because the settings "+pending+" is "+
 			"pending; have it approved, or run 'cryptoserve cluster settings reject "+r.ID+"'")
-	case rule.Satisfied(requester, user):
+	case rule.SatisfiedFor(r.ID, requester, user):
 		p.request = r
 	default:
 		p.NeedsApproval, p.Request, p.Approvers = true, r.ID, s.secondApprovers(view, requester)

@@ -111,6 +111,7 @@ automatically.`,
 		a.clusterResumeCommand(),
 		a.confirmClockCommand(),
 		a.acceptFindingCommand(),
+		a.dualControlCommand(),
 		a.clusterDigestCommand(),
 		a.finalizeCommand(),
 		{
@@ -134,7 +135,7 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show cluster health and fault tolerance",
 		Long: `Show the cluster as seen by the queried node: the leader, each node's health and remaining
-lease time, and how many nodes can fail.
+lease time, how many nodes can fail, and which operators can act alone.
 
 The exit code is 4 if too few nodes are available to commit writes.`,
 		Example: "  cryptoserve cluster status",
@@ -148,7 +149,8 @@ The exit code is 4 if too few nodes are available to commit writes.`,
 				{"cluster protocol", fmt.Sprintf("version %d", s.CommandVersion)}, {"master key", "check value " + s.MasterKCV},
 				{"cluster CA", "SHA-256 " + s.CAFingerprint},
 			}.addIfSet("backups", s.Backups).addIfSet("HSM redundancy", s.Tokens).addIfSet("upgrade", s.Upgrade).
-				addIfSet("upgrade warning", s.UpgradeWarning).addReasons("notice", s.Notices)
+				addIfSet("upgrade warning", s.UpgradeWarning)
+			view = append(view, dualControlView(s.DualControl)...).addReasons("notice", s.Notices)
 			if report := s.Health; report != nil {
 				others := *report // the notices above also name the affected tenants
 				others.Findings = slices.DeleteFunc(slices.Clone(report.Findings), func(f wire.Reason) bool {

@@ -43,6 +43,7 @@ func init() {
 		"POST /api/v1/cluster/joins/join_1/deny":        cannedJoin,
 		"DELETE /api/v1/cluster/members/node_2":         cannedMember("node_2", "removed", `,"removed_at":"2031-01-02T00:00:00Z"`),
 		"POST /api/v1/cluster/accept-finding":           `{"code":"failure-tolerance-reduced","detail":"2 of 2"}`,
+		"POST /api/v1/cluster/dual-control":             `{"mode":"recorded","summary":"in force","approvers":["ann","bob"]}`,
 		"POST /api/v1/cluster/confirm-clock":            `{}`,
 		"POST /api/v1/cluster/transfer":                 `{}`,
 		"GET /api/v1/cluster/digest": `{"agreement":"different","nodes":[{"id":"node_1","applied":7,"digest":"aa"},` +

@@ -22,6 +22,7 @@ type approveFunc func(a *app, cmd *cobra.Command, r *wire.ClusterRequest) error
 var approvers = map[string]approveFunc{
 	"settings": (*app).approveSettings, "join": (*app).approveJoin, "restore": (*app).approveRestore,
 	"retirement": (*app).approveRetirement, "dismissal": (*app).approveDismissal,
+	"approvers": (*app).approveApprovers,
 }
 
 func isClusterRequest(id string) bool {

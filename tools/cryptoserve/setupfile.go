@@ -58,7 +58,7 @@ func (f *answerFile) read(ctx context.Context, name string) (in wire.FirstRun, e
 		doc, err = yamlfile.Parse(text)
 	}
 	if err == nil {
-		doc.NormalizeKeys("version", "config", "owners", "custodians", "host", "cluster_settings", "prometheus_targets")
+		doc.NormalizeKeys("version", "config", "owners", "dual_control", "custodians", "host", "cluster_settings", "prometheus_targets")
 		doc.NullIsText = interview.NullIsText(doc.Has, "config.")
 		err = doc.Decode(&in)
 	}

@@ -22,7 +22,7 @@ import (
 // TestInterview gives one invalid answer during initial setup and checks that only that question is repeated.
 func TestInterview(t *testing.T) {
 	var screen bytes.Buffer
-	typed := "\nalice, bob\nnone, I accept the loss\n\nnone\n\nmaybe\n/mnt/backups\nenabled\n"
+	typed := "\nalice, bob\nnone, I accept the loss\n\nnone\n\nmaybe\n/mnt/backups\n\nenabled\n"
 	a := &app{stdin: strings.NewReader(typed), stderr: &screen}
 	questions := interview.Questions(wire.SetupPlace{Host: "node-7", DataDir: "/d"})
 	checks := 0
@@ -37,7 +37,8 @@ func TestInterview(t *testing.T) {
 	}
 	got, err := json.Marshal(in)
 	const want = `{"version":1,"config":{"backup":{"targets":[{"directory":"/mnt/backups","name":"first"}]},"cluster":{"name":"node-7"},` +
-		`"fips":{"mode":"enabled"},"hsm":{"softhsm_dir":"/d/token"}},"owners":["alice","bob"],"custodians":"none, I accept the loss"}`
+		`"fips":{"mode":"enabled"},"hsm":{"softhsm_dir":"/d/token"}},"owners":["alice","bob"],"dual_control":"enabled",` +
+		`"custodians":"none, I accept the loss"}`
 	if err != nil || string(got) != want {
 		t.Errorf("got  %s, %v\nwant %s", got, err, want)
 	}

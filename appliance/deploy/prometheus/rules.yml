@@ -453,6 +453,13 @@ groups:
           summary: "Access recovery was used on a node's host"
           description: "A user with access to the host created an invitation without logging in as an administrator."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveaccessrecovered
+      - alert: CryptoServeApproverRevoked
+        expr: cryptoserve_finding{code="approver-revoked"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "An approver was revoked without a second approver's consent"
+          description: "If only one approver is left, they can act alone one day later."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveapproverrevoked
       - alert: CryptoServeSlowDisk
         expr: cryptoserve_finding{code="slow-disk"} == 1
         for: 5m

@@ -50,6 +50,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restart-needed"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="approver-revoked"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unstable"}', values: '1x15'}
@@ -113,6 +114,7 @@ tests:
           - {labels: '{alertname="CryptoServeConfigurationNotTaken"}', value: 1}
           - {labels: '{alertname="CryptoServeRestartNeeded"}', value: 1}
           - {labels: '{alertname="CryptoServeAccessRecovered"}', value: 1}
+          - {labels: '{alertname="CryptoServeApproverRevoked"}', value: 1}
           - {labels: '{alertname="CryptoServeSlowDisk"}', value: 1}
           - {labels: '{alertname="CryptoServeKeyStoreUnavailable"}', value: 1}
           - {labels: '{alertname="CryptoServeKeyStoreUnstable"}', value: 1}
@@ -188,6 +190,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restart-needed"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="approver-revoked"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="key-store-unstable"}', values: '0x60'}

@@ -32,6 +32,7 @@ cluster_settings:
 
 # The first users. Dual control needs at least two.
 owners: [alice, bob]
+dual_control: enabled                   # records the owners as approvers; joins, restores and settings then need two
 
 # Custodians hold the shares of a recovery key. "3 of 5" generates five shares now, one file each. Alternatively, name
 # the ceremony.pem that 'cryptoserved custodians new' wrote on an offline host. Without custodians, losing every HSM

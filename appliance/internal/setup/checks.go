@@ -12,6 +12,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/engine/users"
 )
@@ -116,13 +117,26 @@ func (k *checks) fips(c *config.Config) {
 	}
 }
 
+// DualControlEnabled is the answer that records the first owners as approvers.
+const DualControlEnabled = "enabled"
+
+func (k *checks) dualControl(answer string, owners int) {
+	switch {
+	case answer != "" && answer != DualControlEnabled && answer != "disabled":
+		k.problem("dual_control", "must be enabled or disabled")
+	case answer == DualControlEnabled && owners > entity.MaxOperatorApprovers:
+		k.problem("owners", fmt.Sprintf("dual control allows at most %d approvers", entity.MaxOperatorApprovers))
+	}
+}
+
 func (k *checks) owners(names []string) {
 	switch len(names) {
 	case 0:
 		k.problem("owners", "specify at least one owner, preferably two")
 	case 1:
-		k.note("owners", "With one owner there is no second approver for dual control. Invite another soon: "+
-			"cryptoserve invitation create --role owner --role operator")
+		k.note("owners", "With one owner there is no second approver for dual control. Invite another soon with "+
+			"'cryptoserve invitation create --role owner --role operator', then make both of you approvers with "+
+			"'cryptoserve cluster dual-control enable USER USER'.")
 	}
 	for i, name := range names {
 		if !users.ValidUserName(name) {

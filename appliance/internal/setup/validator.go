@@ -63,6 +63,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 			"all data", wire.NoCustodians))
 	}
 	found.owners(in.Owners)
+	found.dualControl(in.DualControl, len(in.Owners))
 	if err := host.CheckClock(host.Now()); err != nil {
 		found.problem("clock", err.Error())
 	} else if synchronized, known := host.ClockSynchronized(); known && !synchronized {

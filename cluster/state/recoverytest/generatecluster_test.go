@@ -182,6 +182,14 @@ var clusterCommands = []generator{
 		return command.SetAcceptedFinding{Finding: accepted}
 	},
 	func(g *gen) command.Command {
+		change := entity.ApproverChange{Add: []string{g.operator()}}
+		if pick[entity.Cluster](g, "cluster").Approvers != nil {
+			change = entity.ApproverChange{Disable: true}
+		}
+		return oneOf[command.Command](g.world, command.ChangeApprovers{Change: change, By: g.operator(), At: g.now},
+			command.SetConsent{Request: "request", By: g.operator(), At: g.now})
+	},
+	func(g *gen) command.Command {
 		return command.Once{ID: [16]byte(g.bytes()), After: g.site.index, Command: statetest.Encoded(setUserStatus(g))}
 	},
 }

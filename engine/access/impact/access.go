@@ -44,11 +44,11 @@ var accessOperations = []Operation{
 	{Action: rbac.DeleteIssuer, plan: planDeleteIssuer},
 	{Action: rbac.DeleteBinding, plan: planDeleteBinding},
 
-	{Action: rbac.DisableUser, plan: onUser(func(f *Facts, u *entity.User) []Effect {
+	{Action: rbac.DisableUser, plan: onDepartingUser(func(f *Facts, u *entity.User) []Effect {
 		return append([]Effect{f.sessionEffect(u), effect("The user cannot log in until the account is enabled again."),
 			f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
 	})},
-	{Action: rbac.DeleteUser, plan: onUser(func(f *Facts, u *entity.User) []Effect {
+	{Action: rbac.DeleteUser, plan: onDepartingUser(func(f *Facts, u *entity.User) []Effect {
 		return append([]Effect{f.sessionEffect(u), effect("The account is deleted. The user needs a new invitation to " +
 			"regain access."), f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
 	})},
@@ -151,6 +151,20 @@ func onUser(effects func(*Facts, *entity.User) []Effect) func(*Facts, string) (*
 		}
 		return newPlan(u.Name, effects(f, u)...), nil
 	}
+}
+
+// onDepartingUser is like onUser, and adds the effect on dual control.
+func onDepartingUser(effects func(*Facts, *entity.User) []Effect) func(*Facts, string) (*Plan, error) {
+	return onUser(func(f *Facts, u *entity.User) []Effect {
+		list := effects(f, u)
+		if f.DualControlWithout == nil {
+			return list
+		}
+		if text := f.DualControlWithout(u); text != "" {
+			list = append(list, effect("%s", text))
+		}
+		return list
+	})
 }
 
 func (f *Facts) sessionEffect(u *entity.User) Effect {

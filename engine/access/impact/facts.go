@@ -33,6 +33,8 @@ type Facts struct {
 	Node  string
 	// NeedsSecondOperator reports whether restoring a backup or retiring a master key requires dual control.
 	NeedsSecondOperator bool
+	// DualControlWithout describes how disabling a user affects dual control, or returns "". It may be nil.
+	DualControlWithout func(*entity.User) string
 	// FindAdoption looks up a key pair in a key store on behalf of a tenant. An empty tenant selects the caller's.
 	FindAdoption func(tenant, store, uri string) (*Adoption, error)
 

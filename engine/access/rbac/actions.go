@@ -252,14 +252,15 @@ var (
 	FinalizeVersion    = define("cluster.finalise", operator, mutating, ConfirmPlan, EventUpdate)
 	SealNode           = define("node.seal", operator, mutating, ConfirmName, EventUpdate)
 	// UpgradeNode restarts a node into the installed version.
-	UpgradeNode      = define("node.upgrade", operator, mutating, ConfirmPlan, EventUpdate)
-	RestartNode      = define("node.restart", operator, mutating, ConfirmPlan, EventUpdate)
-	ContainNode      = define("incident.node", operator, mutating, ConfirmName, EventUpdate)
-	ContainRecovered = define("incident.recovery", operator, mutating, ConfirmName, EventUpdate)
-	ShutdownCluster  = define("cluster.shutdown", operator, mutating, ConfirmName, EventUpdate)
-	SwitchOver       = define("cluster.switchover", operator, mutating, ConfirmPlan, EventUpdate)
-	ConfirmClock     = define("cluster.confirm-clock", operator, mutating, ConfirmPlan, EventUpdate)
-	AcceptFinding    = define("cluster.accept-finding", operator, mutating, NoConfirm, EventUpdate)
+	UpgradeNode       = define("node.upgrade", operator, mutating, ConfirmPlan, EventUpdate)
+	RestartNode       = define("node.restart", operator, mutating, ConfirmPlan, EventUpdate)
+	ContainNode       = define("incident.node", operator, mutating, ConfirmName, EventUpdate)
+	ContainRecovered  = define("incident.recovery", operator, mutating, ConfirmName, EventUpdate)
+	ShutdownCluster   = define("cluster.shutdown", operator, mutating, ConfirmName, EventUpdate)
+	SwitchOver        = define("cluster.switchover", operator, mutating, ConfirmPlan, EventUpdate)
+	ConfirmClock      = define("cluster.confirm-clock", operator, mutating, ConfirmPlan, EventUpdate)
+	AcceptFinding     = define("cluster.accept-finding", operator, mutating, NoConfirm, EventUpdate)
+	ChangeDualControl = define("cluster.dual-control", operator|appliance, mutating, NoConfirm, EventUpdate)
 )
 
 // Cluster settings. Some of them also require the owner role; see package settings.

@@ -58,7 +58,7 @@ var notApprovable = map[string]string{
 		DeleteContext DeleteSecretStore`,
 	"is guarded by the dual control of operators": `
 		BeginRestore FinishRestore RestoreRecords RetireMasterKey DecideClusterSettings RequestClusterSettings
-		SetClusterSettings`,
+		SetClusterSettings ChangeApprovers SetConsent`,
 	"has no approval rule": `
 		AcceptInvitation ActivateMasterKey AddClientKey AddMember AddPasskey AddTransitVersions AskMasterKey
 		BeginMasterKey CancelLegacyDestruction CancelRotation ChangeApplication ChangeContext CompleteJoin

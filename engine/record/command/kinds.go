@@ -160,6 +160,8 @@ var kinds = [...]kind{
 	145: kindOf[ConfigureSecretStore](5),
 	146: kindOf[SetBackupReview](6),
 	147: kindOf[SetAcceptedFinding](6),
+	148: kindOf[ChangeApprovers](6),
+	149: kindOf[SetConsent](6),
 }
 
 // kind describes one command type.

@@ -10,6 +10,22 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"%d records need this master key still: 'cryptoserve cluster master-key' says which",
 		"the master key is still required by %s records; list them with 'cryptoserve cluster master-key'",
 	},
+	{"the dual control request is invalid", "the dual control request is invalid"},
+	{
+		"an approver must be an active operator who can log in",
+		"an approver must be an active operator who can log in, and cannot be a service user",
+	},
+	{"the user is not an approver", "the user is not an approver; see 'cryptoserve cluster status'"},
+	{"the cluster must have 1 to 32 approvers", "the cluster must have 1 to 32 approvers"},
+	{
+		"the operator has too many pending requests",
+		"you have too many pending requests; wait until they are approved or expire after a day",
+	},
+	{
+		"only an approver can change their own password or passkeys",
+		"the user is an approver, so nobody else can change their password or passkeys; first have two approvers " +
+			"run 'cryptoserve cluster dual-control remove USER', or disable the user in an emergency",
+	},
 	{
 		"a standby does not have the master key yet",
 		"a standby does not have the master key yet; see 'cryptoserve cluster master-key'",

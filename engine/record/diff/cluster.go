@@ -20,6 +20,17 @@ func cluster(c *entity.Cluster) *object {
 	}
 	o.hidden("recovery_credential", string(c.Credential))
 	o.flag("dual_control", c.TwoPeople)
+	o.mark("recorded_approvers", c.Approvers != nil)
+	if c.Approvers != nil {
+		list(o, "approvers", c.Approvers.Users)
+	}
+	var consents []string
+	for _, consent := range c.Consents {
+		consents = append(consents, consent.Request+" by "+consent.By)
+	}
+	if len(consents) > 0 {
+		list(o, "consents", consents)
+	}
 	var accepted []string
 	for _, f := range c.Accepted {
 		accepted = append(accepted, f.Code+": "+f.Detail)

@@ -52,7 +52,8 @@ var fields = []struct {
 	{keys.LegacyCount{}, "", "Tenant Context Master Algorithm SealedUnder"},
 	{keys.Deletion{}, "", "Label"},
 	{entity.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +
-		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom BackupReview"},
+		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom BackupReview " +
+		"Approvers.Revoked Approvers.RevokedAt Consents.At Consents.Change"},
 	{entity.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas Origins"},
 	{entity.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt Settings.Quotas Settings.Parts " +
 		"Settings.Origins"},

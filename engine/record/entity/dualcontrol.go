@@ -6,8 +6,9 @@ import "slices"
 const dualControlGraceMillis = 24 * 60 * 60 * 1000
 
 // DualControl evaluates dual control for operations that expose every tenant's data. Examples are a join, which
-// transfers the master key to a new node, and a restore, which can change any tenant. If dual control is enabled,
-// such an operation requires two operators whenever two independent operators exist.
+// transfers the master key to a new node, and a restore, which can change any tenant. Such an operation requires
+// two recorded approvers; see approvers.go. If the cluster records none and Cluster.TwoPeople is set, it requires two
+// operators whenever two independent operators exist.
 type DualControl struct {
 	Cluster *Cluster
 	// Operators lists the active operators of all tenants. The First function returns a tenant's first user.
@@ -32,17 +33,55 @@ func (p DualControl) independent(a, b *User) bool {
 
 // SecondApprovers returns the operators who qualify as second approvers for u.
 func (p DualControl) SecondApprovers(u *User) []*User {
-	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool { return !p.independent(u, o) || o.Recovered(p.At) != 0 })
+	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool { return !p.seconds(u, o) })
 }
 
-// Satisfied reports whether approver may complete an operation that initiator began. If dual control is enabled, the
+// seconds reports whether operator o qualifies as a second approver for u.
+func (p DualControl) seconds(u, o *User) bool {
+	if p.Recorded() {
+		return o.ID != u.ID && p.IsApprover(o)
+	}
+	return p.independent(u, o) && o.Recovered(p.At) == 0
+}
+
+// Enabled reports whether any rule applies.
+func (p DualControl) Enabled() bool {
+	return p.Recorded() || p.Cluster != nil && p.Cluster.TwoPeople && p.Cluster.Since3()
+}
+
+// ActingAlone returns the operators who can log in and complete a guarded operation without anyone else.
+func (p DualControl) ActingAlone() []*User {
+	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool {
+		return !o.Service && !o.HasCredential() || !p.Satisfied(nil, o)
+	})
+}
+
+// After returns the rule that would apply once the waiting period after disabling an operator has passed.
+func (p DualControl) After(disabled *User) DualControl {
+	p.Operators = slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool { return o.ID == disabled.ID })
+	p.At += dualControlGraceMillis
+	return p
+}
+
+// SatisfiedFor is like Satisfied, but also counts the stored consents to a request.
+func (p DualControl) SatisfiedFor(request string, initiator, approver *User) bool {
+	return p.Satisfied(initiator, approver) || slices.ContainsFunc(p.Cluster.Consents, func(c Consent) bool {
+		i := slices.IndexFunc(p.Operators, func(o *User) bool { return o.ID == c.By })
+		return c.Request == request && c.Open(p.At) && i >= 0 && p.Satisfied(p.Operators[i], approver)
+	})
+}
+
+// Satisfied reports whether approver may complete an operation that initiator began. Without recorded approvers, the
 // two must be independent operators. That requirement is waived if no operator qualifies as a second approver for the
 // approving user, except during the grace period after Cluster.OperatorEnded. A nil initiator, such as a deleted user,
 // does not count as independent. Under dual control, a service user can begin an operation but never complete one. From
 // cluster protocol version 5 on, both users must be active.
 func (p DualControl) Satisfied(initiator, approver *User) bool {
-	if p.Cluster == nil || !p.Cluster.TwoPeople || !p.Cluster.Since3() {
+	if !p.Enabled() {
 		return true
+	}
+	if p.Recorded() {
+		return p.satisfiedByApprovers(initiator, approver)
 	}
 	counts := func(u *User) bool { return u != nil && (u.Active() || !p.Cluster.Since5()) }
 	if approver.Service || !counts(approver) {
@@ -52,5 +91,6 @@ func (p DualControl) Satisfied(initiator, approver *User) bool {
 		return true
 	}
 	ended := p.Cluster.OperatorEnded
-	return len(p.SecondApprovers(approver)) == 0 && (ended == 0 || ended+dualControlGraceMillis <= p.At)
+	alone := !slices.ContainsFunc(p.Operators, func(o *User) bool { return p.seconds(approver, o) })
+	return alone && (ended == 0 || ended+dualControlGraceMillis <= p.At)
 }

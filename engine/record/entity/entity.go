@@ -77,6 +77,10 @@ type Cluster struct {
 	BackupReview *BackupReview `cbor:"40,keyasint,omitempty" since:"6"`
 	// Accepted has at most one entry for each finding code.
 	Accepted []AcceptedFinding `cbor:"41,keyasint,omitempty" since:"6"`
+	// Approvers is nil unless the cluster records its approvers. If set, it takes the place of TwoPeople.
+	Approvers *Approvers `cbor:"42,keyasint,omitempty" since:"6"`
+	// Consents has at most one entry for each request and user, oldest first. Some may have expired.
+	Consents []Consent `cbor:"43,keyasint,omitempty" since:"6"`
 }
 
 // Authority is a CA: a DER certificate and a private key protected like Cluster.CAKey.

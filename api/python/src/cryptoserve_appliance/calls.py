@@ -1376,6 +1376,11 @@ def accept_finding(body: wire.AcceptFindingRequest) -> Request[wire.AcceptedFind
     return Request("POST", "/api/v1/cluster/accept-finding", body)
 
 
+def change_dual_control(body: wire.DualControlChange) -> Request[wire.DualControl]:
+    """Changes the recorded approvers."""
+    return Request("POST", "/api/v1/cluster/dual-control", body)
+
+
 def transfer_leadership(body: wire.TransferRequest) -> Request[dict[str, object]]:
     """Transfers leadership to another node."""
     return Request("POST", "/api/v1/cluster/transfer", body)

@@ -817,6 +817,19 @@ class NodeHealth(TypedDict):
     findings: list[Reason]
 
 
+class DualControlChange(TypedDict):
+    action: str
+    users: NotRequired[list[str]]
+
+
+class DualControl(TypedDict):
+    mode: str
+    summary: str
+    approvers: list[str]
+    can_act_alone: list[str]
+    emergency_routes: list[str]
+
+
 class AcceptFindingRequest(TypedDict):
     code: str
 
@@ -2267,6 +2280,7 @@ class Cluster(TypedDict):
     can_fail: int
     fault_tolerance: str
     health: NotRequired[HealthReport]
+    dual_control: NotRequired[DualControl]
     upgrade: NotRequired[str]
     upgrade_warning: NotRequired[str]
     notices: NotRequired[list[Reason]]

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+)
+
+func (a *app) dualControlCommand() *cobra.Command {
+	change := func(cmd *cobra.Command, users []string) error {
+		return a.changeDualControl(cmd, wire.DualControlChange{Action: cmd.Name(), Users: users})
+	}
+	const guarded = "\n\nUnder dual control, a second approver must run the same command within 24 hours."
+	return groupCommand("dual-control", "Choose the operators who enforce dual control", []*cobra.Command{
+		{
+			Use: "enable USER...", Short: "Record approvers and require two of them",
+			Long: `Record these operators as approvers. Joins, restores, cluster settings and the retirement
+of master keys then need two of them. You must be an owner. USER is a name or an ID.` + guarded,
+			Example: "  cryptoserve cluster dual-control enable alice bob", RunE: change,
+		},
+		{
+			Use: "add USER...", Short: "Add approvers",
+			Long:    `Add operators to the approvers. First verify that each account is held by its user.` + guarded,
+			Example: "  cryptoserve cluster dual-control add carol", RunE: change,
+		},
+		{
+			Use: "remove USER...", Short: "Remove approvers",
+			Long: `Remove approvers, who keep their accounts and roles. If only one remains, that approver
+can act alone.` + guarded,
+			Example: "  cryptoserve cluster dual-control remove alice", RunE: change,
+		},
+		{
+			Use: "disable", Short: "Stop recording approvers",
+			Long: `Stop recording approvers. Dual control is then inferred from who invited whom. You must be
+an owner.` + guarded,
+			Example: "  cryptoserve cluster dual-control disable", RunE: change,
+		},
+	})
+}
+
+func (a *app) approveApprovers(cmd *cobra.Command, r *wire.ClusterRequest) error {
+	return a.changeDualControl(cmd, r.DualControlChange())
+}
+
+func (a *app) changeDualControl(cmd *cobra.Command, change wire.DualControlChange) error {
+	return callAndPrint(cmd.Context(), a, withArg((*client.Client).ChangeDualControl, change),
+		func(d wire.DualControl) table { return dualControlView(&d) })
+}
+
+// dualControlView shows who can act alone. d is nil if the node runs an older version.
+func dualControlView(d *wire.DualControl) table {
+	if d == nil {
+		return nil
+	}
+	view := table{{"dual control", d.Summary}, {"dual control mode", d.Mode}}
+	view = view.addIfSet("approvers", strings.Join(d.Approvers, ", "))
+	view = view.addIfSet("can act alone", cmp.Or(strings.Join(d.CanActAlone, ", "), "nobody"))
+	return view.addAll("emergency route", d.EmergencyRoutes)
+}
