@@ -21,6 +21,7 @@ import (
 var hintAudiences = []struct{ roles, files string }{
 	// The console shows a form only to those who may submit it. Incident plans and rejections cover every role.
 	{"app developer admin owner operator", `^appliance/console/|^engine/(access/incident|record/(command|credential))/`},
+	{"owner operator", `^engine/settings/consent`},
 	{"operator founder", `^appliance/internal/setup/|^engine/membership/notices`},
 	{"operator", `^(appliance|cluster|hsm|tools/package|api/(evidence|interview|credentials))/|^api/\w+/(cluster|restore)`},
 	{"operator", `^engine/(audit\w*|backup\w+|hsmkeys|masterkeys|membership|nodes|settings|record)/|/(adopt|recovery)\.go`},
