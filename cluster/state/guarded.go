@@ -56,6 +56,7 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	if out.Refused == 0 {
 		recordAdminRestriction(txn, user, inside)
 		recordAppointment(txn, g.User, inside)
+		cancelNomination(txn, g.User, inside)
 		startWaitingPeriod(txn, g.At)
 		if ended {
 			recordOperatorRemoval(txn, g.User, others, g.At)

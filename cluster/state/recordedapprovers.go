@@ -115,23 +115,36 @@ func dropConsents(txn *memdb.Txn, which func(entity.Consent) bool) {
 	replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.Consents = kept })
 }
 
-// checkApproverAccount rejects a user's command that changes how another user, who is a recorded approver, logs in.
-func checkApproverAccount(txn *memdb.Txn, by string, c command.Command) command.Outcome {
-	var of string
+// credentialHolder returns the ID of the user whose password or passkeys a command changes, or "".
+func credentialHolder(c command.Command) string {
 	switch c := c.(type) {
 	case command.SetPassword:
-		of = c.User
+		return c.User
 	case command.AddPasskey:
-		of = c.User
+		return c.User
 	case command.RemovePasskey:
-		of = c.User
+		return c.User
 	default:
-		return accepted
+		return ""
 	}
-	if of != by && clusterRecord(txn).Approvers.Has(of) {
+}
+
+// checkApproverAccount rejects a user's command that changes how another user, who is a recorded approver, logs in.
+func checkApproverAccount(txn *memdb.Txn, by string, c command.Command) command.Outcome {
+	if of := credentialHolder(c); of != by && clusterRecord(txn).Approvers.Has(of) {
 		return rejection(fault.Forbidden, "only an approver can change their own password or passkeys")
 	}
 	return accepted
+}
+
+// cancelNomination drops the consents to making a user an approver if another user's command has changed how that user
+// logs in. They were given for the account's previous holder.
+func cancelNomination(txn *memdb.Txn, by string, c command.Command) {
+	if of := credentialHolder(c); of != "" && of != by {
+		dropConsents(txn, func(old entity.Consent) bool {
+			return old.Change != nil && slices.Contains(old.Change.Add, of)
+		})
+	}
 }
 
 // currentApprovers returns the accounts of the recorded approvers. While a site is rebuilt, some may not exist yet.

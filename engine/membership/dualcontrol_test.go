@@ -269,6 +269,18 @@ func TestTwoApproversAreNeededWhoeverStarts(t *testing.T) {
 	w.Check(approve("bob"))
 }
 
+func TestPasswordResetCancelsANomination(t *testing.T) {
+	t.Parallel()
+	w := newTeam(t, "ann")
+	w.Check(w.invite("ann", "bob"))
+	w.Check(w.invite("ann", "carol"))
+	w.Check(w.change("ann", "enable", "ann", "bob"))
+	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Forbidden, "second approver")
+	w.Check(w.reset("ann", "carol"))
+	testbed.WantError(t, w.change("ann", "add", "carol"), fault.Forbidden, "second approver")
+	w.Check(w.change("bob", "add", "carol"))
+}
+
 func TestServiceUserStandsForItsIssuer(t *testing.T) {
 	t.Parallel()
 	w := newTeam(t, "ann", "bob", "outsider")
