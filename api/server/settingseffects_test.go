@@ -201,6 +201,32 @@ func TestAProviderForALaterTenantNeedsConsent(t *testing.T) {
 	}
 }
 
+func TestWithoutConsentOnlyExistingOwnersLogIn(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.expectSettings(alice, acmeProvider(""), http.StatusOK, 1)
+	acme := f.addAcme()
+	for name, role := range map[string]entity.Role{"robin": entity.Owner, "sam": entity.Viewer} {
+		f.Apply(command.CreateUser{User: entity.User{
+			ID: "user_" + name, Tenant: acme, Name: name, Roles: []entity.Role{role}, Status: entity.Enabled,
+			CreatedAt: enginetest.Start, Issuer: "ldap:side", Subject: name,
+		}})
+	}
+	for name, want := range map[string]bool{"robin": true, "sam": false, "stranger": false} {
+		if got := f.entersAcme(name); got != want {
+			t.Errorf("%s logs in: got %t, want %t", name, got, want)
+		}
+	}
+	_, err := f.Engine.Users.SignIn(t.Context(), &usecase.Call{Source: "192.0.2.9"}, &users.Identity{
+		Provider: "side", Tenant: "acme", Issuer: "ldap:side", Subject: "robin",
+		Roles: []entity.Role{entity.Owner, entity.Admin}, Rules: users.ProviderRules{ManagesRoles: true},
+	}, sha256.Sum256([]byte("second session")))
+	f.Check(err)
+	if roles := f.State.View().User("user_robin").Roles; len(roles) != 1 {
+		t.Errorf("got the roles %v, want them unchanged", roles)
+	}
+}
+
 func TestAnEarlierProviderKeepsWorking(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -228,6 +254,7 @@ func TestWorkloadDiscoveryNeedsConsent(t *testing.T) {
 	f.expectSettings(alice, discovery("b"), http.StatusForbidden, 1, "consent")
 	f.allow(f.providerID(alice, discovery("b")))
 	f.expectSettings(alice, discovery("b"), http.StatusOK, 2)
+	f.expectSettings(acmeOwner, "GET /api/v1/settings", http.StatusOK, 2, `"providers":["workload/a/bindings/`)
 }
 
 func TestAnIncidentPlanListsTheUsersSettings(t *testing.T) {

@@ -64,7 +64,7 @@ func credentialValid(txn *memdb.Txn, app *entity.Application, c *command.Credent
 	case c.ClientKey != "":
 		return app.ClientKey(c.ClientKey) != nil && !view.AccessRevoked(c.Token, c.Family)
 	case c.Certificate:
-		return c.KeyID == app.KeyID
+		return c.KeyID == app.KeyID && (!app.OnlyOwnSigningKey() || !view.Cluster().Since6())
 	default:
 		return c.KeyID == app.KeyID && (app.NotBefore == 0 || c.IssuedAt > app.NotBefore/1000) &&
 			!view.AccessRevoked(c.Token, c.Family)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 
 	"cryptoserve/cluster/state/memdb"
@@ -63,9 +64,23 @@ func endOverlap(txn *memdb.Txn, c command.ContainApplication) command.Outcome {
 	if a.Overlap == nil || a.Overlap.Until > c.NotBefore {
 		return accepted // an earlier leader has ended it
 	}
+	if hasOldCertificateAndNewKey(a) {
+		// Revoking the certificate would change the key ID, which the new key's tokens name.
+		replace(txn, tableApplications, a, func(n *entity.Application) {
+			removeCertificate(n)
+			n.Rekeyed = newStamp(txn)
+		})
+		a = applicationOf(txn, c.Tenant, c.Application)
+	}
 	revokeCredentials(txn, credential.ForOverlap(credentialsIn(txn), a), a.Overlap.Since)
 	a = applicationOf(txn, c.Tenant, c.Application)
 	return replace(txn, tableApplications, a, func(n *entity.Application) { n.Overlap = nil })
+}
+
+// hasOldCertificateAndNewKey reports whether only the signing key was replaced during an application's overlap.
+func hasOldCertificateAndNewKey(a *entity.Application) bool {
+	return len(a.Certificate) > 0 && bytes.Equal(a.Certificate, a.Overlap.Certificate) &&
+		len(a.PublicKey) > 0 && !bytes.Equal(a.PublicKey, a.Overlap.PublicKey)
 }
 
 // startOverlap returns the overlap that a hand-over starts. It does not extend an earlier one.

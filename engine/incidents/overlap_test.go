@@ -65,3 +65,25 @@ func TestSecondHandOverShowsEarlierDeadline(t *testing.T) {
 		t.Errorf("got %s, want the earlier deadline", got)
 	}
 }
+
+func TestOverlapEndKeepsAReplacementKey(t *testing.T) {
+	t.Parallel()
+	a := testbed.NewAppFixture(t)
+	setKey := func(id string, seed byte) {
+		a.Propose(command.SetApplicationKey{
+			Tenant: a.Tenant, Application: a.Mine.ID, KeyID: id, PublicKey: bytes.Repeat([]byte{seed}, 32),
+			Certificate: bytes.Repeat([]byte{9}, 32),
+		})
+	}
+	setKey("appkey_old", 1)
+	in := incidents.UserIncident{Overlap: time.Hour, NewOwner: a.Other.ID}
+	_, err := a.Engine.Incidents.ContainUser(t.Context(), testbed.CallOf(a.Admin), a.Developer.ID, in, usecase.AnyPlan)
+	a.Check(err)
+	setKey("appkey_new", 2)
+	a.Clock.Add(int64(2 * time.Hour))
+	a.MustRunTasks()
+	app := a.Engine.Authn.Application(a.Mine.ID)
+	if app.Overlap != nil || len(app.Certificate) != 0 || len(app.PublicKey) == 0 || app.KeyID != "appkey_new" {
+		t.Errorf("got %+v, want the new key with its ID, and no certificate", app)
+	}
+}

@@ -7,11 +7,13 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
 	"cryptoserve/engine/users"
 )
 
 // Providers returns the login providers that name a tenant: the IDs of those in the cluster settings, and the names of
-// the other ones in running, which has this node's providers by name. The caller has read the tenant's settings.
+// the other ones in running, which has this node's providers by name. It adds the IDs of the workload discovery entries
+// that the tenant relies on. The caller has read the tenant's settings.
 func (s *Service) Providers(tenant string, running map[string]users.ProviderRules) (list []string) {
 	view := s.store.View()
 	t := view.Tenant(tenant).Record()
@@ -24,7 +26,7 @@ func (s *Service) Providers(tenant string, running map[string]users.ProviderRule
 	}
 	listed := map[string]bool{}
 	for _, a := range values.Admissions() {
-		if a.Tenant == t.Name {
+		if a.Tenant == t.Name || a.Issuer != "" && usesDiscovery(view, tenant, a.Issuer) {
 			list, listed[a.Part] = append(list, a.ID), true
 		}
 	}
@@ -35,6 +37,16 @@ func (s *Service) Providers(tenant string, running map[string]users.ProviderRule
 	}
 	slices.Sort(list)
 	return list
+}
+
+// usesDiscovery reports whether a tenant trusts the keys that the nodes fetch from the issuer at a URL.
+func usesDiscovery(view usecase.View, tenant, url string) bool {
+	for issuer := range view.IssuersOf(url) {
+		if issuer.Tenant == tenant && issuer.UsesDiscovery() {
+			return true
+		}
+	}
+	return false
 }
 
 // resolveAllowedProviders keeps the stored list if the request omits it, so that an older client cannot reset it.

@@ -176,7 +176,7 @@ func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*entity.
 		}
 		return app, nil
 	}
-	if app.KeyID != s.Credential {
+	if app.KeyID != s.Credential || s.ByCertificate && app.OnlyOwnSigningKey() {
 		return nil, ErrNotAuthenticated
 	}
 	// Token timestamps have one-second resolution, so a token issued in the same second as the revocation is also

@@ -96,7 +96,8 @@ func (s *Service) signIn(
 	if user != nil && user.Status != entity.Enabled {
 		return deny(signInDenied(causeDisabled))
 	}
-	if !admitsProvider(view, tenant, principal) {
+	// An existing owner can always log in, because only an owner can consent.
+	if !admitsProvider(view, tenant, principal) && (user == nil || !user.Has(entity.Owner)) {
 		return deny(signInDenied(causeConsent))
 	}
 	if principal.Rules.ManagesRoles && len(principal.roles()) == 0 {
@@ -139,14 +140,11 @@ func (s *Service) signIn(
 	return info, nil
 }
 
-// admitsProvider reports whether a tenant accepts logins through a provider. It needs no consent if the tenant has no
-// owner yet, or if an enabled owner logs in through it.
+// admitsProvider reports whether a provider may admit users to a tenant and assign roles. It needs no consent while the
+// tenant has no owner.
 func admitsProvider(view usecase.View, tenant *entity.Tenant, principal *Identity) bool {
-	t := view.Tenant(tenant.ID)
-	return clustersettings.Consented(view.ClusterSettings(), tenant, principal.Provider) || !HasOwner(t) ||
-		slices.ContainsFunc(t.PrivilegedUsers(), func(u *entity.User) bool {
-			return u.Has(entity.Owner) && u.Status == entity.Enabled && u.Issuer == principal.Issuer
-		})
+	return clustersettings.Consented(view.ClusterSettings(), tenant, principal.Provider) ||
+		!HasOwner(view.Tenant(tenant.ID))
 }
 
 // newUserCommand returns the command that creates a user for an unknown identity. It returns an error if the identity
@@ -215,12 +213,16 @@ func soleHeldRoles(view usecase.View, u *entity.User) (roles []entity.Role) {
 
 // mapRoles replaces a user's roles with those from the identity provider's role mapping, and returns the updated user.
 // The user keeps any appliance-wide roles that the provider may not manage. The last owner of a tenant and the last
-// operator also keep those roles.
+// operator also keep those roles. Without the tenant's consent, the mapping changes nothing.
 func (s *Service) mapRoles(
 	ctx context.Context, c *usecase.Call, u *entity.User, principal *Identity,
 ) (*entity.User, error) {
+	view := s.store.View()
+	if tenant := view.Tenant(u.Tenant).Record(); tenant != nil && !admitsProvider(view, tenant, principal) {
+		return u, nil
+	}
 	var roles []entity.Role
-	given := append(principal.roles(), soleHeldRoles(s.store.View(), u)...)
+	given := append(principal.roles(), soleHeldRoles(view, u)...)
 	for _, role := range entity.Roles {
 		kept := !principal.Rules.ApplianceRoles && slices.Contains(applianceRoles, role) && u.Has(role)
 		if slices.Contains(given, role) || kept {

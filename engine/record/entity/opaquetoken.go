@@ -113,3 +113,9 @@ func (t *OpaqueToken) Orphaned(tenant TokenParents) bool {
 func (a *Application) RequiresOwnKey() bool {
 	return len(a.SealedKey) == 0 && len(a.PublicKey)+len(a.Certificate) > 0
 }
+
+// OnlyOwnSigningKey reports whether the application has a self-managed signing key and no certificate. It may have had
+// a certificate under the same key ID, until an overlap ended.
+func (a *Application) OnlyOwnSigningKey() bool {
+	return a.RequiresOwnKey() && len(a.Certificate) == 0
+}
