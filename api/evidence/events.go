@@ -38,7 +38,7 @@ var eventTables = []eventTable{
 	},
 	{
 		"decisions", "Decisions", "approval requests, and who approved, rejected or withdrew them",
-		[]string{approvalRequested, "approval.decide", "approval.cancel"}, false,
+		[]string{approvalRequested, "approval.decide", "approval.cancel", "approval.cluster-reject"}, false,
 	},
 	{"sign-ins", "Logins", "user logins and logouts", append(rbac.SignInNames(), "session.logout", "session.end"), false},
 	{"log-access", "Audit log access", "searches, exports, legal holds and removals of audit records", []string{"audit."}, false},

@@ -24,7 +24,7 @@ func clusterRequestSections(v *request) ([]section, error) {
 	}
 	approve := map[string]string{
 		"settings": "approve-cluster-settings", "join": "approve-join", "restore": "approve-restore",
-		"retirement": "approve-retirement", "dismissal": "approve-dismissal",
+		"retirement": "approve-retirement", "dismissal": "approve-dismissal", "approvers": "approve-approvers",
 	}
 	for _, r := range list.Requests {
 		buttons := v.buttons(r.ID, "reject-request")

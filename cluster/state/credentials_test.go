@@ -30,6 +30,7 @@ var verifiers = map[string]*credential.Kind{
 var notVerifiers = []string{
 	// They describe a credential that another field verifies, or its revocation.
 	"Device.UserCode", "Passkey.Credential", "PasskeyAssertion.Challenge", "RevokedToken.Token", "deletedRecord.Keys",
+	"Overlap.Certificate", "Overlap.PublicKey",
 	// They belong to nodes and custodians, which cannot call the API.
 	"Authority.Certificate", "Cluster.CACertificate", "Cluster.Credential", "Custodians.PublicKey", "Member.Key",
 	// Digests, algorithm names and key material.

@@ -25,7 +25,7 @@ var plainBytes = []string{
 	"Application.Certificate", "Application.PublicKey", "AuditLog.Checkpoint", "Authority.Certificate",
 	"ClientKey.PublicKey", "Cluster.CACertificate", "Custodians.PublicKey", "Import.Public", "IssuerKey.PublicKey",
 	"Join.JoinKey", "Join.NodeKey", "KMIPCertificate.DER", "MasterRequest.JoinKey", "MasterRequest.NodeKey",
-	"MasterRequest.Signature", "Passkey.PublicKey", "Version.Public",
+	"MasterRequest.Signature", "Overlap.Certificate", "Overlap.PublicKey", "Passkey.PublicKey", "Version.Public",
 	// Hashes and check values.
 	"Cluster.Credential", "Cluster.MasterKCV", "CustodianKeys.Proof", "Custodians.Commitments", "KeyCheckValues.Master",
 	"KeyCheckValues.WrapPrivate", "KeyCheckValues.WrapSecret", "LegacyMaster.KCV", "ObjectMaterial.Digest",
@@ -39,7 +39,7 @@ var plainBytes = []string{
 var otherNumbers = []string{
 	// Past events.
 	"ActiveAt", "At", "BeganAt", "HeldAt", "LastProcess", "LastProtect", "LeftAt", "LegacyUsesSince", "MadeAt",
-	"OperatorEnded", "PrunedThrough", "SeenAt", "Until",
+	"OperatorEnded", "PrunedThrough", "SeenAt", "Since", "Until",
 	// Validity periods.
 	"ActivationAt", "DeactivationAt", "ExpiresAt", "From", "NotAfter", "NotBefore", "PreviousExpiresAt",
 	"ProcessStartAt", "ProtectStopAt", "SessionEnds", "To",

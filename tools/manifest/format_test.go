@@ -50,7 +50,8 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 		{SecretStore{}, []any{wire.SecretStore{}, wire.CreateSecretStoreRequest{}}, "secrets versions bytes kind objects"},
 		{wire.NewClientKey{}, []any{wire.ClientKey{}}, ""},
 		{Binding{}, []any{wire.Binding{}, wire.CreateBindingRequest{}}, "application audience"}, // of the parent and issuer
-		{Settings{}, []any{wire.ChangeSettingsRequest{}}, "reason"},
+		// An owner consents to each provider explicitly, and apply keeps the stored list.
+		{Settings{}, []any{wire.ChangeSettingsRequest{}}, "reason allowed_providers providers"},
 	} {
 		known := append(fieldNames(reflect.TypeOf(c.exported)), strings.Fields(assigned+c.excluded)...)
 		for _, object := range c.api {
