@@ -227,6 +227,32 @@ func TestWithoutConsentOnlyExistingOwnersLogIn(t *testing.T) {
 	}
 }
 
+func TestWithoutConsentAProviderStillDemotes(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.expectSettings(alice, acmeProvider(""), http.StatusOK, 1)
+	acme := f.addAcme()
+	for name, c := range map[string]struct{ mapped, want entity.Role }{
+		"robin": {mapped: entity.Owner, want: entity.Owner},
+		"sam":   {mapped: entity.Developer, want: entity.Viewer},
+	} {
+		f.Apply(command.CreateUser{User: entity.User{
+			ID: "user_" + name, Tenant: acme, Name: name, Roles: []entity.Role{entity.Owner, entity.Operator},
+			Status: entity.Enabled, CreatedAt: enginetest.Start, Issuer: "ldap:side", Subject: name,
+		}})
+		_, err := f.Engine.Users.SignIn(t.Context(), &usecase.Call{Source: "192.0.2.9"}, &users.Identity{
+			Provider: "side", Tenant: "acme", Issuer: "ldap:side", Subject: name, Roles: []entity.Role{c.mapped},
+			Rules: users.ProviderRules{ManagesRoles: true, ApplianceRoles: true},
+		}, sha256.Sum256([]byte(name)))
+		if (err == nil) != (c.want == entity.Owner) {
+			t.Errorf("%s: got %v, want only an owner to log in", name, err)
+		}
+		if roles := f.State.View().User("user_" + name).Roles; !slices.Equal(roles, []entity.Role{c.want}) {
+			t.Errorf("%s: got the roles %v, want only %s", name, roles, c.want)
+		}
+	}
+}
+
 func TestAnEarlierProviderKeepsWorking(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -96,8 +96,9 @@ func (s *Service) signIn(
 	if user != nil && user.Status != entity.Enabled {
 		return deny(signInDenied(causeDisabled))
 	}
-	// An existing owner can always log in, because only an owner can consent.
-	if !admitsProvider(view, tenant, principal) && (user == nil || !user.Has(entity.Owner)) {
+	// An existing owner can log in without consent, because only an owner can give it.
+	admitted := admitsProvider(view, tenant, principal)
+	if !admitted && (user == nil || !user.Has(entity.Owner)) {
 		return deny(signInDenied(causeConsent))
 	}
 	if principal.Rules.ManagesRoles && len(principal.roles()) == 0 {
@@ -130,6 +131,8 @@ func (s *Service) signIn(
 			return err
 		case user == nil:
 			return signInDenied(causeChanged)
+		case !admitted && !user.Has(entity.Owner): // the mapping has demoted the owner
+			return signInDenied(causeConsent)
 		}
 		info, err = s.startSession(ctx, c, r, user, principal.Provider, session)
 		return err
@@ -213,20 +216,26 @@ func soleHeldRoles(view usecase.View, u *entity.User) (roles []entity.Role) {
 
 // mapRoles replaces a user's roles with those from the identity provider's role mapping, and returns the updated user.
 // The user keeps any appliance-wide roles that the provider may not manage. The last owner of a tenant and the last
-// operator also keep those roles. Without the tenant's consent, the mapping changes nothing.
+// operator also keep those roles. Without the tenant's consent, the mapping only removes roles.
 func (s *Service) mapRoles(
 	ctx context.Context, c *usecase.Call, u *entity.User, principal *Identity,
 ) (*entity.User, error) {
 	view := s.store.View()
-	if tenant := view.Tenant(u.Tenant).Record(); tenant != nil && !admitsProvider(view, tenant, principal) {
-		return u, nil
-	}
 	var roles []entity.Role
 	given := append(principal.roles(), soleHeldRoles(view, u)...)
 	for _, role := range entity.Roles {
 		kept := !principal.Rules.ApplianceRoles && slices.Contains(applianceRoles, role) && u.Has(role)
 		if slices.Contains(given, role) || kept {
 			roles = append(roles, role)
+		}
+	}
+	if tenant := view.Tenant(u.Tenant).Record(); tenant != nil && !admitsProvider(view, tenant, principal) {
+		if roles = remainingRoles(u, roles); len(roles) == 0 {
+			// A user needs a role, so the stored ones stay. Only an owner could log in again.
+			if len(view.Tenant(u.Tenant).Sessions(u.ID)) > 0 {
+				s.endSessions(ctx, c, u)
+			}
+			return u, nil
 		}
 	}
 	if len(roles) == len(u.Roles) && !slices.ContainsFunc(u.Roles, func(r entity.Role) bool { return !slices.Contains(roles, r) }) {
@@ -242,6 +251,16 @@ func (s *Service) mapRoles(
 		return nil, err
 	}
 	return s.store.View().Tenant(u.Tenant).User(u.ID), nil
+}
+
+// remainingRoles returns the mapped roles that u already has. An owner or administrator who keeps none becomes a
+// viewer, which adds no permission.
+func remainingRoles(u *entity.User, mapped []entity.Role) []entity.Role {
+	roles := slices.DeleteFunc(slices.Clone(mapped), func(r entity.Role) bool { return !u.Has(r) })
+	if len(roles) == 0 && u.Administers() {
+		return []entity.Role{entity.Viewer}
+	}
+	return roles
 }
 
 // endSessions revokes a user's sessions after the identity provider's role mapping has left the user without roles. If
