@@ -109,7 +109,9 @@ var errResponseNeedsVersion5 = fault.New(fault.Conflict, "engine.incident", "a r
 func personOf(view usecase.View, u *entity.User, cmd *command.ContainUser) *incident.Person {
 	who := &incident.Person{
 		User: u, Deleted: cmd.Deleted, Cluster: view, Tenant: view.Tenant(u.Tenant),
-		Response: credential.ForUser(credential.In(view), u, credential.Options{Applications: cmd.NotBefore > 0, Keys: cmd.Keys}),
+		Response: credential.ForUser(credential.In(view), u, credential.Options{
+			Applications: cmd.NotBefore > 0, Keys: cmd.Keys, Overlap: cmd.OverlapUntil != 0,
+		}),
 	}
 	for _, t := range view.Tenants() {
 		who.Tenants = append(who.Tenants, view.Tenant(t.ID))

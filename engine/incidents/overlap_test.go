@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/incidents"
 	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/usecase"
 )
 
@@ -85,5 +86,22 @@ func TestOverlapEndKeepsAReplacementKey(t *testing.T) {
 	app := a.Engine.Authn.Application(a.Mine.ID)
 	if app.Overlap != nil || len(app.Certificate) != 0 || len(app.PublicKey) == 0 || app.KeyID != "appkey_new" {
 		t.Errorf("got %+v, want the new key with its ID, and no certificate", app)
+	}
+}
+
+func TestOverlapListsCredentialsOnce(t *testing.T) {
+	t.Parallel()
+	a := testbed.NewAppFixture(t)
+	spec := &applications.ClientKeySpec{PublicKey: bytes.Repeat([]byte{1}, 32)}
+	key := a.Engine.Applications.NewClientKey(nil, spec)
+	a.Propose(command.AddClientKey{Tenant: a.Tenant, Application: a.Mine.ID, Key: *key})
+	for overlap, want := range map[time.Duration]bool{0: true, time.Hour: false} {
+		in := incidents.UserIncident{Offboard: true, Overlap: overlap, NewOwner: a.Other.ID}
+		plan, err := a.Engine.Incidents.ContainUser(t.Context(), testbed.CallOf(a.Admin), a.Developer.ID, in, "")
+		a.Check(err)
+		unaffected := fmt.Sprint(plan.Unchanged)
+		if strings.Contains(unaffected, credential.ClientKey.Name) != want {
+			t.Errorf("overlap %s: got %s as unaffected, want the client key among them: %t", overlap, unaffected, want)
+		}
 	}
 }

@@ -16,6 +16,9 @@ func (p *Plan) addCredentials(report []credential.Group, tenant Tenant) {
 				"replace a KMIP client instead of renewing it: enroll a new one, then delete the old one",
 				"cryptoserve kmip enroll NAME --store STORE")...)
 		}
+		if g.Verdict == credential.Overlapping {
+			continue // addOverlap lists them
+		}
 		if g.Verdict != credential.Revoked {
 			p.Unchanged = append(p.Unchanged, Item{
 				Description: g.Description(), Names: g.Labels, Command: g.Kind.Revoke, volatile: g.Verdict != credential.Remains,

@@ -69,7 +69,7 @@ func User(who *Person, c UserOptions, now int64) *Plan {
 // overlap that is already running keeps its deadline if that is earlier.
 func (p *Plan) addOverlap(who *Person, overlap time.Duration, now int64) {
 	const what = "the current tokens, secret IDs, client keys, certificates and self-managed keys of these " +
-		"applications, which are unaffected until then"
+		"applications, which stay valid until then"
 	var full, shorter []string
 	for _, a := range who.Tenant.Applications() {
 		switch {

@@ -2,6 +2,7 @@ package credential
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"cryptoserve/engine/record/entity"
@@ -26,6 +27,8 @@ type Options struct {
 	Applications bool
 	// Keys extends Applications to certificates and self-managed keys.
 	Keys bool
+	// Overlap means that an overlap starts for the user's applications. It is only for reports.
+	Overlap bool
 }
 
 // ForUser returns the response for a user, who may have been deleted.
@@ -161,6 +164,8 @@ type Verdict uint8
 // The verdicts, in order of precedence. All but the first are for credentials that remain valid.
 const (
 	Revoked Verdict = iota
+	// Overlapping is for a credential that is revoked when the overlap ends; see Options.Overlap.
+	Overlapping
 	// Remains is for a credential that the user or application holds, owns or issued.
 	Remains
 	// Indirect is for a credential of a user whose account the user could have controlled; see Response.Controlled.
@@ -246,6 +251,8 @@ func (j *judge) verdict(c *Credential) Verdict {
 	switch since, revoked := j.revokedSince[c.Issuer]; {
 	case j.selects(c), revoked && c.Kind.Class == Admission && c.created >= since:
 		return Revoked
+	case j.endsWithOverlap(c):
+		v = Overlapping
 	case j.user == nil || j.involves(c):
 		v = Remains
 	case j.controlled[c.Issuer], j.controlled[c.User], c.Application != nil && j.controlled[c.Application.CreatedBy]:
@@ -259,4 +266,13 @@ func (j *judge) verdict(c *Credential) Verdict {
 		}
 	}
 	return v
+}
+
+// endsWithOverlap reports whether ForOverlap selects a credential at the end of an overlap that starts now.
+func (j *judge) endsWithOverlap(c *Credential) bool {
+	a := c.Application
+	if !j.options.Overlap || c.Kind.Class != OfApplication || c.Kind.external || !j.HoldsApplication(a) {
+		return false
+	}
+	return isOld(c, &entity.Overlap{Since: math.MaxInt64, PublicKey: a.PublicKey, Certificate: a.Certificate})
 }
