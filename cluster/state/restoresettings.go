@@ -86,6 +86,10 @@ func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]
 		p.warn(&p.plan.Skipped, t, next, "leaves no operator a way to log in; set sign_in as the backup's nodes had it "+
 			"before the restore, or see runbooks/locked-out.md after it")
 	}
+	if len(merged.NeedConsent) > 0 {
+		p.warn(&p.plan.Skipped, t, next, "has login providers that differ from the backup's, and admit only owners "+
+			"until their restored tenant consents (see operate/sso.md): "+list(merged.NeedConsent))
+	}
 	if len(merged.Omitted) > 0 {
 		p.note(&p.plan.Skipped, t, next, "differs from lost changes; review and repeat them: "+list(merged.Omitted))
 	}

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
 )
 
 // MergeSettings implements entity.RestoreOptions.MergeSettings for the user who restores, which is nil for the appliance.
@@ -55,7 +56,46 @@ func (s *Service) MergeSettings(
 		out.Settings.Origins = nextOrigins(s.store.View(), in.Current, current, next,
 			func(o entity.SettingOrigin) entity.SettingOrigin { return in.Backup.Origin(o.Part) })
 	}
+	out.Settings, out.NeedConsent = restoreConsent(s.store.View(), in, out.Settings, next, backup)
 	return out, nil
+}
+
+// restoreConsent returns a copy of merged, whose values are next. If the restore gives the name of a login provider's
+// tenant to another tenant, the provider takes the backup's consent, or is listed if it differs from the backup's.
+func restoreConsent(
+	view usecase.View, in entity.LostSettings, merged *entity.ClusterSettings, next, backup clustersettings.Values,
+) (_ *entity.ClusterSettings, needConsent []string) {
+	result := *merged
+	result.Origins = slices.Clone(merged.Origins)
+	inBackup := backup.Admissions()
+	for _, a := range next.Admissions() {
+		i := slices.IndexFunc(result.Origins, func(o entity.SettingOrigin) bool { return o.Part == a.Part })
+		switch {
+		case i < 0 || !changesTenant(view, in, a.Tenant, result.Origins[i].Admits):
+		case !in.Distrusted && slices.Contains(inBackup, a):
+			result.Origins[i].Admits = in.Backup.Origin(a.Part).Admits
+		default:
+			needConsent = append(needConsent, a.Part)
+		}
+	}
+	return &result, needConsent
+}
+
+// changesTenant reports whether a provider's entity.SettingOrigin.Admits was decided without the tenant that has the
+// given name after the restore.
+func changesTenant(view usecase.View, in entity.LostSettings, name, admits string) bool {
+	switch admits {
+	case "":
+		return false
+	case entity.AdmitsByConsent:
+		current := view.TenantNamed(name)
+		if current == nil {
+			return true
+		}
+		admits = current.ID
+	}
+	t := in.Tenant(admits)
+	return t == nil || t.Name != name
 }
 
 // omitUnauthorized resets each key of next to its restricted value if neither the user who restores nor the author of

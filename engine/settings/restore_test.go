@@ -62,3 +62,33 @@ func TestRestoreReportsAListThatKeepsAnUnstampedElement(t *testing.T) {
 		t.Errorf("the plan lists %v, want only proxies", got)
 	}
 }
+
+func TestRestoreKeepsTheConsentOfATenantThatTakesAName(t *testing.T) {
+	const part = keyProviders + "[corp]"
+	provider := func(ca string) clustersettings.Values {
+		return clustersettings.Values{keyProviders: []any{map[string]any{"name": "corp", "tenant": "default", "ca": ca}}}
+	}
+	admitting := func(tenant string) *entity.ClusterSettings {
+		return &entity.ClusterSettings{Origins: []entity.SettingOrigin{{Part: part, Admits: tenant}}}
+	}
+	for name, c := range map[string]struct {
+		ca, tenantName, want string
+		warnings             int
+	}{
+		"same entry":            {ca: "a", tenantName: "renamed", want: "restored"},
+		"different entry":       {ca: "b", tenantName: "renamed", want: "replacement", warnings: 1},
+		"tenant keeps its name": {ca: "a", tenantName: "default", want: "replacement"},
+	} {
+		in := entity.LostSettings{
+			Current: admitting("replacement"), Backup: admitting("restored"),
+			Tenant: func(string) *entity.Tenant { return &entity.Tenant{Name: c.tenantName} },
+		}
+		got, warnings := restoreConsent(nil, in, in.Current, provider(c.ca), provider("a"))
+		if got.Origin(part).Admits != c.want || len(warnings) != c.warnings {
+			t.Errorf("%s: got %v and the warnings %q, want it to admit %s", name, got.Origins, warnings, c.want)
+		}
+		if in.Current.Origin(part).Admits != "replacement" {
+			t.Errorf("%s: the stored record was modified", name)
+		}
+	}
+}

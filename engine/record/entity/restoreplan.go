@@ -40,6 +40,8 @@ type MergedSettings struct {
 	Applied, Omitted []string
 	// LocksOut means that no operator can log in with the resulting providers.
 	LocksOut bool
+	// NeedConsent names the login providers that were configured without the consent of their restored tenant.
+	NeedConsent []string
 }
 
 // RestorePlan describes what an in-place restore does.
