@@ -41,6 +41,8 @@ func changeApprovers(txn *memdb.Txn, c command.ChangeApprovers) command.Outcome 
 	}
 	switchesMode := next == nil || cluster.Approvers == nil
 	dropConsents(txn, func(old entity.Consent) bool { return old.Request == id || switchesMode })
+	added := slices.DeleteFunc(slices.Clone(c.Change.Add), cluster.Approvers.Has)
+	dropEarlierRequests(txn, added)
 	return replace(txn, tableCluster, clusterRecord(txn), func(n *entity.Cluster) { n.Approvers = next })
 }
 

@@ -2,6 +2,7 @@ package confirmation
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backups"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -234,7 +236,8 @@ func (s *Service) openApproverChanges(view usecase.View, reader *entity.User, no
 		if c.Change == nil || !c.Open(now) {
 			continue
 		}
-		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == c.Request }); i >= 0 {
+		id := approverRequestID(view, c.Change)
+		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == id }); i >= 0 {
 			list[i].approvedBy, list[i].ExpiresAt = append(list[i].approvedBy, c.By), c.Expiry()
 			continue
 		}
@@ -243,7 +246,7 @@ func (s *Service) openApproverChanges(view usecase.View, reader *entity.User, no
 			resource = "enable " + strings.Join(c.Change.Add, " ")
 		}
 		list = append(list, Request{
-			ID: c.Request, Act: string(rbac.ChangeDualControl), Resource: resource, by: c.By,
+			ID: id, Act: string(rbac.ChangeDualControl), Resource: resource, by: c.By,
 			Details: s.approverDetails(view, reader, c.Change), CreatedAt: c.At, ExpiresAt: c.Expiry(),
 			drop: func(ctx context.Context, by *entity.User) error {
 				_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
@@ -254,6 +257,23 @@ func (s *Service) openApproverChanges(view usecase.View, reader *entity.User, no
 	return list
 }
 
+// approverRequestID returns the ID of a change in the queue. It depends on the credentials of the users to add, so an
+// ID that an approver has verified stops working if one of the accounts changes hands. Password hashes have a secret
+// salt, so the ID does not help to guess a password.
+func approverRequestID(view usecase.View, c *entity.ApproverChange) string {
+	text := []byte(c.String())
+	for _, id := range c.Add {
+		if u := view.User(id); u != nil {
+			text = fmt.Appendf(text, " %q", u.Password)
+			for _, k := range u.Passkeys {
+				text = fmt.Appendf(text, " %x", k.ID)
+			}
+		}
+	}
+	sum := sha256.Sum256(text)
+	return fmt.Sprintf("%s_%x", KindApprovers, sum[:8])
+}
+
 func (s *Service) approverDetails(view usecase.View, reader *entity.User, c *entity.ApproverChange) (lines []string) {
 	if c.Disable {
 		return []string{"stops recording approvers, so an operator may be able to act alone"}
@@ -262,11 +282,16 @@ func (s *Service) approverDetails(view usecase.View, reader *entity.User, c *ent
 	if len(c.Remove) > 0 {
 		verb = "removes"
 	}
+	visible := func(tenant string) bool { return s.base.NamesVisible(reader, tenant) }
 	for _, id := range slices.Concat(c.Add, c.Remove) {
-		if u := view.User(id); u != nil && s.base.NamesVisible(reader, u.Tenant) {
+		u := view.User(id)
+		if u != nil && visible(u.Tenant) {
 			id = u.Name + " (" + id + ")"
 		}
 		lines = append(lines, verb+" the approver "+id)
+		if u != nil && len(c.Add) > 0 {
+			lines = append(lines, nodes.DescribeAccountControl(view, u, visible)...)
+		}
 	}
 	return lines
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -50,7 +51,7 @@ func (s *Service) ChangeDualControl(
 		if cmd.By = by.ID; !p.SatisfiedFor(change.ID(), nil, by) {
 			r.Cause = "asked"
 			waiting = nodes.SecondApproverError(p, by, "changing dual control", by.Name+" has requested it, and "+
-				"another approver must run the same command within 24 hours.")
+				"another approver must run the same command within 24 hours."+s.describeNominees(c, view, change))
 		}
 		return cmd, nil
 	})
@@ -61,6 +62,17 @@ func (s *Service) ChangeDualControl(
 		return nil, err
 	}
 	return s.DualControlStatus(s.base.NameFilter(c)), nil
+}
+
+// describeNominees returns a sentence for each other user who could hold an account that the change adds.
+func (s *Service) describeNominees(c *usecase.Call, view usecase.View, change *entity.ApproverChange) string {
+	var text strings.Builder
+	for _, id := range change.Add {
+		for _, line := range nodes.DescribeAccountControl(view, view.User(id), s.base.NameFilter(c)) {
+			text.WriteString(" Note: " + line + ".")
+		}
+	}
+	return text.String()
 }
 
 func approverChange(

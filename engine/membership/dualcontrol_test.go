@@ -281,6 +281,62 @@ func TestPasswordResetCancelsANomination(t *testing.T) {
 	w.Check(w.change("bob", "add", "carol"))
 }
 
+func TestStatusReportsTheFirstUsersSecondAccount(t *testing.T) {
+	t.Parallel()
+	w := newTeam(t, "ann", "bob")
+	w.wantAlone()
+	status := w.status()
+	for _, text := range []string{status.Summary, strings.Join(status.EmergencyRoutes, " ")} {
+		if !strings.Contains(text, "first user") {
+			t.Errorf("%q omits the first user's second account", text)
+		}
+	}
+}
+
+// newNomination returns a team whose approvers are ann and bob, and in which ann has invited carol.
+func newNomination(t *testing.T) *team {
+	w := newTeam(t, "ann")
+	w.Check(w.invite("ann", "bob"))
+	w.Check(w.invite("ann", "carol"))
+	w.Check(w.change("ann", "enable", "ann", "bob"))
+	return w
+}
+
+func TestRequestFromBeforeBecomingAnApproverDoesNotCount(t *testing.T) {
+	t.Parallel()
+	w := newNomination(t)
+	change, err := w.request("carol")
+	w.Check(err)
+	testbed.WantError(t, w.change("carol", "disable"), fault.Forbidden, "second approver")
+	testbed.WantError(t, w.change("ann", "add", "carol"), fault.Forbidden, "second approver")
+	w.Check(w.change("bob", "add", "carol"))
+	if w.approve("ann", change.Request) == nil {
+		t.Error("ann completed the settings request alone")
+	}
+	testbed.WantError(t, w.change("ann", "disable"), fault.Forbidden, "second approver")
+}
+
+func TestNominationShowsAPasswordReset(t *testing.T) {
+	t.Parallel()
+	w := newNomination(t)
+	nominate := func() (id, details string) {
+		testbed.WantError(t, w.change("ann", "add", "carol"), fault.Forbidden, "second approver")
+		list, err := w.Engine.Confirmation.ClusterRequests(t.Context(), w.as("bob"))
+		w.Check(err)
+		if len(list) != 1 {
+			t.Fatalf("got %d requests, want 1", len(list))
+		}
+		return list[0].ID, strings.Join(list[0].Details, "; ")
+	}
+	verified, _ := nominate()
+	w.Check(w.reset("ann", "carol"))
+	const warning = "ann set the current password of carol"
+	if id, details := nominate(); id == verified || !strings.Contains(details, warning) {
+		t.Errorf("request %s, formerly %s, hides the reset: %s", id, verified, details)
+	}
+	testbed.WantError(t, w.change("ann", "add", "carol"), fault.Forbidden, warning)
+}
+
 func TestServiceUserStandsForItsIssuer(t *testing.T) {
 	t.Parallel()
 	w := newTeam(t, "ann", "bob", "outsider")

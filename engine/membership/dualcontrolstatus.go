@@ -47,12 +47,16 @@ func (s *Service) DualControlStatus(visible func(tenant string) bool) *DualContr
 		status.Mode = "inferred"
 		status.EmergencyRoutes = []string{
 			"An operator who disables the other operators, or resets their passwords, can act alone one day later.",
+			"A tenant's first user can invite a second operator account, request with it and approve the request. " +
+				"Recording approvers prevents this.",
 		}
 	}
 	status.EmergencyRoutes = append(status.EmergencyRoutes, hostRoute)
 	status.Summary = "in force: no operator can act alone"
 	if n := len(status.ActingAlone); n > 0 {
 		status.Summary = "not in force: " + countOperators(n) + " can act alone"
+	} else if status.Mode == "inferred" {
+		status.Summary += ", except a tenant's first user through a second account"
 	}
 	if p.Recorded() && len(status.Approvers) < 2 && len(status.ActingAlone) == 0 {
 		status.Summary += ", but fewer than two approvers are left"

@@ -78,6 +78,31 @@ func RecordFirstApproval(
 		"theirs within 24 hours.")
 }
 
+// DescribeAccountControl names the other users who could have logged in as u, who is to become an approver. It
+// identifies a user by name if visible allows the user's tenant, and otherwise by ID.
+func DescribeAccountControl(view usecase.View, u *entity.User, visible func(tenant string) bool) (lines []string) {
+	name := func(id string) string {
+		if o := view.User(id); o != nil && visible(o.Tenant) {
+			return o.Name
+		}
+		return id
+	}
+	account := name(u.ID)
+	if u.PasswordBy != "" {
+		lines = append(lines, name(u.PasswordBy)+" set the current password of "+account)
+	}
+	for _, c := range u.Controls {
+		switch {
+		case c.User == u.PasswordBy:
+		case c.Made:
+			lines = append(lines, name(c.User)+" created, invited or appointed "+account+", directly or indirectly")
+		default:
+			lines = append(lines, name(c.User)+" reset the login of "+account+", and may still hold the account")
+		}
+	}
+	return lines
+}
+
 // DescribeOffboarding describes how disabling u affects dual control. It returns "" if u does not count toward it.
 func DescribeOffboarding(view usecase.View, u *entity.User, at int64) string {
 	if !u.MayApprove() {

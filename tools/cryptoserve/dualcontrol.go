@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,9 @@ import (
 
 func (a *app) dualControlCommand() *cobra.Command {
 	change := func(cmd *cobra.Command, users []string) error {
+		if err := a.confirmNominees(cmd); err != nil {
+			return err
+		}
 		return a.changeDualControl(cmd, wire.DualControlChange{Action: cmd.Name(), Users: users})
 	}
 	const guarded = "\n\nUnder dual control, a second approver must run the same command within 24 hours."
@@ -42,7 +46,57 @@ an owner.` + guarded,
 	})
 }
 
+// confirmNominees shows the pending requests that an add or enable command may complete, whose details name the users
+// who could hold each account. It then asks for confirmation. Without a terminal, it does nothing.
+func (a *app) confirmNominees(cmd *cobra.Command) error {
+	action := cmd.Name()
+	if action != "add" && action != "enable" || !isTerminal(a.stdin) {
+		return nil
+	}
+	list, err := call(cmd.Context(), a, (*client.Client).ClusterRequests)
+	if err != nil {
+		return err
+	}
+	var details []string
+	for _, r := range list.Requests {
+		if r.Kind == "approvers" && strings.HasPrefix(r.Resource, action+" ") {
+			details = append(details, "pending request "+r.ID+" by "+r.Requester+":")
+			details = append(details, r.Details...)
+		}
+	}
+	if len(details) == 0 {
+		return nil
+	}
+	operationPlanText(a.stderr, &wire.ActPlan{Effects: details})
+	return a.promptForWord(cmd.Context(), action)
+}
+
+// namedApprover matches the detail that has an approver's name and ID.
+var namedApprover = regexp.MustCompile(`^(?:adds|removes) the approver (.+) \((\S+)\)$`)
+
+// readableResource returns a request's resource for display. In a change of the approvers, names replace the user IDs.
+func readableResource(id, resource string, details []string) string {
+	if !strings.HasPrefix(id, "approvers_") {
+		return resource
+	}
+	names := map[string]string{}
+	for _, detail := range details {
+		if m := namedApprover.FindStringSubmatch(detail); m != nil {
+			names[m[2]] = m[1]
+		}
+	}
+	words := strings.Fields(resource)
+	for i, word := range words {
+		words[i] = cmp.Or(names[word], word)
+	}
+	return strings.Join(words, " ")
+}
+
 func (a *app) approveApprovers(cmd *cobra.Command, r *wire.ClusterRequest) error {
+	// The ID changes if an account changes hands, which may have happened during the prompt.
+	if _, err := call(cmd.Context(), a, withArg(findClusterRequest, r.ID)); err != nil {
+		return err
+	}
 	return a.changeDualControl(cmd, r.DualControlChange())
 }
 

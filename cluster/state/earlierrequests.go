@@ -1,0 +1,59 @@
+package state
+
+import (
+	"slices"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/entity"
+)
+
+// dropEarlierRequests withdraws the pending requests of new approvers, and of the service users that they control.
+// Another user may have held the account when it made them, so they must not count as an approver's consent.
+func dropEarlierRequests(txn *memdb.Txn, added []string) {
+	stale := func(id string) bool {
+		if id == "" {
+			return false
+		}
+		u := first[entity.User](txn, tableUsers, indexID, id)
+		return slices.Contains(added, id) || u != nil && u.Service && slices.ContainsFunc(added, u.ControlledBy)
+	}
+	dropConsents(txn, func(c entity.Consent) bool { return stale(c.By) })
+	if r := settingsRequestOf(txn); r != nil && stale(r.Settings.ChangedBy) {
+		drop(txn, tableSettingsRequests, r)
+	}
+	dropWhere(txn, tableJoinCodes, func(i *entity.JoinInvitation) bool { return stale(i.CreatedBy) }, indexID)
+	for _, j := range all[entity.Join](txn, tableJoins, indexID) {
+		if j.State == entity.JoinWaiting && stale(j.InvitedBy) { // two approvers can still admit the node
+			replace(txn, tableJoins, j, func(n *entity.Join) { n.InvitedBy = "" })
+		}
+	}
+	for _, r := range all[entity.BackupRun](txn, tableBackupRuns, indexID) {
+		if r.RejectedBy == "" && stale(r.AskedBy) {
+			replace(txn, tableBackupRuns, r, func(n *entity.BackupRun) { n.RejectedBy = applianceActor })
+		}
+	}
+	for _, m := range all[entity.MasterKey](txn, tableMasterKeys, indexID) {
+		if stale(m.RetireBy) {
+			replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
+				n.RetireBy, n.RetireAskedAt, n.Abandon = "", 0, false
+			})
+		}
+	}
+	dropDismissalRequests(txn, func(r entity.DismissalRequest) bool { return stale(r.By) })
+}
+
+func dropDismissalRequests(txn *memdb.Txn, which func(entity.DismissalRequest) bool) {
+	cluster := clusterRecord(txn)
+	if cluster.BackupReview == nil || !slices.ContainsFunc(cluster.BackupReview.Requests, which) {
+		return
+	}
+	review := *cluster.BackupReview
+	review.Revision++ // so that a concurrent edit cannot bring them back
+	review.Requests = nil
+	for _, r := range cluster.BackupReview.Requests {
+		if !which(r) {
+			review.Requests = append(review.Requests, r)
+		}
+	}
+	replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.BackupReview = &review })
+}

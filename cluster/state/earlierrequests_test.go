@@ -1,0 +1,42 @@
+package state
+
+import (
+	"testing"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/entity"
+)
+
+func TestEarlierRequestsOfANewApproverAreDropped(t *testing.T) {
+	added, other := statetest.UserID("ten-a", 1), statetest.UserID("ten-a", 2)
+	for by, kept := range map[string]bool{added: false, other: true} {
+		db := worldAtProtocol(t, 6)
+		invitation, join := statetest.NewJoinInvitation(7, 100, 200).Invitation, statetest.NewJoin(8, 100, 200).Join
+		invitation.CreatedBy, join.InvitedBy = by, by
+		edit(db, func(txn *memdb.Txn) {
+			put(txn, tableJoinCodes, &invitation)
+			put(txn, tableJoins, &join)
+			put(txn, tableBackupRuns, &entity.BackupRun{ID: "run-9", At: 100, Restore: true, AskedBy: by})
+			put(txn, tableMasterKeys, &entity.MasterKey{Generation: 9, RetireBy: by, RetireAskedAt: 100})
+			replace(txn, tableCluster, clusterRecord(txn), func(n *entity.Cluster) {
+				n.Consents = []entity.Consent{{Request: "request", By: by, At: 100}}
+				n.BackupReview = &entity.BackupReview{Requests: []entity.DismissalRequest{{ID: "b", By: by, At: 100}}}
+			})
+			dropEarlierRequests(txn, []string{added})
+		})
+		txn := db.Txn(false)
+		for kind, counts := range map[string]bool{
+			"invitation": first[entity.JoinInvitation](txn, tableJoinCodes, indexID, invitation.ID) != nil,
+			"join":       first[entity.Join](txn, tableJoins, indexID, join.ID).InvitedBy != "",
+			"restore":    first[entity.BackupRun](txn, tableBackupRuns, indexID, "run-9").RejectedBy == "",
+			"retirement": masterKeyOf(txn, 9).RetireBy != "",
+			"consent":    len(clusterRecord(txn).Consents) > 0,
+			"dismissal":  len(clusterRecord(txn).BackupReview.Requests) > 0,
+		} {
+			if counts != kept {
+				t.Errorf("the %s of %s counts: %t, want %t", kind, by, counts, kept)
+			}
+		}
+	}
+}
