@@ -42,6 +42,24 @@ func dropEarlierRequests(txn *memdb.Txn, added []string) {
 	dropDismissalRequests(txn, func(r entity.DismissalRequest) bool { return stale(r.By) })
 }
 
+// distrustEarlierCredentials covers the service users to which new approvers have issued credentials. Whoever created
+// an approver's account may have held it at that time, and so counts as an issuer too.
+func distrustEarlierCredentials(txn *memdb.Txn, added []string) {
+	issuedByAdded := func(c entity.Control) bool { return !c.Made && slices.Contains(added, c.User) }
+	for _, u := range all[entity.User](txn, tableUsers, indexID) {
+		if !u.Service || !slices.ContainsFunc(u.Controls, issuedByAdded) {
+			continue
+		}
+		controls := slices.Clone(u.Controls)
+		for i := range controls {
+			controls[i].Made = false
+		}
+		if !slices.Equal(controls, u.Controls) {
+			replace(txn, tableUsers, u, func(n *entity.User) { n.Controls = controls })
+		}
+	}
+}
+
 func dropDismissalRequests(txn *memdb.Txn, which func(entity.DismissalRequest) bool) {
 	cluster := clusterRecord(txn)
 	if cluster.BackupReview == nil || !slices.ContainsFunc(cluster.BackupReview.Requests, which) {

@@ -40,3 +40,23 @@ func TestEarlierRequestsOfANewApproverAreDropped(t *testing.T) {
 		}
 	}
 }
+
+// Ann may have issued the credential through the account that she created for Carol.
+func TestEarlierCredentialsOfANewApproverCountForTheAccountsCreator(t *testing.T) {
+	ann, carol := statetest.UserID("ten-a", 1), statetest.UserID("ten-a", 2)
+	for added, onlyCreator := range map[string]bool{carol: false, "another": true} {
+		db := worldAtProtocol(t, 6)
+		service := &entity.User{
+			ID: "user-service", Tenant: "ten-a", Name: "deploy", Service: true,
+			Controls: []entity.Control{{User: carol}, {User: ann, Made: true}},
+		}
+		edit(db, func(txn *memdb.Txn) {
+			put(txn, tableUsers, service)
+			distrustEarlierCredentials(txn, []string{added})
+		})
+		got := first[entity.User](db.Txn(false), tableUsers, indexID, service.ID).Controls
+		if got[1].Made != onlyCreator {
+			t.Errorf("after adding %s, the controls are %v", added, got)
+		}
+	}
+}

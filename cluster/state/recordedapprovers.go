@@ -43,6 +43,7 @@ func changeApprovers(txn *memdb.Txn, c command.ChangeApprovers) command.Outcome 
 	dropConsents(txn, func(old entity.Consent) bool { return old.Request == id || switchesMode })
 	added := slices.DeleteFunc(slices.Clone(c.Change.Add), cluster.Approvers.Has)
 	dropEarlierRequests(txn, added)
+	distrustEarlierCredentials(txn, added)
 	return replace(txn, tableCluster, clusterRecord(txn), func(n *entity.Cluster) { n.Approvers = next })
 }
 
