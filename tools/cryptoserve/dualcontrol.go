@@ -59,7 +59,8 @@ func (a *app) confirmNominees(cmd *cobra.Command) error {
 	}
 	var details []string
 	for _, r := range list.Requests {
-		if r.Kind == "approvers" && strings.HasPrefix(r.Resource, action+" ") {
+		nominates := strings.HasPrefix(r.Resource, "add ") || strings.HasPrefix(r.Resource, "enable ")
+		if r.Kind == "approvers" && nominates { // either command completes both
 			details = append(details, "pending request "+r.ID+" by "+r.Requester+":")
 			details = append(details, r.Details...)
 		}

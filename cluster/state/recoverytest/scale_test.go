@@ -25,6 +25,7 @@ var proportionalCommands = map[string]string{
 	"ContainNode":        "revokes every session",
 	"ContainUser":        "judges every credential by the rules that also produce the incident report",
 	"RetireMasterKey":    "verifies that no record needs the key before it is destroyed",
+	"ChangeApprovers":    "finds the service users to which a new approver has issued credentials",
 }
 
 const (
