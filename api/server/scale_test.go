@@ -32,6 +32,7 @@ var proportionalOperations = map[string][]string{
 	"deletes the records":                                   {"deleteIssuer", "deleteSecretStore"},
 	"judges every credential":                               {"containPerson", "containNode"},
 	"checks every user for a lockout":                       {"changeClusterSettings", "approveClusterSettings", "adoptClusterSettings"},
+	"finds the service users of a new approver":             {"changeDualControl"},
 	"compares a wildcard with all of the issuer's bindings": {"createBinding"},
 
 	"counts the records under each master key": {

@@ -69,7 +69,8 @@ var specialTriggers = map[string]map[int]trigger{
 	"messageKey":     {204: withoutMessageKeys},
 	"openMessageKey": {204: withoutMessageKeys},
 
-	"waiveStandbys": {404: replaceInBody(`"generation":2`, `"generation":99`)},
+	"waiveStandbys":        {404: replaceInBody(`"generation":2`, `"generation":99`)},
+	"rejectClusterRequest": {404: replaceInBody("<.request>", "dismissal_unknown")},
 
 	"whoAmI": {403: asApplication},
 	"logout": {403: asApplication},
