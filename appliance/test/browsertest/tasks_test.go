@@ -279,6 +279,8 @@ func (w *workday) useSecret() {
 	b.fillIn("name", "shop")
 	b.follow("Create store", "Applications", "till", "Add grant")
 	b.fillIn("context", "shop/*")
+	// The picker's note moves the boxes, so a click at that moment would miss.
+	until(b.t, "the picker's note", func() bool { return strings.Contains(b.pageText(), "No matching names.") })
 	for _, toggle := range []string{"encrypt", "decrypt", "read", "write"} {
 		b.check("may", toggle)
 	}
