@@ -98,14 +98,15 @@ func runProbes(ctx context.Context, list []probe) []clustersettings.Probe {
 }
 
 func (p probe) run(ctx context.Context) (result clustersettings.ProbeResult, detail string) {
+	slots := probeSlots
 	select {
-	case probeSlots <- struct{}{}:
+	case slots <- struct{}{}:
 	case <-ctx.Done():
 		return clustersettings.NotChecked, "too many checks are in progress; retry"
 	}
 	done := make(chan error, 1)
 	go func() {
-		defer func() { <-probeSlots }()
+		defer func() { <-slots }()
 		done <- p.check(ctx)
 	}()
 	select {
