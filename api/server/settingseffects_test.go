@@ -132,11 +132,16 @@ func acmeProvider(more string) string {
 // allow replaces the list of providers that acme allows.
 func (f *fixture) allow(list string) {
 	f.tb.Helper()
+	f.expectAllow(list, http.StatusOK)
+}
+
+func (f *fixture) expectAllow(list string, status int, texts ...string) {
+	f.tb.Helper()
 	view := f.State.View()
 	body := fmt.Sprintf(`{"address_rate":%[1]s,"subject_rate":%[1]s,"context_rate":%[1]s,"approvals":[],`+
 		`"destroy_wait_days":0,"revision":%[2]d,"allowed_providers":[%[3]s]}`,
 		`{"per_second":0,"burst":0}`, view.TenantNamed("acme").EffectiveSettings().Revision, list)
-	f.expectSettings(acmeOwner, "PUT /api/v1/settings "+body, http.StatusOK, view.ClusterSettings().CurrentRevision())
+	f.expectSettings(acmeOwner, "PUT /api/v1/settings "+body, status, view.ClusterSettings().CurrentRevision(), texts...)
 }
 
 // providerID returns the quoted ID in the response to a request.
@@ -169,6 +174,9 @@ func TestAProviderNeedsItsTenantsConsent(t *testing.T) {
 		t.Error("an allowed provider admits nobody")
 	}
 	f.allow("")
+	if f.State.View().Session(sha256.Sum256([]byte("robin"))) != nil {
+		t.Error("a session outlives the consent")
+	}
 	if f.entersAcme("sam") {
 		t.Error("a provider admits users after the consent was withdrawn")
 	}
@@ -281,6 +289,10 @@ func TestWorkloadDiscoveryNeedsConsent(t *testing.T) {
 	f.allow(f.providerID(alice, discovery("b")))
 	f.expectSettings(alice, discovery("b"), http.StatusOK, 2)
 	f.expectSettings(acmeOwner, "GET /api/v1/settings", http.StatusOK, 2, `"providers":["workload/a/bindings/`)
+
+	f.expectAllow("", http.StatusConflict, "cryptoserve issuer remove a")
+	f.Apply(command.DeleteIssuer{Tenant: f.State.View().TenantNamed("acme").ID, Issuer: "issuer_0123456789abcdef"})
+	f.allow("")
 }
 
 func TestAnIncidentPlanListsTheUsersSettings(t *testing.T) {

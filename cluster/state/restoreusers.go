@@ -22,6 +22,9 @@ func tenantRecovery() recovery[entity.Tenant] {
 		lost:   restoreTenant,
 		keep:   keepOfTenant,
 		both:   mergeTenant,
+		replaced: func(txn *memdb.Txn, old, next *entity.Tenant) {
+			endUnconsentedSessions(txn, old, next.EffectiveSettings())
+		},
 		revoked: func(p *planner, r *entity.Tenant) {
 			next := *r
 			next.Status, next.DeleteAt = entity.Disabled, cmp.Or(r.DeleteAt, p.deadline(r.ID))

@@ -127,5 +127,19 @@ func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {
 	case c.Settings.Revision != t.EffectiveSettings().Revision+1:
 		return rejection(fault.Conflict, "the settings were changed in between: read them again")
 	}
+	endUnconsentedSessions(txn, t, &c.Settings)
 	return replace(txn, tableTenants, t, func(n *entity.Tenant) { n.Settings = &c.Settings })
+}
+
+// endUnconsentedSessions revokes the sessions of a tenant's federated users if its next settings withdraw the consent to
+// any provider, because the session of a device login names no provider. Owners can log in without consent.
+func endUnconsentedSessions(txn *memdb.Txn, t *entity.Tenant, next *entity.Settings) {
+	if len(without(t.EffectiveSettings().AllowedProviders, next.AllowedProviders)) == 0 {
+		return
+	}
+	for _, u := range all[entity.User](txn, tableUsers, indexName+"_prefix", t.ID) {
+		if u.Issuer != "" && !u.Has(entity.Owner) {
+			revokeSessions(txn, u.ID, [32]byte{})
+		}
+	}
 }

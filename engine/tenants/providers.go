@@ -20,13 +20,9 @@ func (s *Service) Providers(tenant string, running map[string]users.ProviderRule
 	if t == nil {
 		return nil
 	}
-	var values clustersettings.Values
-	if record := view.ClusterSettings(); record != nil {
-		values, _ = clustersettings.Decode(record.Values) // the nodes cannot use such values either
-	}
 	listed := map[string]bool{}
-	for _, a := range values.Admissions() {
-		if a.Tenant == t.Name || a.Issuer != "" && usesDiscovery(view, tenant, a.Issuer) {
+	for _, a := range admissions(view) {
+		if a.Tenant == t.Name || discoveringIssuer(view, tenant, a) != nil {
 			list, listed[a.Part] = append(list, a.ID), true
 		}
 	}
@@ -39,14 +35,41 @@ func (s *Service) Providers(tenant string, running map[string]users.ProviderRule
 	return list
 }
 
-// usesDiscovery reports whether a tenant trusts the keys that the nodes fetch from the issuer at a URL.
-func usesDiscovery(view usecase.View, tenant, url string) bool {
-	for issuer := range view.IssuersOf(url) {
+func admissions(view usecase.View) []clustersettings.Admission {
+	record := view.ClusterSettings()
+	if record == nil {
+		return nil
+	}
+	values, _ := clustersettings.Decode(record.Values) // the nodes cannot use such values either
+	return values.Admissions()
+}
+
+// discoveringIssuer returns an issuer of the tenant that takes its keys from a workload discovery entry, or nil.
+func discoveringIssuer(view usecase.View, tenant string, a clustersettings.Admission) *entity.WorkloadIssuer {
+	if a.Issuer == "" {
+		return nil
+	}
+	for issuer := range view.IssuersOf(a.Issuer) {
 		if issuer.Tenant == tenant && issuer.UsesDiscovery() {
-			return true
+			return issuer
 		}
 	}
-	return false
+	return nil
+}
+
+// checkWithdrawals rejects the withdrawal of a workload discovery entry that the tenant uses, which would stop no
+// workload: the tenant's issuer is what trusts the entry.
+func checkWithdrawals(view usecase.View, tenant string, now, next *entity.Settings) error {
+	for _, a := range admissions(view) {
+		if !slices.Contains(now.AllowedProviders, a.ID) || slices.Contains(next.AllowedProviders, a.ID) {
+			continue
+		}
+		if issuer := discoveringIssuer(view, tenant, a); issuer != nil {
+			return fault.New(fault.Conflict, "engine.settings", "an issuer takes its keys from "+a.ID+"; first give "+
+				"it static keys, or run 'cryptoserve issuer remove "+issuer.Name+"'")
+		}
+	}
+	return nil
 }
 
 // resolveAllowedProviders keeps the stored list if the request omits it, so that an older client cannot reset it.

@@ -62,6 +62,9 @@ func (s *Service) ChangeSettings(
 		if err := s.resolveAllowedProviders(tenant.Record().EffectiveSettings(), &next); err != nil {
 			return nil, err
 		}
+		if err := checkWithdrawals(s.store.View(), c.Subject.Tenant, tenant.Record().EffectiveSettings(), &next); err != nil {
+			return nil, err
+		}
 		if slices.Contains(omitted, OmittedTransitFormat) {
 			next.ForbidTransitFormat = tenant.Record().EffectiveSettings().ForbidTransitFormat
 		}

@@ -134,13 +134,23 @@ func (s *Service) signIn(
 		case !admitted && !user.Has(entity.Owner): // the mapping has demoted the owner
 			return signInDenied(causeConsent)
 		}
-		info, err = s.startSession(ctx, c, r, user, principal.Provider, session)
-		return err
+		if info, err = s.startSession(ctx, c, r, user, principal.Provider, session); err != nil {
+			return err
+		}
+		return s.recheckConsent(ctx, c, &info, principal)
 	})
 	if err != nil {
 		return SessionInfo{}, err
 	}
 	return info, nil
+}
+
+// recheckConsent revokes a new session if the tenant withdrew its consent during the login.
+func (s *Service) recheckConsent(ctx context.Context, c *usecase.Call, info *SessionInfo, principal *Identity) error {
+	if info.User.Has(entity.Owner) || admitsProvider(s.store.View(), info.Tenant, principal) {
+		return nil
+	}
+	return cmp.Or(s.base.Commit(ctx, c, command.EndSession{Hash: info.Record.Hash}), signInDenied(causeConsent))
 }
 
 // admitsProvider reports whether a provider may admit users to a tenant and assign roles. It needs no consent while the

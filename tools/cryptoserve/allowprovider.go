@@ -36,6 +36,6 @@ Whoever controls those servers can log in with those roles, and as any of their 
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason, shown to approvers")
-	cmd.Flags().BoolVar(&remove, "remove", false, "withdraw the consent")
+	cmd.Flags().BoolVar(&remove, "remove", false, "withdraw the consent, and end federated users' sessions")
 	return cmd
 }

@@ -1,0 +1,46 @@
+package state
+
+import (
+	"testing"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+)
+
+func TestWithdrawnConsentEndsSessions(t *testing.T) {
+	allow := func(db *memdb.MemDB, providers ...string) {
+		settings := *tenantA(db).Record().EffectiveSettings()
+		settings.AllowedProviders = providers
+		settings.Revision++
+		mustApply(t, db, command.ChangeSettings{Tenant: "ten-a", Settings: settings})
+	}
+	logIn := func(db *memdb.MemDB) {
+		for i, role := range []entity.Role{entity.Owner, entity.Admin} {
+			id := string(role)
+			mustApply(t, db, command.CreateUser{User: entity.User{
+				ID: id, Tenant: "ten-a", Name: "sso-" + id, Status: entity.Enabled, CreatedAt: 50,
+				Roles: []entity.Role{role}, Issuer: "ldap:corp", Subject: id,
+			}}, command.CreateSession{Session: entity.Session{
+				Hash: [32]byte(statetest.Fill(32, byte(90+i))), User: id, Tenant: "ten-a", CreatedAt: 50, ExpiresAt: 1 << 50,
+			}})
+		}
+	}
+	db := stampedWorld(t)
+	allow(db, "corp")
+	site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
+	logIn(site)
+	allow(site, "corp", "partner")
+	if len(tenantA(site).Sessions("admin")) != 1 {
+		t.Fatal("another consent ended a session")
+	}
+	allow(db)
+	restored := restoredDB(t, takeBackup(t, db), site)
+	allow(site, "partner")
+	for name, db := range map[string]*memdb.MemDB{"directly": site, "by a restore": restored} {
+		if len(tenantA(db).Sessions("admin")) != 0 || len(tenantA(db).Sessions("owner")) != 1 {
+			t.Errorf("withdrawn %s: want only the owner's session to remain", name)
+		}
+	}
+}
