@@ -49,6 +49,9 @@ func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
 		if current != nil && !o.lostChanges() {
 			continue
 		}
+		if slices.ContainsFunc(backup.Origin(part.Name).Users, p.containedHere) {
+			lost.Distrusted = true
+		}
 		if lost.Parts[part.Name], stamps[part.Name] = false, part.Changed; changed && o == diverged {
 			lost.Parts[part.Name], stamps[part.Name] = true, p.now
 		}

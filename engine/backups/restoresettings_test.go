@@ -90,3 +90,47 @@ func TestRestoreOfSettingsNeedsTheRolesOfTheirEffects(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreTakesNoProviderFromAnUnauthorizedAuthor(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	k := testbed.NewRecoveryFixture(t, func(c *engine.Config) { c.Settings.Nodes = &enginetest.Peers{} })
+	author := k.UserNamed("author", entity.Owner, entity.Operator)
+	setCA := func(ca string) *entity.ClusterSettings {
+		set := map[string]any{
+			"sign_in.providers":           []any{map[string]any{"name": "corp", "ca": ca}},
+			"workload_identity.discovery": []any{map[string]any{"issuer": "https://a", "ca": ca}},
+		}
+		options := settings.SettingsOptions{Confirm: true}
+		k.Check(testbed.Second(k.Engine.Settings.ChangeClusterSettings(ctx, author, set, nil, options)))
+		return k.Store.View().ClusterSettings()
+	}
+	older := setCA("older")
+	backup := setCA("lost")
+	parts := map[string]bool{}
+	for _, part := range backup.Parts {
+		parts[part.Name] = false
+	}
+	owner := k.Store.View().User(author.Subject.ID)
+	for name, c := range map[string]struct {
+		by         *entity.User
+		distrusted bool
+		taken      int
+	}{
+		"an owner restores":      {by: owner, taken: 2},
+		"an operator restores":   {by: &entity.User{Roles: []entity.Role{entity.Operator}}},
+		"the author was revoked": {by: owner, distrusted: true},
+	} {
+		for _, current := range []*entity.ClusterSettings{older, nil} {
+			got, err := k.Engine.Settings.MergeSettings(ctx, c.by, entity.LostSettings{
+				Current: current, Backup: backup, Parts: parts, Distrusted: c.distrusted,
+				Tenant: func(string) *entity.Tenant { return nil },
+			})
+			k.Check(err)
+			values := string(got.Settings.Values)
+			if strings.Count(values, "lost") != c.taken || strings.Contains(values, "older") || len(got.Omitted) != 2-c.taken {
+				t.Errorf("%s: got %s, and omitted %q", name, values, got.Omitted)
+			}
+		}
+	}
+}

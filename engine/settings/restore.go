@@ -26,12 +26,11 @@ func (s *Service) MergeSettings(
 	}
 	next := current.Recover(backup, in.Parts)
 	restricted := current.Restrict(backup, in.Parts)
-	if by != nil {
-		s.omitUnauthorized(by, in, restricted, next)
-	}
+	s.omitUnauthorized(by, in, restricted, next)
 	if in.Distrusted || s.rejects(ctx, next) {
 		next = restricted
 	}
+	s.removeUntrustedEntries(by, in, current, next)
 	// Without a base URL, required passkeys are not enforced and nodes reject single sign-on.
 	_, lostURL := in.Parts[keyBaseURL]
 	if (lostURL || slices.Contains(current.Changed(next), keyProviders)) &&
@@ -98,17 +97,32 @@ func changesTenant(view usecase.View, in entity.LostSettings, name, admits strin
 	return t == nil || t.Name != name
 }
 
-// omitUnauthorized resets each key of next to its restricted value if neither the user who restores nor the author of
-// the lost change has the roles for its effects. As with an approval, the author's roles count while they last.
+// mayRepeat reports whether the user who restores, or the author of a lost change, has the roles for its effect. As
+// with an approval, the author's roles count while they last. The appliance, which is nil, has all roles.
+func mayRepeat(by *entity.User, in entity.LostSettings, e effect) bool {
+	author := in.Backup.ChangedBy
+	if users := in.Backup.Origin(e.part).Users; len(users) > 0 {
+		author = users[len(users)-1]
+	}
+	may := func(u *entity.User) bool { return checkRoles(u, []effect{e}) == nil }
+	return by == nil || author == "" || may(by) ||
+		slices.ContainsFunc(in.Operators, func(u *entity.User) bool { return u.ID == author && may(u) })
+}
+
+// removeUntrustedEntries removes from next each provider and issuer whose lost change cannot be repeated. The current
+// entry does not stay either, because the change may have narrowed it.
+func (s *Service) removeUntrustedEntries(by *entity.User, in entity.LostSettings, current, next clustersettings.Values) {
+	for _, e := range effectsOf(s.store.View(), current, next, nil) {
+		if e.kind == admits && (in.Distrusted || !mayRepeat(by, in, e)) {
+			next.RemoveEntry(e.part)
+		}
+	}
+}
+
+// omitUnauthorized resets each key of next to its restricted value if its lost change cannot be repeated.
 func (s *Service) omitUnauthorized(by *entity.User, in entity.LostSettings, restricted, next clustersettings.Values) {
 	for _, e := range effectsOf(s.store.View(), restricted, next, nil) {
-		author := in.Backup.ChangedBy
-		if users := in.Backup.Origin(e.part).Users; len(users) > 0 {
-			author = users[len(users)-1]
-		}
-		may := func(u *entity.User) bool { return checkRoles(u, []effect{e}) == nil }
-		if author == "" || may(by) ||
-			slices.ContainsFunc(in.Operators, func(u *entity.User) bool { return u.ID == author && may(u) }) {
+		if mayRepeat(by, in, e) {
 			continue
 		}
 		key, _, _ := strings.Cut(e.part, "[")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // A part is the unit in which a restore tracks changes: a key, or an element of a list, such as
@@ -38,6 +39,15 @@ func elements(key string, value any) (parts []string, values map[string]any) {
 		parts, values[part] = append(parts, part), item
 	}
 	return parts, values
+}
+
+// RemoveEntry removes a part from its list. It does nothing if the part is a key, or is missing.
+func (v Values) RemoveEntry(part string) {
+	key, _, _ := strings.Cut(part, "[")
+	parts, _ := elements(key, v[key])
+	if i := slices.Index(parts, part); i >= 0 {
+		v[key] = slices.Delete(slices.Clone(v[key].([]any)), i, i+1)
+	}
 }
 
 // ChangedParts returns the sorted parts that differ between v and next.
