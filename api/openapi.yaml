@@ -10663,6 +10663,12 @@ components:
           maxItems: 32
           description: "User IDs, or names in the caller's tenant. Empty for disable."
           items: { type: string, maxLength: 64 }
+        request:
+          type: string
+          maxLength: 64
+          description: >-
+            The ID of the pending request that this approves. Required to complete the addition of an account whose
+            login another user has reset.
     DualControl:
       type: object
       description: Who can complete a join, a restore or a change of the cluster settings alone.
@@ -11161,6 +11167,10 @@ components:
           type: string
           format: date-time
           description: Access tokens issued up to this time are rejected.
+        overlap_ends_at:
+          type: string
+          format: date-time
+          description: When the credentials from before a hand-over are revoked.
         tenant_id: { type: string, description: The tid claim of the application's access tokens. }
         client_keys: { type: array, items: { $ref: "#/components/schemas/ClientKey" } }
     Grant:

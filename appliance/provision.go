@@ -300,7 +300,7 @@ func (n *node) createOwners(
 		owners, first = append(owners, owner), cmp.Or(first, user.ID)
 	}
 	if in.DualControl == setup.DualControlEnabled {
-		_, err = n.engine.Membership.ChangeDualControl(ctx, call(), membership.EnableDualControl, in.Owners)
+		_, err = n.engine.Membership.ChangeDualControl(ctx, call(), membership.EnableDualControl, in.Owners, "")
 	}
 	return owners, first, err
 }

@@ -63,6 +63,9 @@ func wireApplication(a *entity.Application) wire.Application {
 		CreatedAt: formatUnixMilli(a.CreatedAt), TokensRevokedAt: formatOptionalTime(a.NotBefore),
 		TenantID: a.Tenant, ClientKeys: wireClientKeys(a),
 	}
+	if a.Overlap != nil {
+		out.OverlapEndsAt = formatUnixMilli(a.Overlap.Until)
+	}
 	for _, g := range a.Grants {
 		out.Grants = append(out.Grants, wireGrant(g))
 	}

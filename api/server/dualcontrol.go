@@ -6,7 +6,7 @@ import (
 )
 
 func (s *Server) changeDualControl(x *exchange, in *wire.DualControlChange) error {
-	status, err := s.config.Engine.Membership.ChangeDualControl(x.r.Context(), &x.call, in.Action, in.Users)
+	status, err := s.config.Engine.Membership.ChangeDualControl(x.r.Context(), &x.call, in.Action, in.Users, in.Request)
 	return respondAs(x, wireDualControl)(status, err)
 }
 

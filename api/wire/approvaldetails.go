@@ -55,5 +55,5 @@ func (o *RequestedRestore) Request(reason string) RestoreBackupRequest {
 // DualControlChange returns the request that repeats a pending change of the approvers.
 func (r *ClusterRequest) DualControlChange() DualControlChange {
 	action, users, _ := strings.Cut(r.Resource, " ")
-	return DualControlChange{Action: action, Users: strings.Fields(users)}
+	return DualControlChange{Action: action, Users: strings.Fields(users), Request: r.ID}
 }

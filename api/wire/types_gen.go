@@ -1363,6 +1363,9 @@ type DualControlChange struct {
 	Action string `json:"action"`
 	// User IDs, or names in the caller's tenant. Empty for disable.
 	Users []string `json:"users,omitempty"`
+	// The ID of the pending request that this approves. Required to complete the addition of an account whose login
+	// another user has reset.
+	Request string `json:"request,omitempty"`
 }
 
 // DualControl is the response of POST /api/v1/cluster/dual-control.
@@ -1794,6 +1797,8 @@ type Application struct {
 	CreatedAt string `json:"created_at"`
 	// Access tokens issued up to this time are rejected. An RFC 3339 time.
 	TokensRevokedAt string `json:"tokens_revoked_at,omitempty"`
+	// When the credentials from before a hand-over are revoked. An RFC 3339 time.
+	OverlapEndsAt string `json:"overlap_ends_at,omitempty"`
 	// The tid claim of the application's access tokens.
 	TenantID   string      `json:"tenant_id,omitempty"`
 	ClientKeys []ClientKey `json:"client_keys,omitempty"`

@@ -2,7 +2,6 @@ package confirmation
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strconv"
@@ -236,7 +235,7 @@ func (s *Service) openApproverChanges(view usecase.View, reader *entity.User, no
 		if c.Change == nil || !c.Open(now) {
 			continue
 		}
-		id := approverRequestID(view, c.Change)
+		id := nodes.ApproverRequestID(view, c.Change)
 		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == id }); i >= 0 {
 			list[i].approvedBy, list[i].ExpiresAt = append(list[i].approvedBy, c.By), c.Expiry()
 			continue
@@ -255,23 +254,6 @@ func (s *Service) openApproverChanges(view usecase.View, reader *entity.User, no
 		})
 	}
 	return list
-}
-
-// approverRequestID returns the ID of a change in the queue. It depends on the credentials of the users to add, so an
-// ID that an approver has verified stops working if one of the accounts changes hands. Password hashes have a secret
-// salt, so the ID does not help to guess a password.
-func approverRequestID(view usecase.View, c *entity.ApproverChange) string {
-	text := []byte(c.String())
-	for _, id := range c.Add {
-		if u := view.User(id); u != nil {
-			text = fmt.Appendf(text, " %q", u.Password)
-			for _, k := range u.Passkeys {
-				text = fmt.Appendf(text, " %x", k.ID)
-			}
-		}
-	}
-	sum := sha256.Sum256(text)
-	return fmt.Sprintf("%s_%x", KindApprovers, sum[:8])
 }
 
 func (s *Service) approverDetails(view usecase.View, reader *entity.User, c *entity.ApproverChange) (lines []string) {

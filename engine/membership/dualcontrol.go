@@ -27,9 +27,10 @@ const (
 )
 
 // ChangeDualControl changes the recorded approvers. A user is an ID, or a name in the caller's tenant. If the change
-// needs a second approver, it stores the caller's consent and returns an error.
+// needs a second approver, it stores the caller's consent and returns an error. If request is not empty, it is the ID
+// under which the caller reviewed the change in the queue.
 func (s *Service) ChangeDualControl(
-	ctx context.Context, c *usecase.Call, action string, users []string,
+	ctx context.Context, c *usecase.Call, action string, users []string, request string,
 ) (*DualControlStatus, error) {
 	r := c.Begin(rbac.ChangeDualControl)
 	var waiting error
@@ -48,10 +49,19 @@ func (s *Service) ChangeDualControl(
 		if by == nil {
 			return cmd, nil
 		}
-		if cmd.By = by.ID; !p.SatisfiedFor(change.ID(), nil, by) {
+		cmd.By = by.ID
+		id := nodes.ApproverRequestID(view, change)
+		switch completes := p.SatisfiedFor(change.ID(), nil, by); {
+		case request != "" && request != id:
+			return nil, fault.New(fault.Conflict, opDualControl, "the request has changed, or an account that it adds "+
+				"has new credentials; review it again with 'cryptoserve approval list'")
+		case !completes:
 			r.Cause = "asked"
 			waiting = nodes.SecondApproverError(p, by, "changing dual control", by.Name+" has requested it, and "+
 				"another approver must run the same command within 24 hours."+s.describeNominees(c, view, change))
+		case request == "" && !p.Satisfied(nil, by) && addsResetAccount(view, change, by):
+			return nil, fault.New(fault.Conflict, opDualControl, "another user may hold an account that this adds."+
+				s.describeNominees(c, view, change)+" Verify who holds it, then run 'cryptoserve approval approve "+id+"'")
 		}
 		return cmd, nil
 	})
@@ -62,6 +72,16 @@ func (s *Service) ChangeDualControl(
 		return nil, err
 	}
 	return s.DualControlStatus(s.base.NameFilter(c)), nil
+}
+
+// addsResetAccount reports whether a change adds an account whose login a user other than the approver has reset.
+func addsResetAccount(view usecase.View, change *entity.ApproverChange, approver *entity.User) bool {
+	resetByOther := func(c entity.Control) bool { return !c.Made && c.User != approver.ID }
+	return slices.ContainsFunc(change.Add, func(id string) bool {
+		u := view.User(id)
+		return id != approver.ID &&
+			(slices.ContainsFunc(u.Controls, resetByOther) || u.PasswordBy != "" && u.PasswordBy != approver.ID)
+	})
 }
 
 // describeNominees returns a sentence for each other user who could hold an account that the change adds.

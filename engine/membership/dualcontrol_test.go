@@ -94,7 +94,11 @@ func (w *team) reset(by, name string) error {
 }
 
 func (w *team) change(by, action string, users ...string) error {
-	return testbed.Second(w.Engine.Membership.ChangeDualControl(w.t.Context(), w.as(by), action, users))
+	return testbed.Second(w.Engine.Membership.ChangeDualControl(w.t.Context(), w.as(by), action, users, ""))
+}
+
+func (w *team) approveAddition(by, user, request string) error {
+	return testbed.Second(w.Engine.Membership.ChangeDualControl(w.t.Context(), w.as(by), "add", []string{user}, request))
 }
 
 func (w *team) disable(by, name string, disabled bool) error {
@@ -278,7 +282,7 @@ func TestPasswordResetCancelsANomination(t *testing.T) {
 	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Forbidden, "second approver")
 	w.Check(w.reset("ann", "carol"))
 	testbed.WantError(t, w.change("ann", "add", "carol"), fault.Forbidden, "second approver")
-	w.Check(w.change("bob", "add", "carol"))
+	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Conflict, "approval approve")
 }
 
 func TestStatusReportsTheFirstUsersSecondAccount(t *testing.T) {
@@ -331,10 +335,14 @@ func TestNominationShowsAPasswordReset(t *testing.T) {
 	verified, _ := nominate()
 	w.Check(w.reset("ann", "carol"))
 	const warning = "ann set the current password of carol"
-	if id, details := nominate(); id == verified || !strings.Contains(details, warning) {
+	id, details := nominate()
+	if id == verified || !strings.Contains(details, warning) {
 		t.Errorf("request %s, formerly %s, hides the reset: %s", id, verified, details)
 	}
 	testbed.WantError(t, w.change("ann", "add", "carol"), fault.Forbidden, warning)
+	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Conflict, warning)
+	testbed.WantError(t, w.approveAddition("bob", "carol", verified), fault.Conflict, "has changed")
+	w.Check(w.approveAddition("bob", "carol", id))
 }
 
 func TestServiceUserStandsForItsIssuer(t *testing.T) {

@@ -2,6 +2,8 @@ package nodes
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
@@ -76,6 +78,23 @@ func RecordFirstApproval(
 	}
 	return SecondApproverError(p, by, "this request", "your approval is recorded, and another approver must give "+
 		"theirs within 24 hours.")
+}
+
+// ApproverRequestID returns the ID of a change in the queue. It depends on the credentials of the users to add, so an
+// ID that an approver has verified stops working if one of the accounts changes hands. Password hashes have a secret
+// salt, so the ID does not help to guess a password.
+func ApproverRequestID(view usecase.View, c *entity.ApproverChange) string {
+	text := []byte(c.String())
+	for _, id := range c.Add {
+		if u := view.User(id); u != nil {
+			text = fmt.Appendf(text, " %q", u.Password)
+			for _, k := range u.Passkeys {
+				text = fmt.Appendf(text, " %x", k.ID)
+			}
+		}
+	}
+	sum := sha256.Sum256(text)
+	return fmt.Sprintf("approvers_%x", sum[:8])
 }
 
 // DescribeAccountControl names the other users who could have logged in as u, who is to become an approver. It

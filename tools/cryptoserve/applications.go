@@ -146,6 +146,7 @@ func applicationView(p wire.Application) table {
 		{"id", p.ID}, {"name", p.Name}, {"team", p.Team}, {"environment", p.Environment}, {"description", p.Description},
 		{"status", p.Status}, {"key id", p.KeyID}, {"authentication", authMethodText(p)}, {"created", p.CreatedAt}, {"created by", p.CreatedBy},
 	}.addIfSet("tenant id", p.TenantID).addIfSet("tokens revoked", p.TokensRevokedAt)
+	view = view.addIfSet("old credentials expire", p.OverlapEndsAt)
 	view = append(view, clientKeyRows(p.ClientKeys)...)
 	return append(view, grantRows(&p)...)
 }

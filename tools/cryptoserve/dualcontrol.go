@@ -13,9 +13,6 @@ import (
 
 func (a *app) dualControlCommand() *cobra.Command {
 	change := func(cmd *cobra.Command, users []string) error {
-		if err := a.confirmNominees(cmd); err != nil {
-			return err
-		}
 		return a.changeDualControl(cmd, wire.DualControlChange{Action: cmd.Name(), Users: users})
 	}
 	const guarded = "\n\nUnder dual control, a second approver must run the same command within 24 hours."
@@ -46,32 +43,6 @@ an owner.` + guarded,
 	})
 }
 
-// confirmNominees shows the pending requests that an add or enable command may complete, whose details name the users
-// who could hold each account. It then asks for confirmation. Without a terminal, it does nothing.
-func (a *app) confirmNominees(cmd *cobra.Command) error {
-	action := cmd.Name()
-	if action != "add" && action != "enable" || !isTerminal(a.stdin) {
-		return nil
-	}
-	list, err := call(cmd.Context(), a, (*client.Client).ClusterRequests)
-	if err != nil {
-		return err
-	}
-	var details []string
-	for _, r := range list.Requests {
-		nominates := strings.HasPrefix(r.Resource, "add ") || strings.HasPrefix(r.Resource, "enable ")
-		if r.Kind == "approvers" && nominates { // either command completes both
-			details = append(details, "pending request "+r.ID+" by "+r.Requester+":")
-			details = append(details, r.Details...)
-		}
-	}
-	if len(details) == 0 {
-		return nil
-	}
-	operationPlanText(a.stderr, &wire.ActPlan{Effects: details})
-	return a.promptForWord(cmd.Context(), action)
-}
-
 // namedApprover matches the detail that has an approver's name and ID.
 var namedApprover = regexp.MustCompile(`^(?:adds|removes) the approver (.+) \((\S+)\)$`)
 
@@ -94,10 +65,6 @@ func readableResource(id, resource string, details []string) string {
 }
 
 func (a *app) approveApprovers(cmd *cobra.Command, r *wire.ClusterRequest) error {
-	// The ID changes if an account changes hands, which may have happened during the prompt.
-	if _, err := call(cmd.Context(), a, withArg(findClusterRequest, r.ID)); err != nil {
-		return err
-	}
 	return a.changeDualControl(cmd, r.DualControlChange())
 }
 

@@ -820,6 +820,7 @@ class NodeHealth(TypedDict):
 class DualControlChange(TypedDict):
     action: str
     users: NotRequired[list[str]]
+    request: NotRequired[str]
 
 
 class DualControl(TypedDict):
@@ -1083,6 +1084,7 @@ class Application(TypedDict):
     created_by: str
     created_at: str
     tokens_revoked_at: NotRequired[str]
+    overlap_ends_at: NotRequired[str]
     tenant_id: NotRequired[str]
     client_keys: NotRequired[list[ClientKey]]
 
