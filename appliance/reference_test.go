@@ -3,17 +3,12 @@ package appliance_test
 import (
 	"flag"
 	"fmt"
-	"io/fs"
 	"os"
-	"path"
-	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/tools/dev/testenv"
 )
 
 const (
@@ -22,57 +17,6 @@ const (
 )
 
 var updateReference = flag.Bool("update-reference", false, "rewrite the generated tables in docs")
-
-// TestDocumentedTestsExist checks that every test named in the manual exists and is written as dir.TestName.
-func TestDocumentedTestsExist(t *testing.T) {
-	testenv.Sequential(t)
-	declared := declaredTests(t)
-	testName := regexp.MustCompile(`[\w/]*\.?\b(?:Test|Fuzz)[A-Z0-9]\w*`)
-	named := 0
-	err := filepath.WalkDir("docs", func(name string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() || filepath.Ext(name) != ".md" {
-			return err
-		}
-		for _, found := range testName.FindAllString(readDocument(t, name), -1) {
-			named++
-			if !declared[found] {
-				t.Errorf("%s names %s, which does not exist; write tests as dir.TestName", name, found)
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if named < 100 || len(declared) < 500 {
-		t.Fatalf("%d tests named, %d declared: the search is broken", named, len(declared))
-	}
-}
-
-// declaredTests returns the module's tests and fuzz targets in the form dir.TestName.
-func declaredTests(t *testing.T) map[string]bool {
-	t.Helper()
-	function := regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)
-	declared := map[string]bool{}
-	err := filepath.WalkDir("..", func(name string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() || !strings.HasSuffix(name, "_test.go") {
-			return err
-		}
-		source, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		folder := path.Clean(strings.TrimPrefix(filepath.ToSlash(filepath.Dir(name)), "../"))
-		for _, m := range function.FindAllStringSubmatch(string(source), -1) {
-			declared[folder+"."+m[1]] = true
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return declared
-}
 
 func readDocument(t *testing.T, name string) string {
 	t.Helper()

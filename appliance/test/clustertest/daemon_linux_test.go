@@ -104,7 +104,7 @@ func (c *daemonCluster) VerifyAudit(ctx context.Context) error {
 	return errors.Join(err, c.node.Process.Start(ctx))
 }
 
-// These flags set the duration and seed of the TestChaosOn... tests. `make test-chaos` sets both.
+// These flags set the duration and seed of the TestChaosOn* tests. `make test-chaos` sets both.
 var (
 	seed    = flag.Uint64("seed", 1, "decides which faults come when; 0 takes another one each time")
 	minutes = flag.Float64("minutes", 5.0/60, "how long faults are injected")

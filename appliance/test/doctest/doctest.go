@@ -1,5 +1,5 @@
-// Package doctest checks the documentation against the product: links, make targets, and the commands that pages and
-// messages quote.
+// Package doctest checks the documentation against the product: links, make targets, the files and tests that pages and
+// comments name, and the commands that pages and messages quote.
 package doctest
 
 import (
@@ -26,7 +26,7 @@ func Files(tb testing.TB, root string, extensions ...string) map[string]string {
 		switch {
 		case err != nil || path == ".":
 			return err
-		case e.IsDir() && (e.Name()[0] == '.' || e.Name() == "testdata" || path == "dist" || path == "api/python/build"):
+		case e.IsDir() && (notSource(path) || e.Name() == "testdata"):
 			return fs.SkipDir
 		case !slices.Contains(extensions, filepath.Ext(path)) || strings.HasSuffix(path, "_test.go"):
 			return nil
@@ -39,6 +39,11 @@ func Files(tb testing.TB, root string, extensions ...string) map[string]string {
 		tb.Fatal(err)
 	}
 	return files
+}
+
+// notSource reports whether a directory, given by its path from the root, is hidden or holds build output.
+func notSource(dir string) bool {
+	return filepath.Base(dir)[0] == '.' || slices.Contains([]string{"bin", "dist", "api/python/build"}, dir)
 }
 
 var (

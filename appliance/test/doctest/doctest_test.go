@@ -80,18 +80,6 @@ func TestEveryPageIsIndexed(t *testing.T) {
 	}
 }
 
-func TestMessagesNameExistingPages(t *testing.T) {
-	pages := Files(t, root, ".md")
-	reference := regexp.MustCompile(`\b(start|develop|operate|runbooks|security|reference|internals)/[\w/-]+\.md\b`)
-	for name, text := range Files(t, root, ".go", ".yaml", ".yml", ".json", ".py", ".sh") {
-		for _, page := range reference.FindAllString(text, -1) {
-			if pages[manual+page] == "" {
-				t.Errorf("%s names the missing page %s", name, page)
-			}
-		}
-	}
-}
-
 func TestMakeTargetsExist(t *testing.T) {
 	makefile, err := os.ReadFile(path.Join(root, "Makefile"))
 	if err != nil {

@@ -32,7 +32,7 @@ type node struct {
 	dir         string // the data directory, which also holds the HSM and its PIN files
 	config      string
 	faultDir    string // see hsmtest.FaultsIn
-	clockFile   string // see testdata/clock.go
+	clockFile   string // see appliance/cmd/cryptoserved/seamclock.go
 	clockOffset atomic.Int64
 	store       *softhsm.Store // holds the key pairs to adopt
 

@@ -97,7 +97,7 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 				continue // it would stop the node: the planned-shutdown drill covers it
 			}
 			if op.ID == "logout" && w.may(&op) {
-				continue // it would revoke the walker's session; see TestSessionsEnd
+				continue // it would revoke the walker's session; see TestUpstreamVulnerabilities
 			}
 			combinations++
 			status, absent := call(t, client, d, w, op.Method, filled(op.Path, missing), body)

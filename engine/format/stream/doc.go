@@ -52,7 +52,7 @@
 // All operations run in the Go Cryptographic Module and work with GODEBUG=fips140=on. HKDF-SHA256 and decryption
 // (GCM.Open) are approved services. Encryption uses an approved algorithm but is not an approved service: FIPS 140-3 IG
 // C.H requires the module to generate the nonce or verify that it is a counter, so GCM.Seal with a caller-supplied
-// nonce sets the service indicator to non-approved (crypto/internal/fips140/aes/gcm, gcm.go). These nonces would pass
+// nonce sets the service indicator to non-approved (crypto/internal/fips140/aes/gcm/gcm.go). These nonces would pass
 // the checks in the module's NewGCMWithCounterNonce (IG C.H scenario 3), but the standard library uses that constructor
 // and its variants only in crypto/tls and crypto/hpke and does not export them. With GODEBUG=fips140=only,
 // NewWriter therefore fails.

@@ -43,6 +43,7 @@
 //  2. Add the new keys to the YAML files. Tests in package appliance report a missing configuration key, an empty
 //     table, and a new field that no record sets.
 //  3. In cluster/state, raise releasedVersion and run TestReleasedSchemaIsFrozen with -write-schema. Move the lines of
-//     rejections.golden to the file of released rejections, and rename that file. Enter both digests in frozen_test.go.
+//     rejections.golden to the file of released rejections, and rename that file. Enter both digests in
+//     cluster/state/frozen_test.go.
 //  4. Open the next protocol version in engine/record/command/kinds.go, and add its Since method to entity.Cluster.
 package compat

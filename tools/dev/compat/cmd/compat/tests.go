@@ -13,7 +13,7 @@ import (
 	"cryptoserve/tools/dev/compat"
 )
 
-// packages lists the packages that contain compatibility tests, whose names begin with TestCompat.
+// packages lists the packages that contain compatibility tests, which are named TestCompat*.
 var packages = []string{
 	"./tools/dev/compat", "./appliance", "./appliance/cmd/cryptoserved", "./appliance/test/clustertest", "./tools/cryptoserve",
 }
