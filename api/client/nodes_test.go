@@ -40,7 +40,7 @@ func cluster(t *testing.T, first, second http.HandlerFunc) (_ *Client, asked *[2
 }
 
 // markAllUp simulates successful readiness probes that rank the nodes in the order of the server list. No further
-// readiness probe starts until the test calls probeNow.
+// readiness probe is due for an hour.
 func markAllUp(c *Client) {
 	p := c.nodes
 	p.mu.Lock()

@@ -4,7 +4,7 @@
 // user's session and has no direct access to the engine. Authorization and auditing therefore work as they do for any
 // other client.
 //
-//	browser -> Console.ServeHTTP -> view (views.go) or operation (operations.go) -> api/client -> api.Server -> engine
+//	browser -> Console.ServeHTTP -> view (views.go) or operation (operations.go) -> api/client -> api/server -> engine
 //
 // A view returns a page built from a small set of components (page.go), and a single template renders all pages. An
 // operation declares a form, a preview of its effects, the equivalent CLI command and the API call. Operations work

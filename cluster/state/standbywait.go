@@ -18,7 +18,7 @@ func awaitsStandby(txn *memdb.Txn, generation uint32) bool {
 	return since5(txn) && len(masterKeyOf(txn, generation).AwaitedStandbys(activeMembers(txn))) > 0
 }
 
-// replaceSealedKeys is replaceSealedKeys, but rejects the command while a standby lacks a generation that it uses.
+// resealKeys is replaceSealedKeys, but rejects the command while a standby lacks a generation that it uses.
 func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	checked := uint32(1)
 	for _, k := range c.Keys {

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// maxRecent bounds the memory of a Recent and the size of a NodeReport.
+// maxRecent bounds the memory of a Recent and the size of a node's report.
 const maxRecent = 1024
 
 // Recent remembers when each of a bounded number of events last occurred. Times are in Unix milliseconds. The zero

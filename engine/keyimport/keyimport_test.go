@@ -33,7 +33,7 @@ func importKey(w *testbed.Fixture, spec namedkeys.KeySpec, key []byte, public st
 	return err
 }
 
-// PendingImport returns an import to wrap a key for. With host protection, it has a fixed RSA key, because CreateImport
+// pendingImport returns an import to wrap a key for. With host protection, it has a fixed RSA key, because CreateImport
 // would generate one on each call.
 func pendingImport(w *testbed.Fixture, p keys.Protection) *keys.Import {
 	w.T.Helper()

@@ -67,7 +67,7 @@ func RequireActive(v *keys.Version) error {
 	return fault.New(fault.KeyState, "engine.encrypt", "the key version cannot protect new data because its state is "+v.State.String())
 }
 
-// DEKFor is like dek, but if v is the active version it also remembers the key in the cached authorization decision p.
+// DEKFor is like keyring.Service.DEK, but remembers the active version's key in the cached authorization decision p.
 // Later calls that use p then skip the key cache lookup.
 func (s *Service) DEKFor(ctx context.Context, p *Plan, v *keys.Version) (*keyring.CachedKey[sensitive.Bytes], error) {
 	if v != p.Active {

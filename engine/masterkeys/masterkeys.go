@@ -147,7 +147,7 @@ func (s *Service) recordStepResult(m *entity.MasterKey, progress *generationProg
 	progress.failure, progress.failedAt = failure, s.now()
 }
 
-// ErrSuperseded marks a proposed command that was rejected because another node or an operator changed the state first.
+// errSuperseded marks a proposed command that was rejected because another node or an operator changed the state first.
 // It is not a failure: the next call to ReconcileMasterKeys works from the new state.
 var errSuperseded = errors.New("the replicated state was modified concurrently")
 
@@ -161,7 +161,7 @@ func (s *Service) proposeStep(
 	return s.base.Change(ctx, c, &r, action, func() (command.Command, error) { return cmd, nil })
 }
 
-// superseded joins ErrSuperseded to an error from proposeStep if the error shows that the state or the leader changed
+// superseded joins errSuperseded to an error from proposeStep if the error shows that the state or the leader changed
 // before the command was applied.
 func superseded(err error) error {
 	if kind := fault.Of(err); kind == fault.NotLeader || kind == fault.Conflict || kind == fault.NotFound {

@@ -363,7 +363,7 @@ func TestImportedAssociatedData(t *testing.T) {
 	}
 }
 
-// TestImportedNeverOpensFormat4 checks that openImported rejects a format 4 frame even with the correct key.
+// TestImportedNeverOpensFormat4 checks that OpenImported rejects a format 4 frame even with the correct key.
 func TestImportedNeverOpensFormat4(t *testing.T) {
 	f, err := Parse(seal(t, 4, nil, nil))
 	if err != nil {
