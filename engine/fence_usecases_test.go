@@ -38,7 +38,7 @@ func localUseCases(w *testbed.Fixture, t *testing.T) map[string]func() (any, err
 	byMethod := map[string]string{
 		"encrypt a batch": "EncryptBatch", "decrypt a batch": "DecryptBatch", "rewrap": "Rewrap", "rewrap a batch": "RewrapBatch",
 		"data key": "DataKey", "wrapped data key": "DataKey/wrapped", "message key": "MessageKey", "key of a message": "OpenMessageKey", "encrypt a stream": "EncryptStream", "decrypt a stream": "DecryptStream",
-		"sign": "Sign", "sign in the token": "Sign/token", "verify": "Verify", "mac": "MAC", "mac a batch": "MACBatch", "mac by version": "MAC/version",
+		"sign": "Sign", "sign in the HSM": "Sign/token", "verify": "Verify", "mac": "MAC", "mac a batch": "MACBatch", "mac by version": "MAC/version",
 		"verify a mac": "VerifyMAC",
 		"encapsulate":  "Encapsulate", "decapsulate": "Decapsulate", "agree": "Agree", "encrypt to a key": "KeyEncrypt",
 		"decrypt with a key": "KeyDecrypt", "read a key": "Key", "list keys": "Keys", "hash": "Hash", "derive": "DeriveKey",

@@ -66,7 +66,7 @@ func (*frozenStore) Expired(int64) bool { return false }
 func (l *frozenStore) Barrier(context.Context) error {
 	l.barriers.Add(1)
 	if l.cutOff.Load() {
-		return errors.New("no leader answers")
+		return errors.New("the leader is unreachable")
 	}
 	l.held.Store(nil)
 	return nil
@@ -388,7 +388,7 @@ func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 	}
 	l.cutOff.Store(true)
 	if _, err := e.Encryption.Decrypt(t.Context(), w.Call(), &encryption.DecryptRequest{Context: "user-pii", Ciphertext: changed(-1)}); fault.Of(err) != fault.StaleReplica {
-		t.Errorf("when no leader answers: %v", err)
+		t.Errorf("when the leader is unreachable: %v", err)
 	}
 }
 

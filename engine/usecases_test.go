@@ -160,7 +160,7 @@ func TestInvariant05KeyObjectStates(t *testing.T) {
 		for _, u := range useCases {
 			protects := false
 			switch u.Name {
-			case "sign", "sign in the token", "mac", "mac a batch", "encapsulate", "encrypt to a key":
+			case "sign", "sign in the HSM", "mac", "mac a batch", "encapsulate", "encrypt to a key":
 				protects = true
 			case "verify", "verify a mac", "decapsulate", "agree", "decrypt with a key":
 			case "mac by version": // allowed where verification is, except with a compromised version

@@ -146,7 +146,7 @@ func TestInvariant05LostToken(t *testing.T) {
 	w.HSM.Down.Store(nil)
 	calls := w.HSM.Calls.Load()
 	if _, err := w.Decrypt("user-pii", frame, ""); err != nil {
-		t.Fatalf("when the token is back: %v", err)
+		t.Fatalf("after the HSM has recovered: %v", err)
 	}
 	if w.HSM.Calls.Load() == calls {
 		t.Error("the key was still cached after the grace")

@@ -81,7 +81,7 @@ func (o *operations) refreshOnce(t *testing.T) error {
 
 func (o *operations) sessionOnce(*testing.T) error {
 	if o.Engine.Authn.SessionSubject(o.owner.Session) == nil {
-		return fault.New(fault.Unauthenticated, "test", "the session stands for nobody")
+		return fault.New(fault.Unauthenticated, "test", "the session has no subject")
 	}
 	return nil
 }

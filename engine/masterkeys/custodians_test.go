@@ -51,7 +51,7 @@ func TestSetCustodians(t *testing.T) {
 	}
 	c.Giver.Down = true
 	if _, err := c.Engine.MasterKeys.SetCustodians(t.Context(), c.Appliance(""), first); err == nil || c.Store.View().Custodians().ID != second.ID {
-		t.Errorf("while the token is away: %v", err)
+		t.Errorf("while the HSM is unavailable: %v", err)
 	}
 
 	w := testbed.New(t, func(cfg *engine.Config) { cfg.Nodes.Keys = deriveOnly{} })

@@ -486,7 +486,7 @@ func TestTouch(t *testing.T) {
 		t.Helper()
 		for range 5 {
 			if w.Engine.Authn.SessionSubject(hash) == nil {
-				t.Fatal("the session stands for nobody")
+				t.Fatal("the session has no subject")
 			}
 		}
 		w.Engine.Admission.WaitBackground()

@@ -436,7 +436,7 @@ func TestOutsideWitnessHasToProveItsClaim(t *testing.T) {
 	n.open(t)
 	round("an old copy", true)
 	o.response = func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusServiceUnavailable) }
-	round("an old copy, while the witness is away", true)
+	round("an old copy, while the witness is unreachable", true)
 	o.response = nil
 	n.append(t, 20)
 	round("an old copy that has grown past what the witness knows", true)
@@ -512,7 +512,7 @@ type unavailableHSM struct {
 
 func (s *unavailableHSM) Sign(r io.Reader, digest []byte, o crypto.SignerOpts) ([]byte, error) {
 	if s.away {
-		return nil, errors.New("the token is away")
+		return nil, errors.New("the HSM is unavailable")
 	}
 	return s.Signer.Sign(r, digest, o)
 }

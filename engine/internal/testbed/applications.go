@@ -121,7 +121,7 @@ func (w *Fixture) NewUserSubject(tenant, name string, roles ...entity.Role) *rba
 	}
 	s := w.Engine.Authn.SessionSubject(session.Hash)
 	if s == nil {
-		w.T.Fatal("the session stands for nobody")
+		w.T.Fatal("the session has no subject")
 	}
 	return s
 }

@@ -24,7 +24,7 @@ type FencedStore struct {
 	Mu    sync.Mutex
 	Steps []string // calls received, in order
 	// Cut is the number of calls before the lease expires, and CaughtUp is the number before the node catches up and
-	// gets a new lease. Negative means never. At the cut, the rest of the cluster applies edits.
+	// gets a new lease. Negative means never. At the expiry, the rest of the cluster applies edits.
 	Cut, CaughtUp int
 	Edits         *Edits
 	// Down makes all leases and barriers fail. RunsOut is the first clock check that finds the lease expired.
@@ -123,7 +123,7 @@ func (l *FencedStore) Barrier(ctx context.Context) error {
 	defer l.Mu.Unlock()
 	l.step("barrier")
 	if l.Down {
-		return errors.New("no leader answers")
+		return errors.New("the leader is unreachable")
 	}
 	if l.AtLog {
 		l.CaughtUp = len(l.Steps)

@@ -96,7 +96,7 @@ func runWithHSM(m *testing.M) (code int, err error) {
 // masterKeyFixture is the fixture, if any, that is rotating its master keys.
 var masterKeyFixture atomic.Pointer[Fixture]
 
-var errHSMDown = fault.New(fault.HSMUnavailable, "test", "the token is away")
+var errHSMDown = fault.New(fault.HSMUnavailable, "test", "the HSM is unavailable")
 
 // SpyHSM wraps the real HSM to count calls and simulate outages.
 type SpyHSM struct {

@@ -25,7 +25,7 @@ func (w *Fixture) User(role entity.Role) *rbac.Subject {
 	}
 	s := w.Engine.Authn.SessionSubject(session.Hash)
 	if s == nil {
-		w.T.Fatal("the session stands for nobody")
+		w.T.Fatal("the session has no subject")
 	}
 	return s
 }

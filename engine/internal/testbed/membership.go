@@ -28,8 +28,8 @@ import (
 	"cryptoserve/tools/dev/testkeys"
 )
 
-// FakeKeyTransfer hands out keys as a token does: wrapped with RSA-OAEP for the joiner. The transfer between real
-// tokens is tested where they are; here it is about when it is asked for, and what becomes of its answer.
+// FakeKeyTransfer wraps keys for a joining node with RSA-OAEP, as an HSM does. Package hsm tests the transfer between
+// real HSMs. This fake shows when the engine requests a transfer and what it does with the result.
 type FakeKeyTransfer struct {
 	mu    sync.Mutex
 	Down  bool

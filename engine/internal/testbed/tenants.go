@@ -23,7 +23,7 @@ func (w *Fixture) SetSettings(change func(*entity.Settings)) {
 	w.T.Helper()
 	waiting, err := w.Engine.Tenants.ChangeSettings(w.T.Context(), w.Owner(), w.Settings(change), "")
 	if err != nil || waiting != nil {
-		w.T.Fatalf("change of settings: %v, %v", waiting, err)
+		w.T.Fatalf("settings change: %v, %v", waiting, err)
 	}
 }
 

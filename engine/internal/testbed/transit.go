@@ -60,7 +60,7 @@ func (w *Fixture) KnownPair(name algs.Name) KnownVersion {
 		v.Public, v.Key, err = signature.Generate(name)
 		w.Check(err)
 	}
-	first, _ := knownPairs.LoadOrStore(name, v) // a parallel test may already be using another pair
+	first, _ := knownPairs.LoadOrStore(name, v) // a parallel test may already be using another one
 	return first.(KnownVersion)
 }
 

@@ -118,7 +118,7 @@ func (w *Fixture) UseCases(t testing.TB, s *rbac.Subject) []UseCase {
 			out, err := w.Engine.KeyOps.Sign(ctx, call(), &sign)
 			return nothing(out.Signature == nil, out, err)
 		}},
-		{Name: "sign in the token", Protects: true, Run: func() (any, error) {
+		{Name: "sign in the HSM", Protects: true, Run: func() (any, error) {
 			out, err := w.Engine.KeyOps.Sign(ctx, call(), &keyops.SignRequest{Key: token, Message: []byte("m")})
 			return nothing(out.Signature == nil, out, err)
 		}},

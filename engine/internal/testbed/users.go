@@ -151,7 +151,7 @@ func (w *Fixture) SignedIn(u *entity.User) *usecase.Call {
 	}
 	subject := w.Engine.Authn.SessionSubject(s.Hash)
 	if subject == nil {
-		w.T.Fatal("the session stands for nobody")
+		w.T.Fatal("the session has no subject")
 	}
 	return CallOf(subject)
 }
@@ -194,7 +194,7 @@ func ErrorOf[T any](_ T, err error) error { return err }
 // RelyingParty is the DNS name of fixtures that use passkeys.
 const RelyingParty = "keys.example.org"
 
-// PasskeyOf is a passkey that an authenticator would have made.
+// PasskeyOf is a passkey that an authenticator would have created.
 func PasskeyOf(credential string) entity.Passkey {
 	return entity.Passkey{Name: "phone", Credential: []byte(credential), PublicKey: []byte("key of " + credential), Algorithm: algs.ECDSAP256}
 }
