@@ -7,8 +7,10 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/server/signin"
+	"cryptoserve/appliance/internal/unattended"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/state"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/authn"
 	"cryptoserve/engine/backups"
@@ -150,4 +152,26 @@ func (b backupState) Restore(o entity.RestoreOptions, propose func(command.Comma
 
 func (b backupState) Rebuild(ctx context.Context, at int64) error {
 	return b.cluster.Rebuild(ctx, b.state, at)
+}
+
+// unattendedNode returns what a plan may use of a node that serves the API at the given address.
+func (n *node) unattendedNode(address string) *unattended.Node {
+	return &unattended.Node{
+		Dir: n.cfg.Dir(), FIPS: n.cfg.FIPS, Joined: n.identity.Joined, TenantName: initialTenant,
+		Address: address, KMIPAddress: n.kmipAddress(), ServiceURL: n.config().ServiceURL(), CA: n.pki.Server().CAPEM(),
+		Engine: n.engine, View: clusterAdapter{n.cluster}.View, Issuer: n.issuer, Verifier: n.verifier,
+		SetPassword: n.setPassword, Log: n.log,
+	}
+}
+
+// setPassword commits a user's password, and audits the change as an operation of the appliance.
+func (n *node) setPassword(ctx context.Context, set command.SetPassword) error {
+	if _, err := n.cluster.Propose(ctx, set); err != nil {
+		return err
+	}
+	record := localRecord()
+	record.Action, record.Tenant, record.Resource = string(rbac.ResetPassword), set.Tenant, set.User
+	record.Result, record.Administrative = audit.Success, true
+	_, err := n.audit.Append(&record)
+	return err
 }

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/unattended"
 	"cryptoserve/appliance/release"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"
@@ -64,6 +65,66 @@ func Serve(ctx context.Context, cfg config.Config, out io.Writer, log *slog.Logg
 		return err
 	}
 	return n.serve(ctx, ready)
+}
+
+// RunUnattended is like Serve, but the first start creates or joins a cluster as the plan describes, instead of waiting
+// for an operator. The node runs in development mode.
+func RunUnattended(ctx context.Context, plan unattended.Plan, out io.Writer, log *slog.Logger) (err error) {
+	host.TuneGC()
+	if err := host.ForbidCoreDumps(); err != nil {
+		return err
+	}
+	if plan.AdoptToken && plan.Join != "" {
+		return errors.New("cannot both join a cluster and adopt a PKCS#11 token: a joining node receives its keys " +
+			"from the cluster")
+	}
+	n := &node{cfg: plan.Config, log: log, dev: true, adoptHSM: plan.AdoptToken, wrapPeerLog: plan.PeerLog}
+	defer func() { err = errors.Join(err, n.Close()) }()
+	if err := n.lock(); err != nil {
+		return err
+	}
+	n.identity, err = n.cfg.Dir().ReadIdentity()
+	provisioned := err == nil
+	if provisioned {
+		n.cfg, err = plan.Load()
+	}
+	if err != nil && !errors.Is(err, datadir.ErrUnprovisioned) {
+		return err
+	}
+	if err := FollowFIPSMode(&n.cfg); err != nil && !isPipe(plan.Config.File()) {
+		return err
+	}
+	if err := n.selfTest(); err != nil {
+		return err
+	}
+	switch {
+	case provisioned:
+		if err = n.cfg.Dir().RemoveUnfinished(); err != nil {
+			break
+		}
+		var open bool
+		if open, err = n.openUnsealed(ctx, out); err == nil && !open {
+			return nil
+		}
+	case plan.Join != "":
+		err = n.joinAndOpen(ctx, plan.Join, out)
+	default:
+		err = n.provisionUnattended(ctx, &plan)
+	}
+	if err != nil {
+		return err
+	}
+	return n.serve(ctx, func(address string) error {
+		ready := n.unattendedNode(address)
+		if err := plan.Ready(ctx, ready); err != nil {
+			return err
+		}
+		if ready.KMIPAddress != "" {
+			address += "\nkmip " + ready.KMIPAddress // one write; scripts expect the ready line first
+		}
+		n.printReady(out, address)
+		return nil
+	})
 }
 
 func (n *node) printReady(out io.Writer, address string) {

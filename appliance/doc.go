@@ -28,7 +28,7 @@
 //
 // [Serve] runs a node. An unprovisioned node waits for initial setup or a join, and a sealed one for its PIN. Serve
 // returns when ctx is canceled, after draining requests, or when the node is sealed or restarts into another version.
-// [Dev] does the same for a development node, which it provisions with SoftHSM2 on the first start.
+// [RunUnattended] does the same for a node that sets itself up from a plan, such as that of package devnode.
 //
 // [Join], [Restore], [ForceNew], [RecoverAccess], [SetCustodians] and [ChangePIN] open some parts of a stopped node.
 // Commands that need none of them are in package offline.
@@ -49,4 +49,5 @@
 //	internal/joiner    the joining node's side of a join
 //	internal/setup     validation of setup input
 //	offline            doctor, HSM probe and drill, certificate and custodian commands
+//	devnode            the development node's plan (see internal/unattended); only cmd/cryptoserved imports it
 package appliance

@@ -72,8 +72,8 @@ func joinWith(
 	})
 }
 
-// joinDev joins a cluster and then opens the node.
-func (n *node) joinDev(ctx context.Context, code string, out io.Writer) error {
+// joinAndOpen joins a cluster and then opens the node.
+func (n *node) joinAndOpen(ctx context.Context, code string, out io.Writer) error {
 	err := joiner.Run(ctx, joiner.Config{
 		Node: n.cfg, Method: entity.JoinWrap, Code: code, Program: Version, Out: out, Log: n.log,
 	})

@@ -14,11 +14,12 @@ import (
 	"github.com/ovh/kmip-go/ttlv"
 
 	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/devnode"
 )
 
 func liveKMIPTLS(l liveNode) {
-	l.must(l.writeDevKMIPClient(l.t.Context()))
-	client, err := tls.LoadX509KeyPair(l.cfg.Dir().Path(devKMIPCertificateFile), l.cfg.Dir().Path(devKMIPKeyFile))
+	l.must(devnode.WriteKMIPClient(l.t.Context(), l.unattendedNode(l.address)))
+	client, err := tls.LoadX509KeyPair(l.cfg.Dir().Path("kmip-client.pem"), l.cfg.Dir().Path("kmip-client.key"))
 	l.must(err)
 	dial := func(address string, suites ...uint16) (*tls.Conn, error) {
 		settings := l.clientTLS()

@@ -20,6 +20,7 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/devnode"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -52,7 +53,7 @@ func serveLive(t *testing.T, n *node) liveNode {
 	go func() {
 		ended <- l.serve(ctx, func(address string) error {
 			defer func() { ready <- address }()
-			return l.writeDevCredentials(ctx, address)
+			return devnode.WriteCredentials(ctx, l.unattendedNode(address))
 		})
 		close(ready)
 	}()
@@ -64,7 +65,7 @@ func serveLive(t *testing.T, n *node) liveNode {
 		}
 	})
 	l.address = <-ready
-	l.session = strings.TrimSpace(l.read(l.cfg.Dir().Path(devSessionFile)))
+	l.session = strings.TrimSpace(l.read(l.cfg.Dir().Path("owner.token")))
 	return l
 }
 
@@ -179,8 +180,8 @@ func liveVault(l liveNode) {
 }
 
 func liveKMIP(l liveNode) {
-	l.must(l.writeDevKMIPClient(l.t.Context()))
-	client, err := tls.LoadX509KeyPair(l.cfg.Dir().Path(devKMIPCertificateFile), l.cfg.Dir().Path(devKMIPKeyFile))
+	l.must(devnode.WriteKMIPClient(l.t.Context(), l.unattendedNode(l.address)))
+	client, err := tls.LoadX509KeyPair(l.cfg.Dir().Path("kmip-client.pem"), l.cfg.Dir().Path("kmip-client.key"))
 	l.must(err)
 	connect := func(listen string) *tls.Conn {
 		l.apply(func(c *config.Config) { c.KMIP.Listen = listen })

@@ -44,8 +44,9 @@ type node struct {
 	identity *datadir.Identity
 	log      *slog.Logger
 
-	dev      bool // a development node
-	adoptHSM bool // initial setup uses the keys that the HSM already has
+	dev         bool                            // development mode; see RunUnattended
+	adoptHSM    bool                            // initial setup uses the keys that the HSM already has
+	wrapPeerLog func(*slog.Logger) *slog.Logger // may be nil
 
 	setupCustodians *entity.Custodians // the key ceremony chosen for initial setup, or nil
 	invitedSince4   bool               // the cluster that this node has just joined has finalized protocol version 4
@@ -133,6 +134,14 @@ func (n *node) closeFrom(first int) error {
 }
 
 func (n *node) systemd() host.Notifier { return host.NewNotifier(n.log) }
+
+// peerLog returns the logger for components that contact other nodes.
+func (n *node) peerLog() *slog.Logger {
+	if n.wrapPeerLog == nil {
+		return n.log
+	}
+	return n.wrapPeerLog(n.log)
+}
 
 // stopSignal is a one-shot request to stop serving. Its zero value is ready to use.
 type stopSignal struct {

@@ -26,7 +26,7 @@ func TestSelfTestComesFirst(t *testing.T) {
 	cfg.DataDir, cfg.HSM.PINFile = dir, filepath.Join(dir, "none")
 	starts := map[string]func() error{
 		"dev": func() error {
-			return Dev(t.Context(), DevConfig{Dir: dir, Listen: "127.0.0.1:0"}, io.Discard, slog.New(slog.DiscardHandler))
+			return RunUnattended(t.Context(), devPlan(t, dir), io.Discard, slog.New(slog.DiscardHandler))
 		},
 		"serve": func() error { return Serve(t.Context(), cfg, io.Discard, slog.New(slog.DiscardHandler)) },
 	}
@@ -45,10 +45,7 @@ func TestSelfTestComesFirst(t *testing.T) {
 // was removed. Startup must remove the marker; otherwise a node that later lost its identity file would be treated as
 // never provisioned.
 func TestStartRemovesUnfinishedMarker(t *testing.T) {
-	cfg, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.initialConfig()
-	if err != nil {
-		t.Fatal(err)
-	}
+	cfg := devPlan(t, t.TempDir()).Config
 	id := datadir.NewIdentity()
 	if err := errors.Join(cfg.Dir().WriteUnfinished(id), cfg.Dir().WriteIdentity(id)); err != nil {
 		t.Fatal(err)

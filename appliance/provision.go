@@ -17,11 +17,13 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/setup"
+	"cryptoserve/appliance/internal/unattended"
 	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
+	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/engine/users"
 )
@@ -303,6 +305,72 @@ func (n *node) createOwners(
 		_, err = n.engine.Membership.ChangeDualControl(ctx, call(), membership.EnableDualControl, in.Owners, "")
 	}
 	return owners, first, err
+}
+
+// provisionUnattended creates the SoftHSM2 token, the keys, the cluster and its first records. It writes node.json
+// last. If it is interrupted before then, it leaves node.json.unfinished and the next start provisions from scratch.
+// This is safe because no data has been encrypted yet.
+func (n *node) provisionUnattended(ctx context.Context, plan *unattended.Plan) error {
+	ctx, cancel := deadline.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	dir := n.cfg.Dir()
+	id, err := n.cfg.Dir().InterruptedSetup()
+	switch {
+	case err != nil:
+		return err
+	case id == nil:
+		created := []string{dir.Path(datadir.ConfigFile)}
+		if !n.adoptHSM {
+			created = append(n.cfg.HSM.CreatedFiles(), created...)
+		}
+		if err := n.checkEmpty(created...); err != nil {
+			return err
+		}
+		id = datadir.NewIdentity()
+		id.TokenAdopted = n.adoptHSM
+		if err := dir.WriteUnfinished(id); err != nil {
+			return err
+		}
+	case n.adoptHSM && !id.TokenAdopted:
+		return fmt.Errorf("%s was left by an interrupted setup that created its own PKCS#11 token; use an empty "+
+			"directory to adopt an existing token",
+			dir.Path(datadir.UnfinishedFile))
+	default:
+		made := n.cfg.HSM.CreatedFiles()
+		if id.TokenAdopted { // never remove an adopted token
+			made = nil
+		}
+		if err := n.clearUnfinished(made); err != nil {
+			return err
+		}
+	}
+	n.identity = id
+	if err := n.provision(ctx, func(ctx context.Context) error { return n.populate(ctx, plan) }); err != nil {
+		return err
+	}
+	if err := n.openSignIn(ctx); err != nil {
+		return err
+	}
+	if err := n.cfg.Write(dir.Path(datadir.ConfigFile)); err != nil {
+		return err
+	}
+	if err := dir.WriteIdentity(id); err != nil {
+		return err
+	}
+	return n.cfg.Dir().RemoveUnfinished()
+}
+
+// populate creates the initial tenant with its contexts, the plan's records and the owner.
+func (n *node) populate(ctx context.Context, plan *unattended.Plan) error {
+	call, err := n.createInitialTenant(ctx)
+	if err != nil {
+		return err
+	}
+	if err := plan.Populate(ctx, n.engine, call); err != nil {
+		return err
+	}
+	_, err = n.engine.Users.CreateUser(ctx, call(), users.UserSpec{Name: plan.Owner, Roles: initialRoles()})
+	return err
 }
 
 // firstBackupTimeout bounds how long initial setup waits for the first backup.

@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -96,15 +97,14 @@ func TestRestoreWithoutNodeKey(t *testing.T) {
 	t.Parallel()
 	for name, profile := range map[string]string{"full": "", "derive-only": "luna"} {
 		t.Run(name, func(t *testing.T) {
-			cfg, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.initialConfig()
-			if err != nil {
-				t.Fatal(err)
-			}
+			plan := devPlan(t, t.TempDir())
+			cfg := plan.Config
 			cfg.HSM.Profile = profile
 			old := &node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: datadir.NewIdentity()}
 			t.Cleanup(func() { _ = old.Close() })
 			old.identity.NodeLabel = "cs-node-other"
-			if err := old.provision(t.Context(), old.populateDev); err != nil {
+			populate := func(ctx context.Context) error { return old.populate(ctx, &plan) }
+			if err := old.provision(t.Context(), populate); err != nil {
 				t.Fatal(err)
 			}
 			file := backUpAndClose(t, old)

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"testing"
 
+	"cryptoserve/appliance/devnode"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/encryption"
@@ -32,7 +33,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 	t.Parallel()
 	n := newDevNode(t)
 	cfg, dir := n.cfg, n.cfg.DataDir
-	if err := n.writeDevCredentials(t.Context(), "127.0.0.1:8443"); err != nil {
+	if err := devnode.WriteCredentials(t.Context(), n.unattendedNode("127.0.0.1:8443")); err != nil {
 		t.Fatal(err)
 	}
 	tenant := n.cluster.View().Tenants()[0].ID
@@ -74,7 +75,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 	if err := n.cluster.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
-	names := []string{devApplication, "user-pii", "payment-data", "general", "quantum-ready", "health-records"}
+	names := []string{"demo", "user-pii", "payment-data", "general", "quantum-ready", "health-records"}
 	handOver := []string{"ca.pem", "app.token", "app.refresh", "owner.token", "owner.password", "app.json"}
 	tokens := map[string][]byte{}
 	for _, name := range handOver[1:] {

@@ -11,6 +11,7 @@ import (
 	"cryptoserve/appliance"
 	"cryptoserve/appliance/cmd/cmdutil"
 	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/devnode"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/offline"
 	"cryptoserve/engine/audit"
@@ -140,7 +141,7 @@ nothing is applied.`,
 }
 
 func devCommand() *cobra.Command {
-	var d appliance.DevConfig
+	var d devnode.Options
 	var level string
 	c := &cobra.Command{
 		Use:   "dev --dir DIR [--listen ADDR]",
@@ -191,7 +192,11 @@ production.`,
 			if err != nil {
 				return usageError{err}
 			}
-			return appliance.Dev(c.Context(), d, c.OutOrStdout(), log)
+			plan, err := d.Plan()
+			if err != nil {
+				return err
+			}
+			return appliance.RunUnattended(c.Context(), plan, c.OutOrStdout(), log)
 		},
 	}
 	c.Flags().StringVar(&d.Dir, "dir", "", "directory `DIR` for all of the node's files")

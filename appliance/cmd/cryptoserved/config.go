@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cryptoserve/appliance"
 	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/devnode"
 	"cryptoserve/appliance/offline"
 )
 
@@ -32,7 +32,7 @@ command changes nothing and does not use the PIN.`,
 }
 
 func configShowCommand() *cobra.Command {
-	var d appliance.DevConfig
+	var d devnode.Options
 	var output string
 	var shareable bool
 	c := &cobra.Command{

@@ -1,4 +1,4 @@
-package appliance
+package devnode
 
 import (
 	"context"
@@ -7,17 +7,13 @@ import (
 	"time"
 )
 
-// devStartupPeriod is the time after a development node starts during which it is normal for peers to be unreachable,
+// startupPeriod is the time after a development node starts during which it is normal for peers to be unreachable,
 // because they are still starting or joining.
-const devStartupPeriod = time.Minute
+const startupPeriod = time.Minute
 
-// peerLog returns the logger for components that contact other nodes. During devStartupPeriod, a development node logs
-// failures to reach a peer at the info level. A production node logs them unchanged.
-func (n *node) peerLog() *slog.Logger {
-	if !n.dev {
-		return n.log
-	}
-	return slog.New(startupHandler{n.log.Handler(), time.Now().Add(devStartupPeriod)})
+// peerLog returns a logger that logs failures to reach a peer at the info level during startupPeriod.
+func peerLog(log *slog.Logger) *slog.Logger {
+	return slog.New(startupHandler{log.Handler(), time.Now().Add(startupPeriod)})
 }
 
 // startupHandler is a slog.Handler that lowers the level of log records about a peer to info, until a deadline.

@@ -55,12 +55,10 @@ func TestDevNodeMatchesInstalledNode(t *testing.T) {
 	check(err)
 	cfg, settings, err := written.MergeSettings(nil)
 	check(err)
-	devConfig, err := DevConfig{Dir: dir, Listen: cfg.Listen}.initialConfig()
-	check(err)
-	compare("config", devConfig, cfg, "Audit.SegmentBytes", "Keys.DestroyMinimum")
+	compare("config", devPlan(t, dir).Config, cfg, "Audit.SegmentBytes", "Keys.DestroyMinimum")
 
 	n := &node{cfg: cfg, log: slog.New(slog.DiscardHandler)}
-	input := &wire.FirstRun{Version: 1, Owners: []string{devUser}, Custodians: wire.NoCustodians}
+	input := &wire.FirstRun{Version: 1, Owners: []string{"owner"}, Custodians: wire.NoCustodians}
 	_, err = n.provisionFirstNode(t.Context(), input, &setup.Result{Settings: settings})
 	check(err)
 	installed := n.cluster.View()

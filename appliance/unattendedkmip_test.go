@@ -15,6 +15,7 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 	"github.com/ovh/kmip-go/ttlv"
 
+	"cryptoserve/appliance/devnode"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -24,14 +25,18 @@ func TestDevKMIP(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	dir := t.TempDir()
-	keyFile := filepath.Join(dir, devKMIPKeyFile)
+	keyFile := filepath.Join(dir, "kmip-client.key")
 	start := func(suites ...uint16) (key string) {
 		t.Helper()
+		plan, err := devnode.Options{Dir: dir, Listen: "127.0.0.1:0", KMIP: "127.0.0.1:0"}.Plan()
+		if err != nil {
+			t.Fatal(err)
+		}
 		ctx, cancel := context.WithCancel(t.Context())
 		in, out := io.Pipe()
 		ended := make(chan error, 1)
 		go func() {
-			err := Dev(ctx, DevConfig{Dir: dir, Listen: "127.0.0.1:0", KMIP: "127.0.0.1:0"}, out, slog.New(slog.DiscardHandler))
+			err := RunUnattended(ctx, plan, out, slog.New(slog.DiscardHandler))
 			out.Close()
 			ended <- err
 		}()
@@ -40,14 +45,14 @@ func TestDevKMIP(t *testing.T) {
 				in.Close()
 			}
 			if err := <-ended; err != nil {
-				t.Errorf("Dev: %v", err)
+				t.Errorf("RunUnattended: %v", err)
 			}
 		}()
 		lines := bufio.NewScanner(in)
 		if !lines.Scan() || !strings.HasPrefix(lines.Text(), "ready https://") || !lines.Scan() {
 			t.Fatalf("output: %q", lines.Text())
 		}
-		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, devKMIPCertificateFile), keyFile)
+		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "kmip-client.pem"), keyFile)
 		if err != nil {
 			t.Fatal(err)
 		}
