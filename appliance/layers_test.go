@@ -30,6 +30,14 @@ const (
 	clients     = "api/... !api/server/..."
 )
 
+// clientRule also applies to indirect imports; see TestClientsLinkNoServerCode.
+var clientRule = importRule{
+	"clients, including the console, have only the privileges of an API caller",
+	clients + " appliance/console/... tools/cryptoserve tools/cryptoserve-kms tools/manifest",
+	"api/server/... hsm/... cluster/... appliance appliance/internal/... engine/... " + except(foundations) +
+		" engine/custodian engine/derive",
+}
+
 var importRules = []importRule{
 	{"the engine reaches the HSM, the cluster and the network only through interfaces", "engine/...", "* !engine/..."},
 	{"the engine's foundations do not depend on its services", foundations, "* " + except(foundations)},
@@ -39,12 +47,8 @@ var importRules = []importRule{
 	{"applying a command needs no disk, clock or network", "cluster/state/...", "cluster/... !cluster/state/... engine/clock engine/sys/... !engine/sys/seam"},
 	{"storage, transport and leases do not read the state", "cluster/storage cluster/transport cluster/fence", "cluster/state/..."},
 	{"the API acts only through the engine's use cases", "api/...", "* !api/... !engine/... engine/record/command engine/keyring"},
-	{
-		"clients, including the console, have only the privileges of an API caller",
-		clients + " appliance/console/... tools/cryptoserve tools/cryptoserve-kms",
-		"api/server/... hsm/... cluster/... appliance appliance/internal/... engine/... " + except(foundations),
-	},
-	{"the manifest reader shares the server's validation, but reaches no node", "tools/manifest", "engine hsm/... cluster/... appliance/..."},
+	clientRule,
+	{"the manifest reader needs no part of the appliance", "tools/manifest", "appliance/..."},
 	{
 		"the Go SDK adds no dependencies to an application", sdkPackages, "libraries * " + except(sdkPackages),
 	},
@@ -74,7 +78,7 @@ var owners = map[string][]string{
 	"github.com/julienschmidt/httprouter":            {"api/server"},
 	"github.com/pires/go-proxyproto":                 {"api/server/internal/conn"},
 	"github.com/golang-jwt/jwt/v5":                   {"api/server/auth"},
-	"github.com/go-jose/go-jose/v4":                  {"api/server/auth", "tools/manifest"},
+	"github.com/go-jose/go-jose/v4":                  {"engine/format/jwks", "tools/manifest"},
 	"github.com/coreos/go-oidc/v3/oidc":              {"api/server/signin"},
 	"github.com/go-ldap/ldap/v3":                     {"api/server/signin/ldap"},
 	"golang.org/x/oauth2":                            {"api/server/signin"},
@@ -111,6 +115,55 @@ func TestLayers(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestClientsLinkNoServerCode(t *testing.T) {
+	for _, chain := range indirectViolations(packages(t), clientRule) {
+		t.Errorf("forbidden chain of imports %s: %s", chain, clientRule.reason)
+	}
+}
+
+func TestIndirectViolations(t *testing.T) {
+	all := []listed{
+		{ImportPath: "cryptoserve/tools/cryptoserve", Imports: []string{"fmt", "cryptoserve/engine/audit"}},
+		{ImportPath: "cryptoserve/api/apitest", Imports: []string{"cryptoserve/engine/audit"}},
+		{ImportPath: "cryptoserve/engine/audit", Imports: []string{"cryptoserve/engine/fault", "cryptoserve/engine"}},
+		{ImportPath: "cryptoserve/engine", Imports: []string{"cryptoserve/engine/usecase"}},
+	}
+	want := []string{"tools/cryptoserve -> engine/audit -> engine"}
+	if got := indirectViolations(all, clientRule); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// indirectViolations returns the shortest chain of imports from each package under the rule to each package that it
+// must never link. A chain ends at its first forbidden package.
+func indirectViolations(all []listed, rule importRule) (violations []string) {
+	imports := map[string][]string{}
+	for _, p := range all {
+		imports[p.ImportPath] = p.Imports
+	}
+	for _, p := range all {
+		from := ours(p.ImportPath)
+		if !matches(from, rule.from) || forDevelopment(from) {
+			continue
+		}
+		chains := map[string]string{p.ImportPath: from}
+		for queue := []string{p.ImportPath}; len(queue) > 0; queue = queue[1:] {
+			for _, imported := range imports[queue[0]] {
+				if chains[imported] != "" || !strings.HasPrefix(imported, module+"/") {
+					continue
+				}
+				chains[imported] = chains[queue[0]] + " -> " + ours(imported)
+				if matches(ours(imported), rule.never) {
+					violations = append(violations, chains[imported])
+				} else {
+					queue = append(queue, imported)
+				}
+			}
+		}
+	}
+	return violations
 }
 
 // forbidden returns the reason why a package may not have an import, or "" if it may.
@@ -234,6 +287,9 @@ func TestLayerRules(t *testing.T) {
 		{"appliance", "cryptoserve/cluster", false},
 		{"appliance", "github.com/hashicorp/raft", true},
 		{"tools/cryptoserve", "cryptoserve/engine/contexts", true},
+		{"tools/cryptoserve", "cryptoserve/engine/derive", true},
+		{"tools/manifest", "cryptoserve/engine/usecase", true},
+		{"tools/manifest", "cryptoserve/api/server/auth", true},
 		{"appliance", "cryptoserve/softhsm/softhsmtest", true},
 		{"appliance/test/systemtest", "cryptoserve/softhsm/softhsmtest", false},
 	}

@@ -26,13 +26,13 @@ import (
 
 	ber "github.com/go-asn1-ber/asn1-ber"
 
-	"cryptoserve/api/server/auth"
 	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/audit/witness"
+	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/sys/stall"
 	"cryptoserve/softhsm"
@@ -158,7 +158,7 @@ var standIns = map[string]func(liveNode) standIn{
 			works: func(l liveNode) bool {
 				document, err := l.config().WorkloadIdentity.Open()[s.url](l.t.Context())
 				l.must(err)
-				_, _, err = auth.ParseKeySet(document)
+				_, _, err = jwks.Parse(document)
 				l.must(err)
 				return true
 			},

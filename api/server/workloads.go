@@ -3,11 +3,11 @@ package server
 import (
 	"net/http"
 
-	"cryptoserve/api/server/auth"
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/applications"
+	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -36,12 +36,14 @@ func (s *Server) listIssuers(x *exchange) error {
 
 // parseKeySource parses a request's JWKS, if it has one, and returns a warning for each skipped key. The engine checks
 // that exactly one source is selected.
-func (s *Server) parseKeySource(jwks string, discovery bool) (source applications.KeySource, warnings []string, err error) {
+func (s *Server) parseKeySource(
+	document string, discovery bool,
+) (source applications.KeySource, warnings []string, err error) {
 	source = applications.KeySource{Discovery: discovery, Discoverable: s.config.Auth.Discoverable}
-	if jwks == "" {
+	if document == "" {
 		return source, nil, nil
 	}
-	if source.Static, warnings, err = auth.ParseKeySet([]byte(jwks)); err != nil {
+	if source.Static, warnings, err = jwks.Parse([]byte(document)); err != nil {
 		return source, nil, codec.InvalidField("jwks", err.Error())
 	}
 	return source, warnings, nil
@@ -92,7 +94,7 @@ func wireIssuer(i *entity.WorkloadIssuer) wire.Issuer {
 	}
 	for _, k := range i.Keys {
 		out.Keys = append(out.Keys, wire.IssuerKey{
-			ID: k.ID, Type: auth.KeyType(&k), PublicKey: k.PublicKey, Algorithm: k.Algorithm,
+			ID: k.ID, Type: jwks.KeyType(&k), PublicKey: k.PublicKey, Algorithm: k.Algorithm,
 		})
 	}
 	return out
@@ -111,9 +113,9 @@ func (s *Server) listBindings(x *exchange) error {
 }
 
 func (s *Server) createBinding(x *exchange, in *wire.CreateBindingRequest) error {
-	spec := applications.BindingSpec{Issuer: in.Issuer, Subject: in.Subject}
+	spec := entity.BindingSpec{Issuer: in.Issuer, Subject: in.Subject}
 	for _, c := range in.Claims {
-		spec.Claims = append(spec.Claims, applications.ClaimSpec(c))
+		spec.Claims = append(spec.Claims, entity.ClaimSpec(c))
 	}
 	binding, err := s.config.Engine.Applications.CreateBinding(x.r.Context(), &x.call, x.params.ByName("application"), spec)
 	if err != nil {

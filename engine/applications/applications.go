@@ -105,14 +105,12 @@ func (s *ApplicationSpec) check() error {
 		return fault.BadField("keyless", "cannot be combined with public_key, client_certificate or client_key")
 	}
 	return errors.Join(
-		usecase.CheckText("name", s.Name, entity.ApplicationNameMax), usecase.CheckText("team", s.Team, entity.TeamMax),
-		usecase.CheckText("environment", s.Environment, entity.EnvironmentMax), usecase.CheckText("description", s.Description, ApplicationDescriptionMax),
+		entity.CheckText("name", s.Name, entity.ApplicationNameMax), entity.CheckText("team", s.Team, entity.TeamMax),
+		entity.CheckText("environment", s.Environment, entity.EnvironmentMax),
+		entity.CheckText("description", s.Description, entity.ApplicationDescriptionMax),
 		s.Key.Check(), s.ClientKey.Check(),
 	)
 }
-
-// ApplicationDescriptionMax is the maximum length of an application's description, in characters.
-const ApplicationDescriptionMax = 1024
 
 var nonSlugChars = regexp.MustCompile(`[^a-z0-9]+`)
 
@@ -278,8 +276,8 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 			return nil, err
 		}
 		if err := errors.Join(
-			usecase.CheckNewText("team", change.Team, app.Team, entity.TeamMax),
-			usecase.CheckNewText("description", change.Description, app.Description, ApplicationDescriptionMax),
+			entity.CheckNewText("team", change.Team, app.Team, entity.TeamMax),
+			entity.CheckNewText("description", change.Description, app.Description, entity.ApplicationDescriptionMax),
 		); err != nil {
 			return nil, err
 		}

@@ -208,7 +208,7 @@ func TestBadApplications(t *testing.T) {
 		"long team":              {Name: "a", Team: strings.Repeat("a", entity.TeamMax+1)},
 		"environment with zero":  {Name: "a", Environment: "a\x00b"},
 		"long environment":       {Name: "a", Environment: strings.Repeat("a", entity.EnvironmentMax+1)},
-		"long description":       {Name: "a", Description: strings.Repeat("a", applications.ApplicationDescriptionMax+1)},
+		"long description":       {Name: "a", Description: strings.Repeat("a", entity.ApplicationDescriptionMax+1)},
 		"short key":              {Name: "a", Key: applications.ApplicationKey{PublicKey: make([]byte, 31)}},
 		"short certificate hash": {Name: "a", Key: applications.ApplicationKey{Certificate: make([]byte, 31)}},
 	} {

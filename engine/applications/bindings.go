@@ -1,12 +1,8 @@
 package applications
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"regexp"
-	"slices"
-	"strings"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
@@ -15,74 +11,10 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// BindingSpec describes a new workload binding.
-type BindingSpec struct {
-	Issuer  string // name of a trusted issuer
-	Subject string
-	Claims  []ClaimSpec
-}
-
-// ClaimSpec requires a claim to have a value. Claim is the name of a top-level claim or, if it starts with a slash, a
-// JSON Pointer (RFC 6901).
-type ClaimSpec struct{ Claim, Value string }
-
 // Binding is a workload binding with the issuer that it refers to.
 type Binding struct {
 	Record *entity.WorkloadBinding
 	Issuer *entity.WorkloadIssuer
-}
-
-var (
-	jsonPointer   = regexp.MustCompile(`^(/([^~/]|~[01])+)+$`)
-	escapePointer = strings.NewReplacer("~", "~0", "/", "~1")
-)
-
-// ClaimPointer returns the JSON Pointer that a binding stores for ClaimSpec.Claim.
-func ClaimPointer(claim string) string {
-	if strings.HasPrefix(claim, "/") {
-		return claim
-	}
-	return "/" + escapePointer.Replace(claim)
-}
-
-// Validate checks the subject and the claims.
-func (s *BindingSpec) Validate() error {
-	_, err := s.conditions()
-	return err
-}
-
-// conditions validates the specification and returns its claim conditions, sorted by pointer.
-func (s *BindingSpec) conditions() ([]entity.ClaimCondition, error) {
-	if err := checkWorkloadText("subject", s.Subject); err != nil {
-		return nil, err
-	}
-	// Requiring a separator keeps "repo:example/*" from being shortened to a prefix that also matches other owners.
-	prefix, wildcard := strings.CutSuffix(s.Subject, "*")
-	if strings.Contains(prefix, "*") || wildcard && !strings.HasSuffix(prefix, ":") && !strings.HasSuffix(prefix, "/") {
-		return nil, fault.BadField("subject", "may contain * only at the end, directly after a colon or slash")
-	}
-	if len(s.Claims) > entity.ClaimsMax {
-		return nil, fault.BadField("claims", fmt.Sprintf("must have at most %d items", entity.ClaimsMax))
-	}
-	var list []entity.ClaimCondition
-	for i, c := range s.Claims {
-		place := fmt.Sprintf("claims[%d]", i)
-		err := cmp.Or(checkWorkloadText(place+".claim", c.Claim), checkWorkloadText(place+".value", c.Value))
-		if err != nil {
-			return nil, err
-		}
-		pointer := ClaimPointer(c.Claim)
-		switch {
-		case !jsonPointer.MatchString(pointer):
-			return nil, fault.BadField(place+".claim", "must be a claim name or a JSON Pointer, such as "+
-				"/kubernetes.io/namespace")
-		case slices.ContainsFunc(list, func(o entity.ClaimCondition) bool { return o.Pointer == pointer }):
-			return nil, fault.BadField(place+".claim", "is listed more than once")
-		}
-		list = append(list, entity.ClaimCondition{Pointer: pointer, Value: c.Value})
-	}
-	slices.SortFunc(list, func(a, b entity.ClaimCondition) int { return cmp.Compare(a.Pointer, b.Pointer) })
-	return list, nil
 }
 
 // Bindings returns the workload bindings of an application in the caller's tenant, sorted by ID.
@@ -103,7 +35,7 @@ func (s *Service) Bindings(_ context.Context, c *usecase.Call, application strin
 // CreateBinding lets the matching tokens of a trusted issuer authenticate as an application. That is equivalent to
 // issuing a credential, so it requires the same permission as RotateTokens.
 func (s *Service) CreateBinding(
-	ctx context.Context, c *usecase.Call, application string, spec BindingSpec,
+	ctx context.Context, c *usecase.Call, application string, spec entity.BindingSpec,
 ) (Binding, error) {
 	r := c.Begin(rbac.CreateBinding)
 	r.Resource = application
@@ -113,7 +45,7 @@ func (s *Service) CreateBinding(
 		if err != nil {
 			return nil, err
 		}
-		claims, err := spec.conditions()
+		claims, err := spec.Conditions()
 		if err != nil {
 			return nil, err
 		}

@@ -38,7 +38,7 @@ func (s *ClientKeySpec) Check() error {
 	if len(s.PublicKey) != ed25519.PublicKeySize {
 		return fault.BadField("client_key.public_key", "must be an Ed25519 public key")
 	}
-	return usecase.CheckText("client_key.name", s.Name, entity.ClientKeyNameMax)
+	return entity.CheckText("client_key.name", s.Name, entity.ClientKeyNameMax)
 }
 
 // NewClientKey returns the record for a validated spec. It returns nil if spec is nil or if the cluster cannot store

@@ -12,9 +12,6 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TokenIssuer is the iss claim of the appliance's own tokens. A tenant cannot use it for a trusted issuer.
-const TokenIssuer = "cryptoserve"
-
 var errNoIssuer = fault.New(fault.NotFound, "engine.issuer", "issuer not found; see 'cryptoserve issuer list'")
 
 // KeySource selects where the keys of a trusted issuer come from: a static key set or discovery.
@@ -47,18 +44,11 @@ func (s *IssuerSpec) check() error {
 	case !entity.ValidPlainName(s.Name):
 		return fault.BadField("name", "must start with a lowercase letter and contain at most 64 lowercase letters, "+
 			"digits and hyphens")
-	case s.Issuer == TokenIssuer:
+	case s.Issuer == entity.TokenIssuer:
 		return fault.BadField("issuer", "is reserved for the appliance's own tokens")
 	}
-	return cmp.Or(errors.Join(checkWorkloadText("issuer", s.Issuer), checkWorkloadText("audience", s.Audience)),
-		s.Keys.check(s.Issuer))
-}
-
-func checkWorkloadText(field, text string) error {
-	if text == "" {
-		return fault.BadField(field, "must not be empty")
-	}
-	return usecase.CheckText(field, text, entity.WorkloadTextMax)
+	err := errors.Join(entity.CheckWorkloadText("issuer", s.Issuer), entity.CheckWorkloadText("audience", s.Audience))
+	return cmp.Or(err, s.Keys.check(s.Issuer))
 }
 
 // Issuers lists the trusted issuers of the caller's tenant, sorted by name.

@@ -1,7 +1,6 @@
 package applications_test
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -170,43 +169,6 @@ func TestOnlyAdministratorsChangePatternGrants(t *testing.T) {
 	testbed.WantError(t, w.change(w.owner, grant), fault.NotFound, "secret store create")
 }
 
-func TestInvalidPatternGrants(t *testing.T) {
-	t.Parallel()
-	field := func(err error) string {
-		if invalid, ok := errors.AsType[*fault.Error](err); ok {
-			return invalid.Fields[0].Name
-		}
-		return ""
-	}
-	type prefixes = []entity.PrefixGrant
-	for _, c := range []struct {
-		grants prefixes
-		field  string
-	}{
-		{prefixes{{Prefix: entity.PrefixOf("*"), Manage: true}, {Prefix: entity.PrefixOf("a.*"), Encrypt: true}}, ""},
-		{prefixes{{Prefix: entity.PrefixOf(""), Encrypt: true}}, "prefix_grants[0].pattern"},
-		{prefixes{{Prefix: entity.PrefixOf("a*b*"), Encrypt: true}}, "prefix_grants[0].pattern"},
-		{prefixes{{Encrypt: true}, {Decrypt: true}}, "prefix_grants[1].pattern"},
-		{prefixes{{}}, "prefix_grants[0]"},
-		{prefixes{{Encrypt: true, Compromised: true}}, "prefix_grants[0].compromised"},
-		{prefixes{{Encrypt: true, MaxKeys: 1}}, "prefix_grants[0].max_keys"},
-		{prefixes{{Decrypt: true, Budget: &entity.Budget{Records: 1}}}, "prefix_grants[0].budget"},
-		{make(prefixes, entity.MaxPatternGrants+1), "prefix_grants"},
-	} {
-		if got := field(applications.CheckPrefixGrants(c.grants)); got != c.field {
-			t.Errorf("%+v: field %q, want %q", c.grants[0], got, c.field)
-		}
-	}
-	for path, valid := range map[string]bool{
-		"*": true, "a": true, "a/*": true, "a/.*": true, "": false, "a/": false, "/a": false, "a//*": false, "a/../*": false,
-		"*/a": false, "a**": false, strings.Repeat("a", 240): false,
-	} {
-		if got := field(applications.CheckSecretGrants([]entity.SecretGrant{{Store: "kv", Path: path, Read: true}})); (got == "") != valid {
-			t.Errorf("path %q: field %q", path, got)
-		}
-	}
-}
-
 func TestKeyQuota(t *testing.T) {
 	t.Parallel()
 	w := newGrantFixture(t)
@@ -267,7 +229,7 @@ func TestApplicationWritesAreRechecked(t *testing.T) {
 			return command.RemoveClientKey{Tenant: s.Tenant, Application: s.ID, Key: s.Credential}
 		},
 		"binding": func(s *rbac.Subject) command.Command {
-			binding, err := w.Engine.Applications.CreateBinding(ctx, testbed.CallOf(w.owner), s.ID, applications.BindingSpec{Issuer: "k8s", Subject: "ns:pay"})
+			binding, err := w.Engine.Applications.CreateBinding(ctx, testbed.CallOf(w.owner), s.ID, entity.BindingSpec{Issuer: "k8s", Subject: "ns:pay"})
 			w.must(err)
 			s.Workload, s.Credential = &rbac.Workload{}, binding.Record.ID
 			return command.DeleteBinding{Tenant: s.Tenant, Binding: s.Credential}

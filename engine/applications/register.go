@@ -97,9 +97,10 @@ func (s *Service) checkRegistration(user *entity.User, spec *RegisterSpec) error
 		maxValue    int
 	}{
 		{"app_name", spec.Name, entity.ApplicationNameMax}, {"team", spec.Team, entity.TeamMax},
-		{"environment", spec.Environment, entity.EnvironmentMax}, {"description", spec.Description, ApplicationDescriptionMax},
+		{"environment", spec.Environment, entity.EnvironmentMax},
+		{"description", spec.Description, entity.ApplicationDescriptionMax},
 	} {
-		if err := usecase.CheckText(t.field, t.text, t.maxValue); err != nil {
+		if err := entity.CheckText(t.field, t.text, t.maxValue); err != nil {
 			return err
 		}
 	}

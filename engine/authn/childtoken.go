@@ -51,7 +51,7 @@ func (s *ChildTokenSpec) check() error {
 		return fault.BadField("meta", fmt.Sprintf("must have at most %d entries and %d bytes",
 			entity.ChildTokenMetaEntries, entity.ChildTokenMetaBytes))
 	}
-	return usecase.CheckText("display_name", s.Name, entity.TokenNameMax)
+	return entity.CheckText("display_name", s.Name, entity.TokenNameMax)
 }
 
 func (s *ChildTokenSpec) token(parent OwnToken, now int64) *entity.OpaqueToken {

@@ -47,7 +47,7 @@ func (s *OpaqueTokenSpec) check() error {
 	case s.LifetimeSeconds != 0 && s.TTLSeconds > s.LifetimeSeconds:
 		return fault.BadField("ttl_seconds", "must not exceed the lifetime")
 	}
-	return usecase.CheckText("name", s.Name, entity.TokenNameMax)
+	return entity.CheckText("name", s.Name, entity.TokenNameMax)
 }
 
 // newToken returns a token that expires after ttl milliseconds, if that is not 0, and at notAfter at the latest.

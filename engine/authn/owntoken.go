@@ -88,7 +88,7 @@ func (s *Service) resolveToken(subject *rbac.Subject, ref TokenRef) (OwnToken, e
 		return ownToken(tenant, app, t, s.now()), nil
 	case ref.Hash != nil:
 		t = view.OpaqueToken(*ref.Hash)
-	case usecase.CheckText("accessor", ref.ID, entity.TokenNameMax) == nil:
+	case entity.CheckText("accessor", ref.ID, entity.TokenNameMax) == nil:
 		t = tenant.OpaqueToken(app.ID, ref.ID)
 	}
 	switch {

@@ -97,7 +97,7 @@ func newCertificateFixture(t *testing.T) certificateFixture {
 }
 
 func (w certificateFixture) bind(app string) (applications.Binding, error) {
-	return w.Engine.Applications.CreateBinding(w.T.Context(), testbed.CallOf(w.user), app, applications.BindingSpec{Issuer: "k8s", Subject: "pod"})
+	return w.Engine.Applications.CreateBinding(w.T.Context(), testbed.CallOf(w.user), app, entity.BindingSpec{Issuer: "k8s", Subject: "pod"})
 }
 
 func TestCertificateOnlyApplicationGetsNoOtherCredential(t *testing.T) {

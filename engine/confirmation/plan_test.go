@@ -61,7 +61,7 @@ func TestActionPlans(t *testing.T) {
 		t.Fatal(err)
 	}
 	binding, err := w.Engine.Applications.CreateBinding(ctx, testbed.CallOf(owner.Subject), w.App.ID,
-		applications.BindingSpec{Issuer: "k8s", Subject: "ns:shop"})
+		entity.BindingSpec{Issuer: "k8s", Subject: "ns:shop"})
 	if err != nil {
 		t.Fatal(err)
 	}

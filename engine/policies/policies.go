@@ -161,7 +161,7 @@ func (s *Service) newPolicy(
 		return nil, err
 	}
 	if spec.Expression != before.Expression {
-		if err := usecase.CheckRuleText(spec.Expression); err != nil {
+		if err := entity.CheckRuleText(spec.Expression); err != nil {
 			return nil, err
 		}
 	}

@@ -178,7 +178,7 @@ func TestIntruderByRecovery(t *testing.T) {
 		Name: "k8s", Issuer: "https://k8s.example.org", Audience: "keys",
 		Keys: applications.KeySource{Static: []entity.IssuerKey{{ID: "1", PublicKey: []byte{1}}}},
 	})))
-	w.Check(testbed.ErrorOf(w.Engine.Applications.CreateBinding(t.Context(), eve, app.ID, applications.BindingSpec{Issuer: "k8s", Subject: "eve"})))
+	w.Check(testbed.ErrorOf(w.Engine.Applications.CreateBinding(t.Context(), eve, app.ID, entity.BindingSpec{Issuer: "k8s", Subject: "eve"})))
 
 	plan, err := w.Engine.Incidents.ContainRecovered(t.Context(), operator, "eve in second", "")
 	if err != nil || plan.ID != eve.Subject.ID {

@@ -15,7 +15,6 @@ import (
 	"cryptoserve/api/grantspec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -58,7 +57,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	p.checkText(path, "name", want.Name, current.Name, entity.ApplicationNameMax)
 	p.checkText(path, "environment", want.Environment, current.Environment, entity.EnvironmentMax)
 	p.checkText(path, "team", want.Team, current.Team, entity.TeamMax)
-	p.checkText(path, "description", want.Description, current.Description, applications.ApplicationDescriptionMax)
+	p.checkText(path, "description", want.Description, current.Description, entity.ApplicationDescriptionMax)
 	p.checkOneOf(path+".status", want.Status, active, disabled)
 	p.checkPatternGrants(path, &want)
 	p.checkEnrollment(path, stored.ID != "", &current, &want)

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/record/entity"
 )
 
 // fieldName returns a struct field's name in the file, and whether an export omits its zero value.
@@ -111,7 +111,7 @@ func (f *File) checkImmutable(path string, changes []FieldChange, immutable ...s
 
 // checkText applies the server's rules for free text, which accept a stored value as it is.
 func (f *File) checkText(path, field, text, stored string, limit int) {
-	f.check(path, usecase.CheckNewText(field, text, stored, limit))
+	f.check(path, entity.CheckNewText(field, text, stored, limit))
 }
 
 func (f *File) checkOneOf(path, value string, allowed ...string) {

@@ -7,7 +7,6 @@ import (
 
 	"cryptoserve/api/grantspec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 )
@@ -126,7 +125,8 @@ func (p *planner) checkPatternGrants(path string, a *Application) {
 		secrets = append(secrets, entity.SecretGrant(g))
 	}
 	for _, err := range []error{
-		applications.CheckPrefixGrants(prefixes), applications.CheckSecretGrants(secrets), applications.CheckKMIPGrants(secrets, p.state.isKMIPStore),
+		entity.CheckPrefixGrants(prefixes), entity.CheckSecretGrants(secrets),
+		entity.CheckKMIPGrants(secrets, p.state.isKMIPStore),
 	} {
 		if invalid, ok := errors.AsType[*fault.Error](err); ok {
 			p.reject(path+"."+invalid.Fields[0].Name, "%s", invalid.Fields[0].Detail)

@@ -10,7 +10,6 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/usecase"
 )
 
 // enforcements lists the values of Policy.Enforcement from the weakest to the strictest.
@@ -92,7 +91,7 @@ func (p *planner) checkPolicy(path string, want, current Policy) {
 	case want.Expression == "":
 		p.reject(path+".expression", "is required")
 	case want.Expression != current.Expression:
-		p.check(path, usecase.CheckRuleText(want.Expression))
+		p.check(path, entity.CheckRuleText(want.Expression))
 		_, err := rules.Compile(want.Expression)
 		p.check(path+".expression", err)
 	}

@@ -11,7 +11,6 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/usecase"
 )
 
 // maxDestroyWaitDays is the API's limit for the waiting period before a key version is destroyed.
@@ -68,7 +67,7 @@ func (p *planner) requestSettings(ctx context.Context, current, want Settings, r
 	digest := sha256.Sum256([]byte(encode([]any{revision, want})))
 	tag := fmt.Sprintf("[cryptoserve apply %x]", digest[:8])
 	reason = strings.TrimSpace(reason + " " + tag)
-	if err := usecase.CheckText("reason", reason, entity.ReasonMax); err != nil {
+	if err := entity.CheckText("reason", reason, entity.ReasonMax); err != nil {
 		return fmt.Errorf("the reason must be one line of at most %d characters", entity.ReasonMax-len(tag)-1)
 	}
 	approvals, err := readAll(ctx, p.client.AllApprovals, func(a wire.Approval) string { return a.ID })

@@ -13,10 +13,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cryptoserve/api/client"
-	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/applications"
+	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -68,7 +67,7 @@ func keySetOf(keys []wire.IssuerKey) (KeySet, error) {
 
 // normalized returns the keys and members of the set that the server would store, and a warning for each other key.
 func (s KeySet) normalized() (KeySet, []string, error) {
-	parsed, warnings, err := auth.ParseKeySet([]byte(encode(s)))
+	parsed, warnings, err := jwks.Parse([]byte(encode(s)))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -137,7 +136,7 @@ func (p *planner) createIssuer(path string, want Issuer, keys wire.SetIssuerKeys
 	if !entity.ValidPlainName(want.Name) {
 		p.reject(path+".name", plainNameRule)
 	}
-	if want.Issuer == applications.TokenIssuer {
+	if want.Issuer == entity.TokenIssuer {
 		p.reject(path+".issuer", "is reserved for the appliance's own tokens")
 	}
 	p.checkWorkloadText(path, "issuer", want.Issuer)
@@ -184,7 +183,7 @@ func (f *File) checkWorkloadText(path, field, text string) {
 func (b Binding) normalized() Binding {
 	b.Claims = slices.Clone(b.Claims)
 	for i, c := range b.Claims {
-		b.Claims[i].Claim = applications.ClaimPointer(c.Claim)
+		b.Claims[i].Claim = entity.ClaimPointer(c.Claim)
 	}
 	b.Claims = sortedBy(b.Claims, func(c wire.ClaimCondition) string { return c.Claim })
 	return b
@@ -270,11 +269,12 @@ func (p *planner) createBinding(id *string, label string, b Binding) {
 func (p *planner) checkBinding(path string, b Binding) {
 	_, exists := p.state.issuers[b.Issuer]
 	p.checkReference(path+".issuer", "issuer", b.Issuer, exists)
-	spec := applications.BindingSpec{Issuer: b.Issuer, Subject: b.Subject}
+	spec := entity.BindingSpec{Issuer: b.Issuer, Subject: b.Subject}
 	for _, c := range b.Claims {
-		spec.Claims = append(spec.Claims, applications.ClaimSpec(c))
+		spec.Claims = append(spec.Claims, entity.ClaimSpec(c))
 	}
-	p.check(path, spec.Validate())
+	_, err := spec.Conditions()
+	p.check(path, err)
 }
 
 // checkOverlaps rejects each new binding that could match the same token as a binding of another application.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -143,7 +144,7 @@ func (d *discoveredKeys) refresh(requested bool) {
 	var keys []entity.IssuerKey
 	var warnings []string
 	if err == nil {
-		keys, warnings, err = ParseKeySet(document)
+		keys, warnings, err = jwks.Parse(document)
 	}
 	d.report(warnings, err)
 	d.mu.Lock()
@@ -154,7 +155,7 @@ func (d *discoveredKeys) refresh(requested bool) {
 	}
 	if err == nil {
 		d.keys, d.fetchedAt, d.emptied = keys, d.attemptedAt, false
-	} else if errors.Is(err, ErrNoKeys) {
+	} else if errors.Is(err, jwks.ErrNoKeys) {
 		d.emptied = true
 	}
 	close(d.running)

@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// ed25519Members is the public key of RFC 8037 appendix A.2.
+const ed25519Members = `"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"`
+
 // fakeIssuer serves one key, whose ID the test can change.
 type fakeIssuer struct {
 	keyID   atomic.Pointer[string] // nil makes a fetch hang until it times out

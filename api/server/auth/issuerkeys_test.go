@@ -17,6 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
@@ -169,7 +170,7 @@ func TestIssuersWithoutKeysAreReported(t *testing.T) {
 func TestVerificationsPerTokenAreLimited(t *testing.T) {
 	w, token := newWorkloadVerifier(&WorkloadConfig{}, time.Now), tokenWithoutKeyID(t, maxKeyAttempts)
 	for set, want := range []fault.Cause{errBadSignature, errBadSignature, errInvalidToken} {
-		keys, _, err := ParseKeySet(numberedKeys(set*entity.IssuerKeysMax, entity.IssuerKeysMax))
+		keys, _, err := jwks.Parse(numberedKeys(set*entity.IssuerKeysMax, entity.IssuerKeysMax))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,9 +12,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -27,7 +27,7 @@ const (
 	// MaxTokenBytes is the maximum length of a token.
 	MaxTokenBytes = 8 << 10
 
-	issuer          = applications.TokenIssuer
+	issuer          = entity.TokenIssuer
 	accessAudience  = "cryptoserve-api"
 	refreshAudience = "cryptoserve-refresh"
 	accessType      = "access"
@@ -209,11 +209,8 @@ type profile struct {
 	now        func() time.Time
 }
 
-// algEd25519 is the fully specified name of EdDSA with Ed25519 (RFC 9864 section 2.2).
-const algEd25519 = "Ed25519"
-
 func init() {
-	jwt.RegisterSigningMethod(algEd25519, func() jwt.SigningMethod { return jwt.SigningMethodEdDSA })
+	jwt.RegisterSigningMethod(jwks.Ed25519, func() jwt.SigningMethod { return jwt.SigningMethodEdDSA })
 }
 
 // newProfile returns a profile that accepts any of the audiences, and issues tokens for the first.
@@ -222,7 +219,7 @@ func newProfile(
 ) profile {
 	algorithms := []string{method.Alg()}
 	if method == jwt.SigningMethodEdDSA {
-		algorithms = append(algorithms, algEd25519)
+		algorithms = append(algorithms, jwks.Ed25519)
 	}
 	options := []jwt.ParserOption{
 		jwt.WithValidMethods([]string{method.Alg()}),

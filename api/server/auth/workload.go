@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/redact"
 	"cryptoserve/engine/usecase"
@@ -114,7 +115,7 @@ func newWorkloadVerifier(c *WorkloadConfig, now func() time.Time) *workloadVerif
 	w := &workloadVerifier{
 		directory: c.Directory, log: c.Log, fips: c.FIPS, now: now,
 		// The claims are checked by checkTimes and match, on the strictly parsed payload.
-		parser: jwt.NewParser(jwt.WithValidMethods(workloadAlgorithms), jwt.WithStrictDecoding(),
+		parser: jwt.NewParser(jwt.WithValidMethods(jwks.Algorithms), jwt.WithStrictDecoding(),
 			jwt.WithoutClaimsValidation()),
 	}
 	w.discovered.Store(w.newDiscovery(c.Discovery))
@@ -152,7 +153,7 @@ func (v *Verifier) needsRecheck(s *rbac.Subject, now time.Time) bool {
 func (w *workloadVerifier) verify(t *workloadToken) (*Workload, error) {
 	c := &t.claims
 	typed := isJWT(t.header.Type) || t.header.Type == "JOSE" // JWT-SVIDs may use the latter
-	if !typed || !slices.Contains(workloadAlgorithms, t.header.Algorithm) || c.Subject == "" || c.ExpiresAt == 0 ||
+	if !typed || !slices.Contains(jwks.Algorithms, t.header.Algorithm) || c.Subject == "" || c.ExpiresAt == 0 ||
 		len(c.Audience) > maxAudiences {
 		return nil, workloadError(errInvalidToken)
 	}
@@ -285,7 +286,7 @@ func (w *workloadVerifier) findSigner(
 		if !keyIDMatches(&keys[i], t.header.KeyID) {
 			continue
 		}
-		public, row, ok := verificationKey(&keys[i], t.header.Algorithm)
+		public, row, ok := jwks.VerificationKey(&keys[i], t.header.Algorithm)
 		if !ok {
 			continue
 		}

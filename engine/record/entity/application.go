@@ -109,11 +109,12 @@ func (c *KMIPCertificate) ExpiresSoon(now int64) bool {
 	return c != nil && c.NotAfter-now <= KMIPExpiryNotice
 }
 
-// Maximum lengths of an application's name, team and environment, in characters.
+// Maximum lengths of an application's name, team, environment and description, in characters.
 const (
-	ApplicationNameMax = 256
-	TeamMax            = 64
-	EnvironmentMax     = 32
+	ApplicationNameMax        = 256
+	TeamMax                   = 64
+	EnvironmentMax            = 32
+	ApplicationDescriptionMax = 1024
 )
 
 // Grant returns the grant that names a context, if any. It ignores prefix grants; see EffectiveGrant.

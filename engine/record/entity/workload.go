@@ -16,6 +16,9 @@ const (
 	WorkloadTextMax = 512 // an issuer identifier, audience, subject, claim name or claim value
 )
 
+// TokenIssuer is the iss claim of the appliance's own tokens. A tenant cannot use it for a trusted issuer.
+const TokenIssuer = "cryptoserve"
+
 // WorkloadIssuer is a tenant's trust in the JWTs that one issuer signs for one audience. The pair of Issuer and Audience
 // is unique across all tenants, so it determines the tenant of a token.
 type WorkloadIssuer struct {

@@ -12,7 +12,6 @@ import (
 	"unicode/utf8"
 
 	"cryptoserve/api/server/auth"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
@@ -52,8 +51,8 @@ func wireFieldsOf(t reflect.Type) []wireField {
 // maxLengths maps JSON member names to their maximum string length in Unicode characters, the unit that OpenAPI uses.
 // Unlisted members are limited to MaxNameLength. Zero means that only the body size limit applies.
 var maxLengths = map[string]int{
-	"description":         applications.ApplicationDescriptionMax, // largest limit for this name; the engine checks the others
-	"name":                entity.ApplicationNameMax,              // largest limit for this name
+	"description":         entity.ApplicationDescriptionMax, // largest limit for this name; the engine checks the others
+	"name":                entity.ApplicationNameMax,        // largest limit for this name
 	"app_name":            entity.ApplicationNameMax,
 	"owner_email":         entity.EmailMax,
 	"access_token":        auth.MaxTokenBytes,

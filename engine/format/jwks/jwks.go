@@ -1,4 +1,5 @@
-package auth
+// Package jwks parses the JWK Sets (RFC 7517) of workload issuers, and decides which JWS algorithms a key may verify.
+package jwks
 
 import (
 	"bytes"
@@ -33,16 +34,19 @@ const (
 var ErrNoKeys = errors.New("must contain a signing key: RSA with 2048, 3072 or 4096 bits, P-256, P-384, P-521 or " +
 	"Ed25519")
 
-// workloadAlgorithms lists the accepted JWS algorithms. It has neither "none" nor HMAC (RFC 8725 sections 3.1 and 3.2).
-var workloadAlgorithms = []string{
-	"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA", algEd25519,
+// Ed25519 is the fully specified name of EdDSA with Ed25519 (RFC 9864 section 2.2).
+const Ed25519 = "Ed25519"
+
+// Algorithms lists the accepted JWS algorithms. It has neither "none" nor HMAC (RFC 8725 sections 3.1 and 3.2).
+var Algorithms = []string{
+	"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA", Ed25519,
 }
 
-// ParseKeySet returns the signature verification keys of a JWK Set (RFC 7517) or a SPIFFE bundle, and a warning for
-// each key that it skips because the key is unsupported or has another purpose (RFC 7517 section 5). It rejects a set
-// that contains a private or symmetric key, and returns ErrNoKeys if no key is usable. Warnings and errors contain no
-// part of the document other than key IDs.
-func ParseKeySet(document []byte) (keys []entity.IssuerKey, warnings []string, err error) {
+// Parse returns the signature verification keys of a JWK Set (RFC 7517) or a SPIFFE bundle, and a warning for each key
+// that it skips because the key is unsupported or has another purpose (RFC 7517 section 5). It rejects a set that
+// contains a private or symmetric key, and returns ErrNoKeys if no key is usable. Warnings and errors contain no part
+// of the document other than key IDs.
+func Parse(document []byte) (keys []entity.IssuerKey, warnings []string, err error) {
 	var set struct {
 		Keys []any `json:"keys"`
 	}
@@ -117,8 +121,8 @@ func parseKey(members map[string]any) (key entity.IssuerKey, err error) {
 }
 
 func isUsable(key *entity.IssuerKey) bool {
-	return slices.ContainsFunc(workloadAlgorithms, func(alg string) bool {
-		_, _, ok := verificationKey(key, alg)
+	return slices.ContainsFunc(Algorithms, func(alg string) bool {
+		_, _, ok := VerificationKey(key, alg)
 		return ok
 	})
 }
@@ -139,7 +143,7 @@ func publicKeyOf(members map[string]any) ([]byte, error) {
 		names, canonical["crv"] = []string{"n", "e"}, ""
 	case kty == "EC" && coordinateBytes[crv] > 0:
 		names = []string{"x", "y"}
-	case kty == "OKP" && crv == algEd25519:
+	case kty == "OKP" && crv == Ed25519:
 		names = []string{"x"}
 	default:
 		return nil, errors.New("kty or crv is missing or not supported")
@@ -179,7 +183,7 @@ func validExponent(value []byte) bool {
 
 // KeyType describes an issuer's key for display, such as "RSA-2048".
 func KeyType(key *entity.IssuerKey) string {
-	parsed, _ := x509.ParsePKIXPublicKey(key.PublicKey) // validated by ParseKeySet
+	parsed, _ := x509.ParsePKIXPublicKey(key.PublicKey) // validated by Parse
 	switch public := parsed.(type) {
 	case *rsa.PublicKey:
 		return fmt.Sprintf("RSA-%d", public.N.BitLen())
@@ -200,9 +204,9 @@ var ecdsaAlgorithms = map[string]struct {
 	"ES512": {elliptic.P521(), algs.ECDSAP521},
 }
 
-// verificationKey returns the public key and its row in the algorithm table, if the key can verify signatures of the
-// JWS algorithm alg, which must be in workloadAlgorithms.
-func verificationKey(key *entity.IssuerKey, alg string) (crypto.PublicKey, algs.Row, bool) {
+// VerificationKey returns the public key and its row in the algorithm table, if the key can verify signatures of the
+// JWS algorithm alg, which must be in Algorithms.
+func VerificationKey(key *entity.IssuerKey, alg string) (crypto.PublicKey, algs.Row, bool) {
 	parsed, err := x509.ParsePKIXPublicKey(key.PublicKey)
 	if err != nil || key.Algorithm != "" && key.Algorithm != alg && (!isEdDSA(key.Algorithm) || !isEdDSA(alg)) {
 		return nil, algs.Row{}, false
@@ -228,4 +232,4 @@ func verificationKey(key *entity.IssuerKey, alg string) (crypto.PublicKey, algs.
 	return parsed, row, ok
 }
 
-func isEdDSA(alg string) bool { return alg == "EdDSA" || alg == algEd25519 }
+func isEdDSA(alg string) bool { return alg == "EdDSA" || alg == Ed25519 }

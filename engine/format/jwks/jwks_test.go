@@ -1,27 +1,17 @@
-package auth
+package jwks
 
 import (
 	"bytes"
-	"crypto"
 	"crypto/ecdsa"
-	"crypto/ed25519"
 	"crypto/elliptic"
-	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/go-jose/go-jose/v4"
-	"github.com/golang-jwt/jwt/v5"
-
-	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/tools/dev/testenv"
-	"cryptoserve/tools/dev/testkeys"
 )
 
 // ed25519Members is the public key of RFC 8037 appendix A.2.
@@ -49,9 +39,9 @@ var keySetCases = map[string]int{
 	`{"keys":[],"keys":[]}`:                                                                 -1,
 }
 
-func TestParseKeySet(t *testing.T) {
+func TestParse(t *testing.T) {
 	for document, want := range keySetCases {
-		keys, _, err := ParseKeySet([]byte(document))
+		keys, _, err := Parse([]byte(document))
 		if (err != nil) != (want <= 0) || errors.Is(err, ErrNoKeys) != (want == 0) || len(keys) != max(want, 0) {
 			t.Errorf("%.200s: %d keys, %v; want %d", document, len(keys), err, want)
 		}
@@ -76,7 +66,7 @@ func TestKeyEncodings(t *testing.T) {
 		fmt.Sprintf(ecKey, url(point[1:33]), url(point[33:])): fmt.Sprintf(ecKey,
 			url(point[2:33]), padded(append([]byte{0}, point[33:]...))),
 	} {
-		keys, warnings, err := ParseKeySet([]byte(keySet(canonical, variant)))
+		keys, warnings, err := Parse([]byte(keySet(canonical, variant)))
 		if len(keys) != 2 || !bytes.Equal(keys[0].PublicKey, keys[1].PublicKey) {
 			t.Errorf("%s: %d keys, %q, %v", variant, len(keys), warnings, err)
 		}
@@ -97,87 +87,24 @@ func TestSkippedKeysAreNamed(t *testing.T) {
 	} {
 		members += `,"kid":"next"`
 		want := `(kid "next"): ` + reason
-		_, warnings, err := ParseKeySet([]byte(keySet(ed25519Members, members)))
+		_, warnings, err := Parse([]byte(keySet(ed25519Members, members)))
 		if err != nil || len(warnings) != 1 || !strings.HasPrefix(warnings[0], "skipped key 2 "+want) {
 			t.Errorf("%s: got %q, %v, want one warning starting with %q", members, warnings, err, "skipped key 2 "+want)
 		}
-		if _, _, err := ParseKeySet([]byte(keySet(members))); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := Parse([]byte(keySet(members))); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s alone: %v", members, err)
 		}
 	}
 }
 
-func TestWorkloadAlgorithms(t *testing.T) {
-	testenv.Slow(t)
-	testenv.Sequential(t)
-	generated := func(key crypto.Signer, err error) crypto.Signer {
-		if err != nil {
-			t.Fatal(err)
-		}
-		return key
-	}
-	verifier := newWorkloadVerifier(&WorkloadConfig{FIPS: algs.Enabled}, time.Now)
-	for names, key := range map[string]crypto.Signer{
-		"RS256 RS384 RS512 PS256 PS384 PS512": testkeys.RSA(2048, 0),
-		"ES256":                               generated(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)),
-		"ES384":                               generated(ecdsa.GenerateKey(elliptic.P384(), rand.Reader)),
-		"ES512":                               generated(ecdsa.GenerateKey(elliptic.P521(), rand.Reader)),
-		"EdDSA Ed25519":                       ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)),
-	} {
-		jwk, err := jose.JSONWebKey{Key: key.Public()}.MarshalJSON()
-		if err != nil {
-			t.Fatal(err)
-		}
-		keys, _, err := ParseKeySet([]byte(`{"keys":[` + string(jwk) + `]}`))
-		if err != nil || len(keys) != 1 {
-			t.Fatalf("%s: %d keys, %v", names, len(keys), err)
-		}
-		for _, alg := range workloadAlgorithms {
-			suitable := slices.Contains(strings.Fields(names), alg)
-			if _, _, ok := verificationKey(&keys[0], alg); ok != suitable {
-				t.Errorf("key for %s with %s: accepted = %v", names, alg, ok)
-			}
-			if !suitable {
-				continue
-			}
-			token := jwt.NewWithClaims(jwt.GetSigningMethod(alg), jwt.MapClaims{"iss": "https://example.org"})
-			token.Header["alg"] = alg
-			signed, err := token.SignedString(key)
-			if err != nil {
-				t.Fatal(err)
-			}
-			issuer := &entity.WorkloadIssuer{Keys: keys}
-			if _, reason := verifier.checkSignature(issuer, parseWorkloadToken(signed)); reason != "" {
-				t.Errorf("%s: got %s, want a valid signature", alg, reason)
-			}
-		}
-	}
-}
-
-func FuzzParseKeySet(f *testing.F) {
+func FuzzParse(f *testing.F) {
 	for document := range keySetCases {
 		f.Add([]byte(document))
 	}
 	f.Fuzz(func(t *testing.T, document []byte) {
-		keys, _, err := ParseKeySet(document)
+		keys, _, err := Parse(document)
 		if len(keys) > entity.IssuerKeysMax || err != nil && keys != nil {
 			t.Fatalf("%d keys, %v", len(keys), err)
 		}
-	})
-}
-
-func FuzzWorkloadToken(f *testing.F) {
-	f.Add(`{"alg":"RS256"}`, `{"iss":"a","sub":"b","aud":["c"],"exp":1,"k":{"n":["v"]}}`, "/k/n")
-	f.Add(`{"alg":"ES256"}`, `{"sub":"spiffe://example.org/web"}`, "/sub")
-	f.Fuzz(func(t *testing.T, header, payload, pointer string) {
-		encode := base64.RawURLEncoding.EncodeToString
-		token := parseWorkloadToken(encode([]byte(header)) + "." + encode([]byte(payload)) + ".AA")
-		if token == nil {
-			return
-		}
-		if token.claims.Issuer == "" || token.claims.Issuer == issuer {
-			t.Fatalf("issuer %q", token.claims.Issuer)
-		}
-		hasValue(token.claim(pointer), "v")
 	})
 }
