@@ -286,8 +286,7 @@ func (n *Node) checkCommandVersion(c command.Command) error {
 		return nil
 	}
 	return fault.New(fault.Conflict, opPropose, fmt.Sprintf("the operation requires cluster protocol version %d, "+
-		"but the cluster is finalized at version %d; upgrade every node, then run "+
-		"'cryptoserve cluster finalise %d'", needs, allowed, needs))
+		"but the cluster is finalized at version %d; %s", needs, allowed, fault.FinalizeAdvice(needs)))
 }
 
 // peerIDs returns the IDs of all other current and former members, except the standbys that never held a lease.

@@ -83,8 +83,7 @@ func (s *Service) AddClientKey(
 		}
 		key := s.NewClientKey(user, &spec)
 		if key == nil {
-			return nil, fault.New(fault.Conflict, "engine.clientkey", "client keys require cluster protocol "+
-				"version 4; ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
+			return nil, fault.NeedsVersion("engine.clientkey", "client keys require", 4)
 		}
 		// The response has tokens that are tied to the key. If they were tied to another user's key, an incident
 		// response for the caller would not revoke them.

@@ -21,9 +21,8 @@ import (
 const opKMIP = "engine.kmip-client"
 
 var (
-	errKMIPNeedsVersion4 = fault.New(fault.Conflict, opKMIP, "KMIP clients require cluster protocol version 4; "+
-		"ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 4'")
-	errStoreNeedsOwner = fault.New(fault.Forbidden, opKMIP, "only an owner may create a KMIP store; ask an owner "+
+	errKMIPNeedsVersion4 = fault.NeedsVersion(opKMIP, "KMIP clients require", 4)
+	errStoreNeedsOwner   = fault.New(fault.Forbidden, opKMIP, "only an owner may create a KMIP store; ask an owner "+
 		"to enroll the client, or join an existing store")
 	errNotKMIPClient = fault.New(fault.Conflict, opKMIP, "the application is not a KMIP client; change its "+
 		"credentials with 'cryptoserve app rotate APPLICATION'")

@@ -12,8 +12,7 @@ import (
 var errPatternsNeedAdmin = fault.New(fault.Forbidden, "engine.application",
 	"only administrators may add, change or remove prefix grants and secret grants; ask an administrator")
 
-var errPatternsNeedVersion4 = fault.New(fault.Conflict, "engine.application", "prefix grants and secret grants "+
-	"require cluster protocol version 4; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 4'")
+var errPatternsNeedVersion4 = fault.NeedsVersion("engine.application", "prefix grants and secret grants require", 4)
 
 var errGrantsChanged = fault.New(fault.Conflict, "engine.application",
 	"the application's grants have changed since you read them; read them again and retry")

@@ -18,8 +18,8 @@ import (
 const childTokenLifetime = 32 * 24 * time.Hour
 
 var (
-	errChildNeedsVersion5 = fault.New(fault.Conflict, "engine.token", "child tokens require cluster protocol version 5; "+
-		"ask an operator to upgrade every node and run 'cryptoserve cluster finalise 5', or set skip_child_token in Terraform")
+	errChildNeedsVersion5 = fault.NeedsVersion("engine.token", "child tokens require", 5,
+		"set skip_child_token in Terraform")
 	errParentNotOpaque = fault.New(fault.Malformed, "engine.token", "a JWT cannot have child tokens; log in, use a token "+
 		"from 'cryptoserve app token create', or set skip_child_token in Terraform")
 	errChildTooDeep = fault.New(fault.Malformed, "engine.token", fmt.Sprintf("child tokens can be nested at most %d "+

@@ -22,8 +22,7 @@ import (
 // client that still presents it.
 const expiredTokenRetention = time.Hour
 
-var errTokensNeedVersion4 = fault.New(fault.Conflict, "engine.token", "opaque tokens require cluster protocol "+
-	"version 4; ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
+var errTokensNeedVersion4 = fault.NeedsVersion("engine.token", "opaque tokens require", 4)
 
 // OpaqueTokenSpec describes a token or secret ID that a user issues.
 type OpaqueTokenSpec struct {

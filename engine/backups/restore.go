@@ -207,8 +207,8 @@ func (s *Service) checkRestore(m backupfile.Manifest, report StateReport, in Res
 			"has check value %s; use an HSM that holds the backup's master key",
 			nodes.FormatKCV(m.MasterKCV), nodes.FormatKCV(cluster.MasterKCV))
 	case m.Commands > max(cluster.ProtocolVersion(), restoreVersion):
-		return conflict("the backup requires cluster protocol version %d, but this cluster uses version %d; run "+
-			"'cryptoserve cluster finalise %d' first", m.Commands, cluster.ProtocolVersion(), m.Commands)
+		return conflict("the backup requires cluster protocol version %d, but this cluster uses version %d; %s",
+			m.Commands, cluster.ProtocolVersion(), fault.FinalizeAdvice(m.Commands))
 	case m.Cluster != cluster.ID && !in.NewCluster && report.RollsBack:
 		return conflict("the backup belongs to cluster %s, but this is cluster %s; set new_cluster (--new-cluster) if the "+
 			"original cluster no longer exists and this one replaces it%s", m.Cluster, cluster.ID, report.recoveryHint())

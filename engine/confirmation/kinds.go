@@ -51,8 +51,7 @@ var kinds = []kind{
 	{KindApprovers, rbac.ReadCluster, rbac.ChangeDualControl, (*Service).openApproverChanges, nil},
 }
 
-var errRejectionNeedsVersion6 = fault.New(fault.Conflict, opQueue, "rejecting this request requires cluster protocol "+
-	"version 6; let it expire, or upgrade all nodes and run 'cryptoserve cluster finalise 6'")
+var errRejectionNeedsVersion6 = fault.NeedsVersion(opQueue, "rejecting this request requires", 6, "let it expire")
 
 func (*Service) openApprovals(view usecase.View, reader *entity.User, now int64) (list []Request) {
 	for _, t := range view.Tenants() {

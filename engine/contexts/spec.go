@@ -58,13 +58,12 @@ func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec Conte
 	return record, s.base.ChangeResource(ctx, c, rbac.CreateContext, spec.Name, func() (command.Command, error) {
 		if entity.ValidContextName(spec.Name) && !entity.ValidPlainName(spec.Name) &&
 			!s.store.View().Cluster().Since3() {
-			return nil, fault.New(fault.Conflict, "engine.context", "context names that start with a digit or "+
-				"contain uppercase letters, dots or underscores require cluster protocol version 3; ask an operator to "+
-				"upgrade all "+
-				"nodes and run 'cryptoserve cluster finalise 3', or choose another name")
+			return nil, fault.NeedsVersion("engine.context", "context names that start with a digit or "+
+				"contain uppercase letters, dots or underscores require", 3, "choose another name")
 		}
 		if entity.ValidContextName(spec.Name) && !entity.ValidContextNameBefore4(spec.Name) && !s.store.View().Cluster().Since4() {
-			return nil, NeedsVersion4("context names that are longer than 64 characters or start with an underscore require")
+			return nil, fault.NeedsVersion("engine.version",
+				"context names that are longer than 64 characters or start with an underscore require", 4)
 		}
 		if err := s.applyContextSpec(record, &spec); err != nil {
 			return nil, err
@@ -79,13 +78,6 @@ func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec Conte
 		record.ActiveKey = v.ID
 		return command.CreateContext{Context: *record, Version: *v}, nil
 	})
-}
-
-// NeedsVersion4 returns the error for a feature that the cluster cannot use yet. what ends in "require" or "requires".
-func NeedsVersion4(what string) error {
-	return fault.New(fault.Conflict, "engine.version", what+" cluster protocol version 4; ask an operator to "+
-		"upgrade all nodes and run "+
-		"'cryptoserve cluster finalise 4'")
 }
 
 // applyContextSpec copies spec into record and fills in defaults from the classification layers. If spec omits the
@@ -225,9 +217,7 @@ func (s *Service) checkClientKeys(record *entity.Context) error {
 	case record.ClientKeySeconds == 0:
 		return nil
 	case !s.store.View().Cluster().Since3():
-		return fault.New(fault.Conflict, "engine.context", field+" requires cluster protocol version 3; ask an "+
-			"operator to upgrade "+
-			"every node and run 'cryptoserve cluster finalise 3'")
+		return fault.NeedsVersion("engine.context", field+" requires", 3)
 	case record.Format != 4:
 		return fault.BadField(field, "requires format 4")
 	case record.Consistency == entity.Strict:

@@ -20,8 +20,7 @@ func (s *Service) Supports(name algs.Name) error {
 		return err
 	}
 	if slices.Contains(version6Algorithms, name) && !s.store.View().Cluster().Since6() {
-		return fault.New(fault.Conflict, opHSMKey, "HSM-protected "+string(name)+" keys require cluster protocol "+
-			"version 6; ask an operator to upgrade every node and run 'cryptoserve cluster finalise 6'")
+		return fault.NeedsVersion(opHSMKey, "HSM-protected "+string(name)+" keys require", 6)
 	}
 	return err
 }

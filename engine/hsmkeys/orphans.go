@@ -120,8 +120,7 @@ func (s *Service) DeleteOrphanedKey(ctx context.Context, c *usecase.Call, label 
 			return nil, errNoOrphan
 		}
 		if !s.store.View().Cluster().Since4() {
-			return nil, fault.New(fault.Conflict, opHSMKey, "deleting an orphaned key requires cluster protocol "+
-				"version 4; upgrade every node and run 'cryptoserve cluster finalise 4'")
+			return nil, fault.NeedsVersion(opHSMKey, "deleting an orphaned key requires", 4)
 		}
 		if err := s.checkBackups(); err != nil {
 			return nil, err

@@ -154,8 +154,7 @@ func (k *keyCreation) discard(ctx context.Context) {
 func (s *Service) mayCreateResident(tenantID string) error {
 	view := s.store.View()
 	if !view.Cluster().Since4() {
-		return fault.New(fault.Conflict, opHSMKey, "this HSM cannot wrap keys, and resident keys require cluster "+
-			"protocol version 4; ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
+		return fault.NeedsVersion(opHSMKey, "this HSM cannot wrap keys, and resident keys require", 4)
 	}
 	tenant := view.Tenant(tenantID)
 	if limit := tenant.Record().EffectiveSettings().MaxResidentKeys(); tenant.ResidentCount() >= int(limit) {

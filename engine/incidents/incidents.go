@@ -101,9 +101,8 @@ func (s *Service) ContainUser(ctx context.Context, c *usecase.Call, id string, i
 		})
 }
 
-var errResponseNeedsVersion5 = fault.New(fault.Conflict, "engine.incident", "a response that revokes certificates and "+
-	"self-managed keys, or that is for a deleted user, requires cluster protocol version 5; revoke the credentials "+
-	"individually, or ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+var errResponseNeedsVersion5 = fault.NeedsVersion("engine.incident", "a response that revokes certificates and "+
+	"self-managed keys, or that is for a deleted user, requires", 5, "revoke the credentials individually")
 
 // personOf returns the input for the plan of a command.
 func personOf(view usecase.View, u *entity.User, cmd *command.ContainUser) *incident.Person {

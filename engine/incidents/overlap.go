@@ -24,8 +24,7 @@ func (in *UserIncident) checkOverlap(cluster *entity.Cluster) error {
 		return fault.BadField("overlap_seconds", "cannot be combined with revoke_applications or revoke_keys, which "+
 			"revoke immediately")
 	case !cluster.Since6():
-		return fault.New(fault.Conflict, "engine.incident", "an overlap requires cluster protocol version 6; ask an "+
-			"operator to upgrade all nodes and run 'cryptoserve cluster finalise 6'")
+		return fault.NeedsVersion("engine.incident", "an overlap requires", 6)
 	}
 	return nil
 }

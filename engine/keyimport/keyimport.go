@@ -80,10 +80,8 @@ func (s *Service) DropImport(ctx context.Context, c *usecase.Call, id string) er
 		case view.Tenant(c.Subject.Tenant).Import(id) == nil:
 			return nil, fault.New(fault.NotFound, "engine.import", "import not found or already used")
 		case !view.Cluster().Since3():
-			return nil, fault.New(fault.Conflict, "engine.import",
-				"dropping an import requires cluster protocol version 3; ask an operator to run "+
-					"'cryptoserve cluster finalise 3', or "+
-					"wait for the import to expire")
+			return nil, fault.NeedsVersion("engine.import", "dropping an import requires", 3,
+				"wait for the import to expire")
 		}
 		return command.DropImport{Tenant: c.Subject.Tenant, ID: id}, nil
 	})
@@ -165,9 +163,8 @@ func (s *Service) checkHashRestriction(v *keys.Version) error {
 	if v.Hash == "" || s.store.View().Cluster().Since3() {
 		return nil
 	}
-	return fault.New(fault.Conflict, "engine.import",
-		"keys restricted to one hash function require cluster protocol version 3; ask an operator to run 'cryptoserve cluster "+
-			"finalise 3', or import a key without the restriction")
+	return fault.NeedsVersion("engine.import", "keys restricted to one hash function require", 3,
+		"import a key without the restriction")
 }
 
 // importOnHost parses an unwrapped key and stores it, encrypted, in v. key is PKCS#8 for a private key and raw bytes

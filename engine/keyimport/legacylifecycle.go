@@ -107,9 +107,8 @@ func (s *Service) DestroyLegacy(ctx context.Context, c *usecase.Call, number uin
 	})
 }
 
-var errLegacyNotFinalized = fault.New(fault.Conflict, "engine.legacy",
-	"scheduling the destruction of imported keys requires cluster protocol version 4; ask an operator to upgrade every node and "+
-		"run 'cryptoserve cluster finalise 4'")
+var errLegacyNotFinalized = fault.NeedsVersion("engine.legacy",
+	"scheduling the destruction of imported keys requires", 4)
 
 // LegacyLabel names an imported master key in the HSM and in audit records.
 func LegacyLabel(number uint32) string { return fmt.Sprintf("cs-legacy-%d", number) }

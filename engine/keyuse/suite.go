@@ -165,8 +165,8 @@ func (s *Service) streamAlgorithm(p *Plan) (Suite, error) {
 	}
 	if p.DefaultSuite.Row.Class == algs.ClassHybrid {
 		if !s.store.View().Cluster().Since4() { // earlier versions cannot decrypt a hybrid stream
-			return Suite{}, keyref.AlgorithmDisallowed("streaming with a hybrid algorithm requires cluster protocol version " +
-				"4; ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
+			return Suite{}, keyref.AlgorithmDisallowed("streaming with a hybrid algorithm requires cluster " +
+				"protocol version 4; " + fault.FinalizeAdvice(4))
 		}
 		return p.DefaultSuite, nil
 	}

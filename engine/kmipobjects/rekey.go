@@ -21,9 +21,7 @@ type Rekey struct {
 	Edit func(*entity.KMIPObject) error
 }
 
-var errRekeyNeedsVersion5 = fault.New(fault.Conflict, op, "ReKey requires cluster protocol version 5; ask an "+
-	"operator to upgrade all nodes, "+
-	"then run 'cryptoserve cluster finalise 5'")
+var errRekeyNeedsVersion5 = fault.NeedsVersion(op, "ReKey requires", 5)
 
 // RekeyObject generates the replacement of a symmetric key in the same store, and returns its identifier (KMIP 1.4
 // section 4.4). The replacement takes the names, and the keys are linked. The old key keeps its state and material.

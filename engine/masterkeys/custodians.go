@@ -26,8 +26,7 @@ func (s *Service) SetCustodians(ctx context.Context, c *usecase.Call, in *entity
 	err := s.base.ChangeAs(ctx, c, &r, rbac.SetCustodians, func(*entity.User) (command.Command, error) {
 		view := s.store.View()
 		if !view.Cluster().Since3() {
-			return nil, fault.New(fault.Conflict, opCustodians, "custodians require cluster protocol version 3; "+
-				"run 'cryptoserve cluster finalise 3' first")
+			return nil, fault.NeedsVersion(opCustodians, "custodians require", 3)
 		}
 		if err := in.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, opCustodians, err.Error())

@@ -46,7 +46,7 @@ func (s *Service) escrow() EscrowStore {
 // canEscrowForCustodians returns an error if this node's HSM could not wrap a new master key for the custodians.
 func (s *Service) canEscrowForCustodians(ctx context.Context, view usecase.View, generation uint32) error {
 	if !view.Cluster().Since4() {
-		return needsVersion4("wrapping a new master key for the custodians on this HSM")
+		return fault.NeedsVersion(opMaster, "wrapping a new master key for the custodians on this HSM requires", 4)
 	}
 	err := s.escrow().TryEscrow(ctx)
 	if fault.Of(err) == fault.AlgorithmDisallowed {
@@ -251,7 +251,7 @@ func (s *Service) acceptCustodianCopies(ctx context.Context, in *entity.Custodia
 			"keys for new custodians; "+renew)
 	}
 	if !view.Cluster().Since4() {
-		return nil, needsVersion4("replacing the custodians on this HSM")
+		return nil, fault.NeedsVersion(opMaster, "replacing the custodians on this HSM requires", 4)
 	}
 	if pendingRotation(view) != nil {
 		return nil, fault.New(fault.Conflict, opCustodians, "a master key rotation is in progress; cancel it with "+

@@ -115,7 +115,7 @@ func (s *Service) checkRetirement(generation uint32, in RetirementSpec) (*entity
 		return nil, fault.BadField("delete_inherited", "cannot be combined with 'abandon', which deletes nothing")
 	}
 	if in.Abandon && !view.Cluster().Since4() {
-		return nil, needsVersion4("abandoning a master key")
+		return nil, fault.NeedsVersion(opMaster, "abandoning a master key requires", 4)
 	}
 	needs, _ := needsOf(view.MasterNeeds(s.now().UnixMilli())[generation])
 	var names []string

@@ -41,8 +41,7 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 		case s.nodes.MasterKeys == nil:
 			return nil, nodes.ErrClusterUnavailable
 		case !view.Cluster().Since3():
-			return nil, fault.New(fault.Conflict, opMaster, "master key rotation requires cluster protocol "+
-				"version 3; run 'cryptoserve cluster finalise 3' first")
+			return nil, fault.NeedsVersion(opMaster, "master key rotation requires", 3)
 		}
 		if err := s.backups.CheckNoUnseenWrites(); err != nil {
 			return nil, err
@@ -131,7 +130,7 @@ func (s *Service) chooseGeneration(ctx context.Context, view usecase.View, selec
 				"existing key for this cluster, add --generation %[1]d", untagged, generation)
 		case creator == keys.NoObjects, creator == keys.UnknownCreator && adopts:
 			if generation != next && !view.Cluster().Since4() {
-				return 0, needsVersion4(fmt.Sprintf("skipping generation %d", next))
+				return 0, fault.NeedsVersion(opMaster, fmt.Sprintf("skipping generation %d requires", next), 4)
 			}
 			return generation, nil
 		case selected != 0:
@@ -160,11 +159,6 @@ func (s *Service) peerGenerations(ctx context.Context) map[uint32]bool {
 	return found
 }
 
-func needsVersion4(what string) error {
-	return fault.New(fault.Conflict, opMaster, what+" requires cluster protocol version 4; upgrade every node, then run "+
-		"'cryptoserve cluster finalise 4'")
-}
-
 // CancelRotation cancels the master key rotation in progress. Nothing is encrypted under the new generation yet, so the
 // nodes delete its keys from their HSMs, provided that this cluster created them.
 func (s *Service) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
@@ -176,7 +170,7 @@ func (s *Service) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterK
 		case m == nil:
 			return nil, fault.New(fault.Conflict, opMaster, "no master key rotation is in progress")
 		case !view.Cluster().Since4():
-			return nil, needsVersion4("canceling a rotation")
+			return nil, fault.NeedsVersion(opMaster, "canceling a rotation requires", 4)
 		}
 		if m.Generated() { // otherwise, canceling deletes nothing
 			if err := s.backups.CheckNoUnseenWrites(); err != nil { // the lost writes may have activated it

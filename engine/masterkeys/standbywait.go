@@ -59,8 +59,7 @@ func (s *Service) WaiveStandbys(ctx context.Context, c *usecase.Call, generation
 			return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf("master key generation %d is not waiting for "+
 				"a standby", generation))
 		case !view.Cluster().Since5():
-			return nil, fault.New(fault.Conflict, opMaster, "waiving standbys requires cluster protocol version 5; "+
-				"upgrade every node, then run 'cryptoserve cluster finalise 5'")
+			return nil, fault.NeedsVersion(opMaster, "waiving standbys requires", 5)
 		}
 		r.Resource = masterResource(generation, m.Tenant)
 		c.Affect(m.Tenant)

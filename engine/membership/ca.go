@@ -36,8 +36,7 @@ func (s *Service) ReplaceAuthority(ctx context.Context, c *usecase.Call, use boo
 		case s.config.NewAuthority == nil:
 			return nil, nodes.ErrClusterUnavailable
 		case !record.Since3():
-			return nil, fault.New(fault.Conflict, opAuthority, "rotating the CA requires cluster protocol version "+
-				"3; run 'cryptoserve cluster finalise 3' first")
+			return nil, fault.NeedsVersion(opAuthority, "rotating the CA requires", 3)
 		case use && record.NextAuthority == nil:
 			return nil, fault.New(fault.Conflict, opAuthority, "no new CA is pending; run 'cryptoserve cluster rotate-ca' first")
 		case use:

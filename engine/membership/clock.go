@@ -94,9 +94,8 @@ func (s *Service) postponeDeletions(ctx context.Context, c *usecase.Call, user *
 		return nil
 	}
 	if !view.Cluster().Since4() {
-		return fault.New(fault.Conflict, opClock, "scheduled deletions must be postponed, which requires cluster "+
-			"protocol version 4; upgrade every node and run 'cryptoserve cluster finalise 4', or cancel the "+
-			"deletions")
+		return fault.NeedsVersion(opClock, "scheduled deletions must be postponed, which requires", 4,
+			"cancel the deletions")
 	}
 	cmd, err := s.base.GuardCommand(c.Subject, user, command.PostponeDeletions{Until: until, By: now.Gap().Milliseconds()})
 	if err != nil {

@@ -129,8 +129,7 @@ func approverChange(
 // checkApproverChange checks what the state machine does not explain. The user is nil in initial setup.
 func checkApproverChange(p entity.DualControl, by *entity.User, action string, change *entity.ApproverChange) error {
 	if p.Cluster == nil || !p.Cluster.Since6() {
-		return fault.New(fault.Conflict, opDualControl, "recording approvers requires cluster protocol version 6; "+
-			"upgrade every node, then run 'cryptoserve cluster finalise 6'")
+		return fault.NeedsVersion(opDualControl, "recording approvers requires", 6)
 	}
 	requested := slices.ContainsFunc(p.Cluster.Consents, func(c entity.Consent) bool {
 		return c.Request == change.ID() && c.Open(p.At)

@@ -102,8 +102,7 @@ func (s *Service) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequ
 		return nil, s.base.Finish(c, &r, err)
 	}
 	if j.Standby && !view.Cluster().Since4() { // an older node could not decode the command
-		return nil, s.base.Finish(c, &r, fault.New(fault.Conflict, "engine.join", "a standby requires cluster "+
-			"protocol version 4; upgrade every node, then run 'cryptoserve cluster finalise 4'"))
+		return nil, s.base.Finish(c, &r, fault.NeedsVersion("engine.join", "a standby requires", 4))
 	}
 	r.Resource = j.ID
 	if err := s.base.CommitRecorded(ctx, c, &r, command.RequestJoin{Join: j}); err != nil {

@@ -113,8 +113,7 @@ func (s *Service) FindAdoption(
 	case !s.hsmKeys.StoreAllows(store, t.Name):
 		return nil, hsmkeys.ErrNoStore
 	case !s.store.View().Cluster().Since4():
-		return nil, fault.New(fault.Conflict, hsmkeys.OpAdopt, "adopting a key requires cluster protocol version 4; upgrade "+
-			"every node, then run 'cryptoserve cluster finalise 4'")
+		return nil, fault.NeedsVersion(hsmkeys.OpAdopt, "adopting a key requires", 4)
 	}
 	key, err := s.hsmKeys.FindInStore(quota.WithCaller(ctx, c.Caller()), store, uri)
 	if err != nil {

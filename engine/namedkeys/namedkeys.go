@@ -108,10 +108,11 @@ func (s *Service) newNamedKey(tenantID string, spec KeySpec) (*keys.NamedKey, er
 	}
 	if !s.store.View().Cluster().Since4() {
 		if !entity.ValidPlainName(o.Name) {
-			return nil, contexts.NeedsVersion4("key names other than 1 to 64 lowercase letters, digits and hyphens that start with a letter require")
+			return nil, fault.NeedsVersion("engine.version",
+				"key names other than 1 to 64 lowercase letters, digits and hyphens that start with a letter require", 4)
 		}
 		if keys.AlgorithmNeedsVersion4(row.Name) {
-			return nil, contexts.NeedsVersion4(string(row.Name) + " keys require")
+			return nil, fault.NeedsVersion("engine.version", string(row.Name)+" keys require", 4)
 		}
 	}
 	if o.Protection == keys.HSM {

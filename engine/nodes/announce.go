@@ -56,7 +56,7 @@ func (s *Service) CheckMemberName(id, name string) error {
 	case slices.ContainsFunc(view.Members(), taken):
 		return errors.New("another member has the new name")
 	case !view.Cluster().Since4():
-		return errors.New("renaming requires cluster protocol version 4; run 'cryptoserve cluster finalise 4'")
+		return errors.New("renaming requires cluster protocol version 4; " + fault.FinalizeAdvice(4))
 	}
 	return nil
 }

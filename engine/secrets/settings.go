@@ -11,8 +11,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-var errSettingsVersion = fault.New(fault.Conflict, op, "version limits and store settings require cluster protocol "+
-	"version 5; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+var errSettingsVersion = fault.NeedsVersion(op, "version limits and store settings require", 5)
 
 func (s *Service) since5() bool { return s.base.Store.View().Cluster().Since5() }
 

@@ -125,9 +125,7 @@ func (s *Service) authorizeStoreList(c *usecase.Call) (access, error) {
 	return access{tenant, app}, err
 }
 
-var errProtocolVersion = fault.New(fault.Conflict, op,
-	"secret stores require cluster protocol version 4; ask an operator to upgrade all nodes and run "+
-		"'cryptoserve cluster finalise 4'")
+var errProtocolVersion = fault.NeedsVersion(op, "secret stores require", 4)
 
 // CreateSecretStore creates an empty store in the caller's tenant.
 func (s *Service) CreateSecretStore(ctx context.Context, c *usecase.Call, name string) (Store, error) {
@@ -139,8 +137,7 @@ func (s *Service) CreateUnversionedStore(ctx context.Context, c *usecase.Call, n
 	return s.createStore(ctx, c, name, true)
 }
 
-var errStoreNeedsVersion5 = fault.New(fault.Conflict, op, "KV version 1 and store names with a slash require cluster "+
-	"protocol version 5; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+var errStoreNeedsVersion5 = fault.NeedsVersion(op, "KV version 1 and store names with a slash require", 5)
 
 func (s *Service) createStore(ctx context.Context, c *usecase.Call, name string, unversioned bool) (Store, error) {
 	var record entity.SecretStore

@@ -57,7 +57,7 @@ func (p *settingsProposal) checkConsent(view usecase.View) error {
 		}
 		fix := "ask one of its owners to run 'cryptoserve settings allow-provider " + a.id + "'"
 		if !view.Cluster().Since6() {
-			fix = "upgrade every node and run 'cryptoserve cluster finalise 6', so that its owners can give it"
+			fix = fault.FinalizeAdvice(6) + ", so that its owners can give it"
 		}
 		return fault.New(fault.Forbidden, opSettings, "permission denied: "+a.part+" admits callers to the tenant "+
 			tenant.Record().Name+", which requires that tenant's consent; "+fix)

@@ -16,8 +16,7 @@ import (
 
 const opSettings = "engine.cluster-settings"
 
-var errSettingsNeedVersion5 = fault.New(fault.Conflict, opSettings, "cluster settings require cluster protocol "+
-	"version 5; upgrade every node, then run 'cryptoserve cluster finalise 5'")
+var errSettingsNeedVersion5 = fault.NeedsVersion(opSettings, "cluster settings require", 5)
 
 // settingsKey returns the key that encrypts the cluster settings. The first master key generation is never retired, and
 // every standby and rebuilt site has it.

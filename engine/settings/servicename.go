@@ -18,8 +18,7 @@ const (
 func (s *Service) keepServiceNames(ctx context.Context, p *settingsProposal) error {
 	supported := s.store.View().Cluster().Since6()
 	if !supported && p.next[keyPreviousNames] != nil {
-		return fault.BadField(keyPreviousNames, "requires cluster protocol version 6; upgrade every node, then run "+
-			"'cryptoserve cluster finalise 6'")
+		return fault.BadField(keyPreviousNames, "requires cluster protocol version 6; "+fault.FinalizeAdvice(6))
 	}
 	kept, isList := p.next[keyPreviousNames].([]any)
 	if !slices.Contains(p.before.Changed(p.next), keyServiceName) || !isList && p.next[keyPreviousNames] != nil {

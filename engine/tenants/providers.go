@@ -79,8 +79,7 @@ func (s *Service) resolveAllowedProviders(now, next *entity.Settings) error {
 	case list == nil:
 		next.AllowedProviders = now.AllowedProviders
 	case len(list) > 0 && !s.store.View().Cluster().Since6():
-		return fault.New(fault.Conflict, "engine.settings", "allowed_providers requires cluster protocol version 6; "+
-			"ask an operator to upgrade every node and run 'cryptoserve cluster finalise 6'")
+		return fault.NeedsVersion("engine.settings", "allowed_providers requires", 6)
 	case len(list) > entity.MaxAllowedProviders || slices.ContainsFunc(list, invalid):
 		return fault.BadField("allowed_providers", fmt.Sprintf("must list at most %d provider IDs, each in the form "+
 			"NAME/HOSTS/ROLES/DIGEST; ask the operator for the ID", entity.MaxAllowedProviders))

@@ -39,8 +39,7 @@ func (s *Service) ChangeSettings(
 			return nil, fault.New(fault.Malformed, "engine.settings", err.Error())
 		}
 		if tenantSettings.Approvers(entity.ActionEnrollKMIPClient) > 0 && !s.store.View().Cluster().Since5() {
-			return nil, fault.New(fault.Conflict, "engine.settings", "approval of KMIP enrollments requires cluster protocol "+
-				"version 5; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+			return nil, fault.NeedsVersion("engine.settings", "approval of KMIP enrollments requires", 5)
 		}
 		if err := checkRates(&tenantSettings); err != nil {
 			return nil, err
@@ -69,8 +68,7 @@ func (s *Service) ChangeSettings(
 			next.ForbidTransitFormat = tenant.Record().EffectiveSettings().ForbidTransitFormat
 		}
 		if next.ForbidTransitFormat && !s.store.View().Cluster().Since4() {
-			return nil, fault.New(fault.Conflict, "engine.settings", "forbid_transit_format requires cluster protocol "+
-				"version 4; ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
+			return nil, fault.NeedsVersion("engine.settings", "forbid_transit_format requires", 4)
 		}
 		next.Revision++
 		return command.ChangeSettings{Tenant: c.Subject.Tenant, Settings: next}, nil
@@ -85,8 +83,7 @@ func (s *Service) resolveResidentKeyLimit(caller *entity.User, now, next *entity
 	case next.ResidentKeyLimit == 0 || next.ResidentKeyLimit == now.MaxResidentKeys():
 		next.ResidentKeyLimit = now.ResidentKeyLimit
 	case !s.store.View().Cluster().Since4():
-		return fault.New(fault.Conflict, "engine.settings", "resident_key_limit requires cluster protocol version 4; "+
-			"ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
+		return fault.NeedsVersion("engine.settings", "resident_key_limit requires", 4)
 	case next.ResidentKeyLimit > max(now.MaxResidentKeys(), entity.DefaultResidentKeyLimit) &&
 		(caller == nil || !caller.Has(entity.Operator)):
 		return fault.New(fault.Forbidden, "engine.settings", "raising resident_key_limit above the default also "+
@@ -104,8 +101,7 @@ func (s *Service) resolveOperatorScope(now, next *entity.Settings) error {
 	case next.OperatorAuditScope == entity.TenantScope:
 		next.OperatorAuditScope = ""
 	case !s.store.View().Cluster().Since4():
-		return fault.New(fault.Conflict, "engine.settings", "operator_audit_scope requires cluster protocol version 4; "+
-			"ask an operator to upgrade every node and run 'cryptoserve cluster finalise 4'")
+		return fault.NeedsVersion("engine.settings", "operator_audit_scope requires", 4)
 	}
 	return nil
 }

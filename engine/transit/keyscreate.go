@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/keyref"
@@ -67,7 +66,7 @@ func (s *Service) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) 
 func (s *Service) newTransitRecords(tenantID string, spec KeySpec) (keyref.TransitKey, error) {
 	view := s.store.View()
 	if !view.Cluster().Since4() {
-		return keyref.TransitKey{}, contexts.NeedsVersion4("transit keys require")
+		return keyref.TransitKey{}, fault.NeedsVersion("engine.version", "transit keys require", 4)
 	}
 	if !entity.ValidContextName(spec.Name) {
 		return keyref.TransitKey{}, keyref.ErrKeyName
@@ -89,8 +88,7 @@ func (s *Service) newTransitRecords(tenantID string, spec KeySpec) (keyref.Trans
 	}
 	t.RotationSeconds = seconds
 	if t.DerivesKeyPairs() && !view.Cluster().Since5() {
-		return keyref.TransitKey{}, fault.New(fault.Conflict, opTransitKey, "derived ed25519 keys require cluster protocol "+
-			"version 5; ask an operator to upgrade all nodes and run 'cryptoserve cluster finalise 5'")
+		return keyref.TransitKey{}, fault.NeedsVersion(opTransitKey, "derived ed25519 keys require", 5)
 	}
 	if err := s.checkTransitFIPS(*t); err != nil {
 		return keyref.TransitKey{}, err

@@ -30,8 +30,8 @@ func (b *Base) checkVersion2Length(field, text string, bytes int) error {
 	if len(text) <= bytes || b.Since3() {
 		return nil
 	}
-	return fault.New(fault.Conflict, "engine.text", fmt.Sprintf("a %s longer than %d bytes requires cluster "+
-		"protocol version 3; shorten it or ask an operator to run 'cryptoserve cluster finalise 3'", field, bytes))
+	feature := fmt.Sprintf("a %s longer than %d bytes requires", field, bytes)
+	return fault.NeedsVersion("engine.text", feature, 3, "shorten it")
 }
 
 // ErrNameIsID rejects a name for which entity.LooksLikeID is true.

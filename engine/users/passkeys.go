@@ -34,8 +34,7 @@ func (s *Service) RequirePasskeySupport() error {
 	case s.base.RelyingParty() == "":
 		return ErrNoPasskeys
 	case !s.base.Since3():
-		return fault.New(fault.Conflict, "engine.passkey", "passkeys require cluster protocol version 3; ask an "+
-			"operator to run 'cryptoserve cluster finalise 3'")
+		return fault.NeedsVersion("engine.passkey", "passkeys require", 3)
 	default:
 		return nil
 	}
