@@ -61,8 +61,7 @@ func except(patterns string) string { return "!" + strings.Join(strings.Fields(p
 
 // forDevelopment reports whether a package supports tests or development. It may import anything, and is never shipped.
 func forDevelopment(name string) bool {
-	return strings.HasSuffix(name, "test") && name != "engine/crypto/selftest" ||
-		matches(name, "tools/dev/... appliance/test/... engine/internal/testbed")
+	return strings.HasSuffix(name, "test") || matches(name, "tools/dev/... appliance/test/... engine/internal/testbed")
 }
 
 // owners maps a third-party library to the only directories that may import it, which keeps the library replaceable.

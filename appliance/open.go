@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/backups"
 	"cryptoserve/engine/compliance"
-	"cryptoserve/engine/crypto/selftest"
+	"cryptoserve/engine/crypto/selftests"
 	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/membership"
@@ -56,7 +56,7 @@ func (n *node) prepare() error {
 }
 
 // runKnownAnswerTests is a variable so that tests can make it fail.
-var runKnownAnswerTests = selftest.Run
+var runKnownAnswerTests = selftests.Run
 
 // selfTest checks the FIPS mode and runs a known-answer test for every algorithm. It runs before the HSM and the
 // listener are opened.

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/crypto/selftest"
+	"cryptoserve/engine/crypto/selftests"
 )
 
 // TestSelfTestComesFirst checks that a failed known-answer test aborts startup before the node touches the HSM or any
@@ -20,7 +20,7 @@ import (
 func TestSelfTestComesFirst(t *testing.T) {
 	wrong := errors.New("AES-256-GCM: the answer differs")
 	runKnownAnswerTests = func() error { return wrong }
-	defer func() { runKnownAnswerTests = selftest.Run }()
+	defer func() { runKnownAnswerTests = selftests.Run }()
 	dir := filepath.Join(t.TempDir(), "node")
 	cfg := config.Default()
 	cfg.DataDir, cfg.HSM.PINFile = dir, filepath.Join(dir, "none")

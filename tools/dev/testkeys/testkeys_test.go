@@ -74,6 +74,5 @@ func TestTestsUseFixedKeys(t *testing.T) {
 
 // isTestCode reports whether a file is a Go test, or belongs to a test helper package such as enginetest.
 func isTestCode(name string) bool {
-	return strings.HasSuffix(name, "_test.go") || path.Ext(name) == ".go" && strings.Contains(name, "test/") &&
-		!strings.Contains(name, "/selftest/") // the algorithm self-tests are part of the product
+	return strings.HasSuffix(name, "_test.go") || (path.Ext(name) == ".go" && strings.Contains(name, "test/"))
 }
