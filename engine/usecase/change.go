@@ -147,13 +147,13 @@ func (b *Base) ChangeAll(
 		return b.Finish(c, r, err)
 	}
 	list, err := build(user)
-	for i := range list {
-		if list[i], err = b.GuardCommand(c.Subject, user, list[i]); err != nil {
-			break
-		}
-	}
 	if err != nil {
 		return b.Finish(c, r, err)
+	}
+	for i := range list {
+		if list[i], err = b.GuardCommand(c.Subject, user, list[i]); err != nil {
+			return b.Finish(c, r, err)
+		}
 	}
 	r.Administrative, r.Result = true, audit.Started
 	if err := b.Record(c, r); err != nil {
