@@ -1,4 +1,5 @@
-// Package programs builds the product's binaries for tests, and reserves ports for them.
+// Package programs builds the product's binaries for tests, reserves ports for them, and runs processes. It imports
+// only the standard library, so that any test can use it.
 package programs
 
 import (
