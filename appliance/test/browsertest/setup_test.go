@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cryptoserve/appliance/test/programs"
 )
 
 // newNode starts a node that was not set up yet. It returns its address, its setup code and the file with all that it prints.
@@ -31,17 +33,10 @@ func (s *site) newNode(number int) (url, code, log string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	defer said.Close()
 	c := exec.Command(filepath.Join(s.bin, "cryptoserved"), "serve", "--config", config)
 	c.Stdout, c.Stderr = said, said
-	if err := c.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() {
-		if err := c.Process.Signal(syscall.SIGTERM); err == nil {
-			_ = c.Wait() // its log says how it ended
-		}
-		_ = said.Close()
-	})
+	programs.StartUntilCleanup(s.t, c, syscall.SIGTERM)
 	var access struct{ Server, Code string }
 	until(s.t, "the setup code", func() bool {
 		raw, err := os.ReadFile(filepath.Join(dir, "data", "setup.json"))

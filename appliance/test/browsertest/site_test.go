@@ -3,8 +3,6 @@
 package browsertest
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"flag"
 	"fmt"
@@ -45,7 +43,12 @@ func newSite(t *testing.T) *site {
 	}
 	c := exec.Command("../../../tools/cluster.sh", s.dir)
 	c.Env = append(os.Environ(), "CRYPTOSERVE_BIN="+s.bin, fmt.Sprintf("CLUSTER_PORT=%d", s.firstPort), "CLUSTER_CONFIG="+config)
-	s.run(c, "Three nodes run")
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	c.Stdout = programs.ToLines()
+	cluster := programs.StartUntilCleanup(t, c, syscall.SIGTERM)
+	if _, err := cluster.AwaitLine(stepTimeout, "Three nodes run"); err != nil {
+		t.Fatal(err)
+	}
 	return s
 }
 
@@ -66,51 +69,6 @@ func emptySite(t *testing.T) *site {
 		t.Fatal(err)
 	}
 	return s
-}
-
-// run starts a program, waits until a line of its output begins with a text, and returns what follows it. The program ends with the test.
-func (s *site) run(c *exec.Cmd, until string) string {
-	s.t.Helper()
-	var said bytes.Buffer // until the line, then nobody reads it
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	out, err := c.StdoutPipe()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	c.Stderr = c.Stdout
-	if err := c.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	found, ended := make(chan string, 1), make(chan struct{})
-	go func() {
-		lines := bufio.NewScanner(out)
-		waits := true
-		for lines.Scan() {
-			if rest, ok := strings.CutPrefix(lines.Text(), until); ok && waits {
-				found <- rest
-				waits = false
-			}
-			if waits {
-				fmt.Fprintln(&said, lines.Text())
-			}
-		}
-		err = c.Wait()
-		close(ended)
-	}()
-	s.t.Cleanup(func() {
-		if err := syscall.Kill(-c.Process.Pid, syscall.SIGTERM); err == nil { // else it has ended
-			<-ended
-		}
-	})
-	select {
-	case rest := <-found:
-		return rest
-	case <-ended:
-		s.t.Fatalf("%s ended with %v:\n%s", c.Path, err, said.String())
-	case <-time.After(stepTimeout):
-		s.t.Fatalf("%s did not say %q", c.Path, until)
-	}
-	return ""
 }
 
 // siteName is a name of the site that only the browsers of the tests know.

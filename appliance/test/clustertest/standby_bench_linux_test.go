@@ -1,7 +1,6 @@
 package clustertest
 
 import (
-	"bufio"
 	"context"
 	"io"
 	"net"
@@ -12,10 +11,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/test/programs"
 )
 
 // standbyRoundTrip is the network latency between the primary site and the standby.
@@ -181,16 +182,13 @@ hsm: {softhsm_dir: DIR/token, pin_file: DIR/token.pin, so_pin_file: DIR/token.so
 	if result.Outcome != OK {
 		b.Fatalf("invite: %+v", result)
 	}
-	join := exec.CommandContext(ctx, c.binary, "join", "--config", config, "--method", "preloaded", "--standby",
+	cmd := exec.CommandContext(ctx, c.binary, "join", "--config", config, "--method", "preloaded", "--standby",
 		invited.Code)
-	var log strings.Builder
-	join.Stderr = &log
-	out, err := join.StdoutPipe()
-	noError(b, err)
-	noError(b, join.Start())
+	cmd.Stdout = programs.ToLines()
+	join := programs.StartUntilCleanup(b, cmd, syscall.SIGKILL)
 	var request string
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		switch key, value, _ := strings.Cut(lines.Text(), " "); key {
+	for line := range join.Lines {
+		switch key, value, _ := strings.Cut(line, " "); key {
 		case "join":
 			request = strings.TrimSpace(value)
 		case "fingerprint":
@@ -201,7 +199,7 @@ hsm: {softhsm_dir: DIR/token, pin_file: DIR/token.pin, so_pin_file: DIR/token.so
 		}
 	}
 	if err := join.Wait(); err != nil {
-		b.Fatalf("join: %v\n%s", err, &log)
+		b.Fatalf("join: %v\n%s", err, join.Output)
 	}
 	n := &Node{Name: "standby", Process: NewProcess(b, Spec{
 		Name: "standby", Path: c.binary, Args: []string{"serve", "--config", config}, Logs: b.TempDir(),

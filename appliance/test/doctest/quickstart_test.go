@@ -3,10 +3,8 @@
 package doctest
 
 import (
-	"bufio"
 	"crypto/tls"
 	"crypto/x509"
-	"io"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -97,29 +95,24 @@ func makeRun(t *testing.T, dir, address string) map[string]string {
 	t.Helper()
 	cmd := exec.Command("make", "run", "LISTEN="+address)
 	cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Setpgid: true}
-	stdout, err := cmd.StdoutPipe()
-	must(t, err)
+	cmd.Stdout = programs.ToLines()
 	cmd.Stderr = cmd.Stdout
-	must(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) // Ctrl-C
-		_, _ = io.Copy(io.Discard, stdout)                 // until the node has stopped
-		_ = cmd.Wait()
-	})
+	node := programs.StartUntilCleanup(t, cmd, syscall.SIGINT) // Ctrl-C
 	field := regexp.MustCompile(`^ +(Console|User|Password): +(\S+)$`)
 	printed := map[string]string{}
-	for lines := bufio.NewScanner(stdout); len(printed) < 3 && lines.Scan(); {
-		if m := field.FindStringSubmatch(lines.Text()); m != nil {
+	for len(printed) < 3 {
+		line, err := node.AwaitLine(0, "")
+		if err != nil {
+			t.Fatalf("make run printed no login: %v", err)
+		}
+		if m := field.FindStringSubmatch(line); m != nil {
 			printed[m[1]] = m[2]
 			continue
 		}
-		t.Log(lines.Text())
-		if strings.Contains(lines.Text(), "WARN") || strings.Contains(lines.Text(), "ERROR") {
+		t.Log(line)
+		if strings.Contains(line, "WARN") || strings.Contains(line, "ERROR") {
 			t.Error("a development node must start without warnings")
 		}
-	}
-	if len(printed) < 3 {
-		t.Fatal("make run printed no login")
 	}
 	return printed
 }

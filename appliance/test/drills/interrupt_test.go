@@ -66,7 +66,8 @@ func TestInterruptedRunbooks(t *testing.T) {
 func (s *site) interruptRotation(m *host) {
 	s.t.Helper()
 	for _, wait := range []string{"0.02", "0.04", "0.08"} {
-		s.mustRun(fmt.Sprintf("timeout 1 cryptoserve context rotate user-pii & sleep %s; kill -9 %d; wait", wait, m.running.Process.Pid))
+		s.mustRun(fmt.Sprintf("timeout 1 cryptoserve context rotate user-pii & sleep %s; kill -9 %d; wait",
+			wait, m.running.Cmd.Process.Pid))
 		s.kill(m)
 		s.launch(m, "serve", "--config", m.config())
 		s.awaitReady(m)
@@ -111,7 +112,7 @@ func (s *site) interruptAccessRecovery(m *host) {
 	for wait := 200 * time.Millisecond; ; wait *= 2 {
 		s.launch(m, "recover-access", "--config", m.config())
 		select {
-		case code, ok := <-m.out:
+		case code, ok := <-m.running.Lines:
 			if !ok {
 				s.t.Fatalf("no access was recovered:\n%s", &m.log)
 			}

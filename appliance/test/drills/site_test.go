@@ -1,7 +1,6 @@
 package drills
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -69,9 +68,8 @@ type host struct {
 	api, port string   // addresses
 	program   string   // empty means the current cryptoserved build
 	env       []string // additional environment of cryptoserved, for its PKCS#11 module
-	running   *exec.Cmd
-	out       chan string // its standard output, by line
-	log       bytes.Buffer
+	running   *programs.Process
+	log       programs.Buffer // standard error of all its processes
 }
 
 func (m *host) config() string { return filepath.Join(m.dir, "config.yaml") }
@@ -154,21 +152,12 @@ func (s *site) newHost() *host {
 // launch starts the daemon on a host.
 func (s *site) launch(m *host, args ...string) {
 	s.t.Helper()
-	m.running, m.out = exec.Command(cmp.Or(m.program, filepath.Join(bin, "cryptoserved")), args...), make(chan string, 64)
-	m.running.Stderr, m.running.Env = &m.log, append(os.Environ(), m.env...)
-	out, err := m.running.StdoutPipe()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if err := m.running.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	go func(lines chan<- string) {
-		defer close(lines)
-		for scan := bufio.NewScanner(out); scan.Scan(); {
-			lines <- scan.Text()
-		}
-	}(m.out)
+	cmd := exec.Command(cmp.Or(m.program, filepath.Join(bin, "cryptoserved")), args...)
+	cmd.Env = append(os.Environ(), m.env...)
+	cmd.Stdout, cmd.Stderr = programs.ToLines(), &m.log
+	var err error
+	m.running, err = programs.Start(cmd)
+	s.must(err)
 	s.t.Cleanup(func() { s.kill(m) })
 }
 
@@ -183,22 +172,15 @@ func (s *site) awaitLine(m *host, begin string) string {
 // readLine is like awaitLine, but returns an error if the process exits first.
 func (s *site) readLine(m *host, begin string) (string, error) {
 	s.t.Helper()
-	timeout := time.After(stepTimeout)
-	for {
-		select {
-		case text, ok := <-m.out:
-			if !ok {
-				err := m.running.Wait()
-				m.running = nil
-				return "", errors.Join(err, fmt.Errorf("%s exited before it printed %q:\n%s", m.name, begin, &m.log))
-			}
-			if rest, found := strings.CutPrefix(text, begin); found {
-				return strings.TrimSpace(rest), nil
-			}
-		case <-timeout:
-			s.t.Fatalf("%s does not say %q", m.name, begin)
-		}
+	rest, err := m.running.AwaitLine(stepTimeout, begin)
+	if err == nil {
+		return strings.TrimSpace(rest), nil
 	}
+	if !m.running.Exited() {
+		s.t.Fatalf("%s: %v", m.name, err)
+	}
+	m.running = nil
+	return "", fmt.Errorf("%s: %w%s", m.name, err, &m.log)
 }
 
 func (s *site) awaitReady(m *host) { s.awaitLine(m, "ready ") }
@@ -215,19 +197,16 @@ func (s *site) kill(m *host) {
 	if m.running == nil {
 		return
 	}
-	if err := m.running.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if err := m.running.Stop(syscall.SIGKILL); err != nil {
 		s.t.Error(err)
 	}
-	_ = m.running.Wait() // it was killed
 	m.running = nil
 }
 
 // stop stops a node gracefully, as a service manager would.
 func (s *site) stop(m *host) {
 	s.t.Helper()
-	if err := m.running.Process.Signal(syscall.SIGTERM); err != nil {
-		s.t.Fatal(err)
-	}
+	s.must(m.running.Stop(syscall.SIGTERM))
 	s.awaitExit(m)
 }
 

@@ -76,14 +76,14 @@ func (w *world) restoreWith(b *backup, hsm hsmCopy) (restored bool) {
 	p := w.launch(n, "", "restore", "--config", n.config, b.file)
 	if len(missing) == 0 {
 		w.succeed(p)
-		w.replaceSite(n, b, p.output(), b.listed.missingFrom(hsm.keys))
+		w.replaceSite(n, b, p.Output.String(), b.listed.missingFrom(hsm.keys))
 		return true
 	}
 	if w.wait(p) != nil {
 		return false
 	}
 	for _, generation := range missing {
-		if !regexp.MustCompile(fmt.Sprintf(`(?i)generation %d\b`, generation)).MatchString(p.output()) {
+		if !regexp.MustCompile(fmt.Sprintf(`(?i)generation %d\b`, generation)).MatchString(p.Output.String()) {
 			w.t.Fatalf("restore succeeded and did not report the missing generation %d:\n%s", generation, p.tail())
 		}
 	}
@@ -137,7 +137,7 @@ func recoverWithCustodians(w *world) {
 	w.succeed(w.launch(n, shares, "recover", "--config", n.config, b.file))
 	p := w.launch(n, "", "restore", "--config", n.config, b.file)
 	w.succeed(p)
-	w.replaceSite(n, b, p.output(), nil)
+	w.replaceSite(n, b, p.Output.String(), nil)
 }
 
 // setCustodians wraps the master keys for the custodians.

@@ -228,7 +228,7 @@ func (w *world) describe(n *node) string {
 // awaitRound waits until every running node has started and finished a round of periodic tasks.
 func (w *world) awaitRound() {
 	w.t.Helper()
-	rounds := func(n *node) int { return strings.Count(n.server.output(), seam.RoundMarker) }
+	rounds := func(n *node) int { return strings.Count(n.server.Output.String(), seam.RoundMarker) }
 	want := map[*node]int{}
 	for _, n := range w.running() {
 		want[n] = rounds(n) + 2

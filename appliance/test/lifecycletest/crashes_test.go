@@ -40,7 +40,7 @@ func (w *world) interruptRestore(serving, victim *node) {
 	command, delay := 1+w.choose(3), time.Duration(w.choose(4))*seam.RestorePause/3
 	w.note("restore %s on %s until %v after the announcement of command %d", b.id, serving.name, delay, command)
 
-	announced := func() int { return strings.Count(serving.server.output(), seam.RestoreMarker) }
+	announced := func() int { return strings.Count(serving.server.Output.String(), seam.RestoreMarker) }
 	c, request := serving.client.WithToken(client.StaticToken(w.sessions[operatorTenant])), w.restoreRequest(b)
 	want, done := announced()+command, make(chan error, 1)
 	go func() { done <- errOf(c.RestoreBackup(w.ctx, b.id, request)) }()

@@ -36,7 +36,7 @@ func shutDownCluster(w *world) {
 	}
 	var stopping []wire.StoppedNode
 	w.eventually("shut down the cluster", func() error {
-		if slices.ContainsFunc(w.members, func(n *node) bool { return n.server.exited() }) {
+		if slices.ContainsFunc(w.members, func(n *node) bool { return n.server.Exited() }) {
 			return nil // the response was lost
 		}
 		return w.withSession(w.entryNode(), operatorTenant, func(c *client.Client) (err error) {

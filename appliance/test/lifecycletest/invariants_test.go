@@ -79,7 +79,7 @@ var panicked = regexp.MustCompile(`(?i)\bpanic|fatal error:`)
 func (w *world) checkNoCrash() {
 	w.t.Helper()
 	for _, n := range w.hosts {
-		exited := n.server != nil && !n.server.mayExit && n.server.exited()
+		exited := n.server != nil && !n.server.mayExit && n.server.Exited()
 		for _, p := range n.processes {
 			text := p.unscanned()
 			if at := panicked.FindStringIndex(text); at != nil {
@@ -88,7 +88,7 @@ func (w *world) checkNoCrash() {
 			}
 		}
 		if exited {
-			w.t.Fatalf("%s exited unexpectedly: %v", n.name, n.server.err)
+			w.t.Fatalf("%s exited unexpectedly: %v", n.name, n.server.Wait())
 		}
 	}
 }

@@ -35,9 +35,8 @@ type site struct {
 
 // process is a running server.
 type process struct {
-	cmd    *exec.Cmd
-	log    string // path of its standard error
-	exited chan struct{}
+	*programs.Process
+	log string // path of its standard error
 }
 
 func must(t *testing.T, err error) {
@@ -59,41 +58,25 @@ func start(t *testing.T, stdout io.Writer, program string, args ...string) *proc
 	t.Helper()
 	log, err := os.CreateTemp(t.TempDir(), "log")
 	must(t, err)
-	p := &process{cmd: exec.Command(program, args...), log: log.Name(), exited: make(chan struct{})}
-	if p.cmd.Stdout, p.cmd.Stderr = stdout, log; stdout == nil {
-		p.cmd.Stdout = log
+	defer log.Close()
+	cmd := exec.Command(program, args...)
+	cmd.Stdout, cmd.Stderr = stdout, log
+	if stdout == nil {
+		cmd.Stdout = log
 	}
-	must(t, p.cmd.Start())
-	must(t, log.Close())
-	go func() {
-		defer close(p.exited)
-		_ = p.cmd.Wait() // await reports an early exit
-	}()
-	t.Cleanup(func() {
-		p.stop()
+	t.Cleanup(func() { // runs after the server has stopped
 		if t.Failed() {
-			t.Logf("%s:\n%s", program, read(t, p.log))
+			t.Logf("%s:\n%s", program, read(t, log.Name()))
 		}
 	})
-	return p
-}
-
-func (p *process) stop() {
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have exited
-	<-p.exited
+	return &process{Process: programs.StartUntilCleanup(t, cmd, syscall.SIGTERM), log: log.Name()}
 }
 
 // await polls until done returns true. It fails the test if the process exits first.
 func (p *process) await(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for timeout := time.After(2 * time.Minute); !done(); {
-		select {
-		case <-p.exited:
-			t.Fatalf("%s exited while waiting for %s: %v", p.cmd.Path, what, p.cmd.ProcessState)
-		case <-timeout:
-			t.Fatalf("timed out waiting for %s", what)
-		case <-time.After(20 * time.Millisecond):
-		}
+	if err := p.Await(2*time.Minute, done); err != nil {
+		t.Fatalf("waiting for %s: %v", what, err)
 	}
 }
 
@@ -126,7 +109,7 @@ cat chain.pem node.key >keys.pem`)
 	s.corporate.AppendCertsFromPEM([]byte(read(t, s.path("company-ca.pem"))))
 	dev := start(t, nil, s.daemon, "dev", "--dir", s.path("node"), "--listen", s.address)
 	dev.awaitLog(t, "ready https://", 1)
-	dev.stop()
+	must(t, dev.Stop(syscall.SIGTERM))
 	return s
 }
 
@@ -164,7 +147,7 @@ func (s *site) serve(t *testing.T) {
 		fifo, err = os.OpenFile(file, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 		return err == nil
 	})
-	must(t, s.node.cmd.Process.Signal(syscall.SIGHUP))
+	must(t, s.node.Cmd.Process.Signal(syscall.SIGHUP))
 	must(t, os.Remove(file))
 	must(t, os.WriteFile(file, s.config(t, ""), 0o600))
 	_, err = fifo.Write(s.config(t, ""))
@@ -179,7 +162,7 @@ func (s *site) reload(t *testing.T, settings string) {
 	const reloaded = "configuration reloaded"
 	before := strings.Count(read(t, s.node.log), reloaded)
 	must(t, os.WriteFile(s.path("config.yaml"), s.config(t, settings), 0o600))
-	must(t, s.node.cmd.Process.Signal(syscall.SIGHUP))
+	must(t, s.node.Cmd.Process.Signal(syscall.SIGHUP))
 	s.node.awaitLog(t, reloaded, before+1)
 }
 

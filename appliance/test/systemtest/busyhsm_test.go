@@ -7,10 +7,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/test/programs"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -44,9 +46,8 @@ func generateSlowly(t *testing.T, profile string, duration time.Duration) string
 		"key", "create", "slow", "--context", "general", "--algorithm", "RSA-PSS-2048", "--protection", "hsm")
 	var stderr strings.Builder
 	create.Env, create.Stderr = []string{"CRYPTOSERVE_HOME=" + t.TempDir()}, &stderr
-	if err := errors.Join(os.WriteFile(hold, nil, 0o600), create.Start()); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.WriteFile(hold, nil, 0o600))
+	creating := programs.StartUntilCleanup(t, create, syscall.SIGKILL)
 	poll(t, "the start of the generation", func() bool {
 		app.encrypt("user-pii", "hello")
 		return os.Remove(hold+".waiting") == nil
@@ -66,7 +67,7 @@ func generateSlowly(t *testing.T, profile string, duration time.Duration) string
 			t.Fatalf("got %d %s, want a ready node", status, body)
 		}
 	}
-	if err := errors.Join(os.Remove(hold), create.Wait()); err != nil {
+	if err := errors.Join(os.Remove(hold), creating.Wait()); err != nil {
 		t.Fatalf("key create: %v\n%s", err, &stderr)
 	}
 	t.Logf("%d encryptions during a generation of %v", encryptions, time.Since(began))

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -70,32 +69,13 @@ func joinNode(t *testing.T, owner *caller, name string, flags ...string) *daemon
 	t.Helper()
 	invited := postCreated[wire.InvitedMember](owner, "/api/v1/cluster/invitations", wire.InviteMemberRequest{})
 	dir := filepath.Join(t.TempDir(), name)
-	d, lines := launch(t, slices.Concat(memberArgs(t, dir), flags, []string{"--join", invited.Code})...)
+	d, _ := launch(t, slices.Concat(memberArgs(t, dir), flags, []string{"--join", invited.Code})...)
 	d.dir = dir
-	request, fingerprint := awaitLine(t, lines, "join "), awaitLine(t, lines, "fingerprint ")
+	request, fingerprint := d.awaitLine("join "), d.awaitLine("fingerprint ")
 	approval := wire.ApproveJoinRequest{Fingerprint: fingerprint}
 	requestOK[wire.Join](owner, http.MethodPost, "/api/v1/cluster/joins/"+request+"/approve", approval)
-	d.url = awaitLine(t, lines, "ready ")
+	d.url = d.awaitLine("ready ")
 	return d
-}
-
-// awaitLine returns the rest of the next line that starts with prefix.
-func awaitLine(t *testing.T, lines <-chan string, prefix string) string {
-	t.Helper()
-	timeout := time.After(startTimeout)
-	for {
-		select {
-		case line, ok := <-lines:
-			if !ok {
-				t.Fatalf("the daemon exited before it printed %q", prefix)
-			}
-			if rest, found := strings.CutPrefix(line, prefix); found {
-				return rest
-			}
-		case <-timeout:
-			t.Fatalf("the daemon did not print %q", prefix)
-		}
-	}
 }
 
 // retrying returns a caller that retries a request while the node responds with 503, as the SDKs do. On a busy host a

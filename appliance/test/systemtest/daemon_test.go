@@ -1,7 +1,6 @@
 package systemtest
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
@@ -16,7 +15,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -63,31 +61,12 @@ const startTimeout = 5 * time.Minute
 
 // daemon is a running cryptoserved process.
 type daemon struct {
-	t      testing.TB
-	dir    string
-	url    string
-	cmd    *exec.Cmd
-	stderr *lockedBuffer
-	done   chan struct{} // closed when the process has exited
-	err    error         // the exit error; valid after done
-}
-
-// lockedBuffer collects process output and is safe for concurrent use.
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
+	t       testing.TB
+	dir     string
+	url     string
+	cmd     *exec.Cmd
+	process *programs.Process
+	stderr  *programs.Buffer
 }
 
 // launch starts the daemon without waiting for it to be ready. The channel delivers its standard output line by line.
@@ -105,33 +84,28 @@ func launchAs(t testing.TB, user *syscall.Credential, args ...string) (*daemon, 
 // launchProgram is like launchAs but runs the given executable.
 func launchProgram(t testing.TB, program string, user *syscall.Credential, args ...string) (*daemon, <-chan string) {
 	t.Helper()
-	d := &daemon{t: t, cmd: exec.Command(program, args...), stderr: &lockedBuffer{}, done: make(chan struct{})}
-	d.cmd.Stderr = d.stderr
-	d.cmd.SysProcAttr = &syscall.SysProcAttr{Credential: user}
-	out, err := d.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := d.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	lines := make(chan string, 16)
-	go func() {
-		s := bufio.NewScanner(out)
-		for s.Scan() {
-			lines <- s.Text()
-		}
-		close(lines)
-		d.err = d.cmd.Wait()
-		close(d.done)
-	}()
+	cmd := exec.Command(program, args...)
+	cmd.Stdout = programs.ToLines()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: user}
+	p := programs.StartUntilCleanup(t, cmd, syscall.SIGKILL)
+	d := &daemon{t: t, cmd: cmd, process: p, stderr: p.Output}
 	t.Cleanup(func() {
-		d.kill()
 		if t.Failed() {
+			d.kill() // completes the log
 			t.Logf("log of %v:\n%s", args, d.stderr)
 		}
 	})
-	return d, lines
+	return d, p.Lines
+}
+
+// awaitLine returns the rest of the next line that starts with prefix.
+func (d *daemon) awaitLine(prefix string) string {
+	d.t.Helper()
+	rest, err := d.process.AwaitLine(startTimeout, prefix)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	return rest
 }
 
 // start starts the daemon and waits until it is ready.
@@ -142,19 +116,14 @@ func start(t testing.TB, dir string, args ...string) *daemon {
 
 func startAs(t testing.TB, user *syscall.Credential, dir string, args ...string) *daemon {
 	t.Helper()
-	d, lines := launchAs(t, user, args...)
+	d, _ := launchAs(t, user, args...)
 	d.dir = dir
-	select {
-	case line, ok := <-lines:
-		url, found := strings.CutPrefix(line, "ready ")
-		if !ok || !found {
-			<-d.done
-			t.Fatalf("%v ended with %v:\n%s", args, d.err, d.stderr)
-		}
-		d.url = url
-	case <-time.After(startTimeout):
-		t.Fatalf("%v is not ready:\n%s", args, d.stderr)
+	first := d.awaitLine("")
+	url, ready := strings.CutPrefix(first, "ready ")
+	if !ready {
+		t.Fatalf("%v printed %q, want the ready line", args, first)
 	}
+	d.url = url
 	return d
 }
 
@@ -235,7 +204,7 @@ func requireStartFailsWith(t *testing.T, code int, args []string, texts ...strin
 	t.Helper()
 	d, lines := launch(t, args...)
 	select {
-	case <-d.done:
+	case <-d.process.Done():
 	case <-time.After(startTimeout):
 		t.Fatalf("%v did not end:\n%s", args, d.stderr)
 	}
@@ -245,8 +214,8 @@ func requireStartFailsWith(t *testing.T, code int, args []string, texts ...strin
 		}
 	}
 	var exit *exec.ExitError
-	if !errors.As(d.err, &exit) || exit.ExitCode() != code {
-		t.Errorf("%v ended with %v, want exit code %d", args, d.err, code)
+	if err := d.process.Wait(); !errors.As(err, &exit) || exit.ExitCode() != code {
+		t.Errorf("%v ended with %v, want exit code %d", args, err, code)
 	}
 	for _, text := range texts {
 		if !strings.Contains(d.stderr.String(), text) {
@@ -265,21 +234,20 @@ func (d *daemon) stop() {
 		d.t.Fatal(err)
 	}
 	select {
-	case <-d.done:
+	case <-d.process.Done():
 	case <-time.After(startTimeout):
 		d.t.Fatalf("the daemon does not stop:\n%s", d.stderr)
 	}
-	if d.err != nil {
-		d.t.Fatalf("the daemon ended with %v:\n%s", d.err, d.stderr)
+	if err := d.process.Wait(); err != nil {
+		d.t.Fatalf("the daemon ended with %v:\n%s", err, d.stderr)
 	}
 }
 
 // kill sends SIGKILL to simulate a crash.
 func (d *daemon) kill() {
-	if err := d.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if err := d.process.Stop(syscall.SIGKILL); err != nil {
 		d.t.Error(err)
 	}
-	<-d.done
 }
 
 func (d *daemon) file(name string) string {

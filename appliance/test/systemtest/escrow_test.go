@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"cryptoserve/api/wire"
@@ -186,12 +187,9 @@ func (f *freshHost) joinPreloaded(owner *caller) *daemon {
 	if out, code := f.run("", args...); code == 0 || !strings.Contains(out, "cryptoserved recover") || strings.Contains(out, "algorithms") {
 		f.t.Fatalf("a join by wrapping ended with %d:\n%s", code, out)
 	}
-	var out lockedBuffer
-	join := exec.CommandContext(f.t.Context(), f.cli, append(args, "--method", "preloaded")...)
-	join.Env, join.Stdout, join.Stderr = append(os.Environ(), "CRYPTOSERVE_HOME="+f.home), &out, &out
-	if err := join.Start(); err != nil {
-		f.t.Fatal(err)
-	}
+	cmd := exec.Command(f.cli, append(args, "--method", "preloaded")...)
+	cmd.Env = append(os.Environ(), "CRYPTOSERVE_HOME="+f.home)
+	join := programs.StartUntilCleanup(f.t, cmd, syscall.SIGKILL)
 	var request wire.Join
 	waitFor(f.t, "the join request", func() bool {
 		for _, request = range requestOK[wire.JoinsResponse](owner, "GET", "/api/v1/cluster/joins", nil).Joins {
@@ -203,7 +201,7 @@ func (f *freshHost) joinPreloaded(owner *caller) *daemon {
 	})
 	requestOK[wire.Join](owner, "POST", "/api/v1/cluster/joins/"+request.ID+"/approve", wire.ApproveJoinRequest{Fingerprint: request.Fingerprint})
 	if err := join.Wait(); err != nil {
-		f.t.Fatalf("join: %v\n%s", err, out.String())
+		f.t.Fatalf("join: %v\n%s", err, join.Output)
 	}
 	return d
 }

@@ -386,9 +386,9 @@ func TestInvariant02FlippedBytesAreNamed(t *testing.T) {
 			d.dir = damaged
 			line, ready := <-lines
 			if !ready {
-				<-d.done
+				err := d.process.Wait()
 				refused++
-				if d.err == nil || !corruptionPattern.MatchString(d.stderr.String()) || strings.Contains(d.stderr.String(), "goroutine ") {
+				if err == nil || !corruptionPattern.MatchString(d.stderr.String()) || strings.Contains(d.stderr.String(), "goroutine ") {
 					t.Errorf("the refusal does not say what is damaged, or is a panic:\n%s", d.stderr)
 				}
 				return

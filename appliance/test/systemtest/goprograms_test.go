@@ -1,11 +1,9 @@
 package systemtest
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +15,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/sdk"
+	"cryptoserve/appliance/test/programs"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -36,21 +35,9 @@ func newLocalCluster(t *testing.T) *localCluster {
 	run.Env = append(os.Environ(), "CRYPTOSERVE_BIN="+filepath.Dir(binary), fmt.Sprintf("CLUSTER_PORT=%d", port))
 	run.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	run.Stderr = os.Stderr
-	out, err := run.StdoutPipe()
+	run.Stdout = programs.ToLines()
+	_, err := programs.StartUntilCleanup(t, run, syscall.SIGTERM).AwaitLine(0, "Three nodes run")
 	noError(t, err)
-	noError(t, run.Start())
-	t.Cleanup(func() {
-		_ = syscall.Kill(-run.Process.Pid, syscall.SIGTERM) // it may have exited already
-		_ = run.Wait()                                      // likewise
-	})
-	up := false
-	for lines := bufio.NewScanner(out); !up && lines.Scan(); {
-		up = strings.HasPrefix(lines.Text(), "Three nodes run")
-	}
-	if !up {
-		t.Fatal("the cluster did not start")
-	}
-	go func() { _, _ = io.Copy(io.Discard, out) }() // discard the script's remaining output
 
 	ca, err := os.ReadFile(filepath.Join(c.dir, "1", "ca.pem"))
 	noError(t, err)
@@ -126,16 +113,17 @@ func TestGoPrograms(t *testing.T) {
 	shop.Stderr = os.Stderr
 	in, err := shop.StdinPipe()
 	noError(t, err)
-	out, err := shop.StdoutPipe()
-	noError(t, err)
-	noError(t, shop.Start())
-	sealed := bufio.NewScanner(out)
+	shop.Stdout = programs.ToLines()
+	running := programs.StartUntilCleanup(t, shop, syscall.SIGKILL)
 	seal := func(line string) string {
 		t.Helper()
-		if _, err := fmt.Fprintln(in, line); err != nil || !sealed.Scan() {
+		_, err := fmt.Fprintln(in, line)
+		noError(t, err)
+		ciphertext, err := running.AwaitLine(0, "")
+		if err != nil {
 			t.Fatalf("the program does not answer to %q: %v", line, err)
 		}
-		return sealed.Text()
+		return ciphertext
 	}
 	first := seal("first")
 	node := c.encryptsOn()
@@ -157,7 +145,7 @@ func TestGoPrograms(t *testing.T) {
 	c.kill(node)
 	opens(seal("after the death of its node"), "after the death of its node")
 	noError(t, in.Close())
-	if err := shop.Wait(); err != nil {
+	if err := running.Wait(); err != nil {
 		t.Errorf("the program ended with %v", err)
 	}
 }

@@ -30,19 +30,19 @@ type encryptedCluster struct {
 	*kubernetes
 
 	pluginCommand []string
-	plugin        *serverProcess
+	plugin        *programs.Process
 	secrets       map[string]string // values by name
 }
 
 func (c *encryptedCluster) restartPlugin() {
 	if c.plugin != nil {
-		c.plugin.kill() // leaves a stale socket
+		noError(c.t, c.plugin.Stop(syscall.SIGKILL)) // leaves a stale socket
 	}
 	plugin := runUntilCleanup(c.t, c.pluginCommand[0], c.pluginCommand[1:]...)
 	c.plugin = plugin
 	c.t.Cleanup(func() {
 		if c.t.Failed() {
-			c.t.Logf("log of the plugin:\n%s", plugin.output)
+			c.t.Logf("log of the plugin:\n%s", plugin.Output)
 		}
 	})
 }
@@ -247,7 +247,7 @@ func TestKMSPlugin(t *testing.T) {
 		if signal == syscall.SIGSTOP {
 			_ = victim.cmd.Process.Signal(syscall.SIGCONT) // awaitHealthy checks the effect
 		} else {
-			<-victim.done
+			<-victim.process.Done()
 			nodes[filepath.Base(victim.dir)] = start(t, victim.dir, victim.cmd.Args[1:1+len(memberArgs(t, victim.dir))]...)
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/sdk"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/test/programs"
 	"cryptoserve/tools/dev/testkeys"
 )
 
@@ -36,45 +37,19 @@ type kubernetes struct {
 	adminToken  string
 
 	etcdURL, etcdDir string
-	etcd, apiserver  *serverProcess
+	etcd, apiserver  *programs.Process
 	args             []string // of kube-apiserver
 }
 
-// serverProcess is a running server other than a node.
-type serverProcess struct {
-	t      *testing.T
-	cmd    *exec.Cmd
-	output *lockedBuffer
-	exited chan struct{}
-}
-
-// runUntilCleanup starts a server.
-func runUntilCleanup(t *testing.T, program string, args ...string) *serverProcess {
+// runUntilCleanup starts a server other than a node.
+func runUntilCleanup(t *testing.T, program string, args ...string) *programs.Process {
 	t.Helper()
-	cmd, output := exec.Command(program, args...), new(lockedBuffer) // #nosec G204 -- fixed programs
-	cmd.Stdout, cmd.Stderr = output, output
+	cmd := exec.Command(program, args...) // #nosec G204 -- fixed programs
+	if cmd.Err != nil {
+		t.Fatalf("%v; run this test with 'make test-workload' or 'make test-clients-kms'", cmd.Err)
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v; run this test with 'make test-workload' or 'make test-clients-kms'", err)
-	}
-	p := &serverProcess{t: t, cmd: cmd, output: output, exited: make(chan struct{})}
-	go func() { _ = cmd.Wait(); close(p.exited) }()
-	t.Cleanup(p.kill)
-	return p
-}
-
-func (p *serverProcess) kill() {
-	_ = p.cmd.Process.Kill()
-	<-p.exited
-}
-
-func (p *serverProcess) requireRunning() {
-	p.t.Helper()
-	select {
-	case <-p.exited:
-		p.t.Fatalf("%s exited:\n%s", p.cmd.Path, p.output)
-	default:
-	}
+	return programs.StartUntilCleanup(t, cmd, syscall.SIGKILL)
 }
 
 // unusedPorts returns distinct free loopback ports, for servers that cannot pick their own.
@@ -136,12 +111,15 @@ func startKubernetes(t *testing.T) *kubernetes {
 func (k *kubernetes) restart() {
 	k.t.Helper()
 	if k.apiserver != nil {
-		k.apiserver.kill()
+		noError(k.t, k.apiserver.Stop(syscall.SIGKILL))
 	}
 	k.apiserver = runUntilCleanup(k.t, "kube-apiserver", k.args...)
 	k.retry(func() error {
-		k.etcd.requireRunning()
-		k.apiserver.requireRunning()
+		for _, server := range []*programs.Process{k.etcd, k.apiserver} {
+			if server.Exited() {
+				k.t.Fatalf("%s exited:\n%s", server.Cmd.Path, server.Output)
+			}
+		}
 		_, err := k.request(k.adminToken, http.MethodGet, "/readyz", "")
 		return err
 	})

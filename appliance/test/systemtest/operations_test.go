@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/appliance/test/programs"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -75,11 +76,9 @@ func (m *threeHosts) run(node int, user string, block ...string) string {
 func (m *threeHosts) join(node int, code string, join, approve []string) {
 	m.t.Helper()
 	m.blanks = []string{"CODE", code}
-	joining, printed := m.shell(node, "root", join...), new(lockedBuffer)
-	joining.Stdout, joining.Stderr = printed, printed
-	if err := joining.Start(); err != nil {
-		m.t.Fatal(err)
-	}
+	joining, err := programs.Start(m.shell(node, "root", join...))
+	noError(m.t, err)
+	printed := joining.Output
 	waitFor(m.t, "the fingerprint", func() bool { return strings.Contains(printed.String(), "\n") })
 	found := regexp.MustCompile(`approve (join_\w+) '([0-9a-f ]+)'`).FindStringSubmatch(printed.String())
 	if found == nil {

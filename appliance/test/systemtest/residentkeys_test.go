@@ -24,12 +24,12 @@ func joinWithHSM(t *testing.T, owner *caller, name, method string, c hsm.Config)
 	edit(t, config, "version: 1\n", fmt.Sprintf("version: 1\ndata_dir: %q\nlisten: %q\naudit: {segment_bytes: 4194304}\n"+
 		"cluster: {listen: %q, name: %s}\n", dir, programs.FreeAddress(t), programs.FreeAddress(t), name))
 	invited := postCreated[wire.InvitedMember](owner, "/api/v1/cluster/invitations", wire.InviteMemberRequest{})
-	join, lines := launch(t, "join", "--config", config, "--method", method, invited.Code)
-	request, fingerprint := awaitLine(t, lines, "join "), awaitLine(t, lines, "fingerprint ")
+	join, _ := launch(t, "join", "--config", config, "--method", method, invited.Code)
+	request, fingerprint := join.awaitLine("join "), join.awaitLine("fingerprint ")
 	requestOK[wire.Join](owner, http.MethodPost, "/api/v1/cluster/joins/"+request+"/approve",
 		wire.ApproveJoinRequest{Fingerprint: fingerprint})
-	if <-join.done; join.err != nil {
-		t.Fatalf("%s failed to join: %v", name, join.err)
+	if err := join.process.Wait(); err != nil {
+		t.Fatalf("%s failed to join: %v", name, err)
 	}
 	return start(t, owner.d.dir, "serve", "--config", config) // the first node's directory has the CA certificate
 }

@@ -90,8 +90,7 @@ func (f *freshHost) awaitState(d *daemon, lines <-chan string, state string) {
 			f.t.Fatalf("the node is ready, not %s", state)
 		}
 	}
-	<-d.done
-	f.t.Fatalf("the daemon ended with %v before it was %s:\n%s", d.err, state, d.stderr)
+	f.t.Fatalf("the daemon ended with %v before it was %s:\n%s", d.process.Wait(), state, d.stderr)
 }
 
 // run runs the command line and returns what it printed and its exit code.
