@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	s3credentials "github.com/minio/minio-go/v7/pkg/credentials"
 
+	"cryptoserve/appliance/test/programs"
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/record/clustersettings"
 )
@@ -35,15 +36,15 @@ func startMinIO(t *testing.T) (*os.Process, *minio.Client) {
 	}
 	address := l.Addr().String()
 	_ = l.Close()
-	server := exec.CommandContext(t.Context(), "minio", "server", "--quiet", "--address", address, t.TempDir())
+	server := exec.Command("minio", "server", "--quiet", "--address", address, t.TempDir())
 	server.Env = []string{
 		"HOME=" + t.TempDir(), "MINIO_ROOT_USER=" + minioUser, "MINIO_ROOT_PASSWORD=" + minioPassword,
 		"MINIO_BROWSER=off", "MINIO_UPDATE=off",
 	}
-	if err := server.Start(); err != nil {
-		t.Fatalf("%v; run this test with 'make test-s3'", err)
+	if server.Err != nil {
+		t.Fatalf("%v; run this test with 'make test-s3'", server.Err)
 	}
-	t.Cleanup(func() { _ = server.Wait() })
+	programs.StartUntilCleanup(t, server, syscall.SIGKILL)
 	client, err := minio.New(address, &minio.Options{Creds: s3credentials.NewStaticV4(minioUser, minioPassword, "")})
 	if err != nil {
 		t.Fatal(err)

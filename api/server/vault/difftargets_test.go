@@ -1,7 +1,6 @@
 package vault_test
 
 import (
-	"bufio"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
@@ -17,12 +16,13 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"cryptoserve/appliance/test/programs"
 	"cryptoserve/engine/applications"
 	"cryptoserve/engine/authn"
 	"cryptoserve/engine/enginetest"
@@ -100,18 +100,12 @@ func startVault(t *testing.T, program string, w workload) *target {
 	listener, dir, root := must(net.Listen("tcp", "127.0.0.1:0")), t.TempDir(), rand.Text()
 	address := listener.Addr().String()
 	listener.Close()
-	server := exec.CommandContext(t.Context(), program, "server", "-dev-tls", "-dev-no-store-token", "-log-level=error",
+	server := exec.Command(program, "server", "-dev-tls", "-dev-no-store-token", "-log-level=error",
 		"-dev-tls-cert-dir="+dir, "-dev-root-token-id="+root, "-dev-listen-address="+address)
 	server.Env, server.Stderr = []string{"HOME=" + dir}, t.Output()
-	lines := bufio.NewScanner(must(server.StdoutPipe()))
-	if err := server.Start(); err != nil {
+	server.Stdout = programs.ToLines()
+	if _, err := programs.StartUntilCleanup(t, server, syscall.SIGKILL).AwaitLine(0, "Root Token"); err != nil {
 		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = server.Wait() }) // the test's context kills it
-	for !strings.Contains(lines.Text(), "Root Token") {
-		if !lines.Scan() {
-			t.Fatal("Vault did not start")
-		}
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(must(os.ReadFile(dir + "/vault-ca.pem")))

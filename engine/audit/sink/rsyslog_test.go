@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -25,8 +24,7 @@ type rsyslog struct {
 	t       *testing.T
 	dir     string
 	address string
-	process *exec.Cmd
-	ended   chan struct{}
+	process *programs.Process
 }
 
 const (
@@ -60,50 +58,27 @@ func newRsyslog(t *testing.T, text string, prepare ...func(dir string)) *rsyslog
 		check(t, os.Chmod(filepath.Dir(r.dir), 0o711)) // #nosec G302 -- nobody has to pass through
 	}
 	r.start()
-	t.Cleanup(func() { r.stop(syscall.SIGKILL) })
 	return r
 }
 
 func (r *rsyslog) start() {
 	r.t.Helper()
-	r.process = exec.Command("rsyslogd", "-n", "-f", filepath.Join(r.dir, "rsyslog.conf"), "-i", filepath.Join(r.dir, "pid"))
-	var body bytes.Buffer
-	r.process.Stdout, r.process.Stderr = &body, &body
-	r.process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // it ends with this process, however that ends
+	cmd := exec.Command("rsyslogd", "-n", "-f", filepath.Join(r.dir, "rsyslog.conf"), "-i", filepath.Join(r.dir, "pid"))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // it ends with this process, however that ends
 	if os.Geteuid() == 0 {
-		r.process.SysProcAttr.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
+		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
 	}
-	started, ended := make(chan error, 1), make(chan struct{})
-	go func(process *exec.Cmd) {
-		defer close(ended)
-		runtime.LockOSThread() // Pdeathsig comes when this thread ends, so it outlives rsyslog
-		defer runtime.UnlockOSThread()
-		err := process.Start()
-		started <- err
-		if err == nil {
-			_ = process.Wait()
-		}
-	}(r.process)
-	check(r.t, <-started)
-	r.ended = ended
-	for { // until it listens
+	r.process = programs.StartUntilCleanup(r.t, cmd, syscall.SIGKILL)
+	check(r.t, r.process.Await(0, func() bool { // until it listens
 		c, err := net.Dial("tcp", r.address)
 		if err == nil {
 			check(r.t, c.Close())
-			return
 		}
-		select {
-		case <-r.ended:
-			r.t.Fatalf("rsyslog has ended:\n%s", body.String())
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+		return err == nil
+	}))
 }
 
-func (r *rsyslog) stop(signal syscall.Signal) {
-	_ = r.process.Process.Signal(signal)
-	<-r.ended
-}
+func (r *rsyslog) stop(signal syscall.Signal) { check(r.t, r.process.Stop(signal)) }
 
 // got returns how often rsyslog has each record.
 func (r *rsyslog) got() map[uint64]int {

@@ -15,21 +15,22 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
+	"cryptoserve/appliance/test/programs"
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/audit/treetest"
 )
 
-var programs = flag.String("witnesses", "", "folder with litewitness and witnessctl, which 'make test-witnesses' builds")
+var programDir = flag.String("witnesses", "", "directory with litewitness and witnessctl, from 'make test-witnesses'")
 
 // TestLitewitness has a witness that others wrote and run, torchwood's litewitness, cosign a log of ours and refuse what does not extend it.
 func TestLitewitness(t *testing.T) {
-	if *programs == "" {
+	if *programDir == "" {
 		t.Fatal("-witnesses is not set: run 'make test-witnesses'")
 	}
 	log := newLog(t, "cryptoserve/bank/node-1")
@@ -86,7 +87,7 @@ func startLitewitness(t *testing.T, log *checkpoint.Signer) (url, key string) {
 		{"add-log", "-db", database, "-origin", log.Origin()},
 		{"add-key", "-db", database, "-origin", log.Origin(), "-key", log.Keys()[0]}, // it knows Ed25519 only
 	} {
-		if out, err := exec.Command(filepath.Join(*programs, "witnessctl"), args...).CombinedOutput(); err != nil {
+		if out, err := exec.Command(filepath.Join(*programDir, "witnessctl"), args...).CombinedOutput(); err != nil {
 			t.Fatalf("witnessctl %s: %v\n%s", args[0], err, out)
 		}
 	}
@@ -101,23 +102,19 @@ func startLitewitness(t *testing.T, log *checkpoint.Signer) (url, key string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cmd := exec.Command(filepath.Join(*programs, "litewitness"),
+		cmd := exec.Command(filepath.Join(*programDir, "litewitness"),
 			"-db", database, "-ssh-agent", socket, "-key", fingerprint, "-name", "witness.example/lite", "-listen", address)
 		cmd.Stdout, cmd.Stderr = said, said
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		ended := make(chan struct{})
-		go func() {
-			_ = cmd.Wait()
-			close(ended)
-		}()
-		t.Cleanup(func() {
-			_ = cmd.Process.Kill()
-			<-ended
-			_ = said.Close()
+		server := programs.StartUntilCleanup(t, cmd, syscall.SIGKILL)
+		_ = said.Close()
+		err = server.Await(0, func() bool {
+			conn, err := net.Dial("tcp", address)
+			if err == nil {
+				_ = conn.Close()
+			}
+			return err == nil
 		})
-		if answers(address, ended) {
+		if err == nil && !server.Exited() { // otherwise another program may listen there
 			text, err := os.ReadFile(said.Name())
 			if err != nil {
 				t.Fatal(err)
@@ -134,26 +131,6 @@ func startLitewitness(t *testing.T, log *checkpoint.Signer) (url, key string) {
 	}
 	t.Fatal("no port stayed free")
 	return "", ""
-}
-
-// answers waits until a program listens, and returns false if it ended instead.
-func answers(address string, ended <-chan struct{}) bool {
-	for {
-		if conn, err := net.Dial("tcp", address); err == nil {
-			_ = conn.Close()
-			select {
-			case <-ended:
-				return false // somebody else answers there
-			default:
-				return true
-			}
-		}
-		select {
-		case <-ended:
-			return false
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
 }
 
 // serveAgent is an ssh-agent with one new key, which is where litewitness wants its key to be. It returns the key's fingerprint.

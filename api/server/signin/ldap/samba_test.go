@@ -6,10 +6,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
 	"cryptoserve/api/server/signin/ldap/ldaptest"
+	"cryptoserve/appliance/test/programs"
 )
 
 // sambaNamespace runs its arguments with only a loopback interface, and with the unpacked Samba packages visible at
@@ -60,10 +62,7 @@ func TestSamba(t *testing.T) {
 	if _, err := samba.StdinPipe(); err != nil { // Samba exits at the end of its input
 		t.Fatal(err)
 	}
-	if err := samba.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _, _ = samba.Process.Kill(), samba.Wait() })
+	programs.StartUntilCleanup(t, samba, syscall.SIGKILL)
 
 	var d *Directory
 	var subject string

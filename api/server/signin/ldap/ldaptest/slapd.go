@@ -71,7 +71,7 @@ type Server struct {
 	dir   string
 	tls   *tls.Config
 	admin *goldap.Conn
-	stop  func() // nil while the server is stopped
+	slapd *programs.Process // nil while the server is stopped
 }
 
 // Start runs a server until the end of the test.
@@ -112,30 +112,18 @@ func (s *Server) Resume() {
 	cmd := exec.Command(servers+"/usr/sbin/slapd", "-d", "stats", "-f", filepath.Join(s.dir, "slapd.conf"),
 		"-h", s.URL+" "+s.StartTLSURL)
 	cmd.Stderr = log
-	must(s.tb, cmd.Start())
-	exited := make(chan struct{})
-	go func() {
-		_ = cmd.Wait()
-		close(exited)
-	}()
-	s.stop = func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		<-exited
-	}
+	s.slapd, err = programs.Start(cmd)
+	must(s.tb, err)
 	dialer := goldap.DialWithDialer(&net.Dialer{Timeout: time.Minute})
-	for deadline := time.After(time.Minute); ; {
-		if s.admin, err = goldap.DialURL(s.URL, goldap.DialWithTLSConfig(s.tls), dialer); err == nil {
-			must(s.tb, s.admin.Bind(root, ServicePassword))
-			return
-		}
-		select {
-		case <-exited:
-			s.tb.Fatalf("slapd exited:\n%s", s.Log())
-		case <-deadline:
-			s.tb.Fatalf("slapd is not ready: %v\n%s", err, s.Log())
-		case <-time.After(10 * time.Millisecond):
-		}
+	var dialErr error
+	err = s.slapd.Await(time.Minute, func() bool {
+		s.admin, dialErr = goldap.DialURL(s.URL, goldap.DialWithTLSConfig(s.tls), dialer)
+		return dialErr == nil
+	})
+	if err != nil {
+		s.tb.Fatalf("%v%v\n%s", err, dialErr, s.Log())
 	}
+	must(s.tb, s.admin.Bind(root, ServicePassword))
 }
 
 // Hide restarts the server with access rules that hide the targets from the service account, such as "attrs=member".
@@ -162,10 +150,10 @@ func (s *Server) Stop() {
 	if s.admin != nil {
 		_ = s.admin.Close()
 	}
-	if s.stop != nil {
-		s.stop()
+	if s.slapd != nil {
+		must(s.tb, s.slapd.Stop(syscall.SIGTERM))
 	}
-	s.admin, s.stop = nil, nil
+	s.admin, s.slapd = nil, nil
 }
 
 // Log returns the operations that the server has logged since it last started.
