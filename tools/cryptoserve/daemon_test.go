@@ -1,8 +1,7 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -85,43 +84,20 @@ func startDaemonIn(t testing.TB, dir string) (server string, end func()) {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(binary, "dev", "--dir", dir, "--listen", "127.0.0.1:0")
-	var log bytes.Buffer
-	cmd.Stderr = &log
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	cmd.Stdout = programs.ToLines()
+	daemon := programs.StartUntilCleanup(t, cmd, syscall.SIGTERM)
 	end = func() {
-		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Errorf("stop the daemon: %v", err)
-		}
-		if err := cmd.Wait(); err != nil {
+		if err := errors.Join(daemon.Stop(syscall.SIGTERM), daemon.Wait()); err != nil {
 			t.Errorf("the daemon ended with %v", err)
 		}
 		if t.Failed() {
-			t.Logf("its log:\n%s", &log)
+			t.Logf("its log:\n%s", daemon.Output)
 		}
 	}
-	lines := make(chan string, 1)
-	go func() {
-		scanner := bufio.NewScanner(stdout)
-		scanner.Scan()
-		lines <- scanner.Text()
-	}()
-	select {
-	case line := <-lines:
-		server, ok := strings.CutPrefix(line, "ready ")
-		if !ok {
-			end()
-			t.Fatalf("the daemon says %q", line)
-		}
-		return server, end
-	case <-time.After(time.Minute):
-		end()
-		t.Fatal("the daemon is not ready")
+	line, err := daemon.AwaitLine(time.Minute, "")
+	server, ready := strings.CutPrefix(line, "ready ")
+	if !ready {
+		t.Fatalf("got %q, %v, want the ready line", line, err)
 	}
-	return "", nil
+	return server, end
 }

@@ -7,14 +7,12 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +20,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"cryptoserve/appliance/test/programs"
 )
 
 // maxLatency is the longest acceptable response time for the well-behaved client. A slower response fails the scenario.
@@ -88,7 +88,7 @@ func runScenario(daemon, parent string, length time.Duration, memory int, w scen
 type node struct {
 	dir, address, token string
 	tls                 *tls.Config
-	cmd                 *exec.Cmd
+	process             *programs.Process
 }
 
 func start(daemon, parent string, memory int) (*node, error) {
@@ -105,32 +105,23 @@ func start(daemon, parent string, memory int) (*node, error) {
 	n := &node{dir: dir}
 	// The data segment limit (ulimit -d) counts all writable mappings, even unused ones, so allow an extra 256 MiB for
 	// thread stacks.
-	n.cmd = exec.Command("sh", "-c", `ulimit -d "$1"; shift; exec "$@"`, "sh", fmt.Sprint((memory+256)<<10), //nolint:gosec // the binary under test
+	cmd := exec.Command("sh", "-c", `ulimit -d "$1"; shift; exec "$@"`, "sh", fmt.Sprint((memory+256)<<10), //nolint:gosec // the binary under test
 		daemon, "dev", "--dir", filepath.Join(dir, "node"), "--listen", "127.0.0.1:0")
-	n.cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%dMiB", memory*3/4))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%dMiB", memory*3/4))
 	stderr, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		return nil, err
 	}
 	defer stderr.Close() //nolint:errcheck // the daemon has its own descriptor
-	n.cmd.Stderr = stderr
-	out, err := n.cmd.StdoutPipe()
-	if err != nil {
+	cmd.Stdout, cmd.Stderr = programs.ToLines(), stderr
+	if n.process, err = programs.Start(cmd); err != nil {
 		return nil, err
 	}
-	if err := n.cmd.Start(); err != nil {
-		return nil, err
-	}
-	lines := bufio.NewScanner(out)
-	for n.address == "" && lines.Scan() {
-		if address, ready := strings.CutPrefix(lines.Text(), "ready https://"); ready {
-			n.address = address
-		}
-	}
-	go func() { _, _ = io.Copy(io.Discard, out) }()
+	var readyErr error
+	n.address, readyErr = n.process.AwaitLine(0, "ready https://")
 	ca, err := os.ReadFile(filepath.Join(dir, "node", "ca.pem"))
 	token, terr := os.ReadFile(filepath.Join(dir, "node", "app.token"))
-	if err = errors.Join(err, terr); err != nil || n.address == "" {
+	if err = errors.Join(readyErr, err, terr); err != nil {
 		defer n.stop()
 		return nil, fmt.Errorf("the node did not start: %w\n%s", err, n.log())
 	}
@@ -142,8 +133,7 @@ func start(daemon, parent string, memory int) (*node, error) {
 }
 
 func (n *node) stop() {
-	_ = n.cmd.Process.Signal(syscall.SIGKILL)
-	_ = n.cmd.Wait()
+	_ = n.process.Stop(syscall.SIGKILL)
 	_ = os.RemoveAll(n.dir)
 }
 
@@ -155,7 +145,7 @@ func (n *node) log() string {
 
 // peak returns the peak memory of the node and its PKCS#11 helper process in MiB, or an error if the node has exited.
 func (n *node) peak() (int, error) {
-	pid := n.cmd.Process.Pid
+	pid := n.process.Cmd.Process.Pid
 	sum, err := peakOf(strconv.Itoa(pid))
 	if err != nil {
 		return 0, err

@@ -143,7 +143,8 @@ func (s *bench) startKMIP(b *testing.B, dir string) (native, adapter *server) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	adapter = &server{name: partKMIP, cmd: native.cmd, address: l.Addr().String(), tls: native.tls.Clone(), speaksKMIP: true}
+	adapter = &server{Process: native.Process, name: partKMIP, address: l.Addr().String(), speaksKMIP: true}
+	adapter.tls = native.tls.Clone()
 	adapter.tls.Certificates = []tls.Certificate{certificate}
 	return native, adapter
 }

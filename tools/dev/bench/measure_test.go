@@ -378,7 +378,7 @@ func (s *bench) restart(b *testing.B, mode string) {
 	if err := old.stop(); err != nil {
 		b.Fatal(err)
 	}
-	s.daemons[mode] = mustStart(s.whole, mode, filepath.Join(s.dir, mode), s.daemon, old.cmd.Args[1:]...)
+	s.daemons[mode] = mustStart(s.whole, mode, filepath.Join(s.dir, mode), s.daemon, old.Cmd.Args[1:]...)
 	time.Sleep(s.settle)
 }
 

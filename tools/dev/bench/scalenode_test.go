@@ -13,6 +13,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -102,8 +103,7 @@ func (n *scaleNode) launch(b *testing.B) (err error) {
 
 func (n *scaleNode) kill() {
 	if n.server != nil {
-		_ = n.cmd.Process.Kill() // the process may have exited already
-		<-n.exited
+		_ = n.Stop(syscall.SIGKILL)
 	}
 }
 
@@ -143,7 +143,7 @@ func (s *server) call(token, path string, body object, response any) error {
 // totalCPU returns the CPU time of the live threads of the process and its children, such as the PKCS#11 helper process.
 // Unlike cpu, it is precise enough for a few hundred requests.
 func (s *server) totalCPU(b *testing.B) (total time.Duration) {
-	for pids := []string{fmt.Sprint(s.cmd.Process.Pid)}; len(pids) > 0; pids = pids[1:] {
+	for pids := []string{fmt.Sprint(s.Cmd.Process.Pid)}; len(pids) > 0; pids = pids[1:] {
 		threads, err := filepath.Glob("/proc/" + pids[0] + "/task/*")
 		fatalIf(b, err)
 		for _, thread := range threads {

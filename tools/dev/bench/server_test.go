@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"crypto/tls"
@@ -17,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"cryptoserve/appliance/test/programs"
 )
 
 const (
@@ -29,14 +30,13 @@ const (
 
 // server is a process under measurement.
 type server struct {
+	*programs.Process
 	name    string
-	cmd     *exec.Cmd
 	address string // host:port
 	tls     *tls.Config
 	token   string
 	owner   string        // session token of a user who may create keys
 	started time.Duration // time from exec to the ready line
-	exited  chan struct{} // closed when the process has exited
 	log     *tail
 
 	sendsChunks bool // responses without a Content-Length header are chunked
@@ -51,42 +51,28 @@ func start(ctx context.Context, name, dir, program string, args ...string) (*ser
 
 // startCommand is like start for a server that prints its address after the given text once it is ready.
 func startCommand(ctx context.Context, name, dir string, cmd *exec.Cmd, readyText string) (*server, error) {
-	s := &server{name: name, cmd: cmd, exited: make(chan struct{}), log: &tail{}}
-	s.cmd.Stderr = s.log
-	stdout, err := s.cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
+	s := &server{name: name, log: &tail{}}
+	cmd.Stdout, cmd.Stderr = programs.ToLines(), s.log
 	begin := time.Now()
-	if err := s.cmd.Start(); err != nil {
+	var err error
+	if s.Process, err = programs.Start(cmd); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
-	ready := make(chan string, 1)
-	go func() {
-		lines := bufio.NewScanner(stdout)
-		for lines.Scan() {
-			if _, address, found := strings.Cut(lines.Text(), readyText); found {
-				select {
-				case ready <- strings.TrimSuffix(address, "'"):
-				default: // already reported
-				}
+	for limit := time.After(startLimit); s.address == ""; {
+		select {
+		case line, ok := <-s.Lines:
+			if !ok {
+				return nil, fmt.Errorf("%s exited before it was ready:\n%s", name, s.log)
 			}
+			_, address, _ := strings.Cut(line, readyText)
+			s.address = strings.TrimSuffix(address, "'")
+		case <-limit:
+			return nil, errors.Join(fmt.Errorf("%s was not ready within %v:\n%s", name, startLimit, s.log), s.stop())
+		case <-ctx.Done():
+			return nil, errors.Join(context.Cause(ctx), s.stop())
 		}
-		_ = s.cmd.Wait() // the exit status does not affect the results
-		close(s.exited)
-	}()
-	limit := time.NewTimer(startLimit)
-	defer limit.Stop()
-	select {
-	case s.address = <-ready:
-		s.started = time.Since(begin)
-	case <-s.exited:
-		return nil, fmt.Errorf("%s exited before it was ready:\n%s", name, s.log)
-	case <-limit.C:
-		return nil, errors.Join(fmt.Errorf("%s was not ready within %v:\n%s", name, startLimit, s.log), s.stop())
-	case <-ctx.Done():
-		return nil, errors.Join(context.Cause(ctx), s.stop())
 	}
+	s.started = time.Since(begin)
 	if err := s.readFiles(dir); err != nil {
 		return nil, errors.Join(err, s.stop())
 	}
@@ -119,22 +105,21 @@ func (s *server) readFiles(dir string) error {
 
 // stop terminates the process with SIGTERM, or with SIGKILL if it has not exited after stopLimit.
 func (s *server) stop() error {
-	_ = s.cmd.Process.Signal(syscall.SIGTERM) // the process may have exited already
+	_ = s.Cmd.Process.Signal(syscall.SIGTERM) // the process may have exited already
 	limit := time.NewTimer(stopLimit)
 	defer limit.Stop()
 	select {
-	case <-s.exited:
+	case <-s.Done():
 		return nil
 	case <-limit.C:
-		_ = s.cmd.Process.Kill()
-		<-s.exited
+		_ = s.Stop(syscall.SIGKILL)
 		return fmt.Errorf("%s did not stop within %v and was killed", s.name, stopLimit)
 	}
 }
 
 // cpu returns the CPU time that the process has used, with a resolution of 10 ms.
 func (s *server) cpu() (time.Duration, error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.cmd.Process.Pid))
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.Cmd.Process.Pid))
 	if err != nil {
 		return 0, err
 	}
@@ -163,14 +148,14 @@ func parseStat(stat []byte) (time.Duration, error) {
 // resetPeak resets the process's peak resident memory (see clear_refs in proc(5)). It requires permission to trace the
 // process.
 func (s *server) resetPeak() error {
-	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.cmd.Process.Pid), []byte("5"), 0)
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.Cmd.Process.Pid), []byte("5"), 0)
 }
 
 // memory returns a memory field of /proc/PID/status in bytes: VmRSS for the current resident memory, or VmHWM for its
 // peak since resetPeak. It adds the anonymous resident memory of the child processes. Their file-backed memory is
 // excluded, because they share the executable with the server.
 func (s *server) memory(field string) (int64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Cmd.Process.Pid))
 	if err != nil {
 		return 0, err
 	}
@@ -178,7 +163,7 @@ func (s *server) memory(field string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", s.cmd.Process.Pid)) // each thread lists its own children
+	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", s.Cmd.Process.Pid)) // each thread lists its own children
 	if err != nil {
 		return 0, err
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -227,10 +228,9 @@ func TestStopIsBounded(t *testing.T) {
 	if _, _, err := net.SplitHostPort(s.address); err != nil {
 		t.Errorf("address %s", strconv.Quote(s.address))
 	}
-	if err := s.cmd.Process.Kill(); err != nil {
+	if err := s.Stop(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	<-s.exited
 	if err := s.stop(); err != nil {
 		t.Error(err)
 	}

@@ -8,7 +8,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"syscall"
 
+	"cryptoserve/appliance/test/programs"
 	"cryptoserve/softhsm"
 )
 
@@ -37,9 +39,10 @@ func (m *populator) withStandby(step func()) {
 	if m.err != nil {
 		return
 	}
-	join := exec.CommandContext(m.ctx, m.Daemon, "join", "--standby", "--config", config, code) // #nosec G204 -- the released daemon
-	join.Stderr = os.Stderr
-	if m.err = join.Start(); m.err != nil {
+	cmd := exec.CommandContext(m.ctx, m.Daemon, "join", "--standby", "--config", config, code) // #nosec G204 -- the released daemon
+	cmd.Stderr = os.Stderr
+	join, err := programs.Start(cmd)
+	if m.check(err); err != nil {
 		return
 	}
 	m.await("the join request", func() bool {
@@ -50,7 +53,7 @@ func (m *populator) withStandby(step func()) {
 		return len(joins) > 0
 	})
 	if m.err != nil {
-		_ = join.Process.Kill() // Wait reports the result
+		_ = join.Stop(syscall.SIGKILL) // Wait reports the result
 	}
 	if m.check(join.Wait()); m.err != nil {
 		return

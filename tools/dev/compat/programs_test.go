@@ -54,7 +54,7 @@ func start(t *testing.T, daemon string, args ...string) *daemonProcess {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = n.cmd.Wait() }) // t.Context has killed it
+	t.Cleanup(func() { _ = n.Wait() }) // t.Context has killed it
 	return n
 }
 

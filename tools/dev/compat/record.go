@@ -1,13 +1,11 @@
 package compat
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"cryptoserve/appliance/test/programs"
 )
 
 // Recorder uses a released version to create and archive a node with one object of each kind.
@@ -203,40 +203,29 @@ func (r Recorder) replay(ctx context.Context, raw []byte, dir string) (replies [
 
 // daemonProcess is a running daemon.
 type daemonProcess struct {
-	cmd    *exec.Cmd
+	*programs.Process
 	url    string
 	client *http.Client
 }
 
 func (r Recorder) start(ctx context.Context, args ...string) (*daemonProcess, error) {
-	n := &daemonProcess{cmd: exec.CommandContext(ctx, r.Daemon, args...)} // #nosec G204 -- developer-supplied arguments
-	n.cmd.Stderr = os.Stderr
-	out, err := n.cmd.StdoutPipe()
+	cmd := exec.CommandContext(ctx, r.Daemon, args...) // #nosec G204 -- developer-supplied arguments
+	cmd.Stdout, cmd.Stderr = programs.ToLines(), os.Stderr
+	p, err := programs.Start(cmd)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.cmd.Start(); err != nil {
+	first, err := p.AwaitLine(0, "")
+	if err != nil {
 		return nil, err
 	}
-	lines := bufio.NewScanner(out)
-	if !lines.Scan() {
-		return nil, fmt.Errorf("%s exited before it was ready: %w", r.Daemon, n.cmd.Wait())
-	}
-	n.url = strings.TrimPrefix(lines.Text(), "ready ")
-	go func() { _, _ = io.Copy(io.Discard, out) }() // keep the pipe from filling up
-	return n, nil
+	return &daemonProcess{Process: p, url: strings.TrimPrefix(first, "ready ")}, nil
 }
 
-func (n *daemonProcess) stop() error {
-	return errors.Join(n.cmd.Process.Signal(syscall.SIGTERM), n.cmd.Wait())
-}
+func (n *daemonProcess) stop() error { return errors.Join(n.Stop(syscall.SIGTERM), n.Wait()) }
 
 // crash kills the daemon, so that its directory is archived as a power failure would leave it.
-func (n *daemonProcess) crash() error {
-	err := n.cmd.Process.Kill()
-	_ = n.cmd.Wait() // the error only reports the kill signal
-	return err
-}
+func (n *daemonProcess) crash() error { return n.Stop(syscall.SIGKILL) }
 
 func (n *daemonProcess) trust(dir string) (err error) {
 	n.client, err = Client(dir, time.Now)
