@@ -50,18 +50,16 @@ func (s *Service) ChangeDualControl(
 			return cmd, nil
 		}
 		cmd.By = by.ID
-		id := nodes.ApproverRequestID(view, change)
-		switch completes := p.SatisfiedFor(change.ID(), nil, by); {
-		case request != "" && request != id:
-			return nil, fault.New(fault.Conflict, opDualControl, "the request has changed, or an account that it adds "+
-				"has new credentials; review it again with 'cryptoserve approval list'")
-		case !completes:
+		if request != "" && (request != nodes.ApproverRequestID(view, change) || !isRequested(p, change)) {
+			return nil, fault.New(fault.Conflict, opDualControl, "the request is no longer pending, or an account "+
+				"that it adds has new credentials; review it again with 'cryptoserve approval list'")
+		}
+		if !p.SatisfiedFor(change.ID(), nil, by) {
 			r.Cause = "asked"
 			waiting = nodes.SecondApproverError(p, by, "changing dual control", by.Name+" has requested it, and "+
 				"another approver must run the same command within 24 hours."+s.describeNominees(c, view, change))
-		case request == "" && !p.Satisfied(nil, by) && addsResetAccount(view, change, by):
-			return nil, fault.New(fault.Conflict, opDualControl, "another user may hold an account that this adds."+
-				s.describeNominees(c, view, change)+" Verify who holds it, then run 'cryptoserve approval approve "+id+"'")
+		} else if !p.Satisfied(nil, by) {
+			return cmd, s.checkResetAccounts(c, view, change, by, request != "")
 		}
 		return cmd, nil
 	})
@@ -74,13 +72,47 @@ func (s *Service) ChangeDualControl(
 	return s.DualControlStatus(s.base.NameFilter(c)), nil
 }
 
-// addsResetAccount reports whether a change adds an account whose login a user other than the approver has reset.
-func addsResetAccount(view usecase.View, change *entity.ApproverChange, approver *entity.User) bool {
-	resetByOther := func(c entity.Control) bool { return !c.Made && c.User != approver.ID }
-	return slices.ContainsFunc(change.Add, func(id string) bool {
-		u := view.User(id)
-		return id != approver.ID &&
-			(slices.ContainsFunc(u.Controls, resetByOther) || u.PasswordBy != "" && u.PasswordBy != approver.ID)
+// checkResetAccounts guards the second consent to adding an account whose login another user has reset. That consent
+// must come from someone else, who has reviewed the request in the queue.
+func (s *Service) checkResetAccounts(
+	c *usecase.Call, view usecase.View, change *entity.ApproverChange, by *entity.User, reviewed bool,
+) error {
+	var holders []string
+	for _, id := range change.Add {
+		if id != by.ID {
+			holders = append(holders, possibleHolders(view.User(id))...)
+		}
+	}
+	switch {
+	case slices.Contains(holders, by.ID):
+		return fault.New(fault.Conflict, opDualControl, "you have set the login of an account that this adds, so you "+
+			"cannot complete the request; reject it and make it yourself, or invite the user to a new account")
+	case len(holders) > 0 && !reviewed:
+		return fault.New(fault.Conflict, opDualControl, "another user may hold an account that this adds."+
+			s.describeNominees(c, view, change)+" Verify who holds it, then run 'cryptoserve approval approve "+
+			nodes.ApproverRequestID(view, change)+"'")
+	default:
+		return nil
+	}
+}
+
+// possibleHolders returns the other users who have set a user's current password or have reset their login.
+func possibleHolders(u *entity.User) (ids []string) {
+	if u.PasswordBy != "" {
+		ids = append(ids, u.PasswordBy)
+	}
+	for _, c := range u.Controls {
+		if !c.Made {
+			ids = append(ids, c.User)
+		}
+	}
+	return ids
+}
+
+// isRequested reports whether an operator's consent to a change is open.
+func isRequested(p entity.DualControl, change *entity.ApproverChange) bool {
+	return slices.ContainsFunc(p.Cluster.Consents, func(c entity.Consent) bool {
+		return c.Request == change.ID() && c.Open(p.At)
 	})
 }
 
@@ -131,9 +163,6 @@ func checkApproverChange(p entity.DualControl, by *entity.User, action string, c
 	if p.Cluster == nil || !p.Cluster.Since6() {
 		return fault.NeedsVersion(opDualControl, "recording approvers requires", 6)
 	}
-	requested := slices.ContainsFunc(p.Cluster.Consents, func(c entity.Consent) bool {
-		return c.Request == change.ID() && c.Open(p.At)
-	})
 	switch {
 	case !p.Recorded() && action != EnableDualControl:
 		return fault.New(fault.Conflict, opDualControl, "the cluster records no approvers; start with "+
@@ -142,7 +171,7 @@ func checkApproverChange(p entity.DualControl, by *entity.User, action string, c
 		return nil
 	case by.Service:
 		return fault.New(fault.Forbidden, opDualControl, "a service user cannot change dual control")
-	case (change.Disable || !p.Recorded()) && !requested && !by.Has(entity.Owner):
+	case (change.Disable || !p.Recorded()) && !isRequested(p, change) && !by.Has(entity.Owner):
 		return fault.New(fault.Forbidden, opDualControl, "permission denied: only an operator who is also an owner "+
 			"can request that dual control be enabled or disabled")
 	default:

@@ -341,8 +341,22 @@ func TestNominationShowsAPasswordReset(t *testing.T) {
 	}
 	testbed.WantError(t, w.change("ann", "add", "carol"), fault.Forbidden, warning)
 	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Conflict, warning)
-	testbed.WantError(t, w.approveAddition("bob", "carol", verified), fault.Conflict, "has changed")
+	testbed.WantError(t, w.approveAddition("bob", "carol", verified), fault.Conflict, "new credentials")
 	w.Check(w.approveAddition("bob", "carol", id))
+}
+
+func TestWhoeverResetAnAccountCannotCompleteItsNomination(t *testing.T) {
+	t.Parallel()
+	w := newNomination(t)
+	w.Check(w.reset("ann", "carol"))
+	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Forbidden, "second approver")
+	list, err := w.Engine.Confirmation.ClusterRequests(t.Context(), w.as("ann"))
+	w.Check(err)
+	for _, request := range []string{"", list[0].ID} {
+		testbed.WantError(t, w.approveAddition("ann", "carol", request), fault.Conflict, "cannot complete")
+	}
+	w.Check(w.Engine.Confirmation.RejectClusterRequest(t.Context(), w.as("ann"), list[0].ID))
+	testbed.WantError(t, w.approveAddition("ann", "carol", list[0].ID), fault.Conflict, "no longer pending")
 }
 
 func TestServiceUserStandsForItsIssuer(t *testing.T) {

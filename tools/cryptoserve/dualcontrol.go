@@ -13,6 +13,9 @@ import (
 
 func (a *app) dualControlCommand() *cobra.Command {
 	change := func(cmd *cobra.Command, users []string) error {
+		if err := a.confirmNominees(cmd); err != nil {
+			return err
+		}
 		return a.changeDualControl(cmd, wire.DualControlChange{Action: cmd.Name(), Users: users})
 	}
 	const guarded = "\n\nUnder dual control, a second approver must run the same command within 24 hours."
@@ -41,6 +44,32 @@ an owner.` + guarded,
 			Example: "  cryptoserve cluster dual-control disable", RunE: change,
 		},
 	})
+}
+
+// confirmNominees shows the pending requests that an add or enable command may complete, whose details name the users
+// who could hold each account. It then asks for confirmation. Without a terminal, it does nothing.
+func (a *app) confirmNominees(cmd *cobra.Command) error {
+	action := cmd.Name()
+	if action != "add" && action != "enable" || !isTerminal(a.stdin) {
+		return nil
+	}
+	list, err := call(cmd.Context(), a, (*client.Client).ClusterRequests)
+	if err != nil {
+		return err
+	}
+	var details []string
+	for _, r := range list.Requests {
+		nominates := strings.HasPrefix(r.Resource, "add ") || strings.HasPrefix(r.Resource, "enable ")
+		if r.Kind == "approvers" && nominates { // either command completes both
+			details = append(details, "pending request "+r.ID+" by "+r.Requester+":")
+			details = append(details, r.Details...)
+		}
+	}
+	if len(details) == 0 {
+		return nil
+	}
+	operationPlanText(a.stderr, &wire.ActPlan{Effects: details})
+	return a.promptForWord(cmd.Context(), action)
 }
 
 // namedApprover matches the detail that has an approver's name and ID.
