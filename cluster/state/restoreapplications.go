@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -223,7 +222,7 @@ func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 	next.ClientKeys = slices.DeleteFunc(next.ClientKeys, func(k entity.ClientKey) bool {
 		return p.cluster.Application(next.ID).ClientKey(k.ID) == nil && p.containedHere(k.CreatedBy)
 	})
-	next.Overlap = mergeOverlaps(next, backup.Overlap)
+	next.Overlap = p.mergeOverlaps(next, backup.Overlap)
 	revoked := next.WasRevoked() || backup.WasRevoked()
 	if next.KeyID == backup.KeyID { // otherwise, the key may have been replaced to correct a cutoff from a wrong clock
 		next.NotBefore = max(next.NotBefore, backup.NotBefore)
@@ -237,24 +236,6 @@ func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 	case next.CreatedBy != backup.CreatedBy && (!p.containedHere(backup.CreatedBy) || p.containedThere(next.CreatedBy)):
 		next.Status, next.DisabledByAdmin = entity.Disabled, true // the former owner must not regain it
 	}
-}
-
-// mergeOverlaps combines an application's overlap with a lost one. The credentials that either calls old end at the
-// earlier deadline.
-func mergeOverlaps(a *entity.Application, lost *entity.Overlap) *entity.Overlap {
-	if a.Overlap == nil || lost == nil {
-		return cmp.Or(a.Overlap, lost)
-	}
-	o := *a.Overlap
-	o.Since = max(o.Since, lost.Since)
-	o.Until = min(o.Until, lost.Until)
-	if bytes.Equal(lost.PublicKey, a.PublicKey) {
-		o.PublicKey = lost.PublicKey
-	}
-	if bytes.Equal(lost.Certificate, a.Certificate) {
-		o.Certificate = lost.Certificate
-	}
-	return &o
 }
 
 // containedThere reports whether the backup's state may have responded to an incident of a user, unknown to the cluster.
