@@ -51,6 +51,7 @@ func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
 		}
 		if slices.ContainsFunc(backup.Origin(part.Name).Users, p.containedHere) {
 			lost.Distrusted = true
+			lost.DistrustedParts = append(lost.DistrustedParts, part.Name)
 		}
 		if lost.Parts[part.Name], stamps[part.Name] = false, part.Changed; changed && o == diverged {
 			lost.Parts[part.Name], stamps[part.Name] = true, p.now

@@ -3,6 +3,8 @@ package backups_test
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -114,16 +116,18 @@ func TestRestoreTakesNoProviderFromAnUnauthorizedAuthor(t *testing.T) {
 	owner := k.Store.View().User(author.Subject.ID)
 	for name, c := range map[string]struct {
 		by         *entity.User
-		distrusted bool
+		distrusted []string
 		taken      int
 	}{
 		"an owner restores":      {by: owner, taken: 2},
 		"an operator restores":   {by: &entity.User{Roles: []entity.Role{entity.Operator}}},
-		"the author was revoked": {by: owner, distrusted: true},
+		"the author was revoked": {by: owner, distrusted: slices.Collect(maps.Keys(parts))},
+		"one author was revoked": {by: owner, distrusted: []string{"sign_in.providers[corp]"}, taken: 1},
 	} {
 		for _, current := range []*entity.ClusterSettings{older, nil} {
 			got, err := k.Engine.Settings.MergeSettings(ctx, c.by, entity.LostSettings{
-				Current: current, Backup: backup, Parts: parts, Distrusted: c.distrusted,
+				Current: current, Backup: backup, Parts: parts,
+				Distrusted: c.distrusted != nil, DistrustedParts: c.distrusted,
 				Tenant: func(string) *entity.Tenant { return nil },
 			})
 			k.Check(err)

@@ -113,7 +113,11 @@ func mayRepeat(by *entity.User, in entity.LostSettings, e effect) bool {
 // entry does not stay either, because the change may have narrowed it.
 func (s *Service) removeUntrustedEntries(by *entity.User, in entity.LostSettings, current, next clustersettings.Values) {
 	for _, e := range effectsOf(s.store.View(), current, next, nil) {
-		if e.kind == admits && (in.Distrusted || !mayRepeat(by, in, e)) {
+		untrusted := in.Distrusted // all that is known about a change before protocol version 6
+		if len(in.Backup.Origin(e.part).Users) > 0 {
+			untrusted = slices.Contains(in.DistrustedParts, e.part) || !mayRepeat(by, in, e)
+		}
+		if e.kind == admits && untrusted {
 			next.RemoveEntry(e.part)
 		}
 	}

@@ -25,8 +25,10 @@ type LostSettings struct {
 	Current, Backup *ClusterSettings // Current is nil if the cluster has none
 	// Parts has the name of each changed SettingsPart. Its value is true if the cluster has changed that part too.
 	Parts map[string]bool
-	// Distrusted means that the cluster has since revoked the access of an author of the lost changes.
-	Distrusted bool
+	// Distrusted means that the cluster has since revoked the access of the user who last changed the backup's settings,
+	// or of an author of a lost part. DistrustedParts lists those parts.
+	Distrusted      bool
+	DistrustedParts []string
 	// Operators and Tenant describe the state after the restore.
 	Operators []*User
 	Tenant    func(id string) *Tenant
