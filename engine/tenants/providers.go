@@ -66,7 +66,7 @@ func checkWithdrawals(view usecase.View, tenant string, now, next *entity.Settin
 		}
 		if issuer := discoveringIssuer(view, tenant, a); issuer != nil {
 			return fault.New(fault.Conflict, "engine.settings", "an issuer takes its keys from "+a.ID+"; first give "+
-				"it static keys, or run 'cryptoserve issuer remove "+issuer.Name+"'")
+				"it static keys, or have an administrator run 'cryptoserve issuer remove "+issuer.Name+"'")
 		}
 	}
 	return nil

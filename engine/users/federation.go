@@ -150,7 +150,7 @@ func (s *Service) recheckConsent(ctx context.Context, c *usecase.Call, info *Ses
 	if info.User.Has(entity.Owner) || admitsProvider(s.store.View(), info.Tenant, principal) {
 		return nil
 	}
-	return cmp.Or(s.base.Commit(ctx, c, command.EndSession{Hash: info.Record.Hash}), signInDenied(causeConsent))
+	return s.abandonSession(ctx, c, info.Record.Hash, causeConsent)
 }
 
 // admitsProvider reports whether a provider may admit users to a tenant and assign roles. It needs no consent while the

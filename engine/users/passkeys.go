@@ -272,6 +272,8 @@ func (s *Service) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *P
 			return signInDenied(fault.CauseOf(err))
 		case kind == fault.NotFound:
 			return signInDenied(causeChanged)
+		case err == nil && u.Issuer != "" && s.store.View().Session(c.Subject.Session) == nil:
+			return s.abandonSession(ctx, c, session, causeChanged) // the provider's session was revoked meanwhile
 		case err == nil:
 			info, err = s.recheckSession(ctx, c, u, session)
 		}

@@ -396,6 +396,18 @@ func TestPasskeyAfterAProvider(t *testing.T) {
 	if err != nil || info.Record.ExpiresAt != before {
 		t.Errorf("after the provider: %+v, %v, and the session there ends at %d", info.Record, err, before)
 	}
+
+	c = w.SignedIn(&u)
+	w.Store.OnPropose = func(command.Command) error {
+		w.Store.OnPropose = nil
+		return testbed.Second(w.Store.Node.Propose(t.Context(), command.EndSession{Hash: c.Subject.Session}))
+	}
+	in = proofOf(&u, "hers", 0)
+	session := testbed.RandomHash()
+	_, err = w.Engine.Users.FinishPasskeyLogin(t.Context(), testbed.CallOf(c.Subject), in, session)
+	if !errors.Is(err, fault.Unauthenticated) || w.Store.View().Session(session) != nil {
+		t.Errorf("the provider's session was revoked during the login: got %v, want no new session", err)
+	}
 }
 
 // TestSessionsWithoutAPasskey lists the actions allowed in a session that still needs a passkey. Each must lead only to

@@ -88,10 +88,15 @@ func (s *Service) recheckSession(ctx context.Context, c *usecase.Call, before *e
 		info.Needs = s.base.NeedsPasskey(info.Tenant, info.User, info.Record)
 		return info, nil
 	}
+	return SessionInfo{}, s.abandonSession(ctx, c, hash, causeChanged)
+}
+
+// abandonSession revokes a session whose token the caller has not received, and returns the error for the login.
+func (s *Service) abandonSession(ctx context.Context, c *usecase.Call, hash [32]byte, cause fault.Cause) error {
 	if err := s.base.Commit(ctx, c, command.EndSession{Hash: hash}); err != nil {
 		s.log.Warn("failed to revoke unused session", "error", err)
 	}
-	return SessionInfo{}, signInDenied(causeChanged)
+	return signInDenied(cause)
 }
 
 // evictSessions revokes a user's least recently used sessions to make room for a new one.
