@@ -89,7 +89,7 @@ func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 	}
 	r.Findings = append(r.Findings, n.silentPeerFindings()...)
 	r.ActingAlone = len(n.engine.Membership.DualControlStatus(func(string) bool { return false }).ActingAlone)
-	r.KeyCaches = n.engine.Keyring.KeyCaches()
+	r.KeyCaches = n.engine.KeyCaches()
 	r.Stores, r.StoresUnavailable = n.countStores()
 	mode, err := n.cfg.FIPS.EffectiveMode()
 	r.FIPS = err == nil && mode == algs.Enabled

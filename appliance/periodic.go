@@ -88,7 +88,7 @@ func (n *node) factsWithBacklog(ctx context.Context) peers.Facts {
 }
 
 func (n *node) flushUsage(ctx context.Context) {
-	if err := n.engine.Keyring.FlushUsage(ctx); n.isNewFailure("usage", err) {
+	if err := n.engine.FlushUsage(ctx); n.isNewFailure("usage", err) {
 		n.log.Warn("failed to commit key usage counts; they are lost if the node stops before a retry succeeds",
 			"error", err)
 	}

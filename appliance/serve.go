@@ -200,7 +200,7 @@ func (n *node) startServer() (server *server.Server, err error) {
 		return nil, err
 	}
 	n.apiServer, n.live.phase = server, phaseServing
-	n.activity.Watch(server, n.hsm)
+	n.activity.Watch(server, n.hsm.Work)
 	if err := n.openRetention(); err != nil {
 		return nil, err
 	}

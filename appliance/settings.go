@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
@@ -170,7 +171,7 @@ func (n *node) applyRecord(ctx context.Context, record *entity.ClusterSettings) 
 	defer cancel()
 	next := *n.appliedSettings()
 	next.record, next.rejected = record, nil
-	values, err := settings.OpenSettings(ctx, n.hsm, record)
+	values, err := settings.OpenSettings(ctx, derive.For(n.hsm, derive.Settings), record)
 	if err == nil {
 		next.values = values
 		err = n.applySettings(next, func(*config.Config, map[string]error) error { return nil })

@@ -15,6 +15,7 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/backups"
+	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/settings"
 	"cryptoserve/engine/usecase"
@@ -75,7 +76,7 @@ func (n *node) previewTargets(ctx context.Context, view *cluster.View, warn func
 
 // targetsOf opens the backup targets in the configuration file and in a state's cluster settings.
 func (n *node) targetsOf(ctx context.Context, view *cluster.View) ([]backups.BackupTarget, error) {
-	values, err := settings.OpenSettings(ctx, n.hsm, view.ClusterSettings())
+	values, err := settings.OpenSettings(ctx, derive.For(n.hsm, derive.Settings), view.ClusterSettings())
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +88,7 @@ func (n *node) targetsOf(ctx context.Context, view *cluster.View) ([]backups.Bac
 func (n *node) offlinePlacer(view *cluster.View) *backups.Placer {
 	newScratch := func() (state.Scratch, error) { return storage.NewScratch(n.cfg.Dir().RaftDir()) }
 	return &backups.Placer{
-		HSM: n.hsm, ReadPast: state.ReadPast, Barrier: context.Context.Err,
+		Keys: derive.For(n.hsm, derive.Backup), ReadPast: state.ReadPast, Barrier: context.Context.Err,
 		View: func() usecase.View { return viewAdapter{view} },
 		Compare: func(r io.Reader) (entity.BackupDifference, error) {
 			b, err := state.ReadBackup(r, newScratch)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"crypto/fips140"
 
 	"cryptoserve/engine/applications"
@@ -11,6 +12,7 @@ import (
 	"cryptoserve/engine/confirmation"
 	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/derive"
 	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/incidents"
@@ -76,9 +78,11 @@ type Engine struct {
 	Compliance   *compliance.Service
 	Confirmation *confirmation.Service
 
-	// These serve the other services, and have no use cases of their own.
-	Keyring *keyring.Service
-	KeyUse  *keyuse.Service
+	// These authorize nothing, so they stay out of a handler's reach. Each service gets only the methods that it
+	// declares, or the derive.Source of one purpose.
+	hsm     keyring.HSM
+	keyring *keyring.Service
+	keyUse  *keyuse.Service
 }
 
 // New validates c, applies its defaults and creates the services, each after those that it uses.
@@ -108,30 +112,31 @@ func (e *Engine) addKeyManagement(base *usecase.Base, c *Config, fips *fipsgate.
 	if err != nil {
 		return err
 	}
-	if e.Keyring, err = keyring.New(base, keyring.Deps{FIPS: fips, HSM: c.HSM}, c.Keyring); err != nil {
+	e.hsm = keyring.Queue(c.HSM, c.Keyring)
+	if e.keyring, err = keyring.New(base, keyring.Deps{FIPS: fips, HSM: e.hsm}, c.Keyring); err != nil {
 		return err
 	}
-	if e.KeyUse, err = keyuse.New(base, keyuse.Deps{FIPS: fips, Keyring: e.Keyring, PolicyCache: rules}); err != nil {
+	if e.keyUse, err = keyuse.New(base, keyuse.Deps{FIPS: fips, Keyring: e.keyring, PolicyCache: rules}); err != nil {
 		return err
 	}
 	e.HSMKeys = hsmkeys.New(base, hsmkeys.Deps{
-		Keyring: e.Keyring, Nodes: e.Nodes,
+		Keyring: e.keyring, HSM: e.hsm, Nodes: e.Nodes,
 		CheckBackups:   func() error { return e.Backups.CheckNoUnseenWrites() },
 		ConfirmBackups: func() error { return e.Backups.ConfirmNoUnseenWrites() },
 	}, c.HSMKeys)
-	e.Contexts = contexts.New(base, contexts.Deps{FIPS: fips, Keyring: e.Keyring})
+	e.Contexts = contexts.New(base, contexts.Deps{FIPS: fips, Keyring: e.keyring, HSM: e.hsm})
 	e.Policies = policies.New(base, policies.Deps{
-		Audit: e.Audit, Contexts: e.Contexts, FIPS: fips, KeyUse: e.KeyUse, PolicyCache: rules,
+		Audit: e.Audit, Contexts: e.Contexts, FIPS: fips, KeyUse: e.keyUse, PolicyCache: rules,
 	})
-	e.NamedKeys = namedkeys.New(base, namedkeys.Deps{HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.Keyring})
+	e.NamedKeys = namedkeys.New(base, namedkeys.Deps{HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.keyring})
 	e.KeyVersions = keyversions.New(base, keyversions.Deps{
-		Keyring: e.Keyring, NamedKeys: e.NamedKeys, MinDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
+		Keyring: e.keyring, NamedKeys: e.NamedKeys, MinDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
 	})
 	e.Imports = keyimport.New(base, keyimport.Deps{
-		FIPS: fips, Keyring: e.Keyring, KeyVersions: e.KeyVersions, NamedKeys: e.NamedKeys,
+		FIPS: fips, Keyring: e.keyring, HSM: e.hsm, KeyVersions: e.KeyVersions, NamedKeys: e.NamedKeys,
 	})
 	e.Compliance = compliance.New(base, compliance.Deps{
-		HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.Keyring, Nodes: e.Nodes, Policies: e.Policies, PolicyCache: rules,
+		HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.keyring, Nodes: e.Nodes, Policies: e.Policies, PolicyCache: rules,
 		Observer: observer,
 	}, c.Compliance)
 	return nil
@@ -139,66 +144,74 @@ func (e *Engine) addKeyManagement(base *usecase.Base, c *Config, fips *fipsgate.
 
 func (e *Engine) addDataOperations(base *usecase.Base, fips *fipsgate.Gate) (err error) {
 	e.Encryption, err = encryption.New(base, encryption.Deps{
-		Contexts: e.Contexts, FIPS: fips, Keyring: e.Keyring, KeyUse: e.KeyUse, NamedKeys: e.NamedKeys,
+		Contexts: e.Contexts, FIPS: fips, Keyring: e.keyring, HSM: e.hsm, KeyUse: e.keyUse, NamedKeys: e.NamedKeys,
 	})
 	if err != nil {
 		return err
 	}
 	e.KeyOps = keyops.New(base, keyops.Deps{
-		Encryption: e.Encryption, HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.Keyring, KeyUse: e.KeyUse,
+		Encryption: e.Encryption, HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.keyring, HSM: e.hsm, KeyUse: e.keyUse,
 	})
 	e.Transit = transit.New(base, transit.Deps{
 		Contexts: e.Contexts, Encryption: e.Encryption, FIPS: fips, Imports: e.Imports, KeyOps: e.KeyOps,
-		Keyring: e.Keyring, KeyUse: e.KeyUse, KeyVersions: e.KeyVersions, NamedKeys: e.NamedKeys,
+		Keyring: e.keyring, HSM: e.hsm, KeyUse: e.keyUse, KeyVersions: e.KeyVersions, NamedKeys: e.NamedKeys,
 	})
-	storage := secrets.Config{HSM: e.Keyring.SecretsHSM, DestroyWait: e.KeyVersions.DestroyWait}
+	storage := secrets.Config{Keyring: e.keyring, DestroyWait: e.KeyVersions.DestroyWait}
 	e.Secrets = secrets.New(base, storage)
 	e.KMIP = kmipobjects.New(base, kmipobjects.Config{
-		Config: storage, Random: e.Keyring.HSM().Random, CheckFIPS: fips.Check, SlowWork: e.Admission.SlowWork,
+		Config: storage, Random: e.hsm.Random, CheckFIPS: fips.Check, SlowWork: e.Admission.SlowWork,
 	})
 	return nil
 }
 
 func (e *Engine) addIdentity(base *usecase.Base, c *Config) {
-	hsm := e.Keyring.HSM()
 	e.Users = users.New(base, users.Deps{FIPS: c.FIPS}, c.Users)
 	e.Tenants = tenants.New(base, tenants.Deps{Users: e.Users, DeletionMinimum: c.DestroyMinimum})
 	e.Applications = applications.New(base, applications.Deps{
-		HSM: hsm, FIPS: c.FIPS, CreateDefault: e.Contexts.CreateDefaultContext,
+		Keyring: e.keyring, FIPS: c.FIPS, CreateDefault: e.Contexts.CreateDefaultContext,
 	}, c.Applications)
-	e.Authn = authn.New(base, authn.Deps{Applications: e.Applications, Users: e.Users, HSM: hsm})
+	e.Authn = authn.New(base, authn.Deps{
+		Applications: e.Applications, Users: e.Users, Keyring: e.keyring,
+		RefreshKeys: derive.For(e.hsm, derive.RefreshToken),
+	})
 	e.Incidents = incidents.New(base, incidents.Deps{Applications: e.Applications})
 }
 
 func (e *Engine) addAdministration(base *usecase.Base, c *Config, fips *fipsgate.Gate) {
-	hsm := e.Keyring.HSM()
 	e.Settings = settings.New(base, settings.Deps{
-		Nodes: e.Nodes, HSM: hsm, FIPS: fips.Policy, CheckFIPS: e.Compliance.CountFIPSIssues,
+		Nodes: e.Nodes, Keys: derive.For(e.hsm, derive.Settings), FIPS: fips.Policy,
+		CheckFIPS: e.Compliance.CountFIPSIssues,
 	}, c.Settings)
 	e.Backups = backups.New(base, backups.Deps{
-		Nodes: e.Nodes, Settings: e.Settings, HSM: hsm, CheckKey: e.HSMKeys.CheckKeyOf,
-		AwaitsKeygen: e.HSMKeys.AwaitsKeygen, LocalUsage: e.Keyring.LocalUsage,
+		Nodes: e.Nodes, Settings: e.Settings, Keys: derive.For(e.hsm, derive.Backup), CheckKey: e.HSMKeys.CheckKeyOf,
+		AwaitsKeygen: e.HSMKeys.AwaitsKeygen, LocalUsage: e.keyring.LocalUsage,
 	}, c.Backups)
-	e.MasterKeys = masterkeys.New(base, masterkeys.Deps{Backups: e.Backups, Nodes: e.Nodes, HSM: hsm})
+	e.MasterKeys = masterkeys.New(base, masterkeys.Deps{Backups: e.Backups, Nodes: e.Nodes, Keyring: e.keyring})
 	e.Membership = membership.New(base, membership.Deps{
 		Backups: e.Backups, Nodes: e.Nodes, Settings: e.Settings, CheckKeysOn: e.HSMKeys.CheckKeysOn,
 		FIPSSetting: e.Compliance.FIPSSettingOf,
 	}, c.Membership)
 	e.Confirmation = confirmation.New(base, confirmation.Deps{
-		Audit: e.Audit, Keyring: e.Keyring, NamedKeys: e.NamedKeys, Nodes: e.Nodes,
+		Audit: e.Audit, Keyring: e.keyring, NamedKeys: e.NamedKeys, Nodes: e.Nodes,
 		Backups: e.Backups, Membership: e.Membership, Settings: e.Settings,
 	})
 	e.Periodic = periodic.New(base, periodic.Deps{
 		Authn: e.Authn, Backups: e.Backups, Contexts: e.Contexts, HSMKeys: e.HSMKeys, Imports: e.Imports,
-		Keyring: e.Keyring, KeyUse: e.KeyUse, NamedKeys: e.NamedKeys, Tenants: e.Tenants, Incidents: e.Incidents,
+		Keyring: e.keyring, KeyUse: e.keyUse, NamedKeys: e.NamedKeys, Tenants: e.Tenants, Incidents: e.Incidents,
 	})
 }
 
+// KeyCaches returns the statistics of this node's key caches.
+func (e *Engine) KeyCaches() []keyring.KeyCacheStats { return e.keyring.KeyCaches() }
+
+// FlushUsage writes this node's counts of key uses to the replicated state.
+func (e *Engine) FlushUsage(ctx context.Context) error { return e.keyring.FlushUsage(ctx) }
+
 // Close evicts and zeroizes all cached keys. In-flight operations finish with the keys they hold. Usage counts not yet
-// written by Keyring.FlushUsage are lost.
+// written by FlushUsage are lost.
 func (e *Engine) Close() {
 	e.Backups.StopBackups()
 	e.Admission.WaitBackground()
-	e.KeyUse.DropHotPlans()
-	e.Keyring.EvictAllKeys()
+	e.keyUse.DropHotPlans()
+	e.keyring.EvictAllKeys()
 }

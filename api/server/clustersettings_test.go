@@ -182,11 +182,12 @@ func TestSettingsRecordIsAuthenticated(t *testing.T) {
 	n := enginetest.New(t, func(c *engine.Config) { hsm = c.HSM })
 	n.Check(n.Engine.Settings.InitializeSettings(t.Context(), n.Call(), clustersettings.Values{"metrics.token": "hunter2"}))
 	record := *n.State.View().ClusterSettings()
-	if values, err := settings.OpenSettings(t.Context(), hsm, &record); err != nil || values["metrics.token"] != "hunter2" {
+	key := derive.For(hsm, derive.Settings)
+	if values, err := settings.OpenSettings(t.Context(), key, &record); err != nil || values["metrics.token"] != "hunter2" {
 		t.Errorf("got %v, %v, want the original metrics.token", values, err)
 	}
 	record.Values = []byte(`{"vault.enabled":true}`)
-	if _, err := settings.OpenSettings(t.Context(), hsm, &record); err == nil {
+	if _, err := settings.OpenSettings(t.Context(), key, &record); err == nil {
 		t.Error("changed values are accepted")
 	}
 }

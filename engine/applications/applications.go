@@ -15,7 +15,6 @@ import (
 	"cryptoserve/engine/access/limit"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -143,7 +142,7 @@ func (s *Service) SetKey(ctx context.Context, app *entity.Application, own Appli
 	seed := private.Seed()
 	defer clear(seed)
 	app.PublicKey = public
-	app.SealedKey, err = derive.Seal(ctx, s.hsm, KeyOwner(app), seed)
+	app.SealedKey, err = s.keyring.SealApplicationKey(ctx, app, seed)
 	return err
 }
 

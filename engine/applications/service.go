@@ -3,11 +3,12 @@
 package applications
 
 import (
+	"context"
 	"time"
 
 	"cryptoserve/engine/access/limit"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/derive"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -17,9 +18,14 @@ type Config struct {
 	ClientCA ClientCA
 }
 
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	SealApplicationKey(ctx context.Context, a *entity.Application, seed []byte) ([]byte, error)
+}
+
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
-	HSM           derive.HSM
+	Keyring       Keyring
 	FIPS          algs.Mode
 	CreateDefault CreateDefaultContext
 }
@@ -29,7 +35,7 @@ type Service struct {
 	base          *usecase.Base
 	store         usecase.Store
 	now           func() time.Time
-	hsm           derive.HSM
+	keyring       Keyring
 	fips          algs.Mode
 	createDefault CreateDefaultContext
 
@@ -40,7 +46,7 @@ type Service struct {
 // New returns a Service.
 func New(base *usecase.Base, d Deps, c Config) *Service {
 	return &Service{
-		base: base, store: base.Store, now: base.Now, hsm: d.HSM, fips: d.FIPS, createDefault: d.CreateDefault,
+		base: base, store: base.Store, now: base.Now, keyring: d.Keyring, fips: d.FIPS, createDefault: d.CreateDefault,
 		clientCA: c.ClientCA, registrations: limit.NewBuckets[string](maxRegistrationKeys),
 	}
 }

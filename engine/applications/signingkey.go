@@ -3,20 +3,8 @@ package applications
 import (
 	"crypto/x509"
 
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
-)
-
-// KeyOwner returns the associated data with which an application's signing key is encrypted for storage.
-func KeyOwner(a *entity.Application) derive.Owner {
-	return derive.Owner{Tenant: a.Tenant, KeyID: a.KeyID, Version: applicationKeyVersion, Algorithm: applicationKeyAlgorithm}
-}
-
-// Application keys are not versioned; a new key gets a new ID.
-const (
-	applicationKeyVersion   = 1
-	applicationKeyAlgorithm = "Ed25519"
 )
 
 // IssuerID returns the value that records a user as the issuer of a credential, or "" if the cluster cannot store it yet.

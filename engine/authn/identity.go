@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
@@ -53,7 +51,7 @@ func (s *Service) SessionSubject(hash [32]byte) *rbac.Subject {
 
 // RefreshKey derives the 32-byte key that signs refresh tokens.
 func (s *Service) RefreshKey(ctx context.Context) (sensitive.Bytes, error) {
-	return derive.Key(ctx, s.hsm, 1, derive.RefreshToken)
+	return s.refreshKeys.Key(ctx, 1)
 }
 
 // AccessSigner returns the Ed25519 key that signs an application's access tokens, and its key ID. The application must
@@ -67,7 +65,7 @@ func (s *Service) AccessSigner(ctx context.Context, applicationID string) (crypt
 		return nil, "", fault.New(fault.Conflict, "engine.identity",
 			"the appliance cannot sign tokens for an application that manages its own key")
 	}
-	seed, err := derive.Unseal(ctx, s.hsm, applications.KeyOwner(app), app.SealedKey)
+	seed, err := s.keyring.UnsealApplicationKey(ctx, app)
 	if err != nil {
 		return nil, "", err
 	}

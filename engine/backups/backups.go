@@ -142,12 +142,12 @@ func (s *Service) finishRun(ctx context.Context, run *entity.BackupRun, err erro
 
 // backupKeys derives the backup encryption key of each master key generation in this node's HSM.
 func (s *Service) backupKeys(ctx context.Context) ([]sensitive.Bytes, error) {
-	return deriveBackupKeys(ctx, s.hsm)
+	return deriveBackupKeys(ctx, s.keys)
 }
 
-func deriveBackupKeys(ctx context.Context, hsm derive.HSM) (list []sensitive.Bytes, err error) {
-	for _, generation := range hsm.Held() {
-		key, err := derive.Key(ctx, hsm, generation, derive.Backup)
+func deriveBackupKeys(ctx context.Context, source derive.Source) (list []sensitive.Bytes, err error) {
+	for _, generation := range source.Held() {
+		key, err := source.Key(ctx, generation)
 		if err != nil {
 			destroyAll(list)
 			return nil, err
@@ -181,8 +181,8 @@ func (s *Service) writeBackup(ctx context.Context, dest *BackupTarget, run *enti
 	if cluster == nil {
 		return backupfile.Manifest{}, nodes.ErrNoCluster
 	}
-	generation := s.hsm.Generation("")
-	key, err := derive.Key(ctx, s.hsm, generation, derive.Backup)
+	generation := s.keys.Active()
+	key, err := s.keys.Key(ctx, generation)
 	if err != nil {
 		return backupfile.Manifest{}, err
 	}

@@ -270,7 +270,7 @@ func listNow(ctx context.Context, t *BackupTarget) listing {
 // open returns the keys in a backup. It reads and authenticates the whole file unless the result is cached.
 func (p *checkPass) open(ctx context.Context, t *BackupTarget, item backupfile.Item) (keys.Inventory, error) {
 	f, id := p.f, backupfile.IDOf(item.Name)
-	version := fileVersion{item.Name, item.Bytes, item.Modified.UnixNano(), fmt.Sprint(f.hsm.Held()), ""}
+	version := fileVersion{item.Name, item.Bytes, item.Modified.UnixNano(), fmt.Sprint(f.keys.Held()), ""}
 	if r := rehearsalOf(f.store.View().BackupRuns(), id); r != nil && !r.Succeeded() {
 		version.failedRehearsal = r.ID
 	}

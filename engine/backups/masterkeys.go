@@ -46,7 +46,7 @@ func (s *Service) missingMasterKeys(state LoadedState) (missing []string) {
 
 // masterKeyProblem returns why this node's HSM cannot provide master key generation m, or "" if it can.
 func (s *Service) masterKeyProblem(m *entity.MasterKey) string {
-	if !slices.Contains(s.hsm.Held(), m.Generation) {
+	if !slices.Contains(s.keys.Held(), m.Generation) {
 		return "is missing from the HSM"
 	}
 	if s.nodes.MasterKeys != nil {

@@ -23,7 +23,7 @@ import (
 // Placer places stored backups in the history of a state. It reads only those of which the state has no record, and
 // each of them once. It needs no running cluster, and is not safe for concurrent use.
 type Placer struct {
-	HSM derive.HSM
+	Keys derive.Source // of the purpose derive.Backup
 	// View returns the state, and Barrier waits until that has all committed writes.
 	View    func() usecase.View
 	Barrier func(context.Context) error
@@ -158,7 +158,7 @@ func underRetiredKey(view usecase.View, m *backupfile.Manifest) bool {
 
 func (p *Placer) versionOf(f storedFile) fileVersion {
 	return fileVersion{
-		name: f.Name, bytes: f.Bytes, modified: f.Modified.UnixNano(), generations: fmt.Sprint(p.HSM.Held()),
+		name: f.Name, bytes: f.Bytes, modified: f.Modified.UnixNano(), generations: fmt.Sprint(p.Keys.Held()),
 	}
 }
 
@@ -175,7 +175,7 @@ func (p *Placer) examine(ctx context.Context, f storedFile) (*examined, error) {
 	if err := p.Barrier(ctx); err != nil { // to a lagging node, a new backup would seem to have unseen writes
 		return nil, err
 	}
-	keys, err := deriveBackupKeys(ctx, p.HSM)
+	keys, err := deriveBackupKeys(ctx, p.Keys)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func (p *Placer) compare(ctx context.Context, e *examined) error {
 	if e.difference != nil {
 		return nil
 	}
-	keys, err := deriveBackupKeys(ctx, p.HSM)
+	keys, err := deriveBackupKeys(ctx, p.Keys)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/backups"
+	"cryptoserve/engine/derive"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/entity"
@@ -43,7 +44,7 @@ func TestRestoreAppliesLostRestrictionsOfClusterSettings(t *testing.T) {
 		t.Helper()
 		done, err := site.Restore(id, backups.RestoreSpec{NewCluster: true, Force: true})
 		site.Check(err)
-		values, err := settings.OpenSettings(ctx, testbed.SharedHSM, site.Store.View().ClusterSettings())
+		values, err := settings.OpenSettings(ctx, derive.For(testbed.SharedHSM, derive.Settings), site.Store.View().ClusterSettings())
 		site.Check(err)
 		if got := string(values.Encode()); got != want {
 			t.Fatalf("the settings are\n%s, want\n%s", got, want)

@@ -37,7 +37,7 @@ type Config struct {
 type Deps struct {
 	Nodes    *nodes.Service
 	Settings *settings.Service
-	HSM      derive.HSM
+	Keys     derive.Source // of the purpose derive.Backup
 	// CheckKey verifies a resident or adopted version of the named tenant on this node with a test operation.
 	CheckKey func(ctx context.Context, tenantName string, v *keys.Version) error
 	// AwaitsKeygen reports whether the HSM is generating a key pair.
@@ -54,7 +54,7 @@ type Service struct {
 	now          func() time.Time
 	nodes        *nodes.Service
 	settings     *settings.Service
-	hsm          derive.HSM
+	keys         derive.Source
 	checkKey     func(ctx context.Context, tenantName string, v *keys.Version) error
 	awaitsKeygen func() bool
 	localUsage   func(keyID string) keys.Usage
@@ -72,7 +72,7 @@ type Service struct {
 // New returns a Service.
 func New(base *usecase.Base, d Deps, c Config) *Service {
 	s := &Service{
-		base: base, store: base.Store, log: base.Log, now: base.Now, nodes: d.Nodes, settings: d.Settings, hsm: d.HSM,
+		base: base, store: base.Store, log: base.Log, now: base.Now, nodes: d.Nodes, settings: d.Settings, keys: d.Keys,
 		checkKey: d.CheckKey, awaitsKeygen: d.AwaitsKeygen, localUsage: d.LocalUsage,
 		config: c, started: base.Now(),
 	}

@@ -51,7 +51,7 @@ func (v *survey) complete() bool { return v.ended() && len(v.unread) == 0 }
 
 func (s *Service) newPlacer() Placer {
 	return Placer{
-		HSM: s.hsm, View: s.store.View,
+		Keys: s.keys, View: s.store.View,
 		Barrier: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 			defer cancel()

@@ -9,9 +9,9 @@ import (
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/internal/policyeval"
 	"cryptoserve/engine/inventory"
-	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/policies"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -21,11 +21,16 @@ type Config struct {
 	Nodes FIPSNodes
 }
 
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	Usage(tenant usecase.TenantView, keyID string) keys.Usage
+}
+
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	HSMKeys     *hsmkeys.Service
 	FIPS        *fipsgate.Gate
-	Keyring     *keyring.Service
+	Keyring     Keyring
 	Nodes       *nodes.Service
 	Policies    *policies.Service
 	PolicyCache *policyeval.Cache
@@ -39,7 +44,7 @@ type Service struct {
 	now         func() time.Time
 	hsmKeys     *hsmkeys.Service
 	fips        *fipsgate.Gate
-	keyring     *keyring.Service
+	keyring     Keyring
 	nodes       *nodes.Service
 	policies    *policies.Service
 	policyCache *policyeval.Cache

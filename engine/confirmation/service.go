@@ -7,18 +7,23 @@ import (
 
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/backups"
-	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/membership"
 	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/settings"
 	"cryptoserve/engine/usecase"
 )
 
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	UnflushedUsage(keyID string) keys.Usage
+}
+
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	Audit     *auditquery.Service
-	Keyring   *keyring.Service
+	Keyring   Keyring
 	NamedKeys *namedkeys.Service
 	Nodes     *nodes.Service
 
@@ -34,7 +39,7 @@ type Service struct {
 	store     usecase.Store
 	now       func() time.Time
 	audit     *auditquery.Service
-	keyring   *keyring.Service
+	keyring   Keyring
 	namedKeys *namedkeys.Service
 	nodes     *nodes.Service
 

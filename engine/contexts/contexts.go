@@ -6,7 +6,6 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/keyring"
@@ -156,13 +155,11 @@ func (s *Service) NewVersion(ctx context.Context, c *entity.Context, number uint
 		}
 		v.Salt = salt
 	}
-	if generation := s.hsm.Generation(c.Tenant); generation > 1 { // an unset field means master key generation 1
+	if generation := s.keyring.Generation(c.Tenant); generation > 1 { // an unset field means master key generation 1
 		v.Generation = generation
 	}
-	key, err := derive.DEK(ctx, s.hsm, v)
-	if err != nil {
+	if err := s.keyring.CheckDerivation(ctx, v); err != nil {
 		return nil, err
 	}
-	key.Destroy()
 	return v, nil
 }

@@ -4,23 +4,47 @@
 package encryption
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
 	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/keyuse"
 	"cryptoserve/engine/namedkeys"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
+
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	DEK(ctx context.Context, v *keys.Version) (*keyring.CachedKey[sensitive.Bytes], error)
+	DecryptionKey(ctx context.Context, v *keys.Version) (*keyring.CachedKey[*kem.PrivateKey], error)
+	LegacyDEK(
+		ctx context.Context, tenant usecase.TenantView, k *keys.LegacyKey, size int,
+	) (*keyring.CachedKey[sensitive.Bytes], error)
+	LegacyDecryptionKey(ctx context.Context, k *keys.LegacyKey) (*keyring.CachedKey[*kem.PrivateKey], error)
+	EvictKey(keyID string)
+	CountLegacy(k *keys.LegacyKey)
+	CountProcess(v *keys.Version)
+	CountProtect(counter *keyring.UsageCounter, n uint64)
+}
+
+// HSM is the part of keyring.HSM that the service uses.
+type HSM interface {
+	Random(ctx context.Context, n int) ([]byte, error)
+}
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	Contexts  *contexts.Service
 	FIPS      *fipsgate.Gate
-	Keyring   *keyring.Service
+	Keyring   Keyring
+	HSM       HSM
 	KeyUse    *keyuse.Service
 	NamedKeys *namedkeys.Service
 }
@@ -32,10 +56,10 @@ type Service struct {
 	log       *slog.Logger
 	now       func() time.Time
 	admission *usecase.Admission
-	hsm       keyring.HSM
+	hsm       HSM
 	contexts  *contexts.Service
 	fips      *fipsgate.Gate
-	keyring   *keyring.Service
+	keyring   Keyring
 	keyUse    *keyuse.Service
 	namedKeys *namedkeys.Service
 
@@ -48,7 +72,7 @@ func New(base *usecase.Base, d Deps) (*Service, error) {
 	decoys, err := newDecoys(d.FIPS.Policy)
 	return &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, admission: usecase.NewAdmission(base),
-		hsm: d.Keyring.HSM(), contexts: d.Contexts, fips: d.FIPS, keyring: d.Keyring, keyUse: d.KeyUse,
+		hsm: d.HSM, contexts: d.Contexts, fips: d.FIPS, keyring: d.Keyring, keyUse: d.KeyUse,
 		namedKeys: d.NamedKeys,
 		decoys:    decoys,
 	}, err

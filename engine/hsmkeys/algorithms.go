@@ -15,7 +15,7 @@ var version6Algorithms = []algs.Name{
 
 // Supports returns nil if this node's HSM and the cluster protocol version allow HSM-protected keys of an algorithm.
 func (s *Service) Supports(name algs.Name) error {
-	err := s.keyring.HSM().Supports(name)
+	err := s.hsm.Supports(name)
 	if err != nil && fault.Of(err) != fault.HSMUnavailable { // a busy HSM must not hide the next error
 		return err
 	}

@@ -3,10 +3,12 @@
 package hsmkeys
 
 import (
+	"context"
 	"log/slog"
 
-	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -24,9 +26,24 @@ type Config struct {
 	KeyStores KeyStores
 }
 
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	GenerateKeyMaterial(ctx context.Context, o *keys.NamedKey, v *keys.Version) error
+	GenerateKeyWith(
+		ctx context.Context, o *keys.NamedKey, v *keys.Version,
+		generate func(ctx context.Context, tenant string, name algs.Name) (public, blob []byte, err error),
+	) error
+}
+
+// HSM is the part of keyring.HSM that the service uses.
+type HSM interface {
+	Supports(name algs.Name) error
+}
+
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
-	Keyring *keyring.Service
+	Keyring Keyring
+	HSM     HSM
 	Nodes   *nodes.Service
 	// CheckBackups fails while an HSM object without a record may belong to a key that only a backup has.
 	CheckBackups func() error
@@ -39,7 +56,8 @@ type Service struct {
 	base    *usecase.Base
 	store   usecase.Store
 	log     *slog.Logger
-	keyring *keyring.Service
+	keyring Keyring
+	hsm     HSM
 	nodes   *nodes.Service
 
 	checkBackups, confirmBackups func() error
@@ -51,7 +69,7 @@ type Service struct {
 // New returns a Service.
 func New(base *usecase.Base, d Deps, c Config) *Service {
 	return &Service{
-		base: base, store: base.Store, log: base.Log, keyring: d.Keyring, nodes: d.Nodes,
+		base: base, store: base.Store, log: base.Log, keyring: d.Keyring, hsm: d.HSM, nodes: d.Nodes,
 		checkBackups: d.CheckBackups, confirmBackups: d.ConfirmBackups,
 		stores:   newStoreSet(c.KeyStores),
 		resident: residentState{store: c.Resident, peers: c.Peers, keepsKeys: c.KeepsKeys, journal: journal(c.JournalDir)},

@@ -15,7 +15,6 @@ import (
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/crypto/mac"
 	"cryptoserve/engine/crypto/signature"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/keyring"
@@ -227,22 +226,16 @@ func (s *Service) generateImportPair(ctx context.Context, i *keys.Import) error 
 	i.Hash = algs.SHA256
 	der := x509.MarshalPKCS1PrivateKey(private)
 	defer clear(der)
-	i.Sealed, err = derive.Seal(ctx, s.hsm,
-		derive.Owner{Tenant: i.Tenant, KeyID: i.ID, Version: 1, Algorithm: importAlgorithm}, der)
+	i.Sealed, err = s.keyring.SealImportKey(ctx, i, der)
 	return err
 }
-
-// importAlgorithm is the algorithm name of an import's wrapping key pair. It is part of the associated data
-// (derive.Owner) used to encrypt the pair's private key.
-const importAlgorithm = "RSA"
 
 // MaxWrappedKeyBytes limits the size of an imported key.
 const MaxWrappedKeyBytes = 16 << 10
 
 // ImportPrivateKey decrypts the private key of an import with host protection.
 func (s *Service) ImportPrivateKey(ctx context.Context, pair *keys.Import) (*rsa.PrivateKey, error) {
-	der, err := derive.Unseal(ctx, s.hsm,
-		derive.Owner{Tenant: pair.Tenant, KeyID: pair.ID, Version: 1, Algorithm: importAlgorithm}, pair.Sealed)
+	der, err := s.keyring.UnsealImportKey(ctx, pair)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,6 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/record/command"
@@ -218,8 +217,8 @@ func (s *Service) resealLegacyPair(
 		return nil, invalidPairError(p, "is not a valid decapsulation key for its algorithm")
 	}
 	key.Destroy()
-	return derive.Seal(ctx, s.hsm,
-		derive.Owner{Tenant: tenant, KeyID: p.KeyID, Version: legacyPairVersion, Algorithm: string(name)}, private)
+	record := &keys.LegacyKey{Tenant: tenant, KeyID: p.KeyID, Number: legacyPairVersion, Algorithm: name}
+	return s.keyring.SealLegacyKey(ctx, record, private)
 }
 
 // legacyCommandBytes is the approximate maximum size of the imported key records in one Raft command. It is well below

@@ -48,7 +48,7 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	if err != nil || right.Master == wrong.Master || opens() != nil {
 		t.Fatalf("got %+v, %v, %v, want a different master key that decrypts", right, err, opens())
 	}
-	if err := w.Engine.Keyring.FlushUsage(ctx); err != nil {
+	if err := w.Engine.FlushUsage(ctx); err != nil {
 		t.Fatal(err)
 	}
 	other := make([]byte, 32)
@@ -189,7 +189,7 @@ func TestInvariant17ImportLosesNoKey(t *testing.T) {
 	}
 	w.Clock.Store(int64(400 * testbed.Day))
 	for range 2 {
-		if err := errors.Join(w.Engine.Keyring.FlushUsage(ctx), w.Engine.Periodic.RunTasks(ctx), opens()); err != nil {
+		if err := errors.Join(w.Engine.FlushUsage(ctx), w.Engine.Periodic.RunTasks(ctx), opens()); err != nil {
 			t.Fatalf("after the destruction of the replacement: %v", err)
 		}
 		w.Clock.Add(int64(400 * testbed.Day))

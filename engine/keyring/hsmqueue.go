@@ -1,6 +1,7 @@
 package keyring
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -34,6 +35,11 @@ type queuedHSM struct {
 	HSM
 
 	queue *quota.Queue
+}
+
+// Queue returns an HSM that makes at most c.HSMCalls concurrent calls on behalf of clients.
+func Queue(hsm HSM, c Config) HSM {
+	return queuedHSM{hsm, quota.NewQueue(quota.HSMWork(), 0, int64(cmp.Or(c.HSMCalls, defaultHSMCalls)))}
 }
 
 // withSlot acquires a slot in the HSM queue, calls the given function and releases the slot.

@@ -3,6 +3,7 @@ package keyring
 import (
 	"cmp"
 	"context"
+	"crypto/subtle"
 	"fmt"
 
 	"cryptoserve/engine/crypto/algs"
@@ -17,7 +18,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// DEK returns a version's data key. If the key is not cached, dek derives it or decrypts the stored copy. The caller
+// DEK returns a version's data key. If the key is not cached, DEK derives it or decrypts the stored copy. The caller
 // must release the key.
 func (s *Service) DEK(ctx context.Context, v *keys.Version) (*CachedKey[sensitive.Bytes], error) {
 	return loadKey(ctx, s.deks, v.ID, v, func(ctx context.Context) (sensitive.Bytes, error) {
@@ -83,7 +84,7 @@ func unsealPrivateKey[K any](
 	return key, nil
 }
 
-// LegacyDEK is like dek for a key of the given size that was imported from upstream CryptoServe.
+// LegacyDEK is like DEK for a key of the given size that was imported from upstream CryptoServe.
 func (s *Service) LegacyDEK(ctx context.Context, tenant usecase.TenantView, k *keys.LegacyKey, size int) (*CachedKey[sensitive.Bytes], error) {
 	derived := upstream.Version{Context: k.Context, Tenant: k.OriginalTenant, Number: k.Number}
 	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
@@ -103,7 +104,7 @@ func (s *Service) LegacyDecryptionKey(ctx context.Context, k *keys.LegacyKey) (*
 	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
 	return s.decryptionKeys.get(ctx, "legacy/"+k.Tenant+"/"+k.KeyID, of,
 		func(ctx context.Context) (*kem.PrivateKey, error) {
-			expanded, err := derive.Unseal(ctx, s.hsm, LegacyPairOwner(k), k.Sealed)
+			expanded, err := derive.Unseal(ctx, s.hsm, derive.RecordOwner(k), k.Sealed)
 			if err != nil {
 				return nil, err
 			}
@@ -116,7 +117,7 @@ func (s *Service) LegacyDecryptionKey(ctx context.Context, k *keys.LegacyKey) (*
 		})
 }
 
-// Reacquire acquires a data key that an earlier call of dek returned, and reports whether it is still usable.
+// Reacquire acquires a data key that an earlier call of DEK returned, and reports whether it is still usable.
 func (s *Service) Reacquire(h *CachedKey[sensitive.Bytes]) bool {
 	if h == nil || !s.deks.usable() || !h.acquire() {
 		return false
@@ -125,7 +126,31 @@ func (s *Service) Reacquire(h *CachedKey[sensitive.Bytes]) bool {
 	return true
 }
 
-// LegacyPairOwner returns the associated data with which an imported private key is encrypted for storage.
-func LegacyPairOwner(k *keys.LegacyKey) derive.Owner {
-	return derive.Owner{Tenant: k.Tenant, KeyID: k.KeyID, Version: k.Number, Algorithm: string(k.Algorithm)}
+// CheckDerivation derives a version's data key and discards it.
+func (s *Service) CheckDerivation(ctx context.Context, v *keys.Version) error {
+	key, err := derive.DEK(ctx, s.hsm, v)
+	if err == nil {
+		key.Destroy()
+	}
+	return err
+}
+
+// HasMaterial reports whether a version has the given key and HMAC key. It does not compare one that is nil.
+func (s *Service) HasMaterial(ctx context.Context, v *keys.Version, key, hmacKey []byte) (bool, error) {
+	same := true
+	for _, part := range []struct {
+		load func(context.Context, derive.HSM, *keys.Version) (sensitive.Bytes, error)
+		want []byte
+	}{{derive.Material, key}, {derive.HMACKey, hmacKey}} {
+		if part.want == nil {
+			continue
+		}
+		got, err := part.load(ctx, s.hsm, v)
+		if err != nil {
+			return false, err
+		}
+		same = subtle.ConstantTimeCompare(got.Reveal(), part.want) == 1 && same
+		got.Destroy()
+	}
+	return same, nil
 }

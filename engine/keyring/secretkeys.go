@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 )
 
@@ -16,9 +16,6 @@ type secretsHSM struct {
 	cache  *keyCache[sensitive.Bytes]
 	tenant string
 }
-
-// SecretsHSM returns the source of the keys that encrypt a tenant's stored secrets.
-func (s *Service) SecretsHSM(tenant string) derive.HSM { return secretsHSM{s.hsm, s.deks, tenant} }
 
 // ExpandWith returns a copy of the cached key, because the caller zeroizes it.
 func (h secretsHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (sensitive.Bytes, error) {
@@ -33,10 +30,20 @@ func (h secretsHSM) ExpandWith(ctx context.Context, generation uint32, info []by
 	return sensitive.Copy(cached.Key.Reveal()), nil
 }
 
-// ResealHSM returns the HSM with which a stored key or secret is re-encrypted.
-func (s *Service) ResealHSM(k command.ResealedKey) derive.HSM {
-	if k.Of == command.InSecret {
-		return s.SecretsHSM(k.Tenant)
+// SealSecret encrypts the value of a secret version whose identifying fields are set.
+func (s *Service) SealSecret(ctx context.Context, v *entity.SecretVersion, value []byte) ([]byte, error) {
+	return derive.Seal(ctx, s.hsmFor(v), derive.SecretOwner(v), value)
+}
+
+// UnsealSecret returns the value of a secret version.
+func (s *Service) UnsealSecret(ctx context.Context, v *entity.SecretVersion) (sensitive.Bytes, error) {
+	return derive.Unseal(ctx, s.hsmFor(v), derive.SecretOwner(v), v.Sealed)
+}
+
+// hsmFor returns the source of the key that encrypts a record's private key or secret.
+func (s *Service) hsmFor(record any) derive.HSM {
+	if v, ok := record.(*entity.SecretVersion); ok {
+		return secretsHSM{s.hsm, s.deks, v.Tenant}
 	}
 	return s.hsm
 }

@@ -1,14 +1,14 @@
 // Package keyring holds the key material that a node has in memory. It generates, derives, caches and zeroizes keys,
 // counts their uses, and queues HSM calls. It authorizes nothing: callers first obtain a plan from package keyuse.
+//
+// Only package engine holds a Service. Every other service declares an interface with the methods that it needs.
 package keyring
 
 import (
-	"cmp"
 	"errors"
 	"sync/atomic"
 	"time"
 
-	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/internal/fipsgate"
@@ -33,7 +33,7 @@ type Config struct {
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	FIPS *fipsgate.Gate
-	HSM  HSM
+	HSM  HSM // see Queue
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
@@ -63,7 +63,7 @@ func New(base *usecase.Base, d Deps, c Config) (*Service, error) {
 	}
 	s := &Service{
 		base: base, store: base.Store, now: base.Now, admission: usecase.NewAdmission(base), fips: d.FIPS,
-		hsm: queuedHSM{d.HSM, quota.NewQueue(quota.HSMWork(), 0, int64(cmp.Or(c.HSMCalls, defaultHSMCalls)))},
+		hsm: d.HSM,
 	}
 	s.UpdateCoarseNow()
 	var errs [3]error
@@ -71,9 +71,4 @@ func New(base *usecase.Base, d Deps, c Config) (*Service, error) {
 	s.signingKeys, errs[1] = newKeyCache[*signature.PrivateKey](d.HSM, base.Now, c)
 	s.decryptionKeys, errs[2] = newKeyCache[*kem.PrivateKey](d.HSM, base.Now, c)
 	return s, errors.Join(errs[:]...)
-}
-
-// HSM returns the HSM behind the queue that limits and schedules calls on behalf of clients.
-func (s *Service) HSM() HSM {
-	return s.hsm
 }

@@ -46,12 +46,12 @@ func TestHotPlansAreReleased(t *testing.T) {
 		}
 	}
 	warm()
-	if n := w.Engine.KeyUse.DropHotPlans(); n != 1 {
+	if n := testbed.KeyUse(w.Engine).DropHotPlans(); n != 1 {
 		t.Errorf("%d plans are warm after three calls of a kind", n)
 	}
 	warm()
 	w.Engine.Periodic.MaintainCaches()
-	if n := w.Engine.KeyUse.DropHotPlans(); n != 0 {
+	if n := testbed.KeyUse(w.Engine).DropHotPlans(); n != 0 {
 		t.Errorf("%d plans are warm a second later", n)
 	}
 }

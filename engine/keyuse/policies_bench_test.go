@@ -26,13 +26,13 @@ func BenchmarkDecide(b *testing.B) {
 			for i := range c.policies {
 				w.PutPolicy(policies.PolicySpec{Name: fmt.Sprintf("p-%d", i), Expression: c.expression})
 			}
-			p, err := w.Engine.KeyUse.Authorize(w.Call(), rbac.Encrypt, "user-pii")
+			p, err := testbed.KeyUse(w.Engine).Authorize(w.Call(), rbac.Encrypt, "user-pii")
 			w.Check(err)
 			row, _ := algs.Lookup(algs.AES256GCM)
 			var r audit.Record
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := w.Engine.KeyUse.CheckPolicies(p, keys.Protect, row, 1024, &r); err != nil {
+				if _, err := testbed.KeyUse(w.Engine).CheckPolicies(p, keys.Protect, row, 1024, &r); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -549,5 +549,5 @@ func TestCompromisedKeyIsNotKept(t *testing.T) {
 
 // cachedCopies returns the number of cached keys for a key version.
 func cachedCopies(e *engine.Engine, keyID string) int {
-	return len(slices.DeleteFunc(e.Keyring.CachedIDs(), func(id string) bool { return id != keyID }))
+	return len(slices.DeleteFunc(testbed.Keyring(e).CachedIDs(), func(id string) bool { return id != keyID }))
 }

@@ -5,14 +5,20 @@ package keyversions
 import (
 	"time"
 
-	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/namedkeys"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	EvictKey(keyID string)
+	Usage(tenant usecase.TenantView, keyID string) keys.Usage
+}
+
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
-	Keyring   *keyring.Service
+	Keyring   Keyring
 	NamedKeys *namedkeys.Service
 	// MinDestroyWait is the minimum waiting period before a destruction, in milliseconds. It may be 0.
 	MinDestroyWait int64
@@ -23,7 +29,7 @@ type Service struct {
 	base           *usecase.Base
 	store          usecase.Store
 	now            func() time.Time
-	keyring        *keyring.Service
+	keyring        Keyring
 	namedKeys      *namedkeys.Service
 	minDestroyWait int64
 }

@@ -115,12 +115,12 @@ func TestUsageIsFlushedOnce(t *testing.T) {
 	w.MustEncrypt("user-pii", "x", "")
 	down := fault.New(fault.LedgerUnavailable, "test", "no leader")
 	w.Store.OnPropose = func(command.Command) error { return down }
-	if err := w.Engine.Keyring.FlushUsage(t.Context()); !errors.Is(err, down) {
+	if err := w.Engine.FlushUsage(t.Context()); !errors.Is(err, down) {
 		t.Errorf("without a leader: %v", err)
 	}
 	w.Store.OnPropose = nil
 	w.Audit.Fail.Store(true)
-	if err := w.Engine.Keyring.FlushUsage(t.Context()); !errors.Is(err, fault.AuditUnavailable) {
+	if err := w.Engine.FlushUsage(t.Context()); !errors.Is(err, fault.AuditUnavailable) {
 		t.Errorf("without an audit log: %v", err)
 	}
 	w.Audit.Fail.Store(false)
@@ -167,13 +167,13 @@ func TestUsageOfManyVersions(t *testing.T) {
 	}
 	destroyed := &keys.Version{ID: first, Tenant: w.Tenant}
 	active := w.Version(w.ActiveKey("user-pii"))
-	dropped := w.Engine.Keyring.CounterOf(destroyed)
-	kept := w.Engine.Keyring.CounterOf(active)
+	dropped := testbed.Keyring(w.Engine).CounterOf(destroyed)
+	kept := testbed.Keyring(w.Engine).CounterOf(active)
 	w.Flush()
-	if w.Engine.Keyring.CounterOf(destroyed) == dropped {
+	if testbed.Keyring(w.Engine).CounterOf(destroyed) == dropped {
 		t.Error("the flush kept the counter of a destroyed version")
 	}
-	if w.Engine.Keyring.CounterOf(active) != kept {
+	if testbed.Keyring(w.Engine).CounterOf(active) != kept {
 		t.Error("the flush dropped the counter of the active version")
 	}
 }
@@ -189,7 +189,7 @@ func TestConcurrentUsageCounts(t *testing.T) {
 	for range workers {
 		all.Go(func() {
 			for range each {
-				w.Engine.Keyring.CountProcess(v)
+				testbed.Keyring(w.Engine).CountProcess(v)
 			}
 		})
 	}
@@ -292,13 +292,13 @@ func BenchmarkCountUse(b *testing.B) {
 	v := &keys.Version{ID: "key_user-pii_0123456789abcdef", Tenant: "tenant-1"}
 	b.Run("alone", func(b *testing.B) {
 		for b.Loop() {
-			e.Keyring.CountProcess(v)
+			testbed.Keyring(e).CountProcess(v)
 		}
 	})
 	b.Run("all at once", func(b *testing.B) {
 		b.RunParallel(func(pb *testing.PB) {
 			for pb.Next() {
-				e.Keyring.CountProcess(v)
+				testbed.Keyring(e).CountProcess(v)
 			}
 		})
 	})

@@ -6,7 +6,6 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
@@ -88,6 +87,6 @@ func (s *Service) addCustodianProof(ctx context.Context, m *entity.MasterKey, t 
 		return entity.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("master key generation %d in "+
 			"this node's HSM does not match the cluster's; restore a more recent copy of the HSM", m.Generation))
 	}
-	proof, err := derive.CustodianProof(ctx, s.hsm, m.Generation, t.Master, t.WrapPrivate, t.WrapSecret)
+	proof, err := s.keyring.CustodianProof(ctx, m.Generation, t.Master, t.WrapPrivate, t.WrapSecret)
 	return entity.CustodianKeys{Generation: m.Generation, Transfer: t, Proof: proof}, err
 }

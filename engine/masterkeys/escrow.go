@@ -10,7 +10,6 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
@@ -270,7 +269,7 @@ func (s *Service) acceptCustodianCopies(ctx context.Context, in *entity.Custodia
 				"master key generation %d; %s", m.Generation, renew))
 		}
 		k := in.Keys[slices.IndexFunc(in.Keys, func(k entity.CustodianKeys) bool { return k.Generation == m.Generation })]
-		proof, err := derive.CustodianProof(ctx, s.hsm, k.Generation, in.ProofInput(&k)...)
+		proof, err := s.keyring.CustodianProof(ctx, k.Generation, in.ProofInput(&k)...)
 		if err != nil {
 			return nil, err
 		}

@@ -3,20 +3,25 @@
 package masterkeys
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
 	"cryptoserve/engine/backups"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/usecase"
 )
+
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	CustodianProof(ctx context.Context, generation uint32, wrapped ...[]byte) ([]byte, error)
+}
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	Backups *backups.Service
 	Nodes   *nodes.Service
-	HSM     derive.HSM
+	Keyring Keyring
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
@@ -27,7 +32,7 @@ type Service struct {
 	now     func() time.Time
 	backups *backups.Service
 	nodes   *nodes.Service
-	hsm     derive.HSM
+	keyring Keyring
 
 	masters masterKeyState
 }
@@ -35,6 +40,6 @@ type Service struct {
 // New returns a Service.
 func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
-		base: base, store: base.Store, log: base.Log, now: base.Now, backups: d.Backups, nodes: d.Nodes, hsm: d.HSM,
+		base: base, store: base.Store, log: base.Log, now: base.Now, backups: d.Backups, nodes: d.Nodes, keyring: d.Keyring,
 	}
 }

@@ -7,15 +7,21 @@ import (
 
 	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/internal/fipsgate"
-	"cryptoserve/engine/keyring"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
+
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	TransitPropertiesOf(o *keys.NamedKey) entity.TransitKey
+}
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	HSMKeys *hsmkeys.Service
 	FIPS    *fipsgate.Gate
-	Keyring *keyring.Service
+	Keyring Keyring
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
@@ -25,7 +31,7 @@ type Service struct {
 	now     func() time.Time
 	hsmKeys *hsmkeys.Service
 	fips    *fipsgate.Gate
-	keyring *keyring.Service
+	keyring Keyring
 }
 
 // New returns a Service.

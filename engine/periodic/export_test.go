@@ -5,9 +5,6 @@ import (
 	"sync/atomic"
 )
 
-// SealedKeyOwner is sealedKeyOwner.
-var SealedKeyOwner = sealedKeyOwner
-
 // CanDestroy reports whether a periodic task destroys records of the given kind.
 func (s *Service) CanDestroy(ctx context.Context, record any) bool {
 	_, _, known := s.destruction(ctx, record, 0)

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/engine"
-	"cryptoserve/engine/periodic"
+	"cryptoserve/engine/derive"
 )
 
 // TestPeriodicTasksCoverEveryRecordKind requires the engine's part of each declared deadline and re-encrypted field.
@@ -22,8 +22,8 @@ func TestPeriodicTasksCoverEveryRecordKind(t *testing.T) {
 	}
 	for _, record := range resealed {
 		reflect.ValueOf(record).Elem().FieldByName("Tenant").SetString("ten-a")
-		if periodic.SealedKeyOwner(record).Tenant != "ten-a" {
-			t.Errorf("%T is re-encrypted; add a case to sealedKeyOwner", record)
+		if derive.RecordOwner(record).Tenant != "ten-a" {
+			t.Errorf("%T is re-encrypted; add a case to derive.RecordOwner", record)
 		}
 	}
 }

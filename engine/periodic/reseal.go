@@ -8,11 +8,7 @@ import (
 	"iter"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/derive"
-	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -29,7 +25,7 @@ const resealBatchBytes = 64 << 10
 func (r *taskRound) resealDue(
 	ctx context.Context, view usecase.View, tenant string, scan *tenantScan, destructions *taskQueue,
 ) *resealJob {
-	active := r.service.hsm.Generation(tenant)
+	active := r.service.keyring.Generation(tenant)
 	if active <= 1 || active == scan.resealed || !generationsOnStandbys(view)[active] {
 		return nil
 	}
@@ -97,7 +93,7 @@ func (j *resealJob) encryptBatch(ctx context.Context) (batch []command.ResealedK
 		if !ok || len(j.errs) == maxResealErrors {
 			return batch, false
 		}
-		sealed, err := derive.Reseal(ctx, j.round.service.keyring.ResealHSM(k), sealedKeyOwner(record), k.Sealed)
+		sealed, err := j.round.service.keyring.Reseal(ctx, record, k.Sealed)
 		if err != nil {
 			if j.scan.lastResealFailure = storedKeyIDOf(k); ctx.Err() == nil {
 				j.errs = append(j.errs, fmt.Errorf("failed to re-encrypt key %s in %s: %w", k.ID, k.Tenant, err))
@@ -182,21 +178,4 @@ func countKeysToReseal(view usecase.View, tenant string, active uint32) (n int) 
 		}
 	}
 	return n
-}
-
-// sealedKeyOwner returns the associated data of a record's sealed key. A test requires a case for each kind that is
-// re-encrypted. For any other it returns the zero Owner, with which decryption fails.
-func sealedKeyOwner(record any) derive.Owner {
-	switch r := record.(type) {
-	case *keys.Version:
-		return derive.OwnerOf(r)
-	case *entity.Application:
-		return applications.KeyOwner(r)
-	case *entity.SecretVersion:
-		return derive.SecretOwner(r)
-	case *keys.LegacyKey:
-		return keyring.LegacyPairOwner(r)
-	default:
-		return derive.Owner{}
-	}
 }

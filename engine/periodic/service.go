@@ -3,6 +3,7 @@
 package periodic
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -12,12 +13,23 @@ import (
 	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/incidents"
 	"cryptoserve/engine/keyimport"
-	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/keyuse"
 	"cryptoserve/engine/namedkeys"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/tenants"
 	"cryptoserve/engine/usecase"
 )
+
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	Reseal(ctx context.Context, record any, sealed []byte) ([]byte, error)
+	Generation(tenant string) uint32
+	EvictKey(keyID string)
+	EvictUnusable()
+	SweepKeyCaches()
+	UpdateCoarseNow()
+	Usage(tenant usecase.TenantView, keyID string) keys.Usage
+}
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
@@ -27,7 +39,7 @@ type Deps struct {
 	HSMKeys   *hsmkeys.Service
 	Imports   *keyimport.Service
 	Incidents *incidents.Service
-	Keyring   *keyring.Service
+	Keyring   Keyring
 	KeyUse    *keyuse.Service
 	NamedKeys *namedkeys.Service
 	Tenants   *tenants.Service
@@ -39,14 +51,13 @@ type Service struct {
 	store     usecase.Store
 	log       *slog.Logger
 	now       func() time.Time
-	hsm       keyring.HSM
 	authn     *authn.Service
 	backups   *backups.Service
 	contexts  *contexts.Service
 	hsmKeys   *hsmkeys.Service
 	imports   *keyimport.Service
 	incidents *incidents.Service
-	keyring   *keyring.Service
+	keyring   Keyring
 	keyUse    *keyuse.Service
 	namedKeys *namedkeys.Service
 	tenants   *tenants.Service
@@ -57,7 +68,7 @@ type Service struct {
 // New returns a Service.
 func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
-		base: base, store: base.Store, log: base.Log, now: base.Now, hsm: d.Keyring.HSM(), authn: d.Authn,
+		base: base, store: base.Store, log: base.Log, now: base.Now, authn: d.Authn,
 		backups: d.Backups, contexts: d.Contexts, hsmKeys: d.HSMKeys, imports: d.Imports, keyring: d.Keyring,
 		keyUse: d.KeyUse, namedKeys: d.NamedKeys, tenants: d.Tenants,
 		incidents: d.Incidents,

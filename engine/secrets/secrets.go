@@ -9,17 +9,22 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	SealSecret(ctx context.Context, v *entity.SecretVersion, value []byte) ([]byte, error)
+	UnsealSecret(ctx context.Context, v *entity.SecretVersion) (sensitive.Bytes, error)
+}
+
 // Config connects a Service to the rest of the engine.
 type Config struct {
-	// HSM returns the source of the keys that encrypt a tenant's secrets.
-	HSM func(tenant string) derive.HSM
+	Keyring Keyring
 	// DestroyWait returns the waiting period before a destruction, in milliseconds, given the number of days that the
 	// caller asked for, if any.
 	DestroyWait func(s *entity.Settings, days *int) (int64, error)

@@ -3,7 +3,6 @@ package secrets
 import (
 	"context"
 
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
@@ -14,13 +13,13 @@ import (
 // Encrypt makes data the value of a version whose identifying fields are already set.
 func (c Config) Encrypt(ctx context.Context, v *entity.SecretVersion, data []byte) (err error) {
 	v.Size = len(data)
-	v.Sealed, err = derive.Seal(ctx, c.HSM(v.Tenant), derive.SecretOwner(v), data)
+	v.Sealed, err = c.Keyring.SealSecret(ctx, v, data)
 	return err
 }
 
 // Decrypt returns the value of a version.
 func (c Config) Decrypt(ctx context.Context, v *entity.SecretVersion) (sensitive.Bytes, error) {
-	return derive.Unseal(ctx, c.HSM(v.Tenant), derive.SecretOwner(v), v.Sealed)
+	return c.Keyring.UnsealSecret(ctx, v)
 }
 
 // limitKey is the name under which a store counts as a context for rate limits and decryption budgets. No context name

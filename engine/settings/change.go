@@ -125,7 +125,7 @@ func (s *Service) ApproveClusterSettings(
 			return nodes.SecondApproverError(rule, p.requester, "a change of the cluster settings",
 				"an operator who is independent of "+p.requester.Name+" must approve it.")
 		}
-		p.next, err = OpenSettings(ctx, s.hsm, &p.request.Settings)
+		p.next, err = OpenSettings(ctx, s.keys, &p.request.Settings)
 		return err
 	})
 }
@@ -205,7 +205,7 @@ func (s *Service) prepareSettings(
 		return fault.New(fault.Conflict, opSettings, fmt.Sprintf("the cluster settings are at revision %d, not %d; "+
 			"review them and retry", p.Revision, *expected))
 	}
-	if p.before, err = OpenSettings(ctx, s.hsm, p.current); err != nil {
+	if p.before, err = OpenSettings(ctx, s.keys, p.current); err != nil {
 		return err
 	}
 	if err := propose(p); err != nil {

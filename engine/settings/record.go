@@ -20,8 +20,8 @@ var errSettingsNeedVersion5 = fault.NeedsVersion(opSettings, "cluster settings r
 
 // settingsKey returns the key that encrypts the cluster settings. The first master key generation is never retired, and
 // every standby and rebuilt site has it.
-func settingsKey(ctx context.Context, hsm derive.HSM) (*seal.Key, error) {
-	key, err := derive.Key(ctx, hsm, 1, derive.Settings)
+func settingsKey(ctx context.Context, source derive.Source) (*seal.Key, error) {
+	key, err := source.Key(ctx, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -30,12 +30,12 @@ func settingsKey(ctx context.Context, hsm derive.HSM) (*seal.Key, error) {
 
 // OpenSettings returns the values of a record with their secrets. A nil record has no values.
 func OpenSettings(
-	ctx context.Context, hsm derive.HSM, record *entity.ClusterSettings,
+	ctx context.Context, source derive.Source, record *entity.ClusterSettings,
 ) (clustersettings.Values, error) {
 	if record == nil {
 		return clustersettings.Values{}, nil
 	}
-	key, err := settingsKey(ctx, hsm)
+	key, err := settingsKey(ctx, source)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func OpenSettings(
 func (s *Service) sealSettings(
 	ctx context.Context, current *entity.ClusterSettings, before, next clustersettings.Values,
 ) (*entity.ClusterSettings, error) {
-	key, err := settingsKey(ctx, s.hsm)
+	key, err := settingsKey(ctx, s.keys)
 	if err != nil {
 		return nil, err
 	}

@@ -16,11 +16,11 @@ import (
 func (s *Service) MergeSettings(
 	ctx context.Context, by *entity.User, in entity.LostSettings,
 ) (out entity.MergedSettings, err error) {
-	current, err := OpenSettings(ctx, s.hsm, in.Current)
+	current, err := OpenSettings(ctx, s.keys, in.Current)
 	if err != nil {
 		return out, err
 	}
-	backup, err := OpenSettings(ctx, s.hsm, in.Backup)
+	backup, err := OpenSettings(ctx, s.keys, in.Backup)
 	if err != nil {
 		return out, err
 	}

@@ -22,7 +22,7 @@ type Config struct {
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	Nodes *nodes.Service
-	HSM   derive.HSM
+	Keys  derive.Source // of the purpose derive.Settings
 	// FIPS is the policy in effect on this node.
 	FIPS algs.Policy
 	// CheckFIPS counts what would stop working in FIPS mode "enabled", and lists the checks that could not be completed.
@@ -35,7 +35,7 @@ type Service struct {
 	store     usecase.Store
 	now       func() time.Time
 	nodes     *nodes.Service
-	hsm       derive.HSM
+	keys      derive.Source
 	fips      algs.Policy
 	checkFIPS func(ctx context.Context, operator *entity.User, validatedOnly bool) (issues int, failed []string)
 
@@ -45,7 +45,7 @@ type Service struct {
 // New returns a Service.
 func New(base *usecase.Base, d Deps, c Config) *Service {
 	return &Service{
-		base: base, store: base.Store, now: base.Now, nodes: d.Nodes, hsm: d.HSM, fips: d.FIPS,
+		base: base, store: base.Store, now: base.Now, nodes: d.Nodes, keys: d.Keys, fips: d.FIPS,
 		checkFIPS: d.CheckFIPS,
 		config:    c,
 	}

@@ -237,14 +237,14 @@ func TestDeletionOfATenant(t *testing.T) {
 		t.Errorf("a day too early: %d records", len(records))
 	}
 	w.Clock.Store(int64(7*testDay + time.Minute))
-	cached := len(w.Engine.Keyring.CachedIDs())
+	cached := len(testbed.Keyring(w.Engine).CachedIDs())
 	records := testbed.MainRecords(w.Records(purge))
 	if len(records) != 2 || records[1].Action != string(rbac.PurgeTenant) || records[1].Result != audit.Success || records[1].Resource != w.Tenant {
 		t.Errorf("got audit records %+v, want 2, ending in a successful purge of %s", records, w.Tenant)
 	}
 	w.Engine.Periodic.MaintainCaches() // once a second
-	if cached == 0 || len(w.Engine.Keyring.CachedIDs()) != 0 {
-		t.Errorf("%d keys were in memory, and %d are", cached, len(w.Engine.Keyring.CachedIDs()))
+	if cached == 0 || len(testbed.Keyring(w.Engine).CachedIDs()) != 0 {
+		t.Errorf("%d keys were in memory, and %d are", cached, len(testbed.Keyring(w.Engine).CachedIDs()))
 	}
 	view := w.Store.View()
 	if view.TenantNamed("first") != nil || len(view.Tenant(w.Tenant).Versions()) != 0 || view.Application(w.App.ID) != nil {

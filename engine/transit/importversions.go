@@ -3,21 +3,18 @@ package transit
 import (
 	"bytes"
 	"context"
-	"crypto/subtle"
 	"errors"
 	"fmt"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/crypto/signature"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/keyimport"
 	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
 
@@ -131,19 +128,12 @@ func (s *Service) compareTransitVersion(ctx context.Context, stored *keys.Versio
 			"key was rotated on both servers, decrypt Vault's newer data with Vault and encrypt it again", v.number)
 	}
 	same := bytes.Equal(stored.Public, v.public)
-	for _, part := range []struct {
-		load func(context.Context, derive.HSM, *keys.Version) (sensitive.Bytes, error)
-		want []byte
-	}{{derive.Material, v.key}, {derive.HMACKey, v.hmacKey}} {
-		if stored.State == keys.Destroyed || part.want == nil {
-			continue
-		}
-		got, err := part.load(ctx, s.hsm, stored)
+	if stored.State != keys.Destroyed {
+		has, err := s.keyring.HasMaterial(ctx, stored, v.key, v.hmacKey)
 		if err != nil {
 			return err
 		}
-		same = subtle.ConstantTimeCompare(got.Reveal(), part.want) == 1 && same
-		got.Destroy()
+		same = same && has
 	}
 	if !same {
 		return importConflictf("version %d exists with different key material, so another key has this name; rename "+
@@ -176,7 +166,7 @@ func (s *Service) sealTransitVersions(ctx context.Context, key keyref.TransitKey
 			plain.hmacKey, err = s.hsm.Random(ctx, keys.HMACKeyBytes)
 		}
 		if err == nil {
-			err = derive.SealMaterial(ctx, s.hsm, v, plain.key, plain.hmacKey)
+			err = s.keyring.SealMaterial(ctx, v, plain.key, plain.hmacKey)
 		}
 		if err != nil {
 			return nil, err

@@ -3,9 +3,11 @@
 package transit
 
 import (
+	"context"
 	"time"
 
 	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/keyimport"
@@ -14,8 +16,27 @@ import (
 	"cryptoserve/engine/keyuse"
 	"cryptoserve/engine/keyversions"
 	"cryptoserve/engine/namedkeys"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
+
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	DEK(ctx context.Context, v *keys.Version) (*keyring.CachedKey[sensitive.Bytes], error)
+	HMACKey(ctx context.Context, v *keys.Version) (*keyring.CachedKey[sensitive.Bytes], error)
+	SigningKey(ctx context.Context, v *keys.Version) (*keyring.CachedKey[*signature.PrivateKey], error)
+	GenerateHostKey(ctx context.Context, v *keys.Version, macBytes uint16) error
+	GenerateKeyMaterial(ctx context.Context, o *keys.NamedKey, v *keys.Version) error
+	SealMaterial(ctx context.Context, v *keys.Version, key, hmacKey []byte) error
+	HasMaterial(ctx context.Context, v *keys.Version, key, hmacKey []byte) (bool, error)
+	EvictKey(keyID string)
+}
+
+// HSM is the part of keyring.HSM that the service uses.
+type HSM interface {
+	Random(ctx context.Context, n int) ([]byte, error)
+}
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
@@ -24,7 +45,8 @@ type Deps struct {
 	FIPS        *fipsgate.Gate
 	Imports     *keyimport.Service
 	KeyOps      *keyops.Service
-	Keyring     *keyring.Service
+	Keyring     Keyring
+	HSM         HSM
 	KeyUse      *keyuse.Service
 	KeyVersions *keyversions.Service
 	NamedKeys   *namedkeys.Service
@@ -36,13 +58,13 @@ type Service struct {
 	store       usecase.Store
 	now         func() time.Time
 	admission   *usecase.Admission
-	hsm         keyring.HSM
+	hsm         HSM
 	contexts    *contexts.Service
 	encryption  *encryption.Service
 	fips        *fipsgate.Gate
 	imports     *keyimport.Service
 	keyOps      *keyops.Service
-	keyring     *keyring.Service
+	keyring     Keyring
 	keyUse      *keyuse.Service
 	keyVersions *keyversions.Service
 	namedKeys   *namedkeys.Service
@@ -51,7 +73,7 @@ type Service struct {
 // New returns a Service.
 func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
-		base: base, store: base.Store, now: base.Now, admission: usecase.NewAdmission(base), hsm: d.Keyring.HSM(),
+		base: base, store: base.Store, now: base.Now, admission: usecase.NewAdmission(base), hsm: d.HSM,
 		contexts: d.Contexts, encryption: d.Encryption, fips: d.FIPS, imports: d.Imports, keyOps: d.KeyOps,
 		keyring: d.Keyring, keyUse: d.KeyUse, keyVersions: d.KeyVersions, namedKeys: d.NamedKeys,
 	}

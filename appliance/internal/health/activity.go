@@ -20,10 +20,10 @@ type Activity struct {
 }
 
 // Watch starts recording the activity of an API server and an HSM.
-func (a *Activity) Watch(server *server.Server, token *hsm.Token) {
+func (a *Activity) Watch(server *server.Server, hsmWork func() hsm.Work) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.totals = func() nodes.MinuteActivity { return sumCryptoTraffic(server.Traffic(), token.Work()) }
+	a.totals = func() nodes.MinuteActivity { return sumCryptoTraffic(server.Traffic(), hsmWork()) }
 	a.sampled = a.totals()
 }
 

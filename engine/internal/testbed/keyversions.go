@@ -57,7 +57,7 @@ func (w *Fixture) CommittedUsage(id string) keys.Usage {
 
 func (w *Fixture) Flush() {
 	w.T.Helper()
-	if err := w.Engine.Keyring.FlushUsage(w.T.Context()); err != nil {
+	if err := w.Engine.FlushUsage(w.T.Context()); err != nil {
 		w.T.Fatal(err)
 	}
 }

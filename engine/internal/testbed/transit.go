@@ -298,7 +298,7 @@ func (w *Fixture) RestoreState(b *state.Backup, useBackupKeys ...string) {
 	w.T.Helper()
 	propose := func(c command.Command) (command.Outcome, error) { return w.Store.Propose(w.T.Context(), c) }
 	options := entity.RestoreOptions{At: w.Now().UnixMilli(), UseBackupKeys: useBackupKeys}
-	options.LocalUsage = w.Engine.Keyring.LocalUsage
+	options.LocalUsage = Keyring(w.Engine).LocalUsage
 	w.Check(b.Restore(w.Store.Node.View, options, propose))
 }
 
