@@ -1,0 +1,101 @@
+package engine_test
+
+import (
+	"go/types"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine"
+)
+
+// notUseCases lists the other methods that the API may use. It calls those of Authn to find out who the caller is.
+var notUseCases = strings.Fields(`
+	Applications.APIAddresses Applications.KMIPTrust Applications.ServerURLs Applications.UsableContexts
+	Backups.BackupDirectory Backups.ExcludedKeys HSMKeys.StoreKinds Nodes.HSMRedundancy Tenants.IsTenant
+	Tenants.Providers
+`)
+
+// serviceMethods returns the exported methods of the engine's services, except Admission, by their name there.
+func serviceMethods(t *testing.T, s *source) map[string]map[string]*types.Func {
+	t.Helper()
+	p, err := s.importer.Import("cryptoserve/engine")
+	if err != nil {
+		t.Fatal(err)
+	}
+	methods := map[string]map[string]*types.Func{}
+	for service := range p.Scope().Lookup("Engine").Type().Underlying().(*types.Struct).Fields() {
+		if !service.Exported() || service.Name() == "Admission" {
+			continue
+		}
+		for m := range types.NewMethodSet(service.Type()).Methods() {
+			name := m.Obj().Name()
+			if methods[name] == nil {
+				methods[name] = map[string]*types.Func{}
+			}
+			methods[name][service.Name()] = m.Obj().(*types.Func)
+		}
+	}
+	return methods
+}
+
+// usedMethods returns the methods of services that a package calls or takes as a value. A method of an interface stands
+// for each one that has its name and signature.
+func usedMethods(p *sourcePackage, methods map[string]map[string]*types.Func) (used []string) {
+	for _, object := range p.info.Uses {
+		f, ok := object.(*types.Func)
+		if !ok || f.Signature().Recv() == nil {
+			continue
+		}
+		for service, m := range methods[f.Name()] {
+			if f == m || types.IsInterface(f.Signature().Recv().Type()) && types.Identical(f.Type(), m.Type()) {
+				used = append(used, service+"."+f.Name())
+			}
+		}
+	}
+	slices.Sort(used)
+	return slices.Compact(used)
+}
+
+func mayBeUsedByHandlers(name string) bool {
+	service, method, _ := strings.Cut(name, ".")
+	field, _ := reflect.TypeFor[engine.Engine]().FieldByName(service)
+	m, _ := field.Type.MethodByName(method)
+	return isUseCase(service, m) || slices.Contains(notUseCases, name)
+}
+
+// TestInvariant08HandlersCallOnlyUseCases keeps the API away from the methods that services export for each other.
+func TestInvariant08HandlersCallOnlyUseCases(t *testing.T) {
+	s := shippedSource(t)
+	methods := serviceMethods(t, s)
+	var all []string
+	for _, p := range s.packages {
+		if !strings.HasPrefix(p.name, "api/") {
+			continue
+		}
+		used := usedMethods(p, methods)
+		all = append(all, used...)
+		for _, name := range slices.DeleteFunc(used, mayBeUsedByHandlers) {
+			t.Errorf("%s uses %s; want a use case, which authorizes and audits its caller", p.name, name)
+		}
+	}
+	for _, name := range notUseCases {
+		if !slices.Contains(all, name) {
+			t.Errorf("the API does not use %s; remove it from notUseCases", name)
+		}
+	}
+	for _, body := range []string{
+		"service := e.Encryption; _ = service.DecryptWith",
+		"_ = struct{ *engine.Engine }{e}.Contexts.RotateFrom",
+		"var s interface{ AwaitsMasterKey() bool }; _ = s.AwaitsMasterKey",
+	} {
+		p, err := s.handler(body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(slices.DeleteFunc(usedMethods(p, methods), mayBeUsedByHandlers)) != 1 {
+			t.Errorf("the check accepts %s", body)
+		}
+	}
+}
