@@ -12,8 +12,8 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
 )

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/archive"
 	"cryptoserve/engine/audit/checkpoint"
-	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/tools/dev/testenv"
 )
 

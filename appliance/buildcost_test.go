@@ -35,8 +35,8 @@ func TestTestsDoNotRecompileTheEngine(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	exceptions := map[string]string{
-		"engine/encryption": "its tests count decoy decapsulations, which no caller can observe",
-		"engine/periodic":   "its tests interrupt a round after a given task",
+		"engine/service/encryption": "its tests count decoy decapsulations, which no caller can observe",
+		"engine/service/periodic":   "its tests interrupt a round after a given task",
 	}
 	const format = `{{if eq .Name "engine"}}{{.ForTest}}{{end}}`
 	out, err := exec.Command("go", "list", "-test", "-deps", "-f", format, module+"/engine/...").Output()

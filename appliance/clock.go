@@ -7,7 +7,7 @@ import (
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/clock"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/hsmops"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/backups"
+	"cryptoserve/engine/service/backups"
 )
 
 // drillSummary starts the status summary of a drill.

@@ -11,9 +11,9 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/appliance/internal/tlscheck"
-	"cryptoserve/engine/compliance"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/inventory"
+	"cryptoserve/engine/service/compliance"
 )
 
 // probeTimeout bounds the TLS handshakes with one server. It is shorter than the engine's wait for a node's report.

@@ -26,7 +26,7 @@ const (
 	values = "engine/fault engine/sensitive engine/redact engine/latency engine/clock engine/sys/... engine/crypto/... " +
 		"engine/format/... engine/record/..."
 	// foundations are the engine's packages that have no use cases.
-	foundations = values + " engine/access/... engine/audit/... engine/backupfile engine/custodian engine/derive"
+	foundations = values + " engine/access/... engine/audit/... engine/backupfile engine/material/custodian engine/material/derive"
 	clients     = "api/... !api/server/..."
 )
 
@@ -35,7 +35,7 @@ var clientRule = importRule{
 	"clients, including the console, have only the privileges of an API caller",
 	clients + " appliance/console/... tools/cryptoserve tools/cryptoserve-kms tools/manifest",
 	"api/server/... hsm/... cluster/... appliance appliance/internal/... engine/... " + except(foundations) +
-		" engine/custodian engine/derive",
+		" engine/material/custodian engine/material/derive",
 }
 
 var importRules = []importRule{
@@ -46,7 +46,7 @@ var importRules = []importRule{
 	{"the cluster replicates records and runs no use case", "cluster/...", "* !cluster/... !engine/audit/checkpoint " + except(values)},
 	{"applying a command needs no disk, clock or network", "cluster/state/...", "cluster/... !cluster/state/... engine/clock engine/sys/... !engine/sys/seam"},
 	{"storage, transport and leases do not read the state", "cluster/storage cluster/transport cluster/fence", "cluster/state/..."},
-	{"the API acts only through the engine's use cases", "api/...", "* !api/... !engine/... engine/record/command engine/keyring"},
+	{"the API acts only through the engine's use cases", "api/...", "* !api/... !engine/... engine/record/command engine/material/keyring"},
 	clientRule,
 	{"the manifest reader needs no part of the appliance", "tools/manifest", "appliance/..."},
 	{
@@ -61,7 +61,7 @@ func except(patterns string) string { return "!" + strings.Join(strings.Fields(p
 
 // forDevelopment reports whether a package supports tests or development. It may import anything, and is never shipped.
 func forDevelopment(name string) bool {
-	return strings.HasSuffix(name, "test") || matches(name, "tools/dev/... appliance/test/... engine/internal/testbed")
+	return strings.HasSuffix(name, "test") || matches(name, "tools/dev/... appliance/test/... engine/enginetest/testbed")
 }
 
 // owners maps a third-party library to the only directories that may import it, which keeps the library replaceable.
@@ -285,8 +285,8 @@ func TestLayerRules(t *testing.T) {
 		{"engine/crypto/algs", "cryptoserve/engine/record/keys", true},
 		{"appliance", "cryptoserve/cluster", false},
 		{"appliance", "github.com/hashicorp/raft", true},
-		{"tools/cryptoserve", "cryptoserve/engine/contexts", true},
-		{"tools/cryptoserve", "cryptoserve/engine/derive", true},
+		{"tools/cryptoserve", "cryptoserve/engine/service/contexts", true},
+		{"tools/cryptoserve", "cryptoserve/engine/material/derive", true},
 		{"tools/manifest", "cryptoserve/engine/usecase", true},
 		{"tools/manifest", "cryptoserve/api/server/auth", true},
 		{"appliance", "cryptoserve/softhsm/softhsmtest", true},

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/finding"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // directoryRetryInterval is the longest time between checks of an unavailable directory.

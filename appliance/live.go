@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/backups"
+	"cryptoserve/engine/service/backups"
 )
 
 // liveConfig is the configuration in effect on a running node.

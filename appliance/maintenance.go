@@ -18,8 +18,8 @@ import (
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/sys/deadline"
-	"cryptoserve/engine/tenants"
 	"cryptoserve/hsm"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/derive"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/sys/seam"

@@ -26,13 +26,13 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/backups"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/inventory"
-	"cryptoserve/engine/membership"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/hsm"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/encryption"
 	"cryptoserve/engine/usecase"
 )
 

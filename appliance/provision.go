@@ -18,14 +18,14 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/setup"
 	"cryptoserve/appliance/internal/unattended"
-	"cryptoserve/engine/contexts"
-	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 )
 
 // provision creates the HSM keys and the cluster for a first node with a new identity, and calls populate to create the

@@ -17,10 +17,10 @@ import (
 	kmac "cryptoserve/engine/crypto/mac"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/crypto/signature"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/format/stream"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/sensitive"
 )
 

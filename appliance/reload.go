@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"cryptoserve/appliance/config"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 )
 
 // reload rereads the configuration file and applies it atomically: nothing changes if any setting is invalid or

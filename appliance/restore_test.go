@@ -14,7 +14,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
+	"cryptoserve/engine/service/backups"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 )
 
 // fileCheckInterval is how often the node checks that its secret files and CA files are still usable.

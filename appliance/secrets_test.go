@@ -15,11 +15,11 @@ import (
 
 	"cryptoserve/appliance/devnode"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/derive"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/format/lp"
 	"cryptoserve/engine/format/seal"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/encryption"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
 )

@@ -12,11 +12,11 @@ import (
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/settings"
+	"cryptoserve/engine/service/settings"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/tools/dev/testenv"
 )
 

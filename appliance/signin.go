@@ -10,9 +10,9 @@ import (
 	"cryptoserve/api/server/passkey"
 	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/config"
-	"cryptoserve/engine/derive"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // signInKeyTimeout limits how long a change of sign_in waits for the HSM.

@@ -33,7 +33,7 @@ import (
 	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/audit/witness"
 	"cryptoserve/engine/format/jwks"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/sys/stall"
 	"cryptoserve/softhsm"
 )

@@ -19,9 +19,9 @@ import (
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/membership"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/hsm"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"cryptoserve/appliance/internal/hsmops"
-	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/hsmkeys"
 )
 
 // storeAdapter exposes the key stores to the engine.

@@ -75,7 +75,7 @@ func TestDerivationsAreDocumented(t *testing.T) {
 func TestSignInCausesAreDocumented(t *testing.T) {
 	coded := map[string]bool{}
 	for _, f := range slices.Concat(sources(t, "../api/server/signin"), sources(t, "../api/server/passkey"),
-		sources(t, "../engine/users"), sources(t, "../engine/authn")) {
+		sources(t, "../engine/service/users"), sources(t, "../engine/service/authn")) {
 		ast.Inspect(f, func(n ast.Node) bool {
 			v, ok := n.(*ast.ValueSpec)
 			if !ok {

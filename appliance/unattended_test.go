@@ -14,9 +14,9 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/devnode"
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 	"cryptoserve/tools/dev/testenv"
 )
 

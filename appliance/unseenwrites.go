@@ -14,10 +14,10 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/storage"
-	"cryptoserve/engine/backups"
-	"cryptoserve/engine/derive"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/settings"
+	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/settings"
 	"cryptoserve/engine/usecase"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/service/contexts"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -15,8 +15,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/service/nodes"
 )
 
 // ErrUpgrade is returned when the node stops in order to restart into the installed version. That version is

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/encryption"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
 )

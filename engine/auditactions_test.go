@@ -6,13 +6,13 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/namedkeys"
+	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/usecase"
 )
 

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/backups"
-	"cryptoserve/engine/contexts"
-	"cryptoserve/engine/internal/testbed"
-	"cryptoserve/engine/namedkeys"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/tenants"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/namedkeys"
+	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/usecase"
 )
 

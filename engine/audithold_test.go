@@ -8,10 +8,10 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/usecase"
 )
 

@@ -8,11 +8,11 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit/checkpoint"
-	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/usecase"
 )
 

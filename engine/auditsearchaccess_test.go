@@ -11,13 +11,13 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/enginetest/testbed"
 )
 
 // withoutValues lists the mutating actions that record no old and new values, and why.
@@ -34,7 +34,7 @@ func TestEveryChangeRecordsValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	services, err := filepath.Glob("*/*_test.go")
+	services, err := filepath.Glob("service/*/*_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}

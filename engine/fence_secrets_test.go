@@ -3,13 +3,13 @@ package engine_test
 import (
 	"testing"
 
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/internal/testbed"
-	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/kmipobjects"
+	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/usecase"
 )
 

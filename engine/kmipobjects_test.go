@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/internal/testbed"
-	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/kmipobjects"
 	"cryptoserve/engine/usecase"
 )
 

@@ -9,16 +9,16 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/authn"
-	"cryptoserve/engine/contexts"
-	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
-	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/authn"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/encryption"
+	"cryptoserve/engine/service/policies"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 )
 
 // Policies that are evaluated on every call are limited. Static policies do not count toward the limit.

@@ -4,10 +4,10 @@ import (
 	"reflect"
 	"testing"
 
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
-	"cryptoserve/engine/keyversions"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/keyversions"
 	"cryptoserve/engine/usecase"
 )
 

@@ -3,7 +3,7 @@ package engine_test
 import (
 	"testing"
 
-	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/enginetest/testbed"
 )
 
 func TestMain(m *testing.M) { testbed.Main(m) }

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"testing"
 
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/users"
 )
 
 // No new record can be named like an ID, which a command would resolve to a different record.

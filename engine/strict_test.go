@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
-	"cryptoserve/engine/keyops"
-	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/encryption"
+	"cryptoserve/engine/service/keyops"
+	"cryptoserve/engine/service/namedkeys"
 )
 
 // strictUse is an operation on a strict context and the number of barriers it issues.

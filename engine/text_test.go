@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
-	"cryptoserve/engine/namedkeys"
-	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/namedkeys"
+	"cryptoserve/engine/service/policies"
 )
 
 // TestStoredTextReadsAsItIs submits the same strings to every description field that a caller can set.

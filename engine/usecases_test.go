@@ -10,11 +10,11 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/internal/testbed"
-	"cryptoserve/engine/keyops"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/keyops"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/encryption"
-	"cryptoserve/engine/internal/testbed"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/encryption"
 )
 
 // recordedAgent encrypts with the given User-Agent and returns the value in the audit record.

@@ -31,9 +31,9 @@ import (
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/audit/notary"
 	"cryptoserve/engine/audit/witness"
-	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -2,7 +2,7 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/incidents"
+	"cryptoserve/engine/service/incidents"
 )
 
 func (s *Server) reviewAccess(x *exchange) error {

@@ -2,7 +2,7 @@ package server_test
 
 import (
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 const (

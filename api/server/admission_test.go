@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/secrets"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/secrets"
+	"cryptoserve/engine/service/transit"
 	"cryptoserve/tools/dev/testenv"
 )
 

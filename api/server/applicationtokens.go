@@ -16,9 +16,9 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/sys/certfile"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/applications"
+	"cryptoserve/engine/service/applications"
 	"cryptoserve/tools/dev/testkeys"
 )
 

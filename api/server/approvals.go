@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/tenants"
+	"cryptoserve/engine/service/tenants"
 )
 
 // wireApproval converts an approval request to its wire type. An expired request is still stored as pending, so

@@ -2,8 +2,8 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/keyops"
-	"cryptoserve/engine/keyuse"
+	"cryptoserve/engine/material/keyuse"
+	"cryptoserve/engine/service/keyops"
 )
 
 // Handlers for key encapsulation, key agreement and encryption with named keys.

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/service/auditquery"
 )
 
 func auditRoutes(l Limits) []route {

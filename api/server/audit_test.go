@@ -14,10 +14,10 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/checkpoint"
-	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
 )
 
 const auditHoldsPath = "/api/v1/audit/holds"

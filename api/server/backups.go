@@ -8,8 +8,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/backups"
 )
 
 const (

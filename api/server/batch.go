@@ -8,8 +8,8 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/encryption"
 	"cryptoserve/engine/usecase"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 )
 
 // parseClientKey parses the client key of a request. It returns nil if the request has none.

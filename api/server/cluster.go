@@ -12,10 +12,10 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/masterkeys"
-	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/masterkeys"
+	"cryptoserve/engine/service/membership"
 )
 
 const (

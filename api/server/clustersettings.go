@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/clustersettings"
-	"cryptoserve/engine/settings"
+	"cryptoserve/engine/service/settings"
 )
 
 const clusterSettingsPath = clusterPath + "/settings"

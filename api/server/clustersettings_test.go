@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/settings"
+	"cryptoserve/engine/service/settings"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/contexts"
 )
 
 const contextsPath = "/api/v1/contexts"

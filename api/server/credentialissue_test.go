@@ -25,12 +25,12 @@ import (
 	"cryptoserve/api/credentials"
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/auth"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/sys/certfile"
-	"cryptoserve/engine/users"
 )
 
 // The users of the matrix in credentials_test.go. All are owners and operators.

@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/service/encryption"
 )
 
 // responseOverhead is the number of extra buffer bytes reserved for the metadata in a response or ciphertext, so that

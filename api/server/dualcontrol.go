@@ -2,7 +2,7 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/membership"
+	"cryptoserve/engine/service/membership"
 )
 
 func (s *Server) changeDualControl(x *exchange, in *wire.DualControlChange) error {

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/encryption"
 	"cryptoserve/engine/usecase"
 )
 

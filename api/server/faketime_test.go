@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server"
-	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/service/encryption"
 )
 
 // memoryNet is a listener with in-memory connections. The testing/synctest clock advances while goroutines block on

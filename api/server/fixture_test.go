@@ -32,8 +32,8 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }

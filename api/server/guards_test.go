@@ -20,15 +20,15 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/authn"
+	"cryptoserve/engine/service/policies"
 	"cryptoserve/tools/dev/testenv"
 )
 

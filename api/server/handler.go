@@ -13,8 +13,8 @@ import (
 	"cryptoserve/api/server/vault"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 )
 
 // handler processes one request, which is held in the exchange.

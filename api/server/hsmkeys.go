@@ -2,8 +2,8 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/hsmkeys"
 )
 
 const hsmKeysPath = clusterPath + "/hsm-keys"

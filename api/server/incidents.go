@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/incidents"
+	"cryptoserve/engine/service/incidents"
 )
 
 const incidentsPath = "/api/v1/incidents"

@@ -1,9 +1,9 @@
 package server_test
 
 import (
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 )
 
 const postIncident = "POST /api/v1/incidents/"

@@ -12,9 +12,9 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/engine"
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/service/contexts"
 )
 
 // indicated is a server in FIPS mode that reports the service indicator.

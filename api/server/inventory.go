@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/compliance"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/inventory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/compliance"
 )
 
 func (s *Server) listInventory(x *exchange) error {

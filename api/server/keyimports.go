@@ -7,8 +7,8 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/keyimport"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/keyimport"
 )
 
 const (

@@ -123,7 +123,7 @@ func (f *fixture) wrapSigningKey() {
 
 // wrapLegacyKeys prepares the master key and a hybrid key of the engine's sample of upstream CryptoServe.
 func (f *fixture) wrapLegacyKeys() {
-	text, err := os.ReadFile("../../engine/internal/testbed/testdata/original.json")
+	text, err := os.ReadFile("../../engine/enginetest/testbed/testdata/original.json")
 	f.Check(err)
 	var sample struct {
 		Master, Salt string

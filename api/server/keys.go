@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/namedkeys"
 )
 
 const keysPath = "/api/v1/keys"

@@ -8,8 +8,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/namedkeys"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/hsmkeys"
+	"cryptoserve/engine/service/hsmkeys"
 )
 
 const adoptKey = `POST /api/v1/key-adoptions {"name":"ca","context":"user-pii","algorithm":"ECDSA-P256",` +

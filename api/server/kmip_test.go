@@ -18,10 +18,10 @@ import (
 	"github.com/ovh/kmip-go/ttlv"
 
 	"cryptoserve/api/server"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/sys/certfile"
 )
 

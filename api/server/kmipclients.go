@@ -12,8 +12,8 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/sys/certfile"
 )
 

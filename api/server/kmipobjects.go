@@ -7,8 +7,8 @@ import (
 	"cryptoserve/api/server/kmip"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/kmipobjects"
 	"cryptoserve/engine/usecase"
 )
 

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/keyversions"
+	"cryptoserve/engine/service/keyversions"
 	"cryptoserve/engine/usecase"
 )
 

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/contexts"
-	"cryptoserve/engine/keyversions"
-	"cryptoserve/engine/kmipobjects"
-	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/keyversions"
+	"cryptoserve/engine/service/kmipobjects"
+	"cryptoserve/engine/service/namedkeys"
+	"cryptoserve/engine/service/secrets"
 )
 
 // listFields declares how the lists of one item type are searched, sorted and filtered. The functions run for every

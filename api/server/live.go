@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/server/internal/conn"
 	"cryptoserve/api/server/passkey"
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // The methods in this file replace parts of Config while the server runs. Requests in progress may finish with the

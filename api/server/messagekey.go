@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/service/encryption"
 )
 
 func (s *Server) messageKey(x *exchange, in *wire.MessageKeyRequest) error {

@@ -7,8 +7,8 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/usecase"
 )
 

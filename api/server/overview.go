@@ -2,7 +2,7 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/confirmation"
+	"cryptoserve/engine/service/confirmation"
 )
 
 // getOverview returns the node's status and the items that await the caller's decision.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"cryptoserve/api/server/internal/codec"
-	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/encryption"
 )
 
 // queryParams maps the names of query parameters to their destinations.

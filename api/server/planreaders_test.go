@@ -8,11 +8,11 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 )
 
 func (f *fixture) planOf(t *testing.T, act, target string) (effects, digest string) {

@@ -5,8 +5,8 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/policies"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/policies"
 )
 
 const (

@@ -2,7 +2,7 @@ package server
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/policies"
+	"cryptoserve/engine/service/policies"
 )
 
 func (s *Server) replayPolicy(x *exchange, in *wire.PolicyReplayRequest) error {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server"
-	"cryptoserve/engine/contexts"
+	"cryptoserve/engine/service/contexts"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -7,9 +7,9 @@ import (
 	"cryptoserve/api/interview"
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/backups"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/nodes"
 )
 
 var planDetails = map[string]entity.PlanDetail{

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/service/secrets"
 	"cryptoserve/engine/usecase"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/secrets"
 	"cryptoserve/engine/usecase"
 )
 

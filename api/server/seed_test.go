@@ -10,15 +10,15 @@ import (
 	"cryptoserve/api/server/signin"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/namedkeys"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/namedkeys"
 	"cryptoserve/engine/usecase"
 )
 

@@ -29,8 +29,8 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 )
 
 // Authenticator maps credentials to subjects. Its errors have kind fault.Unauthenticated. auth.Verifier implements it.

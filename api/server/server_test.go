@@ -16,8 +16,8 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/encryption"
 )
 
 const (

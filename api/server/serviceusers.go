@@ -4,7 +4,7 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 func wireCredential(s *entity.Session) wire.ServiceCredential {

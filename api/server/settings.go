@@ -9,7 +9,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/tenants"
+	"cryptoserve/engine/service/tenants"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 )
 
 func setSettings(members string) string { return changeClusterSettings + `{"set":{` + members + `}}` }

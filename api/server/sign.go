@@ -4,8 +4,8 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/encryption"
-	"cryptoserve/engine/keyops"
+	"cryptoserve/engine/service/encryption"
+	"cryptoserve/engine/service/keyops"
 )
 
 func signRequest(in *wire.SignRequest) keyops.SignRequest {

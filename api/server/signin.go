@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // SignIn authenticates users through external identity providers. signin.SignIn implements it.

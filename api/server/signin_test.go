@@ -18,8 +18,8 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -14,10 +14,10 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/conn"
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/stream"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/encryption"
 	"cryptoserve/engine/usecase"
 )
 

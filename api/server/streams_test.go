@@ -20,7 +20,7 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/service/encryption"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/tenants"
+	"cryptoserve/engine/service/tenants"
 )
 
 const tenantsPath = "/api/v1/tenants"

@@ -8,9 +8,9 @@ import (
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/latency"
+	"cryptoserve/engine/service/encryption"
 )
 
 // routeStats counts the responses of a route.

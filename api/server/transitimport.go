@@ -3,7 +3,7 @@ package server
 import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/transit"
 )
 
 func (s *Server) importTransitKey(x *exchange, in *wire.TransitImportRequest) error {

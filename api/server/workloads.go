@@ -6,9 +6,9 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/backups"
 )
 
 // BackupConfig lists the backup targets.

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
+	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/sys/yamlfile"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server/signin/ldap"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // Presets of the providers that verify passwords against a directory.

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/server/signin"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // SignInConfig configures single sign-on and passkeys.

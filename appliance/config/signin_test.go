@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // provider returns a configuration with one identity provider, in which old is replaced by instead.

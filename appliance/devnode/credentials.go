@@ -15,12 +15,12 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/internal/unattended"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/usecase"
 )

@@ -16,9 +16,9 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/unattended"
 	"cryptoserve/engine"
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/contexts"
 	"cryptoserve/engine/usecase"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/unattended"
-	"cryptoserve/engine/applications"
+	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/certfile"
 )

@@ -10,10 +10,10 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/unattended"
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/usecase"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/membership"
+	"cryptoserve/engine/service/membership"
 )
 
 // Urgency is how soon an operator must respond to a finding.

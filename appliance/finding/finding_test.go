@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/membership"
 )
 
 func TestKindsAreUnique(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/membership"
+	"cryptoserve/engine/service/membership"
 )
 
 // CheckFIPS returns a finding if this node's FIPS settings block users, contexts or keys. The argument counts them by

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/membership"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/nodes"
 )
 
 func TestFIPSFindingsAreNotHealthy(t *testing.T) {

@@ -3,7 +3,7 @@ package finding
 import (
 	"slices"
 
-	"cryptoserve/engine/membership"
+	"cryptoserve/engine/service/membership"
 )
 
 // Scope is what a finding is about.

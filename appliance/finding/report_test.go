@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/membership"
 )
 
 func nodeWith(name string, list ...Finding) wire.NodeHealth {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/membership"
+	"cryptoserve/engine/service/membership"
 )
 
 // maxStandbyLag is the lag beyond which a standby is reported as behind.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/membership"
 )
 
 func TestStandbyFindings(t *testing.T) {

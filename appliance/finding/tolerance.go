@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/membership"
 )
 
 // checkTolerance returns a finding if the cluster tolerates fewer failures than it did with all its nodes.

@@ -16,8 +16,8 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
 	auditsink "cryptoserve/engine/audit/sink"
-	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/latency"
+	"cryptoserve/engine/material/keyring"
 	"cryptoserve/hsm"
 )
 

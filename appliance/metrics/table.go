@@ -10,8 +10,8 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/finding"
-	"cryptoserve/engine/keyring"
 	"cryptoserve/engine/latency"
+	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/record/keys"
 )
 

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/material/custodian"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 )

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/hsmops"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/material/custodian"
 	"cryptoserve/engine/record/command"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/service/auditquery"
 )
 
 // AuditLog is a real audit log that also keeps copies of its records in memory for tests to inspect. The copies are

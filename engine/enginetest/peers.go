@@ -18,10 +18,10 @@ import (
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/nodes"
 )
 
 // Peers simulates the other nodes and the surrounding appliance. Every member is healthy, except node_3, which is

@@ -11,11 +11,11 @@ import (
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/backups"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
+	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/usecase"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/hsmkeys"
+	"cryptoserve/engine/service/users"
 )
 
 // StoreName is the name of the only store in Stores.

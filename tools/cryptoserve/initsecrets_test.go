@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/material/custodian"
 	"cryptoserve/engine/record/entity"
 )
 

@@ -12,8 +12,8 @@ import (
 	"unicode/utf16"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/contexts"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/service/contexts"
 )
 
 func TestOnlyTheDeclaringDocumentCanDefer(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 )
 
 func TestKMIPStoresAndClientsAreLeftAlone(t *testing.T) {

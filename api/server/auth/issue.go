@@ -15,10 +15,10 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/usecase"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
 )

@@ -12,10 +12,10 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/authn"
 )
 
 const (

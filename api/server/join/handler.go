@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/membership"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/membership"
 	"cryptoserve/engine/usecase"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 func (r *request) describe(ctx context.Context, id string) (kmipobjects.Object, error) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ovh/kmip-go"
 
-	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 // checkPayload is both the request and the response of Check (KMIP 1.4 section 4.10), which the library lacks.

@@ -10,8 +10,8 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 var errStreaming = unsupported("multi-part operations are not supported; send all data in one request")

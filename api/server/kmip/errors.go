@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 const (

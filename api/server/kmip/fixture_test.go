@@ -15,11 +15,11 @@ import (
 	adapter "cryptoserve/api/server/kmip"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/usecase"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/ovh/kmip-go"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 // keyFormats lists the key format types of each object type that has a Key Block.

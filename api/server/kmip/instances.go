@@ -10,8 +10,8 @@ import (
 	"github.com/ovh/kmip-go"
 	"github.com/ovh/kmip-go/ttlv"
 
-	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 // instance is one value of an attribute. Its index stays the same when other instances are added or deleted.

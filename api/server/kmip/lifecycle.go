@@ -6,7 +6,7 @@ import (
 	"github.com/ovh/kmip-go"
 	"github.com/ovh/kmip-go/payloads"
 
-	"cryptoserve/engine/kmipobjects"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 func activate(ctx context.Context, r *request, p *payloads.ActivateRequestPayload) (any, error) {

@@ -11,8 +11,8 @@ import (
 	"github.com/ovh/kmip-go/payloads"
 	"github.com/ovh/kmip-go/ttlv"
 
-	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 const (

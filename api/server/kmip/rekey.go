@@ -9,8 +9,8 @@ import (
 	"github.com/ovh/kmip-go/kmipserver"
 	"github.com/ovh/kmip-go/payloads"
 
-	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 func rekey(ctx context.Context, r *request, p *payloads.RekeyRequestPayload) (any, error) {

@@ -8,8 +8,8 @@ import (
 	"github.com/ovh/kmip-go"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/kmipobjects"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/kmipobjects"
 )
 
 // templateType is the object type Template, which KMIP 1.3 deprecates but the storage array profile requires.

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 const origin = "https://keys.example.org:8443"

@@ -11,12 +11,12 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/bootstrap"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/users"
 )
 
 const hello = `{"plaintext":"aGVsbG8="}`

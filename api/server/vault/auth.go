@@ -7,8 +7,8 @@ import (
 
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/authn"
 )
 
 func authRoutes() []Route {

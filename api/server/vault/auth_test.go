@@ -16,11 +16,11 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/api/server/auth"
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/authn"
 )
 
 const (

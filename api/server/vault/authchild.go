@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/api/server/auth"
-	"cryptoserve/engine/authn"
+	"cryptoserve/engine/service/authn"
 )
 
 const (

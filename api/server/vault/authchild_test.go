@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/usecase"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/authn"
 )
 
 var errNoCredential = fault.New(fault.Malformed, "vault.login", "the login has no supported credential; send role_id "+

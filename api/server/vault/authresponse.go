@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/authn"
 )
 
 // tokenPolicies is reported for every token, because some clients expect at least one policy.

@@ -9,8 +9,8 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/secrets"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/secrets"
+	"cryptoserve/engine/service/transit"
 )
 
 const maxCapabilityPaths = 256

@@ -23,11 +23,11 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/appliance/test/programs"
-	"cryptoserve/engine/applications"
-	"cryptoserve/engine/authn"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/authn"
 )
 
 // workload holds the credentials for JWT and certificate logins.

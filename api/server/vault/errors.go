@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/service/secrets"
 )
 
 // noErrors is the body of a 404 response for a resource that does not exist. Clients take a 404 response with a message

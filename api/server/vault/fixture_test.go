@@ -15,9 +15,9 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/auth"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }

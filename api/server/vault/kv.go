@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/service/secrets"
 )
 
 // kvRoutes returns the routes of KV version 2. Each secret store of the caller's tenant is a mount.

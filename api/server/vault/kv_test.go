@@ -6,9 +6,9 @@ import (
 	"sync"
 	"testing"
 
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 )
 
 // loginForSecrets creates an application with one grant in the store "secret", and uses it for later requests.

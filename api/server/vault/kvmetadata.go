@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/service/secrets"
 	"cryptoserve/engine/usecase"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/service/secrets"
 )
 
 func TestKVMaxVersions(t *testing.T) {

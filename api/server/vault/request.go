@@ -8,10 +8,10 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cryptoserve/api/server/internal/codec"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/encryption"
+	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/usecase"
 )
 

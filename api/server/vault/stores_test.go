@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/secrets"
 )
 
 func (f *fixture) loginWithSecrets(name string, grants ...entity.SecretGrant) {

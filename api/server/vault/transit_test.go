@@ -13,10 +13,10 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/contexts"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/encryption"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -4,9 +4,9 @@ import (
 	"errors"
 
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/keyuse"
+	"cryptoserve/engine/material/keyuse"
+	"cryptoserve/engine/service/encryption"
 )
 
 // itemOverhead is the buffer space reserved for each item of a batch response, in addition to the size of the request.

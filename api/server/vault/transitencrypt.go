@@ -9,10 +9,10 @@ import (
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/encryption"
+	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/usecase"
 )
 

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/transit"
 )
 
 // exportPublicKey serves export/public-key/NAME[/VERSION]. It is authorized like reading the key.

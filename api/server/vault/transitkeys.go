@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/usecase"
 )
 

@@ -6,10 +6,10 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/signature"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/keyops"
-	"cryptoserve/engine/transit"
+	"cryptoserve/engine/service/encryption"
+	"cryptoserve/engine/service/keyops"
+	"cryptoserve/engine/service/transit"
 )
 
 // hashes maps Vault's names of hash functions to the appliance's.

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/secrets"
+	"cryptoserve/engine/service/secrets"
 )
 
 // defaultLease is Vault's default TTL of 32 days, in seconds. Clients read a secret again after its lease duration, but

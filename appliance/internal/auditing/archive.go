@@ -12,12 +12,12 @@ import (
 	"cryptoserve/engine/audit/archive"
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/audit/notary"
-	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/nodes"
 )
 
 const (

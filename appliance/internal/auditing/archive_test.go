@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
+	"cryptoserve/engine/service/backups"
 )
 
 func TestArchiveFindings(t *testing.T) {

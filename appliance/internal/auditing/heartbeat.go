@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/notary"
 	"cryptoserve/engine/audit/tree"
-	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/audit/checkpoint"
-	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/nodes"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/material/custodian"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/sys/userfile"
 )
 

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/backups"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/material/custodian"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/userfile"
 )

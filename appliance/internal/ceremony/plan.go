@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/material/custodian"
 	"cryptoserve/engine/record/entity"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/hsm"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 )
 
 // TestActivity checks that activity is recorded per minute and kept for an hour, even if the clock jumps.

@@ -11,8 +11,8 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/membership"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/hsm"
 )
 

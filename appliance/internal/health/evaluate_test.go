@@ -8,8 +8,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/membership"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/hsm"
 )
 

@@ -6,11 +6,11 @@ import (
 
 	"cryptoserve/appliance/finding"
 	"cryptoserve/engine/audit/sink"
-	"cryptoserve/engine/backups"
 	"cryptoserve/engine/clock"
-	"cryptoserve/engine/membership"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/nodes"
 )
 
 const (

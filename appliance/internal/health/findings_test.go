@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit/sink"
-	"cryptoserve/engine/membership"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/nodes"
 )
 
 func TestSinkFindings(t *testing.T) {

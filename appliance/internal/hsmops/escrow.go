@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/hsm"
 )

@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"

@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/service/auditquery"
 )
 
 // timeSpan is a time interval. A zero bound means no limit.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/backups"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
+	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/sys/stall"
 )
 

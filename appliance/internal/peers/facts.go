@@ -6,9 +6,9 @@ import (
 
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/clock"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
 )
 
 // Facts is the local status that a node reports to its peers, such as its HSM, certificates and installed version. None

@@ -3,7 +3,7 @@ package peers
 import (
 	"context"
 
-	"cryptoserve/engine/compliance"
+	"cryptoserve/engine/service/compliance"
 )
 
 func (s *Service) handleFIPSReport(ctx context.Context, _ string, q compliance.FIPSQuery) (compliance.NodeFIPSReport, error) {

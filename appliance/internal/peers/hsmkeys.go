@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cryptoserve/engine/hsmkeys"
+	"cryptoserve/engine/service/hsmkeys"
 )
 
 var errStarting = errors.New("this node is starting")

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/backups"
+	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/sys/stall"
 )
 

@@ -4,9 +4,9 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/compliance"
-	"cryptoserve/engine/hsmkeys"
 	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/service/compliance"
+	"cryptoserve/engine/service/hsmkeys"
 	"cryptoserve/engine/usecase"
 )
 

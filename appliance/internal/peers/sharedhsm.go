@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/sys/atomicfile"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 )
 
 func TestSharingHSM(t *testing.T) {

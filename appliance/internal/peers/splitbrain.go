@@ -12,8 +12,8 @@ import (
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 )
 
 // maxPromotionID limits the ID of a promotion, which a peer chooses and this node stores.

@@ -18,9 +18,9 @@ import (
 
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine"
-	"cryptoserve/engine/applications"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/sys/certfile"
 )
 

@@ -11,8 +11,8 @@ import (
 	"fmt"
 	"io"
 
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/format/seal"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/nodes"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/sys/certfile"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"slices"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/format/seal"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/sys/atomicfile"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/nodes"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/hsm"
 )
 

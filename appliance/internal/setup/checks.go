@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/sys/userfile"
-	"cryptoserve/engine/users"
 )
 
 // checks collects the problems and notes from validating setup input.

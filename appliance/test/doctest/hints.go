@@ -15,7 +15,7 @@ type Hint struct {
 }
 
 var (
-	noHints     = regexp.MustCompile(`^(tools/dev|api/python/tests|engine/internal/testbed|cluster/state)/`)
+	noHints     = regexp.MustCompile(`^(tools/dev|api/python/tests|engine/enginetest/testbed|cluster/state)/`)
 	instruction = regexp.MustCompile(`(?i)\b(run|with|use|see|check|then|or)\s+$`)
 	namedRole   = regexp.MustCompile(`(?is).*\ban (admin|owner|operator)`)
 	placeholder = regexp.MustCompile(`'?\b[A-Z][A-Z-]+(\.\.\.)?'?|\{\}`)

@@ -21,14 +21,14 @@ import (
 var hintAudiences = []struct{ roles, files string }{
 	// The console shows a form only to those who may submit it. Incident plans and rejections cover every role.
 	{"app developer admin owner operator", `^appliance/console/|^engine/(access/incident|record/(command|credential))/`},
-	{"owner operator", `^engine/settings/consent`},
-	{"operator founder", `^appliance/internal/setup/|^engine/membership/notices`},
+	{"owner operator", `^engine/service/settings/consent`},
+	{"operator founder", `^appliance/internal/setup/|^engine/service/membership/notices`},
 	{"operator", `^(appliance|cluster|hsm|tools/package|api/(evidence|interview|credentials))/|^api/\w+/(cluster|restore)`},
-	{"operator", `^engine/(audit\w*|backup\w+|hsmkeys|masterkeys|membership|nodes|settings|record)/|/(adopt|recovery)\.go`},
-	{"operator", `^engine/confirmation/(kinds|queue)`},
+	{"operator", `^engine/(service/)?(audit\w*|backup\w+|hsmkeys|masterkeys|membership|nodes|settings|record)/|/(adopt|recovery)\.go`},
+	{"operator", `^engine/service/confirmation/(kinds|queue)`},
 	{"operator", `^tools/cryptoserve/(audit|backup|cluster|doctor|init|join|local|master|readiness|restart|seal|setup|shutdown)`},
 	{"developer admin operator", `^api/server/overview|^engine/(access/impact|inventory)/`},
-	{"developer admin", `^engine/(keyimport|users|kmipobjects/admin|secrets/stores|applications/kmip)|^tools/manifest/`},
+	{"developer admin", `^engine/service/(keyimport|users|kmipobjects/admin|secrets/stores|applications/kmip)|^tools/manifest/`},
 	{"app developer admin", `^tools/cryptoserve/(approvals|contexthint|fips|keyadopt|kmip|legacy|polic|users|workloads)`},
 	{"app developer", ``},
 }

@@ -19,9 +19,9 @@ import (
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/derive"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/format/lp"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/entity"
 )
 

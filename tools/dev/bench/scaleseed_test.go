@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/derive"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"

@@ -17,7 +17,7 @@ import (
 
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/storage"
-	"cryptoserve/engine/derive"
+	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"

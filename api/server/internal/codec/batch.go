@@ -3,8 +3,8 @@ package codec
 import (
 	"strconv"
 
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/encryption"
 )
 
 // ItemReference is the caller's label for a batch item, which the response echoes. Its Member field names the JSON

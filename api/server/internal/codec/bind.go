@@ -12,12 +12,12 @@ import (
 	"unicode/utf8"
 
 	"cryptoserve/api/server/auth"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/encryption"
+	"cryptoserve/engine/service/users"
 )
 
 // wireField describes a JSON member of a wire type.

@@ -11,8 +11,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cryptoserve/api/server/internal/problem"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/encryption"
 )
 
 // FieldKind is the type of a field in a request body.

@@ -13,8 +13,8 @@ import (
 
 	"cryptoserve/api/server/internal/problem"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/encryption"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/encryption"
 )
 
 // referenceDecode is an independent decoder for encrypt requests. It uses the JSON library in strict mode and checks

@@ -3,7 +3,7 @@ package codec
 import (
 	"bytes"
 
-	"cryptoserve/engine/encryption"
+	"cryptoserve/engine/service/encryption"
 )
 
 // scanner is the fast path for typical request bodies, in which every member is known and appears once and no string

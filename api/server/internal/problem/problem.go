@@ -11,8 +11,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/redact"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
-	"cryptoserve/engine/users"
 )
 
 // typePrefix precedes the error code in a problem's type URI (RFC 9457 section 3.1.1, RFC 8141).

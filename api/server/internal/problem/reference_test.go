@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 var updateReference = flag.Bool("update-reference", false, "rewrite the error code reference")

@@ -13,7 +13,7 @@ import (
 	goldap "github.com/go-ldap/ldap/v3"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // accountAttributes are read from each user's entry. Servers ignore those that they do not know.

@@ -19,7 +19,7 @@ import (
 
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // Limits on waiting for the directory.

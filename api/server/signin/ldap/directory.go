@@ -12,7 +12,7 @@ import (
 	goldap "github.com/go-ldap/ldap/v3"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // Audit causes for a user whom the directory denies. See appliance/docs/operate/ldap.md.

@@ -9,7 +9,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // A lookup uses one connection for every usersPerConnection users, and at most maxLookupConnections.

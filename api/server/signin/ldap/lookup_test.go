@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server/signin/ldap/ldaptest"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // addUsers adds n users and returns their names.

@@ -6,7 +6,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // Attributes of Active Directory.

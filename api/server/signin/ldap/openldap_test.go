@@ -14,7 +14,7 @@ import (
 	"cryptoserve/api/server/signin/ldap/ldaptest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // trusting returns a Config.Credentials function.

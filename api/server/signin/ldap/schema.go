@@ -7,7 +7,7 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"cryptoserve/engine/users"
+	"cryptoserve/engine/service/users"
 )
 
 // attributeAliases maps the other names and the OIDs of standard attribute types (RFC 4519, RFC 4524) to the name that

@@ -1,0 +1,9 @@
+package keyuse_test
+
+import (
+	"testing"
+
+	"cryptoserve/engine/enginetest/testbed"
+)
+
+func TestMain(m *testing.M) { testbed.Main(m) }

@@ -1,0 +1,309 @@
+package authn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/clock"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/users"
+	"cryptoserve/engine/usecase"
+)
+
+// TokenLeeway is the clock skew tolerated between the node that issued a token and this node.
+const TokenLeeway = 5 * time.Second
+
+// maxFamilies is the maximum number of valid refresh token families per application. A family is a chain of refresh
+// tokens, each of which replaces the previous one.
+const maxFamilies = 1000
+
+// StartRefresh stores a new refresh token family (a chain of rotated refresh tokens) for an application in the caller's
+// tenant. The caller must be the appliance or a user who may rotate the application's tokens.
+func (s *Service) StartRefresh(ctx context.Context, c *usecase.Call, family entity.RefreshFamily) error {
+	r := c.Begin(rbac.IssueToken)
+	r.Resource = family.Application
+	action := rbac.IssueToken
+	if c.Subject != nil && c.Subject.Kind == rbac.KindUser {
+		action = rbac.RotateTokens
+	}
+	return s.base.ChangeAs(ctx, c, &r, action, func(user *entity.User) (command.Command, error) {
+		if family.Tenant != c.Subject.Tenant {
+			return nil, usecase.ErrForbidden
+		}
+		if _, err := s.applications.ApplicationFor(c.Subject, user, action, family.Application); err != nil {
+			return nil, err
+		}
+		if len(s.liveFamilies(family.Tenant, family.Application)) >= maxFamilies {
+			return nil, fault.New(fault.Conflict, "engine.tokens",
+				"the application has too many refresh tokens; revoke its tokens or wait for some to expire")
+		}
+		family.IssuedBy = s.applications.IssuerID(user)
+		return command.CreateRefresh{Family: family}, nil
+	})
+}
+
+// liveFamilies returns an application's unexpired, unrevoked refresh token families, oldest first.
+func (s *Service) liveFamilies(tenant, application string) []*entity.RefreshFamily {
+	now := s.now().UnixMilli()
+	list := slices.DeleteFunc(s.store.View().Tenant(tenant).RefreshFamilies(application),
+		func(f *entity.RefreshFamily) bool {
+			return f.Revoked || f.ExpiresAt <= now
+		})
+	slices.SortFunc(list, func(a, b *entity.RefreshFamily) int {
+		return cmp.Or(cmp.Compare(a.CreatedAt, b.CreatedAt), cmp.Compare(a.ID, b.ID))
+	})
+	return list
+}
+
+// RefreshRotation holds the SHA-256 hashes of a presented refresh token and its successor.
+type RefreshRotation struct {
+	Family    string
+	Presented [32]byte
+	Next      [32]byte
+	ExpiresAt time.Time // expiry of the next token
+}
+
+// RotateRefresh exchanges a refresh token for the next one in its family (the chain of rotated tokens). If the
+// presented token's successor has already been used, RotateRefresh revokes the whole family and returns
+// fault.Unauthenticated. The caller must have verified the token's signature.
+func (s *Service) RotateRefresh(ctx context.Context, c *usecase.Call, rotation RefreshRotation) error {
+	r := c.Begin(rbac.RefreshToken)
+	r.Resource = rotation.Family
+	err := s.base.RequireUpToDate(ctx, c, nil)
+	if err == nil {
+		err = s.checkRefreshable(&r, rotation.Family)
+	}
+	if err != nil {
+		return s.base.Finish(c, &r, err)
+	}
+	err = s.base.CommitRecorded(ctx, c, &r, command.RotateRefresh{
+		Family: rotation.Family, Presented: rotation.Presented, Next: rotation.Next,
+		At: s.now().UnixMilli(), ExpiresAt: rotation.ExpiresAt.UnixMilli(),
+	})
+	if fault.Of(err) == fault.Unauthenticated {
+		return usecase.ErrNotAuthenticated
+	}
+	return err
+}
+
+// checkRefreshable checks that a refresh token family is still valid. It also makes the family's application the
+// subject of audit record r, because a refresh request has no authenticated subject.
+func (s *Service) checkRefreshable(r *audit.Record, familyID string) error {
+	view := s.store.View()
+	family := view.RefreshFamily(familyID)
+	if family == nil {
+		return usecase.ErrNotAuthenticated
+	}
+	if family.Revoked || family.ExpiresAt <= s.now().UnixMilli() { // permanent, so even stale state is enough to deny
+		return fault.Wrap(fault.Unauthenticated, usecase.ErrNotAuthenticated.Op, usecase.ErrNotAuthenticated.Detail, fault.Cause("refresh-revoked"))
+	}
+	r.Tenant, r.Subject, r.Kind = family.Tenant, family.Application, rbac.KindApplication.String()
+	tenant := view.Tenant(family.Tenant).Record()
+	if tenant == nil || tenant.Status != entity.Enabled {
+		return usecase.ErrNotAuthenticated
+	}
+	app := view.Application(family.Application)
+	if app == nil || app.Status != entity.Enabled {
+		return usecase.ErrNotAuthenticated
+	}
+	// Do not issue a token while this node's clock is far behind, because the token could expire as soon as the clock
+	// is corrected.
+	if now := s.base.Clock(); now.Gap() < -clock.MaxGap &&
+		entity.FutureDated(family.ExpiresAt-entity.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
+		return fault.New(fault.Unavailable, "engine.refresh",
+			"this node's clock appears to be behind; ask an operator to correct it, or to run "+
+				"'cryptoserve cluster confirm-clock' if the time "+
+				"is accurate")
+	}
+	return nil
+}
+
+// Revocation identifies what to revoke: a refresh token family, an access token, a session or an opaque token. The last
+// two are identified by their SHA-256 hashes. The zero value represents an unknown token.
+type Revocation struct {
+	Tenant, Family  string               // from a verified refresh token
+	Access          *entity.RevokedToken // a verified access token
+	Session, Opaque [32]byte
+}
+
+// RevokeToken revokes a token whose signature the caller has verified. Possession of the token is sufficient
+// authorization. An unknown or expired token is not an error (RFC 7009 section 2.2).
+func (s *Service) RevokeToken(ctx context.Context, c *usecase.Call, what Revocation) error {
+	r := c.Begin(rbac.RevokeToken)
+	if err := s.base.ChargeAnonymous(c); err != nil {
+		return s.base.FinishCoalesced(c, &r, err)
+	}
+	// Commit the revocation even if this node does not know the token, because another node may have just issued it.
+	// Also commit the revocation if the token is already revoked. A client that retries after a lost response still
+	// needs the guarantee that no node accepts the token.
+	alone := s.base.SingleNode()
+	view := s.store.View()
+	if what.Family != "" {
+		r.Resource, r.Tenant = what.Family, what.Tenant
+		if family := view.RefreshFamily(what.Family); family != nil {
+			r.Subject, r.Kind = family.Application, rbac.KindApplication.String()
+		}
+		return s.base.CommitRecorded(ctx, c, &r, command.RevokeRefresh{Tenant: what.Tenant, Family: what.Family})
+	}
+	if t := what.Access; t != nil {
+		r.Resource, r.Tenant, r.Subject, r.Kind = t.Application, t.Tenant, t.Application, rbac.KindApplication.String()
+		return s.base.CommitRecorded(ctx, c, &r, command.RevokeAccess{Token: *t, At: s.now().UnixMilli()})
+	}
+	if what.Opaque != [32]byte{} {
+		if t := view.OpaqueToken(what.Opaque); t != nil {
+			r.Resource, r.Tenant, r.Subject, r.Kind = tokenResource(t), t.Tenant, t.Application, rbac.KindApplication.String()
+		} else if r.Cause = causeUnknownToken; alone {
+			c.SkipLease()
+			return s.base.Finish(c, &r, nil)
+		}
+		if view.Cluster().Since4() {
+			return s.base.CommitRecorded(ctx, c, &r, command.RevokeOpaqueToken{Hash: what.Opaque})
+		}
+	}
+	if session := view.Session(what.Session); session != nil {
+		r.Tenant, r.Subject, r.Kind = session.Tenant, session.User, rbac.KindUser.String()
+		if session.IsCredential() {
+			r.Kind, r.Credential = rbac.ServiceUserKind, users.SessionID(session.Hash)
+		}
+	} else {
+		r.Cause = causeUnknownToken
+		if alone {
+			c.SkipLease()
+			return s.base.Finish(c, &r, nil)
+		}
+	}
+	return s.base.CommitRecorded(ctx, c, &r, command.EndSession{Hash: what.Session})
+}
+
+const causeUnknownToken = "unknown-token"
+
+// VerifyToken returns the application that an access token belongs to. The "verified" argument is the token's subject,
+// or nil if the token failed verification. The result is nil if the token failed verification, is no longer valid, or
+// does not belong to the caller's tenant.
+func (s *Service) VerifyToken(
+	ctx context.Context, c *usecase.Call, verified *rbac.Subject,
+) (*entity.Application, error) {
+	r := c.Begin(rbac.VerifyToken)
+	err := s.base.AuthorizeKeyless(ctx, c, rbac.VerifyToken)
+	var app *entity.Application
+	if err == nil && verified != nil && verified.Tenant == c.Subject.Tenant {
+		view := s.store.View()
+		if found, err := usecase.CurrentApplication(view, view.Tenant(verified.Tenant), verified); err == nil {
+			app, r.Resource = found, found.ID
+		}
+	}
+	if err == nil && app == nil {
+		r.Cause = audit.CauseInvalid
+	}
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	return app, nil
+}
+
+// TokensInfo describes an application's credentials and its valid refresh token families, oldest first.
+type TokensInfo struct {
+	Application *entity.Application
+	Families    []*entity.RefreshFamily
+}
+
+// ApplicationTokens describes the tokens of an application of the caller's tenant.
+func (s *Service) ApplicationTokens(_ context.Context, c *usecase.Call, id string) (TokensInfo, error) {
+	r := c.Begin(rbac.ReadTokens)
+	app, err := s.applications.ReadAs(c, &r, rbac.ReadTokens, id)
+	var info TokensInfo
+	if err == nil {
+		info = TokensInfo{Application: app, Families: s.liveFamilies(app.Tenant, app.ID)}
+	}
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return TokensInfo{}, err
+	}
+	return info, nil
+}
+
+// Rotation holds the options of RotateTokens.
+type Rotation struct {
+	// Key is the replacement for a key or certificate that the application manages itself.
+	Key applications.ApplicationKey
+	// ClientKey, if not nil, is registered in the same write. It is ignored before cluster protocol version 4.
+	ClientKey *applications.ClientKeySpec
+	// KeepClientKeys leaves the existing client keys and opaque tokens valid, so that clients can switch gradually.
+	KeepClientKeys bool
+}
+
+// RotateTokens replaces an application's signing key, which revokes the tokens that it signed and all refresh tokens.
+// By default it also removes the application's client keys and opaque tokens.
+func (s *Service) RotateTokens(
+	ctx context.Context, c *usecase.Call, id string, in Rotation,
+) (*entity.Application, error) {
+	key := in.Key
+	r := c.Begin(rbac.RotateTokens)
+	r.Resource = id
+	var next entity.Application
+	err := s.base.ChangeAs(ctx, c, &r, rbac.RotateTokens, func(user *entity.User) (command.Command, error) {
+		app, err := s.applications.ApplicationFor(c.Subject, user, rbac.RotateTokens, id)
+		if err != nil {
+			return nil, err
+		}
+		if err := errors.Join(key.Check(), in.ClientKey.Check()); err != nil {
+			return nil, err
+		}
+		if !key.SelfManaged() && len(app.SealedKey) == 0 {
+			return nil, fault.New(fault.Conflict, "engine.tokens",
+				"the application manages its own key or has none; supply a new public_key or client_certificate")
+		}
+		if err := s.applications.CheckProofs(c, user, &key, app.Name, app.ID); err != nil {
+			return nil, err
+		}
+		next = *app
+		if err := s.applications.SetKey(ctx, &next, key); err != nil {
+			return nil, err
+		}
+		next.KMIPCertificate = nil
+		if applications.IsKMIPClient(s.store.View().Tenant(app.Tenant), app) {
+			next.KMIPCertificate = applications.StoredCertificate(key.Leaf)
+		}
+		cmd := command.SetApplicationKey{
+			Tenant: next.Tenant, Application: next.ID, KeyID: next.KeyID, PublicKey: next.PublicKey, SealedKey: next.SealedKey,
+			Certificate: next.Certificate, KMIPCertificate: next.KMIPCertificate, ClientKey: s.applications.NewClientKey(user, in.ClientKey),
+			KeepClientKeys: in.KeepClientKeys && s.store.View().Cluster().Since4(), By: s.applications.IssuerID(user),
+		}
+		if !cmd.KeepClientKeys || next.CertificateOnly() && !app.CertificateOnly() && s.store.View().Cluster().Since5() {
+			next.ClientKeys = nil
+		}
+		applications.AddClientKeyTo(&next, cmd.ClientKey, &r)
+		if now := s.now(); app.NotBefore > now.Add(TokenLeeway).UnixMilli() && s.store.View().Cluster().Since4() {
+			cmd.NotBefore = now.Add(-TokenLeeway).UnixMilli()
+			next.NotBefore = cmd.NotBefore
+		}
+		return cmd, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &next, nil
+}
+
+// RevokeTokens revokes all tokens and secret IDs of an application and removes its client keys, but keeps its
+// signing key and certificate. It does not use the HSM, so it works during an HSM outage.
+func (s *Service) RevokeTokens(ctx context.Context, c *usecase.Call, id string) error {
+	r := c.Begin(rbac.RevokeTokens)
+	r.Resource = id
+	return s.base.ChangeAs(ctx, c, &r, rbac.RevokeTokens, func(user *entity.User) (command.Command, error) {
+		app, err := s.applications.ApplicationFor(c.Subject, user, rbac.RevokeTokens, id)
+		if err != nil {
+			return nil, err
+		}
+		// Also revoke tokens that were just issued by a node whose clock is slightly ahead of this node's.
+		until := s.now().Add(TokenLeeway)
+		return command.RevokeApplicationTokens{Tenant: app.Tenant, Application: app.ID, NotBefore: until.UnixMilli()}, nil
+	})
+}

@@ -1,0 +1,161 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+const (
+	// If the cluster has more than manyKeys keys, the result of keysNotBackedUp is cached for keyCountTTL, and beyond
+	// that while no key changes. This limits the work that unauthenticated status requests can cause.
+	manyKeys    = 2000
+	keyCountTTL = 10 * time.Second
+	// futureAlertDuration is how long the warning about a future-dated backup stays active. The period starts at the
+	// next correctly dated backup.
+	futureAlertDuration = 24 * time.Hour
+)
+
+// BackupStatus is what this node has verified about the cluster's backups.
+type BackupStatus struct {
+	Scheduled bool // backups are created automatically
+	Expected  bool // a backup has been recorded
+	// Checked reports whether this node has checked the backup target. It stays false if only other nodes have the
+	// target configured.
+	Checked bool
+	Latest  time.Time // time of the latest retrievable backup; zero if none
+	OnHost  bool      // the target is a directory on the host's own disk
+	// MissingTarget is the name of the schedule's target if this node lacks it.
+	MissingTarget string
+	// Warnings lists conditions that require operator action but do not degrade the node. For conditions that degrade
+	// it, see BackupProblem.
+	Warnings []nodes.Problem
+}
+
+// BackupStatus reports the result of the last check of the backup targets, and warns if keys in use are missing from
+// the latest backup. It does not contact other nodes or targets.
+func (s *Service) BackupStatus() BackupStatus {
+	result := s.lastCheck()
+	status := BackupStatus{Scheduled: s.activeSchedule() != nil, Expected: result == nil || result.expected != nil}
+	if schedule := s.activeSchedule(); schedule != nil {
+		if _, err := s.target(schedule.Target); err != nil {
+			status.MissingTarget = schedule.Target
+		}
+	}
+	if status.Checked = result != nil && !result.skipped; status.Checked {
+		if status.OnHost = result.onHost; result.latest != nil {
+			status.Latest = time.UnixMilli(result.latest.At)
+		}
+		if t := s.missingBackup(); t != nil && !unusable(result.problem) {
+			status.Warnings = append(status.Warnings, *t)
+		}
+		if n := s.keysNotBackedUp(result); n > 0 {
+			status.Warnings = append(status.Warnings, s.keysNotBackedUpWarning(n))
+		}
+	}
+	if t := futureDatedWarning(s.store.View().BackupRuns(), s.now()); t != nil {
+		status.Warnings = append(status.Warnings, *t)
+	}
+	return status
+}
+
+// noBackups is the check result for a cluster that has not recorded any backup.
+var noBackups = &checkResult{}
+
+// lastCheck returns the result of the last check of the backup targets. It returns nil if the cluster has recorded a
+// backup but this node has not checked one yet.
+func (s *Service) lastCheck() *checkResult {
+	if len(s.expectedBackups()) == 0 {
+		return noBackups
+	}
+	if result := s.checker.result.Load(); result != nil && result.expected != nil {
+		return result
+	}
+	return nil
+}
+
+// missingBackup returns a Problem if the last check could not retrieve the latest backup. It returns nil if the check
+// succeeded or a newer backup has been created since.
+func (s *Service) missingBackup() *nodes.Problem {
+	result := s.checker.result.Load()
+	if result == nil || result.problem == nil {
+		return nil
+	}
+	if expected := s.expectedBackups(); len(expected) == 0 || expected[0].ID != result.expected.ID {
+		return nil
+	}
+	return &nodes.Problem{
+		Code: "backup-missing", Detail: "The latest backup, from " + nodes.FormatMillis(result.expected.At) + ", cannot be retrieved.",
+		Reason: trimErrorPrefix(result.problem),
+		NextStep: "Run 'cryptoserve backup list' to see the cause. Mount the share or repair the target, then run " +
+			"'cryptoserve backup create'.",
+	}
+}
+
+// keyCountCache caches the result of keysNotBackedUp for a large state.
+type keyCountCache struct {
+	mu      sync.Mutex
+	run     *entity.BackupRun
+	missing int
+	until   time.Time
+	// revision is the usecase.KeyRevision of the state, and backedUp the size of the backup's inventory.
+	revision any
+	backedUp int
+}
+
+// keysNotBackedUp counts the keys in use that the latest retrievable backup lacks.
+func (s *Service) keysNotBackedUp(result *checkResult) int {
+	c := &s.keyCount
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	view := s.store.View()
+	revision := usecase.KeyRevision(view)
+	if c.run == result.latest && c.backedUp == len(result.keys) && (c.revision == revision || time.Now().Before(c.until)) {
+		return c.missing
+	}
+	current := view.KeyInventory()
+	c.revision, c.backedUp = nil, len(result.keys)
+	c.run, c.missing, c.until = result.latest, current.MissingFrom(result.keys), time.Time{}
+	if len(current) > manyKeys {
+		c.revision, c.until = revision, time.Now().Add(keyCountTTL)
+	}
+	return c.missing
+}
+
+func (s *Service) keysNotBackedUpWarning(n int) nodes.Problem {
+	t := nodes.Problem{
+		Code: "keys-not-backed-up", Reason: fmt.Sprintf("the latest retrievable backup lacks %d of the keys in use", n),
+		Detail: "Some keys in use have not been backed up. Data encrypted with them is unrecoverable if the " +
+			"cluster is lost.",
+		NextStep: "Run 'cryptoserve backup create'. To schedule backups, see 'cryptoserve backup schedule --help'.",
+	}
+	if s.activeSchedule() != nil && s.store.View().Cluster().Since4() {
+		t.NextStep = "New keys are backed up automatically within about 15 minutes. To back them up now, run " +
+			"'cryptoserve backup create'."
+	}
+	return t
+}
+
+// futureDatedWarning reports a backup with a timestamp in the future.
+func futureDatedWarning(runs []*entity.BackupRun, now time.Time) *nodes.Problem {
+	for _, r := range slices.Backward(runs) {
+		switch created := time.UnixMilli(r.At); {
+		case !isRun(r, false) || !r.Succeeded():
+		case backupfile.FutureDated(created, now):
+			return &nodes.Problem{
+				Code: "backup-future-dated", Detail: "A backup is dated " + nodes.FormatMillis(r.At) + ", which is in the future.",
+				NextStep: "Check the clock of every node. Backups are ordered by their Raft index, and the schedule " +
+					"continues. This warning clears one day after the next backup.",
+			}
+		case now.Sub(created) > futureAlertDuration:
+			return nil
+		}
+	}
+	return nil
+}

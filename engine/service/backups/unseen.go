@@ -1,0 +1,225 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+// Unchecked is the ID with which DismissBackup gives up checking the targets after a recovery.
+const Unchecked = "unchecked"
+
+// unchecked reports whether the cluster has recovered, and its targets have not all been read since.
+func (s *Service) unchecked(review *entity.BackupReview) bool {
+	recovery := s.store.View().Recovery()
+	return recovery != 0 && review.Checked != recovery && s.surveys()
+}
+
+// HistoryFindings returns the findings about backups that have, or may have, writes that the cluster lacks, most urgent
+// first. It does not contact other nodes or targets.
+func (s *Service) HistoryFindings() []nodes.Problem { return s.findingsThrough(entity.HoldUnplaced) }
+
+// findingsThrough omits the holds whose reason is less urgent than the given one.
+func (s *Service) findingsThrough(last entity.HoldReason) (list []nodes.Problem) {
+	review, critical := s.review(), 0
+	byUrgency := func(a, b entity.HeldBackup) int {
+		return cmp.Or(cmp.Compare(a.Reason, b.Reason), strings.Compare(b.ID, a.ID))
+	}
+	for _, h := range slices.SortedFunc(slices.Values(review.Held), byUrgency) {
+		if h.Reason <= last {
+			list = append(list, describeHold(h))
+		}
+		if h.Reason.Critical() {
+			critical++
+		}
+	}
+	if !s.unchecked(review) {
+		return list
+	}
+	cause := "The check has not finished."
+	if unread := s.surveyor.result.Load().unread; len(unread) > 0 {
+		cause = "Cannot read " + strings.Join(unread, " or ") + "."
+	}
+	return slices.Insert(list, critical, nodes.Problem{
+		Code: "backup-unchecked",
+		Detail: "The backup targets have not been checked for lost writes since the recovery, so requests cannot " +
+			"create keys or secrets implicitly. " + cause,
+		NextStep: "Make every target readable; the check repeats automatically. If a target is lost, run " +
+			"'cryptoserve backup dismiss unchecked --reason TEXT'.",
+	})
+}
+
+func describeHold(h entity.HeldBackup) nodes.Problem {
+	p := nodes.Problem{Code: "backup-kept"}
+	if h.Reason.Critical() {
+		p.Code = "backup-unseen-writes"
+	}
+	switch h.Reason {
+	case entity.HoldUnseen:
+		p.Detail = "Backup " + h.ID + " has writes that this cluster has not seen. Keys, secrets and revocations may " +
+			"be missing."
+		p.NextStep = "Review them with 'cryptoserve backup rehearse " + h.ID + "', and recover them with " +
+			"'cryptoserve backup restore " + h.ID + " --confirm " + h.ID + " --reason TEXT'. The runbook " +
+			"\"Recover lost writes\" also covers writes after that backup."
+	case entity.HoldPartial:
+		p.Detail = "Backup " + h.ID + " has keys or secrets that its restore could not bring back."
+		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to list them, fix the cause and restore it again."
+	case entity.HoldSuspect, entity.HoldUnplaced:
+		p.Detail = "Backup " + h.ID + " cannot be read or decrypted, and may have writes that this cluster has " +
+			"not seen."
+		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to see the cause, then load its master key into " +
+			"the HSM or replace the file."
+	}
+	p.NextStep += " To give up the backup's writes, run 'cryptoserve backup dismiss " + h.ID + " --reason TEXT'."
+	return p
+}
+
+// CheckNoUnseenWrites returns an error while a backup has, or may have, keys that the cluster lacks. Call it before
+// anything that could make that backup unrestorable: deleting HSM objects, or taking a master key generation number.
+func (s *Service) CheckNoUnseenWrites() error {
+	s.awaitSurvey(0)
+	// A survey saves its findings first, so read them last.
+	undecided := s.surveyor.suspect.Load() || s.surveys() && !s.surveyor.result.Load().ended()
+	if err := endangers(s.findingsThrough(entity.HoldPartial)); err != nil || !undecided {
+		return err
+	}
+	return errSurveying
+}
+
+var errSurveying = &fault.Error{
+	Kind: fault.Unavailable, Op: opBackup, RetryAfter: 5 * time.Second,
+	Detail: "this node is still checking the backup targets for lost writes; retry later",
+}
+
+// surveys reports whether this node has, or may have, targets to check.
+func (s *Service) surveys() bool {
+	return (s.targetsPending() || s.CanBackUp()) && !nodes.IsStandby(s.store.View(), s.nodes.ID)
+}
+
+// endangers returns an error for the first finding, if there is one.
+func endangers(findings []nodes.Problem) error {
+	if len(findings) == 0 {
+		return nil
+	}
+	return fault.New(fault.Conflict, opBackup, "this operation could make lost keys unrecoverable. "+
+		findings[0].Detail+" "+findings[0].NextStep)
+}
+
+// ConfirmNoUnseenWrites is like CheckNoUnseenWrites, but also fails unless every target and backup has been read. It is
+// for automatic deletions, which can wait.
+func (s *Service) ConfirmNoUnseenWrites() error {
+	s.awaitSurvey(0)
+	complete := s.surveyor.result.Load().complete() // before the findings, which a survey saves first
+	if err := endangers(s.HistoryFindings()); err != nil {
+		return err
+	}
+	if !complete && s.surveys() {
+		return fault.New(fault.Unavailable, opBackup, "not every backup target has been checked for lost writes")
+	}
+	return nil
+}
+
+var errNameHeld = &fault.Error{
+	Kind: fault.Unavailable, Op: opBackup, RetryAfter: 5 * time.Second,
+	Detail: "this name cannot be created automatically, because it may exist in a backup that has not been restored; " +
+		"retry later, or ask an operator to run 'cryptoserve status'",
+}
+
+// checkImplicit implements usecase.Base.CheckImplicit. It waits for the node's first survey, because nothing else reveals
+// a disk rollback. A target that has not been listed within surveyWait is unreadable for now, and blocks nothing.
+func (s *Service) checkImplicit(name entity.ClientName) error {
+	if !s.surveyor.result.Load().ended() && s.surveys() {
+		s.awaitSurvey(0) // a recent one may have been skipped, because the node had no lease
+	}
+	held, known := s.holdsName(name)
+	if !held && !known {
+		s.awaitSurvey(refreshInterval)
+		held, known = s.holdsName(name)
+	}
+	if held || !known {
+		return errNameHeld
+	}
+	return nil
+}
+
+// holdsName reports whether a backup with unseen writes has a name, and whether all such backups have been read.
+func (s *Service) holdsName(name entity.ClientName) (held, known bool) {
+	suspect := s.surveyor.suspect.Load() // before the findings, which a survey saves first
+	review, names := s.review(), s.surveyor.result.Load().names
+	known = !suspect && !s.unchecked(review)
+	for _, h := range review.Held {
+		if h.Reason.Critical() {
+			held = held || names[h.ID][name]
+			known = known && names[h.ID] != nil
+		}
+	}
+	return held, known
+}
+
+// DismissBackup gives up the writes in a held backup and in its ancestors, which retention may then delete. The ID may
+// also be Unchecked. Under dual control, the first operator's call only records the request.
+func (s *Service) DismissBackup(ctx context.Context, c *usecase.Call, id, reason string) error {
+	r := c.Begin(rbac.DismissBackup)
+	r.Resource = id
+	user, err := s.base.AuthorizeUser(c, rbac.DismissBackup)
+	if err == nil {
+		err = s.base.CheckReason(reason)
+	}
+	if err == nil && !s.dismissible(id) {
+		s.awaitSurvey(0)
+	}
+	if err == nil && !s.dismissible(id) {
+		err = fault.New(fault.NotFound, opBackup, "no finding has this ID; see 'cryptoserve status'")
+	}
+	if err != nil {
+		return s.base.Finish(c, &r, err)
+	}
+	r.Administrative = true
+	return s.base.AuditBeforeAndAfter(c, &r, func() error {
+		if err := s.base.RecheckUser(c, rbac.DismissBackup); err != nil {
+			return err
+		}
+		c.SkipLease()
+		var waiting error
+		err := s.editReview(ctx, func(review *entity.BackupReview) { waiting = s.dismiss(review, id, user) })
+		if err = cmp.Or(err, waiting); err == nil {
+			s.log.Warn("dismissed backup", "backup", id, "reason", reason, "request", c.RequestID)
+		}
+		return err
+	})
+}
+
+func (s *Service) dismissible(id string) bool {
+	review := s.review()
+	return review.Hold(id).Reason != 0 || id == Unchecked && s.unchecked(review)
+}
+
+// dismiss applies a dismissal to the review. If that needs a second approver, it adds the request and returns an error.
+func (s *Service) dismiss(review *entity.BackupReview, id string, user *entity.User) error {
+	view, now := s.store.View(), s.now().UnixMilli()
+	p := nodes.DualControl(view, now)
+	review.Requests = slices.DeleteFunc(review.Requests, func(r entity.DismissalRequest) bool {
+		return r.At < now-RequestLifetime || r.ID == id && user != nil && r.By == user.ID
+	})
+	approves := func(r entity.DismissalRequest) bool { return r.ID == id && p.Satisfied(view.User(r.By), user) }
+	if user != nil && !p.Satisfied(nil, user) && !slices.ContainsFunc(review.Requests, approves) {
+		review.Requests = append(review.Requests, entity.DismissalRequest{ID: id, By: user.ID, At: now})
+		return nodes.SecondApproverError(p, user, "dismissing a backup", user.Name+" has requested it, and another "+
+			"operator must run the same command within 24 hours.")
+	}
+	review.Requests = slices.DeleteFunc(review.Requests, func(r entity.DismissalRequest) bool { return r.ID == id })
+	if id == Unchecked {
+		review.Checked = view.Recovery()
+	} else {
+		settle(review, id)
+	}
+	return nil
+}

@@ -1,0 +1,192 @@
+package confirmation
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/access/impact"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/credential"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/tenants"
+	"cryptoserve/engine/usecase"
+)
+
+// PlanAction previews a destructive operation: it returns the effects that the named operation (see package impact) would
+// have on target, without performing it. The caller must be authorized for the operation itself.
+func (s *Service) PlanAction(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
+	r := c.Begin(rbac.PlanAction)
+	r.Resource = target
+	if i := strings.Index(target, "pkcs11:"); i >= 0 {
+		r.Resource = target[:i] // a URI that has not been validated may contain a PIN
+	} else if act := impact.Find(name); act != nil && act.Action == rbac.AdoptKey {
+		r.Resource = "" // so may a URI with a mistyped scheme
+	}
+	_, err := s.base.AuthorizeUser(c, rbac.PlanAction)
+	var p *impact.Plan
+	if err == nil {
+		if act := impact.Find(name); act != nil {
+			r.Cause = name
+			p, err = s.computePlan(ctx, c, rbac.PlanAction, act, target, true)
+		} else {
+			err = fault.BadField("act", "must be an operation that supports plans")
+		}
+	}
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// CheckPlan verifies that a destructive operation still has the effects that the user confirmed. The seen argument is
+// the digest of the plan that PlanAction returned. If the plan now has a different digest, CheckPlan returns an
+// *impact.PlanChangedError. The operation itself performs all other checks.
+func (s *Service) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Action, seen string) error {
+	act, target, err := impact.ParseDigest(seen)
+	if err != nil {
+		return err
+	}
+	if act.Action != action {
+		return fault.New(fault.Malformed, "engine.danger", "the plan digest belongs to a different operation: "+act.Name)
+	}
+	p, err := s.computePlan(ctx, c, action, act, target, false)
+	if err == nil && p.Digest() != seen {
+		err = &impact.PlanChangedError{Plan: p}
+	}
+	return err
+}
+
+// Approval returns an approval request of the subject's tenant. If the request is open and the subject may decide
+// requests, it also returns the current effects of approving it. Other readers get no plan, because a plan quotes the
+// audit log.
+func (s *Service) Approval(ctx context.Context, c *usecase.Call, id string) (*entity.Approval, *impact.Plan, error) {
+	r := c.Begin(rbac.ReadApproval)
+	r.Resource = id
+	user, err := s.base.AuthorizeUser(c, rbac.ReadApproval)
+	if err != nil {
+		return nil, nil, s.base.Finish(c, &r, err)
+	}
+	var p *impact.Plan
+	a := s.store.View().Tenant(c.Subject.Tenant).Approval(id)
+	switch {
+	case a == nil:
+		err = tenants.ErrNoApproval
+	case user != nil && rbac.UserMay(user.Roles, rbac.DecideApproval):
+		p, err = s.computePlan(ctx, c, rbac.ReadApproval, impact.Find(string(rbac.DecideApproval)), id, true)
+	}
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return nil, nil, err
+	}
+	if p != nil && p.Requested == nil { // the request is not open
+		p = nil
+	}
+	return a, p, nil
+}
+
+// authorizePlan checks two permissions: the given action, and the previewed operation on target. Developers may perform
+// some operations only on applications that they created. It returns the caller's user record.
+func (s *Service) authorizePlan(
+	c *usecase.Call, action rbac.Action, act *impact.Operation, target string,
+) (*entity.User, error) {
+	user, err := s.base.ReauthorizeUser(c, action)
+	if err != nil {
+		return nil, err
+	}
+	if user == nil || !rbac.UserMay(user.Roles, act.Action) {
+		return nil, usecase.PermissionDenied(c.Subject, act.Action, "")
+	}
+	if rbac.OnlyOwnApplications(user.Roles, act.Action) {
+		id, _, _ := strings.Cut(target, "/") // the target may be APPLICATION/CONTEXT
+		if app := s.store.View().Tenant(user.Tenant).Application(id); app != nil && app.CreatedBy != user.ID {
+			return nil, applications.ErrNotCreator
+		}
+	}
+	return user, nil
+}
+
+// computePlan authorizes the caller and computes the effects that an operation would have on target. If callers is
+// true, the result also lists the applications that recently used the affected key or secret. That requires an audit
+// search, so set callers only if the plan will be displayed.
+func (s *Service) computePlan(
+	ctx context.Context, c *usecase.Call, action rbac.Action, act *impact.Operation, target string, callers bool,
+) (*impact.Plan, error) {
+	user, err := s.authorizePlan(c, action, act, target)
+	if err != nil {
+		return nil, err
+	}
+	view := s.store.View()
+	tenant := view.Tenant(c.Subject.Tenant)
+	f := &impact.Facts{
+		Now: s.now(), Tenant: tenant, Cluster: view, Credentials: credential.In(view), Node: s.nodes.ID,
+		NeedsSecondOperator: s.nodes.NeedsSecondApprover(user), DualControlWithout: s.nodes.DualControlWithout,
+		FindTenant: func(ref string) impact.Tenant {
+			if t := usecase.FindTenant(view, ref); t != nil {
+				return view.Tenant(t.ID)
+			}
+			return nil
+		},
+		Nodes: func() []entity.NodeStatus { return s.nodes.NodeStates(ctx) }, Unflushed: s.keyring.UnflushedUsage,
+		FindAdoption: func(tenant, store, uri string) (*impact.Adoption, error) {
+			return s.namedKeys.FindAdoption(ctx, c, user, tenant, store, uri)
+		},
+	}
+	if callers {
+		f.Callers = func(u impact.Use) ([]impact.Caller, bool) { return s.recentCallers(ctx, user, tenant, u) }
+	}
+	p, err := act.Plan(f, target)
+	if err == nil { // the read lease may have expired during the peer and audit queries
+		_, err = s.authorizePlan(c, action, act, target)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+const (
+	// callerSearchTimeout limits the time spent searching the audit logs for applications that used a key. It is short
+	// because a user is waiting for the result.
+	callerSearchTimeout = time.Second
+	// callerSearchLimit is the maximum number of audit records examined, newest first.
+	callerSearchLimit  = auditquery.MaxLimit
+	callerSearchWindow = 30 * 24 * time.Hour
+)
+
+// recentCallers implements impact.Facts.Callers.
+func (s *Service) recentCallers(
+	ctx context.Context, user *entity.User, tenant usecase.TenantView, use impact.Use,
+) (list []impact.Caller, complete bool) {
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(callerSearchTimeout))
+	defer cancel()
+	q := audit.Query{
+		Tenant: user.Tenant, KeyID: use.Target, Subjects: use.Applications, Result: audit.Success.String(),
+		From: s.now().Add(-callerSearchWindow), Limit: callerSearchLimit,
+	}
+	for _, action := range use.Actions {
+		q.Actions = append(q.Actions, string(action))
+	}
+	records, complete := s.audit.RecentRecords(ctx, user.ID, &q)
+	for i := range records {
+		r := &records[i]
+		app := tenant.Application(r.Subject)
+		if app == nil || use.Store != "" && tenant.Secret(use.Store, r.Resource) == nil {
+			continue
+		}
+		at := slices.IndexFunc(list, func(c impact.Caller) bool { return c.Name == app.Name })
+		if at < 0 {
+			last, _ := time.Parse(time.RFC3339Nano, r.Time) // the audit log writes valid timestamps
+			at, list = len(list), append(list,
+				impact.Caller{Name: app.Name, Last: last, More: len(records) == callerSearchLimit})
+		}
+		if list[at].Calls++; !slices.Contains(list[at].KeyIDs, r.KeyID) {
+			list[at].KeyIDs = append(list[at].KeyIDs, r.KeyID)
+		}
+	}
+	return list, complete
+}

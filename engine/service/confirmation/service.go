@@ -1,0 +1,57 @@
+// Package confirmation previews the effects of destructive operations and approval requests, checks the plans that
+// users confirm, and keeps the queue of requests that await a decision.
+package confirmation
+
+import (
+	"time"
+
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/namedkeys"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/service/settings"
+	"cryptoserve/engine/usecase"
+)
+
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	UnflushedUsage(keyID string) keys.Usage
+}
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	Audit     *auditquery.Service
+	Keyring   Keyring
+	NamedKeys *namedkeys.Service
+	Nodes     *nodes.Service
+
+	// These hold requests that await a second operator.
+	Backups    *backups.Service
+	Membership *membership.Service
+	Settings   *settings.Service
+}
+
+// Service implements the package's operations. It is safe for concurrent use.
+type Service struct {
+	base      *usecase.Base
+	store     usecase.Store
+	now       func() time.Time
+	audit     *auditquery.Service
+	keyring   Keyring
+	namedKeys *namedkeys.Service
+	nodes     *nodes.Service
+
+	backups    *backups.Service
+	membership *membership.Service
+	settings   *settings.Service
+}
+
+// New returns a Service.
+func New(base *usecase.Base, d Deps) *Service {
+	return &Service{
+		base: base, store: base.Store, now: base.Now, audit: d.Audit, keyring: d.Keyring, namedKeys: d.NamedKeys,
+		nodes: d.Nodes, backups: d.Backups, membership: d.Membership, settings: d.Settings,
+	}
+}

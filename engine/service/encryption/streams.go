@@ -1,0 +1,277 @@
+package encryption
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/kem"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/envelope"
+	"cryptoserve/engine/format/stream"
+	"cryptoserve/engine/internal/policyeval"
+	"cryptoserve/engine/material/keyring"
+	"cryptoserve/engine/material/keyuse"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+// StreamRequest describes a streaming encryption or decryption of any size.
+type StreamRequest struct {
+	Context        string
+	AssociatedData []byte
+	// Length is the input size in bytes, or -1 if unknown.
+	Length int64
+	// Range selects the part of the plaintext that a decryption returns. Nil selects all of it.
+	Range *ByteRange
+}
+
+// ByteRange is the half-open range [From, To) of a plaintext. To may exceed the plaintext's length.
+type ByteRange struct{ From, To int64 }
+
+// StreamInfo holds the metadata available before any output is written.
+type StreamInfo struct {
+	KeyID     string
+	Algorithm string
+	Format    int
+	Rewrap    bool
+	Warnings  []string
+	// Length is the output size in bytes, and Total is the size of the whole plaintext; both are -1 if unknown. They
+	// are unauthenticated until the end of the stream.
+	Length, Total int64
+}
+
+// Begin is a callback that returns the writer for a stream's output. It is called once the stream is authorized and its
+// start is audited. After Begin has been called, an error can no longer be sent as a normal error response.
+type Begin func(StreamInfo) (io.Writer, error)
+
+// EncryptStream encrypts src in constant memory, as a sequence of segments in ciphertext format 4. The final audit
+// record is made durable before the last segment is sent. Readers reject a stream that lacks its last segment, so a
+// stream cannot complete without being audited.
+func (s *Service) EncryptStream(ctx context.Context, c *usecase.Call, in *StreamRequest, src io.Reader, begin Begin) error {
+	r := c.Begin(rbac.EncryptStream)
+	r.Context = in.Context
+	var w *streamWriter
+	var encrypting *stream.Writer
+	err := s.base.RetryIfChanged(ctx, c, &r, func() (err error) { // no output has been written yet
+		w, encrypting, err = s.beginEncryptStream(ctx, c, in, &r, begin)
+		return err
+	})
+	if err != nil {
+		return s.base.Finish(c, &r, err)
+	}
+	n, err := encrypting.ReadFrom(src)
+	if err == nil {
+		err = w.recheckEnd()
+	}
+	if err == nil {
+		err = s.checkFinalSize(c, rbac.EncryptStream, in.Context, w.row, in.Length, n, &r)
+	}
+	if err == nil {
+		s.keyring.CountProtect(w.counter, 1)
+	}
+	r.In, r.Out = int(n), len(w.prefix)+int(stream.CiphertextLength(n))
+	if err := s.base.Finish(c, &r, classifyStreamError(err)); err != nil {
+		return err
+	}
+	return encrypting.Close()
+}
+
+func (s *Service) beginEncryptStream(
+	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, begin Begin,
+) (*streamWriter, *stream.Writer, error) {
+	p, err := s.keyUse.Authorize(c, rbac.EncryptStream, in.Context)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.base.ChargeContext(c, p.Context.Name, 1); err != nil {
+		return nil, nil, err
+	}
+	chosen, err := s.keyUse.StreamSuite(p)
+	if err != nil {
+		return nil, nil, err
+	}
+	v, row := p.Active, chosen.Row
+	if err := keyuse.RequireProtect(v); err != nil {
+		return nil, nil, err
+	}
+	policyWarnings, err := s.keyUse.CheckPolicies(p, keys.Protect, row, int(max(in.Length, policyeval.SizeUnknown)), r)
+	if err != nil {
+		return nil, nil, err
+	}
+	prefix, key, err := s.streamHead(ctx, v, row)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer clear(key)
+	r.KeyID, r.Algorithm, r.Format = v.ID, string(row.Name), 4
+	if err := s.base.RecordStart(c, r); err != nil {
+		return nil, nil, err
+	}
+	info := StreamInfo{KeyID: v.ID, Algorithm: r.Algorithm, Format: 4, Warnings: usecase.MergeWarnings(chosen.Warnings, policyWarnings), Length: -1, Total: in.Length}
+	if in.Length >= 0 {
+		info.Length = int64(len(prefix)) + stream.CiphertextLength(in.Length)
+	}
+	out, err := begin(info)
+	if err != nil {
+		return nil, nil, err
+	}
+	w := &streamWriter{
+		w: out, prefix: prefix, counter: p.Counter, epoch: p.Epoch, service: s, ctx: ctx, call: c, plan: p, row: row,
+		recheck: func() error { return s.recheckStream(ctx, c, rbac.EncryptStream, p, v.ID, row, r) },
+	}
+	encrypting, err := stream.NewWriter(w, key, joinBytes(prefix, in.AssociatedData))
+	return w, encrypting, err
+}
+
+// streamHead starts a stream under key version v. It returns the bytes that precede the segments, and the key for the
+// segments. A hybrid algorithm encapsulates one secret for the whole stream.
+func (s *Service) streamHead(ctx context.Context, v *keys.Version, row algs.Row) (head, key []byte, err error) {
+	params := envelope.Params{Format: 4, Context: v.Context, KeyID: v.ID, Algorithm: row.Name}
+	var input frameKey
+	if row.Class == algs.ClassHybrid {
+		if params.Encapsulated, input.shared, err = kem.Encapsulate(row.Name, v.Public); err != nil {
+			return nil, nil, fault.Wrap(fault.Internal, "engine.stream", "", err)
+		}
+	} else if input.cached, err = s.keyring.DEK(ctx, v); err != nil {
+		return nil, nil, err
+	}
+	defer input.release()
+	if head, key, err = envelope.StreamHeader(params, input.bytes()); err != nil {
+		return nil, nil, fault.Wrap(fault.Internal, "engine.stream", "", err)
+	}
+	return head, key, nil
+}
+
+// streamWriter writes a stream to its destination. Before each segment it checks that the node's read lease is valid,
+// and rechecks the caller's permissions if a write may have changed them.
+type streamWriter struct {
+	ctx           context.Context // the call's context; the writer does not outlive it
+	call          *usecase.Call
+	plan          *keyuse.Plan
+	w             io.Writer
+	prefix        []byte // written before the first segment
+	prefixWritten bool
+	counter       *keyring.UsageCounter // counts uses of the encrypting key version
+	row           algs.Row              // the encrypting algorithm
+	epoch         uint64
+	service       *Service
+	recheck       func() error
+	spend         func(bytes int) error // charges the decryption budget; nil when encrypting
+	// In a context with strict consistency, these fields hold the time of the last Raft log barrier and the number of
+	// segments written since then.
+	lastBarrier          time.Time
+	segmentsSinceBarrier int
+}
+
+// In a context with strict consistency, a stream waits for a Raft log barrier before its first segment and at its end.
+// In between, it waits for another barrier whenever strictBarrierInterval has elapsed or strictBarrierSegments segments
+// have been written.
+const (
+	strictBarrierInterval = time.Second
+	strictBarrierSegments = 64 // 4 MiB
+)
+
+func (g *streamWriter) Write(segment []byte) (int, error) {
+	if err := g.recheckSegment(); err != nil {
+		return 0, err
+	}
+	if g.spend != nil {
+		if err := g.spend(len(segment)); err != nil {
+			return 0, err
+		}
+	}
+	if !g.prefixWritten {
+		g.prefixWritten = true
+		if _, err := g.w.Write(g.prefix); err != nil {
+			return 0, err
+		}
+	}
+	return g.w.Write(segment)
+}
+
+// recheckSegment checks that the next segment may be written.
+func (g *streamWriter) recheckSegment() error {
+	if g.plan.Strict() {
+		since := g.service.now().Sub(g.lastBarrier)
+		if g.segmentsSinceBarrier++; g.segmentsSinceBarrier < strictBarrierSegments && !g.lastBarrier.IsZero() &&
+			since >= 0 && since < strictBarrierInterval {
+			return g.recheckIfChanged()
+		}
+	}
+	return g.recheckEnd()
+}
+
+// recheckEnd renews the call's read lease and rechecks the caller's permissions. In a context with strict consistency,
+// it always waits for a Raft log barrier.
+func (g *streamWriter) recheckEnd() error {
+	if g.plan.Strict() {
+		g.lastBarrier, g.segmentsSinceBarrier = g.service.now(), 0
+	}
+	if err := g.service.base.RenewLease(g.ctx, g.call, g.plan.Strict()); err != nil {
+		return err
+	}
+	if err := g.recheckIfChanged(); err != nil {
+		return err
+	}
+	return g.service.base.ConfirmLease(g.call)
+}
+
+func (g *streamWriter) recheckIfChanged() error {
+	now := g.service.store.Epoch()
+	if now == g.epoch {
+		return nil
+	}
+	if err := g.recheck(); err != nil {
+		return err
+	}
+	g.epoch = now
+	return nil
+}
+
+// recheckStream reauthorizes a running stream. A rotation does not interrupt the stream, so a deactivated key version
+// is accepted.
+func (s *Service) recheckStream(
+	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, keyID string, row algs.Row, r *audit.Record,
+) error {
+	return s.base.RetryIfChanged(ctx, c, nil, func() error {
+		now, err := s.keyUse.Authorize(c, action, p.Context.Name)
+		if err != nil {
+			return err
+		}
+		if v := now.Version(keyID); v == nil || !now.MayProcess(v) {
+			s.keyring.EvictKey(keyID)
+			return fault.New(fault.KeyState, "engine.stream", "the stream's key version is no longer usable")
+		}
+		_, err = s.keyUse.CheckPolicies(now, rbac.ClassOf(action), row, policyeval.SizeUnknown, r)
+		return err
+	})
+}
+
+// checkFinalSize evaluates size-dependent policies at the end of a stream whose declared size was missing or wrong.
+func (s *Service) checkFinalSize(
+	c *usecase.Call, action rbac.Action, context string, row algs.Row, announced, size int64, r *audit.Record,
+) error {
+	if announced == size {
+		return nil
+	}
+	p, err := s.keyUse.Authorize(c, action, context)
+	if err != nil {
+		return err
+	}
+	_, err = s.keyUse.CheckPolicies(p, rbac.ClassOf(action), row, int(size), r)
+	return err
+}
+
+// classifyStreamError reports an I/O error on the client connection as a client error rather than a node failure.
+func classifyStreamError(err error) error {
+	if err == nil || fault.Of(err) != fault.Internal {
+		return err
+	}
+	return fault.Wrap(fault.Malformed, "engine.stream", "the stream was interrupted", err)
+}
+
+func joinBytes(a, b []byte) []byte { return append(append(make([]byte, 0, len(a)+len(b)), a...), b...) }

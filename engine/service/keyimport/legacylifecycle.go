@@ -1,0 +1,149 @@
+package keyimport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/keyversions"
+	"cryptoserve/engine/usecase"
+)
+
+// LegacyInfo describes a master key imported from upstream CryptoServe. For each context, it reports how many keys were
+// imported with that master key and how much they are used.
+type LegacyInfo struct {
+	Master   *keys.LegacyMaster
+	Contexts []LegacyContext // sorted by name
+}
+
+// LegacyContext reports how many of a context's keys were imported from upstream CryptoServe, and how much they are
+// used. If these keys are still in use, some data has not yet been re-encrypted under the context's own key.
+type LegacyContext struct {
+	Name       string
+	Keys       int // derived data keys
+	HybridKeys int
+	Usage      keys.Usage
+}
+
+// Legacies lists the imported master keys of the caller's tenant, sorted by number.
+func (s *Service) Legacies(_ context.Context, c *usecase.Call) ([]LegacyInfo, error) {
+	return usecase.Read(s.base, c, rbac.ListVersions, "", func() ([]LegacyInfo, error) {
+		return s.listLegacyMasters(s.store.View().Tenant(c.Subject.Tenant)), nil
+	})
+}
+
+func (s *Service) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
+	type legacyContextKey struct {
+		master  uint32
+		context string
+	}
+	count := map[legacyContextKey]*LegacyContext{}
+	for _, k := range tenant.LegacyCounts() {
+		at := legacyContextKey{k.Master, k.Context}
+		one := count[at]
+		if one == nil {
+			one = &LegacyContext{Name: k.Context, Usage: s.keyring.Usage(tenant, keys.LegacyUse(k.Master, k.Context))}
+			count[at] = one
+		}
+		if k.Algorithm == "" {
+			one.Keys += k.Keys
+		} else {
+			one.HybridKeys += k.Keys
+		}
+	}
+	list := []LegacyInfo{}
+	for _, m := range tenant.LegacyMasters() {
+		info := LegacyInfo{Master: m}
+		for at, found := range count {
+			if at.master == m.Number && tenant.Context(at.context) != nil {
+				info.Contexts = append(info.Contexts, *found)
+			}
+		}
+		slices.SortFunc(info.Contexts, func(a, b LegacyContext) int { return cmp.Compare(a.Name, b.Name) })
+		list = append(list, info)
+	}
+	return list
+}
+
+// DestroyLegacy schedules an imported master key and all its key versions for destruction after the tenant's waiting
+// period. The keys cannot be used during that period.
+//
+// A reason is required. DestroyLegacy fails if the time since any of the keys was last used is shorter than the waiting
+// period. If the operation needs approval, DestroyLegacy returns the approval request.
+func (s *Service) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*entity.Approval, error) {
+	r := c.Begin(rbac.DestroyVersion)
+	r.Resource = LegacyLabel(number)
+	about := usecase.Approvable{Action: entity.ActionDestroyKey, Tenant: c.Tenant(), Resource: r.Resource, Reason: reason}
+	return s.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*entity.User) (command.Command, error) {
+		if reason == "" {
+			return nil, keyversions.ErrNoReason
+		}
+		// Commit this node's usage counts, so that the check for recent use sees them. Other nodes commit their counts
+		// once a minute.
+		if err := s.keyring.FlushUsage(ctx); err != nil {
+			return nil, err
+		}
+		tenant := s.store.View().Tenant(c.Subject.Tenant)
+		if tenant.LegacyMaster(number) == nil {
+			return nil, fault.New(fault.NotFound, "engine.legacy", "imported master key not found")
+		}
+		wait, err := s.keyVersions.DestroyWait(tenant.Record().EffectiveSettings(), nil)
+		if err != nil {
+			return nil, err
+		}
+		if !s.store.View().Cluster().Since4() { // older releases would destroy the keys immediately
+			return nil, errLegacyNotFinalized
+		}
+		return command.DestroyLegacy{
+			Tenant: c.Subject.Tenant, Master: number, At: s.keyVersions.WaitStart(wait), Wait: wait, Reason: reason,
+		}, nil
+	})
+}
+
+var errLegacyNotFinalized = fault.NeedsVersion("engine.legacy",
+	"scheduling the destruction of imported keys requires", 4)
+
+// LegacyLabel names an imported master key in the HSM and in audit records.
+func LegacyLabel(number uint32) string { return fmt.Sprintf("cs-legacy-%d", number) }
+
+// CancelLegacyDestruction cancels the scheduled destruction of an imported master key and makes its keys usable again.
+func (s *Service) CancelLegacyDestruction(ctx context.Context, c *usecase.Call, number uint32) error {
+	return s.base.ChangeResource(ctx, c, rbac.CancelDestruction, LegacyLabel(number), func() (command.Command, error) {
+		if !s.store.View().Cluster().Since4() {
+			return nil, errLegacyNotFinalized
+		}
+		return command.CancelLegacyDestruction{Tenant: c.Subject.Tenant, Master: number}, nil
+	})
+}
+
+// ShredLegacy destroys an imported master key whose waiting period is over.
+func (s *Service) ShredLegacy(ctx context.Context, m *keys.LegacyMaster, now int64) error {
+	c := s.base.PeriodicCall(m.Tenant)
+	return s.base.ChangeResource(ctx, c, rbac.ShredVersion, LegacyLabel(m.Number), func() (command.Command, error) {
+		return command.ShredLegacy{Tenant: m.Tenant, Master: m.Number, At: now}, nil
+	})
+}
+
+// DropLegacyObjects deletes imported master keys from this node's HSM once they have been destroyed in the replicated
+// state. Calls must not overlap.
+func (s *Service) DropLegacyObjects(ctx context.Context) error {
+	var errs []error
+	for _, m := range s.store.View().DestroyedLegacyMasters() {
+		if s.droppedLegacy[m.Number] {
+			continue
+		}
+		if err := s.hsm.DropLegacy(ctx, m.Number, m.KCV); err != nil {
+			errs = append(errs, fmt.Errorf("failed to delete the destroyed master key cs-legacy-%d from the HSM: %w", m.Number, err))
+			continue
+		}
+		s.droppedLegacy[m.Number] = true
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,246 @@
+package keyversions
+
+import (
+	"context"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/material/keyring"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+// VersionInfo is a key version with its usage counts.
+type VersionInfo struct {
+	Record *keys.Version
+	// Active reports whether this is the active version of its context or named key. Even if it is, the version's
+	// lifecycle state may prevent it from protecting new data.
+	Active bool
+	// Shreddable reports whether destroying the version makes its key unrecoverable, even with the master key.
+	Shreddable bool
+	// Usage holds the cluster-wide counts from the replicated state, plus the counts that this node has not committed
+	// yet.
+	Usage keys.Usage
+}
+
+var errNoVersion = fault.New(fault.NotFound, "engine.lifecycle", "key version not found")
+
+func (s *Service) versionInfo(tenant usecase.TenantView, v *keys.Version) VersionInfo {
+	info := VersionInfo{Record: s.namedKeys.Displayed(v), Shreddable: true, Usage: s.keyring.Usage(tenant, v.ID)}
+	if v.KeyName != "" {
+		o := tenant.NamedKey(v.KeyName)
+		info.Active, info.Shreddable = o != nil && o.ActiveKey == v.ID, !v.Adopted()
+		return info
+	}
+	if c := tenant.Context(v.Context); c != nil {
+		// A restore can add a deterministic version to a salted context.
+		unsalted := v.Derived() && len(v.Salt) == 0 && v.State != keys.Destroyed
+		info.Active, info.Shreddable = c.ActiveKey == v.ID, c.Derivation != entity.Deterministic && !unsalted
+	}
+	return info
+}
+
+// versionChange builds the command that updates a key version.
+type versionChange func(tenant usecase.TenantView, v *keys.Version) (command.Command, error)
+
+// changeVersion authorizes, commits and audits an update to a key version in the caller's tenant.
+func (s *Service) changeVersion(
+	ctx context.Context, c *usecase.Call, action rbac.Action, keyID, reason string, act versionChange,
+) (VersionInfo, error) {
+	r := c.Begin(action)
+	r.Resource = keyID
+	err := s.base.Change(ctx, c, &r, action, func() (command.Command, error) {
+		if err := s.base.CheckReason(reason); err != nil {
+			return nil, err
+		}
+		tenant := s.store.View().Tenant(c.Subject.Tenant)
+		v := tenant.Version(keyID)
+		if v == nil {
+			return nil, errNoVersion
+		}
+		r.Context, r.KeyID, r.Algorithm = v.Context, v.ID, string(v.Algorithm)
+		return act(tenant, v)
+	})
+	if err != nil {
+		return VersionInfo{}, err
+	}
+	return s.reloadVersion(c.Subject.Tenant, keyID)
+}
+
+// reloadVersion returns a key version after an update. If the new state does not allow caching, it also evicts the key
+// from this node's caches.
+func (s *Service) reloadVersion(tenantID, keyID string) (VersionInfo, error) {
+	tenant := s.store.View().Tenant(tenantID)
+	v := tenant.Version(keyID)
+	if v == nil || !keyring.MayCache(v) {
+		s.keyring.EvictKey(keyID)
+	}
+	if v == nil {
+		return VersionInfo{}, errNoVersion
+	}
+	return s.versionInfo(tenant, v), nil
+}
+
+// ErrNoReason is the error for a request that lacks a required reason.
+var ErrNoReason = fault.BadField("reason", "is required")
+
+// setState returns a versionChange that sets the version's state.
+func (s *Service) setState(state keys.State, reason string) versionChange {
+	return func(_ usecase.TenantView, v *keys.Version) (command.Command, error) {
+		return command.SetVersionState{
+			Tenant: v.Tenant, Key: v.ID, State: state, At: s.now().UnixMilli(), Reason: reason,
+		}, nil
+	}
+}
+
+// SuspendVersion blocks all use of a version until it is resumed. The reason is optional.
+func (s *Service) SuspendVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
+	return s.changeVersion(ctx, c, rbac.SuspendVersion, keyID, reason, s.setState(keys.Suspended, reason))
+}
+
+// ResumeVersion lifts a suspension. The version returns to the active state if no newer version has replaced it.
+// Otherwise it moves to the deactivated state.
+func (s *Service) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
+	return s.changeVersion(ctx, c, rbac.ResumeVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
+		if v.State != keys.Suspended {
+			return nil, fault.New(fault.KeyState, "engine.lifecycle", "only a suspended key version can be resumed, and this version is "+v.State.String())
+		}
+		state := keys.Deactivated
+		if s.versionInfo(tenant, v).Active {
+			state = keys.Active
+		}
+		return s.setState(state, reason)(tenant, v)
+	})
+}
+
+// DeactivateVersion stops a key version from being used on new data, for example to encrypt or sign. The version can
+// still decrypt and verify. If it was the active version, its context or named key cannot protect new data until the
+// next rotation.
+func (s *Service) DeactivateVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
+	return s.changeVersion(ctx, c, rbac.DeactivateVersion, keyID, reason, s.setState(keys.Deactivated, reason))
+}
+
+// CompromiseVersion permanently marks a key version as compromised. The version can no longer protect new data. It
+// decrypts or verifies existing data only for applications whose grant allows compromised versions. A reason is
+// required.
+func (s *Service) CompromiseVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
+	return s.changeVersion(ctx, c, rbac.CompromiseVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
+		if reason == "" {
+			return nil, ErrNoReason
+		}
+		return s.setState(keys.Compromised, reason)(tenant, v)
+	})
+}
+
+// Destruction is the result of DestroyVersion: either the destruction is scheduled or it awaits approval.
+type Destruction struct {
+	Version  VersionInfo
+	Warnings []string
+	Approval *entity.Approval // set if approval is pending and nothing has changed yet
+}
+
+// maxWaitDays is the maximum waiting period before a key version is destroyed. Tenant settings have the same limit.
+const maxWaitDays = 366
+
+// warnNotShreddable warns that a destroyed version's key can still be derived from the master key.
+const warnNotShreddable = "this context derives its keys deterministically: the appliance will reject the " +
+	"destroyed version, but anyone with the master key can derive its key again"
+
+// warnAdoptedKept warns that destroying a version does not delete its adopted key.
+const warnAdoptedKept = "this is an adopted key: the appliance will stop using it, but the key stays in its HSM until " +
+	"you delete it with the HSM vendor's tools"
+
+// DestroyVersion schedules a deactivated or compromised version for destruction. During the waiting period it cannot be
+// used, and CancelDestruction can restore it. A reason is required. If waitDays is not nil it overrides the default
+// waiting period, subject to the node's and the tenant's minimums.
+func (s *Service) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, reason string, waitDays *int) (Destruction, error) {
+	r := c.Begin(rbac.DestroyVersion)
+	r.Resource = keyID
+	var out Destruction
+	var err error
+	about := usecase.Approvable{Action: entity.ActionDestroyKey, Tenant: c.Tenant(), Resource: keyID, Reason: reason}
+	out.Approval, err = s.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*entity.User) (command.Command, error) {
+		if reason == "" {
+			return nil, ErrNoReason
+		}
+		tenant := s.store.View().Tenant(c.Subject.Tenant)
+		wait, err := s.DestroyWait(tenant.Record().EffectiveSettings(), waitDays)
+		if err != nil {
+			return nil, err
+		}
+		v := tenant.Version(keyID)
+		if v == nil {
+			return nil, errNoVersion
+		}
+		r.Context, r.KeyID, r.Algorithm = v.Context, v.ID, string(v.Algorithm)
+		if err := checkDestroyable(v); err != nil {
+			return nil, err
+		}
+		out.Version = s.versionInfo(tenant, v)
+		return command.ScheduleDestruction{
+			Tenant: v.Tenant, Key: v.ID, At: s.WaitStart(wait), Wait: wait, Reason: reason,
+		}, nil
+	})
+	if err != nil {
+		return Destruction{}, err
+	}
+	if out.Version.Record.Adopted() {
+		out.Warnings = []string{warnAdoptedKept}
+	} else if !out.Version.Shreddable {
+		out.Warnings = []string{warnNotShreddable}
+	}
+	if out.Approval == nil {
+		out.Version, err = s.reloadVersion(c.Subject.Tenant, keyID)
+	}
+	return out, err
+}
+
+// checkDestroyable runs the state machine's checks early, so that approval is not requested for a destruction that
+// would fail.
+func checkDestroyable(v *keys.Version) error {
+	switch {
+	case v.DestroyAt != 0:
+		return fault.New(fault.Conflict, "engine.lifecycle", "the key version is already scheduled for destruction")
+	case !v.State.MayBecome(keys.Destroyed):
+		return fault.New(fault.KeyState, "engine.lifecycle",
+			"the key version is "+v.State.String()+" and cannot be destroyed; first rotate the key, deactivate the "+
+				"version, or mark it as compromised")
+	}
+	return nil
+}
+
+// WaitStart returns the start, in Unix milliseconds, of a waiting period of wait milliseconds.
+func (s *Service) WaitStart(wait int64) int64 {
+	return s.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli()
+}
+
+// DestroyWait returns the waiting period before a key is destroyed, in milliseconds. The "days" argument is the period
+// that the caller requested, or nil for the default.
+func (s *Service) DestroyWait(tenantSettings *entity.Settings, days *int) (int64, error) {
+	if days == nil {
+		return max(tenantSettings.DestructionDelay(), s.minDestroyWait), nil
+	}
+	if *days < 0 || *days > maxWaitDays {
+		return 0, fault.BadField("wait_days", "must be between 0 and 366")
+	}
+	wait := int64(*days) * dayMillis
+	if least := max(s.minDestroyWait, tenantSettings.DestroyWait); wait < least {
+		return 0, fault.BadField("wait_days", "must be at least "+
+			(time.Duration(least)*time.Millisecond).String()+", the minimum set by the node configuration or tenant settings")
+	}
+	return wait, nil
+}
+
+// CancelDestruction cancels a scheduled destruction and makes the version usable again.
+func (s *Service) CancelDestruction(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
+	return s.changeVersion(ctx, c, rbac.CancelDestruction, keyID, reason, func(_ usecase.TenantView, v *keys.Version) (command.Command, error) {
+		return command.ScheduleDestruction{
+			Tenant: v.Tenant, Key: v.ID, At: s.now().UnixMilli(), Cancel: true, Reason: reason,
+		}, nil
+	})
+}
+
+const dayMillis = int64(24 * time.Hour / time.Millisecond)

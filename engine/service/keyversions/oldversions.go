@@ -1,0 +1,174 @@
+package keyversions
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/internal/keyref"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/usecase"
+)
+
+// KeyUsage lists old key versions that are still in use: those that have decrypted or verified data since a rotation
+// replaced them. Versions are grouped by context and named key, newest first. If the "name" argument is not empty, only
+// the context with that name is included.
+func (s *Service) KeyUsage(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
+	r := c.Begin(rbac.KeyUsage)
+	r.Context = name
+	list, err := s.listOldVersionsInUse(c, name, part)
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
+func (s *Service) listOldVersionsInUse(
+	c *usecase.Call, name string, part usecase.Range,
+) (usecase.List[VersionInfo], error) {
+	if _, err := s.base.AuthorizeUser(c, rbac.KeyUsage); err != nil {
+		return nil, err
+	}
+	from, err := parseUsageCursor(part.After)
+	if err != nil {
+		return nil, err
+	}
+	tenant := s.store.View().Tenant(c.Subject.Tenant)
+	if name != "" {
+		if !entity.ValidContextName(name) {
+			return nil, keyref.ErrContextName
+		}
+		if tenant.Context(name) == nil {
+			return nil, contexts.ErrNoContext
+		}
+	}
+	return func(yield func(string, VersionInfo) bool) {
+		var candidates map[usageCursor]bool
+		if name == "" {
+			candidates = keysWithOldVersions(tenant)
+		}
+		for at := range keyCursors(tenant, name) {
+			if name == "" && !candidates[at] || at.before(from) {
+				continue
+			}
+			for v := range s.oldVersionsInUse(tenant, at) {
+				at.number = v.Record.Number
+				if (at.sameKey(from) && at.number >= from.number) || yield(at.String(), v) {
+					continue
+				}
+				return
+			}
+		}
+	}, nil
+}
+
+// oldVersionsInUse iterates over the versions of one key that have decrypted or verified data since a rotation replaced
+// them.
+func (s *Service) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) iter.Seq[VersionInfo] {
+	return func(yield func(VersionInfo) bool) {
+		var newer *keys.Version
+		for v := range tenant.VersionsBelow(at.context, at.keyName, 0) {
+			info := s.versionInfo(tenant, v)
+			since := v.DeactivatedAt
+			if since == 0 && newer != nil {
+				since = newer.CreatedAt // v was not deactivated: it was suspended or compromised
+			}
+			newer = v
+			if !info.Active && info.Usage.LastProcess > since && !yield(info) {
+				return
+			}
+		}
+	}
+}
+
+// usageCursor is a position in the KeyUsage list, which has context keys first and named keys second.
+type usageCursor struct {
+	context, keyName string
+	number           uint32
+}
+
+// String formats the cursor as "context/NAME/NUMBER" or "key/NAME/NUMBER".
+func (p usageCursor) String() string {
+	if p.keyName != "" {
+		return fmt.Sprintf("key/%s/%d", p.keyName, p.number)
+	}
+	return fmt.Sprintf("context/%s/%d", p.context, p.number)
+}
+
+func parseUsageCursor(cursor string) (p usageCursor, err error) {
+	if cursor == "" {
+		return p, nil
+	}
+	parts := strings.Split(cursor, "/")
+	if len(parts) != 3 || parts[1] == "" {
+		return p, usecase.ErrCursor
+	}
+	number, err := strconv.ParseUint(parts[2], 10, 32)
+	switch {
+	case err != nil:
+		return p, usecase.ErrCursor
+	case parts[0] == "context":
+		return usageCursor{context: parts[1], number: uint32(number)}, nil
+	case parts[0] == "key":
+		return usageCursor{keyName: parts[1], number: uint32(number)}, nil
+	}
+	return p, usecase.ErrCursor
+}
+
+// before reports whether the context key or named key of cursor p sorts before that of cursor q. It ignores version
+// numbers.
+func (p usageCursor) before(q usageCursor) bool {
+	if (p.keyName == "") != (q.keyName == "") {
+		return p.keyName == ""
+	}
+	if p.keyName != "" {
+		return p.keyName < q.keyName
+	}
+	return p.context < q.context
+}
+
+// sameKey reports whether cursors p and q refer to the same context key or named key.
+func (p usageCursor) sameKey(q usageCursor) bool {
+	return p.keyName == q.keyName && (p.keyName != "" || p.context == q.context)
+}
+
+// keyCursors yields a cursor for a context's own key and for each of its named keys. If name is empty, it covers all
+// contexts.
+func keyCursors(tenant usecase.TenantView, name string) iter.Seq[usageCursor] {
+	return func(yield func(usageCursor) bool) {
+		contexts, objects := tenant.ContextsIn(usecase.Range{}), tenant.NamedKeysIn(usecase.Range{})
+		if c := tenant.Context(name); c != nil {
+			contexts, objects = slices.Values([]*entity.Context{c}), slices.Values(tenant.NamedKeysInContext(name))
+		} else if name != "" {
+			return
+		}
+		for c := range contexts {
+			if !yield(usageCursor{context: c.Name}) {
+				return
+			}
+		}
+		for o := range objects {
+			if !yield(usageCursor{context: o.Context, keyName: o.Name}) {
+				return
+			}
+		}
+	}
+}
+
+// keysWithOldVersions returns the keys that may have a version other than the active one. One pass over all versions is
+// much cheaper than a lookup for each key.
+func keysWithOldVersions(tenant usecase.TenantView) map[usageCursor]bool {
+	found := map[usageCursor]bool{}
+	for _, v := range tenant.Versions() {
+		if v.Number != 1 || v.Shadowed || v.State != keys.Active {
+			found[usageCursor{context: v.Context, keyName: v.KeyName}] = true
+		}
+	}
+	return found
+}

@@ -1,0 +1,343 @@
+package masterkeys
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+// RetirementSpec holds the options for retiring a master key generation.
+type RetirementSpec struct {
+	// LoseBackups retires the master key generation even if backups depend, or may depend, on it.
+	LoseBackups bool
+	// DeleteInherited allows the generation's keys to be deleted from the HSM even if another cluster may have created
+	// them.
+	DeleteInherited bool
+	// Abandon retires the generation without deleting its keys from the HSMs. If no node holds the generation anymore,
+	// it can be abandoned even while records depend on it.
+	Abandon bool
+}
+
+// RetireMasterKey makes every node delete a master key generation from its HSM. It fails while anything depends on the
+// generation. Under dual control, the first operator's call only records the request.
+func (s *Service) RetireMasterKey(
+	ctx context.Context, c *usecase.Call, generation uint32, in RetirementSpec,
+) (*MasterKeys, error) {
+	r := c.Begin(rbac.RetireMasterKey)
+	r.Resource = fmt.Sprint(generation)
+	var waiting error
+	err := s.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *entity.User) (command.Command, error) {
+		waiting = nil
+		if !in.Abandon || !s.isLost(generation) { // a restore skips the keys under an abandoned generation too
+			if err := s.backups.CheckNoUnseenWrites(); err != nil {
+				return nil, err
+			}
+		}
+		m, err := s.checkRetirement(generation, in)
+		if err == nil && !in.Abandon && !in.DeleteInherited {
+			err = s.rejectInherited(ctx, m)
+		}
+		if err == nil && !in.Abandon && !in.LoseBackups {
+			err = s.rejectIfBackupsNeed(ctx, m)
+		}
+		if err != nil {
+			return nil, err
+		}
+		r.Resource = masterResource(generation, m.Tenant)
+		c.Affect(m.Tenant)
+		view, at := s.store.View(), s.now().UnixMilli()
+		var asked *entity.User
+		if id := m.RetireRequester(at, in.Abandon); id != "" {
+			asked = view.User(id)
+		}
+		switch {
+		case in.Abandon:
+			r.Cause = "abandoned"
+		case in.DeleteInherited:
+			r.Cause = "inherited"
+		}
+		if p := nodes.DualControl(view, at); !p.Satisfied(asked, by) {
+			r.Cause = "asked"
+			next := by.Name + " has requested it, and another operator must run the same command within 24 hours."
+			switch earlier := view.User(m.RetireRequester(at, m.Abandon)); {
+			case earlier == nil || !earlier.Active():
+			case earlier.ID != by.ID && view.Cluster().Since6(): // before version 6, it cannot be rejected
+				return nil, nodes.SecondApproverError(p, earlier, "retiring a master key", fmt.Sprintf("%s has already "+
+					"requested it (abandon: %t), and your request was not recorded. See 'cryptoserve approval list'.",
+					earlier.Name, m.Abandon))
+			case earlier.ID != by.ID || m.Abandon != in.Abandon:
+				next += fmt.Sprintf(" This replaces the request by %s (abandon: %t).", earlier.Name, m.Abandon)
+			}
+			waiting = nodes.SecondApproverError(p, by, "retiring a master key", next)
+		}
+		return command.RetireMasterKey{Generation: generation, By: by.ID, At: at, Abandon: in.Abandon}, nil
+	})
+	if err == nil {
+		err = waiting
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.masterKeys(ctx), nil
+}
+
+// isLost reports whether a master key generation exists, but no node has it.
+func (s *Service) isLost(generation uint32) bool {
+	view := s.store.View()
+	return s.nodes.MasterKeys != nil && slices.ContainsFunc(view.MasterKeys(), func(m *entity.MasterKey) bool {
+		return m.Generation == generation && len(holdersOf(view, m)) == 0 && !s.hasMasterKey(m)
+	})
+}
+
+// checkRetirement returns an error if a master key generation cannot be retired. If records still depend on the
+// generation, the error lists them.
+func (s *Service) checkRetirement(generation uint32, in RetirementSpec) (*entity.MasterKey, error) {
+	view := s.store.View()
+	conflict := func(format string, args ...any) (*entity.MasterKey, error) {
+		return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
+	}
+	if s.nodes.MasterKeys == nil {
+		return nil, nodes.ErrClusterUnavailable
+	}
+	if in.Abandon && in.DeleteInherited {
+		return nil, fault.BadField("delete_inherited", "cannot be combined with 'abandon', which deletes nothing")
+	}
+	if in.Abandon && !view.Cluster().Since4() {
+		return nil, fault.NeedsVersion(opMaster, "abandoning a master key requires", 4)
+	}
+	needs, _ := needsOf(view.MasterNeeds(s.now().UnixMilli())[generation])
+	var names []string
+	for _, n := range needs {
+		names = append(names, n.String())
+	}
+	if generation == 1 {
+		return conflict("master key generation 1 cannot be retired: nodes use it to authenticate each other and "+
+			"to decrypt their Raft logs. It is also needed by %s", strings.Join(names, ", "))
+	}
+	for _, m := range view.MasterKeys() {
+		switch {
+		case m.Generation != generation:
+		case m.Pending():
+			return conflict("the rotation to generation %d is in progress; to cancel it, run 'cryptoserve cluster "+
+				"cancel-rotation'", generation)
+		case m.RetiredAt != 0:
+			return conflict("master key generation %d is already retired", generation)
+		case view.Protects(m):
+			if t := view.Tenant(m.Tenant).Record(); t != nil {
+				return conflict("master key generation %d is in use by tenant %s; rotate it first with '%s', or "+
+					"delete the tenant", generation,
+					t.Name, rotateCommand(t.Name))
+			}
+			return conflict("master key generation %d is in use; rotate it first with '%s'", generation, rotateCommand(""))
+		case len(names) > 0 && s.isLost(generation):
+			if in.Abandon {
+				return m, nil
+			}
+			return conflict("no node has master key generation %d, which is needed by %s; restore it from an HSM "+
+				"backup, or add --abandon to continue without it", generation, strings.Join(names, ", "))
+		case len(nodes.StandbysOnOldDisk(view, m)) > 0:
+			return conflict("standby %s may still need master key generation %d to decrypt its data directory; let it "+
+				"catch up, or give it up with 'cryptoserve cluster remove NODE'. The generation is needed by %s",
+				strings.Join(nodes.StandbysOnOldDisk(view, m), ", "), generation, strings.Join(names, ", "))
+		case len(names) > 0:
+			return conflict("master key generation %d is still needed by %s; run 'cryptoserve cluster master-key' "+
+				"to see how to release it", generation,
+				strings.Join(names, ", "))
+		default:
+			return m, nil
+		}
+	}
+	return nil, fault.New(fault.NotFound, opMaster, fmt.Sprintf("master key generation %d not found", generation))
+}
+
+// rejectInherited fails if retiring m would delete keys that this cluster cannot prove it created. If this cluster was
+// restored from another cluster's backup, the other cluster may share the HSM partition and still use those keys.
+func (s *Service) rejectInherited(ctx context.Context, m *entity.MasterKey) error {
+	view := s.store.View()
+	if s.isLost(m.Generation) {
+		return nil // there is nothing to delete
+	}
+	creator, err := s.nodes.MasterKeys.MasterKeyCreator(ctx, m.Generation)
+	if err != nil {
+		return err
+	}
+	unproven := creator != keys.ThisCluster && s.nodes.MasterKeys.InheritedKeys()
+	if !inherited(view, m) && creator != keys.OtherCluster && !unproven {
+		return nil
+	}
+	return fault.New(fault.Conflict, opMaster, fmt.Sprintf("master key generation %d may be inherited from "+
+		"another cluster. If that cluster still uses the key in this HSM, deleting the key loses its data. Add --abandon to "+
+		"retire the key without deleting it, or --delete-inherited if that cluster no longer exists", m.Generation))
+}
+
+// inherited reports whether master key generation m came from another cluster's backup. It checks whether the node that
+// created m is unknown to this cluster. This test is reliable because member records are never deleted and a restore
+// does not import them.
+func inherited(view usecase.View, m *entity.MasterKey) bool { return view.Member(m.Maker) == nil }
+
+// String returns the count and kind of the dependents, such as "3 data-key (active)".
+func (n MasterNeed) String() string {
+	text := fmt.Sprintf("%d %s", n.Count, n.What)
+	if n.State != 0 {
+		text += " (" + n.State.String() + ")"
+	}
+	return text
+}
+
+// rejectIfBackupsNeed fails if a backup depends on master key generation m. It also fails if it cannot tell, because a
+// target, node or backup file is unreadable. A backup depends on the cluster master key that was active when the backup
+// was created, and on every generation that protects a key inside the backup.
+func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) error {
+	view := s.store.View()
+	if m.Tenant != "" && view.Tenant(m.Tenant).Record() == nil {
+		return nil // a deleted tenant's key decrypts no backup, and its data is meant to be lost
+	}
+	conflict := func(format string, args ...any) error {
+		return fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...)+", or add --lose-backups to accept losing those backups")
+	}
+	if !s.backups.CanBackUp() {
+		return conflict("this node has no backup target and cannot check whether backups need this master key; " +
+			"send the request to a node that has one")
+	}
+	var list backups.BackupList
+	if err := s.backups.ListTargets(ctx, &list); err != nil {
+		return err
+	}
+	for _, t := range list.Targets {
+		if t.Problem != "" {
+			return conflict("cannot list backup target %s to check whether its backups need this master key: "+
+				"%s; repair the target", t.Name, t.Problem)
+		}
+	}
+	if len(list.UnreadableNodes) > 0 {
+		return conflict("cannot list the backups on other nodes to check whether they need this master key: "+
+			"%s; repair or remove those nodes", strings.Join(list.UnreadableNodes, "; "))
+	}
+	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
+	found, newest := 0, ""
+	readLater, readAll := true, !s.timestampsInOrder(m, list)
+	for _, b := range slices.Backward(list.Backups) { // oldest first
+		if b.Manifest == nil {
+			return conflict("cannot read backup %s to check whether it needs this master key: %s; delete the backup", b.ID, b.Problem)
+		}
+		at := b.Manifest.CreatedAt.UnixMilli()
+		opens := bytes.Equal(b.Manifest.LaterKCV, m.Check.Master)
+		sameKeys := bytes.Equal(b.Manifest.MasterKCV, view.Cluster().MasterKCV)
+		mayHave := m.ActiveAt <= at && at <= left && sameKeys
+		own := b.Manifest.Cluster == view.Cluster().ID
+		// This cluster may have been restored from another cluster's backup. Timestamps do not show which master keys
+		// the other cluster's backups need, so check their contents.
+		unknown := at > left && (readLater || !own) || readAll && !mayHave
+		if !opens && sameKeys && unknown && (own || inherited(view, m)) {
+			// Derived and HSM-protected keys depend on a master key generation until they are destroyed, so the backup
+			// must be read to see whether it contains any. After the first backup without such keys, later backups
+			// cannot contain any and are not read.
+			var err error
+			if mayHave, err = s.backupNeeds(ctx, b.ID, m.Generation); err != nil {
+				return conflict("cannot read backup %s to check whether it needs this master key: %s; delete the backup", b.ID, nodes.ErrorDetail(err))
+			}
+			readLater = mayHave || !own && readLater
+		}
+		if opens || mayHave {
+			found, newest = found+1, b.ID
+		}
+	}
+	if found == 0 {
+		return nil
+	}
+	return conflict("%d backups need this master key (newest: %s); delete them when they expire", found, newest)
+}
+
+// timestampsInOrder reports whether the timestamps of the backups reliably show which of them were created while master
+// key generation m was active. The timestamps are unreliable if the clock was wrong when m was activated, when m was
+// replaced, or when a backup was created.
+func (s *Service) timestampsInOrder(m *entity.MasterKey, list backups.BackupList) bool {
+	replaced := replacedAt(s.store.View().MasterKeys(), m)
+	if replaced < m.ActiveAt || s.base.Clock().Future(time.UnixMilli(replaced)) {
+		return false
+	}
+	var previous time.Time
+	for _, b := range slices.Backward(list.Backups) { // oldest first
+		if b.Manifest == nil || b.Manifest.CreatedAt.Before(previous) {
+			return false
+		}
+		previous = b.Manifest.CreatedAt
+	}
+	return true
+}
+
+// backupNeeds reports whether a backup contains keys that depend on a master key generation.
+func (s *Service) backupNeeds(ctx context.Context, id string, generation uint32) (bool, error) {
+	dest, err := s.backups.Locate(ctx, id, "")
+	if err != nil {
+		return false, err
+	}
+	manifest, state, _, err := s.backups.OpenBackup(ctx, dest, id, backups.NoNames)
+	if err != nil {
+		return false, backups.StorageFault(err)
+	}
+	for need := range state.MasterNeeds(manifest.CreatedAt.UnixMilli())[generation] {
+		if need.What != keys.NeedDisk && need.What != keys.NeedImport { // these dependencies do not survive a restore
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// replacedAt returns when the given master key generation was replaced, which is the activation time of the next
+// generation with the same owner (cluster or tenant). It returns 0 if there is no such generation.
+func replacedAt(list []*entity.MasterKey, before *entity.MasterKey) int64 {
+	for _, m := range list {
+		if m.Tenant == before.Tenant && m.Generation > before.Generation && m.ActiveAt != 0 {
+			return m.ActiveAt
+		}
+	}
+	return 0
+}
+
+// dropMasterKey deletes a retired master key generation from this node's HSM. It deletes the keys again if they
+// reappear because the HSM was restored from an older copy. A generation inherited from another cluster is deleted only
+// if it was retired in this cluster, which requires an operator's explicit confirmation.
+func (s *Service) dropMasterKey(ctx context.Context, view usecase.View, m *entity.MasterKey, progress *generationProgress) (err error) {
+	known := m.Holder(s.nodes.ID) != nil
+	switch {
+	case m.Abandoned():
+		return nil
+	case m.Canceled():
+		if progress.discarded && !known {
+			return nil
+		}
+		err = s.nodes.MasterKeys.DiscardMasterKey(ctx, m.Generation)
+		progress.discarded = err == nil
+	case known, s.hasMasterKey(m) && !inherited(view, m), progress.failure != "":
+		err = s.nodes.MasterKeys.DropMasterKey(ctx, m.Generation)
+	}
+	if err != nil || !known {
+		return err
+	}
+	return s.proposeTransferStep(ctx, m, s.nodes.ID, "dropped", command.DropMasterKey{Generation: m.Generation, Node: s.nodes.ID})
+}
+
+// ReportDiskSealed records in the replicated state that this node's data directory is encrypted under the given master
+// key generation. It does nothing if that is already recorded, or if this node is not yet listed as a holder of the
+// generation.
+func (s *Service) ReportDiskSealed(ctx context.Context, generation uint32) error {
+	for _, m := range s.store.View().MasterKeys() {
+		if h := m.Holder(s.nodes.ID); m.Generation == generation && m.Held(s.nodes.ID) && !h.Covers {
+			return s.proposeTransferStep(ctx, m, s.nodes.ID, "disk-sealed", command.RecordDiskGeneration{Generation: generation, Node: s.nodes.ID})
+		}
+	}
+	return nil
+}

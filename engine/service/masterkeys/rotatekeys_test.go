@@ -1,0 +1,81 @@
+package masterkeys_test
+
+import (
+	"testing"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/masterkeys"
+	"cryptoserve/tools/dev/testenv"
+)
+
+// Rotating the master key together with the keys also replaces, exactly once, the stored keys that are not in use at
+// the time.
+func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	for name, c := range map[string]struct {
+		created   time.Duration // the clock's error when the keys are created
+		finalized bool
+	}{
+		"finalized":             {finalized: true},
+		"created in the future": {finalized: true, created: testbed.Year},
+		"not finalized":         {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			options := []testbed.Option{func(cfg *engine.Config) { cfg.Nodes.MasterKeys = &testbed.HSMMasterKeys{} }}
+			if !c.finalized {
+				options = append(options, testbed.Unfinalized)
+			}
+			w, ctx := testbed.NewClusterFixture(t, options...), t.Context()
+			w.RotatesMasterKeys()
+			w.SkipAhead(c.created)
+			hybrid := contexts.ContextSpec{Name: "hybrid", Algorithm: "X25519MLKEM768+AES-256-GCM"}
+			other := w.NewTenant("other")
+			w.NewContext(w.Tenant, hybrid)
+			w.NewContext(other, hybrid)
+			disabled, suspended := w.NewKey(algs.Ed25519, keys.Host), w.NewKey(algs.HMACSHA256, keys.Host)
+			w.SkipAhead(-c.created)
+			version := w.Store.View().Tenant(w.Tenant).NamedKey(suspended).ActiveKey
+			w.Propose(command.SetContextStatus{Tenant: w.Tenant, Name: "hybrid", Status: entity.Disabled})
+			w.Propose(command.SetKeyDisabled{Tenant: w.Tenant, Name: disabled, Disabled: true})
+			w.Propose(command.SetTenantStatus{Tenant: other, Status: entity.Disabled})
+			w.Propose(command.SetVersionState{Tenant: w.Tenant, Key: version, State: keys.Suspended, At: 1})
+
+			if _, err := w.Engine.MasterKeys.RotateMasterKey(ctx, w.Operator, masterkeys.RotationSpec{RotateKeys: true}); err != nil {
+				t.Fatal(err)
+			}
+			for range 2 { // generated, then activated
+				w.SkipAhead(time.Minute)
+				w.Engine.MasterKeys.ReconcileMasterKeys(ctx)
+			}
+			expect := func(want [4]uint32) {
+				t.Helper()
+				w.MustRunTasks()
+				w.MustRunTasks()
+				own, theirs := w.Store.View().Tenant(w.Tenant), w.Store.View().Tenant(other)
+				got := [4]uint32{
+					own.Context("hybrid").Versions, theirs.Context("hybrid").Versions,
+					own.NamedKey(disabled).Versions, own.NamedKey(suspended).Versions,
+				}
+				if got != want {
+					t.Errorf("versions %v, want %v", got, want)
+				}
+			}
+			expect([4]uint32{2, 2, 2, 1})
+			if v := w.Version(version); v.MasterKey() != 2 || (v.Origin != 0) != c.finalized {
+				t.Errorf("sealed under %d with origin %d", v.MasterKey(), v.Origin)
+			}
+			if _, err := w.Engine.KeyVersions.ResumeVersion(ctx, w.Owner(), version, ""); err != nil {
+				t.Fatal(err)
+			}
+			expect([4]uint32{2, 2, 2, 2})
+		})
+	}
+}

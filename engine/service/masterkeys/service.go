@@ -1,0 +1,45 @@
+// Package masterkeys implements the rotation, distribution and retirement of master keys, and their escrow for key
+// custodians.
+package masterkeys
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+// Keyring is the part of keyring.Service that the service uses.
+type Keyring interface {
+	CustodianProof(ctx context.Context, generation uint32, wrapped ...[]byte) ([]byte, error)
+}
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	Backups *backups.Service
+	Nodes   *nodes.Service
+	Keyring Keyring
+}
+
+// Service implements the package's operations. It is safe for concurrent use.
+type Service struct {
+	base    *usecase.Base
+	store   usecase.Store
+	log     *slog.Logger
+	now     func() time.Time
+	backups *backups.Service
+	nodes   *nodes.Service
+	keyring Keyring
+
+	masters masterKeyState
+}
+
+// New returns a Service.
+func New(base *usecase.Base, d Deps) *Service {
+	return &Service{
+		base: base, store: base.Store, log: base.Log, now: base.Now, backups: d.Backups, nodes: d.Nodes, keyring: d.Keyring,
+	}
+}

@@ -1,0 +1,92 @@
+package masterkeys
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+// masterKeyOf returns the record of a master key generation, or nil. Generation 1 has none.
+func masterKeyOf(view usecase.View, generation uint32) *entity.MasterKey {
+	for _, m := range view.MasterKeys() {
+		if m.Generation == generation {
+			return m
+		}
+	}
+	return nil
+}
+
+// AwaitedStandbys returns the names of the standbys that must receive a master key generation before existing keys may
+// depend on it.
+func AwaitedStandbys(view usecase.View, generation uint32) (names []string) {
+	for _, standby := range masterKeyOf(view, generation).AwaitedStandbys(view.Members()) {
+		names = append(names, nodes.MemberName(standby, standby.ID))
+	}
+	return names
+}
+
+// standbyWaitAdvice lists the ways to end the wait for a standby, as a clause.
+func standbyWaitAdvice(generation uint32) string {
+	return fmt.Sprintf("let the standby receive the master key, remove it with 'cryptoserve cluster remove NODE', or "+
+		"accept the risk with 'cryptoserve cluster waive-standbys %d'", generation)
+}
+
+// WaiveStandbys lets existing keys move to a master key generation without waiting for the standbys that lack it now. A
+// standby that joins later is awaited again.
+func (s *Service) WaiveStandbys(ctx context.Context, c *usecase.Call, generation uint32) (*MasterKeys, error) {
+	r := c.Begin(rbac.WaiveStandbys)
+	r.Resource = fmt.Sprint(generation)
+	err := s.base.ChangeAs(ctx, c, &r, rbac.WaiveStandbys, func(*entity.User) (command.Command, error) {
+		view := s.store.View()
+		m := masterKeyOf(view, generation)
+		waive := command.WaiveStandbys{Generation: generation}
+		for _, standby := range m.AwaitedStandbys(view.Members()) {
+			waive.Standbys = append(waive.Standbys, standby.ID)
+		}
+		switch {
+		case generation == 0:
+			return nil, fault.BadField("generation", "is required")
+		case m == nil && generation != 1:
+			return nil, fault.New(fault.NotFound, opMaster, fmt.Sprintf("master key generation %d not found", generation))
+		case len(waive.Standbys) == 0:
+			return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf("master key generation %d is not waiting for "+
+				"a standby", generation))
+		case !view.Cluster().Since5():
+			return nil, fault.NeedsVersion(opMaster, "waiving standbys requires", 5)
+		}
+		r.Resource = masterResource(generation, m.Tenant)
+		c.Affect(m.Tenant)
+		return waive, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.masterKeys(ctx), nil
+}
+
+// standbyWait describes what waits for the standbys that lack this master key generation, or returns "".
+func (m *MasterKeyInfo) standbyWait() string {
+	if !m.Protects || len(m.AwaitedStandbys) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Existing keys are not re-encrypted or rotated until standby %s has master key generation %d. "+
+		"To proceed, %s.", strings.Join(m.AwaitedStandbys, ", "), m.Generation, standbyWaitAdvice(m.Generation))
+}
+
+// CheckAuthorityReachedStandbys fails while a standby lacks the master key that protects a CA's private key. After a
+// promotion, that standby could not issue its API certificate.
+func CheckAuthorityReachedStandbys(view usecase.View, generation uint32) error {
+	awaited := AwaitedStandbys(view, generation)
+	if len(awaited) == 0 {
+		return nil
+	}
+	return fault.New(fault.Conflict, "engine.ca", fmt.Sprintf("standby %s lacks master key generation %d, which "+
+		"protects the new CA; %s", strings.Join(awaited, ", "), generation, standbyWaitAdvice(generation)))
+}

@@ -1,0 +1,87 @@
+package membership
+
+import (
+	"context"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/masterkeys"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+const opAuthority = "engine.ca"
+
+// AuthorityChange is the result of one step of a CA rotation.
+type AuthorityChange struct {
+	Certificates [][]byte // DER CA certificates that clients must trust, active CA first
+	NextStep     string
+}
+
+// ReplaceAuthority rotates the CA that issues API certificates, in two steps. The first call, with use=false, creates a
+// CA with a new key but does not activate it, so that clients can add it to their trust stores. The second call, with
+// use=true, switches the nodes to that CA.
+func (s *Service) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool) (*AuthorityChange, error) {
+	r := c.Begin(rbac.RotateCA)
+	r.Cause = "made"
+	if use {
+		r.Cause = "used"
+	}
+	err := s.base.ChangeAs(ctx, c, &r, rbac.RotateCA, func(*entity.User) (command.Command, error) {
+		record := s.store.View().Cluster()
+		switch {
+		case s.config.NewAuthority == nil:
+			return nil, nodes.ErrClusterUnavailable
+		case !record.Since3():
+			return nil, fault.NeedsVersion(opAuthority, "rotating the CA requires", 3)
+		case use && record.NextAuthority == nil:
+			return nil, fault.New(fault.Conflict, opAuthority, "no new CA is pending; run 'cryptoserve cluster rotate-ca' first")
+		case use:
+			generation := keys.AuthorityUnder(record.NextAuthority.Key)
+			if err := masterkeys.CheckAuthorityReachedStandbys(s.store.View(), generation); err != nil {
+				return nil, err
+			}
+			return command.UseAuthority{At: s.now().UnixMilli()}, nil
+		case record.NextAuthority != nil:
+			return nil, fault.New(fault.Conflict, opAuthority, "a new CA is already pending; distribute the "+
+				"output of 'cryptoserve cluster ca' to all clients, then run 'cryptoserve cluster rotate-ca "+
+				"--use'")
+		}
+		next, err := s.config.NewAuthority(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return command.PrepareAuthority{Next: next}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	out := &AuthorityChange{Certificates: s.trustedCAs()}
+	if use {
+		out.NextStep = "All nodes will present certificates from the new CA within a minute. Clients can then " +
+			"stop trusting the previous CA."
+	} else {
+		out.NextStep = "Distribute these certificates to every client that trusts the CA, then run 'cryptoserve " +
+			"cluster rotate-ca --use'."
+	}
+	return out, nil
+}
+
+// trustedCAs returns the CA certificates that clients must trust: the active API CA, followed by the pending CA, if any.
+func (s *Service) trustedCAs() [][]byte {
+	record := s.nodes.ClusterRecord()
+	if record == nil {
+		return nil
+	}
+	list := [][]byte{record.CACertificate}
+	if record.APIAuthority != nil {
+		list[0] = record.APIAuthority.Certificate
+	}
+	if record.NextAuthority != nil {
+		list = append(list, record.NextAuthority.Certificate)
+	}
+	return list
+}

@@ -1,0 +1,180 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+const opDualControl = "engine.dual-control"
+
+// Actions of ChangeDualControl. Enabling adds approvers, and starts recording them if the cluster does not yet.
+const (
+	EnableDualControl  = "enable"
+	DisableDualControl = "disable"
+	AddApprovers       = "add"
+	RemoveApprovers    = "remove"
+)
+
+// ChangeDualControl changes the recorded approvers. A user is an ID, or a name in the caller's tenant. If the change
+// needs a second approver, it stores the caller's consent and returns an error. If request is not empty, it is the ID
+// under which the caller reviewed the change in the queue.
+func (s *Service) ChangeDualControl(
+	ctx context.Context, c *usecase.Call, action string, users []string, request string,
+) (*DualControlStatus, error) {
+	r := c.Begin(rbac.ChangeDualControl)
+	var waiting error
+	err := s.base.ChangeAs(ctx, c, &r, rbac.ChangeDualControl, func(by *entity.User) (command.Command, error) {
+		view := s.store.View()
+		p := nodes.DualControl(view, s.now().UnixMilli())
+		change, err := approverChange(view.Tenant(c.Tenant()), view, action, users)
+		if err != nil {
+			return nil, err
+		}
+		r.Resource = change.String()
+		if err := checkApproverChange(p, by, action, change); err != nil {
+			return nil, err
+		}
+		cmd := command.ChangeApprovers{Change: *change, At: p.At}
+		if by == nil {
+			return cmd, nil
+		}
+		cmd.By = by.ID
+		if request != "" && (request != nodes.ApproverRequestID(view, change) || !isRequested(p, change)) {
+			return nil, fault.New(fault.Conflict, opDualControl, "the request is no longer pending, or an account "+
+				"that it adds has new credentials; review it again with 'cryptoserve approval list'")
+		}
+		if !p.SatisfiedFor(change.ID(), nil, by) {
+			r.Cause = "asked"
+			waiting = nodes.SecondApproverError(p, by, "changing dual control", by.Name+" has requested it, and "+
+				"another approver must run the same command within 24 hours."+s.describeNominees(c, view, change))
+		} else if !p.Satisfied(nil, by) {
+			return cmd, s.checkResetAccounts(c, view, change, by, request != "")
+		}
+		return cmd, nil
+	})
+	if err == nil {
+		err = waiting
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.DualControlStatus(s.base.NameFilter(c)), nil
+}
+
+// checkResetAccounts guards the second consent to adding an account whose login another user has reset. That consent
+// must come from someone else, who has reviewed the request in the queue.
+func (s *Service) checkResetAccounts(
+	c *usecase.Call, view usecase.View, change *entity.ApproverChange, by *entity.User, reviewed bool,
+) error {
+	var holders []string
+	for _, id := range change.Add {
+		if id != by.ID {
+			holders = append(holders, possibleHolders(view.User(id))...)
+		}
+	}
+	switch {
+	case slices.Contains(holders, by.ID):
+		return fault.New(fault.Conflict, opDualControl, "you have set the login of an account that this adds, so you "+
+			"cannot complete the request; reject it and make it yourself, or invite the user to a new account")
+	case len(holders) > 0 && !reviewed:
+		return fault.New(fault.Conflict, opDualControl, "another user may hold an account that this adds."+
+			s.describeNominees(c, view, change)+" Verify who holds it, then run 'cryptoserve approval approve "+
+			nodes.ApproverRequestID(view, change)+"'")
+	default:
+		return nil
+	}
+}
+
+// possibleHolders returns the other users who have set a user's current password or have reset their login.
+func possibleHolders(u *entity.User) (ids []string) {
+	if u.PasswordBy != "" {
+		ids = append(ids, u.PasswordBy)
+	}
+	for _, c := range u.Controls {
+		if !c.Made {
+			ids = append(ids, c.User)
+		}
+	}
+	return ids
+}
+
+// isRequested reports whether an operator's consent to a change is open.
+func isRequested(p entity.DualControl, change *entity.ApproverChange) bool {
+	return slices.ContainsFunc(p.Cluster.Consents, func(c entity.Consent) bool {
+		return c.Request == change.ID() && c.Open(p.At)
+	})
+}
+
+// describeNominees returns a sentence for each other user who could hold an account that the change adds.
+func (s *Service) describeNominees(c *usecase.Call, view usecase.View, change *entity.ApproverChange) string {
+	var text strings.Builder
+	for _, id := range change.Add {
+		for _, line := range nodes.DescribeAccountControl(view, view.User(id), s.base.NameFilter(c)) {
+			text.WriteString(" Note: " + line + ".")
+		}
+	}
+	return text.String()
+}
+
+func approverChange(
+	tenant usecase.TenantView, view usecase.View, action string, users []string,
+) (*entity.ApproverChange, error) {
+	if (action == DisableDualControl) != (len(users) == 0) || len(users) > entity.MaxOperatorApprovers {
+		return nil, fault.BadField("users", "must list 1 to 32 users, or none to disable")
+	}
+	var ids []string
+	for _, name := range users {
+		u := view.User(name)
+		if u == nil {
+			u = tenant.UserNamed(norm.NFC.String(name))
+		}
+		if u == nil {
+			return nil, fault.New(fault.NotFound, opDualControl, fmt.Sprintf("user %q not found; specify a user "+
+				"of another tenant by ID", name))
+		}
+		ids = append(ids, u.ID)
+	}
+	slices.Sort(ids)
+	switch ids = slices.Compact(ids); action {
+	case EnableDualControl, AddApprovers:
+		return &entity.ApproverChange{Add: ids}, nil
+	case RemoveApprovers:
+		return &entity.ApproverChange{Remove: ids}, nil
+	case DisableDualControl:
+		return &entity.ApproverChange{Disable: true}, nil
+	default:
+		return nil, fault.BadField("action", "must be enable, add, remove or disable")
+	}
+}
+
+// checkApproverChange checks what the state machine does not explain. The user is nil in initial setup.
+func checkApproverChange(p entity.DualControl, by *entity.User, action string, change *entity.ApproverChange) error {
+	if p.Cluster == nil || !p.Cluster.Since6() {
+		return fault.NeedsVersion(opDualControl, "recording approvers requires", 6)
+	}
+	switch {
+	case !p.Recorded() && action != EnableDualControl:
+		return fault.New(fault.Conflict, opDualControl, "the cluster records no approvers; start with "+
+			"'cryptoserve cluster dual-control enable USER USER'")
+	case by == nil:
+		return nil
+	case by.Service:
+		return fault.New(fault.Forbidden, opDualControl, "a service user cannot change dual control")
+	case (change.Disable || !p.Recorded()) && !isRequested(p, change) && !by.Has(entity.Owner):
+		return fault.New(fault.Forbidden, opDualControl, "permission denied: only an operator who is also an owner "+
+			"can request that dual control be enabled or disabled")
+	default:
+		return nil
+	}
+}

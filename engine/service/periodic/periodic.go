@@ -1,0 +1,224 @@
+package periodic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/keyimport"
+	"cryptoserve/engine/service/kmipobjects"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/service/secrets"
+	"cryptoserve/engine/usecase"
+)
+
+// Erasing destroyed keys from disk rewrites the whole snapshot. A node does so at most once per interval, which is a
+// minute for every recordsPerPurgeMinute records, up to maxPurgeInterval.
+const (
+	recordsPerPurgeMinute = 50_000
+	maxPurgeInterval      = 15 * time.Minute
+)
+
+// taskState is the state that periodic tasks keep between rounds.
+type taskState struct {
+	mu      sync.Mutex // held for the duration of a round
+	retryAt map[string]time.Time
+	// nextType and lastTenant record whose turn it is.
+	nextType   taskType
+	lastTenant [taskTypes]string
+	// tenants holds the results of the latest scan, and revision the usecase.KeyRevision that it saw.
+	tenants  map[string]*tenantScan
+	revision any
+	purgedAt time.Time
+	// spent, if not nil, replaces the time budget.
+	spent func() bool
+
+	// These fields are read without the lock.
+	latest     atomic.Pointer[taskRound] // nil on a follower
+	unfinished atomic.Bool
+}
+
+// tenantScan is what a round learned about a tenant.
+type tenantScan struct {
+	rotation *rotationHorizon // nil if keys were due
+	resealed uint32           // the master key generation for which nothing was left to re-encrypt, or 0
+	// lastResealFailure is the last stored key that could not be re-encrypted. The next round starts after it.
+	lastResealFailure storedKeyID
+}
+
+// RunTasks runs one round of periodic tasks. The leader:
+//
+//   - rotates keys that are due by age or usage;
+//   - destroys key versions and deletes tenants whose waiting period is over;
+//   - deletes expired opaque tokens;
+//   - re-encrypts stored keys under a new master key.
+//
+// Every node then runs the backup schedule and erases destroyed keys from its own disk and HSM.
+//
+// Each command specifies the state it expects, so if two nodes both believe that they are the leader, the second
+// command is rejected. A failed task does not stop the others. If the time budget ends first, TasksRemain returns true.
+func (s *Service) RunTasks(ctx context.Context) error {
+	s.tasks.mu.Lock()
+	defer s.tasks.mu.Unlock()
+	s.keyring.UpdateCoarseNow()
+	var errs []error
+	if s.store.Leads() {
+		errs = append(s.runTasks(ctx, s.now()), s.tenants.PurgeTenants(ctx), s.authn.PurgeOpaqueTokens(ctx))
+		errs = append(errs, s.incidents.EndOverlaps(ctx))
+		s.keyring.SweepKeyCaches()
+	} else {
+		s.tasks.latest.Store(nil)
+		s.tasks.unfinished.Store(false)
+	}
+	s.backups.RunBackupSchedule(s.now(), s.store.Leads()) // a rotation may have taken minutes
+	return errors.Join(append(errs, s.purgeDisk(ctx), s.imports.DropLegacyObjects(ctx), s.hsmKeys.DeleteHSMKeys(ctx))...)
+}
+
+// TasksRemain reports whether the last call of RunTasks ran out of time, so that the next should follow promptly.
+func (s *Service) TasksRemain() bool { return s.tasks.unfinished.Load() }
+
+// Backlog returns the progress of the work that the latest round found and has not completed. It reads no records, and
+// is empty on a follower.
+func (s *Service) Backlog() []nodes.Backlog {
+	if !s.store.Leads() {
+		return nil
+	}
+	return s.tasks.latest.Load().backlog()
+}
+
+// runTasks finds the leader's tasks and runs them within the time budget.
+func (s *Service) runTasks(ctx context.Context, now time.Time) []error {
+	state, view := &s.tasks, s.store.View()
+	r := &taskRound{service: s, now: now, clock: s.base.Clock(), spent: state.spent, retryAt: map[string]time.Time{}}
+	revision, scans := usecase.KeyRevision(view), map[string]*tenantScan{}
+	for _, t := range view.Tenants() {
+		scan := state.tenants[t.ID]
+		if scan == nil {
+			scan = &tenantScan{}
+		} else if revision != state.revision {
+			scan.rotation, scan.resealed = nil, 0
+		}
+		scans[t.ID] = scan
+		destructions := r.destroyDue(ctx, view, t.ID)
+		scan.rotation = r.rotateDue(ctx, view, t.ID, scan.rotation)
+		if job := r.resealDue(ctx, view, t.ID, scan, destructions); job != nil {
+			defer job.close()
+		}
+	}
+	state.tenants, state.revision, state.retryAt = scans, revision, r.retryAt
+	for _, b := range s.Backlog() {
+		r.done[slices.Index(backlogNames[:], b.Type)] = b.Done
+	}
+	if !state.unfinished.Load() {
+		state.nextType = destroyTasks
+	}
+	if r.spent == nil {
+		began := time.Now() // monotonic, unlike e.now
+		r.spent = func() bool { return time.Since(began) >= s.base.Timeout(roundBudget) }
+	}
+	state.latest.Store(r)
+	state.unfinished.Store(r.run(ctx))
+	return r.errs
+}
+
+// purgeDisk erases destroyed keys from this node's disk, unless it did so recently.
+func (s *Service) purgeDisk(ctx context.Context) error {
+	now := s.now()
+	interval := min(time.Duration(usecase.StateSize(s.store.View())/recordsPerPurgeMinute)*time.Minute, maxPurgeInterval)
+	if age := now.Sub(s.tasks.purgedAt); age >= 0 && age < interval {
+		return nil
+	}
+	if err := s.store.Compact(ctx); err != nil {
+		return fmt.Errorf("failed to erase destroyed keys from disk: %w", err)
+	}
+	s.tasks.purgedAt = now
+	return nil
+}
+
+// destroyDue queues the destruction of a tenant's records whose waiting periods are over. It returns nil if there are
+// none.
+func (r *taskRound) destroyDue(ctx context.Context, view usecase.View, tenant string) *taskQueue {
+	e, now := r.service, r.clock.Earliest().UnixMilli()
+	due := slices.DeleteFunc(view.DueBy(tenant, now), func(record any) bool {
+		_, destroy, known := e.destruction(ctx, record, now)
+		if !known {
+			r.errs = append(r.errs, fmt.Errorf("no task destroys a %T", record))
+		}
+		return destroy == nil
+	})
+	return r.add(&taskQueue{kind: destroyTasks, tenant: tenant, records: due, task: func(record any) task {
+		name, destroy, _ := e.destruction(ctx, record, now)
+		return task{name, func() (int, any, error) {
+			if err := destroy(); err != nil {
+				return 0, nil, err
+			}
+			return 1, e.nextBatch(tenant, record, now), nil
+		}}
+	}})
+}
+
+// nextBatch returns the first record of the next batch, or nil. Secrets are destroyed in batches of a limited size, and
+// View.DueBy returns only the earliest.
+func (s *Service) nextBatch(tenant string, destroyed any, now int64) any {
+	switch destroyed.(type) {
+	case *entity.SecretVersion, *entity.Secret:
+		for _, record := range s.store.View().DueBy(tenant, now) {
+			if reflect.TypeOf(record) == reflect.TypeOf(destroyed) && record != destroyed {
+				return record
+			}
+		}
+	}
+	return nil
+}
+
+// destruction returns the name and the function of the task that destroys a record. The function is nil if another
+// periodic task does that. Each kind has its own command and audit action; a test requires a case for each kind with a
+// deadline.
+func (s *Service) destruction(ctx context.Context, record any, now int64) (name string, destroy func() error, known bool) {
+	switch r := record.(type) {
+	case *keys.Version:
+		return "destroy " + r.ID, func() error { return s.shred(ctx, r, now) }, true
+	case *entity.SecretVersion:
+		return "destroy secrets in " + r.Tenant, func() error { return secrets.Shred(ctx, s.base, r.Tenant, now) }, true
+	case *entity.Secret:
+		return "expire KMIP locks in " + r.Tenant, func() error { return kmipobjects.ExpireLocks(ctx, s.base, r.Tenant, now) }, true
+	case *keys.LegacyMaster:
+		return "destroy " + keyimport.LegacyLabel(r.Number), func() error { return s.imports.ShredLegacy(ctx, r, now) }, true
+	case *entity.Tenant: // see PurgeTenants
+		return "", nil, true
+	default:
+		return "", nil, false
+	}
+}
+
+// shred destroys a version whose waiting period is over.
+func (s *Service) shred(ctx context.Context, v *keys.Version, now int64) error {
+	c := s.base.PeriodicCall(v.Tenant)
+	rec := c.Begin(rbac.ShredVersion)
+	rec.Resource, rec.Context, rec.KeyID, rec.Algorithm = v.ID, v.Context, v.ID, string(v.Algorithm)
+	err := s.base.Change(ctx, c, &rec, rbac.ShredVersion, func() (command.Command, error) {
+		return command.DestroyVersion{Tenant: v.Tenant, Key: v.ID, At: now}, nil
+	})
+	s.keyring.EvictKey(v.ID)
+	return err
+}
+
+// MaintainCaches performs the engine's frequent housekeeping; the appliance calls it every second. It evicts cached
+// keys whose version is no longer usable. If the HSM has been down for longer than the grace period, it evicts all
+// keys. It also writes summary audit records for rate limit denials that were not audited individually.
+func (s *Service) MaintainCaches() {
+	s.keyring.UpdateCoarseNow()
+	s.keyUse.DropHotPlans()
+	s.keyUse.DropStalePlans()
+	s.keyring.EvictUnusable()
+	s.base.FlushDenials()
+}

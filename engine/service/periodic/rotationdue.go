@@ -1,0 +1,232 @@
+package periodic
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/internal/keyref"
+	"cryptoserve/engine/material/keyring"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+// rotationHorizon describes what can make a tenant's keys due for rotation while their records stay unchanged. Times are
+// in Unix milliseconds.
+type rotationHorizon struct {
+	from, until int64             // the period in which no key becomes due by age
+	newest      int64             // creation time of the newest version that is rotated by age
+	counted     []*entity.Context // rotated by usage
+}
+
+// rotationCheck decides which of a tenant's contexts and named keys are due for rotation.
+//
+// Disabled contexts and named keys are not rotated by age or usage. They are still rotated after a master key rotation,
+// so that they are safe to enable again. A key whose active version is suspended is not rotated until that version is
+// resumed, because a new version would defeat the suspension.
+type rotationCheck struct {
+	round    *taskRound
+	tenant   usecase.TenantView
+	enabled  bool
+	replaced func(active *keys.Version) bool // may be nil
+	horizon  rotationHorizon                 // of the keys checked so far
+}
+
+// newRotationCheck returns nil for a tenant that is deleted or scheduled for deletion.
+func (r *taskRound) newRotationCheck(view usecase.View, tenant string) *rotationCheck {
+	t, now := view.Tenant(tenant).Record(), r.now.UnixMilli()
+	if t == nil || t.DeleteAt != 0 {
+		return nil
+	}
+	k := &rotationCheck{
+		round: r, tenant: view.Tenant(tenant), enabled: t.Status == entity.Enabled,
+		replaced: replacedMasterKeys(view, tenant, now), horizon: rotationHorizon{from: now, until: math.MaxInt64},
+	}
+	for _, m := range view.MasterKeys() {
+		if m.ActiveAt > now { // see createdUnder
+			k.horizon.until = min(k.horizon.until, m.ActiveAt)
+		}
+	}
+	return k
+}
+
+func (k *rotationCheck) contextDue(c *entity.Context) bool {
+	if c == nil {
+		return false
+	}
+	scheduled := k.enabled && c.Status == entity.Enabled && (c.RotationDays > 0 || c.RotateAfter > 0)
+	if !scheduled && k.replaced == nil {
+		return false
+	}
+	if scheduled && c.RotateAfter > 0 {
+		k.horizon.counted = append(k.horizon.counted, c)
+	}
+	active, period := k.tenant.Version(c.ActiveKey), keyref.TransitKey{Context: c}.RotationPeriod()
+	return scheduled && (k.dueByAge(active, period) || k.round.service.dueByCount(k.tenant, active, c.RotateAfter)) ||
+		k.replaced != nil && k.replaced(active)
+}
+
+func (k *rotationCheck) keyDue(o *keys.NamedKey) bool {
+	if o == nil {
+		return false
+	}
+	scheduled := k.enabled && !o.Disabled && o.RotationDays > 0
+	if !scheduled && k.replaced == nil {
+		return false
+	}
+	active := k.tenant.Version(o.ActiveKey)
+	if c := k.tenant.Context(o.Context); scheduled && c != nil && c.Status == entity.Enabled &&
+		k.dueByAge(active, keyref.TransitKey{Context: c, NamedKey: o}.RotationPeriod()) && !active.Adopted() {
+		return true
+	}
+	return k.replaced != nil && k.replaced(active)
+}
+
+// dueByAge reports whether a key version has reached the given age. If the period is 0, it returns false. A
+// version dated in the future has an unknown age and is treated as due.
+func (k *rotationCheck) dueByAge(active *keys.Version, period time.Duration) bool {
+	if period == 0 || active == nil || !active.Allows(keys.Protect, false) {
+		return false
+	}
+	at := active.CreatedAt + period.Milliseconds()
+	if k.round.now.UnixMilli() >= at || k.round.clock.Future(time.UnixMilli(active.CreatedAt)) {
+		return true
+	}
+	k.horizon.until, k.horizon.newest = min(k.horizon.until, at), max(k.horizon.newest, active.CreatedAt)
+	return false
+}
+
+// rotateDue queues the rotations that are due in a tenant. If there are none, it returns a horizon. While the records are
+// unchanged, the caller may pass that to the next call, which then avoids the scan.
+func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant string, last *rotationHorizon) *rotationHorizon {
+	k, now := r.newRotationCheck(view, tenant), r.now.UnixMilli()
+	if k == nil {
+		return nil
+	}
+	if last != nil && last.from <= now && now < last.until && !r.clock.Future(time.UnixMilli(last.newest)) &&
+		!slices.ContainsFunc(last.counted, k.contextDue) {
+		return last
+	}
+	var fast, slow []any
+	for c := range k.tenant.ContextsIn(entity.Span{}) {
+		if k.contextDue(c) {
+			fast = append(fast, c)
+		}
+	}
+	for o := range k.tenant.NamedKeysIn(entity.Span{}) {
+		switch {
+		case !k.keyDue(o):
+		case o.Protection == keys.HSM || keyring.IsSlowAlgorithm(o.Algorithm) || strings.HasPrefix(string(o.Algorithm), "RSA"):
+			slow = append(slow, o)
+		default:
+			fast = append(fast, o)
+		}
+	}
+	if len(fast)+len(slow) == 0 {
+		return new(k.horizon) // a copy, which does not keep the view in memory
+	}
+	rotation := func(record any) task { return r.rotation(ctx, tenant, record) }
+	r.add(&taskQueue{kind: rotateTasks, tenant: tenant, records: fast, task: rotation})
+	r.add(&taskQueue{kind: slowRotateTasks, tenant: tenant, records: slow, task: rotation})
+	return nil
+}
+
+// rotation returns the task that rotates a context or named key. The task checks the key again, because it may have been
+// suspended while it was queued.
+func (r *taskRound) rotation(ctx context.Context, tenant string, record any) task {
+	e := r.service
+	var name string
+	var rotate func(*rotationCheck) error
+	switch key := record.(type) {
+	case *entity.Context:
+		name, rotate = "context "+key.Name, func(k *rotationCheck) (err error) {
+			if k.contextDue(k.tenant.Context(key.Name)) {
+				_, err = e.contexts.RotateFrom(ctx, e.base.PeriodicCall(tenant), key.Name, key.ActiveKey)
+			}
+			return err
+		}
+	case *keys.NamedKey:
+		name, rotate = "key "+key.Name, func(k *rotationCheck) (err error) {
+			if k.keyDue(k.tenant.NamedKey(key.Name)) {
+				_, err = e.namedKeys.RotateFrom(ctx, e.base.PeriodicCall(tenant), key.Name, key.ActiveKey)
+			}
+			return err
+		}
+	}
+	return task{"rotate " + name + " in " + tenant, func() (int, any, error) {
+		if k := r.newRotationCheck(e.store.View(), tenant); k != nil {
+			if err := rotate(k); err != nil {
+				return 0, nil, err
+			}
+		}
+		return 1, nil, nil
+	}}
+}
+
+// replacedMasterKeys returns a predicate that reports whether an active key version must be rotated because of a master
+// key rotation. That is the case if the master key under which the version was created has been replaced, and the
+// rotation had the RotateKeys option set.
+//
+// A new cluster master key replaces only earlier cluster master keys. A new tenant master key replaces all master keys
+// that the tenant used before. The predicate is false for imported versions, because other systems use the same key
+// material.
+//
+// It is also false for resident and adopted keys, which no master key protects.
+//
+// The result is nil if there was no such rotation, and while a standby lacks the tenant's active master key, because that
+// standby could not use the rotated keys after a promotion.
+func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active *keys.Version) bool {
+	list, current := view.MasterKeys(), view.Generation(tenant)
+	applies := func(m *entity.MasterKey) bool { return m.RotateKeys && (m.Tenant == tenant || m.Tenant == "") }
+	if !slices.ContainsFunc(list, applies) || !generationsOnStandbys(view)[current] {
+		return nil
+	}
+	return func(active *keys.Version) bool {
+		if active == nil || active.Imported || active.HSMOnly() || !active.Allows(keys.Protect, false) {
+			return false
+		}
+		under := createdUnder(list, active, now)
+		if under == current {
+			return false
+		}
+		own := slices.ContainsFunc(list, func(m *entity.MasterKey) bool { return m.Generation == under && m.Tenant != "" })
+		return slices.ContainsFunc(list, func(m *entity.MasterKey) bool {
+			return m.ActiveAt != 0 && m.RotateKeys && m.Generation > under && (m.Tenant == tenant || m.Tenant == "" && !own)
+		})
+	}
+}
+
+// createdUnder returns the generation of the master key under which a key version was created. Re-encrypting the stored
+// key under a newer master key does not change the result, because an attacker who had the earlier master key may
+// already have decrypted the stored key.
+func createdUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint32 {
+	if len(v.Sealed) == 0 {
+		return v.MasterKey()
+	}
+	// Origin holds a key's original master key generation, but is not set if the key was re-encrypted before cluster
+	// protocol version 4. Therefore also look up which master key was active when the key was created.
+	//
+	// If a master key's activation time is in the future, treat it as already active when the key was created.
+	// Otherwise every new key version would appear to predate that master key.
+	byTime, own := uint32(1), false
+	for _, m := range masters {
+		activeThen := m.ActiveAt != 0 && (m.ActiveAt <= v.CreatedAt || m.ActiveAt > now)
+		if activeThen && (m.Tenant == v.Tenant || m.Tenant == "" && !own) {
+			byTime, own = m.Generation, m.Tenant != ""
+		}
+	}
+	return min(byTime, cmp.Or(v.Origin, v.MasterKey()))
+}
+
+// dueByCount reports whether a key version has protected at least the given number of messages. If that number is 0, it
+// returns false. The count is approximate, because other nodes report their usage with a delay.
+func (s *Service) dueByCount(tenant usecase.TenantView, active *keys.Version, after uint64) bool {
+	if after == 0 || active == nil || !active.Allows(keys.Protect, false) {
+		return false
+	}
+	return s.keyring.Usage(tenant, active.ID).Protected >= after
+}

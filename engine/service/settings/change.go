@@ -1,0 +1,336 @@
+package settings
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+// settingsRequestLifetime is how long a change waits for a second approver.
+const settingsRequestLifetime = 24 * time.Hour
+
+// SettingsOptions are the options of every change of the cluster settings.
+type SettingsOptions struct {
+	// Revision, if not nil, must be the current revision.
+	Revision *uint64
+	// DryRun validates and describes the change without making it.
+	DryRun bool
+	// Confirm accepts the change's warnings. Without it, a change that has any, except advisories, is rejected.
+	Confirm bool
+}
+
+// SettingsOutcome says what became of a change.
+type SettingsOutcome string
+
+// The outcomes of a change.
+const (
+	SettingsPlanned   SettingsOutcome = "planned"
+	SettingsUnchanged SettingsOutcome = "unchanged"
+	SettingsPending   SettingsOutcome = "pending"
+	SettingsApplied   SettingsOutcome = "applied"
+)
+
+// SettingsChange describes a change of the cluster settings. It contains no secret.
+type SettingsChange struct {
+	Outcome  SettingsOutcome
+	Revision uint64 // the current revision after the call
+	Changes  []clustersettings.FieldChange
+	Effects  []string // whom it admits, where it sends data, and what it weakens or hides
+	Warnings []string
+	// NeedsApproval reports whether the change takes effect only when one of Approvers approves it. Request is its ID
+	// once it is pending.
+	NeedsApproval bool
+	Approvers     []string
+	Request       string
+	Nodes         []NodeCheck
+	Skipped       []string // see clustersettings.Export
+}
+
+// settingsProposal is a change while it is being checked.
+type settingsProposal struct {
+	current      *entity.ClusterSettings // nil if there is none
+	before, next clustersettings.Values  // with secrets
+	keys         []string                // those that differ
+	requester    *entity.User
+	// request is the pending request that the caller approves, if any.
+	request *entity.SettingsRequest
+	// advisories are warnings that need no confirmation, because released clients make such a change without one.
+	advisories []string
+	SettingsChange
+}
+
+var errNoSettingsRequest = fault.New(fault.NotFound, opSettings, "no settings request with this ID is pending; see "+
+	"'cryptoserve cluster settings show'")
+
+// ChangeClusterSettings sets and removes cluster settings. clustersettings.Parse describes the form of set.
+func (s *Service) ChangeClusterSettings(
+	ctx context.Context, c *usecase.Call, set map[string]any, unset []string, o SettingsOptions,
+) (*SettingsChange, error) {
+	return s.changeSettings(ctx, c, rbac.ChangeClusterSettings, o, func(p *settingsProposal) error {
+		if len(set)+len(unset) == 0 {
+			return fault.BadField("set", "must contain a setting, unless unset lists one")
+		}
+		values, err := clustersettings.Parse(set)
+		if err == nil {
+			p.next, err = p.before.Change(values, unset)
+		}
+		return err
+	})
+}
+
+// AdoptClusterSettings makes the values in a node's own configuration the cluster's. The node is given by ID or name,
+// and defaults to this one. Settings that the node does not set keep their values.
+func (s *Service) AdoptClusterSettings(
+	ctx context.Context, c *usecase.Call, node string, o SettingsOptions,
+) (*SettingsChange, error) {
+	return s.changeSettings(ctx, c, rbac.AdoptClusterSettings, o, func(p *settingsProposal) error {
+		export, err := s.exportSettings(ctx, cmp.Or(node, s.nodes.ID))
+		if err == nil {
+			p.Skipped = export.Skipped
+			p.next, err = p.before.Change(export.Values, nil)
+		}
+		return err
+	})
+}
+
+// ApproveClusterSettings validates a pending change again and applies it.
+func (s *Service) ApproveClusterSettings(
+	ctx context.Context, c *usecase.Call, id string, o SettingsOptions,
+) (*SettingsChange, error) {
+	return s.changeSettings(ctx, c, rbac.ApproveClusterSettings, o, func(p *settingsProposal) (err error) {
+		view, approver := s.store.View(), p.requester
+		if p.request = s.openSettingsRequest(view); p.request == nil || p.request.ID != id {
+			return errNoSettingsRequest
+		}
+		p.requester = view.User(p.request.Settings.ChangedBy)
+		if rule := nodes.DualControl(view, s.now().UnixMilli()); !rule.SatisfiedFor(id, p.requester, approver) {
+			if !o.DryRun {
+				err = nodes.RecordFirstApproval(ctx, s.base, c, rbac.ApproveClusterSettings, id, p.requester, approver)
+			}
+			if err != nil {
+				return err
+			}
+			return nodes.SecondApproverError(rule, p.requester, "a change of the cluster settings",
+				"an operator who is independent of "+p.requester.Name+" must approve it.")
+		}
+		p.next, err = OpenSettings(ctx, s.keys, &p.request.Settings)
+		return err
+	})
+}
+
+// RejectClusterSettings drops a pending change. Any operator may do so, including the requester.
+func (s *Service) RejectClusterSettings(ctx context.Context, c *usecase.Call, id string) error {
+	r := c.Begin(rbac.RejectClusterSettings)
+	return s.base.ChangeAs(ctx, c, &r, rbac.RejectClusterSettings, func(u *entity.User) (command.Command, error) {
+		if request := s.openSettingsRequest(s.store.View()); request == nil || request.ID != id {
+			return nil, errNoSettingsRequest
+		}
+		r.Resource = id
+		return command.DecideClusterSettings{ID: id, By: u.ID, At: s.now().UnixMilli()}, nil
+	})
+}
+
+// changeSettings applies the guards that all changes share. The function propose sets the proposal's next values.
+func (s *Service) changeSettings(
+	ctx context.Context, c *usecase.Call, action rbac.Action, o SettingsOptions, propose func(*settingsProposal) error,
+) (*SettingsChange, error) {
+	r := c.Begin(action)
+	user, err := s.base.AuthorizeUser(c, action)
+	if err != nil {
+		return nil, s.base.Finish(c, &r, err)
+	}
+	p := &settingsProposal{requester: user}
+	err = s.prepareSettings(ctx, p, o.Revision, propose)
+	r.Resource = strings.Join(p.keys, ",")
+	if err == nil {
+		err = s.base.RecheckUser(c, action) // a silent node outlasts the lease
+	}
+	if err == nil && len(p.keys) > 0 {
+		err = s.chooseApproval(ctx, p, user)
+	}
+	unconfirmed := len(p.Warnings) > 0 && !o.Confirm && !o.DryRun
+	p.Warnings = append(p.Warnings, p.advisories...)
+	if err == nil && !unconfirmed && len(p.before.PartsToProbe(p.next)) > 0 {
+		s.probeOnMembers(ctx, p)
+		err = s.base.RecheckUser(c, action) // so does a silent server
+	}
+	switch {
+	case err != nil:
+	case len(p.keys) == 0:
+		p.Outcome, r.Cause = SettingsUnchanged, string(SettingsUnchanged)
+	case o.DryRun:
+		p.Outcome, r.Cause = SettingsPlanned, "dry-run"
+	case p.Request != "": // it repeats the pending request
+		p.Outcome, r.Cause = SettingsPending, string(SettingsUnchanged)
+	case unconfirmed:
+		err = fault.New(fault.Conflict, opSettings, "nothing was changed, because the change needs confirmation. "+
+			strings.Join(p.Warnings, " "))
+	default:
+		if err := s.commitSettings(ctx, c, &r, p, user); err != nil {
+			return nil, err
+		}
+		return &p.SettingsChange, nil
+	}
+	if err := s.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	return &p.SettingsChange, nil
+}
+
+// prepareSettings completes a proposal and validates it.
+func (s *Service) prepareSettings(
+	ctx context.Context, p *settingsProposal, expected *uint64, propose func(*settingsProposal) error,
+) (err error) {
+	view := s.store.View()
+	p.current = view.ClusterSettings()
+	p.Revision = p.current.CurrentRevision()
+	switch {
+	case !view.Cluster().Since5():
+		return errSettingsNeedVersion5
+	case s.config.Nodes == nil:
+		return nodes.ErrClusterUnavailable
+	case expected != nil && *expected != p.Revision:
+		return fault.New(fault.Conflict, opSettings, fmt.Sprintf("the cluster settings are at revision %d, not %d; "+
+			"review them and retry", p.Revision, *expected))
+	}
+	if p.before, err = OpenSettings(ctx, s.keys, p.current); err != nil {
+		return err
+	}
+	if err := propose(p); err != nil {
+		return err
+	}
+	if err := s.keepServiceNames(ctx, p); err != nil {
+		return err
+	}
+	if p.keys, p.Changes = p.before.Changed(p.next), p.before.Diff(p.next); len(p.keys) == 0 {
+		return nil
+	}
+	if err := checkRoles(p.requester, effectsOf(view, p.before, p.next, nil)); err != nil { // before any node is asked
+		return err
+	}
+	if p.Nodes, err = s.checkOnMembers(ctx, p.next, p.keys); err != nil {
+		return err
+	}
+	if err := p.checkEffects(s.store.View()); err != nil {
+		return err
+	}
+	if err := s.checkLogins(p); err != nil {
+		return err
+	}
+	if err := p.checkBackupTarget(s.nodes.BackupSchedule()); err != nil {
+		return err
+	}
+	p.warnOfUnknownTenants(s.store.View())
+	p.warnOfFullQuotas(s.store.View())
+	p.warnOfHSMOutages()
+	p.warnOfOldMetricsAccess()
+	s.warnOfFIPS(ctx, p)
+	return nil
+}
+
+// chooseApproval decides whether the change needs a second approver. As with other operations under dual control, an
+// operator who makes the same request as another approves it.
+func (s *Service) chooseApproval(ctx context.Context, p *settingsProposal, user *entity.User) error {
+	view := s.store.View()
+	rule := nodes.DualControl(view, s.now().UnixMilli())
+	if p.request != nil {
+		return nil
+	}
+	if r := s.openSettingsRequest(view); r != nil {
+		return s.meetRequest(ctx, p, r, user)
+	}
+	if rule.Satisfied(nil, user) {
+		return nil
+	}
+	if p.NeedsApproval, p.Approvers = true, s.secondApprovers(view, user); len(p.Approvers) == 0 {
+		return nodes.SecondApproverError(rule, user, "a change of the cluster settings", "")
+	}
+	return nil
+}
+
+// commitSettings stores a valid proposal, as the next revision or as a request, and completes the audit record.
+func (s *Service) commitSettings(
+	ctx context.Context, c *usecase.Call, r *audit.Record, p *settingsProposal, user *entity.User,
+) error {
+	cmd, err := s.settingsCommand(ctx, p, user)
+	if err == nil {
+		cmd, err = s.base.GuardCommand(c.Subject, user, cmd)
+	}
+	if err != nil {
+		return s.base.Finish(c, r, err)
+	}
+	if r.Administrative = true; p.NeedsApproval {
+		p.Outcome, r.Cause = SettingsPending, usecase.CauseApprovalAsked
+	} else {
+		p.Outcome, p.Revision = SettingsApplied, p.Revision+1
+	}
+	if p.NeedsApproval {
+		return s.base.CommitRecorded(ctx, c, r, cmd)
+	}
+	if err := s.recordAdmissions(*r, p, audit.Started); err != nil {
+		return err
+	}
+	return s.base.AuditBeforeAndAfter(c, r, func() error {
+		if err := s.base.Commit(ctx, c, cmd); err != nil {
+			return err
+		}
+		return s.recordAdmissions(*r, p, audit.Success)
+	})
+}
+
+func (s *Service) settingsCommand(
+	ctx context.Context, p *settingsProposal, user *entity.User,
+) (command.Command, error) {
+	if p.request != nil {
+		return command.DecideClusterSettings{ID: p.request.ID, Approve: true, By: user.ID, At: s.now().UnixMilli()}, nil
+	}
+	settings, err := s.sealSettings(ctx, p.current, p.before, p.next)
+	if err != nil {
+		return nil, err
+	}
+	settings.Origins = p.origins(s.store.View())
+	if settings.ChangedBy = user.ID; !p.NeedsApproval {
+		return command.SetClusterSettings{Settings: *settings}, nil
+	}
+	p.Request = "settings_" + usecase.RandomID()
+	return command.RequestClusterSettings{Request: entity.SettingsRequest{
+		ID: p.Request, Settings: *settings, UserRevision: user.Revision,
+		ExpiresAt: settings.ChangedAt + settingsRequestLifetime.Milliseconds(),
+	}}, nil
+}
+
+// checkRoles requires the roles that the effects call for.
+func checkRoles(requester *entity.User, effects []effect) error {
+	i := slices.IndexFunc(effects, func(e effect) bool { return e.owner })
+	if i < 0 || requester.Has(entity.Owner) {
+		return nil
+	}
+	return fault.New(fault.Forbidden, opSettings, "permission denied: changing "+effects[i].part+" requires both the "+
+		"operator and the owner role; ask a user who has both. "+effects[i].text)
+}
+
+// checkEffects applies the guards that follow from the proposal's effects on the nodes, and describes those.
+func (p *settingsProposal) checkEffects(view usecase.View) error {
+	effects := effectsOf(view, p.before, p.next, p.Nodes)
+	p.Effects = textsOf(effects)
+	for _, e := range effects {
+		if e.confirm {
+			p.Warnings = append(p.Warnings, e.text)
+		} else if e.kind == weakens || e.kind == hides {
+			p.advisories = append(p.advisories, e.text)
+		}
+	}
+	return cmp.Or(checkRoles(p.requester, effects), p.checkConsent(view))
+}

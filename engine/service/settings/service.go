@@ -1,0 +1,52 @@
+// Package settings implements the use cases for the cluster settings, which every node checks before they take effect.
+// Package tenants has the settings of a tenant.
+package settings
+
+import (
+	"context"
+	"time"
+
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/material/derive"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+// Config holds what the node supplies.
+type Config struct {
+	// Nodes is required for changes to the cluster settings.
+	Nodes SettingsNodes
+}
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	Nodes *nodes.Service
+	Keys  derive.Source // of the purpose derive.Settings
+	// FIPS is the policy in effect on this node.
+	FIPS algs.Policy
+	// CheckFIPS counts what would stop working in FIPS mode "enabled", and lists the checks that could not be completed.
+	CheckFIPS func(ctx context.Context, operator *entity.User, validatedOnly bool) (issues int, failed []string)
+}
+
+// Service implements the package's operations. It is safe for concurrent use.
+type Service struct {
+	base      *usecase.Base
+	store     usecase.Store
+	now       func() time.Time
+	nodes     *nodes.Service
+	keys      derive.Source
+	fips      algs.Policy
+	checkFIPS func(ctx context.Context, operator *entity.User, validatedOnly bool) (issues int, failed []string)
+
+	config Config
+}
+
+// New returns a Service.
+func New(base *usecase.Base, d Deps, c Config) *Service {
+	return &Service{
+		base: base, store: base.Store, now: base.Now, nodes: d.Nodes, keys: d.Keys, fips: d.FIPS,
+		checkFIPS: d.CheckFIPS,
+		config:    c,
+	}
+}

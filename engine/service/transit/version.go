@@ -1,0 +1,74 @@
+package transit
+
+import (
+	"context"
+	"fmt"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/material/keyuse"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/encryption"
+)
+
+func unselectable(number uint32, reason string) error {
+	return fault.New(fault.KeyState, "engine.transit", fmt.Sprintf("version %d cannot protect new data, because %s; "+
+		"omit key_version", number, reason))
+}
+
+// requestedVersion is the key_version of a request. 0 selects the active version.
+type requestedVersion uint32
+
+func (n requestedVersion) Requested() (number uint32, selectable bool) { return uint32(n), true }
+
+// Version returns the key version that encrypts or signs a message, if its state and format allow that.
+func (n requestedVersion) Version(p *keyuse.Plan) (v *keys.Version, err error) {
+	if n == 0 || uint32(n) == p.Active.Number {
+		v, err = p.Active, keyuse.RequireActive(p.Active)
+	} else {
+		v, err = olderVersion(p, uint32(n))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if v.TransitFormat && p.Tenant.Record().EffectiveSettings().ForbidTransitFormat {
+		return nil, errEncryptForbiddenFormat
+	}
+	return v, nil
+}
+
+// olderVersion returns the version with a number other than the active one's, if it may protect new data.
+func olderVersion(p *keyuse.Plan, number uint32) (*keys.Version, error) {
+	key := p.TransitKey()
+	v, err := p.LookupVersion(number)
+	switch {
+	case number > p.Active.Number:
+		return nil, unselectable(number, fmt.Sprintf("the latest key version is %d", p.Active.Number))
+	case err != nil:
+		return nil, unselectable(number, "it is not usable, or is below min_encryption_version or min_decryption_version")
+	case key.Properties().Convergent: // a lookup computes a stored ciphertext again
+		return v, nil
+	case key.Properties().Type == "":
+		return nil, unselectable(number, "a native key uses only its latest version")
+	case v.Algorithm != p.Active.Algorithm || v.TransitFormat != p.Active.TransitFormat:
+		return nil, unselectable(number, "the key's algorithm or format has changed")
+	case !v.Superseded(p.Tenant):
+		return nil, unselectable(number, "an administrator or a restore deactivated it")
+	case v.Leased >= keys.RotateAt:
+		return nil, encryption.ErrVersionExhausted
+	}
+	return v, keyuse.RequireActive(p.Active)
+}
+
+// spendTransitMessage counts a message in the transit format against its version's limit.
+func (s *Service) spendTransitMessage(ctx context.Context, p *keyuse.Plan, v *keys.Version) error {
+	switch {
+	case v.ID == p.Active.ID:
+	case p.TransitKey().Properties().Convergent:
+		// An older version serves lookups, which repeat earlier messages and so use no new nonces. Counting them would
+		// eventually block all lookups, and a rotation would not help.
+		return nil
+	case !s.store.View().Cluster().Since5():
+		return unselectable(v.Number, "the cluster has not finalized protocol version 5")
+	}
+	return s.encryption.SpendMessage(ctx, v)
+}

@@ -1,9 +1,0 @@
-package transit_test
-
-import (
-	"testing"
-
-	"cryptoserve/engine/internal/testbed"
-)
-
-func TestMain(m *testing.M) { testbed.Main(m) }
