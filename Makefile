@@ -265,6 +265,7 @@ generate: deps ## Regenerate the API types, the clients and the manual's referen
 	python3 api/python/generate.py
 	$(TEST) -count=1 -short -p 1 ./appliance ./appliance/config ./api/server/internal/problem ./tools/cryptoserve \
 		./appliance/cmd/cryptoserved ./appliance/finding ./api/server/vault -args -update-reference
+	$(TEST) -count=1 -run KeyBoundary ./engine -args -update-reference
 	$(TEST) -count=1 ./appliance/metrics -args -update
 
 test-vectors: deps ## Run the published test vectors and print a summary

@@ -26,7 +26,7 @@ const (
 	values = "engine/fault engine/sensitive engine/redact engine/latency engine/clock engine/sys/... engine/crypto/... " +
 		"engine/format/... engine/record/..."
 	// foundations are the engine's packages that have no use cases.
-	foundations = values + " engine/access/... engine/audit/... engine/backupfile engine/material/custodian engine/material/derive"
+	foundations = values + " engine/access/... engine/audit/... engine/backupfile"
 	clients     = "api/... !api/server/..."
 )
 
@@ -34,19 +34,25 @@ const (
 var clientRule = importRule{
 	"clients, including the console, have only the privileges of an API caller",
 	clients + " appliance/console/... tools/cryptoserve tools/cryptoserve-kms tools/manifest",
-	"api/server/... hsm/... cluster/... appliance appliance/internal/... engine/... " + except(foundations) +
-		" engine/material/custodian engine/material/derive",
+	"api/server/... hsm/... cluster/... appliance appliance/internal/... engine/... " + except(foundations),
 }
 
 var importRules = []importRule{
 	{"the engine reaches the HSM, the cluster and the network only through interfaces", "engine/...", "* !engine/..."},
 	{"the engine's foundations do not depend on its services", foundations, "* " + except(foundations)},
+	{
+		"key material and the shared steps depend on no service", "engine/material/... engine/usecase",
+		"engine engine/service/...",
+	},
 	{"cryptography does not depend on records", "engine/crypto/...", "* !engine/crypto/... !engine/fault !engine/sensitive !engine/format/... !engine/access/quota"},
 	{"the HSM layer knows keys, but no other record", "hsm/... softhsm/...", "* !hsm/... !softhsm/... " + except(values) + " engine/record/... !engine/record/keys"},
 	{"the cluster replicates records and runs no use case", "cluster/...", "* !cluster/... !engine/audit/checkpoint " + except(values)},
 	{"applying a command needs no disk, clock or network", "cluster/state/...", "cluster/... !cluster/state/... engine/clock engine/sys/... !engine/sys/seam"},
 	{"storage, transport and leases do not read the state", "cluster/storage cluster/transport cluster/fence", "cluster/state/..."},
-	{"the API acts only through the engine's use cases", "api/...", "* !api/... !engine/... engine/record/command engine/material/keyring"},
+	{
+		"the API acts only through the engine's use cases", "api/...",
+		"* !api/... !engine/... engine/record/command engine/material/... !engine/material/keyuse",
+	},
 	clientRule,
 	{"the manifest reader needs no part of the appliance", "tools/manifest", "appliance/..."},
 	{
@@ -61,7 +67,7 @@ func except(patterns string) string { return "!" + strings.Join(strings.Fields(p
 
 // forDevelopment reports whether a package supports tests or development. It may import anything, and is never shipped.
 func forDevelopment(name string) bool {
-	return strings.HasSuffix(name, "test") || matches(name, "tools/dev/... appliance/test/... engine/enginetest/testbed")
+	return strings.HasSuffix(name, "test") || matches(name, "tools/dev/... appliance/test/... engine/enginetest/...")
 }
 
 // owners maps a third-party library to the only directories that may import it, which keeps the library replaceable.

@@ -10,7 +10,14 @@ import (
 	"cryptoserve/engine"
 )
 
-// notUseCases lists the other methods that the API may use. It calls those of Authn to find out who the caller is.
+// forAuthentication lists the methods with which api/server/auth, and no other package, identifies a caller and signs
+// its tokens.
+var forAuthentication = strings.Fields(`
+	Authn.AccessSigner Authn.Application Authn.ApplicationByCertificate Authn.OpaqueSubject Authn.RefreshKey
+	Authn.RetryCredential Authn.SecretIDSubject Authn.SessionSubject Authn.WorkloadEpoch Authn.WorkloadRecords
+`)
+
+// notUseCases lists the other methods that handlers may use. They take no usecase.Call.
 var notUseCases = strings.Fields(`
 	Applications.APIAddresses Applications.KMIPTrust Applications.ServerURLs Applications.UsableContexts
 	Backups.BackupDirectory Backups.ExcludedKeys HSMKeys.StoreKinds Nodes.HSMRedundancy Tenants.IsTenant
@@ -77,12 +84,14 @@ func TestInvariant08HandlersCallOnlyUseCases(t *testing.T) {
 		used := usedMethods(p, methods)
 		all = append(all, used...)
 		for _, name := range slices.DeleteFunc(used, mayBeUsedByHandlers) {
-			t.Errorf("%s uses %s; want a use case, which authorizes and audits its caller", p.name, name)
+			if p.name != "api/server/auth" || !slices.Contains(forAuthentication, name) {
+				t.Errorf("%s uses %s; want a use case, which authorizes and audits its caller", p.name, name)
+			}
 		}
 	}
-	for _, name := range notUseCases {
+	for _, name := range slices.Concat(notUseCases, forAuthentication) {
 		if !slices.Contains(all, name) {
-			t.Errorf("the API does not use %s; remove it from notUseCases", name)
+			t.Errorf("the API does not use %s; remove its exception", name)
 		}
 	}
 	for _, body := range []string{
