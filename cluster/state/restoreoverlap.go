@@ -13,20 +13,20 @@ import (
 // the earlier one, the credentials that either calls old end at the earlier deadline.
 func (p *planner) mergeOverlaps(a *entity.Application, lost *entity.Overlap) *entity.Overlap {
 	here := a.Overlap
-	switch {
-	case here == nil || lost == nil:
+	if here == nil || lost == nil {
 		return cmp.Or(here, lost)
-	case lost.Until <= here.Since && !p.holdsOldCredentials(p.cluster, a.ID, lost):
-		return here
-	case here.Until <= lost.Since && !p.holdsOldCredentials(p.backup, a.ID, here):
-		return lost
-	case here.Since != lost.Since:
-		p.review(tablesByName[tableApplications], a, "was handed over on both sides, and its old credentials end at "+
-			"the earlier deadline, which may have passed")
 	}
 	o := *here
-	o.Since = max(o.Since, lost.Since)
-	o.Until = min(o.Until, lost.Until)
+	switch {
+	case lost.Until <= here.Since && !p.holdsOldCredentials(p.cluster, a.ID, lost):
+	case here.Until <= lost.Since && !p.holdsOldCredentials(p.backup, a.ID, here):
+		o.Since, o.Until = lost.Since, lost.Until
+	case here.Since != lost.Since || here.Until != lost.Until:
+		p.review(tablesByName[tableApplications], a, "was handed over on both sides, and its old credentials end at "+
+			"the earlier deadline, which may have passed")
+		o.Since = max(here.Since, lost.Since)
+		o.Until = min(here.Until, lost.Until)
+	}
 	if bytes.Equal(lost.PublicKey, a.PublicKey) {
 		o.PublicKey = lost.PublicKey
 	}

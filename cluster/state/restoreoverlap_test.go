@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"testing"
 
 	"cryptoserve/cluster/state/memdb"
@@ -46,5 +47,16 @@ func TestRestoreMergesOverlaps(t *testing.T) {
 				t.Errorf("%s: got %+v, want the credentials up to %d to end at %d", name, o, c.since, c.until)
 			}
 		}
+	}
+}
+
+func TestRestoredCertificateEndsWithTheOverlap(t *testing.T) {
+	db, site := twoSitesWithAnHeir(t)
+	replacement := intruderCertificate(handedOver, 41)
+	mustApply(t, db, replacement, handOver(100, 200))
+	mustApply(t, site, handOver(300, 900))
+	a := tenantA(restoredDB(t, takeBackup(t, db), site)).Application(handedOver)
+	if !bytes.Equal(a.Certificate, replacement.Certificate) || !bytes.Equal(a.Overlap.Certificate, a.Certificate) {
+		t.Errorf("got the certificate %x and the overlap %+v, want both to have the lost one", a.Certificate, a.Overlap)
 	}
 }

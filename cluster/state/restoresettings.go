@@ -46,13 +46,15 @@ func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
 	for _, part := range backup.Parts {
 		here, changed := stamps[part.Name]
 		o := p.cluster.orderOf(here, part.Changed)
+		// A part that an earlier restore has left out can come back with the rest of its list.
+		distrusted := slices.ContainsFunc(backup.Origin(part.Name).Users, p.containedHere)
+		if distrusted {
+			lost.DistrustedParts = append(lost.DistrustedParts, part.Name)
+		}
 		if current != nil && !o.lostChanges() {
 			continue
 		}
-		if slices.ContainsFunc(backup.Origin(part.Name).Users, p.containedHere) {
-			lost.Distrusted = true
-			lost.DistrustedParts = append(lost.DistrustedParts, part.Name)
-		}
+		lost.Distrusted = lost.Distrusted || distrusted
 		if lost.Parts[part.Name], stamps[part.Name] = false, part.Changed; changed && o == diverged {
 			lost.Parts[part.Name], stamps[part.Name] = true, p.now
 		}

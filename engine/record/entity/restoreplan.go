@@ -26,7 +26,7 @@ type LostSettings struct {
 	// Parts has the name of each changed SettingsPart. Its value is true if the cluster has changed that part too.
 	Parts map[string]bool
 	// Distrusted means that the cluster has since revoked the access of the user who last changed the backup's settings,
-	// or of an author of a lost part. DistrustedParts lists those parts.
+	// or of an author of a lost part. DistrustedParts lists all parts with such an author, lost or not.
 	Distrusted      bool
 	DistrustedParts []string
 	// Operators and Tenant describe the state after the restore.
