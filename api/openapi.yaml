@@ -10667,8 +10667,8 @@ components:
           type: string
           maxLength: 64
           description: >-
-            The ID of the pending request that this approves. Required to complete the addition of an account whose
-            login another user has reset.
+            The ID of the change that the caller has reviewed. Required to add an account whose login another user has
+            set; the error then has the ID.
     DualControl:
       type: object
       description: Who can complete a join, a restore or a change of the cluster settings alone.

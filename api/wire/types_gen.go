@@ -1363,8 +1363,8 @@ type DualControlChange struct {
 	Action string `json:"action"`
 	// User IDs, or names in the caller's tenant. Empty for disable.
 	Users []string `json:"users,omitempty"`
-	// The ID of the pending request that this approves. Required to complete the addition of an account whose login
-	// another user has reset.
+	// The ID of the change that the caller has reviewed. Required to add an account whose login another user has set;
+	// the error then has the ID.
 	Request string `json:"request,omitempty"`
 }
 

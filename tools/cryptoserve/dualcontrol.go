@@ -12,14 +12,15 @@ import (
 )
 
 func (a *app) dualControlCommand() *cobra.Command {
+	var verified string
 	change := func(cmd *cobra.Command, users []string) error {
 		if err := a.confirmNominees(cmd); err != nil {
 			return err
 		}
-		return a.changeDualControl(cmd, wire.DualControlChange{Action: cmd.Name(), Users: users})
+		return a.changeDualControl(cmd, wire.DualControlChange{Action: cmd.Name(), Users: users, Request: verified})
 	}
 	const guarded = "\n\nUnder dual control, a second approver must run the same command within 24 hours."
-	return groupCommand("dual-control", "Choose the operators who enforce dual control", []*cobra.Command{
+	commands := []*cobra.Command{
 		{
 			Use: "enable USER...", Short: "Record approvers and require two of them",
 			Long: `Record these operators as approvers. Joins, restores, cluster settings and the retirement
@@ -43,7 +44,11 @@ can act alone.` + guarded,
 an owner.` + guarded,
 			Example: "  cryptoserve cluster dual-control disable", RunE: change,
 		},
-	})
+	}
+	for _, adding := range commands[:2] {
+		adding.Flags().StringVar(&verified, "verified", "", "`ID` of the change, if another user has reset an account")
+	}
+	return groupCommand("dual-control", "Choose the operators who enforce dual control", commands)
 }
 
 // confirmNominees shows the pending requests that an add or enable command may complete, whose details name the users

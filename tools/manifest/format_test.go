@@ -31,7 +31,8 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 	const (
 		assigned   = "id key_id created_at created_by updated_at updated_by revision warnings "
 		versions   = "version versions minimum_version " // key versions exist only in one cluster
-		credential = "public_key client_certificate certificate_key_sha256 proof kept_here keyless tokens_revoked_at "
+		credential = "public_key client_certificate certificate_key_sha256 proof kept_here keyless tokens_revoked_at " +
+			"overlap_ends_at "
 	)
 	for _, c := range []struct {
 		exported any

@@ -28,7 +28,7 @@ const (
 
 // ChangeDualControl changes the recorded approvers. A user is an ID, or a name in the caller's tenant. If the change
 // needs a second approver, it stores the caller's consent and returns an error. If request is not empty, it is the ID
-// under which the caller reviewed the change in the queue.
+// under which the caller has reviewed the change.
 func (s *Service) ChangeDualControl(
 	ctx context.Context, c *usecase.Call, action string, users []string, request string,
 ) (*DualControlStatus, error) {
@@ -50,16 +50,13 @@ func (s *Service) ChangeDualControl(
 			return cmd, nil
 		}
 		cmd.By = by.ID
-		if request != "" && (request != nodes.ApproverRequestID(view, change) || !isRequested(p, change)) {
-			return nil, fault.New(fault.Conflict, opDualControl, "the request is no longer pending, or an account "+
-				"that it adds has new credentials; review it again with 'cryptoserve approval list'")
+		if err := s.checkVerified(c, view, p, change, by, request); err != nil {
+			return nil, err
 		}
 		if !p.SatisfiedFor(change.ID(), nil, by) {
 			r.Cause = "asked"
 			waiting = nodes.SecondApproverError(p, by, "changing dual control", by.Name+" has requested it, and "+
 				"another approver must run the same command within 24 hours."+s.describeNominees(c, view, change))
-		} else if !p.Satisfied(nil, by) {
-			return cmd, s.checkResetAccounts(c, view, change, by, request != "")
 		}
 		return cmd, nil
 	})
@@ -72,41 +69,29 @@ func (s *Service) ChangeDualControl(
 	return s.DualControlStatus(s.base.NameFilter(c)), nil
 }
 
-// checkResetAccounts guards the second consent to adding an account whose login another user has reset. That consent
-// must come from someone else, who has reviewed the request in the queue.
-func (s *Service) checkResetAccounts(
-	c *usecase.Call, view usecase.View, change *entity.ApproverChange, by *entity.User, reviewed bool,
+// checkVerified guards each consent, whichever comes first, to adding an account whose login a third user has set. The
+// caller must name the request's ID, which changes with the account's credentials.
+func (s *Service) checkVerified(
+	c *usecase.Call, view usecase.View, p entity.DualControl, change *entity.ApproverChange, by *entity.User, request string,
 ) error {
-	var holders []string
-	for _, id := range change.Add {
-		if id != by.ID {
-			holders = append(holders, possibleHolders(view.User(id))...)
-		}
-	}
+	id := nodes.ApproverRequestID(view, change)
+	doubtful := func(user string) bool { return user != by.ID && wasResetByAnother(view.User(user), by.ID) }
 	switch {
-	case slices.Contains(holders, by.ID):
-		return fault.New(fault.Conflict, opDualControl, "you have set the login of an account that this adds, so you "+
-			"cannot complete the request; reject it and make it yourself, or invite the user to a new account")
-	case len(holders) > 0 && !reviewed:
+	case request != "" && request != id:
+		return fault.New(fault.Conflict, opDualControl, "the ID is not that of this change, or an account that it "+
+			"adds has new credentials; review the change again")
+	case request == "" && !p.Satisfied(nil, by) && slices.ContainsFunc(change.Add, doubtful):
 		return fault.New(fault.Conflict, opDualControl, "another user may hold an account that this adds."+
-			s.describeNominees(c, view, change)+" Verify who holds it, then run 'cryptoserve approval approve "+
-			nodes.ApproverRequestID(view, change)+"'")
+			s.describeNominees(c, view, change)+" Verify who holds it, then repeat the command with --verified "+id)
 	default:
 		return nil
 	}
 }
 
-// possibleHolders returns the other users who have set a user's current password or have reset their login.
-func possibleHolders(u *entity.User) (ids []string) {
-	if u.PasswordBy != "" {
-		ids = append(ids, u.PasswordBy)
-	}
-	for _, c := range u.Controls {
-		if !c.Made {
-			ids = append(ids, c.User)
-		}
-	}
-	return ids
+// wasResetByAnother reports whether anyone but the given user has set u's current password or has reset u's login.
+func wasResetByAnother(u *entity.User, user string) bool {
+	return u.PasswordBy != "" && u.PasswordBy != user ||
+		slices.ContainsFunc(u.Controls, func(c entity.Control) bool { return !c.Made && c.User != user })
 }
 
 // isRequested reports whether an operator's consent to a change is open.

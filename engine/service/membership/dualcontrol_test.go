@@ -282,7 +282,7 @@ func TestPasswordResetCancelsANomination(t *testing.T) {
 	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Forbidden, "second approver")
 	w.Check(w.reset("ann", "carol"))
 	testbed.WantError(t, w.change("ann", "add", "carol"), fault.Forbidden, "second approver")
-	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Conflict, "approval approve")
+	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Conflict, "--verified")
 }
 
 func TestStatusReportsTheFirstUsersSecondAccount(t *testing.T) {
@@ -345,18 +345,15 @@ func TestNominationShowsAPasswordReset(t *testing.T) {
 	w.Check(w.approveAddition("bob", "carol", id))
 }
 
-func TestWhoeverResetAnAccountCannotCompleteItsNomination(t *testing.T) {
+func TestFirstConsentToAResetAccountNeedsVerification(t *testing.T) {
 	t.Parallel()
 	w := newNomination(t)
 	w.Check(w.reset("ann", "carol"))
-	testbed.WantError(t, w.change("bob", "add", "carol"), fault.Forbidden, "second approver")
-	list, err := w.Engine.Confirmation.ClusterRequests(t.Context(), w.as("ann"))
-	w.Check(err)
-	for _, request := range []string{"", list[0].ID} {
-		testbed.WantError(t, w.approveAddition("ann", "carol", request), fault.Conflict, "cannot complete")
-	}
-	w.Check(w.Engine.Confirmation.RejectClusterRequest(t.Context(), w.as("ann"), list[0].ID))
-	testbed.WantError(t, w.approveAddition("ann", "carol", list[0].ID), fault.Conflict, "no longer pending")
+	err := w.change("bob", "add", "carol")
+	testbed.WantError(t, err, fault.Conflict, "ann set the current password of carol")
+	testbed.WantError(t, w.change("ann", "add", "carol"), fault.Forbidden, "second approver")
+	_, id, _ := strings.Cut(err.Error(), "--verified ")
+	w.Check(w.approveAddition("bob", "carol", id))
 }
 
 func TestServiceUserStandsForItsIssuer(t *testing.T) {
