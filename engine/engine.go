@@ -184,12 +184,14 @@ func (e *Engine) addAdministration(base *usecase.Base, c *Config, fips *fipsgate
 	}, c.Settings)
 	e.Backups = backups.New(base, backups.Deps{
 		Nodes: e.Nodes, Settings: e.Settings, Keys: derive.For(e.hsm, derive.Backup), CheckKey: e.HSMKeys.CheckKeyOf,
-		AwaitsKeygen: e.HSMKeys.AwaitsKeygen, LocalUsage: e.keyring.LocalUsage,
+		AwaitsKeygen: e.HSMKeys.AwaitsKeygen, LocalUsage: e.keyring.LocalUsage, MasterKeys: c.Nodes.MasterKeys,
 	}, c.Backups)
-	e.MasterKeys = masterkeys.New(base, masterkeys.Deps{Backups: e.Backups, Nodes: e.Nodes, Keyring: e.keyring})
+	e.MasterKeys = masterkeys.New(base, masterkeys.Deps{
+		Backups: e.Backups, Nodes: e.Nodes, Keyring: e.keyring, Exporter: c.Nodes.Keys, HSM: c.Nodes.MasterKeys,
+	})
 	e.Membership = membership.New(base, membership.Deps{
 		Backups: e.Backups, Nodes: e.Nodes, Settings: e.Settings, CheckKeysOn: e.HSMKeys.CheckKeysOn,
-		FIPSSetting: e.Compliance.FIPSSettingOf,
+		FIPSSetting: e.Compliance.FIPSSettingOf, Exporter: c.Nodes.Keys,
 	}, c.Membership)
 	e.Confirmation = confirmation.New(base, confirmation.Deps{
 		Audit: e.Audit, Keyring: e.keyring, NamedKeys: e.NamedKeys, Nodes: e.Nodes,

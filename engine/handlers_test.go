@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"go/ast"
 	"go/types"
 	"reflect"
 	"slices"
@@ -107,4 +108,33 @@ func TestInvariant08HandlersCallOnlyUseCases(t *testing.T) {
 			t.Errorf("the check accepts %s", body)
 		}
 	}
+}
+
+// TestHandlersCannotChooseTheirCaller keeps the API from making up a subject, which would pass every authorization.
+func TestHandlersCannotChooseTheirCaller(t *testing.T) {
+	s := shippedSource(t)
+	for _, p := range s.packages {
+		if found := impersonations(p); strings.HasPrefix(p.name, "api/") && len(found) > 0 {
+			t.Errorf("%s uses %v; only api/server/auth identifies a caller, and never as the appliance", p.name, found)
+		}
+	}
+	p, err := s.handler(`_ = e.Admission.ApplianceCall("", "other")`)
+	if err != nil || len(impersonations(p)) != 1 {
+		t.Errorf("the check accepts a call as the appliance: %v", err)
+	}
+}
+
+func impersonations(p *sourcePackage) (found []string) {
+	for _, object := range p.info.Uses {
+		if slices.Contains([]string{"ApplianceCall", "KindAppliance", "SkipLease"}, object.Name()) {
+			found = append(found, object.Name())
+		}
+	}
+	for expression, value := range p.info.Types {
+		_, literal := expression.(*ast.CompositeLit)
+		if literal && isNamed(value.Type, "rbac", "Subject") && p.name != "api/server/auth" {
+			found = append(found, "rbac.Subject{}")
+		}
+	}
+	return found
 }

@@ -22,6 +22,8 @@ type keyAccess string
 const (
 	noAccess   keyAccess = ""
 	anyKey     keyAccess = "Any key"
+	exports    keyAccess = "Master key transfer"
+	tenantKeys keyAccess = "Tenant keys"
 	onePurpose keyAccess = "One purpose"
 	reveals    keyAccess = "Reveals"
 )
@@ -46,21 +48,25 @@ var keyHolders = []struct {
 	{"appliance/internal/joiner", anyKey, "Receives the master key into the HSM of a new node"},
 	{"appliance/internal/pki", anyKey, "Signs with the CA and node keys, and encrypts the CA and KMIP keys"},
 	{"appliance/internal/auditing", anyKey, "Signs audit checkpoints, and encrypts their signing keys"},
+	{"engine/service/nodes", exports, "Declares the transfer methods, but does not keep them"},
+	{"engine/service/membership", exports, "Wraps the master key for a node whose join was approved"},
+	{"engine/service/masterkeys", exports, "Wraps master keys for other nodes and for custodians, and computes their MAC"},
+	{"engine/material/keyuse", tenantKeys, "Keeps the data key of a cached authorization"},
+	{"engine/service/encryption", tenantKeys, "Encrypts and decrypts with data keys"},
+	{"engine/service/keyops", tenantKeys, "Signs, computes MACs and decrypts with named keys"},
+	{"engine/service/transit", tenantKeys, "Uses the keys of the Vault-compatible API"},
 	{"engine/service/authn", onePurpose, "The refresh token key. Also decrypts the signing keys of applications"},
 	{"engine/service/backups", onePurpose, "The backup key"},
 	{"engine/service/settings", onePurpose, "The key of the cluster settings"},
-	{"engine/service/encryption", reveals, "Encrypts and decrypts with data keys"},
-	{"engine/service/keyops", reveals, "Signs, computes MACs and decrypts with named keys"},
-	{"engine/service/transit", reveals, "Uses the keys of the Vault-compatible API"},
-	{"engine/service/keyimport", reveals, "Unwraps imported keys"},
-	{"engine/service/secrets", reveals, "Encrypts and patches stored secrets"},
+	{"engine/service/keyimport", reveals, "Unwraps imported keys, and derives those of upstream CryptoServe"},
+	{"engine/service/secrets", reveals, "Encrypts and decrypts the stored secrets of all tenants"},
 	{"engine/service/kmipobjects", reveals, "Stores and wraps the key material of KMIP objects"},
 	{"engine/sensitive", reveals, "Defines the type that holds secrets"},
 	{"engine/format/seal", reveals, "Encrypts stored values under a derived key"},
 	{"engine/backupfile", reveals, "Checks the backup key, and authenticates to S3"},
 	{"engine/audit/sink", reveals, "Authenticates to audit sinks"},
 	{"cluster/storage", reveals, "Derives the MAC key of the Raft log from the storage key"},
-	{"api/server/auth", reveals, "Signs and verifies refresh tokens"},
+	{"api/server/auth", reveals, "Signs refresh tokens, and access tokens with the keys of applications"},
 	{"api/server/ticket", reveals, "Encrypts login state under the session key"},
 	{"api/server/kmip", reveals, "Returns key material to an authorized KMIP client"},
 	{"api/server/vault", reveals, "Returns stored secrets to an authorized client"},
@@ -72,30 +78,43 @@ var keyHolders = []struct {
 	{"hsm/internal/subprocess", reveals, "Removes PINs from the output of the PKCS#11 helper process"},
 }
 
-// isHandle reports whether a type has a method that derives any key, or is the keyring, which returns every tenant's.
-func isHandle(t *types.Named) bool {
-	expand, _, _ := types.LookupFieldOrMethod(t, true, nil, "ExpandWith")
-	return expand != nil || isNamed(t, "keyring", "Service")
+// hasMethod returns a function that reports whether a type has one of the methods.
+func hasMethod(names ...string) func(types.Type) bool {
+	return func(t types.Type) bool {
+		return slices.ContainsFunc(names, func(name string) bool {
+			method, _, _ := types.LookupFieldOrMethod(t, true, nil, name)
+			return method != nil
+		})
+	}
 }
 
+// derivesAnyKey also counts the keyring, which has a method for every tenant's keys.
+func derivesAnyKey(t types.Type) bool {
+	return hasMethod("ExpandWith")(t) || isNamed(t, "keyring", "Service")
+}
+
+// isNamed reports whether t is the named type or a pointer to it.
 func isNamed(t types.Type, pkg, name string) bool {
+	if pointer, ok := t.(*types.Pointer); ok {
+		t = pointer.Elem()
+	}
 	named, ok := types.Unalias(t).(*types.Named)
 	return ok && named.Obj().Name() == name && named.Obj().Pkg().Name() == pkg
 }
 
-// leadsToHandle reports whether a value leads to a handle through elements, results, callbacks, exported fields and
-// exported methods.
-func leadsToHandle(t types.Type, seen map[types.Type]bool) bool {
+// leadsTo reports whether a value leads to a target through elements, results, callbacks, exported fields and exported
+// methods.
+func leadsTo(t types.Type, isTarget func(types.Type) bool, seen map[types.Type]bool) bool {
 	if seen[t] {
 		return false
 	}
 	seen[t] = true
+	if isTarget(t) {
+		return true
+	}
 	var next []types.Type
 	switch t := types.Unalias(t).(type) {
 	case *types.Named:
-		if isHandle(t) {
-			return true
-		}
 		next = append(next, t.Underlying())
 		for m := range t.Methods() {
 			if m.Exported() {
@@ -110,9 +129,6 @@ func leadsToHandle(t types.Type, seen map[types.Type]bool) bool {
 		}
 	case *types.Interface:
 		for m := range t.Methods() {
-			if m.Name() == "ExpandWith" {
-				return true
-			}
 			next = append(next, m.Type())
 		}
 	case *types.Signature:
@@ -122,7 +138,7 @@ func leadsToHandle(t types.Type, seen map[types.Type]bool) bool {
 	case interface{ Elem() types.Type }:
 		next = append(next, t.Elem())
 	}
-	return slices.ContainsFunc(next, func(t types.Type) bool { return leadsToHandle(t, seen) })
+	return slices.ContainsFunc(next, func(t types.Type) bool { return leadsTo(t, isTarget, seen) })
 }
 
 // outputsOf returns what the caller of a function receives: its results, and the arguments of its callbacks.
@@ -141,22 +157,34 @@ func outputsOf(f *types.Signature) (list []types.Type) {
 }
 
 func accessOf(p *sourcePackage) keyAccess {
-	access := noAccess
+	has := func(match func(types.Type) bool) bool {
+		for _, expression := range p.info.Types {
+			if expression.Type != nil && match(expression.Type) {
+				return true
+			}
+		}
+		return false
+	}
+	reaches := func(isTarget func(types.Type) bool) bool {
+		seen := map[types.Type]bool{}
+		return has(func(t types.Type) bool { return leadsTo(t, isTarget, seen) })
+	}
+	switch {
+	case reaches(derivesAnyKey):
+		return anyKey
+	case reaches(hasMethod("TransferKeys", "WrapMasterKey")):
+		return exports
+	case has(func(t types.Type) bool { return isNamed(t, "keyring", "CachedKey") }):
+		return tenantKeys
+	case has(func(t types.Type) bool { return isNamed(t, "derive", "Source") }):
+		return onePurpose
+	}
 	for _, object := range p.info.Uses {
 		if f, ok := object.(*types.Func); ok && f.Name() == "Reveal" {
-			access = reveals
+			return reveals
 		}
 	}
-	seen := map[types.Type]bool{}
-	for _, expression := range p.info.Types {
-		if leadsToHandle(expression.Type, seen) {
-			return anyKey
-		}
-		if isNamed(expression.Type, "derive", "Source") {
-			access = onePurpose
-		}
-	}
-	return access
+	return noAccess
 }
 
 // TestKeyBoundary checks which packages can derive or reveal keys, and the manual's table of them.
@@ -176,8 +204,8 @@ func TestKeyBoundary(t *testing.T) {
 		if access == anyKey {
 			unrestricted = append(unrestricted, p.name)
 		}
-		if strings.HasPrefix(p.name, "api/") && (access == anyKey || access == onePurpose) {
-			t.Errorf("%s can derive keys; the API must call a use case instead", p.name)
+		if strings.HasPrefix(p.name, "api/") && access != noAccess && access != reveals {
+			t.Errorf("%s can obtain keys; the API must call a use case instead", p.name)
 		}
 		lines[p.name] = p.lines
 	}
@@ -193,9 +221,10 @@ func TestKeyBoundaryDetectsAHandle(t *testing.T) {
 		t.Error("a handler can reach the keyring")
 	}
 	for body, want := range map[string]keyAccess{
-		"_ = e":                                  noAccess,
-		"var c []*engine.Config; _ = c":          anyKey,
-		"_ = any(e).(interface{ ExpandWith() })": anyKey,
+		"_ = e":                         noAccess,
+		"var c []*engine.Config; _ = c": anyKey,
+		"_ = any(e).(interface{ TransferKeys() })": exports,
+		"_ = any(e).(interface{ ExpandWith() })":   anyKey,
 	} {
 		p, err := s.handler(body)
 		if err != nil {

@@ -70,6 +70,9 @@ var loadSource = sync.OnceValues(func() (*source, error) {
 })
 
 func (s *source) add(p *listedPackage) error {
+	if _, err := os.ReadDir(p.Dir); err != nil { // makes a new file invalidate the cached result of the test
+		return err
+	}
 	var files []*ast.File
 	for _, name := range p.CompiledGoFiles {
 		if !filepath.IsAbs(name) { // cgo's output is in the build cache

@@ -49,8 +49,8 @@ func (s *Service) masterKeyProblem(m *entity.MasterKey) string {
 	if !slices.Contains(s.keys.Held(), m.Generation) {
 		return "is missing from the HSM"
 	}
-	if s.nodes.MasterKeys != nil {
-		if check := s.nodes.MasterKeys.MasterKeys()[m.Generation]; !check.Equal(&m.Check) {
+	if s.masterKeys != nil {
+		if check := s.masterKeys.MasterKeys()[m.Generation]; !check.Equal(&m.Check) {
 			return "is missing from the HSM, which holds a different key under the same label"
 		}
 	}

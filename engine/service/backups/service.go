@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/material/derive"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/service/settings"
@@ -33,6 +34,11 @@ type Config struct {
 	ReviewFile string
 }
 
+// MasterKeys is the part of nodes.MasterKeyStore that the service uses.
+type MasterKeys interface {
+	MasterKeys() map[uint32]entity.KeyCheckValues
+}
+
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	Nodes    *nodes.Service
@@ -44,6 +50,8 @@ type Deps struct {
 	AwaitsKeygen func() bool
 	// LocalUsage is entity.RestoreOptions.LocalUsage.
 	LocalUsage func(keyID string) keys.Usage
+	// MasterKeys may be nil.
+	MasterKeys MasterKeys
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
@@ -53,6 +61,7 @@ type Service struct {
 	log          *slog.Logger
 	now          func() time.Time
 	nodes        *nodes.Service
+	masterKeys   MasterKeys
 	settings     *settings.Service
 	keys         derive.Source
 	checkKey     func(ctx context.Context, tenantName string, v *keys.Version) error
@@ -73,7 +82,8 @@ type Service struct {
 func New(base *usecase.Base, d Deps, c Config) *Service {
 	s := &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, nodes: d.Nodes, settings: d.Settings, keys: d.Keys,
-		checkKey: d.CheckKey, awaitsKeygen: d.AwaitsKeygen, localUsage: d.LocalUsage,
+		masterKeys: d.MasterKeys,
+		checkKey:   d.CheckKey, awaitsKeygen: d.AwaitsKeygen, localUsage: d.LocalUsage,
 		config: c, started: base.Now(),
 	}
 	s.runs.dueSince = map[bool]time.Time{}

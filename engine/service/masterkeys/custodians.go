@@ -50,10 +50,10 @@ func (s *Service) wrapForCustodians(ctx context.Context, in *entity.Custodians) 
 	if s.escrow() != nil {
 		return s.acceptCustodianCopies(ctx, in)
 	}
-	if s.nodes.Keys == nil {
+	if s.exporter == nil {
 		return nil, nodes.ErrClusterUnavailable
 	}
-	t, err := s.nodes.Keys.TransferKeys(ctx, in.PublicKey, algs.SHA256)
+	t, err := s.exporter.TransferKeys(ctx, in.PublicKey, algs.SHA256)
 	if fault.Of(err) == fault.AlgorithmDisallowed {
 		return nil, fault.Wrap(fault.AlgorithmDisallowed, opCustodians, "the HSM cannot wrap its keys for "+
 			"custodians; back up the HSM with the vendor's tool and store the copy offline", err)
@@ -66,7 +66,7 @@ func (s *Service) wrapForCustodians(ctx context.Context, in *entity.Custodians) 
 		if m.ActiveAt == 0 || m.RetiredAt != 0 {
 			continue // pending generations are wrapped before activation
 		}
-		t, err := s.nodes.MasterKeys.WrapMasterKey(ctx, m.Generation, &entity.MasterRequest{JoinKey: in.PublicKey, OAEP: string(algs.SHA256)})
+		t, err := s.hsm.WrapMasterKey(ctx, m.Generation, &entity.MasterRequest{JoinKey: in.PublicKey, OAEP: string(algs.SHA256)})
 		if err != nil {
 			return nil, err
 		}

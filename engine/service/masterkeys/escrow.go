@@ -36,7 +36,7 @@ type EscrowStore interface {
 
 // escrow returns this node's EscrowStore, or nil if its HSM can wrap master keys at any time.
 func (s *Service) escrow() EscrowStore {
-	if store, ok := s.nodes.MasterKeys.(EscrowStore); ok && store.NeedsEscrow() {
+	if store, ok := s.hsm.(EscrowStore); ok && store.NeedsEscrow() {
 		return store
 	}
 	return nil
@@ -55,7 +55,7 @@ func (s *Service) canEscrowForCustodians(ctx context.Context, view usecase.View,
 	if err != nil {
 		return err
 	}
-	creator, err := s.nodes.MasterKeys.MasterKeyCreator(ctx, generation)
+	creator, err := s.hsm.MasterKeyCreator(ctx, generation)
 	if err == nil && creator == keys.UnknownCreator {
 		return fault.New(fault.Conflict, opMaster, notWrappable(generation)+
 			fmt.Sprintf("; add --generation %d to have the appliance generate a new key", generation+1))
@@ -73,7 +73,7 @@ func notWrappable(generation uint32) string {
 func (s *Service) generateMasterKey(
 	ctx context.Context, view usecase.View, m *entity.MasterKey, progress *generationProgress,
 ) (bool, error) {
-	store, escrow, custodians := s.nodes.MasterKeys, s.escrow(), view.Custodians()
+	store, escrow, custodians := s.hsm, s.escrow(), view.Custodians()
 	if escrow == nil || !view.Cluster().Since4() && custodians == nil {
 		return true, store.GenerateMasterKey(ctx, m.Generation)
 	}
@@ -256,7 +256,7 @@ func (s *Service) acceptCustodianCopies(ctx context.Context, in *entity.Custodia
 		return nil, fault.New(fault.Conflict, opCustodians, "a master key rotation is in progress; cancel it with "+
 			"'cryptoserve cluster cancel-rotation', or let it finish and then "+renew)
 	}
-	needed := []*entity.MasterKey{{Generation: 1, Check: s.nodes.MasterKeys.MasterKeys()[1]}}
+	needed := []*entity.MasterKey{{Generation: 1, Check: s.hsm.MasterKeys()[1]}}
 	for _, m := range view.MasterKeys() {
 		if m.Live() && (in.Has(m) || view.Custodians() == nil || view.Custodians().Has(m)) {
 			needed = append(needed, m)

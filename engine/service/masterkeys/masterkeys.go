@@ -84,7 +84,7 @@ func rotateCommand(tenant string) string {
 func (s *Service) ReconcileMasterKeys(ctx context.Context) {
 	view := s.store.View()
 	list := view.MasterKeys()
-	if s.nodes.MasterKeys == nil {
+	if s.hsm == nil {
 		return
 	}
 	if len(list) > 0 { // a standalone node may have restored generations from a backup
@@ -193,7 +193,7 @@ func (s *Service) heldByPeer(view usecase.View, m *entity.MasterKey) bool {
 // hasMasterKey reports whether this node's HSM holds master key generation m, with the check values that the cluster
 // recorded.
 func (s *Service) hasMasterKey(m *entity.MasterKey) bool {
-	check, there := s.nodes.MasterKeys.MasterKeys()[m.Generation]
+	check, there := s.hsm.MasterKeys()[m.Generation]
 	return there && check.Equal(&m.Check)
 }
 
@@ -202,7 +202,7 @@ func (s *Service) hasMasterKey(m *entity.MasterKey) bool {
 func (s *Service) ensureMasterKey(
 	ctx context.Context, view usecase.View, m *entity.MasterKey, progress *generationProgress, mayRequest bool,
 ) error {
-	store, self := s.nodes.MasterKeys, s.nodes.ID
+	store, self := s.hsm, s.nodes.ID
 	switch {
 	case len(store.MasterKeys()) == 0: // the HSM is not loaded
 		return nil
@@ -245,7 +245,7 @@ func (s *Service) ensureMasterKey(
 func (s *Service) fetchMasterKey(
 	ctx context.Context, view usecase.View, m *entity.MasterKey, progress *generationProgress, mayRequest bool,
 ) error {
-	store, self := s.nodes.MasterKeys, s.nodes.ID
+	store, self := s.hsm, s.nodes.ID
 	if !s.withinRetryDelay(progress.searchedAt) { // nodes may share an HSM, and an operator may have copied the keys into it
 		if err := store.FindMasterKeys(ctx, m.Generation); err != nil || s.hasMasterKey(m) {
 			return err
@@ -282,7 +282,7 @@ func (s *Service) fetchMasterKey(
 }
 
 func (s *Service) requestMasterKey(ctx context.Context, m *entity.MasterKey) error {
-	request, err := s.nodes.MasterKeys.RequestMasterKey(ctx, m.Generation)
+	request, err := s.hsm.RequestMasterKey(ctx, m.Generation)
 	if err != nil {
 		return err
 	}
@@ -318,7 +318,7 @@ func (s *Service) distributeMasterKey(ctx context.Context, view usecase.View, m 
 			rejected = err
 			continue
 		}
-		transfer, err := s.nodes.MasterKeys.WrapMasterKey(ctx, m.Generation, h.Request)
+		transfer, err := s.hsm.WrapMasterKey(ctx, m.Generation, h.Request)
 		if err != nil && member.Standby { // must not keep the generation from being activated
 			rejected = err
 			continue
@@ -375,7 +375,7 @@ func (s *Service) wrapMasterForCustodians(ctx context.Context, view usecase.View
 		return nil // HSMRedundancy reports that the custodians cannot recover this generation
 	}
 	recoveryKey := &entity.MasterRequest{JoinKey: now.PublicKey, OAEP: string(algs.SHA256)}
-	t, err := s.nodes.MasterKeys.WrapMasterKey(ctx, m.Generation, recoveryKey)
+	t, err := s.hsm.WrapMasterKey(ctx, m.Generation, recoveryKey)
 	if err != nil {
 		return err
 	}

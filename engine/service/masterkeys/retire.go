@@ -96,7 +96,7 @@ func (s *Service) RetireMasterKey(
 // isLost reports whether a master key generation exists, but no node has it.
 func (s *Service) isLost(generation uint32) bool {
 	view := s.store.View()
-	return s.nodes.MasterKeys != nil && slices.ContainsFunc(view.MasterKeys(), func(m *entity.MasterKey) bool {
+	return s.hsm != nil && slices.ContainsFunc(view.MasterKeys(), func(m *entity.MasterKey) bool {
 		return m.Generation == generation && len(holdersOf(view, m)) == 0 && !s.hasMasterKey(m)
 	})
 }
@@ -108,7 +108,7 @@ func (s *Service) checkRetirement(generation uint32, in RetirementSpec) (*entity
 	conflict := func(format string, args ...any) (*entity.MasterKey, error) {
 		return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
 	}
-	if s.nodes.MasterKeys == nil {
+	if s.hsm == nil {
 		return nil, nodes.ErrClusterUnavailable
 	}
 	if in.Abandon && in.DeleteInherited {
@@ -169,11 +169,11 @@ func (s *Service) rejectInherited(ctx context.Context, m *entity.MasterKey) erro
 	if s.isLost(m.Generation) {
 		return nil // there is nothing to delete
 	}
-	creator, err := s.nodes.MasterKeys.MasterKeyCreator(ctx, m.Generation)
+	creator, err := s.hsm.MasterKeyCreator(ctx, m.Generation)
 	if err != nil {
 		return err
 	}
-	unproven := creator != keys.ThisCluster && s.nodes.MasterKeys.InheritedKeys()
+	unproven := creator != keys.ThisCluster && s.hsm.InheritedKeys()
 	if !inherited(view, m) && creator != keys.OtherCluster && !unproven {
 		return nil
 	}
@@ -319,10 +319,10 @@ func (s *Service) dropMasterKey(ctx context.Context, view usecase.View, m *entit
 		if progress.discarded && !known {
 			return nil
 		}
-		err = s.nodes.MasterKeys.DiscardMasterKey(ctx, m.Generation)
+		err = s.hsm.DiscardMasterKey(ctx, m.Generation)
 		progress.discarded = err == nil
 	case known, s.hasMasterKey(m) && !inherited(view, m), progress.failure != "":
-		err = s.nodes.MasterKeys.DropMasterKey(ctx, m.Generation)
+		err = s.hsm.DropMasterKey(ctx, m.Generation)
 	}
 	if err != nil || !known {
 		return err

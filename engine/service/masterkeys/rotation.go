@@ -38,7 +38,7 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*entity.User) (command.Command, error) {
 		view := s.store.View()
 		switch {
-		case s.nodes.MasterKeys == nil:
+		case s.hsm == nil:
 			return nil, nodes.ErrClusterUnavailable
 		case !view.Cluster().Since3():
 			return nil, fault.NeedsVersion(opMaster, "master key rotation requires", 3)
@@ -75,7 +75,7 @@ func (s *Service) planRotation(ctx context.Context, view usecase.View, selected 
 		return m.Generation, nil // the state machine decides whether the rotation may restart
 	}
 	if view.Custodians() != nil && s.escrow() == nil {
-		if err := s.nodes.MasterKeys.CanWrapMasterKey(); err != nil {
+		if err := s.hsm.CanWrapMasterKey(); err != nil {
 			detail := "the new master key cannot be wrapped for the custodians: " + nodes.ErrorDetail(err)
 			return 0, fault.Wrap(fault.Conflict, opMaster, detail, err)
 		}
@@ -89,7 +89,7 @@ func (s *Service) planRotation(ctx context.Context, view usecase.View, selected 
 			return 0, err
 		}
 	}
-	err = s.nodes.MasterKeys.CanGenerateMasterKey(ctx, generation)
+	err = s.hsm.CanGenerateMasterKey(ctx, generation)
 	if fault.Of(err) == fault.Unavailable && ctx.Err() == nil { // a retry does not help until an operator creates the key
 		err = fault.Wrap(fault.Conflict, opMaster, nodes.ErrorDetail(err), err)
 	}
@@ -116,11 +116,11 @@ func (s *Service) chooseGeneration(ctx context.Context, view usecase.View, selec
 	remoteTargets := s.peerGenerations(ctx)
 	var untagged uint32 // first number with keys of unknown origin
 	for generation := max(next, selected); generation <= next+maxSkipped; generation++ {
-		creator, err := s.nodes.MasterKeys.MasterKeyCreator(ctx, generation)
+		creator, err := s.hsm.MasterKeyCreator(ctx, generation)
 		if creator == keys.NoObjects && remoteTargets[generation] {
 			creator = keys.OtherCluster // a peer's HSM already uses this number
 		}
-		adopts := selected != 0 || !s.nodes.MasterKeys.InheritedKeys()
+		adopts := selected != 0 || !s.hsm.InheritedKeys()
 		switch {
 		case err != nil:
 			return 0, err

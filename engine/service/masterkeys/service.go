@@ -22,17 +22,22 @@ type Deps struct {
 	Backups *backups.Service
 	Nodes   *nodes.Service
 	Keyring Keyring
+	// Exporter and HSM are nodes.Config.Keys and nodes.Config.MasterKeys, and may be nil.
+	Exporter nodes.KeyExporter
+	HSM      nodes.MasterKeyStore
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
 type Service struct {
-	base    *usecase.Base
-	store   usecase.Store
-	log     *slog.Logger
-	now     func() time.Time
-	backups *backups.Service
-	nodes   *nodes.Service
-	keyring Keyring
+	base     *usecase.Base
+	store    usecase.Store
+	log      *slog.Logger
+	now      func() time.Time
+	backups  *backups.Service
+	nodes    *nodes.Service
+	exporter nodes.KeyExporter
+	hsm      nodes.MasterKeyStore
+	keyring  Keyring
 
 	masters masterKeyState
 }
@@ -41,5 +46,6 @@ type Service struct {
 func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, backups: d.Backups, nodes: d.Nodes, keyring: d.Keyring,
+		exporter: d.Exporter, hsm: d.HSM,
 	}
 }

@@ -47,8 +47,8 @@ func (s *Service) MasterKeyProblem() string {
 // lacksMasterKey reports whether master key generation m is missing from this node's HSM. It returns false if no keys
 // have been loaded from the HSM yet.
 func (s *Service) lacksMasterKey(m *entity.MasterKey) bool {
-	return m.Generated() && m.Generation > 1 && s.nodes.MasterKeys != nil && !s.hasMasterKey(m) &&
-		len(s.nodes.MasterKeys.MasterKeys()) > 0
+	return m.Generated() && m.Generation > 1 && s.hsm != nil && !s.hasMasterKey(m) &&
+		len(s.hsm.MasterKeys()) > 0
 }
 
 // AwaitsMasterKey reports whether this node lacks a master key generation that another member holds. If so, clients

@@ -230,10 +230,10 @@ func (s *Service) JoinStatus(ctx context.Context, c *usecase.Call, id string, ha
 
 // checkValues returns the check values of the keys in this node's HSM.
 func (s *Service) checkValues() (entity.KeyCheckValues, error) {
-	if s.nodes.Keys == nil {
+	if s.exporter == nil {
 		return entity.KeyCheckValues{}, nodes.ErrNoClusterPort
 	}
-	check := s.nodes.Keys.KeyCheckValues()
+	check := s.exporter.KeyCheckValues()
 	if len(check.Master) == 0 {
 		return check, fault.New(fault.HSMUnavailable, "engine.join", "the key check values are unavailable from the HSM; retry shortly")
 	}
@@ -295,7 +295,7 @@ func (s *Service) transferKeys(ctx context.Context, j *entity.Join, decision *co
 		}
 		return nil
 	}
-	transfer, err := s.nodes.Keys.TransferKeys(ctx, j.JoinKey, algs.Name(j.OAEP))
+	transfer, err := s.exporter.TransferKeys(ctx, j.JoinKey, algs.Name(j.OAEP))
 	if err != nil {
 		return err
 	}

@@ -114,7 +114,7 @@ func (s *Service) newJoinCode() (*joincode.Code, error) {
 			code.Addresses = append(code.Addresses, m.Address)
 		}
 	}
-	if s.nodes.Raft == nil || s.nodes.Keys == nil || record == nil || len(code.Addresses) == 0 {
+	if s.nodes.Raft == nil || s.exporter == nil || record == nil || len(code.Addresses) == 0 {
 		return nil, nodes.ErrNoClusterPort
 	}
 	code.ClusterID, code.Fingerprint = record.ID, sha256.Sum256(record.CACertificate)

@@ -44,6 +44,8 @@ type Deps struct {
 	CheckKeysOn func(ctx context.Context, node string) string
 	// FIPSSetting returns a member's FIPS configuration, or "" if it is unknown.
 	FIPSSetting func(ctx context.Context, node string) string
+	// Exporter is nodes.Config.Keys, and may be nil.
+	Exporter nodes.KeyExporter
 }
 
 // Service implements the package's operations. It is safe for concurrent use.
@@ -54,6 +56,7 @@ type Service struct {
 	now         func() time.Time
 	backups     *backups.Service
 	nodes       *nodes.Service
+	exporter    nodes.KeyExporter
 	settings    *settings.Service
 	checkKeysOn func(ctx context.Context, node string) string
 	fipsSetting func(ctx context.Context, node string) string
@@ -68,6 +71,7 @@ type Service struct {
 func New(base *usecase.Base, d Deps, c Config) *Service {
 	return &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, backups: d.Backups, nodes: d.Nodes,
+		exporter: d.Exporter,
 		settings: d.Settings, checkKeysOn: d.CheckKeysOn, fipsSetting: d.FIPSSetting,
 		config: c, joinPolls: limit.NewBuckets[[32]byte](maxJoinPollers),
 	}

@@ -31,7 +31,12 @@ type Config struct {
 
 // Service implements the package's operations. It is safe for concurrent use.
 type Service struct {
-	Config
+	// These are from the Config. Its key transfer methods go only to the services that need them.
+	ID         string
+	Raft       Raft
+	Standalone func() entity.Member
+	Info       func(ctx context.Context) []NodeInfo
+	Authority  func() []byte
 
 	base  *usecase.Base
 	store usecase.Store
@@ -42,6 +47,6 @@ type Service struct {
 func New(base *usecase.Base, c Config) *Service {
 	return &Service{
 		base: base, store: base.Store, now: base.Now,
-		Config: c,
+		ID: c.ID, Raft: c.Raft, Standalone: c.Standalone, Info: c.Info, Authority: c.Authority,
 	}
 }

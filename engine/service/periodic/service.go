@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"time"
 
-	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/service/backups"
@@ -31,6 +30,12 @@ type Keyring interface {
 	Usage(tenant usecase.TenantView, keyID string) keys.Usage
 }
 
+// KeyUse is the part of keyuse.Service that the service uses.
+type KeyUse interface {
+	DropHotPlans() int
+	DropStalePlans()
+}
+
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	Authn     *authn.Service
@@ -40,7 +45,7 @@ type Deps struct {
 	Imports   *keyimport.Service
 	Incidents *incidents.Service
 	Keyring   Keyring
-	KeyUse    *keyuse.Service
+	KeyUse    KeyUse
 	NamedKeys *namedkeys.Service
 	Tenants   *tenants.Service
 }
@@ -58,7 +63,7 @@ type Service struct {
 	imports   *keyimport.Service
 	incidents *incidents.Service
 	keyring   Keyring
-	keyUse    *keyuse.Service
+	keyUse    KeyUse
 	namedKeys *namedkeys.Service
 	tenants   *tenants.Service
 

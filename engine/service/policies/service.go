@@ -8,17 +8,25 @@ import (
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/internal/policyeval"
 	"cryptoserve/engine/material/keyuse"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/contexts"
 	"cryptoserve/engine/usecase"
 )
+
+// KeyUse is the part of keyuse.Service that the service uses.
+type KeyUse interface {
+	DefaultSuite(c *entity.Context) (keyuse.Suite, error)
+	ChooseSuite(p *keyuse.Plan, algorithm, usage string) (keyuse.Suite, error)
+	StreamSuite(p *keyuse.Plan) (keyuse.Suite, error)
+}
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
 	Audit       *auditquery.Service
 	Contexts    *contexts.Service
 	FIPS        *fipsgate.Gate
-	KeyUse      *keyuse.Service
+	KeyUse      KeyUse
 	PolicyCache *policyeval.Cache
 }
 
@@ -31,7 +39,7 @@ type Service struct {
 	audit       *auditquery.Service
 	contexts    *contexts.Service
 	fips        *fipsgate.Gate
-	keyUse      *keyuse.Service
+	keyUse      KeyUse
 	policyCache *policyeval.Cache
 }
 
