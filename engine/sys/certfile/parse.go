@@ -34,7 +34,7 @@ var (
 const convertPKCS12 = "convert the file to PEM with 'openssl pkcs12 -in FILE -nodes -out FILE.pem' " +
 	"(add -nokeys if only the certificates are needed)"
 
-// Password returns the password of a PKCS#12 file. It is called only if the empty password does not open the file.
+// Password returns the password of an encrypted file. It is called only if the empty password does not open the file.
 type Password func() (string, error)
 
 // File is the content of a certificate or key file.
@@ -84,6 +84,13 @@ func Key(data []byte, password Password) (crypto.Signer, error) {
 		return f.Key, nil
 	case err != nil:
 		return nil, err
+	case f.encryptedKey && password != nil:
+		der, err := PKCS8(data, password)
+		if err != nil {
+			return nil, err
+		}
+		defer clear(der)
+		return Key(der, nil)
 	case f.encryptedKey:
 		return nil, ErrEncryptedKey
 	}
@@ -126,8 +133,7 @@ func (p *parser) parse(data []byte) error {
 	if err != nil { // comments between the blocks may be in a legacy code page
 		text = data
 	}
-	marks := boundary.FindAllSubmatchIndex(text, -1)
-	if len(marks) == 0 {
+	if !boundary.Match(text) {
 		if p.Key = parseKey(data); p.Key != nil { // an elliptic curve key is a short SEQUENCE
 			return nil
 		}
@@ -137,6 +143,14 @@ func (p *parser) parse(data []byte) error {
 		}
 		return nil
 	}
+	return eachBlock(text, func(label string) bool {
+		return readLabel.MatchString(label) || p.wantRequests && strings.HasSuffix(label, "REQUEST")
+	}, p.parseBlock)
+}
+
+// eachBlock visits the PEM blocks with a wanted label. The error names every damaged or rejected block.
+func eachBlock(text []byte, wanted func(label string) bool, visit func(label string, body []byte) error) error {
+	marks := boundary.FindAllSubmatchIndex(text, -1)
 	marks = slices.DeleteFunc(marks, func(m []int) bool { return commentedOut(text[:m[0]]) })
 	var problems []error
 	for i := 0; i < len(marks); i++ {
@@ -145,14 +159,14 @@ func (p *parser) parse(data []byte) error {
 		label := string(text[mark[4]:mark[5]])
 		var err error
 		switch {
-		case !readLabel.MatchString(label) && (!p.wantRequests || !strings.HasSuffix(label, "REQUEST")):
+		case !wanted(label):
 		case !begins(mark):
 			err = fmt.Errorf("%w: its BEGIN line is missing or damaged; copy the file again", ErrMalformed)
 		case i+1 == len(marks) || begins(marks[i+1]):
 			err = fmt.Errorf("%w: its END line is missing or damaged; copy the file again", ErrMalformed)
 		default:
 			i++
-			err = p.parseBlock(label, text[mark[1]:marks[i][0]])
+			err = visit(label, text[mark[1]:marks[i][0]])
 		}
 		if err != nil {
 			line := 1 + bytes.Count(text[:mark[0]], []byte("\n"))
@@ -208,6 +222,9 @@ func decodeBase64(text []byte) ([]byte, error) {
 	return base64.StdEncoding.AppendDecode(nil, compact)
 }
 
+// pkcs12Version is the first element of a PKCS#12 file (RFC 7292 section 4).
+var pkcs12Version = []byte{asn1.TagInteger, 1, 3}
+
 // parseDER detects the format from the first element of the outer SEQUENCE. It does not retain der.
 func (p *parser) parseDER(der []byte) error {
 	if key := parseKey(der); key != nil {
@@ -219,7 +236,7 @@ func (p *parser) parseDER(der []byte) error {
 	var certificates []*x509.Certificate
 	var err error
 	switch first := firstElement(der); {
-	case bytes.HasPrefix(first, []byte{asn1.TagInteger, 1, 3}): // version 3 (RFC 7292 section 4)
+	case bytes.HasPrefix(first, pkcs12Version):
 		return p.parsePKCS12(der)
 	case bytes.HasPrefix(first, []byte{asn1.TagOID}): // content type (RFC 2315 section 7)
 		var signed *pkcs7.PKCS7
@@ -269,28 +286,39 @@ func (p *parser) parsePKCS12(der []byte) error {
 	if p.public {
 		return ErrNotPublic
 	}
-	err := p.openPKCS12(der, "")
-	if errors.Is(err, pkcs12.ErrIncorrectPassword) && p.password != nil {
-		var password string
-		if password, err = p.password(); err != nil {
-			return err
+	err := tryPasswords(p.password, func(attempt string) error {
+		err := p.openPKCS12(der, attempt)
+		if err != nil && !errors.Is(err, pkcs12.ErrIncorrectPassword) {
+			return fmt.Errorf("%w as PKCS#12: %w; %s", ErrMalformed, err, convertPKCS12)
 		}
-		// Editors add whitespace, and a PKCS#12 file, unlike an HSM, does not limit the number of attempts.
-		for _, attempt := range slices.Compact([]string{password, strings.TrimSpace(password)}) {
-			if err = p.openPKCS12(der, attempt); !errors.Is(err, pkcs12.ErrIncorrectPassword) {
-				break
-			}
-		}
-	}
+		return err
+	})
 	switch {
-	case errors.Is(err, pkcs12.ErrIncorrectPassword) && p.password == nil:
+	case !errors.Is(err, pkcs12.ErrIncorrectPassword):
+		return err
+	case p.password == nil:
 		return fmt.Errorf("%w; %s", ErrPassword, convertPKCS12)
-	case errors.Is(err, pkcs12.ErrIncorrectPassword):
-		return ErrPassword
-	case err != nil:
-		return fmt.Errorf("%w as PKCS#12: %w; %s", ErrMalformed, err, convertPKCS12)
 	}
-	return nil
+	return ErrPassword
+}
+
+// tryPasswords calls open with the empty password and then with the user's, while it returns
+// pkcs12.ErrIncorrectPassword.
+func tryPasswords(password Password, open func(attempt string) error) error {
+	if err := open(""); !errors.Is(err, pkcs12.ErrIncorrectPassword) || password == nil {
+		return err
+	}
+	text, err := password()
+	if err != nil {
+		return err
+	}
+	// Editors add whitespace, and a file, unlike an HSM, does not limit the number of attempts.
+	for _, attempt := range slices.Compact([]string{text, strings.TrimSpace(text)}) {
+		if err = open(attempt); !errors.Is(err, pkcs12.ErrIncorrectPassword) {
+			break
+		}
+	}
+	return err
 }
 
 // openPKCS12 reads either a private key with its chain or a Java trust store.
