@@ -63,6 +63,7 @@ type placedProblem struct {
 func Parse(sources ...Source) (*File, error) {
 	f := &File{origins: map[string]place{}, undecoded: map[place]bool{}}
 	var unreadable, empty Problems
+	var total size
 	for _, source := range sources {
 		documents, err := yamlfile.ParseAll(source.Data)
 		if source.Optional && errors.Is(err, yamlfile.ErrEmpty) {
@@ -71,8 +72,15 @@ func Parse(sources ...Source) (*File, error) {
 			unreadable = append(unreadable, problemOf(source.Name, err))
 		}
 		for _, document := range documents {
+			if err := total.add(document); err != nil {
+				return nil, Problems{problemOf(source.Name, err)}
+			}
 			if err := f.read(source.Name, document); err != nil {
 				unreadable = append(unreadable, problemOf(source.Name, err))
+			}
+			if len(f.problems) > maxProblems {
+				f.problems = f.problems[:maxProblems]
+				return nil, f.err()
 			}
 		}
 	}
@@ -86,6 +94,28 @@ func Parse(sources ...Source) (*File, error) {
 		f.undecoded[p.at] = true
 	}
 	return f, nil
+}
+
+// Planning takes kilobytes of memory for each list item, even an invalid one.
+const (
+	maxItems    = 1 << 18
+	maxProblems = 1000 // in decoding; the files are then not planned
+)
+
+// size is the size of the documents of one run.
+type size struct{ values, items int }
+
+func (s *size) add(document *yamlfile.Document) error {
+	for _, key := range document.Keys() {
+		if s.values++; strings.HasSuffix(key, "]") {
+			s.items++
+		}
+	}
+	if s.values > yamlfile.MaxValues || s.items > maxItems {
+		return fmt.Errorf("the manifest has more than %d values or %d list items; apply it in parts",
+			yamlfile.MaxValues, maxItems)
+	}
+	return nil
 }
 
 // read adds one document to the manifest.

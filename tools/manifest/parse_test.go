@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"cryptoserve/engine/sys/yamlfile"
 )
 
 func TestFilesMustNotDeclareTheSameThing(t *testing.T) {
@@ -67,5 +69,22 @@ func TestAnyManifestIsUsedCompletelyOrRejectedWithALine(t *testing.T) {
 	}
 	if accepted < 300 {
 		t.Errorf("only %d manifests are valid", accepted)
+	}
+}
+
+func TestOversizedManifestIsNotPlanned(t *testing.T) {
+	data := []byte("contexts: [" + strings.Repeat("a,", 2*maxProblems) + "]")
+	_, err := Parse(Source{Name: "f", Data: data})
+	if problems, _ := errors.AsType[Problems](err); len(problems) != maxProblems {
+		t.Errorf("got %d problems, want %d", len(problems), maxProblems)
+	}
+	document, err := yamlfile.Parse(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, earlier := range []size{{items: maxItems}, {values: yamlfile.MaxValues}} {
+		if earlier.add(document) == nil {
+			t.Errorf("%+v was accepted", earlier)
+		}
 	}
 }

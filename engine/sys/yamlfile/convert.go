@@ -118,7 +118,7 @@ func (c *converter) mapping(from *yaml.Node) (*node, error) {
 		if other.kind != mapping {
 			return nil, &Error{Line: other.line, Key: "<<", Err: errors.New("must refer to a mapping")}
 		}
-		if c.merged += 1 + len(other.children); c.merged > maxValues {
+		if c.merged += 1 + len(other.children); c.merged > MaxValues {
 			return nil, &Error{Line: other.line, Err: errManyValues}
 		}
 		for _, child := range other.children {

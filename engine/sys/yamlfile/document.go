@@ -109,6 +109,9 @@ func ParseAll(data []byte) ([]*Document, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	if err := checkSize(text); err != nil {
+		return nil, err
+	}
 	s := newSource(text)
 	roots, err := s.parse()
 	if err != nil {

@@ -1,6 +1,7 @@
 package yamlfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 )
@@ -9,15 +10,36 @@ import (
 // document's size and the length of its keys. These limits also apply after alias expansion, which can be exponential.
 const (
 	maxDepth    = 100      // nested lists and mappings
-	maxValues   = 1 << 20  // in a file
+	MaxValues   = 1 << 20  // in a file
 	maxKeyBytes = 64 << 20 // the full keys of all values together
 )
 
 var (
 	errTooDeep    = fmt.Errorf("lists and mappings are nested more than %d levels deep; check the brackets and the indentation", maxDepth)
 	errLongKeys   = errors.New("the document has too many values under long keys; shorten the keys or split the file")
-	errManyValues = fmt.Errorf("the document has more than %d values; use fewer aliases", maxValues)
+	errManyValues = fmt.Errorf("the document has more than %d values; use fewer aliases", MaxValues)
 )
+
+// maxUnparsable limits the placeholders of a source, which are up to 50 times as long as the text that they replace.
+const maxUnparsable = 1 << 17
+
+// checkSize rejects text that would exhaust memory before its values could be counted: the parser allocates several
+// hundred bytes for each. It counts the marks that can start a value, even in strings and comments.
+func checkSize(text []byte) error {
+	count := func(marks ...string) (n int) {
+		for _, mark := range marks {
+			n += bytes.Count(text, []byte(mark))
+		}
+		return n
+	}
+	if count("\n", ",", "[", "{", "- ", "? ")-count(",\n", "[\n", "{\n") > MaxValues {
+		return &Error{Err: fmt.Errorf("the file has more than %d lines and values; check the path, or split it", MaxValues)}
+	}
+	if len(unparsable.FindAllIndex(text, maxUnparsable)) == maxUnparsable {
+		return &Error{Err: errors.New("the file has too many control characters or escapes; check the path")}
+	}
+	return nil
+}
 
 // expansion is the size of a document with its aliases expanded.
 type expansion struct{ values, keyBytes int }
@@ -30,7 +52,7 @@ func (e *expansion) check(n *node, depth, keyBytes int) error {
 		switch {
 		case depth > maxDepth:
 			return &Error{Line: child.line, Err: errTooDeep}
-		case e.values > maxValues:
+		case e.values > MaxValues:
 			return &Error{Line: child.line, Err: errManyValues}
 		case e.keyBytes > maxKeyBytes:
 			return &Error{Line: child.line, Err: errLongKeys}

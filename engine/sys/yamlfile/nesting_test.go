@@ -65,3 +65,15 @@ func TestMergesAreLimitedDuringConversion(t *testing.T) {
 		t.Errorf("got %v, want %v", err, errManyValues)
 	}
 }
+
+// Each text ends with a syntax error, which only the parser would report.
+func TestOversizedTextIsRejectedBeforeParsing(t *testing.T) {
+	for want, text := range map[string]string{
+		"lines and values":   "[" + strings.Repeat("a,", MaxValues),
+		"control characters": strings.Repeat("\x00", maxUnparsable) + ": [",
+	} {
+		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error about %s", err, want)
+		}
+	}
+}
