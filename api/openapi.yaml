@@ -11173,6 +11173,10 @@ components:
           description: When the credentials from before a hand-over are revoked.
         tenant_id: { type: string, description: The tid claim of the application's access tokens. }
         client_keys: { type: array, items: { $ref: "#/components/schemas/ClientKey" } }
+        warnings:
+          type: array
+          items: { type: string }
+          description: Warnings about grants that look like Vault policy paths, and about a certificate just registered. Absent in lists.
     Grant:
       type: object
       description: A permission for an application to use one context.
@@ -11783,6 +11787,7 @@ components:
           description: >-
             The host and KMIP port of the service name, if any, and of each node, assuming that all use the port of the
             responding node. Empty if KMIP is disabled on that node.
+        warnings: { type: array, items: { type: string }, description: Warnings about the client's certificate. }
         approval: { $ref: "#/components/schemas/Approval" }
     RotateTokensRequest:
       type: object

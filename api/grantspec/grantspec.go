@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/format/vaultpolicy"
 )
 
 // DefaultMaxKeys is the key quota that the CLI and the console propose for the manage permission.
@@ -62,7 +63,7 @@ func (s Spec) Permissions() (names []string) {
 func (s Spec) Check() error {
 	switch kind := KindOf(s.Name); {
 	case kind == Secret && (s.Encrypt || s.Decrypt || s.Compromised || s.Manage || s.Budget != nil):
-		return errors.New("a grant for STORE/PATH can only allow read and write")
+		return errors.New("a grant for STORE/PATH can only allow read and write" + vaultpolicy.TransitAdvice(s.Name))
 	case kind != Secret && (s.Read || s.Write):
 		return errors.New("read and write apply to secrets; name them as STORE/PATH, such as 'secret/shop/*'")
 	case kind == Context && s.Manage:

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto/x509"
 	"encoding/hex"
 	"net/http"
 
@@ -51,8 +52,15 @@ func (s *Server) listApplications(x *exchange) error {
 }
 
 func (s *Server) getApplication(x *exchange) error {
-	return respondAs(x, wireApplication)(s.config.Engine.Applications.ReadApplication(x.r.Context(), &x.call,
+	return respondAs(x, s.wireOneApplication)(s.config.Engine.Applications.ReadApplication(x.r.Context(), &x.call,
 		x.params.ByName("application")))
+}
+
+// wireOneApplication adds the warnings, which lists omit.
+func (s *Server) wireOneApplication(a *entity.Application) wire.Application {
+	out := wireApplication(a)
+	out.Warnings = s.config.Engine.Applications.GrantWarnings(a)
+	return out
 }
 
 func wireApplication(a *entity.Application) wire.Application {
@@ -95,17 +103,18 @@ func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationReques
 	if err != nil {
 		return err
 	}
-	return x.respondApplicationWithTokens(app, clientKey, http.StatusCreated)
+	return x.respondApplicationWithTokens(app, clientKey, key.Leaf, http.StatusCreated)
 }
 
-// respondApplicationWithTokens responds with an application and its initial tokens, if it has any. clientKey is the
-// client key in the request, or nil.
+// respondApplicationWithTokens responds with an application and its initial tokens, if it has any. clientKey and
+// certificate are those in the request, or nil.
 func (x *exchange) respondApplicationWithTokens(
-	app *entity.Application, clientKey *applications.ClientKeySpec, status int,
+	app *entity.Application, clientKey *applications.ClientKeySpec, certificate *x509.Certificate, status int,
 ) error {
 	resp := wire.IssuedApplication{
-		Application: wireApplication(app), ClientKeyID: clientKey.IDIn(app), Servers: x.server.serverURLs(),
+		Application: x.server.wireOneApplication(app), ClientKeyID: clientKey.IDIn(app), Servers: x.server.serverURLs(),
 	}
+	resp.Application.Warnings = append(resp.Application.Warnings, clientCertificateWarnings(certificate)...)
 	if len(app.SealedKey) > 0 && app.Status == entity.Enabled {
 		t, err := x.server.config.Tokens.Issue(x.r.Context(), &x.call, app, resp.ClientKeyID)
 		if err != nil {
@@ -131,13 +140,13 @@ func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationReques
 	if in.PreviousGrants != nil {
 		change.Before = parseGrants(*in.PreviousGrants)
 	}
-	return respondAs(x, wireApplication)(s.config.Engine.Applications.ChangeApplication(x.r.Context(), &x.call,
+	return respondAs(x, s.wireOneApplication)(s.config.Engine.Applications.ChangeApplication(x.r.Context(), &x.call,
 		x.params.ByName("application"), change))
 }
 
 func setApplicationStatus(status entity.Status) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
-		return respondAs(x, wireApplication)(s.config.Engine.Applications.SetApplicationStatus(x.r.Context(), &x.call,
+		return respondAs(x, s.wireOneApplication)(s.config.Engine.Applications.SetApplicationStatus(x.r.Context(), &x.call,
 			x.params.ByName("application"), status))
 	})
 }

@@ -127,6 +127,16 @@ func parseClientCertificate(text string) (certificate *x509.Certificate, problem
 	return certificate, ""
 }
 
+// clientCertificateWarnings warns about a CA certificate, which Vault would take as the issuer of its clients.
+// It is no error, because 'openssl req -x509' marks a self-signed client certificate as a CA. c may be nil.
+func clientCertificateWarnings(c *x509.Certificate) []string {
+	if c == nil || !c.IsCA && c.KeyUsage&x509.KeyUsageCertSign == 0 {
+		return nil
+	}
+	return []string{certfile.Describe(c) + " is a CA certificate, but only its own key can authenticate, not the " +
+		"certificates that it issues; unless it is the client's self-signed certificate, register each client's own"}
+}
+
 func (s *Server) getApplicationTokens(x *exchange) error {
 	info, err := s.config.Engine.Authn.ApplicationTokens(x.r.Context(), &x.call, x.params.ByName("application"))
 	if err != nil {
@@ -171,7 +181,7 @@ func (s *Server) rotateTokens(x *exchange, in *wire.RotateTokensRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.respondApplicationWithTokens(app, clientKey, http.StatusOK)
+	return x.respondApplicationWithTokens(app, clientKey, key.Leaf, http.StatusOK)
 }
 
 func (s *Server) revokeTokens(x *exchange) error {

@@ -44,7 +44,7 @@ func (s *Server) addClientKey(x *exchange, in *wire.AddClientKeyRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.respondApplicationWithTokens(app, key, http.StatusOK)
+	return x.respondApplicationWithTokens(app, key, nil, http.StatusOK)
 }
 
 func (s *Server) removeClientKey(x *exchange, in *wire.RemoveClientKeyRequest) error {

@@ -110,6 +110,7 @@ func (s *Server) renewKMIPClient(x *exchange, in *wire.RenewKMIPClientRequest) e
 func (s *Server) wireEnrollment(x *exchange, client *applications.KMIPClient) wire.KMIPEnrollment {
 	return wire.KMIPEnrollment{
 		Client: s.wireKMIPClient(client), CACertificates: string(s.config.Engine.Applications.KMIPTrust()), Servers: s.kmipServers(x.r),
+		Warnings: clientCertificateWarnings(client.Certificate),
 	}
 }
 

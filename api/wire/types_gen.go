@@ -1802,6 +1802,9 @@ type Application struct {
 	// The tid claim of the application's access tokens.
 	TenantID   string      `json:"tenant_id,omitempty"`
 	ClientKeys []ClientKey `json:"client_keys,omitempty"`
+	// Warnings about grants that look like Vault policy paths, and about a certificate just registered. Absent in
+	// lists.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Grant is used in Application.Grants.
@@ -2476,7 +2479,9 @@ type KMIPEnrollment struct {
 	CACertificates string `json:"ca_certificates"`
 	// The host and KMIP port of the service name, if any, and of each node, assuming that all use the port of the
 	// responding node. Empty if KMIP is disabled on that node.
-	Servers  []string  `json:"servers"`
+	Servers []string `json:"servers"`
+	// Warnings about the client's certificate.
+	Warnings []string  `json:"warnings,omitempty"`
 	Approval *Approval `json:"approval,omitempty"`
 }
 

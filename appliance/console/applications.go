@@ -23,6 +23,9 @@ func applicationPage(v *request) (*page, error) {
 	p := &page{
 		Title: a.Name, Parent: &link{Text: "Applications", URL: pageURL("applications")}, Lead: a.Description,
 	}
+	if len(a.Warnings) > 0 {
+		p.Alert = &alert{Level: "warn", Lines: a.Warnings}
+	}
 	mine := !rbac.OnlyOwnApplications(v.roles(), rbac.ChangeApplication) || a.CreatedBy == v.user.User.ID
 	if mine {
 		p.Buttons = v.buttons(a.ID, "grant", "rotate-tokens", change, "contain-application", "delete-application")

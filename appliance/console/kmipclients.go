@@ -228,6 +228,9 @@ func enrollmentSections(e *wire.KMIPEnrollment, key []byte) []section {
 	if len(e.Servers) == 0 {
 		summary.Alerts = []alert{kmipDisabled}
 	}
+	if len(e.Warnings) > 0 {
+		summary.Alerts = append(summary.Alerts, alert{Level: "warn", Lines: e.Warnings})
+	}
 	if e.Approval != nil {
 		summary.Facts = append(summary.Facts, fact{"Public key SHA-256", mono(c.CertificateKey)})
 		summary.Text = []string{"Save these files now. The certificate works only after the approval."}

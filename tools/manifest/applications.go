@@ -59,6 +59,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	p.checkText(path, "team", want.Team, current.Team, entity.TeamMax)
 	p.checkText(path, "description", want.Description, current.Description, entity.ApplicationDescriptionMax)
 	p.checkOneOf(path+".status", want.Status, active, disabled)
+	p.checkVaultPaths(path, &want)
 	p.checkPatternGrants(path, &want)
 	p.checkEnrollment(path, stored.ID != "", &current, &want)
 	from, to := grantspec.Lists{Contexts: current.Grants}.Specs(), grantspec.Lists{Contexts: want.Grants}.Specs()

@@ -8,6 +8,7 @@ import (
 	"cryptoserve/api/grantspec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/vaultpolicy"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -105,6 +106,32 @@ func (p *planner) checkGrants(path string, grants []wire.Grant) {
 		}
 		if g.Budget != nil {
 			p.check(at+".budget.seconds", (&entity.Budget{Seconds: g.Budget.Seconds}).Validate())
+		}
+	}
+}
+
+// checkVaultPaths names the right form for each grant that is written as a path of a Vault policy.
+func (p *planner) checkVaultPaths(path string, a *Application) {
+	rejectTransit := func(list string, i int, field, name string) {
+		if advice := vaultpolicy.TransitAdvice(name); advice != "" {
+			p.reject(item(path+"."+list, i)+"."+field, "is not valid%s", advice)
+		}
+	}
+	for i, g := range a.Grants {
+		rejectTransit("grants", i, "context", g.Context)
+	}
+	for i, g := range a.PrefixGrants {
+		rejectTransit("prefix_grants", i, "pattern", g.Pattern)
+	}
+	for i, g := range a.SecretGrants {
+		store, exists := p.state.secretStores[g.Store]
+		if j := slices.IndexFunc(p.SecretStores, func(s SecretStore) bool { return s.Name == g.Store }); j >= 0 && !exists {
+			store.KVVersion = p.SecretStores[j].KVVersion
+		} else if !exists {
+			rejectTransit("secret_grants", i, "store", g.Store+"/"+g.Path)
+		}
+		if warning := vaultpolicy.SecretWarning(g.Store, g.Path, store.KVVersion == 1); warning != "" {
+			p.warnings = append(p.warnings, "application "+a.label()+": "+warning)
 		}
 	}
 }

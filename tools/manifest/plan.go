@@ -79,7 +79,7 @@ func (c *Change) Title() string {
 // Plan is the ordered list of changes that make a tenant match a manifest.
 type Plan struct {
 	Changes []*Change `json:"changes"`
-	// Warnings describes the parts of the manifest that are skipped.
+	// Warnings describes the parts of the manifest that are skipped or are probably mistakes.
 	Warnings []string `json:"warnings,omitempty"`
 
 	client *client.Client

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/api/wire"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/applications"
@@ -74,6 +75,32 @@ func TestNestedAndUnversionedStores(t *testing.T) {
 	} {
 		if _, err := n.tryPlan(n.owner, "secret_stores: ["+stores+"]"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", stores, err, want)
+		}
+	}
+}
+
+func TestVaultPolicyPaths(t *testing.T) {
+	n := newTenant(t)
+	plan := n.apply("secret_stores: [{name: kv}, {name: old, kv_version: 1}]\napplications: [{name: shop, secret_grants: " +
+		"[{store: kv, path: 'data/a/*', read: true}, {store: old, path: 'data/a/*', read: true}]}]")
+	stored, err := n.owner.Applications(t.Context())
+	n.Check(err)
+	i := slices.IndexFunc(stored, func(a wire.Application) bool { return a.Name == "shop" })
+	shop, err := n.owner.Application(t.Context(), stored[i].ID)
+	n.Check(err)
+	for _, warnings := range [][]string{plan.Warnings, shop.Warnings} {
+		if len(warnings) != 1 || !strings.Contains(warnings[0], `"kv/a/*"`) || shop.SecretGrants[0].Path != "data/a/*" {
+			t.Errorf("got %q for %v, want one warning and the literal path", warnings, shop.SecretGrants)
+		}
+	}
+	for _, grant := range []string{
+		"grants: [{context: transit/encrypt/orders, encrypt: true}]",
+		"prefix_grants: [{pattern: 'transit/keys/orders*', manage: true}]",
+		"secret_grants: [{store: transit, path: decrypt/orders, read: true}]",
+	} {
+		_, err := n.tryPlan(n.owner, "applications: [{name: shop, "+grant+"}]")
+		if err == nil || !strings.Contains(err.Error(), `as "orders`) {
+			t.Errorf("%s: got %v, want the right form", grant, err)
 		}
 	}
 }

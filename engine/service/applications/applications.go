@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/vaultpolicy"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -230,7 +231,8 @@ func checkGrantChange(user *entity.User, context *entity.Context, old, next enti
 	sameBudget := (old.Budget == nil) == (next.Budget == nil) && (old.Budget == nil || *old.Budget == *next.Budget)
 	switch {
 	case context == nil:
-		return fault.New(fault.NotFound, "engine.application", "context not found: "+next.Context)
+		return fault.New(fault.NotFound, "engine.application", "context not found: "+next.Context+
+			vaultpolicy.TransitAdvice(next.Context))
 	case wider && !rbac.MayGrant(user.Roles, context):
 		return notGrantableError(next.Context)
 	case (next.Compromised && !old.Compromised || !sameBudget) && !rbac.MayExempt(user.Roles):

@@ -2,10 +2,12 @@ package applications
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/vaultpolicy"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -29,17 +31,35 @@ func (s *Service) checkPatternGrants(subject *rbac.Subject, user *entity.User, n
 	case !s.store.View().Cluster().Since4():
 		return errPatternsNeedVersion4
 	}
+	tenant := s.store.View().Tenant(subject.Tenant)
+	for i, g := range next.Secrets {
+		if advice := vaultpolicy.TransitAdvice(g.Pattern()); advice != "" && entity.CheckSecretStoreName(g.Store) != nil {
+			return fault.BadField(fmt.Sprintf("secret_grants[%d].store", i), "is not a secret store"+advice)
+		}
+	}
 	if err := cmp.Or(entity.CheckPrefixGrants(next.Prefixes), entity.CheckSecretGrants(next.Secrets)); err != nil {
 		return err
 	}
-	tenant := s.store.View().Tenant(subject.Tenant)
 	for _, g := range next.Secrets {
 		if tenant.SecretStore(g.Store) == nil {
 			return fault.New(fault.NotFound, "engine.application", "secret store not found: "+g.Store+
-				"; an owner can create it with 'cryptoserve secret store create NAME'")
+				"; an owner can create it with 'cryptoserve secret store create NAME'"+vaultpolicy.TransitAdvice(g.Pattern()))
 		}
 	}
 	return entity.CheckKMIPGrants(next.Secrets, func(store string) bool { return tenant.SecretStore(store).KMIP })
+}
+
+// GrantWarnings describes the application's grants that look like the paths of a Vault policy. It does not check the
+// caller's permissions.
+func (s *Service) GrantWarnings(app *entity.Application) (warnings []string) {
+	tenant := s.store.View().Tenant(app.Tenant)
+	for _, g := range app.SecretGrants {
+		store := tenant.SecretStore(g.Store)
+		if warning := vaultpolicy.SecretWarning(g.Store, g.Path, store != nil && store.Unversioned); warning != "" {
+			warnings = append(warnings, warning)
+		}
+	}
+	return warnings
 }
 
 // UsableContexts returns the sorted names of the contexts in which an application may encrypt or decrypt. It does not

@@ -1087,6 +1087,7 @@ class Application(TypedDict):
     overlap_ends_at: NotRequired[str]
     tenant_id: NotRequired[str]
     client_keys: NotRequired[list[ClientKey]]
+    warnings: NotRequired[list[str]]
 
 
 class Grant(TypedDict):
@@ -1493,6 +1494,7 @@ class KMIPEnrollment(TypedDict):
     client: KMIPClient
     ca_certificates: str
     servers: list[str]
+    warnings: NotRequired[list[str]]
     approval: NotRequired[Approval]
 
 
