@@ -54,6 +54,7 @@ var aliases = map[string]string{
 	"reject":   "deny",
 	"remove":   "delete rm",
 	"show":     "get describe",
+	"update":   "change edit set",
 
 	"app token revoke":       "delete remove rm",
 	"audit hold set":         "create add",
@@ -122,31 +123,4 @@ func subcommand(cmd *cobra.Command, name string) *cobra.Command {
 		}
 	}
 	return nil
-}
-
-// suggestCommands returns what the user may have meant by args, which name no subcommand of cmd: the first two words in
-// the other order, a similar subcommand, or a command of that name in another group.
-func suggestCommands(cmd *cobra.Command, args []string) []string {
-	if len(args) > 1 {
-		verb := args[0]
-		if verb == "get" && len(args) == 2 && args[1] != "settings" {
-			verb = "list" // as in kubectl
-		}
-		if group := subcommand(cmd, args[1]); group != nil && subcommand(group, verb) != nil {
-			return []string{"'" + subcommand(group, verb).CommandPath() + "'"}
-		}
-	}
-	if similar := cmd.SuggestionsFor(args[0]); len(similar) > 0 {
-		return similar
-	}
-	var elsewhere []string
-	cmdutil.Walk(cmd.Root(), func(group *cobra.Command) {
-		if sub := subcommand(group, args[0]); sub != nil {
-			elsewhere = append(elsewhere, "'"+sub.CommandPath()+"'")
-		}
-	})
-	if len(elsewhere) > 3 { // a common verb identifies nothing
-		return nil
-	}
-	return elsewhere
 }

@@ -170,7 +170,9 @@ func issuedTokens(answer *wire.IssuedApplication) issuedCredentials {
 	}
 }
 
-func issuedView(answer wire.IssuedApplication) table { return applicationView(answer.Application) }
+func (a *app) issuedView(answer wire.IssuedApplication) table {
+	return a.applicationView(answer.Application)
+}
 
 func (a *app) appCreateCommand() *cobra.Command {
 	var req wire.CreateApplicationRequest
@@ -223,7 +225,7 @@ private key. Pass either --proof or --private-key. The private key is used only 
 						"to avoid duplicates, add --if-not-exists", stripControlChars(existing.Application.ID))
 				}
 				return answer, err
-			}, issuedTokens, issuedView)
+			}, issuedTokens, a.issuedView)
 		},
 	}
 	flags := cmd.Flags()
@@ -272,7 +274,7 @@ If the application manages its own private key, supply the new key with --public
 					return answer, err
 				}
 				return c.RotateCredentials(ctx, id, req)
-			}, issuedTokens, issuedView)
+			}, issuedTokens, a.issuedView)
 		},
 	}
 	cmd.Flags().BoolVar(&keep, "keep-client-keys", false, "leave the existing client keys valid until you remove them")
@@ -342,7 +344,7 @@ func (o *ownKeyOption) register(cmd *cobra.Command) {
 func (o *ownKeyOption) registerCertificate(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.certificate, "certificate", "", "`file` with the application's client certificate")
 	cmd.Flags().StringVar(&o.password, "pkcs12-password-file", "", "`file` with the password of a PKCS#12 "+
-		"certificate or private key")
+		"file or an encrypted private key")
 	cmd.Flags().StringVar(&o.private, "private-key", "", "`file` with the private key, used locally for proof "+
 		"of possession")
 	cmd.Flags().StringVar(&o.proof, "proof", "", "`file` with a certificate signing request as proof of possession")

@@ -30,8 +30,9 @@ func (a *app) applicationCommand() *cobra.Command {
 			Long: `Show an application, its grants, its authentication methods and when its tokens were last
 revoked.`,
 			Example: "  cryptoserve app show app_shop_0123456789abcdef",
-			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).Application), applicationView),
+			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).Application), a.applicationView),
 		},
+		a.appUpdateCommand(),
 		a.appGrantCommand(),
 		a.appRevokeGrantCommand(),
 		a.appBindCommand(),
@@ -42,12 +43,12 @@ revoked.`,
 			Long: `Deny all requests from an application until you use 'cryptoserve app enable'. Its grants
 are preserved.`,
 			Example: "  cryptoserve app disable app_shop_0123456789abcdef",
-			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).DisableApplication), applicationView),
+			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).DisableApplication), a.applicationView),
 		}),
 		{
 			Use: "enable APPLICATION", Short: "Enable a disabled application", Long: `Enable a disabled application. Its grants and tokens are unchanged.`,
 			Example: "  cryptoserve app enable app_shop_0123456789abcdef",
-			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).EnableApplication), applicationView),
+			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).EnableApplication), a.applicationView),
 		},
 		a.requireConfirmation("application.delete", false, targetByLookup(applicationID), &cobra.Command{
 			Use: "delete APPLICATION", Short: "Delete an application and its tokens",
@@ -76,6 +77,34 @@ new credentials too; to prevent that, run 'cryptoserve app disable APPLICATION'.
 			RunE:    printResultOfArg(a, applicationStatusChange("without tokens", (*client.Client).RevokeTokens), applicationStatusView),
 		}),
 	})
+}
+
+func (a *app) appUpdateCommand() *cobra.Command {
+	var team, description string
+	cmd := &cobra.Command{
+		Use: "update APPLICATION", Short: "Change an application's team or description",
+		Long: `Change an application's team or description. Policies can depend on the team. The name and
+environment identify the application and cannot be changed. To change its grants, use
+'cryptoserve app grant' and 'cryptoserve app revoke-grant'.`,
+		Example: "  cryptoserve app update shop --team payments",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("team") && !cmd.Flags().Changed("description") {
+				return commandUsageError(cmd, "specify --team or --description")
+			}
+			update := func(c *client.Client, ctx context.Context, id string) (wire.Application, error) {
+				p, err := c.Application(ctx, id)
+				if err != nil {
+					return p, err
+				}
+				resetUnsetFlags(cmd, func() { team, description = p.Team, p.Description })
+				return c.ChangeApplication(ctx, id, grantspec.Change(team, description, grantspec.Of(&p), grantspec.Of(&p)))
+			}
+			return callAndPrint(cmd.Context(), a, withArg(byID(applicationID, update), args[0]), a.applicationView)
+		},
+	}
+	cmd.Flags().StringVar(&team, "team", "", "`name` of the owning team")
+	cmd.Flags().StringVar(&description, "description", "", "description `text`")
+	return cmd
 }
 
 // applicationID resolves an application ID, name or NAME/ENVIRONMENT to an ID.
@@ -141,7 +170,9 @@ func applicationStatusView(p map[string]string) table {
 	return table{{"id", p["id"]}, {"status", p["status"]}}
 }
 
-func applicationView(p wire.Application) table {
+// applicationView prints the warnings about an application and returns its view.
+func (a *app) applicationView(p wire.Application) table {
+	a.warn(p.Warnings)
 	view := table{
 		{"id", p.ID}, {"name", p.Name}, {"team", p.Team}, {"environment", p.Environment}, {"description", p.Description},
 		{"status", p.Status}, {"key id", p.KeyID}, {"authentication", authMethodText(p)}, {"created", p.CreatedAt}, {"created by", p.CreatedBy},

@@ -12,6 +12,9 @@ import (
 	"cryptoserve/tools/manifest"
 )
 
+// manifestBytes limits the files of one run together.
+const manifestBytes = 4 * inputBytes
+
 type applyOptions struct {
 	files       filesFlag
 	reason      string
@@ -96,10 +99,14 @@ func (a *app) planManifest(cmd *cobra.Command, o *applyOptions) (*manifest.Plan,
 		return nil, err
 	}
 	var sources []manifest.Source
+	size := 0
 	for _, name := range names {
 		data, err := a.input(cmd.Context(), []string{name})
 		if err != nil {
 			return nil, err
+		}
+		if size += len(data); size > manifestBytes {
+			return nil, fmt.Errorf("the files exceed %d MiB together; apply them in parts", manifestBytes>>20)
 		}
 		sources = append(sources, manifest.Source{Name: inputName(name), Data: data, Optional: !slices.Contains(o.files, name)})
 	}

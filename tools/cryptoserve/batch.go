@@ -23,8 +23,6 @@ const (
 	// request. The server accepts 1,000 items and 16 MiB.
 	batchItems = 1000
 	batchBytes = 8 << 20
-	// lineBytes is the maximum length of an input line. It exceeds a request, because a line can hold a stream.
-	lineBytes = 128 << 20
 )
 
 // batchOptions holds the flags shared by the line-oriented commands.
@@ -67,8 +65,8 @@ func scanBatches(
 		return fmt.Errorf("read %s: %w", name, err)
 	}
 	scanner := bufio.NewScanner(text)
-	scanner.Buffer(make([]byte, 0, 64<<10), lineBytes)
-	scanner.Split(userfile.SplitLines)
+	scanner.Buffer(make([]byte, 0, 64<<10), streamLineBytes)
+	scanner.Split(splitBatchLines())
 	var group [][]byte
 	size, first, number := 0, 1, 0
 	for scanner.Scan() {
@@ -84,7 +82,11 @@ func scanBatches(
 	}
 	if err := scanner.Err(); err != nil {
 		if errors.Is(err, bufio.ErrTooLong) {
-			err = fmt.Errorf("line %d exceeds %d bytes", number+1, lineBytes)
+			err = &hintError{
+				err: fmt.Errorf("line %d exceeds %d MiB, or %d MiB with a ciphertext",
+					number+1, lineBytes>>20, streamLineBytes>>20),
+				hint: "write one item per line, and encrypt or decrypt a larger item as a file of its own",
+			}
 		}
 		return fmt.Errorf("read %s: %w", name, withoutPath(err))
 	}
@@ -356,11 +358,11 @@ type batchLine struct {
 	ID             *reference `json:"id"` // alias for Reference
 	AssociatedData *[]byte    `json:"associated_data"`
 
-	Algorithm any `json:"algorithm"`
-	KeyID     any `json:"key_id"`
-	Format    any `json:"format"`
-	Rewrap    any `json:"rewrap"`
-	Error     any `json:"error"`
+	Algorithm jsontext.Value `json:"algorithm"`
+	KeyID     jsontext.Value `json:"key_id"`
+	Format    jsontext.Value `json:"format"`
+	Rewrap    jsontext.Value `json:"rewrap"`
+	Error     jsontext.Value `json:"error"`
 }
 
 func (l *batchLine) reference() string {

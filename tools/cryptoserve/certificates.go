@@ -21,7 +21,7 @@ func (a *app) parseCA(data []byte) ([]byte, error) {
 	return certfile.EncodePEM(certificates...), nil
 }
 
-// passwordFile returns a function that reads a PKCS#12 password from the named file, or nil if name is empty.
+// passwordFile returns a function that reads a password from the named file, or nil if name is empty.
 func passwordFile(name string) certfile.Password {
 	if name == "" {
 		return nil

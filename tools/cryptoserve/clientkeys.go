@@ -97,7 +97,7 @@ With --public-key, register an existing Ed25519 key instead, and write no file.`
 				answer, err := c.AddClientKey(ctx, id, wire.AddClientKeyRequest{ClientKey: supplied})
 				answer.IssuedTokens = wire.IssuedTokens{} // the key's holder signs its own tokens
 				return answer, err
-			}, issuedTokens, issuedView)
+			}, issuedTokens, a.issuedView)
 		},
 	}
 	cmd.Flags().StringVar(&publicFile, "public-key", "", "PEM `file` with the Ed25519 public key to register")

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/crypto/algs"
 )
 
 func (a *app) hashCommand() *cobra.Command {
@@ -82,6 +83,7 @@ func (a *app) kdfCommand() *cobra.Command {
 	var req wire.KDFRequest
 	var cost wire.KDFCost
 	var secretFile string
+	var encoding keyEncoding
 	var salt, info, label, kdfContext bytesOption
 	cmd := &cobra.Command{
 		Use: "kdf --algorithm NAME --bytes N --secret-file FILE", Short: "Derive a key from a secret or a password",
@@ -107,6 +109,15 @@ Set either all of a function's cost parameters or none.`,
 				return err
 			}
 			defer clear(req.Secret)
+			if _, isPassword := algs.Of(algs.Canonical(req.Algorithm), algs.ClassPassword); isPassword {
+				encoding = cmp.Or(encoding, "raw") // a password is text
+			}
+			secret, err := a.rawKey(req.Secret, encoding)
+			if err != nil {
+				return fmt.Errorf("read %s: %w", inputName(secretFile), err)
+			}
+			defer clear(secret)
+			req.Secret = secret
 			if cost != (wire.KDFCost{}) {
 				req.Cost = &cost
 			}
@@ -120,6 +131,7 @@ Set either all of a function's cost parameters or none.`,
 	flags.StringVar(&req.Algorithm, "algorithm", "", "`name` of the key derivation function (required)")
 	flags.IntVar(&req.OutputBytes, "bytes", 0, "length of the key in `bytes` (required)")
 	flags.StringVar(&secretFile, "secret-file", "", "`file` with the secret or password (required)")
+	encoding.register(cmd)
 	salt.register(cmd, &req.Salt, "salt", "salt", "")
 	info.register(cmd, &req.Info, "info", "info", "")
 	label.register(cmd, &req.Label, "label", "label", "")

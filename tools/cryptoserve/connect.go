@@ -94,6 +94,9 @@ func (a *app) connection(withToken bool) (connection, error) {
 	default:
 		return c, client.ErrNoToken
 	}
+	if withToken {
+		a.credentialFrom.Store(new(a.credentialSource(&s)))
+	}
 	return c, nil
 }
 

@@ -42,7 +42,7 @@ func (a *app) changeGrants(cmd *cobra.Command, named string, edit func([]grantsp
 		}
 		return c.ChangeApplication(ctx, id, grantspec.Change(p.Team, p.Description, grantspec.Of(&p), grants))
 	}
-	return callAndPrint(cmd.Context(), a, withArg(byID(applicationID, change), named), applicationView)
+	return callAndPrint(cmd.Context(), a, withArg(byID(applicationID, change), named), a.applicationView)
 }
 
 func (a *app) appGrantCommand() *cobra.Command {
@@ -60,7 +60,8 @@ Instead of CONTEXT, administrators can specify:
   PREFIX*     every context whose name starts with PREFIX, including future ones; --manage
               allows creating, rotating, configuring and deleting transit keys
   STORE/PATH  a secret, or with a trailing * every secret whose path starts with PATH; the
-              default permission is --read
+              default permission is --read. Unlike in a Vault policy, PATH has no data/
+              segment, + wildcard or template
 
 Only administrators can use --compromised or limit decryption with the budget flags.`,
 		Example: `  cryptoserve app grant app_shop_0123456789abcdef user-pii --encrypt

@@ -181,7 +181,7 @@ type contextReader struct {
 }
 
 func (s *contextReader) Read(p []byte) (int, error) {
-	if len(s.buf) < len(p) {
+	if p = p[:min(len(p), 1<<20)]; len(s.buf) < len(p) {
 		s.buf = make([]byte, len(p))
 	}
 	type result struct {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto"
 	"crypto/ecdh"
@@ -22,21 +21,21 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/sys/userfile"
 )
-
-// keyFileBytes is the maximum size of a key file to import. It fits the largest importable key (keywrap.MaxKey) in PEM
-// encoding, plus some surrounding text.
-const keyFileBytes = 16 << 10
 
 func (a *app) keyImportCommand() *cobra.Command {
 	var o keyOptions
+	var file keyFileOption
 	var publicFile string
 	cmd := &cobra.Command{
 		Use: "import NAME FILE --context CONTEXT --algorithm ALGORITHM", Short: "Import an existing key",
-		Long: `Import a key from FILE ("-" for standard input). FILE contains an unencrypted PKCS#8
-private key in DER or PEM, or the raw bytes of a secret key. If NAME already exists, the
-key becomes its next version.
+		Long: `Import a key from FILE ("-" for standard input). If NAME already exists, the key becomes
+its next version.
+
+A private key can be PKCS#8, PKCS#1 or SEC 1, in PEM or DER, or in a PKCS#12 file. If it is
+encrypted, the password is read from the terminal or from --password-file.
+
+A MAC or AES key is the exact bytes of FILE. To decode text, add --encoding.
 
 The key is wrapped locally before it is sent. Only the node can unwrap it. With
 --protection hsm, only the node's HSM can.
@@ -45,7 +44,8 @@ Importing an elliptic-curve key into the HSM also requires the public key, which
 computed from FILE or read from --public. If an RSA key is restricted to one hash
 function, the restriction still applies after the import.`,
 		Example: `  openssl genpkey -algorithm ED25519 | cryptoserve key import signer - --context general --algorithm Ed25519
-  cryptoserve key import old-mac secret.bin --context general --algorithm HMAC-SHA256 --protection hsm`,
+  cryptoserve key import old-mac secret.bin --context general --algorithm HMAC-SHA256 --protection hsm
+  cryptoserve key import webhook secret.hex --encoding hex --context general --algorithm HMAC-SHA256`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.check(cmd); err != nil {
 				return err
@@ -58,32 +58,29 @@ function, the restriction still applies after the import.`,
 					return err
 				}
 			}
+			key, err := file.read(a, cmd, args[1], o.Algorithm)
+			if err != nil {
+				return err
+			}
+			defer clear(key)
 			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Key, error) {
-				return a.importKey(ctx, c, o.CreateKeyRequest, args[1], public)
+				return sendKey(ctx, c, o.CreateKeyRequest, key, public)
 			}, keyView)
 		},
 	}
 	o.register(cmd)
+	file.encoding.register(cmd)
+	cmd.Flags().StringVar(&file.passwordFile, "password-file", "", "`file` with the password of an encrypted private key")
 	cmd.Flags().StringVar(&publicFile, "public", "", "PEM `file` with the public key of an HSM-protected "+
 		"elliptic-curve key")
 	return cmd
 }
 
-// importKey imports the key in the given file. It asks the appliance for a temporary key pair, wraps the key under that
-// pair's public key, and uploads the result. If the import fails, importKey deletes the temporary key pair immediately.
-func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateKeyRequest, file, public string) (wire.Key, error) {
-	key, err := a.read(ctx, file, keyFileBytes)
-	if err != nil {
-		return wire.Key{}, fmt.Errorf("failed to read the key from %s: %w", file, err)
-	}
-	defer clear(key)
-	if len(key) == 0 {
-		return wire.Key{}, fmt.Errorf("failed to read the key from %s: file is empty", file)
-	}
-	key, err = pkcs8(userfile.PEM(key))
-	if err != nil {
-		return wire.Key{}, err
-	}
+// sendKey imports a raw or PKCS#8 key. It asks the appliance for a temporary key pair, wraps the key under that
+// pair's public key, and uploads the result. If the import fails, sendKey deletes the temporary key pair immediately.
+func sendKey(
+	ctx context.Context, c *client.Client, spec wire.CreateKeyRequest, key []byte, public string,
+) (wire.Key, error) {
 	if public == "" && spec.Protection == protectionHSM {
 		public = publicPEM(key)
 	}
@@ -101,30 +98,6 @@ func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateK
 		return wire.Key{}, err
 	}
 	return imported, nil
-}
-
-// pkcs8 decodes a PEM key file in place and returns the DER bytes. A file that is not PEM is returned unchanged.
-func pkcs8(file []byte) ([]byte, error) {
-	block, rest := pem.Decode(file)
-	switch {
-	case block == nil && bytes.Contains(file, []byte("-----BEGIN ")):
-		return nil, errors.New("the key file contains incomplete PEM data")
-	case block == nil:
-		return file, nil
-	case block.Type == "PRIVATE KEY" && bytes.Contains(rest, []byte("PRIVATE KEY-----")):
-		clear(block.Bytes)
-		return nil, errors.New("the key file contains several private keys; import each from its own file")
-	case block.Type != "PRIVATE KEY":
-		clear(block.Bytes)
-		return nil, &hintError{
-			err:  fmt.Errorf("the key file contains a %q PEM block, not a PKCS#8 private key", stripControlChars(block.Type)),
-			hint: "convert it with 'openssl pkcs8 -topk8 -nocrypt', and delete the converted file after the import",
-		}
-	}
-	n := copy(file, block.Bytes)
-	clear(file[n:])
-	clear(block.Bytes)
-	return file[:n], nil
 }
 
 // publicPEM returns the public key, in PEM, of a PKCS#8 elliptic-curve or RSA-PSS private key, and "" for other keys.

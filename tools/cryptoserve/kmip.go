@@ -258,6 +258,7 @@ func (o *kmipCredentialOption) issue(
 		return &hintError{err: err, hint: "the certificate was issued; to get another one for the same key, run " +
 			"'cryptoserve kmip renew " + stripControlChars(answer.Client.ID) + " --out-dir DIR'"}
 	}
+	a.warn(answer.Warnings)
 	if len(answer.Servers) == 0 {
 		a.note("KMIP is disabled on this node; an operator must set kmip.listen before the client can connect")
 	}

@@ -277,17 +277,18 @@ func parseLegacyCiphertexts(data []byte, byKey map[string][]*upstream.Ciphertext
 	if err != nil {
 		return err
 	}
-	for i, line := range strings.Split(string(text), "\n") {
-		if strings.TrimSpace(line) == "" {
+	number := 0
+	for line := range strings.Lines(string(text)) {
+		if number++; strings.TrimSpace(line) == "" {
 			continue
 		}
 		packed, err := userfile.Base64([]byte(line), "ciphertext")
 		if err != nil {
-			return fmt.Errorf("line %d: %w", i+1, err)
+			return fmt.Errorf("line %d: %w", number, err)
 		}
 		c, err := upstream.Parse(packed)
 		if err != nil {
-			return fmt.Errorf("line %d: %w", i+1, err)
+			return fmt.Errorf("line %d: %w", number, err)
 		}
 		byKey[c.KeyID()] = append(byKey[c.KeyID()], c)
 	}

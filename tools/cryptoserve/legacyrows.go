@@ -36,8 +36,8 @@ func legacyRows(ctx context.Context, name string, visit func(legacyRow) error) e
 	if err != nil {
 		return err
 	}
-	rows := &rowReader{visit: visit}
-	in := bufio.NewReader(text)
+	rows := &rowReader{visit: visit, text: text}
+	in := bufio.NewReader(rows)
 	switch first, err := peekNonSpace(in); {
 	case errors.Is(err, io.EOF):
 		return errors.New("file is empty")
@@ -67,10 +67,25 @@ func peekNonSpace(in *bufio.Reader) (byte, error) {
 type rowReader struct {
 	visit func(legacyRow) error
 	count int
+	text  io.Reader
+	read  int // bytes since the last row
+}
+
+// legacyRowBytes limits a row, which the CSV and JSON decoders would buffer at any size. It is far above any request.
+const legacyRowBytes = 4 << 20
+
+func (r *rowReader) Read(p []byte) (int, error) {
+	if r.read > legacyRowBytes {
+		return 0, fmt.Errorf("row %d: %w", r.count+1, userfile.TooLarge(legacyRowBytes))
+	}
+	n, err := r.text.Read(p)
+	r.read += n
+	return n, err
 }
 
 func (r *rowReader) row(ctx context.Context, values map[string]string) error {
 	r.count++
+	r.read = 0
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
 	}

@@ -83,6 +83,7 @@ func (a *app) signIn(ctx context.Context, request func(*client.Client, context.C
 	if err := a.saveSession(to, s); err != nil {
 		return err
 	}
+	a.warnShadowedLogin()
 	if s.PasskeyNeeded != "" {
 		a.note("your role requires a passkey; run 'cryptoserve login' without --user and approve the login in a " +
 			"browser session that used your passkey")

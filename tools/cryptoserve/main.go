@@ -87,6 +87,7 @@ type app struct {
 	leader                    string                           // if set, the URL that replaces the selected server; see redirectToLeader
 	oneNode                   bool                             // see addressesOneNode
 	addresses                 atomic.Pointer[client.Addresses] // see clusterAddresses
+	credentialFrom            atomic.Pointer[string]           // see credentialSource; nil if no credential was selected
 
 	setupFile answerFile // --file of init and join
 
@@ -109,6 +110,7 @@ func run(ctx context.Context, args []string, getenv func(string) string, stdin i
 	if err == nil {
 		return exitOK
 	}
+	err = a.withCredentialSource(err)
 	printError(stderr, a.withContextHint(ctx, cmd, withConflictHint(cmd, err)), cmdutil.JSONRequested(cmd, args))
 	return exitCode(err)
 }
@@ -184,6 +186,7 @@ func (a *app) root() *cobra.Command {
 			root.AddCommand(cmd)
 		}
 	}
+	a.addShowCommands(root)
 	a.addRepeatFlags(root)
 	completeCommand(root)
 	cmdutil.AddVersionFlag(root, a.printVersion)

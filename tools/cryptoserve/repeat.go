@@ -50,7 +50,7 @@ func (a *app) addRepeatFlags(root *cobra.Command) {
 	skipIfDone(a, find("tenant create"), create, exists+"the tenant exists", existingTenant, tenantView)
 	skipIfDone(a, find("user create"), create, exists+"the user exists with these roles", existingUser, userView)
 	skipIfDone(a, find("app create"), create, exists+"an application has this name and environment; no "+
-		"credentials are issued then", existingApplication, issuedView)
+		"credentials are issued then", existingApplication, a.issuedView)
 	skipIfDone(a, find("cluster approve"), "if-needed", exists+"the join is already approved", approvedJoin, joinView)
 	skipIfDone(a, find("cluster finalise"), "if-needed", exists+"this version is already finalized", finalizedVersion,
 		func(r wire.FinaliseResponse) table {

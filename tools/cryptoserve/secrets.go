@@ -36,6 +36,12 @@ kmip, run 'cryptoserve kmip object list --store NAME'.`,
 				}
 				return []any{s.Name, s.Kind, s.Secrets, s.Versions, s.Bytes, s.CreatedAt, cmp.Or(s.KVVersion, 2)}
 			}),
+		{
+			Use: "show NAME", Short: "Show a secret store",
+			Long:    `Show a secret store and the number of its secrets or KMIP objects.`,
+			Example: "  cryptoserve secret store show secret",
+			RunE:    printResultOfArg(a, (*client.Client).SecretStore, secretStoreView),
+		},
 		a.secretStoreCreateCommand(),
 		a.requireConfirmation("secret-store.delete", true, targetFromArg, &cobra.Command{
 			Use: "delete NAME", Short: "Delete an empty secret store",
@@ -93,6 +99,9 @@ func (a *app) splitSecretName(ctx context.Context, name string) (store, path str
 }
 
 func secretStoreView(s wire.SecretStore) table {
+	if s.Kind == wire.StoreKindKMIP {
+		return table{{"name", s.Name}, {"KMIP objects", s.Objects}, {"created", s.CreatedAt}}
+	}
 	return table{{"name", s.Name}, {"secrets", s.Secrets}, {"created", s.CreatedAt}, {"KV version", cmp.Or(s.KVVersion, 2)}}
 }
 

@@ -74,13 +74,6 @@ func TestSettingsFilesAreCombined(t *testing.T) {
 	}
 }
 
-func TestKeyFileWithTwoKeysIsRejected(t *testing.T) {
-	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte{1}})
-	if _, err := pkcs8(append(key, key...)); err == nil {
-		t.Error("the second key was ignored")
-	}
-}
-
 func TestKeySetWithDuplicateMemberIsRejected(t *testing.T) {
 	o := issuerKeysOption{file: filepath.Join(t.TempDir(), "jwks.json")}
 	if err := os.WriteFile(o.file, []byte(`{"keys": [{}, {"d": "private"}], "keys": [{}]}`), 0o600); err != nil {

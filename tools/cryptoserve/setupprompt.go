@@ -17,7 +17,7 @@ import (
 // answer was rejected.
 func (a *app) interview(ctx context.Context, questions []interview.Question, check func(context.Context, wire.FirstRun) error) (wire.FirstRun, error) {
 	in := interview.New()
-	lines := bufio.NewReader(a.stdin)
+	lines := bufio.NewReader(io.LimitReader(a.stdin, setupBytes))
 	for open := questions; ; {
 		for _, q := range open {
 			text, err := a.promptAnswer(ctx, lines, &q)

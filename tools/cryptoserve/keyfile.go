@@ -1,0 +1,84 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/sys/certfile"
+	"cryptoserve/engine/sys/userfile"
+)
+
+// keyFileOption holds the flags that describe the file of 'key import'.
+type keyFileOption struct {
+	encoding     keyEncoding
+	passwordFile string
+}
+
+// read returns the key in a file as the node expects it: raw bytes for a MAC or AES key, and otherwise PKCS#8.
+func (o *keyFileOption) read(a *app, cmd *cobra.Command, name, algorithm string) (key []byte, err error) {
+	if name == "-" && isStdin(o.passwordFile) {
+		return nil, commandUsageError(cmd, "FILE and --password-file cannot both be standard input")
+	}
+	data, err := a.read(cmd.Context(), name, caFileBytes) // a key may come with its certificate chain
+	defer clear(data)
+	row, _ := algs.Lookup(algs.Canonical(algorithm))
+	switch secret := row.Class == algs.ClassMAC || row.Class == algs.ClassAEAD; {
+	case err != nil:
+	case len(data) == 0:
+		err = errors.New("file is empty")
+	case secret && o.passwordFile != "":
+		return nil, commandUsageError(cmd, "--password-file applies only to private keys")
+	case secret:
+		key, err = o.secretKey(a, data)
+	default:
+		key, err = o.privateKey(cmd.Context(), a, data)
+		if err != nil && !slices.Contains(algorithmClasses(cmd), row.Class) {
+			return slices.Clone(data), nil // the node reports what is wrong with the algorithm
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("failed to read the key from %s: %w", inputName(name), err)
+	}
+	return key, nil
+}
+
+func (o *keyFileOption) secretKey(a *app, data []byte) ([]byte, error) {
+	if o.encoding != "" || guessEncoding(data) != "pem" {
+		return a.rawKey(data, o.encoding)
+	}
+	// Released versions decode this one kind of block, and reject the others.
+	if block, _ := pem.Decode(userfile.PEM(data)); block == nil || block.Type != "PRIVATE KEY" {
+		return nil, &hintError{
+			err:  errors.New("the file is PEM text, but a secret key is raw bytes"),
+			hint: "check --algorithm; add --encoding pem to decode the file, or --encoding raw to use its text",
+		}
+	}
+	a.note("warning: the file is a private key in PEM, and its decoded bytes become a secret key; check --algorithm, " +
+		"or add --encoding pem to confirm")
+	return keyEncoding("pem").decode(data)
+}
+
+func (o *keyFileOption) privateKey(ctx context.Context, a *app, data []byte) (key []byte, err error) {
+	if encoding := cmp.Or(o.encoding, guessEncoding(data)); encoding != "pem" {
+		if data, err = encoding.decode(data); err != nil {
+			return nil, err
+		}
+		defer clear(data)
+	}
+	var password certfile.Password
+	if o.passwordFile != "" || isTerminal(a.stdin) {
+		password = func() (string, error) { return a.password(ctx, o.passwordFile, false) }
+	}
+	key, err = certfile.PKCS8(data, password)
+	if errors.Is(err, certfile.ErrKeyPassword) {
+		err = &hintError{err: err, hint: "enter the key's password on a terminal, or supply it with --password-file"}
+	}
+	return key, err
+}
