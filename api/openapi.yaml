@@ -9969,7 +9969,9 @@ components:
         cost:
           type: object
           description: >-
-            The cost parameters of a password-based KDF. Set either all or none of the algorithm's parameters.
+            The cost parameters of a password-based KDF. Set either all or none of the algorithm's parameters. The
+            defaults never change: 600,000 iterations for PBKDF2-SHA256 and 210,000 for PBKDF2-SHA512; 65,536 KiB, 3
+            passes and 4 lanes for Argon2id; and n=131072, r=8 and p=1 for scrypt.
           additionalProperties: false
           properties:
             iterations: { type: integer, minimum: 0, description: The PBKDF2 iteration count. }
@@ -9986,6 +9988,18 @@ components:
       properties:
         key: { $ref: "#/components/schemas/Binary" }
         algorithm: { type: string }
+        cost:
+          type: object
+          description: The cost parameters that a password-based KDF used.
+          additionalProperties: false
+          properties:
+            iterations: { type: integer, minimum: 0, description: The PBKDF2 iteration count. }
+            memory_kib: { type: integer, minimum: 0, description: The Argon2id memory size in KiB. }
+            time: { type: integer, minimum: 0, description: The number of Argon2id passes. }
+            parallelism: { type: integer, minimum: 0, description: The number of Argon2id lanes. }
+            n: { type: integer, minimum: 0, description: The scrypt CPU and memory cost. }
+            r: { type: integer, minimum: 0, description: The scrypt block size. }
+            p: { type: integer, minimum: 0, description: The scrypt parallelism. }
         warnings: { $ref: "#/components/schemas/Warnings" }
     RandomRequest:
       type: object

@@ -38,9 +38,15 @@ func (s *Server) deriveKey(x *exchange, in *wire.KDFRequest) error {
 	m := x.newObjectWriter(len(res.Value))
 	m.Secret("key", res.Value)
 	m.Text("algorithm", res.Algorithm)
+	if c := params.Cost; c != (kdf.Cost{}) {
+		err = m.JSON("cost", wire.KDFCost{
+			Iterations: c.Iterations, MemoryKiB: c.MemoryKiB, Time: c.Time, Parallelism: c.Parallelism, N: c.N, R: c.R,
+			P: c.P,
+		})
+	}
 	m.Warnings(res.Warnings)
 	x.out = m.End()
-	return nil
+	return err
 }
 
 func (s *Server) random(x *exchange, in *wire.RandomRequest) error {

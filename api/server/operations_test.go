@@ -302,6 +302,8 @@ func TestOptionalFields(t *testing.T) {
 		{`POST /api/v1/crypto/sign {"key":"invoices","message":"","signature_format":"jws"}`, `{"jws":"ey`},
 		{kdf + `}`, `"algorithm":"HKDF-SHA256"`},
 		{kdf + `,"cost":{}}`, `"algorithm":"HKDF-SHA256"`},
+		{postCrypto + `kdf {"algorithm":"PBKDF2-SHA512","secret":"cGFzc3dvcmQ=","salt":"MDEyMzQ1Njc=","output_bytes":16}`,
+			`{"key":"6aBWPdU6A3pgERH+HkPPLA==","algorithm":"PBKDF2-SHA512","cost":{"iterations":210000},`},
 		{`POST /api/v1/contexts {"name":"new"}`, `"algorithm":"AES-256-GCM","format":4,"derivation":"salted"`},
 		{`POST /api/v1/contexts {"name":"safe","algorithm_policy":{"require_quantum_safe":true}}`,
 			`"require_quantum_safe":true`},

@@ -19,6 +19,7 @@ names:
   BatchMACRequest.items: BatchMACItem
   BatchMACResponse.results: BatchMACResult
   KDFRequest.cost: KDFCost
+  KDFResponse.cost: KDFCost
   Key.versions: KeyVersion
   LegacyImportRequest.keys: LegacyVersion
   LegacyImportRequest.hybrid_keys: LegacyPair

@@ -681,13 +681,17 @@ type KDFRequest struct {
 	Label       []byte `json:"label,omitempty"`
 	Context     []byte `json:"context,omitempty"`
 	OutputBytes int    `json:"output_bytes"`
-	// The cost parameters of a password-based KDF. Set either all or none of the algorithm's parameters.
+	// The cost parameters of a password-based KDF. Set either all or none of the algorithm's parameters. The defaults
+	// never change: 600,000 iterations for PBKDF2-SHA256 and 210,000 for PBKDF2-SHA512; 65,536 KiB, 3 passes and 4
+	// lanes for Argon2id; and n=131072, r=8 and p=1 for scrypt.
 	Cost *KDFCost `json:"cost,omitempty"`
 }
 
 // KDFCost is used in KDFRequest.Cost.
 //
-// The cost parameters of a password-based KDF. Set either all or none of the algorithm's parameters.
+// The cost parameters of a password-based KDF. Set either all or none of the algorithm's parameters. The defaults
+// never change: 600,000 iterations for PBKDF2-SHA256 and 210,000 for PBKDF2-SHA512; 65,536 KiB, 3 passes and 4
+// lanes for Argon2id; and n=131072, r=8 and p=1 for scrypt.
 type KDFCost struct {
 	// The PBKDF2 iteration count.
 	Iterations int `json:"iterations,omitempty"`
@@ -707,9 +711,11 @@ type KDFCost struct {
 
 // KDFResponse is the response of POST /api/v1/crypto/kdf.
 type KDFResponse struct {
-	Key       []byte   `json:"key"`
-	Algorithm string   `json:"algorithm"`
-	Warnings  []string `json:"warnings"`
+	Key       []byte `json:"key"`
+	Algorithm string `json:"algorithm"`
+	// The cost parameters that a password-based KDF used.
+	Cost     *KDFCost `json:"cost,omitempty"`
+	Warnings []string `json:"warnings"`
 }
 
 // RandomRequest is the request body of POST /api/v1/crypto/random.

@@ -96,7 +96,12 @@ its own flags:
   Argon2id  --salt, --memory-kib, --time and --parallelism
   scrypt    --salt, --scrypt-n, --scrypt-r and --scrypt-p
 
-Set either all of a function's cost parameters or none.`,
+Set either all of a function's cost parameters or none. The defaults never change, and
+the JSON output reports them:
+
+  PBKDF2    600000 iterations with SHA-256, and 210000 with SHA-512
+  Argon2id  65536 KiB, 3 passes and 4 lanes
+  scrypt    N=131072, r=8 and p=1`,
 		Example: `  cryptoserve kdf --algorithm HKDF-SHA256 --bytes 32 --secret-file shared.bin --info session -o key.b64`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if req.OutputBytes < 1 {

@@ -260,3 +260,17 @@ func TestDeriveWaitsWithItsContext(t *testing.T) {
 		t.Errorf("HKDF waits for nothing: %v", err)
 	}
 }
+
+// A caller that derives a key without a cost must get the same key from every release.
+func TestDefaultCostsAreFrozen(t *testing.T) {
+	for name, want := range map[algs.Name]Cost{
+		algs.PBKDF2SHA256: {Iterations: 600_000},
+		algs.PBKDF2SHA512: {Iterations: 210_000},
+		algs.Argon2id:     {MemoryKiB: 65_536, Time: 3, Parallelism: 4},
+		algs.Scrypt:       {N: 131_072, R: 8, P: 1},
+	} {
+		if got := DefaultCost(name); got != want {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
+	}
+}

@@ -72,6 +72,9 @@ type Params struct {
 // DefaultCost returns the default cost of a password-based algorithm: the OWASP recommendation for PBKDF2, the second
 // recommended option of RFC 9106 section 4 for Argon2id (64 MiB, 3 passes, 4 lanes), and 128 MiB for scrypt. It returns
 // zero for other algorithms.
+//
+// Callers derive keys with these values, so they must never change. To raise the cost of password hashes, give package
+// password its own table.
 func DefaultCost(name algs.Name) Cost {
 	switch name {
 	case algs.PBKDF2SHA256:

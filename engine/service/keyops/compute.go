@@ -1,6 +1,7 @@
 package keyops
 
 import (
+	"cmp"
 	"context"
 
 	"cryptoserve/engine/access/quota"
@@ -36,11 +37,13 @@ func (s *Service) Hash(ctx context.Context, c *usecase.Call, algorithm string, d
 	}, algs.ClassHash)
 }
 
-// DeriveKey derives a key from a secret or password supplied by the caller.
+// DeriveKey derives a key from a secret or password supplied by the caller. If params has no cost, it stores the
+// algorithm's default there.
 func (s *Service) DeriveKey(ctx context.Context, c *usecase.Call, algorithm string, params *kdf.Params) (ComputeResult, error) {
 	r := c.Begin(rbac.DeriveKey)
 	r.In = len(params.Secret)
 	return s.compute(ctx, c, &r, rbac.DeriveKey, algorithm, func(row algs.Row) ([]byte, error) {
+		params.Cost = cmp.Or(params.Cost, kdf.DefaultCost(row.Name))
 		if (s.fips.Policy.Mode == algs.Enabled || s.fips.Policy.Enforced && row.Approval == algs.Approved) && !kdf.Approved(row.Name, params) {
 			if err := kdf.Check(row.Name, params); err != nil {
 				return nil, err

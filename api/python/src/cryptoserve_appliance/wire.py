@@ -426,9 +426,20 @@ class KDFRequest(TypedDict):
     cost: NotRequired[KDFRequestCost]
 
 
+class KDFResponseCost(TypedDict):
+    iterations: NotRequired[int]
+    memory_kib: NotRequired[int]
+    time: NotRequired[int]
+    parallelism: NotRequired[int]
+    n: NotRequired[int]
+    r: NotRequired[int]
+    p: NotRequired[int]
+
+
 class KDFResponse(TypedDict):
     key: str
     algorithm: str
+    cost: NotRequired[KDFResponseCost]
     warnings: list[str]
 
 

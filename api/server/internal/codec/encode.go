@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/segmentio/asm/base64"
 )
@@ -42,6 +43,14 @@ func (w *ObjectWriter) Warnings(list []string) {
 func (w *ObjectWriter) Number(name string, n int) {
 	w.name(name)
 	*w = strconv.AppendInt(*w, int64(n), 10)
+}
+
+// JSON appends a member whose value, which must not be secret, is the JSON encoding of v without zero fields.
+func (w *ObjectWriter) JSON(name string, v any) error {
+	text, err := json.Marshal(v, json.OmitZeroStructFields(true))
+	w.name(name)
+	*w = append(*w, text...)
+	return err
 }
 
 func (w *ObjectWriter) name(name string) {
