@@ -24,6 +24,12 @@ func contextNameNeeds4(txn *memdb.Txn, name string) bool {
 	return !since4(txn) && !entity.ValidContextNameBefore4(name)
 }
 
+// validContext also rejects the algorithms that are newer than the cluster's protocol version, as an older node does.
+func validContext(txn *memdb.Txn, c *entity.Context) bool {
+	_, tooNew := c.AlgorithmBeyond(first[entity.Cluster](txn, tableCluster, indexID, ""))
+	return !tooNew && c.Validate() == nil
+}
+
 func putPolicy(txn *memdb.Txn, c command.PutPolicy) command.Outcome {
 	p := c.Policy
 	wide := func(name string) bool { return !entity.ValidPlainName(name) }
@@ -72,7 +78,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
 	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
 	next.Transit, next.Reserved, next.MinimumFloor, next.FormerName = before.Transit, before.Reserved, before.MinimumFloor, before.FormerName
-	if next.Validate() != nil || next.Format == entity.FormatTransit && before.Format != next.Format ||
+	if !validContext(txn, &next) || next.Format == entity.FormatTransit && before.Format != next.Format ||
 		tooLongBeforeVersion3(txn, next.Description) || next.ClientKeySeconds != 0 && !since3(txn) {
 		return rejection(fault.Malformed, "the context is not valid")
 	}
@@ -165,7 +171,8 @@ func dropVersions(txn *memdb.Txn, versions []*keys.Version) {
 
 func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 	ctx, v := c.Context, c.Version
-	if ctx.Validate() != nil || ctx.Transit != nil || contextNameNeeds4(txn, ctx.Name) || tooLongBeforeVersion3(txn, ctx.Description) ||
+	if !validContext(txn, &ctx) || ctx.Transit != nil || contextNameNeeds4(txn, ctx.Name) ||
+		tooLongBeforeVersion3(txn, ctx.Description) ||
 		(!entity.ValidPlainName(ctx.Name) || ctx.ClientKeySeconds != 0) && !since3(txn) {
 		return rejection(fault.Malformed, "the context is not valid")
 	}

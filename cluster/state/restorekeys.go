@@ -293,7 +293,7 @@ func (p *planner) restrictContext(next, backup *entity.Context, o order) {
 		next.Status, next.SelfService = backup.Status, backup.SelfService
 		next.Consistency, next.ClientKeySeconds = backup.Consistency, backup.ClientKeySeconds
 	} else {
-		next.NarrowAlgorithmPolicy(backup)
+		next.NarrowAlgorithmPolicy(backup, p.result.Cluster())
 		next.Status, next.SelfService = stricterStatus(next.Status, backup.Status), next.SelfService && backup.SelfService
 		next.Consistency, next.ClientKeySeconds = max(next.Consistency, backup.Consistency), min(next.ClientKeySeconds, backup.ClientKeySeconds)
 	}

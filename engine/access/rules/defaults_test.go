@@ -135,6 +135,8 @@ func TestDefaults(t *testing.T) {
 func TestAlgorithmOf(t *testing.T) {
 	want := map[algs.Name][2]string{
 		algs.AES128GCM: {"AES", "gcm"}, algs.AES192GCM: {"AES", "gcm"}, algs.AES256GCM: {"AES", "gcm"},
+		algs.AES128CBC: {"AES", "cbc"}, algs.AES128CTR: {"AES", "ctr"}, algs.AES128CCM: {"AES", "ccm"},
+		algs.AES192CBC: {"AES", "cbc"}, algs.AES192CTR: {"AES", "ctr"}, algs.AES192CCM: {"AES", "ccm"},
 		algs.AES256CBC: {"AES", "cbc"}, algs.AES256CTR: {"AES", "ctr"}, algs.AES256CCM: {"AES", "ccm"},
 		algs.AES256GCMSIV: {"AES", "gcm-siv"}, algs.AES256XTS: {"AES", "xts"},
 		algs.ChaCha20Poly1305:  {"ChaCha20", "poly1305"},

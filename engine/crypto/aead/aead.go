@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"cryptoserve/engine/crypto/algs"
@@ -19,7 +18,7 @@ const (
 	macBytes   = 32 // HMAC-SHA256 tag and key
 )
 
-// CCMMaxPlaintext is the appliance's plaintext size limit for AES-256-CCM.
+// CCMMaxPlaintext is the appliance's plaintext size limit for AES-CCM.
 const CCMMaxPlaintext = 64 << 10
 
 // ErrOpen is returned for every decryption failure: a truncated or modified ciphertext, a wrong key or wrong associated
@@ -48,10 +47,15 @@ var suites = map[algs.Name]*suite{
 	algs.AES128GCM: gcmSuite(16),
 	algs.AES192GCM: gcmSuite(24),
 	algs.AES256GCM: aes256GCM,
-	algs.AES256CCM: {
-		key: 32, nonce: nonceBytes, tag: tagBytes, max: CCMMaxPlaintext, tooLarge: "AES-256-CCM plaintext must be at most 65536 bytes",
-		seal: withRandomNonce(nonceBytes, sealCCM), open: openCCM,
-	},
+	algs.AES128CBC: cbcSuite(16),
+	algs.AES192CBC: cbcSuite(24),
+	algs.AES256CBC: cbcSuite(32),
+	algs.AES128CTR: ctrSuite(16),
+	algs.AES192CTR: ctrSuite(24),
+	algs.AES256CTR: ctrSuite(32),
+	algs.AES128CCM: ccmSuite(16),
+	algs.AES192CCM: ccmSuite(24),
+	algs.AES256CCM: ccmSuite(32),
 	algs.AES256GCMSIV: {
 		key: 32, nonce: nonceBytes, tag: tagBytes, max: gcmSIVMaxPlaintext, tooLarge: "AES-256-GCM-SIV plaintext must be at most 2 GiB",
 		seal: sealGCMSIV, open: openGCMSIV,
@@ -59,14 +63,6 @@ var suites = map[algs.Name]*suite{
 	algs.ChaCha20Poly1305: {
 		key: 32, nonce: nonceBytes, tag: tagBytes, max: chachaMaxPlaintext, tooLarge: "ChaCha20-Poly1305 plaintext must be at most 256 GiB",
 		seal: withRandomNonce(nonceBytes, sealChaCha), open: openChaCha,
-	},
-	algs.AES256CBC: {
-		key: 32 + macBytes, nonce: blockBytes, tag: macBytes, padding: blockBytes, max: math.MaxUint64,
-		seal: withRandomNonce(blockBytes, sealCBC), open: openCBC,
-	},
-	algs.AES256CTR: {
-		key: 32 + macBytes, nonce: nonceBytes, tag: macBytes, max: gcmMaxPlaintext, tooLarge: "AES-256-CTR plaintext must be at most 64 GiB",
-		seal: withRandomNonce(nonceBytes, sealCTR), open: openCTR,
 	},
 }
 
@@ -90,7 +86,7 @@ func KeyBytes(name algs.Name) int {
 }
 
 // Overhead returns the maximum difference between ciphertext and plaintext length, or 0 for an unknown algorithm. It is
-// exact except for AES-256-CBC, which adds 1 to 16 bytes of padding.
+// exact except for AES-CBC, which adds 1 to 16 bytes of padding.
 func Overhead(name algs.Name) int {
 	if s := suites[name]; s != nil {
 		return s.overhead()

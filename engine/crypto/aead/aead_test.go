@@ -16,6 +16,7 @@ import (
 
 var names = []algs.Name{
 	algs.AES128GCM, algs.AES192GCM, algs.AES256GCM, algs.AES256CCM, algs.AES256GCMSIV, algs.ChaCha20Poly1305, algs.AES256CBC, algs.AES256CTR,
+	algs.AES128CCM, algs.AES192CCM, algs.AES128CBC, algs.AES192CBC, algs.AES128CTR, algs.AES192CTR,
 }
 
 // TestEveryAlgorithmHasAConstruction compares the constructions with the table of algorithms.
@@ -71,7 +72,7 @@ func TestRoundTrip(t *testing.T) {
 		}
 		sealed = sealed[len(before):]
 		over := len(sealed) - size
-		if over > Overhead(name) || name != algs.AES256CBC && over != Overhead(name) || over <= Overhead(name)-blockBytes {
+		if over > Overhead(name) || suites[name].padding == 0 && over != Overhead(name) || over <= Overhead(name)-blockBytes {
 			t.Fatalf("%d bytes more than the plaintext, overhead is %d", over, Overhead(name))
 		}
 		got, err := Open(bytes.Clone(before), name, key, sealed, associated)

@@ -55,6 +55,13 @@ func NewGCM(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
+func ccmSuite(key int) *suite {
+	return &suite{
+		key: key, nonce: nonceBytes, tag: tagBytes, max: CCMMaxPlaintext,
+		tooLarge: "AES-CCM plaintext must be at most 65536 bytes", seal: withRandomNonce(nonceBytes, sealCCM), open: openCCM,
+	}
+}
+
 func sealCCM(dst, key, nonce, plaintext, associated []byte) ([]byte, error) {
 	a, err := newCCM(key, tagBytes, len(nonce))
 	if err != nil {
@@ -63,7 +70,6 @@ func sealCCM(dst, key, nonce, plaintext, associated []byte) ([]byte, error) {
 	return a.Seal(append(dst, nonce...), nonce, plaintext, associated), nil
 }
 
-// openCCM accepts any AES key length, because upstream CryptoServe also used CCM with 16-byte keys.
 func openCCM(dst, key, sealed, associated []byte) ([]byte, error) {
 	if len(sealed) > nonceBytes+CCMMaxPlaintext+tagBytes {
 		return nil, ErrOpen

@@ -6,16 +6,15 @@
 //	nonce || ciphertext || tag
 //
 //	name               key             nonce  tag  construction
-//	AES-128-GCM        16              12     16   SP 800-38D, nonce by section 8.2.2
-//	AES-192-GCM        24              12     16
-//	AES-256-GCM        32              12     16
-//	AES-256-CCM        32              12     16   SP 800-38C, 65536 bytes of plaintext at most
+//	AES-N-GCM          N/8             12     16   SP 800-38D, nonce by section 8.2.2; N is 128, 192 or 256
+//	AES-N-CCM          N/8             12     16   SP 800-38C, 65536 bytes of plaintext at most
 //	AES-256-GCM-SIV    32              12     16   RFC 8452
 //	ChaCha20-Poly1305  32              12     16   RFC 8439 section 2.8
-//	AES-256-CBC        64 = enc||mac   16     32   SP 800-38A section 6.2, PKCS#7 padding (RFC 5652 section 6.3), then the MAC
-//	AES-256-CTR        64 = enc||mac   12     32   SP 800-38A section 6.5, then the MAC; counter block = nonce || uint32 from 0
+//	AES-N-CBC          enc||mac        16     32   SP 800-38A section 6.2, PKCS#7 padding (RFC 5652 section 6.3), then the MAC
+//	AES-N-CTR          enc||mac        12     32   SP 800-38A section 6.5, then the MAC; counter block = nonce || uint32 from 0
 //
-// For CBC and CTR, the tag is HMAC-SHA256(mac, uint64 big-endian length of the associated data || associated data ||
+// For CBC and CTR, enc has N/8 bytes and mac 32.
+// The tag is HMAC-SHA256(mac, uint64 big-endian length of the associated data || associated data ||
 // nonce || ciphertext). It is verified in constant time before decryption, and therefore before the padding is checked.
 // The tag does not depend on the encryption key, so the encryption and MAC keys must be derived from one secret. The
 // key commitment in package envelope then covers both.

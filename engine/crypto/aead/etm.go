@@ -7,10 +7,25 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"hash"
+	"math"
 )
 
 // CBC and CTR use encrypt-then-MAC, implemented by sealMAC and openMAC. Their key is the AES key followed by a 32-byte
 // HMAC key. Ciphertext formats 1 to 3 use the same code but leave the associated data out of the MAC.
+
+func cbcSuite(key int) *suite {
+	return &suite{
+		key: key + macBytes, nonce: blockBytes, tag: macBytes, padding: blockBytes, max: math.MaxUint64,
+		seal: withRandomNonce(blockBytes, sealCBC), open: openCBC,
+	}
+}
+
+func ctrSuite(key int) *suite {
+	return &suite{
+		key: key + macBytes, nonce: nonceBytes, tag: macBytes, max: gcmMaxPlaintext,
+		tooLarge: "AES-CTR plaintext must be at most 64 GiB", seal: withRandomNonce(nonceBytes, sealCTR), open: openCTR,
+	}
+}
 
 func sealCBC(dst, key, nonce, plaintext, associated []byte) ([]byte, error) {
 	return sealMAC(dst, key, nonce, plaintext, boundMAC(macKey(key), associated), encryptCBC)

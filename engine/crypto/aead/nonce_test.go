@@ -32,13 +32,13 @@ func sealWith(name algs.Name, key, nonce, plaintext, associated []byte) ([]byte,
 			return err
 		})
 		return sealed, err
-	case algs.AES256CCM:
+	case algs.AES128CCM, algs.AES192CCM, algs.AES256CCM:
 		return sealCCM(nil, key, nonce, plaintext, associated)
 	case algs.ChaCha20Poly1305:
 		return sealChaCha(nil, key, nonce, plaintext, associated)
-	case algs.AES256CBC:
+	case algs.AES128CBC, algs.AES192CBC, algs.AES256CBC:
 		return sealCBC(nil, key, nonce, plaintext, associated)
-	case algs.AES256CTR:
+	case algs.AES128CTR, algs.AES192CTR, algs.AES256CTR:
 		return sealCTR(nil, key, nonce, plaintext, associated)
 	default:
 		return nil, fmt.Errorf("no construction for %s", name)

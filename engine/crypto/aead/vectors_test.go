@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
@@ -62,7 +63,7 @@ func TestVectorsWycheproof(t *testing.T) {
 		sizes map[int]algs.Name // by bits of the key
 	}{
 		"aes_gcm_test.json":           {"AES-GCM", map[int]algs.Name{128: algs.AES128GCM, 192: algs.AES192GCM, 256: algs.AES256GCM}},
-		"aes_ccm_test.json":           {algs.AES256CCM, map[int]algs.Name{256: algs.AES256CCM}},
+		"aes_ccm_test.json":           {"AES-CCM", map[int]algs.Name{128: algs.AES128CCM, 192: algs.AES192CCM, 256: algs.AES256CCM}},
 		"aes_gcm_siv_test.json":       {algs.AES256GCMSIV, map[int]algs.Name{256: algs.AES256GCMSIV}},
 		"chacha20_poly1305_test.json": {algs.ChaCha20Poly1305, map[int]algs.Name{256: algs.ChaCha20Poly1305}},
 	}
@@ -87,7 +88,7 @@ func TestVectorsWycheproof(t *testing.T) {
 	}
 }
 
-// TestVectorsWycheproofOriginalCCM runs the sizes of key that only imported ciphertexts have.
+// TestVectorsWycheproofOriginalCCM runs the shorter keys through the reader of imported ciphertexts.
 func TestVectorsWycheproofOriginalCCM(t *testing.T) {
 	account := vectortest.New(t, "AES-128-CCM and AES-192-CCM, reading", "Wycheproof aes_ccm_test.json")
 	for _, g := range vectortest.Wycheproof[wycheproof](t, "aes_ccm_test.json").TestGroups {
@@ -105,7 +106,7 @@ func TestVectorsWycheproofOriginalCCM(t *testing.T) {
 	}
 }
 
-// TestVectorsWycheproofCBC runs the cipher under the MAC of AES-256-CBC, which the other sizes share.
+// TestVectorsWycheproofCBC runs the cipher under the MAC of AES-CBC, in all key sizes.
 func TestVectorsWycheproofCBC(t *testing.T) {
 	account := vectortest.New(t, "AES-CBC with PKCS#7", "Wycheproof aes_cbc_pkcs5_test.json")
 	for _, g := range vectortest.Wycheproof[wycheproof](t, "aes_cbc_pkcs5_test.json").TestGroups {
@@ -203,7 +204,7 @@ func TestVectorsModes(t *testing.T) {
 	account := vectortest.New(t, "AES-CBC and AES-CTR", s.Source)
 	for _, v := range s.Cases {
 		account.Check(v.ID, true, func() error {
-			if v.Algorithm == algs.AES256CTR {
+			if strings.HasSuffix(string(v.Algorithm), "-CTR") {
 				there, err := cryptCTR(nil, v.Key, v.IV, v.Msg)
 				if err != nil {
 					return err

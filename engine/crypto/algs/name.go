@@ -8,8 +8,14 @@ const (
 	AES128GCM        Name = "AES-128-GCM"
 	AES192GCM        Name = "AES-192-GCM"
 	AES256GCM        Name = "AES-256-GCM"
+	AES128CBC        Name = "AES-128-CBC" // with HMAC-SHA256, encrypt-then-MAC
+	AES192CBC        Name = "AES-192-CBC" // with HMAC-SHA256, encrypt-then-MAC
 	AES256CBC        Name = "AES-256-CBC" // with HMAC-SHA256, encrypt-then-MAC
+	AES128CTR        Name = "AES-128-CTR" // with HMAC-SHA256, encrypt-then-MAC
+	AES192CTR        Name = "AES-192-CTR" // with HMAC-SHA256, encrypt-then-MAC
 	AES256CTR        Name = "AES-256-CTR" // with HMAC-SHA256, encrypt-then-MAC
+	AES128CCM        Name = "AES-128-CCM"
+	AES192CCM        Name = "AES-192-CCM"
 	AES256CCM        Name = "AES-256-CCM"
 	AES256GCMSIV     Name = "AES-256-GCM-SIV"
 	ChaCha20Poly1305 Name = "ChaCha20-Poly1305"

@@ -22,6 +22,9 @@ type Row struct {
 	ReadOnly bool
 	// MaxPlaintext is the longest message in bytes; 0 means that only memory limits it.
 	MaxPlaintext uint64
+	// Since is the cluster protocol version from which an AEAD may be used, or 0. Older nodes cannot decrypt its
+	// ciphertexts. Neither can the readers for which format 3 exists, so it has only format 4.
+	Since uint32
 }
 
 // Maximum plaintext sizes in bytes.
@@ -37,8 +40,14 @@ var rows = []Row{
 	{Name: AES128GCM, Class: ClassAEAD, KeyBits: 128, SecurityBits: 128, Source: "SP 800-38D", Approval: Approved, Runs: RunsModule, MaxPlaintext: gcmMaxPlaintext},
 	{Name: AES192GCM, Class: ClassAEAD, KeyBits: 192, SecurityBits: 192, QuantumSafe: true, Source: "SP 800-38D", Approval: Approved, Runs: RunsModule, MaxPlaintext: gcmMaxPlaintext},
 	{Name: AES256GCM, Class: ClassAEAD, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "SP 800-38D", Approval: Approved, Runs: RunsModule, MaxPlaintext: gcmMaxPlaintext},
+	{Name: AES128CBC, Class: ClassAEAD, KeyBits: 128, SecurityBits: 128, Source: "SP 800-38A, FIPS 198-1", Approval: Approved, Runs: RunsComposed, Since: 6},
+	{Name: AES192CBC, Class: ClassAEAD, KeyBits: 192, SecurityBits: 192, QuantumSafe: true, Source: "SP 800-38A, FIPS 198-1", Approval: Approved, Runs: RunsComposed, Since: 6},
 	{Name: AES256CBC, Class: ClassAEAD, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "SP 800-38A, FIPS 198-1", Approval: Approved, Runs: RunsComposed},
+	{Name: AES128CTR, Class: ClassAEAD, KeyBits: 128, SecurityBits: 128, Source: "SP 800-38A, FIPS 198-1", Approval: Approved, Runs: RunsComposed, MaxPlaintext: gcmMaxPlaintext, Since: 6},
+	{Name: AES192CTR, Class: ClassAEAD, KeyBits: 192, SecurityBits: 192, QuantumSafe: true, Source: "SP 800-38A, FIPS 198-1", Approval: Approved, Runs: RunsComposed, MaxPlaintext: gcmMaxPlaintext, Since: 6},
 	{Name: AES256CTR, Class: ClassAEAD, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "SP 800-38A, FIPS 198-1", Approval: Approved, Runs: RunsComposed, MaxPlaintext: gcmMaxPlaintext},
+	{Name: AES128CCM, Class: ClassAEAD, KeyBits: 128, SecurityBits: 128, Source: "SP 800-38C", Approval: Approved, Runs: RunsLibrary, MaxPlaintext: ccmMaxPlaintext, Since: 6},
+	{Name: AES192CCM, Class: ClassAEAD, KeyBits: 192, SecurityBits: 192, QuantumSafe: true, Source: "SP 800-38C", Approval: Approved, Runs: RunsLibrary, MaxPlaintext: ccmMaxPlaintext, Since: 6},
 	{Name: AES256CCM, Class: ClassAEAD, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "SP 800-38C", Approval: Approved, Runs: RunsLibrary, MaxPlaintext: ccmMaxPlaintext},
 	{Name: AES256GCMSIV, Class: ClassAEAD, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "RFC 8452", Runs: RunsLibrary, Instead: AES256GCM, MaxPlaintext: sivMaxPlaintext},
 	{Name: ChaCha20Poly1305, Class: ClassAEAD, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "RFC 8439", Runs: RunsLibrary, Instead: AES256GCM, MaxPlaintext: chachaMaxPlaintext},

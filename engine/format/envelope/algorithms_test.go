@@ -68,7 +68,7 @@ func TestEveryAlgorithmIsWritten(t *testing.T) {
 			}
 		case row.Class == algs.ClassAEAD:
 			want4 = 32
-			if row.Name != algs.AES256GCMSIV {
+			if row.Name != algs.AES256GCMSIV && row.Since == 0 {
 				want3 = int(row.KeyBits) / 8
 			}
 		}
@@ -108,7 +108,7 @@ func TestRoundTripOfEveryAlgorithm(t *testing.T) {
 				t.Fatalf("associated data that nothing authenticates: %v", err)
 			}
 			return
-		case w.p.Algorithm == algs.AES256CCM && size > aead.CCMMaxPlaintext:
+		case strings.HasSuffix(string(w.p.Algorithm), "-CCM") && size > aead.CCMMaxPlaintext:
 			if fault.Of(err) != fault.TooLarge {
 				t.Fatalf("%d bytes in CCM: %v", size, err)
 			}

@@ -17,7 +17,7 @@
 //
 // The header is authenticated. Each message has its own key, so the limit of 2^32 messages per key for random nonces
 // does not apply. C is the context name and K the key ID. A is any algorithm of class aead that is not decrypt-only.
-// AES-256-CBC and AES-256-CTR use 64 key bytes, for the cipher and the MAC.
+// The key of AES-CBC and AES-CTR is the cipher key followed by a 32-byte MAC key.
 //
 // In a hybrid frame, A is an algorithm of class hybrid and the DEK is the 32-byte secret encapsulated for this message:
 //

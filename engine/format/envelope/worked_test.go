@@ -80,7 +80,7 @@ func examples() []example {
 	salt := hex.EncodeToString(counting(0x80, SaltBytes))
 	for _, row := range algs.Rows() {
 		nonce := NonceBytes
-		if row.Name == algs.AES256CBC {
+		if row.Mode() == algs.ModeCBC {
 			nonce = 16
 		}
 		if DEKBytes(4, row.Name) != 0 {
@@ -153,7 +153,11 @@ func (e *example) work(t *testing.T) {
 		if len(encapsulated) > 0 {
 			info = append(info, part(string(encapsulated))...)
 		}
-		n, ok := map[algs.Name]int{algs.AES256CBC: 64, algs.AES256CTR: 64, algs.AES128GCM: 16, algs.AES192GCM: 24}[e.Algorithm]
+		n, ok := map[algs.Name]int{
+			algs.AES128GCM: 16, algs.AES128CCM: 16, algs.AES128CBC: 48, algs.AES128CTR: 48,
+			algs.AES192GCM: 24, algs.AES192CCM: 24, algs.AES192CBC: 56, algs.AES192CTR: 56,
+			algs.AES256CBC: 64, algs.AES256CTR: 64,
+		}[e.Algorithm]
 		if !ok {
 			n = 32
 		}
@@ -271,7 +275,7 @@ func expand(prk, info []byte, n int) []byte {
 func protect(t *testing.T, name algs.Name, key, nonce, plaintext, aad []byte, bound bool) []byte {
 	t.Helper()
 	cipherKey := key
-	if name == algs.AES256CBC || name == algs.AES256CTR || name == algs.AES256XTS {
+	if row, _ := algs.Lookup(name); row.Mode() == algs.ModeCBC || row.Mode() == algs.ModeCTR || name == algs.AES256XTS {
 		cipherKey = key[:len(key)-32]
 	}
 	var block cipher.Block
@@ -296,12 +300,12 @@ func protect(t *testing.T, name algs.Name, key, nonce, plaintext, aad []byte, bo
 			t.Fatal(err)
 		}
 		return sealed
-	case algs.AES256CBC:
+	case algs.AES128CBC, algs.AES192CBC, algs.AES256CBC:
 		pad := 16 - len(plaintext)%16
 		out := slice(plaintext, bytes.Repeat([]byte{byte(pad)}, pad))
 		cipher.NewCBCEncrypter(block, nonce).CryptBlocks(out, out)
 		return tagged(key[len(key)-32:], nonce, nonce, out, aad, bound)
-	case algs.AES256CTR:
+	case algs.AES128CTR, algs.AES192CTR, algs.AES256CTR:
 		out := bytes.Clone(plaintext)
 		cipher.NewCTR(block, slice(nonce, make([]byte, 4))).XORKeyStream(out, out)
 		return tagged(key[len(key)-32:], nonce, nonce, out, aad, bound)
@@ -321,7 +325,7 @@ func protect(t *testing.T, name algs.Name, key, nonce, plaintext, aad []byte, bo
 		out := make([]byte, len(plaintext))
 		c.Encrypt(out, plaintext, 0)
 		return tagged(key[64:], nonce, tweak, out, aad, false)
-	case algs.AES256CCM:
+	case algs.AES128CCM, algs.AES192CCM, algs.AES256CCM:
 		a, err = ccm.NewCCM(block, 16, 12)
 	case algs.ChaCha20Poly1305:
 		a, err = chacha20poly1305.New(key)

@@ -108,6 +108,8 @@ func (s *Service) namedSuite(p *Plan, name string) (Suite, error) {
 		return Suite{}, err
 	case row.Name == p.Context.Algorithm:
 		return Suite{row, s.fips.Warnings(row)}, nil
+	case row.Since != 0 && row.Since > s.store.View().Cluster().ProtocolVersion():
+		return Suite{}, fault.NeedsVersion("engine.suite", string(row.Name)+" requires", row.Since)
 	case row.Class == algs.ClassHybrid:
 		return Suite{}, keyref.AlgorithmDisallowed("a hybrid algorithm requires its own key pair; use a context whose " +
 			"algorithm is " + name)

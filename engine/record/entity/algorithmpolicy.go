@@ -40,14 +40,25 @@ func (c *Context) AllowsOwnAlgorithm() bool {
 	return ok && (c.Enforcement != EnforceAll || c.AlgorithmViolation(row) == "")
 }
 
+// AlgorithmBeyond returns an algorithm that the context names and that the cluster's protocol version lacks.
+func (c *Context) AlgorithmBeyond(cluster *Cluster) (algs.Row, bool) {
+	for _, name := range append([]algs.Name{c.Algorithm}, c.Allowed...) {
+		if row, _ := algs.Lookup(name); row.Since > cluster.ProtocolVersion() {
+			return row, true
+		}
+	}
+	return algs.Row{}, false
+}
+
 // SetAlgorithmPolicy copies the algorithm policy of another context.
 func (c *Context) SetAlgorithmPolicy(o *Context) {
 	c.Enforcement, c.MinimumBits, c.QuantumSafe = o.Enforcement, o.MinimumBits, o.QuantumSafe
 	c.Allowed, c.Ciphers, c.Modes = o.Allowed, o.Ciphers, o.Modes
 }
 
-// NarrowAlgorithmPolicy restricts the context's algorithm policy to what that of another context also allows.
-func (c *Context) NarrowAlgorithmPolicy(o *Context) {
+// NarrowAlgorithmPolicy restricts the context's algorithm policy to what that of another context also allows. It
+// lists no algorithm that the cluster's protocol version lacks.
+func (c *Context) NarrowAlgorithmPolicy(o *Context, cluster *Cluster) {
 	if c.Enforcement == EnforceNone || o.Enforcement == EnforceAll {
 		c.Enforcement = o.Enforcement
 	}
@@ -57,6 +68,7 @@ func (c *Context) NarrowAlgorithmPolicy(o *Context) {
 	for _, row := range algs.Rows() {
 		switch {
 		case row.Class != algs.ClassAEAD || row.ReadOnly || row.Name == c.Algorithm || c.AlgorithmViolation(row) != "":
+		case row.Since > cluster.ProtocolVersion():
 		case o.AlgorithmViolation(row) == "":
 			both = append(both, row.Name)
 		default:

@@ -216,6 +216,8 @@ func (c *Context) Validate() error {
 	case c.Format == 3 && c.Algorithm == algs.AES256GCMSIV:
 		return fmt.Errorf("context %s cannot use %s in format 3, where that name denotes a different algorithm; "+
 			"use format 4", c.Name, c.Algorithm)
+	case c.Format == 3 && row.Since != 0:
+		return fmt.Errorf("context %s uses %s, which requires format 4", c.Name, c.Algorithm)
 	case c.Enforcement > EnforceWarn:
 		return fmt.Errorf("context %s has an unknown enforcement; use enforce, warn or none", c.Name)
 	case c.Consistency > Strict:

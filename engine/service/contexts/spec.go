@@ -190,6 +190,9 @@ func (s *Service) checkContext(record *entity.Context) error {
 	if err := record.Validate(); err != nil {
 		return fault.New(fault.Malformed, "engine.context", err.Error())
 	}
+	if row, tooNew := record.AlgorithmBeyond(s.store.View().Cluster()); tooNew {
+		return fault.NeedsVersion("engine.context", string(row.Name)+" requires", row.Since)
+	}
 	if err := s.checkClientKeys(record); err != nil {
 		return err
 	}

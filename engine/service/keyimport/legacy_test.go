@@ -219,10 +219,7 @@ func TestInvariant05LegacyUnderFIPS(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range o.Ciphertexts {
-		row, ok := algs.Lookup(algs.Name(c.Algorithm))
-		if !ok { // AES-128-CBC, which the frame labels AES-128-GCM
-			row, _ = algs.Lookup(algs.AES128GCM)
-		}
+		row, _ := algs.Lookup(algs.Name(c.Algorithm))
 		_, err := w.Decrypt(c.Context, c.Packed, string(c.AAD))
 		if row.Approval == algs.NotApproved && !errors.Is(err, fault.AlgorithmNotApproved) || row.Approval != algs.NotApproved && err != nil {
 			t.Errorf("%s: got %v, want AlgorithmNotApproved for an unapproved algorithm, otherwise nil", c.ID, err)
