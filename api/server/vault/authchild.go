@@ -7,8 +7,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json"
-
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/service/authn"
 )
@@ -66,15 +64,9 @@ func (r *Request) warnIfCapped(requested time.Duration, own authn.OwnToken) {
 	}
 }
 
-// checkTokenPolicies accepts only the policy that every token has, as a list or a single name.
+// checkTokenPolicies accepts only the policy that every token has.
 func checkTokenPolicies(b *Fields) {
-	var names []string
-	if raw := b.Raw("policies"); raw.Kind() != '[' {
-		names = []string{b.Text("policies")}
-	} else if json.Unmarshal(raw, &names) != nil {
-		b.Fail("policies", "must be a list of strings")
-	}
-	for _, name := range names {
+	for _, name := range b.Texts("policies") {
 		if name = strings.TrimSpace(name); name != "" && !strings.EqualFold(name, tokenPolicies[0]) {
 			b.Fail("policies", `must be a subset of the parent's, which has only "default": `+reasonNarrower)
 		}

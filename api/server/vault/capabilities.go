@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/go-json-experiment/json"
-
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/service/secrets"
 	"cryptoserve/engine/service/transit"
@@ -39,19 +37,11 @@ var creatingActions = map[rbac.Action]rbac.Action{
 
 // capabilityPaths returns the distinct paths of a request, which are a list or a comma-separated string.
 func capabilityPaths(f *Fields) (paths []string) {
-	field := "paths"
-	if !f.Has(field) && f.Has("path") {
-		field = "path"
-	}
-	if raw := f.Raw(field); raw.Kind() != '[' {
-		for path := range strings.SplitSeq(f.Text(field), ",") {
-			paths = append(paths, strings.TrimSpace(path))
-		}
-	} else if json.Unmarshal(raw, &paths) != nil {
-		paths = nil
+	if paths = f.Texts("paths"); len(paths) == 0 {
+		paths = f.Texts("path")
 	}
 	if len(paths) == 0 || len(paths) > maxCapabilityPaths || slices.Contains(paths, "") {
-		f.Fail(field, "must list 1 to "+strconv.Itoa(maxCapabilityPaths)+" paths, none of which is empty")
+		f.Fail("paths", "must list 1 to "+strconv.Itoa(maxCapabilityPaths)+" paths, none of which is empty")
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths)

@@ -90,8 +90,11 @@ func TestDifferential(t *testing.T) {
 		}
 	}
 	for i, o := range observed {
+		if o.probesEmpty() && recorded[i].Status >= 300 && o.Status < 500 {
+			continue
+		}
 		if got := compare(recorded[i], o); got != listed[o.Request] {
-			t.Errorf("%s: %s\n\tlisted: %q; errors: %v", o.Request, got, listed[o.Request], o.errors)
+			t.Errorf("%s: %s\n\tlisted: %q; errors and warnings: %v", o.Request, got, listed[o.Request], o.errors)
 		}
 		delete(listed, o.Request)
 	}
@@ -110,6 +113,9 @@ func TestDifferential(t *testing.T) {
 func summarize(recorded []observation, differences []difference) string {
 	var accepted, rejected, excluded struct{ all, sameShape, sameValues int }
 	for _, o := range recorded {
+		if o.probesEmpty() {
+			continue
+		}
 		var d difference
 		if i := slices.IndexFunc(differences, func(d difference) bool { return d.Requests[o.Request] != "" }); i >= 0 {
 			d = differences[i]

@@ -21,11 +21,17 @@ const differentialDir = "testdata/differential/"
 //
 // ${NAME.data.field} is a value from an earlier response in the same file, ${100} is that many letters, and any other
 // ${name} is one of target.credentials. A request without a token header gets ${token}.
-var requestFiles = []string{"system", "auth", "kv1", "kv2", "keys", "transit"}
+//
+// A line with ${empty:FIELD,...} stands for one request for each field and each of emptyValues.
+var requestFiles = []string{"system", "auth", "kv1", "kv2", "keys", "transit", "empty"}
+
+// emptyValues are what client libraries send for an option that is not set.
+var emptyValues = []string{`null`, `""`, `[]`, `{}`}
 
 var (
 	requestPattern  = regexp.MustCompile(`^(\S+) ([A-Z]+) (\S+)((?: [A-Z][\w-]+:\S*)*)(?: (.+))?$`)
 	variablePattern = regexp.MustCompile(`\$\{[^}]+}`)
+	emptyPattern    = regexp.MustCompile(`^(\S+)( .*)\$\{empty:([^}]+)}(.*)$`)
 )
 
 // target is a server with the mounts and credentials that the requests expect.
@@ -45,6 +51,28 @@ type observation struct {
 	errors any // explains a failure of the test
 }
 
+// probesEmpty reports whether the request comes from a line with ${empty:...}. Only its status and the presence of
+// warnings are compared, and only if Vault accepts it: the appliance may be more lenient.
+func (o observation) probesEmpty() bool { return strings.Contains(o.Request, "=") }
+
+// requestLines returns the requests of a file.
+func requestLines(file string) (lines []string) {
+	for line := range strings.SplitSeq(string(must(os.ReadFile(differentialDir+file+".requests"))), "\n") {
+		switch m := emptyPattern.FindStringSubmatch(line); {
+		case line == "" || line[0] == '#':
+		case m == nil:
+			lines = append(lines, line)
+		default:
+			for field := range strings.SplitSeq(m[3], ",") {
+				for _, v := range emptyValues {
+					lines = append(lines, fmt.Sprintf("%s:%s=%s%s%q:%s%s", m[1], field, v, m[2], field, v, m[4]))
+				}
+			}
+		}
+	}
+	return lines
+}
+
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -56,10 +84,7 @@ func must[T any](v T, err error) T {
 func (s *target) observe(t *testing.T) (all []observation) {
 	for _, file := range requestFiles {
 		responses := map[string]any{}
-		for line := range strings.SplitSeq(string(must(os.ReadFile(differentialDir+file+".requests"))), "\n") {
-			if line == "" || line[0] == '#' {
-				continue
-			}
+		for _, line := range requestLines(file) {
 			m := requestPattern.FindStringSubmatch(s.expand(t, line, responses))
 			if m == nil {
 				t.Fatalf("%s: malformed request: %s", file, line)
@@ -70,10 +95,14 @@ func (s *target) observe(t *testing.T) (all []observation) {
 			}
 			status, body := s.call(t, method, path, m[4], m[5])
 			responses[name] = body
-			all = append(all, observation{
+			o := observation{
 				Request: file + "/" + name, Checksum: crc32.ChecksumIEEE([]byte(line)), Status: status,
-				Shape: shapeOf(path, body), errors: valueAt(body, "errors"),
-			})
+				Shape: shapeOf(path, body), errors: []any{valueAt(body, "errors"), valueAt(body, "warnings")},
+			}
+			if o.probesEmpty() {
+				o.Shape = map[string]any{"warnings": valueAt(o.Shape, "warnings")}
+			}
+			all = append(all, o)
 		}
 	}
 	return all

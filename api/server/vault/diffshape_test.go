@@ -25,7 +25,7 @@ var opaque = regexp.MustCompile(`\.(random_bytes|public_key|publickey|keys\.\d+)
 var textPrefix = regexp.MustCompile(`^(vault:v\d+:|-----BEGIN [A-Z ]+-----)`)
 
 // plainEnvelope holds the fields that most responses share. A shape abbreviates them.
-var plainEnvelope = map[string]any{"request_id": "<string>", "lease_id": "", "wrap_info": nil, "warnings": "<optional>"}
+var plainEnvelope = map[string]any{"request_id": "<string>", "lease_id": "", "wrap_info": nil, "warnings": nil}
 
 // shapeOf replaces the values of a response that vary between runs with placeholders.
 func shapeOf(path string, body any) any {
@@ -35,21 +35,20 @@ func shapeOf(path string, body any) any {
 	}
 	short := maps.Clone(shape)
 	for name, want := range plainEnvelope {
-		if got, ok := shape[name]; !ok || got != want {
+		if got, ok := shape[name]; !ok || got != want && name != "warnings" {
 			return shape
+		} else if got == want {
+			delete(short, name)
 		}
-		delete(short, name)
 	}
 	short["<envelope>"] = true
 	return short
 }
 
 func normalize(path, field string, v any) any {
-	list, isList := v.([]any)
+	list, _ := v.([]any)
 	switch {
-	case field == ".warnings" && (v == nil || isList):
-		return "<optional>"
-	case field == ".errors" && len(list) > 0:
+	case (field == ".errors" || field == ".warnings") && len(list) > 0:
 		return typeName(v)
 	case v != nil && (typeOnly.MatchString(field) || path == "sys/seal-status" && field == ".type"):
 		return typeName(v)

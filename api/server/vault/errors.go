@@ -53,7 +53,11 @@ func AppendError(out []byte, q *http.Request, action rbac.Action, err error) (bo
 	if status < http.StatusInternalServerError && status != http.StatusForbidden && mayBeCastellan(q, action, err) {
 		status = http.StatusInternalServerError
 	}
-	return append(codec.AppendQuoted(append(out, `{"errors":[`...), message(&p)), "]}"...), status
+	out = codec.AppendQuoted(append(out, `{"errors":[`...), message(&p))
+	if errors.Is(err, errKVPath) {
+		out = codec.AppendQuoted(append(out, `],"warnings":[`...), warningKVPath)
+	}
+	return append(out, "]}"...), status
 }
 
 // castellanPath matches the paths that castellan chooses, which end in a random UUID without hyphens.

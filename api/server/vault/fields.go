@@ -50,7 +50,7 @@ func (f *Fields) find(name string) (value []byte) {
 				f.Fail(name, "appears more than once")
 				return nil
 			}
-			value = m.value
+			value, m.read = m.value, true
 		}
 	}
 	if string(value) == "null" {
@@ -178,6 +178,27 @@ func (f *Fields) Ints(name string) (list []int) {
 	return list
 }
 
+// Texts returns a list of strings. A comma-separated string is also a list, and an empty object is an empty one.
+func (f *Fields) Texts(name string) (list []string) {
+	switch v := f.find(name); {
+	case v == nil, isEmpty(v, '{'):
+	case v[0] != '[':
+		list = strings.FieldsFunc(f.Text(name), func(c rune) bool { return c == ',' })
+		for i := range list {
+			list[i] = strings.TrimSpace(list[i])
+		}
+	case json.Unmarshal(v, &list) != nil:
+		f.Fail(name, "must be a list of strings")
+		return nil
+	}
+	return list
+}
+
+// isEmpty reports whether a JSON value is a list or an object that starts with the given bracket and holds nothing.
+func isEmpty(v []byte, bracket byte) bool {
+	return len(v) >= 2 && v[0] == bracket && len(bytes.TrimSpace(v[1:len(v)-1])) == 0
+}
+
 // Bool returns a boolean.
 func (f *Fields) Bool(name string) bool {
 	v := f.scalar(name, "true or false")
@@ -227,7 +248,7 @@ func (f *Fields) Raw(name string) jsontext.Value {
 // findObject is like find, but returns an empty list as an empty object. PHP and Lua encode both alike.
 func (f *Fields) findObject(name string) []byte {
 	v := f.find(name)
-	if len(v) >= 2 && v[0] == '[' && len(bytes.TrimSpace(v[1:len(v)-1])) == 0 {
+	if isEmpty(v, '[') {
 		return []byte("{}")
 	}
 	return v

@@ -128,7 +128,7 @@ func (a *Adapter) respondValue(r *Request, field string, view func(value []byte)
 	case errors.Is(err, secrets.ErrUnreadable): // clients tell a deleted version from a missing one by its metadata
 		r.Status = http.StatusNotFound
 	case err != nil:
-		return err
+		return r.directoryAsMissing(err)
 	default:
 		defer v.Data.Destroy()
 		if value, err = view(v.Data.Reveal()); err != nil {

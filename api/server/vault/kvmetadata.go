@@ -1,14 +1,17 @@
 package vault
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/go-json-experiment/json"
 
+	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/secrets"
 	"cryptoserve/engine/usecase"
@@ -99,7 +102,7 @@ type listedVersion struct {
 func (a *Adapter) readSecretMetadata(r *Request) error {
 	m, err := a.Engine.Secrets.SecretMetadata(r.Context(), r.Call, r.secretRef())
 	if err != nil {
-		return err
+		return r.directoryAsMissing(err)
 	}
 	fields := struct {
 		secretSettings
@@ -172,12 +175,18 @@ func (a *Adapter) listSecrets(r *Request) error {
 	if err != nil {
 		return err
 	}
-	entries, err := a.Engine.Secrets.ListSecrets(r.Context(), r.Call, r.Mount, r.Path,
-		usecase.Range{After: r.HTTP.URL.Query().Get("after")})
+	query := r.HTTP.URL.Query()
+	excludeDeleted, err := strconv.ParseBool(cmp.Or(query.Get("exclude_deleted"), "false"))
+	if err != nil {
+		return codec.InvalidField("exclude_deleted", "must be true or false")
+	}
+	entries, err := a.Engine.Secrets.ListSecrets(r.Context(), r.Call, r.Mount, r.Path, usecase.Range{After: query.Get("after")})
 	if err != nil {
 		return err
 	}
-	return respondNames(r, entries, limit)
+	return respondNames(r, func(yield func(string, secrets.Entry) bool) {
+		entries(func(name string, e secrets.Entry) bool { return excludeDeleted && e.Deleted || yield(name, e) })
+	}, limit)
 }
 
 // customMetadata returns a secret's labels in a form that is encoded as null if there are none.

@@ -22,6 +22,7 @@ const maxBatch = 10_000
 type member struct {
 	name  []byte // unquoted
 	value []byte // JSON text
+	read  bool   // see Request.warnUnread
 }
 
 // parser splits JSON objects into their members without decoding the values. For speed, it only looks for the end of a

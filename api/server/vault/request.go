@@ -159,6 +159,7 @@ func (r *Request) largeInput() encryption.Wiper {
 type input Request
 
 func (r *input) Wipe() {
+	(*Request)(r).warnUnread()
 	r.parser.wipe()
 	clear(r.Body.members)
 	r.transit = transit.Request{Dst: r.transit.Dst}

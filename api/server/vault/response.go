@@ -1,6 +1,7 @@
 package vault
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -21,6 +22,26 @@ func (r *Request) Warn(warnings ...string) {
 		if !slices.Contains(r.warnings, w) {
 			r.warnings = append(r.warnings, w)
 		}
+	}
+}
+
+// optionalFields lists the parameters that Vault knows, but that a handler reads only in some cases or never needs.
+var optionalFields = []string{
+	"algorithm", "associated_data", "ciphertext", "context", "convergent_encryption", "hash_algorithm", "hmac", "input",
+	"key_version", "name", "nonce", "partial_failure_response_code", "path", "plaintext", "reference", "role",
+	"salt_length", "signature", "source", "token", "type", "version",
+}
+
+// warnUnread warns, in Vault's words, of the body's members that the handler has not read. They are often misspelled.
+func (r *Request) warnUnread() {
+	var names []string
+	for _, m := range r.Body.members {
+		if !m.read && len(m.name) > 0 && !slices.ContainsFunc(optionalFields, m.is) {
+			names = append(names, strings.ToValidUTF8(fmt.Sprintf("%.64s", m.name), "?"))
+		}
+	}
+	if len(names) > 0 {
+		r.Warn("Endpoint ignored these unrecognized parameters: [" + strings.Join(names, " ") + "]")
 	}
 }
 
@@ -71,6 +92,7 @@ func (r *Request) endEnvelope() {
 
 // appendWarnings continues a response from the value of "data" up to the value of "auth".
 func (r *Request) appendWarnings() {
+	r.warnUnread()
 	r.write(`,"mount_type":"`)
 	r.write(r.mountType())
 	r.write(`","wrap_info":null,"warnings":`)

@@ -58,6 +58,13 @@ var errNoRoute = WithStatus(http.StatusNotFound, fault.New(fault.NotFound, "vaul
 var errNoMethod = WithStatus(http.StatusMethodNotAllowed, fault.New(fault.NotFound, "vault.route",
 	"unsupported operation; this path needs another HTTP method"))
 
+// warningKVPath accompanies errKVPath, because Vault's Go client and CLI drop the errors of a read with status 404.
+const warningKVPath = "Invalid path for a versioned K/V secrets engine. Use MOUNT/data/PATH for a value and " +
+	"MOUNT/metadata/PATH for a list, or the 'vault kv' commands"
+
+var errKVPath = WithStatus(http.StatusNotFound, fault.New(fault.NotFound, "vault.route",
+	"unsupported path or method for KV version 2; use MOUNT/data/PATH for a value and MOUNT/metadata/PATH for a list"))
+
 // rejectUnknown responds to a request that no other route matches.
 func (a *Adapter) rejectUnknown(r *Request) error {
 	for _, method := range []string{http.MethodGet, http.MethodPost, MethodList} {
@@ -77,6 +84,7 @@ func unsupportedRoutes() (routes []Route) {
 	}
 	reject("sys/health", true, errNoMethod)
 	reject("{mount}/config", false, errNoMethod)
+	reject("{mount}/{path...}", false, errKVPath)
 	for _, c := range unsupportedCalls {
 		// Transit calls are authenticated, so that the audit log shows who tried to export a key.
 		reject(c.path, c.path[0] != '{', fault.New(fault.Malformed, "vault.route", "this call is not supported: "+c.reason))

@@ -17,6 +17,7 @@ type Entry struct {
 	Current   uint32
 	UpdatedAt int64
 	Removed   bool
+	Deleted   bool // the current version is soft-deleted or has expired
 }
 
 // ListSecrets lists a directory of a store by name; dir is empty for the top level. An application sees only the
@@ -48,12 +49,12 @@ func (s *Service) list(
 			return nil, err
 		}
 		caller := &usecase.Call{Subject: c.Subject} // the list may outlive c
-		return a.entries(caller, Ref{store, dir}, r, recursive), nil
+		return s.entries(a, caller, Ref{store, dir}, r, recursive), nil
 	})
 }
 
 // entries lists the visible entries of a directory. Unless recursive is set, it seeks past each subdirectory.
-func (a access) entries(c *usecase.Call, dir Ref, r usecase.Range, recursive bool) usecase.List[Entry] {
+func (s *Service) entries(a access, c *usecase.Call, dir Ref, r usecase.Range, recursive bool) usecase.List[Entry] {
 	return func(yield func(string, Entry) bool) {
 		for after, seek := r.After, true; seek; {
 			seek = false
@@ -68,7 +69,9 @@ func (a access) entries(c *usecase.Call, dir Ref, r usecase.Range, recursive boo
 					seek = yield(after, Entry{Name: after})
 					break
 				}
-				if !yield(name, Entry{Name: name, Current: record.Current(), UpdatedAt: record.UpdatedAt, Removed: record.Removed}) {
+				e := Entry{Name: name, Current: record.Current(), UpdatedAt: record.UpdatedAt, Removed: record.Removed}
+				e.Deleted = s.versionOf(e.Current, a.SecretVersion(dir.Store, record.Path, e.Current)).DeletedAt != 0
+				if !yield(name, e) {
 					return
 				}
 			}

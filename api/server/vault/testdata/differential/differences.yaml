@@ -104,6 +104,10 @@
     system/health-post: errors = <list>
     kv2/write-as-v1: no <envelope>, no auth, no data, extra errors, no lease_duration, no mount_type, no renewable
     kv2/read-as-v1: no <envelope>, no auth, no data, extra errors, no lease_duration, no mount_type, no renewable
+    kv2/delete-as-v1: no <envelope>, no auth, no data, extra errors, no lease_duration, no mount_type, no renewable
+    kv2/list-as-v1: no <envelope>, no auth, no data, extra errors, no lease_duration, no mount_type, no renewable
+    kv2/read-directory: >-
+      no <envelope>, no auth, no data, extra errors, no lease_duration, no mount_type, no renewable, no warnings
     kv2/list-data: no <envelope>, no auth, no data, extra errors, no lease_duration, no mount_type, no renewable
     kv2/patch-missing: body is <object> instead of null
     kv2/metadata-patch-missing: body is <object> instead of null
@@ -182,6 +186,13 @@
 - difference: >-
     KV rejects null `data`, negative `versions` and a negative `delete_version_after`, and ignores a negative `ttl`
   reason: They are probably mistakes
+  requests:
+    "empty/value:data=null": 400 instead of 200
+
+- difference: No warning for a `min_decryption_version` of 0, or for an unknown query parameter
+  reason: Clients send 0 for a setting that is not set, and only the fields of a body are tracked
+  requests:
+    keys/config-zeros: no warnings
 
 - difference: All transit mounts show the same keys
   reason: A key belongs to the tenant
