@@ -233,6 +233,10 @@ test-clients-kmip: deps ## Test KMIP with PyKMIP and libmongocrypt, which it ins
 	$(KMIPTEST) -run '^Test(PyKMIP|Libmongocrypt)'
 	$(INMEMORY) $(TEST) -count=1 -v -run '^TestOASIS$$' ./api/server/kmip
 
+test-clients-java: deps ## Run the manual's Java and Node.js programs; installs a JDK and Node.js
+	@tools/package/deps.sh javac:default-jdk-headless node:nodejs
+	$(KMIPTEST) -run '^TestJavaAndNode$$'
+
 client-programs:
 	@tools/package/deps.sh curl jq npm openssl ansible-playbook:ansible \
 		/usr/lib/python3/dist-packages/{castellan:python3-castellan,hvac:python3-hvac,kmip:python3-pykmip}
@@ -250,7 +254,7 @@ test-clients-installed: deb build client-programs ## Run the Vault clients and P
 	$(WITHCLIENTS) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e,clients -run '^TestThirdPartyClients$$' \
 		./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
 
-test-clients: deps build client-programs test-clients-vault test-clients-kmip test-clients-kms test-clients-installed ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
+test-clients: deps build client-programs test-clients-vault test-clients-java test-clients-kmip test-clients-kms test-clients-installed ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
 	$(WITHCLIENTS) $(CLIENTTEST) . -args -programs '$(abspath bin)'
 
 verify-lint: ## Lint all Go modules and shell scripts

@@ -76,7 +76,7 @@ type Limits struct {
 	ShutdownGrace     time.Duration // time for idle connections to send a final request at shutdown; 500 ms
 	SlowRequest       time.Duration // threshold for logging slow requests; 1 s
 	Connections       int           // max open connections; 4096. At the limit, idle connections are evicted
-	HTTP2Streams      int           // concurrent requests per HTTP/2 connection; 128
+	HTTP2Streams      int           // concurrent requests per HTTP/2 connection; 250. Java 17 fails above it instead of queuing
 
 	linger time.Duration // how long to discard the body of a rejected HTTP/1.1 stream; tests increase it
 }
@@ -100,7 +100,7 @@ func DefaultLimits() Limits {
 		ShutdownGrace:     500 * time.Millisecond,
 		SlowRequest:       time.Second,
 		Connections:       int(quota.Connections().Capacity),
-		HTTP2Streams:      128,
+		HTTP2Streams:      250,
 		linger:            defaultLinger,
 	}
 }

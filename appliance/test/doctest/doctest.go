@@ -48,7 +48,7 @@ func notSource(dir string) bool {
 
 var (
 	codeBlock  = regexp.MustCompile("(?ms)^ *```(?:sh|bash|console)?\n.*?^ *```$|^ {4,}\\S[^\n]*")
-	otherBlock = regexp.MustCompile("(?ms)^ *```(?:go|python|ya?ml|json|text|ini|mermaid)\n.*?^ *```$")
+	otherBlock = regexp.MustCompile("(?ms)^ *```(?:go|java|js|python|ya?ml|json|text|ini|mermaid)\n.*?^ *```$")
 	codeSpan   = regexp.MustCompile("`[^`]+`")
 	shellText  = regexp.MustCompile(`"[^"\n]*"|'[^'\n]*'`)
 	comment    = regexp.MustCompile(`\s#.*`)

@@ -28,9 +28,15 @@ const (
 )
 
 // kmipRecipe returns the code blocks of the manual's KMIP page that are in the given language.
-func kmipRecipe(t *testing.T, language string) (code string) {
+func kmipRecipe(t *testing.T, language string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/operate/kmip.md")
+	return recipe(t, "operate/kmip.md", language)
+}
+
+// recipe returns the code blocks of a page of the manual that are in the given language.
+func recipe(t *testing.T, path, language string) (code string) {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/" + path)
 	noError(t, err)
 	for _, block := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllSubmatch(page, -1) {
 		code += string(block[1])
