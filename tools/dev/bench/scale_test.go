@@ -72,15 +72,20 @@ func (s *bench) scale(b *testing.B) {
 	}
 }
 
-// scaleWrites alternates between a small node, a large node and Vault.
+// scaleWrites alternates between a small node, a large node, a small node of the --beside daemon and Vault.
 func (s *bench) scaleWrites(b *testing.B, records int) {
-	var nodes []*scaleNode
-	for _, size := range []int{baseRecords, records} {
+	start := func(s *bench, name string, size int) *scaleNode {
 		p := population{keys: size, secrets: size, tokens: size}
 		n := s.seededNode(b, p).start(b)
 		n.verifySeed(b, p)
-		n.name = strconv.Itoa(size)
-		nodes = append(nodes, n)
+		n.name = name + strconv.Itoa(size)
+		return n
+	}
+	nodes := []*scaleNode{start(s, "", baseRecords), start(s, "", records)}
+	if s.options.beside != "" {
+		other := *s.options
+		other.daemon = other.beside
+		nodes = append(nodes, start(&bench{options: &other, dir: s.dir}, "beside-", baseRecords))
 	}
 	operations := []scaleOperation{keyCreation, firstEncryption, appRoleLogin, secretWrite}
 	if s.vault != "" {
@@ -104,7 +109,7 @@ func (s *bench) scaleWrites(b *testing.B, records int) {
 			m := metrics{"cpu-us/op": cpuPerOperation(rounds[i]), "median-cpu-us/op": medianCPU(rounds[i])}
 			m["cpu-of-small"] = m["cpu-us/op"] / cpuPerOperation(rounds[0])
 			if s.vault != "" {
-				m["cpu-of-vault"] = m["cpu-us/op"] / cpuPerOperation(rounds[2])
+				m["cpu-of-vault"] = m["cpu-us/op"] / cpuPerOperation(rounds[len(nodes)-1])
 			}
 			show(b, op.name+"/"+n.name, m)
 		}
