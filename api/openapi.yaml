@@ -3149,6 +3149,46 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/kmip/objects/{object}/import:
+    post:
+      operationId: importKMIPObject
+      summary: Imports a key from another KMIP server under its existing ID
+      description: >-
+        The ID has 1 to 128 letters, digits and characters of `_.:=+-`, and is case-sensitive. The request fails with 409
+        if an object in any of the tenant's stores has the ID, or had it and was destroyed. It needs cluster protocol
+        version 6, and is denied while the tenant has the approval rule kmip-client.enroll.
+      tags: [kmip]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/KMIPObject" }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/ImportKMIPObjectRequest" }
+      responses:
+        "200":
+          description: The imported object.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KMIPObject" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/kmip/objects/{object}/destroy:
     post:
       operationId: destroyKMIPObject
@@ -11469,8 +11509,8 @@ components:
         algorithm: { type: string }
         bits: { type: integer, format: uint32, minimum: 0, description: The cryptographic length. }
         usage: { type: array, items: { type: string }, description: "The cryptographic usage mask, such as encrypt and decrypt." }
-        origin: { type: string, x-extensible-enum: [generated, registered] }
-        created_by: { type: string, description: The ID of the client's application. }
+        origin: { type: string, x-extensible-enum: [generated, registered, imported] }
+        created_by: { type: string, description: "The ID of the client's application, or of the user who imported the object." }
         created_at: { type: string, format: date-time }
         updated_at: { type: string, format: date-time }
         activation_at: { type: string, format: date-time }
@@ -11542,6 +11582,24 @@ components:
       properties:
         destroyed: { type: integer, minimum: 0 }
         remaining: { type: integer, minimum: 0, description: The number of objects that another request would have to destroy. }
+    ImportKMIPObjectRequest:
+      type: object
+      additionalProperties: false
+      required: [store, material]
+      properties:
+        store: { type: string, maxLength: 64, description: The name of an existing KMIP store. }
+        type:
+          type: string
+          enum: ["", symmetric-key, secret-data, private-key, public-key]
+          description: The default is symmetric-key. Secret data gets the type Seed.
+        algorithm: { type: string, maxLength: 64, description: "Such as AES, HMAC-SHA256, RSA or EC. Required except for secret data." }
+        bits: { type: integer, format: uint32, minimum: 0, description: The cryptographic length. Required for a symmetric key. }
+        opaque: { type: boolean, description: "Selects the key format Opaque. Outside FIPS mode, the material then need not match the algorithm." }
+        state: { type: string, enum: ["", active, pre-active, deactivated], description: The default is active. }
+        names: { type: array, maxItems: 16, items: { type: string, maxLength: 512 }, description: The names by which clients locate the object. }
+        material:
+          $ref: "#/components/schemas/Binary"
+          description: The raw bytes, or a private or public key in DER. The cluster setting limits.secret_bytes limits the size.
     DestroyKMIPObjectRequest:
       type: object
       additionalProperties: false

@@ -153,7 +153,7 @@ var auditGroups = []auditGroup{
 	{"KMIP client enrollment", "kmip-client.*", "2", "application"},
 	{"KMIP key use", "kmip.get kmip.encrypt kmip.decrypt", "1", "`resource` is the object ID; algorithm, sizes"},
 	{"KMIP writes", "kmip.*", "2", "as for key use; `key_id` is the public key of a new key pair"},
-	{"KMIP objects that users destroy or recover (`kmip-object.locks-expire` is automatic)", "kmip-object.*", "2", "`resource` is the object ID, or `STORE/*`"},
+	{"KMIP objects that users import, destroy or recover (`kmip-object.locks-expire` is automatic)", "kmip-object.*", "2", "`resource` is the object ID, or `STORE/*`"},
 	{"tenants, settings (`tenant.purge` is automatic)", "tenant.* settings.*", "2", "tenant"},
 	{"client keys", "client-key.*", "2", "application; `key_id` is the client key"},
 	{"applications and their tokens", "application.* token.*", "2", "application, and the ID of an opaque token"},

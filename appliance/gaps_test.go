@@ -48,7 +48,7 @@ var (
 		"readCurrentApplication": "only applications can call it",
 		"readBackup":             "the list links to the file",
 		"createImport":           "the key is wrapped on the machine that has it, by the command line", "importKey": "likewise", "importLegacy": "likewise",
-		"importTransitKey": "likewise",
+		"importTransitKey": "likewise", "importKMIPObject": "key material is not entered in a browser",
 	}
 	// forPrograms lists the tags of operations that process application data, which the console does not need.
 	forPrograms = []string{"crypto", "keys in use", "compute"}

@@ -8,6 +8,22 @@ import (
 	"cryptoserve/cluster/rollback"
 )
 
+// maxBatchBytes limits an AppendEntries request with several entries. Raft limits only their number, and would repeat
+// a request forever that a slow link cannot carry within transportTimeout.
+const maxBatchBytes = 1 << 20
+
+// trimBatch drops the entries beyond maxBatchBytes from a request. Raft continues after the last one that remains.
+func trimBatch(q *raft.AppendEntriesRequest) {
+	size := 0
+	for i, l := range q.Entries {
+		if size += len(l.Data); size > maxBatchBytes && i > 0 {
+			q.Entries = q.Entries[:i]
+			q.LeaderCommitIndex = min(q.LeaderCommitIndex, l.Index-1) // as in skipCompacted
+			return
+		}
+	}
+}
+
 // skipCompacted removes from an AppendEntries request the entries that this node's snapshot already covers.
 //
 // A leader repeats a request whose response was lost. If the follower has compacted its log in between, Raft cannot

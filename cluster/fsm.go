@@ -82,7 +82,7 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
-	defer f.replay.startApply()()
+	defer f.replay.startApply(logs)()
 	responses := make([]any, len(logs))
 	e := effects{applied: f.view.Load().Applied()}
 	txn := f.db.Txn(true)

@@ -12,10 +12,30 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
 )
 
-// maxCommandBytes is the maximum size of an encoded command. It is well below the entry size at which Raft slows down.
+// maxCommandBytes is the maximum size of an encoded command before protocol version 6.
 const maxCommandBytes = 256 << 10
+
+// checkCommandSize rejects an encoded command that is too large. Protocol version 6 adds room for one secret value,
+// which keeps a new record below the 1 MiB that snapshots and backups allow. A restore only copies records, and gets
+// more.
+func (n *Node) checkCommandSize(c command.Command, size int) error {
+	limit := maxCommandBytes
+	if size > limit && n.View().Cluster().Since6() {
+		limit += entity.MaxSecretBytes
+		inside, _ := state.Innermost(c)
+		if _, restores := inside.(command.RestoreRecords); restores {
+			limit = maxCommandBytes + state.ExtraStepBytes
+		}
+	}
+	if size <= limit {
+		return nil
+	}
+	return fault.New(fault.TooLarge, opPropose,
+		fmt.Sprintf("the write is %d bytes, which exceeds the limit of %d; split it into smaller requests", size, limit))
+}
 
 const opPropose = "cluster.Propose"
 
@@ -36,9 +56,8 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 	if err != nil {
 		return command.Outcome{}, fault.Wrap(fault.Malformed, opPropose, "", err)
 	}
-	if len(encoded) > maxCommandBytes {
-		return command.Outcome{}, fault.New(fault.TooLarge, opPropose,
-			fmt.Sprintf("the write is %d bytes, which exceeds the limit of %d; split it into smaller requests", len(encoded), maxCommandBytes))
+	if err := n.checkCommandSize(c, len(encoded)); err != nil {
+		return command.Outcome{}, err
 	}
 	if err := n.checkCommandVersion(c); err != nil {
 		return command.Outcome{}, err

@@ -58,6 +58,7 @@ func (t raftTransport) AppendEntries(
 	if t.extend != nil {
 		t.extend(id, q)
 	}
+	trimBatch(q)
 	return t.baseTransport.AppendEntries(id, to, q, a)
 }
 

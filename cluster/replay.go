@@ -3,6 +3,8 @@ package cluster
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 const (
@@ -11,6 +13,11 @@ const (
 	minReplay         = 2 * time.Second
 	replayPerSnapshot = 2
 	replayInterval    = time.Second
+
+	// Raft limits the log by its number of entries, so rejected writes of large secrets could fill the disk. A node
+	// truncates its log once the entries above largeEntryBytes add up to maxLargeLogBytes.
+	largeEntryBytes  = 128 << 10
+	maxLargeLogBytes = 512 << 20
 )
 
 // replayCost estimates how long a start would spend on the log. Raft's own trigger counts entries, and only every few
@@ -18,9 +25,15 @@ const (
 type replayCost struct {
 	applying     atomic.Int64 // nanoseconds since the latest snapshot began
 	lastSnapshot atomic.Int64 // nanoseconds
+	largeBytes   atomic.Int64 // since the latest truncation by replayLoop
 }
 
-func (r *replayCost) startApply() (done func()) {
+func (r *replayCost) startApply(logs []*raft.Log) (done func()) {
+	for _, l := range logs {
+		if len(l.Data) > largeEntryBytes {
+			r.largeBytes.Add(int64(len(l.Data)))
+		}
+	}
 	began := time.Now()
 	return func() { r.applying.Add(int64(time.Since(began))) }
 }
@@ -39,14 +52,18 @@ func (r *replayCost) due() bool {
 // replayLoop takes a snapshot whenever one is due.
 func (n *Node) replayLoop() {
 	for n.sleep(n.ctx, replayInterval) {
-		if !n.fsm.replay.due() {
+		truncates := n.fsm.replay.largeBytes.Load() >= maxLargeLogBytes
+		if !truncates && !n.fsm.replay.due() {
 			continue
 		}
 		release, err := n.lockSnapshots(n.ctx)
 		if err != nil {
 			return
 		}
-		if n.fsm.replay.due() {
+		if truncates {
+			n.fsm.replay.largeBytes.Store(0)
+			_ = n.snapshotAndTruncate(n.ctx, offloadTrailingLogs) // Raft logs a failure
+		} else if n.fsm.replay.due() {
 			n.fsm.replay.applying.Store(0)
 			_ = n.snapshot(n.ctx) // Raft logs a failure
 		}

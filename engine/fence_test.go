@@ -232,7 +232,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"UndeleteSecretVersions", "ConfigureSecretStore", "DestroySecret", "CancelSecretDestruction",
 		"EnrollKMIPClient", "RenewKMIPClient", "DestroyKMIPObject", "DestroyKMIPObjects", "RecoverKMIPObject", "UnlockKMIPObject",
 		"CreateObject", "CreateObjectPair", "RegisterObject", "UpdateObject", "ActivateObject", "RevokeObject", "DestroyObject",
-		"RekeyObject",
+		"RekeyObject", "ImportKMIPObject",
 		// These replace an expired lease with a barrier; package kmipobjects has their tests for invariant 4.
 		"GetObject", "DescribeObject", "CheckObject", "LocateObjects", "EncryptWithObject", "DecryptWithObject",
 		"ConfirmClock", "CancelLegacyDestruction", "DeleteOrphanedKey",

@@ -819,6 +819,23 @@ func (c *Client) KMIPObject(ctx context.Context, id string) (wire.KMIPObject, er
 	})
 }
 
+// ImportKMIPObject imports a key from another KMIP server under its existing ID.
+//
+// The ID has 1 to 128 letters, digits and characters of _.:=+-, and is case-sensitive. The request fails with 409
+// if an object in any of the tenant's stores has the ID, or had it and was destroyed. It needs cluster protocol
+// version 6, and is denied while the tenant has the approval rule kmip-client.enroll.
+//
+// It calls POST /api/v1/kmip/objects/{object}/import. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) ImportKMIPObject(ctx context.Context, id string, req wire.ImportKMIPObjectRequest) (wire.KMIPObject, error) {
+	req.Material = nonNil(req.Material)
+	return call[wire.KMIPObject](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("kmip/objects", id, "import"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
 // DestroyKMIPObject destroys a KMIP object in any state.
 //
 // The object is unavailable immediately and is erased after the waiting period. The waiting period and approval

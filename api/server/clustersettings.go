@@ -45,7 +45,7 @@ func (s *Server) getClusterSettings(x *exchange) error {
 	if status.Revision > 0 {
 		out.ChangedAt = formatUnixMilli(status.ChangedAt)
 	}
-	for _, k := range clustersettings.Keys {
+	for _, k := range clustersettings.Listed {
 		out.Keys = append(out.Keys, wire.SettingKey{Name: k.Name, Summary: k.Summary, List: k.List, Restart: k.Restart})
 	}
 	for _, a := range status.Authors {

@@ -281,3 +281,18 @@ func TestARejectedInvitationIsNamed(t *testing.T) {
 		t.Errorf("got %s %s, want status 401 and the cause", a.Status, a.body)
 	}
 }
+
+const raiseSecretLimit = changeClusterSettings + `{"set":{"limits":{"secret_bytes":524288}}}`
+
+func TestSecretSizeSetting(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for _, value := range []string{"524289", "512", "0", `"512KiB"`} {
+		f.expectSettings(alice, changeClusterSettings+`{"set":{"limits.secret_bytes":`+value+`}}`, http.StatusBadRequest, 0, "to 524288")
+	}
+	f.expectSettings(alice, raiseSecretLimit, http.StatusOK, 1, `"applied"`)
+	f.expectSettings(alice, showClusterSettings, http.StatusOK, 1, `"limits.secret_bytes":524288`, `"name":"limits.secret_bytes"`)
+
+	f.startAtVersion(5)
+	f.expectSettings(alice, raiseSecretLimit, http.StatusConflict, 0, "limits.secret_bytes requires", "finalise 6")
+}

@@ -16,9 +16,12 @@ import (
 func kmipObjectRoutes(l Limits) []route {
 	const all = "/api/v1/kmip/objects"
 	const one = all + "/:object"
+	imports := writeRoute(l, http.MethodPost, one+"/import", rbac.ImportKMIPObject, withBody((*Server).importKMIPObject))
+	imports.bodyBytes = l.ImportBodyBytes
 	return []route{
 		listRoute(l, all, rbac.ListKMIPObjects, (*Server).listKMIPObjects),
 		getRoute(l, one, rbac.ReadKMIPObject, (*Server).getKMIPObject),
+		imports,
 		writeRoute(l, http.MethodPost, one+"/destroy", rbac.DestroyKMIPObject, withBody((*Server).destroyKMIPObject)),
 		writeRoute(l, http.MethodPost, one+"/recover", rbac.RecoverKMIPObject, withoutBody((*Server).recoverKMIPObject)),
 		writeRoute(l, http.MethodPost, one+"/unlock", rbac.RecoverKMIPObject, withoutBody((*Server).unlockKMIPObject)),
@@ -41,6 +44,11 @@ func (s *Server) listKMIPObjects(x *exchange) error {
 
 func (s *Server) getKMIPObject(x *exchange) error {
 	return respondAs(x, wireKMIPObject)(s.config.Engine.KMIP.KMIPObject(x.r.Context(), &x.call, x.params.ByName("object")))
+}
+
+func (s *Server) importKMIPObject(x *exchange, in *wire.ImportKMIPObjectRequest) error {
+	id, key := x.params.ByName("object"), kmipobjects.Import(*in)
+	return respondAs(x, wireKMIPObject)(s.config.Engine.KMIP.ImportKMIPObject(x.r.Context(), &x.call, id, key))
 }
 
 func (s *Server) destroyKMIPObject(x *exchange, in *wire.DestroyKMIPObjectRequest) error {
@@ -88,9 +96,12 @@ func wireKMIPObjectSummary(d kmipobjects.Details) wire.KMIPObject {
 			Cause: string(l.Cause), LockedAt: formatOptionalTime(l.At), UndoUntil: formatOptionalTime(l.Until),
 		})
 	}
-	if d.Generated {
+	switch {
+	case d.Generated:
 		out.Origin = "generated"
-	} else if !d.Erased {
+	case d.Imported:
+		out.Origin = "imported"
+	case !d.Erased:
 		out.Origin = "registered"
 	}
 	for _, name := range d.Names {

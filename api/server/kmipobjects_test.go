@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"strings"
@@ -19,12 +20,15 @@ const (
 	destroyKMIPKey = "POST " + kmipObjects + `/id-1/destroy {"reason":"retired","wait_days":30}`
 	recoverKMIPKey = "POST " + kmipObjects + "/id-1/recover {}"
 	unlockKMIPKey  = "POST " + kmipObjects + "/id-1/unlock {}"
-	destroyArray   = `POST /api/v1/kmip/stores/array/destroy-objects {"reason":"retired","wait_days":30}`
+	importKMIPKey  = "POST " + kmipObjects + `/17/import {"store":"array","type":"symmetric-key","algorithm":"AES","bits":128,` +
+		`"opaque":false,"state":"active","names":["old"],"material":"MDEyMzQ1Njc4OWFiY2RlZg=="}`
+	destroyArray = `POST /api/v1/kmip/stores/array/destroy-objects {"reason":"retired","wait_days":30}`
 )
 
 var kmipObjectOperations = map[string]operation{
 	"listKMIPObjects":   {prepare: withKMIPObjects, request: "GET " + kmipObjects + "?limit=2"},
 	"readKMIPObject":    {prepare: withKMIPObjects, request: "GET " + kmipObjects + "/id-1"},
+	"importKMIPObject":  {prepare: withKMIPObjects, request: importKMIPKey, then: []string{importKMIPKey}},
 	"destroyKMIPObject": {prepare: withKMIPObjects, request: destroyKMIPKey},
 	"recoverKMIPObject": {prepare: withKMIPObjects, setup: []string{destroyKMIPKey}, request: recoverKMIPKey},
 	"unlockKMIPObject": {prepare: func(f *fixture) {
@@ -224,4 +228,18 @@ func TestInventoryCountsKMIPKeys(t *testing.T) {
 	weak.Algorithm, weak.Length = entity.Object3DES, 168
 	f.AddKMIPObject("array", "id-4", weak)
 	f.expectResponse("GET /api/v1/system/fips/check", 200, "3DES-168 keys fails; the store has 1 in state active")
+}
+
+func TestImportOfTheLargestKMIPObject(t *testing.T) {
+	t.Parallel()
+	f := newKMIPObjectFixture(t)
+	request := "POST " + kmipObjects + `/17/import {"store":"array","type":"secret-data","material":"` +
+		base64.StdEncoding.EncodeToString(make([]byte, entity.MaxSecretBytes)) + `"}`
+	f.expectResponse(request, http.StatusRequestEntityTooLarge, "limits.secret_bytes")
+	f.mustRun(raiseSecretLimit)
+	f.run(request, withToken(sessionToken(bob)))
+	f.expectResponse(postIncident+`person {"user":"`+bob+`"}`, http.StatusOK, "which this user imported", `"17"`)
+
+	f.startAtVersion(5)
+	f.expectResponse(importKMIPKey, http.StatusConflict, "finalise 6")
 }

@@ -60,6 +60,7 @@ var defaultTriggers = map[int]trigger{
 
 // specialTriggers replace the default for an operation and a status.
 var specialTriggers = map[string]map[int]trigger{
+	"importKMIPObject": {404: replaceInBody(`"store":"array"`, `"store":"unknown"`)},
 	"ready": {500: failProbe, 503: func(s *statusTest, _ *http.Request) {
 		s.notReady.Store(true)
 		s.undo = func() { s.notReady.Store(false) }

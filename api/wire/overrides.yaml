@@ -99,6 +99,7 @@ fields:
   CreateSecretStoreRequest: {kv_version: "*int omitzero name=KVVersion"}
   SecretStore: {kv_version: "omitzero name=KVVersion", objects: omitzero}
   KMIPObject: {bits: omitzero, erased: omitzero, sensitive: omitzero, not_extractable: omitzero}
+  ImportKMIPObjectRequest: {bits: omitzero, opaque: omitzero}
   DestroyKMIPObjectRequest: {wait_days: "*int"}
   DestroySecretRequest: {all: omitzero, wait_days: "*int"}
   Context: {

@@ -2110,9 +2110,9 @@ type KMIPObject struct {
 	Bits uint32 `json:"bits,omitzero"`
 	// The cryptographic usage mask, such as encrypt and decrypt.
 	Usage []string `json:"usage,omitempty"`
-	// One of: generated, registered.
+	// One of: generated, registered, imported.
 	Origin string `json:"origin,omitempty"`
-	// The ID of the client's application.
+	// The ID of the client's application, or of the user who imported the object.
 	CreatedBy string `json:"created_by,omitempty"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at,omitempty"`
@@ -2197,6 +2197,27 @@ type DestroyedKMIPObjects struct {
 	Destroyed int `json:"destroyed"`
 	// The number of objects that another request would have to destroy.
 	Remaining int `json:"remaining"`
+}
+
+// ImportKMIPObjectRequest is the request body of POST /api/v1/kmip/objects/{object}/import.
+type ImportKMIPObjectRequest struct {
+	// The name of an existing KMIP store.
+	Store string `json:"store"`
+	// The default is symmetric-key. Secret data gets the type Seed. One of: symmetric-key, secret-data, private-key,
+	// public-key.
+	Type string `json:"type,omitempty"`
+	// Such as AES, HMAC-SHA256, RSA or EC. Required except for secret data.
+	Algorithm string `json:"algorithm,omitempty"`
+	// The cryptographic length. Required for a symmetric key.
+	Bits uint32 `json:"bits,omitzero"`
+	// Selects the key format Opaque. Outside FIPS mode, the material then need not match the algorithm.
+	Opaque bool `json:"opaque,omitzero"`
+	// The default is active. One of: active, pre-active, deactivated.
+	State string `json:"state,omitempty"`
+	// The names by which clients locate the object.
+	Names []string `json:"names,omitempty"`
+	// The raw bytes, or a private or public key in DER. The cluster setting limits.secret_bytes limits the size.
+	Material []byte `json:"material"`
 }
 
 // DestroyKMIPObjectRequest is the request body of POST /api/v1/kmip/objects/{object}/destroy and the request body

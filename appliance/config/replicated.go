@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/yamlfile"
 )
 
@@ -246,9 +247,12 @@ func (c *Config) fromCluster(key string) bool {
 
 // explainQuota returns the cause of a problem in the configuration file, in which a quota is an unknown field.
 func explainQuota(e *yamlfile.Error) error {
-	if clustersettings.IsQuota(e.Key) {
-		return errors.New("must be equal on all nodes; remove it from this file, and run 'cryptoserve cluster settings " +
-			"set quotas.NAME=VALUE'")
+	const fix = "must be equal on all nodes; remove it from this file, and "
+	switch {
+	case e.Key == entity.SecretBytesSetting:
+		return errors.New(fix + "run 'cryptoserve cluster settings set limits.secret_bytes=N'")
+	case clustersettings.IsQuota(e.Key):
+		return errors.New(fix + "run 'cryptoserve cluster settings set quotas.NAME=VALUE'")
 	}
 	return e.Err
 }

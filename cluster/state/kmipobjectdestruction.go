@@ -116,6 +116,7 @@ func buryKMIPObject(txn *memdb.Txn, s *entity.Secret) {
 			return
 		}
 		drop(txn, tableSecrets, oldest)
+		retireObjectID(txn, oldest)
 		replace(txn, tableSecretStores, secretStoreOf(txn, oldest.Tenant, oldest.Store), func(n *entity.SecretStore) {
 			n.PrunedThrough = max(n.PrunedThrough, oldest.CreatedAt)
 		})

@@ -88,8 +88,10 @@ func checkNewKMIPObject(txn *memdb.Txn, s *entity.Secret, v *entity.SecretVersio
 	case !store.KMIP:
 		return secretStoreKind
 	case entity.CheckSecretPath(s.Store, s.Path) != nil || !validKey(s.CreatedBy) || s.CreatedAt <= 0,
-		v.Number != 1 || !validNewSecretVersion(v), s.KMIP.Check() != nil || s.KMIP.Destroyed() || s.KMIP.Erased:
+		v.Number != 1 || !validNewSecretVersion(txn, v), s.KMIP.Check() != nil || s.KMIP.Destroyed() || s.KMIP.Erased:
 		return kmipObjectInvalid
+	case s.KMIP.Imported && objectIDTaken(txn, s.SecretRef):
+		return kmipObjectIDTaken
 	case secretOf(txn, s.SecretRef) != nil || !mayProtect(txn, s.Tenant, generation):
 		return kmipObjectChanged
 	}

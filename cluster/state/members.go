@@ -49,6 +49,10 @@ func since5(txn *memdb.Txn) bool {
 	return first[entity.Cluster](txn, tableCluster, indexID, "").Since5()
 }
 
+func since6(txn *memdb.Txn) bool {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since6()
+}
+
 // checkMemberInfo validates the addresses and versions that a member reports.
 func checkMemberInfo(txn *memdb.Txn, address, api, program string, version uint32) command.Outcome {
 	switch {

@@ -223,7 +223,7 @@ func (p *planner) step(writes ...write) bool {
 		if !admissible(p.txn, w) || !consistent(p.txn, w.table, w.next) {
 			return false
 		}
-	} else if size > maxStepBytes || !applyStep(p.txn, writes) {
+	} else if !stepFits(p.txn, size) || !applyStep(p.txn, writes) {
 		return false
 	}
 	p.emitStep(encoded, size)

@@ -249,7 +249,7 @@ func (k *recordKind[R]) removeRecord(txn *memdb.Txn, record any) bool {
 
 // deletable reports whether a restore may delete the table's records although they are not credentials.
 func (t table) deletable(txn *memdb.Txn) bool {
-	return t.class == classAccess && t.hasStamps && (&View{txn: txn}).Cluster().Since6()
+	return t.class == classAccess && t.hasStamps && since6(txn)
 }
 
 // withStamps returns a copy of a record with the given stamps.

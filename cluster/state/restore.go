@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -22,9 +23,11 @@ import (
 
 const (
 	// restoreBatchBytes is the size at which a RestoreRecords command is proposed, and maxStepBytes the size of the
-	// largest step. Their sum is below the size limit of a command.
+	// largest step before protocol version 6. Their sum is below the size limit of a command.
 	restoreBatchBytes = 96 << 10
 	maxStepBytes      = 152 << 10
+	// ExtraStepBytes is added to both limits from protocol version 6 on. A step holds a changed secret version twice.
+	ExtraStepBytes = 2 * entity.MaxSecretBytes
 	// restorePasses is how often a restore plans again if concurrent writes have changed its records.
 	restorePasses = 8
 
@@ -93,6 +96,10 @@ func (b *Backup) history() *history {
 		return h
 	}
 	return historyBefore5(b.view.Cluster(), b.Index)
+}
+
+func stepFits(txn *memdb.Txn, size int) bool {
+	return size <= maxStepBytes || size <= maxStepBytes+ExtraStepBytes && since6(txn)
 }
 
 // restoreBatch collects steps into commands.

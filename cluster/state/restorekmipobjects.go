@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"slices"
 
 	"cryptoserve/engine/record/entity"
@@ -18,7 +19,10 @@ func pruned(in *View, s *entity.Secret) bool {
 func (p *planner) restoreObject(backup *entity.Secret) {
 	t, text := tablesByName[tableSecretVersions], "is restored"
 	v := secretVersionOf(p.backup.txn, backup.SecretRef, 1)
-	switch {
+	switch twin := kmipObjectOf(p.txn, backup.SecretRef); {
+	case twin != nil:
+		p.noteTwin(twin, backup)
+		return
 	case v == nil:
 		p.addAs("", p.adding(tableSecrets, backup)) // a tombstone
 		return
@@ -33,10 +37,26 @@ func (p *planner) restoreObject(backup *entity.Secret) {
 		}
 		text += "; it is renamed, because a current object has its name"
 	}
-	if backup.Stamps.Born.IsZero() && !p.backup.saw(stamp.Stamp{}) && pruned(p.cluster.View, backup) || mayBeErasedWithStore(p.cluster, v) {
+	retired := !entity.IsOwnObjectID(backup.Tenant, backup.Path) &&
+		markedDeleted(p.cluster.txn, backup.Tenant, objectMark(backup.SecretRef))
+	if backup.Stamps.Born.IsZero() && !p.backup.saw(stamp.Stamp{}) && pruned(p.cluster.View, backup) || retired ||
+		mayBeErasedWithStore(p.cluster, v) {
 		next, text = p.destroyedObject(next, &material), "may have been erased, and is restored as destroyed"
 	}
 	p.addAs(text, p.adding(tableSecrets, next), p.adding(tableSecretVersions, &material))
+}
+
+// noteTwin reports a lost object whose ID an import has given to a current one.
+func (p *planner) noteTwin(current, backup *entity.Secret) {
+	switch t := tablesByName[tableSecrets]; {
+	case backup.KMIP.Destroyed() && !current.KMIP.Destroyed():
+		p.note(&p.plan.Skipped, t, current, "has the ID of an object that was destroyed before the backup; destroy it "+
+			"if it is the same key")
+	case backup.KMIP.Destroyed() || bytes.Equal(current.KMIP.Digest, backup.KMIP.Digest):
+		p.note(&p.plan.Kept, t, current, "was created separately on both sides and keeps its current state")
+	default:
+		p.skipKey(t, backup, "is not restored, because another object has its ID")
+	}
 }
 
 // withFreeNames returns an object whose names no other current object has.

@@ -141,6 +141,9 @@ func secretRecovery() recovery[entity.Secret] {
 		lost: func(p *planner, r *entity.Secret) {
 			switch {
 			case p.isGone(tableSecretStores, r.Tenant, r.Store):
+				if r.KMIP != nil && r.KMIP.Destroyed() && since6(p.txn) {
+					p.mark(r.Tenant, objectMark(r.SecretRef))
+				}
 			case r.KMIP != nil:
 				p.restoreObject(r)
 			case secretOf(p.txn, r.SecretRef) == nil:

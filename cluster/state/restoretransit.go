@@ -277,17 +277,16 @@ func exchangeNames(txn *memdb.Txn, writes []write) bool {
 	if writes[0].table.name == tableSecrets {
 		return exchangePaths(txn, writes)
 	}
-	since6 := (&View{txn: txn}).Cluster().Since6()
 	if holder, ok := writes[0].old.(*keys.NamedKey); ok {
 		lost, ok := writes[1].old.(*keys.NamedKey)
-		return ok && since6 && exchangeNamedKeys(txn, holder, lost)
+		return ok && since6(txn) && exchangeNamedKeys(txn, holder, lost)
 	}
 	holder, _ := writes[0].old.(*entity.Context)
 	lost, _ := writes[1].next.(*entity.Context)
 	if holder == nil || lost == nil || lost.Tenant != holder.Tenant || lost.FormerName != holder.Name {
 		return false
 	}
-	if since6 && entity.IsNamesakeOf(lost.Name, holder.Name) && !holder.TransitDeleted() {
+	if since6(txn) && entity.IsNamesakeOf(lost.Name, holder.Name) && !holder.TransitDeleted() {
 		return exchangeContexts(txn, holder, writes[1])
 	}
 	if holder.Transit == nil {

@@ -62,6 +62,9 @@ func deleteSecretStore(txn *memdb.Txn, c command.DeleteSecretStore) command.Outc
 	case first[entity.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", s.Tenant, s.Name) != nil:
 		return rejection(fault.Conflict, "the secret store is not empty")
 	}
+	for _, tombstone := range all[entity.Secret](txn, tableSecrets, indexID+"_prefix", s.Tenant, s.Name) {
+		retireObjectID(txn, tombstone)
+	}
 	dropAll(txn, tableSecrets, indexID+"_prefix", s.Tenant, s.Name)
 	drop(txn, tableSecretStores, s)
 	dropSecretGrants(txn, s.Tenant, s.Name)
@@ -101,8 +104,10 @@ func secretForWrite(
 	return old, next, accepted
 }
 
-func validNewSecretVersion(v *entity.SecretVersion) bool {
-	return v.Number > 0 && v.Size >= 0 && v.Size <= entity.MaxSecretBytes && len(v.Sealed) > v.Size &&
+// validNewSecretVersion applies the protocol's limit on the size. The proposer applies the cluster setting.
+func validNewSecretVersion(txn *memdb.Txn, v *entity.SecretVersion) bool {
+	fits := v.Size <= entity.DefaultSecretBytes || v.Size <= entity.MaxSecretBytes && since6(txn)
+	return v.Number > 0 && v.Size >= 0 && fits && len(v.Sealed) > v.Size &&
 		v.DeletedAt == 0 && v.DestroyAt == 0 && v.Reason == "" && v.ExpiresAt == 0 && !v.Pruned && !v.Recovered
 }
 
@@ -114,7 +119,7 @@ func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {
 	switch {
 	case out.Refused != 0:
 		return out
-	case !validNewSecretVersion(&v) || v.KMIP:
+	case !validNewSecretVersion(txn, &v) || v.KMIP:
 		return secretInvalid
 	case v.Number != next.NextVersion() || c.Replaces != next.Current() || (next.RequireCAS || store.RequireCAS) && !c.Checked,
 		c.SecretCreatedAt != 0 && c.SecretCreatedAt != next.CreatedAt, !mayProtect(txn, v.Tenant, generation):

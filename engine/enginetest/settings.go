@@ -5,6 +5,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/entity"
 )
 
 // CheckSettings implements settings.SettingsNodes. node_2 overrides service_name, and rejects the KMIP address ":1".
@@ -47,4 +48,10 @@ func (p *Peers) ProbeSettings(
 		probes = append(probes, clustersettings.Probe{Part: part, Result: clustersettings.Failed, Detail: "contacted"})
 	}
 	return probes, nil
+}
+
+// SetSecretLimit stores the first revision of the cluster settings, with entity.SecretBytesSetting.
+func (n *Node) SetSecretLimit(size int) {
+	values := clustersettings.Values{entity.SecretBytesSetting: size}
+	n.Check(n.Engine.Settings.InitializeSettings(context.Background(), n.Engine.Admission.ApplianceCall("setup", ""), values))
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func (a *app) kmipObjectCommand() *cobra.Command {
-	return groupCommand("object", "Inspect, recover and destroy the objects of KMIP clients", []*cobra.Command{
+	return groupCommand("object", "Inspect, import, recover and destroy the objects of KMIP clients", []*cobra.Command{
 		a.kmipObjectListCommand(),
 		{
 			Use: "show ID", Short: "Show the attributes of a KMIP object",
@@ -37,7 +37,7 @@ or decrypting with it. This requires the owner role, and can make a sensitive ke
 exportable. On a terminal, the command shows the effects and asks for confirmation.`,
 			Example: "  cryptoserve kmip object unlock " + exampleKMIPObject,
 		}),
-		a.kmipObjectDestroyCommand(), a.kmipObjectDestroyAllCommand(),
+		a.kmipObjectImportCommand(), a.kmipObjectDestroyCommand(), a.kmipObjectDestroyAllCommand(),
 	})
 }
 

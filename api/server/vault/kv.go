@@ -12,7 +12,6 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/secrets"
 )
 
@@ -149,8 +148,6 @@ func (a *Adapter) respondValue(r *Request, field string, view func(value []byte)
 }
 
 var (
-	errValueSize = fault.New(fault.TooLarge, "vault.kv", "data is larger than "+
-		strconv.Itoa(entity.MaxSecretBytes)+" bytes of JSON; split it into several secrets")
 	// Clients such as Percona Server for MongoDB recognize these errors by their exact text.
 	errCAS         = fault.Wrap(fault.Conflict, "vault.kv", "check-and-set parameter did not match the current version", secrets.ErrCAS)
 	errCASRequired = fault.Wrap(fault.Conflict, "vault.kv", "check-and-set parameter required for this call", secrets.ErrCASRequired)
@@ -174,9 +171,6 @@ func (r *Request) parseWrite() (data []byte, cas *uint32, err error) {
 		if f.Err() != nil {
 			return nil, nil, f.Err()
 		}
-	}
-	if len(value) > entity.MaxSecretBytes {
-		return nil, nil, errValueSize
 	}
 	return value, cas, nil
 }
@@ -204,9 +198,10 @@ func (a *Adapter) patchSecret(r *Request) error {
 	if err != nil {
 		return err
 	}
-	v, err := a.Engine.Secrets.PatchSecret(r.Context(), r.Call, r.secretRef(), cas, func(old []byte) ([]byte, error) {
+	merge := func(old []byte) ([]byte, error) {
 		return mergePatch(r.parser.allocate(len(old) + len(patch))[:0], old, patch, maxPatchDepth)
-	})
+	}
+	v, err := a.Engine.Secrets.PatchSecret(r.Context(), r.Call, r.secretRef(), cas, len(patch), merge)
 	if errors.Is(err, secrets.ErrUnreadable) {
 		r.Status, err = http.StatusNotFound, nil
 	}

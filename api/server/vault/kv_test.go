@@ -53,7 +53,7 @@ func TestKVValuesRoundTrip(t *testing.T) {
 	f.do("GET", "secret/data/a/b?version=1", "").want(200, `"data":{"data":`+value+`,"metadata":{`)
 	f.do("GET", "secret/data/a/b?version=3", "").want(404, `{"errors":[]}`)
 
-	padding := strings.Repeat("x", entity.MaxSecretBytes-len(`{"a":""}`))
+	padding := strings.Repeat("x", entity.DefaultSecretBytes-len(`{"a":""}`))
 	f.putSecret("large", `{ "a": "`+padding+`" }`).want(200)
 	f.do("GET", "secret/data/large", "").want(200).is("data.data.a", padding)
 	f.putSecret("large", `{"ab":"`+padding+`"}`).want(500, "split it")
@@ -267,4 +267,27 @@ func TestMounts(t *testing.T) {
 	f.do("GET", "sys/mounts/team/keys/tune", "").want(200).is("data.max_lease_ttl", "0")
 	f.token = "wrong"
 	f.do("GET", "sys/mounts/transit", "").want(403)
+}
+
+func TestKVValuesOfTheLargestSize(t *testing.T) {
+	t.Parallel()
+	f := newKVFixture(t)
+	padding := strings.Repeat("x", entity.MaxSecretBytes-len(`{"a":"","b":1}`))
+	value := `{"a":"` + padding + `","b":1}`
+	f.putSecret("large", value).want(500, "65536 bytes (limits.secret_bytes)", "up to 524288")
+	f.SetSecretLimit(entity.MaxSecretBytes)
+	f.putSecret("large", value).want(200)
+	f.do("PATCH", "secret/data/large", `{"data":{"a":"`+padding+`","b":2}}`).want(200)
+	f.do("PATCH", "secret/data/large", `{"data":{"b":10}}`).want(500, "524288 bytes (limits.secret_bytes)")
+	f.do("PATCH", "secret/data/large", `{"data":{"`+padding+`0123456789":null}}`).want(500, "limits.secret_bytes")
+	f.do("GET", "secret/data/large", "").want(200).is("data.data.a", padding).is("data.data.b", "2")
+
+	f = newFixture(t)
+	f.SetSecretLimit(entity.MaxSecretBytes)
+	_, err := f.Engine.Secrets.CreateUnversionedStore(t.Context(), f.Call(), "secret")
+	f.Check(err)
+	f.loginForSecrets("everything", "*", true, true)
+	f.do("PUT", "secret/large", value).want(204)
+	f.do("PUT", "secret/large", `{"a":"x`+padding+`","b":1}`).want(500, "limits.secret_bytes")
+	f.do("GET", "secret/large", "").want(200).is("data.a", padding)
 }

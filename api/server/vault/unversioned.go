@@ -11,7 +11,6 @@ import (
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/secrets"
 )
 
@@ -82,11 +81,8 @@ var errNoFields = codec.InvalidField("data", `must be a JSON object with at leas
 
 func (a *Adapter) writeUnversioned(r *Request) error {
 	value := jsontext.Value(r.rawBody)
-	switch {
-	case value.Kind() != '{' || !value.IsValid() || value.Compact() != nil || len(value) == len("{}"):
+	if value.Kind() != '{' || !value.IsValid() || value.Compact() != nil || len(value) == len("{}") {
 		return errNoFields
-	case len(value) > entity.MaxSecretBytes:
-		return errValueSize
 	}
 	_, err := a.Engine.Secrets.WriteSecret(r.Context(), r.Call, r.secretRef(), value, nil)
 	return r.NoContent(err)

@@ -60,7 +60,7 @@ func User(who *Person, c UserOptions, now int64) *Plan {
 		p.FollowUps = append(p.FollowUps, textItem("set a new password for the user", "cryptoserve user reset-password "+u.ID)...)
 	}
 	if u.Administers() {
-		p.FollowUps = append(p.FollowUps, adminFollowUps(who.Tenant)...)
+		p.FollowUps = append(p.FollowUps, adminFollowUps(who.Tenant, u)...)
 	}
 	return p
 }
@@ -142,14 +142,16 @@ func approvalItems(tenants []Tenant, u *entity.User, now int64) []Item {
 // adminFollowUps lists the checks to make after an incident that involves an administrator, whose changes may take
 // effect later. The list includes every key version that was imported or is scheduled for destruction, because key
 // versions do not record who changed them. Only the audit log shows who was responsible.
-func adminFollowUps(tenant Tenant) []Item {
+func adminFollowUps(tenant Tenant, u *entity.User) []Item {
 	id := func(v *keys.Version) string { return v.ID }
 	versions := tenant.Versions()
 	due := namesWhere(versions, func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)
 	imported := namesWhere(versions, func(v *keys.Version) bool { return v.Imported && v.State == keys.Active }, id)
-	var secrets, objects []string
+	var secrets, objects, importedObjects []string
 	for v := range tenant.SecretVersionsIn("") {
 		switch {
+		case v.DestroyAt == 0 && v.KMIP && v.CreatedBy == u.ID:
+			importedObjects = append(importedObjects, v.Path)
 		case v.DestroyAt == 0:
 		case !v.KMIP:
 			secrets = append(secrets, v.ID())
@@ -163,6 +165,7 @@ func adminFollowUps(tenant Tenant) []Item {
 			"cryptoserve secret cancel-destroy STORE/PATH"),
 		listItem("recover these KMIP objects if this user destroyed them", objects, "cryptoserve kmip object recover ID"),
 		listItem("rotate these imported keys if this user imported them", imported, "cryptoserve key rotate KEY"),
+		listItem("have the clients replace these KMIP objects, which this user imported", importedObjects, ""),
 		textItem("review the audit log for the user's recent changes to users, roles, grants and policies", ""),
 	)
 }

@@ -446,6 +446,7 @@ var (
 var (
 	ListKMIPObjects   = define("kmip-object.list", readers, 0, NoConfirm, EventRead)
 	ReadKMIPObject    = define("kmip-object.read", readers, 0, NoConfirm, EventRead)
+	ImportKMIPObject  = define("kmip-object.import", admins, mutating, NoConfirm, EventCreate)
 	DestroyKMIPObject = define("kmip-object.destroy", admins, mutating, ConfirmApproval, EventDelete)
 	RecoverKMIPObject = define("kmip-object.recover", admins, mutating, NoConfirm, EventUpdate)
 	ExpireKMIPLocks   = define("kmip-object.locks-expire", appliance, mutating, NoConfirm, EventUpdate)

@@ -52,8 +52,10 @@ var Keys = []Key{
 	{Name: "fips.validated_only", access: admitsNobody, Summary: "Use only validated services", Boolean: true, Restart: true},
 }
 
-// allKeys also has the quotas.
-var allKeys = slices.Concat(Keys, quotaKeys())
+// Listed has every setting except the record quotas, which are shown with their usage.
+var Listed = slices.Concat(Keys, []Key{secretBytes})
+
+var allKeys = slices.Concat(Listed, quotaKeys())
 
 // Lookup returns the declaration of a key.
 func Lookup(name string) (Key, bool) {

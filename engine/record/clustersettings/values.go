@@ -37,6 +37,9 @@ func Parse(document map[string]any) (Values, error) {
 	if _, err := values.Quotas(); err != nil {
 		return nil, err
 	}
+	if _, err := values.SecretBytes(); err != nil {
+		return nil, err
+	}
 	return values, values.checkFields()
 }
 
@@ -84,7 +87,7 @@ func unknownKey(key string) error {
 		return fault.BadField(key, "is not a quota; 'cryptoserve cluster settings show' lists them")
 	}
 	var related []string
-	for _, k := range Keys {
+	for _, k := range Listed {
 		if Section(k.Name) == Section(key) {
 			related = append(related, k.Name)
 		}

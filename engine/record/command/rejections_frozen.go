@@ -860,7 +860,7 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the key of the KMIP client was replaced concurrently; check its current certificate and retry",
 	},
 	{"the secret does not exist", "secret not found"},
-	{"the secret is not valid", "the secret needs a valid path, an author, a time and a value of at most 64 KiB"},
+	{"the secret is not valid", "the secret needs a valid path, an author, a time and a value within the size limit"},
 	{"the secret was changed concurrently", "the secret was changed concurrently; read it again and retry"},
 	{"the labels of the secret are not valid", "a secret can have at most 64 labels with a total size of 8 KiB; remove some"},
 	{"no such secret version is scheduled for destruction", "none of these secret versions is scheduled for destruction"},
@@ -874,6 +874,11 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{"the KMIP object does not exist", "KMIP object not found"},
 	{"the KMIP object is not valid", "the KMIP object exceeds a limit, or the write changes its material or reverts its state"},
 	{"the KMIP object was changed concurrently", "the KMIP object was changed concurrently; read it again and retry"},
+	{
+		"a KMIP object with this ID exists or was destroyed",
+		"a KMIP object with this ID exists in the tenant, or was destroyed; an ID is never reused, so choose another " +
+			"ID or tenant",
+	},
 	{"the KMIP object is already destroyed", "the KMIP object is already destroyed"},
 	{
 		"the KMIP object is not scheduled for erasure",

@@ -54,9 +54,9 @@ var fields = []struct {
 	{entity.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +
 		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom BackupReview " +
 		"Approvers.Revoked Approvers.RevokedAt Consents.At Consents.Change"},
-	{entity.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas Origins"},
+	{entity.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas Origins SecretBytes"},
 	{entity.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt Settings.Quotas Settings.Parts " +
-		"Settings.Origins"},
+		"Settings.Origins Settings.SecretBytes"},
 	{entity.Member{}, "", "ID JoinedAt RemovedAt Demoted"},
 	{entity.JoinInvitation{}, "Hash", "ID CreatedBy CreatedAt"},
 	{entity.Join{}, "Hash Check Transfer", "ID Invitation Name API JoinKey OAEP CommandVersion Program CreatedAt " +

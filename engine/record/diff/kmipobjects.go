@@ -14,6 +14,7 @@ func describeKMIPObject(s *entity.Secret) *object {
 	set(o, "length", k.Length)
 	set(o, "usage_mask", k.UsageMask)
 	o.mark("generated", k.Generated)
+	o.mark("imported", k.Imported)
 	o.mark("sensitive", k.Sensitive)
 	o.mark("not_extractable", k.NotExtractable)
 	set(o, "state", k.State)

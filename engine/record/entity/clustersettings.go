@@ -27,6 +27,16 @@ type ClusterSettings struct {
 	Quotas []QuotaLimit `cbor:"9,keyasint,omitempty" since:"5"`
 	// Origins has an element for each key and named entry that is set, and that a user changed under protocol version 6.
 	Origins []SettingOrigin `cbor:"30,keyasint,omitempty" since:"6"`
+	// SecretBytes repeats SecretBytesSetting, so that a write need not parse JSON. It is 0 if that is not set.
+	SecretBytes int `cbor:"59,keyasint,omitempty" since:"6"`
+}
+
+// SecretLimit returns the maximum size in bytes of a new secret value or KMIP object. s may be nil.
+func (s *ClusterSettings) SecretLimit() int {
+	if s == nil || s.SecretBytes == 0 {
+		return DefaultSecretBytes
+	}
+	return s.SecretBytes
 }
 
 // SettingOrigin records who set a key or a named entry of a list.

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// Limits on the metadata of a KMIP object. Its material is limited by MaxSecretBytes.
+// Limits on the metadata of a KMIP object. Its material is limited like the value of a secret.
 const (
 	MaxObjectNames = 16
 	MaxObjectLinks = 16
@@ -76,6 +76,8 @@ type ObjectMaterial struct {
 	Digest []byte `cbor:"7,keyasint,omitempty"`
 	// Generated means that the appliance generated the material, as opposed to a client registering it.
 	Generated bool `cbor:"8,keyasint,omitempty"`
+	// Imported means that a user supplied the material and chose the unique identifier.
+	Imported bool `cbor:"59,keyasint,omitempty" since:"6"`
 }
 
 // ObjectName is an instance of the Name attribute. Like that of a link or another attribute, its index stays the same

@@ -1,6 +1,9 @@
 package entity
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // The enumerations of KMIP objects have the values of the KMIP 1.4 specification, section 9.1.3.2.
 
@@ -77,4 +80,14 @@ func enumName[E ~uint32](names map[E]string, e E) string {
 		return name
 	}
 	return fmt.Sprintf("0x%08X", uint32(e))
+}
+
+// ObjectAlgorithmNamed returns the algorithm with the given name in any case, or 0.
+func ObjectAlgorithmNamed(name string) ObjectAlgorithm {
+	for a, known := range objectAlgorithmNames {
+		if strings.EqualFold(name, known) {
+			return a
+		}
+	}
+	return 0
 }

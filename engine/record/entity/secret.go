@@ -14,14 +14,19 @@ import (
 
 // Limits on stored secrets.
 const (
-	// MaxSecretBytes is the maximum size of one version's value.
-	MaxSecretBytes = 64 << 10
+	// DefaultSecretBytes is the maximum size of a new value, unless SecretBytesSetting is set, and always before
+	// protocol version 6. MaxSecretBytes is the highest value of that setting.
+	DefaultSecretBytes = 64 << 10
+	MaxSecretBytes     = 512 << 10
 	// MaxSecretName is the maximum length of "store/path" in bytes. An audit record holds a name of this length in full.
 	MaxSecretName = 255
 	// MaxSecretLabels is the maximum number of a secret's labels, and MaxSecretLabelBytes their maximum total size.
 	MaxSecretLabels     = 64
 	MaxSecretLabelBytes = 8 << 10
 )
+
+// SecretBytesSetting is the cluster setting that limits the size of a new secret value or KMIP object.
+const SecretBytesSetting = "limits.secret_bytes"
 
 // SecretStore is a named collection of a tenant's secrets.
 type SecretStore struct {

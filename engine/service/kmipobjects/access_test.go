@@ -108,7 +108,7 @@ func TestObjectsAndSecretsAreSeparate(t *testing.T) {
 	for _, err := range []error{
 		errorOf(e.Secrets.ReadSecret(ctx, f.call(), ref, 1)),
 		errorOf(e.Secrets.WriteSecret(ctx, f.call(), ref, nil, nil)),
-		errorOf(e.Secrets.PatchSecret(ctx, f.call(), ref, nil, func(old []byte) ([]byte, error) { return old, nil })),
+		errorOf(e.Secrets.PatchSecret(ctx, f.call(), ref, nil, 0, func(old []byte) ([]byte, error) { return old, nil })),
 		errorOf(e.Secrets.SecretMetadata(ctx, f.call(), ref)),
 		e.Secrets.SetSecretMetadata(ctx, f.call(), ref, secrets.MetadataChange{}),
 		e.Secrets.DeleteSecretVersions(ctx, f.call(), ref, nil),

@@ -77,21 +77,32 @@ const (
 // ParseKey parses a DER-encoded public or private key, and returns nil if that fails. It tries each encoding, because
 // clients often confuse the key format types.
 func ParseKey(t entity.ObjectType, der []byte) any {
-	parsers := []func([]byte) (any, error){x509.ParsePKIXPublicKey, parser(x509.ParsePKCS1PublicKey)}
+	key, _ := detectKey(t, der)
+	return key
+}
+
+// detectKey is like ParseKey, and also returns the key format type.
+func detectKey(t entity.ObjectType, der []byte) (key any, format uint32) {
+	type encoding struct {
+		format uint32
+		parse  func([]byte) (any, error)
+	}
+	encodings := []encoding{{formatX509, x509.ParsePKIXPublicKey}, {formatPKCS1, parser(x509.ParsePKCS1PublicKey)}}
 	if t == entity.ObjectPrivateKey {
-		parsers = []func([]byte) (any, error){
-			x509.ParsePKCS8PrivateKey, parser(x509.ParsePKCS1PrivateKey), parser(x509.ParseECPrivateKey),
+		encodings = []encoding{
+			{formatPKCS8, x509.ParsePKCS8PrivateKey}, {formatPKCS1, parser(x509.ParsePKCS1PrivateKey)},
+			{formatECPrivateKey, parser(x509.ParseECPrivateKey)},
 		}
 	}
 	if len(der) > maxKeyBytes {
-		return nil
+		return nil, 0
 	}
-	for _, parse := range parsers {
-		if key, err := parse(der); err == nil {
-			return key
+	for _, e := range encodings {
+		if key, err := e.parse(der); err == nil {
+			return key, e.format
 		}
 	}
-	return nil
+	return nil, 0
 }
 
 func parser[K any](parse func([]byte) (K, error)) func([]byte) (any, error) {

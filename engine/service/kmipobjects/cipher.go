@@ -81,7 +81,7 @@ func (s *Service) crypt(
 		if err != nil {
 			return err
 		}
-		if err := p.check(o, in); err != nil {
+		if err := p.check(o, len(key), in); err != nil {
 			return err
 		}
 		clear(out.Data) // of an earlier attempt
@@ -136,12 +136,15 @@ func (s *Service) checkProcessingPeriod(o Object) error {
 }
 
 // check rejects parameters that do not fit the key, and inputs that the mode would ignore.
-func (p Cipher) check(o Object, in Message) error {
+func (p Cipher) check(o Object, keyBytes int, in Message) error {
+	size, _ := symmetricBytes(entity.ObjectAES, o.Length)
 	isAES := o.Type == entity.ObjectSymmetricKey && o.Algorithm == entity.ObjectAES
 	fits := isAES && (p.Mode == ModeGCM || p.Mode == ModeCBC) || o.Algorithm == entity.ObjectRSA && p.Mode == ModeOAEP
 	switch {
 	case !fits:
 		return detailed(ErrUnsupported, "the key or the mode is not supported; use AES in GCM or CBC mode, or RSA with OAEP padding")
+	case isAES && keyBytes != size:
+		return detailed(ErrUnsupported, "the opaque material is not a valid AES key; fetch it with Get")
 	case p.Mode != ModeGCM && len(in.AAD)+len(in.Tag) > 0:
 		return malformed("this mode does not authenticate data; use GCM, or omit the additional data and the tag")
 	case p.Mode == ModeOAEP && len(in.IV) > 0:

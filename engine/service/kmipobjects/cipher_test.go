@@ -261,3 +261,28 @@ func TestFIPSOnly(t *testing.T) {
 		t.Fatalf("got error %v, want the FIPS subprocess to pass; output:\n%s", err, out)
 	}
 }
+
+func TestOpaqueKeys(t *testing.T) {
+	lenient := newFixture(t)
+	strict := lenient.otherNode(func(c *engine.Config) { c.FIPS = algs.Enabled })
+	opaque := func(o *entity.KMIPObject) { o.Format, o.ActivationAt = 2, 1 }
+	for _, c := range []struct {
+		bits         uint32
+		size         int
+		inFIPS, used error
+	}{
+		{256, 32, nil, nil},
+		{256, 128, fault.AlgorithmNotApproved, kmipobjects.ErrUnsupported},
+		{256, 16, fault.AlgorithmNotApproved, kmipobjects.ErrUnsupported},
+		{0, 128, fault.AlgorithmNotApproved, kmipobjects.ErrUnsupported},
+	} {
+		key := bytes.Repeat([]byte{7}, c.size)
+		strict.fails(errorOf(strict.register(symmetric(entity.ObjectAES, c.bits), key, opaque)), c.inFIPS)
+		o, err := lenient.register(symmetric(entity.ObjectAES, c.bits), key, opaque)
+		lenient.Check(err)
+		if !bytes.Equal(lenient.material(o.ID), key) {
+			t.Errorf("%+v does not read back", c)
+		}
+		lenient.fails(errorOf(lenient.encrypt(o.ID, gcm, kmipobjects.Message{Data: key})), c.used)
+	}
+}

@@ -5,11 +5,9 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"fmt"
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
@@ -36,8 +34,8 @@ type newObject struct {
 }
 
 // fromDraft returns a new object with those fields of the draft that a client may choose.
-func fromDraft(draft *entity.KMIPObject) *newObject {
-	o := &newObject{id: newID()}
+func fromDraft(tenant string, draft *entity.KMIPObject) *newObject {
+	o := &newObject{id: newID(tenant)}
 	o.Type, o.Algorithm, o.Length, o.Format, o.Subtype = draft.Type, draft.Algorithm, draft.Length, draft.Format, draft.Subtype
 	o.State, o.UsageMask, o.Fresh = entity.ObjectPreActive, draft.UsageMask, true
 	o.AlwaysSensitive, o.NeverExtractable = draft.Sensitive, draft.NotExtractable
@@ -45,13 +43,10 @@ func fromDraft(draft *entity.KMIPObject) *newObject {
 	return o
 }
 
-// newID returns a random UUID (RFC 9562, version 4).
-func newID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6] = b[6]&0x0f | 0x40
-	b[8] = b[8]&0x3f | 0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+func newID(tenant string) string {
+	var random [12]byte
+	rand.Read(random[:])
+	return entity.NewObjectID(tenant, random)
 }
 
 // addLink adds a link with the next free index.
@@ -65,7 +60,7 @@ func addLink(o *entity.KMIPObject, linkType uint32, id string) {
 
 // CreateObject generates a symmetric key with the draft's algorithm, length and attributes.
 func (s *Service) CreateObject(ctx context.Context, c *usecase.Call, draft entity.KMIPObject) (Object, error) {
-	key := fromDraft(&draft)
+	key := fromDraft(c.Tenant(), &draft)
 	key.Type = cmp.Or(key.Type, entity.ObjectSymmetricKey)
 	created, err := s.create(ctx, c, rbac.KMIPCreate, func(ctx context.Context) error { return s.generateSymmetric(ctx, key) }, key)
 	return created[0], err
@@ -75,7 +70,7 @@ func (s *Service) CreateObject(ctx context.Context, c *usecase.Call, draft entit
 func (s *Service) CreateObjectPair(
 	ctx context.Context, c *usecase.Call, privateDraft, publicDraft entity.KMIPObject,
 ) (private, public Object, err error) {
-	first, second := fromDraft(&privateDraft), fromDraft(&publicDraft)
+	first, second := fromDraft(c.Tenant(), &privateDraft), fromDraft(c.Tenant(), &publicDraft)
 	first.Type, second.Type = entity.ObjectPrivateKey, entity.ObjectPublicKey
 	addLink(&first.KMIPObject, linkPublicKey, second.id)
 	addLink(&second.KMIPObject, linkPrivateKey, first.id)
@@ -86,14 +81,9 @@ func (s *Service) CreateObjectPair(
 
 // RegisterObject stores an object whose material the client supplies.
 func (s *Service) RegisterObject(ctx context.Context, c *usecase.Call, draft entity.KMIPObject, material []byte) (Object, error) {
-	o := fromDraft(&draft)
-	created, err := s.create(ctx, c, rbac.KMIPRegister, func(context.Context) error {
-		if len(material) > entity.MaxSecretBytes {
-			return fault.New(fault.TooLarge, op, "the object is larger than 64 KiB; split it into several objects")
-		}
-		o.material = sensitive.Copy(material)
-		return s.checkRegistered(o)
-	}, o)
+	o := fromDraft(c.Tenant(), &draft)
+	fill := func(context.Context) error { return s.takeMaterial(o, material) }
+	created, err := s.create(ctx, c, rbac.KMIPRegister, fill, o)
 	return created[0], err
 }
 

@@ -10,10 +10,21 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/secrets"
 )
 
 // certificateX509 is the KMIP certificate type of an X.509 certificate.
 const certificateX509 = 1
+
+// takeMaterial gives an object a copy of a caller's material, which must be destroyed even after an error.
+func (s *Service) takeMaterial(o *newObject, material []byte) error {
+	if err := secrets.CheckSize(s.base, len(material)); err != nil {
+		return err
+	}
+	o.material = sensitive.Copy(material)
+	return s.checkRegistered(o)
+}
 
 // checkRegistered checks that a client's material is what the object claims it to be, and fills in a missing length.
 func (s *Service) checkRegistered(o *newObject) error {
@@ -48,11 +59,16 @@ func (s *Service) checkRegisteredSymmetric(o *newObject) error {
 	}
 	o.Length = cmp.Or(o.Length, uint32(8*o.material.Len())) // #nosec G115 -- at most MaxSecretBytes
 	size, err := symmetricBytes(o.Algorithm, o.Length)
+	if err == nil && size != o.material.Len() {
+		err = malformed(fmt.Sprintf("a key with a length of %d bits must have %d bytes of material, not %d",
+			o.Length, size, o.material.Len()))
+	}
+	if err != nil && o.Format == formatOpaque { // only the client knows the encoding (KMIP 1.4 section 2.1.3)
+		what := "opaque material that is not a valid " + algorithmName(&o.ObjectMaterial) + " key"
+		err = s.checkFIPS(what, false, algs.Protect)
+	}
 	if err != nil {
 		return err
-	}
-	if size != o.material.Len() {
-		return malformed(fmt.Sprintf("a key with a length of %d bits must have %d bytes of material, not %d", o.Length, size, o.material.Len()))
 	}
 	return s.checkSymmetric(o)
 }

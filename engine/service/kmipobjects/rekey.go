@@ -32,7 +32,7 @@ func (s *Service) RekeyObject(ctx context.Context, c *usecase.Call, id string, h
 		return "", s.base.Finish(c, &r, err)
 	}
 	defer end()
-	replacementID := newID()
+	replacementID := newID(c.Tenant())
 	err = s.changeAudited(ctx, c, &r, rbac.KMIPRekey, id, func(tenant usecase.TenantView, old *entity.Secret) (command.Command, error) {
 		cmd, err := s.rekeyCommand(ctx, c, tenant, old, replacementID, how)
 		r.KeyID = cmd.Replacement.Version.Path
@@ -101,7 +101,7 @@ func (how Rekey) replacementOf(old *entity.Secret, now int64) (*newObject, error
 			return nil, err
 		}
 	}
-	key := fromDraft(draft)
+	key := fromDraft(old.Tenant, draft)
 	return key, checkRecord(&key.KMIPObject)
 }
 

@@ -24,6 +24,7 @@ const (
 // KMIP key format types.
 const (
 	formatRaw          = 1
+	formatOpaque       = 2
 	formatPKCS1        = 3
 	formatPKCS8        = 4
 	formatX509         = 5

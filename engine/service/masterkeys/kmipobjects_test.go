@@ -2,22 +2,32 @@ package masterkeys_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"cryptoserve/engine"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/kmipobjects"
 	"cryptoserve/engine/service/masterkeys"
+	"cryptoserve/engine/service/settings"
 )
 
 func TestKMIPObjectIsRecoverableAfterMasterKeyRotation(t *testing.T) {
-	c := testbed.NewClusterFixture(t, func(cfg *engine.Config) { cfg.Nodes.MasterKeys = &testbed.HSMMasterKeys{} })
+	c := testbed.NewClusterFixture(t, func(cfg *engine.Config) {
+		cfg.Nodes.MasterKeys, cfg.Settings.Nodes = &testbed.HSMMasterKeys{}, &enginetest.Peers{}
+	})
 	c.RotatesMasterKeys()
-	ref, call := c.DestroyedObject("marmalade")
+	largest := strings.Repeat("m", entity.MaxSecretBytes)
+	raised := map[string]any{entity.SecretBytesSetting: len(largest)}
+	c.Check(testbed.ErrorOf(c.Engine.Settings.ChangeClusterSettings(t.Context(), c.Operator, raised, nil, settings.SettingsOptions{})))
+	ref, call := c.DestroyedObject(largest)
+	unset := []string{entity.SecretBytesSetting} // a lower limit blocks nothing
+	c.Check(testbed.ErrorOf(c.Engine.Settings.ChangeClusterSettings(t.Context(), c.Operator, nil, unset, settings.SettingsOptions{})))
 	c.Check(testbed.ErrorOf(c.Engine.MasterKeys.RotateMasterKey(t.Context(), c.Operator, masterkeys.RotationSpec{})))
 	for range 2 { // generate, then activate
 		c.Clock.Add(int64(time.Minute))
@@ -29,8 +39,8 @@ func TestKMIPObjectIsRecoverableAfterMasterKeyRotation(t *testing.T) {
 		t.Errorf("the master keys are needed by %v", needs)
 	}
 	c.Check(testbed.ErrorOf(c.Store.Propose(t.Context(), command.RecoverKMIPObject{Secret: ref, At: 1})))
-	if _, m, err := c.Engine.KMIP.GetObject(t.Context(), call(), ref.Path); err != nil || string(m.Reveal()) != "marmalade" {
-		t.Errorf("the material is %q, %v", m.Reveal(), err)
+	if _, m, err := c.Engine.KMIP.GetObject(t.Context(), call(), ref.Path); err != nil || string(m.Reveal()) != largest {
+		t.Errorf("the material has %d bytes, %v", m.Len(), err)
 	}
 }
 

@@ -120,7 +120,7 @@ func TestVersionsAndCheckAndSet(t *testing.T) {
 	f.reads(0, secrets.ErrNoSecret)
 	f.Check(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.app, db, []byte("one"), new(uint32(0)))))
 	f.fails(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.app, db, []byte("late"), new(uint32(0)))), secrets.ErrCAS)
-	largest := strings.Repeat("x", entity.MaxSecretBytes)
+	largest := strings.Repeat("x", entity.DefaultSecretBytes)
 	f.write(db, largest)
 	f.fails(errorOf(f.Engine.Secrets.WriteSecret(ctx, f.app, db, []byte(largest+"x"), nil)), fault.TooLarge)
 	f.write(db, "")
@@ -144,7 +144,7 @@ func TestPatchAfterConcurrentWrite(t *testing.T) {
 	other := enginetest.Open(t, f.State.Snapshot())
 	f.Check(errorOf(other.Engine.Secrets.WriteSecret(t.Context(), &usecase.Call{Subject: f.app.Subject}, db, []byte("b"), nil)))
 	winner := other.State.View().Tenant(enginetest.TenantID).SecretVersion(db.Store, db.Path, 2)
-	f.Check(errorOf(f.Engine.Secrets.PatchSecret(t.Context(), f.app, db, nil, func(old []byte) ([]byte, error) {
+	f.Check(errorOf(f.Engine.Secrets.PatchSecret(t.Context(), f.app, db, nil, 0, func(old []byte) ([]byte, error) {
 		if len(f.stored()) == 1 {
 			f.Apply(command.PutSecret{Version: *winner, Replaces: 1})
 		}

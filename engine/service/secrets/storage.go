@@ -2,7 +2,9 @@ package secrets
 
 import (
 	"context"
+	"fmt"
 
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
@@ -39,4 +41,19 @@ func SpendBudget(base *usecase.Base, c *usecase.Call, tenant usecase.TenantView,
 // NeedsApproval reports whether the tenant's destructions are under dual control. Applications cannot request those.
 func NeedsApproval(tenant usecase.TenantView) bool {
 	return tenant.Record().EffectiveSettings().Approvers(entity.ActionDestroyKey) > 0
+}
+
+// CheckSize rejects a new secret value or KMIP object that exceeds the cluster's limit. Stored values are never
+// checked, so the limit can be lowered. The error omits the size, which after a patch would reveal a length to a mere
+// writer.
+func CheckSize(base *usecase.Base, size int) error {
+	limit := base.Store.View().ClusterSettings().SecretLimit()
+	if size <= limit {
+		return nil
+	}
+	detail := fmt.Sprintf("the value is larger than %d bytes (%s); split it", limit, entity.SecretBytesSetting)
+	if limit < entity.MaxSecretBytes {
+		detail += fmt.Sprintf(", or ask an operator to raise that cluster setting, up to %d", entity.MaxSecretBytes)
+	}
+	return fault.New(fault.TooLarge, op, detail)
 }

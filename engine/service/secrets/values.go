@@ -7,7 +7,6 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
@@ -21,9 +20,6 @@ type Value struct {
 	// Data is set only by a successful ReadSecret. The caller must call its Destroy method.
 	Data sensitive.Bytes
 }
-
-// errTooLarge does not give the size, which after a patch would reveal the length of a value to a mere writer.
-var errTooLarge = fault.New(fault.TooLarge, op, "the secret is larger than 64 KiB; split it into several secrets")
 
 // ReadSecret returns a version of a secret to an application; version 0 is the current one. If the version is deleted
 // or destroyed, ReadSecret returns its metadata together with ErrUnreadable.
@@ -137,12 +133,15 @@ func (s *Service) WriteSecret(ctx context.Context, c *usecase.Call, ref Ref, dat
 // PatchSecret is like WriteSecret, but computes the data from the current version, which must be readable. It needs
 // only the write permission, so an error from patch must not depend on the old value. The function is called again
 // after a concurrent write. Its argument and its result are zeroized afterward. With ErrUnreadable, PatchSecret returns
-// the metadata of the current version.
+// the metadata of the current version. The size of the patch in bytes has the same limit as the result.
 func (s *Service) PatchSecret(
-	ctx context.Context, c *usecase.Call, ref Ref, cas *uint32, patch func(old []byte) ([]byte, error),
+	ctx context.Context, c *usecase.Call, ref Ref, cas *uint32, size int, patch func(old []byte) ([]byte, error),
 ) (Value, error) {
 	var unreadable Value
 	written, err := s.write(ctx, c, ref, cas, func(tenant usecase.TenantView) (sensitive.Bytes, error) {
+		if err := CheckSize(s.base, size); err != nil {
+			return sensitive.Bytes{}, err
+		}
 		current, stored, err := s.findVersion(tenant, ref, 0)
 		if err != nil {
 			unreadable = current
@@ -183,8 +182,8 @@ func (s *Service) write(
 		if err != nil {
 			return nil, err
 		}
-		if data.Len() > entity.MaxSecretBytes {
-			return nil, errTooLarge
+		if err := CheckSize(s.base, data.Len()); err != nil {
+			return nil, err
 		}
 		v := entity.SecretVersion{
 			SecretRef: ref.in(c), Number: record.NextVersion(), CreatedAt: s.base.Now().UnixMilli(), CreatedBy: app.ID,

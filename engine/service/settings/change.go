@@ -211,6 +211,9 @@ func (s *Service) prepareSettings(
 	if err := propose(p); err != nil {
 		return err
 	}
+	if p.next[entity.SecretBytesSetting] != nil && !view.Cluster().Since6() {
+		return fault.NeedsVersion(opSettings, entity.SecretBytesSetting+" requires", 6)
+	}
 	if err := s.keepServiceNames(ctx, p); err != nil {
 		return err
 	}

@@ -63,6 +63,9 @@ func (s *Service) sealSettings(
 	if settings.Quotas, err = next.Quotas(); err != nil {
 		return nil, err
 	}
+	if settings.SecretBytes, err = next.SecretBytes(); err != nil {
+		return nil, err
+	}
 	raw := next.Encode()
 	defer clear(raw)
 	if settings.Secrets, err = key.Seal(nil, settings.Values, raw); err != nil {

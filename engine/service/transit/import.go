@@ -16,7 +16,7 @@ import (
 )
 
 // MaxImportVersions is the maximum number of versions in one import request. With RSA-4096 keys, the Raft command
-// then has about 180 KiB of the 256 KiB that the cluster allows.
+// then has about 180 KiB of the 256 KiB that every cluster allows.
 const MaxImportVersions = 50
 
 // Import holds the settings of a transit key from Vault or OpenBao, and some or all of its versions.

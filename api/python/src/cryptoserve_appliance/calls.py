@@ -550,6 +550,11 @@ def read_kmip_object(object: str) -> Request[wire.KMIPObject]:
     return Request("GET", f"/api/v1/kmip/objects/{one(object)}", repeatable=True)
 
 
+def import_kmip_object(object: str, body: wire.ImportKMIPObjectRequest) -> Request[wire.KMIPObject]:
+    """Imports a key from another KMIP server under its existing ID."""
+    return Request("POST", f"/api/v1/kmip/objects/{one(object)}/import", body)
+
+
 def destroy_kmip_object(
     object: str,
     body: wire.DestroyKMIPObjectRequest,

@@ -1331,6 +1331,17 @@ class DestroyedKMIPObjects(TypedDict):
     remaining: int
 
 
+class ImportKMIPObjectRequest(TypedDict):
+    store: str
+    type: NotRequired[str]
+    algorithm: NotRequired[str]
+    bits: NotRequired[int]
+    opaque: NotRequired[bool]
+    state: NotRequired[str]
+    names: NotRequired[list[str]]
+    material: str
+
+
 class DestroyKMIPObjectRequest(TypedDict):
     reason: str
     wait_days: NotRequired[int]

@@ -53,6 +53,7 @@ func wireFieldsOf(t reflect.Type) []wireField {
 var maxLengths = map[string]int{
 	"description":         entity.ApplicationDescriptionMax, // largest limit for this name; the engine checks the others
 	"name":                entity.ApplicationNameMax,        // largest limit for this name
+	"names":               entity.MaxObjectText,
 	"app_name":            entity.ApplicationNameMax,
 	"owner_email":         entity.EmailMax,
 	"access_token":        auth.MaxTokenBytes,

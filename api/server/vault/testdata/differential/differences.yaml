@@ -126,8 +126,8 @@
     transit/ed-hash: 200 instead of 400
 
 - difference: >-
-    A secret holds at most 64 KiB, and its path 255 bytes with the mount. A batch holds 10,000 items, a form 16 KiB, and
-    `random` returns at most 65,536 bytes
+    A secret holds 64 KiB by default (`limits.secret_bytes`), and its path 255 bytes with the mount. A batch holds
+    10,000 items, a form 16 KiB, and `random` returns at most 65,536 bytes
   reason: Every resource has a [limit](../reference/limits.md)
   requests:
     kv1/write-80k: 500 instead of 204
