@@ -28,8 +28,8 @@ The import fails if an object of the tenant has the ID, or had it and was destro
 			data, err := a.read(cmd.Context(), args[1], kmipMaterialBytes)
 			defer clear(data)
 			if guess := guessEncoding(data); guess != "" && encoding == "" { // a wrong key cannot be replaced
-				return commandUsageError(cmd, "the key file looks like "+string(guess)+" text; add --encoding "+
-					string(guess)+" to decode it, or --encoding raw to use its exact bytes")
+				return commandUsageError(cmd, "the key file looks like %[1]s text; add --encoding %[1]s to decode "+
+					"it, or --encoding raw to use its exact bytes", guess)
 			}
 			if err == nil {
 				in.Material, err = encoding.decode(data)
