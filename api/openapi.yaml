@@ -4319,7 +4319,8 @@ paths:
       summary: Trusts an issuer of workload tokens
       description: >-
         Trusts the JWTs that an issuer signs for one audience. Each pair of issuer and audience can belong to only one
-        tenant. The tokens have no access until a binding ties them to an application.
+        tenant. Its trusted issuers may share the pair if each has its own static keys. The tokens have no access until a
+        binding ties them to an application.
       tags: [applications]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4385,7 +4386,8 @@ paths:
       operationId: setIssuerKeys
       summary: Replaces the keys of a trusted issuer
       description: >-
-        Once the request returns, no node accepts a token that was signed with a removed key.
+        Once the request returns, no node accepts a token that was signed with a removed key. Each key can authenticate
+        as every application that is bound to the issuer, so create another issuer for another cluster's keys.
       tags: [applications]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4451,7 +4453,8 @@ paths:
       summary: Binds workloads to an application
       description: >-
         Accepts a trusted issuer's tokens as bearer tokens of the application if their subject and claims match.
-        Developers can bind only applications that they created. A binding must not overlap one of another application.
+        Developers can bind only applications that they created. A binding that overlaps one of another application
+        applies only to logins at the Vault-compatible API that name its role.
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -11022,8 +11025,8 @@ components:
             The current effects of a destructive operation, if they have changed since the caller previewed them.
         reason:
           type: string
-          description: Why the token of a workload was rejected.
-          x-extensible-enum: [unknown-issuer, wrong-audience, token-expired, token-not-yet-valid, unknown-key, bad-signature, invalid-token, no-binding, ambiguous-binding, issuer-unreachable]
+          description: Why a workload's token, or a credential with a valid signature, was rejected.
+          x-extensible-enum: [unknown-issuer, wrong-audience, token-expired, token-not-yet-valid, unknown-key, bad-signature, invalid-token, no-binding, ambiguous-binding, issuer-unreachable, role-required, wrong-tenant, invalid-lifetime, invalid-certificate, revoked, application-disabled, tenant-disabled]
         request_id: { $ref: "#/components/schemas/RequestID" }
         state: { $ref: "#/components/schemas/NodeState" }
         retryable: { type: boolean }
@@ -11674,6 +11677,10 @@ components:
         claims: { type: array, items: { $ref: "#/components/schemas/ClaimCondition" } }
         created_by: { type: string }
         created_at: { type: string, format: date-time }
+        required_role: { type: string, description: "If present, the binding applies only to logins that name this role, or the ID of the application or binding." }
+        ttl_seconds: { type: integer, description: The TTL of login tokens. Absent if it is the default. }
+        max_ttl_seconds: { type: integer, description: The time for which login tokens are renewable. Absent if it is the default. }
+        periodic: { type: boolean, description: Whether login tokens are renewable without a limit. }
     BindingsResponse:
       type: object
       additionalProperties: false
@@ -11751,6 +11758,10 @@ components:
         issuer: { type: string, minLength: 1, maxLength: 512, description: The name of a trusted issuer. }
         subject: { type: string, minLength: 1, maxLength: 512, description: "The token's sub claim. If it ends with `:*` or `/*`, it matches every subject with that prefix." }
         claims: { type: array, maxItems: 16, items: { $ref: "#/components/schemas/ClaimCondition" } }
+        role_required: { type: boolean, description: "Whether the binding applies only to logins that name its role. By default, it does if it overlaps a binding of another application." }
+        ttl_seconds: { type: integer, minimum: 0, maximum: 315360000, description: "The time until a login token expires unless it is renewed. 0 selects 1 hour, which only an administrator can exceed." }
+        max_ttl_seconds: { type: integer, minimum: 0, maximum: 315360000, description: "The time for which a login token is renewable. 0 selects 24 hours, which only an administrator can exceed, or a longer TTL." }
+        periodic: { type: boolean, description: Makes login tokens renewable without a limit. Only an administrator can set it. }
     ApplicationsResponse:
       type: object
       additionalProperties: false

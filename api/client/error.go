@@ -45,7 +45,7 @@ type Error struct {
 	RequestID string // identifies the request in the server and audit logs
 	Retryable bool   // the same request may succeed later
 	Fields    []wire.ProblemField
-	// Reason states why the token of a workload was rejected, such as "wrong-audience". It is otherwise empty.
+	// Reason states why a signed credential was rejected, such as "wrong-audience". It is otherwise empty.
 	Reason string
 	// RetryAfter is the delay that the server requested before a retry, or 0.
 	RetryAfter time.Duration

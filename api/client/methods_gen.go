@@ -1271,7 +1271,8 @@ func (c *Client) AllIssuers(ctx context.Context, p *Page) iter.Seq2[wire.Issuer,
 // CreateIssuer trusts an issuer of workload tokens.
 //
 // Trusts the JWTs that an issuer signs for one audience. Each pair of issuer and audience can belong to only one
-// tenant. The tokens have no access until a binding ties them to an application.
+// tenant. Its trusted issuers may share the pair if each has its own static keys. The tokens have no access until a
+// binding ties them to an application.
 //
 // It calls POST /api/v1/issuers. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CreateIssuer(ctx context.Context, req wire.CreateIssuerRequest) (wire.Issuer, error) {
@@ -1297,7 +1298,8 @@ func (c *Client) DeleteIssuer(ctx context.Context, name string) error {
 
 // SetIssuerKeys replaces the keys of a trusted issuer.
 //
-// Once the request returns, no node accepts a token that was signed with a removed key.
+// Once the request returns, no node accepts a token that was signed with a removed key. Each key can authenticate
+// as every application that is bound to the issuer, so create another issuer for another cluster's keys.
 //
 // It calls PUT /api/v1/issuers/{issuer}/keys. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) SetIssuerKeys(ctx context.Context, name string, req wire.SetIssuerKeysRequest) (wire.Issuer, error) {
@@ -1325,7 +1327,8 @@ func (c *Client) Bindings(ctx context.Context, id string) ([]wire.Binding, error
 // CreateBinding binds workloads to an application.
 //
 // Accepts a trusted issuer's tokens as bearer tokens of the application if their subject and claims match.
-// Developers can bind only applications that they created. A binding must not overlap one of another application.
+// Developers can bind only applications that they created. A binding that overlaps one of another application
+// applies only to logins at the Vault-compatible API that name its role.
 //
 // It calls POST /api/v1/applications/{application}/bindings. It is not retried if the outcome of an attempt is
 // unknown.

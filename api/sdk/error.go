@@ -79,7 +79,7 @@ func withHint(err error) error {
 	}
 	if apiErr, ok := errors.AsType[*client.Error](err); ok {
 		if apiErr.Reason != "" {
-			return err // the detail of a rejected workload token already names the fix
+			return err // the detail already names the fix
 		}
 		// A node's advice follows a semicolon. After a 401 response, only the SDK knows how to replace its credential.
 		if strings.Contains(apiErr.Detail, "; ") && apiErr.Status != http.StatusUnauthorized {

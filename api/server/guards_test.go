@@ -87,7 +87,7 @@ func (s *site) newReader() *caller {
 }
 
 const (
-	errCredential = "authentication required|invalid token|not enrolled|401 Unauthorized"
+	errCredential = "authentication required|is disabled|invalid token|not enrolled|401 Unauthorized"
 	errDenied     = "permission denied"
 	errMemory     = "request memory"
 )

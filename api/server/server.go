@@ -42,7 +42,7 @@ type Authenticator interface {
 	Certificate(certificate *x509.Certificate) (*rbac.Subject, error)
 	// SecretID and VerifyWorkload verify the credentials of logins to the Vault-compatible API.
 	SecretID(secretID string) (*rbac.Subject, error)
-	VerifyWorkload(token string) (*auth.Workload, error)
+	VerifyWorkload(token, role string) (*auth.Workload, error)
 	// Discoverable reports whether the node may fetch the keys of an issuer of workload tokens.
 	Discoverable(issuer string) bool
 }

@@ -113,7 +113,10 @@ func (s *Server) listBindings(x *exchange) error {
 }
 
 func (s *Server) createBinding(x *exchange, in *wire.CreateBindingRequest) error {
-	spec := entity.BindingSpec{Issuer: in.Issuer, Subject: in.Subject}
+	spec := entity.BindingSpec{
+		Issuer: in.Issuer, Subject: in.Subject, RoleRequired: in.RoleRequired,
+		Lifetime: entity.LoginLifetime{TTLSeconds: in.TTLSeconds, MaxTTLSeconds: in.MaxTTLSeconds, Periodic: in.Periodic},
+	}
 	for _, c := range in.Claims {
 		spec.Claims = append(spec.Claims, entity.ClaimSpec(c))
 	}
@@ -134,7 +137,8 @@ func wireBinding(b applications.Binding) wire.Binding {
 	out := wire.Binding{
 		ID: r.ID, Application: r.Application, Issuer: b.Issuer.Name, Audience: b.Issuer.Audience, Subject: r.Subject,
 		Claims: make([]wire.ClaimCondition, 0, len(r.Claims)), CreatedBy: r.CreatedBy,
-		CreatedAt: formatUnixMilli(r.CreatedAt),
+		CreatedAt: formatUnixMilli(r.CreatedAt), RequiredRole: r.Role, TTLSeconds: r.Lifetime.TTLSeconds,
+		MaxTTLSeconds: r.Lifetime.MaxTTLSeconds, Periodic: r.Lifetime.Periodic,
 	}
 	for _, c := range r.Claims {
 		out.Claims = append(out.Claims, wire.ClaimCondition{Claim: c.Pointer, Value: c.Value})

@@ -43,8 +43,11 @@ var workloadOperations = map[string]operation{
 		setup: []string{addIssuer, bindShop}, request: "DELETE /api/v1/issuers/k8s",
 		then: []string{"GET /api/v1/issuers", listBindings},
 	},
-	"listBindings":  {setup: []string{addIssuer, bindShop}, request: listBindings},
-	"createBinding": {setup: []string{addIssuer}, request: bindShop, status: 201},
+	"listBindings": {setup: []string{addIssuer, bindShop}, request: listBindings},
+	"createBinding": {
+		setup: []string{addIssuer}, request: bindShop, status: 201,
+		extraFields: `"role_required":true,"ttl_seconds":60,"max_ttl_seconds":600,"periodic":true`,
+	},
 	"deleteBinding": {
 		setup: []string{addIssuer, bindShop}, request: "DELETE /api/v1/bindings/<.id>", then: []string{listBindings},
 	},
@@ -230,6 +233,26 @@ func TestInvariant04Workloads(t *testing.T) {
 	}
 }
 
+func TestSignedCredentialsGetAReason(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.mustRun(addIssuer, bindShop)
+	check := func(token, want string) {
+		t.Helper()
+		if _, reason := f.encryptAs(token); reason != want {
+			t.Errorf("got reason %q, want %q", reason, want)
+		}
+	}
+	workload := f.workloadToken(1, "1", nil)
+	check(f.token, "")
+	check(f.workloadToken(1, "1", jwt.MapClaims{"iss": "shop", "sub": f.app.ID}), "unknown-issuer")
+	f.mustRun("POST /api/v1/applications/<app>/disable")
+	check(f.token, "application-disabled")
+	check(workload, "application-disabled")
+	f.mustRun("POST /api/v1/applications/<app>/enable", "POST /api/v1/applications/<app>/tokens/revoke")
+	check(f.token, "revoked")
+}
+
 // An administrator who set an issuer's keys may hold a private key, which works with other users' bindings too.
 func TestUserIncidentRevokesIssuerKeys(t *testing.T) {
 	t.Parallel()
@@ -284,6 +307,8 @@ func TestWorkloadRequestValidation(t *testing.T) {
 		bind + `"subject":"a:*:b"}`:                                    "subject",
 		bind + `"subject":"a","claims":[{"claim":"/a~","value":"1"}]}`: "claims[0].claim",
 		bind + `"subject":"a","claims":[{"claim":"a","value":"1"},{"claim":"/a","value":"2"}]}`: "claims[1].claim",
+		bind + `"subject":"a","ttl_seconds":61,"max_ttl_seconds":60}`:                           "ttl_seconds",
+		bind + `"subject":"a","periodic":true,"max_ttl_seconds":60}`:                            "max_ttl_seconds",
 		keys + `{}`:                                 "jwks",
 		keys + `{"jwks":"{\"keys\":[]}"}`:           "jwks",
 		keys + `{"discovery":true}`:                 "discovery",

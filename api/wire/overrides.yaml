@@ -92,6 +92,8 @@ layouts:
 # Words that replace the defaults of a field: a type, "omitempty", "omitzero" or "always", and name=GoName.
 fields:
   ChangeSecretMetadataRequest: {require_cas: "*bool omitzero name=RequireCAS", max_versions: "*uint32 omitzero"}
+  Binding: {ttl_seconds: name=TTLSeconds, max_ttl_seconds: name=MaxTTLSeconds}
+  CreateBindingRequest: {role_required: "*bool omitzero", ttl_seconds: name=TTLSeconds, max_ttl_seconds: name=MaxTTLSeconds}
   SecretMetadata: {require_cas: name=RequireCAS, max_versions: omitzero}
   SecretVersion: {pruned: omitzero}
   SetupHost: {hsm: name=HSM}

@@ -1630,9 +1630,10 @@ type Problem struct {
 	State     string         `json:"state"`
 	Retryable bool           `json:"retryable"`
 	Errors    []ProblemField `json:"errors,omitempty"`
-	// Why the token of a workload was rejected. One of: unknown-issuer, wrong-audience, token-expired,
-	// token-not-yet-valid, unknown-key, bad-signature, invalid-token, no-binding, ambiguous-binding,
-	// issuer-unreachable.
+	// Why a workload's token, or a credential with a valid signature, was rejected. One of: unknown-issuer,
+	// wrong-audience, token-expired, token-not-yet-valid, unknown-key, bad-signature, invalid-token, no-binding,
+	// ambiguous-binding, issuer-unreachable, role-required, wrong-tenant, invalid-lifetime, invalid-certificate,
+	// revoked, application-disabled, tenant-disabled.
 	Reason string `json:"reason,omitempty"`
 	// The current effects of an incident response, if they have changed since the caller previewed them.
 	Plan *IncidentPlan `json:"plan,omitempty"`
@@ -2306,6 +2307,14 @@ type Binding struct {
 	CreatedBy string           `json:"created_by"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
+	// If present, the binding applies only to logins that name this role, or the ID of the application or binding.
+	RequiredRole string `json:"required_role,omitempty"`
+	// The TTL of login tokens. Absent if it is the default.
+	TTLSeconds int `json:"ttl_seconds,omitempty"`
+	// The time for which login tokens are renewable. Absent if it is the default.
+	MaxTTLSeconds int `json:"max_ttl_seconds,omitempty"`
+	// Whether login tokens are renewable without a limit.
+	Periodic bool `json:"periodic,omitempty"`
 }
 
 // ClaimCondition is used in Binding.Claims.
@@ -2388,6 +2397,17 @@ type CreateBindingRequest struct {
 	// The token's sub claim. If it ends with :* or /*, it matches every subject with that prefix.
 	Subject string           `json:"subject"`
 	Claims  []ClaimCondition `json:"claims,omitempty"`
+	// Whether the binding applies only to logins that name its role. By default, it does if it overlaps a binding of
+	// another application.
+	RoleRequired *bool `json:"role_required,omitzero"`
+	// The time until a login token expires unless it is renewed. 0 selects 1 hour, which only an administrator can
+	// exceed.
+	TTLSeconds int `json:"ttl_seconds,omitempty"`
+	// The time for which a login token is renewable. 0 selects 24 hours, which only an administrator can exceed, or a
+	// longer TTL.
+	MaxTTLSeconds int `json:"max_ttl_seconds,omitempty"`
+	// Makes login tokens renewable without a limit. Only an administrator can set it.
+	Periodic bool `json:"periodic,omitempty"`
 }
 
 // ApplicationsResponse is the response of GET /api/v1/applications.

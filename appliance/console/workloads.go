@@ -1,10 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"strings"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/entity"
 )
 
 func issuersPage(v *request) (*page, error) {
@@ -28,15 +30,22 @@ func issuersPage(v *request) (*page, error) {
 // bindingsSection lists an application's workload bindings, with buttons if the user may manage the application.
 func bindingsSection(v *request, application string, manage bool) (section, error) {
 	list, err := v.api.Bindings(v.ctx, application)
-	t := &table{Columns: []string{"Issuer", "Audience", "Subject", "Claims", ""}, Empty: "No workload bindings."}
+	t := &table{
+		Columns: []string{"Issuer", "Audience", "Subject", "Claims", "Required role", "Login tokens", ""},
+		Empty:   "No workload bindings.",
+	}
 	for _, b := range list {
 		var claims []string
 		for _, c := range b.Claims {
 			claims = append(claims, c.Claim+"="+c.Value)
 		}
-		row := []cell{text(b.Issuer), mono(b.Audience), mono(b.Subject), mono(strings.Join(claims, " ")), {}}
+		lifetime := entity.LoginLifetime{TTLSeconds: b.TTLSeconds, MaxTTLSeconds: b.MaxTTLSeconds, Periodic: b.Periodic}
+		row := []cell{
+			text(b.Issuer), mono(b.Audience), mono(b.Subject), mono(strings.Join(claims, " ")), mono(b.RequiredRole),
+			text(lifetime.String()), {},
+		}
 		if manage {
-			row[4].Buttons = v.buttons(application+"/"+b.ID, "remove-binding")
+			row[len(row)-1].Buttons = v.buttons(application+"/"+b.ID, "remove-binding")
 		}
 		t.Rows = append(t.Rows, row)
 	}
@@ -58,11 +67,31 @@ func savedIssuer(warnings []string) (out outcome) {
 }
 
 var issuerKeyFields = []field{
-	{Name: "jwks", Label: "JWKS", Kind: textareaField, Help: "The issuer's public keys, as a JWK Set or SPIFFE bundle."},
+	{
+		Name: "jwks", Label: "JWKS", Kind: textareaField, Help: "The issuer's public keys, as a JWK Set or SPIFFE " +
+			"bundle. Each key gets all of the issuer's applications, so give another cluster its own issuer.",
+	},
 	{
 		Name: "discovery", Label: "Fetch the keys through discovery instead", Kind: checkboxField,
 		Help: "An operator must first allow the issuer in the cluster settings.",
 	},
+}
+
+var bindingLoginFields = []field{
+	{Name: "role_required", Label: "Applies to", Kind: selectField, Advanced: true, Choices: []choice{
+		{Value: "", Label: "Any request, or only logins with its role if it overlaps another binding"},
+		{Value: "yes", Label: "Only logins with its role"},
+		{Value: "no", Label: "Any request"},
+	}},
+	{
+		Name: "ttl_seconds", Label: "Login token TTL (seconds)", Kind: numberField, Advanced: true,
+		Help: "The default is 1 hour. Only an administrator can exceed it.",
+	},
+	{
+		Name: "max_ttl_seconds", Label: "Renewable for (seconds)", Kind: numberField, Advanced: true,
+		Help: "The default is 24 hours. Only an administrator can exceed it.",
+	},
+	{Name: "periodic", Label: "Renewable without a limit (administrators only)", Kind: checkboxField, Advanced: true},
 }
 
 var workloadOperations = []*operation{
@@ -119,7 +148,7 @@ var workloadOperations = []*operation{
 		button: "Add binding", targetName: applicationName, returnURL: applicationURL, notice: "The binding was added.",
 		command: "cryptoserve app bind {} --issuer NAME --subject TEXT",
 		fields: func(v *request, _ string) ([]field, error) {
-			return []field{
+			return append([]field{
 				v.picker(field{Name: "issuer", Label: "Trusted issuer", Required: true}, pickIssuer),
 				{
 					Name: "subject", Label: "Subject", Kind: textField, Required: true,
@@ -129,10 +158,21 @@ var workloadOperations = []*operation{
 					Name: "claims", Label: "Claims", Kind: textareaField,
 					Help: "One NAME=VALUE per line, for example /kubernetes.io/namespace=shop.",
 				},
-			}, nil
+			}, bindingLoginFields...), nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			in := wire.CreateBindingRequest{Issuer: f.text("issuer"), Subject: f.text("subject")}
+			ttl, ttlErr := f.number("ttl_seconds")
+			maxTTL, maxErr := f.number("max_ttl_seconds")
+			if err := cmp.Or(ttlErr, maxErr); err != nil {
+				return outcome{}, err
+			}
+			in := wire.CreateBindingRequest{
+				Issuer: f.text("issuer"), Subject: f.text("subject"), TTLSeconds: ttl, MaxTTLSeconds: maxTTL,
+				Periodic: f.checked("periodic"),
+			}
+			if choice := f.text("role_required"); choice != "" {
+				in.RoleRequired = new(choice == "yes")
+			}
 			for line := range strings.Lines(f.text("claims")) {
 				if line = strings.TrimSpace(line); line != "" {
 					claim, value, _ := strings.Cut(line, "=") // the API rejects an empty value

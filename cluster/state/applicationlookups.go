@@ -145,11 +145,10 @@ func (t *TenantView) BindingCandidates(issuer, subject string) []*entity.Workloa
 	return slices.Compact(list)
 }
 
-// mayOverlap returns a superset of the bindings that overlap b, in order of ID.
-func mayOverlap(txn *memdb.Txn, b *entity.WorkloadBinding) []*entity.WorkloadBinding {
-	tenant := (&View{txn: txn}).Tenant(b.Tenant)
+// OverlapCandidates returns a superset of the bindings that overlap b, in order of ID.
+func (t *TenantView) OverlapCandidates(b *entity.WorkloadBinding) []*entity.WorkloadBinding {
 	if strings.HasSuffix(b.Subject, anySubject) {
-		return tenant.IssuerBindings(b.Issuer)
+		return t.IssuerBindings(b.Issuer)
 	}
-	return tenant.BindingCandidates(b.Issuer, b.Subject)
+	return t.BindingCandidates(b.Issuer, b.Subject)
 }

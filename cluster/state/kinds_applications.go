@@ -105,7 +105,7 @@ func issuerKind() recordKind[entity.WorkloadIssuer] {
 			indexName: {unique: true, of: func(r *entity.WorkloadIssuer) []string {
 				return []string{r.Tenant, r.Name}
 			}},
-			indexIssuer: {unique: true, of: func(r *entity.WorkloadIssuer) []string {
+			indexIssuer: {of: func(r *entity.WorkloadIssuer) []string {
 				return []string{r.Issuer, r.Audience}
 			}},
 		},

@@ -140,7 +140,7 @@ func TestCandidatesIncludeEveryMatch(t *testing.T) {
 			t.Error("wrong matching bindings")
 		}
 		disjoint := func(other *entity.WorkloadBinding) bool { return !other.Overlaps(b) }
-		if !slices.Equal(slices.DeleteFunc(mayOverlap(txn, b), disjoint), slices.DeleteFunc(v.IssuerBindings("i"), disjoint)) {
+		if !slices.Equal(slices.DeleteFunc(v.OverlapCandidates(b), disjoint), slices.DeleteFunc(v.IssuerBindings("i"), disjoint)) {
 			t.Error("wrong overlapping bindings")
 		}
 	})

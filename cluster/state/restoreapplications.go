@@ -373,10 +373,10 @@ func bindingRecovery() recovery[entity.WorkloadBinding] {
 		both:    keepCurrent[entity.WorkloadBinding],
 		revoked: dropRevoked[entity.WorkloadBinding](tableBindings),
 		admits: func(txn *memdb.Txn, _, next *entity.WorkloadBinding) bool {
-			return !slices.ContainsFunc(all[entity.WorkloadBinding](txn, tableBindings, indexIssuer, next.Tenant, next.Issuer),
-				func(other *entity.WorkloadBinding) bool {
-					return other.Application != next.Application && other.Overlaps(next)
-				})
+			tenant := (&View{txn: txn}).Tenant(next.Tenant)
+			return !slices.ContainsFunc(tenant.OverlapCandidates(next), func(other *entity.WorkloadBinding) bool {
+				return next.Conflicts(other, tenant)
+			})
 		},
 	}
 }
@@ -396,7 +396,20 @@ func issuerRecovery() recovery[entity.WorkloadIssuer] {
 	return recovery[entity.WorkloadIssuer]{
 		class:  classAccess,
 		stamps: func(r *entity.WorkloadIssuer) *stamp.Set { return &r.Stamps },
+		admits: func(txn *memdb.Txn, _, next *entity.WorkloadIssuer) bool {
+			return len(conflictingIssuers(txn, next)) == 0
+		},
 		lost: func(p *planner, r *entity.WorkloadIssuer) {
+			// A lost change may have moved a key from another issuer to this one, which cannot wait for a retry,
+			// because its bindings come first.
+			for _, other := range conflictingIssuers(p.txn, r) {
+				then := p.backup.Tenant(other.Tenant).Issuer(other.ID)
+				if then != nil && trusted(p, then) == then && p.orderOf(other.Stamps, then.Stamps) == backupNewer {
+					if w := p.changing(tableIssuers, other, then, then.Stamps, backupNewer); w.next != nil && p.step(w) {
+						p.noteChange(w, recoveredWhole)
+					}
+				}
+			}
 			if next := trusted(p, r); p.add(tableIssuers, next) && next != r {
 				p.noteDifference(tablesByName[tableIssuers], next, r, diverged)
 			}
@@ -410,7 +423,7 @@ func issuerRecovery() recovery[entity.WorkloadIssuer] {
 		both: func(p *planner, current, backup *entity.WorkloadIssuer, o order) {
 			next := current
 			switch {
-			case o != diverged || current.UsesDiscovery() && backup.UsesDiscovery():
+			case !o.lostChanges() || current.UsesDiscovery() && backup.UsesDiscovery():
 			case backup.Stamps.Last().IsZero():
 				if current.UsesDiscovery() || slices.ContainsFunc(current.Keys, func(k entity.IssuerKey) bool { return !backup.Trusts(&k) }) {
 					p.note(&p.plan.Skipped, tablesByName[tableIssuers], current, "keeps the current keys, although the backup "+

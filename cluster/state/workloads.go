@@ -13,14 +13,16 @@ import (
 var (
 	issuerNotFound = rejection(fault.NotFound, "the issuer does not exist")
 	issuerInvalid  = rejection(fault.Malformed, "the issuer is not valid")
+	audienceInUse  = rejection(fault.Conflict, "the audience is already in use for this issuer")
+	issuerKeyInUse = rejection(fault.Conflict, "issuers with the same audience could share a key")
 )
 
-// IssuerFor returns the record that trusts an issuer for an audience, in any tenant, or nil.
-func (v *View) IssuerFor(issuer, audience string) *entity.WorkloadIssuer {
+// IssuersFor returns the records that trust an issuer for an audience. They all belong to one tenant.
+func (v *View) IssuersFor(issuer, audience string) []*entity.WorkloadIssuer {
 	if !validKey(issuer) || !validKey(audience) {
 		return nil
 	}
-	return first[entity.WorkloadIssuer](v.txn, tableIssuers, indexIssuer, issuer, audience)
+	return all[entity.WorkloadIssuer](v.txn, tableIssuers, indexIssuer, issuer, audience)
 }
 
 // IssuersOf iterates over the records that trust an issuer, in all tenants, in order of audience.
@@ -62,6 +64,14 @@ func issuerOf(txn *memdb.Txn, tenant, id string) *entity.WorkloadIssuer {
 	return first[entity.WorkloadIssuer](txn, tableIssuers, indexID, tenant, id)
 }
 
+// conflictingIssuers returns the other records with the same issuer and audience that cannot coexist with i.
+func conflictingIssuers(txn *memdb.Txn, i *entity.WorkloadIssuer) []*entity.WorkloadIssuer {
+	view := &View{txn: txn}
+	return slices.DeleteFunc(view.IssuersFor(i.Issuer, i.Audience), func(other *entity.WorkloadIssuer) bool {
+		return other.Tenant == i.Tenant && other.ID == i.ID || view.Cluster().Since6() && !i.Conflicts(other)
+	})
+}
+
 func createIssuer(txn *memdb.Txn, c command.CreateIssuer) command.Outcome {
 	i := c.Issuer
 	switch {
@@ -73,8 +83,12 @@ func createIssuer(txn *memdb.Txn, c command.CreateIssuer) command.Outcome {
 	case issuerOf(txn, i.Tenant, i.ID) != nil,
 		first[entity.WorkloadIssuer](txn, tableIssuers, indexName, i.Tenant, i.Name) != nil:
 		return rejection(fault.Conflict, "an issuer with this name already exists")
-	case first[entity.WorkloadIssuer](txn, tableIssuers, indexIssuer, i.Issuer, i.Audience) != nil:
-		return rejection(fault.Conflict, "the audience is already in use for this issuer")
+	}
+	if others := conflictingIssuers(txn, &i); len(others) > 0 {
+		if others[0].Tenant == i.Tenant && (&View{txn: txn}).Cluster().Since6() {
+			return issuerKeyInUse
+		}
+		return audienceInUse
 	}
 	if out := checkQuota(txn, tableIssuers, i.Tenant, ""); out.Refused != 0 {
 		return out
@@ -91,9 +105,13 @@ func setIssuerKeys(txn *memdb.Txn, c command.SetIssuerKeys) command.Outcome {
 	case len(c.Keys) > entity.IssuerKeysMax:
 		return issuerInvalid
 	}
-	return replace(txn, tableIssuers, i, func(n *entity.WorkloadIssuer) {
-		n.Keys, n.KeysRevoked, n.UpdatedBy, n.UpdatedAt = c.Keys, false, c.By, c.At
-	})
+	next := *i
+	next.Keys, next.KeysRevoked, next.UpdatedBy, next.UpdatedAt = c.Keys, false, c.By, c.At
+	if len(conflictingIssuers(txn, &next)) > 0 {
+		return issuerKeyInUse
+	}
+	put(txn, tableIssuers, &next)
+	return accepted
 }
 
 func deleteIssuer(txn *memdb.Txn, c command.DeleteIssuer) command.Outcome {
@@ -122,12 +140,12 @@ func createBinding(txn *memdb.Txn, c command.CreateBinding) command.Outcome {
 		entity.BindingsMax:
 		return rejection(fault.Conflict, "the application has too many bindings")
 	}
-	// An overlap would make the tokens of the other application ambiguous, and so lock its workloads out.
-	for _, other := range mayOverlap(txn, &b) {
+	tenant := (&View{txn: txn}).Tenant(b.Tenant)
+	for _, other := range tenant.OverlapCandidates(&b) {
 		switch {
-		case other.Application != b.Application && other.Overlaps(&b):
+		case b.Conflicts(other, tenant):
 			return rejection(fault.Conflict, "the binding overlaps a binding of another application")
-		case other.Subject == b.Subject && slices.Equal(other.Claims, b.Claims):
+		case other.Application == b.Application && other.Subject == b.Subject && slices.Equal(other.Claims, b.Claims):
 			return rejection(fault.Conflict, "the binding already exists")
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -42,6 +43,7 @@ func TestWorkloadRejections(t *testing.T) {
 	assertRejections(t, map[string]rejectionCase{
 		"name in use":               {issuer("k8s", "new"), fault.Conflict, "name", nil},
 		"another tenant's audience": {issuer("new", "ten-b"), fault.Conflict, "audience", nil},
+		"shared before version 6":   {issuer("new", "ten-a"), fault.Conflict, "already in use", nil},
 		"no audience":               {issuer("new", ""), fault.Malformed, "not valid", nil},
 		"keys of another tenant's issuer": {
 			command.SetIssuerKeys{Tenant: "ten-a", Issuer: "issuer-ten-b"}, fault.NotFound, "issuer", nil,
@@ -124,5 +126,41 @@ func TestRestoreOfWorkloads(t *testing.T) {
 	tenant := mustRestore(backup, NewView(db, 3), 5000).Tenant("ten-a")
 	if tenant.Issuer("issuer-ten-a") != nil || tenant.Binding("binding-one") != nil {
 		t.Error("the restore took over an audience")
+	}
+}
+
+func TestIssuersShareAnAudienceButNoKey(t *testing.T) {
+	db := finalized(NewView(world(t), 0))
+	edit(db, func(txn *memdb.Txn) { setProtocolVersion(txn, 6) })
+	keys := func(n byte) []entity.IssuerKey {
+		return []entity.IssuerKey{{ID: "other", PublicKey: statetest.Fill(44, n)}}
+	}
+	create := func(tenant string, keys []entity.IssuerKey) command.Command {
+		c := statetest.NewIssuer(tenant)
+		c.Issuer.ID, c.Issuer.Name, c.Issuer.Audience, c.Issuer.Keys = "staging", "staging", "ten-a", keys
+		return c
+	}
+	set := func(issuer string, keys []entity.IssuerKey) command.Command {
+		return command.SetIssuerKeys{Tenant: "ten-a", Issuer: issuer, Keys: keys}
+	}
+	for i, step := range []struct {
+		command command.Command
+		want    command.Outcome
+	}{
+		{create("ten-b", keys(2)), audienceInUse},
+		{create("ten-a", keys(1)), issuerKeyInUse},
+		{create("ten-a", nil), issuerKeyInUse},
+		{set("issuer-ten-a", nil), accepted},
+		{create("ten-a", keys(2)), issuerKeyInUse},
+		{set("issuer-ten-a", keys(1)), accepted},
+		{create("ten-a", keys(2)), accepted},
+		{set("issuer-ten-a", append(keys(1), keys(2)...)), issuerKeyInUse},
+		{set("staging", nil), issuerKeyInUse},
+		{set("staging", keys(3)), accepted},
+		{set("issuer-ten-a", keys(2)), accepted},
+	} {
+		if got := applyAll(t, db, step.command)[0]; got.Detail != step.want.Detail {
+			t.Errorf("step %d: got %q, want %q", i, got.Detail, step.want.Detail)
+		}
 	}
 }

@@ -102,7 +102,7 @@ func (a *Admission) Reject(_ context.Context, c *Call, action rbac.Action, resou
 	}
 	r := c.Begin(action)
 	r.Resource = resource
-	if w, ok := errors.AsType[*WorkloadError](denial); ok {
+	if w, ok := errors.AsType[*CredentialError](denial); ok && w.Tenant != "" {
 		r.Tenant, r.Workload = w.Tenant, w.Subject
 	}
 	if account, ok := fault.AccountOf(denial); ok && c.Subject == nil {

@@ -158,7 +158,7 @@ func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*entity.
 		return nil, ErrForbidden
 	}
 	if t := tenant.Record(); t == nil || t.Status != entity.Enabled {
-		return nil, ErrNotAuthenticated
+		return nil, ErrTenantDisabled
 	}
 	if s.Opaque {
 		return tokenApplication(tenant, s)
@@ -167,22 +167,25 @@ func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*entity.
 		return boundApplication(tenant, s)
 	}
 	app := view.Application(s.ID)
-	if app == nil || app.Tenant != s.Tenant || app.Status != entity.Enabled {
-		return nil, ErrNotAuthenticated
+	if app == nil || app.Tenant != s.Tenant {
+		return nil, ErrRevoked
+	}
+	if app.Status != entity.Enabled {
+		return nil, ErrApplicationDisabled
 	}
 	if s.ByClientKey { // the client chooses the issue time, so only removing the key revokes all of its tokens
 		if app.ClientKey(s.Credential) == nil || view.AccessRevoked(s.Token, s.Family) {
-			return nil, ErrNotAuthenticated
+			return nil, ErrRevoked
 		}
 		return app, nil
 	}
 	if app.KeyID != s.Credential || s.ByCertificate && app.OnlyOwnSigningKey() {
-		return nil, ErrNotAuthenticated
+		return nil, ErrRevoked
 	}
 	// Token timestamps have one-second resolution, so a token issued in the same second as the revocation is also
 	// rejected.
 	if !s.ByCertificate && (app.NotBefore != 0 && s.IssuedAt <= app.NotBefore/1000 || view.AccessRevoked(s.Token, s.Family)) {
-		return nil, ErrNotAuthenticated
+		return nil, ErrRevoked
 	}
 	return app, nil
 }

@@ -32,8 +32,8 @@ type View interface {
 	Sessions() []*entity.Session
 	RefreshFamilies() []*entity.RefreshFamily // sorted by application ID
 	Devices() []*entity.Device
-	// IssuerFor and IssuersOf search the trusted issuers of all tenants by the iss and aud claims of a token.
-	IssuerFor(issuer, audience string) *entity.WorkloadIssuer
+	// IssuersFor and IssuersOf search the trusted issuers of all tenants by the iss and aud claims of a token.
+	IssuersFor(issuer, audience string) []*entity.WorkloadIssuer
 	IssuersOf(issuer string) iter.Seq[*entity.WorkloadIssuer]
 	// Tenants returns all tenants, sorted by ID.
 	Tenants() []*entity.Tenant
@@ -227,6 +227,8 @@ type TenantLookups interface {
 	ContextGranteeCount(name string) int
 	// BindingCandidates returns a superset of an issuer's workload bindings that match the subject, sorted by ID.
 	BindingCandidates(issuer, subject string) []*entity.WorkloadBinding
+	// OverlapCandidates returns a superset of the workload bindings that overlap b.
+	OverlapCandidates(b *entity.WorkloadBinding) []*entity.WorkloadBinding
 	// SecretStoreUsage counts a store's secrets that are not removed, its versions and their bytes.
 	SecretStoreUsage(store string) (secrets, versions, bytes int)
 }

@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -106,7 +108,10 @@ func (a *app) issuerAddCommand() *cobra.Command {
 bind them to an application with 'cryptoserve app bind'.
 
 Supply the issuer's keys with --jwks, or use --discovery if an operator has listed the
-issuer under workload_identity.discovery in the cluster settings.`,
+issuer under workload_identity.discovery in the cluster settings.
+
+Add each Kubernetes cluster under its own name. Several may have the same issuer and
+audience if each has its own static keys.`,
 		Example: "  cryptoserve issuer add production --issuer https://kubernetes.default.svc --audience acme-keys " +
 			"--jwks jwks.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -132,7 +137,10 @@ func (a *app) issuerSetKeysCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set-keys NAME", Short: "Replace the keys of a trusted issuer",
 		Long: `Replace an issuer's static keys, or switch it to discovery. Every node immediately rejects
-tokens that were signed with a removed key. Bindings are unchanged.`,
+tokens that were signed with a removed key. Bindings are unchanged.
+
+Each key can authenticate as every application that is bound to the issuer. Never add the
+keys of another cluster here; give it its own issuer.`,
 		Example: "  cryptoserve issuer set-keys production --jwks jwks.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source, err := keys.read(cmd)
@@ -151,14 +159,28 @@ tokens that were signed with a removed key. Bindings are unchanged.`,
 func (a *app) appBindCommand() *cobra.Command {
 	var req wire.CreateBindingRequest
 	var claims []string
+	var roleRequired bool
+	var ttl, maxTTL time.Duration
 	cmd := &cobra.Command{
 		Use: "bind APPLICATION --issuer NAME --subject TEXT", Short: "Let a workload authenticate as an application",
 		Long: `Accept the tokens of a trusted issuer as credentials of an application if their subject and
 claims match. A subject that ends with :* or /* matches every subject with that prefix.
-Name a nested claim with a JSON Pointer, such as /kubernetes.io/namespace.`,
+Name a nested claim with a JSON Pointer, such as /kubernetes.io/namespace.
+
+A binding that overlaps one of another application applies only to Vault logins that name
+its role. --ttl, --max-ttl and --periodic set the lifetime of the tokens from any login;
+only an administrator can exceed the defaults.`,
 		Example: `  cryptoserve app bind shop --issuer production --subject system:serviceaccount:shop:api
   cryptoserve app bind deploy --issuer github --subject 'repo:acme/shop:*' --claim ref=refs/heads/main`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			flags := cmd.Flags()
+			if flags.Changed("ttl") && ttl < time.Second || flags.Changed("max-ttl") && maxTTL < time.Second {
+				return commandUsageError(cmd, "--ttl and --max-ttl must be at least 1s")
+			}
+			req.TTLSeconds, req.MaxTTLSeconds = int(ttl/time.Second), int(maxTTL/time.Second)
+			if flags.Changed("role-required") {
+				req.RoleRequired = &roleRequired
+			}
 			for _, condition := range claims {
 				claim, value, ok := strings.Cut(condition, "=")
 				if !ok {
@@ -169,12 +191,17 @@ Name a nested claim with a JSON Pointer, such as /kubernetes.io/namespace.`,
 			bind := func(c *client.Client, ctx context.Context, id string) (wire.Binding, error) {
 				return c.CreateBinding(ctx, id, req)
 			}
-			return callAndPrint(cmd.Context(), a, withArg(byID(applicationID, bind), args[0]), bindingView)
+			return callAndPrint(cmd.Context(), a, withArg(byID(applicationID, bind), args[0]), a.newBindingView)
 		},
 	}
 	cmd.Flags().StringVar(&req.Issuer, "issuer", "", "`name` of the trusted issuer (required)")
 	cmd.Flags().StringVar(&req.Subject, "subject", "", "`text` that the token's sub claim must match (required)")
 	cmd.Flags().StringArrayVar(&claims, "claim", nil, "`name=value` of a claim that the token must have (repeatable)")
+	cmd.Flags().BoolVar(&roleRequired, "role-required", false, "apply only to logins that name the role (default: "+
+		"if the binding overlaps another)")
+	cmd.Flags().DurationVar(&ttl, "ttl", 0, "expire a login token unless it is renewed within this time (default: 1h)")
+	cmd.Flags().DurationVar(&maxTTL, "max-ttl", 0, "expire a login token after this time even if renewed (default: 24h)")
+	cmd.Flags().BoolVar(&req.Periodic, "periodic", false, "make login tokens renewable without a limit")
 	markRequired(cmd, "issuer")
 	markRequired(cmd, "subject")
 	return cmd
@@ -188,11 +215,18 @@ func claimsText(b wire.Binding) string {
 	return strings.Join(claims, " ")
 }
 
-func bindingView(b wire.Binding) table {
+func lifetimeText(b wire.Binding) string {
+	return entity.LoginLifetime{TTLSeconds: b.TTLSeconds, MaxTTLSeconds: b.MaxTTLSeconds, Periodic: b.Periodic}.String()
+}
+
+func (a *app) newBindingView(b wire.Binding) table {
+	if b.RequiredRole != "" {
+		a.note("the binding applies only to Vault logins with the role %q", b.RequiredRole)
+	}
 	return table{
 		{"id", b.ID}, {"application", b.Application}, {"issuer", b.Issuer}, {"audience", b.Audience},
-		{"subject", b.Subject},
-	}.addIfSet("claims", claimsText(b))
+		{"subject", b.Subject}, {"login tokens", lifetimeText(b)},
+	}.addIfSet("claims", claimsText(b)).addIfSet("required role", b.RequiredRole)
 }
 
 func (a *app) appBindingsCommand() *cobra.Command {
@@ -201,9 +235,9 @@ func (a *app) appBindingsCommand() *cobra.Command {
 		Long:    `List the workloads that can authenticate as an application.`,
 		Example: "  cryptoserve app bindings shop",
 		RunE: printResultOfArg(a, byID(applicationID, (*client.Client).Bindings), func(list []wire.Binding) table {
-			view := table{{"ID", "ISSUER", "AUDIENCE", "SUBJECT", "CLAIMS"}}
+			view := table{{"ID", "ISSUER", "AUDIENCE", "SUBJECT", "CLAIMS", "REQUIRED ROLE", "LOGIN TOKENS"}}
 			for _, b := range list {
-				view = append(view, []any{b.ID, b.Issuer, b.Audience, b.Subject, claimsText(b)})
+				view = append(view, []any{b.ID, b.Issuer, b.Audience, b.Subject, claimsText(b), b.RequiredRole, lifetimeText(b)})
 			}
 			return view
 		}),

@@ -144,7 +144,8 @@ func newUnguardedTenant(t *testing.T) *tenant {
 func TestRestrictionsPrecedeGrants(t *testing.T) {
 	n := newUnguardedTenant(t)
 	n.expectChanges(n.apply(reorganization),
-		"disable key lookup!", "update application shop/staging!", "update application shop/production!",
+		"disable key lookup!", "update application shop/staging!",
+		"update application shop/staging!", "update application shop/production!",
 		"update application shop/production!", "update settings!", "create context new", "create policy guard",
 		"update policy web-only", "create key signer", "update application shop/production",
 		"update application shop/staging", "enable context archive", "enable application shop/staging",

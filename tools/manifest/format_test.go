@@ -50,7 +50,7 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 		},
 		{SecretStore{}, []any{wire.SecretStore{}, wire.CreateSecretStoreRequest{}}, "secrets versions bytes kind objects"},
 		{wire.NewClientKey{}, []any{wire.ClientKey{}}, ""},
-		{Binding{}, []any{wire.Binding{}, wire.CreateBindingRequest{}}, "application audience"}, // of the parent and issuer
+		{Binding{}, []any{wire.Binding{}, wire.CreateBindingRequest{}}, "application audience required_role"}, // of the parent and issuer; as role_required
 		// An owner consents to each provider explicitly, and apply keeps the stored list.
 		{Settings{}, []any{wire.ChangeSettingsRequest{}}, "reason allowed_providers providers"},
 	} {

@@ -133,6 +133,11 @@ type Binding struct {
 	Issuer  string                `json:"issuer"`
 	Subject string                `json:"subject"`
 	Claims  []wire.ClaimCondition `json:"claims,omitempty"`
+	// RoleRequired is unchanged if it is omitted, so that a manifest never widens a binding by accident.
+	RoleRequired  bool `json:"role_required,omitempty"`
+	TTLSeconds    int  `json:"ttl_seconds,omitempty"`
+	MaxTTLSeconds int  `json:"max_ttl_seconds,omitempty"`
+	Periodic      bool `json:"periodic,omitempty"`
 }
 
 // Settings declares the tenant's settings.

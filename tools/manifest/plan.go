@@ -31,6 +31,7 @@ const (
 	phaseKeys         // existing grants cover a new key, so its policies come first
 	phaseApplications // a new application has no credentials yet
 	phaseCredentials
+	phaseRoleBindings // a binding that needs no role has the first claim to its application's name
 	phaseEnable
 	phaseSettings // rate limits and passkey requirements could block later requests
 )
@@ -95,7 +96,8 @@ type planner struct {
 	rejected func(algorithm string) bool // whether the node's FIPS mode forbids an algorithm for new data
 	readErr  error                       // set if rejected could not ask the node
 	declared map[[2]string]string
-	bindings []boundWorkload // the bindings that will exist after the run
+	bindings []boundWorkload   // the bindings that will exist after the run
+	issuers  map[string]Issuer // the issuers that the changes so far create or update
 	changes  []*Change
 	warnings []string
 
@@ -151,6 +153,7 @@ func newPlanner(ctx context.Context, c *client.Client, f *File) (*planner, error
 
 func (p *planner) planObjects() {
 	p.missingContexts, p.missingIssuers = map[string]string{}, map[string]bool{}
+	p.issuers = map[string]Issuer{}
 	p.checkDeferrable()
 	p.planExternalContexts()
 	for i, c := range p.Contexts {

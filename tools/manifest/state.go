@@ -268,7 +268,10 @@ func (s *state) applicationOf(a wire.Application) Application {
 }
 
 func bindingOf(b wire.Binding) Binding {
-	return Binding{Issuer: b.Issuer, Subject: b.Subject, Claims: b.Claims}.normalized()
+	return Binding{
+		Issuer: b.Issuer, Subject: b.Subject, Claims: b.Claims, RoleRequired: b.RequiredRole != "",
+		TTLSeconds: b.TTLSeconds, MaxTTLSeconds: b.MaxTTLSeconds, Periodic: b.Periodic,
+	}.normalized()
 }
 
 func settingsOf(s wire.Settings) Settings {

@@ -110,6 +110,7 @@ func (p *planner) planIssuer(path string, declared Issuer) {
 	if want.Discovery == (want.JWKS != nil) && !p.missingIssuers[want.Name] {
 		p.reject(path+".jwks", "specify either jwks or 'discovery: true'")
 	}
+	p.checkSharedKeys(path, want)
 	if !exists {
 		p.createIssuer(path, want, keys)
 		return
@@ -129,6 +130,32 @@ func (p *planner) planIssuer(path string, declared Issuer) {
 	p.add(change)
 }
 
+// checkSharedKeys rejects an issuer that could share a key with another of the same issuer and audience, at its turn in
+// the run.
+func (p *planner) checkSharedKeys(path string, want Issuer) {
+	others := maps.Clone(p.issuers)
+	for name, stored := range p.state.issuers {
+		if _, changed := others[name]; !changed {
+			others[name], _ = issuerOf(stored) // the server checks keys that cannot be read
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(others)) {
+		other := others[name]
+		if name != want.Name && other.Issuer == want.Issuer && other.Audience == want.Audience &&
+			want.record().Conflicts(other.record()) {
+			p.reject(path+".audience", "issuer %q has the same issuer and audience, so each needs its own static "+
+				"keys; to move a key, list the issuer that loses it first", name)
+		}
+	}
+	p.issuers[want.Name] = want
+}
+
+// record returns the issuer's keys as the server would store them.
+func (i Issuer) record() *entity.WorkloadIssuer {
+	keys, _, _ := jwks.Parse([]byte(encode(i.JWKS))) // planIssuer reports an invalid set
+	return &entity.WorkloadIssuer{Keys: keys, KeysRevoked: len(keys) == 0 && !i.Discovery}
+}
+
 func (p *planner) createIssuer(path string, want Issuer, keys wire.SetIssuerKeysRequest) {
 	if p.state.noWorkloads {
 		p.reject(path, "the node does not support workload issuers; upgrade it")
@@ -141,15 +168,6 @@ func (p *planner) createIssuer(path string, want Issuer, keys wire.SetIssuerKeys
 	}
 	p.checkWorkloadText(path, "issuer", want.Issuer)
 	p.checkWorkloadText(path, "audience", want.Audience)
-	others := slices.Clone(p.Issuers)
-	for _, i := range p.state.issuers {
-		others = append(others, Issuer{Name: i.Name, Issuer: i.Issuer, Audience: i.Audience})
-	}
-	for _, other := range others {
-		if other.Name != want.Name && other.Issuer == want.Issuer && other.Audience == want.Audience {
-			p.reject(path+".audience", "issuer %q has the same issuer and audience; use another audience", other.Name)
-		}
-	}
 	change := Change{
 		Action: "create", Kind: "issuer", Name: want.Name, Fields: p.createdFields(path, want), phase: phaseIssuers,
 		needs: rbac.CreateIssuer,
@@ -189,17 +207,27 @@ func (b Binding) normalized() Binding {
 	return b
 }
 
+// workloads identifies the tokens that a normalized binding matches. An application has one binding for each value.
+func (b Binding) workloads() string {
+	return encode(Binding{Issuer: b.Issuer, Subject: b.Subject, Claims: b.Claims})
+}
+
+func (b Binding) lifetime() entity.LoginLifetime {
+	return entity.LoginLifetime{TTLSeconds: b.TTLSeconds, MaxTTLSeconds: b.MaxTTLSeconds, Periodic: b.Periodic}
+}
+
 // boundWorkload is a binding that will exist after the run.
 type boundWorkload struct {
 	application *string // points to the application's ID, and identifies the application even before it has one
 	label       string
 	issuer      string
+	needsRole   bool
 	record      entity.WorkloadBinding
 	path        string // empty if the binding already exists
 }
 
 func newBoundWorkload(id *string, label string, b Binding, path string) boundWorkload {
-	bound := boundWorkload{application: id, label: label, issuer: b.Issuer, path: path}
+	bound := boundWorkload{application: id, label: label, issuer: b.Issuer, needsRole: b.RoleRequired, path: path}
 	bound.record.Subject = b.Subject
 	for _, c := range b.Claims {
 		bound.record.Claims = append(bound.record.Claims, entity.ClaimCondition{Pointer: c.Claim, Value: c.Value})
@@ -214,26 +242,29 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 	}
 	undeclared := map[string]wire.Binding{}
 	for _, b := range p.state.bindings[*id] {
-		undeclared[encode(bindingOf(b))] = b
+		undeclared[bindingOf(b).workloads()] = b
 	}
 	delete(p.state.bindings, *id) // checkOverlaps adds the bindings that remain in the state
 	seen := map[string]bool{}
 	for i, declared := range app.Bindings {
 		b, at := declared.normalized(), item(path, i)
-		key := encode(b)
-		_, exists := undeclared[key]
+		key := b.workloads()
+		stored, exists := undeclared[key]
+		if !p.has(at + ".role_required") {
+			b.RoleRequired = stored.RequiredRole != ""
+		}
 		switch {
 		case seen[key]:
 			p.reject(at, "is listed twice; remove the duplicate")
-		case exists:
+		case exists && encode(b) == encode(bindingOf(stored)):
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), b, ""))
+			delete(undeclared, key)
 		default:
 			p.checkBinding(at, declared)
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), b, at))
 			p.createBinding(id, app.label(), b)
 		}
 		seen[key] = true
-		delete(undeclared, key)
 	}
 	for _, key := range slices.Sorted(maps.Keys(undeclared)) {
 		b := undeclared[key]
@@ -256,9 +287,22 @@ func (p *planner) createBinding(id *string, label string, b Binding) {
 				change.setManual(remedy)
 				return nil
 			}
-			_, err := p.client.CreateBinding(ctx, *id, wire.CreateBindingRequest{Issuer: b.Issuer, Subject: b.Subject, Claims: b.Claims})
+			in := wire.CreateBindingRequest{
+				Issuer: b.Issuer, Subject: b.Subject, Claims: b.Claims, TTLSeconds: b.TTLSeconds,
+				MaxTTLSeconds: b.MaxTTLSeconds, Periodic: b.Periodic,
+			}
+			if slices.ContainsFunc(p.bindings, func(w boundWorkload) bool { return w.needsRole }) {
+				in.RoleRequired = &b.RoleRequired // otherwise omitted, because older nodes reject the field
+			}
+			_, err := p.client.CreateBinding(ctx, *id, in)
 			return err
 		},
+	}
+	if b.RoleRequired {
+		change.phase = phaseRoleBindings
+	}
+	if b.lifetime().ExceedsDefault() {
+		change.needs = rbac.CreateIssuer // an administrator's action, so that the run fails before it removes a binding
 	}
 	if p.missingIssuers[b.Issuer] {
 		change.setManual(remedy)
@@ -269,7 +313,7 @@ func (p *planner) createBinding(id *string, label string, b Binding) {
 func (p *planner) checkBinding(path string, b Binding) {
 	_, exists := p.state.issuers[b.Issuer]
 	p.checkReference(path+".issuer", "issuer", b.Issuer, exists)
-	spec := entity.BindingSpec{Issuer: b.Issuer, Subject: b.Subject}
+	spec := entity.BindingSpec{Issuer: b.Issuer, Subject: b.Subject, Lifetime: b.lifetime()}
 	for _, c := range b.Claims {
 		spec.Claims = append(spec.Claims, entity.ClaimSpec(c))
 	}
@@ -277,7 +321,8 @@ func (p *planner) checkBinding(path string, b Binding) {
 	p.check(path, err)
 }
 
-// checkOverlaps rejects each new binding that could match the same token as a binding of another application.
+// checkOverlaps rejects each new binding that could match the same token as a binding of another application, unless
+// one of them requires a role. The order of a manifest must not decide which one applies without a role.
 func (p *planner) checkOverlaps() {
 	for _, id := range slices.Sorted(maps.Keys(p.state.bindings)) {
 		for _, b := range p.state.bindings[id] {
@@ -285,13 +330,15 @@ func (p *planner) checkOverlaps() {
 		}
 	}
 	for _, b := range p.bindings {
-		if b.path == "" || strings.TrimSuffix(b.record.Subject, "*") == "" { // existing, or already rejected
+		if b.needsRole || b.path == "" || strings.TrimSuffix(b.record.Subject, "*") == "" { // the last was already rejected
 			continue
 		}
 		for i := range p.bindings {
 			other := &p.bindings[i]
-			if other.application != b.application && other.issuer == b.issuer && other.record.Overlaps(&b.record) {
-				p.reject(b.path, "overlaps a binding of application %q; narrow the subject or add a claim", other.label)
+			if other.application != b.application && other.issuer == b.issuer && !other.needsRole &&
+				other.record.Overlaps(&b.record) {
+				p.reject(b.path, "overlaps a binding of application %q; set 'role_required: true', narrow the subject "+
+					"or add a claim", other.label)
 				break
 			}
 		}

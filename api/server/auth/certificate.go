@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
 )
@@ -20,13 +21,15 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, er
 	app := v.directory.ApplicationByCertificate(sha256.Sum256(certificate.RawSubjectPublicKeyInfo))
 	switch {
 	case now.Before(certificate.NotBefore):
-		return nil, unauthenticatedAs(app, errNotYetValid)
+		return nil, invalidCertificate(app, errNotYetValid, "is not valid yet; check the clocks")
 	case now.After(certificate.NotAfter):
-		return nil, unauthenticatedAs(app, errExpired)
+		return nil, invalidCertificate(app, errExpired, "has expired; renew it")
 	case !certfile.AllowsUsage(certificate, x509.ExtKeyUsageClientAuth):
-		return nil, unauthenticatedAs(app, errCertificateUsage)
-	case app == nil || app.Status != entity.Enabled:
-		return nil, unauthenticatedAs(app, errUnknownApplication)
+		return nil, invalidCertificate(app, errCertificateUsage, "has the wrong extended key usage; add clientAuth")
+	case app == nil:
+		return nil, unauthenticated(errUnknownApplication)
+	case app.Status != entity.Enabled:
+		return nil, unauthenticatedAs(app, errDisabled)
 	}
 	// The engine caches authorization decisions per subject, so return the same subject for every request that presents
 	// this certificate.
@@ -40,4 +43,9 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, er
 	}
 	v.certified.Set(hash, s)
 	return s, nil
+}
+
+// invalidCertificate explains a problem that the certificate itself shows, whether or not its key is registered.
+func invalidCertificate(app *entity.Application, cause fault.Cause, problem string) error {
+	return unauthenticatedAs(app, explained(cause, "invalid-certificate", "the client certificate "+problem))
 }

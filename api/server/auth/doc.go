@@ -16,7 +16,7 @@
 // Verifier follows RFC 8725. Each kind of the appliance's own tokens has one fixed algorithm. The verification key
 // comes from the record that the subject claim names, never from the token. Issuer, audience, type, tenant, key ID and
 // times are all required. Critical extensions (crit) and duplicate members are rejected. Every failure returns the same
-// message to the caller.
+// message to the caller until the signature has verified, and its reason after that.
 //
 // A subject establishes identity only. Package engine authorizes each operation against the current records, so a
 // verified token can be cached until it expires.

@@ -203,9 +203,7 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 // accessRevocation returns the revocation record for an access token, or an error if the token is invalid. It accepts
 // the tokens of a disabled application, because enabling the application would make them valid again.
 func (i *Issuer) accessRevocation(token string) (*entity.RevokedToken, error) {
-	c, err := i.access.parse(token, func(keyID string, c *claims) (any, error) {
-		return accessKey(i.authority.Application(c.Subject), keyID, c)
-	})
+	c, _, err := i.access.parse(token, i.authority.Application, accessKey)
 	if err != nil {
 		return nil, unauthenticated(err)
 	}
@@ -278,7 +276,6 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 		ExpiresAt: t.RefreshExpires,
 	})
 	if errors.Is(err, fault.Unauthenticated) {
-		// Return the same message as for any other invalid token.
 		return Tokens{}, unauthenticated(err)
 	}
 	if err != nil {
@@ -311,19 +308,15 @@ func (i *Issuer) parseRefresh(
 	ctx context.Context, token string, disabled bool,
 ) (*claims, *entity.Application, sensitive.Bytes, error) {
 	var (
-		app       *entity.Application
 		key       sensitive.Bytes
 		deriveErr error
 	)
-	c, err := i.refresh.parse(token, func(keyID string, c *claims) (any, error) {
-		app = i.authority.Application(c.Subject)
+	c, app, err := i.refresh.parse(token, i.authority.Application, func(keyID string, app *entity.Application) (any, error) {
 		switch {
 		case keyID != "":
 			return nil, errKeyID
-		case app == nil, app.Status != entity.Enabled && !disabled:
+		case app.Status != entity.Enabled && !disabled:
 			return nil, errUnknownApplication
-		case c.Tenant == "", c.Tenant != app.Tenant, c.Family == "":
-			return nil, errClaims
 		}
 		key, deriveErr = i.authority.RefreshKey(ctx)
 		return key.Reveal(), deriveErr
@@ -350,7 +343,7 @@ func (i *Issuer) signRefresh(key sensitive.Bytes, app *entity.Application, famil
 func (p profile) newClaims(app *entity.Application) *claims {
 	now := p.now()
 	return &claims{
-		Issuer: issuer, Subject: app.ID, Audience: audience{p.audience}, Type: p.kind, Tenant: app.Tenant,
+		Issuer: issuer, Subject: app.ID, Audience: audience{p.audiences[0]}, Type: p.kind, Tenant: app.Tenant,
 		ID:        base64.RawURLEncoding.EncodeToString(random16()),
 		IssuedAt:  unixSeconds(now.Unix()),
 		ExpiresAt: unixSeconds(now.Add(p.lifetime).Unix()),

@@ -1,8 +1,10 @@
 package auth
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/authn"
+	"cryptoserve/engine/usecase"
 )
 
 const (
@@ -62,13 +65,21 @@ type claims struct {
 
 	// Family identifies the refresh token family. It is empty for an access token issued without a refresh token.
 	Family string `json:"fam,omitzero"`
+
+	keyID     string // from the header
+	malformed bool   // a claim has the wrong type or range, so only Subject is reliable
 }
 
 // UnmarshalJSON rejects duplicate members and matches names case-sensitively. The JWT library uses encoding/json, which
-// keeps the last duplicate and ignores case.
+// keeps the last duplicate and ignores case. Other mistakes are reported after the signature has verified.
 func (c *claims) UnmarshalJSON(b []byte) error {
 	type plain claims
-	return json.Unmarshal(b, (*plain)(c))
+	if c.malformed = json.Unmarshal(b, (*plain)(c)) != nil; !c.malformed {
+		return nil
+	}
+	return json.Unmarshal(b, &struct {
+		Subject *string `json:"sub"`
+	}{&c.Subject})
 }
 
 // These methods implement jwt.Claims. A zero time is treated as missing.
@@ -149,8 +160,7 @@ func isJWT(typ string) bool {
 	}
 }
 
-// Causes of authentication failure, for the audit log and tests. The client is not told the cause; it always receives
-// the message in Detail.
+// Causes of authentication failure, for the audit log and tests. The client is not told the cause.
 const (
 	errMissing            fault.Cause = "no-token"        // no bearer token
 	errMalformed          fault.Cause = "malformed-token" // not a well-formed token
@@ -166,15 +176,27 @@ const (
 	errCertificateUsage   fault.Cause = "certificate-usage"
 )
 
-// Detail is the only message that a caller receives for a rejected credential, other than a workload's token.
+// Detail is the only message that a caller receives for a rejected credential, unless that is a workload's token or its
+// signature has verified.
 const Detail = "the credential is missing, invalid, expired or revoked"
+
+var (
+	errDisabled = usecase.ErrApplicationDisabled.Because(errUnknownApplication)
+	errPastExp  = explained(errExpired, errTokenExpired, "the token has expired; obtain or sign a new one, and "+
+		"compare the clock with the Date header")
+)
+
+// explained returns an error whose reason and message the caller receives. Use it only once a signature has verified.
+func explained(cause, reason fault.Cause, message string) error {
+	return &usecase.CredentialError{Reason: reason, Message: message, Cause: cause}
+}
 
 // IsUnknownCredential reports whether err means that this node has no record of a credential. The credential may still
 // be valid if another node has just created it and this node has not yet applied that write.
 func IsUnknownCredential(err error) bool {
 	switch fault.CauseOf(err) {
 	case errUnknownApplication, errKeyID, errNoSession, errUnknownIssuer, errWrongAudience, errUnknownKey,
-		errNoBinding, authn.CauseTokenUnknown, authn.CauseTokenExpired, authn.CauseTokenRevoked:
+		errNoBinding, errRoleRequired, authn.CauseTokenUnknown, authn.CauseTokenExpired, authn.CauseTokenRevoked:
 		return true
 	default:
 		return false
@@ -195,14 +217,14 @@ func unauthenticatedAs(app *entity.Application, reason error) error {
 }
 
 // expired returns the error for a credential of s that has expired.
-func expired(s *rbac.Subject) error {
-	return fault.ForAccount(unauthenticated(errExpired), fault.Account{Tenant: s.Tenant, Kind: s.Kind.String(), Name: s.ID})
+func expired(s *rbac.Subject, reason error) error {
+	return fault.ForAccount(unauthenticated(reason), fault.Account{Tenant: s.Tenant, Kind: s.Kind.String(), Name: s.ID})
 }
 
 // profile defines the required header and claims of one kind of token. It is immutable.
 type profile struct {
 	algorithms []string // accepted "alg" values, all naming the same algorithm
-	audience   string   // of new tokens
+	audiences  []string // the first is that of new tokens
 	kind       string
 	lifetime   time.Duration
 	parser     *jwt.Parser
@@ -221,72 +243,93 @@ func newProfile(
 	if method == jwt.SigningMethodEdDSA {
 		algorithms = append(algorithms, jwks.Ed25519)
 	}
-	options := []jwt.ParserOption{
-		jwt.WithValidMethods([]string{method.Alg()}),
-		jwt.WithIssuer(issuer),
-		jwt.WithAudience(audiences...),
-		jwt.WithExpirationRequired(),
-		jwt.WithLeeway(leeway),
-		jwt.WithStrictDecoding(),
-		jwt.WithTimeFunc(now),
-	}
-	// Skip the issue time check for refresh tokens. A refresh token issued while the clock was ahead must remain usable
-	// and revocable after the clock is corrected. This is safe because only the appliance can sign refresh tokens, and
-	// the stored record of the token's family decides whether it is valid.
-	if kind != refreshType {
-		options = append(options, jwt.WithIssuedAt())
-	}
 	return profile{
-		algorithms: algorithms, audience: audiences[0], kind: kind, lifetime: lifetime, now: now,
-		parser: jwt.NewParser(options...),
+		algorithms: algorithms, audiences: audiences, kind: kind, lifetime: lifetime, now: now,
+		parser: jwt.NewParser(jwt.WithValidMethods([]string{method.Alg()}), jwt.WithStrictDecoding(),
+			jwt.WithoutClaimsValidation()),
 	}
 }
 
-// keyFunc returns the key for verifying a token's signature, given the token's key ID and its still unverified claims.
-// profile.parse returns the function's errors unchanged.
-type keyFunc func(keyID string, c *claims) (any, error)
+// keyFunc returns the key for verifying a token's signature, given the token's key ID and the application that its
+// still unverified subject names. profile.parse returns the function's errors unchanged.
+type keyFunc func(keyID string, app *entity.Application) (any, error)
 
-// parse verifies a token's format, signature and claims. On failure it returns either a fault.Cause, such as
-// errExpired, or the error from the keyFunc.
-func (p profile) parse(token string, key keyFunc) (*claims, error) {
+// parse verifies a token's format, signature and claims. Even on failure, it returns the application that the token
+// names, if that exists. It returns the claims and explains an error only if the signature is valid.
+func (p profile) parse(
+	token string, find func(id string) *entity.Application, key keyFunc,
+) (c *claims, app *entity.Application, err error) {
 	if len(token) > MaxTokenBytes || !wellFormed(token) {
-		return nil, errMalformed
+		return nil, nil, errMalformed
 	}
 	head, err := parseHeader(token)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if !slices.Contains(p.algorithms, head.Algorithm) || !isJWT(head.Type) {
-		return nil, errAlgorithm
+		return nil, nil, errAlgorithm
 	}
-	c := new(claims)
+	c = new(claims)
 	var keyErr error
-	_, err = p.parser.ParseWithClaims(token, c, func(*jwt.Token) (any, error) {
-		var k any
-		k, keyErr = key(head.KeyID, c)
+	_, err = p.parser.ParseWithClaims(token, c, func(*jwt.Token) (k any, _ error) {
+		keyErr = errUnknownApplication
+		if app = find(c.Subject); app != nil {
+			k, keyErr = key(head.KeyID, app)
+		}
 		return k, keyErr
 	})
-	if keyErr != nil {
-		return nil, keyErr
+	switch {
+	case keyErr != nil:
+		return nil, app, keyErr
+	case errors.Is(err, jwt.ErrTokenSignatureInvalid):
+		return nil, app, errSignature
+	case err != nil:
+		return nil, app, errMalformed
 	}
-	if err != nil {
-		return nil, causeOf(err)
-	}
-	return c, p.check(c)
+	c.keyID = head.KeyID
+	return c, app, cmp.Or(p.checkClaims(c, app), p.checkTimes(c))
 }
 
-// check performs the checks that the JWT library omits: token type, maximum lifetime, and expiry without leeway.
-func (p profile) check(c *claims) error {
+func (p profile) checkClaims(c *claims, app *entity.Application) error {
 	switch {
-	case c.Type != p.kind, c.ID == "", c.IssuedAt <= 0, c.ExpiresAt <= c.IssuedAt:
-		return errClaims
-	case c.ExpiresAt-c.IssuedAt > unixSeconds(p.lifetime/time.Second):
-		return errClaims
-	case !p.now().Before(c.ExpiresAt.time()):
-		return errExpired
-	default:
-		return nil
+	case c.malformed:
+		return explained(errMalformed, errInvalidToken, "a claim of the token has the wrong type; iat, nbf and exp "+
+			"must be numbers in Unix seconds, contexts a list of strings, and the others strings")
+	case c.Issuer != issuer:
+		return explained(errClaims, errInvalidToken, "the token has the wrong issuer; set iss to "+issuer)
+	case !slices.ContainsFunc(p.audiences, func(a string) bool { return slices.Contains(c.Audience, a) }):
+		return explained(errClaims, errWrongAudience, "the token has the wrong audience; aud must be "+p.audiences[0])
+	case c.Tenant == "", c.Tenant != app.Tenant:
+		return explained(errClaims, "wrong-tenant", "the token has the wrong tid; set it to the ID, not the name, "+
+			"of the application's tenant")
+	case c.Type != p.kind, p.kind == refreshType && c.Family == "":
+		return explained(errClaims, errInvalidToken, "the token has the wrong type claim; it must be "+p.kind)
+	case c.ID == "":
+		return explained(errClaims, errInvalidToken, "the token has no jti claim; set it to a unique string")
+	case c.IssuedAt == 0, c.ExpiresAt == 0:
+		return explained(errClaims, errInvalidToken, "the token lacks iat or exp; set both in Unix seconds")
 	}
+	return nil
+}
+
+func (p profile) checkTimes(c *claims) error {
+	now, start := p.now(), max(c.NotBefore, c.IssuedAt)
+	// A refresh token issued while the clock was ahead must remain usable and revocable after the clock is corrected.
+	// This is safe because only the appliance signs them, and the record of the token's family decides whether it is valid.
+	if p.kind == refreshType {
+		start = c.NotBefore
+	}
+	switch {
+	case !now.Before(c.ExpiresAt.time()):
+		return errPastExp
+	case start.time().After(now.Add(leeway)):
+		return explained(errNotYetValid, errTokenNotYetValid, fmt.Sprintf("the token's iat or nbf is over %v ahead "+
+			"of the node's clock; backdate it, or correct the clock from the Date header", leeway))
+	case c.ExpiresAt <= c.IssuedAt, c.ExpiresAt-c.IssuedAt > unixSeconds(p.lifetime/time.Second):
+		return explained(errClaims, "invalid-lifetime", fmt.Sprintf("the token's exp must be 1 to %.0f seconds "+
+			"after its iat; if you backdate iat, compute exp from it", p.lifetime.Seconds()))
+	}
+	return nil
 }
 
 // wellFormed reports whether a token consists of exactly three base64url parts (RFC 7515). The check is needed because
@@ -316,20 +359,4 @@ func parseHeader(token string) (header, error) {
 		return header{}, errBadHeader
 	}
 	return head, nil
-}
-
-// causeOf maps an error from the JWT library to a cause whose message contains no data from the token.
-func causeOf(err error) error {
-	switch {
-	case errors.Is(err, jwt.ErrTokenSignatureInvalid):
-		return errSignature
-	case errors.Is(err, jwt.ErrTokenExpired):
-		return errExpired
-	case errors.Is(err, jwt.ErrTokenNotValidYet), errors.Is(err, jwt.ErrTokenUsedBeforeIssued):
-		return errNotYetValid
-	case errors.Is(err, jwt.ErrTokenInvalidClaims):
-		return errClaims
-	default:
-		return errMalformed
-	}
 }

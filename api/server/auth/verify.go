@@ -117,7 +117,7 @@ func (v *Verifier) session(token string) (*rbac.Subject, error) {
 		return nil, unauthenticated(errNoSession)
 	}
 	if !v.now().Before(s.Expires) {
-		return nil, expired(s)
+		return nil, expired(s, errExpired)
 	}
 	return s, nil
 }
@@ -158,25 +158,24 @@ func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 		}
 		v.verified.Invalidate(hash)
 		v.recent.remove(token)
-		return nil, expired(s)
+		return nil, expired(s, errPastExp)
 	}
 	if t := parseWorkloadToken(token); t != nil && v.workloads != nil {
-		w, err := v.workloads.verify(t)
-		if err != nil {
-			return nil, err
+		w, err := v.workloads.verify(t, "")
+		if err == nil {
+			v.verified.Set(hash, w.Subject)
+			return w.Subject, nil
 		}
-		v.verified.Set(hash, w.Subject)
-		return w.Subject, nil
+		// An application that signs its own tokens may have mistaken the issuer.
+		if c, app, own := v.access.parse(token, v.directory.Application, accessKey); c != nil {
+			return nil, unauthenticatedAs(app, own)
+		}
+		return nil, err
 	}
-	var app *entity.Application
-	var credential string
-	c, err := v.access.parse(token, func(keyID string, c *claims) (any, error) {
-		app, credential = v.directory.Application(c.Subject), keyID
-		if app != nil && app.Status != entity.Enabled {
-			return nil, errUnknownApplication
-		}
-		return accessKey(app, keyID, c)
-	})
+	c, app, err := v.access.parse(token, v.directory.Application, accessKey)
+	if c != nil && app.Status != entity.Enabled {
+		err = errDisabled
+	}
 	if err != nil {
 		return nil, unauthenticatedAs(app, err)
 	}
@@ -184,8 +183,8 @@ func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 		Kind:            rbac.KindApplication,
 		ID:              c.Subject,
 		Tenant:          c.Tenant,
-		Credential:      credential,
-		ByClientKey:     credential != app.KeyID,
+		Credential:      c.keyID,
+		ByClientKey:     c.keyID != app.KeyID,
 		Creator:         app.CreatedBy,
 		IssuedAt:        int64(c.IssuedAt),
 		AllowedContexts: c.Contexts,
@@ -206,14 +205,9 @@ func newAccessProfile(now func() time.Time, drill bool) profile {
 	return newProfile(jwt.SigningMethodEdDSA, accessType, AccessLifetime, now, audiences...)
 }
 
-// accessKey returns the public key that verifies app's access tokens, after checking that the token's tenant and key ID
-// match app. app is nil if the application is unknown.
-func accessKey(app *entity.Application, keyID string, c *claims) (any, error) {
+// accessKey returns the application's public key with the given ID.
+func accessKey(keyID string, app *entity.Application) (any, error) {
 	switch {
-	case app == nil:
-		return nil, errUnknownApplication
-	case c.Tenant == "", c.Tenant != app.Tenant:
-		return nil, errClaims
 	case app.ClientKey(keyID) != nil:
 		return ed25519.PublicKey(app.ClientKey(keyID).PublicKey), nil
 	case keyID == "", keyID != app.KeyID:

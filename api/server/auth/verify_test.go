@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -106,6 +109,9 @@ func TestHeaderAttacks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, err := f.verifier.Verify(c.token)
 			wantUnauthenticated(t, err, c.want)
+			if _, explained := errors.AsType[*usecase.CredentialError](err); explained {
+				t.Errorf("got %v, want no reason", err)
+			}
 		})
 	}
 }
@@ -160,7 +166,7 @@ func TestClaimAttacks(t *testing.T) {
 		"no type":                     {edit{"type": nil}, errClaims},
 		"other tenant":                {edit{"tid": "tenant-2"}, errClaims},
 		"no tenant":                   {edit{"tid": nil}, errClaims},
-		"other application":           {edit{"sub": blog}, errClaims},
+		"other application":           {edit{"sub": blog}, errKeyID},
 		"other application, its id":   {edit{"sub": blog, "tid": "tenant-2"}, errKeyID},
 		"unknown application":         {edit{"sub": "app_none_0000000000000009"}, errUnknownApplication},
 		"no subject":                  {edit{"sub": nil}, errUnknownApplication},
@@ -185,6 +191,35 @@ func TestClaimAttacks(t *testing.T) {
 			wantUnauthenticated(t, err, c.want)
 		})
 	}
+}
+
+func TestReasonNeedsValidSignature(t *testing.T) {
+	type edit = map[string]any
+	now := start.Unix()
+	f := newFixture(t)
+	check := func(changes edit, reason fault.Cause, text string) {
+		t.Helper()
+		_, err := f.verifier.Verify(forge(t, goodHeader, goodClaims(t, changes), jwt.SigningMethodEdDSA, f.keys[shop]))
+		if e, ok := errors.AsType[*usecase.CredentialError](err); !ok || e.Reason != reason || !strings.Contains(e.Message, text) {
+			t.Errorf("%v: got %v, want reason %s and %q", changes, err, reason, text)
+		}
+		_, err = f.verifier.Verify(forge(t, goodHeader, goodClaims(t, changes), jwt.SigningMethodEdDSA, f.keys[blog]))
+		if e, ok := errors.AsType[*usecase.CredentialError](err); ok || err == nil {
+			t.Errorf("%v with another key: got %v, want a rejection without a reason", changes, e)
+		}
+	}
+	check(edit{"iat": now - 120}, "invalid-lifetime", "3600 seconds")
+	check(edit{"iat": now - 120, "exp": now - 60}, "token-expired", "expired")
+	check(edit{"iat": now + 60}, "token-not-yet-valid", "5s ahead")
+	check(edit{"exp": now * 1000}, "invalid-token", "Unix seconds")
+	check(edit{"exp": nil}, "invalid-token", "iat or exp")
+	check(edit{"tid": "default"}, "wrong-tenant", "tid")
+	check(edit{"aud": "api"}, "wrong-audience", accessAudience)
+	check(edit{"iss": nil}, "invalid-token", "set iss")
+	check(edit{"type": nil}, "invalid-token", "type claim")
+	check(edit{"jti": nil}, "invalid-token", "jti")
+	f.change(shop, func(a *entity.Application) { a.Status = entity.Disabled })
+	check(nil, "application-disabled", "app enable")
 }
 
 func TestClaimTextAttacks(t *testing.T) {
@@ -459,9 +494,7 @@ func BenchmarkVerifyFull(b *testing.B) {
 	token := f.accessToken(b, shop)
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := f.verifier.access.parse(token, func(keyID string, c *claims) (any, error) {
-			return accessKey(f.verifier.directory.Application(c.Subject), keyID, c)
-		}); err != nil {
+		if _, _, err := f.verifier.access.parse(token, f.Application, accessKey); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -57,9 +57,16 @@ const (
 	errBadSignature      fault.Cause = "bad-signature"
 	errInvalidToken      fault.Cause = "invalid-token"
 	errNoBinding         fault.Cause = "no-binding"
+	errRoleRequired      fault.Cause = "role-required"
 	errAmbiguousBinding  fault.Cause = "ambiguous-binding"
 	errIssuerUnreachable fault.Cause = "issuer-unreachable"
 )
+
+// untrustedKeyAdvice names the separate issuer first, because Kubernetes clusters have the same default issuer.
+const untrustedKeyAdvice = "if the token is from another cluster, an administrator must trust that one under its " +
+	"own name with 'cryptoserve issuer add NAME --issuer URL --audience TEXT --jwks FILE', because a key that is " +
+	"added to an existing issuer gets all of its applications; only if the same cluster has rotated its keys, have " +
+	"an administrator run 'cryptoserve issuer set-keys NAME --jwks FILE'"
 
 var workloadMessages = map[fault.Cause]string{
 	errUnknownIssuer: "the token's issuer is not trusted for the token's audience; check the iss and aud claims, or " +
@@ -68,23 +75,23 @@ var workloadMessages = map[fault.Cause]string{
 		"'cryptoserve issuer list' shows",
 	errTokenExpired:     "the token has expired; obtain a new token from its issuer",
 	errTokenNotYetValid: "the token is not valid yet; check the clocks of the issuer and the node",
-	errUnknownKey: "the token's signing key is not among the issuer's trusted keys; if the issuer has rotated its " +
-		"keys, have an administrator update a static JWKS with " +
-		"'cryptoserve issuer set-keys NAME --jwks FILE', or retry in 10 seconds with discovery",
-	errBadSignature: "the token's signature is invalid; obtain a new token, and check that the issuer's trusted " +
-		"keys are the right ones",
+	errUnknownKey: "the token's signing key is not among the issuer's trusted keys; " + untrustedKeyAdvice +
+		", or retry in 10 seconds with discovery",
+	errBadSignature: "no trusted key verifies the token's signature; " + untrustedKeyAdvice,
 	errInvalidToken: "the token must be a JWT with sub and exp claims and at most 8 audiences, signed with an " +
 		"allowed RSA, ECDSA or Ed25519 algorithm; it needs a kid if its audiences have over 64 keys",
 	errNoBinding: "the token's subject and claims are not bound to an application; bind them with " +
 		"'cryptoserve app bind APPLICATION --issuer NAME --subject TEXT'",
-	errAmbiguousBinding: "the token matches more than one application; request it for a single audience, or " +
-		"remove a binding",
+	errRoleRequired: "the token's bindings apply only to logins that name their role; log in at /v1/auth/jwt/login " +
+		"with the role that 'cryptoserve app bindings APPLICATION' shows",
+	errAmbiguousBinding: "the token matches more than one application; request it for a single audience, log in " +
+		"with a role, or remove a binding",
 	errIssuerUnreachable: "the node could not fetch the keys of the token's issuer; retry, or ask an operator to " +
 		"check workload_identity.discovery and the node's log",
 }
 
-func workloadError(reason fault.Cause) *usecase.WorkloadError {
-	e := &usecase.WorkloadError{Kind: fault.Unauthenticated, Reason: reason, Message: workloadMessages[reason]}
+func workloadError(reason fault.Cause) *usecase.CredentialError {
+	e := &usecase.CredentialError{Reason: reason, Message: workloadMessages[reason]}
 	if reason == errIssuerUnreachable {
 		e.Kind = fault.Unavailable
 	}
@@ -133,14 +140,14 @@ func (v *Verifier) Discoverable(issuer string) bool {
 }
 
 // VerifyWorkload verifies a JWT of a trusted issuer, without the token cache, and returns the application and binding
-// that it matches. It may wait up to 5 seconds for the issuer's keys. A rejection that the caller may learn the reason
-// for is a *usecase.WorkloadError.
-func (v *Verifier) VerifyWorkload(token string) (*Workload, error) {
+// that it matches. If the role names none of its bindings, the result is that of a token without a role. It may wait up
+// to 5 seconds for the issuer's keys. A rejection is a *usecase.CredentialError.
+func (v *Verifier) VerifyWorkload(token, role string) (*Workload, error) {
 	t := parseWorkloadToken(token)
 	if t == nil || v.workloads == nil {
 		return nil, workloadError(errInvalidToken)
 	}
-	return v.workloads.verify(t)
+	return v.workloads.verify(t, role)
 }
 
 // needsRecheck reports whether a cached subject belongs to a workload token that must be verified again.
@@ -150,7 +157,7 @@ func (v *Verifier) needsRecheck(s *rbac.Subject, now time.Time) bool {
 		now.Sub(w.VerifiedAt).Abs() >= workloadRecheck || !w.VerifiedAt.After(v.workloads.discovered.Load().since))
 }
 
-func (w *workloadVerifier) verify(t *workloadToken) (*Workload, error) {
+func (w *workloadVerifier) verify(t *workloadToken, role string) (*Workload, error) {
 	c := &t.claims
 	typed := isJWT(t.header.Type) || t.header.Type == "JOSE" // JWT-SVIDs may use the latter
 	if !typed || !slices.Contains(jwks.Algorithms, t.header.Algorithm) || c.Subject == "" || c.ExpiresAt == 0 ||
@@ -159,35 +166,57 @@ func (w *workloadVerifier) verify(t *workloadToken) (*Workload, error) {
 	}
 	epoch := w.directory.WorkloadEpoch() // read before the records, so that a concurrent change forces a recheck
 	view := w.directory.WorkloadRecords()
-	var found *Workload
+	var found []*Workload
 	var denial error
 	for _, audience := range slices.Compact(slices.Sorted(slices.Values(c.Audience))) {
-		issuer := view.IssuerFor(c.Issuer, audience)
-		if issuer == nil {
+		issuers := view.IssuersFor(c.Issuer, audience)
+		if len(issuers) == 0 {
 			continue
 		}
-		match, err := w.match(view, issuer, t, epoch)
-		switch reason := fault.CauseOf(err); {
-		case reason == errIssuerUnreachable, reason == errAmbiguousBinding, t.exhausted:
-			// A second match cannot be ruled out.
-			return nil, err
-		case err != nil:
-			denial = cmp.Or(denial, err)
-		case found != nil && found.Application.ID != match.Application.ID:
-			return nil, workloadError(errAmbiguousBinding)
-		default:
-			found = match
+		matches, err := w.match(view, issuers, t, epoch)
+		if fault.CauseOf(err) == errIssuerUnreachable || t.exhausted { // a second match cannot be ruled out
+			return nil, cmp.Or[error](err, workloadError(errInvalidToken))
 		}
+		found, denial = append(found, matches...), cmp.Or(denial, err)
 	}
 	switch {
-	case found != nil && found.Application.Status == entity.Enabled:
-		return found, nil
-	case found != nil:
-		return nil, unauthenticatedAs(found.Application, errUnknownApplication)
+	case len(found) > 0:
+		return selectBinding(found, role)
 	case denial != nil:
 		return nil, denial
 	}
 	return nil, workloadError(w.untrustedReason(view, t))
+}
+
+// selectBinding returns the match that the role names, or else the one that needs no role. Among the bindings of one
+// application the oldest applies, so that a new one changes no existing client's token lifetime.
+func selectBinding(matches []*Workload, role string) (*Workload, error) {
+	selected := slices.DeleteFunc(slices.Clone(matches), func(m *Workload) bool {
+		return !m.Binding.HasRole(m.Application, role)
+	})
+	if len(selected) == 0 {
+		selected = slices.DeleteFunc(slices.Clone(matches), func(m *Workload) bool { return m.Binding.Role != "" })
+	}
+	if len(selected) == 0 {
+		return nil, denyWorkload(errRoleRequired, matches[0].Issuer, matches[0].Subject.Workload.Subject)
+	}
+	oldest := slices.MinFunc(selected, func(a, b *Workload) int {
+		return cmp.Compare(a.Binding.CreatedAt, b.Binding.CreatedAt)
+	})
+	switch {
+	case slices.ContainsFunc(selected, func(m *Workload) bool { return m.Application.ID != oldest.Application.ID }):
+		return nil, denyWorkload(errAmbiguousBinding, oldest.Issuer, oldest.Subject.Workload.Subject)
+	case oldest.Application.Status != entity.Enabled:
+		return nil, unauthenticatedAs(oldest.Application, errDisabled)
+	}
+	return oldest, nil
+}
+
+// denyWorkload returns the error for a token whose signature is valid.
+func denyWorkload(reason fault.Cause, issuer *entity.WorkloadIssuer, subject string) error {
+	e := workloadError(reason)
+	e.Tenant, e.Subject = issuer.Tenant, subject
+	return e
 }
 
 // untrustedReason explains a token whose issuer and audience no tenant trusts. It blames the audience only if the
@@ -205,52 +234,57 @@ func (w *workloadVerifier) untrustedReason(view usecase.View, t *workloadToken) 
 	return errUnknownIssuer
 }
 
-// match verifies a token against one trusted issuer and finds its binding.
+// match verifies a token against the trusted issuers of one audience, and returns all bindings that it satisfies.
 func (w *workloadVerifier) match(
-	view usecase.View, issuer *entity.WorkloadIssuer, t *workloadToken, epoch uint64,
-) (*Workload, error) {
-	key, reason := w.checkSignature(issuer, t)
+	view usecase.View, issuers []*entity.WorkloadIssuer, t *workloadToken, epoch uint64,
+) (matches []*Workload, err error) {
+	issuer, key, reason := w.selectIssuer(issuers, t)
 	if reason != "" {
 		return nil, workloadError(reason)
 	}
 	subject, bindings := t.claims.Subject, view.Tenant(issuer.Tenant).BindingCandidates(issuer.ID, t.claims.Subject)
-	if !slices.ContainsFunc(bindings, t.matches) { // the subject of a binding is a name, whatever it looks like
+	bindings = slices.DeleteFunc(bindings, func(b *entity.WorkloadBinding) bool { return !t.matches(b) })
+	if len(bindings) == 0 { // the subject of a binding is a name, whatever it looks like
 		subject = redact.Text(subject)
-	}
-	deny := func(reason fault.Cause) error {
-		e := workloadError(reason)
-		e.Tenant, e.Subject = issuer.Tenant, subject
-		return e
 	}
 	now := w.now()
 	if reason := checkTimes(&t.claims, now); reason != "" {
-		return nil, deny(reason)
-	}
-	var binding *entity.WorkloadBinding
-	for _, b := range bindings {
-		switch {
-		case !t.matches(b):
-		case binding == nil:
-			binding = b
-		case binding.Application != b.Application:
-			return nil, deny(errAmbiguousBinding)
-		}
-	}
-	if binding == nil {
-		return nil, deny(errNoBinding)
-	}
-	app := view.Application(binding.Application)
-	if app == nil {
-		return nil, deny(errNoBinding)
+		return nil, denyWorkload(reason, issuer, subject)
 	}
 	if issuer.UsesDiscovery() {
 		key = nil
 	}
-	return &Workload{Application: app, Binding: binding, Issuer: issuer, Subject: &rbac.Subject{
-		Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: binding.ID, Creator: app.CreatedBy,
-		IssuedAt: int64(t.claims.IssuedAt), Expires: t.claims.ExpiresAt.time(), Token: sha256.Sum256([]byte(t.text)),
-		Workload: &rbac.Workload{Subject: subject, StaticKey: key, Epoch: epoch, VerifiedAt: now},
-	}}, nil
+	for _, b := range bindings {
+		app := view.Application(b.Application)
+		if app == nil {
+			continue
+		}
+		matches = append(matches, &Workload{Application: app, Binding: b, Issuer: issuer, Subject: &rbac.Subject{
+			Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: b.ID, Creator: app.CreatedBy,
+			IssuedAt: int64(t.claims.IssuedAt), Expires: t.claims.ExpiresAt.time(), Token: sha256.Sum256([]byte(t.text)),
+			Workload: &rbac.Workload{Subject: subject, StaticKey: key, Epoch: epoch, VerifiedAt: now},
+		}})
+	}
+	if len(matches) == 0 {
+		return nil, denyWorkload(errNoBinding, issuer, subject)
+	}
+	return matches, nil
+}
+
+// selectIssuer returns the issuer whose key signed the token, or the reason why there is none. The issuers share no key.
+func (w *workloadVerifier) selectIssuer(
+	issuers []*entity.WorkloadIssuer, t *workloadToken,
+) (*entity.WorkloadIssuer, *entity.IssuerKey, fault.Cause) {
+	failure := errUnknownKey
+	for _, issuer := range issuers {
+		switch key, reason := w.checkSignature(issuer, t); {
+		case reason == "":
+			return issuer, key, ""
+		case reason != errUnknownKey:
+			failure = reason
+		}
+	}
+	return nil, nil, failure
 }
 
 // checkSignature returns the issuer's key that signed the token, or the reason why there is none.

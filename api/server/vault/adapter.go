@@ -13,7 +13,7 @@ import (
 // Authenticator verifies the credentials that a login presents. auth.Verifier implements it.
 type Authenticator interface {
 	SecretID(secretID string) (*rbac.Subject, error)
-	VerifyWorkload(token string) (*auth.Workload, error)
+	VerifyWorkload(token, role string) (*auth.Workload, error)
 	Certificate(certificate *x509.Certificate) (*rbac.Subject, error)
 }
 

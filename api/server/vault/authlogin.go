@@ -46,7 +46,7 @@ func (a *Adapter) parseLogin(r *Request) (in authn.TokenLogin, err error) {
 		jwt := strings.TrimSpace(string(b.scalar("jwt", "a string"))) // often read from a file
 		in.Kind, in.Role = entity.TokenWorkload, b.Text("role")
 		in.Verify = func() (*rbac.Subject, error) {
-			w, err := a.Auth.VerifyWorkload(jwt)
+			w, err := a.Auth.VerifyWorkload(jwt, in.Role)
 			if err != nil {
 				return nil, err
 			}

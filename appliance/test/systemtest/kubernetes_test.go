@@ -4,6 +4,7 @@ package systemtest
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -76,13 +77,19 @@ func writeTestFile(t *testing.T, path string, content []byte) string {
 
 func startKubernetes(t *testing.T) *kubernetes {
 	t.Helper()
+	return startKubernetesAs(t, "", 0)
+}
+
+// startKubernetesAs is like startKubernetes, with another issuer and a choice of signing key.
+func startKubernetesAs(t *testing.T, issuer string, keyNumber int) *kubernetes {
+	t.Helper()
 	dir, ports := t.TempDir(), unusedPorts(t, 3)
 	etcdURL, peerURL := "http://127.0.0.1:"+ports[0], "http://127.0.0.1:"+ports[1]
 	k := &kubernetes{
 		t: t, url: "https://127.0.0.1:" + ports[2], caFile: filepath.Join(dir, "apiserver.crt"), adminToken: rand.Text(),
 		etcdURL: etcdURL, etcdDir: filepath.Join(dir, "etcd"),
 	}
-	key := testkeys.RSA(2048, 0)
+	key := testkeys.RSA(2048, keyNumber)
 	keyFile := writeTestFile(t, filepath.Join(dir, "signing.key"),
 		pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}))
 	users := writeTestFile(t, filepath.Join(dir, "users.csv"), []byte(k.adminToken+",admin,1,system:masters\n"))
@@ -94,7 +101,7 @@ func startKubernetes(t *testing.T) *kubernetes {
 		"--bind-address", "127.0.0.1", "--secure-port", ports[2], "--advertise-address", "127.0.0.1",
 		"--endpoint-reconciler-type", "none", "--service-cluster-ip-range", "10.0.0.0/24",
 		"--token-auth-file", users, "--authorization-mode", "RBAC",
-		"--service-account-issuer", k.url, "--service-account-jwks-uri", k.url + "/openid/v1/jwks",
+		"--service-account-issuer", cmp.Or(issuer, k.url), "--service-account-jwks-uri", k.url + "/openid/v1/jwks",
 		"--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile,
 	}
 	k.restart()
@@ -263,6 +270,73 @@ func TestKubernetesServiceAccount(t *testing.T) {
 		requestOK[struct{}](owner, http.MethodDelete, "/api/v1/bindings/"+binding.ID, nil)
 		requireReason(token, "no-binding")
 		requestOK[struct{}](owner, http.MethodDelete, "/api/v1/issuers/"+issuer.Name, nil)
+	}
+	d.stop()
+	verifyAudit(t, dir)
+}
+
+func TestKubernetesClustersStayApart(t *testing.T) {
+	const issuer = "https://kubernetes.default.svc.cluster.local" // the default of kubeadm, and also the audience
+	dir := t.TempDir()
+	d := dev(t, dir, "--vault")
+	owner := d.as("owner.token")
+	login := func(role, token string) (application string) {
+		t.Helper()
+		body, err := json.Marshal(map[string]string{"role": role, "jwt": token})
+		noError(t, err)
+		anonymous := kubernetes{t: t, url: d.url, caFile: filepath.Join(dir, "ca.pem")}
+		text, err := anonymous.request("", http.MethodPost, "/v1/auth/kubernetes/login", string(body))
+		if err != nil && !strings.Contains(err.Error(), "400 Bad Request") {
+			t.Fatal(err)
+		}
+		var response struct {
+			Auth struct {
+				EntityID string `json:"entity_id"`
+			}
+		}
+		noError(t, json.Unmarshal(text, &response))
+		return response.Auth.EntityID
+	}
+
+	names := []string{"production", "staging"}
+	var tokens, apps, keys []string
+	for i, name := range names {
+		k := startKubernetesAs(t, issuer, i)
+		jwks, err := k.request(k.adminToken, http.MethodGet, "/openid/v1/jwks", "")
+		noError(t, err)
+		token, err := os.ReadFile(k.tokenFile("api", issuer))
+		noError(t, err)
+		if got := login("", string(token)); got != "" {
+			t.Errorf("%s logged in as %s before it was trusted", name, got)
+		}
+		postCreated[wire.Issuer](owner, "/api/v1/issuers",
+			wire.CreateIssuerRequest{Name: name, Issuer: issuer, Audience: issuer, JWKS: string(jwks)})
+		app := postCreated[wire.IssuedApplication](owner, "/api/v1/applications",
+			wire.CreateApplicationRequest{Name: name, Keyless: true}).Application
+		postCreated[wire.Binding](owner, "/api/v1/applications/"+app.ID+"/bindings",
+			wire.CreateBindingRequest{Issuer: name, Subject: "system:serviceaccount:shop:api"})
+		tokens, apps, keys = append(tokens, string(token)), append(apps, app.ID), append(keys, string(jwks))
+	}
+
+	connect := func(token string) *client.Client {
+		c, err := client.New(client.Config{Server: d.url, CA: []byte(d.file("ca.pem")), Token: client.StaticToken(token)})
+		noError(t, err)
+		t.Cleanup(c.CloseIdleConnections)
+		return c
+	}
+	admin := connect(strings.TrimSpace(d.file("owner.token")))
+	if _, err := admin.SetIssuerKeys(t.Context(), "production", wire.SetIssuerKeysRequest{JWKS: keys[1]}); !errors.Is(err, client.ErrConflict) {
+		t.Errorf("giving production the keys of staging: got %v, want a conflict", err)
+	}
+	for i, token := range tokens {
+		for role, want := range map[string]string{"": apps[i], names[i]: apps[i], names[1-i]: "", apps[1-i]: ""} {
+			if got := login(role, token); got != want {
+				t.Errorf("%s with role %q: got application %q, want %q", names[i], role, got, want)
+			}
+		}
+		if me, err := connect(token).CurrentApplication(t.Context()); err != nil || me.Application.ID != apps[i] {
+			t.Errorf("%s as a bearer token: got %+v, %v, want application %s", names[i], me, err, apps[i])
+		}
 	}
 	d.stop()
 	verifyAudit(t, dir)

@@ -59,12 +59,18 @@ func changeApplication(g *gen) command.Command {
 }
 
 func (g *gen) issuerKeys() []entity.IssuerKey {
+	if g.site.since6() && g.coin() { // these keys move between issuers
+		return issuerKeys(oneOf[byte](g.world, 1, 2, 3))
+	}
 	return []entity.IssuerKey{{ID: g.id("jwk"), PublicKey: g.bytes()}}[:min(g.IntN(4), 1)]
 }
 
 func createIssuer(g *gen) command.Command {
 	c := statetest.NewIssuer(g.tenant())
 	c.Issuer.ID, c.Issuer.Keys, c.Issuer.UpdatedBy = g.id("issuer"), g.issuerKeys(), g.userOf(c.Issuer.Tenant)
+	if g.site.since6() {
+		c.Issuer.Name = oneOf(g.world, "k8s", "staging", "test")
+	}
 	return c
 }
 
@@ -166,10 +172,14 @@ var applicationCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		a := g.application()
-		return command.CreateBinding{Binding: entity.WorkloadBinding{
+		b := entity.WorkloadBinding{
 			ID: g.id("binding"), Tenant: a.Tenant, Application: a.ID, Issuer: g.issuer().ID, Subject: oneOf(g.world, "ns:a", "ns:b", "ns:*"),
 			CreatedBy: g.userOf(a.Tenant),
-		}}
+		}
+		if g.site.since6() {
+			b.Role, b.Lifetime = oneOf(g.world, "", a.Name, a.ID), entity.LoginLifetime{TTLSeconds: g.IntN(2), Periodic: g.coin()}
+		}
+		return command.CreateBinding{Binding: b}
 	},
 	func(g *gen) command.Command {
 		b := pick[entity.WorkloadBinding](g, "bindings")

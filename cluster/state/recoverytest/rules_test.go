@@ -57,6 +57,7 @@ func (w *world) checkValid(f *facts) {
 		w.failf("the state is inconsistent: %q", report.Problems)
 	}
 	w.checkChildTokens(f)
+	w.checkWorkloads(f)
 	for _, c := range recordsOf[entity.Context](f) {
 		if w.must(c.Validate()); !c.AllowsOwnAlgorithm() {
 			w.failf("context %s does not allow its own algorithm", c.Name)

@@ -55,6 +55,8 @@ func (s *site) view() *state.View { return state.NewView(s.db, s.index) }
 
 func (s *site) since5() bool { return state.ViewInTxn(s.db.Txn(false), s.index).Cluster().Since5() }
 
+func (s *site) since6() bool { return state.ViewInTxn(s.db.Txn(false), s.index).Cluster().Since6() }
+
 func (s *site) clone(name string) *site {
 	return &site{name: name, db: s.db.Snapshot(), index: s.index, knowledge: s.knowledge, restored: s.restored}
 }

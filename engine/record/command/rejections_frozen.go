@@ -832,6 +832,11 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the audience is already in use for this issuer",
 		"the audience is already in use for this issuer; choose another audience",
 	},
+	{
+		"issuers with the same audience could share a key",
+		"another trusted issuer has the same issuer and audience, and has one of these keys or one of the two uses " +
+			"discovery; give each only its own static keys, or choose another audience",
+	},
 	{"the application's credential is no longer valid", "the application's credential was revoked; authenticate again"},
 	{
 		"the application's grants do not allow the write",
@@ -899,8 +904,8 @@ var rejectionMessages = []struct{ frozen, message string }{
 	},
 	{
 		"the binding overlaps a binding of another application",
-		"a token could match both this binding and a binding of another application; narrow the subject, or " +
-			"require different values of the same claim in both bindings",
+		"one login could match both this binding and a binding of another application; require a role for this " +
+			"binding, narrow its subject, or require different values of the same claim in both bindings",
 	},
 	{"the opaque token is not valid", "the opaque token needs a new ID, a new hash and an expiry in the future"},
 	{"the credential has expired or was revoked", "the credential is missing, invalid, expired or revoked"},

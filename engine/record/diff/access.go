@@ -206,6 +206,10 @@ func binding(b *entity.WorkloadBinding) *object {
 		claims = append(claims, fmt.Sprintf("%s=%q", c.Pointer, c.Value))
 	}
 	list(o, "claims", claims)
+	set(o, "required_role", b.Role)
+	set(o, "ttl", time.Duration(b.Lifetime.TTLSeconds)*time.Second)
+	set(o, "max_ttl", time.Duration(b.Lifetime.MaxTTLSeconds)*time.Second)
+	set(o, "periodic", b.Lifetime.Periodic)
 	return o
 }
 

@@ -15,6 +15,10 @@ type BindingSpec struct {
 	Issuer  string // name of a trusted issuer
 	Subject string
 	Claims  []ClaimSpec
+	// RoleRequired restricts the binding to logins that name its role. If it is nil, an overlap with a binding of
+	// another application does.
+	RoleRequired *bool
+	Lifetime     LoginLifetime
 }
 
 // ClaimSpec requires a claim to have a value. Claim is the name of a top-level claim or, if it starts with a slash, a
@@ -36,7 +40,7 @@ func ClaimPointer(claim string) string {
 
 // Conditions validates the specification and returns its claim conditions, sorted by pointer.
 func (s *BindingSpec) Conditions() ([]ClaimCondition, error) {
-	if err := CheckWorkloadText("subject", s.Subject); err != nil {
+	if err := cmp.Or(CheckWorkloadText("subject", s.Subject), s.Lifetime.check()); err != nil {
 		return nil, err
 	}
 	// Requiring a separator keeps "repo:example/*" from being shortened to a prefix that also matches other owners.

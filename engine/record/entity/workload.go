@@ -2,6 +2,7 @@ package entity
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -20,7 +21,7 @@ const (
 const TokenIssuer = "cryptoserve"
 
 // WorkloadIssuer is a tenant's trust in the JWTs that one issuer signs for one audience. The pair of Issuer and Audience
-// is unique across all tenants, so it determines the tenant of a token.
+// belongs to one tenant. Among the records that share it, the key that verifies a token selects one.
 type WorkloadIssuer struct {
 	ID     string `cbor:"1,keyasint"` // issuer_<16 hex>
 	Tenant string `cbor:"2,keyasint"`
@@ -65,6 +66,15 @@ func (i *WorkloadIssuer) Trusts(static *IssuerKey) bool {
 	})
 }
 
+// Conflicts reports whether two records with the same issuer and audience cannot coexist: they belong to different
+// tenants, or one key could verify a token for both. Discovery may return any key.
+func (i *WorkloadIssuer) Conflicts(other *WorkloadIssuer) bool {
+	shared := func(k IssuerKey) bool {
+		return slices.ContainsFunc(other.Keys, func(o IssuerKey) bool { return bytes.Equal(o.PublicKey, k.PublicKey) })
+	}
+	return i.Tenant != other.Tenant || i.UsesDiscovery() || other.UsesDiscovery() || slices.ContainsFunc(i.Keys, shared)
+}
+
 // WorkloadBinding lets the tokens of a trusted issuer authenticate as an application if their subject and claims match.
 type WorkloadBinding struct {
 	ID          string `cbor:"1,keyasint"` // binding_<16 hex>
@@ -76,6 +86,10 @@ type WorkloadBinding struct {
 	Claims    []ClaimCondition `cbor:"6,keyasint,omitempty"`
 	CreatedBy string           `cbor:"7,keyasint,omitempty"`
 	CreatedAt int64            `cbor:"8,keyasint"`
+	// Role, if set, restricts the binding to logins that name a role, and replaces the application's name as that role.
+	// It is the name, or the application's ID if the name already selected another application.
+	Role     string        `cbor:"53,keyasint,omitempty" since:"6"`
+	Lifetime LoginLifetime `cbor:"54,keyasint,omitzero" since:"6"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
@@ -95,6 +109,11 @@ func (b *WorkloadBinding) MatchesSubject(subject string) bool {
 	return subject == b.Subject
 }
 
+// HasRole reports whether the role in a login names the binding, which belongs to app.
+func (b *WorkloadBinding) HasRole(app *Application, role string) bool {
+	return role == b.ID || role == app.ID || role == cmp.Or(b.Role, app.Name)
+}
+
 // Overlaps reports whether two bindings of the same issuer accept a common subject without requiring different values
 // for any claim, so that one token could match both.
 func (b *WorkloadBinding) Overlaps(other *WorkloadBinding) bool {
@@ -109,4 +128,17 @@ func (b *WorkloadBinding) Overlaps(other *WorkloadBinding) bool {
 		}
 	}
 	return true
+}
+
+// Conflicts reports whether one login could select both of two bindings of the same issuer, although they belong to
+// different applications. That would lock their workloads out.
+func (b *WorkloadBinding) Conflicts(other *WorkloadBinding, tenant TokenParents) bool {
+	role := func(b *WorkloadBinding) string {
+		if app := tenant.Application(b.Application); app != nil && b.Role == "" {
+			return app.Name
+		}
+		return b.Role
+	}
+	return b.Application != other.Application && b.Overlaps(other) &&
+		(b.Role == "" && other.Role == "" || role(b) == role(other))
 }

@@ -3,6 +3,7 @@ package applications
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
@@ -56,14 +57,51 @@ func (s *Service) CreateBinding(
 		created = Binding{Issuer: issuer, Record: &entity.WorkloadBinding{
 			ID: "binding_" + usecase.RandomID(), Tenant: app.Tenant, Application: app.ID, Issuer: issuer.ID,
 			Subject: spec.Subject, Claims: claims, CreatedBy: c.Subject.ID, CreatedAt: s.now().UnixMilli(),
+			Lifetime: spec.Lifetime,
 		}}
+		created.Record.Role = requiredRole(s.store.View().Tenant(app.Tenant), app, *created.Record, spec.RoleRequired)
 		r.Resource = created.auditResource()
+		if err := s.checkLoginOptions(user, created.Record); err != nil {
+			return nil, err
+		}
 		return command.CreateBinding{Binding: *created.Record}, nil
 	})
 	if err != nil {
 		return Binding{}, err
 	}
 	return created, nil
+}
+
+// requiredRole returns the Role of a new binding, which leaves every login that selects another application unchanged.
+func requiredRole(tenant usecase.TenantView, app *entity.Application, b entity.WorkloadBinding, required *bool) string {
+	others := slices.DeleteFunc(tenant.OverlapCandidates(&b), func(other *entity.WorkloadBinding) bool {
+		return other.Application == app.ID || !other.Overlaps(&b)
+	})
+	if required == nil && len(others) == 0 || required != nil && !*required {
+		return ""
+	}
+	b.Role = app.Name
+	if slices.ContainsFunc(others, func(other *entity.WorkloadBinding) bool { return b.Conflicts(other, tenant) }) {
+		return app.ID
+	}
+	return app.Name
+}
+
+// checkLoginOptions checks that the user and the cluster allow a binding's role and lifetime. A nil user stands for the
+// appliance itself.
+func (s *Service) checkLoginOptions(user *entity.User, b *entity.WorkloadBinding) error {
+	switch {
+	case b.Lifetime.ExceedsDefault() && user != nil && !user.Administers():
+		return fault.New(fault.Forbidden, "engine.binding", "only administrators may set a TTL above 1 hour, a "+
+			"maximum TTL above 24 hours or periodic tokens; ask an administrator")
+	case s.store.View().Cluster().Since6():
+	case b.Role != "":
+		return fault.NeedsVersion("engine.binding", "a binding that overlaps another or needs a role requires", 6,
+			"narrow the subject")
+	case b.Lifetime != entity.LoginLifetime{}:
+		return fault.NeedsVersion("engine.binding", "a binding's token lifetime requires", 6)
+	}
+	return nil
 }
 
 // DeleteBinding deletes a workload binding. Once it returns, no node accepts tokens through that binding.

@@ -2,6 +2,7 @@ package authn
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"cryptoserve/engine/access/limit"
@@ -13,13 +14,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Lifetimes of the tokens from logins. A token never outlives the secret ID or certificate that was presented. It may
-// outlive a workload's JWT, which is often valid for only a few minutes, so its own limit is shorter.
-const (
-	loginTokenTTL         = time.Hour
-	loginTokenLifetime    = 30 * 24 * time.Hour
-	workloadTokenLifetime = 24 * time.Hour
-)
+// loginTokenLifetime limits the renewal of a token from a secret ID or certificate, which it never outlives. A token
+// may outlive a workload's JWT, which is often valid for only a few minutes, so the binding sets its lifetime.
+const loginTokenLifetime = 30 * 24 * time.Hour
 
 // Rate limits of logins, per client network. The credentials cannot be guessed, so failures never block a valid login.
 var (
@@ -67,19 +64,31 @@ func (s *Service) LoginForToken(ctx context.Context, c *usecase.Call, in TokenLo
 		return OwnToken{}, s.base.Finish(c, &r, errTokensNeedVersion4)
 	}
 	now := s.now()
-	notAfter := min(now.Add(loginTokenLifetime).UnixMilli(), subject.Expires.UnixMilli())
-	var issuerKey *entity.IssuerKey
+	ttl, notAfter := s.loginLifetime(subject, now)
+	t := newToken(app, in.Hash, now.UnixMilli(), ttl.Milliseconds(), notAfter)
+	t.Kind, t.Name, t.Parent = in.Kind, network, subject.Credential
 	if w := subject.Workload; w != nil {
-		notAfter, issuerKey, r.Workload = now.Add(workloadTokenLifetime).UnixMilli(), w.StaticKey, w.Subject
+		t.IssuerKey, r.Workload = w.StaticKey, w.Subject
 	}
-	t := newToken(app, in.Hash, now.UnixMilli(), loginTokenTTL.Milliseconds(), notAfter)
-	t.Kind, t.Name, t.Parent, t.IssuerKey = in.Kind, network, subject.Credential, issuerKey
 	r.Resource, r.Credential = string(in.Kind)+" "+t.ID, t.Parent
 	s.reportEvictions(c, &r, t)
 	if err := s.base.CommitRecorded(ctx, c, &r, command.CreateOpaqueToken{Token: *t}); err != nil {
 		return OwnToken{}, err
 	}
 	return ownToken(s.store.View().Tenant(app.Tenant), app, t, now), nil
+}
+
+// loginLifetime returns the TTL of a subject's new token, and the end of its renewals in Unix milliseconds.
+func (s *Service) loginLifetime(subject *rbac.Subject, now time.Time) (ttl time.Duration, notAfter int64) {
+	binding := s.store.View().Tenant(subject.Tenant).Binding(subject.Credential)
+	if subject.Workload == nil || binding == nil { // the state machine rejects a token whose binding was just deleted
+		return entity.LoginTTL, min(now.Add(loginTokenLifetime).UnixMilli(), subject.Expires.UnixMilli())
+	}
+	ttl, maxTTL := binding.Lifetime.Durations()
+	if binding.Lifetime.Periodic {
+		return ttl, entity.NoExpiry
+	}
+	return ttl, now.Add(maxTTL).UnixMilli()
 }
 
 func (s *Service) verifyLogin(in TokenLogin) (*rbac.Subject, *entity.Application, error) {
@@ -89,7 +98,10 @@ func (s *Service) verifyLogin(in TokenLogin) (*rbac.Subject, *entity.Application
 	}
 	view := s.store.View()
 	app, err := usecase.CurrentApplication(view, view.Tenant(subject.Tenant), subject)
-	switch {
+	account := fault.Account{Tenant: subject.Tenant, Kind: subject.Kind.String(), Name: subject.ID}
+	switch explained, ok := errors.AsType[*usecase.CredentialError](err); {
+	case ok && !subject.Opaque:
+		return nil, nil, fault.ForAccount(explained.Because(CauseTokenRevoked), account)
 	case err != nil:
 		return nil, nil, credentialDenied(subject, CauseTokenRevoked)
 	case in.Role == "", in.Role == app.ID, in.Role == app.Name, subject.Workload != nil && in.Role == subject.Credential:
@@ -98,6 +110,5 @@ func (s *Service) verifyLogin(in TokenLogin) (*rbac.Subject, *entity.Application
 		return nil, nil, credentialDenied(subject, causeWrongRole)
 	}
 	return nil, nil, fault.ForAccount(fault.Wrap(fault.Forbidden, "authenticate", "the role does not match the "+
-		"credential; set it to the name or ID of the credential's application", causeWrongRole),
-		fault.Account{Tenant: subject.Tenant, Kind: subject.Kind.String(), Name: subject.ID})
+		"credential; set it to the name or ID of an application that accepts it", causeWrongRole), account)
 }

@@ -89,7 +89,7 @@ func (s *Service) RotateRefresh(ctx context.Context, c *usecase.Call, rotation R
 		At: s.now().UnixMilli(), ExpiresAt: rotation.ExpiresAt.UnixMilli(),
 	})
 	if fault.Of(err) == fault.Unauthenticated {
-		return usecase.ErrNotAuthenticated
+		return usecase.ErrRevoked
 	}
 	return err
 }
@@ -100,19 +100,19 @@ func (s *Service) checkRefreshable(r *audit.Record, familyID string) error {
 	view := s.store.View()
 	family := view.RefreshFamily(familyID)
 	if family == nil {
-		return usecase.ErrNotAuthenticated
+		return usecase.ErrRevoked
 	}
 	if family.Revoked || family.ExpiresAt <= s.now().UnixMilli() { // permanent, so even stale state is enough to deny
-		return fault.Wrap(fault.Unauthenticated, usecase.ErrNotAuthenticated.Op, usecase.ErrNotAuthenticated.Detail, fault.Cause("refresh-revoked"))
+		return usecase.ErrRevoked.Because(fault.Cause("refresh-revoked"))
 	}
 	r.Tenant, r.Subject, r.Kind = family.Tenant, family.Application, rbac.KindApplication.String()
 	tenant := view.Tenant(family.Tenant).Record()
 	if tenant == nil || tenant.Status != entity.Enabled {
-		return usecase.ErrNotAuthenticated
+		return usecase.ErrTenantDisabled
 	}
 	app := view.Application(family.Application)
 	if app == nil || app.Status != entity.Enabled {
-		return usecase.ErrNotAuthenticated
+		return usecase.ErrApplicationDisabled
 	}
 	// Do not issue a token while this node's clock is far behind, because the token could expire as soon as the clock
 	// is corrected.

@@ -157,6 +157,8 @@ applications:
         claims:
           - claim: "/kubernetes.io/namespace"
             value: shop
+        ttl_seconds: 600
+        max_ttl_seconds: 7200
   - name: shop
     environment: staging
     team: ""
@@ -168,6 +170,10 @@ applications:
     bindings:
       - issuer: k8s
         subject: staging
+      - issuer: k8s
+        subject: "system:serviceaccount:shop:api"
+        role_required: true
+        periodic: true
     client_keys:
       - public_key: "11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo="
         name: eu-west

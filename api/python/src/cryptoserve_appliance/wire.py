@@ -1394,6 +1394,10 @@ class Binding(TypedDict):
     claims: list[ClaimCondition]
     created_by: str
     created_at: str
+    required_role: NotRequired[str]
+    ttl_seconds: NotRequired[int]
+    max_ttl_seconds: NotRequired[int]
+    periodic: NotRequired[bool]
 
 
 class BindingsResponse(TypedDict):
@@ -1453,6 +1457,10 @@ class CreateBindingRequest(TypedDict):
     issuer: str
     subject: str
     claims: NotRequired[list[ClaimCondition]]
+    role_required: NotRequired[bool]
+    ttl_seconds: NotRequired[int]
+    max_ttl_seconds: NotRequired[int]
+    periodic: NotRequired[bool]
 
 
 class ApplicationsResponse(TypedDict):

@@ -130,7 +130,7 @@ func Of(err error) wire.Problem {
 			p.Errors = append(p.Errors, wire.ProblemField{Field: redact.Text(f.Name), Detail: redact.Text(f.Detail)})
 		}
 	}
-	if w, ok := errors.AsType[*usecase.WorkloadError](err); ok {
+	if w, ok := errors.AsType[*usecase.CredentialError](err); ok {
 		p.Detail, p.Reason = w.Message, string(w.Reason)
 	}
 	return p

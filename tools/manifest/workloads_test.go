@@ -1,0 +1,42 @@
+package manifest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestIssuersOfOneAudience(t *testing.T) {
+	const one, two = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo", "PUAXw-hDiVqStwqnTRt-vJyYLM8uxJaMwM1V8Sr0Zgw"
+	issuer := func(name string, keys ...string) string {
+		return fmt.Sprintf("\n- {name: %s, issuer: k8s, audience: keys, jwks: {keys: [{kty: OKP, crv: Ed25519, x: %s}]}}",
+			name, strings.Join(keys, "}, {kty: OKP, crv: Ed25519, x: "))
+	}
+	n := newTenant(t)
+	n.apply("issuers:" + issuer("production", one, two))
+	for _, issuers := range []string{
+		issuer("staging", two), issuer("staging", two) + issuer("production", one),
+		"\n- {name: staging, issuer: k8s, audience: keys, discovery: true}",
+	} {
+		if _, err := n.tryPlan(n.owner, "issuers:"+issuers); err == nil || !strings.Contains(err.Error(), "own static keys") {
+			t.Errorf("%s: got %v, want an error about shared keys", issuers, err)
+		}
+	}
+	n.expectChanges(n.apply("issuers:"+issuer("production", one)+issuer("staging", two)),
+		"update issuer production", "create issuer staging")
+}
+
+func TestReplacedBindingKeepsItsRole(t *testing.T) {
+	n := newTenant(t)
+	const apps = "applications: [{name: deploy, bindings: [{issuer: ci, subject: main%s}]}, " +
+		"{name: read, bindings: [{issuer: ci, subject: main%s}]}]\n"
+	n.apply(fmt.Sprintf(apps, ", role_required: true", "") +
+		"issuers: [{name: ci, issuer: '" + discoverableIssuer + "', audience: keys, discovery: true}]")
+	n.expectChanges(n.plan(fmt.Sprintf(apps, "", "")))
+	n.apply(fmt.Sprintf(apps, ", ttl_seconds: 60", ", ttl_seconds: 60"))
+	for _, app := range n.export().Applications {
+		if b := app.Bindings; len(b) != 1 || b[0].TTLSeconds != 60 || b[0].RoleRequired != (app.Name == "deploy") {
+			t.Errorf("%s has the bindings %+v, want a TTL of 60, and a role only for deploy", app.Name, b)
+		}
+	}
+}
