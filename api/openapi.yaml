@@ -3074,6 +3074,47 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/secret-stores/{store}/import:
+    post:
+      operationId: importSecret
+      summary: Imports a version of a secret from Vault or OpenBao
+      description: >-
+        Creates the secret or continues its import, one version at a time and in any order. Versions keep their numbers
+        and times, and one that was not imported reads as destroyed. An existing version is compared and never changed.
+        A different value, or one that was deleted or destroyed here, is a conflict. Without `path`, the request sets
+        the store's settings, if the store has neither settings nor secrets. Requires cluster protocol version 6.
+      tags: [secrets]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - { $ref: "#/components/parameters/RequestID" }
+        - { $ref: "#/components/parameters/SecretStore" }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/SecretImportRequest" }
+      responses:
+        "200":
+          description: What the import changed, or would change in a dry run.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SecretImportResponse" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/kmip/objects:
     get:
       operationId: listKMIPObjects
@@ -10352,6 +10393,7 @@ components:
           maxItems: 50
           items: { $ref: "#/components/schemas/TransitImportVersion" }
         dry_run: { type: boolean, description: Check the request and report the result without changing anything. }
+        keep_deleted: { type: boolean, description: Fail with a conflict if a key with this name was deleted. }
     TransitImportVersion:
       type: object
       description: One version of a transit key. Each key is wrapped as described in createImport.
@@ -11457,7 +11499,7 @@ components:
         version: { type: integer, format: uint32, minimum: 1 }
         state: { type: string, x-extensible-enum: [active, deleted, pending-destruction, destroyed] }
         bytes: { type: integer }
-        created_by: { type: string, description: The ID of the application that wrote the version. }
+        created_by: { type: string, description: "The ID of the application that wrote the version, or of the user who imported it." }
         created_at: { type: string, format: date-time }
         deleted_at: { type: string, format: date-time }
         destroy_at: { type: string, format: date-time, description: When the version will be erased. }
@@ -11473,6 +11515,49 @@ components:
         remove_labels: { type: array, description: The names of labels to remove., items: { type: string } }
         require_cas: { type: boolean, description: "If omitted, the setting is unchanged." }
         max_versions: { type: integer, format: uint32, minimum: 0, maximum: 2147483647, description: "The number of versions that a write keeps, unless the store keeps more. 0 removes the secret's own limit. If omitted, the setting is unchanged." }
+    SecretImportRequest:
+      type: object
+      description: The metadata of a secret at its source, and at most one of its versions.
+      additionalProperties: false
+      properties:
+        path: { type: string, maxLength: 255, description: The secret's path in the store. }
+        labels: { type: array, maxItems: 64, items: { $ref: "#/components/schemas/SecretLabel" } }
+        require_cas: { type: boolean }
+        max_versions: { type: integer, format: uint32, minimum: 0, maximum: 2147483647 }
+        delete_version_after: { type: string, maxLength: 32, description: "The lifetime of later versions, such as `24h`." }
+        created_at:
+          type: string
+          format: date-time
+          description: When the secret was created. Only a request with the same time can continue its import.
+        current_version:
+          type: integer
+          format: uint32
+          minimum: 0
+          description: The number of the newest version, even if that is deleted or destroyed.
+        version: { $ref: "#/components/schemas/SecretImportVersion" }
+        dry_run: { type: boolean, description: Report the result without changing anything. The store need not exist. }
+    SecretImportVersion:
+      type: object
+      description: A version that is readable at its source.
+      additionalProperties: false
+      required: [version, value]
+      properties:
+        version: { type: integer, format: uint32, minimum: 1, description: The version number. }
+        created_at: { type: string, format: date-time, description: When the version was written. The default is now. }
+        expires_at: { type: string, format: date-time, description: When the version is deleted automatically. }
+        value:
+          $ref: "#/components/schemas/Binary"
+          description: The value, which is a JSON object.
+    SecretImportResponse:
+      type: object
+      additionalProperties: false
+      required: [changed]
+      properties:
+        changed: { type: boolean, description: "If false, the import was already in place." }
+        differences:
+          type: array
+          description: The existing metadata that differs from the request, and was kept.
+          items: { type: string, maxLength: 1024 }
     SecretVersionsRequest:
       type: object
       additionalProperties: false

@@ -49,6 +49,7 @@ var (
 		"readBackup":             "the list links to the file",
 		"createImport":           "the key is wrapped on the machine that has it, by the command line", "importKey": "likewise", "importLegacy": "likewise",
 		"importTransitKey": "likewise", "importKMIPObject": "key material is not entered in a browser",
+		"importSecret": "the command line reads the values from the other server",
 	}
 	// forPrograms lists the tags of operations that process application data, which the console does not need.
 	forPrograms = []string{"crypto", "keys in use", "compute"}

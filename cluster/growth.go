@@ -19,7 +19,8 @@ func growsState(c command.Command) bool {
 	switch inside, _ := state.Innermost(c); inside.(type) {
 	case command.CreateTenant, command.CreateContext, command.CreateKey, command.CreateTransitKey, command.ImportLegacy,
 		command.CreateApplication, command.CreateBinding, command.CreateSecretStore, command.PutSecret,
-		command.SetSecretMetadata, command.CreateKMIPObjects, command.RekeyKMIPObject, command.EnrollKMIPClient:
+		command.SetSecretMetadata, command.CreateKMIPObjects, command.RekeyKMIPObject, command.EnrollKMIPClient,
+		command.ImportSecret:
 		return true
 	case command.AddTransitVersions, command.RotateContext, command.RotateKey:
 		return byApplication

@@ -219,7 +219,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"SetTenantStatus", "SetUserDisabled", "FinishPasskeyLogin", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
 		"Preauthorize", "PreauthorizeTarget", "TransitPreauthorize", // the operation authorizes again after reading the body
 		"FindSecretStore", // likewise
-		"CreateUnversionedStore", "RemoveSecret",
+		"CreateUnversionedStore", "RemoveSecret", "ImportSecret",
 		"ContainApplication", "ContainUser", "ContainNode", "ContainRecovered", // their plans go through the Raft log
 		"TransitCreateKey", "TransitRotateKey", "TransitConfigureKey", "TransitTrimKey", "TransitDeleteKey",
 		"UpgradeNode", "RestartNode", "ShutdownCluster", "SwitchOver",

@@ -807,6 +807,24 @@ func (c *Client) CancelSecretDestruction(ctx context.Context, store string, req 
 	return err
 }
 
+// ImportSecret imports a version of a secret from Vault or OpenBao.
+//
+// Creates the secret or continues its import, one version at a time and in any order. Versions keep their numbers
+// and times, and one that was not imported reads as destroyed. An existing version is compared and never changed. A
+// different value, or one that was deleted or destroyed here, is a conflict. Without path, the request sets the
+// store's settings, if the store has neither settings nor secrets. Requires cluster protocol version 6.
+//
+// It calls POST /api/v1/secret-stores/{store}/import.
+func (c *Client) ImportSecret(ctx context.Context, store string, req wire.SecretImportRequest) (wire.SecretImportResponse, error) {
+	return call[wire.SecretImportResponse](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("secret-stores", store, "import"),
+		body:          req,
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
 // KMIPObject returns the attributes of a KMIP object.
 //
 // It calls GET /api/v1/kmip/objects/{object}.

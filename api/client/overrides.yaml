@@ -21,7 +21,7 @@ skip: [
 repeatable: [
   verifyToken, revokeToken, setUserRoles, disableUser, enableUser, resetPassword, endUserSessions, explainContext,
   replayPolicy, testPolicy, changePolicy, setContextMinimum, setKeyMinimum, setKeyRotation, joinCluster,
-  switchOver, importTransitKey,
+  switchOver, importTransitKey, importSecret,
 ]
 
 # The Go names of path parameters, which otherwise keep their own.

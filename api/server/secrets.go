@@ -26,6 +26,8 @@ func secretRoutes(l Limits) []route {
 	post := func(path string, action rbac.Action, handle handler) route {
 		return writeRoute(l, http.MethodPost, path, action, handle)
 	}
+	imports := post(store+"/import", rbac.ImportSecret, withBody((*Server).importSecret))
+	imports.bodyBytes = l.ImportBodyBytes
 	return []route{
 		listRoute(l, secretStoresPath, rbac.ListSecretStores, (*Server).listSecretStores),
 		post(secretStoresPath, rbac.CreateSecretStore, withBody((*Server).createSecretStore)),
@@ -38,6 +40,7 @@ func secretRoutes(l Limits) []route {
 		post(store+"/undelete", rbac.UndeleteSecret, withBody((*Server).undeleteSecretVersions)),
 		post(store+"/destroy", rbac.DestroySecret, withBody((*Server).destroySecret)),
 		post(store+"/cancel-destroy", rbac.CancelSecretDestruction, withBody((*Server).cancelSecretDestruction)),
+		imports,
 	}
 }
 

@@ -53,6 +53,13 @@ var secretOperations = map[string]operation{
 			"GET " + shopStore + "/secrets?prefix=db/m",
 		},
 	},
+	"importSecret": {
+		setup: []string{createStore}, then: []string{showSecret},
+		request: "POST " + shopStore + `/import {"path":"db/main","labels":[{"name":"team","value":"web"}],` +
+			`"require_cas":true,"max_versions":5,"delete_version_after":"24h","created_at":"2020-01-02T03:04:05Z",` +
+			`"current_version":3,"dry_run":false,"version":{"version":2,"created_at":"2020-02-02T03:04:05Z",` +
+			`"expires_at":"2099-01-02T03:04:05Z","value":"eyJhIjoiYiJ9"}}`,
+	},
 	"cancelSecretDestruction": {
 		prepare: withSecrets, setup: []string{destroyFirst}, then: []string{showSecret}, random: []string{"created_by"},
 		request: "POST " + shopStore + `/cancel-destroy {"path":"db/main","versions":[1]}`,

@@ -10,7 +10,7 @@ func (s *Server) importTransitKey(x *exchange, in *wire.TransitImportRequest) er
 	request := transit.Import{
 		Import: x.params.ByName("import"), Name: in.Name, Type: entity.TransitType(in.Type), Derived: in.Derived,
 		Convergent: in.ConvergentEncryption, DeletionAllowed: in.DeletionAllowed, Minimum: in.MinDecryptionVersion,
-		DryRun: in.DryRun,
+		DryRun: in.DryRun, KeepDeleted: in.KeepDeleted,
 	}
 	for _, v := range in.Versions {
 		version := transit.ImportVersion{Number: v.Version, WrappedKey: v.WrappedKey, WrappedHMACKey: v.WrappedHMACKey}

@@ -95,6 +95,7 @@ fields:
   Binding: {ttl_seconds: name=TTLSeconds, max_ttl_seconds: name=MaxTTLSeconds}
   CreateBindingRequest: {role_required: "*bool omitzero", ttl_seconds: name=TTLSeconds, max_ttl_seconds: name=MaxTTLSeconds}
   SecretMetadata: {require_cas: name=RequireCAS, max_versions: omitzero}
+  SecretImportRequest: {require_cas: name=RequireCAS}
   SecretVersion: {pruned: omitzero}
   SetupHost: {hsm: name=HSM}
   SecretEntry: {current_version: omitzero, removed: omitzero}

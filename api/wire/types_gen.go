@@ -1020,6 +1020,8 @@ type TransitImportRequest struct {
 	Versions []TransitImportVersion `json:"versions"`
 	// Check the request and report the result without changing anything.
 	DryRun bool `json:"dry_run,omitempty"`
+	// Fail with a conflict if a key with this name was deleted.
+	KeepDeleted bool `json:"keep_deleted,omitempty"`
 }
 
 // TransitImportVersion is used in TransitImportRequest.Versions.
@@ -2042,7 +2044,7 @@ type SecretVersion struct {
 	// One of: active, deleted, pending-destruction, destroyed.
 	State string `json:"state"`
 	Bytes int    `json:"bytes"`
-	// The ID of the application that wrote the version.
+	// The ID of the application that wrote the version, or of the user who imported it.
 	CreatedBy string `json:"created_by,omitempty"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at,omitempty"`
@@ -2069,6 +2071,48 @@ type ChangeSecretMetadataRequest struct {
 	// The number of versions that a write keeps, unless the store keeps more. 0 removes the secret's own limit. If
 	// omitted, the setting is unchanged.
 	MaxVersions *uint32 `json:"max_versions,omitzero"`
+}
+
+// SecretImportRequest is the request body of POST /api/v1/secret-stores/{store}/import.
+//
+// The metadata of a secret at its source, and at most one of its versions.
+type SecretImportRequest struct {
+	// The secret's path in the store.
+	Path        string        `json:"path,omitempty"`
+	Labels      []SecretLabel `json:"labels,omitempty"`
+	RequireCAS  bool          `json:"require_cas,omitempty"`
+	MaxVersions uint32        `json:"max_versions,omitempty"`
+	// The lifetime of later versions, such as 24h.
+	DeleteVersionAfter string `json:"delete_version_after,omitempty"`
+	// When the secret was created. Only a request with the same time can continue its import. An RFC 3339 time.
+	CreatedAt string `json:"created_at,omitempty"`
+	// The number of the newest version, even if that is deleted or destroyed.
+	CurrentVersion uint32               `json:"current_version,omitempty"`
+	Version        *SecretImportVersion `json:"version,omitempty"`
+	// Report the result without changing anything. The store need not exist.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// SecretImportVersion is used in SecretImportRequest.Version.
+//
+// A version that is readable at its source.
+type SecretImportVersion struct {
+	// The version number.
+	Version uint32 `json:"version"`
+	// When the version was written. The default is now. An RFC 3339 time.
+	CreatedAt string `json:"created_at,omitempty"`
+	// When the version is deleted automatically. An RFC 3339 time.
+	ExpiresAt string `json:"expires_at,omitempty"`
+	// The value, which is a JSON object.
+	Value []byte `json:"value"`
+}
+
+// SecretImportResponse is the response of POST /api/v1/secret-stores/{store}/import.
+type SecretImportResponse struct {
+	// If false, the import was already in place.
+	Changed bool `json:"changed"`
+	// The existing metadata that differs from the request, and was kept.
+	Differences []string `json:"differences,omitempty"`
 }
 
 // SecretVersionsRequest is the request body of POST /api/v1/secret-stores/{store}/delete, and is used by other

@@ -151,7 +151,7 @@ func oneOfEachType() []command.Command {
 		command.SetAuditHold{}, command.ReleaseAuditHold{}, command.AddClientKey{}, command.RemoveClientKey{},
 		command.RenewOpaqueToken{}, command.RevokeOpaqueToken{}, command.PurgeOpaqueTokens{},
 		command.DeleteSecretStore{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},
-		command.ShredSecrets{}, command.ConfigureSecretStore{},
+		command.ShredSecrets{}, command.ConfigureSecretStore{}, command.ImportSecret{},
 		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.RekeyKMIPObject{}, command.MarkKMIPObjectRead{},
 		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{}, command.ExpireKMIPLocks{},
 		command.EnrollKMIPClient{}, command.RenewKMIPCertificate{},

@@ -246,7 +246,7 @@ func (p *planner) scheduleSecretVersion(v *entity.SecretVersion) {
 // them were erased.
 func (p *planner) withNumbersOf(current, backup *entity.Secret) *entity.Secret {
 	next := *current
-	if p.raiseNumbers(&next.Versions, &next.Reserved, backup.Versions, backup.Reserved); next.Reserved != 0 {
+	if p.raiseNumbers(&next.Versions, &next.Reserved, backup.Versions, backup.Reserved); next.KeepsErasures() {
 		next.Erasures = current.ErasedNumbers().With(p.erasedThere(backup)...)
 	}
 	if backup.RemovedThrough >= current.RemovedThrough && backup.Versions > current.Versions {

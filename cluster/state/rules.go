@@ -180,6 +180,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(deleteSecretStore, changesAndRevokes),
 		// Every read of a secret waits for a Raft log barrier, so these writes need not wait for other nodes.
 		ruleFor(putSecret, noEffects),
+		ruleFor(importSecret, noEffects),
 		ruleFor(configureSecretStore, noEffects),
 		ruleFor(setSecretMetadata, noEffects),
 		ruleFor(setSecretDeleted, noEffects),

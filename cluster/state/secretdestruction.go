@@ -104,9 +104,9 @@ func shredSecrets(txn *memdb.Txn, c command.ShredSecrets) command.Outcome {
 	return accepted
 }
 
-// recordErasure adds a version to its secret's erased numbers, if a recovery has made the secret keep them.
+// recordErasure adds a version to its secret's erased numbers, if the secret keeps them.
 func recordErasure(txn *memdb.Txn, v *entity.SecretVersion) {
-	if s := secretOf(txn, v.SecretRef); s != nil && s.Reserved != 0 {
+	if s := secretOf(txn, v.SecretRef); s != nil && s.KeepsErasures() {
 		amend(txn, tableSecrets, s, func(n *entity.Secret) {
 			n.Erasures = s.Erasures.With(entity.NumberRange{First: v.Number, Last: v.Number})
 		})

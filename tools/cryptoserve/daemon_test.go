@@ -45,6 +45,7 @@ func runDaemon(t *testing.T, scripts string) {
 
 			"hinted":         runHintedCommand,
 			"transit-backup": writeTransitBackup,
+			"vault-source":   serveVaultSource,
 		},
 	})
 }

@@ -66,7 +66,7 @@ func exitCode(err error) int {
 		return exitUsage
 	case errors.Is(err, errFIPSBlocked):
 		return exitConflict
-	case errors.Is(err, errFIPSIncomplete), errors.Is(err, errIncomplete):
+	case errors.Is(err, errFIPSIncomplete), errors.Is(err, errIncomplete), errors.Is(err, errMigrationIncomplete):
 		return exitIncomplete
 	case errors.Is(err, client.ErrCut):
 		return exitError

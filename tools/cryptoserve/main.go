@@ -56,7 +56,7 @@ Exit codes:
   3  access denied
   4  node sealed, not ready or unreachable
   5  conflict
-  6  incomplete audit evidence or check`
+  6  incomplete audit evidence, check or migration`
 
 const rootExample = `  export CRYPTOSERVE_SERVER=https://127.0.0.1:8443
   export CRYPTOSERVE_CA=.dev/ca.pem CRYPTOSERVE_TOKEN_FILE=.dev/app.json

@@ -20,7 +20,9 @@ import (
 const transitBackupBytes = 64 << 20
 
 func (a *app) vaultCommand() *cobra.Command {
-	return groupCommand("vault", "Migrate from Vault or OpenBao", []*cobra.Command{a.vaultImportCommand()})
+	return groupCommand("vault", "Migrate from Vault or OpenBao", []*cobra.Command{
+		a.vaultMigrateCommand(), a.vaultImportCommand(),
+	})
 }
 
 func (a *app) vaultImportCommand() *cobra.Command {
@@ -102,7 +104,7 @@ func (a *app) importVault(ctx context.Context, names []string, dryRun bool) erro
 	var rejected []error
 	for _, f := range files {
 		key, err := upload.check(ctx, f)
-		if err != nil && !concernsOneKey(err) {
+		if err != nil && !concernsOneItem(err) {
 			return err
 		} else if err != nil {
 			rejected = append(rejected, &hintError{err: f.wrap(err), hint: "resolve the problem, or omit this file"})
@@ -172,11 +174,12 @@ func (a *app) readBackup(ctx context.Context, name string) (*transitbackup.Key, 
 	return transitbackup.Parse(data)
 }
 
-// concernsOneKey reports whether the server rejected a key, as opposed to the caller or any request.
-func concernsOneKey(err error) bool {
+// concernsOneItem reports whether the server rejected a key or secret, as opposed to the caller or any request.
+func concernsOneItem(err error) bool {
 	problem, ok := errors.AsType[*client.Error](err)
-	return ok && slices.Contains(
-		[]string{"malformed-request", "conflict", "key-state", "algorithm-disallowed", "algorithm-not-approved"}, problem.Code)
+	return ok && slices.Contains([]string{
+		"malformed-request", "too-large", "conflict", "key-state", "algorithm-disallowed", "algorithm-not-approved",
+	}, problem.Code)
 }
 
 // rejectBackups prints all errors but the last, which it returns. It returns nil for an empty list.

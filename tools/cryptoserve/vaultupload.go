@@ -25,6 +25,8 @@ type transitUpload struct {
 	client   *client.Client
 	pair     wire.ImportResponse
 	openedAt time.Time
+	// keepDeleted rejects a key whose name belongs to a deleted one.
+	keepDeleted bool
 }
 
 func (u *transitUpload) open(ctx context.Context) (err error) {
@@ -110,6 +112,7 @@ func (u *transitUpload) send(
 	request := wire.TransitImportRequest{
 		Name: k.Name, Type: k.Type, Derived: k.Derived, ConvergentEncryption: k.Convergent,
 		DeletionAllowed: k.DeletionAllowed, MinDecryptionVersion: k.MinDecryptionVersion, DryRun: dryRun,
+		KeepDeleted: u.keepDeleted,
 	}
 	for _, v := range part {
 		wrapped := wire.TransitImportVersion{Version: v.Number}

@@ -70,6 +70,23 @@ func recreateSecret(g *gen) command.Command {
 	return g.numbered(c)
 }
 
+// importSecret starts an import, fills one of its gaps or raises its current version.
+func importSecret(g *gen) command.Command {
+	g.require(g.site.view().Cluster().Since6())
+	store := g.store(false)
+	v := statetest.NewSecret(store.Tenant, oneOf(g.world, "tls", "imported"), 1).Version
+	v.Store, v.Sealed, v.CreatedAt, v.CreatedBy = store.Name, g.sealed(store.Tenant), g.now, "user"
+	c := command.ImportSecret{Secret: v.SecretRef, CreatedAt: g.now, Current: 1, Version: &v, By: v.CreatedBy, At: g.now}
+	if s := g.site.view().Tenant(v.Tenant).Secret(v.Store, v.Path); s != nil {
+		c.CreatedAt, c.Replaces, c.Current = s.CreatedAt, s.Versions, s.Versions
+	}
+	if !store.Unversioned {
+		c.Current += uint32(g.IntN(3))
+		v.Number = max(c.Current, 3) - uint32(g.IntN(3))
+	}
+	return c
+}
+
 func configureStore(g *gen) command.Command {
 	g.require(g.site.since5())
 	s := g.store(false)
@@ -125,7 +142,7 @@ func updateObject(g *gen) command.Command {
 
 var secretCommands = []generator{
 	createStore, deleteStore, putSecret, putSecret, putSecret, createObject, createObject, updateObject, updateObject,
-	recreateSecret, configureStore,
+	recreateSecret, configureStore, importSecret, importSecret,
 	func(g *gen) command.Command {
 		return command.SetSecretMetadata{
 			Secret: g.secret().SecretRef, Labels: map[string]string{"team": g.id("team")}, RequireCAS: new(g.coin()), By: "user", At: g.now,

@@ -409,7 +409,7 @@ var ChangeValues = define("change.values", noRole, mutating, NoConfirm, EventUpd
 // Request is the placeholder action that is audited when a request is rejected before its actual action is known.
 var Request = define("request", noRole, 0, NoConfirm, EventUse)
 
-// Stored secrets. No role allows reading or writing a value.
+// Stored secrets. No role allows reading a value, or replacing one.
 var (
 	ReadSecret              = define("secret.read", appReadSecret, 0, NoConfirm, EventRead)
 	WriteSecret             = define("secret.write", appWriteSecret, mutating, NoConfirm, EventUpdate)
@@ -424,6 +424,13 @@ var (
 	ListSecretStores        = define("secret-store.list", readers|appAnySecret, 0, NoConfirm, EventRead)
 	CreateSecretStore       = define("secret-store.create", owner|appliance, mutating, NoConfirm, EventCreate)
 	DeleteSecretStore       = define("secret-store.delete", owner, mutating, ConfirmName, EventDelete)
+)
+
+// Imports of secrets. CheckSecretImport is a dry run. Both compare values, which would confirm a guess, so they are
+// limited to the roles that can issue a read grant.
+var (
+	ImportSecret      = define("secret.import", admins, mutating, NoConfirm, EventCreate)
+	CheckSecretImport = define("secret.import-check", admins, 0, NoConfirm, EventRead)
 )
 
 // KMIP objects, as applications use them. Using a key on the appliance requires the same grant as fetching it.

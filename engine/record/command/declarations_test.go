@@ -68,7 +68,7 @@ var notApprovable = map[string]string{
 		CreateServiceUser CreateSession CreateTenant CreateTransitKey CreateUser DecideDevice DecideJoin
 		DeleteApplication DeleteBinding DeleteIssuer DeleteOrphanedKey DeletePolicy DeleteUser DropImport
 		DropInvitation DropJoinInvitation DropMasterKey EndSession EndSessions FinalizeVersion
-		GiveMasterKey HoldMasterKey IssueCredential LeaseUsage LoseMasterKey MarkKMIPObjectRead
+		GiveMasterKey HoldMasterKey ImportSecret IssueCredential LeaseUsage LoseMasterKey MarkKMIPObjectRead
 		MergeUsage PostponeDeletions PrepareAuthority PurgeOpaqueTokens PutPolicy PutSecret RecordBackup
 		RecordCheckpoint RecoverKMIPObject RedeemDevice ReleaseAuditHold RemoveClientKey RemoveMember RemovePasskey
 		RenewKMIPCertificate RenewOpaqueToken RequestJoin ResealKeys ResetMembers RevokeAccess RevokeApplicationTokens

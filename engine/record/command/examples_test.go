@@ -347,6 +347,11 @@ var examples = [len(kinds)]Command{
 	}},
 	120: DeleteSecretStore{Tenant: tenantID, Name: "secret", At: 1760000000091},
 	145: ConfigureSecretStore{Tenant: tenantID, Name: "secret", RequireCAS: new(true), Retention: fullRetention},
+	150: ImportSecret{
+		Secret: secretRef, CreatedAt: 1760000000170, Labels: map[string]string{"team": "shop"}, RequireCAS: true,
+		Retention: entity.SecretRetention{MaxVersions: 3, MaxVersionsSet: true, DeleteAfter: 86400000},
+		Replaces:  1, Current: 4, Version: &fullSecretVersion, By: userID, At: 1760000000171,
+	},
 	121: PutSecret{Replaces: 1, Checked: true, Version: entity.SecretVersion{
 		SecretRef: secretRef, Number: 2, Sealed: []byte{1, 2, 3}, Size: 1, CreatedAt: 1760000000092,
 		CreatedBy: applicationID, DeletedAt: 1760000000093, DestroyAt: 1760000000094, Reason: "leaked",

@@ -162,6 +162,7 @@ var kinds = [...]kind{
 	147: kindOf[SetAcceptedFinding](6),
 	148: kindOf[ChangeApprovers](6),
 	149: kindOf[SetConsent](6),
+	150: kindOf[ImportSecret](6),
 }
 
 // kind describes one command type.

@@ -22,6 +22,7 @@ func describeSecrets(record any) *object {
 		}
 		o := newObject("secret", r.Tenant, r.Name(), "")
 		o.mark("removed", r.Removed)
+		o.mark("imported", r.Imported)
 		describeSecretSettings(o, r.RequireCAS, r.Retention)
 		// Clients copy arbitrary annotations into labels, so the log shows only that they changed.
 		var labels []byte

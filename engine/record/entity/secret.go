@@ -51,6 +51,12 @@ type SecretStore struct {
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
 
+// MayHaveErased reports whether the store may have erased a secret with the given creation time, which is 0 if unknown,
+// and kept no record of it.
+func (s *SecretStore) MayHaveErased(createdAt int64) bool {
+	return s.PrunedThrough != 0 && createdAt <= s.PrunedThrough
+}
+
 // SecretRef identifies a secret.
 type SecretRef struct {
 	Tenant string `cbor:"1,keyasint"`
@@ -82,7 +88,7 @@ type Secret struct {
 	KMIP *KMIPObject `cbor:"12,keyasint,omitempty"`
 	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
-	// Erasures is kept once Reserved is set, because a missing version may then never have existed; see ErasedNumbers.
+	// Erasures lists the erased versions if KeepsErasures is true; see ErasedNumbers.
 	Erasures Numbers `cbor:"41,keyasint,omitempty" since:"5"`
 	// Locks are the changes to KMIP that an owner can undo, and LocksDueAt is when the next of them expires, or 0.
 	// The state machine assigns both.
@@ -94,6 +100,8 @@ type Secret struct {
 	FirstPath string `cbor:"51,keyasint,omitempty" since:"5"`
 	// Erased means that a removed secret has no versions left, and counts toward no quota.
 	Erased bool `cbor:"52,keyasint,omitempty" since:"5"`
+	// Imported means that an import created the secret, whose CreatedAt is then that of the original. It never changes.
+	Imported bool `cbor:"56,keyasint,omitempty" since:"6"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
@@ -109,9 +117,20 @@ func (s *Secret) Current() uint32 {
 // NextVersion returns the number of the secret's next version.
 func (s *Secret) NextVersion() uint32 { return keys.NextNumber(s.Versions, s.Reserved) }
 
+// KeepsErasures reports whether a missing version may never have existed here, as after a recovery or an import.
+func (s *Secret) KeepsErasures() bool { return s.Reserved != 0 || s.Imported }
+
+// ImportedFrom reports whether the secret is the import of one with the given creation time.
+func (s *Secret) ImportedFrom(createdAt int64) bool { return s.Imported && s.CreatedAt == createdAt }
+
+// Spent reports whether the number of a missing version has, or may have, named a value here.
+func (s *Secret) Spent(number uint32) bool {
+	return number <= max(s.Reserved, s.RemovedThrough) || s.ErasedNumbers().Contains(number)
+}
+
 // ErasedNumbers tells an erased version from one that never existed here. It says nothing about versions that exist.
 func (s *Secret) ErasedNumbers() Numbers {
-	if s.Reserved == 0 && s.Versions > 0 {
+	if !s.KeepsErasures() && s.Versions > 0 {
 		return Numbers{{1, s.Versions}}
 	}
 	return s.Erasures

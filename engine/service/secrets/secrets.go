@@ -1,5 +1,6 @@
 // Package secrets implements the use cases for stored secrets: versioned, opaque values that a tenant keeps by path in
-// secret stores. Only applications read and write values. Users manage stores and metadata, and never see a value.
+// secret stores. Only applications read and write values. Users manage stores and metadata, and can import values but
+// never see one.
 //
 // Every use case waits for a Raft log barrier first, so that it sees all writes that any node has acknowledged.
 package secrets

@@ -111,7 +111,8 @@ func (s *Service) findVersion(tenant usecase.TenantView, ref Ref, number uint32)
 		return Value{}, nil, ErrNoSecret
 	}
 	stored := tenant.SecretVersion(ref.Store, ref.Path, number)
-	if stored == nil && number != record.Versions && !record.ErasedNumbers().Contains(number) { // a recovery skipped it
+	// A version that an import left out counts as destroyed, and one that a recovery skipped as unknown.
+	if stored == nil && number != record.Versions && !record.Imported && !record.ErasedNumbers().Contains(number) {
 		return Value{}, nil, ErrNoSecret
 	}
 	if stored != nil && stored.Pruned {

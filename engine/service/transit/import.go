@@ -32,6 +32,8 @@ type Import struct {
 	// Versions have consecutive numbers, oldest first.
 	Versions []ImportVersion
 	DryRun   bool
+	// KeepDeleted makes the name of a deleted key a conflict.
+	KeepDeleted bool
 }
 
 // ImportVersion is a key version whose keys are wrapped with the public key of an import.
@@ -123,6 +125,9 @@ func (s *Service) planTransitImport(
 	tenant := s.store.View().Tenant(tenantID)
 	key := keyref.FindTransitKey(tenant, in.Name)
 	if key.Context != nil && key.Properties().Deleted {
+		if in.KeepDeleted {
+			return ImportResult{}, nil, importConflictf("a key with this name was deleted here, and stays deleted")
+		}
 		key = keyref.TransitKey{}
 	}
 	if err := s.checkTransitTarget(tenantID, key, in); err != nil {
@@ -188,10 +193,10 @@ func (s *Service) checkTransitTarget(tenantID string, key keyref.TransitKey, in 
 	switch p := key.Properties(); {
 	case p.Type == "":
 		return importConflictf("the name is in use by a context or named key that is not a transit key; " +
-			"rename the key in Vault, or import it into another tenant")
+			"import the key under another name, or into another tenant")
 	case p.Type != in.Type || p.Derived != in.Derived || p.Convergent != in.Convergent:
 		return importConflictf("a different transit key has this name (type %s, derived %t, convergent %t); "+
-			"rename the key in Vault, or import it into another tenant", p.Type, p.Derived, p.Convergent)
+			"import the key under another name, or into another tenant", p.Type, p.Derived, p.Convergent)
 	}
 	return nil
 }

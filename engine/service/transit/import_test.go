@@ -100,6 +100,12 @@ func TestTransitImportConflicts(t *testing.T) {
 	in.DeletionAllowed = true
 	w.Imports(in, "{true [1] [] [] 1}")
 	w.Propose(command.DeleteTransitKey{Tenant: w.Tenant, Name: "deleted", At: w.Now().UnixMilli(), Wait: 1})
+	in.KeepDeleted = true
+	w.Rejects(in, fault.Conflict, "stays deleted")
+	erased := w.Store.View().Tenant(w.Tenant).Context("deleted").ActiveKey
+	w.Propose(command.DestroyVersion{Tenant: w.Tenant, Key: erased, At: w.Now().UnixMilli() + 1})
+	w.Rejects(in, fault.Conflict, "stays deleted")
+	in.KeepDeleted = false
 	w.Imports(in, "{true [1] [] [] 1}")
 
 	w.Imports(w.Request("cards", entity.TransitAES256, 1, 1), "{true [1] [] [] 1}")

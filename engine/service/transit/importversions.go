@@ -136,8 +136,8 @@ func (s *Service) compareTransitVersion(ctx context.Context, stored *keys.Versio
 		same = same && has
 	}
 	if !same {
-		return importConflictf("version %d exists with different key material, so another key has this name; rename "+
-			"the key in Vault, or import it into another tenant", v.number)
+		return importConflictf("version %d exists with different key material, so another key has this name; import "+
+			"the key under another name, or into another tenant", v.number)
 	}
 	return nil
 }

@@ -525,6 +525,11 @@ def cancel_secret_destruction(store: str, body: wire.SecretVersionsRequest) -> R
     return Request("POST", f"/api/v1/secret-stores/{one(store)}/cancel-destroy", body)
 
 
+def import_secret(store: str, body: wire.SecretImportRequest) -> Request[wire.SecretImportResponse]:
+    """Imports a version of a secret from Vault or OpenBao."""
+    return Request("POST", f"/api/v1/secret-stores/{one(store)}/import", body)
+
+
 def list_kmip_objects(
     *,
     limit: Optional[int] = None,

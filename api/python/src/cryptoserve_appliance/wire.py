@@ -623,6 +623,7 @@ class TransitImportRequest(TypedDict):
     min_decryption_version: NotRequired[int]
     versions: list[TransitImportVersion]
     dry_run: NotRequired[bool]
+    keep_deleted: NotRequired[bool]
 
 
 class TransitImportVersion(TypedDict):
@@ -1256,6 +1257,30 @@ class ChangeSecretMetadataRequest(TypedDict):
     remove_labels: NotRequired[list[str]]
     require_cas: NotRequired[bool]
     max_versions: NotRequired[int]
+
+
+class SecretImportRequest(TypedDict):
+    path: NotRequired[str]
+    labels: NotRequired[list[SecretLabel]]
+    require_cas: NotRequired[bool]
+    max_versions: NotRequired[int]
+    delete_version_after: NotRequired[str]
+    created_at: NotRequired[str]
+    current_version: NotRequired[int]
+    version: NotRequired[SecretImportVersion]
+    dry_run: NotRequired[bool]
+
+
+class SecretImportVersion(TypedDict):
+    version: int
+    created_at: NotRequired[str]
+    expires_at: NotRequired[str]
+    value: str
+
+
+class SecretImportResponse(TypedDict):
+    changed: bool
+    differences: NotRequired[list[str]]
 
 
 class SecretVersionsRequest(TypedDict):

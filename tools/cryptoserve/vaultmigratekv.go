@@ -1,0 +1,275 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/interview"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/record/entity"
+)
+
+// kvMetadata is the metadata of a KV version 2 secret. A mount's configuration has the first three fields.
+type kvMetadata struct {
+	RequireCAS  bool              `json:"cas_required"`
+	MaxVersions uint32            `json:"max_versions"`
+	DeleteAfter string            `json:"delete_version_after"`
+	MetadataCAS bool              `json:"metadata_cas_required"` // OpenBao only
+	Labels      map[string]string `json:"custom_metadata"`
+	CreatedAt   string            `json:"created_time"`
+	Current     uint32            `json:"current_version"`
+	Versions    map[uint32]struct{ Destroyed bool }
+}
+
+func (k *kvMetadata) lifetime() time.Duration {
+	d, _ := time.ParseDuration(k.DeleteAfter) // the server rejects an invalid one
+	return d
+}
+
+func (k *kvMetadata) request(item *migrationItem, path string) wire.SecretImportRequest {
+	if k.MetadataCAS {
+		item.problem("metadata_cas_required is not supported", "")
+	}
+	request := wire.SecretImportRequest{
+		Path: path, RequireCAS: k.RequireCAS, MaxVersions: k.MaxVersions, CreatedAt: k.CreatedAt,
+		CurrentVersion: k.Current,
+	}
+	if k.lifetime() >= 0 { // a negative one turns expiry off
+		request.DeleteVersionAfter = k.DeleteAfter
+	}
+	for name, value := range k.Labels {
+		request.Labels = append(request.Labels, wire.SecretLabel{Name: name, Value: value})
+	}
+	return request
+}
+
+// storeCopy copies a KV mount to a secret store.
+type storeCopy struct {
+	*migration
+	mount     sourceMount
+	store     string
+	versioned bool
+	// lifetime is the mount's delete_version_after if the store did not take it. Each secret then does.
+	lifetime time.Duration
+	workers  sync.WaitGroup
+	busy     chan struct{} // limits the workers
+}
+
+func (m *migration) copyStore(ctx context.Context, mount sourceMount) {
+	s := &storeCopy{
+		migration: m, mount: mount, store: m.rename(mount.name()), versioned: mount.Options.Version == "2",
+		busy: make(chan struct{}, migrationWorkers),
+	}
+	item := &migrationItem{m: m, source: mount.Path}
+	var config kvMetadata
+	if s.versioned {
+		item.ok(m.source.get(ctx, mount.Path+"config", "", &config))
+	}
+	if !s.createStore(ctx, item) || !item.ok(s.send(ctx, item, config.request(item, ""), map[string]bool{})) {
+		item.problem("no secret of this mount is copied", "")
+		return
+	}
+	if item.failed {
+		s.lifetime = max(config.lifetime(), 0)
+	}
+	s.walk(ctx, mount.only)
+	s.workers.Wait()
+}
+
+// createStore creates the store if it is missing, and reports whether it can take the mount's secrets.
+func (s *storeCopy) createStore(ctx context.Context, item *migrationItem) bool {
+	version, create := 1, (*client.Client).CreateUnversionedStore
+	if s.versioned {
+		version, create = 2, (*client.Client).CreateSecretStore
+	}
+	rename := "choose another store with --rename " + interview.ShellQuote(s.mount.name()+"=NAME")
+	for name, other := range s.stores {
+		if name == s.store && other.KVVersion == version {
+			return true
+		} else if entity.MountsOverlap(name, s.store) {
+			item.problem("the store "+name+" is of another kind, or its name overlaps", rename)
+			return false
+		}
+	}
+	if err := entity.CheckSecretStoreName(s.store); err != nil {
+		item.problem("the name of a store "+err.Error(), rename)
+		return false
+	}
+	if !s.report.DryRun {
+		_, err := callWithTimeout(ctx, s.app, s.client, withArg(create, s.store))
+		if errors.Is(err, client.ErrForbidden) {
+			item.problem("only an owner can create the store "+s.store, "repeat the command as an owner")
+			return false
+		} else if !item.ok(err) {
+			return false
+		}
+	}
+	s.stores[s.store] = wire.SecretStore{KVVersion: version}
+	s.report.NewStores = append(s.report.NewStores, s.store)
+	return true
+}
+
+func (s *storeCopy) walk(ctx context.Context, dir string) {
+	item, path := &migrationItem{m: s.migration, source: s.mount.Path + dir}, s.mount.Path+dir
+	if s.versioned {
+		path = s.mount.Path + "metadata/" + dir
+	}
+	names, err := s.source.list(ctx, path)
+	if item.ok(err) && len(names) == 0 && dir != "" && dir == s.mount.only {
+		item.problem("the source has no such directory", "")
+	}
+	for _, name := range names {
+		if ctx.Err() != nil {
+			return
+		}
+		if strings.HasSuffix(name, "/") {
+			s.walk(ctx, dir+name)
+		} else if target, ok := s.claim(s.mount, dir+name, s.store); ok {
+			s.busy <- struct{}{}
+			s.workers.Go(func() {
+				s.copySecret(ctx, dir+name, target)
+				<-s.busy
+			})
+		}
+	}
+}
+
+func (s *storeCopy) copySecret(ctx context.Context, path, target string) {
+	item := &migrationItem{m: s.migration, source: s.mount.Path + path}
+	defer item.count(&s.report.Secrets)
+	if s.versioned {
+		s.copyVersions(ctx, item, path, target)
+		return
+	}
+	var value json.RawMessage
+	if item.ok(s.source.get(ctx, item.source, "", &value)) {
+		version := &wire.SecretImportVersion{Version: 1, Value: value}
+		request := wire.SecretImportRequest{Path: target, CurrentVersion: 1, Version: version}
+		item.ok(s.send(ctx, item, request, map[string]bool{}))
+	}
+}
+
+// copyVersions starts with the current version, or with only its number if it is unreadable. Wherever the run ends,
+// clients therefore read the same current value as at the source, or none.
+func (s *storeCopy) copyVersions(ctx context.Context, item *migrationItem, path, target string) {
+	var meta kvMetadata
+	if !item.ok(s.source.get(ctx, s.mount.Path+"metadata/"+path, "", &meta)) {
+		return
+	}
+	if own := meta.lifetime(); s.lifetime > 0 && (own <= 0 || own > s.lifetime) {
+		meta.DeleteAfter = s.lifetime.String()
+	}
+	maps.DeleteFunc(meta.Versions, func(_ uint32, v struct{ Destroyed bool }) bool { return v.Destroyed })
+	numbers := slices.Compact(append(slices.Sorted(maps.Keys(meta.Versions)), meta.Current))
+	request, reported := meta.request(item, target), map[string]bool{}
+	var deleted []uint32
+	for _, n := range slices.Backward(numbers) {
+		var err error
+		if request.Version = nil; hasKey(meta.Versions, n) {
+			request.Version, err = s.readVersion(ctx, path, n)
+		}
+		if missingAtSource(err) { // the source's clock decides what has expired
+			delete(meta.Versions, n)
+			deleted, err = append(deleted, n), nil
+		}
+		if err == nil && (request.Version != nil || n == meta.Current) {
+			err = s.send(ctx, item, request, reported)
+		}
+		if item.ok(err, n); err != nil && n == meta.Current || ctx.Err() != nil {
+			if item.failed = true; len(numbers) > 1 {
+				item.problem("the older versions are not copied or compared", "")
+			}
+			return
+		}
+	}
+	if slices.Sort(deleted); len(deleted) > 0 {
+		undelete := fmt.Sprintf("vault kv undelete -mount=%s -versions=%s %s", interview.ShellQuote(s.mount.name()),
+			commaSeparated(deleted), interview.ShellQuote(path))
+		item.problem("deleted or expired at the source, so only the number is kept",
+			"to keep the value: "+undelete, deleted...)
+	}
+	if len(meta.Versions) < int(meta.Current) {
+		s.reportStale(ctx, item, target, &meta)
+	}
+}
+
+func (s *storeCopy) readVersion(ctx context.Context, path string, n uint32) (*wire.SecretImportVersion, error) {
+	var data struct {
+		Data     json.RawMessage
+		Metadata struct {
+			CreatedAt string `json:"created_time"`
+			ExpiresAt string `json:"deletion_time"`
+		}
+	}
+	if err := s.source.get(ctx, s.mount.Path+"data/"+path, fmt.Sprint("version=", n), &data); err != nil {
+		return nil, err
+	}
+	return &wire.SecretImportVersion{
+		Version: n, CreatedAt: data.Metadata.CreatedAt, ExpiresAt: data.Metadata.ExpiresAt, Value: data.Data,
+	}, nil
+}
+
+// send imports a request, has the server read back what it wrote, and zeroizes the value. reported holds the item's
+// differences so far.
+func (s *storeCopy) send(
+	ctx context.Context, item *migrationItem, request wire.SecretImportRequest, reported map[string]bool,
+) error {
+	if request.Version != nil {
+		defer clear(request.Version.Value)
+	}
+	post := func(dryRun bool) (wire.SecretImportResponse, error) {
+		request.DryRun = dryRun
+		return callWithTimeout(ctx, s.app, s.client, withArgs((*client.Client).ImportSecret, s.store, request))
+	}
+	result, err := post(s.report.DryRun)
+	item.changed = item.changed || result.Changed
+	if err == nil && result.Changed && !s.report.DryRun {
+		if result, err = post(true); result.Changed {
+			err = cmp.Or(err, errNotVerified)
+		}
+	}
+	for _, difference := range result.Differences {
+		if !reported[difference] {
+			item.problem(difference, "")
+		}
+		reported[difference] = true
+	}
+	return err
+}
+
+// reportStale reports the versions that the source has deleted since an earlier run. meta lists the readable ones.
+func (s *storeCopy) reportStale(ctx context.Context, item *migrationItem, target string, meta *kvMetadata) {
+	here, err := callWithTimeout(ctx, s.app, s.client, withArgs((*client.Client).SecretMetadata, s.store, target))
+	if s.report.DryRun && errors.Is(err, client.ErrNotFound) || !item.ok(err) {
+		return
+	}
+	var stale []uint32
+	for _, v := range here.Versions {
+		if v.State == "active" && v.Version <= meta.Current && !hasKey(meta.Versions, v.Version) {
+			stale = append(stale, v.Version)
+		}
+	}
+	if len(stale) > 0 {
+		fix := fmt.Sprintf("unless it was written here, an administrator can run 'cryptoserve secret delete %s "+
+			"--versions %s'", interview.ShellQuote(s.store+"/"+target), commaSeparated(stale))
+		item.problem("readable here, but no longer at the source", fix, stale...)
+	}
+}
+
+func hasKey[V any](m map[uint32]V, key uint32) bool {
+	_, ok := m[key]
+	return ok
+}
+
+func commaSeparated(numbers []uint32) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(numbers), "[]"), " ", ",")
+}
