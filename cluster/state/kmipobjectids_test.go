@@ -75,6 +75,11 @@ func TestRestoreOfAnIDThatBothSitesImported(t *testing.T) {
 	type commands = []command.Command
 	first, erase := importObject("17", 1), commands{importObject("17", 1), destroyObject("17"), shredDue}
 	recreate := commands{deleteShed, statetest.NewKMIPStore("ten-a", "store-2")}
+	barn := statetest.NewKMIPStore("ten-a", "store-9")
+	barn.Store.Name = "barn"
+	elsewhere := commands{barn, changedObject("17", func(n *command.NewKMIPObject) {
+		n.Version.Store, n.Object.Imported, n.Object.Digest = "barn", true, []byte{1}
+	})}
 	for name, c := range map[string]struct {
 		here, there commands
 		shed, note  string
@@ -84,6 +89,8 @@ func TestRestoreOfAnIDThatBothSitesImported(t *testing.T) {
 		"destroyed there": {commands{first}, erase, "17 active", "destroy it if"},
 		"destroyed here":  {erase, commands{first}, "17 destroyed erased", "another object has its ID"},
 		"store is gone":   {recreate, erase, "", ""},
+		"another store":   {elsewhere, commands{first}, "", "another object has its ID"},
+		"erased in other": {elsewhere, erase, "", "destroy it if"},
 		"only there":      {nil, erase, "17 destroyed erased", ""},
 	} {
 		here, there := twoSites(t)

@@ -19,7 +19,7 @@ func pruned(in *View, s *entity.Secret) bool {
 func (p *planner) restoreObject(backup *entity.Secret) {
 	t, text := tablesByName[tableSecretVersions], "is restored"
 	v := secretVersionOf(p.backup.txn, backup.SecretRef, 1)
-	switch twin := kmipObjectOf(p.txn, backup.SecretRef); {
+	switch twin := p.twinOf(backup); {
 	case twin != nil:
 		p.noteTwin(twin, backup)
 		return
@@ -46,13 +46,26 @@ func (p *planner) restoreObject(backup *entity.Secret) {
 	p.addAs(text, p.adding(tableSecrets, next), p.adding(tableSecretVersions, &material))
 }
 
+// twinOf returns the current object with the ID of a lost one, or nil. An import may have put it in another store, and
+// users address an object by its ID alone.
+func (p *planner) twinOf(backup *entity.Secret) *entity.Secret {
+	if twin := kmipObjectOf(p.txn, backup.SecretRef); twin != nil || !since6(p.txn) {
+		return twin
+	}
+	twin := (&View{txn: p.txn}).Tenant(backup.Tenant).KMIPObject(backup.Path)
+	if twin == nil || !twin.KMIP.Imported && !backup.KMIP.Imported {
+		return nil
+	}
+	return twin
+}
+
 // noteTwin reports a lost object whose ID an import has given to a current one.
 func (p *planner) noteTwin(current, backup *entity.Secret) {
 	switch t := tablesByName[tableSecrets]; {
 	case backup.KMIP.Destroyed() && !current.KMIP.Destroyed():
 		p.note(&p.plan.Skipped, t, current, "has the ID of an object that was destroyed before the backup; destroy it "+
 			"if it is the same key")
-	case backup.KMIP.Destroyed() || bytes.Equal(current.KMIP.Digest, backup.KMIP.Digest):
+	case backup.KMIP.Destroyed() || current.Store == backup.Store && bytes.Equal(current.KMIP.Digest, backup.KMIP.Digest):
 		p.note(&p.plan.Kept, t, current, "was created separately on both sides and keeps its current state")
 	default:
 		p.skipKey(t, backup, "is not restored, because another object has its ID")
