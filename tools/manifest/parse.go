@@ -96,9 +96,11 @@ func Parse(sources ...Source) (*File, error) {
 	return f, nil
 }
 
-// Planning takes kilobytes of memory for each list item, even an invalid one.
+// Planning takes kilobytes of memory for each list item, even an invalid one. The limits admit a tenant at its
+// default quotas: 100,000 contexts, and 100,000 applications with three grants each.
 const (
-	maxItems    = 1 << 18
+	maxItems    = 1 << 19
+	maxValues   = 4 * yamlfile.MaxValues
 	maxProblems = 1000 // in decoding; the files are then not planned
 )
 
@@ -111,9 +113,9 @@ func (s *size) add(document *yamlfile.Document) error {
 			s.items++
 		}
 	}
-	if s.values > yamlfile.MaxValues || s.items > maxItems {
+	if s.values > maxValues || s.items > maxItems {
 		return fmt.Errorf("the manifest has more than %d values or %d list items; apply it in parts",
-			yamlfile.MaxValues, maxItems)
+			maxValues, maxItems)
 	}
 	return nil
 }

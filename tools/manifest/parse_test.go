@@ -82,9 +82,24 @@ func TestOversizedManifestIsNotPlanned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, earlier := range []size{{items: maxItems}, {values: yamlfile.MaxValues}} {
+	for _, earlier := range []size{{items: maxItems}, {values: maxValues}} {
 		if earlier.add(document) == nil {
 			t.Errorf("%+v was accepted", earlier)
+		}
+	}
+}
+
+func TestManifestOfAFullTenantIsNotOversized(t *testing.T) {
+	const grant = "{context: a, encrypt: true, decrypt: true}"
+	document, err := yamlfile.Parse([]byte("contexts: [{name: a, description: b}]\n" +
+		"applications: [{name: a, team: b, environment: c, grants: [" + grant + ", " + grant + ", " + grant + "]}]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var total size
+	for i := range 100_000 {
+		if err := total.add(document); err != nil {
+			t.Fatalf("application %d: %v", i, err)
 		}
 	}
 }
