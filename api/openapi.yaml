@@ -9545,7 +9545,7 @@ components:
           items: { type: string, maxLength: 64 }
           description: >-
             Restricts algorithms to these ciphers (AES, ChaCha20), unless empty. Without allowed_algorithms, every
-            matching algorithm is allowed.
+            matching algorithm is allowed, except CBC, CTR and CCM with a weaker key than the context's algorithm.
         allowed_modes:
           type: array
           items: { type: string, maxLength: 64 }

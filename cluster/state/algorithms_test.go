@@ -29,7 +29,7 @@ func TestNarrowedPolicyListsOnlyAlgorithmsOfTheProtocolVersion(t *testing.T) {
 	for version, want := range map[uint32][]algs.Name{
 		5: {algs.AES256CBC}, 6: {algs.AES128CBC, algs.AES192CBC, algs.AES256CBC},
 	} {
-		c := entity.Context{Algorithm: algs.AES256GCM, Modes: []string{"cbc", "ctr"}}
+		c := entity.Context{Algorithm: algs.AES128GCM, Modes: []string{"cbc", "ctr"}}
 		c.NarrowAlgorithmPolicy(&entity.Context{Modes: []string{"cbc"}}, &entity.Cluster{CommandVersion: version})
 		if !slices.Equal(c.Allowed, want) {
 			t.Errorf("version %d: got %v, want %v", version, c.Allowed, want)

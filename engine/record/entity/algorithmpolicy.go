@@ -18,7 +18,7 @@ func (c *Context) AlgorithmViolation(row algs.Row) string {
 		return "uses a cipher that the context's policy does not allow"
 	case len(c.Modes) != 0 && !slices.Contains(c.Modes, row.Mode()):
 		return "uses a mode that the context's policy does not allow"
-	case row.Name != c.Algorithm && !c.lists(row.Name):
+	case row.Name != c.Algorithm && !c.lists(row):
 		return "is not listed in the context's policy"
 	default:
 		return ""
@@ -26,12 +26,19 @@ func (c *Context) AlgorithmViolation(row algs.Row) string {
 }
 
 // lists reports whether an algorithm is in the list of allowed algorithms. If that list is empty, the result is true
-// only if the context restricts algorithms by cipher or mode instead.
-func (c *Context) lists(name algs.Name) bool {
-	if len(c.Allowed) == 0 {
-		return len(c.Ciphers)+len(c.Modes) != 0
+// only if the context restricts algorithms by cipher or mode instead. An algorithm that a later release added must then
+// be as strong as the context's own, so that an upgrade weakens no policy.
+func (c *Context) lists(row algs.Row) bool {
+	switch {
+	case len(c.Allowed) != 0:
+		return slices.Contains(c.Allowed, row.Name)
+	case len(c.Ciphers)+len(c.Modes) == 0:
+		return false
+	case row.Since == 0:
+		return true
 	}
-	return slices.Contains(c.Allowed, name)
+	own, _ := algs.Lookup(c.Algorithm)
+	return row.SecurityBits >= own.SecurityBits
 }
 
 // AllowsOwnAlgorithm reports whether the context's algorithm policy lets it encrypt with its own algorithm.
