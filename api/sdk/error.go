@@ -66,7 +66,17 @@ type hintError struct {
 	hint string
 }
 
-func (e *hintError) Error() string { return e.error.Error() + ": " + e.hint }
+// Error leaves out a node's advice that has a placeholder for the application, because the hint has the exact command.
+func (e *hintError) Error() string {
+	text := e.error.Error()
+	if apiErr, ok := errors.AsType[*client.Error](e.error); ok && apiErr.Reason != "" {
+		if _, advice, _ := strings.Cut(apiErr.Detail, "; "); strings.Contains(advice, "APPLICATION") {
+			text = strings.Replace(text, "; "+advice, "", 1)
+		}
+	}
+	return text + ": " + e.hint
+}
+
 func (e *hintError) Unwrap() error { return e.error }
 
 // withHint appends a suggested fix to err, unless err already has one.

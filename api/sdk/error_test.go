@@ -35,3 +35,15 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestExactHintReplacesGeneralAdvice(t *testing.T) {
+	for detail, want := range map[string]string{
+		"it is disabled; run 'cryptoserve app enable APPLICATION'": "it is disabled (HTTP 401): hint",
+		"it is not valid yet; check the clocks":                    "it is not valid yet; check the clocks (HTTP 401): hint",
+	} {
+		err := &hintError{&Error{Status: 401, Reason: "some-reason", Detail: detail}, "hint"}
+		if got := err.Error(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
