@@ -65,14 +65,11 @@ func (m *migration) importKey(ctx context.Context, item *migrationItem, f backup
 		}
 		m.upload = upload
 	}
-	result, err := m.upload.check(ctx, f)
+	result, err := m.upload.submit(ctx, f, m.report.DryRun)
 	if err != nil {
 		return err
 	}
 	if item.changed = len(result.Added) > 0; item.changed && !m.report.DryRun {
-		if err := m.upload.apply(ctx, f, &result); err != nil {
-			return err
-		}
 		if result, err = m.upload.check(ctx, f); err != nil || len(result.Added) > 0 {
 			return cmp.Or(err, errNotVerified)
 		}

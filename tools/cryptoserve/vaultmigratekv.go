@@ -74,7 +74,7 @@ func (m *migration) copyStore(ctx context.Context, mount sourceMount) {
 	if s.versioned {
 		item.ok(m.source.get(ctx, mount.Path+"config", "", &config))
 	}
-	if !s.createStore(ctx, item) || !item.ok(s.send(ctx, item, config.request(item, ""), map[string]bool{})) {
+	if !s.createStore(ctx, item) || !item.ok(s.send(ctx, item, config.request(item, ""))) {
 		item.problem("no secret of this mount is copied", "")
 		return
 	}
@@ -154,7 +154,7 @@ func (s *storeCopy) copySecret(ctx context.Context, path, target string) {
 	if item.ok(s.source.get(ctx, item.source, "", &value)) {
 		version := &wire.SecretImportVersion{Version: 1, Value: value}
 		request := wire.SecretImportRequest{Path: target, CurrentVersion: 1, Version: version}
-		item.ok(s.send(ctx, item, request, map[string]bool{}))
+		item.ok(s.send(ctx, item, request))
 	}
 }
 
@@ -170,7 +170,7 @@ func (s *storeCopy) copyVersions(ctx context.Context, item *migrationItem, path,
 	}
 	maps.DeleteFunc(meta.Versions, func(_ uint32, v struct{ Destroyed bool }) bool { return v.Destroyed })
 	numbers := slices.Compact(append(slices.Sorted(maps.Keys(meta.Versions)), meta.Current))
-	request, reported := meta.request(item, target), map[string]bool{}
+	request := meta.request(item, target)
 	var deleted []uint32
 	for _, n := range slices.Backward(numbers) {
 		var err error
@@ -182,9 +182,9 @@ func (s *storeCopy) copyVersions(ctx context.Context, item *migrationItem, path,
 			deleted, err = append(deleted, n), nil
 		}
 		if err == nil && (request.Version != nil || n == meta.Current) {
-			err = s.send(ctx, item, request, reported)
+			err = s.send(ctx, item, request)
 		}
-		if item.ok(err, n); err != nil && n == meta.Current || ctx.Err() != nil {
+		if !item.ok(err, n) && n == meta.Current || ctx.Err() != nil {
 			if item.failed = true; len(numbers) > 1 {
 				item.problem("the older versions are not copied or compared", "")
 			}
@@ -218,11 +218,8 @@ func (s *storeCopy) readVersion(ctx context.Context, path string, n uint32) (*wi
 	}, nil
 }
 
-// send imports a request, has the server read back what it wrote, and zeroizes the value. reported holds the item's
-// differences so far.
-func (s *storeCopy) send(
-	ctx context.Context, item *migrationItem, request wire.SecretImportRequest, reported map[string]bool,
-) error {
+// send imports a request, has the server read back what it wrote, and zeroizes the value.
+func (s *storeCopy) send(ctx context.Context, item *migrationItem, request wire.SecretImportRequest) error {
 	if request.Version != nil {
 		defer clear(request.Version.Value)
 	}
@@ -238,10 +235,10 @@ func (s *storeCopy) send(
 		}
 	}
 	for _, difference := range result.Differences {
-		if !reported[difference] {
+		if !slices.Contains(item.differences, difference) {
+			item.differences = append(item.differences, difference)
 			item.problem(difference, "")
 		}
-		reported[difference] = true
 	}
 	return err
 }

@@ -48,6 +48,8 @@ type migrationItem struct {
 	source  string
 	changed bool
 	failed  bool
+
+	differences []string // already reported; the server repeats them for each version
 }
 
 func (i *migrationItem) problem(text, fix string, versions ...uint32) {

@@ -48,17 +48,23 @@ func (u *transitUpload) close(ctx context.Context) {
 
 // check asks the server what importing a backup would change.
 func (u *transitUpload) check(ctx context.Context, f backupFile) (vaultImportKey, error) {
+	return u.submit(ctx, f, true)
+}
+
+// submit sends a backup's versions. The server compares them with the stored ones before it adds any.
+func (u *transitUpload) submit(ctx context.Context, f backupFile, dryRun bool) (vaultImportKey, error) {
 	key := vaultImportKey{File: f.name, Name: f.key.Name, Type: f.key.Type}
 	key.Added, key.Unchanged, key.Skipped = []uint32{}, []uint32{}, []uint32{}
 	for part := range overlappingParts(f.key.Versions) {
-		res, err := u.send(ctx, f.key, part, true)
+		res, err := u.send(ctx, f.key, part, dryRun)
 		if err != nil {
 			return key, err
 		}
 		key.Created, key.MinDecryptionVersion = res.Created, res.MinDecryptionVersion
 		key.Unchanged = slices.Compact(append(key.Unchanged, res.Unchanged...))
 		key.Skipped = slices.Compact(append(key.Skipped, res.Skipped...))
-		if len(res.Added) == 0 {
+		if len(res.Added) == 0 || !dryRun {
+			key.Added = append(key.Added, res.Added...)
 			continue
 		}
 		// All later versions are new as well, so the server has nothing to compare them with.
