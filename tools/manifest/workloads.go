@@ -262,7 +262,7 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 		default:
 			p.checkBinding(at, declared)
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), b, at))
-			p.createBinding(id, app.label(), b)
+			p.createBinding(id, app.label(), b, stored)
 		}
 		seen[key] = true
 	}
@@ -277,7 +277,9 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 	}
 }
 
-func (p *planner) createBinding(id *string, label string, b Binding) {
+// createBinding plans a binding. If it takes the place of one, which is deleted first, and the node rejects it, the run
+// creates the replaced one again, so that its workloads can still log in.
+func (p *planner) createBinding(id *string, label string, b Binding, replaced wire.Binding) {
 	remedy := "create the issuer " + encode(b.Issuer)
 	change := Change{
 		Action: "update", Kind: "application", Name: label, Fields: []FieldChange{{Field: "bindings", To: b}},
@@ -287,14 +289,10 @@ func (p *planner) createBinding(id *string, label string, b Binding) {
 				change.setManual(remedy)
 				return nil
 			}
-			in := wire.CreateBindingRequest{
-				Issuer: b.Issuer, Subject: b.Subject, Claims: b.Claims, TTLSeconds: b.TTLSeconds,
-				MaxTTLSeconds: b.MaxTTLSeconds, Periodic: b.Periodic,
+			err := p.bind(ctx, *id, b)
+			if err != nil && replaced.ID != "" {
+				err = errors.Join(err, p.bind(ctx, *id, bindingOf(replaced)))
 			}
-			if slices.ContainsFunc(p.bindings, func(w boundWorkload) bool { return w.needsRole }) {
-				in.RoleRequired = &b.RoleRequired // otherwise omitted, because older nodes reject the field
-			}
-			_, err := p.client.CreateBinding(ctx, *id, in)
 			return err
 		},
 	}
@@ -308,6 +306,18 @@ func (p *planner) createBinding(id *string, label string, b Binding) {
 		change.setManual(remedy)
 	}
 	p.add(change)
+}
+
+func (p *planner) bind(ctx context.Context, application string, b Binding) error {
+	in := wire.CreateBindingRequest{
+		Issuer: b.Issuer, Subject: b.Subject, Claims: b.Claims, TTLSeconds: b.TTLSeconds,
+		MaxTTLSeconds: b.MaxTTLSeconds, Periodic: b.Periodic,
+	}
+	if b.RoleRequired || slices.ContainsFunc(p.bindings, func(w boundWorkload) bool { return w.needsRole }) {
+		in.RoleRequired = &b.RoleRequired // otherwise omitted, because older nodes reject the field
+	}
+	_, err := p.client.CreateBinding(ctx, application, in)
+	return err
 }
 
 func (p *planner) checkBinding(path string, b Binding) {

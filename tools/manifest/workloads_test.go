@@ -1,9 +1,13 @@
 package manifest
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"cryptoserve/engine/fault"
 )
 
 func TestIssuersOfOneAudience(t *testing.T) {
@@ -38,5 +42,25 @@ func TestReplacedBindingKeepsItsRole(t *testing.T) {
 		if b := app.Bindings; len(b) != 1 || b[0].TTLSeconds != 60 || b[0].RoleRequired != (app.Name == "deploy") {
 			t.Errorf("%s has the bindings %+v, want a TTL of 60, and a role only for deploy", app.Name, b)
 		}
+	}
+}
+
+func TestRejectedReplacementKeepsTheBinding(t *testing.T) {
+	n := newTenant(t)
+	const app = "applications: [{name: deploy, bindings: [{issuer: ci, subject: main%s}]}]\n"
+	n.apply(fmt.Sprintf(app, "") + "issuers: [{name: ci, issuer: '" + discoverableIssuer + "', audience: keys, discovery: true}]")
+	plan := n.plan(fmt.Sprintf(app, ", ttl_seconds: 60"))
+	var writes atomic.Int32
+	n.State.OnPropose(func(context.Context) error {
+		if writes.Add(1) == 2 { // the first deletes the old binding
+			return fault.NeedsVersion("test", "a lifetime requires", 6)
+		}
+		return nil
+	})
+	if err := plan.Apply(t.Context(), func(*Change) {}); err == nil {
+		t.Fatal("the replacement was not rejected")
+	}
+	if b := n.export().Applications[0].Bindings; len(b) != 1 || b[0].TTLSeconds != 0 {
+		t.Errorf("got the bindings %+v, want the old one", b)
 	}
 }
