@@ -43,7 +43,7 @@ and the exit code is then 6. --timeout applies to each request.
   cryptoserve vault migrate secret/shop transit --output json
   cryptoserve vault migrate --rename kv=legacy --rename 'transit-eu/*=transit-eu/eu-*'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m := &migration{app: a, stores: map[string]wire.SecretStore{}, claimed: map[string]string{}}
+			m := &migration{app: a, stores: map[string]wire.SecretStore{}}
 			m.report = migrationReport{DryRun: dryRun, NewStores: []string{}, Problems: []migrationProblem{}}
 			return m.run(cmd.Context(), args, renames)
 		},
@@ -61,7 +61,6 @@ type migration struct {
 	upload  *transitUpload // nil until a key needs it
 	renames []renameRule
 	stores  map[string]wire.SecretStore
-	claimed map[string]string // the source of each destination
 	stop    context.CancelCauseFunc
 
 	mu       sync.Mutex // guards the fields below
@@ -83,13 +82,14 @@ func (m *migration) run(ctx context.Context, paths, renames []string) error {
 			m.add(migrationProblem{Source: name, Problem: "is a namespace", Fix: "migrate it with VAULT_NAMESPACE"})
 		}
 	}
-	for _, mount := range mounts {
+	items := m.listItems(ctx, mounts)
+	for i, mount := range mounts {
 		switch {
 		case ctx.Err() != nil:
 		case mount.isKV():
-			m.copyStore(ctx, mount)
+			m.copyStore(ctx, mount, items[i])
 		case mount.Type == "transit":
-			m.copyKeys(ctx, mount)
+			m.copyKeys(ctx, mount, items[i])
 		default:
 			m.add(migrationProblem{Source: mount.Path, Problem: "the engine " + mount.Type + " cannot be migrated"})
 		}
@@ -158,18 +158,4 @@ func (m *migration) rename(name string) string {
 		}
 	}
 	return name
-}
-
-// claim returns an item's name in a store, or among the keys if the store is empty. It fails for a second item with
-// that name, which a dry run would otherwise miss.
-func (m *migration) claim(mount sourceMount, name, store string) (target string, ok bool) {
-	source := mount.Path + name
-	target = strings.TrimPrefix(m.rename(source), mount.Path)
-	other, taken := m.claimed[store+"/"+target]
-	if !taken {
-		m.claimed[store+"/"+target] = source
-	} else if other != source {
-		m.add(migrationProblem{Source: source, Problem: other + " gets the same name", Fix: "use --rename"})
-	}
-	return target, !taken
 }

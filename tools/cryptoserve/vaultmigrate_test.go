@@ -189,7 +189,17 @@ func TestMigrationRenames(t *testing.T) {
 	for _, rule := range []string{"kv", "other=x", "kv/db=db", "kv/d*=kv/x"} {
 		b.run(t, exitUsage, "--rename", "--rename", rule)
 	}
-	b.run(t, exitIncomplete, "kv/old-db: kv/db gets the same name", "--dry-run", "--rename", "kv/old-*=kv/*")
+	if written := b.run(t, exitIncomplete, "kv/old-db: kv/db gets the same name", "--rename", "kv/old-*=kv/*"); written != "" {
+		t.Errorf("one of two secrets with the same name was copied: %s", written)
+	}
 	b.run(t, exitIncomplete, "kv/typo: this --rename matches nothing", "--dry-run", "--rename", "kv/typo=kv/x")
 	b.run(t, exitIncomplete, "overlaps", "--dry-run", "--rename", "kv=kv/inner")
+}
+
+func TestMigrationCopiesNeitherOfTwoKeysWithOneName(t *testing.T) {
+	b := newMigrationBench(t, fakeSource(`sys/mounts {"transit/":{"type":"transit"},"transit-eu/":{"type":"transit"}}
+		transit/keys?list=true {"keys":["orders"]}
+		transit-eu/keys?list=true {"keys":["orders"]}`))
+	b.run(t, exitIncomplete, "transit-eu/orders: transit/orders gets the same name")
+	b.run(t, exitIncomplete, "transit/orders: transit-eu/orders gets the same name")
 }

@@ -3,25 +3,20 @@ package main
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"cryptoserve/api/interview"
 	"cryptoserve/engine/format/transitbackup"
 )
 
 // copyKeys copies the keys of a transit mount, one at a time because the server limits concurrent key imports.
-func (m *migration) copyKeys(ctx context.Context, mount sourceMount) {
-	names, err := []string{strings.TrimSuffix(mount.only, "/")}, error(nil)
-	if mount.only == "" {
-		names, err = m.source.list(ctx, mount.Path+"keys")
-	}
-	(&migrationItem{m: m, source: mount.Path}).ok(err)
-	for _, name := range names {
-		if target, ok := m.claim(mount, name, ""); ok && ctx.Err() == nil {
-			item := &migrationItem{m: m, source: mount.Path + name}
-			item.ok(m.copyKey(ctx, item, mount, name, target))
-			item.count(&m.report.Keys)
+func (m *migration) copyKeys(ctx context.Context, mount sourceMount, keys []sourceItem) {
+	for _, key := range keys {
+		if ctx.Err() != nil {
+			return
 		}
+		item := &migrationItem{m: m, source: mount.Path + key.name}
+		item.ok(m.copyKey(ctx, item, mount, key.name, key.target))
+		item.count(&m.report.Keys)
 	}
 }
 

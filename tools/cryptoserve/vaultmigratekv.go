@@ -60,14 +60,11 @@ type storeCopy struct {
 	versioned bool
 	// lifetime is the mount's delete_version_after if the store did not take it. Each secret then does.
 	lifetime time.Duration
-	workers  sync.WaitGroup
-	busy     chan struct{} // limits the workers
 }
 
-func (m *migration) copyStore(ctx context.Context, mount sourceMount) {
+func (m *migration) copyStore(ctx context.Context, mount sourceMount, secrets []sourceItem) {
 	s := &storeCopy{
 		migration: m, mount: mount, store: m.rename(mount.name()), versioned: mount.Options.Version == "2",
-		busy: make(chan struct{}, migrationWorkers),
 	}
 	item := &migrationItem{m: m, source: mount.Path}
 	var config kvMetadata
@@ -81,8 +78,7 @@ func (m *migration) copyStore(ctx context.Context, mount sourceMount) {
 	if item.failed {
 		s.lifetime = max(config.lifetime(), 0)
 	}
-	s.walk(ctx, mount.only)
-	s.workers.Wait()
+	s.copySecrets(ctx, secrets)
 }
 
 // createStore creates the store if it is missing, and reports whether it can take the mount's secrets.
@@ -118,28 +114,19 @@ func (s *storeCopy) createStore(ctx context.Context, item *migrationItem) bool {
 	return true
 }
 
-func (s *storeCopy) walk(ctx context.Context, dir string) {
-	item, path := &migrationItem{m: s.migration, source: s.mount.Path + dir}, s.mount.Path+dir
-	if s.versioned {
-		path = s.mount.Path + "metadata/" + dir
-	}
-	names, err := s.source.list(ctx, path)
-	if item.ok(err) && len(names) == 0 && dir != "" && dir == s.mount.only {
-		item.problem("the source has no such directory", "")
-	}
-	for _, name := range names {
+func (s *storeCopy) copySecrets(ctx context.Context, secrets []sourceItem) {
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	busy := make(chan struct{}, migrationWorkers)
+	for _, secret := range secrets {
 		if ctx.Err() != nil {
 			return
 		}
-		if strings.HasSuffix(name, "/") {
-			s.walk(ctx, dir+name)
-		} else if target, ok := s.claim(s.mount, dir+name, s.store); ok {
-			s.busy <- struct{}{}
-			s.workers.Go(func() {
-				s.copySecret(ctx, dir+name, target)
-				<-s.busy
-			})
-		}
+		busy <- struct{}{}
+		workers.Go(func() {
+			s.copySecret(ctx, secret.name, secret.target)
+			<-busy
+		})
 	}
 }
 

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strings"
+)
+
+// sourceItem is a secret or key, by its name within the source's mount and its name here.
+type sourceItem struct{ name, target string }
+
+// listItems returns the items of each mount. It reports and leaves out all items that would get the same name, because
+// the clients of one would otherwise receive the other.
+func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sourceItem {
+	type destination struct{ store, name string }
+	items := make([][]sourceItem, len(mounts))
+	stores := make([]string, len(mounts)) // empty for keys, which share their names across mounts
+	sources := map[destination][]string{}
+	for i, mount := range mounts {
+		var names []string
+		switch {
+		case mount.isKV():
+			stores[i] = m.rename(mount.name())
+			names = m.listSecrets(ctx, mount, mount.only)
+		case mount.Type == "transit":
+			names = m.listKeys(ctx, mount)
+		}
+		for _, name := range names {
+			source := mount.Path + name
+			to := destination{stores[i], strings.TrimPrefix(m.rename(source), mount.Path)}
+			if !slices.Contains(sources[to], source) { // the arguments may overlap
+				sources[to] = append(sources[to], source)
+				items[i] = append(items[i], sourceItem{name, to.name})
+			}
+		}
+	}
+	for i, mount := range mounts {
+		items[i] = slices.DeleteFunc(items[i], func(item sourceItem) bool {
+			source := mount.Path + item.name
+			rivals := sources[destination{stores[i], item.target}]
+			other := slices.IndexFunc(rivals, func(rival string) bool { return rival != source })
+			if other >= 0 {
+				m.add(migrationProblem{
+					Source: source, Problem: rivals[other] + " gets the same name, so neither is copied",
+					Fix: "use --rename",
+				})
+			}
+			return other >= 0
+		})
+	}
+	return items
+}
+
+func (m *migration) listKeys(ctx context.Context, mount sourceMount) []string {
+	if mount.only != "" {
+		return []string{strings.TrimSuffix(mount.only, "/")}
+	}
+	names, err := m.source.list(ctx, mount.Path+"keys")
+	(&migrationItem{m: m, source: mount.Path}).ok(err)
+	return names
+}
+
+// listSecrets returns the paths of the secrets in and below a directory.
+func (m *migration) listSecrets(ctx context.Context, mount sourceMount, dir string) (paths []string) {
+	item := &migrationItem{m: m, source: mount.Path + dir}
+	path := item.source
+	if mount.Options.Version == "2" {
+		path = mount.Path + "metadata/" + dir
+	}
+	names, err := m.source.list(ctx, path)
+	if item.ok(err) && len(names) == 0 && dir != "" && dir == mount.only {
+		item.problem("the source has no such directory", "")
+	}
+	for _, name := range names {
+		if !strings.HasSuffix(name, "/") {
+			paths = append(paths, dir+name)
+		} else if ctx.Err() == nil {
+			paths = append(paths, m.listSecrets(ctx, mount, dir+name)...)
+		}
+	}
+	return paths
+}
