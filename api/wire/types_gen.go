@@ -106,7 +106,7 @@ type AlgorithmPolicy struct {
 	MinimumBits        int      `json:"minimum_bits"`
 	RequireQuantumSafe bool     `json:"require_quantum_safe"`
 	// Restricts algorithms to these ciphers (AES, ChaCha20), unless empty. Without allowed_algorithms, every matching
-	// algorithm is allowed.
+	// algorithm is allowed, except CBC, CTR and CCM with a weaker key than the context's algorithm.
 	AllowedCiphers []string `json:"allowed_ciphers,omitempty"`
 	// Restricts algorithms to these modes (gcm, gcm-siv, ccm, cbc, ctr, poly1305), in the same way as allowed_ciphers.
 	AllowedModes []string `json:"allowed_modes,omitempty"`

@@ -14,6 +14,7 @@ func TestTestsUseTheLauncher(t *testing.T) {
 		"appliance/test/clustertest/network_linux_test.go":    "checks for leaked children, so must not wait for them",
 		"appliance/test/clustertest/supervisor_linux_test.go": "starts on a thread with a namespace and a disk filter",
 		"hsm/process_test.go":                                 "checks for a leaked child, so must not wait for it",
+		"tools/dev/clients/migration_test.go":                 "is in a module that does not depend on this one",
 		"tools/dev/clients/node_test.go":                      "is in a module that does not depend on this one",
 		"tools/dev/compat/cmd/compat/tests.go":                "parses a stream of any length, and may lose no line",
 		"tools/dev/witnesses/checkers_test.go":                "is in a module that does not depend on this one",

@@ -268,11 +268,13 @@ func TestTransitKeyDeletion(t *testing.T) {
 		t.Errorf("listed %v", names)
 	}
 	for _, v := range w.Store.View().Tenant(w.Tenant).Versions() {
-		if v.Context == "t-aes" || v.Context == "t-ed" || v.State == keys.Destroyed {
+		// The records of an imported key stay, so that a repeated migration does not bring it back.
+		if v.Context == "t-ed" || (v.Context == "t-aes") != (v.State == keys.Destroyed) {
 			t.Errorf("%s is %s", v.ID, v.State)
 		}
 	}
 	w.CreateTransitKey(transit.KeySpec{Name: "t-ed"})
+	w.CreateTransitKey(transit.KeySpec{Name: "t-aes"})
 }
 
 // An application cannot bypass dual control, or undo what an administrator decided.
