@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,6 +81,9 @@ func TestRestoreOfAnIDThatBothSitesImported(t *testing.T) {
 	elsewhere := commands{barn, changedObject("17", func(n *command.NewKMIPObject) {
 		n.Version.Store, n.Object.Imported, n.Object.Digest = "barn", true, []byte{1}
 	})}
+	destroyElsewhere := destroyObject("17")
+	destroyElsewhere.Secret.Store = "barn"
+	erasedElsewhere := slices.Concat(elsewhere, commands{destroyElsewhere, shredDue})
 	for name, c := range map[string]struct {
 		here, there commands
 		shed, note  string
@@ -91,6 +95,7 @@ func TestRestoreOfAnIDThatBothSitesImported(t *testing.T) {
 		"store is gone":   {recreate, erase, "", ""},
 		"another store":   {elsewhere, commands{first}, "", "another object has its ID"},
 		"erased in other": {elsewhere, erase, "", "destroy it if"},
+		"generated there": {erasedElsewhere, commands{createObject("17")}, "", "another object has its ID"},
 		"only there":      {nil, erase, "17 destroyed erased", ""},
 	} {
 		here, there := twoSites(t)

@@ -52,11 +52,7 @@ func (p *planner) twinOf(backup *entity.Secret) *entity.Secret {
 	if twin := kmipObjectOf(p.txn, backup.SecretRef); twin != nil || !since6(p.txn) {
 		return twin
 	}
-	twin := (&View{txn: p.txn}).Tenant(backup.Tenant).KMIPObject(backup.Path)
-	if twin == nil || !twin.KMIP.Imported && !backup.KMIP.Imported {
-		return nil
-	}
-	return twin
+	return (&View{txn: p.txn}).Tenant(backup.Tenant).KMIPObject(backup.Path)
 }
 
 // noteTwin reports a lost object whose ID an import has given to a current one.
