@@ -60,6 +60,8 @@ type Change struct {
 	needs    rbac.Action
 	previews []wire.ActRequest // destructive operations whose effects the server can predict
 	run      func(context.Context, *Change) error
+	// putBack, if set, recreates what an earlier change has deleted to make room for this one. It reports whether it did.
+	putBack func(context.Context) (bool, error)
 }
 
 // FieldChange is a changed field, or one item of a list of grants, bindings or client keys.
@@ -290,8 +292,30 @@ func (p *Plan) Apply(ctx context.Context, report func(*Change)) error {
 		}
 		report(c)
 		if err != nil {
-			return fmt.Errorf("%s: %w", c.Title(), err)
+			return errors.Join(fmt.Errorf("%s: %w", c.Title(), err), p.putBack(ctx))
 		}
 	}
 	return nil
+}
+
+// putBack recreates the bindings that a failed run has deleted but not replaced, so that their workloads can still log
+// in. The error lists them.
+func (p *Plan) putBack(ctx context.Context) error {
+	var errs []error
+	for _, c := range p.Changes {
+		if c.putBack == nil || c.Status == Done {
+			continue
+		}
+		var recreated bool
+		err := throttled(ctx, func() (err error) {
+			recreated, err = c.putBack(ctx)
+			return err
+		})
+		if err != nil {
+			errs = append(errs, fmt.Errorf("a removed binding of %s could not be created again: %w", c.Name, err))
+		} else if recreated {
+			errs = append(errs, fmt.Errorf("a removed binding of %s was created again with its old settings", c.Name))
+		}
+	}
+	return errors.Join(errs...)
 }

@@ -246,6 +246,7 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 	}
 	delete(p.state.bindings, *id) // checkOverlaps adds the bindings that remain in the state
 	seen := map[string]bool{}
+	deleted := map[string]bool{} // filled while the plan runs
 	for i, declared := range app.Bindings {
 		b, at := declared.normalized(), item(path, i)
 		key := b.workloads()
@@ -262,7 +263,12 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 		default:
 			p.checkBinding(at, declared)
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), b, at))
-			p.createBinding(id, app.label(), b, stored)
+			p.createBinding(id, app.label(), b, func(ctx context.Context) (bool, error) {
+				if !deleted[key] {
+					return false, nil
+				}
+				return true, p.bind(ctx, *id, bindingOf(stored))
+			})
 		}
 		seen[key] = true
 	}
@@ -272,28 +278,27 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 			Action: "update", Kind: "application", Name: app.label(),
 			Fields: []FieldChange{{Field: "bindings", From: bindingOf(b)}}, phase: phaseRevoke, needs: rbac.DeleteBinding,
 			previews: []wire.ActRequest{{Act: "binding.delete", Target: b.ID}},
-			run:      func(ctx context.Context, _ *Change) error { return p.client.DeleteBinding(ctx, b.ID) },
+			run: func(ctx context.Context, _ *Change) error {
+				err := p.client.DeleteBinding(ctx, b.ID)
+				deleted[key] = err == nil
+				return err
+			},
 		})
 	}
 }
 
-// createBinding plans a binding. If it takes the place of one, which is deleted first, and the node rejects it, the run
-// creates the replaced one again, so that its workloads can still log in.
-func (p *planner) createBinding(id *string, label string, b Binding, replaced wire.Binding) {
+// createBinding plans a binding. putBack is Change.putBack.
+func (p *planner) createBinding(id *string, label string, b Binding, putBack func(context.Context) (bool, error)) {
 	remedy := "create the issuer " + encode(b.Issuer)
 	change := Change{
 		Action: "update", Kind: "application", Name: label, Fields: []FieldChange{{Field: "bindings", To: b}},
-		phase: phaseCredentials, needs: rbac.CreateBinding,
+		phase: phaseCredentials, needs: rbac.CreateBinding, putBack: putBack,
 		run: func(ctx context.Context, change *Change) error {
 			if p.missingIssuers[b.Issuer] {
 				change.setManual(remedy)
 				return nil
 			}
-			err := p.bind(ctx, *id, b)
-			if err != nil && replaced.ID != "" {
-				err = errors.Join(err, p.bind(ctx, *id, bindingOf(replaced)))
-			}
-			return err
+			return p.bind(ctx, *id, b)
 		},
 	}
 	if b.RoleRequired {

@@ -45,22 +45,22 @@ func TestReplacedBindingKeepsItsRole(t *testing.T) {
 	}
 }
 
-func TestRejectedReplacementKeepsTheBinding(t *testing.T) {
+func TestRejectedReplacementKeepsTheBindings(t *testing.T) {
 	n := newTenant(t)
-	const app = "applications: [{name: deploy, bindings: [{issuer: ci, subject: main%s}]}]\n"
+	const app = "applications: [{name: deploy, bindings: [{issuer: ci, subject: a%[1]s}, {issuer: ci, subject: b%[1]s}]}]\n"
 	n.apply(fmt.Sprintf(app, "") + "issuers: [{name: ci, issuer: '" + discoverableIssuer + "', audience: keys, discovery: true}]")
 	plan := n.plan(fmt.Sprintf(app, ", ttl_seconds: 60"))
 	var writes atomic.Int32
 	n.State.OnPropose(func(context.Context) error {
-		if writes.Add(1) == 2 { // the first deletes the old binding
+		if writes.Add(1) == 3 { // the first two delete the old bindings
 			return fault.NeedsVersion("test", "a lifetime requires", 6)
 		}
 		return nil
 	})
-	if err := plan.Apply(t.Context(), func(*Change) {}); err == nil {
-		t.Fatal("the replacement was not rejected")
+	if err := plan.Apply(t.Context(), func(*Change) {}); strings.Count(fmt.Sprint(err), "was created again") != 2 {
+		t.Errorf("got %v, want an error that reports both bindings", err)
 	}
-	if b := n.export().Applications[0].Bindings; len(b) != 1 || b[0].TTLSeconds != 0 {
-		t.Errorf("got the bindings %+v, want the old one", b)
+	if b := n.export().Applications[0].Bindings; len(b) != 2 || b[0].TTLSeconds+b[1].TTLSeconds != 0 {
+		t.Errorf("got the bindings %+v, want the old ones", b)
 	}
 }
