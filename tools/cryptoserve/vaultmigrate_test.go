@@ -197,9 +197,11 @@ func TestMigrationRenames(t *testing.T) {
 }
 
 func TestMigrationCopiesNeitherOfTwoKeysWithOneName(t *testing.T) {
-	b := newMigrationBench(t, fakeSource(`sys/mounts {"transit/":{"type":"transit"},"transit-eu/":{"type":"transit"}}
+	const source = `sys/mounts {"transit/":{"type":"transit"},"transit-eu/":{"type":"transit"}}
 		transit/keys?list=true {"keys":["orders"]}
-		transit-eu/keys?list=true {"keys":["orders"]}`))
+		transit-eu/keys?list=true `
+	newMigrationBench(t, fakeSource(source+"403")).run(t, exitIncomplete, "transit/: is not copied")
+	b := newMigrationBench(t, fakeSource(source+`{"keys":["orders"]}`))
 	b.run(t, exitIncomplete, "transit-eu/orders: transit/orders gets the same name")
 	b.run(t, exitIncomplete, "transit/orders: transit-eu/orders gets the same name")
 }

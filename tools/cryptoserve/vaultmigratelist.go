@@ -16,14 +16,19 @@ func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sou
 	items := make([][]sourceItem, len(mounts))
 	stores := make([]string, len(mounts)) // empty for keys, which share their names across mounts
 	sources := map[destination][]string{}
+	unlisted := map[string]string{} // by store: a mount whose names are not all known
 	for i, mount := range mounts {
 		var names []string
+		problems := m.problemCount()
 		switch {
 		case mount.isKV():
 			stores[i] = m.rename(mount.name())
 			names = m.listSecrets(ctx, mount, mount.only)
 		case mount.Type == "transit":
 			names = m.listKeys(ctx, mount)
+		}
+		if m.problemCount() > problems {
+			unlisted[stores[i]] = mount.Path
 		}
 		for _, name := range names {
 			source := mount.Path + name
@@ -35,6 +40,13 @@ func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sou
 		}
 	}
 	for i, mount := range mounts {
+		if other := unlisted[stores[i]]; other != "" && other != mount.Path && len(items[i]) > 0 {
+			m.add(migrationProblem{
+				Source: mount.Path, Problem: "is not copied, because its names may clash with those of " + other,
+				Fix: "allow the token to list that mount, or name the mounts to copy",
+			})
+			items[i] = nil
+		}
 		items[i] = slices.DeleteFunc(items[i], func(item sourceItem) bool {
 			source := mount.Path + item.name
 			rivals := sources[destination{stores[i], item.target}]
@@ -49,6 +61,12 @@ func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sou
 		})
 	}
 	return items
+}
+
+func (m *migration) problemCount() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.report.Problems)
 }
 
 func (m *migration) listKeys(ctx context.Context, mount sourceMount) []string {
