@@ -3,6 +3,7 @@ package sdk
 import (
 	"context"
 	"crypto"
+	"crypto/ed25519"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
@@ -51,7 +52,10 @@ func (a *App) loadKey(ctx context.Context, name string) (*namedKey, error) {
 type signer struct{ *namedKey }
 
 // Signer returns a crypto.Signer for a named Ed25519, ECDSA or RSA key with purpose "sign", for use with x509, tls and
-// JWT libraries. The private key stays in the appliance. For RSA, the key's algorithm determines the padding.
+// JWT libraries. The private key stays in the appliance. Sign returns an error for an option that it cannot honor.
+//
+// RSA-PKCS1 keys sign with PKCS#1 v1.5, and all other RSA keys with PSS. The salt is as long as the digest, also with
+// rsa.PSSSaltLengthAuto. Ed25519 contexts are not supported.
 func (a *App) Signer(ctx context.Context, key string) (crypto.Signer, error) {
 	k, err := a.loadKey(ctx, key)
 	if err != nil {
@@ -63,6 +67,31 @@ func (a *App) Signer(ctx context.Context, key string) (crypto.Signer, error) {
 // hashNames maps hashes to their API names.
 var hashNames = map[crypto.Hash]string{crypto.SHA256: "SHA-256", crypto.SHA384: "SHA-384", crypto.SHA512: "SHA-512"}
 
+// checkOptions rejects the options that a sign request cannot express.
+func (s signer) checkOptions(opts crypto.SignerOpts) error {
+	algorithm := s.version.Algorithm
+	_, isEd25519 := s.public.(ed25519.PublicKey)
+	_, isRSA := s.public.(*rsa.PublicKey)
+	pss, wantsPSS := opts.(*rsa.PSSOptions)
+	switch pkcs1Key := strings.HasPrefix(algorithm, "RSA-PKCS1-"); {
+	case !isEd25519 && opts.HashFunc() == 0: // the appliance would hash the digest again
+		return fmt.Errorf("sdk: %s keys sign only digests; name the hash function in the options", algorithm)
+	case !isRSA:
+		return nil
+	case pkcs1Key && wantsPSS:
+		return fmt.Errorf("sdk: %s keys do not sign with PSS; pass a crypto.Hash, or use an RSA-PSS key", algorithm)
+	case pkcs1Key:
+		return nil
+	case !wantsPSS:
+		return fmt.Errorf("sdk: %s keys sign with PSS; pass *rsa.PSSOptions, or use an RSA-PKCS1 key", algorithm)
+	}
+	switch pss.SaltLength {
+	case rsa.PSSSaltLengthAuto, rsa.PSSSaltLengthEqualsHash, pss.Hash.Size():
+		return nil
+	}
+	return fmt.Errorf("sdk: the salt length %d is not supported; use rsa.PSSSaltLengthEqualsHash", pss.SaltLength)
+}
+
 // Sign signs a digest, or a whole message for Ed25519.
 func (s signer) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
 	req := wire.SignRequest{Key: s.name, Message: digest}
@@ -72,10 +101,11 @@ func (s signer) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte
 			return nil, fmt.Errorf("sdk: the appliance cannot sign %s digests; use SHA-256, SHA-384 or SHA-512", hash)
 		}
 	}
-	if _, rsaKey := s.public.(*rsa.PublicKey); rsaKey {
-		if _, pss := opts.(*rsa.PSSOptions); pss != strings.Contains(s.version.Algorithm, "PSS") {
-			return nil, fmt.Errorf("sdk: the requested padding does not match the key's algorithm %s", s.version.Algorithm)
-		}
+	if err := s.checkOptions(opts); err != nil {
+		return nil, err
+	}
+	if o, ok := opts.(*ed25519.Options); ok {
+		req.SignatureContext = []byte(o.Context) // the appliance rejects a context that the key does not support
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), keyCallTimeout)
 	defer cancel()
