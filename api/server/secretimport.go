@@ -46,6 +46,12 @@ func (s *Server) importSecret(x *exchange, in *wire.SecretImportRequest) error {
 }
 
 func parseImportVersion(in *wire.SecretImportVersion) (*secrets.ImportVersion, error) {
+	if in.Version == 0 {
+		return nil, codec.MissingField("version.version")
+	}
+	if in.Value == nil {
+		return nil, codec.MissingField("version.value")
+	}
 	// The Vault-compatible API copies a value into its responses. Format also undoes Vault's escaping of <, > and &.
 	value := jsontext.Value(in.Value)
 	if value.Kind() != '{' || value.Format() != nil {

@@ -2354,11 +2354,11 @@ type Binding struct {
 	// If present, the binding applies only to logins that name this role, or the ID of the application or binding.
 	RequiredRole string `json:"required_role,omitempty"`
 	// The TTL of login tokens. Absent if it is the default.
-	TTLSeconds int `json:"ttl_seconds,omitempty"`
+	TTLSeconds int `json:"ttl_seconds,omitzero"`
 	// The time for which login tokens are renewable. Absent if it is the default.
-	MaxTTLSeconds int `json:"max_ttl_seconds,omitempty"`
+	MaxTTLSeconds int `json:"max_ttl_seconds,omitzero"`
 	// Whether login tokens are renewable without a limit.
-	Periodic bool `json:"periodic,omitempty"`
+	Periodic bool `json:"periodic,omitzero"`
 }
 
 // ClaimCondition is used in Binding.Claims.
