@@ -162,8 +162,9 @@ func argumentsFrom(t testing.TB, records map[any]bool) map[reflect.Type][]reflec
 	add("")
 	add(100) // a limit
 	for record := range records {
-		if a, ok := record.(*entity.Application); ok {
-			add(a)
+		switch record.(type) {
+		case *entity.Application, *entity.WorkloadBinding:
+			add(record)
 		}
 		r := reflect.ValueOf(record).Elem()
 		for _, field := range reflect.VisibleFields(r.Type()) {

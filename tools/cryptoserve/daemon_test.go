@@ -5,7 +5,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,13 +25,24 @@ func TestDaemon(t *testing.T) { runDaemon(t, "daemon") }
 // TestDaemonRestore uses a separate node because a forced restore disables the applications of other scripts.
 func TestDaemonRestore(t *testing.T) { runDaemon(t, "daemonrestore") }
 
+// generatesRSAKeys matches the working directories of the scripts that make the node generate RSA keys. On a small host,
+// the node generates one at a time, and other slow requests could run out of time behind them. These scripts run alone.
+var generatesRSAKeys = regexp.MustCompile(`script-(foreign|legacy|objects|vault|vaultmigrate)$`)
+
 func runDaemon(t *testing.T, scripts string) {
 	server, dir := startDaemon(t)
+	var node sync.RWMutex
 	testscript.Run(t, testscript.Params{
 		Dir:                 filepath.Join("testdata", scripts),
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
+			turn := node.RLocker()
+			if generatesRSAKeys.MatchString(env.WorkDir) {
+				turn = &node
+			}
+			turn.Lock()
+			env.Defer(turn.Unlock)
 			env.Setenv("CRYPTOSERVE_SERVER", server)
 			env.Setenv("CRYPTOSERVE_CA", filepath.Join(dir, "ca.pem"))
 			env.Setenv("CRYPTOSERVE_TOKEN_FILE", filepath.Join(dir, "app.token"))

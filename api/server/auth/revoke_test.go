@@ -166,7 +166,7 @@ func TestMoreHeaderAttacks(t *testing.T) {
 		"key id of another tenant":           {cross("key-2", nil, shop), errKeyID},
 		"key and key id of another tenant":   {cross("key-2", nil, blog), errKeyID},
 		"key of another tenant":              {cross("key-1", nil, blog), errSignature},
-		"tenant claim of the key's tenant":   {cross("key-2", map[string]any{"tid": "tenant-2"}, blog), errClaims},
+		"tenant claim of the key's tenant":   {cross("key-2", map[string]any{"tid": "tenant-2"}, blog), errKeyID},
 		"10 MB":                              {strings.Repeat("a", 10<<20), errMalformed},
 		"10 MB in three parts":               {strings.Repeat(strings.Repeat("a", 10<<20/3)+".", 2) + "a", errMalformed},
 		"nothing but a signature of 10 MB":   {".." + strings.Repeat("a", 10<<20), errMalformed},
