@@ -32,6 +32,11 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 		}
 	}
 	total, failures := tally{accepted: map[reflect.Type]int{}}, 0
+	// A retirement needs two rotations and no dependent record, which hundreds of random runs may not reach.
+	scripted := &scenario{world: newWorld(1, &total)}
+	if failure := scripted.report(scripted.skippedKey); failure != "" {
+		t.Error(failure)
+	}
 	// Few runs reach the rarest commands, and every new generator changes which ones do.
 	incomplete := func() bool {
 		return steps == defaultSteps && *firstSeed == 0 && total.steps < 4*steps &&
