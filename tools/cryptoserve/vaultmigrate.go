@@ -33,8 +33,9 @@ The source is set by VAULT_ADDR, VAULT_TOKEN (or ~/.vault-token), VAULT_NAMESPAC
 VAULT_CACERT, VAULT_CAPATH, VAULT_TLS_SERVER_NAME, VAULT_CLIENT_CERT and VAULT_CLIENT_KEY,
 or by their BAO_ equivalents. It is only read, and nothing is written to disk.
 
-Repeat the command to resume it, or to add newer versions. It never overwrites a value, or
-revives one that was deleted here. The report lists everything that is not carried over,
+Repeat the command to resume it, or to add newer versions. It never overwrites a value. It
+can copy a deleted item again if its store or context was deleted too, or its name was used
+for another key; check with --dry-run. The report lists everything that is not carried over,
 and the exit code is then 6. --timeout applies to each request.
 
 --rename gives a KV mount another store, or an item another name within its mount. A final

@@ -94,7 +94,7 @@ func TestDevConfigOfALaterStart(t *testing.T) {
 		t.Errorf("without the file: loaded %+v, %v", c, err)
 	}
 	if _, err := config.Load(path); err != nil {
-		t.Errorf("the file was not written anew: %v", err)
+		t.Errorf("the file was not rewritten: %v", err)
 	}
 }
 
