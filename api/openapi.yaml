@@ -11536,6 +11536,7 @@ components:
           description: The number of the newest version, even if that is deleted or destroyed.
         version: { $ref: "#/components/schemas/SecretImportVersion" }
         dry_run: { type: boolean, description: Report the result without changing anything. The store need not exist. }
+        recreate: { type: boolean, description: Import a secret again that was destroyed together with its store. }
     SecretImportVersion:
       type: object
       description: A version that is readable at its source.

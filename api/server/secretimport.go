@@ -21,7 +21,7 @@ func (s *Server) importSecret(x *exchange, in *wire.SecretImportRequest) error {
 	}
 	request := secrets.Import{
 		Ref: x.secretRef(in.Path), RequireCAS: in.RequireCAS, Current: in.CurrentVersion, DryRun: in.DryRun,
-		Labels: map[string]string{},
+		Recreate: in.Recreate, Labels: map[string]string{},
 		Retention: entity.SecretRetention{
 			MaxVersions: in.MaxVersions, MaxVersionsSet: in.MaxVersions != 0, DeleteAfter: lifetime.Milliseconds(),
 		},

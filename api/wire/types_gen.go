@@ -2091,6 +2091,8 @@ type SecretImportRequest struct {
 	Version        *SecretImportVersion `json:"version,omitempty"`
 	// Report the result without changing anything. The store need not exist.
 	DryRun bool `json:"dry_run,omitempty"`
+	// Import a secret again that was destroyed together with its store.
+	Recreate bool `json:"recreate,omitempty"`
 }
 
 // SecretImportVersion is used in SecretImportRequest.Version.

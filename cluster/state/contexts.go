@@ -135,6 +135,7 @@ func removeEmptyContext(txn *memdb.Txn, c *entity.Context) command.Outcome {
 	for _, v := range versions {
 		markDeleted(txn, v.Tenant, v.ID, v.DestroyedAt)
 	}
+	rememberImportedKey(txn, c)
 	dropContext(txn, c, versions)
 	return accepted
 }

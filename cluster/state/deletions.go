@@ -18,8 +18,8 @@ import (
 // its deletion. Tombstones were introduced in protocol version 4.
 type deletedRecord struct {
 	Tenant string `cbor:"1,keyasint"`
-	// Version is the ID of a key version or secret store, or the result of tombstoneID or objectMark. It is empty for
-	// the whole tenant.
+	// Version is the ID of a key version or secret store, or the result of tombstoneID, objectMark or importMark.
+	// It is empty for the whole tenant.
 	Version string `cbor:"2,keyasint,omitempty"`
 	At      int64  `cbor:"3,keyasint"` // when the keys were destroyed; or the serial number from putRecentDeletion
 	// Keys identifies the last key and certificate of a deleted application; see rememberLastKeys.

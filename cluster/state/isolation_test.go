@@ -26,6 +26,7 @@ func TestTenantViewIsolates(t *testing.T) {
 	of["ten-a"][someObjects{}], of["ten-a"][statetest.Press] = true, true
 	edit(db, func(txn *memdb.Txn) {
 		put(txn, tableDeleted, &deletedRecord{Tenant: "ten-a", Version: deletedNameID(statetest.UserID("ten-a", 1), statetest.Orchard, "")})
+		put(txn, tableDeleted, &deletedRecord{Tenant: "ten-a", Version: importMark("", statetest.Orchard)})
 	})
 	v := NewView(db, 0)
 	for _, id := range []string{"ten-a", "ten-b"} {

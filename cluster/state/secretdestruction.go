@@ -54,6 +54,7 @@ func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestructi
 		recount(txn, tableSecrets, s, &next)
 		trimRemovedSecret(txn, c.Secret)
 	}
+	forgoVersions(txn, c.Secret, c.Versions)
 	return accepted
 }
 

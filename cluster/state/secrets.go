@@ -64,6 +64,7 @@ func deleteSecretStore(txn *memdb.Txn, c command.DeleteSecretStore) command.Outc
 	}
 	for _, tombstone := range all[entity.Secret](txn, tableSecrets, indexID+"_prefix", s.Tenant, s.Name) {
 		retireObjectID(txn, tombstone)
+		rememberImportedSecret(txn, tombstone)
 	}
 	dropAll(txn, tableSecrets, indexID+"_prefix", s.Tenant, s.Name)
 	drop(txn, tableSecretStores, s)

@@ -54,6 +54,7 @@ func evictSecretTombstone(txn *memdb.Txn, tenant string) {
 	case hasSecretVersions(txn, s.SecretRef): // a restore has added one
 		markErased(txn, s)
 	default:
+		rememberImportedSecret(txn, s)
 		drop(txn, tableSecrets, s)
 		amend(txn, tableSecretStores, secretStoreOf(txn, tenant, s.Store), func(n *entity.SecretStore) {
 			n.PrunedThrough = max(n.PrunedThrough, s.CreatedAt)

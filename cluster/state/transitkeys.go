@@ -42,6 +42,7 @@ func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcom
 	if out.Refused != 0 {
 		renameKey(txn, old, ctx.Name)
 	} else {
+		rememberImportedKey(txn, old)
 		releaseErasedKey(txn, old.Tenant, old.Name)
 	}
 	return out

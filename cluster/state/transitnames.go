@@ -118,24 +118,21 @@ func renameKey(txn *memdb.Txn, c *entity.Context, name string) *entity.Context {
 
 // releaseErasedKey removes the records of a deleted transit key once all its versions are destroyed. If a grant or an
 // administrator's setting must pass to the next key of that name, they stay, but no longer count against the creator.
-// The records of an imported key stay too, so that a repeated migration does not bring it back.
 // A running restore keeps its plan, because contextCreatedAt guards the steps that refer to the name.
 func releaseErasedKey(txn *memdb.Txn, tenant, name string) {
 	c := deletedTransitKey(txn, tenant, name)
 	if c == nil {
 		return
 	}
-	imported := false
 	for v := range (&View{txn: txn}).Tenant(tenant).VersionsInContext(name) {
 		if v.State != keys.Destroyed && ofTransitKey(c, v) {
 			return
 		}
-		imported = imported || v.Imported && since6(txn)
 	}
 	var settings entity.Context
 	settings.InheritSettings(c)
 	customized := !bytes.Equal(encodedRecord(&settings), encodedRecord(&entity.Context{Status: entity.Enabled}))
-	stays := c.FormerName == "" && (customized || imported || outOfService(txn, c))
+	stays := c.FormerName == "" && (customized || outOfService(txn, c))
 	if stays || removeEmptyContext(txn, c).Refused != 0 {
 		amend(txn, tableContexts, c, func(n *entity.Context) { editTransitKey(n).CreatedBy = "" })
 	}

@@ -246,6 +246,8 @@ type TenantSecrets interface {
 	SecretVersionsOf(store, path string) iter.Seq[*entity.SecretVersion]
 	// SecretVersionsIn iterates over the versions in a store, or in all stores if the name is empty.
 	SecretVersionsIn(store string) iter.Seq[*entity.SecretVersion]
+	// ImportDeleted reports whether an imported secret, or transit key if store is empty, was deleted under a name.
+	ImportDeleted(store, name string) bool
 	// KMIPObject searches all stores for an identifier. If the store is known, use Secret.
 	KMIPObject(id string) *entity.Secret
 	// KMIPObjectsNamed iterates over the objects of a store that have a name and are not destroyed.

@@ -20,7 +20,7 @@ const migrationWorkers = 8
 var errMigrationIncomplete = errors.New("some items are not carried over; see the report")
 
 func (a *app) vaultMigrateCommand() *cobra.Command {
-	var dryRun bool
+	var dryRun, recreate bool
 	var renames []string
 	cmd := &cobra.Command{
 		Use: "migrate [MOUNT...]", Short: "Copy KV secrets and transit keys from a server",
@@ -33,9 +33,8 @@ The source is set by VAULT_ADDR, VAULT_TOKEN (or ~/.vault-token), VAULT_NAMESPAC
 VAULT_CACERT, VAULT_CAPATH, VAULT_TLS_SERVER_NAME, VAULT_CLIENT_CERT and VAULT_CLIENT_KEY,
 or by their BAO_ equivalents. It is only read, and nothing is written to disk.
 
-Repeat the command to resume it, or to add newer versions. It never overwrites a value. It
-can copy a deleted item again if its store or context was deleted too, or its name was used
-for another key; check with --dry-run. The report lists everything that is not carried over,
+Repeat the command to resume it, or to add newer versions. It never overwrites a value, and
+what was deleted here stays deleted. The report lists everything that is not carried over,
 and the exit code is then 6. --timeout applies to each request.
 
 --rename gives a KV mount another store, or an item another name within its mount. A final
@@ -44,12 +43,13 @@ and the exit code is then 6. --timeout applies to each request.
   cryptoserve vault migrate secret/shop transit --output json
   cryptoserve vault migrate --rename kv=legacy --rename 'transit-eu/*=transit-eu/eu-*'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m := &migration{app: a, stores: map[string]wire.SecretStore{}}
+			m := &migration{app: a, recreate: recreate, stores: map[string]wire.SecretStore{}}
 			m.report = migrationReport{DryRun: dryRun, NewStores: []string{}, Problems: []migrationProblem{}}
 			return m.run(cmd.Context(), args, renames)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check everything and print the report without copying")
+	cmd.Flags().BoolVar(&recreate, "recreate", false, "copy deleted keys, and the secrets of deleted stores, again")
 	cmd.Flags().StringArrayVar(&renames, "rename", nil, "`from=to` as MOUNT=STORE or MOUNT/NAME=MOUNT/NEW (repeatable)")
 	return cmd
 }
@@ -63,6 +63,8 @@ type migration struct {
 	renames []renameRule
 	stores  map[string]wire.SecretStore
 	stop    context.CancelCauseFunc
+	// recreate copies items again that were deleted here.
+	recreate bool
 
 	mu       sync.Mutex // guards the fields below
 	report   migrationReport

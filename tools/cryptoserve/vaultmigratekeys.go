@@ -54,7 +54,7 @@ func (m *migration) copyKey(ctx context.Context, item *migrationItem, mount sour
 
 func (m *migration) importKey(ctx context.Context, item *migrationItem, f backupFile) error {
 	if m.upload == nil {
-		upload := &transitUpload{app: m.app, client: m.client, keepDeleted: true}
+		upload := &transitUpload{app: m.app, client: m.client, keepDeleted: !m.recreate}
 		if err := upload.open(ctx); err != nil {
 			return err
 		}

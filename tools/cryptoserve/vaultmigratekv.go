@@ -211,7 +211,7 @@ func (s *storeCopy) send(ctx context.Context, item *migrationItem, request wire.
 		defer clear(request.Version.Value)
 	}
 	post := func(dryRun bool) (wire.SecretImportResponse, error) {
-		request.DryRun = dryRun
+		request.DryRun, request.Recreate = dryRun, s.recreate
 		return callWithTimeout(ctx, s.app, s.client, withArgs((*client.Client).ImportSecret, s.store, request))
 	}
 	result, err := post(s.report.DryRun)

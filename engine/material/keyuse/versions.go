@@ -27,7 +27,10 @@ type ActiveVersion struct{}
 
 // Version implements VersionSelector.
 func (ActiveVersion) Version(p *Plan) (*keys.Version, error) {
-	return p.Active, RequireProtect(p.Active)
+	if p.Active.TransitFormat {
+		return nil, errTransitOnly
+	}
+	return p.ActiveVersion()
 }
 
 // Requested implements VersionSelector.
@@ -57,6 +60,14 @@ func RequireProtect(v *keys.Version) error {
 		return errTransitOnly
 	}
 	return RequireActive(v)
+}
+
+// ActiveVersion returns the active version of p's key, if it may protect new data.
+func (p *Plan) ActiveVersion() (*keys.Version, error) {
+	if p.Active.Number < p.TransitKey().MinEncryption() {
+		return nil, fault.New(fault.KeyState, "engine.encrypt", "the import of the key is incomplete; repeat it")
+	}
+	return p.Active, RequireActive(p.Active)
 }
 
 // RequireActive returns fault.KeyState unless the version's state allows it to protect new data.
@@ -90,7 +101,7 @@ func (s *Service) DEKFor(ctx context.Context, p *Plan, v *keys.Version) (*keyrin
 // compute the stored value again. A compromised version is never accepted.
 func (p *Plan) LookupVersion(number uint32) (*keys.Version, error) {
 	if number == 0 {
-		return p.Active, RequireActive(p.Active)
+		return p.ActiveVersion()
 	}
 	v, err := p.NumberedVersion(number)
 	if err != nil {

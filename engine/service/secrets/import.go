@@ -27,6 +27,8 @@ type Import struct {
 	Current    uint32
 	Version    *ImportVersion
 	DryRun     bool
+	// Recreate allows a secret that was imported before, and deleted together with its store.
+	Recreate bool
 }
 
 // ImportVersion is a version that is readable in the other system.
@@ -52,6 +54,7 @@ var (
 	errOtherSecret   = importConflict("another secret has this path; import it under another one")
 	errOtherValue    = importConflict("a different value exists here; import the secret under another path")
 	errDeletedHere   = importConflict("it was deleted or destroyed here, and stays so")
+	errStoreDeleted  = importConflict("it was destroyed here together with its store; --recreate copies it again")
 	errNumberSpent   = importConflict("the version was destroyed here, or a recovery has set its number aside")
 	errChangedHere   = importConflict("the secret was written or deleted here, so it takes no newer versions")
 	errMayBeErased   = importConflict("the secret may have been destroyed here, because the store no longer has a " +
@@ -131,6 +134,8 @@ func (s *Service) planImport(ctx context.Context, c *usecase.Call, in *Import) (
 		}
 	} else if store.MayHaveErased(in.CreatedAt) {
 		return nil, nil, errMayBeErased
+	} else if !in.Recreate && tenant.ImportDeleted(in.Store, in.Path) {
+		return nil, nil, errStoreDeleted
 	}
 	if add != nil {
 		if err := CheckSize(s.base, len(add.Value)); err != nil {

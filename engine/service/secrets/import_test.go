@@ -112,6 +112,32 @@ func TestImportRevivesNothing(t *testing.T) {
 	}
 }
 
+func TestImportOmitsWhatWasDestroyedBeforeTheCopy(t *testing.T) {
+	f := newFixture(t)
+	f.imports(importOf(3, 3, "three"), true)
+	f.Check(f.destroy(f.app, secrets.Destruction{Versions: []uint32{2, 4}}))
+	f.imports(importOf(3, 2, "two"), fault.Conflict)
+	f.imports(importOf(3, 1, "one"), true)
+	f.imports(importOf(4, 4, "four"), true) // it did not exist at the destruction
+}
+
+func TestImportRemembersADeletedStore(t *testing.T) {
+	f := newFixture(t)
+	f.imports(importOf(1, 1, "one"), true)
+	f.Check(f.destroy(f.app, secrets.Destruction{All: true}))
+	f.Apply(command.ShredSecrets{Tenant: enginetest.TenantID, At: f.stored()[0].DestroyAt})
+	f.Check(f.Engine.Secrets.DeleteSecretStore(t.Context(), owner(), db.Store))
+	f.Check(errorOf(f.Engine.Secrets.CreateSecretStore(t.Context(), owner(), db.Store)))
+	in := importOf(1, 1, "one")
+	f.imports(in, fault.Conflict)
+	in.Recreate = true
+	f.imports(in, true)
+	in.Recreate = false
+	f.imports(in, false)
+	in.Path = "other"
+	f.imports(in, true)
+}
+
 func TestImportConfiguresOnlyAnUnusedStore(t *testing.T) {
 	f := newFixture(t)
 	f.Check(errorOf(f.Engine.Secrets.CreateSecretStore(t.Context(), owner(), "unused")))

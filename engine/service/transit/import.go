@@ -124,10 +124,12 @@ func (s *Service) planTransitImport(
 	}
 	tenant := s.store.View().Tenant(tenantID)
 	key := keyref.FindTransitKey(tenant, in.Name)
-	if key.Context != nil && key.Properties().Deleted {
-		if in.KeepDeleted {
-			return ImportResult{}, nil, importConflictf("a key with this name was deleted here, and stays deleted")
-		}
+	deleted := key.Context != nil && key.Properties().Deleted
+	if in.KeepDeleted && (deleted || key.Context == nil && tenant.ImportDeleted("", in.Name)) {
+		return ImportResult{}, nil, importConflictf("a key with this name was deleted here, and stays deleted; " +
+			"--recreate copies it again")
+	}
+	if deleted {
 		key = keyref.TransitKey{}
 	}
 	if err := s.checkTransitTarget(tenantID, key, in); err != nil {
@@ -161,6 +163,10 @@ func (s *Service) planTransitCreation(
 		return res, nil, err
 	}
 	active := &cmd.Versions[len(cmd.Versions)-1]
+	if in.Minimum > active.Number && s.store.View().Cluster().Since5() {
+		// The rest of the import will make these versions unusable, so they must not protect anything meanwhile.
+		cmd.Context.Transit.MinEncryption = in.Minimum
+	}
 	res = ImportResult{
 		Created: true, Added: versionNumbers(versions), Minimum: max(min(in.Minimum, active.Number), versions[0].number),
 	}

@@ -115,6 +115,43 @@ func TestTransitImportConflicts(t *testing.T) {
 	w.Imports(w.Request("signer", entity.TransitEd25519, 1, 1), "{true [1] [] [] 1}")
 }
 
+func TestImportedKeyStaysDeleted(t *testing.T) {
+	t.Parallel()
+	w := newImportFixture(t)
+	w.App = w.NewTransitManager("manager", "t-")
+	in := w.Request("t-key", entity.TransitAES256, 1, 1)
+	in.KeepDeleted = true
+	w.Imports(in, "{true [1] [] [] 1}")
+	deleteTransitKey(w.Fixture, "t-key")
+	namesake := w.CreateTransitKey(transit.KeySpec{Name: "t-key"}).ActiveKey()
+	deleteTransitKey(w.Fixture, "t-key")
+	due := w.Store.View().Tenant(w.Tenant).Version(namesake).DestroyAt
+	w.Propose(command.DestroyVersion{Tenant: w.Tenant, Key: namesake, At: due})
+	w.Rejects(in, fault.Conflict, "stays deleted")
+	in.KeepDeleted = false
+	w.Imports(in, "{true [1] [] [] 1}")
+}
+
+func TestIncompleteImportProtectsNothingBelowItsMinimum(t *testing.T) {
+	t.Parallel()
+	w := newImportFixture(t)
+	w.App = w.NewTransitManager("manager", "t-")
+	for name, keyType := range map[string]entity.TransitType{"t-aes": entity.TransitAES256, "t-ed": entity.TransitEd25519} {
+		in := w.Request(name, keyType, 1, 2)
+		in.Minimum = 3
+		w.Imports(in, "{true [1 2] [] [] 2}")
+		key, err := w.Engine.Transit.ReadKey(t.Context(), w.Call(), name)
+		w.Check(err)
+		if err := w.UseVersion(key, 2); !errors.Is(err, fault.KeyState) {
+			t.Errorf("%s: got %v, want a key state error", name, err)
+		}
+		in = w.Request(name, keyType, 2, 3)
+		in.Minimum = 3
+		w.Imports(in, "{false [3] [2] [] 3}")
+		w.Check(w.UseVersion(key, 3))
+	}
+}
+
 func TestTransitImportRejectsBadInput(t *testing.T) {
 	t.Parallel()
 	w := newImportFixture(t)

@@ -23,7 +23,7 @@ func (n requestedVersion) Requested() (number uint32, selectable bool) { return 
 // Version returns the key version that encrypts or signs a message, if its state and format allow that.
 func (n requestedVersion) Version(p *keyuse.Plan) (v *keys.Version, err error) {
 	if n == 0 || uint32(n) == p.Active.Number {
-		v, err = p.Active, keyuse.RequireActive(p.Active)
+		v, err = p.ActiveVersion()
 	} else {
 		v, err = olderVersion(p, uint32(n))
 	}

@@ -1269,6 +1269,7 @@ class SecretImportRequest(TypedDict):
     current_version: NotRequired[int]
     version: NotRequired[SecretImportVersion]
     dry_run: NotRequired[bool]
+    recreate: NotRequired[bool]
 
 
 class SecretImportVersion(TypedDict):
