@@ -2228,6 +2228,303 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/contexts/{context}/signing-objects:
+    get:
+      operationId: listSigningObjects
+      summary: Lists a context's signing keys and certificates as PKCS#11 objects
+      description: >-
+        Each RSA, ECDSA or Ed25519 key version that can sign has a private key object and a public key object.
+      tags: [keys]
+      x-roles: [application, viewer, developer, admin, owner, auditor]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Context"
+        - $ref: "#/components/parameters/Limit"
+        - $ref: "#/components/parameters/After"
+        - { name: class, in: query, description: Returns only objects of this class., schema: { type: string, enum: [private_key, public_key, certificate] } }
+        - { name: label, in: query, description: Returns only objects with this label., schema: { type: string, maxLength: 255 } }
+        - { name: id, in: query, description: "Returns only objects with this ID, in hexadecimal.", schema: { type: string, maxLength: 510 } }
+        - { name: subject, in: query, description: "Returns only certificates whose DER-encoded subject has this SHA-256, in hexadecimal.", schema: { type: string, maxLength: 64 } }
+        - { name: object_id, in: query, description: Returns only this object., schema: { type: string, maxLength: 160 } }
+      responses:
+        "200":
+          description: The objects.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SigningObjectsResponse" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    post:
+      operationId: storeCertificate
+      summary: Stores one certificate as a PKCS#11 object
+      description: >-
+        Requires a signing grant. The certificate need not belong to a key. If the context has it with the same label
+        and ID, the response is that object.
+      tags: [keys]
+      x-roles: [application]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Context"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/StoreCertificateRequest" }
+      responses:
+        "200":
+          description: The certificate object.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SigningObject" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/signing-objects/{object}:
+    put:
+      operationId: labelSigningObject
+      summary: Changes an object's label or ID
+      description: >-
+        Requires a signing grant.
+      tags: [keys]
+      x-roles: [application]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - { name: object, in: path, required: true, description: The object_id., schema: { type: string, maxLength: 160 } }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/LabelSigningObjectRequest" }
+      responses:
+        "200":
+          description: The object.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SigningObject" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    delete:
+      operationId: deleteSigningObject
+      summary: Deletes a PKCS#11 object
+      description: >-
+        An application needs a signing grant. Deleting a private key schedules the destruction of its version, and
+        fails if the tenant requires approval for that. A user can delete only certificates.
+      tags: [keys]
+      x-roles: [application, admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - { name: object, in: path, required: true, description: The object_id., schema: { type: string, maxLength: 160 } }
+      responses:
+        "200":
+          description: The object is deleted.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Empty" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/contexts/{context}/signing-keys:
+    post:
+      operationId: createSigningKey
+      summary: Creates a signing key on behalf of an application
+      description: >-
+        Requires a signing grant. The appliance chooses the key's name.
+      tags: [keys]
+      x-roles: [application]
+      x-states: [operational, degraded]
+      x-generates-key: true
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Context"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/CreateSigningKeyRequest" }
+      responses:
+        "200":
+          description: The two objects of the key.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SigningKeyPair" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/keys/{key}/certificate-request:
+    post:
+      operationId: createCertificateRequest
+      summary: Creates a certificate request for the active version of a signing key
+      tags: [keys]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Key"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/CertificateRequestRequest" }
+      responses:
+        "200":
+          description: The PKCS#10 request.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/CertificateRequestResponse" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/keys/{key}/certificates:
+    post:
+      operationId: storeCertificateChain
+      summary: Stores a certificate chain for a signing key
+      description: >-
+        The first certificate must hold the public key of one of the key's versions. A version that gets a certificate
+        while it is active keeps signing after a rotation, when a request selects it, until it is withdrawn. An
+        application needs a signing grant.
+      tags: [keys]
+      x-roles: [application, admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Key"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/StoreCertificateChainRequest" }
+      responses:
+        "200":
+          description: The named key.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Key" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/key-versions/{version}/withdraw:
+    post:
+      operationId: withdrawVersion
+      summary: Stops a certified key version from signing after its rotation
+      description: >-
+        The version still verifies.
+      tags: [keys]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - { name: version, in: path, required: true, description: The key version ID., schema: { $ref: "#/components/schemas/KeyID" } }
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/VersionChangeRequest" }
+      responses:
+        "200":
+          description: The version.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/VersionRecord" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/key-stores:
     get:
       operationId: listKeyStores
@@ -9797,6 +10094,8 @@ components:
             The signature encoding: der or raw for ECDSA, or jws for a detached JWS. The default is the algorithm's
             standard encoding.
         signature_context: { $ref: "#/components/schemas/Binary", description: The context string of ML-DSA and SLH-DSA. }
+        padding: { type: string, enum: ["", pss, pkcs1], description: "The RSA padding. The default is the algorithm's own, and PSS if it has both." }
+        version: { type: integer, format: uint32, minimum: 0, description: "The key version. The default is the active one. An older one signs only if it is certified." }
     SignResponse:
       type: object
       additionalProperties: false
@@ -9823,6 +10122,8 @@ components:
         hash: { type: string, maxLength: 64 }
         signature_format: { type: string, maxLength: 64 }
         signature_context: { $ref: "#/components/schemas/Binary" }
+        padding: { type: string, enum: ["", pss, pkcs1], description: "The RSA padding. The default is the algorithm's own, and PSS if it has both." }
+        version: { type: integer, format: uint32, minimum: 0, description: "The key version. By default, versions are tried newest first." }
         signature: { $ref: "#/components/schemas/Binary" }
         jws: { type: string, description: "A detached JWS, sent instead of signature when the format is jws." }
         key_id: { $ref: "#/components/schemas/GivenKeyID" }
@@ -10207,6 +10508,8 @@ components:
                   How the key is stored. A sealed key is encrypted in software and a wrapped key by the HSM; backups
                   contain both. A resident key was generated in an HSM that cannot wrap keys, and an adopted key by
                   another application; both exist only in the HSM. Absent for a derived or destroyed key.
+              certified: { type: boolean, description: "Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a rotation." }
+              certificates: { type: array, items: { $ref: "#/components/schemas/KeyCertificate" } }
         warnings:
           type: array
           items: { type: string }
@@ -11251,6 +11554,7 @@ components:
         grants: { type: array, items: { $ref: "#/components/schemas/Grant" } }
         prefix_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/PrefixGrant" } }
         secret_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SecretGrant" } }
+        signing_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SigningGrant" } }
         key_id: { type: string, description: The kid header of the application's access tokens. }
         public_key: { $ref: "#/components/schemas/Binary", description: The raw Ed25519 public key that verifies the application's access tokens. }
         kept_here:
@@ -11368,6 +11672,116 @@ components:
         manage: { type: boolean, description: "Whether the application may create, rotate, configure and delete transit keys." }
         max_keys: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "The number of keys that the application may create under the prefix. Requires manage. The default, 0, allows none." }
 
+    SigningGrant:
+      type: object
+      description: >-
+        A permission for an application to create and delete its own signing keys in one context, and to store and
+        label certificates there. It does not include signing. Only administrators can add, change or remove it.
+      additionalProperties: false
+      required: [context]
+      properties:
+        context: { $ref: "#/components/schemas/ContextName" }
+        max_keys: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "The number of keys that the application may create. The default, 0, allows only certificates." }
+    SigningObject:
+      type: object
+      description: A private key, a public key or a certificate, with the attributes that PKCS#11 needs.
+      additionalProperties: false
+      required: [object_id, class, label, id]
+      properties:
+        object_id: { type: string, maxLength: 160, description: Identifies the object permanently. A key object is one key version. }
+        class: { type: string, x-extensible-enum: [private_key, public_key, certificate] }
+        label: { type: string, maxLength: 255 }
+        id: { $ref: "#/components/schemas/Binary", description: "CKA_ID, which need not be unique." }
+        key: { $ref: "#/components/schemas/KeyName" }
+        key_id: { $ref: "#/components/schemas/KeyID" }
+        version: { $ref: "#/components/schemas/Version" }
+        algorithm: { type: string }
+        hash: { type: string, description: "The only hash function that the key allows, if it is restricted." }
+        protection: { type: string, x-extensible-enum: [host, hsm] }
+        imported: { type: boolean, description: Whether the key was generated outside the appliance. }
+        public_key: { $ref: "#/components/schemas/Binary", description: A key's SubjectPublicKeyInfo in DER. }
+        certificate: { $ref: "#/components/schemas/Binary", description: A certificate in DER. }
+        modifiable: { type: boolean, description: Whether the caller may label and delete the object. }
+    SigningObjectsResponse:
+      type: object
+      additionalProperties: false
+      required: [objects]
+      properties:
+        objects: { type: array, items: { $ref: "#/components/schemas/SigningObject" } }
+        next: { $ref: "#/components/schemas/Next" }
+    ObjectLabel:
+      type: object
+      description: The label and ID of a new PKCS#11 object. Both may be empty.
+      additionalProperties: false
+      properties:
+        label: { type: string, maxLength: 255 }
+        id: { $ref: "#/components/schemas/Binary", description: At most 255 bytes. }
+    CreateSigningKeyRequest:
+      type: object
+      additionalProperties: false
+      required: [algorithm, nonce]
+      properties:
+        algorithm: { type: string, maxLength: 64, description: "An RSA, ECDSA or Ed25519 algorithm." }
+        protection: { type: string, enum: ["", host, hsm], description: The default is hsm. }
+        nonce: { $ref: "#/components/schemas/Binary", description: 16 random bytes. A request that repeats them returns the same key. }
+        private_key: { $ref: "#/components/schemas/ObjectLabel" }
+        public_key: { $ref: "#/components/schemas/ObjectLabel" }
+    SigningKeyPair:
+      type: object
+      additionalProperties: false
+      required: [private_key, public_key]
+      properties:
+        private_key: { $ref: "#/components/schemas/SigningObject" }
+        public_key: { $ref: "#/components/schemas/SigningObject" }
+        warnings: { $ref: "#/components/schemas/Warnings" }
+    StoreCertificateRequest:
+      type: object
+      additionalProperties: false
+      required: [certificate]
+      properties:
+        certificate: { $ref: "#/components/schemas/Binary", description: "An X.509 certificate in DER, of at most 16 KiB." }
+        label: { type: string, maxLength: 255 }
+        id: { $ref: "#/components/schemas/Binary", description: At most 255 bytes. }
+    LabelSigningObjectRequest:
+      type: object
+      description: An omitted member is unchanged.
+      additionalProperties: false
+      properties:
+        label: { type: string, maxLength: 255 }
+        id: { $ref: "#/components/schemas/Binary", description: At most 255 bytes. }
+    CertificateRequestRequest:
+      type: object
+      additionalProperties: false
+      required: [subject]
+      properties:
+        subject: { type: string, maxLength: 1024, description: "A distinguished name (RFC 4514), such as `CN=shop,O=Example`." }
+        names: { type: array, maxItems: 100, items: { type: string, maxLength: 255 }, description: "DNS names, IP addresses, email addresses and URIs." }
+    CertificateRequestResponse:
+      type: object
+      additionalProperties: false
+      required: [pem, key_id, version]
+      properties:
+        pem: { type: string }
+        key_id: { $ref: "#/components/schemas/KeyID" }
+        version: { $ref: "#/components/schemas/Version" }
+    StoreCertificateChainRequest:
+      type: object
+      additionalProperties: false
+      required: [pem]
+      properties:
+        pem: { type: string, maxLength: 131072, description: "The key's certificate, followed by at most 7 issuers." }
+    KeyCertificate:
+      type: object
+      description: A stored certificate that holds a version's public key.
+      additionalProperties: false
+      required: [object_id, subject, issuer, not_before, not_after]
+      properties:
+        object_id: { type: string, maxLength: 160 }
+        subject: { type: string }
+        issuer: { type: string }
+        names: { type: array, items: { type: string } }
+        not_before: { type: string, format: date-time }
+        not_after: { type: string, format: date-time }
     SecretGrant:
       type: object
       description: >-
@@ -12043,6 +12457,7 @@ components:
         grants: { type: array, items: { $ref: "#/components/schemas/Grant" } }
         prefix_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/PrefixGrant" } }
         secret_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SecretGrant" } }
+        signing_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SigningGrant" } }
         keyless: { type: boolean, description: "Creates the application without a key or tokens, for workloads that authenticate through a binding." }
         public_key: { $ref: "#/components/schemas/OwnPublicKey" }
         client_certificate: { $ref: "#/components/schemas/ClientCertificate" }
@@ -12052,7 +12467,7 @@ components:
       type: object
       description: >-
         If previous_grants is set, the request is rejected unless it matches the application's current grants.
-        The same applies to previous_prefix_grants and previous_secret_grants.
+        The same applies to previous_prefix_grants, previous_secret_grants and previous_signing_grants.
       additionalProperties: false
       required: [team, description, grants]
       properties:
@@ -12064,6 +12479,8 @@ components:
         previous_prefix_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/PrefixGrant" } }
         secret_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SecretGrant" }, description: "If omitted, the secret grants are unchanged." }
         previous_secret_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SecretGrant" } }
+        signing_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SigningGrant" }, description: "If omitted, the signing grants are unchanged." }
+        previous_signing_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SigningGrant" } }
     IssuedApplication:
       type: object
       description: >-
@@ -13016,6 +13433,7 @@ components:
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
+        certified: { type: boolean, description: "Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a rotation." }
     DestroyResponse:
       type: object
       additionalProperties: false
@@ -13048,6 +13466,7 @@ components:
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
+        certified: { type: boolean, description: "Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a rotation." }
         warnings: { $ref: "#/components/schemas/Warnings" }
     VersionsResponse:
       type: object

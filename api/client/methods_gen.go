@@ -556,6 +556,115 @@ func (c *Client) EnableKey(ctx context.Context, name string) (wire.Key, error) {
 	})
 }
 
+// StoreCertificate stores one certificate as a PKCS#11 object.
+//
+// Requires a signing grant. The certificate need not belong to a key. If the context has it with the same label and
+// ID, the response is that object.
+//
+// It calls POST /api/v1/contexts/{context}/signing-objects.
+func (c *Client) StoreCertificate(ctx context.Context, name string, req wire.StoreCertificateRequest) (wire.SigningObject, error) {
+	req.Certificate = nonNil(req.Certificate)
+	return call[wire.SigningObject](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("contexts", name, "signing-objects"),
+		body:          req,
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
+// LabelSigningObject changes an object's label or ID.
+//
+// Requires a signing grant.
+//
+// It calls PUT /api/v1/signing-objects/{object}.
+func (c *Client) LabelSigningObject(ctx context.Context, id string, req wire.LabelSigningObjectRequest) (wire.SigningObject, error) {
+	return call[wire.SigningObject](ctx, c, operation{
+		method:        http.MethodPut,
+		endpoint:      apiPath("signing-objects", id),
+		body:          req,
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
+// DeleteSigningObject deletes a PKCS#11 object.
+//
+// An application needs a signing grant. Deleting a private key schedules the destruction of its version, and fails
+// if the tenant requires approval for that. A user can delete only certificates.
+//
+// It calls DELETE /api/v1/signing-objects/{object}. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) DeleteSigningObject(ctx context.Context, id string) error {
+	_, err := call[struct{}](ctx, c, operation{
+		method:        http.MethodDelete,
+		endpoint:      apiPath("signing-objects", id),
+		authenticated: true,
+	})
+	return err
+}
+
+// CreateSigningKey creates a signing key on behalf of an application.
+//
+// Requires a signing grant. The appliance chooses the key's name.
+//
+// It calls POST /api/v1/contexts/{context}/signing-keys. It may take minutes; see Config.KeygenTimeout.
+func (c *Client) CreateSigningKey(ctx context.Context, name string, req wire.CreateSigningKeyRequest) (wire.SigningKeyPair, error) {
+	req.Nonce = nonNil(req.Nonce)
+	return call[wire.SigningKeyPair](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("contexts", name, "signing-keys"),
+		body:          req,
+		authenticated: true,
+		repeatable:    true,
+		generatesKey:  true,
+	})
+}
+
+// CreateCertificateRequest creates a certificate request for the active version of a signing key.
+//
+// It calls POST /api/v1/keys/{key}/certificate-request.
+func (c *Client) CreateCertificateRequest(ctx context.Context, name string, req wire.CertificateRequestRequest) (wire.CertificateRequestResponse, error) {
+	return call[wire.CertificateRequestResponse](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("keys", name, "certificate-request"),
+		body:          req,
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
+// StoreCertificateChain stores a certificate chain for a signing key.
+//
+// The first certificate must hold the public key of one of the key's versions. A version that gets a certificate
+// while it is active keeps signing after a rotation, when a request selects it, until it is withdrawn. An
+// application needs a signing grant.
+//
+// It calls POST /api/v1/keys/{key}/certificates.
+func (c *Client) StoreCertificateChain(ctx context.Context, name string, req wire.StoreCertificateChainRequest) (wire.Key, error) {
+	return call[wire.Key](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("keys", name, "certificates"),
+		body:          req,
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
+// WithdrawVersion stops a certified key version from signing after its rotation.
+//
+// The version still verifies.
+//
+// It calls POST /api/v1/key-versions/{version}/withdraw.
+func (c *Client) WithdrawVersion(ctx context.Context, keyID string, reason string) (wire.Version, error) {
+	return call[wire.Version](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("key-versions", keyID, "withdraw"),
+		body:          wire.VersionChangeRequest{Reason: reason},
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
 // AdoptKey adopts a key pair from a key store.
 //
 // Creates a named key that refers to the key pair, or adds a version to the adopted key with that name. Every node

@@ -12,7 +12,7 @@ skip: [
   auditFile, auditLogs, auditLines, publicKey, keyUsage, cancelLegacyDestruction, destroyLegacyImport,
   beginPasskeySignIn, approve, reject, readBackup, state, listKeyStores, discoverKeys, macBatch,
   readSecretMetadata, listKMIPObjects,
-  checkFIPS, reviewAccess,
+  checkFIPS, reviewAccess, listSigningObjects,
   # For browsers and probes.
   beginSignIn, finishSignIn, live, ready, openapi, openapiJSON,
 ]
@@ -21,7 +21,8 @@ skip: [
 repeatable: [
   verifyToken, revokeToken, setUserRoles, disableUser, enableUser, resetPassword, endUserSessions, explainContext,
   replayPolicy, testPolicy, changePolicy, setContextMinimum, setKeyMinimum, setKeyRotation, joinCluster,
-  switchOver, importTransitKey, importSecret,
+  switchOver, importTransitKey, importSecret, createSigningKey, storeCertificate, storeCertificateChain,
+  labelSigningObject, createCertificateRequest, withdrawVersion,
 ]
 
 # The Go names of path parameters, which otherwise keep their own.
@@ -80,6 +81,7 @@ methods:
   suspendVersion: {arguments: [reason]}
   resumeVersion: {arguments: [reason]}
   deactivateVersion: {arguments: [reason]}
+  withdrawVersion: {arguments: [reason]}
   compromiseVersion: {arguments: [reason]}
   cancelDestruction: {arguments: [reason]}
   setContextMinimum: {arguments: [version]}

@@ -11,7 +11,7 @@ import (
 func signRequest(in *wire.SignRequest) keyops.SignRequest {
 	return keyops.SignRequest{
 		Key: in.Key, Message: in.Message, Prehashed: in.Prehashed, Hash: in.Hash, Format: in.SignatureFormat,
-		Context: in.SignatureContext,
+		Context: in.SignatureContext, Version: in.Version,
 	}
 }
 

@@ -95,6 +95,8 @@ fields:
   Binding: {ttl_seconds: omitzero name=TTLSeconds, max_ttl_seconds: omitzero name=MaxTTLSeconds, periodic: omitzero}
   CreateBindingRequest: {role_required: "*bool omitzero", ttl_seconds: name=TTLSeconds, max_ttl_seconds: name=MaxTTLSeconds}
   SecretMetadata: {require_cas: name=RequireCAS, max_versions: omitzero}
+  LabelSigningObjectRequest: {label: "*string omitzero", id: "*[]byte omitzero"}
+  SigningObject: {version: uint32 omitzero, imported: omitzero, modifiable: omitzero}
   SecretImportRequest: {require_cas: name=RequireCAS}
   SecretVersion: {pruned: omitzero}
   SetupHost: {hsm: name=HSM}
@@ -139,7 +141,10 @@ fields:
   MACResponse: {version: uint32}
   KDFCost: {memory_kib: name=MemoryKiB}
   Key: {rotation_days: omitzero}
-  KeyVersion: {version: uint32}
+  KeyVersion: {version: uint32, certified: omitzero}
+  SignRequest: {version: omitzero}
+  SigningGrant: {max_keys: omitzero}
+  CertificateRequestResponse: {version: uint32}
   PublicKeyResponse: {version: uint32}
   TransitImportVersion: {wrapped_hmac_key: name=WrappedHMACKey}
   LegacyImportRequest: {master: uint32}
@@ -162,6 +167,7 @@ fields:
   ChangeApplicationRequest: {
     previous_grants: "*[]Grant", prefix_grants: "*[]PrefixGrant omitzero", previous_prefix_grants: "*[]PrefixGrant omitzero",
     secret_grants: "*[]SecretGrant omitzero", previous_secret_grants: "*[]SecretGrant omitzero",
+    signing_grants: "*[]SigningGrant omitzero", previous_signing_grants: "*[]SigningGrant omitzero",
   }
   PrefixGrant: {max_keys: omitzero}
   User: {passkeys: omitzero, service: omitzero, departed: omitzero}
@@ -179,7 +185,7 @@ fields:
   }
   PolicySpec: {enabled: "*bool omitzero"}
   PolicyTestRequest: {bytes: omitzero}
-  Version: {version: uint32, protected: uint64, processed: uint64}
+  Version: {version: uint32, protected: uint64, processed: uint64, certified: omitzero}
   DestroyRequest: {wait_days: "*int"}
   MinimumVersion: {version: uint32}
   Cluster: {command_version: uint32}

@@ -442,6 +442,10 @@ type SignRequest struct {
 	SignatureFormat string `json:"signature_format,omitempty"`
 	// The context string of ML-DSA and SLH-DSA.
 	SignatureContext []byte `json:"signature_context,omitempty"`
+	// The RSA padding. The default is the algorithm's own, and PSS if it has both. One of: pss, pkcs1.
+	Padding string `json:"padding,omitempty"`
+	// The key version. The default is the active one. An older one signs only if it is certified.
+	Version uint32 `json:"version,omitzero"`
 }
 
 // SignResponse is the response of POST /api/v1/crypto/sign.
@@ -833,6 +837,10 @@ type KeyVersion struct {
 	// A resident key was generated in an HSM that cannot wrap keys, and an adopted key by another application; both
 	// exist only in the HSM. Absent for a derived or destroyed key. One of: sealed, wrapped, resident, adopted.
 	Storage string `json:"storage,omitempty"`
+	// Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a
+	// rotation.
+	Certified    bool             `json:"certified,omitzero"`
+	Certificates []KeyCertificate `json:"certificates,omitempty"`
 }
 
 // AdoptedKey is used in KeyVersion.Adopted.
@@ -845,6 +853,20 @@ type AdoptedKey struct {
 	Extractable bool `json:"extractable"`
 	// The private key's CKA_LOCAL when it was adopted.
 	Local bool `json:"local"`
+}
+
+// KeyCertificate is used in KeyVersion.Certificates.
+//
+// A stored certificate that holds a version's public key.
+type KeyCertificate struct {
+	ObjectID string   `json:"object_id"`
+	Subject  string   `json:"subject"`
+	Issuer   string   `json:"issuer"`
+	Names    []string `json:"names,omitempty"`
+	// An RFC 3339 time.
+	NotBefore string `json:"not_before"`
+	// An RFC 3339 time.
+	NotAfter string `json:"not_after"`
 }
 
 // KeysResponse is the response of GET /api/v1/keys.
@@ -1788,10 +1810,11 @@ type Application struct {
 	Environment string `json:"environment"`
 	Description string `json:"description"`
 	// One of: active, disabled.
-	Status       string        `json:"status"`
-	Grants       []Grant       `json:"grants"`
-	PrefixGrants []PrefixGrant `json:"prefix_grants,omitempty"`
-	SecretGrants []SecretGrant `json:"secret_grants,omitempty"`
+	Status        string         `json:"status"`
+	Grants        []Grant        `json:"grants"`
+	PrefixGrants  []PrefixGrant  `json:"prefix_grants,omitempty"`
+	SecretGrants  []SecretGrant  `json:"secret_grants,omitempty"`
+	SigningGrants []SigningGrant `json:"signing_grants,omitempty"`
 	// The kid header of the application's access tokens.
 	KeyID string `json:"key_id"`
 	// The raw Ed25519 public key that verifies the application's access tokens.
@@ -1873,6 +1896,16 @@ type SecretGrant struct {
 	Write bool `json:"write,omitempty"`
 }
 
+// SigningGrant is used in Application.SigningGrants.
+//
+// A permission for an application to create and delete its own signing keys in one context, and to store and label
+// certificates there. It does not include signing. Only administrators can add, change or remove it.
+type SigningGrant struct {
+	Context string `json:"context"`
+	// The number of keys that the application may create. The default, 0, allows only certificates.
+	MaxKeys uint32 `json:"max_keys,omitzero"`
+}
+
 // ClientKey is used in Application.ClientKeys.
 //
 // A public key that verifies access tokens signed by a client. It is valid until it is removed.
@@ -1943,6 +1976,111 @@ type RecoveryIncident struct {
 	// from that preview, or "any" to skip the preview. If the effects have changed since the preview, the request fails
 	// and the problem document contains the new plan.
 	Plan string `json:"plan,omitempty"`
+}
+
+// SigningObject is the response of POST /api/v1/contexts/{context}/signing-objects and the response of PUT
+// /api/v1/signing-objects/{object}.
+//
+// A private key, a public key or a certificate, with the attributes that PKCS#11 needs.
+type SigningObject struct {
+	// Identifies the object permanently. A key object is one key version.
+	ObjectID string `json:"object_id"`
+	// One of: private_key, public_key, certificate.
+	Class string `json:"class"`
+	Label string `json:"label"`
+	// CKA_ID, which need not be unique.
+	ID  []byte `json:"id"`
+	Key string `json:"key,omitempty"`
+	// The key version ID.
+	KeyID     string `json:"key_id,omitempty"`
+	Version   uint32 `json:"version,omitzero"`
+	Algorithm string `json:"algorithm,omitempty"`
+	// The only hash function that the key allows, if it is restricted.
+	Hash string `json:"hash,omitempty"`
+	// One of: host, hsm.
+	Protection string `json:"protection,omitempty"`
+	// Whether the key was generated outside the appliance.
+	Imported bool `json:"imported,omitzero"`
+	// A key's SubjectPublicKeyInfo in DER.
+	PublicKey []byte `json:"public_key,omitempty"`
+	// A certificate in DER.
+	Certificate []byte `json:"certificate,omitempty"`
+	// Whether the caller may label and delete the object.
+	Modifiable bool `json:"modifiable,omitzero"`
+}
+
+// SigningObjectsResponse is the response of GET /api/v1/contexts/{context}/signing-objects.
+type SigningObjectsResponse struct {
+	Objects []SigningObject `json:"objects"`
+	More
+}
+
+// ObjectLabel is used in CreateSigningKeyRequest.PrivateKey.
+//
+// The label and ID of a new PKCS#11 object. Both may be empty.
+type ObjectLabel struct {
+	Label string `json:"label,omitempty"`
+	// At most 255 bytes.
+	ID []byte `json:"id,omitempty"`
+}
+
+// CreateSigningKeyRequest is the request body of POST /api/v1/contexts/{context}/signing-keys.
+type CreateSigningKeyRequest struct {
+	// An RSA, ECDSA or Ed25519 algorithm.
+	Algorithm string `json:"algorithm"`
+	// The default is hsm. One of: host, hsm.
+	Protection string `json:"protection,omitempty"`
+	// 16 random bytes. A request that repeats them returns the same key.
+	Nonce      []byte       `json:"nonce"`
+	PrivateKey *ObjectLabel `json:"private_key,omitempty"`
+	PublicKey  *ObjectLabel `json:"public_key,omitempty"`
+}
+
+// SigningKeyPair is the response of POST /api/v1/contexts/{context}/signing-keys.
+type SigningKeyPair struct {
+	PrivateKey SigningObject `json:"private_key"`
+	PublicKey  SigningObject `json:"public_key"`
+	Warnings   []string      `json:"warnings,omitempty"`
+}
+
+// StoreCertificateRequest is the request body of POST /api/v1/contexts/{context}/signing-objects.
+type StoreCertificateRequest struct {
+	// An X.509 certificate in DER, of at most 16 KiB.
+	Certificate []byte `json:"certificate"`
+	Label       string `json:"label,omitempty"`
+	// At most 255 bytes.
+	ID []byte `json:"id,omitempty"`
+}
+
+// LabelSigningObjectRequest is the request body of PUT /api/v1/signing-objects/{object}.
+//
+// An omitted member is unchanged.
+type LabelSigningObjectRequest struct {
+	Label *string `json:"label,omitzero"`
+	// At most 255 bytes.
+	ID *[]byte `json:"id,omitzero"`
+}
+
+// CertificateRequestRequest is the request body of POST /api/v1/keys/{key}/certificate-request.
+type CertificateRequestRequest struct {
+	// A distinguished name (RFC 4514), such as CN=shop,O=Example.
+	Subject string `json:"subject"`
+	// DNS names, IP addresses, email addresses and URIs.
+	Names []string `json:"names,omitempty"`
+}
+
+// CertificateRequestResponse is the response of POST /api/v1/keys/{key}/certificate-request.
+type CertificateRequestResponse struct {
+	PEM string `json:"pem"`
+	// The key version ID.
+	KeyID   string `json:"key_id"`
+	Version uint32 `json:"version"`
+}
+
+// StoreCertificateChainRequest is the request body of POST /api/v1/keys/{key}/certificates.
+type StoreCertificateChainRequest struct {
+	// The key's certificate, followed by at most 7 issuers.
+	PEM string `json:"pem"`
 }
 
 // SecretStore is the response of POST /api/v1/secret-stores and the response of GET /api/v1/secret-stores/{store}.
@@ -2679,15 +2817,16 @@ type CreateApplicationRequest struct {
 	// Creates the application without a key or tokens, for workloads that authenticate through a binding.
 	Keyless bool `json:"keyless,omitempty"`
 	ApplicationKey
-	PrefixGrants []PrefixGrant `json:"prefix_grants,omitempty"`
-	SecretGrants []SecretGrant `json:"secret_grants,omitempty"`
-	ClientKey    *NewClientKey `json:"client_key,omitempty"`
+	PrefixGrants  []PrefixGrant  `json:"prefix_grants,omitempty"`
+	SecretGrants  []SecretGrant  `json:"secret_grants,omitempty"`
+	SigningGrants []SigningGrant `json:"signing_grants,omitempty"`
+	ClientKey     *NewClientKey  `json:"client_key,omitempty"`
 }
 
 // ChangeApplicationRequest is the request body of PUT /api/v1/applications/{application}.
 //
 // If previous_grants is set, the request is rejected unless it matches the application's current grants. The same
-// applies to previous_prefix_grants and previous_secret_grants.
+// applies to previous_prefix_grants, previous_secret_grants and previous_signing_grants.
 type ChangeApplicationRequest struct {
 	Team           string   `json:"team"`
 	Description    string   `json:"description"`
@@ -2699,6 +2838,9 @@ type ChangeApplicationRequest struct {
 	// If omitted, the secret grants are unchanged.
 	SecretGrants         *[]SecretGrant `json:"secret_grants,omitzero"`
 	PreviousSecretGrants *[]SecretGrant `json:"previous_secret_grants,omitzero"`
+	// If omitted, the signing grants are unchanged.
+	SigningGrants         *[]SigningGrant `json:"signing_grants,omitzero"`
+	PreviousSigningGrants *[]SigningGrant `json:"previous_signing_grants,omitzero"`
 }
 
 // IssuedApplication is the response of POST /api/v1/applications, and is used by other operations.
@@ -3462,7 +3604,7 @@ type PolicyDecision struct {
 	Message string `json:"message,omitempty"`
 }
 
-// Version is the response of GET /api/v1/key-versions/{version}, and is used by other operations.
+// Version is the response of POST /api/v1/key-versions/{version}/withdraw, and is used by other operations.
 type Version struct {
 	// The key version ID.
 	KeyID   string `json:"key_id"`
@@ -3500,6 +3642,9 @@ type Version struct {
 	Storage string `json:"storage,omitempty"`
 	// Whether destruction makes the key unrecoverable, even with the master key.
 	Shreddable bool `json:"shreddable"`
+	// Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a
+	// rotation.
+	Certified bool `json:"certified,omitzero"`
 }
 
 // DestroyResponse is the response of POST /api/v1/key-versions/{version}/destroy.
@@ -3515,7 +3660,7 @@ type VersionsResponse struct {
 	More
 }
 
-// VersionChangeRequest is the request body of POST /api/v1/key-versions/{version}/suspend, and is used by other
+// VersionChangeRequest is the request body of POST /api/v1/key-versions/{version}/withdraw, and is used by other
 // operations.
 type VersionChangeRequest struct {
 	Reason string `json:"reason,omitempty"`

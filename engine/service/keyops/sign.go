@@ -25,6 +25,7 @@ const (
 // SignRequest describes a message to sign with a named key.
 type SignRequest struct {
 	Key       string
+	Version   uint32 // 0 selects the active version
 	Message   []byte
 	Prehashed bool   // Message is already a digest
 	Hash      string // ECDSA and RSA only; empty selects the default
@@ -42,13 +43,17 @@ type SignResult struct {
 	Warnings  []string
 }
 
-// Sign signs a message with the active version of a named key.
+// Sign signs a message with a named key.
 func (s *Service) Sign(ctx context.Context, c *usecase.Call, in *SignRequest) (SignResult, error) {
 	r := c.Begin(rbac.Sign)
 	r.Resource, r.In = in.Key, len(in.Message)
 	var out SignResult
-	err := s.keyUse.ProtectWithKey(ctx, c, &r, rbac.Sign, in.Key, keys.PurposeSign, func(ctx context.Context, p *keyuse.Plan, _ algs.Row, warnings []string) (err error) {
-		v := p.Active
+	find, choice := s.keyUse.NamedKeyFinder(c, rbac.Sign, in.Key, keys.PurposeSign, algs.Protect), keyuse.SigningVersion(in.Version)
+	err := s.keyUse.ProtectWith(ctx, c, &r, rbac.Sign, find, choice, func(ctx context.Context, p *keyuse.Plan, _ algs.Row, warnings []string) error {
+		v, err := choice.Version(p)
+		if err != nil {
+			return err
+		}
 		out = SignResult{KeyID: v.ID, Version: v.Number, Algorithm: string(v.Algorithm), Warnings: warnings}
 		if in.Format == formatJWS {
 			out.JWS, err = s.signJWS(ctx, v, in)
@@ -175,7 +180,7 @@ func (s *Service) Verify(ctx context.Context, c *usecase.Call, in *VerifyRequest
 	r := c.Begin(rbac.Verify)
 	r.Resource, r.In = in.Key, len(in.Message)
 	find := s.keyUse.NamedKeyFinder(c, rbac.Verify, in.Key, keys.PurposeSign, algs.Process)
-	return s.VerifyWith(ctx, c, find, keyuse.VersionChoice{KeyID: in.KeyID}, &r, in.verify)
+	return s.VerifyWith(ctx, c, find, keyuse.VersionChoice{KeyID: in.KeyID, Number: in.Version}, &r, in.verify)
 }
 
 // VerifyWith calls check with the key versions that use selects, until it accepts the signature. It writes the audit

@@ -371,6 +371,64 @@ def enable_key(key: str) -> Request[wire.Key]:
     return Request("POST", f"/api/v1/keys/{one(key)}/enable", {})
 
 
+def list_signing_objects(
+    context: str,
+    *,
+    limit: Optional[int] = None,
+    after: Optional[str] = None,
+    class_: Optional[str] = None,
+    label: Optional[str] = None,
+    id: Optional[str] = None,
+    subject: Optional[str] = None,
+    object_id: Optional[str] = None,
+) -> Request[wire.SigningObjectsResponse]:
+    """Lists a context's signing keys and certificates as PKCS#11 objects."""
+    return Request(
+        "GET",
+        f"/api/v1/contexts/{one(context)}/signing-objects",
+        query={"limit": limit, "after": after, "class": class_, "label": label, "id": id, "subject": subject, "object_id": object_id},
+        repeatable=True,
+    )
+
+
+def store_certificate(context: str, body: wire.StoreCertificateRequest) -> Request[wire.SigningObject]:
+    """Stores one certificate as a PKCS#11 object."""
+    return Request("POST", f"/api/v1/contexts/{one(context)}/signing-objects", body)
+
+
+def label_signing_object(object: str, body: wire.LabelSigningObjectRequest) -> Request[wire.SigningObject]:
+    """Changes an object's label or ID."""
+    return Request("PUT", f"/api/v1/signing-objects/{one(object)}", body)
+
+
+def delete_signing_object(object: str) -> Request[dict[str, object]]:
+    """Deletes a PKCS#11 object."""
+    return Request("DELETE", f"/api/v1/signing-objects/{one(object)}")
+
+
+def create_signing_key(context: str, body: wire.CreateSigningKeyRequest) -> Request[wire.SigningKeyPair]:
+    """Creates a signing key on behalf of an application."""
+    return Request("POST", f"/api/v1/contexts/{one(context)}/signing-keys", body, generates_key=True)
+
+
+def create_certificate_request(
+    key: str,
+    body: wire.CertificateRequestRequest,
+) -> Request[wire.CertificateRequestResponse]:
+    """Creates a certificate request for the active version of a signing key."""
+    return Request("POST", f"/api/v1/keys/{one(key)}/certificate-request", body)
+
+
+def store_certificate_chain(key: str, body: wire.StoreCertificateChainRequest) -> Request[wire.Key]:
+    """Stores a certificate chain for a signing key."""
+    return Request("POST", f"/api/v1/keys/{one(key)}/certificates", body)
+
+
+def withdraw_version(version: str, body: wire.VersionChangeRequest) -> Request[wire.VersionRecord]:
+    """Stops a certified key version from signing after its rotation."""
+    return Request("POST", f"/api/v1/key-versions/{one(version)}/withdraw", body)
+
+
 def list_key_stores(*, tenant: Optional[str] = None) -> Request[wire.KeyStores]:
     """Lists the key stores that a tenant may use."""
     return Request("GET", "/api/v1/key-stores", query={"tenant": tenant}, repeatable=True)

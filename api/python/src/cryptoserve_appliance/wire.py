@@ -236,6 +236,8 @@ class SignRequest(TypedDict):
     hash: NotRequired[str]
     signature_format: NotRequired[str]
     signature_context: NotRequired[str]
+    padding: NotRequired[str]
+    version: NotRequired[int]
 
 
 class SignResponse(TypedDict):
@@ -254,6 +256,8 @@ class VerifyRequest(TypedDict):
     hash: NotRequired[str]
     signature_format: NotRequired[str]
     signature_context: NotRequired[str]
+    padding: NotRequired[str]
+    version: NotRequired[int]
     signature: NotRequired[str]
     jws: NotRequired[str]
     key_id: NotRequired[str]
@@ -498,6 +502,8 @@ class KeyVersions(TypedDict):
     created_at: str
     public_key: NotRequired[str]
     storage: NotRequired[str]
+    certified: NotRequired[bool]
+    certificates: NotRequired[list[KeyCertificate]]
 
 
 class Key(TypedDict):
@@ -1089,6 +1095,7 @@ class Application(TypedDict):
     grants: list[Grant]
     prefix_grants: NotRequired[list[PrefixGrant]]
     secret_grants: NotRequired[list[SecretGrant]]
+    signing_grants: NotRequired[list[SigningGrant]]
     key_id: str
     public_key: NotRequired[str]
     kept_here: bool
@@ -1163,6 +1170,91 @@ class PrefixGrant(TypedDict):
     budget: NotRequired[GrantBudget]
     manage: NotRequired[bool]
     max_keys: NotRequired[int]
+
+
+class SigningGrant(TypedDict):
+    context: str
+    max_keys: NotRequired[int]
+
+
+SigningObject = TypedDict(
+    "SigningObject",
+    {
+        "object_id": "str",
+        "class": "str",
+        "label": "str",
+        "id": "str",
+        "key": "NotRequired[str]",
+        "key_id": "NotRequired[str]",
+        "version": "NotRequired[int]",
+        "algorithm": "NotRequired[str]",
+        "hash": "NotRequired[str]",
+        "protection": "NotRequired[str]",
+        "imported": "NotRequired[bool]",
+        "public_key": "NotRequired[str]",
+        "certificate": "NotRequired[str]",
+        "modifiable": "NotRequired[bool]",
+    },
+)
+
+
+class SigningObjectsResponse(TypedDict):
+    objects: list[SigningObject]
+    next: NotRequired[str]
+
+
+class ObjectLabel(TypedDict):
+    label: NotRequired[str]
+    id: NotRequired[str]
+
+
+class CreateSigningKeyRequest(TypedDict):
+    algorithm: str
+    protection: NotRequired[str]
+    nonce: str
+    private_key: NotRequired[ObjectLabel]
+    public_key: NotRequired[ObjectLabel]
+
+
+class SigningKeyPair(TypedDict):
+    private_key: SigningObject
+    public_key: SigningObject
+    warnings: NotRequired[list[str]]
+
+
+class StoreCertificateRequest(TypedDict):
+    certificate: str
+    label: NotRequired[str]
+    id: NotRequired[str]
+
+
+class LabelSigningObjectRequest(TypedDict):
+    label: NotRequired[str]
+    id: NotRequired[str]
+
+
+class CertificateRequestRequest(TypedDict):
+    subject: str
+    names: NotRequired[list[str]]
+
+
+class CertificateRequestResponse(TypedDict):
+    pem: str
+    key_id: str
+    version: int
+
+
+class StoreCertificateChainRequest(TypedDict):
+    pem: str
+
+
+class KeyCertificate(TypedDict):
+    object_id: str
+    subject: str
+    issuer: str
+    names: NotRequired[list[str]]
+    not_before: str
+    not_after: str
 
 
 class SecretGrant(TypedDict):
@@ -1597,6 +1689,7 @@ class CreateApplicationRequest(TypedDict):
     grants: NotRequired[list[Grant]]
     prefix_grants: NotRequired[list[PrefixGrant]]
     secret_grants: NotRequired[list[SecretGrant]]
+    signing_grants: NotRequired[list[SigningGrant]]
     keyless: NotRequired[bool]
     public_key: NotRequired[str]
     client_certificate: NotRequired[str]
@@ -1613,6 +1706,8 @@ class ChangeApplicationRequest(TypedDict):
     previous_prefix_grants: NotRequired[list[PrefixGrant]]
     secret_grants: NotRequired[list[SecretGrant]]
     previous_secret_grants: NotRequired[list[SecretGrant]]
+    signing_grants: NotRequired[list[SigningGrant]]
+    previous_signing_grants: NotRequired[list[SigningGrant]]
 
 
 class IssuedApplication(TypedDict):
@@ -2227,6 +2322,7 @@ class VersionRecord(TypedDict):
     last_processed_at: NotRequired[str]
     storage: NotRequired[str]
     shreddable: bool
+    certified: NotRequired[bool]
 
 
 class DestroyResponse(TypedDict):
@@ -2249,6 +2345,7 @@ class DestroyResponse(TypedDict):
     last_processed_at: NotRequired[str]
     storage: NotRequired[str]
     shreddable: bool
+    certified: NotRequired[bool]
     warnings: list[str]
 
 
