@@ -84,6 +84,9 @@ func TestRestoreOfAnIDThatBothSitesImported(t *testing.T) {
 	destroyElsewhere := destroyObject("17")
 	destroyElsewhere.Secret.Store = "barn"
 	erasedElsewhere := slices.Concat(elsewhere, commands{destroyElsewhere, shredDue})
+	compromised := changedObject("17", func(n *command.NewKMIPObject) {
+		n.Object.Imported, n.Object.Digest, n.Object.State = true, []byte{1}, entity.ObjectCompromised
+	})
 	for name, c := range map[string]struct {
 		here, there commands
 		shed, note  string
@@ -91,6 +94,8 @@ func TestRestoreOfAnIDThatBothSitesImported(t *testing.T) {
 		"same key":        {commands{first}, commands{first}, "17 active", "created separately"},
 		"another key":     {commands{first}, commands{importObject("17", 2)}, "17 active", "another object has its ID"},
 		"destroyed there": {commands{first}, erase, "17 active", "destroy it if"},
+		"revoked there":   {commands{first}, commands{compromised}, "17 compromised", ""},
+		"only a mark":     {commands{first}, slices.Concat(erase, recreate), "17 active", "destroy it if"},
 		"destroyed here":  {erase, commands{first}, "17 destroyed erased", "another object has its ID"},
 		"store is gone":   {recreate, erase, "", ""},
 		"another store":   {elsewhere, commands{first}, "", "another object has its ID"},

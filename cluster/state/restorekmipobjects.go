@@ -10,6 +10,8 @@ import (
 
 // A KMIP object is a secret and its only version, which a restore always writes together.
 
+const destroyedTwin = "has the ID of an object that was destroyed before the backup; destroy it if it is the same key"
+
 // pruned reports whether a state may have dropped the tombstone of a KMIP object.
 func pruned(in *View, s *entity.Secret) bool {
 	store := secretStoreOf(in.txn, s.Tenant, s.Store)
@@ -59,13 +61,36 @@ func (p *planner) twinOf(backup *entity.Secret) *entity.Secret {
 func (p *planner) noteTwin(current, backup *entity.Secret) {
 	switch t := tablesByName[tableSecrets]; {
 	case backup.KMIP.Destroyed() && !current.KMIP.Destroyed():
-		p.note(&p.plan.Skipped, t, current, "has the ID of an object that was destroyed before the backup; destroy it "+
-			"if it is the same key")
-	case backup.KMIP.Destroyed() || current.Store == backup.Store && bytes.Equal(current.KMIP.Digest, backup.KMIP.Digest):
+		p.note(&p.plan.Skipped, t, current, destroyedTwin)
+	case backup.KMIP.Destroyed():
 		p.note(&p.plan.Kept, t, current, "was created separately on both sides and keeps its current state")
-	default:
+	case current.Store != backup.Store || !bytes.Equal(current.KMIP.Digest, backup.KMIP.Digest):
 		p.skipKey(t, backup, "is not restored, because another object has its ID")
+		p.restrictTwin(current, backup)
+	case !p.restrictTwin(current, backup):
+		p.note(&p.plan.Kept, t, current, "was created separately on both sides and keeps its current state")
 	}
+}
+
+// restrictTwin gives an object the revocation and export restrictions of a lost object with the same ID and key. It
+// reports whether that changes anything.
+func (p *planner) restrictTwin(current, backup *entity.Secret) bool {
+	now, then := current.KMIP, backup.KMIP
+	if now.Destroyed() || !bytes.Equal(now.Digest, then.Digest) {
+		return false
+	}
+	object := *now
+	if then.State > max(now.State, entity.ObjectActive) {
+		object = *withRevocationOf(now, then)
+	}
+	object.Sensitive = now.Sensitive || then.Sensitive
+	object.NotExtractable = now.NotExtractable || then.NotExtractable
+	if object.State == now.State && object.Sensitive == now.Sensitive && object.NotExtractable == now.NotExtractable {
+		return false
+	}
+	p.change("was created separately on both sides and gets the backup's restrictions",
+		p.changing(tableSecrets, current, withObject(current, &object, p.At), stamp.Set{}, diverged))
+	return true
 }
 
 // withFreeNames returns an object whose names no other current object has.
@@ -156,6 +181,11 @@ func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
 // keepObject reports an object that only the cluster has, if the backup's state may have erased it without a trace. Other
 // secrets are reported by version.
 func (p *planner) keepObject(current *entity.Secret) {
+	if o := current.KMIP; o != nil && o.Imported && !o.Destroyed() &&
+		markedDeleted(p.backup.txn, current.Tenant, objectMark(current.SecretRef)) {
+		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, destroyedTwin)
+		return
+	}
 	if pruned(p.backup.View, current) && !current.KMIP.Destroyed() && current.Stamps.Born.IsZero() && !p.cluster.saw(current.Stamps.Born) {
 		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, "is kept, although it may have been erased before the backup")
 	}
