@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
@@ -299,8 +300,10 @@ func (p *Plan) Apply(ctx context.Context, report func(*Change)) error {
 }
 
 // putBack recreates the bindings that a failed run has deleted but not replaced, so that their workloads can still log
-// in. The error lists them.
+// in, even if the run was interrupted. The error lists them.
 func (p *Plan) putBack(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
 	var errs []error
 	for _, c := range p.Changes {
 		if c.putBack == nil || c.Status == Done {

@@ -51,13 +51,16 @@ func TestRejectedReplacementKeepsTheBindings(t *testing.T) {
 	n.apply(fmt.Sprintf(app, "") + "issuers: [{name: ci, issuer: '" + discoverableIssuer + "', audience: keys, discovery: true}]")
 	plan := n.plan(fmt.Sprintf(app, ", ttl_seconds: 60"))
 	var writes atomic.Int32
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
 	n.State.OnPropose(func(context.Context) error {
 		if writes.Add(1) == 3 { // the first two delete the old bindings
+			interrupt()
 			return fault.NeedsVersion("test", "a lifetime requires", 6)
 		}
 		return nil
 	})
-	if err := plan.Apply(t.Context(), func(*Change) {}); strings.Count(fmt.Sprint(err), "was created again") != 2 {
+	if err := plan.Apply(ctx, func(*Change) {}); strings.Count(fmt.Sprint(err), "was created again") != 2 {
 		t.Errorf("got %v, want an error that reports both bindings", err)
 	}
 	if b := n.export().Applications[0].Bindings; len(b) != 2 || b[0].TTLSeconds+b[1].TTLSeconds != 0 {
