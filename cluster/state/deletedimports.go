@@ -30,11 +30,11 @@ func rememberImportedSecret(txn *memdb.Txn, s *entity.Secret) {
 	}
 }
 
-// forgoVersions keeps an import from adding versions of a secret that were destroyed before they were copied.
+// forgoVersions keeps an import from adding versions of a secret that were deleted before they were copied.
 func forgoVersions(txn *memdb.Txn, r entity.SecretRef, numbers []uint32) {
 	for _, number := range numbers {
 		s := secretOf(txn, r)
-		if s.Imported && number != 0 && number <= s.Versions && secretVersionOf(txn, r, number) == nil {
+		if s.Imported && !s.Spent(number) && number <= s.Versions && secretVersionOf(txn, r, number) == nil {
 			recordErasure(txn, &entity.SecretVersion{SecretRef: r, Number: number})
 		}
 	}

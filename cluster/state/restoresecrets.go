@@ -144,6 +144,9 @@ func secretRecovery() recovery[entity.Secret] {
 				if r.KMIP != nil && r.KMIP.Destroyed() && since6(p.txn) {
 					p.mark(r.Tenant, objectMark(r.SecretRef))
 				}
+				if r.Imported && r.Removed && since6(p.txn) {
+					p.mark(r.Tenant, importMark(r.Store, firstRef(r).Path))
+				}
 			case r.KMIP != nil:
 				p.restoreObject(r)
 			case secretOf(p.txn, r.SecretRef) == nil:

@@ -187,6 +187,7 @@ func setSecretDeleted(txn *memdb.Txn, c command.SetSecretDeleted) command.Outcom
 	}
 	if c.Deleted {
 		at, expiry = c.At, 0
+		forgoVersions(txn, c.Secret, numbers)
 	}
 	for _, v := range secretVersionsNumbered(txn, c.Secret, numbers) {
 		if v.DestroyAt == 0 && (c.Deleted == (v.DeletedAt == 0) || v.ExpiresAt != 0) {

@@ -174,6 +174,11 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 		return accepted
 	}
 	deactivate(txn, previous, newer[0].CreatedAt)
+	if awaited := ctx.Transit.MinEncryption; newest < awaited && awaited <= last.Number && since6(txn) {
+		// The import that created the key has reached its minimum version.
+		replace(txn, tableContexts, ctx, func(n *entity.Context) { editTransitKey(n).MinEncryption = 0 })
+		ctx = first[entity.Context](txn, tableContexts, indexID, c.Tenant, c.Name)
+	}
 	if o != nil {
 		return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) {
 			n.ActiveKey, n.Versions, n.MinimumVersion = last.ID, last.Number, max(n.MinimumVersion, c.Minimum)

@@ -196,6 +196,14 @@ func TestMigrationRenames(t *testing.T) {
 	b.run(t, exitIncomplete, "overlaps", "--dry-run", "--rename", "kv=kv/inner")
 }
 
+func TestMigrationRenamesNothingIntoAnUnlistedDirectory(t *testing.T) {
+	b := newMigrationBench(t, fakeSource(oneSecret+`kv/metadata/?list=true {"keys":["db","b/"]}
+		kv/metadata/b/?list=true 403`))
+	if written := b.run(t, exitIncomplete, "kv/: is not copied", "--rename", "kv/db=kv/b/db"); written != "" {
+		t.Errorf("a secret was copied to a name that may be another's: %s", written)
+	}
+}
+
 func TestMigrationCopiesNeitherOfTwoKeysWithOneName(t *testing.T) {
 	const source = `sys/mounts {"transit/":{"type":"transit"},"transit-eu/":{"type":"transit"}}
 		transit/keys?list=true {"keys":["orders"]}

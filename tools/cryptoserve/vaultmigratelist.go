@@ -16,7 +16,7 @@ func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sou
 	items := make([][]sourceItem, len(mounts))
 	stores := make([]string, len(mounts)) // empty for keys, which share their names across mounts
 	sources := map[destination][]string{}
-	unlisted := map[string]string{} // by store: a mount whose names are not all known
+	unlisted := map[string][]string{} // by store: the mounts whose names are not all known
 	for i, mount := range mounts {
 		var names []string
 		problems := m.problemCount()
@@ -28,7 +28,7 @@ func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sou
 			names = m.listKeys(ctx, mount)
 		}
 		if m.problemCount() > problems {
-			unlisted[stores[i]] = mount.Path
+			unlisted[stores[i]] = append(unlisted[stores[i]], mount.Path)
 		}
 		for _, name := range names {
 			source := mount.Path + name
@@ -40,7 +40,7 @@ func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sou
 		}
 	}
 	for i, mount := range mounts {
-		if other := unlisted[stores[i]]; other != "" && other != mount.Path && len(items[i]) > 0 {
+		if other := m.hiddenRival(mount, unlisted[stores[i]]); other != "" && len(items[i]) > 0 {
 			m.add(migrationProblem{
 				Source: mount.Path, Problem: "is not copied, because its names may clash with those of " + other,
 				Fix: "allow the token to list that mount, or name the mounts to copy",
@@ -61,6 +61,18 @@ func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sou
 		})
 	}
 	return items
+}
+
+// hiddenRival returns one of the partly listed mounts whose unknown items may get the same names as those of a mount,
+// or "". Within one mount, only a rename can cause that.
+func (m *migration) hiddenRival(mount sourceMount, unlisted []string) string {
+	renamed := slices.ContainsFunc(m.renames, func(r renameRule) bool { return strings.HasPrefix(r.from, mount.Path) })
+	for _, path := range unlisted {
+		if path != mount.Path || renamed {
+			return path
+		}
+	}
+	return ""
 }
 
 func (m *migration) problemCount() int {

@@ -108,7 +108,7 @@ func (p *Plan) LookupVersion(number uint32) (*keys.Version, error) {
 		return nil, err
 	}
 	if !v.Allows(keys.Process, false) || v.Number < p.TransitKey().Minimum() ||
-		v.ID != p.Active.ID && v.Number < p.TransitKey().MinEncryption() {
+		v.Number < p.TransitKey().MinEncryption() {
 		return nil, fault.New(fault.KeyState, "engine.key", fmt.Sprintf("version %d of key %q is not usable; check "+
 			"the version's state and the key's minimum version", number, p.TransitKey().Name()))
 	}

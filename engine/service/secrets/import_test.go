@@ -112,13 +112,15 @@ func TestImportRevivesNothing(t *testing.T) {
 	}
 }
 
-func TestImportOmitsWhatWasDestroyedBeforeTheCopy(t *testing.T) {
+func TestImportOmitsWhatWasDeletedBeforeTheCopy(t *testing.T) {
 	f := newFixture(t)
-	f.imports(importOf(3, 3, "three"), true)
-	f.Check(f.destroy(f.app, secrets.Destruction{Versions: []uint32{2, 4}}))
-	f.imports(importOf(3, 2, "two"), fault.Conflict)
-	f.imports(importOf(3, 1, "one"), true)
-	f.imports(importOf(4, 4, "four"), true) // it did not exist at the destruction
+	f.imports(importOf(4, 4, "four"), true)
+	f.Check(f.destroy(f.app, secrets.Destruction{Versions: []uint32{2, 5}}))
+	f.Check(f.Engine.Secrets.DeleteSecretVersions(t.Context(), f.app, db, []uint32{3}))
+	f.imports(importOf(4, 3, "three"), fault.Conflict)
+	f.imports(importOf(4, 2, "two"), fault.Conflict)
+	f.imports(importOf(4, 1, "one"), true)
+	f.imports(importOf(5, 5, "five"), true) // it did not exist at the destruction
 }
 
 func TestImportRemembersADeletedStore(t *testing.T) {

@@ -122,6 +122,9 @@ func (s *Service) planTransitImport(
 	if err := in.validate(); err != nil {
 		return ImportResult{}, nil, err
 	}
+	if in.KeepDeleted && !s.store.View().Cluster().Since6() { // earlier versions forget a deleted import
+		return ImportResult{}, nil, fault.NeedsVersion("engine.import", "migrating transit keys requires", 6)
+	}
 	tenant := s.store.View().Tenant(tenantID)
 	key := keyref.FindTransitKey(tenant, in.Name)
 	deleted := key.Context != nil && key.Properties().Deleted
@@ -163,7 +166,7 @@ func (s *Service) planTransitCreation(
 		return res, nil, err
 	}
 	active := &cmd.Versions[len(cmd.Versions)-1]
-	if in.Minimum > active.Number && s.store.View().Cluster().Since5() {
+	if in.Minimum > active.Number && s.store.View().Cluster().Since6() {
 		// The rest of the import will make these versions unusable, so they must not protect anything meanwhile.
 		cmd.Context.Transit.MinEncryption = in.Minimum
 	}

@@ -149,6 +149,9 @@ func TestIncompleteImportProtectsNothingBelowItsMinimum(t *testing.T) {
 		in.Minimum = 3
 		w.Imports(in, "{false [3] [2] [] 3}")
 		w.Check(w.UseVersion(key, 3))
+		if key, err = w.Engine.Transit.ReadKey(t.Context(), w.Call(), name); err != nil || key.MinEncryption() != 0 {
+			t.Errorf("%s: got %v, or a min_encryption_version that the source does not have", name, err)
+		}
 	}
 }
 
