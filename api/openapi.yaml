@@ -10083,7 +10083,7 @@ components:
       anyOf: [{ required: [key] }, { required: [key_id] }]
       properties:
         key: { $ref: "#/components/schemas/KeyName" }
-        key_id: { $ref: "#/components/schemas/KeyName", description: An alternative to key for upstream CryptoServe clients. }
+        key_id: { $ref: "#/components/schemas/KeyName", description: "The ID of the version to sign with. Without key, the key's name, for upstream CryptoServe clients." }
         message: { $ref: "#/components/schemas/Binary" }
         prehashed: { type: boolean, description: Whether the message is already a digest. }
         hash: { type: string, maxLength: 64, description: The hash function for ECDSA and RSA. The default depends on the algorithm. }

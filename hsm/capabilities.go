@@ -50,8 +50,8 @@ const (
 
 // probedAlgorithms has one algorithm from each family of HSM-protected keys.
 var probedAlgorithms = []algs.Name{
-	algs.ECDSAP256, algs.RSAPSS2048, algs.RSAPKCS12048, algs.RSAOAEP2048, algs.ECDHP256, algs.AES256GCM,
-	algs.HMACSHA256, algs.AES256CMAC, algs.Ed25519, algs.MLDSA65, algs.MLKEM768,
+	algs.ECDSAP256, algs.RSAPSS2048, algs.RSAPKCS12048, algs.RSA2048, algs.RSAOAEP2048, algs.ECDHP256,
+	algs.AES256GCM, algs.HMACSHA256, algs.AES256CMAC, algs.Ed25519, algs.MLDSA65, algs.MLKEM768,
 }
 
 // Capability returns the result for a feature, which is NotTested if the report has none.

@@ -194,7 +194,7 @@ func (k *keyKind) importTemplate() []*pkcs11.Attribute {
 	if k.curve != nil {
 		return k.extractableTemplate([]uint{pkcs11.CKA_SIGN, pkcs11.CKA_DERIVE}, pkcs11.CKM_ECDSA, pkcs11.CKM_ECDH1_DERIVE)
 	}
-	return k.extractableTemplate(k.usages, k.mechanism)
+	return k.extractableTemplate(k.usages, k.mechanisms()...)
 }
 
 // unwrapImported unwraps the ephemeral AES key and then the imported key, which gets the attributes in template.

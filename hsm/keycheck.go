@@ -21,13 +21,15 @@ var errKeyMismatch = errors.New("the key in the HSM does not match the original 
 
 func (t *Token) verifySigner(s *session, k *keyKind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
 	digest := sha256.Sum256([]byte("cryptoserve/kcv"))
-	mechanism, input := k.signingInput(hashes[algs.SHA256], digest[:])
-	signature, err := t.module.Sign(s.handle, mechanism, h, input)
-	if err != nil {
-		return err
-	}
-	if k.verify(pub, hashes[algs.SHA256], digest[:], signature) != nil {
-		return errBadSignature
+	for _, use := range k.uses() {
+		mechanism, input := use.signingInput(hashes[algs.SHA256], digest[:])
+		signature, err := t.module.Sign(s.handle, mechanism, h, input)
+		if err != nil {
+			return err
+		}
+		if use.verify(pub, hashes[algs.SHA256], digest[:], signature) != nil {
+			return errBadSignature
+		}
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ type keyKind struct {
 	class          uint   // CKO_PRIVATE_KEY (wrapped by cs-wrap-private) or CKO_SECRET_KEY (cs-wrap-secret)
 	keyType        uint   // CKK_ constant
 	generate       uint   // key generation mechanism
-	mechanism      uint   // the only allowed mechanism
+	mechanism      uint   // the only allowed mechanism, unless pkcs1 is set
 	usages         []uint // CKA_ usages of the secret or private key; all others are false
 	public         uint   // CKA_ usage of the public key
 	curve          *curve // EC keys only
@@ -31,6 +31,8 @@ type keyKind struct {
 
 	parameters      []attribute // for the public template; Ed25519, ML-DSA and ML-KEM keys only
 	ciphertextBytes int         // ML-KEM keys only
+
+	pss, pkcs1 *keyKind // how the key signs with each padding; only for RSA keys that have both
 }
 
 // curve holds the Go and PKCS#11 representations of an elliptic curve.
@@ -65,6 +67,9 @@ var keyKindTable = []*keyKind{
 	rsaKind(algs.RSAPKCS12048, 2048, pkcs11.CKM_RSA_PKCS, pkcs11.CKA_SIGN),
 	rsaKind(algs.RSAPKCS13072, 3072, pkcs11.CKM_RSA_PKCS, pkcs11.CKA_SIGN),
 	rsaKind(algs.RSAPKCS14096, 4096, pkcs11.CKM_RSA_PKCS, pkcs11.CKA_SIGN),
+	bothPaddingsKind(algs.RSA2048, algs.RSAPSS2048, algs.RSAPKCS12048, 2048),
+	bothPaddingsKind(algs.RSA3072, algs.RSAPSS3072, algs.RSAPKCS13072, 3072),
+	bothPaddingsKind(algs.RSA4096, algs.RSAPSS4096, algs.RSAPKCS14096, 4096),
 	oaepKind(algs.RSAOAEP2048, 2048),
 	oaepKind(algs.RSAOAEP3072, 3072),
 	oaepKind(algs.RSAOAEP4096, 4096),
@@ -106,6 +111,29 @@ func rsaKind(name algs.Name, bits int, use uint, usage uint) *keyKind {
 	}
 	return &keyKind{name: name, class: pkcs11.CKO_PRIVATE_KEY, keyType: pkcs11.CKK_RSA, generate: pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN,
 		mechanism: use, usages: []uint{usage}, public: public[usage], bits: bits}
+}
+
+func bothPaddingsKind(name, pss, pkcs1 algs.Name, bits int) *keyKind {
+	k := rsaKind(name, bits, pkcs11.CKM_RSA_PKCS_PSS, pkcs11.CKA_SIGN)
+	k.pss = rsaKind(pss, bits, pkcs11.CKM_RSA_PKCS_PSS, pkcs11.CKA_SIGN)
+	k.pkcs1 = rsaKind(pkcs1, bits, pkcs11.CKM_RSA_PKCS, pkcs11.CKA_SIGN)
+	return k
+}
+
+// uses returns one kind for each mechanism that k allows. They are sorted by mechanism, as SoftHSM2 reports them.
+func (k *keyKind) uses() []*keyKind {
+	if k.pkcs1 == nil {
+		return []*keyKind{k}
+	}
+	return []*keyKind{k.pkcs1, k.pss}
+}
+
+// mechanisms returns the value of CKA_ALLOWED_MECHANISMS.
+func (k *keyKind) mechanisms() (list []uint) {
+	for _, use := range k.uses() {
+		list = append(list, use.mechanism)
+	}
+	return list
 }
 
 func oaepKind(name algs.Name, bits int) *keyKind {
@@ -151,9 +179,9 @@ func (k *keyKind) wrappingKey(keys *masterKeys) pkcs11.ObjectHandle {
 }
 
 // unwrapTemplate returns the template for unwrapping a key of this kind as a sensitive, non-extractable session object
-// that is restricted to one mechanism. It repeats the wrapping key's CKA_UNWRAP_TEMPLATE, as SoftHSM2 requires.
+// that is restricted to its mechanisms. It repeats the wrapping key's CKA_UNWRAP_TEMPLATE, as SoftHSM2 requires.
 func (k *keyKind) unwrapTemplate() []*pkcs11.Attribute {
-	return k.template(unwrappedKeyAttributes(k.class), k.usages, k.mechanism)
+	return k.template(unwrappedKeyAttributes(k.class), k.usages, k.mechanisms()...)
 }
 
 // extractableTemplate returns the template of a generated or imported key before it is wrapped. The key is sensitive,
@@ -194,7 +222,7 @@ func kindOf(op string, name algs.Name, use ...uint) (*keyKind, error) {
 
 // missingMechanisms returns the mechanisms that this kind requires and the HSM lacks.
 func (k *keyKind) missingMechanisms(has map[uint]bool) (lacks []string) {
-	for _, m := range []uint{k.generate, k.mechanism} {
+	for _, m := range append([]uint{k.generate}, k.mechanisms()...) {
 		if !has[m] {
 			lacks = append(lacks, profile.MechanismName(m))
 		}
@@ -218,8 +246,10 @@ func (t *Token) checkSupported(op string, k *keyKind) error {
 			return err
 		}
 	}
+	p := t.module.profile
+	disabled := func(use *keyKind) bool { return !p.Supports(use.name) }
 	// A module that cannot generate the node key pair cannot generate resident keys either.
-	if p := t.module.profile; !p.Supports(k.name) || !p.Wraps() && !p.CanGenerate(LabelNode) {
+	if disabled(k) || slices.ContainsFunc(k.uses(), disabled) || !p.Wraps() && !p.CanGenerate(LabelNode) {
 		return fault.New(fault.AlgorithmDisallowed, op, "the HSM (profile "+p.Name+") does not support "+
 			string(k.name)+" keys; choose another algorithm, or set protection to \"host\"")
 	}

@@ -13,7 +13,7 @@ import (
 // private key and, for a key pair, the handle of the public key.
 func (t *Token) generateSessionKey(s *session, k *keyKind) (made, public pkcs11.ObjectHandle, err error) {
 	mechanism := p11.Mechanism{Type: k.generate}
-	template := k.extractableTemplate(k.usages, k.mechanism)
+	template := k.extractableTemplate(k.usages, k.mechanisms()...)
 	if !k.isKeyPair() {
 		made, err = t.module.GenerateKey(s.handle, mechanism,
 			append(template, pkcs11.NewAttribute(pkcs11.CKA_VALUE_LEN, k.bits/8)))
@@ -58,7 +58,7 @@ func (t *Token) residentObject(k *keyKind) object {
 		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, true},
 		{"CKA_SENSITIVE", pkcs11.CKA_SENSITIVE, true},
 		{"CKA_EXTRACTABLE", pkcs11.CKA_EXTRACTABLE, t.module.profile.Exportable},
-		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(k.mechanism)},
+		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(k.mechanisms()...)},
 		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
 		{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
 	})}

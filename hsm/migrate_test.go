@@ -93,7 +93,7 @@ func TestMigrate(t *testing.T) {
 		return &list[len(list)-1]
 	}
 	gcm := add(algs.AES256GCM, 0).Blob
-	for _, name := range []algs.Name{algs.ECDSAP521, algs.ECDHP256, algs.HMACSHA512, algs.AES256CMAC} {
+	for _, name := range []algs.Name{algs.ECDSAP521, algs.ECDHP256, algs.HMACSHA512, algs.AES256CMAC, algs.RSA2048} {
 		add(name, 0)
 	}
 	add(algs.AES128CMAC, fault.AlgorithmDisallowed)

@@ -97,7 +97,7 @@ func TestResidentKeyFailures(t *testing.T) {
 	ctx := t.Context()
 	for name, use := range map[algs.Name]func(public, blob []byte) error{
 		algs.ECDSAP256: func(public, blob []byte) error {
-			_, err := r.SignDigest(ctx, algs.ECDSAP256, blob, public, algs.SHA256, []byte(strings.Repeat("d", 32)))
+			_, err := r.SignDigest(ctx, algs.ECDSAP256, blob, public, algs.SHA256, 0, []byte(strings.Repeat("d", 32)))
 			return err
 		},
 		algs.ECDHP256: func(_, blob []byte) error {

@@ -1,6 +1,7 @@
 package hsm
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -14,6 +15,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
 )
@@ -40,28 +42,44 @@ var hashes = map[algs.Name]*hashSpec{
 	algs.SHA3_512:   {host: crypto.SHA3_512, arc: 10},
 }
 
-// SignDigest signs a digest with an ECDSA, RSA-PSS or RSA-PKCS1 key from GenerateKey or ImportWrapped. public is
+// SignDigest signs a digest with an ECDSA or RSA key from GenerateKey or ImportWrapped. public is
 // the key's DER SubjectPublicKeyInfo. An ECDSA signature is r || s, each 32, 48 or 66 bytes depending on the curve. An
 // RSA signature has the length of the modulus (RFC 8017 section 8), and the PSS salt has the length of the digest.
 // Every signature is verified against public before it is returned, because a faulty signature can leak the private key.
 //
 // SHA-2 and SHA-3 are supported, but RSA-PSS accepts only SHA-224, SHA-256, SHA-384 and SHA-512. SignDigest returns
 // fault.AlgorithmDisallowed for other hashes, and fault.Malformed if the digest or the public key is invalid.
-func (t *Token) SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hashName algs.Name, digest []byte) (
-	signature []byte, err error) {
+func (t *Token) SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hashName algs.Name,
+	padding signature.Padding, digest []byte) ([]byte, error) {
 	const op = "hsm.SignDigest"
 	k, err := kindOf(op, name, pkcs11.CKM_ECDSA, pkcs11.CKM_RSA_PKCS, pkcs11.CKM_RSA_PKCS_PSS)
 	if err != nil {
 		return nil, err
 	}
+	use, err := k.withPadding(op, padding)
+	if err != nil {
+		return nil, err
+	}
 	h := hashes[hashName]
-	if h == nil || k.mechanism == pkcs11.CKM_RSA_PKCS_PSS && h.mechanism == 0 {
-		return nil, fault.New(fault.AlgorithmDisallowed, op, "the HSM does not support this hash with "+string(name))
+	if h == nil || use.mechanism == pkcs11.CKM_RSA_PKCS_PSS && h.mechanism == 0 {
+		return nil, fault.New(fault.AlgorithmDisallowed, op, "the HSM does not support this hash with "+string(use.name))
 	}
 	if len(digest) != h.host.Size() {
 		return nil, fieldError(op, "digest", fmt.Sprintf("a %s digest must be %d bytes", hashName, h.host.Size()))
 	}
-	return t.signDigest(ctx, op, k, blob, h, digest, k.cachedPublic(op, public))
+	return t.sign(ctx, op, k, blob, use.digestSigning(h, digest), k.cachedPublic(op, public))
+}
+
+// withPadding returns the element of k.uses that signs with a padding.
+func (k *keyKind) withPadding(op string, padding signature.Padding) (*keyKind, error) {
+	switch {
+	case padding != signature.PaddingDefault && !signature.SupportsPadding(k.name, padding):
+		return nil, fieldError(op, "padding", string(k.name)+" keys do not sign with this padding")
+	case padding == signature.PaddingPKCS1:
+		return cmp.Or(k.pkcs1, k), nil
+	default:
+		return cmp.Or(k.pss, k), nil
+	}
 }
 
 // fieldError returns a fault.Malformed error for one request field.
@@ -81,11 +99,10 @@ func (k *keyKind) matchesPublicKey(pub crypto.PublicKey) bool {
 	}
 }
 
-func (t *Token) signDigest(ctx context.Context, op string, k *keyKind, blob []byte, h *hashSpec, digest []byte,
-	public publicKeyFunc) ([]byte, error) {
+func (k *keyKind) digestSigning(h *hashSpec, digest []byte) signing {
 	mechanism, input := k.signingInput(h, digest)
-	verify := func(pub crypto.PublicKey, signature []byte) error { return k.verify(pub, h, digest, signature) }
-	return t.sign(ctx, op, k, blob, signing{mechanism, input, verify}, public)
+	verify := func(pub crypto.PublicKey, signed []byte) error { return k.verify(pub, h, digest, signed) }
+	return signing{mechanism, input, verify}
 }
 
 // signingInput returns the mechanism and the C_Sign input for a digest.
@@ -121,19 +138,19 @@ func digestInfo(h *hashSpec, digest []byte) []byte {
 }
 
 // verify checks a signature produced by the HSM.
-func (k *keyKind) verify(pub crypto.PublicKey, h *hashSpec, digest, signature []byte) (err error) {
+func (k *keyKind) verify(pub crypto.PublicKey, h *hashSpec, digest, signed []byte) (err error) {
 	switch pub := pub.(type) {
 	case *ecdsa.PublicKey:
-		der, err := k.curve.derSignature(signature)
+		der, err := k.curve.derSignature(signed)
 		if err != nil {
 			return err
 		}
 		return checkSignature(pub, digest, der)
 	case *rsa.PublicKey:
 		if k.mechanism == pkcs11.CKM_RSA_PKCS_PSS {
-			err = rsa.VerifyPSS(pub, h.host, digest, signature, &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash})
+			err = rsa.VerifyPSS(pub, h.host, digest, signed, &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash})
 		} else {
-			err = rsa.VerifyPKCS1v15(pub, h.host, digest, signature)
+			err = rsa.VerifyPKCS1v15(pub, h.host, digest, signed)
 		}
 		if err != nil {
 			return errBadSignature

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/p11uri"
 )
@@ -45,16 +46,24 @@ func (s *Store) check(ctx context.Context, op string, key adopted) error {
 		h := hashes[algs.SHA256]
 		digest := make([]byte, h.host.Size())
 		rand.Read(digest)
-		_, err := c.sign(ctx, key.kind, pair, h, digest)
-		return err
+		for _, use := range key.kind.uses() {
+			if _, err := c.sign(ctx, use, pair, h, digest); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
 // SignDigest is like Token.SignDigest for the key pair at uri, but supports only SHA-224, SHA-256, SHA-384 and SHA-512.
 func (s *Store) SignDigest(ctx context.Context, uri string, name algs.Name, public []byte, hashName algs.Name,
-	digest []byte) (signature []byte, err error) {
+	padding signature.Padding, digest []byte) (signed []byte, err error) {
 	const op = "hsm.Store.SignDigest"
 	k, err := kindOf(op, name, pkcs11.CKM_ECDSA, pkcs11.CKM_RSA_PKCS, pkcs11.CKM_RSA_PKCS_PSS)
+	if err != nil {
+		return nil, err
+	}
+	use, err := k.withPadding(op, padding)
 	if err != nil {
 		return nil, err
 	}
@@ -67,10 +76,10 @@ func (s *Store) SignDigest(ctx context.Context, uri string, name algs.Name, publ
 		return nil, fieldError(op, "digest", fmt.Sprintf("a %s digest must be %d bytes", hashName, h.host.Size()))
 	}
 	err = s.withPair(ctx, op, adopted{uri, public, k}, true, func(c *storeConn, pair *storePair) (err error) {
-		signature, err = c.sign(ctx, k, pair, h, digest)
+		signed, err = c.sign(ctx, use, pair, h, digest)
 		return err
 	})
-	return signature, err
+	return signed, err
 }
 
 // DecryptOAEP is like Token.DecryptOAEP for the key pair at uri.
@@ -187,25 +196,25 @@ func mismatchedPair() error {
 
 // sign returns a signature that it has verified.
 func (c *storeConn) sign(ctx context.Context, k *keyKind, pair *storePair, h *hashSpec, digest []byte) (
-	signature []byte, err error) {
+	signed []byte, err error) {
 	input := digest
 	if k.curve != nil {
 		_, input = k.signingInput(h, digest)
 	}
 	if err := c.withSession(ctx, func() error {
-		signature, err = c.helper.SignWithKeyPair(pair.number, k.mechanism, h.host, input)
+		signed, err = c.helper.SignWithKeyPair(pair.number, k.mechanism, h.host, input)
 		return err
 	}); err != nil {
 		return nil, err
 	}
 	// Verify after releasing the session, so that other operations can use it.
 	if k.curve != nil {
-		signature = k.curve.rawSignature(signature)
+		signed = k.curve.rawSignature(signed)
 	}
-	if k.verify(pair.public, h, digest, signature) != nil {
+	if k.verify(pair.public, h, digest, signed) != nil {
 		return nil, mismatchedPair()
 	}
-	return signature, nil
+	return signed, nil
 }
 
 // rawSignature converts a DER ECDSA signature to r || s. It returns nil if the signature is malformed.

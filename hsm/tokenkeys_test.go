@@ -48,7 +48,7 @@ func (k tokenKey) parsed(tb testing.TB) crypto.PublicKey {
 var testDigest = sha256.Sum256([]byte("message"))
 
 func (r *fixture) sign(ctx context.Context, k tokenKey) error {
-	_, err := r.SignDigest(ctx, k.name, k.blob, k.public, algs.SHA256, testDigest[:])
+	_, err := r.SignDigest(ctx, k.name, k.blob, k.public, algs.SHA256, 0, testDigest[:])
 	return err
 }
 
@@ -260,7 +260,7 @@ func TestUnwrappedKeysAreRestricted(t *testing.T) {
 	p := r.newReceiver(t)
 	r.ring.reset()
 	for _, name := range []algs.Name{
-		algs.ECDSAP256, algs.ECDHP256, algs.ECIESP384, algs.RSAPSS2048, algs.RSAPKCS12048,
+		algs.ECDSAP256, algs.ECDHP256, algs.ECIESP384, algs.RSAPSS2048, algs.RSAPKCS12048, algs.RSA2048,
 		algs.AES256GCM, algs.HMACSHA256, algs.HMACSHA512, algs.AES128CMAC,
 	} {
 		r.makeKey(t, name) // leaves the key unwrapped
@@ -293,7 +293,7 @@ func (r *fixture) checkHeld(t *testing.T, k *keyKind) {
 		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, true},
 		{"CKA_SENSITIVE", pkcs11.CKA_SENSITIVE, true},
 		{"CKA_EXTRACTABLE", pkcs11.CKA_EXTRACTABLE, false},
-		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(k.mechanism)},
+		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(k.mechanisms()...)},
 	})
 	err := r.do(t.Context(), "test", func(s *session) error {
 		for _, a := range rows {
@@ -326,7 +326,7 @@ func TestSignDigestWithEveryHash(t *testing.T) {
 			d := h.host.New()
 			d.Write([]byte("message"))
 			digest := d.Sum(nil)
-			signature, err := r.SignDigest(t.Context(), name, k.blob, k.public, hash, digest)
+			signature, err := r.SignDigest(t.Context(), name, k.blob, k.public, hash, 0, digest)
 			if keyKindsByName[name].mechanism == pkcs11.CKM_RSA_PKCS_PSS && h.mechanism == 0 {
 				if !errors.Is(err, fault.AlgorithmDisallowed) {
 					t.Errorf("%s with %s: %v", name, hash, err)
@@ -388,19 +388,19 @@ func TestSignDigestRefuses(t *testing.T) {
 		"a key for agreement":          {agrees.name, agrees.blob, agrees.public, algs.SHA256, d, fault.AlgorithmDisallowed},
 		"a MAC key":                    {mac.name, mac.blob, nil, algs.SHA256, d, fault.AlgorithmDisallowed},
 	} {
-		if sig, err := r.SignDigest(t.Context(), c.name, c.blob, c.public, c.hash, c.digest); fault.Of(err) != c.want || sig != nil {
+		if sig, err := r.SignDigest(t.Context(), c.name, c.blob, c.public, c.hash, 0, c.digest); fault.Of(err) != c.want || sig != nil {
 			t.Errorf("%s: %d bytes, %v", name, len(sig), err)
 		}
 	}
 	for name, blob := range map[string][]byte{"of a MAC key": mac.blob, "of an RSA key": r.newKey(t, algs.RSAPSS2048).blob} {
-		if _, err := r.SignDigest(t.Context(), k.name, blob, k.public, algs.SHA256, d); err == nil {
+		if _, err := r.SignDigest(t.Context(), k.name, blob, k.public, algs.SHA256, 0, d); err == nil {
 			t.Errorf("the blob %s signed", name)
 		}
 	}
 	for i := range k.blob {
 		bad := bytes.Clone(k.blob)
 		bad[i] ^= 1
-		if _, err := r.SignDigest(t.Context(), k.name, bad, k.public, algs.SHA256, d); err == nil {
+		if _, err := r.SignDigest(t.Context(), k.name, bad, k.public, algs.SHA256, 0, d); err == nil {
 			t.Errorf("a blob with byte %d changed signed", i)
 		}
 	}
@@ -424,7 +424,7 @@ func TestFaultySignatureStaysInside(t *testing.T) {
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.RSAPSS2048, algs.RSAPKCS12048} {
 		k := r.newKey(t, name)
 		spoil = func(b []byte) { b[len(b)-1] ^= 1 }
-		if sig, err := r.SignDigest(t.Context(), name, k.blob, k.public, algs.SHA256, testDigest[:]); !errors.Is(err, fault.Internal) || sig != nil {
+		if sig, err := r.SignDigest(t.Context(), name, k.blob, k.public, algs.SHA256, 0, testDigest[:]); !errors.Is(err, fault.Internal) || sig != nil {
 			t.Errorf("%s: %d bytes, %v", name, len(sig), err)
 		}
 		spoil = nil

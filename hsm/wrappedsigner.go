@@ -46,7 +46,8 @@ func (w *wrappedSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts)
 	if err != nil {
 		return nil, err
 	}
-	raw, err := w.t.signDigest(context.Background(), op, keyKindsByName[algs.ECDSAP256], w.blob, hashes[algs.SHA256], digest,
+	k := keyKindsByName[algs.ECDSAP256]
+	raw, err := w.t.sign(context.Background(), op, k, w.blob, k.digestSigning(hashes[algs.SHA256], digest),
 		func(*cachedKey) (crypto.PublicKey, error) { return w.pub, nil })
 	if err != nil {
 		return nil, err

@@ -11,14 +11,14 @@ import (
 func signRequest(in *wire.SignRequest) keyops.SignRequest {
 	return keyops.SignRequest{
 		Key: in.Key, Message: in.Message, Prehashed: in.Prehashed, Hash: in.Hash, Format: in.SignatureFormat,
-		Context: in.SignatureContext, Version: in.Version,
+		Context: in.SignatureContext, Padding: in.Padding, Version: in.Version, VersionID: in.KeyID,
 	}
 }
 
 // resolveKeyName uses the "key_id" field as the key name if the "key" field is absent, as upstream CryptoServe clients
-// expect.
+// expect. Afterward, keyID is empty or a version ID.
 func resolveKeyName(key, keyID *string) error {
-	if *key == "" {
+	if *key == "" || *key == *keyID {
 		*key, *keyID = *keyID, ""
 	}
 	if *key == "" {

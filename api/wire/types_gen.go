@@ -430,7 +430,7 @@ type MessageKeyResponse struct {
 // SignRequest is the request body of POST /api/v1/crypto/sign.
 type SignRequest struct {
 	Key string `json:"key,omitempty"`
-	// An alternative to key for upstream CryptoServe clients.
+	// The ID of the version to sign with. Without key, the key's name, for upstream CryptoServe clients.
 	KeyID   string `json:"key_id,omitempty"`
 	Message []byte `json:"message"`
 	// Whether the message is already a digest.

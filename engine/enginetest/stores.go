@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/hsmkeys"
@@ -95,7 +96,7 @@ func (s *Stores) Check(_ context.Context, k keys.AdoptedKey, _ algs.Name, public
 
 // SignDigest implements hsmkeys.KeyStores.
 func (s *Stores) SignDigest(
-	_ context.Context, k keys.AdoptedKey, _ algs.Name, public []byte, _ algs.Name, digest []byte,
+	_ context.Context, k keys.AdoptedKey, _ algs.Name, public []byte, _ algs.Name, _ signature.Padding, digest []byte,
 ) ([]byte, error) {
 	key, _, err := s.key(k.URI, public)
 	if err != nil {

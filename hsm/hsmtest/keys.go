@@ -23,6 +23,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keywrap"
+	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm"
 	"cryptoserve/tools/dev/testkeys"
@@ -161,28 +162,49 @@ func useKey(t *testing.T, token *hsm.Token, row algs.Row, public, blob []byte, k
 	}
 }
 
+// paddings returns the paddings with which an algorithm signs.
+func paddings(name algs.Name) []signature.Padding {
+	switch s := string(name); {
+	case strings.HasPrefix(s, "RSA-PSS"):
+		return []signature.Padding{signature.PaddingPSS}
+	case strings.HasPrefix(s, "RSA-PKCS1"):
+		return []signature.Padding{signature.PaddingPKCS1}
+	case strings.HasPrefix(s, "RSA"):
+		return []signature.Padding{signature.PaddingPSS, signature.PaddingPKCS1}
+	default:
+		return []signature.Padding{signature.PaddingDefault}
+	}
+}
+
+// verifiesDigest verifies a result of SignDigest with the standard library.
+func verifiesDigest(pub crypto.PublicKey, h crypto.Hash, padding signature.Padding, digest, signed []byte) bool {
+	switch pub := pub.(type) {
+	case *ecdsa.PublicKey:
+		n := (pub.Params().BitSize + 7) / 8
+		return len(signed) == 2*n &&
+			ecdsa.Verify(pub, digest, new(big.Int).SetBytes(signed[:n]), new(big.Int).SetBytes(signed[n:]))
+	case *rsa.PublicKey:
+		if padding == signature.PaddingPSS {
+			return rsa.VerifyPSS(pub, h, digest, signed, &rsa.PSSOptions{SaltLength: h.Size()}) == nil
+		}
+		return rsa.VerifyPKCS1v15(pub, h, digest, signed) == nil
+	default:
+		return false
+	}
+}
+
 func signsWith(t *testing.T, token *hsm.Token, name algs.Name, pub crypto.PublicKey, public, blob []byte) {
 	t.Helper()
 	for hash, h := range map[algs.Name]crypto.Hash{algs.SHA256: crypto.SHA256, algs.SHA384: crypto.SHA384, algs.SHA512: crypto.SHA512} {
 		digest := digestOf(h)
-		signature, err := token.SignDigest(t.Context(), name, blob, public, hash, digest)
-		if err != nil {
-			t.Fatalf("%s: %v", hash, err)
-		}
-		good := false
-		switch pub := pub.(type) {
-		case *ecdsa.PublicKey:
-			n := len(signature) / 2
-			good = ecdsa.Verify(pub, digest, new(big.Int).SetBytes(signature[:n]), new(big.Int).SetBytes(signature[n:]))
-		case *rsa.PublicKey:
-			if strings.HasPrefix(string(name), "RSA-PSS") {
-				good = rsa.VerifyPSS(pub, h, digest, signature, &rsa.PSSOptions{SaltLength: h.Size()}) == nil
-			} else {
-				good = rsa.VerifyPKCS1v15(pub, h, digest, signature) == nil
+		for _, padding := range paddings(name) {
+			signed, err := token.SignDigest(t.Context(), name, blob, public, hash, padding, digest)
+			if err != nil {
+				t.Fatalf("%s, padding %d: %v", hash, padding, err)
 			}
-		}
-		if !good {
-			t.Errorf("%s: the signature does not verify", hash)
+			if !verifiesDigest(pub, h, padding, digest, signed) {
+				t.Errorf("%s, padding %d: the signature does not verify", hash, padding)
+			}
 		}
 	}
 }
@@ -265,6 +287,7 @@ func (i importer) imports(t *testing.T, keys keySelection) {
 		algs.ECDSAP521:    func() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P521(), rand.Reader) },
 		algs.ECDHP384:     func() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P384(), rand.Reader) },
 		algs.RSAPSS2048:   func() (crypto.Signer, error) { return testkeys.RSA(2048, 0), nil },
+		algs.RSA2048:      func() (crypto.Signer, error) { return testkeys.RSA(2048, 1), nil },
 		algs.RSAPKCS14096: func() (crypto.Signer, error) { return testkeys.RSA(4096, 0), nil },
 	} {
 		if err := token.Supports(name); err != nil {

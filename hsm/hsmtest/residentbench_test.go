@@ -55,7 +55,7 @@ func compareSigning(b *testing.B, c hsm.Config, token *hsm.Token, name algs.Name
 		if hasRawPublicKey(name) {
 			return token.SignMessage(b.Context(), name, blob, public, input, signature.Options{})
 		}
-		return token.SignDigest(b.Context(), name, blob, public, algs.SHA256, input)
+		return token.SignDigest(b.Context(), name, blob, public, algs.SHA256, 0, input)
 	}
 	signConcurrently(b, 1, 1, resident) // looks up the key
 	var rawTime, residentTime time.Duration

@@ -4,13 +4,11 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/sha512"
 	"crypto/x509"
 	"encoding/asn1"
 	"errors"
 	"fmt"
-	"math/big"
 	"os"
 	"path/filepath"
 	"slices"
@@ -98,25 +96,20 @@ func findStored(tb testing.TB, s *hsm.Store, label string) hsm.StoredKey {
 // signStored signs a SHA-384 digest and verifies the signature independently.
 func signStored(tb testing.TB, s *hsm.Store, key hsm.StoredKey, name algs.Name) error {
 	digest := sha512.Sum384([]byte("message"))
-	signature, err := s.SignDigest(tb.Context(), key.URI, name, key.Public, algs.SHA384, digest[:])
-	if err != nil {
-		return err
-	}
-	public, err := x509.ParsePKIXPublicKey(key.Public)
-	switch public := public.(type) {
-	case *ecdsa.PublicKey:
-		n := (public.Params().BitSize + 7) / 8
-		if len(signature) != 2*n ||
-			!ecdsa.Verify(public, digest[:], new(big.Int).SetBytes(signature[:n]), new(big.Int).SetBytes(signature[n:])) {
-			return errors.New("invalid ECDSA signature")
+	for _, padding := range paddings(name) {
+		signed, err := s.SignDigest(tb.Context(), key.URI, name, key.Public, algs.SHA384, padding, digest[:])
+		if err != nil {
+			return err
 		}
-	case *rsa.PublicKey:
-		if name == algs.RSAPSS2048 {
-			return rsa.VerifyPSS(public, crypto.SHA384, digest[:], signature, &rsa.PSSOptions{SaltLength: len(digest)})
+		public, err := x509.ParsePKIXPublicKey(key.Public)
+		if err != nil {
+			return err
 		}
-		return rsa.VerifyPKCS1v15(public, crypto.SHA384, digest[:], signature)
+		if !verifiesDigest(public, crypto.SHA384, padding, digest[:], signed) {
+			return errors.New("invalid signature")
+		}
 	}
-	return err
+	return nil
 }
 
 // waitForStore polls until a condition holds. The test's timeout bounds the wait.
@@ -179,13 +172,13 @@ func TestStoreKeys(t *testing.T) {
 			"and an extractable key", ca, noID)
 	}
 	for name, key := range map[algs.Name]hsm.StoredKey{
-		algs.ECDSAP256: ca, algs.ECDSAP521: noID, algs.RSAPSS2048: rsaKey, algs.RSAPKCS12048: rsaKey,
+		algs.ECDSAP256: ca, algs.ECDSAP521: noID, algs.RSAPSS2048: rsaKey, algs.RSAPKCS12048: rsaKey, algs.RSA2048: rsaKey,
 	} {
 		if err := errors.Join(s.Check(t.Context(), key.URI, name, key.Public), signStored(t, s, key, name)); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	_, sha3 := s.SignDigest(t.Context(), rsaKey.URI, algs.RSAPKCS12048, rsaKey.Public, algs.SHA3_256, make([]byte, 32))
+	_, sha3 := s.SignDigest(t.Context(), rsaKey.URI, algs.RSAPKCS12048, rsaKey.Public, algs.SHA3_256, 0, make([]byte, 32))
 	for what, result := range map[string][2]error{
 		"SHA-3":            {sha3, fault.AlgorithmDisallowed},
 		"another curve":    {signStored(t, s, ca, algs.ECDSAP384), hsm.ErrKeyUnsupported},
@@ -426,7 +419,7 @@ func BenchmarkStoreSign(b *testing.B) {
 		return signConcurrently(b, sessions, each, sign)
 	}
 	throughStore := func(int) ([]byte, error) {
-		return s.SignDigest(b.Context(), key.URI, algs.ECDSAP256, key.Public, algs.SHA256, digest)
+		return s.SignDigest(b.Context(), key.URI, algs.ECDSAP256, key.Public, algs.SHA256, 0, digest)
 	}
 	round(throughStore) // opens the sessions
 	var rawTime, storeTime time.Duration

@@ -28,6 +28,8 @@ func (o *signOptions) register(cmd *cobra.Command) {
 	flags.BoolVar(&o.req.Prehashed, "prehashed", false, "treat the input as a digest computed with --hash")
 	flags.StringVar(&o.req.Hash, "hash", "", "`name` of the hash function, if the algorithm supports several")
 	flags.StringVar(&o.req.SignatureFormat, "format", "", "signature `format`: der or raw (ECDSA), or jws")
+	flags.StringVar(&o.req.Padding, "padding", "", "RSA `padding`: pss or pkcs1 (default: pss, if the key has it)")
+	flags.Uint32Var(&o.req.Version, "version", 0, "`number` of the key version to use")
 	o.context.register(cmd, &o.req.SignatureContext, "signature-context", "signature context", " (ML-DSA and SLH-DSA)")
 	markRequired(cmd, "key")
 }
@@ -35,6 +37,9 @@ func (o *signOptions) register(cmd *cobra.Command) {
 func (o *signOptions) check(cmd *cobra.Command) error {
 	if !slices.Contains([]string{"", "der", "raw", formatJWS}, o.req.SignatureFormat) {
 		return commandUsageError(cmd, "--format must be der, raw or jws")
+	}
+	if !slices.Contains([]string{"", "pss", "pkcs1"}, o.req.Padding) {
+		return commandUsageError(cmd, "--padding must be pss or pkcs1")
 	}
 	return nil
 }

@@ -8,6 +8,9 @@ from pathlib import Path
 from typing import Any, AsyncIterator, Awaitable, Dict, Iterator
 
 import pytest
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric.padding import MGF1, PSS, PKCS1v15
 
 import cryptoserve_appliance
 from cryptoserve_appliance import AsyncCryptoServe, CryptoServe, CryptoServeError, calls, fields, forms, operations
@@ -238,6 +241,36 @@ def test_public_key_is_honored(node: Node, crypto: CryptoServe) -> None:
     for garbage in ("garbage", " "):
         with pytest.raises(CryptoServeError, match="not a public key of letters"):
             crypto.verify_signature(DATA, signature, "letters", garbage)
+
+
+@pytest.mark.parametrize("algorithm", ["RSA-2048", "ECDSA-P256", "Ed25519"])
+def test_signing_options(node: Node, app: CryptoServe, algorithm: str) -> None:
+    """The SDK and the CLI honor or reject each padding and version."""
+    key, sha256 = algorithm.lower(), hashes.SHA256()
+    with node.owner() as owner:
+        owner.send(calls.create_key({"name": key, "context": CONTEXT, "algorithm": algorithm}))
+    public: Any = serialization.load_pem_public_key(app.send(calls.public_key(key))["pem"].encode())
+    pss = (PSS(MGF1(sha256), 32), sha256)
+    paddings: Dict[str, Any] = {
+        "RSA-2048": {None: pss, "pss": pss, "pkcs1": (PKCS1v15(), sha256)},
+        "ECDSA-P256": {None: (ec.ECDSA(sha256),)},
+        "Ed25519": {None: ()},
+    }
+    for padding, version in [(None, None), ("pss", None), ("pkcs1", 1), (None, 1), (None, 2)]:
+        options: Any = {"padding": padding, "version": version}
+        flags = ["--key", key, "--raw", *(f"--{name}={value}" for name, value in options.items() if value)]
+        if padding not in paddings[algorithm] or version == 2:
+            run("cryptoserve", "sign", *flags, data=DATA, status=1)
+            with pytest.raises(CryptoServeError):
+                app.sign(DATA, key, **options)
+            with pytest.raises(CryptoServeError):
+                app.verify_signature(DATA, b"signature", key, **options)
+            continue
+        for signature in (app.sign(DATA, key, **options), run("cryptoserve", "sign", *flags, data=DATA).stdout):
+            public.verify(signature, DATA, *paddings[algorithm][padding])
+            assert app.verify_signature(DATA, signature, key, **options)
+        Path("signature").write_bytes(signature)
+        run("cryptoserve", "verify", *flags, "--signature", "signature", data=DATA)
 
 
 def test_errors(app: CryptoServe) -> None:

@@ -29,7 +29,7 @@ func (r *Request) Warn(warnings ...string) {
 var optionalFields = []string{
 	"algorithm", "associated_data", "ciphertext", "context", "convergent_encryption", "hash_algorithm", "hmac", "input",
 	"key_version", "name", "nonce", "partial_failure_response_code", "path", "plaintext", "reference", "role",
-	"salt_length", "signature", "source", "token", "type", "version",
+	"signature", "source", "token", "type", "version",
 }
 
 // warnUnread warns, in Vault's words, of the body's members that the handler has not read. They are often misspelled.

@@ -68,6 +68,21 @@ func (r *Request) signOptions() transit.SignRequest {
 	return in
 }
 
+// saltBytes returns salt_length as a value of transit.SignRequest.SaltBytes.
+func saltBytes(f *Fields) int {
+	text := strings.ToLower(f.Text("salt_length"))
+	switch n, isNumber := parseInt(text); {
+	case f.Err() != nil:
+		return transit.SaltInvalid
+	case isNumber, text == "", text == "auto":
+		return n
+	case text == "hash", text == "-1":
+		return transit.SaltOfHash
+	default:
+		return transit.SaltInvalid
+	}
+}
+
 func hasSignatureContext(f *Fields) bool {
 	probe := Fields{parser: f.parser, members: f.members}
 	probe.Reject("signature_context", "")
@@ -90,11 +105,9 @@ func (r *Request) readSignInput(f *Fields, in transit.SignRequest) transit.SignR
 func (a *Adapter) sign(r *Request) error {
 	options, publicMember := r.signOptions(), "public_key"
 	options.Version = r.Body.version("key_version")
-	if salt := strings.ToLower(r.Body.Text("salt_length")); salt != "" && salt != "auto" && salt != "hash" && salt != "-1" {
-		var ok bool
-		if options.SaltBytes, ok = parseInt(salt); !ok && options.Padding != signature.PaddingPKCS1 {
-			r.Body.Fail("salt_length", "must be auto, hash or a number of bytes")
-		}
+	options.SaltBytes = saltBytes(&r.Body)
+	if options.SaltBytes == transit.SaltInvalid && options.Padding != signature.PaddingPKCS1 {
+		r.Body.Fail("salt_length", "must be auto, hash or a number of bytes")
 	}
 	if r.isBatch() {
 		publicMember = "publickey"
@@ -135,6 +148,8 @@ func readVerification(f *Fields, signed transit.SignRequest) verification {
 
 func (a *Adapter) verify(r *Request) error {
 	options := r.signOptions()
+	// An invalid salt_length must not fail the HMACs and signatures that have no salt.
+	options.SaltBytes = saltBytes(&Fields{parser: r.Body.parser, members: r.Body.members})
 	mac := transit.HMACRequest{Key: r.Name, Hash: r.hashName("algorithm", "hash_algorithm")}
 	var res keyops.VerifyResult
 	read := func(f *Fields) verification { return readVerification(f, r.readSignInput(f, options)) }

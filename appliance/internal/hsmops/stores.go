@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm"
@@ -101,12 +102,12 @@ func (s *Stores) Check(ctx context.Context, k keys.AdoptedKey, name algs.Name, p
 
 // SignDigest calls hsm.Store.SignDigest.
 func (s *Stores) SignDigest(ctx context.Context, k keys.AdoptedKey, name algs.Name, public []byte, hash algs.Name,
-	digest []byte) ([]byte, error) {
+	padding signature.Padding, digest []byte) ([]byte, error) {
 	store, err := s.named(k.Store, fault.HSMUnavailable)
 	if err != nil {
 		return nil, err
 	}
-	return store.SignDigest(ctx, k.URI, name, public, hash, digest)
+	return store.SignDigest(ctx, k.URI, name, public, hash, padding, digest)
 }
 
 // DecryptOAEP calls hsm.Store.DecryptOAEP.

@@ -18,6 +18,8 @@ const (
 	WithNoHash
 	WithLongSalt   // a PSS salt that is longer than the digest: FIPS 186-5 section 5.4
 	WithDerivedKey // a private key that does not come from a random bit generator: FIPS 186-5 appendix A.2.3
+	With256BitHash // a hash that is weaker than the curve
+	With384BitHash
 )
 
 // sha1SecurityBits is the cost of the known collision attacks.
@@ -34,6 +36,8 @@ var variants = []struct {
 	{WithNoHash, "/no-hash", sha1SecurityBits, NotApproved}, // the input can be a SHA-1 DigestInfo
 	{WithLongSalt, "/long-salt", 256, NotApproved},
 	{WithDerivedKey, "/derived", 256, ApprovedProcess},
+	{With256BitHash, "/256-bit-hash", 128, Approved},
+	{With384BitHash, "/384-bit-hash", 192, Approved},
 }
 
 // With returns the row for a variant of the algorithm. It keeps its name, so that policies about that name still apply.

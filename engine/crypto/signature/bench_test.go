@@ -81,7 +81,7 @@ func BenchmarkBare(b *testing.B) {
 	}
 	bare(algs.RSAPSS2048, func() error {
 		digest := sha256.Sum256(message)
-		_, err := rsa.SignPSS(rand.Reader, rsaKey, crypto.SHA256, digest[:], pssOptions)
+		_, err := rsa.SignPSS(rand.Reader, rsaKey, crypto.SHA256, digest[:], settings{}.pssOptions(false))
 		return err
 	})
 	seed := [mldsaSeed]byte(testPair(b, algs.MLDSA65).private)

@@ -24,9 +24,9 @@
 // 5.6.2.3.3). An Ed25519 key must be a canonical point of large order. An RSA key must have exactly the named size and
 // an odd exponent of at least 65537 (FIPS 186-5 appendix A.1.1). All lengths must be exact.
 //
-// ECDSA accepts SHA-256, SHA-384, SHA-512, SHA3-256, SHA3-384 or SHA3-512 if the hash is at least as strong as the
-// curve, and defaults to the SHA-2 function that matches the curve. DER parsing is strict. Both (r, s) and (r, n-s)
-// verify, as in FIPS 186-5, so a signature must not be used as a unique message identifier.
+// ECDSA accepts SHA-256, SHA-384, SHA-512, SHA3-256, SHA3-384 or SHA3-512 on every curve, and defaults to the SHA-2
+// function that matches the curve. DER parsing is strict. Both (r, s) and (r, n-s) verify, as in FIPS 186-5, so a
+// signature must not be used as a unique message identifier.
 //
 // RSA accepts the same hashes and defaults to SHA-256, or SHA-384 for 4096-bit keys. RSA-PSS uses the same hash for
 // MGF1, and a salt of the hash's length for both signing and verification. ML-DSA and SLH-DSA use hedged signing and

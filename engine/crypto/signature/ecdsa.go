@@ -17,15 +17,14 @@ import (
 // ecdsaScheme is ECDSA on one curve.
 type ecdsaScheme struct {
 	curve elliptic.Curve
-	hash  algs.Name // default hash; weaker hashes are rejected
+	hash  algs.Name // default hash
 	order int       // length in bytes of the group order, and so of a scalar, r or s
-	least int       // minimum digest size in bytes
 }
 
 var (
-	ecdsaP256 = &ecdsaScheme{curve: elliptic.P256(), hash: algs.SHA256, order: 32, least: 32}
-	ecdsaP384 = &ecdsaScheme{curve: elliptic.P384(), hash: algs.SHA384, order: 48, least: 48}
-	ecdsaP521 = &ecdsaScheme{curve: elliptic.P521(), hash: algs.SHA512, order: 66, least: 64}
+	ecdsaP256 = &ecdsaScheme{curve: elliptic.P256(), hash: algs.SHA256, order: 32}
+	ecdsaP384 = &ecdsaScheme{curve: elliptic.P384(), hash: algs.SHA384, order: 48}
+	ecdsaP521 = &ecdsaScheme{curve: elliptic.P521(), hash: algs.SHA512, order: 66}
 )
 
 func (c *ecdsaScheme) generate() (public, private []byte, err error) {
@@ -61,11 +60,10 @@ func (c *ecdsaScheme) public(encoded []byte) (verifier, error) {
 }
 
 func (c *ecdsaScheme) resolveOptions(op string, o Options) (settings, error) {
-	least := c.least
-	if o.AnyHash {
-		least = 0
+	if o.Padding != PaddingDefault {
+		return settings{}, malformed(op, "padding", onlyRSA)
 	}
-	s, err := prehashSettings(op, o, c.hash, least)
+	s, err := prehashSettings(op, o, c.hash)
 	s.raw = o.Format == FormatRaw
 	return s, err
 }

@@ -29,7 +29,7 @@ func ExampleSignJWS() {
 	if err != nil {
 		panic(err)
 	}
-	fmt.Println(signature.VerifyJWS(signature.Only(public), jws, payload))
+	fmt.Println(signature.VerifyJWS(signature.Only(public), jws, payload, signature.Options{}))
 	// Output:
 	// eyJhbGciOiJFZERTQSJ9..hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg
 	// <nil>

@@ -27,6 +27,9 @@ func Digest(name algs.Name, message []byte, o Options) (digest []byte, hash algs
 	if err := s.checkDigest(op, message); err != nil {
 		return nil, "", err
 	}
+	if s.pss && s.saltBytes != 0 && s.saltBytes != s.hash.Size() {
+		return nil, "", malformed(op, "salt_length", "must be the length of the digest for an HSM-protected key")
+	}
 	var buf [sha512.Size]byte
 	return bytes.Clone(s.digest(&buf, message)), hashName(s.hash), nil
 }

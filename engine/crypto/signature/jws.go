@@ -2,7 +2,9 @@ package signature
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
@@ -19,34 +21,49 @@ const (
 // base64url is the strict, unpadded encoding of RFC 7515 section 2.
 var base64url = base64.RawURLEncoding.Strict()
 
-// jwsAlgorithm maps a JWS "alg" value to its hash.
+// jwsAlgorithm maps a JWS "alg" value to its hash and padding.
 type jwsAlgorithm struct {
-	alg  string
-	hash algs.Name // empty if the algorithm has a fixed hash
+	alg     string
+	hash    algs.Name // empty if the algorithm has a fixed hash
+	padding Padding
+}
+
+// matches reports whether a has the hash and the padding of o, where o sets them.
+func (a jwsAlgorithm) matches(o Options) bool {
+	return cmp.Or(o.Hash, a.hash) == a.hash && cmp.Or(o.Padding, a.padding) == a.padding
+}
+
+func (a jwsAlgorithm) options() Options {
+	return Options{Hash: a.hash, Padding: a.padding, Format: FormatRaw}
 }
 
 var (
-	jwsPSS   = []jwsAlgorithm{{"PS256", algs.SHA256}, {"PS384", algs.SHA384}, {"PS512", algs.SHA512}}
-	jwsPKCS1 = []jwsAlgorithm{{"RS256", algs.SHA256}, {"RS384", algs.SHA384}, {"RS512", algs.SHA512}}
+	jwsPSS = []jwsAlgorithm{
+		{"PS256", algs.SHA256, PaddingPSS}, {"PS384", algs.SHA384, PaddingPSS}, {"PS512", algs.SHA512, PaddingPSS},
+	}
+	jwsPKCS1 = []jwsAlgorithm{
+		{"RS256", algs.SHA256, PaddingPKCS1}, {"RS384", algs.SHA384, PaddingPKCS1}, {"RS512", algs.SHA512, PaddingPKCS1},
+	}
+	jwsRSA = slices.Concat(jwsPSS, jwsPKCS1)
 )
 
 // jwsAlgorithms maps each signature algorithm that JWS supports to its "alg" header values. Signing uses the first
-// entry that matches the chosen hash. See RFC 7518 section 3.1, RFC 8037 section 3.1, RFC 9864 section 2.2 ("Ed25519")
+// entry that matches the options. See RFC 7518 section 3.1, RFC 8037 section 3.1, RFC 9864 section 2.2 ("Ed25519")
 // and RFC 9964 (ML-DSA).
 var jwsAlgorithms = map[algs.Name][]jwsAlgorithm{
 	algs.Ed25519:      {{alg: "EdDSA"}, {alg: "Ed25519"}},
-	algs.ECDSAP256:    {{"ES256", algs.SHA256}},
-	algs.ECDSAP384:    {{"ES384", algs.SHA384}},
-	algs.ECDSAP521:    {{"ES512", algs.SHA512}},
+	algs.ECDSAP256:    {{alg: "ES256", hash: algs.SHA256}},
+	algs.ECDSAP384:    {{alg: "ES384", hash: algs.SHA384}},
+	algs.ECDSAP521:    {{alg: "ES512", hash: algs.SHA512}},
 	algs.RSAPSS2048:   jwsPSS,
 	algs.RSAPSS3072:   jwsPSS,
 	algs.RSAPSS4096:   jwsPSS,
 	algs.RSAPKCS12048: jwsPKCS1,
 	algs.RSAPKCS13072: jwsPKCS1,
 	algs.RSAPKCS14096: jwsPKCS1,
-	algs.RSA2048:      jwsPSS,
-	algs.RSA3072:      jwsPSS,
-	algs.RSA4096:      jwsPSS,
+	algs.RSA2048:      jwsRSA,
+	algs.RSA3072:      jwsRSA,
+	algs.RSA4096:      jwsRSA,
 	algs.MLDSA44:      {{alg: "ML-DSA-44"}},
 	algs.MLDSA65:      {{alg: "ML-DSA-65"}},
 	algs.MLDSA87:      {{alg: "ML-DSA-87"}},
@@ -58,7 +75,7 @@ var jwsAlgorithms = map[algs.Name][]jwsAlgorithm{
 // SignJWS returns fault.Malformed if JWS does not define the algorithm or hash, as with SLH-DSA, Ed25519+ML-DSA-65 and
 // SHA-3. It also returns fault.Malformed if kid is invalid UTF-8 or longer than 1024 bytes.
 func SignJWS(key *PrivateKey, hash algs.Name, kid string, payload []byte) (string, error) {
-	input, o, err := JWSInput(key.name, hash, kid, payload)
+	input, o, err := JWSInput(key.name, Options{Hash: hash}, kid, payload)
 	if err != nil {
 		return "", err
 	}
@@ -69,9 +86,18 @@ func SignJWS(key *PrivateKey, hash algs.Name, kid string, payload []byte) (strin
 	return AssembleJWS(input, signature), nil
 }
 
+// jwsSettings resolves the options of a JWS, which can select only a hash and a padding.
+func jwsSettings(op string, c scheme, o Options) (settings, error) {
+	if o.Prehashed || len(o.Context) != 0 {
+		return settings{}, malformed(op, "signature_format",
+			"'jws' cannot be combined with a prehashed message or a context string")
+	}
+	return c.resolveOptions(op, o)
+}
+
 // JWSInput returns the JWS signing input (RFC 7515 section 5.1) and the signing options, for callers that sign with a
 // key held elsewhere, such as in an HSM. Pass the input and its signature to AssembleJWS.
-func JWSInput(name algs.Name, hash algs.Name, kid string, payload []byte) (input []byte, o Options, err error) {
+func JWSInput(name algs.Name, asked Options, kid string, payload []byte) (input []byte, o Options, err error) {
 	const op = "signature.JWSInput"
 	c, err := find(op, name)
 	if err != nil {
@@ -81,26 +107,19 @@ func JWSInput(name algs.Name, hash algs.Name, kid string, payload []byte) (input
 	if len(candidates) == 0 {
 		return nil, o, malformed(op, "algorithm", "is not registered for JWS")
 	}
-	o = Options{Hash: hash, Format: FormatRaw}
-	s, err := c.resolveOptions(op, o)
+	s, err := jwsSettings(op, c, asked)
 	if err != nil {
 		return nil, o, err
 	}
-	o.Hash = hashName(s.hash)
-	alg := ""
-	for _, candidate := range candidates {
-		if candidate.hash == o.Hash {
-			alg = candidate.alg
-			break
-		}
-	}
-	if alg == "" {
+	asked.Hash = hashName(s.hash)
+	i := slices.IndexFunc(candidates, func(a jwsAlgorithm) bool { return a.matches(asked) })
+	if i < 0 {
 		return nil, o, malformed(op, "hash", "is not registered for JWS with this algorithm")
 	}
 	if len(kid) > maxKid || !utf8.ValidString(kid) {
 		return nil, o, malformed(op, "kid", "must be valid UTF-8 and at most 1024 bytes")
 	}
-	header := append([]byte(`{"alg":"`), alg...)
+	header := append([]byte(`{"alg":"`), candidates[i].alg...)
 	header = append(header, '"')
 	if kid != "" {
 		header = append(header, `,"kid":`...)
@@ -109,7 +128,7 @@ func JWSInput(name algs.Name, hash algs.Name, kid string, payload []byte) (input
 		}
 	}
 	header = append(header, '}')
-	return signingInput(base64url.AppendEncode(nil, header), payload), o, nil
+	return signingInput(base64url.AppendEncode(nil, header), payload), candidates[i].options(), nil
 }
 
 // AssembleJWS builds a detached JWS from the result of JWSInput and its signature.
@@ -127,9 +146,9 @@ func AssembleJWS(input, signature []byte) string {
 // also returns fault.Malformed if the header has duplicate members, a "crit" member, or a "b64" member that is not true
 // (RFC 7797).
 //
-// It returns ErrInvalid if the callback returns a nil key, the signature is wrong, or "alg" does not match the key. The
-// "none" algorithm matches no key.
-func VerifyJWS(find func(kid string) (*PublicKey, error), jws string, payload []byte) error {
+// It returns ErrInvalid if the callback returns a nil key, the signature is wrong, or "alg" does not match the key or
+// the hash and padding that asked sets. The "none" algorithm matches no key.
+func VerifyJWS(find func(kid string) (*PublicKey, error), jws string, payload []byte, asked Options) error {
 	parsed, err := parseJWS(jws)
 	if err != nil {
 		return err
@@ -141,10 +160,12 @@ func VerifyJWS(find func(kid string) (*PublicKey, error), jws string, payload []
 	if key == nil {
 		return ErrInvalid
 	}
+	if _, err := jwsSettings("signature.VerifyJWS", key.scheme, asked); err != nil {
+		return err
+	}
 	for _, candidate := range jwsAlgorithms[key.name] {
-		if candidate.alg == parsed.alg {
-			o := Options{Hash: candidate.hash, Format: FormatRaw}
-			return key.Verify(signingInput(parsed.header, payload), parsed.signature, o)
+		if candidate.alg == parsed.alg && candidate.matches(asked) {
+			return key.Verify(signingInput(parsed.header, payload), parsed.signature, candidate.options())
 		}
 	}
 	return ErrInvalid

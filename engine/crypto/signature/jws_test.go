@@ -96,13 +96,13 @@ func TestVectorsJWS(t *testing.T) {
 				t.Fatal(err)
 			}
 			public := mustPublic(t, v.Algorithm, v.JWK.public(t))
-			a.Check("verify", true, VerifyJWS(Only(public), jws, payload))
-			a.Check("another payload", false, VerifyJWS(Only(public), jws, append(payload, 0)))
+			a.Check("verify", true, VerifyJWS(Only(public), jws, payload, Options{}))
+			a.Check("another payload", false, VerifyJWS(Only(public), jws, append(payload, 0), Options{}))
 			if !v.Deterministic {
 				return
 			}
 			private := mustPrivate(t, v.Algorithm, v.JWK.private(t))
-			input, o, err := JWSInput(v.Algorithm, "", v.JWK.Kid, payload)
+			input, o, err := JWSInput(v.Algorithm, Options{}, v.JWK.Kid, payload)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -164,7 +164,7 @@ func TestVectorsWycheproofJWS(t *testing.T) {
 				a.LeaveOut("a hash other than that of the JWK: our RSA keys are bound to a padding, not to a hash")
 				continue
 			}
-			a.Check(v.TcID, v.Result == "valid", VerifyJWS(Only(mustPublic(t, name, g.Public.public(t))), jws, payload))
+			a.Check(v.TcID, v.Result == "valid", VerifyJWS(Only(mustPublic(t, name, g.Public.public(t))), jws, payload, Options{}))
 		}
 	}
 }
@@ -182,7 +182,7 @@ func TestJWSRoundTrip(t *testing.T) {
 			}
 			// A header that claims another algorithm does not help.
 			for _, alg := range []string{"EdDSA", "ML-DSA-65", string(name), "none"} {
-				if err := VerifyJWS(Only(public), header(`{"alg":"`+alg+`"}`)+"..AAAA", payload); !errors.Is(err, ErrInvalid) {
+				if err := VerifyJWS(Only(public), header(`{"alg":"`+alg+`"}`)+"..AAAA", payload, Options{}); !errors.Is(err, ErrInvalid) {
 					t.Errorf("%s as %s: %v", name, alg, err)
 				}
 			}
@@ -200,10 +200,10 @@ func TestJWSRoundTrip(t *testing.T) {
 					}
 					return public, nil
 				}
-				if err := VerifyJWS(find, jws, payload); err != nil {
+				if err := VerifyJWS(find, jws, payload, Options{}); err != nil {
 					t.Errorf("%s, kid %q: %v", name, kid, err)
 				}
-				if err := VerifyJWS(find, jws, []byte("another payload")); !errors.Is(err, ErrInvalid) {
+				if err := VerifyJWS(find, jws, []byte("another payload"), Options{}); !errors.Is(err, ErrInvalid) {
 					t.Errorf("%s, another payload: %v", name, err)
 				}
 			}
@@ -224,7 +224,7 @@ func TestJWSRefuses(t *testing.T) {
 	for _, text := range []string{`{"alg":"EdDSA"}`, `{"alg":"Ed25519"}`,
 		` { "alg" : "EdDSA", "typ":"JOSE", "jwk":{"kty":"OKP"} } `,
 		`{"alg":"EdDSA","b64":true}`, `{"\u0061lg":"EdD\u0053A"}`, `{"alg":"EdDSA","kid":""}`} {
-		if err := VerifyJWS(Only(public), sign(text), payload); err != nil {
+		if err := VerifyJWS(Only(public), sign(text), payload, Options{}); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
@@ -277,18 +277,18 @@ func TestJWSRefuses(t *testing.T) {
 		h + ".." + rest[:40] + "\r\n" + rest[40:]:      fault.Malformed,
 		h + ".." + strings.Repeat("A", maxJWS):         fault.Malformed,
 	} {
-		if err := VerifyJWS(Only(public), jws, payload); !errors.Is(err, want) {
+		if err := VerifyJWS(Only(public), jws, payload, Options{}); !errors.Is(err, want) {
 			t.Errorf("%.80q: %v, want %v", jws, err, want)
 		}
 	}
 	if last != 'A' && last != 'Q' && last != 'g' && last != 'w' {
 		t.Errorf("the case of bits left over tests nothing: the signature ends in %q", last)
 	}
-	if err := VerifyJWS(Only(nil), good, payload); !errors.Is(err, ErrInvalid) {
+	if err := VerifyJWS(Only(nil), good, payload, Options{}); !errors.Is(err, ErrInvalid) {
 		t.Errorf("no key: %v", err)
 	}
 	unknown := errors.New("no such key")
-	if err := VerifyJWS(func(string) (*PublicKey, error) { return nil, unknown }, good, payload); !errors.Is(err, unknown) {
+	if err := VerifyJWS(func(string) (*PublicKey, error) { return nil, unknown }, good, payload, Options{}); !errors.Is(err, unknown) {
 		t.Errorf("an error of find became %v", err)
 	}
 }
@@ -304,13 +304,14 @@ func TestJWSInputRefuses(t *testing.T) {
 		{algs.Ed25519MLDSA65, "", "", "algorithm"},
 		{algs.ECDSAP256, algs.SHA512, "", "hash"},
 		{algs.ECDSAP256, algs.SHA3_256, "", "hash"},
+		{algs.ECDSAP384, algs.SHA256, "", "hash"},
 		{algs.RSAPSS2048, algs.SHA3_256, "", "hash"},
 		{algs.RSAPKCS12048, "SHA-1", "", "hash"},
 		{algs.Ed25519, algs.SHA512, "", "hash"},
 		{algs.Ed25519, "", "\xff", "kid"},
 		{algs.Ed25519, "", strings.Repeat("k", maxKid+1), "kid"},
 	} {
-		_, _, err := JWSInput(tt.name, tt.hash, tt.kid, nil)
+		_, _, err := JWSInput(tt.name, Options{Hash: tt.hash}, tt.kid, nil)
 		var f *fault.Error
 		if !errors.As(err, &f) || f.Kind != fault.Malformed || f.Fields[0].Name != tt.field {
 			t.Errorf("%s, %s, %.5q: %v, want the field %s", tt.name, tt.hash, tt.kid, err, tt.field)
@@ -321,7 +322,7 @@ func TestJWSInputRefuses(t *testing.T) {
 // TestJWSWithHSMKey goes the way of a key that is in a token.
 func TestJWSWithHSMKey(t *testing.T) {
 	p := testPair(t, algs.ECDSAP384)
-	input, o, err := JWSInput(algs.ECDSAP384, "", "kid", []byte("payload"))
+	input, o, err := JWSInput(algs.ECDSAP384, Options{}, "kid", []byte("payload"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -334,7 +335,7 @@ func TestJWSWithHSMKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	find := Only(mustPublic(t, algs.ECDSAP384, p.public))
-	if err := VerifyJWS(find, AssembleJWS(input, signature), []byte("payload")); err != nil {
+	if err := VerifyJWS(find, AssembleJWS(input, signature), []byte("payload"), Options{}); err != nil {
 		t.Error(err)
 	}
 }
@@ -352,7 +353,7 @@ func FuzzVerifyJWS(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, jws string) {
-		err := VerifyJWS(Only(public), jws, payload)
+		err := VerifyJWS(Only(public), jws, payload, Options{})
 		if err != nil && !errors.Is(err, ErrInvalid) && !errors.Is(err, fault.Malformed) {
 			t.Fatalf("an error of neither kind: %v", err)
 		}

@@ -231,9 +231,9 @@ func TestOptionsThatDoNotFit(t *testing.T) {
 		{algs.ECDSAP256, nil, Options{Context: []byte("c")}, "signature_context"},
 		{algs.ECDSAP256, digest64, Options{Prehashed: true}, "message"},
 		{algs.ECDSAP256, nil, Options{Prehashed: true}, "message"},
-		{algs.ECDSAP384, nil, Options{Hash: algs.SHA256}, "hash"},
-		{algs.ECDSAP384, nil, Options{Hash: algs.SHA3_256}, "hash"},
-		{algs.ECDSAP521, nil, Options{Hash: algs.SHA384}, "hash"},
+		{algs.ECDSAP384, nil, Options{Padding: PaddingPSS}, "padding"},
+		{algs.Ed25519, nil, Options{Padding: PaddingPKCS1}, "padding"},
+		{algs.RSAPSS2048, nil, Options{Padding: PaddingPKCS1}, "padding"},
 		{algs.RSAPSS2048, nil, Options{Hash: algs.SHAKE256}, "hash"},
 		{algs.RSAPSS2048, nil, Options{Format: FormatDER}, "signature_format"},
 		{algs.RSAPKCS14096, digest32, Options{Prehashed: true}, "message"}, // its default is SHA-384

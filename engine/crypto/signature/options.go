@@ -8,7 +8,6 @@ import (
 	_ "crypto/sha3" // registers SHA3-256, SHA3-384 and SHA3-512
 	"crypto/sha512"
 	"errors"
-	"strconv"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -65,6 +64,22 @@ const (
 	PaddingPKCS1 // PKCS#1 v1.5
 )
 
+// ParsePadding parses a padding name. An empty name selects the default, and an unknown name yields fault.Malformed.
+func ParsePadding(s string) (Padding, error) {
+	switch s {
+	case "":
+		return PaddingDefault, nil
+	case "pss":
+		return PaddingPSS, nil
+	case "pkcs1":
+		return PaddingPKCS1, nil
+	default:
+		return PaddingDefault, malformed("signature.ParsePadding", "padding", "must be 'pss' or 'pkcs1'")
+	}
+}
+
+const onlyRSA = "is supported only by RSA keys"
+
 // Options controls signing and verification. The zero value is valid for every algorithm.
 type Options struct {
 	// Hash is the hash function for ECDSA and RSA; empty selects the algorithm's default. Other algorithms have a fixed
@@ -76,17 +91,15 @@ type Options struct {
 	Format Format
 	// Context is the optional context string of ML-DSA, SLH-DSA and Ed25519+ML-DSA-65, at most 255 bytes.
 	Context []byte
-	// Padding is the padding scheme for RSA. Other algorithms ignore it.
+	// Padding is the padding scheme for RSA. Other algorithms reject it.
 	Padding Padding
 	// AnySalt makes RSA-PSS verification accept every salt length. FIPS 186-5 section 5.4 approves only salts up to the
 	// hash length.
 	AnySalt bool
-	// SaltBytes is the salt length with which PrivateKey.Sign creates an RSA-PSS signature; 0 selects the hash length.
+	// SaltBytes is the salt length of an RSA-PSS signature; 0 selects the hash length.
 	SaltBytes int
 	// LegacyHash allows SHA-1, the 224-bit hashes and, for prehashed PKCS#1 v1.5, algs.NoHash.
 	LegacyHash bool
-	// AnyHash allows an ECDSA hash that is weaker than the curve, such as SHA-256 with P-384.
-	AnyHash bool
 }
 
 // settings holds validated Options with defaults applied.
@@ -134,8 +147,8 @@ func hashName(h crypto.Hash) algs.Name {
 	return ""
 }
 
-// prehashSettings resolves the options for ECDSA and RSA. The "least" parameter is the minimum digest size in bytes.
-func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (settings, error) {
+// prehashSettings resolves the options for ECDSA and RSA.
+func prehashSettings(op string, o Options, defaultHash algs.Name) (settings, error) {
 	name := o.Hash
 	if name == "" {
 		name = defaultHash
@@ -146,9 +159,6 @@ func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (se
 	}
 	if !ok {
 		return settings{}, malformed(op, "hash", "must be SHA-256, SHA-384, SHA-512, SHA3-256, SHA3-384 or SHA3-512")
-	}
-	if hash.Size() < least {
-		return settings{}, malformed(op, "hash", "is too weak for the key's curve; use a hash of at least "+strconv.Itoa(8*least)+" bits")
 	}
 	if len(o.Context) != 0 {
 		return settings{}, malformed(op, "signature_context", "is supported only by ML-DSA, SLH-DSA and Ed25519+ML-DSA-65")
@@ -168,6 +178,8 @@ func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settin
 		return settings{}, malformed(op, "signature_context", "is supported only by ML-DSA, SLH-DSA and Ed25519+ML-DSA-65")
 	case len(o.Context) > maxContext:
 		return settings{}, malformed(op, "signature_context", "is longer than 255 bytes")
+	case o.Padding != PaddingDefault:
+		return settings{}, malformed(op, "padding", onlyRSA)
 	case o.Format == FormatDER:
 		return settings{}, malformed(op, "signature_format", `can be "der" only for ECDSA`)
 	}

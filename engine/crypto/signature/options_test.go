@@ -69,3 +69,12 @@ func TestAnySaltOption(t *testing.T) {
 		}
 	}
 }
+
+// An HSM always uses a salt of the digest's length.
+func TestDigestRejectsOtherSaltLengths(t *testing.T) {
+	for salt, want := range map[int]error{0: nil, 32: nil, 20: fault.Malformed} {
+		if _, _, err := Digest(algs.RSA2048, nil, Options{SaltBytes: salt}); !errors.Is(err, want) {
+			t.Errorf("%d bytes: got %v, want %v", salt, err, want)
+		}
+	}
+}

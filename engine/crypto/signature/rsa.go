@@ -22,9 +22,14 @@ type rsaScheme struct {
 	both bool      // Options.Padding may select the other padding
 }
 
-// pssOptions sets the salt length to the hash length, which FIPS 186-5 section 5.4 allows and RFC 7518 section 3.5
+// pssOptions defaults the salt length to the hash length, which FIPS 186-5 section 5.4 allows and RFC 7518 section 3.5
 // requires.
-var pssOptions = &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash}
+func (s settings) pssOptions(anySalt bool) *rsa.PSSOptions {
+	if anySalt {
+		return &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthAuto}
+	}
+	return &rsa.PSSOptions{SaltLength: cmp.Or(s.saltBytes, rsa.PSSSaltLengthEqualsHash)}
+}
 
 // maxRSA is the maximum size in bytes of an encoded RSA key. A 4096-bit private key is about 2,350 bytes.
 const maxRSA = 4096
@@ -85,6 +90,16 @@ func (c rsaScheme) check(key *rsa.PublicKey) error {
 	return nil
 }
 
+func (c rsaScheme) supports(p Padding) bool {
+	return c.both || p == PaddingDefault || c.pss == (p == PaddingPSS)
+}
+
+// SupportsPadding reports whether name is an RSA algorithm that signs with a padding.
+func SupportsPadding(name algs.Name, p Padding) bool {
+	c, ok := schemes[name].(rsaScheme)
+	return ok && c.supports(p)
+}
+
 func (c rsaScheme) resolveOptions(op string, o Options) (settings, error) {
 	if o.Format == FormatDER {
 		return settings{}, malformed(op, "signature_format", `can be "der" only for ECDSA`)
@@ -92,10 +107,10 @@ func (c rsaScheme) resolveOptions(op string, o Options) (settings, error) {
 	if o.Hash == algs.NoHash && o.LegacyHash && o.Prehashed && o.Padding == PaddingPKCS1 && c.both {
 		return settings{prehashed: true}, nil
 	}
-	s, err := prehashSettings(op, o, c.hash, 0)
+	s, err := prehashSettings(op, o, c.hash)
 	s.pss, s.anySalt = o.Padding == PaddingPSS || o.Padding == PaddingDefault && c.pss, o.AnySalt
-	if err == nil && s.pss != c.pss && !c.both {
-		return settings{}, malformed(op, "signature_algorithm", "is not the padding scheme of this key")
+	if err == nil && !c.supports(o.Padding) {
+		return settings{}, malformed(op, "padding", "is not the padding scheme of this key")
 	}
 	if s.saltBytes = o.SaltBytes; err == nil && s.pss {
 		if most := c.bits/8 - s.hash.Size() - 2; s.saltBytes < 0 || s.saltBytes > most { // RFC 8017 section 9.1.1
@@ -131,7 +146,7 @@ func (k *rsaPrivate) sign(message []byte, s settings) ([]byte, error) {
 	var buf [sha512.Size]byte
 	digest := s.digest(&buf, message)
 	if s.pss {
-		return rsa.SignPSS(rand.Reader, k.key, s.hash, digest, &rsa.PSSOptions{SaltLength: cmp.Or(s.saltBytes, pssOptions.SaltLength)})
+		return rsa.SignPSS(rand.Reader, k.key, s.hash, digest, s.pssOptions(false))
 	}
 	return rsa.SignPKCS1v15(rand.Reader, k.key, s.hash, digest)
 }
@@ -161,9 +176,5 @@ func (k *rsaPublic) verify(message, signature []byte, s settings) bool {
 	if !s.pss {
 		return rsa.VerifyPKCS1v15(k.key, s.hash, digest, signature) == nil
 	}
-	options := pssOptions
-	if s.anySalt {
-		options = &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthAuto}
-	}
-	return rsa.VerifyPSS(k.key, s.hash, digest, signature, options) == nil
+	return rsa.VerifyPSS(k.key, s.hash, digest, signature, s.pssOptions(s.anySalt)) == nil
 }

@@ -118,8 +118,6 @@ func checkECDSA(t *testing.T, a *vectortest.Account, name algs.Name, file string
 			switch {
 			case !known:
 				a.LeaveOut("signed with " + g.Sha + ", which is no choice")
-			case hashes[o.Hash].Size() < schemes[name].(*ecdsaScheme).least:
-				a.LeaveOut("the hash is weaker than the curve, which the options refuse")
 			default:
 				a.Check(file+" "+strconv.Itoa(c.TcID), c.Result == "valid", public.Verify(c.Msg, c.Sig, o))
 			}

@@ -28,7 +28,8 @@ type HSM interface {
 	// key) and a wrapped key blob that only this cluster's HSMs can unwrap. The methods below take such blobs.
 	GenerateKey(ctx context.Context, tenant string, name algs.Name) (public, blob []byte, err error)
 	// SignDigest signs a digest. It returns r || s for ECDSA and the raw signature for RSA.
-	SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, digest []byte) ([]byte, error)
+	SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, padding signature.Padding,
+		digest []byte) ([]byte, error)
 	// SignMessage signs a whole message with Ed25519 or ML-DSA. It rejects options that it cannot honor.
 	SignMessage(ctx context.Context, name algs.Name, blob, public, message []byte, o signature.Options) ([]byte, error)
 	// Decapsulate returns the shared secret in an ML-KEM ciphertext.

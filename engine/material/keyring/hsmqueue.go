@@ -57,9 +57,11 @@ func (v queuedHSM) Random(ctx context.Context, n int) ([]byte, error) {
 }
 
 func (v queuedHSM) SignDigest(
-	ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, digest []byte,
+	ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, padding signature.Padding, digest []byte,
 ) ([]byte, error) {
-	return withSlot(ctx, v, func() ([]byte, error) { return v.HSM.SignDigest(ctx, name, blob, public, hash, digest) })
+	return withSlot(ctx, v, func() ([]byte, error) {
+		return v.HSM.SignDigest(ctx, name, blob, public, hash, padding, digest)
+	})
 }
 
 func (v queuedHSM) SignMessage(

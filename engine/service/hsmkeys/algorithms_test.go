@@ -165,3 +165,18 @@ func TestEveryNodeMustSupportTheAlgorithm(t *testing.T) {
 		}
 	}
 }
+
+// A version 5 node would store an HSM-protected RSA key with both paddings, but could not sign with it.
+func TestBothPaddingsNeedVersion6(t *testing.T) {
+	t.Parallel()
+	n, _ := testbed.NewAdoptionNode(t, func(c *engine.Config) { c.Store = version5Store{c.Store} })
+	for _, algorithm := range []string{"RSA-2048", "RSA-3072", "RSA-4096"} {
+		adoption := testbed.AdoptSpec("ca")
+		adoption.Algorithm = algorithm
+		_, err := testbed.AdoptAs(t, n, adoption)
+		testbed.WantError(t, err, fault.Conflict, "protocol version 6")
+		spec := namedkeys.KeySpec{Name: "rsa", Context: "signing", Algorithm: algorithm, Protection: keys.HSM}
+		_, err = n.Engine.NamedKeys.CreateKey(t.Context(), enginetest.UserCall(testbed.Adopter), spec)
+		testbed.WantError(t, err, fault.Conflict, "protocol version 6")
+	}
+}

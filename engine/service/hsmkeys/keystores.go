@@ -7,6 +7,7 @@ import (
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keyenc"
+	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -24,7 +25,8 @@ type KeyStores interface {
 	Check(ctx context.Context, k keys.AdoptedKey, name algs.Name, public []byte) error
 	// SignDigest and DecryptOAEP are like the keyring.HSM methods of the same names.
 	SignDigest(
-		ctx context.Context, k keys.AdoptedKey, name algs.Name, public []byte, hash algs.Name, digest []byte,
+		ctx context.Context, k keys.AdoptedKey, name algs.Name, public []byte, hash algs.Name,
+		padding signature.Padding, digest []byte,
 	) ([]byte, error)
 	DecryptOAEP(
 		ctx context.Context, k keys.AdoptedKey, name algs.Name, public, ciphertext, label []byte,
@@ -122,13 +124,15 @@ func (s *Service) checkAdopted(ctx context.Context, tenantName string, v *keys.V
 }
 
 // SignAdopted signs a digest with an adopted version.
-func (s *Service) SignAdopted(ctx context.Context, v *keys.Version, hash algs.Name, digest []byte) ([]byte, error) {
+func (s *Service) SignAdopted(
+	ctx context.Context, v *keys.Version, hash algs.Name, padding signature.Padding, digest []byte,
+) ([]byte, error) {
 	k, spki, err := s.locateAdopted(s.tenantName(v.Tenant), v)
 	if err != nil {
 		return nil, err
 	}
 	return callStore(ctx, s.stores, k.Store, func() ([]byte, error) {
-		return s.stores.SignDigest(ctx, k, v.Algorithm, spki, hash, digest)
+		return s.stores.SignDigest(ctx, k, v.Algorithm, spki, hash, padding, digest)
 	})
 }
 

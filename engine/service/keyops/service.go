@@ -27,7 +27,8 @@ type Keyring interface {
 
 // HSM is the part of keyring.HSM that the service uses.
 type HSM interface {
-	SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, digest []byte) ([]byte, error)
+	SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, padding signature.Padding,
+		digest []byte) ([]byte, error)
 	SignMessage(ctx context.Context, name algs.Name, blob, public, message []byte, o signature.Options) ([]byte, error)
 	Decapsulate(ctx context.Context, name algs.Name, blob, ciphertext []byte) (sensitive.Bytes, error)
 	Agree(ctx context.Context, name algs.Name, blob, peer []byte) (sensitive.Bytes, error)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -26,10 +27,12 @@ const (
 type SignRequest struct {
 	Key       string
 	Version   uint32 // 0 selects the active version
+	VersionID string // signing only: selects a version by ID
 	Message   []byte
 	Prehashed bool   // Message is already a digest
 	Hash      string // ECDSA and RSA only; empty selects the default
 	Format    string // "der" or "raw" for ECDSA, or "jws" (detached); empty selects the default
+	Padding   string // "pss" or "pkcs1" for RSA; empty selects the default
 	Context   []byte // ML-DSA and SLH-DSA only
 }
 
@@ -48,20 +51,21 @@ func (s *Service) Sign(ctx context.Context, c *usecase.Call, in *SignRequest) (S
 	r := c.Begin(rbac.Sign)
 	r.Resource, r.In = in.Key, len(in.Message)
 	var out SignResult
-	find, choice := s.keyUse.NamedKeyFinder(c, rbac.Sign, in.Key, keys.PurposeSign, algs.Protect), keyuse.SigningVersion(in.Version)
+	find := s.signingKeyFinder(c, rbac.Sign, in, algs.Protect)
+	choice := signingChoice{keyuse.SigningVersion(in.Version), in.VersionID}
 	err := s.keyUse.ProtectWith(ctx, c, &r, rbac.Sign, find, choice, func(ctx context.Context, p *keyuse.Plan, _ algs.Row, warnings []string) error {
 		v, err := choice.Version(p)
 		if err != nil {
 			return err
 		}
 		out = SignResult{KeyID: v.ID, Version: v.Number, Algorithm: string(v.Algorithm), Warnings: warnings}
-		if in.Format == formatJWS {
-			out.JWS, err = s.signJWS(ctx, v, in)
-			r.Out = len(out.JWS)
-			return err
-		}
 		o, err := in.options(v)
 		if err != nil {
+			return err
+		}
+		if in.Format == formatJWS {
+			out.JWS, err = s.signJWS(ctx, v, in.Message, o)
+			r.Out = len(out.JWS)
 			return err
 		}
 		out.Signature, err = s.SignMessage(ctx, v, in.Message, o)
@@ -74,13 +78,63 @@ func (s *Service) Sign(ctx context.Context, c *usecase.Call, in *SignRequest) (S
 	return out, nil
 }
 
-func (in *SignRequest) options(v *keys.Version) (signature.Options, error) {
-	hash, err := in.HashFor(v)
-	if err != nil {
-		return signature.Options{}, err
+// weakerHashes maps a digest size to its variant, for curves that are stronger than the hash.
+var weakerHashes = map[int]algs.Variant{32: algs.With256BitHash, 48: algs.With384BitHash}
+
+// signingKeyFinder finds the key of a request. Policies and the audit record see the strength that the hash leaves.
+func (s *Service) signingKeyFinder(
+	c *usecase.Call, action rbac.Action, in *SignRequest, use algs.Use,
+) keyuse.KeyFinder {
+	find := s.keyUse.NamedKeyFinder(c, action, in.Key, keys.PurposeSign, use)
+	return func() (*keyuse.Plan, algs.Row, error) {
+		p, row, err := find()
+		if err != nil || !strings.HasPrefix(string(row.Name), "ECDSA") {
+			return p, row, err
+		}
+		size := signature.DigestBytes(algs.Canonical(in.Hash))
+		if weaker := row.With(weakerHashes[size]); weaker.SecurityBits < row.SecurityBits {
+			row = weaker
+		}
+		return p, row, nil
 	}
-	format, err := signature.ParseFormat(in.Format)
-	return signature.Options{Hash: hash, Prehashed: in.Prehashed, Format: format, Context: in.Context}, err
+}
+
+// signingChoice selects the signing version by number, by ID or by both.
+type signingChoice struct {
+	keyuse.SigningVersion
+
+	id string
+}
+
+// Version implements keyuse.VersionSelector.
+func (c signingChoice) Version(p *keyuse.Plan) (*keys.Version, error) {
+	if c.id == "" {
+		return c.SigningVersion.Version(p)
+	}
+	named := p.Version(c.id)
+	switch {
+	case named == nil || named.KeyName != p.NamedKey.Name:
+		return nil, fault.New(fault.NotFound, "engine.sign", "key_id is not a version of the key; omit it")
+	case c.SigningVersion != 0 && uint32(c.SigningVersion) != named.Number:
+		return nil, fault.BadField("version", "is not the number of the version that key_id selects")
+	}
+	v, err := keyuse.SigningVersion(named.Number).Version(p)
+	if err == nil && v.ID != named.ID { // after a recovery, two versions can share a number
+		return nil, fault.New(fault.KeyState, "engine.sign", "the version was replaced; omit key_id")
+	}
+	return v, err
+}
+
+func (in *SignRequest) options(v *keys.Version) (o signature.Options, err error) {
+	o = signature.Options{Prehashed: in.Prehashed, Context: in.Context}
+	if o.Hash, err = in.HashFor(v); err != nil {
+		return o, err
+	}
+	if o.Padding, err = signature.ParsePadding(in.Padding); err != nil || in.Format == formatJWS {
+		return o, err
+	}
+	o.Format, err = signature.ParseFormat(in.Format)
+	return o, err
 }
 
 // HashFor returns the requested hash function, or the one to which the version is restricted.
@@ -92,15 +146,8 @@ func (in *SignRequest) HashFor(v *keys.Version) (algs.Name, error) {
 	return cmp.Or(asked, v.Hash), nil
 }
 
-func (s *Service) signJWS(ctx context.Context, v *keys.Version, in *SignRequest) (string, error) {
-	if in.Prehashed || len(in.Context) != 0 {
-		return "", fault.BadField("signature_format", "'jws' cannot be combined with a prehashed message or a context string")
-	}
-	hash, err := in.HashFor(v)
-	if err != nil {
-		return "", err
-	}
-	input, o, err := signature.JWSInput(v.Algorithm, hash, v.ID, in.Message)
+func (s *Service) signJWS(ctx context.Context, v *keys.Version, message []byte, o signature.Options) (string, error) {
+	input, o, err := signature.JWSInput(v.Algorithm, o, v.ID, message)
 	if err != nil {
 		return "", err
 	}
@@ -139,7 +186,7 @@ func (s *Service) SignMessage(ctx context.Context, v *keys.Version, message []by
 	if err != nil {
 		return nil, err
 	}
-	raw, err := s.signDigest(ctx, v, hash, digest)
+	raw, err := s.signDigest(ctx, v, hash, o.Padding, digest)
 	if err != nil {
 		return nil, err
 	}
@@ -147,15 +194,17 @@ func (s *Service) SignMessage(ctx context.Context, v *keys.Version, message []by
 }
 
 // signDigest signs with an HSM-protected version, in the node's HSM or in the key store that holds it.
-func (s *Service) signDigest(ctx context.Context, v *keys.Version, hash algs.Name, digest []byte) ([]byte, error) {
+func (s *Service) signDigest(
+	ctx context.Context, v *keys.Version, hash algs.Name, padding signature.Padding, digest []byte,
+) ([]byte, error) {
 	if v.Adopted() {
-		return s.hsmKeys.SignAdopted(ctx, v, hash, digest)
+		return s.hsmKeys.SignAdopted(ctx, v, hash, padding, digest)
 	}
 	spki, err := keyenc.MarshalSPKI(v.Algorithm, v.Public)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, "engine.sign", "", err)
 	}
-	return s.hsm.SignDigest(ctx, v.Algorithm, v.Wrapped, spki, hash, digest)
+	return s.hsm.SignDigest(ctx, v.Algorithm, v.Wrapped, spki, hash, padding, digest)
 }
 
 // VerifyRequest describes a signature to verify with a named key.
@@ -179,7 +228,7 @@ type VerifyResult struct {
 func (s *Service) Verify(ctx context.Context, c *usecase.Call, in *VerifyRequest) (VerifyResult, error) {
 	r := c.Begin(rbac.Verify)
 	r.Resource, r.In = in.Key, len(in.Message)
-	find := s.keyUse.NamedKeyFinder(c, rbac.Verify, in.Key, keys.PurposeSign, algs.Process)
+	find := s.signingKeyFinder(c, rbac.Verify, &in.SignRequest, algs.Process)
 	return s.VerifyWith(ctx, c, find, keyuse.VersionChoice{KeyID: in.KeyID, Number: in.Version}, &r, in.verify)
 }
 
@@ -213,13 +262,17 @@ func (s *Service) VerifyWith(
 }
 
 func (in *VerifyRequest) verify(v *keys.Version, public *signature.PublicKey) error {
-	if in.Format != formatJWS {
-		o, err := in.options(v)
-		if err != nil {
-			return err
-		}
+	o, err := in.options(v)
+	switch isJWS := in.Format == formatJWS; {
+	case err != nil:
+		return err
+	case isJWS && len(in.Signature) != 0:
+		return fault.BadField("signature", "cannot be combined with the signature_format 'jws'; send only jws")
+	case isJWS: // the kid header is only a hint (RFC 7515 section 4.1.4), and the request names the key
+		return signature.VerifyJWS(signature.Only(public), in.JWS, in.Message, o)
+	case in.JWS != "":
+		return fault.BadField("jws", "requires the signature_format 'jws'")
+	default:
 		return public.Verify(in.Message, in.Signature, o)
 	}
-	// Ignore the kid header: it is only a hint (RFC 7515 section 4.1.4), and the request names the key.
-	return signature.VerifyJWS(signature.Only(public), in.JWS, in.Message)
 }

@@ -153,7 +153,7 @@ func (s *Service) adoptionCommand(a *impact.Adoption, spec AdoptSpec) (command.C
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := s.fips.Check(row, algs.Protect); err != nil {
+	if err := cmp.Or(s.fips.Check(row, algs.Protect), s.hsmKeys.CheckProtocol(row.Name)); err != nil {
 		return nil, nil, err
 	}
 	if !slices.Contains(a.Key.Algorithms, row.Name) {

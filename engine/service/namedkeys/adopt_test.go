@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
@@ -161,7 +162,7 @@ type hangingStores struct {
 }
 
 func (s *hangingStores) SignDigest(
-	ctx context.Context, _ keys.AdoptedKey, _ algs.Name, _ []byte, _ algs.Name, _ []byte,
+	ctx context.Context, _ keys.AdoptedKey, _ algs.Name, _ []byte, _ algs.Name, _ signature.Padding, _ []byte,
 ) ([]byte, error) {
 	s.entered <- struct{}{}
 	<-ctx.Done()

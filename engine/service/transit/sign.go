@@ -18,6 +18,12 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
+// Special values of SignRequest.SaltBytes.
+const (
+	SaltOfHash  = -1 // as long as the digest
+	SaltInvalid = -2 // an error only for an RSA-PSS signature
+)
+
 // SignRequest describes a message to sign or verify with a transit key. Clients send Hash and Padding for every
 // key type, so they are ignored where they do not apply.
 type SignRequest struct {
@@ -28,7 +34,7 @@ type SignRequest struct {
 	Prehashed bool      // Input is already a digest
 	Padding   signature.Padding
 	JWS       bool   // the signature is unpadded base64url and, for ECDSA, r || s instead of DER
-	SaltBytes int    // signing with RSA-PSS only; 0 selects the hash length
+	SaltBytes int    // RSA-PSS only; 0 signs with the hash length and verifies every length
 	Context   []byte // derivation context; ignored unless the key is derived
 	// UnknownPadding is an error only for RSA keys, and HasSignatureContext for keys other than RSA and ECDSA.
 	UnknownPadding, HasSignatureContext bool
@@ -52,6 +58,8 @@ func (in *SignRequest) options(k keyref.TransitKey, v *keys.Version) (o signatur
 	switch {
 	case isRSA && in.UnknownPadding:
 		return o, fault.BadField("signature_algorithm", "must be pss or pkcs1v15")
+	case isRSA && !signature.SupportsPadding(v.Algorithm, in.Padding):
+		return o, fault.BadField("signature_algorithm", "is not the padding scheme of this key")
 	case isRSA || isECDSA:
 	case in.Prehashed:
 		return o, fault.BadField("prehashed", "is not supported by "+name+" keys; send the full message")
@@ -61,9 +69,9 @@ func (in *SignRequest) options(k keyref.TransitKey, v *keys.Version) (o signatur
 		return o, transitcipher.Params{Derived: k.Properties().Derived}.CheckContext(in.Context)
 	}
 	hash, err := (&keyops.SignRequest{Hash: string(in.Hash)}).HashFor(v)
-	o = signature.Options{
-		Hash: cmp.Or(hash, algs.SHA256), Prehashed: in.Prehashed, Padding: in.Padding, AnySalt: true, AnyHash: true,
-		LegacyHash: !native,
+	o = signature.Options{Hash: cmp.Or(hash, algs.SHA256), Prehashed: in.Prehashed, LegacyHash: !native}
+	if isRSA {
+		o.Padding = in.Padding
 	}
 	if in.JWS {
 		o.Format = signature.FormatRaw
@@ -71,7 +79,8 @@ func (in *SignRequest) options(k keyref.TransitKey, v *keys.Version) (o signatur
 	switch size := signature.DigestBytes(o.Hash); {
 	case isECDSA && !native && in.Prehashed && len(in.Input) != size: // an ECDSA signature does not name its hash
 		o.Hash = cmp.Or(hashOfDigest[len(in.Input)], o.Hash)
-	case isECDSA, in.Padding == signature.PaddingPKCS1, in.SaltBytes == 0, in.SaltBytes == size:
+	case isECDSA, in.Padding == signature.PaddingPKCS1:
+	case in.SaltBytes == 0, in.SaltBytes == SaltOfHash, in.SaltBytes == size:
 	case native:
 		return o, fault.BadField("salt_length", "must be auto or hash for a native key")
 	default:
@@ -158,22 +167,28 @@ func (s *Service) Sign(ctx context.Context, c *usecase.Call, in *SignRequest) (R
 	return out, nil
 }
 
-// Verify is like Verify for a transit key and a signature in text form. It accepts every RSA-PSS salt length.
+// Verify is like Verify for a transit key and a signature in text form.
 func (s *Service) Verify(ctx context.Context, c *usecase.Call, in *SignRequest, text []byte) (keyops.VerifyResult, error) {
 	r := c.Begin(rbac.Verify)
 	r.Resource, r.In = in.Key, len(in.Input)
+	unsalted := *in
+	unsalted.SaltBytes = 0 // only signing restricts salt lengths
 	var found *keyuse.Plan
 	find, use, signed := parseTag(func() (_ *keyuse.Plan, row algs.Row, err error) {
-		found, row, err = s.transitSigningKey(c, rbac.Verify, in, algs.Process, &r)()
+		found, row, err = s.transitSigningKey(c, rbac.Verify, &unsalted, algs.Process, &r)()
 		return found, row, err
 	}, in.encoding(), "signature", text)
 	return s.keyOps.VerifyWith(ctx, c, find, use, &r, func(v *keys.Version, public *signature.PublicKey) error {
-		o, err := in.options(found.TransitKey(), v)
+		o, err := unsalted.options(found.TransitKey(), v)
 		if key, _ := found.KeyOf(v); err == nil && key.Properties().Derived && len(in.Context) > 0 {
 			public, err = s.derivedPublicKey(found.WithCaller(ctx, c), v, in.Context)
 		}
 		if err != nil {
 			return err
+		}
+		o.AnySalt = in.SaltBytes == 0
+		if in.SaltBytes != SaltOfHash {
+			o.SaltBytes = in.SaltBytes
 		}
 		return public.Verify(in.Input, signed, o)
 	})

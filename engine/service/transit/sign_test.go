@@ -40,7 +40,7 @@ func TestTransitSignatures(t *testing.T) {
 		want      signature.Options
 	}{
 		{transit.SignRequest{Key: "t-ed25519", Hash: algs.SHA512, Padding: signature.PaddingPSS}, algs.Ed25519, signature.Options{}},
-		{transit.SignRequest{Key: "t-ecdsa-p521", Padding: signature.PaddingPKCS1}, algs.ECDSAP521, signature.Options{Hash: algs.SHA256, AnyHash: true}},
+		{transit.SignRequest{Key: "t-ecdsa-p521", Padding: signature.PaddingPKCS1}, algs.ECDSAP521, signature.Options{Hash: algs.SHA256}},
 		{transit.SignRequest{Key: "t-ecdsa-p521", Hash: algs.SHA512, JWS: true}, algs.ECDSAP521, signature.Options{Format: signature.FormatRaw}},
 		{transit.SignRequest{Key: "t-rsa-2048", Version: 2, JWS: true}, algs.RSA2048, signature.Options{}},
 		{transit.SignRequest{Key: "t-rsa-2048", Padding: signature.PaddingPKCS1, Prehashed: true}, algs.RSA2048, signature.Options{Padding: signature.PaddingPKCS1}},

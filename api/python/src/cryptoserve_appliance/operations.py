@@ -255,30 +255,39 @@ class Operations:
         """Decrypts the ciphertext of a DataKey."""
         return (yield from self.decrypt_result(ciphertext, context, associated_data)).plaintext
 
-    def sign(self, data: bytes, key_id: str) -> Steps[bytes]:
-        """Signs data with a named key, created with ``cryptoserve key create``."""
-        body = {"key": key_id, "message": text_of(octets(data, "data"))}
+    def sign(
+        self, data: bytes, key_id: str, *, padding: Optional[str] = None, version: Optional[int] = None
+    ) -> Steps[bytes]:
+        """Signs data with a named key, created with ``cryptoserve key create``.
+
+        padding is "pss" or "pkcs1", for RSA keys only. version selects the active version or a certified one.
+        """
+        body = _signing_body(data, key_id, padding, version)
         answer = yield from self.protocol.call(calls.sign(body))  # type: ignore[arg-type]
         return base64.b64decode(answer["signature"])
 
     def verify_signature(
-        self, data: bytes, signature: bytes, key_id: Optional[str] = None, public_key: Optional[str] = None
+        self,
+        data: bytes,
+        signature: bytes,
+        key_id: Optional[str] = None,
+        public_key: Optional[str] = None,
+        *,
+        padding: Optional[str] = None,
+        version: Optional[int] = None,
     ) -> Steps[bool]:
         """Returns whether the signature is valid for data under the named key.
 
         public_key, in PEM or base64, restricts the check to the key version that has this public key. It is an error
-        if there is no such version.
+        if there is no such version. padding must be the one that signed, and version restricts the check by number.
         """
         if key_id is None:
             raise CryptoServeError(
                 f"verify_signature requires key_id{', even with public_key' if public_key else ''}",
                 hint="use the cryptography package for keys outside the appliance",
             )
-        body = {
-            "key": key_id,
-            "message": text_of(octets(data, "data")),
-            "signature": text_of(octets(signature, "signature")),
-        }
+        body = _signing_body(data, key_id, padding, version)
+        body["signature"] = text_of(octets(signature, "signature"))
         if public_key:
             body["key_id"] = yield from self._version_with(key_id, public_key)
         return (yield from self.protocol.call(calls.verify(body)))["valid"]  # type: ignore[arg-type]
@@ -429,3 +438,9 @@ def _named(algorithm: str, functions: Dict[str, Callable[..., Any]], common: str
         return functions[re.sub("[-_/ ]", "", algorithm.lower())]
     except KeyError:
         raise CryptoServeError(f"unsupported algorithm {algorithm!r}", hint=f"choose one of {common}") from None
+
+
+def _signing_body(data: bytes, key: str, padding: Optional[str], version: Optional[int]) -> Dict[str, Any]:
+    """Omits the options that are not set, because older servers reject them."""
+    body = {"key": key, "message": text_of(octets(data, "data")), "padding": padding, "version": version}
+    return {name: value for name, value in body.items() if value is not None}

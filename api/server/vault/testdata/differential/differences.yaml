@@ -248,7 +248,7 @@
   reason: Nothing was authorized or done
 
 - difference: >-
-    `salt_length=auto` signs with a salt as long as the digest. Verification accepts any length
+    `salt_length=auto` signs with a salt as long as the digest, and verifies any length
   reason: FIPS 186-5 allows no longer salt
 
 - difference: >-
