@@ -46,7 +46,11 @@ netdeps:
 opensc:
 	@tools/package/deps.sh pkcs11-tool:opensc || true
 
-build: ## Build cryptoserved, cryptoserve and cryptoserve-kms in bin
+pkcs11: ## Build the PKCS#11 module, libcryptoserve-pkcs11.so, and its helper in bin
+	$(GOVARS) CGO_ENABLED=0 $(GO) $(BUILD) -ldflags '-X main.version=$(VERSION)' -o bin/ ./tools/cryptoserve-pkcs11
+	tools/cryptoserve-pkcs11/module/build.sh bin/libcryptoserve-pkcs11.so
+
+build: pkcs11 ## Build cryptoserved, cryptoserve, cryptoserve-kms and the PKCS#11 module in bin
 	$(GOVARS) CGO_ENABLED=1 $(GO) $(BUILD) -ldflags '-X cryptoserve/appliance.Version=$(VERSION)' -o bin/cryptoserved ./appliance/cmd/cryptoserved
 	$(GOVARS) CGO_ENABLED=0 $(GO) $(BUILD) -ldflags '-X main.version=$(VERSION)' -o bin/ ./tools/cryptoserve ./tools/cryptoserve-kms
 

@@ -33,7 +33,7 @@ const (
 // clientRule also applies to indirect imports; see TestClientsLinkNoServerCode.
 var clientRule = importRule{
 	"clients, including the console, have only the privileges of an API caller",
-	clients + " appliance/console/... tools/cryptoserve tools/cryptoserve-kms tools/manifest",
+	clients + " appliance/console/... tools/cryptoserve tools/cryptoserve-kms tools/cryptoserve-pkcs11 tools/manifest",
 	"api/server/... hsm/... cluster/... appliance appliance/internal/... engine/... " + except(foundations),
 }
 

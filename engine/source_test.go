@@ -43,7 +43,7 @@ type source struct {
 var loadSource = sync.OnceValues(func() (*source, error) {
 	cmd := exec.Command("go", "list", "-trimpath", "-export", "-compiled", "-deps",
 		"-json=ImportPath,Dir,Export,GoFiles,CgoFiles,CompiledGoFiles", "cryptoserve/appliance/cmd/cryptoserved",
-		"cryptoserve/tools/cryptoserve", "cryptoserve/tools/cryptoserve-kms")
+		"cryptoserve/tools/cryptoserve", "cryptoserve/tools/cryptoserve-kms", "cryptoserve/tools/cryptoserve-pkcs11")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

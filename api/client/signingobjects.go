@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/hex"
+	"fmt"
 	"iter"
 	"net/url"
 
@@ -21,10 +22,29 @@ type ObjectFilter struct {
 func (c *Client) AllSigningObjects(
 	ctx context.Context, contextName string, f ObjectFilter, p *Page,
 ) iter.Seq2[wire.SigningObject, error] {
+	open := func(r *wire.SigningObjectsResponse) ([]wire.SigningObject, string, *wire.PagePosition) {
+		return r.Objects, r.Next, nil
+	}
+	return paginate(ctx, c, f.endpoint(contextName, ""), p, open)
+}
+
+// SigningObjectsAfter returns all objects after a Page's cursor with one request. A caller can have only one such
+// request in progress.
+func (c *Client) SigningObjectsAfter(
+	ctx context.Context, contextName string, f ObjectFilter, after string,
+) ([]wire.SigningObject, error) {
+	response, err := get[wire.SigningObjectsResponse](ctx, c, f.endpoint(contextName, after))
+	if err == nil && response.Next != "" {
+		return nil, fmt.Errorf("client: %w: the list is incomplete", ErrAnswer)
+	}
+	return response.Objects, err
+}
+
+func (f ObjectFilter) endpoint(contextName, after string) endpoint {
 	query := url.Values{}
 	for name, value := range map[string]string{
 		"object_id": f.ObjectID, "class": f.Class, "label": f.Label, "id": hex.EncodeToString(f.ID),
-		"subject": hex.EncodeToString(f.Subject),
+		"subject": hex.EncodeToString(f.Subject), "after": after,
 	} {
 		if value != "" {
 			query.Set(name, value)
@@ -34,8 +54,5 @@ func (c *Client) AllSigningObjects(
 	if len(query) > 0 {
 		from.path += "?" + query.Encode()
 	}
-	open := func(r *wire.SigningObjectsResponse) ([]wire.SigningObject, string, *wire.PagePosition) {
-		return r.Objects, r.Next, nil
-	}
-	return paginate(ctx, c, from, p, open)
+	return from
 }

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"io"
+	"net/http"
+	"testing"
+	"time"
+
+	"cryptoserve/api/client"
+)
+
+var sampleObject = &object{
+	id: "o", key: "k", keyID: "i", version: 2, signatureBytes: 64, attributes: template{{ckaLabel, []byte("l")}},
+}
+
+func TestObjectEncoding(t *testing.T) {
+	const want = "00000034" + "000000016f" + "00000012" + "000000016b" + "0000000169" + "0000000000000002" +
+		"0000000000000040" + "0000000d" + "0000000000000003" + "000000016c"
+	if got := hex.EncodeToString(encoder{}.object(sampleObject)); got != want {
+		t.Errorf("got %s, want %s; a new format needs a new protocol version", got, want)
+	}
+}
+
+func FuzzObject(f *testing.F) {
+	f.Add([]byte(encoder{}.object(sampleObject)))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		d := &decoder{rest: data}
+		if o := d.object(); d.end() == nil && !bytes.Equal(encoder{}.object(o), data) {
+			t.Errorf("%x does not survive a round trip", data)
+		}
+	})
+}
+
+type offline struct{}
+
+func (offline) RoundTrip(*http.Request) (*http.Response, error) { return nil, errors.New("offline") }
+
+// FuzzChannel checks that every request gets one well-formed response. The helper has no network.
+func FuzzChannel(f *testing.F) {
+	begin := func(op uint64) encoder { return encoder{}.number(op).number(0).text("pin") }
+	key := template{flag(ckaToken, true), {ckaECParams, []byte(p256)}}
+	for _, seed := range []encoder{
+		begin(opLogin), begin(opFind).template(key), begin(opDigest).number(ckmSHA256).text("").text("data"),
+		begin(opSign).object(sampleObject).number(ckmECDSA).number(0).text("").bytes(make([]byte, 32)),
+		begin(opGenerate).number(ckmECKeyPairGen).text("nonce").template(key).template(key),
+		begin(opCreate).template(template{ulongs(ckaClass, ckoCertificate), {ckaValue, certificate("test").Raw}}),
+		begin(opSet).object(sampleObject).template(sampleObject.attributes), begin(opDestroy).object(sampleObject),
+	} {
+		f.Add([]byte(seed))
+	}
+	h := &helper{
+		settings: settings{config: config{Contexts: []string{"general"}, Timeout: time.Minute}},
+		client: must(client.New(client.Config{
+			Server: "https://node", Transport: offline{}, Retry: client.Retry{Attempts: 1},
+		})),
+	}
+	greeting := encoder{}.number(protocolVersion).text("").text("")
+	f.Fuzz(func(t *testing.T, request []byte) {
+		if (&decoder{rest: request}).number() == opConfigure {
+			return // it would read the files that the input names
+		}
+		var out bytes.Buffer
+		h.serveChannel(struct {
+			io.Reader
+			io.Writer
+		}{bytes.NewReader(encoder{}.bytes(greeting).bytes(request)), &out})
+		d := &decoder{rest: out.Bytes()}
+		d.nested(func(d *decoder) { _, _, _, _ = d.number(), d.bytes(), d.bytes(), d.bytes() })
+		noError(t, d.end())
+	})
+}

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"cryptoserve/api/client"
+)
+
+// failure is an error with its PKCS#11 return code.
+type failure struct {
+	code uint64
+	error
+}
+
+func (f failure) Unwrap() error { return f.error }
+
+func failf(code uint64, format string, args ...any) error {
+	return failure{code, fmt.Errorf(format, args...)}
+}
+
+func returnCode(err error) uint64 {
+	if err == nil {
+		return ckrOK
+	}
+	if f, ok := errors.AsType[failure](err); ok {
+		return f.code
+	}
+	return ckrGeneralError
+}
+
+// statusCodes maps HTTP statuses to an operation's return codes.
+type statusCodes map[int]uint64
+
+// of gives the error of an API call its return code. It returns nil for nil.
+func (codes statusCodes) of(err error) error {
+	if err == nil {
+		return nil
+	}
+	problem, ok := errors.AsType[*client.Error](err)
+	switch {
+	case !ok || problem.Status >= http.StatusInternalServerError:
+		return failure{ckrDeviceError, err}
+	case problem.Status == http.StatusUnauthorized:
+		return failure{cmp.Or(codes[problem.Status], ckrUserNotLoggedIn), err}
+	default:
+		return failure{cmp.Or(codes[problem.Status], ckrFunctionFailed), err}
+	}
+}

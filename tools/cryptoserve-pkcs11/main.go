@@ -1,0 +1,84 @@
+// Command cryptoserve-pkcs11 is the PKCS#11 helper process of libcryptoserve-pkcs11.so, which starts it. It turns the
+// library's requests into API calls, and keeps nothing but connections. See DESIGN.md.
+package main
+
+import (
+	"fmt"
+	"net"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"cryptoserve/appliance/release"
+)
+
+// version is the version of this build. The Makefile overrides it with the linker to identify the commit.
+var version = release.Version
+
+// controlFD is the socket on which the library passes new channels.
+const controlFD = 3
+
+func main() {
+	var err error
+	switch {
+	case len(os.Args) == 2 && os.Args[1] == "launch":
+		err = launch()
+	case len(os.Args) == 2 && os.Args[1] == "serve":
+		err = serve()
+	default:
+		err = fmt.Errorf("version %s; do not run this program, but load libcryptoserve-pkcs11.so", version)
+	}
+	if err != nil {
+		_, _ = fmt.Fprintln(os.Stderr, "cryptoserve-pkcs11:", err)
+		os.Exit(1)
+	}
+}
+
+// launch starts the helper and does not wait for it, so that the helper is no child of the host.
+func launch() error {
+	files := []*os.File{os.Stdin, os.Stdout, os.Stderr, os.NewFile(controlFD, "control")}
+	// #nosec G702 -- the library passes this program's absolute path
+	_, err := os.StartProcess(os.Args[0], []string{os.Args[0], "serve"}, &os.ProcAttr{Dir: "/", Files: files})
+	return err
+}
+
+// serve returns when the library closes the control socket.
+func serve() error {
+	// Keep PINs out of core dumps and away from debuggers.
+	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
+		return err
+	}
+	h := new(helper)
+	rights := make([]byte, unix.CmsgSpace(4))
+	for {
+		n, size, _, _, err := unix.Recvmsg(controlFD, make([]byte, 1), rights, unix.MSG_CMSG_CLOEXEC)
+		if err == unix.EINTR { //nolint:errorlint // a system call returns a bare errno
+			continue
+		}
+		if err != nil || n == 0 {
+			return err
+		}
+		conn, err := receivedConn(rights[:size])
+		if err != nil {
+			return err
+		}
+		go func() {
+			h.serveChannel(conn)
+			_ = conn.Close()
+		}()
+	}
+}
+
+func receivedConn(rights []byte) (net.Conn, error) {
+	messages, err := unix.ParseSocketControlMessage(rights)
+	if err != nil || len(messages) != 1 {
+		return nil, errMalformed
+	}
+	fds, err := unix.ParseUnixRights(&messages[0])
+	if err != nil || len(fds) != 1 {
+		return nil, errMalformed
+	}
+	file := os.NewFile(uintptr(fds[0]), "channel") // #nosec G115 -- descriptors are not negative
+	defer func() { _ = file.Close() }()            // FileConn duplicates it
+	return net.FileConn(file)
+}

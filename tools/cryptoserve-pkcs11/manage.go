@@ -1,0 +1,172 @@
+package main
+
+import (
+	"context"
+	"net/http"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/crypto/algs"
+)
+
+// advisoryKeyFlags may have either value in the templates of a new key pair, because consumers set them by default.
+// The objects report the actual values. CKA_TOKEN is required for the private key only.
+var advisoryKeyFlags = []uint64{
+	ckaToken, ckaPrivate, ckaEncrypt, ckaDecrypt, ckaWrap, ckaUnwrap, ckaDerive, ckaSignRecover, ckaVerify,
+	ckaVerifyRecover,
+}
+
+var (
+	createCodes = statusCodes{
+		http.StatusBadRequest: ckrAttributeValueInvalid, http.StatusRequestEntityTooLarge: ckrAttributeValueInvalid,
+	}
+	changeCodes = statusCodes{
+		http.StatusBadRequest: ckrAttributeValueInvalid, http.StatusForbidden: ckrActionProhibited,
+		http.StatusNotFound: ckrObjectHandleInvalid,
+	}
+)
+
+func (r *request) generate(ctx context.Context) ([]byte, error) {
+	generator, nonce, public, private := r.args.number(), r.args.bytes(), r.args.template(), r.args.template()
+	if err := r.args.end(); err != nil {
+		return nil, err
+	}
+	a, err := requestedAlgorithm(generator, public)
+	if err != nil {
+		return nil, err
+	}
+	in := wire.CreateSigningKeyRequest{Algorithm: string(a.name), Protection: r.Protection, Nonce: nonce}
+	if in.PublicKey, err = keyLabel(public, classPublic, a); err != nil {
+		return nil, err
+	}
+	if in.PrivateKey, err = keyLabel(private, classPrivate, a); err != nil {
+		return nil, err
+	}
+	if err := private.requireToken(); err != nil {
+		return nil, err
+	}
+	// Generation may take minutes. An unreachable cluster or a dropped connection must not.
+	limited, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	if err := r.probe(limited); err != nil {
+		return nil, statusCodes{}.of(err)
+	}
+	pair, err := r.api.CreateSigningKey(ctx, r.context, in)
+	if err = createCodes.of(err); err == nil {
+		return encodeObjects(&pair.PublicKey, &pair.PrivateKey)
+	}
+	if code := returnCode(err); a.name == algs.Ed25519 && r.Protection == "hsm" && code != ckrDeviceError {
+		return nil, failf(code, "%w; if the HSM lacks Ed25519, set 'protection: host' in the configuration file", err)
+	}
+	return nil, err
+}
+
+func requestedAlgorithm(generator uint64, public template) (*algorithm, error) {
+	kind, code := uint64(ckaECParams), uint64(ckrCurveNotSupported)
+	if generator == ckmRSAKeyPairGen {
+		kind, code = ckaModulusBits, ckrKeySizeRange
+	}
+	value, found := public.get(kind)
+	if !found {
+		return nil, failf(ckrTemplateIncomplete, "the public key's template needs CKA_MODULUS_BITS or CKA_EC_PARAMS")
+	}
+	for i, a := range algorithms {
+		if a.generator == generator && (template{a.size}).has(attribute{kind, value}) {
+			return &algorithms[i], nil
+		}
+	}
+	return nil, failf(code, "the key must be RSA-2048, RSA-3072, RSA-4096, P-256, P-384, P-521 or Ed25519")
+}
+
+// keyLabel checks the template of a new key, and returns its label and ID.
+func keyLabel(t template, class string, a *algorithm) (*wire.ObjectLabel, error) {
+	label, id, err := t.label()
+	if err != nil {
+		return nil, err
+	}
+	key := keyAttributes(&wire.SigningObject{Class: class, Modifiable: true}, a)
+	if a.keyType == ckkRSA {
+		key = append(key, attribute{ckaPublicExponent, []byte{1, 0, 1}})
+	}
+	return &wire.ObjectLabel{Label: label, ID: id}, t.check(key, ckrAttributeValueInvalid, advisoryKeyFlags...)
+}
+
+func (r *request) create(ctx context.Context) ([]byte, error) {
+	t := r.args.template()
+	if err := r.args.end(); err != nil {
+		return nil, err
+	}
+	_, hasClass := t.get(ckaClass)
+	der, hasValue := t.get(ckaValue)
+	switch {
+	case t.has(ulongs(ckaClass, ckoPrivateKey)):
+		return nil, failf(ckrAttributeValueInvalid,
+			"the module cannot import private keys; see 'cryptoserve key import --help'")
+	case hasClass && !t.has(ulongs(ckaClass, ckoCertificate)):
+		return nil, failf(ckrAttributeValueInvalid, "only certificates can be stored")
+	case !hasClass || !hasValue:
+		return nil, failf(ckrTemplateIncomplete, "a certificate needs CKA_CLASS and CKA_VALUE")
+	}
+	label, id, err := t.label()
+	if err != nil {
+		return nil, err
+	}
+	planned := &wire.SigningObject{Class: classCertificate, Certificate: der, Modifiable: true}
+	certificate, err := certificateAttributes(planned)
+	if err != nil {
+		return nil, failf(ckrAttributeValueInvalid, "CKA_VALUE is not an X.509 certificate in DER: %w", err)
+	}
+	if err := t.requireToken(); err != nil {
+		return nil, err
+	}
+	// CKA_PRIVATE makes no difference, because every object needs a login.
+	if err := t.check(certificate, ckrAttributeValueInvalid, ckaPrivate); err != nil {
+		return nil, err
+	}
+	in := wire.StoreCertificateRequest{Certificate: der, Label: label, ID: id}
+	stored, err := r.api.StoreCertificate(ctx, r.context, in)
+	if err != nil {
+		return nil, createCodes.of(err)
+	}
+	return encodeObjects(&stored)
+}
+
+func (r *request) set(ctx context.Context) ([]byte, error) {
+	o, t := r.args.object(), r.args.template()
+	if err := r.args.end(); err != nil {
+		return nil, err
+	}
+	label, id, err := t.label()
+	if err != nil {
+		return nil, err
+	}
+	if err := t.check(o.attributes, ckrAttributeReadOnly); err != nil {
+		return nil, err
+	}
+	var in wire.LabelSigningObjectRequest
+	if _, found := t.get(ckaLabel); found {
+		in.Label = &label
+	}
+	if _, found := t.get(ckaID); found {
+		in.ID = &id
+	}
+	if in.Label == nil && in.ID == nil {
+		return encoder{}.object(o), nil
+	}
+	changed, err := r.api.LabelSigningObject(ctx, o.id, in)
+	if err != nil {
+		return nil, changeCodes.of(err)
+	}
+	return encodeObjects(&changed)
+}
+
+func (r *request) destroy(ctx context.Context) ([]byte, error) {
+	o := r.args.object()
+	if err := r.args.end(); err != nil {
+		return nil, err
+	}
+	// The client does not retry a deletion whose outcome is unknown, so find a working connection first.
+	if err := r.probe(ctx); err != nil {
+		return nil, statusCodes{}.of(err)
+	}
+	return nil, changeCodes.of(r.api.DeleteSigningObject(ctx, o.id))
+}

@@ -1,0 +1,378 @@
+// Calls the library as Go cannot: driver SCENARIO LIBRARY HELPER PIN, or driver mutate FILE.
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <pkcs11go.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include "codec.h"
+
+#define WANT(call, code) want(call, code, #call, __LINE__)
+#define OK(call) WANT(call, CKR_OK)
+#define CHECK(condition) WANT(!!(condition), 1)
+
+static CK_FUNCTION_LIST *p;
+static void *loaded;
+static char *library, *helper, *pin;
+static CK_SESSION_HANDLE session;
+static CK_OBJECT_HANDLE public_key, key;
+static CK_MECHANISM ecdsa = {CKM_ECDSA, NULL, 0};
+static CK_BYTE digest[32];
+
+static void want(CK_RV got, CK_RV code, const char *call, int line) {
+	if (got == code)
+		return;
+	dprintf(2, "line %d: %s is 0x%lx, want 0x%lx\n", line, call, got, code);
+	_exit(1);
+}
+
+static void load(void) {
+	CHECK(loaded = dlopen(library, RTLD_NOW));
+	OK(((CK_C_GetFunctionList)dlsym(loaded, "C_GetFunctionList"))(&p));
+}
+
+static CK_SESSION_HANDLE open_session(void) {
+	CK_SESSION_HANDLE s;
+	OK(p->C_OpenSession(0, CKF_SERIAL_SESSION | CKF_RW_SESSION, NULL, NULL, &s));
+	return s;
+}
+
+static void start(void) {
+	OK(p->C_Initialize(&(CK_C_INITIALIZE_ARGS){.flags = CKF_OS_LOCKING_OK}));
+	session = open_session();
+	OK(p->C_Login(session, CKU_USER, (CK_BYTE *)pin, strlen(pin)));
+	CK_ATTRIBUTE curve = {CKA_EC_PARAMS, "\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07", 10}, token = {CKA_TOKEN, "\1", 1};
+	CK_MECHANISM generator = {CKM_EC_KEY_PAIR_GEN, NULL, 0};
+	OK(p->C_GenerateKeyPair(session, &generator, &curve, 1, &token, 1, &public_key, &key));
+}
+
+static CK_RV sign(CK_SESSION_HANDLE s) {
+	CK_BYTE signature[64];
+	CK_RV code = p->C_SignInit(s, &ecdsa, key);
+	return code ? code : p->C_Sign(s, digest, sizeof digest, signature, &(CK_ULONG){sizeof signature});
+}
+
+// find_helper returns a process that the library started from this test's directory, or 0.
+static pid_t find_helper(void) {
+	glob_t files;
+	pid_t pid = 0;
+	OK(glob("/proc/[0-9]*/cmdline", 0, NULL, &files));
+	for (size_t i = 0; i < files.gl_pathc; i++) {
+		char line[4096] = "";
+		int fd = open(files.gl_pathv[i], O_RDONLY);
+		if (read(fd, line, sizeof line - 2) > 0 && !strcmp(line, helper) && !strcmp(line + strlen(line) + 1, "serve"))
+			pid = atoi(files.gl_pathv[i] + strlen("/proc/"));
+		close(fd);
+	}
+	globfree(&files);
+	return pid;
+}
+
+static pid_t signal_helper(int number) {
+	pid_t pid = find_helper();
+	CHECK(pid > 0 && !kill(pid, number));
+	return pid;
+}
+
+static void await_no_helper(void) {
+	while (find_helper())
+		usleep(1000);
+}
+
+static void in_child(void (*body)(void)) {
+	pid_t child = fork();
+	if (!child) {
+		alarm(120);
+		body();
+		_exit(0);
+	}
+	int status;
+	CHECK(waitpid(child, &status, 0) == child && !status);
+}
+
+static void arguments(void) {
+	CK_ULONG n = 0;
+	CK_BYTE out[64];
+	WANT(p->C_GetFunctionList(NULL), CKR_ARGUMENTS_BAD);
+	WANT(p->C_GetSlotList(0, NULL, &n), CKR_CRYPTOKI_NOT_INITIALIZED);
+	WANT(p->C_Initialize(&(CK_C_INITIALIZE_ARGS){.pReserved = &n}), CKR_ARGUMENTS_BAD);
+	start();
+	CK_RV codes[] = {
+		p->C_Finalize(&n), p->C_GetInfo(NULL), p->C_GetSlotList(0, NULL, NULL), p->C_GetSlotInfo(0, NULL),
+		p->C_GetTokenInfo(0, NULL), p->C_GetMechanismList(0, NULL, NULL), p->C_GetMechanismInfo(0, CKM_ECDSA, NULL),
+		p->C_OpenSession(0, CKF_SERIAL_SESSION, NULL, NULL, NULL), p->C_GetSessionInfo(session, NULL),
+		p->C_Login(session, CKU_USER, NULL, 4), p->C_CreateObject(session, NULL, 1, &n),
+		p->C_CopyObject(session, key, NULL, 0, NULL), p->C_GetObjectSize(session, key, NULL),
+		p->C_GetAttributeValue(session, key, NULL, 1), p->C_SetAttributeValue(session, key, NULL, 1),
+		p->C_FindObjectsInit(session, NULL, 1), p->C_FindObjects(session, NULL, 1, &n),
+		p->C_SignInit(session, NULL, key), p->C_GenerateKeyPair(session, NULL, NULL, 0, NULL, 0, &n, &n),
+	};
+	for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
+		WANT(codes[i], CKR_ARGUMENTS_BAD);
+	WANT(p->C_FindObjectsInit(session, &(CK_ATTRIBUTE){CKA_ID, NULL, 4}, 1), CKR_ATTRIBUTE_VALUE_INVALID);
+	WANT(p->C_FindObjectsInit(session, &(CK_ATTRIBUTE){CKA_ID, out, ~0UL}, 1), CKR_ATTRIBUTE_VALUE_INVALID);
+	WANT(p->C_SignInit(session, &(CK_MECHANISM){CKM_ECDSA, NULL, 8}, key), CKR_MECHANISM_PARAM_INVALID);
+
+	CK_ULONG one[1];
+	WANT(p->C_GetSlotList(0, one, &n), CKR_BUFFER_TOO_SMALL);
+	CHECK(n == 1);
+	WANT(p->C_GetMechanismList(0, one, &n), CKR_BUFFER_TOO_SMALL);
+	CK_ATTRIBUTE read[] = {
+		{CKA_ISSUER, NULL, 0}, {CKA_EC_POINT, out, 64}, {CKA_EC_POINT, NULL, 0}, {CKA_SIGN, out, 64},
+	};
+	WANT(p->C_GetAttributeValue(session, key, read, 4), CKR_BUFFER_TOO_SMALL);
+	CHECK(read[0].ulValueLen == ~0UL && read[1].ulValueLen == ~0UL && read[2].ulValueLen == 67);
+	CHECK(read[3].ulValueLen == 1 && out[0] == CK_TRUE);
+
+	// Asking for the length keeps the operation open. Every other result ends it.
+	OK(p->C_SignInit(session, &ecdsa, key));
+	OK(p->C_Sign(session, digest, 32, NULL, &n));
+	CHECK(n-- == 64);
+	WANT(p->C_Sign(session, digest, 32, out, &n), CKR_BUFFER_TOO_SMALL);
+	OK(p->C_Sign(session, digest, 32, out, &n));
+	OK(p->C_SignInit(session, &ecdsa, key));
+	WANT(p->C_Sign(session, NULL, 32, out, &n), CKR_ARGUMENTS_BAD);
+	OK(p->C_SignInit(session, &ecdsa, key));
+	WANT(p->C_SignFinal(session, out, NULL), CKR_ARGUMENTS_BAD);
+	OK(p->C_SignInit(session, &ecdsa, key));
+	WANT(p->C_SignUpdate(session, digest, ~0UL), CKR_DATA_LEN_RANGE);
+	OK(p->C_SignInit(session, &ecdsa, key));
+	WANT(p->C_Sign(session, NULL, 0, out, &n), CKR_DATA_LEN_RANGE);
+
+	// Old handles do not refer to new sessions and objects.
+	CK_ULONG old_session = session, old_key = key;
+	OK(p->C_FindObjectsInit(session, NULL, 0));
+	OK(p->C_SignInit(session, &ecdsa, key));
+	OK(p->C_Finalize(NULL));
+	start();
+	WANT(sign(old_session), CKR_SESSION_HANDLE_INVALID);
+	CK_ULONG stale[] = {old_key, 0, key + 1, ~0UL};
+	for (size_t i = 0; i < 4; i++)
+		WANT(p->C_GetAttributeValue(session, stale[i], read, 1), CKR_OBJECT_HANDLE_INVALID);
+}
+
+static atomic_int signatures;
+static atomic_bool finalizing;
+
+static void *keep_signing(void *s) {
+	CK_RV code;
+	while (!(code = sign((CK_SESSION_HANDLE)s)))
+		signatures++;
+	WANT(code, finalizing ? CKR_CRYPTOKI_NOT_INITIALIZED : CKR_OK);
+	return NULL;
+}
+
+static void await_signatures(void) {
+	for (int goal = signatures + 50; signatures < goal;)
+		usleep(1000);
+}
+
+static void threads(void) {
+	start();
+	pthread_t signers[8];
+	for (int i = 0; i < 8; i++)
+		OK(pthread_create(&signers[i], NULL, keep_signing, (void *)open_session()));
+	for (int i = 0; i < 3; i++) {
+		await_signatures();
+		signal_helper(SIGKILL);
+	}
+	await_signatures();
+	finalizing = true;
+	OK(p->C_Finalize(NULL));
+	for (int i = 0; i < 8; i++)
+		OK(pthread_join(signers[i], NULL));
+	await_no_helper();
+}
+
+static void use_inherited(void) { OK(sign(session)); }
+
+static void initialize_again(void) {
+	CK_SESSION_HANDLE inherited = session;
+	clearenv();
+	start();
+	WANT(p->C_Initialize(NULL), CKR_CRYPTOKI_ALREADY_INITIALIZED);
+	WANT(sign(inherited), CKR_SESSION_HANDLE_INVALID);
+	OK(sign(session));
+	OK(p->C_Finalize(NULL));
+}
+
+static void forks(void) {
+	start();
+	pid_t first = find_helper();
+	CHECK(!unlink(getenv("CRYPTOSERVE_PKCS11_CONFIG")));
+	in_child(use_inherited);
+	in_child(initialize_again);
+	OK(sign(session));
+	CHECK(!kill(first, 0));
+	CHECK(waitpid(-1, NULL, WNOHANG) < 0 && errno == ECHILD);
+}
+
+static void ignore_children(void) {
+	signal(SIGCHLD, SIG_IGN);
+	OK(sign(session));
+}
+
+static void reap_all(int number) {
+	(void)number;
+	int saved = errno;
+	while (waitpid(-1, NULL, WNOHANG) > 0)
+		;
+	errno = saved;
+}
+
+static void handle_children(void) {
+	sigaction(SIGCHLD, &(struct sigaction){.sa_handler = reap_all}, NULL);
+	OK(sign(session));
+}
+
+static void close_standard_descriptors(void) {
+	closefrom(0);
+	OK(sign(session));
+	for (int fd = 0; fd < 3; fd++)
+		CHECK(fcntl(fd, F_GETFD) < 0);
+}
+
+// The host closes the library's descriptors, and gets their numbers for its own sockets.
+static void reuse_descriptors(void) {
+	OK(sign(session));
+	closefrom(3);
+	int fds[16];
+	for (int i = 0; i < 16; i += 2)
+		OK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, &fds[i]));
+	OK(sign(session));
+	for (int i = 0; i < 16; i++)
+		CHECK(read(fds[i], digest, 1) < 0 && errno == EAGAIN);
+}
+
+static void keep_descriptors_private(void) {
+	int fds[2];
+	OK(pipe(fds));
+	OK(dup2(fds[1], 1) < 0);
+	OK(sign(session));
+	close(1);
+	close(fds[1]);
+	CHECK(read(fds[0], digest, 1) == 0);
+}
+
+// Without a configuration, there is no log file.
+static void break_standard_error(void) {
+	int fds[2];
+	OK(pipe(fds));
+	close(fds[0]);
+	dup2(fds[1], 2);
+	setenv("CRYPTOSERVE_PKCS11_CONFIG", helper, 1);
+	WANT(p->C_Initialize(NULL), CKR_GENERAL_ERROR);
+}
+
+static void hosts(void) {
+	in_child(break_standard_error);
+	start();
+	in_child(ignore_children);
+	in_child(handle_children);
+	in_child(close_standard_descriptors);
+	in_child(reuse_descriptors);
+	in_child(keep_descriptors_private);
+}
+
+static void nothing(void) {}
+
+static void reload(void) {
+	for (int finalize = 0; finalize < 2; finalize++) {
+		start();
+		OK(sign(session));
+		if (finalize)
+			OK(p->C_Finalize(NULL));
+		OK(dlclose(loaded));
+		await_no_helper();
+		in_child(nothing); // the fork handlers are gone
+		load();
+	}
+}
+
+static void hang(void) {
+	start();
+	pid_t stopped = signal_helper(SIGSTOP);
+	// The signal takes effect asynchronously.
+	CK_RV code;
+	while (!(code = sign(session)))
+		;
+	CK_RV next = sign(session);
+	kill(stopped, SIGKILL);
+	WANT(code, CKR_DEVICE_ERROR);
+	OK(next);
+}
+
+static volatile uint8_t sink;
+
+static void touch(struct span s) {
+	for (size_t i = 0; i < s.size; i++)
+		sink = s.data[i];
+}
+
+// decode reads everything that a decoder accepts, from a block of exactly the input's size.
+static bool decode(const uint8_t *data, size_t size) {
+	uint8_t *copy = memcpy(malloc(size), data, size);
+	struct span input = {copy, size, false}, value;
+	struct response r;
+	static struct configuration c;
+	struct object o;
+	bool response = decode_response(input, &r), config = decode_configuration(input, &c);
+	bool object = decode_object(input, &o);
+	if (response) {
+		touch(r.message);
+		touch(r.learned);
+		while (r.result.size)
+			touch(get_bytes(&r.result));
+	}
+	for (size_t i = 0; config && i < c.slots; i++) {
+		touch(c.log_file);
+		touch(c.tokens[i].label);
+		touch(c.tokens[i].serial);
+	}
+	if (object && find_attribute(&o, CKA_LABEL, &value))
+		touch(value);
+	free(copy);
+	return response || config || object;
+}
+
+static void mutate(const char *file) {
+	uint8_t seed[1024] = {0}, data[sizeof seed];
+	ssize_t size = read(open(file, O_RDONLY), seed, sizeof seed - 16);
+	CHECK(size > 0 && decode(seed, size));
+	CHECK(!decode(seed, size - 1) && !decode(seed, size + 1));
+	srand(1);
+	for (int i = 0; i < 50000; i++) {
+		memcpy(data, seed, sizeof seed);
+		for (int changes = rand() % 4; changes; changes--) {
+			int at = rand() % size;
+			uint8_t values[] = {0, 0xff, data[at] + 1, data[at] - 1, rand()};
+			data[at] = values[rand() % sizeof values];
+		}
+		decode(data, rand() % 2 ? size : rand() % (size + 16));
+	}
+}
+
+int main(int count, char **args) {
+	alarm(120);
+	if (count == 3) {
+		mutate(args[2]);
+		return 0;
+	}
+	library = args[2];
+	helper = args[3];
+	pin = args[4];
+	load();
+#define SCENARIO(name) \
+	if (!strcmp(args[1], #name)) \
+		return name(), 0;
+	SCENARIO(arguments) SCENARIO(threads) SCENARIO(forks) SCENARIO(hosts) SCENARIO(reload) SCENARIO(hang)
+	return 2;
+}
