@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
+	"runtime/debug"
 
 	"golang.org/x/sys/unix"
 
@@ -48,6 +50,10 @@ func serve() error {
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return err
 	}
+	// The helper mostly waits, and a host may have one per worker. Idle threads and collections of a small heap would
+	// take a quarter of its CPU time.
+	runtime.GOMAXPROCS(max(1, runtime.GOMAXPROCS(0)/4))
+	debug.SetGCPercent(300)
 	h := new(helper)
 	rights := make([]byte, unix.CmsgSpace(4))
 	for {

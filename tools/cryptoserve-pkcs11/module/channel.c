@@ -89,7 +89,10 @@ static int open_pair(int type, struct endpoint *ours, int *theirs) {
 		close(low);
 	}
 	struct stat status;
-	if (fds[0] < 0 || fds[1] < 0 || fstat(fds[0], &status)) {
+	struct timeval tick = {.tv_usec = 500000};
+	if (fds[0] < 0 || fds[1] < 0 || fstat(fds[0], &status) ||
+	    setsockopt(fds[0], SOL_SOCKET, SO_RCVTIMEO, &tick, sizeof tick) ||
+	    setsockopt(fds[0], SOL_SOCKET, SO_SNDTIMEO, &tick, sizeof tick)) {
 		close(fds[0]);
 		close(fds[1]);
 		return EMFILE;
@@ -222,21 +225,17 @@ static int open_channel(struct channel **out, pid_t *launcher) {
 	return error;
 }
 
-static int transfer(int fd, short direction, void *data, size_t size, int64_t deadline) {
-	for (uint8_t *at = data; size;) {
-		ssize_t n = direction == POLLOUT ? send(fd, at, size, MSG_NOSIGNAL | MSG_DONTWAIT)
-		                                 : recv(fd, at, size, MSG_DONTWAIT);
-		if (n > 0) {
-			at += n;
-			size -= (size_t)n;
-			continue;
-		}
-		if (n == 0 || (errno != EAGAIN && errno != EINTR))
+// transfer sends or receives until *done reaches "least". The socket's timeouts return control to check the deadline.
+static int transfer(int fd, bool sending, struct buffer *b, size_t *done, size_t least, int64_t deadline) {
+	while (*done < least) {
+		ssize_t n = sending ? send(fd, b->data + *done, b->size - *done, MSG_NOSIGNAL)
+		                    : recv(fd, b->data + *done, b->capacity - *done, 0);
+		if (n > 0)
+			*done += (size_t)n;
+		else if (n == 0 || (errno != EAGAIN && errno != EINTR))
 			return EPIPE;
-		int64_t left = deadline - now();
-		if (left <= 0)
+		else if (now() >= deadline)
 			return ETIMEDOUT;
-		poll(&(struct pollfd){.fd = fd, .events = direction}, 1, left < INT_MAX ? (int)left : INT_MAX);
 	}
 	return 0;
 }
@@ -252,22 +251,29 @@ static int send_frame(int fd, struct buffer *frame, int64_t deadline) {
 		return ENOMEM;
 	uint32_t size = htobe32((uint32_t)(frame->size - sizeof size));
 	memcpy(frame->data, &size, sizeof size);
-	return transfer(fd, POLLOUT, frame->data, frame->size, deadline);
+	return transfer(fd, true, frame, &(size_t){0}, frame->size, deadline);
 }
 
-static int receive_frame(int fd, struct buffer *frame, int64_t deadline) {
+// receive_response needs one system call for a signature.
+static int receive_response(int fd, struct buffer *frame, struct response *out, int64_t deadline) {
 	uint32_t size;
-	int error = transfer(fd, POLLIN, &size, sizeof size, deadline);
+	buffer_free(frame);
+	if (!buffer_reserve(frame, 1024))
+		return ENOMEM;
+	int error = transfer(fd, false, frame, &frame->size, sizeof size, deadline);
 	if (error)
 		return error;
+	memcpy(&size, frame->data, sizeof size);
 	size = be32toh(size);
-	if (size > MAX_RESPONSE)
+	size_t total = sizeof size + size;
+	if (size > MAX_RESPONSE || frame->size > total)
 		return EPROTO;
-	buffer_free(frame);
-	if (!buffer_reserve(frame, size))
+	if (!buffer_reserve(frame, total - frame->size))
 		return ENOMEM;
-	frame->size = size;
-	return transfer(fd, POLLIN, frame->data, size, deadline);
+	error = transfer(fd, false, frame, &frame->size, total, deadline);
+	if (error)
+		return error;
+	return decode_response(SPAN(frame->data + sizeof size, frame->size - sizeof size), out) ? 0 : EPROTO;
 }
 
 // attempt sends the request once. It returns EPIPE if the helper has died, and EAGAIN if it has a backlog of new
@@ -301,9 +307,7 @@ static int attempt(struct call *call, struct response *response, int64_t deadlin
 	if (!error)
 		error = send_frame(socket.fd, &call->request, deadline);
 	if (!error)
-		error = receive_frame(socket.fd, &call->response, deadline);
-	if (!error && !decode_response(buffer_span(&call->response), response))
-		error = EPROTO;
+		error = receive_response(socket.fd, &call->response, response, deadline);
 	lock();
 
 	channel->busy = false;
