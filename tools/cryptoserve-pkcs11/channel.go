@@ -33,7 +33,8 @@ type helper struct {
 	once     sync.Once
 	settings settings
 	client   *client.Client
-	err      error // why there is no client
+	err      error       // why there is no client
+	inUse    atomic.Bool // a greeting had settings
 
 	learned atomic.Pointer[string] // the cluster's addresses, separated by commas
 	warning atomic.Pointer[string] // for the next response
@@ -82,6 +83,7 @@ func (h *helper) greet(d *decoder) (learned string, _ error) {
 	if err := d.end(); err != nil || len(encoded) == 0 {
 		return learned, err
 	}
+	h.inUse.Store(true)
 	h.once.Do(func() {
 		if h.err = json.Unmarshal(encoded, &h.settings); h.err != nil {
 			return
@@ -110,7 +112,8 @@ var operations = map[uint64]func(*request, context.Context) ([]byte, error){
 
 func (h *helper) handle(d *decoder) ([]byte, error) {
 	op, slot, pin := d.number(), d.number(), d.text()
-	if op == opConfigure {
+	// The host may have dropped its privileges since it started the helper, which must not read files for it.
+	if op == opConfigure && !h.inUse.Load() {
 		return configure(d)
 	}
 	run := operations[op]

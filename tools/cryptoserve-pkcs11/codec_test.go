@@ -13,25 +13,15 @@ import (
 )
 
 var sampleObject = &object{
-	id: "o", key: "k", keyID: "i", version: 2, signatureBytes: 64, attributes: template{{ckaLabel, []byte("l")}},
+	id: "o", key: "k", keyID: "i", signatureBytes: 64, attributes: template{{ckaLabel, []byte("l")}},
 }
 
 func TestObjectEncoding(t *testing.T) {
-	const want = "00000034" + "000000016f" + "00000012" + "000000016b" + "0000000169" + "0000000000000002" +
+	const want = "0000002c" + "000000016f" + "0000000a" + "000000016b" + "0000000169" +
 		"0000000000000040" + "0000000d" + "0000000000000003" + "000000016c"
 	if got := hex.EncodeToString(encoder{}.object(sampleObject)); got != want {
 		t.Errorf("got %s, want %s; a new format needs a new protocol version", got, want)
 	}
-}
-
-func FuzzObject(f *testing.F) {
-	f.Add([]byte(encoder{}.object(sampleObject)))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		d := &decoder{rest: data}
-		if o := d.object(); d.end() == nil && !bytes.Equal(encoder{}.object(o), data) {
-			t.Errorf("%x does not survive a round trip", data)
-		}
-	})
 }
 
 type offline struct{}
@@ -41,13 +31,14 @@ func (offline) RoundTrip(*http.Request) (*http.Response, error) { return nil, er
 // FuzzChannel checks that every request gets one well-formed response. The helper has no network.
 func FuzzChannel(f *testing.F) {
 	begin := func(op uint64) encoder { return encoder{}.number(op).number(0).text("pin") }
+	reference := encoder{}.text("k").text("i")
 	key := template{flag(ckaToken, true), {ckaECParams, []byte(p256)}}
 	for _, seed := range []encoder{
 		begin(opLogin), begin(opFind).template(key), begin(opDigest).number(ckmSHA256).text("").text("data"),
-		begin(opSign).object(sampleObject).number(ckmECDSA).number(0).text("").bytes(make([]byte, 32)),
+		begin(opSign).bytes(reference).number(ckmECDSA).number(0).text("").bytes(make([]byte, 32)),
 		begin(opGenerate).number(ckmECKeyPairGen).text("nonce").template(key).template(key),
 		begin(opCreate).template(template{ulongs(ckaClass, ckoCertificate), {ckaValue, certificate("test").Raw}}),
-		begin(opSet).object(sampleObject).template(sampleObject.attributes), begin(opDestroy).object(sampleObject),
+		begin(opSet).text("o").template(key).template(sampleObject.attributes), begin(opDestroy).text("o"),
 	} {
 		f.Add([]byte(seed))
 	}

@@ -34,6 +34,7 @@ func TestDriver(t *testing.T) {
 		"arguments": {log: "the buffer is too small"},
 		"threads":   {},
 		"forks":     {},
+		"handlers":  {},
 		"hosts":     {},
 		"reload":    {},
 		"hang":      {config: "timeout: 3s", log: "timed out"},

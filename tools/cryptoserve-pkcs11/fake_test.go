@@ -38,12 +38,13 @@ type fake struct {
 	pairs    map[string]wire.SigningKeyPair // by nonce
 	nodes    []string
 	requests int
+	pin      string
 	// before runs first in each request, without the lock. It returns a status to fail with, or 0.
 	before func(*http.Request) int
 }
 
 func newFake() *fake {
-	return &fake{keys: map[string]crypto.Signer{}, pairs: map[string]wire.SigningKeyPair{}}
+	return &fake{pin: testPIN, keys: map[string]crypto.Signer{}, pairs: map[string]wire.SigningKeyPair{}}
 }
 
 func (f *fake) locked(do func()) {
@@ -95,7 +96,7 @@ func route[T any](f *fake, mux *http.ServeMux, pattern string, handle func(*http
 		f.locked(func() {
 			f.requests++
 			w.Header().Set(wire.ServersHeader, strings.Join(f.nodes, ","))
-			if r.Header.Get("Authorization") != "Bearer "+testPIN {
+			if r.Header.Get("Authorization") != "Bearer "+f.pin {
 				out = http.StatusUnauthorized
 			} else if out == nil {
 				out = handle(r, in)
@@ -204,12 +205,12 @@ func (f *fake) remove(r *http.Request, _ struct{}) any {
 func (f *fake) sign(_ *http.Request, in wire.SignRequest) any {
 	hashes := map[string]crypto.Hash{"SHA-256": crypto.SHA256, "SHA-384": crypto.SHA384, "SHA-512": crypto.SHA512}
 	hash := hashes[in.Hash]
-	out := wire.SignResponse{KeyID: "id-" + in.Key, Version: in.Version}
+	out := wire.SignResponse{KeyID: "id-" + in.Key} // like version 1.3, which ignores in.KeyID
 	if f.keys[in.Key] == nil {
 		return http.StatusConflict
 	}
 	_, isECDSA := f.keys[in.Key].(*ecdsa.PrivateKey)
-	if in.Version != 7 || in.Prehashed != (hash != 0) || (in.SignatureFormat == "raw") != isECDSA {
+	if in.KeyID == "" || in.Prehashed != (hash != 0) || (in.SignatureFormat == "raw") != isECDSA {
 		return http.StatusBadRequest
 	}
 	switch key := f.keys[in.Key].(type) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -36,8 +37,17 @@ func main() {
 	}
 }
 
+// threads returns the helper's GOMAXPROCS. It mostly waits, and a host may have one helper per worker.
+func threads() int { return max(1, runtime.GOMAXPROCS(0)/4) }
+
 // launch starts the helper and does not wait for it, so that the helper is no child of the host.
 func launch() error {
+	// The runtime's monitor thread wakes every 20 µs, which takes a tenth of the helper's CPU time. The helper inherits
+	// this thread's timer slack. With more threads, the slack would also delay work stealing.
+	if threads() == 1 {
+		runtime.LockOSThread()
+		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0, 0, 0) // only an optimization
+	}
 	files := []*os.File{os.Stdin, os.Stdout, os.Stderr, os.NewFile(controlFD, "control")}
 	// #nosec G702 -- the library passes this program's absolute path
 	_, err := os.StartProcess(os.Args[0], []string{os.Args[0], "serve"}, &os.ProcAttr{Dir: "/", Files: files})
@@ -50,9 +60,8 @@ func serve() error {
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return err
 	}
-	// The helper mostly waits, and a host may have one per worker. Idle threads and collections of a small heap would
-	// take a quarter of its CPU time.
-	runtime.GOMAXPROCS(max(1, runtime.GOMAXPROCS(0)/4))
+	// Idle threads and collections of a small heap would take a quarter of the helper's CPU time.
+	runtime.GOMAXPROCS(threads())
 	debug.SetGCPercent(300)
 	h := new(helper)
 	rights := make([]byte, unix.CmsgSpace(4))

@@ -131,7 +131,7 @@ func (r *request) create(ctx context.Context) ([]byte, error) {
 }
 
 func (r *request) set(ctx context.Context) ([]byte, error) {
-	o, t := r.args.object(), r.args.template()
+	objectID, current, t := r.args.text(), r.args.template(), r.args.template()
 	if err := r.args.end(); err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func (r *request) set(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := t.check(o.attributes, ckrAttributeReadOnly); err != nil {
+	if err := t.check(current, ckrAttributeReadOnly); err != nil {
 		return nil, err
 	}
 	var in wire.LabelSigningObjectRequest
@@ -150,9 +150,9 @@ func (r *request) set(ctx context.Context) ([]byte, error) {
 		in.ID = &id
 	}
 	if in.Label == nil && in.ID == nil {
-		return encoder{}.object(o), nil
+		return nil, nil
 	}
-	changed, err := r.api.LabelSigningObject(ctx, o.id, in)
+	changed, err := r.api.LabelSigningObject(ctx, objectID, in)
 	if err != nil {
 		return nil, changeCodes.of(err)
 	}
@@ -160,7 +160,7 @@ func (r *request) set(ctx context.Context) ([]byte, error) {
 }
 
 func (r *request) destroy(ctx context.Context) ([]byte, error) {
-	o := r.args.object()
+	objectID := r.args.text()
 	if err := r.args.end(); err != nil {
 		return nil, err
 	}
@@ -168,5 +168,5 @@ func (r *request) destroy(ctx context.Context) ([]byte, error) {
 	if err := r.probe(ctx); err != nil {
 		return nil, statusCodes{}.of(err)
 	}
-	return nil, changeCodes.of(r.api.DeleteSigningObject(ctx, o.id))
+	return nil, changeCodes.of(r.api.DeleteSigningObject(ctx, objectID))
 }

@@ -171,6 +171,7 @@ func TestObjects(t *testing.T) {
 	stored := must(k.store(c.Raw, pkcs11.CKA_SERIAL_NUMBER, "\x00\xc8", pkcs11.CKA_ID, "\x00\xff"))
 	must(k.store(certificate("other").Raw, pkcs11.CKA_LABEL, "other"))
 	noError(t, k.SetAttributeValue(k.session, key, attrs(pkcs11.CKA_ID, "\x00\xff", pkcs11.CKA_LABEL, "schlüssel")))
+	noError(t, k.SetAttributeValue(k.session, key, attrs(pkcs11.CKA_SIGN, true))) // changes nothing
 	want(k.find(pkcs11.CKA_ID, "\x00\xff"), key, stored)
 	want(k.find(pkcs11.CKA_LABEL, "schlüssel"), key)
 	want(k.find(pkcs11.CKA_LABEL, ""), public, stored)
@@ -266,6 +267,26 @@ func TestRevocationAndOutage(t *testing.T) {
 	s.node.Close()
 	wantCode(t, k.signECDSA(key), pkcs11.CKR_DEVICE_ERROR)
 	s.wantLog(s.node.URL)
+}
+
+func TestLoginReplacesRejectedPIN(t *testing.T) {
+	s := newSite(t, releaseLibrary, "")
+	k := s.login()
+	_, key := k.ecKey()
+	wantState := func(want uint) {
+		t.Helper()
+		if got := must(k.GetSessionInfo(k.session)).State; got != want {
+			t.Errorf("the session state is %d, want %d", got, want)
+		}
+	}
+	s.locked(func() { s.pin = "new" })
+	wantCode(t, k.signECDSA(key), pkcs11.CKR_USER_NOT_LOGGED_IN)
+	wantState(pkcs11.CKS_RW_PUBLIC_SESSION)
+	wantCode(t, k.Login(k.session, pkcs11.CKU_USER, testPIN), pkcs11.CKR_PIN_INCORRECT)
+	noError(t, k.Login(k.session, pkcs11.CKU_USER, "new"))
+	wantState(pkcs11.CKS_RW_USER_FUNCTIONS)
+	wantCode(t, k.Login(k.session, pkcs11.CKU_USER, "new"), pkcs11.CKR_USER_ALREADY_LOGGED_IN)
+	noError(t, k.signECDSA(key))
 }
 
 func TestDroppedConnections(t *testing.T) {

@@ -68,38 +68,22 @@ var algorithms = []algorithm{
 
 var errUnknownObject = errors.New("the appliance returned an object of an unknown class or algorithm")
 
-// object is a key or a certificate. The library stores its encoding, and sends it back with each request about it.
+// object is a key or a certificate. The library stores its encoding, and sends back the parts that a request needs.
 type object struct {
 	id             string
 	key, keyID     string
-	version        uint32
 	signatureBytes uint64
 	attributes     template
 }
 
 func (e encoder) object(o *object) encoder {
-	reference := encoder{}.text(o.key).text(o.keyID).number(uint64(o.version))
+	reference := encoder{}.text(o.key).text(o.keyID)
 	return e.bytes(encoder{}.text(o.id).bytes(reference).number(o.signatureBytes).template(o.attributes))
-}
-
-func (d *decoder) object() *object {
-	o := new(object)
-	d.nested(func(d *decoder) {
-		o.id = d.text()
-		d.nested(func(d *decoder) {
-			o.key, o.keyID = d.text(), d.text()
-			version := d.number()
-			o.version = uint32(version) // #nosec G115 -- checked below
-			d.failed = d.failed || version > math.MaxUint32
-		})
-		o.signatureBytes, o.attributes = d.number(), d.template()
-	})
-	return o
 }
 
 // newObject derives all standard attributes of the object's class.
 func newObject(w *wire.SigningObject) (*object, error) {
-	o := &object{id: w.ObjectID, key: w.Key, keyID: w.KeyID, version: w.Version}
+	o := &object{id: w.ObjectID, key: w.Key, keyID: w.KeyID}
 	if w.Class == classCertificate {
 		var err error
 		o.attributes, err = certificateAttributes(w)

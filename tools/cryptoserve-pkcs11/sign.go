@@ -138,13 +138,15 @@ var signCodes = statusCodes{
 }
 
 func (r *request) sign(ctx context.Context) ([]byte, error) {
-	key, kind, in := r.args.object(), r.args.number(), r.args.input()
+	var req wire.SignRequest
+	r.args.nested(func(reference *decoder) { req.Key, req.KeyID = reference.text(), reference.text() })
+	kind, in := r.args.number(), r.args.input()
 	i := slices.IndexFunc(mechanisms, func(m mechanism) bool { return m.kind == kind })
 	if r.args.end() != nil || i < 0 {
 		return nil, errMalformed
 	}
 	m := mechanisms[i]
-	req := wire.SignRequest{Key: key.key, Version: key.version, Message: in.data, Padding: m.padding}
+	req.Message, req.Padding = in.data, m.padding
 	if m.keyType == ckkEC {
 		req.SignatureFormat = "raw"
 	}
@@ -159,8 +161,8 @@ func (r *request) sign(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, signCodes.of(err)
 	}
-	if signed.KeyID != key.keyID {
-		return nil, failf(ckrKeyHandleInvalid, "the name %s now belongs to another key; search again", key.key)
+	if signed.KeyID != req.KeyID { // version 1.3 ignores key_id
+		return nil, failf(ckrKeyHandleInvalid, "the name %s now belongs to another key; search again", req.Key)
 	}
 	return signed.Signature, nil
 }

@@ -89,10 +89,7 @@ static int open_pair(int type, struct endpoint *ours, int *theirs) {
 		close(low);
 	}
 	struct stat status;
-	struct timeval tick = {.tv_usec = 500000};
-	if (fds[0] < 0 || fds[1] < 0 || fstat(fds[0], &status) ||
-	    setsockopt(fds[0], SOL_SOCKET, SO_RCVTIMEO, &tick, sizeof tick) ||
-	    setsockopt(fds[0], SOL_SOCKET, SO_SNDTIMEO, &tick, sizeof tick)) {
+	if (fds[0] < 0 || fds[1] < 0 || fstat(fds[0], &status)) {
 		close(fds[0]);
 		close(fds[1]);
 		return EMFILE;
@@ -194,7 +191,9 @@ static int pass_descriptor(int fd) {
 	struct msghdr message = {
 		.msg_iov = &byte, .msg_iovlen = 1, .msg_control = &rights, .msg_controllen = sizeof rights,
 	};
-	return sendmsg(control.fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT) < 0 ? errno : 0;
+	if (sendmsg(control.fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT) >= 0)
+		return 0;
+	return errno == EAGAIN ? EBUSY : errno;
 }
 
 static struct channel *idle_channel(void) {
@@ -225,16 +224,20 @@ static int open_channel(struct channel **out, pid_t *launcher) {
 	return error;
 }
 
-// transfer sends or receives until *done reaches "least". The socket's timeouts return control to check the deadline.
+// transfer sends or receives until *done reaches "least". It waits in poll, because the kernel would wake a blocked
+// recv in vain whenever the helper reads a request.
 static int transfer(int fd, bool sending, struct buffer *b, size_t *done, size_t least, int64_t deadline) {
-	while (*done < least) {
-		ssize_t n = sending ? send(fd, b->data + *done, b->size - *done, MSG_NOSIGNAL)
-		                    : recv(fd, b->data + *done, b->capacity - *done, 0);
+	for (bool wait = !sending; *done < least; wait = true) {
+		int64_t left = deadline - now();
+		if (wait)
+			poll(&(struct pollfd){.fd = fd, .events = sending ? POLLOUT : POLLIN}, 1, left > 0 ? (int)left : 0);
+		ssize_t n = sending ? send(fd, b->data + *done, b->size - *done, MSG_NOSIGNAL | MSG_DONTWAIT)
+		                    : recv(fd, b->data + *done, b->capacity - *done, MSG_DONTWAIT);
 		if (n > 0)
 			*done += (size_t)n;
 		else if (n == 0 || (errno != EAGAIN && errno != EINTR))
 			return EPIPE;
-		else if (now() >= deadline)
+		else if (left <= 0)
 			return ETIMEDOUT;
 	}
 	return 0;
@@ -254,7 +257,6 @@ static int send_frame(int fd, struct buffer *frame, int64_t deadline) {
 	return transfer(fd, true, frame, &(size_t){0}, frame->size, deadline);
 }
 
-// receive_response needs one system call for a signature.
 static int receive_response(int fd, struct buffer *frame, struct response *out, int64_t deadline) {
 	uint32_t size;
 	buffer_free(frame);
@@ -276,7 +278,7 @@ static int receive_response(int fd, struct buffer *frame, struct response *out, 
 	return decode_response(SPAN(frame->data + sizeof size, frame->size - sizeof size), out) ? 0 : EPROTO;
 }
 
-// attempt sends the request once. It returns EPIPE if the helper has died, and EAGAIN if it has a backlog of new
+// attempt sends the request once. It returns EPIPE if the helper has died, and EBUSY if it has a backlog of new
 // channels.
 static int attempt(struct call *call, struct response *response, int64_t deadline) {
 	CLEANUP(buffer_free) struct buffer greeting = {0};
@@ -298,7 +300,7 @@ static int attempt(struct call *call, struct response *response, int64_t deadlin
 	unlock();
 	if (launcher)
 		reap(launcher, deadline);
-	if (error == EAGAIN)
+	if (error == EBUSY)
 		poll(NULL, 0, 10);
 	if (!error && !is_open(socket))
 		error = EPIPE;
@@ -314,7 +316,7 @@ static int attempt(struct call *call, struct response *response, int64_t deadlin
 	bool current = channel->generation == generation;
 	if (error || !current || call->operation == OP_CONFIGURE) // that channel's greeting had no settings
 		channel_close(channel);
-	if (error && error != EAGAIN && current)
+	if (error && error != EBUSY && current)
 		helper_release();
 	return error;
 }
@@ -347,14 +349,14 @@ CK_RV call_run(struct call *call) {
 		if (error == EPIPE || error == ECONNRESET) {
 			call->resent = true;
 			deaths++;
-		} else if (error != EAGAIN || now() >= deadline) {
+		} else if (error != EBUSY || now() >= deadline) {
 			break;
 		}
 	}
-	if (error == ENOMEM)
-		return CKR_HOST_MEMORY;
 	if (error)
-		return report(CKR_DEVICE_ERROR, "cannot use the helper %.1024s: %s", helper_path, strerrordesc_np(error));
+		return report(error == ENOMEM ? CKR_HOST_MEMORY : CKR_DEVICE_ERROR, "cannot use the helper %.1024s: %s%s",
+		              helper_path, strerrordesc_np(error),
+		              error == EAGAIN || error == EPERM ? "; allow the application to start processes" : "");
 	if (response.learned.size)
 		buffer_set(&learned, response.learned);
 	if (response.message.size)

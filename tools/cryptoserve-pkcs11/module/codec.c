@@ -107,7 +107,7 @@ bool decode_configuration(struct span s, struct configuration *out) {
 
 bool decode_object(struct span s, struct object *out) {
 	out->id = get_bytes(&s);
-	get_bytes(&s); // the key reference, which only the helper reads
+	out->reference = get_bytes(&s);
 	out->signature_size = get_number(&s);
 	out->attributes = get_bytes(&s);
 	struct span rest = out->attributes;

@@ -47,7 +47,7 @@ struct configuration {
 };
 
 struct object {
-	struct span id, attributes;
+	struct span id, reference, attributes;
 	uint64_t signature_size;
 };
 

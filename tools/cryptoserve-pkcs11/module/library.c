@@ -14,14 +14,36 @@
 struct library library;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static char message[1536];
+static __thread pid_t forking; // the parent process, while this thread holds the lock for a fork
 
 void lock(void) { pthread_mutex_lock(&mutex); }
 
 void unlock(void) { pthread_mutex_unlock(&mutex); }
 
+static void before_fork(void) {
+	lock();
+	forking = getpid();
+}
+
+static void after_fork_in_parent(void) {
+	forking = 0;
+	unlock();
+}
+
+static void after_fork_in_child(void) {
+	if (!forking)
+		return;
+	forking = 0;
+	helper_forget_after_fork();
+	library.forked = true;
+	unlock();
+}
+
 struct guard enter(const char *function) {
 	struct guard guard = {.function = function};
 	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &guard.cancel_state);
+	if (forking && forking != getpid()) // the caller is a fork handler that runs before the library's
+		after_fork_in_child();
 	lock();
 	return guard;
 }
@@ -64,16 +86,10 @@ static void finalize(void) {
 	library.finalizations++;
 }
 
-static void after_fork_in_child(void) {
-	helper_forget_after_fork();
-	library.forked = true;
-	unlock();
-}
-
 // glibc removes the fork handlers when it unloads the library.
 __attribute__((constructor)) static void load(void) {
 	helper_locate();
-	pthread_atfork(lock, unlock, after_fork_in_child);
+	pthread_atfork(before_fork, after_fork_in_parent, after_fork_in_child);
 }
 
 // unload also runs at exit, when other threads may still be in the library.

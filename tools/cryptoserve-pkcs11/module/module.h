@@ -112,7 +112,7 @@ struct signing {
 	CK_MECHANISM_TYPE hash;
 	CK_ULONG size;
 	bool multipart;
-	struct buffer key, state, pending; // the encoded object, the helper's hash state, and input that it has not seen
+	struct buffer key, state, pending; // the key's reference, the helper's hash state, and input that it has not seen
 };
 
 struct search {

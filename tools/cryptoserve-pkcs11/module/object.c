@@ -121,10 +121,11 @@ CK_RV C_SetAttributeValue(CK_SESSION_HANDLE handle, CK_OBJECT_HANDLE object, CK_
 	TRY(session_check_writable(session));
 	CALL(call);
 	session_call_begin(&call, OP_SET, session);
-	put_bytes(&call.request, buffer_span(&entry->encoded));
+	put_bytes(&call.request, entry->object.id);
+	put_bytes(&call.request, entry->object.attributes);
 	TRY(put_template(&call.request, template, count));
 	TRY(session_call_run(&call, &session));
-	return handle_add(session->slot, get_bytes(&call.result), &object);
+	return call.result.size ? handle_add(session->slot, get_bytes(&call.result), &object) : CKR_OK;
 }
 
 CK_RV C_CreateObject(CK_SESSION_HANDLE handle, CK_ATTRIBUTE_PTR template, CK_ULONG count, CK_OBJECT_HANDLE_PTR out) {
@@ -156,7 +157,7 @@ CK_RV C_DestroyObject(CK_SESSION_HANDLE handle, CK_OBJECT_HANDLE object) {
 	TRY(session_check_writable(session));
 	CALL(call);
 	session_call_begin(&call, OP_DESTROY, session);
-	put_bytes(&call.request, buffer_span(&entry->encoded));
+	put_bytes(&call.request, entry->object.id);
 	CK_RV code = session_call_run(&call, &session);
 	if (code != CKR_OK && code != CKR_OBJECT_HANDLE_INVALID)
 		return code;

@@ -5,10 +5,13 @@ static struct session *sessions;
 static CK_SESSION_HANDLE last_handle; // handles are not reused, even after C_Finalize
 static struct {
 	struct buffer pin; // empty unless the user is logged in
+	bool rejected;     // the cluster rejected the PIN in the latest call, so C_Login may replace it
 	unsigned long logouts;
 } logins[MAX_SLOTS];
 
 bool logged_in(CK_SLOT_ID slot) { return logins[slot].pin.size > 0; }
+
+static bool authenticated(CK_SLOT_ID slot) { return logged_in(slot) && !logins[slot].rejected; }
 
 static struct session *find(CK_SESSION_HANDLE handle) {
 	struct session *session = sessions;
@@ -46,7 +49,10 @@ CK_RV session_call_run(struct call *call, struct session **session) {
 	CK_SLOT_ID slot = (*session)->slot;
 	unsigned long logouts = logins[slot].logouts;
 	*session = NULL;
-	TRY(call_run(call));
+	CK_RV code = call_run(call);
+	if (logins[slot].logouts == logouts && (code == CKR_OK || code == CKR_USER_NOT_LOGGED_IN))
+		logins[slot].rejected = code != CKR_OK;
+	TRY(code);
 	*session = find(handle);
 	if (!*session)
 		return CKR_SESSION_CLOSED;
@@ -126,9 +132,9 @@ CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO_PTR info) {
 		return CKR_ARGUMENTS_BAD;
 	*info = (CK_SESSION_INFO){.slotID = session->slot, .flags = session->flags};
 	if (session->flags & CKF_RW_SESSION)
-		info->state = logged_in(session->slot) ? CKS_RW_USER_FUNCTIONS : CKS_RW_PUBLIC_SESSION;
+		info->state = authenticated(session->slot) ? CKS_RW_USER_FUNCTIONS : CKS_RW_PUBLIC_SESSION;
 	else
-		info->state = logged_in(session->slot) ? CKS_RO_USER_FUNCTIONS : CKS_RO_PUBLIC_SESSION;
+		info->state = authenticated(session->slot) ? CKS_RO_USER_FUNCTIONS : CKS_RO_PUBLIC_SESSION;
 	return CKR_OK;
 }
 
@@ -141,7 +147,7 @@ CK_RV C_Login(CK_SESSION_HANDLE handle, CK_USER_TYPE user, CK_UTF8CHAR_PTR pin, 
 	if (user != CKU_USER)
 		return CKR_USER_TYPE_INVALID;
 	CK_SLOT_ID slot = session->slot;
-	if (logged_in(slot))
+	if (authenticated(slot))
 		return CKR_USER_ALREADY_LOGGED_IN;
 	if (!size || size > MAX_PIN)
 		return report(CKR_PIN_INCORRECT, "the PIN is empty or too long; use an application token");
@@ -150,9 +156,12 @@ CK_RV C_Login(CK_SESSION_HANDLE handle, CK_USER_TYPE user, CK_UTF8CHAR_PTR pin, 
 	TRY(call_run(&call));
 	if (!find(handle))
 		return CKR_SESSION_CLOSED;
-	if (logged_in(slot))
+	if (authenticated(slot))
 		return CKR_USER_ALREADY_LOGGED_IN;
-	return buffer_set(&logins[slot].pin, SPAN(pin, size)) ? CKR_OK : CKR_HOST_MEMORY;
+	if (!buffer_set(&logins[slot].pin, SPAN(pin, size)))
+		return CKR_HOST_MEMORY;
+	logins[slot].rejected = false;
+	return CKR_OK;
 }
 
 CK_RV C_Logout(CK_SESSION_HANDLE handle) {

@@ -70,7 +70,7 @@ CK_RV C_SignInit(CK_SESSION_HANDLE handle, CK_MECHANISM_PTR given, CK_OBJECT_HAN
 		return report(CKR_MECHANISM_INVALID, "the key is restricted to another padding or hash function");
 	struct signing signing = {.mechanism = mechanism, .size = entry->object.signature_size};
 	TRY(check_parameters(mechanism, given, &signing.hash));
-	if (!buffer_set(&signing.key, buffer_span(&entry->encoded)))
+	if (!buffer_set(&signing.key, entry->object.reference))
 		return CKR_HOST_MEMORY;
 	session->signing = signing;
 	return CKR_OK;

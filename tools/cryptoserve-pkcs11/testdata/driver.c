@@ -6,6 +6,7 @@
 #include <pkcs11go.h>
 #include <pthread.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -272,6 +273,27 @@ static void break_standard_error(void) {
 	WANT(p->C_Initialize(NULL), CKR_GENERAL_ERROR);
 }
 
+static bool spawning_forbidden;
+static int spawns;
+
+// This replaces the C library's function, because RLIMIT_NPROC does not apply to root.
+int posix_spawn(pid_t *pid, const char *path, const posix_spawn_file_actions_t *files,
+                const posix_spawnattr_t *attributes, char *const args[], char *const environment[]) {
+	spawns++;
+	typeof(posix_spawn) *next = dlsym(RTLD_NEXT, "posix_spawn");
+	return spawning_forbidden ? EAGAIN : next(pid, path, files, attributes, args, environment);
+}
+
+// HAProxy sets RLIMIT_NPROC to 0. The call must fail immediately, because it blocks an event loop.
+static void forbid_processes(void) {
+	spawning_forbidden = true;
+	spawns = 0;
+	WANT(sign(session), CKR_DEVICE_ERROR);
+	CHECK(spawns == 1);
+	spawning_forbidden = false;
+	OK(sign(session));
+}
+
 static void hosts(void) {
 	in_child(break_standard_error);
 	start();
@@ -280,6 +302,7 @@ static void hosts(void) {
 	in_child(close_standard_descriptors);
 	in_child(reuse_descriptors);
 	in_child(keep_descriptors_private);
+	in_child(forbid_processes);
 }
 
 static void nothing(void) {}
@@ -295,6 +318,27 @@ static void reload(void) {
 		in_child(nothing); // the fork handlers are gone
 		load();
 	}
+}
+
+static void initialize_in_handler(void) {
+	alarm(120);
+	initialize_again();
+	start();
+}
+
+static void use_new_session(void) {
+	WANT(p->C_Initialize(NULL), CKR_CRYPTOKI_ALREADY_INITIALIZED);
+	OK(sign(session));
+}
+
+// pkcs11-helper initializes its modules in a fork handler, which is older than the library's and so runs first.
+static void handlers(void) {
+	OK(dlclose(loaded));
+	OK(pthread_atfork(NULL, NULL, initialize_in_handler));
+	load();
+	start();
+	in_child(use_new_session);
+	OK(sign(session));
 }
 
 static void hang(void) {
@@ -374,5 +418,6 @@ int main(int count, char **args) {
 	if (!strcmp(args[1], #name)) \
 		return name(), 0;
 	SCENARIO(arguments) SCENARIO(threads) SCENARIO(forks) SCENARIO(hosts) SCENARIO(reload) SCENARIO(hang)
+	SCENARIO(handlers)
 	return 2;
 }
