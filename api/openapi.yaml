@@ -2346,7 +2346,8 @@ paths:
       summary: Deletes a PKCS#11 object
       description: >-
         An application needs a signing grant. Deleting a private key schedules the destruction of its version, and
-        fails if the tenant requires approval for that. A user can delete only certificates.
+        fails if the tenant requires approval for that. The key's last private key takes its replaced versions with
+        it. A user can delete only certificates.
       tags: [keys]
       x-roles: [application, admin, owner]
       x-states: [operational, degraded]
@@ -2492,7 +2493,7 @@ paths:
       operationId: withdrawVersion
       summary: Stops a certified key version from signing after its rotation
       description: >-
-        The version still verifies.
+        The version still verifies. The withdrawal is permanent, and takes effect for the active version at its rotation.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -10473,6 +10474,7 @@ components:
         status: { type: string, x-extensible-enum: [active, disabled] }
         key_id: { $ref: "#/components/schemas/KeyID" }
         created_at: { type: string, format: date-time }
+        created_by: { type: string, description: "The ID of the application that created the key under a signing grant, if any." }
         fips:
           type: object
           description: The FIPS status of the algorithm and, separately, of its implementation.
@@ -10509,7 +10511,7 @@ components:
                   contain both. A resident key was generated in an HSM that cannot wrap keys, and an adopted key by
                   another application; both exist only in the HSM. Absent for a derived or destroyed key.
               certified: { type: boolean, description: "Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a rotation." }
-              certificates: { type: array, items: { $ref: "#/components/schemas/KeyCertificate" } }
+              certificates: { type: array, items: { $ref: "#/components/schemas/KeyCertificate" }, description: "The 16 most recently stored certificates, newest first." }
         warnings:
           type: array
           items: { type: string }
@@ -11408,6 +11410,7 @@ components:
         - key.minimum-version
         - key.suspend
         - key.deactivate
+        - key.withdraw
         - key.compromise
         - key.destroy
         - legacy.destroy
@@ -11701,7 +11704,7 @@ components:
         imported: { type: boolean, description: Whether the key was generated outside the appliance. }
         public_key: { $ref: "#/components/schemas/Binary", description: A key's SubjectPublicKeyInfo in DER. }
         certificate: { $ref: "#/components/schemas/Binary", description: A certificate in DER. }
-        modifiable: { type: boolean, description: Whether the caller may label and delete the object. }
+        modifiable: { type: boolean, description: "Whether the caller may label and delete the object. For a user, whether they may delete it." }
     SigningObjectsResponse:
       type: object
       additionalProperties: false
@@ -11754,7 +11757,7 @@ components:
       additionalProperties: false
       required: [subject]
       properties:
-        subject: { type: string, maxLength: 1024, description: "A distinguished name (RFC 4514), such as `CN=shop,O=Example`." }
+        subject: { type: string, maxLength: 512, description: "A distinguished name (RFC 4514) without hexadecimal values or multivalued components, such as `CN=shop,O=Example`." }
         names: { type: array, maxItems: 100, items: { type: string, maxLength: 255 }, description: "DNS names, IP addresses, email addresses and URIs." }
     CertificateRequestResponse:
       type: object
@@ -14613,6 +14616,11 @@ components:
         next_step:
           type: string
           description: The required operator action, or the node that the rotation is waiting for.
+        certified_versions:
+          type: array
+          description: Names the first 1,000 key versions that keep signing after a rotation until they are withdrawn.
+          items: { type: string }
+        certified_count: { type: integer, minimum: 0, description: The number of all such versions. }
     MasterKey:
       type: object
       description: One generation of the master key and the wrapping keys.

@@ -142,10 +142,12 @@ var auditGroups = []auditGroup{
 		"hash, derivation, random, passwords", "crypto.hash crypto.kdf crypto.random crypto.password-*", "1",
 		"algorithm, sizes",
 	},
+	{"certificate requests", "key.certificate-request", "1", "key as `resource`, version, algorithm"},
+	{"signing objects, certificates", "signing-object.* certificate.*", "2", "context; object or key as `resource`"},
 	{"contexts, keys, imports", "context.* key.* legacy.* transit.*", "2", "context or key, version"},
 	{
 		"key version lifecycle (`key.shred` is automatic)",
-		"key.suspend key.resume key.deactivate key.compromise key.destroy key.destroy-cancel key.shred", "2",
+		"key.suspend key.resume key.deactivate key.withdraw key.compromise key.destroy key.destroy-cancel key.shred", "2",
 		"version, context, algorithm",
 	},
 	{"secret reads", "secret.read", "1", "`resource` is the store and path, `key_id` the version; size"},

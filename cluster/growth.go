@@ -20,7 +20,7 @@ func growsState(c command.Command) bool {
 	case command.CreateTenant, command.CreateContext, command.CreateKey, command.CreateTransitKey, command.ImportLegacy,
 		command.CreateApplication, command.CreateBinding, command.CreateSecretStore, command.PutSecret,
 		command.SetSecretMetadata, command.CreateKMIPObjects, command.RekeyKMIPObject, command.EnrollKMIPClient,
-		command.ImportSecret:
+		command.ImportSecret, command.StoreCertificates:
 		return true
 	case command.AddTransitVersions, command.RotateContext, command.RotateKey:
 		return byApplication

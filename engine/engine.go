@@ -33,6 +33,7 @@ import (
 	"cryptoserve/engine/service/policies"
 	"cryptoserve/engine/service/secrets"
 	"cryptoserve/engine/service/settings"
+	"cryptoserve/engine/service/signingobjects"
 	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/service/users"
@@ -44,11 +45,12 @@ type Engine struct {
 	Admission *usecase.Admission
 
 	// Operations on data.
-	Encryption *encryption.Service
-	KeyOps     *keyops.Service
-	Transit    *transit.Service
-	Secrets    *secrets.Service
-	KMIP       *kmipobjects.Service
+	Encryption     *encryption.Service
+	KeyOps         *keyops.Service
+	Transit        *transit.Service
+	Secrets        *secrets.Service
+	KMIP           *kmipobjects.Service
+	SigningObjects *signingobjects.Service
 
 	// Key management.
 	Contexts    *contexts.Service
@@ -155,6 +157,10 @@ func (e *Engine) addDataOperations(base *usecase.Base, fips *fipsgate.Gate) (err
 	e.Transit = transit.New(base, transit.Deps{
 		Contexts: e.Contexts, Encryption: e.Encryption, FIPS: fips, Imports: e.Imports, KeyOps: e.KeyOps,
 		Keyring: e.keyring, HSM: e.hsm, KeyUse: e.keyUse, KeyVersions: e.KeyVersions, NamedKeys: e.NamedKeys,
+	})
+	e.SigningObjects = signingobjects.New(base, signingobjects.Deps{
+		HSMKeys: e.HSMKeys, KeyOps: e.KeyOps, Keyring: e.keyring, KeyUse: e.keyUse, KeyVersions: e.KeyVersions,
+		NamedKeys: e.NamedKeys,
 	})
 	storage := secrets.Config{Keyring: e.keyring, DestroyWait: e.KeyVersions.DestroyWait}
 	e.Secrets = secrets.New(base, storage)

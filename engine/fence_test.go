@@ -205,6 +205,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 	w, _ := testbed.NewFencedFixture(t)
 	answers := localUseCases(w, t)
 	changes := []string{
+		"CreateSigningKey", "DeleteSigningObject", "LabelSigningObject", "StoreCertificate", "StoreCertificateChain", "WithdrawVersion",
 		"AcceptInvitation", "AddPasskey", "CancelApproval", "CreateInitialTenant", "CancelDestruction", "ChangeApplication", "ChangeContext", "ChangePassword",
 		"ChangePolicy", "ChangeSettings", "CompromiseVersion", "CreateApplication", "CreateContext", "CreateImport", "CreateInvitation",
 		"CreateKey", "CreatePolicy", "CreateUser", "DeactivateVersion", "DecideApproval", "DecideDevice", "DeleteApplication",

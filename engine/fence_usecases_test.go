@@ -26,7 +26,9 @@ import (
 	"cryptoserve/engine/service/encryption"
 	"cryptoserve/engine/service/incidents"
 	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/namedkeys"
 	"cryptoserve/engine/service/policies"
+	"cryptoserve/engine/service/signingobjects"
 	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
 )
@@ -91,6 +93,16 @@ func localUseCases(w *testbed.Fixture, t *testing.T) map[string]func() (any, err
 	all["TransitListKeys"] = func() (any, error) {
 		out, err := testbed.ListAll(e.Transit.ListKeys)(ctx, w.Call())
 		return testbed.OrNil(len(out) == 0, out), err
+	}
+	all["SigningObjects"] = func() (any, error) {
+		out, err := e.SigningObjects.SigningObjects(ctx, w.Call(), "user-pii", signingobjects.Filter{}, usecase.Range{})
+		return testbed.OrNil(out == nil, out), err
+	}
+	w.Check(testbed.Second(e.NamedKeys.CreateKey(ctx, w.Owner(), namedkeys.KeySpec{Name: "web", Context: "user-pii", Algorithm: "Ed25519"})))
+	requester := w.UserNamed("rita", entity.Admin)
+	all["CreateCertificateRequest"] = func() (any, error) {
+		out, err := e.SigningObjects.CreateCertificateRequest(ctx, testbed.CallOf(requester.Subject), "web", "CN=web", nil)
+		return testbed.OrNil(out.PEM == "", out), err
 	}
 	addReadUseCases(w, t, all)
 	addSecretUseCases(w, t, all)

@@ -591,7 +591,8 @@ func (c *Client) LabelSigningObject(ctx context.Context, id string, req wire.Lab
 // DeleteSigningObject deletes a PKCS#11 object.
 //
 // An application needs a signing grant. Deleting a private key schedules the destruction of its version, and fails
-// if the tenant requires approval for that. A user can delete only certificates.
+// if the tenant requires approval for that. The key's last private key takes its replaced versions with it. A user
+// can delete only certificates.
 //
 // It calls DELETE /api/v1/signing-objects/{object}. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DeleteSigningObject(ctx context.Context, id string) error {
@@ -652,7 +653,7 @@ func (c *Client) StoreCertificateChain(ctx context.Context, name string, req wir
 
 // WithdrawVersion stops a certified key version from signing after its rotation.
 //
-// The version still verifies.
+// The version still verifies. The withdrawal is permanent, and takes effect for the active version at its rotation.
 //
 // It calls POST /api/v1/key-versions/{version}/withdraw.
 func (c *Client) WithdrawVersion(ctx context.Context, keyID string, reason string) (wire.Version, error) {

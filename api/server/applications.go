@@ -83,6 +83,9 @@ func wireApplication(a *entity.Application) wire.Application {
 	for _, g := range a.SecretGrants {
 		out.SecretGrants = append(out.SecretGrants, wire.SecretGrant(g))
 	}
+	for _, g := range a.SigningGrants {
+		out.SigningGrants = append(out.SigningGrants, wire.SigningGrant(g))
+	}
 	return out
 }
 
@@ -98,7 +101,8 @@ func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationReques
 	app, err := s.config.Engine.Applications.CreateApplication(x.r.Context(), &x.call, applications.ApplicationSpec{
 		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description,
 		Grants: parseGrants(in.Grants), PrefixGrants: *parsePrefixGrants(&in.PrefixGrants),
-		SecretGrants: *parseSecretGrants(&in.SecretGrants), Key: key, ClientKey: clientKey, Keyless: in.Keyless,
+		SecretGrants: *parseSecretGrants(&in.SecretGrants), SigningGrants: *parseSigningGrants(&in.SigningGrants),
+		Key: key, ClientKey: clientKey, Keyless: in.Keyless,
 	})
 	if err != nil {
 		return err
@@ -136,6 +140,8 @@ func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationReques
 		Team: in.Team, Description: in.Description, Grants: parseGrants(in.Grants),
 		PrefixGrants: parsePrefixGrants(in.PrefixGrants), PrefixGrantsBefore: parsePrefixGrants(in.PreviousPrefixGrants),
 		SecretGrants: parseSecretGrants(in.SecretGrants), SecretGrantsBefore: parseSecretGrants(in.PreviousSecretGrants),
+		SigningGrants:       parseSigningGrants(in.SigningGrants),
+		SigningGrantsBefore: parseSigningGrants(in.PreviousSigningGrants),
 	}
 	if in.PreviousGrants != nil {
 		change.Before = parseGrants(*in.PreviousGrants)

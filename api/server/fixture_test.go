@@ -267,7 +267,8 @@ func (a response) problem(tb testing.TB) wire.Problem {
 // credential returns the token of a subject who may use a route: the application for cryptographic operations, and
 // alice for all others.
 func (f *fixture) credential(path string) string {
-	if strings.Contains(path, "/crypto/") || strings.Contains(path, "/signatures/") || path == currentApplicationPath {
+	if strings.Contains(path, "/crypto/") || strings.Contains(path, "/signatures/") || path == currentApplicationPath ||
+		strings.Contains(path, "/signing-") {
 		return f.token
 	}
 	return sessionToken(alice)

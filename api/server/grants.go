@@ -58,3 +58,15 @@ func parseSecretGrants(list *[]wire.SecretGrant) *[]entity.SecretGrant {
 	}
 	return &grants
 }
+
+// parseSigningGrants returns nil if the request omitted the list.
+func parseSigningGrants(list *[]wire.SigningGrant) *[]entity.SigningGrant {
+	if list == nil {
+		return nil
+	}
+	var grants []entity.SigningGrant
+	for _, g := range *list {
+		grants = append(grants, entity.SigningGrant(g))
+	}
+	return &grants
+}

@@ -77,12 +77,13 @@ func wireKey(info namedkeys.KeyInfo) wire.Key {
 		Algorithm: string(o.Algorithm), Protection: o.Protection.String(), Status: keyStatus(o), KeyID: o.ActiveKey,
 		CreatedAt: formatUnixMilli(o.CreatedAt), FIPS: keyFIPS(o),
 		Versions: make([]wire.KeyVersion, 0, len(info.Versions)), Warnings: info.Warnings,
-		RotationDays: int(o.RotationDays),
+		RotationDays: int(o.RotationDays), CreatedBy: o.CreatedBy,
 	}
 	for _, v := range info.Versions {
 		out.Versions = append(out.Versions, wire.KeyVersion{
 			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported || o.Adopted,
 			CreatedAt: formatUnixMilli(v.CreatedAt), PublicKey: v.Public, Storage: v.Storage(), Adopted: wireAdopted(v),
+			Certified: v.KeepsSigning(), Certificates: wireKeyCertificates(info.Certificates[v.ID]),
 		})
 	}
 	return out

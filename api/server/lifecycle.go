@@ -28,6 +28,7 @@ func lifecycleRoutes(l Limits) []route {
 		act("suspend", rbac.SuspendVersion, versionChange((*keyversions.Service).SuspendVersion)),
 		act("resume", rbac.ResumeVersion, versionChange((*keyversions.Service).ResumeVersion)),
 		act("deactivate", rbac.DeactivateVersion, versionChange((*keyversions.Service).DeactivateVersion)),
+		act("withdraw", rbac.WithdrawVersion, versionChange((*keyversions.Service).WithdrawVersion)),
 		act("compromise", rbac.CompromiseVersion, withBody((*Server).compromiseVersion)),
 		act("destroy", rbac.DestroyVersion, withBody((*Server).destroyVersion)),
 		act("cancel-destroy", rbac.CancelDestruction, versionChange((*keyversions.Service).CancelDestruction)),
@@ -126,5 +127,6 @@ func wireVersion(info keyversions.VersionInfo) wire.Version {
 		DestroyedAt: formatOptionalTime(v.DestroyedAt), Reason: v.Reason, Protected: u.Protected,
 		Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
 		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable, Storage: info.Record.Storage(),
+		Certified: v.KeepsSigning(),
 	}
 }

@@ -88,6 +88,7 @@ func rolesOf(r server.RouteInfo) []string {
 	var list []string
 	app := &entity.Application{Grants: []entity.Grant{{Context: "c", Encrypt: true, Decrypt: true}}}
 	app.SecretGrants = []entity.SecretGrant{{Store: "s", Path: "p", Read: true, Write: true}}
+	app.SigningGrants = []entity.SigningGrant{{Context: "c"}}
 	if s := (&rbac.Subject{Kind: rbac.KindApplication}); rbac.ApplicationMay(s, app, r.Action, "c") ||
 		rbac.ApplicationMaySecret(s, app, r.Action, "s", "p") {
 		list = append(list, "application")

@@ -49,7 +49,7 @@ func operations() map[string]operation {
 		importOperations, lifecycleOperations, policyOperations, applicationOperations, accountOperations,
 		signInOperations, passkeyOperations, tenantOperations, settingsOperations, clusterOperations, backupOperations,
 		incidentOperations, auditOperations, keyStoreOperations, secretOperations, workloadOperations, opaqueTokenOperations,
-		kmipClientOperations, kmipObjectOperations, clusterSettingsOperations,
+		kmipClientOperations, kmipObjectOperations, clusterSettingsOperations, signingObjectOperations,
 	} {
 		maps.Copy(all, area)
 	}

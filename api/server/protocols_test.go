@@ -27,6 +27,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/service/contexts"
 	"cryptoserve/engine/service/encryption"
@@ -152,6 +153,22 @@ var variants = map[string]variant{
 			p.large = func(s *site, c *caller) error { return s.send(c.token, "POST /v1/team/old/a", malformedBody) }
 			p.create = func(s *site, c *caller, name string, _ bool) error {
 				return s.send(c.token, "POST /v1/team/old/"+name, `{"n":1}`)
+			}
+			return p
+		},
+	},
+	"signing objects": {
+		guards: commonGuardsAnd("roles and grants", "tenant isolation", "authorization before a large input"),
+		prepare: func(s *site) protocol {
+			o, err := s.Engine.SigningObjects.StoreCertificate(s.tb.Context(), callOf(s.owner.app), "shared", rootCertificate(), keys.ObjectLabel{})
+			s.Check(err)
+			p, path := protocols["REST"], "PUT /api/v1/signing-objects/"+o.Ref.String()
+			p.reveal = func(s *site, c *caller) error { return s.send(c.token, path, `{"label":"root"}`) }
+			p.large = func(s *site, c *caller) error { return s.send(c.token, path, malformedBody) }
+			p.create = func(s *site, c *caller, name string, rsa bool) error {
+				algorithm := map[bool]string{false: "Ed25519", true: "RSA-2048"}[rsa]
+				return s.send(c.token, "POST /api/v1/contexts/shared/signing-keys",
+					`{"algorithm":"`+algorithm+`","protection":"host","nonce":"`+b64(fmt.Sprintf("%16.16s", name))+`"}`)
 			}
 			return p
 		},
@@ -285,9 +302,10 @@ func (s *site) newTenantCaller(tenant, name string) *caller {
 	_, err = s.Engine.Secrets.CreateSecretStore(s.tb.Context(), s.Engine.Admission.ApplianceCall("setup", tenant), "kv")
 	s.Check(err)
 	return s.newCaller(tenant, applications.ApplicationSpec{
-		Name:         name,
-		PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 10_000}},
-		SecretGrants: []entity.SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
+		Name:          name,
+		PrefixGrants:  []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 10_000}},
+		SecretGrants:  []entity.SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
+		SigningGrants: []entity.SigningGrant{{Context: "shared", MaxKeys: 10_000}},
 	}, applications.KMIPEnrollment{})
 }
 

@@ -111,6 +111,8 @@ func (m *bodyField) wrong() map[string]string {
 		for _, text := range []string{"czNjcmV", "_-_-", "czNj cmV0", `czNj\r\ncmV0`, "cw==cw==", "c", "czNjcmV0="} {
 			list[`"`+text+`"`] = "base64"
 		}
+	case m.name == "pem":
+		list[`"`+strings.Repeat("s3cret", 30_000)+`"`] = "is longer than"
 	case m.is.Kind() == '"' && m.name != "jws" && m.name != "jwks": // only the body size limits these
 		list[`"`+strings.Repeat("s3cret", 10_000)+`"`] = "is longer than"
 	case m.is.Kind() == '[' && m.is[1:].Kind() == '0':
@@ -250,6 +252,7 @@ func TestEachRouteRejectsBadRequests(t *testing.T) {
 	f := newFixture(t, func(c *server.Config) {
 		c.Limits.CryptoBodyBytes, c.Limits.ImportBodyBytes, c.Limits.BodyBytes = 300<<10, 200<<10, 100<<10
 	})
+	withSigningGrant(f)
 	names := strings.NewReplacer(":context", "user-pii", ":key", "invoices", ":import", "import_0123456789abcdef",
 		":version", f.keyID, ":tenant", "acme", ":application", f.app.ID,
 		":join", "join_1", ":member", "node_1", ":user", "user_1", ":session", "abcd000000000000", ":passkey", "passkey_1", ":invitation", "invitation_1", ":code", "BCDF-GHJK", ":provider", "corp")

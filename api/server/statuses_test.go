@@ -60,6 +60,12 @@ var defaultTriggers = map[int]trigger{
 
 // specialTriggers replace the default for an operation and a status.
 var specialTriggers = map[string]map[int]trigger{
+	"listSigningObjects": {404: func(s *statusTest, r *http.Request) {
+		withToken(sessionToken(alice))(r)
+		unknownResource(s, r)
+	}},
+	"createCertificateRequest": {409: func(s *statusTest, _ *http.Request) { s.mustRun("POST /api/v1/keys/invoices/disable") }},
+
 	"importKMIPObject": {404: replaceInBody(`"store":"array"`, `"store":"unknown"`)},
 	"ready": {500: failProbe, 503: func(s *statusTest, _ *http.Request) {
 		s.notReady.Store(true)
@@ -175,6 +181,9 @@ var unreachable = map[string][]int{
 	"openMessageKey": {409}, // it fails like any decryption
 	"seal":           {409},
 	"confirmClock":   {404},
+
+	"storeCertificate": {404}, // a signing grant names an existing context
+	"createSigningKey": {404},
 }
 
 var (

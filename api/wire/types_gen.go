@@ -795,6 +795,8 @@ type Key struct {
 	KeyID string `json:"key_id"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
+	// The ID of the application that created the key under a signing grant, if any.
+	CreatedBy string `json:"created_by,omitempty"`
 	// The FIPS status of the algorithm and, separately, of its implementation.
 	FIPS KeyFIPS `json:"fips"`
 	// The versions, newest first.
@@ -839,7 +841,8 @@ type KeyVersion struct {
 	Storage string `json:"storage,omitempty"`
 	// Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a
 	// rotation.
-	Certified    bool             `json:"certified,omitzero"`
+	Certified bool `json:"certified,omitzero"`
+	// The 16 most recently stored certificates, newest first.
 	Certificates []KeyCertificate `json:"certificates,omitempty"`
 }
 
@@ -1705,12 +1708,12 @@ type IncidentItem struct {
 type ActPlan struct {
 	// The operation name. It matches the audit action, unless that action covers several operations. One of:
 	// context.rotate, context.disable, context.delete, context.minimum-version, key.rotate, key.disable,
-	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, key.adopt,
-	// policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all,
-	// client-key.remove, token.delete, issuer.delete, binding.delete, user.disable, user.delete, user.sessions-end,
-	// user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete, secret.delete,
-	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
-	// cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
+	// key.minimum-version, key.suspend, key.deactivate, key.withdraw, key.compromise, key.destroy, legacy.destroy,
+	// key.adopt, policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate,
+	// token.revoke-all, client-key.remove, token.delete, issuer.delete, binding.delete, user.disable, user.delete,
+	// user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete,
+	// secret.delete, secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove,
+	// node.seal, cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
 	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
 	// cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
 	// backup.dismiss, settings.change, approval.decide.
@@ -1736,12 +1739,12 @@ type ActPlan struct {
 type ActRequest struct {
 	// The operation name. It matches the audit action, unless that action covers several operations. One of:
 	// context.rotate, context.disable, context.delete, context.minimum-version, key.rotate, key.disable,
-	// key.minimum-version, key.suspend, key.deactivate, key.compromise, key.destroy, legacy.destroy, key.adopt,
-	// policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate, token.revoke-all,
-	// client-key.remove, token.delete, issuer.delete, binding.delete, user.disable, user.delete, user.sessions-end,
-	// user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete, secret.delete,
-	// secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove, node.seal,
-	// cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
+	// key.minimum-version, key.suspend, key.deactivate, key.withdraw, key.compromise, key.destroy, legacy.destroy,
+	// key.adopt, policy.delete, application.disable, application.delete, application.revoke-grant, token.rotate,
+	// token.revoke-all, client-key.remove, token.delete, issuer.delete, binding.delete, user.disable, user.delete,
+	// user.sessions-end, user.password-reset, user.passkeys-remove, passkey.remove, tenant.disable, tenant.delete,
+	// secret.delete, secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove,
+	// node.seal, cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
 	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
 	// cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
 	// backup.dismiss, settings.change, approval.decide.
@@ -2005,7 +2008,7 @@ type SigningObject struct {
 	PublicKey []byte `json:"public_key,omitempty"`
 	// A certificate in DER.
 	Certificate []byte `json:"certificate,omitempty"`
-	// Whether the caller may label and delete the object.
+	// Whether the caller may label and delete the object. For a user, whether they may delete it.
 	Modifiable bool `json:"modifiable,omitzero"`
 }
 
@@ -2063,7 +2066,7 @@ type LabelSigningObjectRequest struct {
 
 // CertificateRequestRequest is the request body of POST /api/v1/keys/{key}/certificate-request.
 type CertificateRequestRequest struct {
-	// A distinguished name (RFC 4514), such as CN=shop,O=Example.
+	// A distinguished name (RFC 4514) without hexadecimal values or multivalued components, such as CN=shop,O=Example.
 	Subject string `json:"subject"`
 	// DNS names, IP addresses, email addresses and URIs.
 	Names []string `json:"names,omitempty"`
@@ -4755,6 +4758,10 @@ type MasterKeys struct {
 	Generations []MasterKey `json:"generations"`
 	// The required operator action, or the node that the rotation is waiting for.
 	NextStep string `json:"next_step,omitempty"`
+	// Names the first 1,000 key versions that keep signing after a rotation until they are withdrawn.
+	CertifiedVersions []string `json:"certified_versions,omitempty"`
+	// The number of all such versions.
+	CertifiedCount int `json:"certified_count,omitzero"`
 }
 
 // MasterKey is used in MasterKeys.Generations.

@@ -24,6 +24,7 @@ const (
 	vaultStore       = "secret"
 	vaultTokenFile   = "vault.token"
 	vaultKeys        = 100_000
+	signingContext   = "general"
 )
 
 // enableVault enables the Vault-compatible API with the default transit mount, in addition to any configured ones.
@@ -52,9 +53,13 @@ func writeVaultToken(ctx context.Context, n *unattended.Node) error {
 		}
 	}
 	if app == nil {
+		var signing []entity.SigningGrant
+		if n.View().Cluster().Since6() && records.Context(signingContext) != nil {
+			signing = []entity.SigningGrant{{Context: signingContext, MaxKeys: vaultKeys}}
+		}
 		var err error
 		app, err = n.Engine.Applications.CreateApplication(ctx, call(), applications.ApplicationSpec{
-			Name: vaultApplication, Team: "default", Environment: "development",
+			Name: vaultApplication, Team: "default", Environment: "development", SigningGrants: signing,
 			PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: vaultKeys}},
 			SecretGrants: []entity.SecretGrant{{Store: vaultStore, Path: "*", Read: true, Write: true}},
 		})

@@ -48,6 +48,11 @@ func (grantIndexer) FromObject(record any) (bool, [][]byte, error) {
 	for _, g := range a.SecretGrants {
 		add(grantedStore, g.Store)
 	}
+	for _, g := range a.SigningGrants {
+		if _, added := a.Grant(g.Context); !added {
+			add(grantedContext, g.Context)
+		}
+	}
 	return len(list) > 0, list, nil
 }
 
@@ -56,7 +61,7 @@ func (grantIndexer) FromArgs(args ...any) ([]byte, error) {
 	return indexer[entity.Application]{}.FromArgs(args...)
 }
 
-// ContextGrantees returns the applications with a grant or prefix grant that covers a context, in order of ID.
+// ContextGrantees returns the applications with a grant of any kind that covers a context, in order of ID.
 func (t *TenantView) ContextGrantees(name string) []*entity.Application {
 	list, byPrefix := t.grantees(grantedContext, name), t.prefixGrantees(name)
 	if len(byPrefix) == 0 {
@@ -71,7 +76,7 @@ func (t *TenantView) ContextGrantees(name string) []*entity.Application {
 func (t *TenantView) ContextGranteeCount(name string) int {
 	n := countKeys(t.view.txn, tableApplications, indexGrant, "", t.id, grantedContext, name)
 	for _, a := range t.prefixGrantees(name) {
-		if !slices.ContainsFunc(a.Grants, func(g entity.Grant) bool { return g.Context == name }) {
+		if !a.NamesContext(name) {
 			n++
 		}
 	}

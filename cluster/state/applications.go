@@ -115,7 +115,7 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 	}
 	return updateApplication(txn, a, func(n *entity.Application) {
 		n.Team, n.Description, n.Grants = c.Team, c.Description, c.Grants
-		n.PrefixGrants, n.SecretGrants = patterns.Prefixes, patterns.Secrets
+		n.SetPatternGrants(patterns)
 	})
 }
 

@@ -152,6 +152,7 @@ func oneOfEachType() []command.Command {
 		command.RenewOpaqueToken{}, command.RevokeOpaqueToken{}, command.PurgeOpaqueTokens{},
 		command.DeleteSecretStore{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},
 		command.ShredSecrets{}, command.ConfigureSecretStore{}, command.ImportSecret{},
+		command.StoreCertificates{}, command.LabelSigningObject{}, command.DeleteSigningObject{}, command.WithdrawVersion{},
 		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.RekeyKMIPObject{}, command.MarkKMIPObjectRead{},
 		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{}, command.ExpireKMIPLocks{},
 		command.EnrollKMIPClient{}, command.RenewKMIPCertificate{},

@@ -28,6 +28,7 @@ func backedUp(t testing.TB) (*View, []byte) {
 	edit(db, func(txn *memdb.Txn) { copyAuditMemberships(txn, txn, 6, nil) })
 	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *entity.ForgottenUser("ten-a", "usr-gone")) })
 	edit(db, addClusterSettings)
+	edit(db, func(txn *memdb.Txn) { addCertificate(txn, "ten-a") })
 	v := NewView(db, 77)
 	return v, recordsOf(t, v)
 }

@@ -153,13 +153,14 @@ func checkUnreferenced(txn *memdb.Txn, c *entity.Context) command.Outcome {
 	return accepted
 }
 
-// dropContext removes a context, its named keys and the given key versions, which belong to the context or to those
-// named keys.
+// dropContext removes a context, its named keys and certificates, and the given key versions, which belong to the
+// context or to those named keys.
 func dropContext(txn *memdb.Txn, c *entity.Context, versions []*keys.Version) {
 	dropVersions(txn, versions)
 	for _, o := range (&View{txn: txn}).Tenant(c.Tenant).NamedKeysInContext(c.Name) {
 		drop(txn, tableNamedKeys, o)
 	}
+	dropAll(txn, tableCertificates, indexContext+"_prefix", c.Tenant, c.Name)
 	drop(txn, tableContexts, c)
 }
 

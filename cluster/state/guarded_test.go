@@ -145,7 +145,7 @@ func TestChangesPermissions(t *testing.T) {
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
 		command.CreateSecretStore{}, command.PutSecret{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},
 		command.ScheduleSecretDestruction{}, command.ShredSecrets{}, command.ConfigureSecretStore{},
-		command.ImportSecret{},
+		command.ImportSecret{}, command.StoreCertificates{}, command.LabelSigningObject{}, command.DeleteSigningObject{},
 		command.CreateKMIPObjects{}, command.UpdateKMIPObject{}, command.RekeyKMIPObject{}, command.MarkKMIPObjectRead{},
 		command.DestroyKMIPObject{}, command.DestroyKMIPObjects{}, command.RecoverKMIPObject{}, command.ExpireKMIPLocks{},
 		command.CancelRotation{}, command.LoseMasterKey{}, command.WaiveStandbys{}, command.IssueCredential{},

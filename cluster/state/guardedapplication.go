@@ -10,7 +10,10 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-var keyQuotaReached = rejection(fault.Forbidden, "the application has reached its key quota")
+var (
+	keyQuotaReached = rejection(fault.Forbidden, "the application has reached its key quota")
+	writeNotGranted = rejection(fault.Forbidden, "the application's grants do not allow the write")
+)
 
 // applyForApplication applies an application's command if its credential is still valid and its grants still let it
 // write to the target. If the command creates the target context, the context counts against the application's quota.
@@ -22,8 +25,11 @@ func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.O
 		return rejection(fault.Unauthenticated, "the application's credential is no longer valid")
 	}
 	inside, err := g.Inner()
+	if target, ok := signingTargetOf(txn, inside); ok {
+		return applySigningWrite(txn, app, target, inside)
+	}
 	if !mayWrite(app, g.Target) || !mayWriteObjects(app, inside) {
-		return rejection(fault.Forbidden, "the application's grants do not allow the write")
+		return writeNotGranted
 	}
 	if err != nil || command.AuthorOf(inside) != "" {
 		return rejection(fault.Malformed, "the guarded command is not valid")

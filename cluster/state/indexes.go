@@ -33,15 +33,18 @@ const (
 	// indexGrant finds applications by the targets of their grants, and indexSubject workload bindings by subject.
 	indexGrant   = "grant"
 	indexSubject = "subject"
+	// indexPublicKey finds stored certificates by their public key.
+	indexPublicKey = "publickey"
 
 	// These hold only the records that have a rare property.
 	indexHSMOnly    = "hsmonly"    // resident and adopted key versions
 	indexPrivileged = "privileged" // see TenantView.PrivilegedUsers
 	indexOperator   = "operator"
-	indexLocal      = "local"   // see TenantView.LocalUsersNamed
-	indexKMIP       = "kmip"    // see TenantView.EnrolledClients
-	indexPending    = "pending" // approval requests
-	indexRemoved    = "removed" // secrets
+	indexLocal      = "local"     // see TenantView.LocalUsersNamed
+	indexKMIP       = "kmip"      // see TenantView.EnrolledClients
+	indexPending    = "pending"   // approval requests
+	indexRemoved    = "removed"   // secrets
+	indexCertified  = "certified" // key versions
 )
 
 // notIndexed is the key of a record that an optional index omits.

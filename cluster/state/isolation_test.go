@@ -116,8 +116,17 @@ func worldWithObject(t *testing.T) *memdb.MemDB {
 		for _, prefix := range []string{"cs/1/adopted/", "cs/1/resident/"} {
 			put(txn, tableVersions, &keys.Version{ID: prefix, Tenant: "ten-a", Wrapped: append([]byte(prefix), make([]byte, 64)...)})
 		}
+		addCertificate(txn, "ten-a")
 	})
 	return db
+}
+
+// addCertificate stores a certificate in a tenant's first context, whatever the protocol version.
+func addCertificate(txn *memdb.Txn, tenant string) {
+	put(txn, tableCertificates, &keys.Certificate{
+		ID: "cert_0123456789abcdef", Tenant: tenant, Context: all[entity.Context](txn, tableContexts, indexID+"_prefix", tenant)[0].Name,
+		DER: []byte{1}, KeySum: keys.Sum(nil), CreatedBy: statetest.UserID(tenant, 1),
+	})
 }
 
 // ownedBy groups the records by the ID in their Tenant field.

@@ -179,6 +179,11 @@ func grantedRanges(a *entity.Application, within string) (starts []string) {
 			starts = append(starts, g.Context+"\x00")
 		}
 	}
+	for _, g := range a.SigningGrants {
+		if strings.HasPrefix(g.Context, within) {
+			starts = append(starts, g.Context+"\x00")
+		}
+	}
 	for _, g := range a.PrefixGrants {
 		if strings.HasPrefix(g.Prefix, within) || g.Covers(within) {
 			starts = append(starts, max(g.Prefix, within))

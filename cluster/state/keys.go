@@ -99,6 +99,7 @@ func rotateKey(txn *memdb.Txn, c command.RotateKey) command.Outcome {
 	if out := consumeImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
 		return out
 	}
+	v.InheritLabels(versionOf(txn, o.Tenant, o.ActiveKey))
 	deactivate(txn, o.ActiveKey, v.CreatedAt)
 	replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.ActiveKey, n.Versions = v.ID, v.Number })
 	put(txn, tableVersions, &v)

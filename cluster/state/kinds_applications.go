@@ -47,6 +47,11 @@ func applicationKind() recordKind[entity.Application] {
 					c.problem("application %s is granted context %s, which does not exist", r.ID, g.Context)
 				}
 			}
+			for _, g := range r.SigningGrants {
+				if t.Context(g.Context) == nil {
+					c.problem("application %s is granted context %s, which does not exist", r.ID, g.Context)
+				}
+			}
 		},
 		material: applicationMaterial(),
 		none:     noDeadline,

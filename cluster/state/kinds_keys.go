@@ -48,6 +48,7 @@ func versionKind() recordKind[keys.Version] {
 			indexLabel:       {optional: true, of: func(r *keys.Version) []string { return []string{hsmLabel(r)} }},
 			indexHSMOnly:     {optional: true, of: hsmOnlyKey},
 			indexDestruction: {optional: true, of: versionDestructionKey},
+			indexCertified:   {optional: true, of: certifiedKey},
 		},
 		display: func(r *keys.Version) (string, string) { return "key version", r.ID },
 		owner:   func(r *keys.Version) (string, string) { return r.Tenant, "" },
@@ -70,8 +71,11 @@ func versionKind() recordKind[keys.Version] {
 func namedKeyKind() recordKind[keys.NamedKey] {
 	return recordKind[keys.NamedKey]{
 		number: 9, name: tableNamedKeys, recovery: namedKeyRecovery(),
-		id:             func(r *keys.NamedKey) []string { return []string{r.Tenant, r.Name} },
-		indexes:        secondaryIndexes[keys.NamedKey]{indexContext: {optional: true, of: namedKeyContextKey}},
+		id: func(r *keys.NamedKey) []string { return []string{r.Tenant, r.Name} },
+		indexes: secondaryIndexes[keys.NamedKey]{
+			indexContext: {optional: true, of: namedKeyContextKey},
+			indexOwner:   {optional: true, of: namedKeyCreatorKey},
+		},
 		display:        func(r *keys.NamedKey) (string, string) { return "key", r.Name },
 		owner:          func(r *keys.NamedKey) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},

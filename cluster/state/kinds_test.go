@@ -26,6 +26,7 @@ var plainBytes = []string{
 	"ClientKey.PublicKey", "Cluster.CACertificate", "Custodians.PublicKey", "Import.Public", "IssuerKey.PublicKey",
 	"Join.JoinKey", "Join.NodeKey", "KMIPCertificate.DER", "MasterRequest.JoinKey", "MasterRequest.NodeKey",
 	"MasterRequest.Signature", "Overlap.Certificate", "Overlap.PublicKey", "Passkey.PublicKey", "Version.Public",
+	"Certificate.DER", "ObjectLabel.ID",
 	// Hashes and check values.
 	"Cluster.Credential", "Cluster.MasterKCV", "CustodianKeys.Proof", "Custodians.Commitments", "KeyCheckValues.Master",
 	"KeyCheckValues.WrapPrivate", "KeyCheckValues.WrapSecret", "LegacyMaster.KCV", "ObjectMaterial.Digest",

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"math"
 
 	"cryptoserve/cluster/state/memdb"
@@ -41,6 +42,7 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 		return versionNotFound
 	case !validReason(txn, c.Reason) || c.At <= 0:
 		return rejection(fault.Malformed, "the reason is too long, or the time missing")
+	case c.State == keys.Suspended && v.State == keys.Deactivated && v.KeepsSigning():
 	case c.State == keys.Destroyed || !v.State.MayBecome(c.State):
 		return rejection(fault.KeyState, "a version that is "+v.State.String()+" cannot become "+c.State.String())
 	case c.State == keys.Active && activeKey(txn, v) != v.ID:
@@ -48,8 +50,12 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 	}
 	next := *v
 	next.State, next.Reason = c.State, c.Reason
-	if c.State == keys.Deactivated {
-		next.DeactivatedAt = c.At
+	switch {
+	case c.State != keys.Deactivated:
+	case c.Resume:
+		next.DeactivatedAt = cmp.Or(v.DeactivatedAt, c.At)
+	default:
+		endUse(&next, c.At)
 	}
 	put(txn, tableVersions, &next)
 	return accepted
@@ -66,6 +72,8 @@ func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.
 		return versionNotFound
 	case !validReason(txn, c.Reason) || !validWait(c.At, c.Wait):
 		return rejection(fault.Malformed, "the reason is too long, or the time not valid")
+	case c.Delete:
+		return deletePrivateKey(txn, v, c)
 	case c.Cancel == (v.DestroyAt == 0):
 		return rejection(fault.Conflict, "the destruction of the version is already as asked")
 	case !v.State.MayBecome(keys.Destroyed):
@@ -77,6 +85,7 @@ func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.
 		next.DestroyAt = c.At + c.Wait
 	} else {
 		undeleteTransitKey(txn, v)
+		undeletePrivateKey(txn, &next)
 	}
 	put(txn, tableVersions, &next)
 	return accepted
@@ -92,6 +101,7 @@ func destroyVersion(txn *memdb.Txn, c command.DestroyVersion) command.Outcome {
 	}
 	put(txn, tableVersions, v.Destroy(c.At))
 	scheduleKeyDeletions(txn, v)
+	releaseErasedSigningKey(txn, v.Tenant, v.KeyName)
 	releaseErasedKey(txn, v.Tenant, v.Context)
 	return accepted
 }

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-// checkPatternGrants rejects prefix grants and secret grants that the cluster cannot store.
+// checkPatternGrants rejects prefix, secret and signing grants that the cluster cannot store.
 func checkPatternGrants(txn *memdb.Txn, tenant string, p entity.PatternGrants) command.Outcome {
 	invalidBudget := func(g entity.PrefixGrant) bool { return g.Budget != nil && g.Budget.Validate() != nil }
 	if !p.Empty() && !since4(txn) || max(len(p.Prefixes), len(p.Secrets)) > entity.MaxPatternGrants ||
@@ -19,6 +19,14 @@ func checkPatternGrants(txn *memdb.Txn, tenant string, p entity.PatternGrants) c
 	for _, g := range p.Secrets {
 		if !validKey(g.Store) || secretStoreOf(txn, tenant, g.Store) == nil {
 			return secretStoreNotFound
+		}
+	}
+	if entity.CheckSigningGrants(p.Signing) != nil {
+		return rejection(fault.Malformed, "the signing grants are not valid")
+	}
+	for _, g := range p.Signing {
+		if first[entity.Context](txn, tableContexts, indexID, tenant, g.Context) == nil {
+			return rejection(fault.NotFound, "a granted context does not exist")
 		}
 	}
 	return accepted

@@ -14,6 +14,7 @@ var resourceCounts = map[string]string{
 	entity.QuotaSecretBytes:    countSecretBytes,
 	entity.QuotaKMIPObjects:    countKMIPObjects,
 	entity.QuotaKMIPBytes:      countKMIPBytes,
+	entity.QuotaCertificates:   tableCertificates,
 }
 
 // countOfResource returns the name of the record count that a resource's quotas limit.

@@ -47,6 +47,9 @@ func TestEveryQuotaIsASetting(t *testing.T) {
 			switch txn := db.Txn(false); {
 			case q.Resource == entity.QuotaKeyVersions, q.Resource == entity.QuotaLoginTokens:
 				continue // the state machine rejects neither
+			case q.Resource == entity.QuotaCertificates:
+				setRoles(db, entity.Admin) // others cannot use the last tenth
+				out = checkCertificateQuota(db.Txn(false), command.StoreCertificates{Tenant: "ten-a", By: user}, 1, nil)
 			case strings.HasPrefix(q.Resource, "secret_"):
 				out = checkSecretQuota(txn, "ten-a", user, secretUsage{1, 1, 1})
 			case strings.HasPrefix(q.Resource, "kmip_"):

@@ -91,7 +91,10 @@ func (p *planner) addDisabled(a *entity.Application, text string) {
 func (p *planner) withValidReferences(a *entity.Application) *entity.Application {
 	next := *a
 	next.Grants = slices.DeleteFunc(slices.Clone(a.Grants), func(g entity.Grant) bool {
-		return p.isGone(tableContexts, a.Tenant, g.Context) || p.result.Tenant(a.Tenant).Context(g.Context) == nil
+		return !p.hasContextOfBackup(a.Tenant, g.Context)
+	})
+	next.SigningGrants = slices.DeleteFunc(slices.Clone(a.SigningGrants), func(g entity.SigningGrant) bool {
+		return !p.hasContextOfBackup(a.Tenant, g.Context)
 	})
 	next.SecretGrants = slices.DeleteFunc(slices.Clone(a.SecretGrants), func(g entity.SecretGrant) bool {
 		return p.isGone(tableSecretStores, a.Tenant, g.Store) || secretStoreOf(p.txn, a.Tenant, g.Store) == nil
@@ -100,6 +103,11 @@ func (p *planner) withValidReferences(a *entity.Application) *entity.Application
 		next.Certificate, next.KMIPCertificate, next.CertificateIssuedBy = nil, nil, ""
 	}
 	return &next
+}
+
+// hasContextOfBackup reports whether the backup's references to a context name are valid in the cluster.
+func (p *planner) hasContextOfBackup(tenant, name string) bool {
+	return !p.isGone(tableContexts, tenant, name) && p.result.Tenant(tenant).Context(name) != nil
 }
 
 // removeRevokedKeys removes a self-managed key or certificate that a restore would add to the current version of an
@@ -122,7 +130,8 @@ func (p *planner) removeRevokedKeys(next, current *entity.Application) {
 // usesOnlyNewerKMIPStores reports whether an application is a KMIP client without access to anything in the backup.
 // Disabling it would protect nothing, and would make its data unreadable.
 func (p *planner) usesOnlyNewerKMIPStores(a *entity.Application) bool {
-	return a.KMIPCertificate != nil && len(a.SecretGrants) > 0 && len(a.Grants)+len(a.PrefixGrants) == 0 &&
+	return a.KMIPCertificate != nil && len(a.SecretGrants) > 0 &&
+		len(a.Grants)+len(a.PrefixGrants)+len(a.SigningGrants) == 0 &&
 		!slices.ContainsFunc(a.SecretGrants, func(g entity.SecretGrant) bool {
 			s := secretStoreOf(p.txn, a.Tenant, g.Store)
 			return s == nil || !s.KMIP || !p.newerThanBackup(tableSecretStores, s)
@@ -170,7 +179,13 @@ func mergeApplication(p *planner, current, backup *entity.Application, o order) 
 	}
 	if o == rolledBack {
 		next.Status, next.DisabledByAdmin, next.RevokedByAdmin = backup.Status, backup.DisabledByAdmin, backup.RevokedByAdmin
-		next.Grants, next.PrefixGrants, next.SecretGrants = then.Grants, then.PrefixGrants, then.SecretGrants
+		next.Grants = then.Grants
+		next.SetPatternGrants(then.PatternGrants())
+		for _, g := range current.SigningGrants { // an undo takes nothing that both sides have
+			if _, kept := next.SigningGrant(g.Context); !kept && slices.Contains(backup.SigningGrants, g) {
+				next.SigningGrants = append(slices.Clip(next.SigningGrants), g)
+			}
+		}
 	} else {
 		if backup.Status != entity.Enabled {
 			next.Status, next.DisabledByAdmin = backup.Status, current.DisabledByAdmin || backup.DisabledByAdmin
@@ -258,7 +273,14 @@ func (p *planner) narrowGrants(next, backup *entity.Application) {
 	before, tenant := *next, p.result.Tenant(next.Tenant)
 	// A grant without a budget has the tenant's default, which a budget from the backup would replace.
 	hasDefault := tenant.Record().EffectiveSettings().Budget != nil
+	narrowed := func(name string) bool {
+		c, shared := tenant.Context(name), p.backupContext(next.Tenant, name) != nil && !p.isGone(tableContexts, next.Tenant, name)
+		return c != nil && (shared || !p.newerThanBackup(tableContexts, c))
+	}
 	if patterns := backup.PatternGrants(); !patterns.Equal(before.PatternGrants()) {
+		exempt := slices.DeleteFunc(slices.Clone(before.SigningGrants), func(g entity.SigningGrant) bool { return narrowed(g.Context) })
+		patterns.Signing = append(exempt, slices.DeleteFunc(slices.Clone(patterns.Signing),
+			func(g entity.SigningGrant) bool { return !narrowed(g.Context) })...)
 		patterns.Prefixes = slices.Clone(patterns.Prefixes)
 		for i := range patterns.Prefixes {
 			if hasDefault {
@@ -266,13 +288,12 @@ func (p *planner) narrowGrants(next, backup *entity.Application) {
 			}
 		}
 		if patterns = patterns.Intersect(before.PatternGrants()); !patterns.Equal(before.PatternGrants()) {
-			next.PrefixGrants, next.SecretGrants = patterns.Prefixes, patterns.Secrets
+			next.SetPatternGrants(patterns)
 		}
 	}
 	grants := []entity.Grant{}
 	for _, g := range before.Grants {
-		shared := p.backupContext(next.Tenant, g.Context) != nil && !p.isGone(tableContexts, next.Tenant, g.Context)
-		if c := tenant.Context(g.Context); c != nil && (shared || !p.newerThanBackup(tableContexts, c)) {
+		if narrowed(g.Context) {
 			limit, _ := backup.EffectiveGrant(g.Context)
 			if g.Budget != nil && (!g.Encrypt || !limit.Encrypt) && (!g.Decrypt || !limit.Decrypt) {
 				own, _ := before.EffectiveGrant(g.Context) // dropping the grant would lift its budget from a prefix grant

@@ -135,9 +135,9 @@ func (p *planner) mayActivate(v *keys.Version, o order) bool {
 func (p *planner) retiring(v, then *keys.Version) write {
 	next := *v
 	if v.State == keys.Active {
-		next.State, next.DeactivatedAt = keys.Deactivated, p.At
+		p.deactivate(&next)
 		if then != nil && then.DeactivatedAt != 0 {
-			next.DeactivatedAt = then.DeactivatedAt // see keys.Version.Superseded
+			next.DeactivatedAt, next.Certified = then.DeactivatedAt, v.Certified // see keys.Version.Superseded
 		}
 	}
 	return write{tablesByName[tableVersions], v, &next} // it keeps its stamps, so that its own lost changes follow
@@ -151,6 +151,7 @@ func (p *planner) activating(v *keys.Version) write {
 	}
 	next := *current
 	next.State, next.DeactivatedAt, next.Leased = keys.Active, 0, max(current.Leased, v.Leased)
+	next.Certified = current.Certified || v.Certified
 	p.fork.chargeVersion(&next)
 	return write{tablesByName[tableVersions], current, &next}
 }

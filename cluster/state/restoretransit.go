@@ -323,12 +323,19 @@ func newReferences(w write) (names []string) {
 		return []string{r.Context}
 	case *keys.NamedKey:
 		return []string{r.Context}
+	case *keys.Certificate:
+		return []string{r.Context}
 	case *keys.LegacyKey:
 		return []string{r.Context}
 	case *entity.Application:
 		old = cmp.Or(old, &entity.Application{})
 		for _, g := range r.Grants {
 			if _, had := old.Grant(g.Context); !had {
+				names = append(names, g.Context)
+			}
+		}
+		for _, g := range r.SigningGrants {
+			if _, had := old.SigningGrant(g.Context); !had {
 				names = append(names, g.Context)
 			}
 		}

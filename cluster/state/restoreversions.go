@@ -11,7 +11,7 @@ import (
 func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	next, tenant := *v, p.result.Tenant(v.Tenant)
 	if !active && (v.State == keys.Active || v.State == keys.PreActivation) {
-		next.State, next.DeactivatedAt = keys.Deactivated, p.At
+		p.deactivate(&next)
 	}
 	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && ofTransitKey(c, v) {
 		if p.scheduleVersion(&next); next.DestroyAt != v.DestroyAt {
@@ -23,6 +23,11 @@ func (p *planner) addingVersion(v *keys.Version, active bool) write {
 	}
 	next.Shadowed = tenant.VersionNumbered(v.Context, v.KeyName, v.Number) != nil
 	return p.adding(tableVersions, &next)
+}
+
+// deactivate ends the use of a version that no rotation has replaced, so its certification ends too.
+func (p *planner) deactivate(v *keys.Version) {
+	v.State, v.DeactivatedAt, v.Certified = keys.Deactivated, p.At, false
 }
 
 // restoredBlock is the reason for a suspension that stands in for a lost setting of the version's key.
@@ -78,7 +83,7 @@ func (p *planner) scheduleVersion(v *keys.Version) {
 		return
 	}
 	if !v.State.MayBecome(keys.Destroyed) {
-		v.State, v.DeactivatedAt = keys.Deactivated, p.At
+		p.deactivate(v)
 	}
 	v.DestroyAt, v.Reason = p.deadline(v.Tenant), cmp.Or(v.Reason, restoredDestruction)
 	if then := p.backup.Tenant(v.Tenant).Version(v.ID); then != nil {
@@ -89,8 +94,9 @@ func (p *planner) scheduleVersion(v *keys.Version) {
 // restoredDestruction is the reason for a destruction that a restore schedules.
 const restoredDestruction = "destroyed in a restored backup"
 
-// restrictedVersion returns a copy of a version with the restrictions that only the backup knows. A destruction and a
-// compromise cannot be reversed, so they apply even if the stamps suggest that the cluster has seen them.
+// restrictedVersion returns a copy of a version with the restrictions that only the backup knows. A destruction, a
+// compromise and a withdrawal cannot be reversed, so they apply even if the stamps suggest that the cluster has seen
+// them.
 func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version {
 	next, lost := *current, p.orderOf(current.Stamps, backup.Stamps).lostChanges()
 	switch {
@@ -102,6 +108,13 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 		next.State, next.Reason = backup.State, backup.Reason
 	case lost && backup.State == keys.Deactivated && current.State == keys.Active && activeKey(p.backup.txn, backup) == backup.ID:
 		next.State, next.DeactivatedAt, next.Reason = backup.State, backup.DeactivatedAt, backup.Reason // not by a rotation
+		next.Deleted = backup.Deleted
+	}
+	if next.State != keys.Destroyed {
+		next.Withdrawn = current.Withdrawn || backup.Withdrawn
+	}
+	if lost && (next.Certified || next.Deleted) && next.State != keys.Active && p.endedInBackup(backup) {
+		next.Certified, next.Deleted = false, false
 	}
 	if backup.State == keys.Destroyed || lost && backup.DestroyAt != 0 {
 		p.scheduleVersion(&next)
@@ -109,9 +122,15 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 	return &next
 }
 
+// endedInBackup reports whether an administrator or a restore has deactivated a version of the backup.
+func (p *planner) endedInBackup(v *keys.Version) bool {
+	return v.State == keys.Deactivated && !v.Deleted && !v.KeepsSigning() && !v.Superseded(p.backup.Tenant(v.Tenant))
+}
+
 func keepOfVersion(next, current *keys.Version) {
 	next.Context, next.FormerContext, next.KeyName = current.Context, current.FormerContext, current.KeyName
 	next.Sealed, next.Origin, next.Leased, next.Shadowed = current.Sealed, current.Origin, current.Leased, current.Shadowed
+	next.Withdrawn = next.Withdrawn || current.Withdrawn
 }
 
 func takeVersion(p *planner, current, next, backup *keys.Version) bool {
@@ -124,6 +143,7 @@ func takeVersion(p *planner, current, next, backup *keys.Version) bool {
 		return false
 	case next.State == keys.Active && !active:
 		next.State, next.DeactivatedAt = keys.Deactivated, cmp.Or(current.DeactivatedAt, p.At)
+		next.Certified = current.Certified
 	case current.State == keys.Active && activeKey(p.backup.txn, backup) != backup.ID: // the rotation has not returned
 		return false
 	}
@@ -158,10 +178,14 @@ func mergeVersion(p *planner, current, backup *keys.Version, _ order) {
 }
 
 func versionChange(current, next *keys.Version) string {
-	if next.DestroyAt != current.DestroyAt {
+	switch {
+	case next.DestroyAt != current.DestroyAt:
 		return scheduledAsInBackup
+	case next.State == current.State && (next.Withdrawn != current.Withdrawn || next.Certified != current.Certified):
+		return "cannot sign after a rotation"
+	default:
+		return "becomes " + next.State.String()
 	}
-	return "becomes " + next.State.String()
 }
 
 const scheduledAsInBackup = "is scheduled for destruction, as in the backup"

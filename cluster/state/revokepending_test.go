@@ -33,7 +33,7 @@ var permissionsByTable = map[string]string{
 	tableImports:      "none: whoever has the public half needs a session of his own to import a key",
 	tableCluster:      "none", tableTenants: "none", tableContexts: "none", tableVersions: "none", tableNamedKeys: "none",
 	tableMasters: "none", tableLegacy: "none", tablePolicies: "none", tableUsage: "none", tableBackupRuns: "none", tableOutcomes: "none",
-	tableSecretStores: "none", tableSecrets: "none", tableSecretVersions: "none",
+	tableSecretStores: "none", tableSecrets: "none", tableSecretVersions: "none", tableCertificates: "none",
 	tableCustodians: "none: a share opens a backup, not a node",
 	tableAuditLogs:  "none", tableAuditMemberships: "none", tableHistory: "none",
 	tableAuditHolds:      "none: it takes one away, and somebody else releases it",

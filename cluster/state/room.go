@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -27,6 +29,11 @@ func (v *View) RoomForTransitKey(app *entity.Application, name string) error {
 		}
 	}
 	return checkQuota(v.txn, tableContexts, app.Tenant, "").Err(opRoom)
+}
+
+// RoomForSigningKey checks that an application may create a key under its signing grant.
+func (v *View) RoomForSigningKey(app *entity.Application, o *keys.NamedKey) error {
+	return cmp.Or(checkSigningKeyRoom(v.txn, app, o).Err(opRoom), v.RoomForNamedKey(o.Tenant))
 }
 
 // RoomForUser checks that a user, who need not have a password yet, may be added.

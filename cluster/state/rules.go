@@ -104,6 +104,11 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(setMinimumVersion, changesAndRevokes),
 		ruleFor(mergeUsage, noEffects),
 		ruleFor(setKeyRotation, changesPermissions),
+		ruleFor(withdrawVersion, changesAndRevokes),
+		// Reads of signing objects wait for a Raft log barrier, and a certification takes effect only with a rotation.
+		ruleFor(storeCertificates, noEffects),
+		ruleFor(labelSigningObject, noEffects),
+		ruleFor(deleteSigningObject, noEffects),
 		ruleFor(createTransitKey, changesPermissions),
 		ruleFor(addTransitVersions, changesAndRevokes),
 		ruleFor(configureTransitKey, changesAndRevokes),

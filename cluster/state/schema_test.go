@@ -18,7 +18,7 @@ var writeSchema = flag.String("write-schema", "", "write the schema of releasedV
 // addedTables gives the protocol version of each table that was added after firstSchemaVersion. An older node
 // cannot read a snapshot or backup with such a record, so rules must leave a table empty until its version is finalized.
 var addedTables = map[string]uint32{
-	tableHistory: 5, tableDeletedUsers: 5, tableClusterSettings: 5, tableSettingsRequests: 5,
+	tableHistory: 5, tableDeletedUsers: 5, tableClusterSettings: 5, tableSettingsRequests: 5, tableCertificates: 6,
 }
 
 // TestReleasedSchemaIsFrozen requires that the commands and records, less the parts that are declared as newer, are

@@ -47,6 +47,7 @@ const (
 	tableAuditMemberships = "auditmemberships"
 	tableHistory          = "history"
 	tableDeletedUsers     = "deletedusers"
+	tableCertificates     = "certificates"
 
 	tableClusterSettings  = "clustersettings"
 	tableSettingsRequests = "settingsrequests"

@@ -17,6 +17,8 @@ func FuzzItems(f *testing.F) {
 		copyAuditMemberships(txn, txn, 50, nil)
 		startFirstHistory(txn)
 		addClusterSettings(txn)
+		addCertificate(txn, "ten-a")
+		addCertificate(txn, "ten-b")
 		rememberUser(txn, *entity.ForgottenUser("ten-a", "usr-gone"))
 		rememberUser(txn, *entity.ForgottenUser("ten-b", "usr-left"))
 	})

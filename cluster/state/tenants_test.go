@@ -95,6 +95,7 @@ func TestDeleteTenantLeavesNothing(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, deletion(10, 5))
 	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *entity.ForgottenUser("ten-a", "usr-gone")) })
+	edit(db, func(txn *memdb.Txn) { addCertificate(txn, "ten-a") })
 	before := countRecordsContaining(t, db, "ten-a")
 	ofNoTenant := []string{tableCluster, tableMembers, tableJoinCodes, tableJoins, tableBackupRuns, tableOutcomes, tableMasterKeys, tableCustodians, tableAuditLogs, tableAuditMemberships, tableDeleted, tableKeyDeletions, tableHistory, tableClusterSettings, tableSettingsRequests}
 	for _, table := range tables {

@@ -300,7 +300,7 @@ func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcom
 		}
 		replace(txn, tableVersions, v, func(n *keys.Version) {
 			if !n.State.MayBecome(keys.Destroyed) {
-				n.State, n.DeactivatedAt = keys.Deactivated, c.At
+				endUse(n, c.At)
 			}
 			n.DestroyAt, n.Reason = c.At+c.Wait, cmp.Or(n.Reason, transitDeletionReason)
 		})

@@ -51,13 +51,18 @@ func permissionDenied(s *rbac.Subject, action rbac.Action, scope, contextName st
 	case s.Kind == rbac.KindApplication && usesKey:
 		fix = "; check the context name or key name, or ask an administrator to run 'cryptoserve app grant " + s.ID +
 			" " + contextName + " --add --" + strings.Join(rbac.GrantPermissions(action), " --") + "'"
+	case s.Kind == rbac.KindApplication && action == rbac.ListSigningObjects:
+		fix = "; check the context name, or ask an administrator for a grant"
+	case s.Kind == rbac.KindApplication && rbac.NeedsSigningGrant(action):
+		fix = "; ask an administrator for a signing grant in the context"
 	case s.Kind == rbac.KindApplication && rbac.NeedsAdminGrant(action):
 		fix = "; check the name and the application's grants; an administrator can add one with " +
 			"'cryptoserve app grant APPLICATION CONTEXT --add'"
 	case s.Kind == rbac.KindApplication:
 		fix = "; log in as a user with a role that allows it"
 	case strings.HasPrefix(string(action), "crypto."), strings.HasPrefix(string(action), "transit."),
-		action == rbac.ReadSecret, action == rbac.WriteSecret:
+		action == rbac.ReadSecret, action == rbac.WriteSecret, action == rbac.CreateSigningKey,
+		action == rbac.StoreCertificate, action == rbac.LabelSigningObject:
 		fix = "; use an application's credentials"
 	default:
 		fix = "; ask for a role that allows it"

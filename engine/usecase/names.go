@@ -1,6 +1,7 @@
 package usecase
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 
@@ -47,4 +48,22 @@ var namedID = regexp.MustCompile(`\b(key|app)_[a-zA-Z0-9._-]*_([0-9a-f]{16})\b`)
 // remains, by which the tenant can identify the object.
 func WithholdIDNames(text string) string {
 	return namedID.ReplaceAllString(text, "${1}_"+entity.Withheld+"_${2}")
+}
+
+// CertifiedVersions names the key versions that keep signing after a rotation, for the caller of a bulk rotation. The
+// tenant is an ID or a name, or empty for all tenants.
+func (b *Base) CertifiedVersions(c *Call, tenant string) (names []string) {
+	view, visible := b.Store.View(), b.NameFilter(c)
+	only := FindTenant(view, tenant)
+	for _, v := range view.CertifiedVersions() {
+		switch {
+		case tenant != "" && (only == nil || only.ID != v.Tenant):
+		case visible(v.Tenant):
+			names = append(names, fmt.Sprintf("%s v%d (%s)", v.KeyName, v.Number, v.ID))
+		default:
+			names = append(names, WithholdIDNames(v.ID)+" in tenant "+view.Tenant(v.Tenant).Record().Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }

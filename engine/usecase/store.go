@@ -14,6 +14,7 @@ import (
 
 // View is a snapshot of the replicated state. Records are immutable, and lookups return nil for missing records.
 type View interface {
+	CertifiedVersions() []*keys.Version // of all tenants; see keys.Version.KeepsSigning
 	// Application, RefreshFamily and Session search all tenants, because a credential must be looked up before its
 	// tenant is known.
 	Application(id string) *entity.Application
@@ -114,6 +115,7 @@ type View interface {
 type Room interface {
 	RoomForNamedKey(tenant string) error
 	RoomForTransitKey(app *entity.Application, name string) error
+	RoomForSigningKey(app *entity.Application, o *keys.NamedKey) error
 	RoomForUser(u *entity.User) error
 	RoomForKMIPObjects(records []*entity.Secret) error
 	// VersionCount returns the number of a tenant's key versions, or of the cluster's if tenant is empty.
@@ -209,6 +211,8 @@ type TenantLookups interface {
 	KeyNamesInContext(name string, limit int) (names []string, total int)
 	AdoptedVersions() []*keys.Version
 	ResidentCount() int
+	Certificate(id string) *keys.Certificate
+	CertificatesFor(context, keySum string) []*keys.Certificate
 	// PrivilegedUsers returns the owners, administrators and operators, and the users whose accounts derive from an
 	// access recovery, sorted by name.
 	PrivilegedUsers() []*entity.User
@@ -270,6 +274,7 @@ type TenantLists interface {
 	ApprovalsIn(s entity.Span) iter.Seq[*entity.Approval]
 	ImportsIn(s entity.Span) iter.Seq[*keys.Import]
 	IssuersIn(s entity.Span) iter.Seq[*entity.WorkloadIssuer]
+	CertificatesIn(context string, s entity.Span) iter.Seq[*keys.Certificate]
 	// VersionsBelow iterates over the versions of a named key, newest first. If the "keyName" argument is empty, it uses
 	// the context's own key instead. It yields only versions below the given version number, or all versions if that
 	// number is 0.

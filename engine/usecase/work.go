@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"cryptoserve/engine/access/quota"
@@ -70,7 +71,7 @@ func (a *Admission) SlowWork(ctx context.Context) (end func(), err error) {
 // keyCreations lists the actions whose purpose is to store a new key.
 var keyCreations = []rbac.Action{
 	rbac.CreateContext, rbac.RotateContext, rbac.CreateKey, rbac.RotateKey, rbac.CreateTransitKey, rbac.RotateTransitKey,
-	rbac.KMIPCreate, rbac.KMIPRegister, rbac.KMIPRekey,
+	rbac.KMIPCreate, rbac.KMIPRegister, rbac.KMIPRekey, rbac.CreateSigningKey,
 }
 
 var errCreationsBusy = &fault.Error{
@@ -98,7 +99,8 @@ func (b *Base) PaceCreation(ctx context.Context, c *Call, action rbac.Action) (e
 		endOwn()
 		return nil, errCreationsBusy
 	}
-	return func() { endShared(); endOwn() }, nil
+	c.endPacing = sync.OnceFunc(func() { endShared(); endOwn() })
+	return c.endPacing, nil
 }
 
 const (

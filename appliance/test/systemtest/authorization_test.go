@@ -121,6 +121,9 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 			if strings.Contains(op.Path, "{store}") { // a denial repeats the name that the caller sent
 				foreign = strings.ReplaceAll(foreign, w.foreign["store"], missing["store"])
 			}
+			if strings.Contains(op.Path, "{context}/signing-") {
+				foreign = strings.ReplaceAll(foreign, w.foreign["context"], missing["context"])
+			}
 			if theirs != status || foreign != absent {
 				t.Errorf("%s %s as %s of %s: what another tenant has answers %d %s, what nobody has %d %s",
 					op.Method, op.Path, w.name, w.tenant, theirs, foreign, status, absent)

@@ -21,7 +21,9 @@ const (
 // names come from short lists, so that they collide.
 type generator func(g *gen) command.Command
 
-var generators = [][]generator{keyCommands, secretCommands, userCommands, applicationCommands, clusterCommands}
+var generators = [][]generator{
+	slices.Concat(keyCommands, signingCommands), secretCommands, userCommands, applicationCommands, clusterCommands,
+}
 
 type gen struct {
 	*world

@@ -26,6 +26,9 @@ func (g *gen) grants(tenant string) (grants []entity.Grant, patterns entity.Patt
 			encrypt := g.coin()
 			grants = append(grants, entity.Grant{Context: c.Name, Encrypt: encrypt, Decrypt: !encrypt || g.coin()})
 		}
+		if c.Tenant == tenant && g.site.since6() && g.IntN(3) == 0 {
+			patterns.Signing = append(patterns.Signing, entity.SigningGrant{Context: c.Name, MaxKeys: oneOf[uint32](g.world, 0, 5)})
+		}
 	}
 	if g.IntN(3) == 0 {
 		patterns.Prefixes = []entity.PrefixGrant{{Prefix: oneOf(g.world, "", "ap"), Encrypt: g.coin(), Decrypt: true, Manage: g.coin()}}
@@ -48,7 +51,8 @@ func (g *gen) newApplication(tenant string) entity.Application {
 func createApplication(g *gen) command.Command {
 	a := g.newApplication(g.tenant())
 	grants, patterns := g.grants(a.Tenant)
-	a.Grants, a.PrefixGrants, a.SecretGrants = grants, patterns.Prefixes, patterns.Secrets
+	a.Grants = grants
+	a.SetPatternGrants(patterns)
 	return command.CreateApplication{Application: a}
 }
 

@@ -98,7 +98,10 @@ func describe(record any) (d description) {
 			d.isMaterial(r.DestroyAt, r.Tenant, r.ID)
 			d.allow("decrypts", r.Allows(keys.Process, false))
 			d.allow("is not compromised", r.State != keys.Compromised)
+			d.allow("is not withdrawn", !r.Withdrawn)
 		}
+	case *keys.Certificate:
+		d.is(r.Tenant, r.ID)
 	case *keys.LegacyMaster:
 		if !r.Destroyed() {
 			d.isMaterial(r.DestroyAt, r.Tenant, "imported master key", number(r.CreatedAt))
@@ -180,6 +183,10 @@ func (d *description) describeApplication(r *entity.Application) {
 			d.allow("decrypts in "+name, g.Decrypt)
 			d.allow("manages "+name, r.Manages(name))
 		}
+	}
+	for _, g := range r.SigningGrants {
+		d.allow("stores certificates in "+g.Context, true)
+		d.allow("creates keys in "+g.Context, g.MaxKeys > 0)
 	}
 	for _, g := range r.SecretGrants {
 		d.allow("reads "+g.Store, g.Read)

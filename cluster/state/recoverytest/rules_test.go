@@ -139,7 +139,7 @@ func (r *restoration) checkNothingRemoved(before, after *facts) {
 // lostDeletion reports whether the backup's state has deleted an access record, or the one that a credential depends on.
 func (r *restoration) lostDeletion(d *description, after *facts) bool {
 	switch v := d.record.(type) {
-	case *entity.User, *entity.Application, *entity.WorkloadIssuer, *entity.AuditHold:
+	case *entity.User, *entity.Application, *entity.WorkloadIssuer, *entity.AuditHold, *keys.Certificate:
 		return !r.backup.facts.has(d.subject) && r.backup.facts.has(d.tenant) &&
 			(r.mayHaveDeleted(d.subject, r.backup.knowledge) ||
 				r.mayHaveDeleted(d.tenant, r.backup.knowledge) || anyIn(r.leftOut[d.subject], r.backup.maybe))
@@ -195,7 +195,7 @@ func (r *restoration) noteLeftOut(after *facts, event int) {
 	for _, d := range r.backup.facts.subjects {
 		switch d.record.(type) {
 		case *entity.Context, *keys.NamedKey, *keys.Version, *keys.LegacyMaster, *entity.SecretVersion, *entity.Approval,
-			*entity.WorkloadIssuer:
+			*entity.WorkloadIssuer, *keys.Certificate:
 			if !after.has(d.subject) {
 				r.leftOut[d.subject] = append(r.leftOut[d.subject], event)
 			}
@@ -458,6 +458,8 @@ func (w *world) checkKeys(before, after *facts, b *backup) {
 			w.failf("the active version went back from %s to %s", v.ID, is.active)
 		case old.Leased < keys.RotateAt && v.Leased >= keys.RotateAt:
 			w.failf("the allowance makes %s rotate", v.ID)
+		case v.KeepsSigning() && !old.KeepsSigning() && (b == nil || !b.certifies(v)):
+			w.failf("%s keeps signing, although neither state says so", v.ID)
 		case is.active != v.ID && asInBackup: // see checkNames
 		case encrypts(before, old) && !encrypts(after, v) && (b == nil || !w.withdrew(b, v)):
 			w.failf("%s no longer encrypts", v.ID)
@@ -471,6 +473,11 @@ func (w *world) checkKeys(before, after *facts, b *backup) {
 			}
 		}
 	}
+}
+
+func (b *backup) certifies(v *keys.Version) bool {
+	then := b.facts.Tenant(v.Tenant).Version(v.ID)
+	return then != nil && (then.Certified || then.DestroyAt == 0 && v.Certified)
 }
 
 // mayMove reports whether a version is being destroyed, or has returned to its first path. A concurrent write can delay
@@ -542,6 +549,8 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 			excused = !r.options.RollBack && gone(d.subject)
 		case *entity.AuditHold, *keys.LegacyMaster:
 			excused = gone(d.subject)
+		case *keys.Certificate:
+			excused = gone(d.subject) || contextGone(t, v.Context) || r.reports(v.ID+" is not restored")
 		case *keys.LegacyKey:
 			excused = gone(d.subject, describe(t.LegacyMaster(v.Master)).subject) || contextGone(t, v.Context) ||
 				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}] || awaitsContext(v.Tenant, v.Context)

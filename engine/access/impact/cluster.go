@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
@@ -67,10 +68,7 @@ var clusterOperations = []Operation{
 	{Action: rbac.ContainNode},
 	{Action: rbac.ContainRecovered},
 
-	{Action: rbac.RotateMasterKey, NonDestructive: true, plan: func(*Facts, string) (*Plan, error) {
-		return newPlan("the master key", effect("Every node keeps serving. New key versions use the new master "+
-			"key once all nodes have it. The previous master key is kept for existing data.")), nil
-	}},
+	{Action: rbac.RotateMasterKey, NonDestructive: true, plan: planRotateMasterKey},
 	{Action: rbac.RetireMasterKey, plan: planRetireMasterKey},
 	{Action: rbac.WaiveStandbys, plan: func(*Facts, string) (*Plan, error) {
 		return newPlan("the standbys", effect("Existing keys and secrets move to the new master key although a standby "+
@@ -202,4 +200,24 @@ func restartEffects(f *Facts, m *entity.Member) []Effect {
 		effect("The node transfers leadership if it is the leader, finishes its requests and restarts. The " +
 			"node and its console are unavailable for a few seconds."), f.quorumWithout(m.ID, false),
 	}
+}
+
+// planRotateMasterKey takes a tenant as its target, or "" for the cluster's master key.
+func planRotateMasterKey(f *Facts, tenant string) (*Plan, error) {
+	effects := []Effect{effect("Every node keeps serving. New key versions use the new master key once all nodes have " +
+		"it. The previous master key is kept for existing data.")}
+	var names []string
+	if f.CertifiedVersions != nil {
+		names = f.CertifiedVersions(tenant)
+	}
+	if total := len(names); total > 0 {
+		const most = 100
+		if total > most {
+			names = append(names[:most], "and others")
+		}
+		effects = append(effects, effect("Even if their keys are rotated too, certified versions keep signing until an "+
+			"administrator withdraws them. This applies to %s: %s.", plural(total, "version", "versions"),
+			strings.Join(names, ", ")))
+	}
+	return newPlan("the master key", effects...), nil
 }

@@ -37,6 +37,8 @@ type Facts struct {
 	DualControlWithout func(*entity.User) string
 	// FindAdoption looks up a key pair in a key store on behalf of a tenant. An empty tenant selects the caller's.
 	FindAdoption func(tenant, store, uri string) (*Adoption, error)
+	// CertifiedVersions names the certified key versions of a tenant, or of all tenants for "". It may be nil.
+	CertifiedVersions func(tenant string) []string
 
 	// request is the stored command if the plan is for an approver, and otherwise nil.
 	request command.Command
@@ -108,7 +110,7 @@ func (f *Facts) usage(t Tenant, keyID string) keys.Usage {
 func (f *Facts) grantedApplications(context string, may func(entity.Grant) bool) []string {
 	var list []string
 	for _, a := range f.Tenant.ContextGrantees(context) {
-		if g, ok := a.EffectiveGrant(context); ok && may(g) {
+		if g, _ := a.EffectiveGrant(context); may(g) { // the zero grant stands for a signing grant
 			list = append(list, a.Name)
 		}
 	}

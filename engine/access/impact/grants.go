@@ -12,7 +12,7 @@ func (f *Facts) contextsOf(a *entity.Application) []string {
 	return a.GrantedContexts(f.Tenant.ContextsGrantedTo(a, entity.Span{}))
 }
 
-// secretGrantEffects names the secrets and KMIP stores to which an application loses access.
+// secretGrantEffects names the secrets, KMIP stores and signing objects to which an application loses access.
 func (f *Facts) secretGrantEffects(a *entity.Application) []Effect {
 	var paths []string
 	for _, g := range a.SecretGrants {
@@ -21,11 +21,19 @@ func (f *Facts) secretGrantEffects(a *entity.Application) []Effect {
 		}
 	}
 	effects := f.kmipGrantEffects(a, a.SecretGrants)
+	for _, g := range a.SigningGrants {
+		effects = append(effects, signingGrantEffect(g.Context))
+	}
 	if len(paths) == 0 {
 		return effects
 	}
 	return append(effects, effect("It loses access to %s. Secrets that it has already read remain known to it.",
 		countAndList(paths, "secret path", "secret paths")))
+}
+
+func signingGrantEffect(context string) Effect {
+	return effect("It can no longer create, label or delete signing keys and certificates in context %s. Those that it "+
+		"created remain.", context)
 }
 
 func mayDecrypt(a *entity.Application, context string) bool {
@@ -56,7 +64,7 @@ func (f *Facts) lastDecrypterEffects(a, after *entity.Application) []Effect {
 }
 
 // planRevokeGrant returns the effects of revoking one grant. target has the form APPLICATION/CONTEXT,
-// APPLICATION/PREFIX* or APPLICATION/STORE/PATH.
+// APPLICATION/signing:CONTEXT, APPLICATION/PREFIX* or APPLICATION/STORE/PATH.
 func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 	id, name, _ := strings.Cut(target, "/")
 	a := f.Tenant.Application(id)
@@ -64,9 +72,10 @@ func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 		return nil, notFound("application")
 	}
 	after := &entity.Application{
-		Grants:       without(a.Grants, func(g entity.Grant) string { return g.Context }, name),
-		PrefixGrants: without(a.PrefixGrants, entity.PrefixGrant.Pattern, name),
-		SecretGrants: without(a.SecretGrants, entity.SecretGrant.Pattern, name),
+		Grants:        without(a.Grants, func(g entity.Grant) string { return g.Context }, name),
+		PrefixGrants:  without(a.PrefixGrants, entity.PrefixGrant.Pattern, name),
+		SecretGrants:  without(a.SecretGrants, entity.SecretGrant.Pattern, name),
+		SigningGrants: without(a.SigningGrants, entity.SigningGrant.Pattern, name),
 	}
 	var effects []Effect
 	switch {
@@ -86,6 +95,9 @@ func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 			"another grant allows them. Secrets that it has already read remain known to it.")}
 		lost := slices.DeleteFunc(slices.Clone(a.SecretGrants), func(g entity.SecretGrant) bool { return g.Pattern() != name })
 		effects = append(effects, f.kmipGrantEffects(a, lost)...)
+	case len(after.SigningGrants) < len(a.SigningGrants):
+		_, context, _ := strings.Cut(name, ":")
+		effects = []Effect{signingGrantEffect(context)}
 	default:
 		return nil, notFound("grant")
 	}

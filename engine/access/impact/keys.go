@@ -31,8 +31,10 @@ var keyOperations = []Operation{
 			return []Effect{effect("The request will be rejected because the key is adopted. To rotate it, adopt " +
 				"another key pair under the same name.")}
 		}
-		return []Effect{effect("New operations use a new key version. Applications that store the public key need " +
-			"the new one. Older versions can still verify and decrypt existing data.")}
+		return append([]Effect{effect("New operations use a new key version. Applications that store the public key " +
+			"need the new one. Older versions can still verify and decrypt existing data.")},
+			certifiedEffects("keeps signing when a request selects it, until it is withdrawn",
+				f.Tenant.NamedKeyVersions(k.Name)...)...)
 	})},
 	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		return append([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
@@ -48,6 +50,10 @@ var keyOperations = []Operation{
 	{Action: rbac.DeactivateVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return slices.Concat([]Effect{effect("The version stops protecting new data. It can still decrypt or " +
 			"verify existing data.")}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
+	})},
+	{Action: rbac.WithdrawVersion, plan: onVersion(func(*Facts, *keys.Version) []Effect {
+		return []Effect{effect("The version signs only while it is the active version, whatever certificates it has. " +
+			"It can still verify. This cannot be undone.")}
 	})},
 	{Action: rbac.CompromiseVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		exempt := f.grantedApplications(v.Context, func(g entity.Grant) bool { return g.Decrypt && g.Compromised })
@@ -99,8 +105,19 @@ func onVersion(effects func(*Facts, *keys.Version) []Effect) func(*Facts, string
 		if v == nil {
 			return nil, notFound("key version")
 		}
-		return newPlan(v.ID, slices.Concat(f.usageEffects(v), effects(f, v))...), nil
+		return newPlan(v.ID, slices.Concat(f.usageEffects(v),
+			certifiedEffects("may still sign for clients that use its certificate", v), effects(f, v))...), nil
 	}
+}
+
+// certifiedEffects says something about each certified version.
+func certifiedEffects(text string, versions ...*keys.Version) (list []Effect) {
+	for _, v := range versions {
+		if v.KeepsSigning() {
+			list = append(list, effect("Version %d is certified, and %s.", v.Number, text))
+		}
+	}
+	return list
 }
 
 // usageEffects describes how often a key version was used, by which applications, and how recently.
@@ -164,7 +181,7 @@ func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 				"The last decryption or verification with version %d was %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
 		}
 	}
-	return list
+	return append(list, certifiedEffects("stops signing if it is below the minimum", versions...)...)
 }
 
 // versionMessageKeyEffects warns that message keys already issued in v's context stay usable. It returns nil for a

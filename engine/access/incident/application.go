@@ -50,7 +50,7 @@ func Application(state credential.State, tenant Tenant, a *entity.Application, d
 	return p
 }
 
-// patternGrantItems lists what an attacker could have read or changed through prefix grants and secret grants.
+// patternGrantItems lists what an attacker could have read or changed through prefix, secret and signing grants.
 func patternGrantItems(tenant Tenant, a *entity.Application) []Item {
 	prefix := (*entity.PrefixGrant).Pattern
 	var read, written, kmipRead, kmipWritten []string
@@ -66,7 +66,13 @@ func patternGrantItems(tenant Tenant, a *entity.Application) []Item {
 			*writes = append(*writes, name)
 		}
 	}
+	var signing []string
+	for _, g := range a.SigningGrants {
+		signing = append(signing, g.Context)
+	}
 	return slices.Concat(
+		listItem("search the audit log for signing keys and certificates created, labeled or deleted in these contexts, "+
+			"and withdraw the key versions that the attacker certified", signing, ""),
 		listItem("search the audit log for keys created, rotated, configured or deleted under these prefixes",
 			namesWhere(pointers(a.PrefixGrants), func(g *entity.PrefixGrant) bool { return g.Manage }, prefix), ""),
 		listItem("search the audit log for secrets read at these paths, and replace them", read, ""),

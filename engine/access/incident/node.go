@@ -32,6 +32,11 @@ func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) 
 	}, func(t *entity.Tenant) string { return t.Name })
 	others := namesWhere(cluster.Members(), func(o *entity.Member) bool { return o.ID != m.ID && o.Status == entity.MemberActive },
 		func(o *entity.Member) string { return o.Name + " (" + o.ID + ")" })
+	var certified []Item
+	if len(cluster.CertifiedVersions()) > 0 {
+		certified = textItem("have each tenant's administrators replace the certificates of the certified key versions and "+
+			"withdraw those versions, which keep signing after the rotation", "cryptoserve cluster master-key")
+	}
 	p.FollowUps = slices.Concat(
 		textItem("first, revoke the node's HSM access and change the HSM PIN; until then, the compromised node "+
 			"can impersonate any node that shares its HSM", ""),
@@ -51,6 +56,7 @@ func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) 
 		textItem("rotate the master key, which the node's HSM holds, along with all contexts and named keys",
 			"cryptoserve cluster rotate-master-key --rotate-keys"),
 		listItem("also rotate the master keys of these tenants", owners, "cryptoserve cluster rotate-master-key --tenant TENANT --rotate-keys"),
+		certified,
 		textItem("rotate the cluster CA, because the node could issue certificates that clients trust", "cryptoserve cluster rotate-ca"),
 		textItem("have each tenant's administrators review new users, applications and approval requests, because the "+
 			"node could impersonate any "+

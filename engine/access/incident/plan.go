@@ -71,6 +71,7 @@ type Tenant interface {
 type Cluster interface {
 	Members() []*entity.Member
 	Joins() []*entity.Join
+	CertifiedVersions() []*keys.Version
 	ClusterSettings() *entity.ClusterSettings
 	Tenants() []*entity.Tenant
 	MasterKeys() []*entity.MasterKey // all master key generations except the first

@@ -165,6 +165,8 @@ func adminFollowUps(tenant Tenant, u *entity.User) []Item {
 			"cryptoserve secret cancel-destroy STORE/PATH"),
 		listItem("recover these KMIP objects if this user destroyed them", objects, "cryptoserve kmip object recover ID"),
 		listItem("rotate these imported keys if this user imported them", imported, "cryptoserve key rotate KEY"),
+		listItem("withdraw these certified key versions if this user imported or certified them, because they keep signing "+
+			"after a rotation", namesWhere(versions, (*keys.Version).KeepsSigning, id), ""),
 		listItem("have the clients replace these KMIP objects, which this user imported", importedObjects, ""),
 		textItem("review the audit log for the user's recent changes to users, roles, grants and policies", ""),
 	)

@@ -458,3 +458,15 @@ var (
 	RecoverKMIPObject = define("kmip-object.recover", admins, mutating, NoConfirm, EventUpdate)
 	ExpireKMIPLocks   = define("kmip-object.locks-expire", appliance, mutating, NoConfirm, EventUpdate)
 )
+
+// Signing objects, certificates and certified key versions.
+var (
+	ListSigningObjects       = define("signing-object.list", readers|appAnyOrSigning, 0, NoConfirm, EventRead)
+	LabelSigningObject       = define("signing-object.label", appSigning, mutating, NoConfirm, EventUpdate)
+	DeleteSigningObject      = define("signing-object.delete", admins|appSigning, mutating, NoConfirm, EventDelete)
+	StoreCertificate         = define("certificate.store", appSigning, mutating, NoConfirm, EventCreate)
+	StoreCertificateChain    = define("certificate.store-chain", admins|appSigning, mutating, NoConfirm, EventCreate)
+	CreateSigningKey         = define("key.create-signing", appSigning, mutating, NoConfirm, EventCreate)
+	CreateCertificateRequest = define("key.certificate-request", admins, 0, NoConfirm, EventUse)
+	WithdrawVersion          = define("key.withdraw", admins, mutating, ConfirmPlan, EventUpdate)
+)

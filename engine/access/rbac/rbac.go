@@ -100,6 +100,9 @@ func ApplicationMay(s *Subject, app *entity.Application, a Action, context strin
 			return false
 		}
 	}
+	if _, ok := app.SigningGrant(context); ok && (need == appSigning || need == appAnyOrSigning) {
+		return true
+	}
 	g, ok := app.EffectiveGrant(context)
 	if !ok {
 		return false
@@ -107,7 +110,7 @@ func ApplicationMay(s *Subject, app *entity.Application, a Action, context strin
 	switch need {
 	case appManage:
 		return app.Manages(context)
-	case appAny:
+	case appAny, appAnyOrSigning:
 		return g.Encrypt || g.Decrypt || app.Manages(context)
 	case appEncrypt:
 		return g.Encrypt
@@ -166,6 +169,7 @@ func ApplicationMayAnywhere(s *Subject, app *entity.Application, a Action) bool 
 	may := func(context string) bool { return ApplicationMay(s, app, a, context) }
 	return may("") || slices.ContainsFunc(s.AllowedContexts, may) ||
 		slices.ContainsFunc(app.Grants, func(g entity.Grant) bool { return may(g.Context) }) ||
+		slices.ContainsFunc(app.SigningGrants, func(g entity.SigningGrant) bool { return may(g.Context) }) ||
 		slices.ContainsFunc(app.PrefixGrants, func(g entity.PrefixGrant) bool { return may(g.Prefix) }) ||
 		slices.ContainsFunc(app.SecretGrants, func(g entity.SecretGrant) bool {
 			return ApplicationMaySecret(s, app, a, g.Store, g.Path)

@@ -89,11 +89,18 @@ func TestAppliance(t *testing.T) {
 func TestApplicationNeeds(t *testing.T) {
 	protect := []Action{Encrypt, EncryptStream, EncryptBatch, DataKey, DataKeyWrapped, MessageKey, Sign, MAC, MACBatch, KeyEncrypt}
 	process := []Action{Decrypt, DecryptStream, DecryptBatch, Decapsulate, Agree, KeyDecrypt}
-	either := []Action{Verify, VerifyMAC, Encapsulate, ReadKey, ReadTransitKey}
+	either := []Action{Verify, VerifyMAC, Encapsulate, ReadKey, ReadTransitKey, ListSigningObjects}
 	both := []Action{Rewrap, RewrapBatch, OpenMessageKey}
-	managing := []Action{CreateTransitKey, RotateTransitKey, ConfigureTransitKey, TrimTransitKey, DeleteTransitKey, ReadTransitKey, ReadKey}
+	managing := []Action{CreateTransitKey, RotateTransitKey, ConfigureTransitKey, TrimTransitKey, DeleteTransitKey, ReadTransitKey, ReadKey, ListSigningObjects}
 	free := []Action{ReadOwnApplication, LookUpToken, RenewToken, CreateChildToken, ListContexts, ListKeys, ListTransitKeys, ListAlgorithms, ReadFIPS, ReadOverview, ProveAudit, Hash, DeriveKey, Random, HashPassword, VerifyPassword, VerifyToken}
+	signing := []Action{ListSigningObjects, LabelSigningObject, DeleteSigningObject, StoreCertificate, StoreCertificateChain, CreateSigningKey}
+	signer := &entity.Application{SigningGrants: []entity.SigningGrant{{Context: "c"}}}
 	for _, a := range actions {
+		if ApplicationMay(&Subject{}, signer, a, "c") != slices.Contains(slices.Concat(signing, free), a) ||
+			ApplicationMay(&Subject{AllowedContexts: []string{"d"}}, signer, a, "c") != slices.Contains(free, a) ||
+			ApplicationMay(&Subject{}, signer, a, "d") != slices.Contains(free, a) {
+			t.Errorf("%s is decided wrongly for a signing grant", a)
+		}
 		for _, g := range []entity.Grant{{}, {Encrypt: true}, {Decrypt: true}, {Encrypt: true, Decrypt: true}} {
 			want := slices.Contains(protect, a) && g.Encrypt || slices.Contains(process, a) && g.Decrypt ||
 				slices.Contains(either, a) && (g.Encrypt || g.Decrypt) || slices.Contains(both, a) && g.Encrypt && g.Decrypt ||
@@ -243,7 +250,7 @@ func TestEveryWriteIsClassified(t *testing.T) {
 	for _, a := range slices.Concat(withTrait(signIn), []Action{
 		EndSession, DecideDevice, Logout, BeginSignIn, BeginPasskeyLogin, CreateDevice, IssueToken, RefreshToken, TokenLogin, RenewToken, CreateChildToken,
 		CreateImport, DropImport, CreateBackup, RehearseBackup, MergeUsage, UpdateMember, MoveMasterKey, Request,
-		KMIPEncrypt, KMIPDecrypt,
+		KMIPEncrypt, KMIPDecrypt, CreateCertificateRequest,
 	}) {
 		others[a] = true
 	}

@@ -36,8 +36,10 @@ const (
 	appDecrypt
 	appEither // for using a public key
 	appBoth
-	appManage // a prefix grant with the manage permission
-	appAny    // any grant; for reading a key's metadata
+	appManage  // a prefix grant with the manage permission
+	appAny     // any grant; for reading a key's metadata
+	appSigning // a signing grant
+	appAnyOrSigning
 	// These values are the equivalents for the request's secret.
 	appReadSecret
 	appWriteSecret
@@ -54,7 +56,7 @@ const (
 	readers      = viewer | developer | admins | auditor
 	allUsers     = readers | operator | backup
 	applications = appEncrypt | appDecrypt | appEither | appBoth | appManage | appAny | anyApp |
-		appReadSecret | appWriteSecret | appAnySecret
+		appReadSecret | appWriteSecret | appAnySecret | appSigning | appAnyOrSigning
 )
 
 // traits is a set of properties of an action.
@@ -181,6 +183,9 @@ func GrantPermissions(a Action) []string {
 func NeedsAdminGrant(a Action) bool {
 	return rows[a].allowed&(appManage|appReadSecret|appWriteSecret|appAnySecret) != 0
 }
+
+// NeedsSigningGrant reports whether an application needs a signing grant for the action.
+func NeedsSigningGrant(a Action) bool { return rows[a].allowed&appSigning != 0 }
 
 // AllowedBeforePasskey reports whether a user may perform the action after logging in but before presenting a required
 // passkey.

@@ -18,8 +18,21 @@ func (n SigningVersion) Version(p *Plan) (*keys.Version, error) {
 	if n == 0 || uint32(n) == p.Active.Number {
 		return p.ActiveVersion()
 	}
-	if _, err := p.NumberedVersion(uint32(n)); err != nil {
+	v, err := p.LookupVersion(uint32(n))
+	switch {
+	case err != nil:
 		return nil, err
+	case v.Withdrawn:
+		return nil, fault.New(fault.KeyState, "engine.sign", fmt.Sprintf("version %d was withdrawn; use a newer one", n))
+	case !p.NamedKey.HasObjects(v):
+		return nil, fault.New(fault.KeyState, "engine.sign", fmt.Sprintf("version %d was replaced; omit the version", n))
+	case p.Active.Deleted && p.Active.State != keys.Compromised: // its creator deleted only that private key
+		return v, nil
 	}
-	return nil, fault.New(fault.KeyState, "engine.sign", fmt.Sprintf("version %d was replaced; omit the version", n))
+	return v, RequireActive(p.Active) // stopping the active version stops the key, as in the Vault-compatible API
+}
+
+// CountSignatures counts n signatures by a version that need not be the active one.
+func (s *Service) CountSignatures(v *keys.Version, n uint64) {
+	s.keyring.CountProtect(s.keyring.CounterOf(v), n)
 }

@@ -131,10 +131,14 @@ func (p *Plan) NumberedVersion(number uint32) (*keys.Version, error) {
 }
 
 // CountUses counts n uses of v. Uses of a replaced version count as uses on existing data. KeyUsage and the impact
-// previews then report that the version is still needed.
+// previews then report that the version is still needed. A certified version's uses are signatures.
 func (s *Service) CountUses(p *Plan, v *keys.Version, n int) {
 	if n > 0 && v.ID == p.Active.ID && v.State == keys.Active {
 		s.keyring.CountProtect(p.Counter, uint64(n))
+		return
+	}
+	if n > 0 && v.KeepsSigning() {
+		s.CountSignatures(v, uint64(n))
 		return
 	}
 	for range n {

@@ -11,7 +11,7 @@ type ChangeApplication struct {
 	Description string         `cbor:"4,keyasint,omitempty"`
 	Grants      []entity.Grant `cbor:"5,keyasint,omitempty"`
 	Before      []entity.Grant `cbor:"6,keyasint,omitempty"`
-	// Patterns, if not nil, replaces the prefix grants and secret grants, which must equal PatternsBefore. Both fields
+	// Patterns, if not nil, replaces the prefix, secret and signing grants, which must equal PatternsBefore. Both fields
 	// require cluster protocol version 4.
 	Patterns       *entity.PatternGrants `cbor:"7,keyasint,omitempty"`
 	PatternsBefore *entity.PatternGrants `cbor:"8,keyasint,omitempty"`
@@ -22,7 +22,8 @@ type ChangeApplication struct {
 // GuardedApplication wraps a command that an application issued, as Guarded does for a user. The inner command is
 // applied only if the credential is still valid and the application may still write to the target: it needs the manage
 // permission for a context, or the write permission for a secret. If the inner command creates the target context, the
-// key quota applies, and the application becomes the context's creator.
+// key quota applies, and the application becomes the context's creator. A write to a signing object needs a signing
+// grant instead.
 type GuardedApplication struct {
 	Tenant      string        `cbor:"1,keyasint"`
 	Application string        `cbor:"2,keyasint"`

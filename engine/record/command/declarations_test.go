@@ -16,11 +16,12 @@ var notAuthored = map[string]string{
 	"wraps a command, which has its own declarations": `
 		Guarded GuardedApplication Once`,
 	"may be issued by an application, whose ID it then records": `
-		CreateKMIPObjects PutSecret RekeyKMIPObject SetSecretMetadata`,
+		CreateKMIPObjects PutSecret RekeyKMIPObject SetSecretMetadata StoreCertificates`,
 	"names a user, but was released without the check": `
 		AcceptInvitation AddClientKey CreateApplication CreateInvitation CreateJoinInvitation DecideJoin RecordBackup
 		RetireMasterKey SetPassword`,
 	"records no author": `
+		DeleteSigningObject LabelSigningObject WithdrawVersion
 		ActivateMasterKey AddMember AddPasskey AddTransitVersions AskMasterKey BeginMasterKey BeginRestore
 		CancelLegacyDestruction CancelRotation ChangeApplication ChangeContext ChangeSettings CompleteJoin
 		ConfigureTransitKey ConfirmKeyDeletions ContainApplication ContainNode ContainUser RecordDiskGeneration CreateCluster
@@ -60,6 +61,7 @@ var notApprovable = map[string]string{
 		BeginRestore FinishRestore RestoreRecords RetireMasterKey DecideClusterSettings RequestClusterSettings
 		SetClusterSettings ChangeApprovers SetConsent`,
 	"has no approval rule": `
+		DeleteSigningObject LabelSigningObject StoreCertificates WithdrawVersion
 		AcceptInvitation ActivateMasterKey AddClientKey AddMember AddPasskey AddTransitVersions AskMasterKey
 		BeginMasterKey CancelLegacyDestruction CancelRotation ChangeApplication ChangeContext CompleteJoin
 		ConfigureTransitKey ConfirmKeyDeletions ContainApplication ContainNode ContainUser RecordDiskGeneration

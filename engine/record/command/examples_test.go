@@ -352,6 +352,19 @@ var examples = [len(kinds)]Command{
 		Retention: entity.SecretRetention{MaxVersions: 3, MaxVersionsSet: true, DeleteAfter: 86400000},
 		Replaces:  1, Current: 4, Version: &fullSecretVersion, By: userID, At: 1760000000171,
 	},
+	151: StoreCertificates{
+		Tenant: tenantID, Context: "web", By: userID, Certify: []string{"key_web_1"},
+		Certificates: []keys.Certificate{{
+			ID: "cert_1", Tenant: tenantID, Context: "web", DER: fill(3, 1), KeySum: "aa", SubjectSum: "bb",
+			Object: keys.ObjectLabel{Label: "shop", ID: fill(2, 2)}, Follows: "key_web_1", CreatedBy: userID, CreatedAt: 1760000000180,
+		}},
+	},
+	152: LabelSigningObject{
+		Tenant: tenantID, Object: keys.ObjectRef{Class: keys.PublicKeyObject, ID: "key_web_1"},
+		To: keys.ObjectLabel{Label: "shop", ID: fill(2, 2)}, SetLabel: true, SetID: true,
+	},
+	153: DeleteSigningObject{Tenant: tenantID, Object: keys.ObjectRef{Class: keys.CertificateObject, ID: "cert_1"}},
+	154: WithdrawVersion{Tenant: tenantID, Key: "key_web_1", Reason: "replaced"},
 	121: PutSecret{Replaces: 1, Checked: true, Version: entity.SecretVersion{
 		SecretRef: secretRef, Number: 2, Sealed: []byte{1, 2, 3}, Size: 1, CreatedAt: 1760000000092,
 		CreatedBy: applicationID, DeletedAt: 1760000000093, DestroyAt: 1760000000094, Reason: "leaked",
@@ -446,6 +459,20 @@ var fullPatterns = entity.PatternGrants{
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
 var extendedExamples = map[string]Command{
+	"SetVersionState-resume":     SetVersionState{Tenant: tenantID, Key: "key_web_1", State: keys.Deactivated, At: 1760000000181, Reason: "fixed", Resume: true},
+	"ScheduleDestruction-delete": ScheduleDestruction{Tenant: tenantID, Key: "key_web_1", At: 1760000000182, Wait: 1, Cancel: true, Reason: "unused", Delete: true},
+	"CreateKey-signing": CreateKey{
+		NamedKey: keys.NamedKey{CreatedBy: applicationID},
+		Version: keys.Version{Certified: true, Withdrawn: true, Deleted: true, Objects: &keys.VersionObjects{
+			Private: keys.ObjectLabel{Label: "a", ID: fill(1, 1)}, Public: keys.ObjectLabel{Label: "b", ID: fill(1, 2)}, PublicHidden: true,
+		}},
+	},
+	"CreateApplication-signing": CreateApplication{
+		Application: entity.Application{SigningGrants: []entity.SigningGrant{{Context: "web", MaxKeys: 2}}},
+	},
+	"ChangeApplication-signing": ChangeApplication{
+		Patterns: &entity.PatternGrants{Signing: []entity.SigningGrant{{Context: "web", MaxKeys: 2}}},
+	},
 	"ConfigureTransitKey-5": ConfigureTransitKey{
 		Tenant: tenantID, Context: "Orders_1", KeyName: "Orders_1", Minimum: new(uint32(2)), RotationDays: new(uint16(1)),
 		DeletionAllowed: new(true), MinEncryption: new(uint32(3)), RotationSeconds: 43200,

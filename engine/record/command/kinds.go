@@ -163,6 +163,10 @@ var kinds = [...]kind{
 	148: kindOf[ChangeApprovers](6),
 	149: kindOf[SetConsent](6),
 	150: kindOf[ImportSecret](6),
+	151: kindOf[StoreCertificates](6),
+	152: kindOf[LabelSigningObject](6),
+	153: kindOf[DeleteSigningObject](6),
+	154: kindOf[WithdrawVersion](6),
 }
 
 // kind describes one command type.

@@ -15,6 +15,8 @@ type SetVersionState struct {
 	State  keys.State `cbor:"3,keyasint"`
 	At     int64      `cbor:"4,keyasint"`
 	Reason string     `cbor:"5,keyasint,omitempty"`
+	// Resume means that a certified version becomes deactivated only to end its suspension, so that it signs again.
+	Resume bool `cbor:"6,keyasint,omitempty" since:"6"`
 }
 
 // ScheduleDestruction schedules a key version's destruction for the time At+Wait, in milliseconds. If the tenant
@@ -27,6 +29,9 @@ type ScheduleDestruction struct {
 	Wait   int64  `cbor:"4,keyasint,omitempty"`
 	Cancel bool   `cbor:"5,keyasint,omitempty"`
 	Reason string `cbor:"6,keyasint,omitempty"`
+	// Delete deletes a private key object, whose version may be active. If the key has no other such object, its
+	// deactivated versions are scheduled too, because the key's creator could never free its quota otherwise.
+	Delete bool `cbor:"7,keyasint,omitempty" since:"6"`
 }
 
 // Approval implements Approvable.

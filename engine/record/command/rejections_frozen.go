@@ -895,6 +895,24 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the %s has reached its KMIP quota of %s %s; destroy unused objects, which count until they are erased, " +
 			"or ask an operator to raise the cluster setting quotas.kmip_%[3]s_per_%[1]s",
 	},
+	{"the signing object does not exist", "signing object not found"},
+	{"the signing object is not valid", "the certificate, label or ID is invalid or too long"},
+	{"the signing grants are not valid", "a signing grant names an invalid context, or the same context as another"},
+	{"the signing key of this request was erased", "the nonce was used for a key that was deleted; use a new nonce"},
+	{
+		"the context or key is disabled or suspended",
+		"the context or key is disabled, or a key version is suspended; ask an administrator",
+	},
+	{
+		"the application has reached its quota of signing keys",
+		"the application has created as many keys as its signing grant allows; ask an administrator to raise " +
+			"max_keys, or wait until its deleted keys are erased",
+	},
+	{
+		"the %s has reached its quota of %d certificates",
+		"the %s has reached its quota of %s certificates; delete unused ones, or ask an operator to raise the " +
+			"cluster setting quotas.certificates_per_%[1]s",
+	},
 	{"the binding does not exist", "binding not found; see 'cryptoserve app bindings APPLICATION'"},
 	{"the binding is not valid", "the binding needs a new ID, a subject and at most 16 claims"},
 	{"the binding already exists", "the application already has this binding; see 'cryptoserve app bindings APPLICATION'"},

@@ -113,6 +113,10 @@ func application(a *entity.Application) *object {
 	for _, g := range a.SecretGrants {
 		set(o, "grants."+g.Pattern(), secretPermissions(g))
 	}
+	for _, g := range a.SigningGrants {
+		set(o, "grants."+g.Pattern(), "manage-signing")
+		set(o, "max_keys."+g.Pattern(), g.MaxKeys)
+	}
 	for _, g := range a.RevokedByAdmin {
 		set(o, "revoked_by_admin."+g.Context, permissions(g))
 	}

@@ -23,6 +23,8 @@ var consequences = []struct {
 	{[]string{"deleted_at"}, isSet, "is deleted"},
 	{[]string{"status"}, becomes("disabled"), "is disabled"},
 	{[]string{"disabled", "disabled_by_admin", "departed"}, becomes("yes"), "is disabled"},
+	{[]string{"withdrawn"}, becomes("yes"), "is withdrawn"},
+	{[]string{"certified"}, wasSet, "cannot sign after a rotation"},
 	{[]string{"names"}, losesItem, "loses a name, as after a ReKey"},
 	{[]string{"state"}, func(_, next string) bool { return next != "active" }, "is not active"},
 	{[]string{"name", "former_name", "former_context"}, always, "has another name"},

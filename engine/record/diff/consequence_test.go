@@ -50,7 +50,8 @@ operations operations_per_second operator_audit_scope parent passkey_roles pci p
 process_start_at prohibited_regions protect_stop_at protection protection_lifetime_days provider purpose requester
 require_cas require_quantum_safe required required_role resident_key_limit resource retention_maximum_days retention_minimum_days
 revocation_code revoked_by_admin search_required self_service sensitive sensitivity service subcategory subject
-subject_rate team to transit_format transit_type ttl type unversioned usage_context usage_mask user`
+subject_rate team to transit_format transit_type ttl type unversioned usage_context usage_mask user
+fingerprint key_version object_id object_label public_hidden`
 
 func TestEveryFieldHasAConsequence(t *testing.T) {
 	classified := slices.Concat(harmless, strings.Fields(doubtful))

@@ -53,6 +53,8 @@ func describeKeys(record any) *object {
 		return namedKey(r)
 	case *keys.Version:
 		return keyVersion(r)
+	case *keys.Certificate:
+		return certificate(r)
 	case *keys.Import:
 		return keyImport(r)
 	case *keys.LegacyMaster:

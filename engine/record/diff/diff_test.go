@@ -47,6 +47,7 @@ var fields = []struct {
 	{keys.NamedKey{}, "", "Tenant Name Versions CreatedAt"},
 	{keys.Version{}, "Salt Sealed Wrapped", "ID Tenant Context KeyName Number Bits CreatedAt DeactivatedAt Leased Hash " +
 		"Generation Origin WithHMACKey"},
+	{keys.Certificate{}, "", "ID Tenant CreatedAt KeySum SubjectSum"},
 	{keys.Import{}, "Sealed Wrapped", "ID Tenant Public Hash CreatedAt CreatedBy"},
 	{keys.LegacyMaster{}, "KCV Wrapped", "Number Tenant CreatedAt"},
 	{keys.LegacyCount{}, "", "Tenant Context Master Algorithm SealedUnder"},

@@ -2,6 +2,7 @@ package diff
 
 import (
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"strconv"
 	"strings"
@@ -88,6 +89,7 @@ func namedKey(k *keys.NamedKey) *object {
 	set(o, "algorithm", k.Algorithm)
 	set(o, "protection", k.Protection)
 	o.mark("adopted", k.Adopted)
+	set(o, "created_by", k.CreatedBy)
 	set(o, "active_key", k.ActiveKey)
 	set(o, "minimum_version", k.MinimumVersion)
 	set(o, "minimum_version_floor", k.MinimumFloor)
@@ -106,6 +108,27 @@ func keyVersion(v *keys.Version) *object {
 	o.mark("transit_format", v.TransitFormat)
 	o.time("destroy_at", v.DestroyAt)
 	o.time("destroyed_at", v.DestroyedAt)
+	o.mark("certified", v.Certified)
+	o.mark("withdrawn", v.Withdrawn)
+	o.mark("deleted", v.Deleted)
+	if v.Objects != nil {
+		o.note("object_label.private", v.Objects.Private.Label)
+		set(o, "object_id.private", hex.EncodeToString(v.Objects.Private.ID))
+		o.note("object_label.public", v.Objects.Public.Label)
+		set(o, "object_id.public", hex.EncodeToString(v.Objects.Public.ID))
+		o.mark("public_hidden", v.Objects.PublicHidden)
+	}
+	return o
+}
+
+func certificate(c *keys.Certificate) *object {
+	o := newObject("certificate", c.Tenant, c.ID, "")
+	set(o, "context", c.Context)
+	set(o, "fingerprint", fingerprint(c.DER))
+	o.note("object_label", c.Object.Label)
+	set(o, "object_id", hex.EncodeToString(c.Object.ID))
+	set(o, "key_version", c.Follows)
+	set(o, "created_by", c.CreatedBy)
 	return o
 }
 

@@ -59,6 +59,8 @@ type Application struct {
 	// PrefixGrants and SecretGrants require cluster protocol version 4.
 	PrefixGrants []PrefixGrant `cbor:"21,keyasint,omitempty"`
 	SecretGrants []SecretGrant `cbor:"22,keyasint,omitempty"`
+	// SigningGrants has at most one entry for each context.
+	SigningGrants []SigningGrant `cbor:"53,keyasint,omitempty" since:"6"`
 	// KMIPCertificate is the latest certificate of a KMIP client. It is always for the key in Certificate, and requires
 	// cluster protocol version 4.
 	KMIPCertificate *KMIPCertificate `cbor:"23,keyasint,omitempty"`

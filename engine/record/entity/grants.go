@@ -74,31 +74,40 @@ func (g SecretGrant) Reaches(store, dir string) bool {
 // Pattern returns STORE/PATH, which is how the grant is shown to users.
 func (g SecretGrant) Pattern() string { return g.Store + "/" + g.Path }
 
-// MaxPatternGrants is the maximum number of prefix grants, and of secret grants, that one application can have.
+// MaxPatternGrants is the maximum number of grants in each list of PatternGrants.
 const MaxPatternGrants = 256
 
-// PatternGrants are the grants of an application that can cover many names. Only administrators change them.
+// PatternGrants are the grants of an application that can cover many names, or let it create them. Only administrators
+// change them.
 type PatternGrants struct {
-	Prefixes []PrefixGrant `cbor:"1,keyasint,omitempty"`
-	Secrets  []SecretGrant `cbor:"2,keyasint,omitempty"`
+	Prefixes []PrefixGrant  `cbor:"1,keyasint,omitempty"`
+	Secrets  []SecretGrant  `cbor:"2,keyasint,omitempty"`
+	Signing  []SigningGrant `cbor:"3,keyasint,omitempty" since:"6"`
 }
 
 // Empty reports whether there are no grants.
-func (p PatternGrants) Empty() bool { return len(p.Prefixes)+len(p.Secrets) == 0 }
+func (p PatternGrants) Empty() bool { return len(p.Prefixes)+len(p.Secrets)+len(p.Signing) == 0 }
 
 // Equal reports whether both values have the same grants, in any order.
 func (p PatternGrants) Equal(o PatternGrants) bool {
-	return len(p.Prefixes) == len(o.Prefixes) && len(p.Secrets) == len(o.Secrets) && p.subsetOf(o) && o.subsetOf(p)
+	return len(p.Prefixes) == len(o.Prefixes) && len(p.Secrets) == len(o.Secrets) && len(p.Signing) == len(o.Signing) &&
+		p.subsetOf(o) && o.subsetOf(p)
 }
 
 func (p PatternGrants) subsetOf(o PatternGrants) bool {
 	return !slices.ContainsFunc(p.Prefixes, func(g PrefixGrant) bool { return !slices.ContainsFunc(o.Prefixes, g.Equal) }) &&
-		!slices.ContainsFunc(p.Secrets, func(g SecretGrant) bool { return !slices.Contains(o.Secrets, g) })
+		!slices.ContainsFunc(p.Secrets, func(g SecretGrant) bool { return !slices.Contains(o.Secrets, g) }) &&
+		!slices.ContainsFunc(p.Signing, func(g SigningGrant) bool { return !slices.Contains(o.Signing, g) })
 }
 
-// PatternGrants returns the application's prefix grants and secret grants.
+// PatternGrants returns the application's prefix grants, secret grants and signing grants.
 func (a *Application) PatternGrants() PatternGrants {
-	return PatternGrants{Prefixes: a.PrefixGrants, Secrets: a.SecretGrants}
+	return PatternGrants{Prefixes: a.PrefixGrants, Secrets: a.SecretGrants, Signing: a.SigningGrants}
+}
+
+// SetPatternGrants is the inverse of PatternGrants.
+func (a *Application) SetPatternGrants(p PatternGrants) {
+	a.PrefixGrants, a.SecretGrants, a.SigningGrants = p.Prefixes, p.Secrets, p.Signing
 }
 
 // EffectiveGrant combines the application's grant for a context with the prefix grants that cover it. Permissions add
@@ -201,6 +210,11 @@ func (p PatternGrants) Intersect(o PatternGrants) (both PatternGrants) {
 	for _, g := range p.Secrets {
 		for _, h := range o.Secrets {
 			both.addSecret(g, h)
+		}
+	}
+	for _, g := range p.Signing {
+		if h, ok := signingGrantIn(o.Signing, g.Context); ok {
+			both.Signing = append(both.Signing, SigningGrant{Context: g.Context, MaxKeys: min(g.MaxKeys, h.MaxKeys)})
 		}
 	}
 	return both

@@ -52,11 +52,11 @@ func TestOverlappingBudgetsWithDifferentWindows(t *testing.T) {
 func TestPatternGrantsEqualIgnoresOrder(t *testing.T) {
 	a, b := PrefixGrant{Prefix: "a", Encrypt: true}, PrefixGrant{Prefix: "b", Encrypt: true}
 	x, y := SecretGrant{Store: "kv", Path: "x", Read: true}, SecretGrant{Store: "kv", Path: "y", Read: true}
-	stored := PatternGrants{[]PrefixGrant{b, a}, []SecretGrant{y, x}}
-	if !stored.Equal(PatternGrants{[]PrefixGrant{a, b}, []SecretGrant{x, y}}) {
+	stored := PatternGrants{Prefixes: []PrefixGrant{b, a}, Secrets: []SecretGrant{y, x}}
+	if !stored.Equal(PatternGrants{Prefixes: []PrefixGrant{a, b}, Secrets: []SecretGrant{x, y}}) {
 		t.Error("the order of grants matters")
 	}
-	for _, other := range []PatternGrants{{[]PrefixGrant{a, a}, stored.Secrets}, {stored.Prefixes, []SecretGrant{x, x}}} {
+	for _, other := range []PatternGrants{{[]PrefixGrant{a, a}, stored.Secrets, nil}, {stored.Prefixes, []SecretGrant{x, x}, nil}} {
 		if stored.Equal(other) || other.Equal(stored) {
 			t.Errorf("%+v equals the stored grants", other)
 		}
@@ -68,16 +68,16 @@ func TestIntersect(t *testing.T) {
 	sets := []PatternGrants{
 		{},
 		{
-			[]PrefixGrant{{Prefix: "", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 9}},
-			[]SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
+			Prefixes: []PrefixGrant{{Prefix: "", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: 9}},
+			Secrets:  []SecretGrant{{Store: "kv", Path: "*", Read: true, Write: true}},
 		},
 		{
-			[]PrefixGrant{{Prefix: "a", Encrypt: true}, {Prefix: "ab", Decrypt: true, Compromised: true}, {Prefix: "b", Manage: true, MaxKeys: 2}},
-			[]SecretGrant{{Store: "kv", Path: "a*", Read: true}, {Store: "kv", Path: "ab*", Write: true}, {Store: "kv2", Path: "*", Read: true}},
+			Prefixes: []PrefixGrant{{Prefix: "a", Encrypt: true}, {Prefix: "ab", Decrypt: true, Compromised: true}, {Prefix: "b", Manage: true, MaxKeys: 2}},
+			Secrets:  []SecretGrant{{Store: "kv", Path: "a*", Read: true}, {Store: "kv", Path: "ab*", Write: true}, {Store: "kv2", Path: "*", Read: true}},
 		},
 		{
-			[]PrefixGrant{{Prefix: "abc", Encrypt: true, Decrypt: true, Manage: true}},
-			[]SecretGrant{{Store: "kv", Path: "abc", Read: true, Write: true}, {Store: "kv", Path: "a", Read: true}},
+			Prefixes: []PrefixGrant{{Prefix: "abc", Encrypt: true, Decrypt: true, Manage: true}},
+			Secrets:  []SecretGrant{{Store: "kv", Path: "abc", Read: true, Write: true}, {Store: "kv", Path: "a", Read: true}},
 		},
 	}
 	allowed := func(p PatternGrants, name string) []bool {

@@ -10,7 +10,7 @@ const (
 	PerCluster     QuotaScope = "cluster"
 	PerTenant      QuotaScope = "tenant"
 	PerDeveloper   QuotaScope = "developer" // the user who created the records; admins and owners are exempt
-	PerWriter      QuotaScope = "writer"    // the application or user that wrote a secret
+	PerWriter      QuotaScope = "writer"    // the application or user that wrote a secret or certificate
 	PerStore       QuotaScope = "store"
 	PerApplication QuotaScope = "application"
 )
@@ -24,6 +24,7 @@ const (
 	QuotaSecretBytes    = "secret_bytes"
 	QuotaKMIPObjects    = "kmip_objects"
 	QuotaKMIPBytes      = "kmip_bytes"
+	QuotaCertificates   = "certificates" // requires cluster protocol version 6
 )
 
 const (
@@ -82,6 +83,9 @@ var Quotas = []Quota{
 	{QuotaKMIPBytes, PerCluster, 1 << 30},
 	{QuotaKMIPBytes, PerTenant, 256 << 20},
 	{QuotaKMIPBytes, PerStore, 128 << 20},
+	{QuotaCertificates, PerCluster, 100_000},
+	{QuotaCertificates, PerTenant, 25_000},
+	{QuotaCertificates, PerWriter, 12_500},
 }
 
 // Setting returns the name of the quota's cluster setting.

@@ -129,6 +129,8 @@ type NamedKey struct {
 	FormerName string `cbor:"27,keyasint,omitempty" since:"5"`
 	// Reserved is the highest version number that a recovery has set aside; see NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
+	// CreatedBy is the ID of the application that created the key under a signing grant, if any.
+	CreatedBy string `cbor:"28,keyasint,omitempty" since:"6"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

@@ -85,9 +85,10 @@ type ApplicationSpec struct {
 	Description string
 	Grants      []entity.Grant
 	// PrefixGrants and SecretGrants require an administrator and cluster protocol version 4.
-	PrefixGrants []entity.PrefixGrant
-	SecretGrants []entity.SecretGrant
-	Key          ApplicationKey
+	PrefixGrants  []entity.PrefixGrant
+	SecretGrants  []entity.SecretGrant
+	SigningGrants []entity.SigningGrant // likewise, with version 6
+	Key           ApplicationKey
 	// ClientKey, if not nil, is registered with the application. It is ignored before cluster protocol version 4.
 	ClientKey *ClientKeySpec
 	// Keyless creates the application without any key, for workloads that authenticate through a binding.
@@ -120,7 +121,8 @@ func (s *Service) newApplication(tenant string, user *entity.User, spec *Applica
 	app := &entity.Application{
 		ID: "app_" + strings.Trim(slug[:min(len(slug), 20)], "-") + "_" + usecase.RandomID(), Tenant: tenant, Name: norm.NFC.String(spec.Name), Team: spec.Team,
 		Environment: spec.Environment, Description: spec.Description, Status: entity.Enabled, Grants: spec.Grants,
-		PrefixGrants: spec.PrefixGrants, SecretGrants: spec.SecretGrants, CreatedAt: s.now().UnixMilli(),
+		PrefixGrants: spec.PrefixGrants, SecretGrants: spec.SecretGrants, SigningGrants: spec.SigningGrants,
+		CreatedAt: s.now().UnixMilli(),
 	}
 	if user != nil {
 		app.CreatedBy = user.ID
@@ -159,7 +161,7 @@ func (s *Service) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 		if err := s.prepareGrants(ctx, c, user, spec.Grants, nil); err != nil {
 			return nil, err
 		}
-		patterns := entity.PatternGrants{Prefixes: spec.PrefixGrants, Secrets: spec.SecretGrants}
+		patterns := entity.PatternGrants{Prefixes: spec.PrefixGrants, Secrets: spec.SecretGrants, Signing: spec.SigningGrants}
 		if err := s.checkPatternGrants(c.Subject, user, patterns, entity.PatternGrants{}); err != nil {
 			return nil, err
 		}
@@ -255,15 +257,20 @@ type ApplicationChange struct {
 	Description string
 	Grants      []entity.Grant
 	Before      []entity.Grant
-	// PrefixGrants and SecretGrants are left unchanged if nil, so that a client that does not know them cannot drop them.
-	// PrefixGrantsBefore and SecretGrantsBefore correspond to Before.
-	PrefixGrants, PrefixGrantsBefore *[]entity.PrefixGrant
-	SecretGrants, SecretGrantsBefore *[]entity.SecretGrant
+	// These lists are left unchanged if nil, so that a client that does not know them cannot drop them. The second field
+	// of each pair corresponds to Before.
+	PrefixGrants, PrefixGrantsBefore   *[]entity.PrefixGrant
+	SecretGrants, SecretGrantsBefore   *[]entity.SecretGrant
+	SigningGrants, SigningGrantsBefore *[]entity.SigningGrant
 }
 
 // withLists returns p with each of its lists replaced by the corresponding argument, unless that argument is nil.
-func withLists(p entity.PatternGrants, prefixes *[]entity.PrefixGrant, secrets *[]entity.SecretGrant) entity.PatternGrants {
-	return entity.PatternGrants{Prefixes: *cmp.Or(prefixes, &p.Prefixes), Secrets: *cmp.Or(secrets, &p.Secrets)}
+func withLists(
+	p entity.PatternGrants, prefixes *[]entity.PrefixGrant, secrets *[]entity.SecretGrant, signing *[]entity.SigningGrant,
+) entity.PatternGrants {
+	return entity.PatternGrants{
+		Prefixes: *cmp.Or(prefixes, &p.Prefixes), Secrets: *cmp.Or(secrets, &p.Secrets), Signing: *cmp.Or(signing, &p.Signing),
+	}
 }
 
 // ChangeApplication replaces the description and grants of an application.
@@ -295,8 +302,8 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 			Before: change.Before,
 		}
 		current := app.PatternGrants()
-		patterns := withLists(current, change.PrefixGrants, change.SecretGrants)
-		if !withLists(current, change.PrefixGrantsBefore, change.SecretGrantsBefore).Equal(current) {
+		patterns := withLists(current, change.PrefixGrants, change.SecretGrants, change.SigningGrants)
+		if !withLists(current, change.PrefixGrantsBefore, change.SecretGrantsBefore, change.SigningGrantsBefore).Equal(current) {
 			return nil, errGrantsChanged
 		}
 		if !patterns.Equal(current) {
@@ -304,7 +311,7 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 				return nil, err
 			}
 			cmd.Patterns, cmd.PatternsBefore = &patterns, &current
-			next.PrefixGrants, next.SecretGrants = patterns.Prefixes, patterns.Secrets
+			next.SetPatternGrants(patterns)
 		}
 		if user == nil || user.Administers() {
 			return cmd, nil

@@ -12,14 +12,14 @@ import (
 )
 
 var errPatternsNeedAdmin = fault.New(fault.Forbidden, "engine.application",
-	"only administrators may add, change or remove prefix grants and secret grants; ask an administrator")
+	"only administrators may add, change or remove prefix, secret and signing grants; ask an administrator")
 
 var errPatternsNeedVersion4 = fault.NeedsVersion("engine.application", "prefix grants and secret grants require", 4)
 
 var errGrantsChanged = fault.New(fault.Conflict, "engine.application",
 	"the application's grants have changed since you read them; read them again and retry")
 
-// checkPatternGrants checks that the user may replace an application's prefix grants and secret grants (the "before"
+// checkPatternGrants checks that the user may replace an application's prefix, secret and signing grants (the "before"
 // argument) with new ones. A prefix can cover contexts that are not self-service, so a developer can change nothing. A
 // nil user stands for the appliance itself.
 func (s *Service) checkPatternGrants(subject *rbac.Subject, user *entity.User, next, before entity.PatternGrants) error {
@@ -30,6 +30,8 @@ func (s *Service) checkPatternGrants(subject *rbac.Subject, user *entity.User, n
 		return errPatternsNeedAdmin
 	case !s.store.View().Cluster().Since4():
 		return errPatternsNeedVersion4
+	case len(next.Signing) > 0 && !s.store.View().Cluster().Since6():
+		return fault.NeedsVersion("engine.application", "signing grants require", 6)
 	}
 	tenant := s.store.View().Tenant(subject.Tenant)
 	for i, g := range next.Secrets {
@@ -37,8 +39,14 @@ func (s *Service) checkPatternGrants(subject *rbac.Subject, user *entity.User, n
 			return fault.BadField(fmt.Sprintf("secret_grants[%d].store", i), "is not a secret store"+advice)
 		}
 	}
-	if err := cmp.Or(entity.CheckPrefixGrants(next.Prefixes), entity.CheckSecretGrants(next.Secrets)); err != nil {
+	if err := cmp.Or(entity.CheckPrefixGrants(next.Prefixes), entity.CheckSecretGrants(next.Secrets),
+		entity.CheckSigningGrants(next.Signing)); err != nil {
 		return err
+	}
+	for _, g := range next.Signing {
+		if tenant.Context(g.Context) == nil {
+			return fault.New(fault.NotFound, "engine.application", "context not found: "+g.Context)
+		}
 	}
 	for _, g := range next.Secrets {
 		if tenant.SecretStore(g.Store) == nil {

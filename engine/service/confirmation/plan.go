@@ -132,6 +132,7 @@ func (s *Service) computePlan(
 			return nil
 		},
 		Nodes: func() []entity.NodeStatus { return s.nodes.NodeStates(ctx) }, Unflushed: s.keyring.UnflushedUsage,
+		CertifiedVersions: func(tenant string) []string { return s.base.CertifiedVersions(c, tenant) },
 		FindAdoption: func(tenant, store, uri string) (*impact.Adoption, error) {
 			return s.namedKeys.FindAdoption(ctx, c, user, tenant, store, uri)
 		},

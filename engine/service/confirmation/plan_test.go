@@ -77,6 +77,7 @@ func TestActionPlans(t *testing.T) {
 		"context.rotate": {"user-pii", "1 application (" + w.App.Name + ")"}, "context.disable": {"user-pii", "just now"}, "context.delete": {"user-pii", "must be destroyed first"},
 		"context.minimum-version": {"user-pii", "cannot decrypt"}, "key.rotate": {"seal", "new key version"}, "key.disable": {"seal", "1 application"},
 		"key.minimum-version": {"seal", "cannot decrypt"}, "key.suspend": {version, used}, "key.deactivate": {version, "until it is rotated"},
+		"key.withdraw":   {version, "cannot be undone"},
 		"key.compromise": {version, "no application"}, "key.destroy": {version, "up to 3 messages"}, "legacy.destroy": {"", ""}, "policy.delete": {"small", "all contexts"},
 		"application.disable": {w.App.ID, "user-pii"}, "application.delete": {w.App.ID, "No other application may decrypt"},
 		"application.revoke-grant": {w.App.ID + "/user-pii", "No other application"}, "token.rotate": {w.App.ID, "refresh token"}, "token.revoke-all": {w.App.ID, "refresh token"},

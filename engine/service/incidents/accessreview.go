@@ -72,6 +72,11 @@ func permissionsOn(c *entity.Context, k *keys.NamedKey) []permission {
 	if k != nil {
 		list, transit = keyPermissions[k.Purpose], transit && k.Name == c.Name && !c.Transit.Type.Symmetric()
 	}
+	if k == nil {
+		list = append(slices.Clip(list), permission{"manage-signing", rbac.CreateSigningKey})
+	} else if keys.Certifiable(k.Algorithm) {
+		list = append(slices.Clip(list), permission{"certify", rbac.StoreCertificateChain})
+	}
 	if transit {
 		return append(slices.Clip(list), permission{"manage", rbac.RotateTransitKey})
 	}
@@ -194,6 +199,9 @@ func coveringGrants(app *entity.Application, t entity.Target) (names []string) {
 	}
 	if _, ok := app.Grant(t.Context); ok {
 		names = append(names, t.Context)
+	}
+	if g, ok := app.SigningGrant(t.Context); ok {
+		names = append(names, g.Pattern())
 	}
 	for _, g := range app.PrefixGrants {
 		if g.Covers(t.Context) {

@@ -112,7 +112,10 @@ func (s *Service) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, rea
 		if s.versionInfo(tenant, v).Active {
 			state = keys.Active
 		}
-		return s.setState(state, reason)(tenant, v)
+		return command.SetVersionState{
+			Tenant: v.Tenant, Key: v.ID, State: state, At: s.now().UnixMilli(), Reason: reason,
+			Resume: v.Certified && state == keys.Deactivated,
+		}, nil
 	})
 }
 
@@ -120,7 +123,29 @@ func (s *Service) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, rea
 // still decrypt and verify. If it was the active version, its context or named key cannot protect new data until the
 // next rotation.
 func (s *Service) DeactivateVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
-	return s.changeVersion(ctx, c, rbac.DeactivateVersion, keyID, reason, s.setState(keys.Deactivated, reason))
+	act := func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
+		if v.State == keys.Deactivated && v.KeepsSigning() {
+			return nil, fault.New(fault.KeyState, "engine.lifecycle",
+				"the version is already deactivated, but signs because it is certified; withdraw it instead")
+		}
+		return s.setState(keys.Deactivated, reason)(tenant, v)
+	}
+	return s.changeVersion(ctx, c, rbac.DeactivateVersion, keyID, reason, act)
+}
+
+// WithdrawVersion permanently stops a version of a signing key from signing once a rotation has replaced it.
+func (s *Service) WithdrawVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
+	act := func(_ usecase.TenantView, v *keys.Version) (command.Command, error) {
+		switch {
+		case !s.store.View().Cluster().Since6():
+			return nil, fault.NeedsVersion("engine.lifecycle", "withdrawing a key version requires", 6)
+		case !keys.Certifiable(v.Algorithm):
+			return nil, fault.New(fault.Conflict, "engine.lifecycle",
+				"only versions of RSA, ECDSA and Ed25519 signing keys can be withdrawn")
+		}
+		return command.WithdrawVersion{Tenant: v.Tenant, Key: v.ID, Reason: reason}, nil
+	}
+	return s.changeVersion(ctx, c, rbac.WithdrawVersion, keyID, reason, act)
 }
 
 // CompromiseVersion permanently marks a key version as compromised. The version can no longer protect new data. It

@@ -69,7 +69,7 @@ func (s *Service) listOldVersionsInUse(
 }
 
 // oldVersionsInUse iterates over the versions of one key that have decrypted or verified data since a rotation replaced
-// them.
+// them, or that still sign.
 func (s *Service) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) iter.Seq[VersionInfo] {
 	return func(yield func(VersionInfo) bool) {
 		var newer *keys.Version
@@ -80,7 +80,7 @@ func (s *Service) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) it
 				since = newer.CreatedAt // v was not deactivated: it was suspended or compromised
 			}
 			newer = v
-			if !info.Active && info.Usage.LastProcess > since && !yield(info) {
+			if !info.Active && (info.Usage.LastProcess > since || v.KeepsSigning()) && !yield(info) {
 				return
 			}
 		}

@@ -21,6 +21,8 @@ type MasterKeys struct {
 	// NextStep tells the operator what to do, or which nodes a rotation is waiting for. It is empty if nothing is
 	// pending.
 	NextStep string
+	// Certified names the key versions that keep signing after a rotation of their keys.
+	Certified []string
 }
 
 // MasterKeyInfo describes one master key generation.
@@ -79,7 +81,9 @@ func (s *Service) MasterKeys(ctx context.Context, c *usecase.Call) (*MasterKeys,
 		if s.store.View().Cluster() == nil {
 			return nil, nodes.ErrNoCluster
 		}
-		return s.masterKeys(ctx), nil
+		out := s.masterKeys(ctx)
+		out.Certified = s.base.CertifiedVersions(c, "")
+		return out, nil
 	})
 }
 

@@ -65,7 +65,9 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 	if err != nil {
 		return nil, err
 	}
-	return s.masterKeys(ctx), nil
+	out := s.masterKeys(ctx)
+	out.Certified = s.base.CertifiedVersions(c, in.Tenant)
+	return out, nil
 }
 
 // planRotation returns the number of the new master key generation, or an error if this node cannot complete the

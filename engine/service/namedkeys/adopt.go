@@ -97,7 +97,7 @@ func (s *Service) AdoptKey(ctx context.Context, c *usecase.Call, spec AdoptSpec)
 		return Adoption{}, err
 	}
 	if out.Approval == nil {
-		out.Key = s.keyInfo(s.store.View().Tenant(v.Tenant), spec.Name)
+		out.Key = s.Info(s.store.View().Tenant(v.Tenant), spec.Name)
 	}
 	return out, nil
 }
@@ -202,8 +202,8 @@ func (s *Service) adoptingKey(tenantID string, spec KeySpec) (*keys.NamedKey, er
 	o := s.store.View().Tenant(tenantID).NamedKey(spec.Name)
 	switch {
 	case o == nil:
-		// newNamedKey would check an HSM-protected key against the node's own HSM, which does not hold this key.
-		o, err := s.newNamedKey(tenantID, spec)
+		// NewNamedKey would check an HSM-protected key against the node's own HSM, which does not hold this key.
+		o, err := s.NewNamedKey(tenantID, spec)
 		if err == nil {
 			o.Protection, o.Adopted = keys.HSM, true
 		}

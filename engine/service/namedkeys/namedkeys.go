@@ -3,6 +3,7 @@ package namedkeys
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
@@ -31,6 +32,8 @@ type KeySpec struct {
 type KeyInfo struct {
 	Record   *keys.NamedKey
 	Versions []*keys.Version
+	// Certificates holds the newest stored certificates of each version that has any, by version ID.
+	Certificates map[string][]*keys.Certificate
 	// Warnings is set only by operations that create a version.
 	Warnings []string
 }
@@ -54,7 +57,7 @@ func (s *Service) AddKey(
 	r.Context, r.Resource, r.Algorithm = spec.Context, spec.Name, spec.Algorithm
 	var info KeyInfo
 	err := s.base.Change(ctx, c, &r, action, func() (command.Command, error) {
-		o, err := s.newNamedKey(c.Subject.Tenant, spec)
+		o, err := s.NewNamedKey(c.Subject.Tenant, spec)
 		if err != nil {
 			return nil, err
 		}
@@ -77,8 +80,8 @@ func (s *Service) AddKey(
 	return info, nil
 }
 
-// newNamedKey creates the record of a named key, without a version.
-func (s *Service) newNamedKey(tenantID string, spec KeySpec) (*keys.NamedKey, error) {
+// NewNamedKey creates the record of a named key, without a version.
+func (s *Service) NewNamedKey(tenantID string, spec KeySpec) (*keys.NamedKey, error) {
 	if !entity.ValidContextName(spec.Context) {
 		return nil, keyref.ErrContextName
 	}
@@ -190,7 +193,7 @@ func (s *Service) AddKeyVersion(
 	if err != nil {
 		return KeyInfo{}, err
 	}
-	return s.keyInfo(s.store.View().Tenant(v.Tenant), name), nil
+	return s.Info(s.store.View().Tenant(v.Tenant), name), nil
 }
 
 // NamedKey returns a named key, without authorization.
@@ -224,14 +227,25 @@ func (s *Service) SetKeyDisabled(ctx context.Context, c *usecase.Call, name stri
 	if err != nil {
 		return KeyInfo{}, err
 	}
-	return s.keyInfo(s.store.View().Tenant(c.Subject.Tenant), name), nil
+	return s.Info(s.store.View().Tenant(c.Subject.Tenant), name), nil
 }
 
-// keyInfo returns a named key with its versions. Record is nil if the key was deleted.
-func (s *Service) keyInfo(tenant usecase.TenantView, name string) KeyInfo {
+// Info returns a named key with its versions. Record is nil if the key was deleted.
+func (s *Service) Info(tenant usecase.TenantView, name string) KeyInfo {
+	const maxCertificates = 16 // for each version
 	info := KeyInfo{Record: tenant.NamedKey(name)}
 	for _, v := range tenant.NamedKeyVersions(name) {
 		info.Versions = append(info.Versions, s.Displayed(v))
+		if !keys.Certifiable(v.Algorithm) {
+			continue
+		}
+		if list := tenant.CertificatesFor(v.Context, keys.Sum(v.Public)); len(list) > 0 {
+			if info.Certificates == nil {
+				info.Certificates = map[string][]*keys.Certificate{}
+			}
+			slices.SortStableFunc(list, func(a, b *keys.Certificate) int { return cmp.Compare(b.CreatedAt, a.CreatedAt) })
+			info.Certificates[v.ID] = list[:min(len(list), maxCertificates)]
+		}
 	}
 	return info
 }
@@ -274,7 +288,7 @@ func (s *Service) keys(c *usecase.Call, part usecase.Range) (usecase.List[Listed
 			return ""
 		}
 		return o.Name
-	}), func(o *keys.NamedKey) KeyInfo { return s.keyInfo(tenant, o.Name) }), nil
+	}), func(o *keys.NamedKey) KeyInfo { return s.Info(tenant, o.Name) }), nil
 }
 
 // visibleKeys returns a filter for the named keys that the subject may see.
@@ -316,7 +330,7 @@ func (s *Service) Key(_ context.Context, c *usecase.Call, name string) (KeyInfo,
 			return KeyInfo{}, fault.New(fault.NotFound, "engine.key", "key not found")
 		}
 		r.Context, r.KeyID = o.Context, o.ActiveKey
-		return s.keyInfo(tenant, name), nil
+		return s.Info(tenant, name), nil
 	}()
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return KeyInfo{}, err

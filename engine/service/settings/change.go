@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -211,8 +212,11 @@ func (s *Service) prepareSettings(
 	if err := propose(p); err != nil {
 		return err
 	}
-	if p.next[entity.SecretBytesSetting] != nil && !view.Cluster().Since6() {
-		return fault.NeedsVersion(opSettings, entity.SecretBytesSetting+" requires", 6)
+	for _, key := range slices.Sorted(maps.Keys(p.next)) {
+		since6 := key == entity.SecretBytesSetting || strings.HasPrefix(key, "quotas."+entity.QuotaCertificates)
+		if since6 && p.next[key] != nil && !view.Cluster().Since6() {
+			return fault.NeedsVersion(opSettings, key+" requires", 6)
+		}
 	}
 	if err := s.keepServiceNames(ctx, p); err != nil {
 		return err

@@ -45,6 +45,10 @@ func olderVersion(p *keyuse.Plan, number uint32) (*keys.Version, error) {
 		return nil, unselectable(number, fmt.Sprintf("the latest key version is %d", p.Active.Number))
 	case err != nil:
 		return nil, unselectable(number, "it is not usable, or is below min_encryption_version or min_decryption_version")
+	case v.Withdrawn:
+		return nil, unselectable(number, "an administrator withdrew it")
+	case v.Certified:
+		return keyuse.SigningVersion(number).Version(p)
 	case key.Properties().Convergent: // a lookup computes a stored ciphertext again
 		return v, nil
 	case key.Properties().Type == "":

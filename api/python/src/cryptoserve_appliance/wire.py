@@ -516,6 +516,7 @@ class Key(TypedDict):
     status: str
     key_id: str
     created_at: str
+    created_by: NotRequired[str]
     fips: KeyFips
     versions: list[KeyVersions]
     warnings: NotRequired[list[str]]
@@ -3056,6 +3057,8 @@ class MasterKeys(TypedDict):
     active: int
     generations: list[MasterKey]
     next_step: NotRequired[str]
+    certified_versions: NotRequired[list[str]]
+    certified_count: NotRequired[int]
 
 
 class MasterKey(TypedDict):

@@ -61,6 +61,7 @@ var maxLengths = map[string]int{
 	"client_certificate":  16 << 10,
 	"csr":                 16 << 10,
 	"proof":               32 << 10,
+	"pem":                 128 << 10, // a certificate chain
 	"expression":          entity.ExpressionMax,
 	"message":             entity.MessageMax,
 	"examples":            classify.ExampleMax,
