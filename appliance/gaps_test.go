@@ -31,8 +31,9 @@ var (
 		"verifyToken":        "a service asks it about the tokens that it is shown",
 		"beginPasskeySignIn": "browsers alone ask authenticators", "signInWithPasskey": "likewise", "beginPasskey": "likewise", "addPasskey": "likewise",
 		"messageKey": "for programs that seal by themselves; encrypt does it for people", "openMessageKey": "likewise; decrypt does it for people",
-		"reviewAccess": "for the console's object pages; app list shows the same grants",
-		"macBatch":     "applications use it to fill a blind index; mac does it for one message",
+		"reviewAccess":     "for the console's object pages; app list shows the same grants",
+		"macBatch":         "applications use it to fill a blind index; mac does it for one message",
+		"createSigningKey": "for the PKCS#11 module", "storeCertificate": "likewise", "labelSigningObject": "likewise",
 	}
 	withoutPage = map[string]string{
 		"auditLines": "an export is a folder, which the command line makes", "auditLogs": "likewise", "auditAttestation": "likewise",
@@ -49,7 +50,8 @@ var (
 		"readBackup":             "the list links to the file",
 		"createImport":           "the key is wrapped on the machine that has it, by the command line", "importKey": "likewise", "importLegacy": "likewise",
 		"importTransitKey": "likewise", "importKMIPObject": "key material is not entered in a browser",
-		"importSecret": "the command line reads the values from the other server",
+		"importSecret":     "the command line reads the values from the other server",
+		"createSigningKey": "for the PKCS#11 module", "storeCertificate": "likewise", "labelSigningObject": "likewise",
 	}
 	// forPrograms lists the tags of operations that process application data, which the console does not need.
 	forPrograms = []string{"crypto", "keys in use", "compute"}

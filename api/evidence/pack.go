@@ -202,7 +202,7 @@ func (p *packer) writeApplications(ctx context.Context) error {
 						contexts, secrets = "", g.Name
 					}
 					if err := write(a.ID, a.Name, a.Team, a.Environment, a.Status, contexts, yesNo(g.Encrypt), yesNo(g.Decrypt), yesNo(g.Compromised),
-						a.CreatedBy, a.CreatedAt, a.TokensRevokedAt, yesNo(g.Manage), secrets, yesNo(g.Read), yesNo(g.Write)); err != nil {
+						a.CreatedBy, a.CreatedAt, a.TokensRevokedAt, yesNo(g.Manage || g.ManageSigning), secrets, yesNo(g.Read), yesNo(g.Write)); err != nil {
 						return err
 					}
 				}

@@ -1,5 +1,5 @@
-// Package grantspec gives the three kinds of grant one notation, which the CLI, the console, manifests and evidence packs
-// share with the audit log. A grant's name is CONTEXT, PREFIX* or STORE/PATH.
+// Package grantspec gives the four kinds of grant one notation, which the CLI, the console, manifests and evidence packs
+// share with the audit log. A grant's name is CONTEXT, PREFIX*, STORE/PATH or signing:CONTEXT.
 package grantspec
 
 import (
@@ -13,14 +13,17 @@ import (
 	"cryptoserve/engine/format/vaultpolicy"
 )
 
-// DefaultMaxKeys is the key quota that the CLI and the console propose for the manage permission.
+// DefaultMaxKeys is the key quota that the CLI and the console propose for manage and manage-signing.
 const DefaultMaxKeys = 100
+
+// SigningPrefix precedes the context in the name of a signing grant.
+const SigningPrefix = "signing:"
 
 // Spec is a grant of any kind.
 type Spec struct {
 	Name                                  string
 	Encrypt, Decrypt, Compromised, Manage bool
-	Read, Write                           bool
+	Read, Write, ManageSigning            bool
 	MaxKeys                               uint32
 	Budget                                *wire.GrantBudget
 	// Store is the STORE in the name of a secret grant. If it is empty, STORE ends at the first slash; see Resolve.
@@ -35,6 +38,7 @@ const (
 	Context Kind = iota
 	Prefix
 	Secret
+	Signing
 )
 
 // KindOf returns the kind of the grant with a name.
@@ -42,6 +46,8 @@ func KindOf(name string) Kind {
 	switch {
 	case strings.Contains(name, "/"):
 		return Secret
+	case strings.HasPrefix(name, SigningPrefix):
+		return Signing
 	case strings.HasSuffix(name, "*"):
 		return Prefix
 	default:
@@ -51,9 +57,10 @@ func KindOf(name string) Kind {
 
 // Permissions returns the names of the grant's permissions, in the order of the audit log.
 func (s Spec) Permissions() (names []string) {
-	for i, granted := range []bool{s.Encrypt, s.Decrypt, s.Compromised, s.Manage, s.Read, s.Write} {
+	all := [...]string{"encrypt", "decrypt", "compromised", "manage", "read", "write", "manage-signing"}
+	for i, granted := range []bool{s.Encrypt, s.Decrypt, s.Compromised, s.Manage, s.Read, s.Write, s.ManageSigning} {
 		if granted {
-			names = append(names, [...]string{"encrypt", "decrypt", "compromised", "manage", "read", "write"}[i])
+			names = append(names, all[i])
 		}
 	}
 	return names
@@ -62,13 +69,17 @@ func (s Spec) Permissions() (names []string) {
 // Check returns an error if the grant has a permission or limit that its kind cannot have.
 func (s Spec) Check() error {
 	switch kind := KindOf(s.Name); {
+	case kind == Signing && s != Spec{Name: s.Name, ManageSigning: true, MaxKeys: s.MaxKeys}:
+		return errors.New("a signing grant has only a key quota; grant other permissions on the context itself")
+	case kind != Signing && s.ManageSigning:
+		return errors.New("manage-signing applies to a single context")
 	case kind == Secret && (s.Encrypt || s.Decrypt || s.Compromised || s.Manage || s.Budget != nil):
 		return errors.New("a grant for STORE/PATH can only allow read and write" + vaultpolicy.TransitAdvice(s.Name))
 	case kind != Secret && (s.Read || s.Write):
 		return errors.New("read and write apply to secrets; name them as STORE/PATH, such as 'secret/shop/*'")
 	case kind == Context && s.Manage:
 		return errors.New("manage requires a name prefix that ends in an asterisk, such as 'shop-*'")
-	case s.MaxKeys != 0 && !s.Manage:
+	case s.MaxKeys != 0 && !s.Manage && !s.ManageSigning:
 		return errors.New("a key quota requires the manage permission")
 	}
 	return nil
@@ -79,12 +90,15 @@ type Lists struct {
 	Contexts []wire.Grant
 	Prefixes []wire.PrefixGrant
 	Secrets  []wire.SecretGrant
+	Signing  []wire.SigningGrant
 }
 
 // Of returns all grants of an application.
-func Of(a *wire.Application) []Spec { return Lists{a.Grants, a.PrefixGrants, a.SecretGrants}.Specs() }
+func Of(a *wire.Application) []Spec {
+	return Lists{a.Grants, a.PrefixGrants, a.SecretGrants, a.SigningGrants}.Specs()
+}
 
-// Specs returns the grants of all three lists.
+// Specs returns the grants of all lists.
 func (l Lists) Specs() (list []Spec) {
 	for _, g := range l.Contexts {
 		list = append(list, Spec{Name: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised, Budget: g.Budget})
@@ -98,12 +112,20 @@ func (l Lists) Specs() (list []Spec) {
 	for _, g := range l.Secrets {
 		list = append(list, Spec{Name: g.Store + "/" + g.Path, Store: g.Store, Read: g.Read, Write: g.Write})
 	}
+	for _, g := range l.Signing {
+		list = append(list, SigningSpec(g.Context, g.MaxKeys))
+	}
 	return list
+}
+
+// SigningSpec returns the signing grant for a context.
+func SigningSpec(contextName string, maxKeys uint32) Spec {
+	return Spec{Name: SigningPrefix + contextName, ManageSigning: true, MaxKeys: maxKeys}
 }
 
 // Split is the inverse of Lists.Specs. The lists are never nil.
 func Split(list []Spec) Lists {
-	l := Lists{[]wire.Grant{}, []wire.PrefixGrant{}, []wire.SecretGrant{}}
+	l := Lists{[]wire.Grant{}, []wire.PrefixGrant{}, []wire.SecretGrant{}, []wire.SigningGrant{}}
 	for _, s := range list {
 		switch KindOf(s.Name) {
 		case Context:
@@ -121,6 +143,8 @@ func Split(list []Spec) Lists {
 				store, path = s.Store, strings.TrimPrefix(s.Name, s.Store+"/")
 			}
 			l.Secrets = append(l.Secrets, wire.SecretGrant{Store: store, Path: path, Read: s.Read, Write: s.Write})
+		case Signing:
+			l.Signing = append(l.Signing, wire.SigningGrant{Context: s.Name[len(SigningPrefix):], MaxKeys: s.MaxKeys})
 		}
 	}
 	return l
@@ -159,7 +183,7 @@ func Add(list []Spec, s Spec) []Spec {
 		return append(list, s)
 	}
 	g := &list[i]
-	if !g.Manage {
+	if !g.Manage && !g.ManageSigning {
 		g.Manage, g.MaxKeys = s.Manage, s.MaxKeys
 	}
 	g.Encrypt, g.Decrypt, g.Compromised = g.Encrypt || s.Encrypt, g.Decrypt || s.Decrypt, g.Compromised || s.Compromised
@@ -173,7 +197,7 @@ func Remove(list []Spec, name string) []Spec {
 }
 
 // Change returns a request that replaces an application's grants, and that fails if they were modified concurrently. It
-// mentions prefix grants and secret grants only if there are any, because earlier releases reject those fields.
+// mentions prefix, secret and signing grants only if there are any, because earlier releases reject those fields.
 func Change(team, description string, before, after []Spec) wire.ChangeApplicationRequest {
 	from, to := Split(before), Split(after)
 	req := wire.ChangeApplicationRequest{Team: team, Description: description, Grants: to.Contexts, PreviousGrants: &from.Contexts}
@@ -182,6 +206,9 @@ func Change(team, description string, before, after []Spec) wire.ChangeApplicati
 	}
 	if len(from.Secrets)+len(to.Secrets) > 0 {
 		req.SecretGrants, req.PreviousSecretGrants = &to.Secrets, &from.Secrets
+	}
+	if len(from.Signing)+len(to.Signing) > 0 {
+		req.SigningGrants, req.PreviousSigningGrants = &to.Signing, &from.Signing
 	}
 	return req
 }

@@ -52,7 +52,7 @@ func requireGrants(app *wire.Application, contexts []string) error {
 	}
 	err := &hintError{denial, "ask an administrator to run 'cryptoserve app grant " + app.ID + " " +
 		strings.Join(missing, " ") + " --add'"}
-	if len(app.Grants)+len(app.PrefixGrants)+len(app.SecretGrants) == 0 {
+	if len(app.Grants)+len(app.PrefixGrants)+len(app.SecretGrants)+len(app.SigningGrants) == 0 {
 		return err
 	}
 	slog.Warn("CryptoServe grants are missing", "error", err)

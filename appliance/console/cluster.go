@@ -378,6 +378,9 @@ func masterKeysPage(v *request) (*page, error) {
 			"by a master key.",
 		Buttons: v.buttons("", acts...), Sections: []section{{Table: t}},
 	}
+	if keys.CertifiedCount > 0 {
+		p.Sections = append(p.Sections, certifiedVersionsSection(&keys))
+	}
 	if keys.NextStep != "" {
 		p.Alert = &alert{Level: "notice", Lines: []string{keys.NextStep}}
 	}

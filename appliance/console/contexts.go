@@ -42,6 +42,7 @@ func contextPage(v *request) (*page, error) {
 		facts = append(facts, fact{"Minimum key version", countCell(c.MinimumVersion)})
 	}
 	p.Sections = []section{{Facts: append(facts, transitFacts(&c.Context)...), Buttons: recommendationButtons(v, &c)}}
+	p.Sections[0].Buttons = append(p.Sections[0].Buttons, link{Text: "Certificates", URL: contextCertificatesURL(c.Name)})
 	if len(c.Warnings) > 0 {
 		p.Alert = &alert{Level: "warn", Lines: c.Warnings}
 	}
@@ -144,6 +145,9 @@ func versionsSection(v *request, all func(context.Context, *client.Page) iter.Se
 		now := stateCell(ver.State)
 		if ver.DestroyAt != "" && ver.DestroyedAt == "" {
 			now = cell{Text: "destruction scheduled for " + timeCell(ver.DestroyAt).Text, State: "warn"}
+		}
+		if ver.Certified {
+			now.Note = "certified"
 		}
 		number := strconv.Itoa(int(ver.Version))
 		if ver.Active {

@@ -17,6 +17,7 @@ func grantSections(v *request, a *wire.Application, mine bool) []section {
 		Empty:   "This application has no grants for contexts.",
 	}
 	secrets := &table{Columns: []string{"Path", "Read", "Write", ""}}
+	signing := &table{Columns: []string{"Context", "May create", ""}}
 	secretURLs := secretGrantURLs(v, a)
 	for _, g := range grantspec.Of(a) {
 		kind, revoke := grantspec.KindOf(g.Name), cell{}
@@ -32,6 +33,13 @@ func grantSections(v *request, a *wire.Application, mine bool) []section {
 			name.URL = secretURLs[g.Name]
 			secrets.Rows = append(secrets.Rows, []cell{name, boolCell(g.Read), boolCell(g.Write), revoke})
 			continue
+		case grantspec.Signing:
+			contextName, may := strings.TrimPrefix(g.Name, grantspec.SigningPrefix), "certificates only"
+			if g.MaxKeys > 0 {
+				may = "certificates and " + plural(int(g.MaxKeys), "key")
+			}
+			signing.Rows = append(signing.Rows, []cell{linkCell(contextName, "contexts", contextName), text(may), revoke})
+			continue
 		case grantspec.Context:
 			name = linkCell(g.Name, "contexts", g.Name)
 		case grantspec.Prefix:
@@ -41,6 +49,12 @@ func grantSections(v *request, a *wire.Application, mine bool) []section {
 		})
 	}
 	sections := []section{{Title: "Grants", Table: grants}}
+	if rbac.MayExempt(v.roles()) {
+		sections[0].Buttons = v.buttons(a.ID, "grant-signing")
+	}
+	if len(signing.Rows) > 0 {
+		sections = append(sections, section{Title: "Signing grants", Table: signing})
+	}
 	if len(secrets.Rows) > 0 {
 		sections = append(sections, section{Title: "Secret grants", Table: secrets})
 	}
@@ -92,6 +106,31 @@ var grantOperation = &operation{
 		}
 		if err := g.Check(); err != nil {
 			return outcome{}, &fieldError{"may", "must fit the kind of grant: " + err.Error()}
+		}
+		return outcome{}, changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Put(list, g) })
+	},
+}
+
+var signingGrantOperation = &operation{
+	name: "grant-signing", permission: rbac.ChangeApplication, label: "Add signing grant", targetName: applicationName,
+	title: "Let {} manage signing keys", command: "cryptoserve app grant {} --manage-signing CONTEXT",
+	returnURL: applicationURL, notice: grantOperation.notice,
+	plan: explanation("The application can create signing keys and store certificates in the context, and label and " +
+		"delete those. To sign, it also needs a grant with the encrypt permission."),
+	fields: func(v *request, _ string) ([]field, error) {
+		return []field{v.picker(field{Name: "context", Label: "Context", Required: true}, pickContext), {
+			Name: "max_keys", Label: "Key quota", Kind: numberField, Required: true,
+			Value: strconv.Itoa(grantspec.DefaultMaxKeys), Help: "0 allows only certificates.",
+		}}, nil
+	},
+	run: func(v *request, id string, f formValues) (outcome, error) {
+		quota, err := f.number("max_keys")
+		if err != nil {
+			return outcome{}, err
+		}
+		g := grantspec.SigningSpec(f.text("context"), uint32(quota)) // #nosec G115 -- number checks the range
+		if err := g.Check(); err != nil {
+			return outcome{}, &fieldError{"context", "is not valid: " + err.Error()}
 		}
 		return outcome{}, changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Put(list, g) })
 	},

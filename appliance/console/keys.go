@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 	"strconv"
@@ -9,6 +10,8 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/keys"
 )
 
 func formatProtection(p string) string {
@@ -57,6 +60,7 @@ func keyPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p.Sections = append(p.Sections, versions)
+	p.Sections = append(p.Sections, keyCertificateSections(v, &k, "")...)
 	p.Sections = append(p.Sections, adoptedSections(&k)...)
 	if len(k.Versions) > 0 && k.Versions[0].PublicKey != nil {
 		public, err := v.api.PublicKey(v.ctx, k.Name, 0)
@@ -105,7 +109,26 @@ func versionPage(v *request) (*page, error) {
 	default: // deactivated, or not activated yet
 		p.Buttons = v.buttons(ver.KeyID, "compromise-version", "destroy-version")
 	}
-	return p, nil
+	return p, addCertification(v, p, &ver)
+}
+
+// addCertification adds the certificates of a signing key's version to its page.
+func addCertification(v *request, p *page, ver *wire.Version) error {
+	if !keys.Certifiable(algs.Name(ver.Algorithm)) || ver.DestroyedAt != "" {
+		return nil
+	}
+	certified := boolCell(ver.Certified)
+	if ver.Certified {
+		certified.Note = "keeps signing after a rotation, until it is withdrawn"
+		p.Buttons = append(p.Buttons, v.buttons(ver.KeyID, "withdraw-version")...)
+	}
+	p.Sections[0].Facts = append(p.Sections[0].Facts, fact{"Certified", certified})
+	k, err := v.api.Key(v.ctx, ver.Key)
+	if errors.Is(err, client.ErrNotFound) { // a version can outlive its key
+		return nil
+	}
+	p.Sections = append(p.Sections, keyCertificateSections(v, &k, ver.KeyID)...)
+	return err
 }
 
 func keyURL(name string) string { return pageURL("keys", name) }

@@ -45,6 +45,8 @@ func listingOf(item any) *listing {
 		return &listing{order: "-created_at", sorts: sortFields{"Requested": "created_at", "Expires": "expires_at"}}
 	case *wire.InventoryKey: // counting would assess every key version and application
 		return &listing{uncounted: true}
+	case *wire.SigningObject: // the API does not count them
+		return &listing{uncounted: true}
 	default:
 		return &listing{}
 	}

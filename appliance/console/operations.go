@@ -75,7 +75,7 @@ type outcome struct {
 
 // allOperations lists all operations, and operationsByName indexes them.
 var (
-	allOperations = slices.Concat(contextOperations, versionOperations, keyOperations, policyOperations, applicationOperations, userOperations, accountOperations, passkeyOperations, approvalOperations,
+	allOperations = slices.Concat(contextOperations, versionOperations, keyOperations, certificateOperations, policyOperations, applicationOperations, userOperations, accountOperations, passkeyOperations, approvalOperations,
 		clusterRequestOperations,
 		tenantOperations, clusterOperations, clusterSettingsOperations, backupOperations, settingsOperations, holdOperations, secretOperations, kmipClientOperations, kmipObjectOperations, workloadOperations, legacyKeyOperations, []*operation{deleteOrphanOperation, compareDigestsOperation, explainContextOperation, adoptKeyOperation})
 	operationsByName = indexByName(allOperations)

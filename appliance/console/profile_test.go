@@ -19,7 +19,7 @@ import (
 func TestEveryObjectPageHasAProfile(t *testing.T) {
 	exempt := []string{
 		"approvals/{id}", "nodes/{id}", "policies/{name}", "usage/{month}", // no grant applies to them
-		"key-stores/{name}", "secret-stores/{name}", // lists
+		"key-stores/{name}", "secret-stores/{name}", "contexts/{name}/certificates", // lists
 		"versions/{id}", // part of a context or key
 	}
 	c, err := New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -64,6 +64,7 @@ func views() []view {
 		{path: "approvals/{id}", permission: rbac.ReadApproval, show: approvalPage},
 		{path: "nodes/{id}", permission: rbac.ReadCluster, show: nodePage},
 		{path: "contexts/{name}", permission: rbac.ListContexts, show: contextPage},
+		{path: "contexts/{name}/certificates", permission: rbac.ListSigningObjects, show: contextCertificatesPage},
 		{path: "keys/{name}", permission: rbac.ReadKey, show: keyPage},
 		{path: "key-stores/{name}", permission: rbac.DiscoverKeys, show: keyStorePage},
 		{path: "secret-stores/{name}", permission: rbac.ListSecrets, show: secretStorePage},

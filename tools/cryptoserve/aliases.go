@@ -17,6 +17,7 @@ var aliases = map[string]string{
 	"application": "app",
 	"approval":    "approvals",
 	"backup":      "backups",
+	"certificate": "certificates cert certs",
 	"client-key":  "client-keys",
 	"clients":     "client",
 	"context":     "contexts",

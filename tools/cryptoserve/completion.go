@@ -85,7 +85,7 @@ func algorithmClasses(cmd *cobra.Command) []algs.Class {
 // namesOf returns the source for a flag name or an argumentKind, or nil if there is none.
 func (a *app) namesOf(cmd *cobra.Command, kind string) nameSource {
 	switch kind {
-	case "context", "grant", "encrypt", "decrypt":
+	case "context", "grant", "encrypt", "decrypt", "manage-signing":
 		return listedNames(a, (*client.Client).AllContexts, func(c wire.Context) string { return c.Name })
 	case "key":
 		return listedNames(a, (*client.Client).AllKeys, func(k wire.Key) string { return k.Name })

@@ -31,6 +31,10 @@ var generatesRSAKeys = regexp.MustCompile(`script-(foreign|legacy|objects|vault|
 
 func runDaemon(t *testing.T, scripts string) {
 	server, dir := startDaemon(t)
+	runbooks, err := filepath.Abs("../../appliance/docs/runbooks")
+	if err != nil {
+		t.Fatal(err)
+	}
 	var node sync.RWMutex
 	testscript.Run(t, testscript.Params{
 		Dir:                 filepath.Join("testdata", scripts),
@@ -46,6 +50,7 @@ func runDaemon(t *testing.T, scripts string) {
 			env.Setenv("CRYPTOSERVE_SERVER", server)
 			env.Setenv("CRYPTOSERVE_CA", filepath.Join(dir, "ca.pem"))
 			env.Setenv("CRYPTOSERVE_TOKEN_FILE", filepath.Join(dir, "app.token"))
+			env.Setenv("RUNBOOKS", runbooks)
 			env.Setenv("OWNER", filepath.Join(dir, "owner.token"))
 			env.Setenv("APPLICATION", filepath.Join(dir, "app.token"))
 			return nil
@@ -56,9 +61,10 @@ func runDaemon(t *testing.T, scripts string) {
 			"clean": checkClean,
 			"spoil": corruptLastByte,
 
-			"hinted":         runHintedCommand,
-			"transit-backup": writeTransitBackup,
-			"vault-source":   serveVaultSource,
+			"hinted":            runHintedCommand,
+			"issue-certificate": issueForRequest,
+			"transit-backup":    writeTransitBackup,
+			"vault-source":      serveVaultSource,
 		},
 	})
 }

@@ -15,7 +15,9 @@ import (
 func grantRows(p *wire.Application) (rows table) {
 	for _, g := range grantspec.Of(p) {
 		text := g.Name + ": " + strings.Join(g.Permissions(), " ")
-		if g.Manage {
+		if g.ManageSigning && g.MaxKeys == 0 {
+			text += " (certificates only)"
+		} else if g.Manage || g.ManageSigning {
 			text += fmt.Sprintf(" (creates up to %d keys)", g.MaxKeys)
 		}
 		if b := g.Budget; b != nil {
@@ -49,8 +51,9 @@ func (a *app) appGrantCommand() *cobra.Command {
 	var g grantspec.Spec
 	var budget wire.GrantBudget
 	var add bool
+	var signing []string
 	cmd := &cobra.Command{
-		Use: "grant APPLICATION CONTEXT...", Short: "Grant an application access to contexts or secrets",
+		Use: "grant APPLICATION [CONTEXT...]", Short: "Grant an application access to contexts or secrets",
 		Long: `Allow an application to encrypt and decrypt in each context. If you name permissions with
 flags, it gets only those. Without --add, the grant replaces any existing grant with the
 same name, including its budget.
@@ -63,11 +66,15 @@ Instead of CONTEXT, administrators can specify:
               default permission is --read. Unlike in a Vault policy, PATH has no data/
               segment, + wildcard or template
 
-Only administrators can use --compromised or limit decryption with the budget flags.`,
+--manage-signing CONTEXT adds a separate grant, named signing:CONTEXT. It allows creating
+signing keys and storing certificates, and labeling and deleting those, but not signing.
+
+Only administrators can use --manage-signing, --compromised or the budget flags.`,
 		Example: `  cryptoserve app grant app_shop_0123456789abcdef user-pii --encrypt
   cryptoserve app grant app_shop_0123456789abcdef cards --budget-records 1000 --budget-seconds 3600
   cryptoserve app grant shop 'shop-*' --encrypt --decrypt --manage --max-keys 20
-  cryptoserve app grant shop 'secret/shop/*' --read --write`,
+  cryptoserve app grant shop 'secret/shop/*' --read --write
+  cryptoserve app grant shop --manage-signing tls --max-keys 5`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (budget.Records != 0 || budget.Bytes != 0) != (budget.Seconds != 0) {
 				return commandUsageError(cmd, "a budget requires --budget-seconds and at least one of "+
@@ -76,16 +83,9 @@ Only administrators can use --compromised or limit decryption with the budget fl
 			if budget.Seconds != 0 {
 				g.Budget = &budget
 			}
-			if !g.Manage && !cmd.Flags().Changed("max-keys") {
-				g.MaxKeys = 0
-			}
-			var added []grantspec.Spec
-			for _, name := range args[1:] {
-				next := namedGrant(g, name, add)
-				if err := checkGrant(cmd, next); err != nil {
-					return err
-				}
-				added = append(added, next)
+			added, err := namedGrants(cmd, g, args[1:], signing, add)
+			if err != nil {
+				return err
 			}
 			return a.changeGrants(cmd, args[0], putGrants(added, add))
 		},
@@ -96,7 +96,8 @@ Only administrators can use --compromised or limit decryption with the budget fl
 	flags.BoolVar(&g.Decrypt, "decrypt", false, "allow decryption")
 	flags.BoolVar(&g.Compromised, "compromised", false, "allow decryption with compromised key versions")
 	flags.BoolVar(&g.Manage, "manage", false, "allow creating, rotating, configuring and deleting transit keys")
-	flags.Uint32Var(&g.MaxKeys, "max-keys", grantspec.DefaultMaxKeys, "with --manage, allow creating at most `n` keys")
+	flags.StringSliceVar(&signing, "manage-signing", nil, manageSigningHelp)
+	flags.Uint32Var(&g.MaxKeys, "max-keys", grantspec.DefaultMaxKeys, maxKeysHelp)
 	flags.BoolVar(&g.Read, "read", false, "allow reading secrets")
 	flags.BoolVar(&g.Write, "write", false, "allow writing, deleting and destroying secrets")
 	flags.Uint64Var(&budget.Records, "budget-records", 0, "decrypt at most `n` records per budget window")
@@ -105,9 +106,42 @@ Only administrators can use --compromised or limit decryption with the budget fl
 	return cmd
 }
 
+const (
+	manageSigningHelp = "grant creating signing keys and storing certificates in the context with this `name` (repeatable)"
+	maxKeysHelp       = "allow creating at most `n` keys per --manage prefix or --manage-signing context"
+)
+
+// namedGrants returns a grant like g for each name, and a signing grant for each context in signing.
+func namedGrants(cmd *cobra.Command, g grantspec.Spec, names, signing []string, add bool) (list []grantspec.Spec, _ error) {
+	for _, name := range names {
+		next := namedGrant(g, name, add)
+		if !next.Manage && !next.ManageSigning && (len(signing) > 0 || !cmd.Flags().Changed("max-keys")) {
+			next.MaxKeys = 0
+		}
+		list = append(list, next)
+	}
+	if len(names) > 0 { // otherwise no grant can take the other flags, and checkGrant rejects them
+		g = grantspec.Spec{MaxKeys: g.MaxKeys}
+	}
+	for _, name := range signing {
+		list = append(list, namedGrant(g, grantspec.SigningPrefix+name, add))
+	}
+	if len(list) == 0 {
+		return nil, commandUsageError(cmd, "missing argument CONTEXT; usage: %s", cmd.UseLine())
+	}
+	for _, next := range list {
+		if err := checkGrant(cmd, next); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
 // namedGrant returns g with a name, and with the default permissions if it has none.
 func namedGrant(g grantspec.Spec, name string, add bool) grantspec.Spec {
 	switch g.Name = name; {
+	case grantspec.KindOf(name) == grantspec.Signing:
+		g.ManageSigning = true
 	case g.Encrypt, g.Decrypt, g.Manage, g.Read, g.Write:
 	case grantspec.KindOf(name) == grantspec.Secret:
 		g.Read = true
@@ -144,11 +178,11 @@ func checkGrant(cmd *cobra.Command, g grantspec.Spec) error {
 }
 
 func (a *app) appRevokeGrantCommand() *cobra.Command {
-	return a.requireConfirmation("application.revoke-grant", false, grantTarget, &cobra.Command{
-		Use: "revoke-grant APPLICATION CONTEXT", Short: "Revoke one of an application's grants",
-		Long: `Revoke an application's grant for a context, for PREFIX* or for STORE/PATH. The revocation
-takes effect immediately on all nodes. The application keeps any access that its other
-grants allow.`,
+	cmd := a.requireConfirmation("application.revoke-grant", false, grantTarget, &cobra.Command{
+		Use: "revoke-grant APPLICATION [CONTEXT]", Short: "Revoke one of an application's grants",
+		Long: `Revoke an application's grant for a context, PREFIX*, STORE/PATH or signing:CONTEXT. The
+revocation takes effect immediately on all nodes. The application keeps any access that
+its other grants allow.`,
 		Example: `  cryptoserve app revoke-grant app_shop_0123456789abcdef user-pii
   cryptoserve app revoke-grant shop 'secret/shop/*'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -160,6 +194,18 @@ grants allow.`,
 			})
 		},
 	})
+	signing := cmd.Flags().String("manage-signing", "", "revoke the signing grant for the context with this `name`")
+	revoke := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *signing != "" {
+			args = append(args, grantspec.SigningPrefix+*signing)
+		}
+		if len(args) != 2 {
+			return commandUsageError(cmd, "specify either CONTEXT or --manage-signing")
+		}
+		return revoke(cmd, args)
+	}
+	return cmd
 }
 
 func missingGrant(name string) error {
@@ -177,8 +223,8 @@ func grantTarget(c *client.Client, ctx context.Context, args []string) (string, 
 
 // grantsOption holds the flags that set the grants of a new application.
 type grantsOption struct {
-	both, encrypt, decrypt, manage, read, write []string
-	maxKeys                                     uint32
+	both, encrypt, decrypt, manage, signing, read, write []string
+	maxKeys                                              uint32
 }
 
 func (o *grantsOption) register(cmd *cobra.Command) {
@@ -189,15 +235,16 @@ func (o *grantsOption) register(cmd *cobra.Command) {
 		"(repeatable)")
 	flags.StringSliceVar(&o.decrypt, "decrypt", nil, "grant only decryption in the context with this `name` (repeatable)")
 	flags.StringSliceVar(&o.manage, "manage", nil, "grant managing the transit keys that match `PREFIX*` (repeatable)")
-	flags.Uint32Var(&o.maxKeys, "max-keys", grantspec.DefaultMaxKeys, "allow creating at most `n` keys per --manage prefix")
+	flags.StringSliceVar(&o.signing, "manage-signing", nil, manageSigningHelp)
+	flags.Uint32Var(&o.maxKeys, "max-keys", grantspec.DefaultMaxKeys, maxKeysHelp)
 	flags.StringArrayVar(&o.read, "read", nil, "grant reading the secrets at `STORE/PATH` (repeatable)")
 	flags.StringArrayVar(&o.write, "write", nil, "grant writing the secrets at `STORE/PATH` (repeatable)")
 }
 
 // addTo sets the grants of a request. Flags that name the same context, prefix or path form one grant.
 func (o *grantsOption) addTo(a *app, cmd *cobra.Command, req *wire.CreateApplicationRequest) error {
-	if cmd.Flags().Changed("max-keys") && len(o.manage) == 0 {
-		return commandUsageError(cmd, "--max-keys requires --manage")
+	if cmd.Flags().Changed("max-keys") && len(o.manage)+len(o.signing) == 0 {
+		return commandUsageError(cmd, "--max-keys requires --manage or --manage-signing")
 	}
 	var list []grantspec.Spec
 	allow := func(names []string, set func(*grantspec.Spec)) {
@@ -214,6 +261,9 @@ func (o *grantsOption) addTo(a *app, cmd *cobra.Command, req *wire.CreateApplica
 	allow(o.manage, func(g *grantspec.Spec) { g.Manage, g.MaxKeys = true, o.maxKeys })
 	allow(o.read, func(g *grantspec.Spec) { g.Read = true })
 	allow(o.write, func(g *grantspec.Spec) { g.Write = true })
+	for _, name := range o.signing {
+		list = grantspec.Put(list, grantspec.SigningSpec(name, o.maxKeys))
+	}
 	for _, g := range list {
 		if err := checkGrant(cmd, g); err != nil {
 			return err
@@ -224,5 +274,6 @@ func (o *grantsOption) addTo(a *app, cmd *cobra.Command, req *wire.CreateApplica
 	}
 	lists := grantspec.Split(list)
 	req.Grants, req.PrefixGrants, req.SecretGrants = lists.Contexts, lists.Prefixes, lists.Secrets
+	req.SigningGrants = lists.Signing
 	return nil
 }

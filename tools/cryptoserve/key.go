@@ -26,7 +26,8 @@ func (a *app) keyCommand() *cobra.Command {
 		&cobra.Command{
 			Use: "rotate NAME", Short: "Rotate a named key",
 			Long: `Create a new active version of a named key. Older versions can still verify and decrypt. To
-rotate an adopted key, use 'cryptoserve key adopt' with the same name and a new key pair.`,
+rotate an adopted key, use 'cryptoserve key adopt' with the same name and a new key pair.
+A certified version keeps signing until you run 'cryptoserve key withdraw'.`,
 			Example: "  cryptoserve key rotate invoices",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return a.printNewVersion(call(cmd.Context(), a, withArg((*client.Client).RotateKey, args[0])))
@@ -42,6 +43,7 @@ rotate an adopted key, use 'cryptoserve key adopt' with the same name and a new 
 			Example: "  cryptoserve key enable invoices", RunE: printResultOfArg(a, (*client.Client).EnableKey, keyView),
 		},
 		a.keyPublicCommand(),
+		a.keyCertificateCommand(),
 		a.keyImportCommand(),
 		a.keyStoresCommand(), a.keyDiscoverCommand(), a.keyAdoptCommand(),
 		configureList(a, &cobra.Command{
@@ -68,6 +70,12 @@ func (a *app) printNewVersion(k wire.Key, err error) error {
 		return err
 	}
 	a.warn(k.Warnings)
+	for _, v := range k.Versions {
+		if v.Certified && v.KeyID != k.KeyID {
+			a.note("version %d is certified and keeps signing for clients that select it; to stop that, an administrator "+
+				"can run 'cryptoserve key withdraw %s --reason TEXT'", v.Version, stripControlChars(v.KeyID))
+		}
+	}
 	return a.print(k, keyView(k))
 }
 
@@ -89,8 +97,12 @@ func keyView(k wire.Key) table {
 		if v.Storage == "resident" {
 			row = append(row, "resident (not in backups)")
 		}
+		if v.Certified {
+			row = append(row, "certified")
+		}
 		view = append(view, []any{fmt.Sprintf("version %d", v.Version), row})
 		view = append(view, adoptedRows(v.Adopted)...)
+		view = append(view, certificateRows(v.Certificates)...)
 	}
 	return view
 }

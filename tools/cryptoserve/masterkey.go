@@ -32,6 +32,7 @@ decrypted.
 
 With --rotate-keys, every context and named key is rotated afterward, so that the old
 master key cannot decrypt new data. That also changes HMACs and convergent ciphertexts.
+Certified key versions keep signing until they are withdrawn; the command lists them.
 
 --tenant creates or rotates a dedicated master key, which protects only that tenant's new
 keys. Each master key is rotated separately: after losing a node, run the command for the
@@ -52,9 +53,17 @@ might belong to the original cluster, so it is used only if you pass its number 
 			if err != nil {
 				return err
 			}
+			started := keys
+			if req.RotateKeys && keys.CertifiedCount > 0 {
+				a.note("%d certified key version(s) will keep signing until they are withdrawn: %s", keys.CertifiedCount,
+					cellText(keys.CertifiedVersions))
+			}
 			keys, err = a.awaitMasterKey(cmd.Context(), keys, wait)
 			if err != nil {
 				return err
+			}
+			if req.Tenant != "" { // later responses cover all tenants
+				keys.CertifiedVersions, keys.CertifiedCount = started.CertifiedVersions, started.CertifiedCount
 			}
 			return a.print(keys, masterKeysView(keys))
 		},
@@ -65,7 +74,8 @@ might belong to the original cluster, so it is used only if you pass its number 
 	cmd.Flags().Uint32Var(&req.Generation, "generation", 0, "`number` of the new generation (default: the next free one)")
 	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "maximum time to wait for the new key to become active; "+
 		"0 returns immediately")
-	return a.requireConfirmation("cluster.master-key-rotate", false, noTarget, cmd)
+	tenant := func(*client.Client, context.Context, []string) (string, error) { return req.Tenant, nil }
+	return a.requireConfirmation("cluster.master-key-rotate", false, tenant, cmd)
 }
 
 func (a *app) cancelRotationCommand() *cobra.Command {
@@ -239,8 +249,23 @@ func masterKeysView(keys wire.MasterKeys) table {
 	if len(keys.Generations) > 1 {
 		view = append(view, masterKeyDependentsView(keys)...)
 	}
+	view = append(view, certifiedVersionsView(keys)...)
 	if keys.NextStep != "" {
 		view = append(view, nil, []any{keys.NextStep})
+	}
+	return view
+}
+
+func certifiedVersionsView(keys wire.MasterKeys) table {
+	if keys.CertifiedCount == 0 {
+		return nil
+	}
+	view := table{nil, {"Certified key versions keep signing after a rotation, until an administrator withdraws them:"}}
+	for _, name := range keys.CertifiedVersions {
+		view = append(view, []any{"  " + name})
+	}
+	if more := keys.CertifiedCount - len(keys.CertifiedVersions); more > 0 {
+		view = append(view, []any{fmt.Sprintf("  and %d more", more)})
 	}
 	return view
 }

@@ -28,7 +28,7 @@ var deletions = []string{
 	"context delete", "policy delete", "app delete", "app revoke-grant", "app unbind",
 	"app token revoke",
 	"app client-key remove", "issuer remove", "user delete", "user credential revoke", "invitation drop",
-	"secret store delete",
+	"secret store delete", "key certificate delete",
 }
 
 func (a *app) addRepeatFlags(root *cobra.Command) {

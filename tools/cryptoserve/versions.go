@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,7 +19,7 @@ func (a *app) versionCommands() []*cobra.Command {
 		a.keyVersionsCommand(),
 		{
 			Use: "version VERSION", Short: "Show a key version", Long: `Show a key version. VERSION is the key ID that appears in ciphertexts and audit records.`,
-			Example: "  cryptoserve key version key_user-pii_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Version, versionView),
+			Example: "  cryptoserve key version key_user-pii_0123456789abcdef", RunE: a.showVersion,
 		},
 		a.keyUsageCommand(),
 		a.changeVersionCommand("suspend", "key.suspend", "Suspend a key version",
@@ -32,6 +33,10 @@ other version has become active in the meantime.`, (*client.Client).ResumeVersio
 it was the active version, rotate the key next; until then, the key cannot protect new
 data.`,
 			(*client.Client).DeactivateVersion),
+		a.changeVersionCommand("withdraw", "key.withdraw", "Stop a certified key version from signing",
+			`Permanently stop a certified key version from signing after its rotation. It can still
+verify. The active version keeps signing until you rotate the key.
+'cryptoserve key versions --certified' lists the certified versions.`, (*client.Client).WithdrawVersion),
 		a.changeVersionCommand("compromise", "key.compromise", "Mark a key version as compromised",
 			`Permanently mark a key version as compromised. It can no longer encrypt or sign, and only
 applications with a grant for compromised versions can use it to decrypt or verify.`,
@@ -58,16 +63,42 @@ Older versions can still verify and decrypt.`,
 	}
 }
 
+// showVersion prints a key version, and reads its certificates from its key.
+func (a *app) showVersion(cmd *cobra.Command, args []string) error {
+	v, err := call(cmd.Context(), a, withArg((*client.Client).Version, args[0]))
+	if err != nil {
+		return err
+	}
+	view := versionView(v)
+	if v.Key != "" && a.output != outputJSON {
+		k, err := call(cmd.Context(), a, withArg((*client.Client).Key, v.Key))
+		if err != nil && !isMissing(err) { // a version can outlive its key
+			return err
+		}
+		if i := slices.IndexFunc(k.Versions, func(kv wire.KeyVersion) bool { return kv.KeyID == v.KeyID }); i >= 0 {
+			view = append(view, certificateRows(k.Versions[i].Certificates)...)
+		}
+	}
+	return a.print(v, view)
+}
+
 func (a *app) keyVersionsCommand() *cobra.Command {
 	var contextName, key string
+	var certified bool
 	cmd := &cobra.Command{
-		Use:   "versions --context NAME | --key NAME",
+		Use:   "versions --context NAME | --key NAME | --certified",
 		Short: "List the versions of a context or named key",
 		Long: `List the key versions of a context or named key, newest first, with their state and usage.
-Counts cover all nodes and lag by about a minute.`,
+Counts cover all nodes and lag by about a minute.
+
+--certified lists the versions that keep signing after a rotation: those of all named keys,
+of one key, or of the named keys in one context.`,
 		Example: `  cryptoserve key versions --context user-pii
   cryptoserve key versions --key invoices --output json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if certified {
+				return callAndPrint(cmd.Context(), a, withArgs(certifiedVersions, contextName, key), versionsView)
+			}
 			if (contextName == "") == (key == "") {
 				return commandUsageError(cmd, "one of --context NAME and --key NAME is required")
 			}
@@ -80,6 +111,7 @@ Counts cover all nodes and lag by about a minute.`,
 	}
 	cmd.Flags().StringVar(&contextName, "context", "", "`name` of a context")
 	cmd.Flags().StringVar(&key, "key", "", "`name` of a key")
+	cmd.Flags().BoolVar(&certified, "certified", false, "list only the certified versions of named keys")
 	return cmd
 }
 
@@ -106,6 +138,9 @@ func versionsView(list []wire.Version) table {
 	view := table{{"KEY ID", "VERSION", "KEY", "STATE", "PROTECTED", "PROCESSED", "LAST USED", "CREATED"}}
 	for _, v := range list {
 		state := v.State
+		if v.Certified {
+			state += ", certified"
+		}
 		if v.DestroyAt != "" {
 			state += ", destroy at " + v.DestroyAt
 		}
@@ -123,6 +158,7 @@ func versionView(v wire.Version) table {
 		{"algorithm", v.Algorithm}, {"created", v.CreatedAt}, {"deactivated", v.DeactivatedAt}, {"destroy at", v.DestroyAt},
 		{"destroyed", v.DestroyedAt}, {"reason", v.Reason}, {"protected", v.Protected}, {"processed", v.Processed},
 		{"last used", max(v.LastProtectedAt, v.LastProcessedAt)}, {"shreddable", v.Shreddable}, {"storage", v.Storage},
+		{"certified", v.Certified},
 	}
 }
 

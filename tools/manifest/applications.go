@@ -90,14 +90,16 @@ func (p *planner) createApplication(path string, id *string, app *Application) {
 	if entity.LooksLikeID(app.Name) {
 		p.reject(path+".name", "must not look like an ID")
 	}
-	fields := p.createdFields(path, *app, "environment", "status", "grants", "prefix_grants", "secret_grants", "bindings", "client_keys")
+	fields := p.createdFields(path, *app, "environment", "status", "grants", "prefix_grants", "secret_grants",
+		"signing_grants", "bindings", "client_keys")
 	change := Change{
 		Action: "create", Kind: "application", Name: app.label(), Fields: append(fields, grantChanges(nil, app.grants())...),
 		phase: phaseApplications, needs: rbac.CreateApplication,
 		run: func(ctx context.Context, _ *Change) error {
 			created, err := p.client.CreateApplication(ctx, wire.CreateApplicationRequest{
 				Name: app.Name, Team: app.Team, Environment: app.Environment, Description: app.Description,
-				Grants: app.Grants, PrefixGrants: app.PrefixGrants, SecretGrants: app.SecretGrants, Keyless: !p.state.noWorkloads,
+				Grants: app.Grants, PrefixGrants: app.PrefixGrants, SecretGrants: app.SecretGrants,
+				SigningGrants: app.SigningGrants, Keyless: !p.state.noWorkloads,
 			})
 			*id = created.Application.ID
 			return err
@@ -140,7 +142,8 @@ func (p *planner) updateApplication(stored wire.Application, current, want *Appl
 		}
 		p.add(change)
 	}
-	fields := diff(*current, *want, "status", "grants", "prefix_grants", "secret_grants", "bindings", "client_keys")
+	fields := diff(*current, *want, "status", "grants", "prefix_grants", "secret_grants", "signing_grants",
+		"bindings", "client_keys")
 	if fields = append(fields, grantChanges(kept, want.grants())...); len(fields) > 0 {
 		p.add(Change{
 			Action: "update", Kind: "application", Name: want.label(), Fields: fields, phase: phaseApplications,

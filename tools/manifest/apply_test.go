@@ -174,6 +174,22 @@ applications:
 	}
 }
 
+func TestSigningGrants(t *testing.T) {
+	n := newFullTenant(t)
+	const shop = "applications: [{name: shop, environment: production, signing_grants: "
+	n.expectChanges(n.apply(shop+"[{context: Orders.v2}]}]"), "update application shop/production")
+	n.expectChanges(n.apply(shop+"[{context: archive, max_keys: 9}]}]"),
+		"update application shop/production!", "update application shop/production")
+	if got := encode(n.export().Applications[0].SigningGrants); got != `[{"context":"archive","max_keys":9}]` {
+		t.Errorf("the signing grants are %s", got)
+	}
+	for _, invalid := range []string{"[{context: unknown}]", "[{context: archive}, {context: archive}]"} {
+		if _, err := n.tryPlan(n.owner, shop+invalid+"}]"); err == nil || !strings.Contains(err.Error(), "signing_grants[") {
+			t.Errorf("%s: got %v", invalid, err)
+		}
+	}
+}
+
 // Each run fails after one successful write, so the test resumes from every intermediate state.
 func TestFailedRunCanBeRepeated(t *testing.T) {
 	testenv.Slow(t)

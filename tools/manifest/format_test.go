@@ -46,7 +46,8 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 		{struct{}{}, []any{wire.IssuerKey{}}, "type public_key algorithm"},                                // as a JWK
 		{
 			Application{}, []any{wire.Application{}, wire.CreateApplicationRequest{}, wire.ChangeApplicationRequest{}},
-			credential + "tenant_id previous_grants previous_prefix_grants previous_secret_grants client_key", // client_key is an item of client_keys
+			credential + "tenant_id previous_grants previous_prefix_grants previous_secret_grants " +
+				"previous_signing_grants client_key", // client_key is an item of client_keys
 		},
 		{SecretStore{}, []any{wire.SecretStore{}, wire.CreateSecretStoreRequest{}}, "secrets versions bytes kind objects"},
 		{wire.NewClientKey{}, []any{wire.ClientKey{}}, ""},

@@ -14,13 +14,16 @@ import (
 
 // grants returns the application's grants of all kinds.
 func (a *Application) grants() []grantspec.Spec {
-	return grantspec.Lists{Contexts: a.Grants, Prefixes: a.PrefixGrants, Secrets: a.SecretGrants}.Specs()
+	return grantspec.Lists{
+		Contexts: a.Grants, Prefixes: a.PrefixGrants, Secrets: a.SecretGrants, Signing: a.SigningGrants,
+	}.Specs()
 }
 
 func (a *Application) sortGrants() {
 	a.Grants = sortedBy(a.Grants, func(g wire.Grant) string { return g.Context })
 	a.PrefixGrants = sortedBy(a.PrefixGrants, func(g wire.PrefixGrant) string { return g.Pattern })
 	a.SecretGrants = sortedBy(a.SecretGrants, func(g wire.SecretGrant) string { return g.Store + "/" + g.Path })
+	a.SigningGrants = sortedBy(a.SigningGrants, func(g wire.SigningGrant) string { return g.Context })
 }
 
 // narrow returns the permissions that both lists of grants allow, and whether that revokes a current permission.
@@ -31,6 +34,7 @@ func (p *planner) narrow(current, want []grantspec.Spec) (kept []grantspec.Spec,
 		both := g
 		both.Encrypt, both.Decrypt, both.Compromised = g.Encrypt && w.Encrypt, g.Decrypt && w.Decrypt, g.Compromised && w.Compromised
 		both.Manage, both.Read, both.Write = g.Manage && w.Manage, g.Read && w.Read, g.Write && w.Write
+		both.ManageSigning = g.ManageSigning && w.ManageSigning
 		revoked = revoked || both != g
 		both.MaxKeys = min(g.MaxKeys, w.MaxKeys)
 		if restricts(cmp.Or(g.Budget, tenantBudget), cmp.Or(w.Budget, tenantBudget)) {
@@ -69,6 +73,8 @@ func grantEntry(g grantspec.Spec) (field string, entry any) {
 		return "prefix_grants", l.Prefixes[0]
 	case len(l.Secrets) > 0:
 		return "secret_grants", l.Secrets[0]
+	case len(l.Signing) > 0:
+		return "signing_grants", l.Signing[0]
 	default:
 		return "grants", l.Contexts[0]
 	}
@@ -136,7 +142,7 @@ func (p *planner) checkVaultPaths(path string, a *Application) {
 	}
 }
 
-// checkPatternGrants applies the server's checks to an application's prefix grants and secret grants.
+// checkPatternGrants applies the server's checks to an application's prefix, secret and signing grants.
 func (p *planner) checkPatternGrants(path string, a *Application) {
 	var prefixes []entity.PrefixGrant
 	for _, g := range a.PrefixGrants {
@@ -151,8 +157,13 @@ func (p *planner) checkPatternGrants(path string, a *Application) {
 		p.checkReference(item(path+".secret_grants", i)+".store", "secret store", g.Store, exists)
 		secrets = append(secrets, entity.SecretGrant(g))
 	}
+	var signing []entity.SigningGrant
+	for i, g := range a.SigningGrants {
+		p.checkContextExists(item(path+".signing_grants", i)+".context", g.Context)
+		signing = append(signing, entity.SigningGrant(g))
+	}
 	for _, err := range []error{
-		entity.CheckPrefixGrants(prefixes), entity.CheckSecretGrants(secrets),
+		entity.CheckPrefixGrants(prefixes), entity.CheckSecretGrants(secrets), entity.CheckSigningGrants(signing),
 		entity.CheckKMIPGrants(secrets, p.state.isKMIPStore),
 	} {
 		if invalid, ok := errors.AsType[*fault.Error](err); ok {

@@ -106,15 +106,16 @@ type KeySet map[string]any
 
 // Application declares an application, which is identified by its name and environment.
 type Application struct {
-	Name         string             `json:"name"`
-	Environment  string             `json:"environment"`
-	Team         string             `json:"team"`
-	Description  string             `json:"description"`
-	Status       string             `json:"status"`
-	Grants       []wire.Grant       `json:"grants"`
-	PrefixGrants []wire.PrefixGrant `json:"prefix_grants"`
-	SecretGrants []wire.SecretGrant `json:"secret_grants"`
-	Bindings     []Binding          `json:"bindings"`
+	Name          string              `json:"name"`
+	Environment   string              `json:"environment"`
+	Team          string              `json:"team"`
+	Description   string              `json:"description"`
+	Status        string              `json:"status"`
+	Grants        []wire.Grant        `json:"grants"`
+	PrefixGrants  []wire.PrefixGrant  `json:"prefix_grants"`
+	SecretGrants  []wire.SecretGrant  `json:"secret_grants"`
+	SigningGrants []wire.SigningGrant `json:"signing_grants"`
+	Bindings      []Binding           `json:"bindings"`
 	// ClientKeys are added if they are missing, but never removed, because clients also register keys at run time.
 	// Export omits them: an export must not restore a revoked key or let a credential into another cluster.
 	ClientKeys []wire.NewClientKey `json:"client_keys,omitempty"`

@@ -57,6 +57,9 @@ func (m *Manifest) undeclaredContexts() []string {
 		for _, g := range app.Grants {
 			names[g.Context] = true
 		}
+		for _, g := range app.SigningGrants {
+			names[g.Context] = true
+		}
 	}
 	for _, c := range m.Contexts {
 		delete(names, c.Name)
@@ -147,6 +150,14 @@ func (p *planner) deferGrants(want, current *Application) {
 			return false
 		}
 		postpone("grants", g, remedy)
+		return true
+	})
+	want.SigningGrants = slices.DeleteFunc(want.SigningGrants, func(g wire.SigningGrant) bool {
+		remedy := p.missingContexts[g.Context]
+		if remedy == "" || slices.ContainsFunc(current.SigningGrants, func(c wire.SigningGrant) bool { return c.Context == g.Context }) {
+			return false
+		}
+		postpone("signing_grants", g, remedy)
 		return true
 	})
 	want.PrefixGrants = slices.DeleteFunc(want.PrefixGrants, func(g wire.PrefixGrant) bool {

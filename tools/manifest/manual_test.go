@@ -40,6 +40,7 @@ applications:
   - name: shop
     grants: [{context: orders, encrypt: true}, {context: plain, encrypt: true}]
     prefix_grants: [{pattern: "ord*", decrypt: true}, {pattern: "shop-*", decrypt: true}]
+    signing_grants: [{context: orders}]
     bindings: [{issuer: revoked, subject: job}]
 settings:
   destroy_wait_days: 30
@@ -52,7 +53,7 @@ settings:
 		encode(m.Policies[0].Contexts) != `["plain"]` || len(m.Applications[0].grants()) != 2 || m.Settings.DestroyWaitDays != 30 {
 		t.Errorf("export:\n%s", got)
 	}
-	if plan.Count(Manual) != 12 {
+	if plan.Count(Manual) != 13 {
 		t.Errorf("the plan is %s", encode(plan))
 	}
 }

@@ -253,7 +253,7 @@ func issuerOf(i wire.Issuer) (Issuer, error) {
 func (s *state) applicationOf(a wire.Application) Application {
 	out := Application{
 		Name: a.Name, Environment: a.Environment, Team: a.Team, Description: a.Description, Status: a.Status,
-		Grants: a.Grants, PrefixGrants: a.PrefixGrants, SecretGrants: a.SecretGrants,
+		Grants: a.Grants, PrefixGrants: a.PrefixGrants, SecretGrants: a.SecretGrants, SigningGrants: a.SigningGrants,
 	}
 	out.sortGrants()
 	for _, b := range s.bindings[a.ID] {

@@ -28,6 +28,7 @@ const pageBudget = 200 * time.Millisecond
 
 // unrenderedPages lists the pages that the benchmark's node cannot show, with what they need.
 var unrenderedPages = map[string]string{
+	"/console/do/withdraw-version/{target...}":         "a certified key version",
 	"/console/key-stores/{name}":                       "a second HSM partition",
 	"/console/do/adopt-key/{target...}":                "a second HSM partition",
 	"/console/do/approve-cluster-settings/{target...}": "a pending settings request",

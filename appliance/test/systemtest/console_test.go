@@ -285,6 +285,7 @@ func TestConsoleActs(t *testing.T) {
 		t.Errorf("revoke token %q: %s", tokenID, rejection)
 	}
 
+	b.certifyKey(d.as("owner.token"), appID)
 	b.editClusterSettings(d.as("owner.token"))
 }
 

@@ -151,6 +151,9 @@ applications:
         path: "shop/*"
         read: true
         write: true
+    signing_grants:
+      - context: Orders.v2
+        max_keys: 5
     bindings:
       - issuer: k8s
         subject: "system:serviceaccount:shop:*"
@@ -167,6 +170,7 @@ applications:
     grants: []
     prefix_grants: []
     secret_grants: []
+    signing_grants: []
     bindings:
       - issuer: k8s
         subject: staging

@@ -110,7 +110,7 @@ def check_access(protocol: Protocol, contexts: List[str]) -> Steps[None]:
             f"{app['name']} has no grant for {', '.join(missing)}",
             hint=f"ask an administrator to run 'cryptoserve app grant {app['id']} {shlex.join(missing)} --add'",
         )
-        if not (granted or app.get("prefix_grants") or app.get("secret_grants")):
+        if not (granted or app.get("prefix_grants") or app.get("secret_grants") or app.get("signing_grants")):
             raise error
         log.warning("%s", error)
 

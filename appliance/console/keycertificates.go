@@ -1,0 +1,176 @@
+package console
+
+import (
+	"context"
+	"iter"
+	"path"
+	"strings"
+	"time"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/keycert"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/sys/certfile"
+)
+
+func contextCertificatesURL(name string) string { return pageURL("contexts", name, "certificates") }
+
+// certificateTable returns an empty table whose rows have the given column, followed by certificateCells.
+func certificateTable(first string) *table {
+	return &table{
+		Columns: []string{first, "Subject", "Issuer", "Expires", "Status", "Object ID", ""},
+		Empty:   "No certificates are stored.",
+	}
+}
+
+func (v *request) certificateCells(first cell, contextName string, c *wire.KeyCertificate) []cell {
+	return []cell{
+		first, {Text: c.Subject, Note: strings.Join(c.Names, ", ")}, text(c.Issuer), timeCell(c.NotAfter),
+		certificateStatusCell(keycert.Status(c, time.Now())), mono(c.ObjectID),
+		{Buttons: v.buttons(contextName+"/"+c.ObjectID, "delete-certificate")},
+	}
+}
+
+func certificateStatusCell(status string) cell {
+	switch status {
+	case keycert.Valid:
+		return cell{Text: status, State: "good"}
+	case keycert.Expired:
+		return cell{Text: status, State: "bad"}
+	}
+	return stateCell(status)
+}
+
+// keyCertificateSections shows the certificates of one version of a key, or of all if versionID is empty. It returns
+// nothing for a key that cannot have certificates.
+func keyCertificateSections(v *request, k *wire.Key, versionID string) []section {
+	if !keys.Certifiable(algs.Name(k.Algorithm)) {
+		return nil
+	}
+	s := section{Title: "Certificates", Table: certificateTable("Version")}
+	total := 0
+	for _, ver := range k.Versions {
+		if versionID != "" && ver.KeyID != versionID {
+			continue
+		}
+		total += len(ver.Certificates)
+		for _, c := range ver.Certificates[:min(len(ver.Certificates), pageSize-len(s.Table.Rows))] {
+			s.Table.Rows = append(s.Table.Rows, v.certificateCells(countCell(ver.Version), k.Context, &c))
+		}
+	}
+	if total > pageSize {
+		s.Table.Note = "Showing " + countCell(pageSize).Text + " of " + plural(total, "certificate") + "."
+	}
+	if versionID == "" {
+		s.Buttons = v.buttons(k.Name, "request-certificate", "store-certificate")
+	}
+	s.Buttons = append(s.Buttons, link{Text: "All certificates of the context", URL: contextCertificatesURL(k.Context)})
+	return []section{s}
+}
+
+// contextCertificatesPage also lists issuers, and certificates without a key.
+func contextCertificatesPage(v *request) (*page, error) {
+	name, t := v.pathValue("name"), certificateTable("Label")
+	all := func(ctx context.Context, p *client.Page) iter.Seq2[wire.SigningObject, error] {
+		return v.api.AllSigningObjects(ctx, name, keycert.Filter, p)
+	}
+	err := fillTable(v, t, all, func(o *wire.SigningObject) []cell {
+		return v.certificateCells(text(o.Label), name, new(keycert.Describe(o)))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &page{
+		Title: "Certificates of " + name, Parent: &link{Text: name, URL: contextURL(name)}, Sections: []section{{Table: t}},
+		Lead: "PKCS#11 clients find these certificates next to the context's signing keys.",
+	}, nil
+}
+
+// certifiedVersionsSection lists the key versions that a bulk rotation does not stop.
+func certifiedVersionsSection(m *wire.MasterKeys) section {
+	t := &table{Columns: []string{"Key version"}}
+	for _, name := range m.CertifiedVersions {
+		t.Rows = append(t.Rows, []cell{mono(name)})
+	}
+	if len(t.Rows) < m.CertifiedCount {
+		t.Note = "Showing " + countCell(len(t.Rows)).Text + " of " + plural(m.CertifiedCount, "key version") + "."
+	}
+	return section{Title: "Certified key versions", Table: t, Text: []string{
+		"These versions keep signing after a rotation. After a compromise, their tenant's administrators must withdraw them.",
+	}}
+}
+
+var certificateOperations = []*operation{
+	{
+		name: "request-certificate", permission: rbac.CreateCertificateRequest, label: "Request certificate",
+		title: "Create a certificate signing request for {}", button: "Create request", returnURL: keyURL,
+		command: "cryptoserve key certificate request {} --subject DN", notice: "Certificate signing request created",
+		fields: func(*request, string) ([]field, error) {
+			return []field{
+				{Name: "subject", Label: "Subject", Kind: textField, Required: true, Help: "For example, CN=shop,O=Example."},
+				{
+					Name: "names", Label: "Subject alternative names", Kind: textareaField,
+					Help: "DNS names, IP addresses, email addresses or URIs, one per line.",
+				},
+			}, nil
+		},
+		run: func(v *request, name string, f formValues) (outcome, error) {
+			in := wire.CertificateRequestRequest{Subject: f.text("subject"), Names: f.names("names")}
+			r, err := v.api.CreateCertificateRequest(v.ctx, name, in)
+			return outcome{sections: []section{{
+				Text: []string{"Send this request to your CA, then store the certificate that it issues."},
+				Code: &code{Label: "Request for version " + countCell(r.Version).Text, Text: r.PEM, File: name + ".csr"},
+			}}}, err
+		},
+	},
+	{
+		name: "store-certificate", permission: rbac.StoreCertificateChain, label: "Store certificate",
+		title: "Store a certificate for {}", returnURL: keyURL, command: "cryptoserve key certificate store {} FILE",
+		notice: "The certificate was stored.",
+		plan: explanation("The certificate replaces the one stored this way for the same key version. An active version " +
+			"becomes certified: after a rotation, it keeps signing for clients that select it, until you withdraw it."),
+		fields: func(*request, string) ([]field, error) {
+			return []field{{
+				Name: "pem", Label: "Certificate chain", Kind: textareaField, Required: true,
+				Help: "The certificate and its issuers in any order, as PEM or PKCS#7 text.",
+			}}, nil
+		},
+		run: storeCertificate,
+	},
+	{
+		name: "delete-certificate", permission: rbac.DeleteSigningObject, label: "Delete", title: "Delete certificate {}",
+		button: "Delete certificate", command: "cryptoserve key certificate delete OBJECT", notice: "The certificate was deleted.",
+		plan: explanation("Clients that read the certificate from the appliance no longer find it. This neither revokes " +
+			"the certificate nor stops its key version from signing."),
+		targetName: func(_ *request, target string) (string, error) { return path.Base(target), nil }, // CONTEXT/OBJECT
+		returnURL:  func(target string) string { return contextCertificatesURL(path.Dir(target)) },
+		run: func(v *request, target string, _ formValues) (outcome, error) {
+			return outcome{}, v.api.DeleteSigningObject(v.ctx, path.Base(target))
+		},
+	},
+	versionOperation("withdraw-version", rbac.WithdrawVersion, "key.withdraw", "Withdraw", "Withdraw {}",
+		"cryptoserve key withdraw {} --reason TEXT", "The key version was withdrawn. It signs only while it is the active version.",
+		false, func(v *request, id, reason string) error {
+			_, err := v.api.WithdrawVersion(v.ctx, id, reason)
+			return err
+		}),
+}
+
+func storeCertificate(v *request, name string, f formValues) (outcome, error) {
+	if strings.Contains(f.Get("pem"), "PRIVATE KEY") {
+		f.Del("pem") // so that the rejected form does not repeat it
+		return outcome{}, &fieldError{"pem", "must not contain a private key"}
+	}
+	chain, unused, err := keycert.Chain([]byte(f.text("pem")), certfile.PublicCertificates)
+	switch {
+	case err != nil:
+		return outcome{}, &fieldError{"pem", "is not valid: " + err.Error()}
+	case len(unused) > 0:
+		return outcome{}, &fieldError{"pem", "does not lead to " + certfile.Describe(unused[0]) + "; remove it or add the missing issuer"}
+	}
+	_, err = v.api.StoreCertificateChain(v.ctx, name, wire.StoreCertificateChainRequest{PEM: chain})
+	return outcome{}, err
+}
