@@ -112,6 +112,9 @@ func TestRestoreOfAnIDThatBothSitesImported(t *testing.T) {
 		}
 		after := restoredDB(t, b, here)
 		requireShed(t, after, c.shed)
+		if again := mustPlan(b, NewView(after, 60)); again.Added.Count+again.Changed.Count > 0 {
+			t.Errorf("%s: a second restore writes: %+v", name, again)
+		}
 		requireRefused(t, after, first, fault.Conflict)
 	}
 

@@ -49,7 +49,7 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 		return rejection(fault.KeyState, "another version protects by now")
 	}
 	next := *v
-	next.State, next.Reason = c.State, c.Reason
+	next.State, next.Reason, next.Deleted = c.State, c.Reason, false
 	switch {
 	case c.State != keys.Deactivated:
 	case c.Resume:

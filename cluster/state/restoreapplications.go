@@ -179,13 +179,10 @@ func mergeApplication(p *planner, current, backup *entity.Application, o order) 
 	}
 	if o == rolledBack {
 		next.Status, next.DisabledByAdmin, next.RevokedByAdmin = backup.Status, backup.DisabledByAdmin, backup.RevokedByAdmin
-		next.Grants = then.Grants
-		next.SetPatternGrants(then.PatternGrants())
-		for _, g := range current.SigningGrants { // an undo takes nothing that both sides have
-			if _, kept := next.SigningGrant(g.Context); !kept && slices.Contains(backup.SigningGrants, g) {
-				next.SigningGrants = append(slices.Clip(next.SigningGrants), g)
-			}
-		}
+		next.Grants = undone(backup.Grants, then.Grants, current.Grants, func(g entity.Grant) string { return g.Context })
+		next.PrefixGrants = backup.PrefixGrants
+		next.SecretGrants = undone(backup.SecretGrants, then.SecretGrants, current.SecretGrants, entity.SecretGrant.Pattern)
+		next.SigningGrants = undone(backup.SigningGrants, then.SigningGrants, current.SigningGrants, entity.SigningGrant.Pattern)
 	} else {
 		if backup.Status != entity.Enabled {
 			next.Status, next.DisabledByAdmin = backup.Status, current.DisabledByAdmin || backup.DisabledByAdmin
@@ -203,6 +200,21 @@ func mergeApplication(p *planner, current, backup *entity.Application, o order) 
 			}
 		}
 	}
+}
+
+// undone returns the grants after the undo of a rollback: the backup's, if they are among the valid ones. Where a name
+// has passed to another context or store, the current grant stays.
+func undone[G any](backup, valid, current []G, name func(G) string) []G {
+	list := backup[:0:0]
+	for _, g := range backup {
+		same := func(other G) bool { return name(other) == name(g) }
+		if slices.ContainsFunc(valid, same) {
+			list = append(list, g)
+		} else if i := slices.IndexFunc(current, same); i >= 0 {
+			list = append(list, current[i])
+		}
+	}
+	return list
 }
 
 const losesKey = "loses its key or certificate, because the backup shows an incident that may concern its issuer; register a new one"

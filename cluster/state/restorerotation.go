@@ -126,6 +126,8 @@ func (p *planner) mayActivate(v *keys.Version, o order) bool {
 	case current == nil:
 		return !p.deletedHere(tablesByName[tableVersions], v) && (v.State == keys.Destroyed || !isRetired(p.txn, v)) &&
 			tenant.VersionNumbered(v.Context, v.KeyName, v.Number) == nil
+	case current.Withdrawn && !v.Withdrawn:
+		return false
 	default:
 		return v.State == keys.Active && current.State == keys.Deactivated && current.DestroyAt == 0 && !current.Shadowed
 	}

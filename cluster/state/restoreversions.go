@@ -105,7 +105,7 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 		next.DeactivatedAt = backup.DeactivatedAt // so that key_version can no longer select it
 	case current.State == keys.Destroyed || current.State == keys.Compromised || current.State == backup.State:
 	case backup.State == keys.Compromised, lost && backup.State == keys.Suspended && current.DestroyAt == 0:
-		next.State, next.Reason = backup.State, backup.Reason
+		next.State, next.Reason, next.Deleted = backup.State, backup.Reason, false
 	case lost && backup.State == keys.Deactivated && current.State == keys.Active && activeKey(p.backup.txn, backup) == backup.ID:
 		next.State, next.DeactivatedAt, next.Reason = backup.State, backup.DeactivatedAt, backup.Reason // not by a rotation
 		next.Deleted = backup.Deleted
@@ -113,7 +113,9 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 	if next.State != keys.Destroyed {
 		next.Withdrawn = current.Withdrawn || backup.Withdrawn
 	}
-	if lost && (next.Certified || next.Deleted) && next.State != keys.Active && p.endedInBackup(backup) {
+	// A version that is scheduled for destruction cannot be suspended, but must not sign if that is canceled.
+	unsuspended := backup.State == keys.Suspended && next.State == keys.Deactivated
+	if lost && (next.Certified || next.Deleted) && next.State != keys.Active && (unsuspended || p.endedInBackup(backup)) {
 		next.Certified, next.Deleted = false, false
 	}
 	if backup.State == keys.Destroyed || lost && backup.DestroyAt != 0 {

@@ -68,12 +68,34 @@ func applySigningWrite(txn *memdb.Txn, app *entity.Application, t signingTarget,
 		t.key != nil && (t.key.Disabled || slices.ContainsFunc(tenant.NamedKeyVersions(t.key.Name), suspended)):
 		return rejection(fault.KeyState, "the context or key is disabled or suspended")
 	}
-	if create, ok := c.(command.CreateKey); ok {
-		if out := checkSigningKeyRoom(txn, app, &create.NamedKey); out.Refused != 0 {
+	switch c := c.(type) {
+	case command.CreateKey:
+		if out := checkSigningKeyRoom(txn, app, &c.NamedKey); out.Refused != 0 {
 			return out
+		}
+	case command.StoreCertificates:
+		if replacesOthersCertificate(txn, c) {
+			return writeNotGranted
 		}
 	}
 	return apply(txn, c)
+}
+
+// replacesOthersCertificate reports whether an application's command would delete a certificate although the
+// application created neither it nor its key.
+func replacesOthersCertificate(txn *memdb.Txn, c command.StoreCertificates) bool {
+	tenant := (&View{txn: txn}).Tenant(c.Tenant)
+	for _, next := range c.Certificates {
+		key := keys.ObjectRef{Class: keys.PrivateKeyObject, ID: next.Follows}
+		replaced := func(old *keys.Certificate) bool {
+			return old.Follows == next.Follows && old.CreatedBy != c.By && !next.Repeats(old)
+		}
+		if next.Follows != "" && objectTarget(txn, c.Tenant, key).creator != c.By &&
+			slices.ContainsFunc(tenant.CertificatesFor(c.Context, next.KeySum), replaced) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkSigningKeyRoom checks an application's key quota, and that its request is not a replay from an erased key.
@@ -168,9 +190,9 @@ func deletePrivateKey(txn *memdb.Txn, v *keys.Version, c command.ScheduleDestruc
 }
 
 // undeletePrivateKey edits a version whose destruction is being canceled. If only its deletion had deactivated it, it
-// becomes active again, because a rotation would not give its certificates their key back.
+// becomes active again, because a rotation would not give its certificates their key back. A withdrawn version does not.
 func undeletePrivateKey(txn *memdb.Txn, v *keys.Version) {
-	if v.Deleted && v.State == keys.Deactivated && activeKey(txn, v) == v.ID {
+	if v.Deleted && !v.Withdrawn && v.State == keys.Deactivated && activeKey(txn, v) == v.ID {
 		v.State, v.DeactivatedAt = keys.Active, 0
 	}
 	v.Deleted = false
