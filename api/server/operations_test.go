@@ -265,7 +265,7 @@ var randomFields = []string{
 }
 
 var (
-	randomID      = regexp.MustCompile(`([a-z]_|resource=|user_deploy )[0-9a-f]{16,32}\b`)
+	randomID      = regexp.MustCompile(`([a-z]_|resource=|p11-|user_deploy )[0-9a-f]{16,32}\b`)
 	laterTables   = regexp.MustCompile(`("tables":\[\{.*?\}),.*?\]`)
 	variableValue = regexp.MustCompile(`"(took_ms|latency_us|validated_module)":\w+`)
 )

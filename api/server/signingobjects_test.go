@@ -206,6 +206,75 @@ func TestSigningObjectLifecycle(t *testing.T) {
 	f.expectResponse(`PUT /api/v1/signing-objects/<.private_key.object_id> {"label":"x"}`, http.StatusForbidden)
 }
 
+func TestApplicationLeavesOtherKeysAlone(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	withSigningGrant(f)
+	v := f.tenant().Version(f.certify("invoices"))
+	f.vars["id"] = b64(string(v.ObjectLabel(keys.PrivateKeyObject).ID))
+	f.vars["renewed"] = b64(string(issueCertificate("shop", 3, ed25519.PublicKey(v.Public))))
+	f.mustRun(createSigningKey, storeCertificate)
+	for _, request := range []string{
+		strings.Replace(signingKeyRequest('a'), "{", `{"public_key":{"label":"invoices"},`, 1),
+		`PUT /api/v1/signing-objects/<.private_key.object_id> {"label":"invoices"}`,
+		`PUT /api/v1/signing-objects/<.private_key.object_id> {"id":"<id>"}`,
+		"PUT " + objectPath + ` {"id":"<id>"}`,
+		"POST " + objectsPath + ` {"certificate":"<root>","label":"invoices"}`,
+	} {
+		f.expectResponse(request, http.StatusConflict, "another label and ID")
+	}
+	f.mustRun("POST " + objectsPath + ` {"certificate":"<renewed>","label":"invoices","id":"<id>"}`)
+
+	store := func(key string, serial int64) string {
+		return "POST /api/v1/keys/" + key + `/certificates {"pem":"` + f.chainFor(key, serial) + `"}`
+	}
+	f.expectAs(f.token, store("invoices", 2), http.StatusForbidden, "that it created")
+	own := f.vars[".private_key.key"]
+	f.certify(own)
+	f.expectAs(f.token, store(own, 2), http.StatusOK, "")
+	f.mustRun("POST /api/v1/keys/invoices/rotate")
+	f.expectAs(f.token, store("invoices", 1), http.StatusOK, "")
+	f.expectAs(f.token, store("invoices", 2), http.StatusOK, "")
+}
+
+func TestSigningObjectsNeedVersion6(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.startAtVersion(5)
+	f.mustRun(`POST /api/v1/contexts {"name":"user-pii"}`,
+		`POST /api/v1/keys {"name":"invoices","context":"user-pii","algorithm":"Ed25519"}`)
+	for _, request := range []string{
+		`POST /api/v1/keys/invoices/certificates {"pem":"` + f.chainFor("invoices", 1) + `"}`,
+		"POST /api/v1/key-versions/<.key_id>/withdraw",
+		`POST /api/v1/applications {"name":"signer","grants":[],"signing_grants":[{"context":"user-pii"}]}`,
+	} {
+		f.expectResponse(request, http.StatusConflict, "version 6")
+	}
+}
+
+func TestMinEncryptionVersionStopsACertifiedVersion(t *testing.T) {
+	t.Parallel()
+	f := newSigningFixture(t)
+	grants := entity.PatternGrants{Prefixes: []entity.PrefixGrant{{Prefix: "t-", Encrypt: true, Manage: true, MaxKeys: 1}}}
+	f.Apply(command.ChangeApplication{
+		Tenant: f.app.Tenant, Application: f.app.ID, Grants: f.app.Grants, Before: f.app.Grants, Patterns: &grants,
+	})
+	var err error
+	f.seed = new(*f.seed) // other tests share it
+	f.token, _, err = f.issuer.IssueAccess(t.Context(), f.tenant().Application(f.app.ID))
+	f.Check(err)
+	const sign = `POST /api/v1/crypto/sign {"key":"t-a","message":"AQ==","version":1}`
+	const list = "GET /api/v1/contexts/t-a/signing-objects?class=private_key&label=t-a"
+	f.expectAs(f.token, `POST /v1/transit/keys/t-a {"type":"ed25519"}`, http.StatusOK, "")
+	f.certify("t-a")
+	f.mustRun("POST /api/v1/keys/t-a/rotate", sign)
+	f.expectResponse(list, http.StatusOK, `"version":1`)
+	f.expectAs(f.token, `POST /v1/transit/keys/t-a/config {"min_encryption_version":2}`, http.StatusOK, "")
+	f.expectResponse(sign, http.StatusConflict)
+	f.expectAs(f.token, `POST /v1/transit/sign/t-a {"input":"AQ==","key_version":1}`, http.StatusBadRequest, "min_encryption")
+	f.expectResponse(list, http.StatusOK, `"version":2`)
+}
+
 func TestCertificateChains(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

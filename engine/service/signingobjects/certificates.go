@@ -2,6 +2,7 @@ package signingobjects
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"slices"
@@ -74,7 +75,7 @@ func (s *Service) StoreCertificate(
 		} else if r.Resource = o.Ref.ID; len(cmd.Certify) == 0 {
 			return nil, nil
 		}
-		return cmd, checkLabel("", l)
+		return cmd, cmp.Or(checkLabel("", l), w.checkUnclaimed(contextName, l, keys.Sum(parsed.PublicKey)))
 	}
 	w, err := s.change(ctx, c, &r, write{rbac.StoreCertificate, inContext(contextName), build})
 	if err != nil {
@@ -131,6 +132,13 @@ func (s *Service) StoreCertificateChain(ctx context.Context, c *usecase.Call, na
 			return nil, fault.BadField("pem", "must start with a certificate for one of the key's versions")
 		}
 		r.KeyID, r.Algorithm = versions[i].ID, string(versions[i].Algorithm)
+		replaced := func(old *keys.Certificate) bool {
+			return old.Follows == versions[i].ID && old.CreatedBy != w.subject.ID && !bytes.Equal(old.DER, chain[0].DER)
+		}
+		if w.app != nil && k.CreatedBy != w.app.ID &&
+			slices.ContainsFunc(w.tenant.CertificatesFor(k.Context, keys.Sum(chain[0].PublicKey)), replaced) {
+			return nil, errNotCreator
+		}
 		return s.chainCommand(w, versions[i], chain), nil
 	}})
 	if err != nil {

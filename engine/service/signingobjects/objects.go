@@ -184,11 +184,8 @@ type Filter struct {
 
 // mayMatch is a cheap test on the stored label and ID.
 func (f *Filter) mayMatch(stored keys.ObjectLabel) bool {
-	return (f.ID == nil || bytes.Equal(*f.ID, stored.ID)) && f.mayMatchLabel(stored.Label)
-}
-
-func (f *Filter) mayMatchLabel(stored string) bool {
-	return f.Label == nil || strings.HasPrefix(*f.Label, stem(stored))
+	return (f.ID == nil || bytes.Equal(*f.ID, stored.ID)) &&
+		(f.Label == nil || strings.HasPrefix(*f.Label, stem(stored.Label)))
 }
 
 // matches also accepts the plain label if there is an ID, because libp11 reloads an object by both after a rotation.
@@ -306,10 +303,16 @@ func (w *viewer) listKeys(name string, f *Filter, after string, yield func(strin
 	if rest, ok := strings.CutPrefix(after, keyCursor); ok {
 		from, _, _ = strings.Cut(rest, ",")
 	}
-	for _, k := range w.tenant.NamedKeysInContext(name) {
-		if k.Name < from || k.CreatedBy == "" && !f.mayMatchLabel(k.Name) {
-			continue
+	var names []string
+	for v := range w.tenant.VersionsInContext(name) {
+		mayMatch := func(class keys.ObjectClass) bool { return f.mayMatch(v.ObjectLabel(class)) }
+		if v.KeyName != "" && v.KeyName >= from && slices.ContainsFunc(classes, mayMatch) {
+			names = append(names, v.KeyName)
 		}
+	}
+	slices.Sort(names)
+	for _, keyName := range slices.Compact(names) {
+		k := w.tenant.NamedKey(keyName)
 		listed := w.listed(k)
 		for _, v := range slices.Backward(listed) {
 			for _, class := range classes {

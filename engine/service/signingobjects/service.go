@@ -99,41 +99,32 @@ func (s *Service) change(ctx context.Context, c *usecase.Call, r *audit.Record, 
 		}
 		return in.build(w)
 	}
-	var err error
+	defer func() { w.tenant = s.base.Store.View().Tenant(c.Tenant()) }()
 	if c.Subject == nil || c.Subject.Kind != rbac.KindApplication {
-		err = s.base.ChangeAs(ctx, c, r, in.action, func(user *entity.User) (command.Command, error) {
+		return w, s.base.ChangeAs(ctx, c, r, in.action, func(user *entity.User) (command.Command, error) {
 			w.user, w.tenant = user, s.base.Store.View().Tenant(c.Tenant())
 			return build()
 		})
-	} else {
-		err = s.changeAsApplication(ctx, c, r, in, func(app *entity.Application, t usecase.TenantView) (command.Command, error) {
-			if err := s.base.ChargeContext(c, r.Context, 1); err != nil {
-				return nil, err
-			}
-			w.app, w.tenant = app, t
-			return build()
-		})
 	}
-	w.tenant = s.base.Store.View().Tenant(c.Tenant())
-	return w, err
-}
-
-func (s *Service) changeAsApplication(
-	ctx context.Context, c *usecase.Call, r *audit.Record, in write,
-	build func(*entity.Application, usecase.TenantView) (command.Command, error),
-) error {
 	end, err := s.base.PaceCreation(ctx, c, in.action)
 	if err != nil {
-		return s.base.Finish(c, r, err)
+		return w, s.base.Finish(c, r, err)
 	}
 	defer end()
 	name, err := s.locateForApplication(ctx, c, in)
 	if err != nil {
-		return s.base.Finish(c, r, err)
+		return w, s.base.Finish(c, r, err)
 	}
 	r.Context = name
-	return s.base.ChangeAsApplication(ctx, c, r, usecase.ApplicationWrite{
-		Action: in.action, Target: entity.Target{Context: name}, Build: build,
+	return w, s.base.ChangeAsApplication(ctx, c, r, usecase.ApplicationWrite{
+		Action: in.action, Target: entity.Target{Context: name},
+		Build: func(app *entity.Application, t usecase.TenantView) (command.Command, error) {
+			if err := s.base.ChargeContext(c, name, 1); err != nil {
+				return nil, err
+			}
+			w.app, w.tenant = app, t
+			return build()
+		},
 	})
 }
 

@@ -1,6 +1,7 @@
 package signingobjects
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -38,6 +39,28 @@ func checkLabel(prefix string, l keys.ObjectLabel) error {
 		return fault.BadField(prefix+"id", "must be at most 255 bytes")
 	}
 	return entity.CheckText(prefix+"label", l.Label, keys.ObjectLabelMax)
+}
+
+var errLabelTaken = fault.New(fault.Conflict, op,
+	"a key of an administrator or another application has this label or ID; choose another label and ID")
+
+// checkUnclaimed keeps an application from giving an object the label or ID of another creator's key, because clients
+// would take it for that key or its certificate. keySum is that of a certificate, which may share them with its own key.
+func (w *viewer) checkUnclaimed(contextName string, l keys.ObjectLabel, keySum string) error {
+	shares := func(o keys.ObjectLabel) bool {
+		return l.Label != "" && l.Label == o.Label || len(l.ID) > 0 && bytes.Equal(l.ID, o.ID)
+	}
+	holds := func(v *keys.Version) bool { return keys.Sum(v.Public) == keySum }
+	for v := range w.tenant.VersionsInContext(contextName) {
+		if v.KeyName == "" || !shares(v.ObjectLabel(keys.PrivateKeyObject)) && !shares(v.ObjectLabel(keys.PublicKeyObject)) {
+			continue
+		}
+		k := w.tenant.NamedKey(v.KeyName)
+		if k.CreatedBy != w.app.ID && k.HasObjects(v) && !slices.ContainsFunc(w.tenant.NamedKeyVersions(k.Name), holds) {
+			return errLabelTaken
+		}
+	}
+	return nil
 }
 
 func (in *KeySpec) check() error {
@@ -112,7 +135,8 @@ func (s *Service) newKey(w *viewer, name string, in *KeySpec) (*keys.NamedKey, *
 	v := s.deps.NamedKeys.NewNamedKeyVersion(k, 1)
 	k.CreatedBy, k.ActiveKey, k.Versions = w.app.ID, v.ID, 1
 	v.Objects = &keys.VersionObjects{Private: in.Private, Public: in.Public}
-	return k, v, cmp.Or(s.base.Store.View().RoomForSigningKey(w.app, k), s.base.CheckVersionQuota(w.subject, 1))
+	return k, v, cmp.Or(s.base.Store.View().RoomForSigningKey(w.app, k), s.base.CheckVersionQuota(w.subject, 1),
+		w.checkUnclaimed(in.Context, in.Private, ""), w.checkUnclaimed(in.Context, in.Public, ""))
 }
 
 // createdPair returns the objects of an existing key, if the request could have created it.
@@ -159,7 +183,7 @@ func (s *Service) changeObject(
 func (s *Service) LabelSigningObject(
 	ctx context.Context, c *usecase.Call, object string, label *string, id *[]byte,
 ) (*Object, error) {
-	build := func(_ *viewer, o *Object) (command.Command, error) {
+	build := func(w *viewer, o *Object) (command.Command, error) {
 		follows := o.Certificate != nil && o.Certificate.Follows != "" // it keeps what it displayed
 		cmd := command.LabelSigningObject{
 			Tenant: c.Tenant(), Object: o.Ref, SetLabel: label != nil || follows, SetID: id != nil || follows,
@@ -168,7 +192,10 @@ func (s *Service) LabelSigningObject(
 		if cmd.To.Equal(o.Label) {
 			return nil, nil
 		}
-		return cmd, checkLabel("", cmd.To)
+		contextName, _ := o.owner()
+		changed := keys.ObjectLabel{Label: *cmp.Or(label, new(string)), ID: *cmp.Or(id, new([]byte))}
+		keySum := cmp.Or(o.Certificate, &keys.Certificate{}).KeySum
+		return cmd, cmp.Or(checkLabel("", cmd.To), w.checkUnclaimed(contextName, changed, keySum))
 	}
 	w, err := s.changeObject(ctx, c, rbac.LabelSigningObject, object, (*viewer).find, build)
 	if err != nil {
