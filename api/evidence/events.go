@@ -30,7 +30,10 @@ var eventTables = []eventTable{
 	},
 	{
 		"changes-keys", "Key changes", "keys, contexts, stored secrets and KMIP objects",
-		[]string{"context.", "key.", "legacy.", "transit.", "secret.", "secret-store.", "kmip.", "kmip-object."}, true,
+		[]string{
+			"context.", "key.", "legacy.", "transit.", "secret.", "secret-store.", "kmip.", "kmip-object.",
+			"signing-object.", "certificate.",
+		}, true,
 	},
 	{
 		"changes-appliance", "Appliance changes", "nodes, tenants, policies, settings, backups and incident response",
