@@ -87,6 +87,7 @@ func versionRecovery() recovery[keys.Version] {
 		both:   mergeVersion,
 		revoked: func(p *planner, r *keys.Version) {
 			next := *r
+			withdrawErased(&next)
 			p.scheduleVersion(&next)
 			p.revoke(tableVersions, r, &next, "is scheduled for destruction")
 		},

@@ -116,12 +116,24 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 	// A version that is scheduled for destruction cannot be suspended, but must not sign if that is canceled.
 	unsuspended := backup.State == keys.Suspended && next.State == keys.Deactivated
 	if lost && (next.Certified || next.Deleted) && next.State != keys.Active && (unsuspended || p.endedInBackup(backup)) {
+		next.Withdrawn = next.Withdrawn || unsuspended // or the Vault-compatible API could still select it
 		next.Certified, next.Deleted = false, false
+	}
+	if backup.State == keys.Destroyed {
+		withdrawErased(&next)
 	}
 	if backup.State == keys.Destroyed || lost && backup.DestroyAt != 0 {
 		p.scheduleVersion(&next)
 	}
 	return &next
+}
+
+// withdrawErased keeps a version that the backup's state has erased from signing again if its destruction is canceled.
+// The erased record no longer shows whether the version was compromised.
+func withdrawErased(v *keys.Version) {
+	if v.State != keys.Destroyed && (v.Certified || v.Deleted) {
+		v.Withdrawn, v.Deleted = true, false
+	}
 }
 
 // endedInBackup reports whether an administrator or a restore has deactivated a version of the backup.

@@ -50,6 +50,7 @@ func TestCancelingADeletionRevivesNoRestriction(t *testing.T) {
 		"suspended there":   {commands{deleteCreated}, commands{createdBecomes(keys.Suspended)}, keys.Deactivated},
 		"deactivated there": {commands{deleteCreated}, commands{createdBecomes(keys.Deactivated)}, keys.Deactivated},
 		"compromised there": {commands{deleteCreated}, commands{createdBecomes(keys.Compromised)}, keys.Compromised},
+		"erased there":      {commands{deleteCreated}, commands{deleteCreated, createdBecomes(keys.Compromised), eraseCreated}, keys.Deactivated},
 	} {
 		here, there := signingSites(t)
 		mustApply(t, here, c.here...)
