@@ -217,6 +217,7 @@ func TestApplicationLeavesOtherKeysAlone(t *testing.T) {
 	for _, request := range []string{
 		strings.Replace(signingKeyRequest('a'), "{", `{"public_key":{"label":"invoices"},`, 1),
 		`PUT /api/v1/signing-objects/<.private_key.object_id> {"label":"invoices"}`,
+		`PUT /api/v1/signing-objects/<.private_key.object_id> {"label":"invoices.v2"}`,
 		`PUT /api/v1/signing-objects/<.private_key.object_id> {"id":"<id>"}`,
 		"PUT " + objectPath + ` {"id":"<id>"}`,
 		"POST " + objectsPath + ` {"certificate":"<root>","label":"invoices"}`,
@@ -229,12 +230,17 @@ func TestApplicationLeavesOtherKeysAlone(t *testing.T) {
 		return "POST /api/v1/keys/" + key + `/certificates {"pem":"` + f.chainFor(key, serial) + `"}`
 	}
 	f.expectAs(f.token, store("invoices", 2), http.StatusForbidden, "that it created")
-	own := f.vars[".private_key.key"]
+	own, ownObject := f.vars[".private_key.key"], f.vars[".private_key.object_id"]
 	f.certify(own)
 	f.expectAs(f.token, store(own, 2), http.StatusOK, "")
 	f.mustRun("POST /api/v1/keys/invoices/rotate")
 	f.expectAs(f.token, store("invoices", 1), http.StatusOK, "")
 	f.expectAs(f.token, store("invoices", 2), http.StatusOK, "")
+
+	relabel := "PUT /api/v1/signing-objects/" + ownObject + ` {"label":"stopped"}`
+	f.mustRun(`POST /api/v1/keys {"name":"stopped","context":"user-pii","algorithm":"Ed25519"}`,
+		`POST /api/v1/key-versions/<.key_id>/compromise {"reason":"test"}`)
+	f.expectAs(f.token, relabel, http.StatusConflict, "the key stopped")
 }
 
 func TestSigningObjectsNeedVersion6(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"regexp"
 	"slices"
 
 	"cryptoserve/engine/access/rbac"
@@ -41,14 +42,21 @@ func checkLabel(prefix string, l keys.ObjectLabel) error {
 	return entity.CheckText(prefix+"label", l.Label, keys.ObjectLabelMax)
 }
 
-var errLabelTaken = fault.New(fault.Conflict, op,
-	"a key of an administrator or another application has this label or ID; choose another label and ID")
+func labelTaken(key string) error {
+	return fault.New(fault.Conflict, op, "the key "+key+" of an administrator or another application has this label "+
+		"or ID; choose another label and ID, or ask an administrator to destroy that key")
+}
+
+// versionSuffix matches the end of a label that displayedLabel has derived.
+var versionSuffix = regexp.MustCompile(`\.v[0-9]+$`)
 
 // checkUnclaimed keeps an application from giving an object the label or ID of another creator's key, because clients
 // would take it for that key or its certificate. keySum is that of a certificate, which may share them with its own key.
 func (w *viewer) checkUnclaimed(contextName string, l keys.ObjectLabel, keySum string) error {
+	plain := versionSuffix.ReplaceAllString(l.Label, "")
 	shares := func(o keys.ObjectLabel) bool {
-		return l.Label != "" && l.Label == o.Label || len(l.ID) > 0 && bytes.Equal(l.ID, o.ID)
+		sameLabel := l.Label == o.Label || plain != l.Label && plain == stem(o.Label)
+		return o.Label != "" && sameLabel || len(l.ID) > 0 && bytes.Equal(l.ID, o.ID)
 	}
 	holds := func(v *keys.Version) bool { return keys.Sum(v.Public) == keySum }
 	for v := range w.tenant.VersionsInContext(contextName) {
@@ -56,8 +64,11 @@ func (w *viewer) checkUnclaimed(contextName string, l keys.ObjectLabel, keySum s
 			continue
 		}
 		k := w.tenant.NamedKey(v.KeyName)
-		if k.CreatedBy != w.app.ID && k.HasObjects(v) && !slices.ContainsFunc(w.tenant.NamedKeyVersions(k.Name), holds) {
-			return errLabelTaken
+		// A stopped version passes its label on at the next rotation.
+		inUse := k.HasObjects(v) || v.ID == k.ActiveKey && v.State != keys.Destroyed && v.DestroyAt == 0 &&
+			keys.Certifiable(v.Algorithm)
+		if k.CreatedBy != w.app.ID && inUse && !slices.ContainsFunc(w.tenant.NamedKeyVersions(k.Name), holds) {
+			return labelTaken(k.Name)
 		}
 	}
 	return nil
