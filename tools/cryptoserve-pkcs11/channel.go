@@ -129,6 +129,7 @@ func (h *helper) handle(d *decoder) ([]byte, error) {
 	// If a firewall has dropped this request's connection, it has probably dropped the idle ones too.
 	slow := time.AfterFunc(h.settings.attemptTimeout()/2, h.client.CloseIdleConnections)
 	defer slow.Stop()
+	pin = strings.TrimRight(pin, "\r\n") // some consumers pass the whole content of a PIN file
 	r := &request{&h.settings, d, h.client.WithToken(client.StaticToken(pin)), h.settings.Contexts[slot]}
 	result, err := run(r, ctx)
 	if errors.Is(err, context.DeadlineExceeded) {

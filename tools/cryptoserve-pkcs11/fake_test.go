@@ -25,6 +25,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/tools/dev/testkeys"
 )
 
@@ -120,7 +121,7 @@ func (f *fake) list(r *http.Request, _ struct{}) any {
 	for i, o := range f.objects[after:] {
 		var subject [32]byte
 		if o.Class == classCertificate {
-			subject = sha256.Sum256(must(x509.ParseCertificate(o.Certificate)).RawSubject)
+			subject = sha256.Sum256(must(certfile.ParseOutline(o.Certificate)).Subject)
 		}
 		if !matches("class", o.Class) || !matches("label", o.Label) || !matches("id", hex.EncodeToString(o.ID)) ||
 			!matches("subject", hex.EncodeToString(subject[:])) {

@@ -50,6 +50,10 @@ func (r *request) find(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, statusCodes{}.of(err)
 	}
+	// With an ID, the appliance also matches the label from before a rotation, by which libp11 reloads a key.
+	if filter.Label != "" {
+		wanted = slices.DeleteFunc(wanted, func(a attribute) bool { return a.kind == ckaLabel })
+	}
 	var out encoder
 	for i := range listed {
 		o, err := newObject(&listed[i]) // a newer appliance may have objects that this module cannot use

@@ -63,7 +63,7 @@ func buildLibrary(name string, flags ...string) (string, error) {
 
 var releaseLibrary = sync.OnceValues(func() (string, error) { return buildLibrary("release.so") })
 
-func noError(t *testing.T, err error) {
+func noError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func code(err error) pkcs11.Error {
 	return rv
 }
 
-func wantCode(t *testing.T, err error, want pkcs11.Error) {
+func wantCode(t testing.TB, err error, want pkcs11.Error) {
 	t.Helper()
 	if code(err) != want {
 		t.Errorf("got %v, want %v", err, want)
@@ -85,7 +85,7 @@ func wantCode(t *testing.T, err error, want pkcs11.Error) {
 // site is a fake cluster and a directory with the library, its helper and its configuration.
 type site struct {
 	*fake
-	t    *testing.T
+	t    testing.TB
 	node *httptest.Server
 	dir  string
 }
@@ -99,13 +99,17 @@ func newSite(t *testing.T, build func() (string, error), config string) *site {
 	s.node = s.startNode(t)
 	s.write(libraryName, string(must(os.ReadFile(library))))
 	noError(t, os.Symlink(must(os.Executable()), s.path(helperName)))
-	s.write("ca.pem", string(certfile.EncodePEM(s.node.Certificate())))
-	s.write("config.yaml", "servers: ["+s.node.URL+"]\nca: ca.pem\ncontexts: [general]\nlog_file: log\n"+config)
-	t.Setenv("CRYPTOSERVE_PKCS11_CONFIG", s.path("config.yaml"))
-	for _, name := range []string{"SERVER", "CA", "CONTEXT"} {
-		t.Setenv("CRYPTOSERVE_"+name, "")
-	}
+	s.configure(s.node.URL, certfile.EncodePEM(s.node.Certificate()), config)
 	return s
+}
+
+func (s *site) configure(server string, ca []byte, config string) {
+	s.write("ca.pem", string(ca))
+	s.write("config.yaml", "servers: ["+server+"]\nca: ca.pem\ncontexts: [general]\nlog_file: log\n"+config)
+	s.t.Setenv("CRYPTOSERVE_PKCS11_CONFIG", s.path("config.yaml"))
+	for _, name := range []string{"SERVER", "CA", "CONTEXT"} {
+		s.t.Setenv("CRYPTOSERVE_"+name, "")
+	}
 }
 
 func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
@@ -136,12 +140,12 @@ func (s *site) killHelpers() (killed int) {
 // token is a read-write session.
 type token struct {
 	*pkcs11.Ctx
-	t       *testing.T
+	t       testing.TB
 	slot    uint
 	session pkcs11.SessionHandle
 }
 
-func load(t *testing.T, library string) *pkcs11.Ctx {
+func load(t testing.TB, library string) *pkcs11.Ctx {
 	t.Helper()
 	module := pkcs11.New(library)
 	if module == nil {
@@ -162,10 +166,12 @@ func (s *site) open() *token {
 	return k
 }
 
-func (s *site) login() *token {
+func (s *site) login() *token { return s.loginWith(testPIN) }
+
+func (s *site) loginWith(pin string) *token {
 	s.t.Helper()
 	k := s.open()
-	noError(s.t, k.Login(k.session, pkcs11.CKU_USER, testPIN))
+	noError(s.t, k.Login(k.session, pkcs11.CKU_USER, pin))
 	return k
 }
 

@@ -113,7 +113,7 @@ func (r *request) create(ctx context.Context) ([]byte, error) {
 	planned := &wire.SigningObject{Class: classCertificate, Certificate: der, Modifiable: true}
 	certificate, err := certificateAttributes(planned)
 	if err != nil {
-		return nil, failf(ckrAttributeValueInvalid, "CKA_VALUE is not an X.509 certificate in DER: %w", err)
+		return nil, failf(ckrAttributeValueInvalid, "CKA_VALUE is not an X.509 certificate in DER")
 	}
 	if err := t.requireToken(); err != nil {
 		return nil, err

@@ -199,6 +199,20 @@ func TestObjects(t *testing.T) {
 	want(k.find(pkcs11.CKA_LABEL, ""), public)
 }
 
+// The appliance finds a rotated key by its ID and its former label.
+func TestSearchByFormerLabel(t *testing.T) {
+	s := newSite(t, releaseLibrary, "")
+	k := s.login()
+	_, key := k.ecKey(pkcs11.CKA_LABEL, "www.v1", pkcs11.CKA_ID, "1")
+	s.intercept(func(r *http.Request) int {
+		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "label=www", "label=www.v1", 1)
+		return 0
+	})
+	if found := k.find(pkcs11.CKA_LABEL, "www", pkcs11.CKA_ID, "1"); !slices.Contains(found, key) {
+		t.Errorf("found %v, want %v", found, key)
+	}
+}
+
 func TestRestrictedKey(t *testing.T) {
 	s := newSite(t, releaseLibrary, "")
 	k := s.login()

@@ -14,6 +14,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/sys/certfile"
 )
 
 // The classes of the API.
@@ -148,16 +149,24 @@ func publicAttributes(spki []byte) (template, error) {
 	return template{{ckaPublicKeyInfo, spki}, {ckaECPoint, wrapped}}, err
 }
 
+// certificateAttributes accepts the certificates that the appliance stores, some of which crypto/x509 rejects.
 func certificateAttributes(w *wire.SigningObject) (template, error) {
-	c, err := x509.ParseCertificate(w.Certificate)
-	if err != nil {
+	if _, err := certfile.ParseOutline(w.Certificate); err != nil {
 		return nil, err
 	}
-	serial, err := asn1.Marshal(c.SerialNumber)
-	sum := sha1.Sum(c.Raw) // #nosec G401 -- see the import
+	var parsed struct {
+		Signed struct {
+			Version                                           int `asn1:"optional,explicit,default:0,tag:0"`
+			Serial, Algorithm, Issuer, Validity, Subject, Key asn1.RawValue
+		}
+	}
+	_, err := asn1.Unmarshal(w.Certificate, &parsed)
+	c := &parsed.Signed
+	sum := sha1.Sum(w.Certificate) // #nosec G401 -- see the import
 	return append(storageAttributes(w), template{
-		ulongs(ckaCertificateType, ckcX509), {ckaValue, c.Raw}, {ckaSubject, c.RawSubject}, {ckaIssuer, c.RawIssuer},
-		{ckaSerialNumber, serial}, {ckaPublicKeyInfo, c.RawSubjectPublicKeyInfo}, {ckaCheckValue, sum[:3]},
+		ulongs(ckaCertificateType, ckcX509), {ckaValue, w.Certificate}, {ckaCheckValue, sum[:3]},
+		{ckaSubject, c.Subject.FullBytes}, {ckaIssuer, c.Issuer.FullBytes}, {ckaSerialNumber, c.Serial.FullBytes},
+		{ckaPublicKeyInfo, c.Key.FullBytes},
 		flag(ckaTrusted, false), ulongs(ckaCertificateCategory, 0), ulongs(ckaJavaSecurityDomain, 0), {ckaURL, nil},
 		{ckaSubjectKeyHash, nil}, {ckaIssuerKeyHash, nil}, ulongs(ckaNameHashAlgorithm, ckmSHA1),
 	}...), err
