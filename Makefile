@@ -241,6 +241,13 @@ test-clients-java: deps ## Run the manual's Java and Node.js programs; installs 
 	@tools/package/deps.sh javac:default-jdk-headless node:nodejs
 	$(KMIPTEST) -run '^TestJavaAndNode$$'
 
+PKCS11TEST := $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags clients ./tools/cryptoserve-pkcs11
+
+test-clients-pkcs11: dev-build pkcs11 ## Test the PKCS#11 module with nginx, jarsigner, OpenSSH and osslsigncode, which it installs; needs root
+	@tools/package/deps.sh nginx openssl osslsigncode jarsigner:default-jdk-headless ssh-keygen:openssh-client \
+		"/usr/lib/$$(gcc -print-multiarch)/engines-3/pkcs11.so:libengine-pkcs11-openssl"
+	$(INMEMORY) $(PKCS11TEST) -run '^TestClient'
+
 client-programs:
 	@tools/package/deps.sh curl jq npm openssl ansible-playbook:ansible \
 		/usr/lib/python3/dist-packages/{castellan:python3-castellan,hvac:python3-hvac,kmip:python3-pykmip}
@@ -258,7 +265,7 @@ test-clients-installed: deb build client-programs ## Run the Vault clients and P
 	$(WITHCLIENTS) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e,clients -run '^TestThirdPartyClients$$' \
 		./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
 
-test-clients: deps build client-programs test-clients-vault test-clients-java test-clients-kmip test-clients-kms test-clients-installed ## Test with all Vault, KMIP and Kubernetes clients of the manual, which it installs; needs root and micromamba
+test-clients: deps build client-programs test-clients-vault test-clients-java test-clients-kmip test-clients-kms test-clients-pkcs11 test-clients-installed ## Test with all Vault, KMIP, Kubernetes and PKCS#11 clients of the manual, which it installs; needs root and micromamba
 	$(WITHCLIENTS) $(CLIENTTEST) . -args -programs '$(abspath bin)'
 
 verify-lint: ## Lint all Go modules and shell scripts
@@ -306,6 +313,9 @@ bench-transit: bin/bench ## Compare transit with the native API, and with the Va
 
 bench-kmip: bin/bench ## Compare KMIP Get with the native API, and measure Locate and 500 simultaneous clients
 	bin/bench --dir .cache --only kmip $(BENCHFLAGS)
+
+bench-pkcs11: dev-build pkcs11 ## Compare the signing rate of the PKCS#11 module with the Go SDK's
+	$(PKCS11TEST) -run '^$$' -bench ModuleAndSDK -benchtime 7x
 
 bench-scale: bin/bench ## Measure large states, beside the Vault binary VAULT if set; SCALE selects rows, as in keys=50000,misses
 	bin/bench --dir .cache --only scale --scale '$(SCALE)' --vault '$(VAULT)' --slice 1s $(BENCHFLAGS)

@@ -50,7 +50,7 @@ work=$(mktemp -d) incoming=
 trap 'rm -rf "$work" ${incoming:+"$incoming"}' EXIT
 mkdir -p "$out"
 incoming=$(mktemp -d -p "$out" .incoming.XXXXXX)
-stage=$work/stage kms=$work/kms repository=$work/repository
+stage=$work/stage kms=$work/kms pkcs11=$work/pkcs11 repository=$work/repository
 mkdir -p "$stage/usr" "$repository"
 share=$stage/usr/share
 put() { install -D -m 644 "$1" "$2"; }
@@ -60,6 +60,10 @@ export GOFIPS140=${FIPS140:-v1.0.0}
 CGO_ENABLED=1 "$GO" build -ldflags "-s -w -X cryptoserve/appliance.Version=$version" -o "$stage/usr/bin/cryptoserved" ./appliance/cmd/cryptoserved
 CGO_ENABLED=0 "$GO" build -ldflags "-s -w -X main.version=$version" -o "$stage/usr/bin/cryptoserve" ./tools/cryptoserve
 CGO_ENABLED=0 "$GO" build -ldflags "-s -w -X main.version=$version" -o "$kms/usr/bin/cryptoserve-kms" ./tools/cryptoserve-kms
+CGO_ENABLED=0 "$GO" build -ldflags "-s -w -X main.version=$version" -o "$pkcs11/usr/libexec/cryptoserve/" ./tools/cryptoserve-pkcs11
+library=$pkcs11/libcryptoserve-pkcs11.so # its directory depends on the package format
+tools/cryptoserve-pkcs11/module/build.sh "$library" -s
+chmod 644 "$library"
 
 # Man pages and shell completion.
 mkdir -p "$share/man/man1" "$share/man/man8"
@@ -88,7 +92,7 @@ put appliance/deploy/grafana/cryptoserve.json "$share/cryptoserve/grafana/crypto
 document() {
 	local doc=$2/usr/share/doc/$1 program
 	mkdir -p "$doc"
-	for program in "$2"/usr/bin/*; do
+	find "$2/usr" -type f -perm -u+x | while read -r program; do
 		cyclonedx bin -licenses -std -json -noserial -notimestamp -version "$version" -output "$doc/${program##*/}.cdx.json" "$program"
 	done 2> >(grep -v 'module download failed.*cryptoserve@\|license' >&2) # our module is not published; copyright.sh collects the licenses
 	tools/package/copyright.sh "${@:3}" >"$doc/copyright"
@@ -109,15 +113,25 @@ put tools/package/kms/encryption-configuration.yaml "$kms/usr/share/cryptoserve-
 put appliance/docs/operate/kubernetes-kms.md "$kms/usr/share/doc/cryptoserve-kms/kubernetes-kms.md"
 document cryptoserve-kms "$kms" ./tools/cryptoserve-kms
 
-find "$stage" "$kms" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
+# So is the PKCS#11 module, for application hosts. The library is compiled with the headers of miekg/pkcs11.
+put tools/package/pkcs11/cryptoserve.module "$pkcs11/usr/share/p11-kit/modules/cryptoserve.module"
+put tools/package/pkcs11/pkcs11.yaml "$pkcs11/usr/share/cryptoserve-pkcs11/pkcs11.example.yaml"
+put appliance/docs/develop/pkcs11.md "$pkcs11/usr/share/doc/cryptoserve-pkcs11/pkcs11.md"
+document cryptoserve-pkcs11 "$pkcs11" ./tools/cryptoserve-pkcs11 github.com/miekg/pkcs11
+
+# Prints the oldest version of glibc that can load a file.
+glibc() { objdump -T "$1" | grep -o 'GLIBC_[0-9.]*' | sort -Vu | sed -n '$s/GLIBC_//p'; }
+
+find "$stage" "$kms" "$pkcs11" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 export STAGE=$stage VERSION=$version
 ARCH=$("$GO" env GOARCH)
-GLIBC=$(objdump -T "$stage/usr/bin/cryptoserved" | grep -o 'GLIBC_[0-9.]*' | sort -Vu | tail -n 1)
-GLIBC=${GLIBC#GLIBC_}
-export ARCH GLIBC
+GLIBC=$(glibc "$stage/usr/bin/cryptoserved")
+MULTIARCH=$("${CC:-gcc}" -print-multiarch)
+export ARCH GLIBC MULTIARCH
 for kind in deb rpm; do
 	nfpm package --config tools/package/cryptoserve.yaml --packager "$kind" --target "$repository"
 	STAGE=$kms nfpm package --config tools/package/cryptoserve-kms.yaml --packager "$kind" --target "$repository"
+	STAGE=$pkcs11 GLIBC=$(glibc "$library") nfpm package --config tools/package/cryptoserve-pkcs11.yaml --packager "$kind" --target "$repository"
 done
 tools/package/repository.sh "$version" "$repository"
 

@@ -89,8 +89,8 @@ TZ=Asia/Tokyo LANG=C tools/package/build.sh "$VERSION" dist`, again)
 		}
 	}
 	files := built(t, "")
-	if len(files) != 5 {
-		t.Fatalf("want three debs and two rpms, got %v", files)
+	if len(files) != 7 {
+		t.Fatalf("want four debs and three rpms, got %v", files)
 	}
 	for _, file := range append(files, filepath.Join(*packages, "Packages")) {
 		first, err := os.ReadFile(file)
@@ -137,6 +137,7 @@ runuser -u ci -- bash /home/ci/job`, "hello from CI")
 	m.requireOutput(client+quickStartSizes(t)+" | diff /home/ci/sizes - && cat /home/ci/sizes", `"algorithm":"AES-256-GCM"`)
 	m.sandbox()
 	m.kmsPlugin()
+	m.pkcs11Module()
 	m.kmip()
 	m.commandsAsRoot()
 	m.requireOutput("dpkg-query --show --showformat '${Depends} ${Breaks}' cryptoserve",

@@ -40,4 +40,9 @@ done`)
 	const plugin = " /srv/cryptoserve/cryptoserve-kms-*.rpm"
 	m.requireOutput("rpmkeys --checksig"+plugin+"; "+act+"--install"+plugin, "signatures OK", "nothing was started")
 	m.run("id cryptoserve-kms; cryptoserve-kms --version; systemctl cat cryptoserve-kms; " + act + "--erase cryptoserve-kms")
+
+	const module = " /srv/cryptoserve/cryptoserve-pkcs11-*.rpm"
+	m.requireOutput("rpmkeys --checksig"+module+"; "+act+"--install"+module, "signatures OK")
+	m.run("test -x /usr/lib64/pkcs11/libcryptoserve-pkcs11.so; test -x /usr/libexec/cryptoserve/cryptoserve-pkcs11\n" +
+		act + "--erase cryptoserve-pkcs11")
 }
