@@ -2,6 +2,7 @@ package confirmation
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -141,6 +142,9 @@ func (s *Service) computePlan(
 		f.Callers = func(u impact.Use) ([]impact.Caller, bool) { return s.recentCallers(ctx, user, tenant, u) }
 	}
 	p, err := act.Plan(f, target)
+	if err == nil && callers {
+		p.Effects = append(s.guardEffects(ctx, act.Action, target), p.Effects...)
+	}
 	if err == nil { // the read lease may have expired during the peer and audit queries
 		_, err = s.authorizePlan(c, action, act, target)
 	}
@@ -148,6 +152,30 @@ func (s *Service) computePlan(
 		return nil, err
 	}
 	return p, nil
+}
+
+// guardEffects runs the check that precedes a restart or a switchover. A switchover's target is the IDs of the new
+// voters, separated by commas. The result is not part of the plan digest, because the operation repeats the check.
+func (s *Service) guardEffects(ctx context.Context, action rbac.Action, target string) []impact.Effect {
+	var err error
+	var passed string
+	switch {
+	case action == rbac.RestartNode, action == rbac.UpgradeNode:
+		err, passed = s.membership.PreviewRestart(ctx, target), "the restart does not cause quorum loss"
+	case action == rbac.SwitchOver && target != "":
+		err = s.membership.CheckSwitchover(ctx, strings.Split(target, ","), false)
+		passed = "the chosen nodes are healthy and caught up, and have every key and the voters' settings"
+	default:
+		return nil
+	}
+	if err == nil {
+		return []impact.Effect{{Text: "Check passed: " + passed + "."}}
+	}
+	detail := "the cluster status is unavailable"
+	if e, ok := errors.AsType[*fault.Error](err); ok {
+		detail = e.Detail
+	}
+	return []impact.Effect{{Text: "Check failed: " + detail + "."}}
 }
 
 const (

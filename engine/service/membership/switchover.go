@@ -36,7 +36,7 @@ func (s *Service) SwitchOver(ctx context.Context, c *usecase.Call, to []string, 
 	user, err := s.base.AuthorizeUser(c, rbac.SwitchOver)
 	if err == nil {
 		to = slices.Compact(slices.Sorted(slices.Values(to)))
-		err = s.checkSwitchover(ctx, to, ignoreSettings)
+		err = s.CheckSwitchover(ctx, to, ignoreSettings)
 	}
 	if err != nil {
 		return s.base.Finish(c, &r, err)
@@ -70,7 +70,7 @@ func (s *Service) SwitchOver(ctx context.Context, c *usecase.Call, to []string, 
 			return err
 		}
 		// Check again, because keys that were created during the first check did not have to reach a standby.
-		if err := s.checkSwitchover(ctx, to, ignoreSettings); err != nil {
+		if err := s.CheckSwitchover(ctx, to, ignoreSettings); err != nil {
 			return err
 		}
 		others := otherMembers(s.store.View(), to)
@@ -93,8 +93,8 @@ func otherMembers(view usecase.View, ids []string) (others []string) {
 	return others
 }
 
-// checkSwitchover returns an error unless each of the given members is healthy, is caught up and can use every key.
-func (s *Service) checkSwitchover(ctx context.Context, to []string, ignoreSettings bool) error {
+// CheckSwitchover returns an error unless each of the given members is healthy, is caught up and can use every key.
+func (s *Service) CheckSwitchover(ctx context.Context, to []string, ignoreSettings bool) error {
 	if len(to) == 0 {
 		return fault.BadField("to", "must list the nodes that become the voters")
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"cryptoserve/cluster/state/statetest"
@@ -66,6 +67,16 @@ func TestSwitchOver(t *testing.T) {
 			t.Fatalf("to %s: got %v and voters %v, want %v and %v", to, err, got, kind, voters)
 		}
 	}
+	wantCheck := func(act, target, want string) {
+		t.Helper()
+		p, err := c.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(c.Operator.Subject), act, target)
+		if err != nil || !strings.Contains(testbed.Effects(p), want) {
+			t.Fatalf("%s %s: got %+v and %v, want %q", act, target, p, err, want)
+		}
+	}
+	wantCheck("cluster.switchover", testbed.Member(2)+","+testbed.Member(3), "Check passed")
+	wantCheck("node.restart", testbed.Member(1), "Check failed: no other node can take over")
+	wantCheck("node.upgrade", testbed.Member(2), "Check passed")
 	switchOver(t.Context(), "node_9", fault.NotFound, testbed.Member(1))
 	for _, nodes.adapt = range []func(*entity.NodeStatus){
 		func(n *entity.NodeStatus) { n.Reachable = false },
@@ -73,6 +84,7 @@ func TestSwitchOver(t *testing.T) {
 		func(n *entity.NodeStatus) { n.LagKnown = false },
 		func(n *entity.NodeStatus) { n.LagMillis = 6000 },
 	} {
+		wantCheck("cluster.switchover", testbed.Member(2), "Check failed: cannot switch over")
 		switchOver(t.Context(), testbed.Member(2), fault.Conflict, testbed.Member(1))
 	}
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
@@ -84,6 +85,28 @@ func (s *Service) MayRestart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return restartError(status, s.nodes.ID)
+}
+
+// PreviewRestart returns the error that MayRestart would return on a healthy voter, and nil for any other node.
+func (s *Service) PreviewRestart(ctx context.Context, id string) error {
+	status, err := s.clusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	id = cmp.Or(id, s.nodes.ID)
+	serves := func(m MemberInfo) bool {
+		return m.Record.ID == id && m.Status != nil && m.Status.Voter && m.Status.Healthy
+	}
+	if len(status.Members) > 0 && !slices.ContainsFunc(status.Members, serves) {
+		return nil
+	}
+	status.Quorum.Healthy--
+	return restartError(status, id)
+}
+
+// restartError returns an error if the cluster has no quorum. The status must not count the given node as healthy.
+func restartError(status *ClusterStatus, id string) error {
 	if status.Quorum.Spare() >= 0 {
 		return nil
 	}
@@ -97,7 +120,7 @@ func (s *Service) MayRestart(ctx context.Context) error {
 		m := &status.Members[i]
 		name := nodes.MemberName(m.Record, m.Record.ID)
 		switch n := m.Status; {
-		case n == nil || !n.Voter || m.Record.ID == s.nodes.ID:
+		case n == nil || !n.Voter || m.Record.ID == id:
 		case !n.Reachable:
 			unhealthy = append(unhealthy, name+" is unreachable")
 		case !n.Healthy:
