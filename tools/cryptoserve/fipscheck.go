@@ -2,12 +2,12 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/procedure"
 	"cryptoserve/api/wire"
 )
 
@@ -50,28 +50,18 @@ or server could not be checked.`,
 		},
 	}
 	cmd.Flags().BoolVar(&validatedOnly, "validated-only", false, "also check for fips.validated_only")
-	cmd.Flags().DurationVar(&period, "since", 7*24*time.Hour, "consider the requests and TLS clients of this `period`")
+	cmd.Flags().DurationVar(&period, "since", procedure.FIPSPeriod,
+		"consider the requests and TLS clients of this `period`")
 	return cmd
 }
 
 func fipsCheckView(r *wire.FIPSCheck) table {
 	view := table{{"result", r.Result}}
-	for _, issue := range r.Issues {
-		view = append(view, []any{issue.Kind, issue.Name + ": " + issue.Problem}, []any{"  fix", issue.Fix})
-	}
-	if r.Omitted > 0 {
-		view = append(view, []any{"omitted", fmt.Sprintf("%d more; fix these first", r.Omitted)})
-	}
-	for _, t := range r.Tenants {
-		view = append(view, []any{"tenant", fmt.Sprintf("%s: users %d, contexts %d, keys %d, policies %d, applications %d",
-			t.Tenant, t.Users, t.Contexts, t.Keys, t.Policies, t.Applications)},
-			[]any{"  fix", "ask the tenant's administrators to run 'cryptoserve fips check'"})
-	}
-	for _, what := range r.Failed {
-		view = append(view, []any{"check failed", what})
-	}
-	for _, what := range r.NotChecked {
-		view = append(view, []any{"not checked", what})
+	for _, f := range procedure.FIPSFindings(r, "'cryptoserve fips check'") {
+		view = append(view, []any{f.Kind, f.Problem})
+		if f.Fix != "" {
+			view = append(view, []any{"  fix", f.Fix})
+		}
 	}
 	return view
 }

@@ -2,11 +2,9 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"net/http"
@@ -16,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/procedure"
 	"cryptoserve/api/wire"
 )
 
@@ -83,12 +82,11 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 	restart := func(id string) (wire.UpgradedNode, error) {
 		return callWithTimeout(ctx, u.app, c, withArg((*client.Client).UpgradeNode, wire.UpgradeNodeRequest{Node: id, Interrupt: u.interrupt}))
 	}
+	plan := procedure.Upgrade{Only: only}
 	for {
 		s, err := callWithTimeout(ctx, u.app, c, (*client.Client).Cluster)
-		why := ""
-		if err == nil {
-			why = restartBlocker(&s, only)
-		}
+		progress := plan.Progress(&s)
+		why := progress.Blocker
 		switch {
 		case err != nil || why != "":
 		case len(s.Members) == 0: // a node without a cluster port may have no member record to show its versions
@@ -104,74 +102,26 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 				why = "the node still runs version " + done.From
 			}
 		default:
-			next := nextOutdatedNode(&s, only)
+			if failed := progress.First(procedure.Failed); failed != nil {
+				return &hintError{
+					err:  u.stopped(failed.Name + " " + failed.Detail),
+					hint: "check the node's log with 'journalctl --unit cryptoserve' on its host",
+				}
+			}
+			next := progress.First(procedure.Ready)
 			if next == nil {
 				return u.finish(strings.TrimSpace(s.Upgrade + " " + s.UpgradeWarning))
 			}
-			name := cmp.Or(next.Name, next.ID)
-			for _, d := range u.done {
-				if d.ID == next.ID {
-					return &hintError{
-						err:  u.stopped(fmt.Sprintf("%s restarted with version %s instead of %s", name, next.Program, d.To)),
-						hint: "check the node's log with 'journalctl --unit cryptoserve' on its host",
-					}
-				}
-			}
 			var done wire.UpgradedNode
 			if done, err = restart(next.ID); err == nil {
-				u.noteRestart(name, done)
+				plan.Restarted = append(plan.Restarted, next.ID)
+				u.noteRestart(next.Name, done)
 			}
 		}
 		if err := u.pause(ctx, why, err); err != nil {
 			return err
 		}
 	}
-}
-
-// restartBlocker returns the reason why no node can safely restart now, or "" if a restart is safe. The "only"
-// parameter is the ID of the node to upgrade, or empty for all nodes. Each node to be upgraded must report its
-// installed version; other nodes need not.
-func restartBlocker(s *wire.Cluster, only string) string {
-	for i := range s.Members {
-		m := &s.Members[i]
-		name := cmp.Or(m.Name, m.ID)
-		switch n := m.Now; {
-		case n == nil, m.Standby && only != m.ID: // the cluster does not depend on a standby
-		case !n.Reachable:
-			return unreachableNode(name)
-		case !n.Healthy:
-			return name + " is unhealthy: " + n.Reason
-		case m.Standby:
-		case !n.Voter:
-			return name + " is still catching up"
-		case n.LeaseMS == 0:
-			return name + " has no lease yet"
-		case m.Installed == "" && (only == "" || only == m.ID):
-			return name + " does not report its installed version; if it runs an older version, restart the " +
-				"service on its host"
-		}
-	}
-	if s.Leader == "" {
-		return "the cluster has no leader"
-	}
-	return ""
-}
-
-// nextOutdatedNode returns a node that is not running its installed version, or nil. The leader is chosen last.
-func nextOutdatedNode(s *wire.Cluster, only string) (next *wire.ClusterMember) {
-	for i := range s.Members {
-		m := &s.Members[i]
-		if m.Now == nil || m.Installed == m.Program || only != "" && m.ID != only {
-			continue
-		}
-		if m.Standby && m.Installed == "" { // unreachable; it is upgraded separately
-			continue
-		}
-		if next == nil || next.ID == s.Leader {
-			next = m
-		}
-	}
-	return next
 }
 
 // upgradeLocal upgrades the node on this host.

@@ -23,7 +23,7 @@ var hintAudiences = []struct{ roles, files string }{
 	{"app developer admin owner operator", `^appliance/console/|^engine/(access/incident|record/(command|credential))/`},
 	{"owner operator", `^engine/service/settings/consent`},
 	{"operator founder", `^appliance/internal/setup/|^engine/service/membership/notices`},
-	{"operator", `^(appliance|cluster|hsm|tools/package|api/(evidence|interview|credentials))/|^api/\w+/(cluster|restore)`},
+	{"operator", `^(appliance|cluster|hsm|tools/package|api/(evidence|interview|credentials|procedure))/|^api/\w+/(cluster|restore)`},
 	{"operator", `^engine/(service/)?(audit\w*|backup\w+|hsmkeys|masterkeys|membership|nodes|settings|record)/|/(adopt|recovery)\.go`},
 	{"operator", `^engine/service/confirmation/(kinds|queue)`},
 	{"operator", `^tools/cryptoserve/(audit|backup|cluster|doctor|init|join|local|master|readiness|restart|seal|setup|shutdown)`},

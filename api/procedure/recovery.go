@@ -1,0 +1,115 @@
+package procedure
+
+import (
+	"cmp"
+	"slices"
+
+	"cryptoserve/api/wire"
+)
+
+// Replacement holds the steps that replace a node.
+type Replacement struct{ Remove, Invite, Join, Approve, Serve Step }
+
+// Replace returns the progress of replacing a member. The first node that joins after its removal is its replacement.
+func Replace(
+	s *wire.Cluster, old *wire.ClusterMember, invitations []wire.JoinInvitation, joins []wire.Join,
+) Replacement {
+	removed := old.Now == nil
+	since := func(stamp string) bool { return removed && !parseTime(stamp).Before(parseTime(old.RemovedAt)) }
+	r := Replacement{
+		Remove:  Step{ID: old.ID, Name: "Remove " + nameOf(old)},
+		Invite:  Step{Name: "Invite the new node"},
+		Join:    Step{Name: "Run the join command on the new host"},
+		Approve: Step{Name: "Compare the fingerprint and approve the join"},
+		Serve:   Step{Name: "The new node starts and catches up"},
+	}
+	var successor *wire.ClusterMember
+	for _, m := range Members(s) {
+		if since(m.JoinedAt) && (successor == nil || m.JoinedAt+m.ID < successor.JoinedAt+successor.ID) {
+			successor = m
+		}
+	}
+	approved := successor != nil
+	for i := range joins {
+		if j := &joins[i]; since(j.CreatedAt) && j.State != "denied" {
+			r.Approve.ID, r.Join.Detail = j.ID, "requested by "+j.Name+" at "+j.Address
+			approved = approved || j.State != "waiting"
+		}
+	}
+	joined := approved || r.Approve.ID != ""
+	invited := joined || slices.ContainsFunc(invitations, func(i wire.JoinInvitation) bool { return since(i.CreatedAt) })
+	serves := false
+	if successor != nil {
+		serves = successor.Now.Healthy && (successor.Now.Voter || successor.Standby)
+		r.Serve.ID, r.Serve.Detail = successor.ID, successor.Now.Reason
+	}
+	r.Remove.State = stateOf(removed, Ready)
+	r.Invite.State = after(r.Remove, stateOf(invited, Ready))
+	r.Join.State = after(r.Invite, stateOf(joined, Waiting))
+	r.Approve.State = after(r.Join, stateOf(approved, Ready))
+	r.Serve.State = after(r.Approve, stateOf(serves, Waiting))
+	return r
+}
+
+// after returns Pending until the previous step is done.
+func after(previous Step, state State) State {
+	if previous.State != Done {
+		return Pending
+	}
+	return state
+}
+
+// Switchover returns a step for each member, if the members with the given IDs are to be the only voters.
+func Switchover(s *wire.Cluster, to []string) []Step {
+	var promote, demote []Step
+	for i := range s.Members {
+		m := &s.Members[i]
+		if m.Now == nil {
+			continue
+		}
+		step := Step{ID: m.ID, Detail: m.Now.Reason}
+		if slices.Contains(to, m.ID) {
+			step.Name, step.State = nameOf(m)+" becomes a voter", stateOf(!m.Standby && m.Now.Voter, Pending)
+			promote = append(promote, step)
+		} else {
+			step.Name, step.State = nameOf(m)+" becomes a standby", stateOf(m.Standby && !m.Now.Voter, Pending)
+			demote = append(demote, step)
+		}
+	}
+	return append(promote, demote...)
+}
+
+// Recovery holds the steps that recover the writes in a backup, or give them up.
+type Recovery struct {
+	Rehearse, Decide Step
+	Request          *wire.ClusterRequest // the restore or dismissal that awaits a second operator, if any
+}
+
+// Recover returns the progress of recovering the writes in a backup.
+func Recover(b *wire.Backup, requests []wire.ClusterRequest) Recovery {
+	r := Recovery{
+		Rehearse: Step{ID: b.ID, Name: "Rehearse the restore, read its plan and choose keys"},
+		Decide:   Step{ID: b.ID, Name: "Restore or dismiss the backup"},
+		Request:  PendingDecision(b.ID, requests),
+	}
+	r.Rehearse.State = stateOf(b.RehearsedAt != "" || !b.Held, Ready)
+	if b.Held && b.Problem+b.RehearsalFailed != "" {
+		r.Rehearse.State, r.Rehearse.Detail = Failed, cmp.Or(b.Problem, b.RehearsalFailed)
+	}
+	r.Decide.State = after(r.Rehearse, stateOf(!b.Held, Ready))
+	if r.Request != nil {
+		r.Decide.State = Waiting
+		r.Decide.Detail = "the " + r.Request.Kind + " that " + r.Request.Requester + " requested needs a second approver"
+	}
+	return r
+}
+
+// PendingDecision returns the restore or dismissal of a backup that awaits a second operator, or nil.
+func PendingDecision(backup string, requests []wire.ClusterRequest) *wire.ClusterRequest {
+	for i := range requests {
+		if r := &requests[i]; r.Resource == backup && (r.Kind == "restore" || r.Kind == "dismissal") {
+			return r
+		}
+	}
+	return nil
+}
