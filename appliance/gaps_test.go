@@ -44,8 +44,6 @@ var (
 		"refresh":     "programs have tokens, browsers a session", "revokeToken": "a program ends its own token", "verifyToken": "a service asks it about the tokens that it is shown",
 		"beginPasskeySignIn": "the script of the page asks the API itself", "beginPasskey": "likewise",
 		"registerApplication": "a program does it when it starts", "createDevice": "for programs without a browser", "redeemDevice": "for programs without a browser",
-		"checkFIPS":              "it is a step of a runbook that runs on the command line",
-		"switchOver":             "the node that serves the console stops serving",
 		"readCurrentApplication": "only applications can call it",
 		"readBackup":             "the list links to the file",
 		"createImport":           "the key is wrapped on the machine that has it, by the command line", "importKey": "likewise", "importLegacy": "likewise",

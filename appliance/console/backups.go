@@ -134,15 +134,25 @@ func restorePlanSections(r *wire.BackupReport, alerts []alert) []section {
 }
 
 // restoreFields returns the options that a rehearsal shares with the restore that it previews.
-func restoreFields() []field {
-	return []field{
+func restoreFields(v *request) []field {
+	chosen := v.r.URL.Query() // from the form below a rehearsal
+	fields := []field{
 		{
 			Name: "keys", Label: "Use the backup's side of these keys", Kind: textField,
-			Help: "Keys that a rehearsal lists as choices, separated by commas, or all.",
+			Value: strings.Join(chosen["keys"], ", "),
+			Help:  "Keys that a rehearsal lists as choices, separated by commas, or all.",
 		},
-		{Name: "ignore-problems", Label: "Ignore inconsistent records and missing master keys", Kind: checkboxField},
-		{Name: "force", Label: "Force a rollback of access, which disables newer users and applications", Kind: checkboxField},
+		{
+			Name: "ignore-problems", Label: "Ignore inconsistent records and missing master keys", Kind: checkboxField,
+			Value: chosen.Get("ignore-problems"),
+		},
 	}
+	if v.procedureURL() != "" { // recovering lost writes must not withdraw the access granted since the failover
+		return fields
+	}
+	return append(fields, field{
+		Name: "force", Label: "Force a rollback of access, which disables newer users and applications", Kind: checkboxField,
+	})
 }
 
 func restoreRequest(f formValues) wire.RestoreBackupRequest {
@@ -188,25 +198,25 @@ var backupOperations = []*operation{
 		command: "cryptoserve backup rehearse {}", notice: "Restore rehearsal report",
 		plan: explanation("A rehearsal decrypts and verifies the backup and previews the restore with these options. " +
 			"It lists up to 100 records in each part of the plan; the CLI lists all."),
-		fields: func(*request, string) ([]field, error) { return restoreFields(), nil },
+		fields: func(v *request, _ string) ([]field, error) { return restoreFields(v), nil },
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			r, err := v.api.RehearseBackup(v.ctx, id, restoreRequest(f).Rehearsal())
 			if err != nil {
 				return outcome{}, err
 			}
-			return outcome{sections: backupReportSections(&r)}, nil
+			return outcome{sections: rehearsalSections(v, &r, f)}, nil
 		},
 	},
 	{
 		name: "restore-backup", permission: rbac.RestoreBackup, label: "Restore", title: "Restore backup {}", planName: "backup.restore",
 		returnURL: backupsURL, command: "cryptoserve backup restore {} --reason TEXT", notice: "Backup restored",
-		fields: func(*request, string) ([]field, error) {
-			return append([]field{reasonField(true)}, restoreFields()...), nil
+		fields: func(v *request, _ string) ([]field, error) {
+			return append([]field{reasonField(true)}, restoreFields(v)...), nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			r, err := v.api.RestoreBackup(v.ctx, id, restoreRequest(f))
 			if err != nil {
-				return outcome{}, err
+				return awaitingApproval(v, id, err)
 			}
 			return outcome{sections: backupReportSections(&r)}, nil
 		},
@@ -218,7 +228,7 @@ var backupOperations = []*operation{
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			_, err := v.api.DismissBackup(v.ctx, id, wire.DismissBackupRequest{Reason: f.text("reason")})
-			return outcome{}, err
+			return awaitingApproval(v, id, err)
 		},
 	},
 	{

@@ -182,9 +182,9 @@ func nodesPage(v *request) (*page, error) {
 		}
 	}
 	if c.Upgrade != "" {
-		upgrade := section{Title: "Upgrade", Text: []string{c.Upgrade}}
+		upgrade := section{Title: "Upgrade", Text: []string{notFinalized}, Buttons: v.procedureLinks("upgrade")}
 		if canFinalize(&c) {
-			upgrade.Buttons = v.buttons("", "finalise")
+			upgrade.Buttons = append(upgrade.Buttons, v.buttons("", "finalise")...)
 		}
 		p.Sections = append(p.Sections, upgrade)
 	}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/command"
 )
 
 func nodesURL(string) string { return pageURL("nodes") }
@@ -270,7 +272,8 @@ var clusterOperations = []*operation{
 			if err != nil {
 				return nil, err
 			}
-			return planEffects(v, "cluster.finalise", "", strings.TrimSpace(c.Upgrade+" "+c.UpgradeWarning))
+			caution := cmp.Or(c.UpgradeWarning, "Finalize only after you have verified the new version.")
+			return planEffects(v, "cluster.finalise", "", caution)
 		},
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			c, err := v.api.Cluster(v.ctx)
@@ -283,7 +286,7 @@ var clusterOperations = []*operation{
 					newest = m.CommandVersion
 				}
 			}
-			_, err = v.api.FinaliseVersion(v.ctx, newest)
+			_, err = v.api.FinaliseVersion(v.ctx, cmp.Or(newest, command.LatestVersion())) // no members: only this node
 			return outcome{}, err
 		},
 	},

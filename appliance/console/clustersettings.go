@@ -86,7 +86,7 @@ func settingsYAML(s *wire.ClusterSettings) string {
 func settingsAlerts(s *wire.ClusterSettings) (alerts []alert) {
 	rejected := alert{Level: "warn", Next: "Correct the setting, or override it in the node's configuration file."}
 	differ := alert{Level: "warn", Next: "Remove the key from the nodes' configuration files, after adopting it if necessary."}
-	restart := alert{Level: "notice", Next: "Run 'cryptoserve cluster restart'."}
+	restart := alert{Level: "notice", Buttons: []link{{Text: "Rolling restart", URL: procedureURL("restart", nil)}}}
 	for _, n := range s.Nodes {
 		for _, cause := range n.Rejected {
 			rejected.Lines = append(rejected.Lines, sentence("node "+n.Name+" cannot use "+cause))

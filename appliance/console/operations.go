@@ -76,7 +76,7 @@ type outcome struct {
 // allOperations lists all operations, and operationsByName indexes them.
 var (
 	allOperations = slices.Concat(contextOperations, versionOperations, keyOperations, certificateOperations, policyOperations, applicationOperations, userOperations, accountOperations, passkeyOperations, approvalOperations,
-		clusterRequestOperations,
+		clusterRequestOperations, procedureOperations,
 		tenantOperations, clusterOperations, clusterSettingsOperations, backupOperations, settingsOperations, holdOperations, secretOperations, kmipClientOperations, kmipObjectOperations, workloadOperations, legacyKeyOperations, []*operation{deleteOrphanOperation, compareDigestsOperation, explainContextOperation, adoptKeyOperation})
 	operationsByName = indexByName(allOperations)
 )
@@ -242,7 +242,10 @@ func (a *operation) effects(v *request, target string) (lines []string, planDige
 	}
 }
 
-func (a *operation) backURL(_ *request, target string) string {
+func (a *operation) backURL(v *request, target string) string {
+	if back := v.procedureURL(); back != "" {
+		return back
+	}
 	if a.returnURL == nil {
 		return basePath + "/"
 	}

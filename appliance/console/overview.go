@@ -41,6 +41,12 @@ func (v *request) remedies(code string) []link {
 		return v.buttons("", "invite-user")
 	case "upgrade-not-finalised":
 		return v.buttons("", "finalise")
+	case "restart-needed":
+		return v.procedureLinks("restart", "upgrade")
+	case "backup-unseen-writes", "backup-unchecked", "backup-kept":
+		return v.procedureLinks("lost-writes")
+	case "fips-blocked":
+		return v.procedureLinks("fips")
 	case "access-recovered":
 		return v.buttons("", "contain-recovery")
 	case "certificate-ends":
@@ -58,7 +64,7 @@ func (v *request) remedies(code string) []link {
 		return v.buttons("", "confirm-clock")
 	case "hsm-unavailable":
 		return page("HSMs", "tokens")
-	case "no-majority", "no-spare-node", "slow-disk", "clock-skew", "restart-needed", "records-put-back",
+	case "no-majority", "no-spare-node", "slow-disk", "clock-skew", "records-put-back",
 		"state-conflict", "peer-diverged", "failure-tolerance-reduced", "sealed", "node-unreachable":
 		return page("Nodes", "nodes")
 	default:

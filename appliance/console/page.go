@@ -20,8 +20,9 @@ type page struct {
 	Tiles     []tile
 	Checklist []checklistItem
 	Sections  []section
-	Wide      bool  // use the wide layout when signed out
-	File      *file // if set, sent instead of the page
+	Wide      bool   // use the wide layout when signed out
+	File      *file  // if set, sent instead of the page
+	LiveURL   string // if set, console.js keeps loading the page from this URL
 }
 
 // file is a download.

@@ -181,7 +181,7 @@ func algorithmsPage(v *request) (*page, error) {
 			text(a.Name), text(a.Class), text(strconv.Itoa(a.SecurityBits) + " bits"), boolCell(a.QuantumSafe), text(a.ApprovedAlgorithm), boolCell(a.Protect), text(a.Source),
 		})
 	}
-	return &page{Title: "Algorithms and FIPS", Sections: []section{
+	return &page{Title: "Algorithms and FIPS", Buttons: v.procedureLinks("fips"), Sections: []section{
 		{Title: "FIPS 140", Facts: []fact{
 			{"Mode", text(fips.Mode)}, {"Validated only", boolCell(fips.ValidatedOnly)},
 			{"Go Cryptographic Module", text(cmp.Or(fips.ModuleSnapshot, fips.Module))},

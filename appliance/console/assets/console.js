@@ -155,6 +155,95 @@ async function refresh() {
   }
 }
 
+// A procedure's page reloads its content while main has data-live. Once the user has submitted a step, the following
+// steps are submitted too. That consent is kept only in memory, so no link can start a procedure.
+function followProcedure() {
+  const main = document.querySelector("main[data-live]");
+  if (!main) return;
+  const status = Object.assign(document.createElement("output"), { className: "alert notice" });
+  const pause = Object.assign(document.createElement("button"), { type: "button", textContent: "Pause" });
+  const patience = 300000; // a forgotten tab must not restart a node hours later
+  const checked = new Map();
+  let running = false, busy = false, shown = main.innerHTML, clicked, timer, lastStep;
+  const report = (text, level = "notice") => {
+    status.className = "alert " + level;
+    if (status.textContent !== text) status.textContent = text;
+    if (!status.isConnected) main.querySelector(".title").after(status);
+    if (!running) pause.remove();
+    else if (!pause.isConnected) main.querySelector(".title").append(pause);
+  };
+  const load = async (url, options) => {
+    const response = await fetch(url, { ...options, signal: AbortSignal.timeout(options ? 120000 : 20000) });
+    if (response.status >= 500 || response.status === 429) throw new Error(String(response.status));
+    const text = await response.text();
+    const next = new DOMParser().parseFromString(policy ? policy.createHTML(text) : text, "text/html").querySelector("main");
+    const path = new URL(response.url).pathname;
+    if (path === location.pathname && response.ok) {
+      if (options) lastStep = Date.now();
+      return show(next);
+    }
+    if (!path.startsWith("/console/do/")) { // for example, the session has expired
+      running = false;
+      return location.reload();
+    }
+    const rejection = next.querySelector(":scope > .alert:not([role=note])");
+    running &&= rejection?.classList.contains("warn") ?? false; // a warning means that the step can be retried
+    report([...rejection?.children ?? []].map((p) => p.textContent).join(" "), running ? "warn" : "bad");
+  };
+  const show = (next) => {
+    if (next.innerHTML !== shown) {
+      shown = next.innerHTML;
+      enhance(next);
+      main.replaceChildren(...next.childNodes);
+      for (const box of main.querySelectorAll("input[type=checkbox]")) box.checked = checked.get(box.name) ?? box.checked;
+    }
+    main.dataset.live = next.dataset.live ?? "";
+    running &&= Boolean(main.dataset.live);
+    if (main.dataset.live) history.replaceState(null, "", main.dataset.live);
+    if (main.dataset.live && status.classList.contains("bad")) report(status.textContent, "bad");
+    else report(running ? "Running. Keep this page open, or pause and continue later." : "");
+  };
+  const submit = (form) => load(form.action, { method: "POST", body: new URLSearchParams(new FormData(form)) });
+  const tick = async () => {
+    if (busy) return;
+    busy = true;
+    clearTimeout(timer);
+    if (running && Date.now() - lastStep > patience) {
+      running = false;
+      report("Paused after five minutes without progress. Fix the cause, then continue.", "bad");
+    }
+    try {
+      let form = clicked;
+      clicked = undefined;
+      if (!form && (running || !document.hidden)) await load(main.dataset.live);
+      form ??= running && !clicked && main.querySelector("form[data-step]");
+      if (form) await submit(form);
+    } catch {
+      if (!status.classList.contains("bad")) report("This node is unavailable, probably because it is restarting. Retrying.", "warn");
+    }
+    busy = false;
+    if (main.dataset.live) timer = setTimeout(tick, running ? 2000 : 5000);
+  };
+  main.addEventListener("change", ({ target }) => checked.set(target.name, target.checked));
+  pause.addEventListener("click", () => {
+    running = false;
+    clicked = undefined;
+    report("");
+  });
+  main.addEventListener("submit", (event) => {
+    if (!("step" in event.target.dataset)) return;
+    event.preventDefault();
+    running = true;
+    clicked = event.target;
+    lastStep = Date.now();
+    history.replaceState(null, "", main.dataset.live);
+    report("Running. Keep this page open, or pause and continue later.");
+    tick();
+  });
+  timer = setTimeout(tick, 2000);
+}
+followProcedure();
+
 // Keyboard shortcuts only navigate. "/" focuses the search box, "g" followed by a letter opens a page, and "j" and "k" move between table rows.
 const places = { d: "", o: "", n: "nodes", b: "backups", c: "contexts", k: "keys", a: "applications", u: "users", p: "users", w: "approvals", s: "settings" };
 let going = false;

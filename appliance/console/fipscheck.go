@@ -1,0 +1,64 @@
+package console
+
+import (
+	"slices"
+	"time"
+
+	"cryptoserve/api/procedure"
+	"cryptoserve/engine/access/rbac"
+)
+
+// maxFIPSIssues limits the rows of a report, which can have 5000 issues.
+const maxFIPSIssues = 500
+
+var fipsVerdicts = map[string]alert{
+	"ready": {
+		Level: "good", Lines: []string{"Nothing that was checked would stop working."},
+		Next: "Set fips.mode to enabled. Restart one node, watch your clients, then restart the others.",
+	},
+	"blocked": {
+		Level: "bad", Lines: []string{"Not ready for FIPS mode."},
+		Next: "Set fips.mode to preferred and restart the nodes. Then apply the fixes and run the check again.",
+	},
+	"incomplete": {Level: "warn", Lines: []string{"The check found no problem, but could not be completed."}},
+}
+
+// fipsCheckPage runs the check only on request, because every node then connects to its TLS servers.
+func fipsCheckPage(v *request) (*page, error) {
+	p := v.procedurePage("fips")
+	periods := map[string]time.Duration{"week": procedure.FIPSPeriod, "day": 24 * time.Hour, "hour": time.Hour}
+	since, validatedOnly := v.query("since"), v.query("validated-only") != ""
+	p.Sections = []section{{Form: &formSpec{Get: true, Button: "Run check", Fields: []field{
+		{
+			Name: "since", Label: "Requests and TLS clients of the last", Kind: selectField,
+			Choices: choices([]string{since}, "week", "day", "hour"),
+		},
+		{
+			Name: "validated-only", Label: "Also check for fips.validated_only", Kind: checkboxField,
+			Value: checkboxValue(validatedOnly),
+		},
+	}}}}
+	cli := section{Code: &code{Label: "Equivalent CLI command", Text: "cryptoserve fips check"}}
+	if periods[since] == 0 {
+		p.Sections = append(p.Sections, cli)
+		return p, nil
+	}
+	report, err := v.api.CheckFIPS(v.ctx, validatedOnly, time.Now().Add(-periods[since]))
+	if err != nil {
+		return nil, err
+	}
+	if more := len(report.Issues) - maxFIPSIssues; more > 0 {
+		report.Issues, report.Omitted = report.Issues[:maxFIPSIssues], report.Omitted+more
+	}
+	t := &table{Columns: []string{"Type", "Finding", "Fix"}, Empty: "No findings."}
+	for _, f := range procedure.FIPSFindings(&report, "this check") {
+		t.Rows = append(t.Rows, []cell{text(f.Kind), text(f.Problem), text(sentence(f.Fix))})
+	}
+	p.Alert = new(fipsVerdicts[report.Result])
+	if v.can(rbac.ReadClusterSettings) {
+		settings := []link{{Text: "Cluster settings", URL: pageURL("cluster-settings")}}
+		p.Alert.Buttons = slices.Concat(settings, v.procedureLinks("restart"))
+	}
+	p.Sections = append(p.Sections, section{Title: "Findings", Table: t}, cli)
+	return p, nil
+}

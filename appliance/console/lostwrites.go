@@ -1,0 +1,113 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/procedure"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+)
+
+// lostWritesPage shows the backups that a finding names, and the one that the user has just worked on.
+func lostWritesPage(v *request) (*page, error) {
+	b, err := readBackups(v)
+	if err != nil {
+		return nil, err
+	}
+	var pending wire.ClusterRequests
+	if v.can(rbac.ListJoins) {
+		if pending, err = v.api.ClusterRequests(v.ctx); err != nil {
+			return nil, err
+		}
+	}
+	p := v.procedurePage("lost-writes")
+	p.Alert = &alert{Level: "good", Lines: []string{"No backup is known to have writes that the cluster lacks."}}
+	for i := range b.Backups {
+		one := &b.Backups[i]
+		if one.Held {
+			p.Alert = &alert{Level: "bad", Lines: []string{"The cluster may lack keys, secrets and revocations."}}
+		}
+		if one.Held || one.ID == v.query("backup") {
+			p.Sections = append(p.Sections, recoverySection(v, one, pending.Requests))
+		}
+	}
+	if b.Unchecked {
+		p.Alert = &alert{
+			Level: "bad", Lines: []string{"The backup targets have not all been checked since the recovery."},
+			Next:    "Make every target readable; the check repeats automatically. If a target is lost, dismiss the check.",
+			Buttons: v.stepButtons(procedureURL("lost-writes", nil), "unchecked", "dismiss-backup"),
+		}
+	}
+	p.Sections = append(p.Sections, stepsSection("Afterward", stepRow(procedure.Step{
+		Name: "Repeat the writes that were not restored, revocations first", State: manual,
+		Detail: "The plan lists those in the backup. Later ones are only in the lost nodes' audit logs; see the " +
+			"runbook “Recover lost writes”.",
+	})))
+	return p, nil
+}
+
+func recoverySection(v *request, b *wire.Backup, requests []wire.ClusterRequest) section {
+	r, back := procedure.Recover(b, requests), procedureURL("lost-writes", url.Values{"backup": {b.ID}})
+	var decide []link
+	switch {
+	case r.Request != nil:
+		decide = v.stepButtons(back, r.Request.ID, "approve-"+r.Request.Kind, "reject-request")
+	case r.Decide.State == procedure.Ready:
+		decide = v.stepButtons(back, b.ID, "restore-backup", "dismiss-backup")
+	case b.Held:
+		decide = v.stepButtons(back, b.ID, "dismiss-backup")
+	}
+	rehearse := v.stepButtons(back, b.ID, "rehearse-backup")
+	s := stepsSection(b.ID, stepRow(r.Rehearse, rehearse...), stepRow(r.Decide, decide...))
+	s.Facts = []fact{{"Created", timeCell(b.StoredAt)}, {"Target", text(b.Target)}, {"History", text(b.History)}}
+	return s
+}
+
+// rehearsalSections shows a rehearsal's report. Its key choices become a form that leads to the restore.
+func rehearsalSections(v *request, r *wire.BackupReport, f formValues) []section {
+	if r.Plan == nil || r.Plan.RollsBack || !v.can(rbac.RestoreBackup) {
+		return backupReportSections(r)
+	}
+	form := &formSpec{
+		Get: true, URL: operationPath + "restore-backup/" + url.PathEscape(r.Backup), Button: "Review the restore",
+		Secondary: true,
+		Hidden: []field{
+			{Name: "back", Value: v.procedureURL()}, {Name: "ignore-problems", Value: f.Get("ignore-problems")},
+		},
+	}
+	restore := section{Title: "Restore", Form: form}
+	if r.Plan.ChoicesFound == len(r.Plan.Choices) && r.Plan.ChoicesFound > 0 {
+		keys := field{
+			Name: "keys", Label: "Use the backup's side of these keys", Kind: multiSelectField,
+			Help: "Choose the side under which clients stored more results. Otherwise, the cluster's side stays.",
+		}
+		for _, c := range r.Plan.Choices {
+			keys.Choices = append(keys.Choices, choice{Value: c.Key, Label: c.Key, Help: c.Text, Selected: c.UsesBackup})
+		}
+		form.Fields, r.Plan.Choices, r.Plan.ChoicesFound = []field{keys}, nil, 0
+	} else { // there are no choices, or too many to list
+		form.Hidden = append(form.Hidden, field{Name: "keys", Value: f.text("keys")})
+	}
+	return slices.Concat(backupReportSections(r), []section{restore})
+}
+
+// awaitingApproval passes on the error of a restore or dismissal, unless the request now awaits a second operator.
+func awaitingApproval(v *request, backup string, err error) (outcome, error) {
+	denied, ok := errors.AsType[*client.Error](err)
+	if !ok || denied.Status != http.StatusForbidden {
+		return outcome{}, err
+	}
+	pending, _ := v.api.ClusterRequests(v.ctx) // without the list, the denial is shown
+	if procedure.PendingDecision(backup, pending.Requests) == nil {
+		return outcome{}, err
+	}
+	return outcome{preview: &alert{
+		Level: "notice", Lines: []string{"No changes have been made yet.", sentence(denied.Detail)},
+		Buttons: []link{{Text: "View request", URL: cmp.Or(v.procedureURL(), pageURL("approvals"))}},
+	}}, nil
+}

@@ -1,0 +1,201 @@
+package console
+
+import (
+	"encoding/json"
+	"html"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+)
+
+// procedureSite is a console in front of a fake API.
+type procedureSite struct {
+	t         *testing.T
+	console   *Console
+	cluster   *wire.Cluster
+	responses map[string]any // by the last element of the path
+	writes    []string
+}
+
+func newProcedureSite(t *testing.T) *procedureSite {
+	t.Helper()
+	s := &procedureSite{t: t, cluster: healthyCluster()}
+	s.cluster.Leader, s.cluster.Node = "node-10", "node-10"
+	for i := range s.cluster.Members {
+		m := &s.cluster.Members[i]
+		m.Process, m.Now.LeaseMS, m.API = &wire.NodeProcess{ID: "old", Ready: true}, 1, m.Name+":8443"
+	}
+	v := visitWith(t, s.serveAPI, "/", rbac.All()...)
+	s.console = v.console
+	s.responses = map[string]any{
+		"cluster": s.cluster, "session": v.user, "plan": wire.ActPlan{Effects: []string{"Checked."}, Plan: "p"},
+	}
+	return s
+}
+
+func (s *procedureSite) serveAPI(w http.ResponseWriter, r *http.Request) {
+	name := path.Base(r.URL.Path)
+	if r.Method == http.MethodPost && r.Header.Get(wire.PlanHeader) != "" {
+		var body struct{ Node string }
+		_ = json.NewDecoder(r.Body).Decode(&body)
+		s.writes = append(s.writes, strings.TrimSpace(name+" "+body.Node))
+	}
+	w.Header().Set("Content-Type", "application/json")
+	response, ok := s.responses[name]
+	if !ok {
+		response = struct{}{}
+	}
+	if problem, ok := response.(wire.Problem); ok {
+		w.Header().Set("Content-Type", client.ProblemType)
+		w.WriteHeader(problem.Status)
+	}
+	if err := json.NewEncoder(w).Encode(response); err != nil {
+		s.t.Error(err)
+	}
+}
+
+// open requests a page or submits a form, follows a redirect, and checks that the page contains a text.
+func (s *procedureSite) open(to string, form url.Values, want string) string {
+	s.t.Helper()
+	r := httptest.NewRequestWithContext(s.t.Context(), http.MethodGet, to, strings.NewReader(form.Encode()))
+	if form != nil {
+		r.Method = http.MethodPost
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	r.AddCookie(&http.Cookie{Name: sessionCookie, Value: "token"})
+	w := httptest.NewRecorder()
+	s.console.ServeHTTP(w, r)
+	if w.Code == http.StatusSeeOther {
+		return s.open(w.Header().Get("Location"), nil, want)
+	}
+	if !strings.Contains(w.Body.String(), want) {
+		s.t.Fatalf("%s lacks %q: %s", to, want, w.Body)
+	}
+	return w.Body.String()
+}
+
+func (s *procedureSite) find(text, pattern string) string {
+	s.t.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if found == nil {
+		s.t.Fatalf("%s is not in: %s", pattern, text)
+	}
+	return html.UnescapeString(found[1])
+}
+
+func (s *procedureSite) plan(text string) url.Values {
+	s.t.Helper()
+	return url.Values{"plan": {s.find(text, `name="plan" value="([^"]+)`)}}
+}
+
+func (s *procedureSite) submit(text, want string) string {
+	s.t.Helper()
+	return s.open(s.find(text, `action="(/console/do/[^"]+)`), s.plan(text), want)
+}
+
+func (s *procedureSite) wantWrites(want string) {
+	s.t.Helper()
+	if got := strings.Join(s.writes, ", "); got != want {
+		s.t.Errorf("got the writes %q, want %q", got, want)
+	}
+}
+
+const liveURL = `data-live="([^"]+)`
+
+func TestRollingRestart(t *testing.T) {
+	s := newProcedureSite(t)
+	first := s.open("/console/procedures/restart?node=node-10&node=node-2", nil, "Start restart")
+	s.wantWrites("")
+	live := s.find(s.submit(first, "node-2 has not stopped yet"), liveURL)
+	s.cluster.Members[1].Process.ID = "new"
+	s.submit(first, "has moved on")
+	second := s.open(live, nil, "data-step")
+	s.responses["restart"] = wire.Problem{Status: http.StatusServiceUnavailable, Code: "unavailable", Detail: "no quorum"}
+	s.submit(second, `alert warn" role="status"><p>No quorum.`)
+	s.cluster.Members[0].Process.ID = "new" // the restart took effect nevertheless
+	if done := s.open(live, nil, "is complete"); strings.Contains(done, "data-live") {
+		t.Error("a finished procedure keeps reloading")
+	}
+	s.wantWrites("restart node-2, restart node-10")
+}
+
+func TestRollingRestartResumesWithoutItsURL(t *testing.T) {
+	s := newProcedureSite(t)
+	s.responses["audit"] = wire.AuditResponse{Records: []wire.AuditRecord{{Resource: "node-1", Time: stamp(0)}}}
+	text := s.open("/console/procedures/restart", nil, "did not include node-2, node-10")
+	s.submit(s.open(s.find(text, `href="([^"]+)">Continue with`), nil, "Start restart"), "Waiting")
+	s.wantWrites("restart node-2")
+}
+
+func TestUpgradeStopsIfANodeKeepsItsVersion(t *testing.T) {
+	s := newProcedureSite(t)
+	m := &s.cluster.Members[1]
+	m.Installed = "1.1"
+	live := s.find(s.open("/console/procedures/upgrade", nil, "Start upgrade"), liveURL)
+	m.Process.ID = "new" // restarted, but the response was lost
+	if text := s.open(live, nil, "restarted with version 1.0 instead of 1.1"); strings.Contains(text, "data-step") {
+		t.Error("the node would be restarted again")
+	}
+	m.Program, s.cluster.CommandVersion, s.cluster.Upgrade = "1.1", 3, "incomplete"
+	s.open(live, nil, "/console/do/finalise/?back=")
+}
+
+func TestSwitchoverLeadsToTheNewSite(t *testing.T) {
+	s := newProcedureSite(t)
+	text := s.open("/console/procedures/switchover?to=node-2", nil, "Checked.")
+	s.submit(text, `href="https://node-2:8443/console/procedures/switchover?to=node-2"`)
+	s.wantWrites("switchover")
+}
+
+func TestLostWritesUnderDualControl(t *testing.T) {
+	s := newProcedureSite(t)
+	s.responses["backups"] = wire.Backups{Backups: []wire.Backup{{ID: "b1", Held: true}}}
+	s.responses["rehearse"] = wire.BackupReport{Backup: "b1", Plan: &wire.RestorePlan{
+		ChoicesFound: 1, Choices: []wire.KeyChoice{{Key: "t/k"}},
+	}}
+	rehearse := s.find(s.open("/console/procedures/lost-writes", nil, "b1"), `href="(/console/do/rehearse[^"]+)`)
+	report := s.open(rehearse, s.plan(s.open(rehearse, nil, "")), `name="keys" value="t/k"`)
+	back := s.find(report, `name="back" value="([^"]+)`)
+	restore := s.find(report, `action="(/console/do/[^"]+)`) + "?" + url.Values{"keys": {"t/k"}, "back": {back}}.Encode()
+	text := s.open(restore, nil, `value="t/k"`)
+	if strings.Contains(text, `name="force"`) {
+		t.Error("the recovery offers to force the restore")
+	}
+	s.responses["restore"] = wire.Problem{Status: http.StatusForbidden, Code: "forbidden", Detail: "needs an approver"}
+	s.responses["requests"] = wire.ClusterRequests{
+		Requests: []wire.ClusterRequest{{ID: "r1", Kind: "restore", Resource: "b1"}},
+	}
+	form := s.plan(text)
+	form.Set("confirm", "b1")
+	s.open(restore, form, "No changes have been made yet")
+	s.open(back, nil, "/console/do/approve-restore/r1?back=")
+}
+
+func TestFIPSCheckRunsOnRequest(t *testing.T) {
+	s := newProcedureSite(t)
+	s.responses["check"] = wire.FIPSCheck{Result: "blocked", Issues: []wire.FIPSIssue{{Name: "ann", Problem: "old hash"}}}
+	if strings.Contains(s.open("/console/procedures/fips", nil, "Run check"), "old hash") {
+		t.Error("opening the page ran the check")
+	}
+	s.open("/console/procedures/fips?since=week", nil, "ann: old hash")
+}
+
+func TestOperationsReturnOnlyToProcedures(t *testing.T) {
+	for back, want := range map[string]string{
+		"/console/procedures/upgrade":             "/console/procedures/upgrade",
+		"https://example.com/console/procedures/": "/console/nodes",
+	} {
+		v := visitWith(t, nil, "/console/do/finalise/?back="+url.QueryEscape(back))
+		if got := operationsByName["finalise"].backURL(v, ""); got != want {
+			t.Errorf("%s: got %s, want %s", back, got, want)
+		}
+	}
+}
