@@ -58,6 +58,7 @@ var importRules = []importRule{
 	{
 		"the Go SDK adds no dependencies to an application", sdkPackages, "libraries * " + except(sdkPackages),
 	},
+	{"editing the manual recompiles only the server's main package", "* !appliance/cmd/cryptoserved", "appliance/docs"},
 	{"a node does not depend on tools", "appliance/...", "tools/..."},
 }
 
@@ -89,6 +90,7 @@ var owners = map[string][]string{
 	"golang.org/x/oauth2":                            {"api/server/signin"},
 	"github.com/go-webauthn/webauthn/protocol":       {"api/server/passkey"},
 	"cel.dev/cel-go/cel":                             {"engine/access/rules"},
+	"github.com/yuin/goldmark":                       {"appliance/console/manual"},
 	"github.com/smallstep/pkcs7":                     {"engine/sys/certfile"},
 	"software.sslmate.com/src/go-pkcs12":             {"engine/sys/certfile"},
 	"github.com/minio/minio-go/v7":                   {"engine/backupfile"},

@@ -22,7 +22,10 @@ func clusterSettingsPage(v *request) (*page, error) {
 	}
 	p := &page{
 		Title: "Cluster settings", Lead: "All nodes share these settings, unless a node's configuration file sets the same key.",
-		Buttons: v.buttons("", "change-cluster-settings"),
+		Buttons: v.buttons("", "change-cluster-settings"), ManualURL: commandHelp(applySettingsCommand),
+	}
+	for i := range p.Buttons {
+		p.Buttons[i].Primary = false // the forms come first
 	}
 	if alerts := settingsAlerts(&s); len(alerts) > 0 {
 		p.Sections = append(p.Sections, section{Alerts: alerts})
@@ -38,6 +41,7 @@ func clusterSettingsPage(v *request) (*page, error) {
 			Buttons: v.buttons(r.ID, "approve-cluster-settings", "reject-cluster-settings"),
 		})
 	}
+	p.Sections = append(p.Sections, settingsGroupsSection(&s))
 	p.Sections = append(p.Sections, disabledFeatureSections(v)...)
 	values := &table{Columns: []string{"Setting", "Value"}}
 	for _, k := range s.Keys {
@@ -50,7 +54,7 @@ func clusterSettingsPage(v *request) (*page, error) {
 				value.Note = strings.TrimSpace(value.Note + " " + entry + " Set by " + strings.Join(a.Users, ", ") + ".")
 			}
 		}
-		values.Rows = append(values.Rows, []cell{{Text: k.Name, Mono: true, Note: k.Summary}, value})
+		values.Rows = append(values.Rows, []cell{{Text: k.Name, URL: settingURL(k.Name), Note: k.Summary}, value})
 	}
 	p.Sections = append(p.Sections, section{Title: "Nodes", Table: nodeSettingsTable(v, s.Nodes)}, section{
 		Title: "Settings", Table: values,
@@ -72,7 +76,8 @@ func quotasTable(quotas []wire.RecordQuota) *table {
 			used.Note = "nearly full"
 		}
 		t.Rows = append(t.Rows, []cell{
-			mono(q.Name), countCell(q.Limit), countCell(q.Default), used, {Text: cmp.Or(q.Tenant, "–"), Note: q.Subject},
+			{Text: q.Name, URL: settingURL(q.Name)}, countCell(q.Limit), countCell(q.Default), used,
+			{Text: cmp.Or(q.Tenant, "–"), Note: q.Subject},
 		})
 	}
 	return t
@@ -87,6 +92,8 @@ func settingsAlerts(s *wire.ClusterSettings) (alerts []alert) {
 	rejected := alert{Level: "warn", Next: "Correct the setting, or override it in the node's configuration file."}
 	differ := alert{Level: "warn", Next: "Remove the key from the nodes' configuration files, after adopting it if necessary."}
 	restart := alert{Level: "notice", Buttons: []link{{Text: "Rolling restart", URL: procedureURL("restart", nil)}}}
+	rejected.Buttons = []link{findingHelp("settings-rejected")}
+	differ.Buttons = []link{findingHelp("settings-differ")}
 	for _, n := range s.Nodes {
 		for _, cause := range n.Rejected {
 			rejected.Lines = append(rejected.Lines, sentence("node "+n.Name+" cannot use "+cause))
@@ -156,8 +163,8 @@ func settingsOptionFields(*request, string) ([]field, error) {
 
 var clusterSettingsOperations = []*operation{
 	{
-		name: "change-cluster-settings", permission: rbac.ChangeClusterSettings, label: "Edit", button: "Save",
-		title: "Edit the cluster settings", command: "cryptoserve cluster settings apply --file FILE",
+		name: "change-cluster-settings", permission: rbac.ChangeClusterSettings, label: "Edit as YAML", button: "Save",
+		title: "Edit the cluster settings", command: applySettingsCommand,
 		returnURL: clusterSettingsURL, notice: "Cluster settings", run: changeClusterSettings,
 		fields: func(v *request, target string) ([]field, error) {
 			s, err := v.api.ClusterSettings(v.ctx)
@@ -274,6 +281,16 @@ func parseSettings(source string) (clustersettings.Values, error) {
 
 // settingsOutcome shows the response to a change. A preview keeps the form open.
 func settingsOutcome(c wire.ClusterSettingsChange, err error) (outcome, error) {
+	result := settingsResult(&c)
+	if c.Outcome == "planned" {
+		result.Lines = append(result.Lines, settingChangeLines(c.Changes)...)
+		return outcome{preview: &result}, err
+	}
+	return outcome{sections: []section{{Alerts: []alert{result}, Table: settingChangesTable(c.Changes)}}}, err
+}
+
+// settingsResult summarizes the outcome of a change, its checks and its effects.
+func settingsResult(c *wire.ClusterSettingsChange) alert {
 	result := alert{Level: "good", Lines: []string{sentence(c.Summary())}}
 	if c.Outcome == "pending" {
 		result.Level, result.Next = "notice", "Ask one of these operators to approve it: "+strings.Join(c.Approvers, ", ")+"."
@@ -294,9 +311,5 @@ func settingsOutcome(c wire.ClusterSettingsChange, err error) (outcome, error) {
 	for _, note := range c.Notes() {
 		result.Lines = append(result.Lines, sentence(note))
 	}
-	if c.Outcome == "planned" {
-		result.Lines = append(result.Lines, settingChangeLines(c.Changes)...)
-		return outcome{preview: &result}, err
-	}
-	return outcome{sections: []section{{Alerts: []alert{result}, Table: settingChangesTable(c.Changes)}}}, err
+	return result
 }

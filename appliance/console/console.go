@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/console/manual"
 	"cryptoserve/appliance/console/openapi"
 	"cryptoserve/engine/sys/memcache"
 )
@@ -54,6 +56,7 @@ type Console struct {
 	userSlots, anonymousSlots chan struct{}
 	document                  atomic.Pointer[openapi.Document] // loaded on first use
 	pagesByUser               sync.Map                         // user ID -> *atomic.Int32 of requests in flight
+	manualFiles               sync.Map                         // file name and theme -> function that returns the body
 }
 
 // newConsole returns a Console without routes. timeout limits each API call; 0 selects the client's default.
@@ -111,6 +114,10 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"The form submission is too large or incomplete. No changes were made.")
 		return
 	}
+	if r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path+"/", manual.Path) {
+		c.serveManual(w, r)
+		return
+	}
 	c.mux.ServeHTTP(w, r)
 }
 
@@ -145,6 +152,7 @@ func (c *Console) routes() *http.ServeMux {
 	mux.HandleFunc("POST "+basePath+"/sign-out", c.authenticated(signOut))
 	mux.HandleFunc("POST "+basePath+"/theme", c.public(setTheme))
 	mux.HandleFunc("POST "+hideChecklistPath, c.authenticated(hideChecklist))
+	mux.HandleFunc("POST "+basePath+"/cluster-settings/{group}", c.authenticated(submitSettings))
 	for _, v := range views() {
 		mux.HandleFunc("GET "+basePath+"/"+v.path, c.authenticated(v.handler()))
 	}

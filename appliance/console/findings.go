@@ -35,13 +35,14 @@ func findingsSections(v *request, findings []wire.Reason, report *wire.HealthRep
 		if report != nil && slices.Contains(report.Acceptable, r.Code) {
 			buttons = append(buttons, v.buttons(r.Code, "accept-finding")...)
 		}
+		buttons = append(buttons, findingHelp(r.Code))
 		t.Rows = append(t.Rows, []cell{
 			severityCell(r.Urgency), {Text: sentence(r.Detail), Note: sentence(r.NextStep)}, {Buttons: buttons},
 		})
 	}
 	if report != nil {
 		for _, f := range report.Accepted {
-			t.Rows = append(t.Rows, []cell{stateCell("accepted"), text(f.Detail), {}})
+			t.Rows = append(t.Rows, []cell{stateCell("accepted"), text(f.Detail), {Buttons: []link{findingHelp(f.Code)}}})
 		}
 	}
 	if len(t.Rows) == 0 {

@@ -101,7 +101,7 @@ func kmipDisabledAlert(v *request) *alert {
 	}
 	a := kmipDisabled
 	if v.can(rbac.ChangeClusterSettings) {
-		a.Buttons = []link{{Text: "Open cluster settings", URL: pageURL("cluster-settings")}}
+		a.Buttons = []link{{Text: "Open cluster settings", URL: settingURL("kmip.listen")}}
 	}
 	return &a
 }

@@ -28,7 +28,7 @@ func monitoringPage(v *request) (*page, error) {
 	}
 	edit := v.buttons("", "change-cluster-settings")
 	if len(edit) > 0 {
-		edit[0].Text = "Edit cluster settings"
+		edit[0].Text, edit[0].URL = "Edit metrics settings", settingURL("metrics.listen")
 	}
 	return &page{
 		Title: "Monitoring", Lead: "Each node serves its own Prometheus metrics, so scrape all of them.",

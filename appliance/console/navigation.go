@@ -93,13 +93,13 @@ func (v *request) currentView(all []view, p *page) view {
 // disabledFeatureSections lists the features that the navigation omits, and how to enable each.
 func disabledFeatureSections(v *request) []section {
 	t := &table{Columns: []string{"Feature", "To enable it"}, Note: "A feature's pages appear once it is enabled."}
-	for _, f := range []struct{ name, label, enable string }{
-		{wire.FeatureSecrets, "Secrets and the Vault-compatible API", "Edit these settings and add “vault.enabled: true”."},
-		{wire.FeatureKMIP, "KMIP clients and objects", "Edit these settings and add “kmip.listen: 0.0.0.0:5696”."},
-		{wire.FeatureKeyStores, "Key stores with existing HSM keys", "List this tenant in hsm.stores in each node's configuration file."},
+	for _, f := range []struct{ name, label, enable, url string }{
+		{wire.FeatureSecrets, "Secrets and the Vault-compatible API", "Set vault.enabled to true.", settingURL("vault.enabled")},
+		{wire.FeatureKMIP, "KMIP clients and objects", "Set kmip.listen to 0.0.0.0:5696.", settingURL("kmip.listen")},
+		{wire.FeatureKeyStores, "Key stores with existing HSM keys", "List this tenant in hsm.stores in each node's configuration file.", ""},
 	} {
 		if !v.hasFeature(f.name) {
-			t.Rows = append(t.Rows, []cell{text(f.label), text(f.enable)})
+			t.Rows = append(t.Rows, []cell{text(f.label), {Text: f.enable, URL: f.url}})
 		}
 	}
 	if len(t.Rows) == 0 {

@@ -46,7 +46,7 @@ func replacePage(v *request) (*page, error) {
 		p.Sections = []section{{Title: "Checks for " + old.Name, Text: checks}}
 	}
 	erase := procedure.Step{
-		Name: "Save the old node's audit log, then erase its disk and PKCS#11 token", State: manual,
+		Name: "Save the old node's audit log, then erase its disk and PKCS#11 token", State: unobservable,
 		Detail: "Keep the token if another node uses it, or if it has the only copy of a key. If the HSM is out of " +
 			"your control, rotate the master key and all keys.",
 	}

@@ -138,7 +138,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	if err != nil {
 		return nil, err
 	}
-	p := &page{Title: strings.ReplaceAll(a.title, "{}", name), Alert: why}
+	p := &page{Title: strings.ReplaceAll(a.title, "{}", name), Alert: why, ManualURL: commandHelp(a.command)}
 	f := &formSpec{Button: a.button, Danger: a.destructive(), CancelURL: a.backURL(v, target)}
 	f.GeneratesKey = slices.Contains([]rbac.Action{rbac.CreateKey, rbac.RotateKey, rbac.RotateMasterKey}, a.permission)
 	if f.Button == "" {

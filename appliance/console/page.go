@@ -13,8 +13,10 @@ import (
 // page is the content that a view renders. /console/elements shows an example of each component.
 type page struct {
 	Title     string
-	Parent    *link  // breadcrumb link
-	Lead      string // one-sentence introduction
+	Parent    *link         // breadcrumb link
+	Lead      string        // one-sentence introduction
+	ManualURL string        // the section of the manual that explains the page
+	Article   template.HTML // a page of the manual
 	Alert     *alert
 	Buttons   []link
 	Tiles     []tile
@@ -41,16 +43,17 @@ type alert struct {
 
 // section is a panel on a page. Its non-empty fields are rendered in the order of declaration.
 type section struct {
-	Title   string
-	Text    []string
-	Alerts  []alert
-	Facts   []fact
-	Charts  []chart
-	Filter  *filter
-	Table   *table
-	Form    *formSpec
-	Code    *code
-	Buttons []link
+	Title    string
+	Text     []string
+	Alerts   []alert
+	Facts    []fact
+	Charts   []chart
+	Filter   *filter
+	Table    *table
+	Form     *formSpec
+	Settings *settingsForm
+	Code     *code
+	Buttons  []link
 }
 
 // fact is a labeled value in a property list.

@@ -70,7 +70,7 @@ func proceduresPage(v *request) (*page, error) {
 // procedurePage returns the page of a procedure, without content.
 func (v *request) procedurePage(path string) *page {
 	info := procedures[slices.IndexFunc(procedures, func(p procedureInfo) bool { return p.path == path })]
-	p := &page{Title: info.title, Lead: info.lead}
+	p := &page{Title: info.title, Lead: info.lead, ManualURL: procedureHelp(path)}
 	if v.can(rbac.ReadCluster) {
 		p.Parent = &link{Text: "Procedures", URL: pageURL("procedures")}
 	}
@@ -112,8 +112,8 @@ var stepLevels = map[procedure.State]string{
 	procedure.Failed: "bad",
 }
 
-// manual is the state of a step whose completion the cluster cannot observe.
-const manual procedure.State = "check yourself"
+// unobservable is the state of a step whose completion the cluster cannot observe.
+const unobservable procedure.State = "check yourself"
 
 func stepRow(s procedure.Step, buttons ...link) []cell {
 	state := cell{Text: string(s.State), State: cmp.Or(stepLevels[s.State], "quiet")}

@@ -20,6 +20,9 @@ var pageHTML string
 //go:embed assets/table.html
 var tableHTML string
 
+//go:embed assets/settings.html
+var settingsHTML string
+
 //go:embed assets/console.css assets/console.js assets/icon.svg
 var assetFiles embed.FS
 
@@ -63,7 +66,7 @@ func newAssets() (*assets, error) {
 		a.files[e.Name()] = asset{contentType: contentTypes[path.Ext(e.Name())], plain: body, gzipped: small.Bytes()}
 		a.urls[e.Name()] = basePath + "/assets/" + e.Name() + "?" + hex.EncodeToString(hash[:6])
 	}
-	a.layout, err = template.New("page").Funcs(template.FuncMap{"asset": func(name string) string { return a.urls[name] }}).Parse(tableHTML + pageHTML)
+	a.layout, err = template.New("page").Funcs(template.FuncMap{"asset": func(name string) string { return a.urls[name] }}).Parse(tableHTML + settingsHTML + pageHTML)
 	return a, err
 }
 

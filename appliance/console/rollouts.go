@@ -243,9 +243,9 @@ func upgradePage(v *request) (*page, error) {
 			q.Add(processParameter, next.ID+":"+now.ID)
 		}
 	}
-	backup := procedure.Step{Name: "Create and rehearse a backup", State: manual, Detail: c.UpgradeWarning}
+	backup := procedure.Step{Name: "Create and rehearse a backup", State: unobservable, Detail: c.UpgradeWarning}
 	install := procedure.Step{
-		Name: "Install the new package on every host", State: manual,
+		Name: "Install the new package on every host", State: unobservable,
 		Detail: "Read the changelog first, and keep the previous package. Then reload this page.",
 	}
 	p.Sections = []section{stepsSection("Preparation",
@@ -262,7 +262,7 @@ func upgradePage(v *request) (*page, error) {
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Done})
 		p.Alert = cmp.Or(p.Alert, &alert{Level: "good", Lines: []string{"Every node runs its installed version."}})
 	}
-	compare := procedure.Step{Name: "Compare the nodes' state", State: manual}
+	compare := procedure.Step{Name: "Compare the nodes' state", State: unobservable}
 	p.Sections = append(p.Sections,
 		stepsSection("Afterward", finalize, stepRow(compare, v.stepButtons(back, "", "compare-nodes")...)))
 	return p, nil

@@ -20,6 +20,7 @@ func NewSealed(api http.Handler, reason wire.Reason, drill bool, log *slog.Logge
 		Lead:  "The console and the API are unavailable on this node until it is unsealed.",
 		Alert: &alert{Level: "bad", Lines: []string{reason.Detail}, Next: reason.NextStep},
 	}
+	sealed.Alert.Buttons = []link{findingHelp("sealed")}
 	c.mux = http.NewServeMux()
 	c.mux.Handle("GET "+basePath+"/assets/{file}", c.assets)
 	c.mux.HandleFunc("POST "+basePath+"/theme", c.public(setTheme))

@@ -13,12 +13,13 @@ import (
 // maxSearchResults limits the results from one list.
 const maxSearchResults = 10
 
-// searchPage finds objects of every kind by a substring of their name, and also key IDs and audit receipts.
+// searchPage finds objects of every kind by a substring of their name, and also key IDs, audit receipts, settings
+// and pages.
 func searchPage(v *request) (*page, error) {
 	wanted := v.query("q")
 	p := &page{Title: "Search", Lead: "Results for names that contain “" + wanted + "”."}
 	if wanted == "" {
-		p.Lead = "Enter any part of a name, a key ID or an audit receipt in the search box."
+		p.Lead = "Enter any part of a name or a setting, a key ID or an audit receipt in the search box."
 		return p, nil
 	}
 	p.Sections = identifierSections(v, wanted)
@@ -36,6 +37,7 @@ func searchPage(v *request) (*page, error) {
 			return nil, err
 		}
 	}
+	p.Sections = append(p.Sections, pageSearchSections(v, wanted)...)
 	if len(p.Sections) == 0 {
 		p.Sections = []section{{Table: &table{Empty: "No results."}}}
 	}

@@ -18,26 +18,30 @@ func settingsPage(v *request) (*page, error) {
 	for _, r := range s.Approvals {
 		approvals.Rows = append(approvals.Rows, []cell{text(r.Act), countCell(r.Approvers)})
 	}
+	return &page{
+		Title: "Limits and approvals", Buttons: v.buttons("", "change-settings"),
+		Sections: []section{
+			{Title: "Limits", Facts: tenantSettingFacts(&s)},
+			{Title: "Operations that require approval", Table: approvals},
+		},
+	}, nil
+}
+
+func tenantSettingFacts(s *wire.Settings) []fact {
 	budget := "no limit"
 	if b := s.DecryptBudget; b != nil {
 		budget = groupDigits(strconv.Itoa(int(b.Records))) + " records, " + sizeCell(int64(b.Bytes)).Text + " per " + plural(int(b.Seconds), "second")
 	}
-	return &page{
-		Title: "Limits and approvals", Buttons: v.buttons("", "change-settings"),
-		Sections: []section{
-			{Title: "Limits", Facts: []fact{
-				{"Rate limit per source address", text(formatRate(s.AddressRate))}, {"Rate limit per application or user", text(formatRate(s.SubjectRate))}, {"Rate limit per context", text(formatRate(s.ContextRate))},
-				{"Decryption budget per application and context", text(budget)}, {"Key destruction waiting period", text(plural(waitDaysOrDefault(s.DestroyWaitDays), "day"))},
-				{"Roles that require a passkey", listCell(s.PasskeyRoles, "none")},
-				{"Resident key versions (maximum)", countCell(int(s.ResidentKeyLimit))},
-				{"Audit scope of operators", text(s.OperatorAuditScope)},
-				{"Transit format", text(transitFormatSetting(&s))},
-				{"Login providers", listCell(s.Providers, "none")},
-				{"Providers that operators may configure", listCell(s.AllowedProviders, "none")},
-			}},
-			{Title: "Operations that require approval", Table: approvals},
-		},
-	}, nil
+	return []fact{
+		{"Rate limit per source address", text(formatRate(s.AddressRate))}, {"Rate limit per application or user", text(formatRate(s.SubjectRate))}, {"Rate limit per context", text(formatRate(s.ContextRate))},
+		{"Decryption budget per application and context", text(budget)}, {"Key destruction waiting period", text(plural(waitDaysOrDefault(s.DestroyWaitDays), "day"))},
+		{"Roles that require a passkey", listCell(s.PasskeyRoles, "none")},
+		{"Resident key versions (maximum)", countCell(int(s.ResidentKeyLimit))},
+		{"Audit scope of operators", text(s.OperatorAuditScope)},
+		{"Transit format", text(transitFormatSetting(s))},
+		{"Login providers", listCell(s.Providers, "none")},
+		{"Providers that operators may configure", listCell(s.AllowedProviders, "none")},
+	}
 }
 
 // waitDaysOrDefault returns the waiting period before key destruction, in days. A setting of 0 selects the default of 7

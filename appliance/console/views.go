@@ -62,6 +62,7 @@ func views() []view {
 		{path: "algorithms", group: "Settings", name: "Algorithms and FIPS", permission: rbac.ListAlgorithms, show: algorithmsPage},
 		{path: "api", permission: rbac.WhoAmI, show: apiIndexPage},
 		{path: "account", permission: rbac.WhoAmI, show: accountPage},
+		{path: "cluster-settings/{group}", permission: rbac.ReadClusterSettings, show: settingsGroupPage},
 		{path: "approvals/{id}", permission: rbac.ReadApproval, show: approvalPage},
 		{path: "nodes/{id}", permission: rbac.ReadCluster, show: nodePage},
 		{path: "procedures/restart", permission: rbac.ReadCluster, show: restartPage},

@@ -11,6 +11,8 @@ import (
 
 	"cryptoserve/appliance"
 	"cryptoserve/appliance/cmd/cmdutil"
+	"cryptoserve/appliance/console"
+	"cryptoserve/appliance/docs"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/service"
 	"cryptoserve/engine/sys/atomicfile"
@@ -41,6 +43,7 @@ func main() {
 		// also stays ignored while the process re-executes itself.
 		signal.Ignore(syscall.SIGHUP)
 	}
+	console.Manual = docs.Files
 	err := appliance.InitProcess()
 	ctx, stop := cmdutil.SignalContext()
 	root := newRootCommand(service.OriginalPaths(os.Stdout), service.OriginalPaths(os.Stderr))

@@ -46,6 +46,9 @@ func kindOf(path string) string {
 	if len(parts) == 4 && slices.Contains([]string{"api", "contexts", "keys", "policies", "kmip-objects"}, parts[2]) && parts[3] != "" {
 		parts[3] = "NAME"
 	}
+	if len(parts) > 4 && parts[2] == "manual" {
+		parts = append(parts[:3], "PAGE")
+	}
 	if len(parts) > 4 && parts[2] == "do" {
 		parts = parts[:4]
 	}

@@ -176,7 +176,7 @@ func TestConsoleEveryPage(t *testing.T) {
 			if resp.StatusCode != http.StatusOK {
 				t.Errorf("%v: %s answers %s", roles, path, resp.Status)
 			}
-			if strings.Contains(path, "/assets/") {
+			if strings.Contains(path, "/assets/") || strings.HasPrefix(path, "/console/manual/") {
 				continue
 			}
 			if strings.Contains(text, "<script>") || !strings.Contains(resp.Header.Get("Content-Security-Policy"), "default-src 'none'") {
@@ -287,6 +287,7 @@ func TestConsoleActs(t *testing.T) {
 
 	b.certifyKey(d.as("owner.token"), appID)
 	b.editClusterSettings(d.as("owner.token"))
+	b.useSettingsForms(d.as("owner.token"))
 }
 
 // editClusterSettings previews, saves and removes a setting, and previews the adoption of the node's own settings.
@@ -442,6 +443,7 @@ func TestConsoleSealed(t *testing.T) {
 		{"/console/nodes", page, unavailable, page, "cryptoserve unseal"},
 		{"/device", page, unavailable, page, "cryptoserve unseal"},
 		{"/console/assets/console.css", "*/*", http.StatusOK, "text/css", ".alert"},
+		{"/console/manual/runbooks/quorum-loss", page, http.StatusOK, page, "quorum"},
 		{"/", "*/*", unavailable, problem, `"sealed"`},
 		{"/api/v1/contexts", page, unavailable, problem, `"sealed"`},
 		{"/health/state", page, http.StatusOK, "application/json", `"sealed"`},

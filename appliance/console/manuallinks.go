@@ -1,0 +1,107 @@
+package console
+
+import (
+	"cmp"
+	"io/fs"
+	"regexp"
+	"strings"
+	"sync"
+
+	"cryptoserve/appliance/console/manual"
+)
+
+const findingsReference = "reference/findings.md"
+
+// runbooks maps each finding that has an alert to its runbook, as the generated reference does.
+var runbooks = sync.OnceValue(func() map[string]string {
+	source, _ := fs.ReadFile(Manual, findingsReference) // embedded
+	targets := map[string]string{}
+	for _, m := range regexp.MustCompile("\\[`([a-z-]+)`\\]\\(\\.\\./([^)]+)\\)").FindAllSubmatch(source, -1) {
+		targets[string(m[1])] = string(m[2])
+	}
+	return targets
+})
+
+// noticeGuides holds the sections that explain findings without a runbook.
+var noticeGuides = map[string]string{
+	"master-key-not-exportable": "operate/backups.md#keep-the-master-key-off-site",
+	"backup-unscheduled":        "operate/backups.md#create-and-schedule-backups",
+	"backup-target-missing":     "operate/backups.md#create-and-schedule-backups",
+	"backup-on-host":            "operate/backups.md#s3-buckets",
+	"audit-not-forwarded":       "operate/audit-forwarding.md",
+	"one-owner":                 "operate/access.md#roles",
+	"one-operator":              "operate/access.md#dual-control",
+	"dual-control-off":          "operate/access.md#dual-control",
+	"issuer-keys-revoked":       "develop/workload-identity.md#keys",
+	"address-unreachable":       "operate/addresses.md#unreachable-addresses",
+	"unit-depends-on-share":     "operate/dependencies.md#shares-and-systemd",
+	"upgrade-not-finalised":     "operate/upgrades.md",
+	"standby":                   "operate/standby.md",
+}
+
+// findingHelp links to the section of the manual that explains a finding.
+func findingHelp(code string) link {
+	if runbook := runbooks()[code]; runbook != "" {
+		return link{Text: "Runbook", URL: manual.URL(runbook)}
+	}
+	return link{Text: "Manual", URL: manual.URL(cmp.Or(noticeGuides[code], findingsReference))}
+}
+
+// commandGuides holds the sections that explain a CLI command and its subcommands.
+var commandGuides = map[string]string{
+	"app client-key":            "develop/credentials.md#rotate-a-key",
+	"app grant":                 "operate/access.md#grants",
+	"app token":                 "develop/credentials.md#opaque-tokens",
+	"approval":                  "operate/access.md#approval-queue",
+	"backup":                    "operate/backups.md#create-and-schedule-backups",
+	"backup dismiss":            "runbooks/lost-writes.md#dismiss-a-backup",
+	"backup rehearse":           "operate/backups.md#restore",
+	"backup restore":            "operate/backups.md#restore",
+	"cluster accept-finding":    "operate/monitoring.md#accept-a-finding",
+	"cluster confirm-clock":     "operate/operations.md#clock-errors",
+	"cluster remove":            "runbooks/failed-node.md",
+	"cluster restart":           "operate/operations.md#restart-nodes",
+	"cluster retire-master-key": "operate/key-rotation.md#the-master-key",
+	"cluster rotate-master-key": "operate/key-rotation.md#the-master-key",
+	"cluster settings":          "operate/settings.md#change-a-cluster-setting",
+	"cluster shutdown":          "runbooks/planned-shutdown.md",
+	"cluster switchover":        "runbooks/standby.md#planned-switchover",
+	"fips check":                "runbooks/enable-fips.md",
+	"incident":                  "runbooks/incidents.md",
+	"issuer":                    "develop/workload-identity.md",
+	"kmip enroll":               "operate/kmip.md#enroll-a-client",
+	"kmip renew":                "operate/kmip.md#renew-certificates",
+	"policy":                    "develop/contexts.md#policies",
+	"seal":                      "operate/operations.md#seal-and-unseal",
+	"upgrade":                   "operate/upgrades.md",
+}
+
+// commandName matches the start of a command line, up to its first argument or flag.
+var commandName = regexp.MustCompile(`^cryptoserved?(?: [a-z][a-z0-9-]*)+`)
+
+// commandHelp returns the URL of the guide for a command line, or else of the command's reference.
+func commandHelp(command string) string {
+	words := strings.Fields(commandName.FindString(command))
+	if len(words) == 0 {
+		return manual.URL("operate/console.md#make-changes")
+	}
+	for n := len(words); n > 1; n-- {
+		if guide := commandGuides[strings.Join(words[1:n], " ")]; guide != "" {
+			return manual.URL(guide)
+		}
+	}
+	return manual.URL("reference/cli.md#" + strings.Join(words, "-"))
+}
+
+// procedureCommands holds the CLI commands of the procedures that have no runbook of the same name.
+var procedureCommands = map[string]string{
+	"restart": "cluster restart", "upgrade": "upgrade", "replace": "cluster remove", "switchover": "cluster switchover",
+	"fips": "fips check",
+}
+
+func procedureHelp(path string) string {
+	if guide := commandGuides[procedureCommands[path]]; guide != "" {
+		return manual.URL(guide)
+	}
+	return manual.URL("runbooks/" + path + ".md")
+}
