@@ -1638,6 +1638,8 @@ paths:
         - { name: exact_action, in: query, description: Matches only the given action and none of its variants., schema: { type: boolean } }
         - { name: limit, in: query, description: The maximum number of records. The default is 50., schema: { type: integer, minimum: 1, maximum: 1000 } }
         - { name: after, in: query, description: "Pagination cursor, from `next` in the previous response.", schema: { type: string } }
+        - { name: object, in: query, description: "An existing object: context:NAME, key:NAME, secret:STORE/PATH or kmip:ID. Selects its records under its former name too, but not those of other objects that had its name. Cannot be combined with context or key_id.", schema: { type: string } }
+        - { name: group_by, in: query, description: "Returns `groups` and `hours` instead of records. The value subject groups requests by subject, action and outcome; resource also by resource, context and client. The limit then applies to the groups of each node. Each node stops after about 100 MB of records.", schema: { type: string } }
       responses:
         "200":
           description: The matching records.
@@ -5478,6 +5480,15 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Empty" }
+        "303":
+          description: After a failure, a redirect to the console's sign-in page, if the request accepts text/html and does not ask for JSON.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/RefusalReceipt" }
+            Location: { required: true, schema: { type: string, minLength: 1 } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Empty" }
         "400": { $ref: "#/components/responses/Malformed" }
         "404": { $ref: "#/components/responses/NotFound" }
         "429":
@@ -5500,7 +5511,8 @@ paths:
       summary: Handles the callback from an identity provider
       description: >-
         Reads the state, code, iss and error parameters of the provider's response. Users are identified by issuer and
-        subject, never by email address.
+        subject, never by email address. After a failure, a request that accepts text/html and does
+        not ask for JSON is redirected to the console's sign-in page, which shows the reason.
       tags: [auth]
       x-roles: [anybody]
       x-states: [operational, degraded]
@@ -5515,7 +5527,7 @@ paths:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
             Location: { required: true, schema: { type: string, minLength: 1 } }
-            Set-Cookie: { required: true, schema: { type: array, items: { type: string } } }
+            Set-Cookie: { schema: { type: array, items: { type: string } } }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Empty" }
@@ -11141,6 +11153,31 @@ components:
           description: Other reasons why matching records may be missing from the result.
           items: { type: string }
         next: { type: string, description: The cursor to pass as after to continue. }
+        groups:
+          type: array
+          description: With group_by, the groups of each node, most recent first.
+          items: { $ref: "#/components/schemas/AuditGroup" }
+        hours:
+          type: array
+          description: With group_by, the hours that have matching requests, oldest first.
+          items: { $ref: "#/components/schemas/AuditHour" }
+    AuditGroup:
+      type: object
+      description: Similar requests on one node, with the newest of their records, which omits its batch items.
+      additionalProperties: false
+      required: [count, succeeded, last]
+      properties:
+        count: { type: integer }
+        succeeded: { type: boolean, description: "Whether each request, or at least one item of each batch, succeeded." }
+        last: { $ref: "#/components/schemas/AuditRecord" }
+    AuditHour:
+      type: object
+      description: The number of matching requests in one hour.
+      additionalProperties: false
+      required: [start, count]
+      properties:
+        start: { type: string, format: date-time }
+        count: { type: integer }
     SetAuditHoldRequest:
       type: object
       additionalProperties: false

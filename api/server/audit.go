@@ -1,6 +1,8 @@
 package server
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +36,14 @@ func (s *Server) searchAudit(x *exchange) error {
 	}
 	for i := range found.Records {
 		resp.Records[i] = wireAuditRecord(&found.Records[i])
+	}
+	for i := range found.Groups {
+		g := &found.Groups[i]
+		group := wire.AuditGroup{Count: g.Count, Succeeded: g.Succeeded, Last: wireAuditRecord(&g.Last)}
+		resp.Groups = append(resp.Groups, group)
+	}
+	for _, start := range slices.Sorted(maps.Keys(found.Hours)) {
+		resp.Hours = append(resp.Hours, wire.AuditHour{Start: formatUnixMilli(start), Count: found.Hours[start]})
 	}
 	if !found.Reached.IsZero() {
 		resp.SearchedTo = formatUnixMilli(found.Reached.UnixMilli())
@@ -152,7 +162,7 @@ func parseAuditSearch(raw string) (*auditquery.SearchRequest, error) {
 		texts: map[string]*string{
 			"receipt": &w.Receipt, "request_id": &w.RequestID, "subject": &w.Subject, "action": &w.Action,
 			"context": &w.Context, "key_id": &w.KeyID, "result": &w.Result, "code": &w.Code, "after": &w.After,
-			"category": &w.Category,
+			"category": &w.Category, "object": &w.Object, "group_by": &w.GroupBy,
 		},
 		times: map[string]*time.Time{"from": &w.From, "to": &w.To},
 		flags: map[string]*bool{"changes": &w.Changes, "missed": &w.Missed, "exact_action": &w.ExactAction},

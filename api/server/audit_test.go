@@ -40,6 +40,7 @@ var auditOperations = map[string]operation{
 		then: []string{
 			"GET /api/v1/audit?changes=true&after=<.next>", "GET /api/v1/audit?action=crypto.decrypt-batch",
 			"GET /api/v1/audit?context=user-pii&from=2026-01-02T00:00:00Z", "GET /api/v1/audit?receipt=" + someReceipt,
+			"GET /api/v1/audit?object=context:user-pii&category=use&group_by=subject", "GET /api/v1/audit?object=key:none",
 		},
 		random: []string{"hash", "prev", "request_id", "synced"},
 	},

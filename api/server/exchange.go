@@ -93,7 +93,11 @@ func (s *Server) serveExchange(x *exchange, row *route, w http.ResponseWriter, r
 		if err != nil {
 			x.respondError(err)
 		}
-		x.writeResponse()
+		if err != nil && s.pages != nil && conn.IsBrowserSignIn(r) {
+			x.redirectFailedSignIn()
+		} else {
+			x.writeResponse()
+		}
 		if x.route.streams {
 			x.linger()
 		}

@@ -32,9 +32,9 @@ var (
 )
 
 const (
-	loginPath = "/auth/login/"
+	loginPath = conn.LoginPath
 	// CallbackPath is the path prefix of the identity provider callback. The provider's name follows it.
-	CallbackPath = "/auth/callback/"
+	CallbackPath = conn.CallbackPath
 )
 
 // signInRoutes returns the routes that create sessions.

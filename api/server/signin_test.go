@@ -272,7 +272,7 @@ func TestInvitationCodeIsShownOnce(t *testing.T) {
 }
 
 // newGitHubFixture returns a server that uses a fake GitHub as its identity provider.
-func newGitHubFixture(t *testing.T) (*fixture, *signintest.GitHub, *http.Client) {
+func newGitHubFixture(t *testing.T, edit ...func(*server.Config)) (*fixture, *signintest.GitHub, *http.Client) {
 	t.Helper()
 	g := signintest.NewGitHub(t)
 	g.AddUser(signintest.GitHubUser{ID: 7, Login: "alice", Password: "x", Name: "Alice", Emails: []signintest.GitHubEmail{{Email: "a@example.org", Primary: true, Verified: true}}})
@@ -291,6 +291,9 @@ func newGitHubFixture(t *testing.T) (*fixture, *signintest.GitHub, *http.Client)
 			t.Fatal(err)
 		}
 		c.SignIn, c.Rules = s, map[string]users.ProviderRules{"hub": {ApplianceRoles: true}}
+		for _, e := range edit {
+			e(c)
+		}
 	})
 	g.AllowRedirect("https://node.example.org" + server.CallbackPath + "hub")
 	jar, err := cookiejar.New(nil)
@@ -384,6 +387,45 @@ func TestSignInAtAProvider(t *testing.T) {
 	}
 	if a := f.do(t, "GET", "/auth/login/nobody", "", anonymously); a.StatusCode != http.StatusNotFound {
 		t.Errorf("an unknown provider: %s", a.Status)
+	}
+}
+
+func TestFailedSignInLeadsABrowserToThePage(t *testing.T) {
+	t.Parallel()
+	f, _, g := newGitHubFixture(t, func(c *server.Config) {
+		c.Pages = func(http.Handler) (http.Handler, error) { return http.NotFoundHandler(), nil }
+	})
+	for _, c := range []struct {
+		path, reason string // STATE stands for the state of a new sign-in
+		status       int
+	}{
+		{"/auth/callback/hub?state=STATE&error=access_denied&error_description=%3Cb%3E", "canceled", 401},
+		{"/auth/callback/hub?state=STATE&error=server_error", "provider-unavailable", 503},
+		{"/auth/callback/hub?state=other&code=x", "expired", 401},
+		{"/auth/callback/other?state=STATE", "unknown-provider", 401},
+		{"/auth/login/other", "unknown-provider", 404},
+		{"/auth/login/hub?typo=1", "invalid", 400},
+	} {
+		for _, accept := range []string{"text/html,*/*;q=0.8", "application/json, text/html"} {
+			f.Clock.Advance(time.Minute) // sign-ins are throttled
+			path, cookie := c.path, ""
+			if strings.Contains(path, "state=") {
+				var callback string
+				callback, cookie = authorizeAtProvider(t, f, g, "")
+				u, err := url.Parse(callback)
+				f.Check(err)
+				path = strings.Replace(path, "STATE", u.Query().Get("state"), 1)
+			}
+			a := f.do(t, "GET", path, "", anonymously, withHeader("Accept", accept),
+				withHeader("Cookie", signin.CookieName+"="+cookie))
+			status, to := 303, "/console/sign-in?failed="+c.reason+"&request_id="+a.Header.Get("X-Request-Id")
+			if strings.Contains(accept, "json") {
+				status, to = c.status, ""
+			}
+			if a.StatusCode != status || a.Header.Get("Location") != to {
+				t.Errorf("%s as %s: %s to %q, want %d to %q", c.path, accept, a.Status, a.Header.Get("Location"), status, to)
+			}
+		}
 	}
 }
 

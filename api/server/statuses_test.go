@@ -86,6 +86,10 @@ var specialTriggers = map[string]map[int]trigger{
 		429: func(s *statusTest, _ *http.Request) { s.exhaustLogins("alice") },
 	},
 	"acceptInvitation": {401: replaceInBody("<.code>", "unknown"), 403: fromAnotherSite},
+	"beginSignIn": {303: func(_ *statusTest, r *http.Request) {
+		r.Header.Set("Accept", "text/html")
+		r.URL.RawQuery = "unknown=1"
+	}},
 	"finishSignIn": {
 		401: rejectWrites(fault.Unauthenticated), 403: rejectWrites(fault.Forbidden),
 		429: rejectWrites(fault.RateLimited),
@@ -343,6 +347,7 @@ func TestEachDocumentedStatus(t *testing.T) {
 }
 
 func (s *statusTest) configure(c *server.Config) {
+	c.Pages = func(http.Handler) (http.Handler, error) { return http.NotFoundHandler(), nil }
 	c.Limits.CryptoBodyBytes, c.Limits.ImportBodyBytes = statusBodyLimit, statusBodyLimit
 	probe := func() {
 		if s.failProbe.Swap(false) {

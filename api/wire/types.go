@@ -70,6 +70,9 @@ type AuditQuery struct {
 
 	ExactAction bool   // Action matches no variants
 	Category    string // use, decrypt, encrypt, sign, reveal or login; an alternative to Action
+
+	Object  string // context:NAME, key:NAME, secret:STORE/PATH or kmip:ID; unlike Context and KeyID, follows the object
+	GroupBy string // subject or resource; the response has Groups and Hours instead of Records
 }
 
 // AuditUsageQuery selects usage totals.

@@ -1467,6 +1467,10 @@ type AuditResponse struct {
 	// Other reasons why matching records may be missing from the result.
 	Warnings []string `json:"warnings,omitempty"`
 	More
+	// With group_by, the groups of each node, most recent first.
+	Groups []AuditGroup `json:"groups,omitempty"`
+	// With group_by, the hours that have matching requests, oldest first.
+	Hours []AuditHour `json:"hours,omitempty"`
 }
 
 // AuditRecord is used in AuditResponse.Records.
@@ -1535,6 +1539,25 @@ type AuditChange struct {
 type AuditMissing struct {
 	Node   string `json:"node"`
 	Reason string `json:"reason"`
+}
+
+// AuditGroup is used in AuditResponse.Groups.
+//
+// Similar requests on one node, with the newest of their records, which omits its batch items.
+type AuditGroup struct {
+	Count int `json:"count"`
+	// Whether each request, or at least one item of each batch, succeeded.
+	Succeeded bool        `json:"succeeded"`
+	Last      AuditRecord `json:"last"`
+}
+
+// AuditHour is used in AuditResponse.Hours.
+//
+// The number of matching requests in one hour.
+type AuditHour struct {
+	// An RFC 3339 time.
+	Start string `json:"start"`
+	Count int    `json:"count"`
 }
 
 // SetAuditHoldRequest is the request body of POST /api/v1/audit/holds.

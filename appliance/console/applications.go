@@ -99,7 +99,8 @@ func applicationProfile(v *request, a *wire.Application, mine bool) *profile {
 				}, use.lastSuccess()...),
 			}
 			if clients := use.groupBy(clientOf); len(clients) > 0 {
-				s.Table = groupsTable(clients, "Clients in the requests above", func(g *useGroup) cell { return mono(g.key) })
+				s.Table = v.groupsTable(clients, "clients_from", "Clients in the requests above",
+					func(g *useGroup) cell { return mono(g.key) })
 			}
 			return s
 		},

@@ -42,6 +42,7 @@ var auditCategories = []choice{
 var advancedAuditFields = []field{
 	{Name: "from", Label: "From (UTC date or RFC 3339 time)", Kind: textField},
 	{Name: "to", Label: "To (exclusive)", Kind: textField},
+	{Name: "object", Label: "Object, such as key:invoices", Kind: textField},
 	{Name: "action", Label: "Action, such as key.rotate", Kind: textField},
 	{Name: "code", Label: "Error code", Kind: textField},
 	{Name: "request_id", Label: "Request ID", Kind: textField},
@@ -83,7 +84,7 @@ func (f auditFilter) query(now time.Time) wire.AuditQuery {
 		From: timeParameter(f.Get("from")), To: timeParameter(f.Get("to")), RequestID: f.Get("request_id"), Receipt: f.Get("receipt"),
 		Subject: f.Get("subject"), Action: f.Get("action"), Context: f.Get("context"),
 		KeyID: f.Get("key_id"), Result: f.Get("result"), Code: f.Get("code"), Category: f.Get("category"), Missed: f.Has("missed"),
-		ExactAction: f.Has("exact_action"),
+		ExactAction: f.Has("exact_action"), Object: f.Get("object"),
 	}
 	if q.Category == changesCategory {
 		q.Category, q.Changes = "", true

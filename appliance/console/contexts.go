@@ -47,7 +47,7 @@ func contextPage(v *request) (*page, error) {
 		p.Alert = &alert{Level: "warn", Lines: c.Warnings}
 	}
 	answers, err := v.profileSections(&profile{
-		noun: "context", query: client.AccessQuery{Context: c.Name}, records: recordsOf("context", c.Name),
+		noun: "context", query: client.AccessQuery{Context: c.Name}, records: recordsOf("object", "context:"+c.Name),
 		access: v.contextGrantees(&c.Context, ""),
 		dependents: granteeDependents("Data and data keys that were encrypted in this context could no longer be decrypted, " +
 			"however old they are. The key versions below count the encryptions."),

@@ -149,7 +149,7 @@ func keyProfileSections(v *request, k *wire.Key) ([]section, error) {
 		loss = "Existing MACs could no longer be verified, and blind indexes could no longer be searched."
 	}
 	return v.profileSections(&profile{
-		noun: "key", query: client.AccessQuery{Key: k.Name}, records: recordsOf("key_id", k.Name),
+		noun: "key", query: client.AccessQuery{Key: k.Name}, records: recordsOf("object", "key:"+k.Name),
 		access: v.contextGrantees(&c.Context, unlessActive("key", k.Status)), dependents: granteeDependents(loss),
 	})
 }

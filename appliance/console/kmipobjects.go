@@ -118,7 +118,7 @@ func kmipObjectProfile(v *request, o *wire.KMIPObject) *profile {
 		linked = append(linked, fact{"Linked object", linkCell(clientText(id), "kmip-objects", id)})
 	}
 	return &profile{
-		noun: "object", query: client.AccessQuery{Secret: o.Store + "/" + o.ID}, records: recordsOf("key_id", o.ID),
+		noun: "object", query: client.AccessQuery{Secret: o.Store + "/" + o.ID}, records: recordsOf("object", "kmip:"+o.ID),
 		access: v.grantees(blocked, rbac.MayExempt),
 		dependents: granteeDependents("Disks, backups or databases that it protects could no longer be unlocked. Many clients "+
 			"fetch a key only when they start, so an object without recent use may still be needed.", linked...),

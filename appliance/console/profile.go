@@ -68,9 +68,9 @@ func (v *request) reviewTable(r *wire.AccessReview, noun string, columns []strin
 // accessTable lists the applications that may use an object, or the contexts that an application may use. If suspended
 // is set, the object itself is unusable.
 func (v *request) accessTable(p *profile, r *wire.AccessReview, suspended bool) *table {
-	noun, column, parameter := "application", "Application", "subject"
+	noun, column, parameter, prefix := "application", "Application", "subject", ""
 	if p.isSubject() {
-		noun, column, parameter = "context", "Context", "context"
+		noun, column, parameter, prefix = "context", "Context", "object", "context:"
 	}
 	return v.reviewTable(r, noun, []string{column, "Status", "Permissions", "Matching grants", ""}, func(e *wire.AccessEntry) []cell {
 		may, records := listCell(e.Permissions, "none"), cell{}
@@ -78,7 +78,7 @@ func (v *request) accessTable(p *profile, r *wire.AccessReview, suspended bool) 
 			may = cell{Text: "none now", Note: "granted: " + may.Text}
 		}
 		if v.can(rbac.SearchAudit) {
-			records = cell{Text: "Audit records", URL: p.records.url(parameter, e.ID)}
+			records = cell{Text: "Audit records", URL: p.records.url(parameter, prefix+e.ID)}
 		}
 		return []cell{linkCell(e.Name, noun+"s", e.ID), stateCell(e.Status), may, mono(strings.Join(e.Grants, ", ")), records}
 	})

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -68,13 +69,24 @@ func TestEveryObjectPageHasAProfile(t *testing.T) {
 }
 
 func TestRecentUseStatesWhatItCovers(t *testing.T) {
-	u := recentUse{now: testNow}
-	u.Records = []wire.AuditRecord{{Time: stamp(time.Second)}, {Time: stamp(-2 * time.Hour)}}
-	if c := u.chart(); c.Period != "24 h" || len(c.Bars) != 2 || !strings.Contains(u.coverage(), "2 requests in the last 30 days") {
+	u := &recentUse{now: testNow}
+	v := &request{r: httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/console/keys/a?use_from=10", nil)}
+	for i := range 25 {
+		u.Groups = append(u.Groups, wire.AuditGroup{Count: 2, Last: wire.AuditRecord{Subject: strconv.Itoa(i)}})
+	}
+	u.Hours = []wire.AuditHour{{Start: stamp(-19 * 24 * time.Hour), Count: 1}, {Start: stamp(0), Count: 49}}
+	if c := u.chart(); c.Period != "20 days" || len(c.Bars) != 2 || len(v.useAlerts(u)) > 0 ||
+		!strings.Contains(u.coverage(), "50 requests in the last 30 days") {
 		t.Errorf("complete: %q, %+v", u.coverage(), c)
 	}
+	callers := u.groupBy(func(r *wire.AuditRecord) string { return r.Subject })
+	page := v.groupsTable(callers, "use_from", "Caller", func(g *useGroup) cell { return text(g.key) })
+	if page.Rows[0][0].Text != "10" || page.NextURL != "/console/keys/a?use_from=20" {
+		t.Errorf("the second page of callers is %+v", page)
+	}
 	u.Next, u.Missing = "more", []wire.AuditMissing{{Node: "node-2"}}
-	if c := u.chart(); c.Period != "2 h" || strings.Contains(u.coverage(), "30 days") || strings.Contains(u.coverage(), "all nodes") {
-		t.Errorf("incomplete: %q, %+v", u.coverage(), c)
+	if a := v.useAlerts(u); len(a) != 2 || len(a[0].Buttons) != 1 || a[1].Buttons[0].URL != "/console/keys/a?use_after=more" ||
+		strings.Contains(u.coverage(), "in the last") || strings.Contains(u.coverage(), "all nodes") {
+		t.Errorf("incomplete: %q, %+v", u.coverage(), a)
 	}
 }

@@ -3,8 +3,11 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
+	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"cryptoserve/api/wire"
@@ -14,16 +17,17 @@ import (
 // Limits of the audit search on an object's page.
 const (
 	recentUsePeriod  = 30 * 24 * time.Hour
-	recentUseRecords = 500
+	recentUseGroups  = 1000
 	recentUseTimeout = 2 * time.Second // an unreachable node would otherwise delay the page for the whole search timeout
 )
 
-// recentUse holds the newest audit records of an object's use, or of a user's changes.
+// recentUse holds the summary of an object's use, or of a user's changes.
 type recentUse struct {
 	wire.AuditResponse
-	filter   auditFilter
-	searched bool // false if the user may not search, or the search failed
-	now      time.Time
+	filter    auditFilter
+	searched  bool // false if the user may not search, or the search failed
+	continued bool // the summary starts where that of an earlier page stopped
+	now       time.Time
 }
 
 // loadRecentUse never fails, because operators need an object's page even if the audit logs are busy.
@@ -36,63 +40,72 @@ func (v *request) loadRecentUse(p *profile) *recentUse {
 		return u
 	}
 	q := u.filter.query(u.now)
-	q.From, q.Limit = u.now.Add(-recentUsePeriod).Format(time.RFC3339), recentUseRecords
+	q.From, q.Limit, q.After = u.now.Add(-recentUsePeriod).Format(time.RFC3339), recentUseGroups, v.query("use_after")
+	if q.GroupBy = "subject"; p.isSubject() {
+		q.GroupBy = "resource"
+	}
 	ctx, cancel := context.WithTimeout(v.ctx, recentUseTimeout)
 	defer cancel()
 	if found, err := v.api.SearchAudit(ctx, q); err == nil {
-		// A write or a stream has a second record with its outcome.
-		found.Records = slices.DeleteFunc(found.Records, func(r wire.AuditRecord) bool { return r.Result == "started" })
-		u.AuditResponse, u.searched = found, true
+		u.AuditResponse, u.searched, u.continued = found, true, q.After != ""
 	}
 	return u
 }
 
-// lastSuccess returns a fact if the records include a successful request.
+// lastSuccess returns a fact if the summary includes the newest successful request.
 func (u *recentUse) lastSuccess() []fact {
-	for i := range u.Records {
-		if r := &u.Records[i]; succeeded(r) {
-			return []fact{{"Last successful use found", recordTimeCell(r)}}
+	for i := range u.Groups {
+		if g := &u.Groups[i]; g.Succeeded && !u.continued {
+			return []fact{{"Last successful use found", recordTimeCell(&g.Last)}}
 		}
 	}
 	return nil
 }
 
-// succeeded reports whether a request, or at least one item of a batch, succeeded.
-func succeeded(r *wire.AuditRecord) bool {
-	return r.Result == "success" && (len(r.Items) == 0 || r.FailedItems() < len(r.Items))
-}
-
-// coverage states which period and nodes the records cover.
+// coverage states which period and nodes the summary covers.
 func (u *recentUse) coverage() string {
-	logs := "the retained audit logs of all nodes"
+	logs := "the audit logs of all nodes"
 	if len(u.Missing)+len(u.Warnings) > 0 {
 		logs = "the audit logs that could be searched"
 	}
-	count := plural(len(u.Records), "request")
+	noun, total := "request", 0
 	if u.filter.Get("category") == changesCategory {
-		count = plural(len(u.Records), "change")
+		noun = "change"
 	}
-	if u.Next == "" {
-		return count + " in the last " + formatDuration(recentUsePeriod) + ", according to " + logs + "."
+	for i := range u.Groups {
+		total += u.Groups[i].Count
 	}
-	return "Only the newest " + count + " in " + logs + ", since " + u.oldest().Format(time.DateTime) +
-		" UTC. Open the audit records for earlier activity."
+	period := "the last " + formatDuration(recentUsePeriod)
+	switch {
+	case u.continued:
+		period = "an earlier part of " + period
+	case u.Next != "":
+		period = "the newest part of " + period
+	}
+	return plural(total, noun) + " in " + period + ", according to " + logs + "."
 }
 
-// oldest returns the time of the oldest record or, if there is none, the time that the search reached.
-func (u *recentUse) oldest() time.Time {
-	stamp := u.SearchedTo
-	if n := len(u.Records); n > 0 {
-		stamp = u.Records[n-1].Time
+// useAlerts reports what the summary lacks, and offers to continue.
+func (v *request) useAlerts(u *recentUse) []alert {
+	alerts := incompleteAlerts(v, &u.AuditResponse)
+	for i := range u.Missing {
+		alerts[i].Buttons = append(alerts[i].Buttons, link{Text: "Search again", URL: v.r.URL.RequestURI()})
 	}
-	at, err := time.Parse(time.RFC3339, stamp)
-	if err != nil {
-		return u.now
+	if u.Next != "" {
+		reached := "."
+		if u.SearchedTo != "" {
+			reached = ", at " + timeCell(u.SearchedTo).Text + "."
+		}
+		next := v.r.URL.EscapedPath() + "?use_after=" + url.QueryEscape(u.Next)
+		alerts = append(alerts, alert{
+			Level: "warn", Lines: []string{"The search stopped before it covered the whole period" + reached},
+			Buttons: []link{{Text: "Continue with earlier records", URL: next}},
+		})
 	}
-	return at.UTC()
+	return alerts
 }
 
-// useGroup sums up the records that have a value in common.
+// useGroup sums up the requests that have a value in common.
 type useGroup struct {
 	key               string
 	newest            *wire.AuditRecord
@@ -100,33 +113,39 @@ type useGroup struct {
 	succeeded, failed int
 }
 
-// groupBy groups the records, most recently used first.
+// groupBy combines the groups of the summary, most recently used first.
 func (u *recentUse) groupBy(key func(*wire.AuditRecord) string) (groups []*useGroup) {
 	byKey := map[string]*useGroup{}
-	for i := range u.Records {
-		r := &u.Records[i]
+	for i := range u.Groups {
+		part, r := &u.Groups[i], &u.Groups[i].Last
 		g := byKey[key(r)]
 		if g == nil {
 			g = &useGroup{key: key(r), newest: r, actions: map[string]bool{}}
 			byKey[g.key], groups = g, append(groups, g)
 		}
-		if g.actions[r.Action] = true; succeeded(r) {
-			g.succeeded++
+		if g.actions[r.Action] = true; part.Succeeded {
+			g.succeeded += part.Count
 		} else {
-			g.failed++
+			g.failed += part.Count
 		}
 	}
 	return groups
 }
 
-// groupsTable lists the most recent groups.
-func groupsTable(groups []*useGroup, column string, name func(*useGroup) cell) *table {
+// groupsTable lists one page of groups. The query parameter holds the number of groups on earlier pages.
+func (v *request) groupsTable(groups []*useGroup, parameter, column string, name func(*useGroup) cell) *table {
 	t := &table{Columns: []string{column, "Actions", "Succeeded", "Denied or failed", "Last request"}}
-	if len(groups) > profileRows {
-		t.Note = "Showing the most recent " + countCell(profileRows).Text + " of " + countCell(len(groups)).Text + "."
-		groups = groups[:profileRows]
+	from, _ := strconv.Atoi(v.query(parameter))
+	from = max(min(from, len(groups)-1), 0)
+	to := min(from+profileRows, len(groups))
+	if to-from < len(groups) {
+		t.Note = fmt.Sprintf("Showing %d to %d of %d, most recent first.", from+1, to, len(groups))
 	}
-	for _, g := range groups {
+	if query := v.r.URL.Query(); to < len(groups) {
+		query.Set(parameter, strconv.Itoa(to))
+		t.NextURL = v.r.URL.EscapedPath() + "?" + query.Encode()
+	}
+	for _, g := range groups[from:to] {
 		t.Rows = append(t.Rows, []cell{
 			name(g), listCell(slices.Sorted(maps.Keys(g.actions)), ""), countCell(g.succeeded), countCell(g.failed),
 			recordTimeCell(g.newest),
@@ -147,17 +166,24 @@ func (v *request) recentUseSection(p *profile, u *recentUse) (section, error) {
 		}}
 		return s, nil
 	}
-	if s.Text, s.Alerts = []string{u.coverage()}, incompleteAlerts(v, &u.AuditResponse); len(u.Records) == 0 {
+	if u.continued {
+		s.Buttons = slices.Insert(s.Buttons, 0, link{Text: "Back to the newest", URL: v.r.URL.EscapedPath()})
+	}
+	if s.Text, s.Alerts = []string{u.coverage()}, v.useAlerts(u); len(u.Groups) == 0 {
 		return s, nil
 	}
 	names, err := v.subjectNames()
 	if err != nil {
 		return s, err
 	}
-	if s.Charts = []chart{u.chart()}; p.isSubject() {
-		s.Table = groupsTable(u.groupBy(resourceOf), "Resource", func(g *useGroup) cell { return resourceCell(v, names, g.newest) })
+	if !u.continued && len(u.Hours) > 0 { // a chart ends now
+		s.Charts = []chart{u.chart()}
+	}
+	if p.isSubject() {
+		s.Table = v.groupsTable(u.groupBy(resourceOf), "use_from", "Resource",
+			func(g *useGroup) cell { return resourceCell(v, names, g.newest) })
 	} else {
-		s.Table = groupsTable(u.groupBy(func(r *wire.AuditRecord) string { return r.Subject }), "Caller",
+		s.Table = v.groupsTable(u.groupBy(func(r *wire.AuditRecord) string { return r.Subject }), "use_from", "Caller",
 			func(g *useGroup) cell { return subjectCell(v, names, cmp.Or(g.key, "not authenticated")) })
 	}
 	return s, nil
@@ -180,22 +206,18 @@ func auditLinks(p *profile, u *recentUse) []link {
 	return append(links, link{Text: "Changes to this " + p.noun, URL: changed.url("category", changesCategory)})
 }
 
-// chart plots the records. If older records were left out, the chart starts at the oldest one, so that the time before
-// it does not look idle.
+// chart plots the requests since the oldest one, in steps of whole hours.
 func (u *recentUse) chart() chart {
-	span := max(u.now.Sub(u.oldest()), chartMinutes*time.Millisecond)
-	for _, whole := range []time.Duration{time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, recentUsePeriod} {
-		if u.Next == "" && span <= whole {
-			span = whole
-			break
-		}
-	}
-	first, step := u.now.Add(-span), span/chartMinutes
+	end := u.now.Truncate(time.Hour).Add(time.Hour)
+	oldest, _ := time.Parse(time.RFC3339, u.Hours[0].Start) // the API sends only valid times
+	covered := min(max(end.Sub(oldest), time.Hour), recentUsePeriod)
+	step := ((covered-1)/(chartMinutes*time.Hour) + 1) * time.Hour
+	span := step * chartMinutes
+	first := end.Add(-span)
 	var values [chartMinutes]float64
-	for i := range u.Records {
-		if at, err := time.Parse(time.RFC3339, u.Records[i].Time); err == nil {
-			values[min(max(at.Sub(first)/step, 0), chartMinutes-1)]++ // the clocks of the nodes differ
-		}
+	for _, h := range u.Hours {
+		at, _ := time.Parse(time.RFC3339, h.Start)
+		values[min(max(at.Sub(first)/step, 0), chartMinutes-1)] += float64(h.Count) // the clocks of the nodes differ
 	}
 	peak := slices.Max(values[:])
 	top := 2 * axisLimit(max(peak/2, 1)) // both ticks are whole numbers
@@ -208,16 +230,10 @@ func (u *recentUse) chart() chart {
 	}
 }
 
-// formatSpan formats a duration with three significant digits.
+// formatSpan formats a duration of at least an hour with three significant digits.
 func formatSpan(d time.Duration) string {
-	switch {
-	case d < time.Minute:
-		return formatMeasurement(d.Seconds()) + " s"
-	case d <= time.Hour:
-		return formatMeasurement(d.Minutes()) + " min"
-	case d <= 48*time.Hour:
+	if d <= 60*time.Hour {
 		return formatMeasurement(d.Hours()) + " h"
-	default:
-		return formatMeasurement(d.Hours()/24) + " days"
 	}
+	return formatMeasurement(d.Hours()/24) + " days"
 }

@@ -125,7 +125,7 @@ func secretURL(name string) string { return pageURL(strings.Split("secret-stores
 func secretProfile(v *request, m *wire.SecretMetadata) *profile {
 	name := m.Store + "/" + m.Path
 	return &profile{
-		noun: "secret", query: client.AccessQuery{Secret: name}, records: recordsOf("key_id", name),
+		noun: "secret", query: client.AccessQuery{Secret: name}, records: recordsOf("object", "secret:"+name),
 		access:     v.grantees("", rbac.MayExempt),
 		dependents: granteeDependents("Applications could no longer read the value. Those that cache it would fail only when they read it again."),
 	}

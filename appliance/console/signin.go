@@ -21,7 +21,7 @@ func safeRedirect(next string) string {
 }
 
 func signInPage(v *request) (*page, error) {
-	return signInForm(v, safeRedirect(v.query("next")), nil, nil)
+	return signInForm(v, safeRedirect(v.query("next")), nil, signInFailure(v))
 }
 
 func signInForm(v *request, next string, submitted *formValues, why *alert) (*page, error) {

@@ -8,7 +8,11 @@ type Scanner struct {
 }
 
 // NewScanner returns a Scanner with an empty result.
-func NewScanner(q Query) *Scanner { return &Scanner{search: newUserSearch(&q)} }
+func NewScanner(q Query) *Scanner {
+	c := &Scanner{}
+	c.search = newUserSearch(&q, &c.SearchResult)
+	return c
+}
 
 // Add searches consecutive lines, which must be older than those of earlier calls. previous is the line before them, if
 // it is known. Add reports whether the page is full, and then sets Next.

@@ -53,7 +53,11 @@ type Query struct {
 	// OnNamedKey lists those of the Actions that match only if they used a named key. Such a record has the key as its
 	// resource, and a context. Earlier releases ignore this field as well.
 	OnNamedKey []string `json:"on_named_key,omitempty"`
-	Limit      int      `json:"limit"` // maximum number of records, at least 1; see also maxResultBytes
+	Limit      int      `json:"limit"` // maximum number of records or groups, at least 1; see also maxResultBytes
+	// Identity takes the place of Context and KeyID. GroupBy requests a Summary instead of records. Releases before
+	// cluster protocol version 6 ignore both fields.
+	Identity *Identity `json:"identity,omitempty"`
+	GroupBy  string    `json:"group_by,omitempty"`
 }
 
 // Filter applies q.Actions, q.OnNamedKey, q.Subjects and q.Except to a result from a node whose release ignores them.
@@ -82,6 +86,7 @@ type SearchResult struct {
 	// Reached is the oldest time that the search covered. It is set only if the search stopped before filling the page.
 	// Searches run backward in time, so all newer records have been searched.
 	Reached time.Time `json:"reached,omitzero"`
+	Summary *Summary  `json:"summary,omitempty"` // set if the query has GroupBy
 }
 
 // Entry is a decoded record line, with the changes and the commit index of its values line.
@@ -135,6 +140,8 @@ type search struct {
 
 	joined     int  // total bytes of the values lines that were joined to the matches
 	hideValues bool // values lines do not match
+
+	summary *summarizer // collects the matches instead of found, if the query has GroupBy
 }
 
 func newSearch(q *Query) *search {
@@ -146,17 +153,18 @@ func newSearch(q *Query) *search {
 		s.except = appendString([]byte(`,"subject":`), q.Except, maxString)
 	}
 	if len(q.Actions) > 0 {
-		s.actions = map[string]bool{}
-		for _, a := range q.Actions {
-			s.actions[a] = true
-		}
+		s.actions = setOf(q.Actions)
 	}
 	return s
 }
 
-// newUserSearch is like newSearch, but shows values lines only on request.
-func newUserSearch(q *Query) *search {
+// newUserSearch is like newSearch, but shows values lines only on request. It attaches its summary, if any, to out.
+func newUserSearch(q *Query, out *SearchResult) *search {
 	s := newSearch(q)
+	if q.GroupBy != "" {
+		s.summary = newSummarizer(q)
+		out.Summary = &s.summary.Summary
+	}
 	s.hideValues = q.Action == "" && len(q.Actions) == 0 && q.Sequence == 0
 	return s
 }
@@ -207,14 +215,16 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 	if q.Sequence > 0 {
 		q.Before, known = q.Sequence+1, nil // lookups by sequence number bypass the index
 	}
-	s, out := newUserSearch(&q), SearchResult{Records: []Entry{}}
+	out := SearchResult{Records: []Entry{}}
+	s := newUserSearch(&q, &out)
 	// A segment that starts before q.From does not end the search, because the clock may have been behind. Indexes
 	// make the older segments cheap to skip.
 	for _, ref := range slices.Backward(refs) {
 		if q.Before > 0 && ref.first >= q.Before {
 			continue
 		}
-		if out.Next > 0 && (ctx.Err() != nil || !time.Now().Before(end)) {
+		spent := s.summary != nil && s.summary.scanned >= summaryBytes
+		if out.Next > 0 && (spent || ctx.Err() != nil || !time.Now().Before(end)) {
 			return out, nil
 		}
 		var matches SearchResult
@@ -237,6 +247,9 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 		if out.Next, out.Reached = ref.first, began; q.Sequence > 0 {
 			break
 		}
+	}
+	if s.summary != nil && out.Next > 1 {
+		s.summary.RetainedSince = out.Reached
 	}
 	out.Next, out.Reached = 0, time.Time{}
 	return out, nil
@@ -445,6 +458,10 @@ func timeOf(line []byte) time.Time {
 // lines searches a chunk of complete lines. If the query has a required substring, it skips directly to the lines
 // that contain it.
 func (s *search) lines(part []byte) {
+	if s.summary != nil {
+		s.summary.add(s, part)
+		return
+	}
 	for len(part) > 0 {
 		start := 0
 		if s.needle != nil {

@@ -37,13 +37,18 @@ func filtersOf(q *Query) (list []filter) {
 		}
 	}
 	add(q.RequestID, equals(inRequestID, "request_id"))
-	add(q.KeyID, func(quoted []byte) filter { return keyFilter(quoted, q.KeyVersions) })
+	context := q.Context
+	if q.Identity != nil {
+		list, context = append(list, q.Identity.filter()), ""
+	} else {
+		add(q.KeyID, func(quoted []byte) filter { return keyFilter(quoted, q.KeyVersions) })
+	}
 	add(q.Subject, equals(inSubject, "subject"))
 	if len(q.Subjects) > 0 {
 		list = append(list, oneOf(inSubject, "subject", q.Subjects))
 	}
 	add(q.Code, codeFilter)
-	add(q.Context, contextFilter)
+	add(context, contextFilter)
 	add(q.Action, equals(inAction, "action"))
 	add(q.Mentions, func(quoted []byte) filter { return filter{needle: unquoted(quoted)} })
 	if q.Result == Denied.String() || q.Result == Failed.String() {

@@ -133,7 +133,7 @@ func New(config Config) (*Server, error) {
 			return nil, err
 		}
 		handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if conn.IsPage(r) {
+			if conn.IsPage(r) || conn.IsBrowserSignIn(r) {
 				pages.ServeHTTP(w, r)
 				return
 			}

@@ -65,6 +65,12 @@ func deniedFor(p *ProviderConfig, user *profile, err error) error {
 	return fault.ForAccount(err, fault.Account{Tenant: p.Tenant, Kind: "user", Name: name})
 }
 
+// ProviderUnavailable reports whether a sign-in failed because the provider gave no usable response.
+func ProviderUnavailable(err error) bool {
+	e, ok := errors.AsType[*fault.Error](err)
+	return ok && e.Op == op && e.Kind == fault.Unavailable
+}
+
 // unavailable returns the error for a provider that gave no usable response. The result wraps err only if it is a
 // connection, certificate or timeout error. Other errors are dropped because they may quote the response.
 func unavailable(cause fault.Cause, err error) error {

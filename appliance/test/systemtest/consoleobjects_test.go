@@ -71,7 +71,7 @@ func TestConsoleObjectPages(t *testing.T) {
 	transit := requestOK[struct{ Data struct{ Ciphertext string } }](apps["writer"], "POST", "/v1/transit/encrypt/pay-cards", `{"plaintext":"aGk="}`)
 	requestOK[any](apps["reader"], "POST", "/v1/transit/decrypt/pay-cards", map[string]string{"ciphertext": transit.Data.Ciphertext})
 
-	const decryptions = "/console/audit?category=decrypt&context=pay-cards"
+	const decryptions = "/console/audit?category=decrypt&object=context%3Apay-cards"
 	me := requestOK[wire.Application](owner, http.MethodGet, "/api/v1/applications/"+ids["reader"], nil).CreatedBy
 	for path, want := range map[string]string{
 		"/console/contexts/pay-cards": `Who can use.*>admin, owner<.*>off<.*none now.*>reader<.*pay-\*.*Who used.*<rect.*>reader<.*` +

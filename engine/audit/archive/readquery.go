@@ -48,7 +48,7 @@ func (r *Reader) Search(ctx context.Context, q audit.Query) (*Found, error) {
 			}
 			scanner.Reached, next = p.began, p.first-1
 		}
-		found.Records = scanner.Records
+		found.Records, found.Summary = scanner.Records, scanner.Summary
 		return found, nil
 	})
 }

@@ -136,6 +136,16 @@ func (k TransitKey) NewestBelow(tenant usecase.TenantView, number uint32) uint32
 // is its own HMAC key.
 func StoresHMACKey(t entity.TransitType) bool { return t != "" && t != entity.TransitHMAC }
 
+// Has reports whether the key is a named key with the given purpose.
+func (k TransitKey) Has(purpose keys.Purpose) bool {
+	return k.NamedKey != nil && k.NamedKey.Purpose == purpose
+}
+
+// Certifiable reports whether the key can have certificates. A derived key has no single public key.
+func (k TransitKey) Certifiable() bool {
+	return k.NamedKey != nil && keys.Certifiable(k.NamedKey.Algorithm) && !k.Properties().Derived
+}
+
 // EncryptionAlgorithm returns the algorithm with which the key encrypts, or "" if it cannot. A key pair should have
 // only one purpose (SP 800-57 part 1, section 5.2), so an RSA signing key also encrypts only if it is a transit key,
 // whose clients expect both.

@@ -36,6 +36,12 @@ func (w *SearchRequest) checkFilters() error {
 		return fault.BadField("category", "must be use, decrypt, encrypt, sign, reveal or login")
 	case w.Category != "" && (w.Action != "" || w.Changes || w.Missed):
 		return fault.BadField("category", "cannot be combined with 'action', 'changes' or 'missed'")
+	case w.Object != "" && (w.Context != "" || w.KeyID != ""):
+		return fault.BadField("object", "cannot be combined with 'context' or 'key_id'")
+	case w.GroupBy != "" && w.GroupBy != audit.BySubject && w.GroupBy != audit.ByResource:
+		return fault.BadField("group_by", "must be subject or resource")
+	case w.GroupBy != "" && (w.RequestID != "" || w.Receipt != "" || w.Result == audit.Started.String()):
+		return fault.BadField("group_by", "cannot be combined with 'request_id', 'receipt' or the result started")
 	case !w.To.IsZero() && !w.From.Before(w.To):
 		return fault.BadField("to", "must be later than 'from'")
 	case known && (w.Changes || w.Missed) && !slices.Contains(rbac.MutatingNames(), w.Action):
@@ -146,6 +152,8 @@ func (s *Service) rejectUnknown(ctx context.Context, q *audit.Query) error {
 		found, _ := s.lookUp(ctx, q, audit.Query{KeyID: q.Subject, Result: audit.Success.String(), Limit: 1})
 		knownSubject = len(found) > 0
 	}
+	knownKey := q.Identity != nil || tenant.Version(q.KeyID) != nil || tenant.NamedKey(q.KeyID) != nil ||
+		tenant.LegacyKey(q.KeyID) != nil
 	for _, f := range []struct {
 		field, value string
 		exists       bool
@@ -165,7 +173,7 @@ func (s *Service) rejectUnknown(ctx context.Context, q *audit.Query) error {
 			"the name of a context in your tenant",
 		},
 		{
-			"key_id", q.KeyID, tenant.Version(q.KeyID) != nil || tenant.NamedKey(q.KeyID) != nil || tenant.LegacyKey(q.KeyID) != nil,
+			"key_id", q.KeyID, knownKey,
 			audit.Query{KeyID: q.KeyID}, "a key version ID or the name of a key in your tenant",
 		},
 	} {
@@ -194,7 +202,7 @@ func unsearched(view usecase.View, q *audit.Query, searched []NodeResult) (warni
 				warnings = append(warnings, fmt.Sprintf("the log of %s was not searched because the node was removed; "+
 					"read its audit directory with 'cryptoserved audit print DIR'", m.ID))
 			}
-		case newFilter && m.CommandVersion < 4:
+		case newFilter && m.CommandVersion < 4, (q.Identity != nil || q.GroupBy != "") && m.CommandVersion < 6:
 			warnings = append(warnings, fmt.Sprintf("%s runs an older release, whose search can miss records; upgrade "+
 				"the node", m.ID))
 		}

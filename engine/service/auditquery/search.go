@@ -58,6 +58,9 @@ type SearchResult struct {
 	// record was found, the record's node was unreachable, or the request had no receipt.
 	Absent string
 	next   cursor // decoded form of Next
+	// Groups, newest first, and Hours take the place of Records if the request has GroupBy; see audit.Summary.
+	Groups []Group
+	Hours  map[int64]int
 }
 
 // absentMessage is deliberately vague, because the record may belong to another tenant.
@@ -77,6 +80,8 @@ type SearchRequest struct {
 	ExactAction bool
 	// Category selects a group of related actions; see categories.
 	Category string
+	// Object selects the records of an existing object, whatever its name was; see resolveObject.
+	Object string
 }
 
 var (
@@ -111,7 +116,7 @@ func (w *SearchRequest) resource() string {
 	var terms []string
 	for _, part := range [][2]string{
 		{"receipt", w.Receipt}, {"request_id", w.RequestID}, {"subject", w.Subject}, {"action", w.Action},
-		{"context", w.Context}, {"key_id", w.KeyID},
+		{"context", w.Context}, {"key_id", w.KeyID}, {"object", w.Object},
 		{"result", w.Result}, {"code", w.Code}, {"category", w.Category},
 	} {
 		if part[1] != "" {
@@ -174,6 +179,12 @@ func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	if !req.ExactAction {
 		coverVariants(&q)
 	}
+	if req.Object != "" {
+		if err := resolveObject(s.base.Store.View().Tenant(q.Tenant), req.Object, &q); err != nil {
+			return nil, err
+		}
+		c.KeepName("object=" + req.Object)
+	}
 	warnings := s.resolveFilters(ctx, user, &q)
 	if q.Subject != req.Subject {
 		c.KeepName("subject=" + req.Subject)
@@ -194,14 +205,17 @@ func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	}
 	result := merge(parts, from, q.Limit)
 	var unknown error
-	if len(result.Records) == 0 && len(warnings) == 0 && req.After == "" {
+	if q.GroupBy != "" {
+		result.addSummaries(&q, parts)
+	}
+	if len(result.Records)+len(result.Groups) == 0 && len(warnings) == 0 && req.After == "" {
 		unknown = s.rejectUnknown(ctx, &q)
 	}
 	// Authorize again, because the caller's permissions may have changed during the wait and the search.
 	if err := cmp.Or(s.recheckScope(c, in), unknown); err != nil {
 		return nil, err
 	}
-	if result.Since, result.Warnings = since, append(warnings, unarchived...); req.Receipt == "" {
+	if result.Since, result.Warnings = since, slices.Concat(warnings, unarchived, result.Warnings); req.Receipt == "" {
 		result.Warnings = append(result.Warnings, unsearched(s.base.Store.View(), &q, parts)...)
 	}
 	if req.Receipt != "" && len(result.Records) == 0 && len(result.Missing) == 0 {

@@ -8,7 +8,6 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -47,42 +46,6 @@ type AccessReview struct {
 	KeyCount int
 }
 
-// permission names an action in an access review.
-type permission struct {
-	name   string
-	action rbac.Action
-}
-
-var (
-	contextPermissions = []permission{{"encrypt", rbac.Encrypt}, {"decrypt", rbac.Decrypt}}
-	secretPermissions  = []permission{{"read", rbac.ReadSecret}, {"write", rbac.WriteSecret}}
-	keyPermissions     = map[keys.Purpose][]permission{
-		keys.PurposeSign:    {{"sign", rbac.Sign}, {"verify", rbac.Verify}},
-		keys.PurposeMAC:     {{"mac", rbac.MAC}, {"verify", rbac.VerifyMAC}},
-		keys.PurposeKEM:     {{"encapsulate", rbac.Encapsulate}, {"decapsulate", rbac.Decapsulate}},
-		keys.PurposeAgree:   {{"agree", rbac.Agree}},
-		keys.PurposeEncrypt: {{"encrypt", rbac.KeyEncrypt}, {"decrypt", rbac.KeyDecrypt}},
-	}
-)
-
-// permissionsOn returns the permissions that apply to a context or, if k is not nil, to one of its named keys. Only a
-// transit key can be managed, whatever the grant.
-func permissionsOn(c *entity.Context, k *keys.NamedKey) []permission {
-	list, transit := contextPermissions, c != nil && c.Transit != nil && !c.TransitDeleted()
-	if k != nil {
-		list, transit = keyPermissions[k.Purpose], transit && k.Name == c.Name && !c.Transit.Type.Symmetric()
-	}
-	if k == nil {
-		list = append(slices.Clip(list), permission{"manage-signing", rbac.CreateSigningKey})
-	} else if keys.Certifiable(k.Algorithm) {
-		list = append(slices.Clip(list), permission{"certify", rbac.StoreCertificateChain})
-	}
-	if transit {
-		return append(slices.Clip(list), permission{"manage", rbac.RotateTransitKey})
-	}
-	return list
-}
-
 // ReviewAccess reports what grants allow, using the function that authorizes requests. It does not consider policies,
 // budgets, key states or the restrictions of a single token, which can only deny more.
 func (s *Service) ReviewAccess(_ context.Context, c *usecase.Call, q AccessQuery) (*AccessReview, error) {
@@ -117,14 +80,16 @@ func (r *reviewer) review() bool {
 		if c == nil {
 			return false
 		}
-		r.addGrantees(r.tenant.ContextGrantees(q.Context), entity.Target{Context: q.Context}, permissionsOn(c, nil))
+		r.addGrantees(r.candidates(c.Name), entity.Target{Context: c.Name}, permissionsOn(r.tenant, c, nil))
 		r.Keys, r.KeyCount = r.tenant.KeyNamesInContext(q.Context, q.Limit)
 	case q.Key != "":
 		k := r.tenant.NamedKey(q.Key)
 		if k == nil {
 			return false
 		}
-		r.addGrantees(r.tenant.ContextGrantees(k.Context), entity.Target{Context: k.Context}, permissionsOn(r.tenant.Context(k.Context), k))
+		if c := r.tenant.Context(k.Context); c != nil {
+			r.addGrantees(r.candidates(c.Name), entity.Target{Context: c.Name}, permissionsOn(r.tenant, c, k))
+		}
 	case q.Secret != "":
 		store, path := entity.SplitSecretName(q.Secret, r.tenant.SecretStore)
 		if r.tenant.SecretStore(store) == nil {
@@ -145,6 +110,16 @@ func (r *reviewer) review() bool {
 	return true
 }
 
+// candidates returns the applications with any grant for a context or, for a namesake, for the name that it shares.
+func (r *reviewer) candidates(contextName string) []*entity.Application {
+	list := r.tenant.ContextGrantees(contextName)
+	if shared, ok := entity.SharedName(contextName); ok {
+		list = slices.Concat(list, r.tenant.ContextGrantees(shared))
+		slices.SortFunc(list, func(a, b *entity.Application) int { return cmp.Compare(a.ID, b.ID) })
+	}
+	return slices.Compact(list)
+}
+
 func (r *reviewer) addGrantees(candidates []*entity.Application, t entity.Target, asked []permission) {
 	for _, app := range candidates {
 		r.addIfAllowed(AccessEntry{ID: app.ID, Name: app.Name, Status: app.Status}, app, t, asked)
@@ -153,13 +128,16 @@ func (r *reviewer) addGrantees(candidates []*entity.Application, t entity.Target
 
 func (r *reviewer) addContexts(app *entity.Application) {
 	for c := range r.tenant.ContextsGrantedTo(app, entity.Span{}) {
-		r.addIfAllowed(AccessEntry{ID: c.Name, Name: c.Name, Status: c.Status}, app, entity.Target{Context: c.Name}, permissionsOn(c, nil))
+		e := AccessEntry{ID: c.Name, Name: c.Name, Status: c.Status}
+		r.addIfAllowed(e, app, entity.Target{Context: c.Name}, permissionsOn(r.tenant, c, nil))
 	}
 }
 
 func (r *reviewer) addIfAllowed(e AccessEntry, app *entity.Application, t entity.Target, asked []permission) {
 	var unrestricted rbac.Subject
-	allowed := func(p permission) bool { return rbac.ApplicationMayTarget(&unrestricted, app, p.action, t) }
+	allowed := func(p permission) bool {
+		return (p.only == "" || p.only == app.ID) && rbac.ApplicationMayTarget(&unrestricted, app, p.action, t)
+	}
 	if !slices.ContainsFunc(asked, allowed) || !r.add(e) {
 		return
 	}
@@ -199,6 +177,9 @@ func coveringGrants(app *entity.Application, t entity.Target) (names []string) {
 	}
 	if _, ok := app.Grant(t.Context); ok {
 		names = append(names, t.Context)
+	}
+	if shared, ok := entity.SharedName(t.Context); ok {
+		names = append(names, coveringGrants(app, entity.Target{Context: shared})...)
 	}
 	if g, ok := app.SigningGrant(t.Context); ok {
 		names = append(names, g.Pattern())

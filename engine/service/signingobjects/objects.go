@@ -79,9 +79,13 @@ func (w *viewer) transitProperties(k *keys.NamedKey) entity.TransitKey {
 	return keyref.TransitKey{Context: c, NamedKey: k}.Properties()
 }
 
-// certifiable reports whether a key can have certificates. A derived key has no single public key.
+// certifiable reports whether a key, which may be nil, can have certificates.
 func (w *viewer) certifiable(k *keys.NamedKey) bool {
-	return k != nil && keys.Certifiable(k.Algorithm) && !w.transitProperties(k).Derived
+	if k == nil {
+		return false
+	}
+	c := w.tenant.Context(k.Context)
+	return c != nil && keyref.TransitKey{Context: c, NamedKey: k}.Certifiable()
 }
 
 // listed returns the versions of a key that have objects, newest first.

@@ -38,7 +38,7 @@ func (s *Service) transitMACKey(c *usecase.Call, action rbac.Action, in *HMACReq
 			return nil, algs.Row{}, err
 		}
 		p.DescribeKey(action, r)
-		isMACKey = p.NamedKey != nil && p.NamedKey.Purpose == keys.PurposeMAC
+		isMACKey = p.TransitKey().Has(keys.PurposeMAC)
 		isNative = isMACKey && p.TransitKey().Properties().Type == ""
 		row, err := s.hmacAlgorithm(p, isNative, in.Hash, use)
 		return p, row, err

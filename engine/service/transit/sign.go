@@ -113,7 +113,7 @@ func (s *Service) transitSigningKey(c *usecase.Call, action rbac.Action, in *Sig
 			return nil, algs.Row{}, err
 		}
 		p.DescribeKey(action, r)
-		if p.NamedKey == nil || p.NamedKey.Purpose != keys.PurposeSign {
+		if !p.TransitKey().Has(keys.PurposeSign) {
 			return nil, algs.Row{}, unsupportedByKey(p, "signatures", "use an ECDSA, Ed25519 or RSA key")
 		}
 		row, err := s.keyUse.KeyAlgorithm(p.NamedKey, p.NamedKey.Algorithm, use)

@@ -225,12 +225,14 @@ def search_audit(
     exact_action: Optional[bool] = None,
     limit: Optional[int] = None,
     after: Optional[str] = None,
+    object: Optional[str] = None,
+    group_by: Optional[str] = None,
 ) -> Request[wire.AuditResponse]:
     """Searches the audit logs of all nodes, newest records first."""
     return Request(
         "GET",
         "/api/v1/audit",
-        query={"from": from_, "to": to, "request_id": request_id, "receipt": receipt, "subject": subject, "action": action, "context": context, "key_id": key_id, "result": result, "code": code, "changes": changes, "missed": missed, "category": category, "exact_action": exact_action, "limit": limit, "after": after},
+        query={"from": from_, "to": to, "request_id": request_id, "receipt": receipt, "subject": subject, "action": action, "context": context, "key_id": key_id, "result": result, "code": code, "changes": changes, "missed": missed, "category": category, "exact_action": exact_action, "limit": limit, "after": after, "object": object, "group_by": group_by},
         repeatable=True,
     )
 

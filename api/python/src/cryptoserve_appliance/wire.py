@@ -880,6 +880,19 @@ class AuditResponse(TypedDict):
     absent: NotRequired[str]
     warnings: NotRequired[list[str]]
     next: NotRequired[str]
+    groups: NotRequired[list[AuditGroup]]
+    hours: NotRequired[list[AuditHour]]
+
+
+class AuditGroup(TypedDict):
+    count: int
+    succeeded: bool
+    last: AuditRecord
+
+
+class AuditHour(TypedDict):
+    start: str
+    count: int
 
 
 SetAuditHoldRequest = TypedDict(

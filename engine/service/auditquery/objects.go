@@ -1,0 +1,153 @@
+package auditquery
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+var errNoObject = fault.BadField("object", "must be context:NAME, key:NAME, secret:STORE/PATH or kmip:ID, and exist")
+
+// asideKeys selects the contexts and named keys that have left their name to another.
+var asideKeys = entity.Span{Prefix: "_aside."}
+
+// holder is an object that has or had a certain name.
+type holder struct {
+	name     string // the current one
+	created  int64
+	ended    int64 // when it lost the name, if no successor is known
+	versions []*keys.Version
+}
+
+// resolveObject restricts q to the records of an existing object.
+func resolveObject(tenant usecase.TenantView, object string, q *audit.Query) error {
+	// Nodes that do not know identities search by name.
+	switch kind, name, _ := strings.Cut(object, ":"); kind {
+	case "context":
+		q.Context, q.Identity = name, contextIdentity(tenant, name)
+	case "key":
+		q.KeyID, q.Identity = name, keyIdentity(tenant, name)
+	case "secret":
+		q.KeyID, q.Identity = name, secretIdentity(tenant, name)
+	case "kmip":
+		if o := tenant.KMIPObject(name); o != nil { // an imported object can have any ID
+			q.KeyID, q.Identity = name, identityOf(name, name, []holder{{name: name, created: o.CreatedAt}})
+			q.Identity.OtherKinds = []string{"context.", "crypto.", "key.", "policy.", "session.", "transit."}
+		}
+	}
+	if q.Identity == nil {
+		return errNoObject
+	}
+	return nil
+}
+
+func contextIdentity(tenant usecase.TenantView, name string) *audit.Identity {
+	own := tenant.Context(name)
+	if own == nil {
+		return nil
+	}
+	var all []holder
+	add := func(c *entity.Context) {
+		if c == nil || c.FirstName() != own.FirstName() {
+			return
+		}
+		h := holder{name: c.Name, created: c.CreatedAt, versions: tenant.ContextVersions(c.Name)}
+		if k := tenant.NamedKey(c.Name); k != nil && k.Context == c.Name {
+			h.versions = append(h.versions, tenant.NamedKeyVersions(k.Name)...)
+		}
+		all = append(all, h)
+	}
+	add(tenant.Context(own.FirstName()))
+	for c := range tenant.ContextsIn(asideKeys) {
+		add(c)
+	}
+	id := identityOf(name, own.FirstName(), all)
+	id.Context = true
+	return id
+}
+
+func keyIdentity(tenant usecase.TenantView, name string) *audit.Identity {
+	own := tenant.NamedKey(name)
+	if own == nil {
+		return nil
+	}
+	var all []holder
+	first := cmp.Or(own.FormerName, name)
+	add := func(k *keys.NamedKey) {
+		if k != nil && cmp.Or(k.FormerName, k.Name) == first {
+			all = append(all, holder{name: k.Name, created: k.CreatedAt, versions: tenant.NamedKeyVersions(k.Name)})
+		}
+	}
+	add(tenant.NamedKey(first))
+	for k := range tenant.NamedKeysIn(asideKeys) {
+		add(k)
+	}
+	id := identityOf(name, first, all)
+	id.OtherKinds = []string{"context.", "kmip", "policy.", "secret", "session."}
+	return id
+}
+
+// movedPathRoom is the length by which a secret's path can be shortened for the suffix that it gets when it moves.
+const movedPathRoom = len(".deleted-20060102T150405-01234567")
+
+func secretIdentity(tenant usecase.TenantView, name string) *audit.Identity {
+	store, path := entity.SplitSecretName(name, tenant.SecretStore)
+	own := tenant.Secret(store, path)
+	if own == nil {
+		return nil
+	}
+	var all []holder
+	var vacated int64
+	first := cmp.Or(own.FirstPath, path)
+	prefix := first + ".deleted-"
+	if room := max(entity.MaxSecretName-len(store)-1-movedPathRoom, 0); len(first) > room {
+		prefix = strings.ToValidUTF8(first[:room], "")
+	}
+	for s := range tenant.SecretsIn(store, entity.Span{Prefix: prefix}) {
+		if s.FirstPath == first {
+			all = append(all, holder{name: s.Name(), created: s.CreatedAt, ended: s.UpdatedAt})
+			vacated = max(vacated, s.UpdatedAt)
+		}
+	}
+	if s := tenant.Secret(store, first); s != nil {
+		h := holder{name: s.Name(), created: s.CreatedAt}
+		if s.Imported { // it has the creation time of its original
+			h.created = max(h.created, vacated)
+		}
+		all = append(all, h)
+	}
+	return identityOf(name, store+"/"+first, all)
+}
+
+// identityOf returns the identity of the object with the given name, among all that were created with the name first.
+func identityOf(name, first string, all []holder) *audit.Identity {
+	id, own := &audit.Identity{}, holder{}
+	for _, h := range all {
+		ids := &id.Foreign
+		if h.name == name {
+			own, ids = h, &id.Own
+		}
+		for _, v := range h.versions {
+			*ids = append(*ids, v.ID)
+		}
+	}
+	created := time.UnixMilli(own.created)
+	if id.Names = []audit.Tenure{{Name: name, From: created}}; name == first {
+		return id
+	}
+	var succeeded int64
+	for _, h := range all {
+		if h.created > own.created && (succeeded == 0 || h.created < succeeded) {
+			succeeded = h.created
+		}
+	}
+	lost := time.UnixMilli(cmp.Or(succeeded, own.ended, own.created))
+	id.Names = append(id.Names, audit.Tenure{Name: first, From: created, To: lost})
+	return id
+}
