@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -103,6 +104,7 @@ type request struct {
 	args    *decoder
 	api     *client.Client // presents the PIN
 	context string
+	warning *atomic.Pointer[string] // the helper's
 }
 
 var operations = map[uint64]func(*request, context.Context) ([]byte, error){
@@ -130,10 +132,14 @@ func (h *helper) handle(d *decoder) ([]byte, error) {
 	slow := time.AfterFunc(h.settings.attemptTimeout()/2, h.client.CloseIdleConnections)
 	defer slow.Stop()
 	pin = strings.TrimRight(pin, "\r\n") // some consumers pass the whole content of a PIN file
-	r := &request{&h.settings, d, h.client.WithToken(client.StaticToken(pin)), h.settings.Contexts[slot]}
+	r := &request{&h.settings, d, h.client.WithToken(client.StaticToken(pin)), h.settings.Contexts[slot], &h.warning}
 	result, err := run(r, ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no response from %s in time: %w", strings.Join(h.settings.Servers, ","), err)
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		err = fmt.Errorf("%w; set 'ca' or CRYPTOSERVE_CA to the appliance's CA, and use a hostname that is listed in "+
+			"the node's certificate", err)
 	}
 	return result, err
 }

@@ -127,8 +127,10 @@ func (from sources) resolve(ctx context.Context) (*settings, error) {
 	if err := s.readRoots(ctx); err != nil {
 		return nil, fmt.Errorf("CA file %s: %w", s.CA, err)
 	}
-	_, err := client.New(s.clientConfig())
-	return s, err
+	if _, err := client.New(s.clientConfig()); err != nil {
+		return nil, fmt.Errorf("%w; check servers in %s, or CRYPTOSERVE_SERVER", err, path)
+	}
+	return s, nil
 }
 
 func (c *config) read(ctx context.Context, path string) error {

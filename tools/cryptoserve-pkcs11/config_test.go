@@ -38,6 +38,7 @@ func TestConfiguration(t *testing.T) {
 		{"", sources{server: "http://env", context: "c"}, "https://"},
 		{"", sources{server: "https://env", context: "c,c"}, "repeated"},
 		{"servers: [https://file]", sources{}, "no context is set"},
+		{"servers: [node:8443]\ncontexts: [a]", sources{}, "check servers in "},
 		{valid + "ca: default", sources{}, "CA file"},
 		{valid + "pin: 1", sources{}, "line 3"},
 		{valid + "protection: software", sources{}, "must be hsm or host"},

@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/crypto/algs"
 )
 
 // firstPage is the number of objects that a search requests before it requests all others.
@@ -23,10 +25,12 @@ func (r *request) login(ctx context.Context) ([]byte, error) {
 	if errors.Is(err, client.ErrNoToken) {
 		return nil, failf(ckrPINIncorrect, "the PIN has characters that no token has; use an application token")
 	}
-	return nil, statusCodes{
-		http.StatusUnauthorized: ckrPINIncorrect, http.StatusForbidden: ckrPINIncorrect,
-		http.StatusNotFound: ckrPINIncorrect,
-	}.of(err)
+	// The node's own message is about an HTTP header.
+	if problem, ok := errors.AsType[*client.Error](err); ok && problem.Status == http.StatusUnauthorized {
+		return nil, failf(ckrPINIncorrect, "the PIN is not a valid application token, or the application is disabled; "+
+			"use the token from 'cryptoserve app token create APPLICATION' (request %s)", problem.RequestID)
+	}
+	return nil, statusCodes{http.StatusForbidden: ckrPINIncorrect, http.StatusNotFound: ckrPINIncorrect}.of(err)
 }
 
 // probe makes the cheapest request that needs access to the context.
@@ -50,6 +54,9 @@ func (r *request) find(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, statusCodes{}.of(err)
 	}
+	if len(wanted) == 1 && filter.Class == classPrivate {
+		r.warnOfMixedKeys(listed)
+	}
 	// With an ID, the appliance also matches the label from before a rotation, by which libp11 reloads a key.
 	if filter.Label != "" {
 		wanted = slices.DeleteFunc(wanted, func(a attribute) bool { return a.kind == ckaLabel })
@@ -62,6 +69,17 @@ func (r *request) find(ctx context.Context) ([]byte, error) {
 		}
 	}
 	return out, nil
+}
+
+// warnOfMixedKeys explains a failure for which libp11 reports no cause. Its version 0.4.12 lists all private keys to
+// load one, and gives up at an Ed25519 key.
+func (r *request) warnOfMixedKeys(keys []wire.SigningObject) {
+	isEd25519 := func(k wire.SigningObject) bool { return k.Algorithm == string(algs.Ed25519) }
+	isOther := func(k wire.SigningObject) bool { return !isEd25519(k) }
+	if i := slices.IndexFunc(keys, isEd25519); i >= 0 && slices.ContainsFunc(keys, isOther) {
+		r.warning.Store(new(fmt.Sprintf("the Ed25519 key %q can keep OpenSSL's pkcs11 engine from loading any key in "+
+			"the context %q; keep Ed25519 keys in a separate context", keys[i].Label, r.context)))
+	}
 }
 
 // list normally needs at most two requests. It requests a page first, because a caller can have only one request for a

@@ -20,6 +20,8 @@ import (
 	"testing"
 
 	"github.com/miekg/pkcs11"
+
+	"cryptoserve/engine/sys/certfile"
 )
 
 func TestLibraryExportsOnlyPKCS11(t *testing.T) {
@@ -260,6 +262,31 @@ func TestSearchAmongTenThousandKeys(t *testing.T) {
 	all()
 }
 
+func TestUntrustedNode(t *testing.T) {
+	s := newSite(t, releaseLibrary, "")
+	s.write("ca.pem", string(certfile.EncodePEM(certificate("other"))))
+	k := s.open()
+	wantCode(t, k.Login(k.session, pkcs11.CKU_USER, testPIN), pkcs11.CKR_DEVICE_ERROR)
+	s.wantLog("set 'ca'")
+}
+
+func TestEd25519BesideOtherKeysIsLogged(t *testing.T) {
+	s := newSite(t, releaseLibrary, "protection: host")
+	k := s.login()
+	_, _, err := k.generate(ckmEdwardsKeyPairGen, []any{pkcs11.CKA_EC_PARAMS, ed25519OID}, pkcs11.CKA_LABEL, "edwards")
+	noError(t, err)
+	k.find(pkcs11.CKA_CLASS, pkcs11.CKO_PRIVATE_KEY)
+	k.ecKey()
+	k.find()
+	if log, _ := os.ReadFile(s.path("log")); len(log) > 0 {
+		t.Errorf("the log is not empty:\n%s", log)
+	}
+	if found := k.find(pkcs11.CKA_CLASS, pkcs11.CKO_PRIVATE_KEY); len(found) != 2 {
+		t.Errorf("found %v, want both keys", found)
+	}
+	s.wantLog(`the Ed25519 key "edwards"`)
+}
+
 func TestRevocationAndOutage(t *testing.T) {
 	s := newSite(t, releaseLibrary, "timeout: 3s")
 	k := s.open()
@@ -267,6 +294,7 @@ func TestRevocationAndOutage(t *testing.T) {
 		wantCode(t, k.Login(k.session, pkcs11.CKU_USER, pin), pkcs11.CKR_PIN_INCORRECT)
 	}
 	s.wantLog("req_fake")
+	s.wantLog("the PIN is not a valid application token")
 	noError(t, k.Login(k.session, pkcs11.CKU_USER, testPIN))
 	_, key := k.ecKey()
 	for status, want := range map[int]pkcs11.Error{
