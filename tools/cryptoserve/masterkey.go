@@ -31,8 +31,9 @@ node has it. Service continues during the rotation, and existing data can still 
 decrypted.
 
 With --rotate-keys, every context and named key is rotated afterward, so that the old
-master key cannot decrypt new data. That also changes HMACs and convergent ciphertexts.
-Certified key versions keep signing until they are withdrawn; the command lists them.
+master key cannot decrypt new data. That also changes HMACs, convergent ciphertexts and the
+public keys of signing keys, such as an SSH CA's. Certified key versions keep signing until
+they are withdrawn; the command lists them.
 
 --tenant creates or rotates a dedicated master key, which protects only that tenant's new
 keys. Each master key is rotated separately: after losing a node, run the command for the

@@ -17,10 +17,10 @@ import (
 func (a *app) versionCommands() []*cobra.Command {
 	return []*cobra.Command{
 		a.keyVersionsCommand(),
-		{
+		explainVersion(&cobra.Command{
 			Use: "version VERSION", Short: "Show a key version", Long: `Show a key version. VERSION is the key ID that appears in ciphertexts and audit records.`,
 			Example: "  cryptoserve key version key_user-pii_0123456789abcdef", RunE: a.showVersion,
-		},
+		}),
 		a.keyUsageCommand(),
 		a.changeVersionCommand("suspend", "key.suspend", "Suspend a key version",
 			`Block all use of a key version until it is resumed. Data encrypted under it cannot be
@@ -171,7 +171,14 @@ func (a *app) changeVersionCommand(
 	cmd := &cobra.Command{
 		Use: name + " VERSION", Short: short, Long: long, Example: "  cryptoserve key " + name + " key_user-pii_0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return callAndPrint(cmd.Context(), a, withArgs(change, args[0], reason), versionView)
+			v, err := call(cmd.Context(), a, withArgs(change, args[0], reason))
+			if err != nil {
+				return err
+			}
+			if name == "withdraw" && v.Active {
+				a.note("warning: this is the active version, which keeps signing until you rotate the key")
+			}
+			return a.print(v, versionView(v))
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason")
@@ -180,7 +187,21 @@ func (a *app) changeVersionCommand(
 		markRequired(cmd, "reason")
 	}
 	if act != "" {
-		return a.requireConfirmation(act, false, targetFromArg, cmd)
+		a.requireConfirmation(act, false, targetFromArg, cmd)
+	}
+	return explainVersion(cmd)
+}
+
+// explainVersion explains a command's argument VERSION, which users take for a version number or a key name.
+func explainVersion(cmd *cobra.Command) *cobra.Command {
+	const text = "VERSION is a key ID, which starts with key_; 'cryptoserve key versions --key NAME' lists them"
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		err := run(cmd, args)
+		if isMissing(err) && !strings.HasPrefix(args[0], "key_") {
+			return &hintError{err, text}
+		}
+		return err
 	}
 	return cmd
 }
@@ -211,7 +232,7 @@ The command asks for confirmation on a terminal and requires --yes otherwise.`,
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "`text` stating the reason (required)")
 	cmd.Flags().IntVar(&days, "wait-days", 0, "waiting period in `days` (default: from the tenant's settings)")
 	markRequired(cmd, "reason")
-	return a.requireConfirmation("key.destroy", true, targetFromArg, cmd)
+	return explainVersion(a.requireConfirmation("key.destroy", true, targetFromArg, cmd))
 }
 
 // minVersionCommand returns the command that sets the minimum usable version of a context or named key.
