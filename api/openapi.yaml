@@ -7641,7 +7641,8 @@ paths:
       summary: Lists the requests that await a second operator
       description: >-
         The list is empty unless the caller is an operator or auditor. To approve a request, call the operation of its
-        kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey, dismissBackup or changeDualControl.
+        kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey, dismissBackup, changeDualControl or
+        installNodeCertificate.
       tags: [approvals]
       x-roles: [viewer, developer, admin, owner, operator, auditor]
       x-states: [operational, degraded]
@@ -8621,6 +8622,191 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/RestartedNode" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/members/{member}/certificate:
+    get:
+      operationId: certificateProcedure
+      summary: Shows a node's progress toward an API certificate from an external CA
+      description: >-
+        Like the other certificate operations, it returns 409 if the node runs a version without it.
+      tags: [cluster]
+      x-roles: [operator, auditor]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Member"
+      responses:
+        "200":
+          description: The current step.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/CertificateProcedure" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/members/{member}/certificate/request:
+    post:
+      operationId: requestNodeCertificate
+      summary: Returns a node's certificate signing request
+      description: >-
+        The request has the node's configured names. Its private key stays in the node's HSM.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Member"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Empty" }
+      responses:
+        "200":
+          description: The request.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/NodeCertificateRequest" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/members/{member}/certificate/check:
+    post:
+      operationId: checkNodeCertificate
+      summary: Checks a certificate chain without installing it
+      description: >-
+        Checks the key, names, validity periods and chain as an installation would. Returns 400 if one of them fails.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Member"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/CheckNodeCertificateRequest" }
+      responses:
+        "200":
+          description: The chain can be installed.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/CertificateChain" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/members/{member}/certificate/install:
+    post:
+      operationId: installNodeCertificate
+      summary: Installs a node's API certificate
+      description: >-
+        The node serves it within seconds, so clients must already trust its root CA. If the change needs a second
+        approver, it is stored and the status is 403. It is applied when another approver sends the same chain, or its
+        digest, for the same node within 24 hours. Dual control requires cluster protocol version 6.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Member"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/InstallNodeCertificateRequest" }
+      responses:
+        "200":
+          description: The installed chain.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/CertificateChain" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/members/{member}/certificate/undo:
+    post:
+      operationId: undoNodeCertificate
+      summary: Returns a node to its previous API certificate or the cluster CA's
+      description: >-
+        It needs a second approver whenever installNodeCertificate does.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - $ref: "#/components/parameters/Member"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/UndoNodeCertificateRequest" }
+      responses:
+        "200":
+          description: The installed chain.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+            Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/CertificateChain" }
         "400": { $ref: "#/components/responses/Malformed" }
         "401": { $ref: "#/components/responses/Unauthenticated" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -11351,7 +11537,7 @@ components:
       additionalProperties: false
       required: [kind, id, what, due, next_step]
       properties:
-        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, dismissal, approvers] }
+        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, dismissal, approvers, certificate] }
         id: { type: string }
         what: { type: string }
         due: { type: string, format: date-time, description: The deadline for the decision. }
@@ -13647,6 +13833,7 @@ components:
               use: { type: string, description: "The certificate's use: cluster-ca, former-cluster-ca, api-ca (once it replaces the cluster CA for clients), cluster (the cluster port), api or kmip." }
               not_before: { type: string, format: date-time }
               not_after: { type: string, format: date-time }
+              identity: { $ref: "#/components/schemas/CertificateIdentity", description: Absent if the node runs an older version. }
         activity:
           description: >-
             Statistics on the cryptographic operations of the reachable nodes, one entry per minute for the last hour,
@@ -13820,6 +14007,8 @@ components:
         expires_at: { type: string, format: date-time }
         restore: { $ref: "#/components/schemas/RequestedRestore" }
         abandon: { type: boolean, description: Whether a retirement keeps the master key in the HSMs. }
+        node: { type: string, description: The ID of the node whose certificate is to change. }
+        digest: { type: string, description: The digest of the certificate chain to install. }
     RequestedRestore:
       type: object
       description: >-
@@ -14124,6 +14313,64 @@ components:
         id: { type: string }
         from: { type: string, description: The version before the restart. }
         to: { type: string, description: The version after the restart. }
+    CertificateIdentity:
+      type: object
+      description: Who issued a certificate, and for which names.
+      additionalProperties: false
+      required: [issuer]
+      properties:
+        issuer: { type: string }
+        names: { type: array, items: { type: string }, description: The DNS names and IP addresses. }
+    CertificateChain:
+      type: object
+      description: An API certificate with its issuers.
+      additionalProperties: false
+      required: [digest]
+      properties:
+        digest: { type: string, description: "The SHA-256 of the chain, or cluster-ca for the certificates that the cluster CA issues." }
+        issuer: { type: string }
+        root: { type: string, description: The CA that clients must trust. }
+        names: { type: array, items: { type: string }, description: The DNS names and IP addresses. }
+        not_after: { type: string, format: date-time, description: When the first certificate of the chain expires. }
+        warnings: { type: array, items: { type: string } }
+    CertificateProcedure:
+      type: object
+      additionalProperties: false
+      required: [node, step, next_step]
+      properties:
+        node: { type: string, description: The node ID. }
+        step: { type: string, x-extensible-enum: [unavailable, not-started, requested, awaiting-approval, installed] }
+        next_step: { type: string }
+        installed: { $ref: "#/components/schemas/CertificateChain", description: Absent if the node's configuration names a certificate file. }
+        previous: { $ref: "#/components/schemas/CertificateChain", description: What undoNodeCertificate returns to. }
+        pending: { $ref: "#/components/schemas/CertificateChain", description: The chain that awaits a second approver. }
+        request: { type: string, description: The ID of the pending request of the cluster. }
+    NodeCertificateRequest:
+      type: object
+      additionalProperties: false
+      required: [request]
+      properties:
+        request: { type: string, description: A PKCS#10 request in PEM. }
+    CheckNodeCertificateRequest:
+      type: object
+      additionalProperties: false
+      required: [chain]
+      properties:
+        chain: { type: string, maxLength: 24576, description: "The certificate and its intermediates in any order, as PEM or base64. A private key is rejected." }
+        root: { type: string, maxLength: 24576, description: "The CAs that clients trust. Without them, a missing intermediate may go unnoticed." }
+    InstallNodeCertificateRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        chain: { type: string, maxLength: 24576, description: As for checkNodeCertificate. Required without a digest. }
+        root: { type: string, maxLength: 24576, description: As for checkNodeCertificate. }
+        digest: { type: string, maxLength: 64, description: "The digest of the reviewed chain. Alone, it selects the pending or previous chain." }
+    UndoNodeCertificateRequest:
+      type: object
+      additionalProperties: false
+      required: [to]
+      properties:
+        to: { type: string, maxLength: 16, enum: [previous, cluster-ca] }
     RestartNodeRequest:
       type: object
       additionalProperties: false
@@ -14146,6 +14393,18 @@ components:
         id: { type: string, description: An opaque value that changes with every restart. }
         ready: { type: boolean, description: Whether the node serves requests. A standby is never ready. }
         scraped: { type: boolean, description: True if the process has served its Prometheus metrics. }
+        uptime_seconds: { type: integer, format: int64, description: "Absent if unknown, like the following sizes." }
+        data_disk: { $ref: "#/components/schemas/Capacity", description: The file system of the data directory. }
+        audit_disk: { $ref: "#/components/schemas/Capacity", description: The file system of the audit log. }
+        memory: { $ref: "#/components/schemas/Capacity", description: The live heap and the memory available to the process. }
+    Capacity:
+      type: object
+      description: The use of a disk or of memory.
+      additionalProperties: false
+      required: [used_bytes, total_bytes]
+      properties:
+        used_bytes: { type: integer, format: int64 }
+        total_bytes: { type: integer, format: int64 }
     InviteMemberRequest:
       type: object
       additionalProperties: false

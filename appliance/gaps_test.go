@@ -36,10 +36,10 @@ var (
 		"createSigningKey": "for the PKCS#11 module", "storeCertificate": "likewise", "labelSigningObject": "likewise",
 	}
 	withoutPage = map[string]string{
-		"auditLines": "an export is a folder, which the command line makes", "auditLogs": "likewise", "auditAttestation": "likewise",
+		"auditLines": "an evidence pack is made of it", "auditLogs": "likewise", "auditAttestation": "likewise",
 		"auditFile": "for programs that watch a log",
-		"live":      "for load balancers; the overview tells more", "ready": "for load balancers; the overview tells more", "state": "the overview is made of it",
-		"openapi": "the pages about the API are made of it", "beginSignIn": "the page to sign in leads there", "finishSignIn": "a browser comes back there",
+		"live":      "for load balancers; the overview tells more",
+		"openapi":   "the pages about the API are made of it", "beginSignIn": "the page to sign in leads there", "finishSignIn": "a browser comes back there",
 		"openapiJSON": "for client generators",
 		"refresh":     "programs have tokens, browsers a session", "revokeToken": "a program ends its own token", "verifyToken": "a service asks it about the tokens that it is shown",
 		"beginPasskeySignIn": "the script of the page asks the API itself", "beginPasskey": "likewise",

@@ -101,6 +101,7 @@ func (n *node) servePeers() {
 	n.peers.ServeBackups(n.currentBackupTargets)
 	n.allFacts = n.peers.ServeFacts(n.factsWithBacklog)
 	n.peers.ServeHealth(n.healthForPeer)
+	n.peers.ServeCertificate(n.certificateForPeer)
 	n.announceKeygen = n.peers.ServeKeygen(n.hsmID, n.hsm.PeerGenerating)
 	n.settingsNodes = n.peers.ServeSettings(localSettings{n})
 	n.auditLogs = n.peers.ServeAuditLog(n.audit)

@@ -79,8 +79,9 @@ type node struct {
 	kmipPort       port
 	kmipBound      atomic.Pointer[string] // see kmipAddress
 	metricsPort    port
-	scrapes        atomic.Pointer[http.Handler] // serves metricsPort with the current token
-	scraped        atomic.Bool                  // an authorized scrape has been served
+	scrapes        atomic.Pointer[http.Handler]   // serves metricsPort with the current token
+	scraped        atomic.Bool                    // an authorized scrape has been served
+	resources      atomic.Pointer[resourceSample] // nil until the node serves
 	closers        []io.Closer
 
 	// These signals stop or interrupt the serve method.

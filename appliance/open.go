@@ -295,6 +295,7 @@ func (n *node) openEngine() error {
 		Settings:   settings.Config{Nodes: n.settingsNodes},
 		Membership: membership.Config{
 			Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,
+			Certificate:  n.certificateOf,
 			NewAuthority: n.pki.NewAPICA, AcceptableFinding: n.acceptableFinding,
 		},
 		Applications: applications.Config{ClientCA: n.pki},

@@ -57,6 +57,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.pki.KMIP().Run(background) })
 	loops.Go(func() { n.watchState(background) })
 	loops.Go(func() { n.watchClock(background) })
+	loops.Go(func() { n.watchResources(background) })
 	loops.Go(func() { n.watchFiles(background) })
 	loops.Go(func() { n.watchSettings(background) })
 	loops.Go(func() { n.watchDifferences(background) })
@@ -248,7 +249,7 @@ func (n *node) newAPIServer() (*server.Server, error) {
 		cfg.LogFiles = n.signer.File
 	}
 	cfg.Pages = func(api http.Handler) (http.Handler, error) {
-		return console.New(api, n.cfg.InDrill(), n.log.With("part", "console"))
+		return console.New(api, n.cfg.InDrill(), n.cfg.Dir().Path("evidence"), n.log.With("part", "console"))
 	}
 	return server.New(cfg)
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"
@@ -40,9 +41,11 @@ var processID = sync.OnceValue(rand.Text)
 // process describes this process to the other members.
 func (n *node) process() *nodes.Process {
 	u := &n.upgrades
-	return &nodes.Process{
+	p := &nodes.Process{
 		ID: processID(), Ready: u.started.Load() && !u.leaving.Load() && n.ready() == nil, Scraped: n.scraped.Load(),
 	}
+	n.resources.Load().describe(p, time.Now())
+	return p
 }
 
 // upgradeNode restarts a node into the version that is installed on its host.

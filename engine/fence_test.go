@@ -224,6 +224,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"ContainApplication", "ContainUser", "ContainNode", "ContainRecovered", // their plans go through the Raft log
 		"TransitCreateKey", "TransitRotateKey", "TransitConfigureKey", "TransitTrimKey", "TransitDeleteKey",
 		"UpgradeNode", "RestartNode", "ShutdownCluster", "SwitchOver",
+		"RequestNodeCertificate", "InstallNodeCertificate", "UndoNodeCertificate",
 		"ChangeClusterSettings", "AdoptClusterSettings", "ApproveClusterSettings", "RejectClusterSettings",
 		"TransitImportKey", "AddClientKey", "RemoveClientKey", "IssueCredential", "RevokeCredential",
 		"CreateIssuer", "SetIssuerKeys", "DeleteIssuer", "CreateBinding", "DeleteBinding",

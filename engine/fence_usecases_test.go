@@ -127,6 +127,10 @@ func addClusterReadUseCases(w *testbed.Fixture, t *testing.T, all map[string]fun
 		t.Fatal(err)
 	}
 	read("ClusterStatus", func() (any, error) { return e.Membership.ClusterStatus(ctx, call()) })
+	read("CertificateProcedure", func() (any, error) { return e.Membership.CertificateProcedure(ctx, call(), testbed.Member(1)) })
+	read("CheckNodeCertificate", func() (any, error) {
+		return e.Membership.CheckNodeCertificate(ctx, call(), testbed.Member(1), membership.ChainSpec{Digest: "cluster-ca"})
+	})
 	read("ClusterSettings", func() (any, error) { return e.Settings.ClusterSettings(ctx, call()) })
 	read("MasterKeys", func() (any, error) { return e.MasterKeys.MasterKeys(ctx, call()) })
 	read("HSMKeys", func() (any, error) { return e.HSMKeys.HSMKeys(ctx, call()) })

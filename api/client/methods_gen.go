@@ -2539,7 +2539,8 @@ func (c *Client) AllApprovals(ctx context.Context, p *Page) iter.Seq2[wire.Appro
 // ClusterRequests lists the requests that await a second operator.
 //
 // The list is empty unless the caller is an operator or auditor. To approve a request, call the operation of its
-// kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey, dismissBackup or changeDualControl.
+// kind: approveClusterSettings, approveJoin, restoreBackup, retireMasterKey, dismissBackup, changeDualControl or
+// installNodeCertificate.
 //
 // It calls GET /api/v1/cluster/requests.
 func (c *Client) ClusterRequests(ctx context.Context) (wire.ClusterRequests, error) {
@@ -2928,6 +2929,81 @@ func (c *Client) RestartNode(ctx context.Context, req wire.RestartNodeRequest) (
 	return call[wire.RestartedNode](ctx, c, operation{
 		method:        http.MethodPost,
 		endpoint:      apiPath("cluster/restart"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
+// CertificateProcedure shows a node's progress toward an API certificate from an external CA.
+//
+// Like the other certificate operations, it returns 409 if the node runs a version without it.
+//
+// It calls GET /api/v1/cluster/members/{member}/certificate.
+func (c *Client) CertificateProcedure(ctx context.Context, id string) (wire.CertificateProcedure, error) {
+	return call[wire.CertificateProcedure](ctx, c, operation{
+		method:        http.MethodGet,
+		endpoint:      apiPath("cluster/members", id, "certificate"),
+		authenticated: true,
+		repeatable:    true,
+	})
+}
+
+// RequestNodeCertificate returns a node's certificate signing request.
+//
+// The request has the node's configured names. Its private key stays in the node's HSM.
+//
+// It calls POST /api/v1/cluster/members/{member}/certificate/request. It is not retried if the outcome of an
+// attempt is unknown.
+func (c *Client) RequestNodeCertificate(ctx context.Context, id string) (wire.NodeCertificateRequest, error) {
+	return call[wire.NodeCertificateRequest](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/members", id, "certificate/request"),
+		authenticated: true,
+	})
+}
+
+// CheckNodeCertificate checks a certificate chain without installing it.
+//
+// Checks the key, names, validity periods and chain as an installation would. Returns 400 if one of them fails.
+//
+// It calls POST /api/v1/cluster/members/{member}/certificate/check. It is not retried if the outcome of an attempt
+// is unknown.
+func (c *Client) CheckNodeCertificate(ctx context.Context, id string, req wire.CheckNodeCertificateRequest) (wire.CertificateChain, error) {
+	return call[wire.CertificateChain](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/members", id, "certificate/check"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
+// InstallNodeCertificate installs a node's API certificate.
+//
+// The node serves it within seconds, so clients must already trust its root CA. If the change needs a second
+// approver, it is stored and the status is 403. It is applied when another approver sends the same chain, or its
+// digest, for the same node within 24 hours. Dual control requires cluster protocol version 6.
+//
+// It calls POST /api/v1/cluster/members/{member}/certificate/install. It is not retried if the outcome of an
+// attempt is unknown.
+func (c *Client) InstallNodeCertificate(ctx context.Context, id string, req wire.InstallNodeCertificateRequest) (wire.CertificateChain, error) {
+	return call[wire.CertificateChain](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/members", id, "certificate/install"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
+// UndoNodeCertificate returns a node to its previous API certificate or the cluster CA's.
+//
+// It needs a second approver whenever installNodeCertificate does.
+//
+// It calls POST /api/v1/cluster/members/{member}/certificate/undo. It is not retried if the outcome of an attempt
+// is unknown.
+func (c *Client) UndoNodeCertificate(ctx context.Context, id string, req wire.UndoNodeCertificateRequest) (wire.CertificateChain, error) {
+	return call[wire.CertificateChain](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("cluster/members", id, "certificate/undo"),
 		body:          req,
 		authenticated: true,
 	})

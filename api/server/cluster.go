@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/masterkeys"
 	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/nodes"
 )
 
 const (
@@ -103,7 +104,7 @@ func (s *Server) getCluster(x *exchange) error {
 		Voters: status.Quorum.Voters, Healthy: status.Quorum.Healthy, Majority: status.Quorum.Majority,
 		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups,
 		Tokens: status.HSMRedundancy, CACertificate: certificatesPEM(status.Trusted),
-		Members: make([]wire.ClusterMember, 0, len(status.Members)), Process: (*wire.NodeProcess)(status.Process),
+		Members: make([]wire.ClusterMember, 0, len(status.Members)), Process: wireProcess(status.Process),
 		Drill: s.config.State().Drill, Health: s.healthReport(), DualControl: new(wireDualControl(status.DualControl)),
 	}
 	if u := status.Upgrade; u != nil {
@@ -133,7 +134,7 @@ func (s *Server) getCluster(x *exchange) error {
 	}
 	for _, m := range status.Members {
 		one := wireMember(m.Record)
-		one.Installed, one.Process = m.Installed, (*wire.NodeProcess)(m.Process)
+		one.Installed, one.Process = m.Installed, wireProcess(m.Process)
 		if t := m.HSM; t != nil {
 			one.Token = &wire.MemberToken{
 				Profile: t.Profile, Keys: t.Keys, Answers: t.Responsive, Busy: t.Busy, Sessions: t.Open, Lacks: t.Unsupported,
@@ -144,7 +145,7 @@ func (s *Server) getCluster(x *exchange) error {
 		for _, c := range m.Certificates {
 			resp.Certificates = append(resp.Certificates, wire.NodeCertificate{
 				Node: m.Record.ID, Use: c.Use, NotBefore: formatUnixMilli(c.NotBefore.UnixMilli()),
-				NotAfter: formatUnixMilli(c.NotAfter.UnixMilli()),
+				NotAfter: formatUnixMilli(c.NotAfter.UnixMilli()), Identity: wireCertificateIdentity(&c),
 			})
 		}
 		if n := m.Status; n != nil {
@@ -161,6 +162,16 @@ func (s *Server) getCluster(x *exchange) error {
 		resp.Members = append(resp.Members, one)
 	}
 	return x.respond(resp)
+}
+
+func wireProcess(p *nodes.Process) *wire.NodeProcess {
+	if p == nil {
+		return nil
+	}
+	return &wire.NodeProcess{
+		ID: p.ID, Ready: p.Ready, Scraped: p.Scraped, UptimeSeconds: p.UptimeSeconds, Memory: (*wire.Capacity)(p.Memory),
+		DataDisk: (*wire.Capacity)(p.DataDisk), AuditDisk: (*wire.Capacity)(p.AuditDisk),
+	}
 }
 
 // removedNodeWarning is shown to the operator who removes a node.

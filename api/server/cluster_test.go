@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"slices"
@@ -22,6 +23,7 @@ const (
 	removeMember    = "DELETE " + clusterPath + `/members/node_2 {"force":true,"reason":"dead"}`
 	rotateMasterKey = "POST " + clusterPath + `/master-keys {"rotate_keys":true,"tenant":"default","generation":4}`
 	denyJoin        = "POST " + clusterPath + "/joins/join_4/deny {}"
+	nodeCertificate = clusterPath + "/members/node_2/certificate"
 )
 
 var clusterOperations = map[string]operation{
@@ -60,6 +62,16 @@ var clusterOperations = map[string]operation{
 	"finaliseVersion": {
 		prepare: (*fixture).startUpgrade, request: "POST " + clusterPath + `/finalise {"version":<version>}`,
 	},
+	"certificateProcedure":   {request: "GET " + nodeCertificate},
+	"requestNodeCertificate": {request: "POST " + nodeCertificate + "/request {}"},
+	"checkNodeCertificate": {
+		prepare: (*fixture).defineChain, request: "POST " + nodeCertificate + `/check {"chain":"<chain>","root":"<chain>"}`,
+	},
+	"installNodeCertificate": {
+		prepare: (*fixture).defineChain,
+		request: "POST " + nodeCertificate + `/install {"chain":"<chain>","root":"<chain>","digest":"abc"}`,
+	},
+	"undoNodeCertificate": {request: "POST " + nodeCertificate + `/undo {"to":"previous"}`},
 	"rotateCA": {
 		setup: []string{"POST " + clusterPath + "/ca"}, request: "POST " + clusterPath + `/ca {"use":true}`,
 	},
@@ -74,6 +86,12 @@ var clusterOperations = map[string]operation{
 		prepare: (*fixture).replaceMasterKeyTwice, extraFields: `"abandon":true`,
 		request: "DELETE " + clusterPath + `/master-keys/2 {"lose_backups":true,"delete_inherited":true}`,
 	},
+}
+
+func (f *fixture) defineChain() {
+	ca, err := enginetest.SharedCA()
+	f.Check(err)
+	f.vars["chain"] = base64.StdEncoding.EncodeToString(ca.Certificate.Raw)
 }
 
 // requestJoin makes node_4 ask to join.

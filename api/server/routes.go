@@ -84,7 +84,8 @@ func routes(l Limits) []route {
 	return slices.Concat(dataRoutes(l), keyUseRoutes(l), computeRoutes(l), managementRoutes(l),
 		tenantRoutes(l), applicationRoutes(l), accountRoutes(l), policyRoutes(l), lifecycleRoutes(l), settingsRoutes(l),
 		signingObjectRoutes(l),
-		clusterRoutes(l), clusterSettingsRoutes(l), backupRoutes(l), incidentRoutes(l), planRoutes(l), keyStoreRoutes(l),
+		clusterRoutes(l), nodeCertificateRoutes(l),
+		clusterSettingsRoutes(l), backupRoutes(l), incidentRoutes(l), planRoutes(l), keyStoreRoutes(l),
 		secretRoutes(l), kmipClientRoutes(l), kmipObjectRoutes(l),
 		auditRoutes(l), auditProofRoutes(l), auditHoldRoutes(l), workloadRoutes(l),
 		opaqueTokenRoutes(l), []route{

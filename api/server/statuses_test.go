@@ -158,6 +158,12 @@ var specialTriggers = map[string]map[int]trigger{
 
 	"adoptClusterSettings": {404: unknownNode},
 
+	"certificateProcedure":   {409: onOlderNode},
+	"requestNodeCertificate": {409: onOlderNode},
+	"checkNodeCertificate":   {409: onOlderNode},
+	"installNodeCertificate": {409: onOlderNode},
+	"undoNodeCertificate":    {409: onOlderNode},
+
 	"containNode":        {404: unknownNode},
 	"seal":               {404: unknownNode},
 	"transferLeadership": {404: unknownNode, 409: replaceInBody("node_2", enginetest.NodeID)},
@@ -194,6 +200,10 @@ var (
 	unknownContext = replaceInBody("user-pii", "unknown")
 	unknownNode    = replaceInBody("node_2", "node_9")
 )
+
+func onOlderNode(_ *statusTest, r *http.Request) {
+	r.URL.Path = strings.Replace(r.URL.Path, "node_2", "node_3", 1)
+}
 
 func asUserWithoutPasskey(_ *statusTest, r *http.Request) { withToken(sessionToken(dave))(r) }
 

@@ -91,6 +91,7 @@ layouts:
 
 # Words that replace the defaults of a field: a type, "omitempty", "omitzero" or "always", and name=GoName.
 fields:
+  NodeProcess: {uptime_seconds: omitzero}
   ChangeSecretMetadataRequest: {require_cas: "*bool omitzero name=RequireCAS", max_versions: "*uint32 omitzero"}
   Binding: {ttl_seconds: omitzero name=TTLSeconds, max_ttl_seconds: omitzero name=MaxTTLSeconds, periodic: omitzero}
   CreateBindingRequest: {role_required: "*bool omitzero", ttl_seconds: name=TTLSeconds, max_ttl_seconds: name=MaxTTLSeconds}

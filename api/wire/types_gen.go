@@ -1440,7 +1440,7 @@ type Overview struct {
 //
 // A request that is waiting for the caller's decision.
 type Waiting struct {
-	// One of: approval, join, settings, restore, retirement, dismissal, approvers.
+	// One of: approval, join, settings, restore, retirement, dismissal, approvers, certificate.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	What string `json:"what"`
@@ -3785,6 +3785,22 @@ type NodeProcess struct {
 	Ready bool `json:"ready"`
 	// True if the process has served its Prometheus metrics.
 	Scraped bool `json:"scraped,omitempty"`
+	// Absent if unknown, like the following sizes.
+	UptimeSeconds int64 `json:"uptime_seconds,omitzero"`
+	// The file system of the data directory.
+	DataDisk *Capacity `json:"data_disk,omitempty"`
+	// The file system of the audit log.
+	AuditDisk *Capacity `json:"audit_disk,omitempty"`
+	// The live heap and the memory available to the process.
+	Memory *Capacity `json:"memory,omitempty"`
+}
+
+// Capacity is used in NodeProcess.DataDisk.
+//
+// The use of a disk or of memory.
+type Capacity struct {
+	UsedBytes  int64 `json:"used_bytes"`
+	TotalBytes int64 `json:"total_bytes"`
 }
 
 // ClusterMember is the response of DELETE /api/v1/cluster/members/{member}.
@@ -3893,6 +3909,17 @@ type NodeCertificate struct {
 	NotBefore string `json:"not_before"`
 	// An RFC 3339 time.
 	NotAfter string `json:"not_after"`
+	// Absent if the node runs an older version.
+	Identity *CertificateIdentity `json:"identity,omitempty"`
+}
+
+// CertificateIdentity is used in NodeCertificate.Identity.
+//
+// Who issued a certificate, and for which names.
+type CertificateIdentity struct {
+	Issuer string `json:"issuer"`
+	// The DNS names and IP addresses.
+	Names []string `json:"names,omitempty"`
 }
 
 // Minute is used in Cluster.Activity.
@@ -4088,6 +4115,10 @@ type ClusterRequest struct {
 	Restore   *RequestedRestore `json:"restore,omitempty"`
 	// Whether a retirement keeps the master key in the HSMs.
 	Abandon bool `json:"abandon,omitempty"`
+	// The ID of the node whose certificate is to change.
+	Node string `json:"node,omitempty"`
+	// The digest of the certificate chain to install.
+	Digest string `json:"digest,omitempty"`
 }
 
 // RequestedRestore is used in ClusterRequest.Restore.
@@ -4327,6 +4358,70 @@ type UpgradedNode struct {
 	// The version before the restart.
 	From string `json:"from"`
 	// The version after the restart.
+	To string `json:"to"`
+}
+
+// CertificateChain is the response of POST /api/v1/cluster/members/{member}/certificate/check, and is used by other
+// operations.
+//
+// An API certificate with its issuers.
+type CertificateChain struct {
+	// The SHA-256 of the chain, or cluster-ca for the certificates that the cluster CA issues.
+	Digest string `json:"digest"`
+	Issuer string `json:"issuer,omitempty"`
+	// The CA that clients must trust.
+	Root string `json:"root,omitempty"`
+	// The DNS names and IP addresses.
+	Names []string `json:"names,omitempty"`
+	// When the first certificate of the chain expires. An RFC 3339 time.
+	NotAfter string   `json:"not_after,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// CertificateProcedure is the response of GET /api/v1/cluster/members/{member}/certificate.
+type CertificateProcedure struct {
+	// The node ID.
+	Node string `json:"node"`
+	// One of: unavailable, not-started, requested, awaiting-approval, installed.
+	Step     string `json:"step"`
+	NextStep string `json:"next_step"`
+	// Absent if the node's configuration names a certificate file.
+	Installed *CertificateChain `json:"installed,omitempty"`
+	// What undoNodeCertificate returns to.
+	Previous *CertificateChain `json:"previous,omitempty"`
+	// The chain that awaits a second approver.
+	Pending *CertificateChain `json:"pending,omitempty"`
+	// The ID of the pending request of the cluster.
+	Request string `json:"request,omitempty"`
+}
+
+// NodeCertificateRequest is the response of POST /api/v1/cluster/members/{member}/certificate/request.
+type NodeCertificateRequest struct {
+	// A PKCS#10 request in PEM.
+	Request string `json:"request"`
+}
+
+// CheckNodeCertificateRequest is the request body of POST /api/v1/cluster/members/{member}/certificate/check.
+type CheckNodeCertificateRequest struct {
+	// The certificate and its intermediates in any order, as PEM or base64. A private key is rejected.
+	Chain string `json:"chain"`
+	// The CAs that clients trust. Without them, a missing intermediate may go unnoticed.
+	Root string `json:"root,omitempty"`
+}
+
+// InstallNodeCertificateRequest is the request body of POST /api/v1/cluster/members/{member}/certificate/install.
+type InstallNodeCertificateRequest struct {
+	// As for checkNodeCertificate. Required without a digest.
+	Chain string `json:"chain,omitempty"`
+	// As for checkNodeCertificate.
+	Root string `json:"root,omitempty"`
+	// The digest of the reviewed chain. Alone, it selects the pending or previous chain.
+	Digest string `json:"digest,omitempty"`
+}
+
+// UndoNodeCertificateRequest is the request body of POST /api/v1/cluster/members/{member}/certificate/undo.
+type UndoNodeCertificateRequest struct {
+	// One of: previous, cluster-ca.
 	To string `json:"to"`
 }
 

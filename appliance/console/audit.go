@@ -54,7 +54,7 @@ func auditPage(v *request) (*page, error) {
 	}
 	return &page{
 		Title: "Audit log", Lead: "Records from all nodes, newest first. Searches are also audited.",
-		Sections: []section{{Form: f.form(v)}, results, evidenceSection(now)},
+		Sections: []section{{Form: f.form(v)}, results, evidenceSection(v, now)},
 	}, nil
 }
 
@@ -220,9 +220,9 @@ func recordPage(v *request) (*page, error) {
 }
 
 // evidenceSection shows how to export an evidence pack, using the last full quarter as the example period.
-func evidenceSection(now time.Time) section {
-	to := time.Date(now.Year(), now.Month()-(now.Month()-1)%3, 1, 0, 0, 0, 0, time.UTC)
-	from := to.AddDate(0, -3, 0)
+func evidenceSection(v *request, now time.Time) section {
+	from, to := lastQuarter(now)
+	keys := link{Text: "Download verification keys", URL: pageURL("audit", "policy")}
 	return section{
 		Title: "Export for auditors",
 		Text: []string{
@@ -231,7 +231,7 @@ func evidenceSection(now time.Time) section {
 				"Download the verification keys now and store them outside the appliance.",
 		},
 		Code:    &code{Label: "Evidence pack", Text: fmt.Sprintf("cryptoserve audit report --from %s --to %s --out evidence", from.Format(time.DateOnly), to.Format(time.DateOnly))},
-		Buttons: []link{{Text: "Download verification keys", URL: pageURL("audit", "policy")}},
+		Buttons: append([]link{keys}, secondary(v.buttons("", "download-evidence"))...),
 	}
 }
 

@@ -129,7 +129,8 @@ func memberRole(m *wire.ClusterMember) string {
 func memberAlert(c *wire.Cluster, m *wire.ClusterMember) *alert {
 	if nodeHealth(c, m.ID).State == wire.StateSealed {
 		return &alert{
-			Level: "warn", Lines: []string{m.Name + " is sealed."}, Next: "Run 'cryptoserve unseal' on its host.",
+			Level: "warn", Lines: []string{m.Name + " is sealed."},
+			Next: "Open the console at its own address, or run 'cryptoserve unseal' on its host.",
 		}
 	}
 	if m.Now.Reachable {
@@ -207,6 +208,7 @@ func nodesPage(v *request) (*page, error) {
 	if len(removed.Rows) > 0 {
 		p.Sections = append(p.Sections, section{Title: "Removed nodes", Table: removed})
 	}
+	p.Sections = append(p.Sections, supportSection())
 	return p, nil
 }
 
@@ -272,8 +274,10 @@ func nodePage(v *request) (*page, error) {
 				p.Alert = &alert{Level: "notice", Lines: []string{m.StillKnows}}
 			}
 		}
-		p.Sections = append([]section{{Facts: facts}}, findingsSections(v, nodeHealth(&c, m.ID).Findings, nil)...)
-		p.Sections = append(p.Sections, section{Title: "Certificates", Table: certificatesTable(&c, m.ID)})
+		p.Sections = []section{{Facts: facts}}
+		if m.Now != nil {
+			p.Sections = append(p.Sections, nodeStatusSections(v, &c, m)...)
+		}
 		return p, nil
 	}
 	return nil, errNotFound
@@ -300,15 +304,24 @@ func certificatesTable(c *wire.Cluster, node string) *table {
 	for i := range c.Members {
 		names[c.Members[i].ID] = c.Members[i].Name
 	}
-	t := &table{Columns: []string{"Node", "Type", "Valid from", "Expires", ""}, Empty: "No node reported its certificates."}
+	t := &table{
+		Columns: []string{"Node", "Type", "Issuer", "Names", "Valid from", "Expires", ""},
+		Empty:   "Unknown: no certificates were reported.",
+	}
 	for _, cert := range c.Certificates {
 		if node != "" && cert.Node != node {
 			continue
 		}
-		row := []cell{nodeCell(names[cert.Node], cert.Node), text(certificateTypes[cert.Use]), timeCell(cert.NotBefore), timeCell(cert.NotAfter), {}}
+		row := []cell{
+			nodeCell(names[cert.Node], cert.Node), text(certificateTypes[cert.Use]), unknownCell, unknownCell,
+			timeCell(cert.NotBefore), timeCell(cert.NotAfter), {},
+		}
+		if id := cert.Identity; id != nil {
+			row[2], row[3] = text(id.Issuer), listCell(id.Names, "none")
+		}
 		end, err := time.Parse(time.RFC3339, cert.NotAfter)
 		if err == nil && caExpiresSoon(cert.Use, end, time.Now()) {
-			row[4] = stateCell("expires soon")
+			row[6] = stateCell("expires soon")
 		}
 		t.Rows = append(t.Rows, row)
 	}
@@ -322,11 +335,12 @@ func certificatesPage(v *request) (*page, error) {
 		return nil, err
 	}
 	return &page{
-		Title: "Certificates", Lead: "Node certificates and the cluster CA are renewed automatically. If the API " +
-			"uses a separate CA, an operator must rotate that CA.",
+		Title: "Certificates", Lead: "The cluster CA and the certificates that it issues are renewed automatically. " +
+			"An operator must renew corporate certificates and rotate a separate API CA.",
 		Buttons: v.buttons("", "rotate-ca"),
 		Sections: []section{
 			{Table: certificatesTable(&c, "")},
+			certificateStepsSection(v, &c),
 			{Title: "CA certificate for clients", Code: &code{Label: "ca.pem", Text: strings.TrimSpace(c.CACertificate)}},
 		},
 	}, nil

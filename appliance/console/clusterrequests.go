@@ -25,6 +25,7 @@ func clusterRequestSections(v *request) ([]section, error) {
 	approve := map[string]string{
 		"settings": "approve-cluster-settings", "join": "approve-join", "restore": "approve-restore",
 		"retirement": "approve-retirement", "dismissal": "approve-dismissal", "approvers": "approve-approvers",
+		"certificate": "approve-certificate",
 	}
 	for _, r := range list.Requests {
 		buttons := v.buttons(r.ID, "reject-request")
@@ -42,7 +43,8 @@ func clusterRequestSections(v *request) ([]section, error) {
 func clusterRequest(v *request, id string) (wire.ClusterRequest, error) {
 	list, err := v.api.ClusterRequests(v.ctx)
 	if i := slices.IndexFunc(list.Requests, func(r wire.ClusterRequest) bool { return r.ID == id }); i >= 0 {
-		return list.Requests[i], nil
+		err = v.api.DescribeRequest(v.ctx, &list.Requests[i])
+		return list.Requests[i], err
 	}
 	return wire.ClusterRequest{}, cmp.Or(err, error(errNotFound))
 }

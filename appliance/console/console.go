@@ -48,6 +48,8 @@ type Console struct {
 	log       *slog.Logger
 	assets    *assets
 	drill     bool // the node runs a recovery drill
+	scratch   string
+	packing   sync.Mutex // held while scratch is in use
 	mux       *http.ServeMux
 	origins   *http.CrossOriginProtection
 	sessions  memcache.Cache[[32]byte, *wire.WhoAmIResponse] // keyed by session token hash
@@ -77,8 +79,9 @@ func newConsole(api http.Handler, timeout time.Duration, log *slog.Logger) (*Con
 	return c, err
 }
 
-// New returns a console that sends its API requests to the handler api. If drill is set, every page says so.
-func New(api http.Handler, drill bool, log *slog.Logger) (*Console, error) {
+// New returns a console that sends its API requests to the handler api. If drill is set, every page says so. The
+// console owns the directory scratch, in which it assembles evidence packs.
+func New(api http.Handler, drill bool, scratch string, log *slog.Logger) (*Console, error) {
 	c, err := newConsole(api, 0, log)
 	if err != nil {
 		return nil, err
@@ -95,7 +98,8 @@ func New(api http.Handler, drill bool, log *slog.Logger) (*Console, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.drill = drill
+	c.drill, c.scratch = drill, scratch
+	c.clearScratch() // after a crash
 	c.mux = c.routes()
 	return c, nil
 }
@@ -282,6 +286,8 @@ func (v *request) errorLines(apiErr *client.Error) []string {
 	case apiErr.Status == http.StatusForbidden && v.permission != "" && !v.can(v.permission):
 		lines = append(lines, "Your permissions are listed on the Account page. Ask a tenant owner if you need "+
 			"another role.")
+	case apiErr.Retryable && apiErr.State == wire.StateFailed:
+		lines = append(lines, v.outageLines()...)
 	case apiErr.Retryable:
 		lines = append(lines, "This error is temporary. Try again in a moment.")
 	}

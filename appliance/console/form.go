@@ -65,6 +65,7 @@ type field struct {
 	Advanced          bool       // in the form of an operation, shown under "More options"
 	Autocomplete      string     // HTML autocomplete attribute
 	Picker            pickerSpec // set by request.picker
+	Invalid           bool       // the alert above the form says why
 }
 
 // Optional reports whether the field's label is marked "optional".
@@ -165,6 +166,13 @@ func withSubmitted(fields []field, f formValues) []field {
 		}
 	}
 	return out
+}
+
+// markInvalid marks the fields that an alert, which may be nil, is about.
+func markInvalid(fields []field, why *alert) {
+	for i := range fields {
+		fields[i].Invalid = why != nil && slices.Contains(why.Invalid, fields[i].Name)
+	}
 }
 
 // checkboxValue returns the field.Value of a checkbox in the given state.

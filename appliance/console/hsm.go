@@ -6,6 +6,10 @@ import (
 	"cryptoserve/api/wire"
 )
 
+var hsmColumns = []string{
+	"Node", "Status", "Profile", "Key support", "Sessions in use", "p50 latency", "p99 latency", "Unsupported algorithms",
+}
+
 // hsmPage shows the availability, load, latency and unsupported algorithms of each node's HSM.
 func hsmPage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
@@ -13,7 +17,7 @@ func hsmPage(v *request) (*page, error) {
 		return nil, err
 	}
 	t := &table{
-		Columns: []string{"Node", "Status", "Profile", "Key support", "Sessions in use", "p50 latency", "p99 latency", "Unsupported algorithms"},
+		Columns: hsmColumns,
 		Empty: "HSM status is unavailable because this node has no cluster listener. Run 'cryptoserved hsm " +
 			"probe --config FILE' on its host.",
 	}

@@ -71,12 +71,14 @@ type outcome struct {
 	approval  *wire.Approval // set if the operation awaits approval
 	preview   *alert         // if set, shown above the form, which keeps its input
 	returnURL string         // overrides operation.returnURL
+	sent      bool           // the operation has written the response
 }
 
 // allOperations lists all operations, and operationsByName indexes them.
 var (
 	allOperations = slices.Concat(contextOperations, versionOperations, keyOperations, certificateOperations, policyOperations, applicationOperations, userOperations, accountOperations, passkeyOperations, approvalOperations,
 		clusterRequestOperations, procedureOperations,
+		nodeCertificateOperations, []*operation{evidencePackOperation},
 		tenantOperations, clusterOperations, clusterSettingsOperations, backupOperations, settingsOperations, holdOperations, secretOperations, kmipClientOperations, kmipObjectOperations, workloadOperations, legacyKeyOperations, []*operation{deleteOrphanOperation, compareDigestsOperation, explainContextOperation, adoptKeyOperation})
 	operationsByName = indexByName(allOperations)
 )
@@ -161,6 +163,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	}
 	if submitted != nil {
 		f.Fields = withSubmitted(f.Fields, *submitted)
+		markInvalid(f.Fields, why)
 	}
 	f.Advanced = slices.DeleteFunc(slices.Clone(f.Fields), func(f field) bool { return !f.Advanced })
 	f.Fields = slices.DeleteFunc(slices.Clone(f.Fields), func(f field) bool { return f.Advanced })
@@ -299,6 +302,8 @@ func runOperation(v *request) (*page, error) {
 		back = out.returnURL
 	}
 	switch {
+	case out.sent:
+		return nil, nil //nolint:nilnil // the response has been written
 	case out.preview != nil:
 		return a.page(v, target, &submitted, out.preview)
 	case out.approval != nil:
@@ -360,7 +365,8 @@ func (a *operation) checkSubmission(v *request, target string, current []field, 
 func (v *request) formAlert(err error, fields ...field) *alert {
 	var answer *fieldError
 	if errors.As(err, &answer) {
-		return &alert{Level: "bad", Lines: []string{sentence(labelOf(fields, answer.field) + " " + answer.detail)}}
+		line := sentence(labelOf(fields, answer.field) + " " + answer.detail)
+		return &alert{Level: "bad", Lines: []string{line}, Invalid: []string{answer.field}}
 	}
 	var apiErr *client.Error
 	if errors.As(err, &apiErr) && apiErr.ActPlan != nil {
@@ -369,10 +375,12 @@ func (v *request) formAlert(err error, fields ...field) *alert {
 	if apiErr != nil && apiErr.Status != http.StatusUnauthorized {
 		labeled := *apiErr
 		labeled.Fields = nil
+		var invalid []string
 		for _, f := range apiErr.Fields {
+			invalid = append(invalid, f.Field)
 			labeled.Fields = append(labeled.Fields, wire.ProblemField{Field: labelOf(fields, f.Field), Detail: withLabels(fields, f.Detail)})
 		}
-		return &alert{Level: "bad", Lines: v.errorLines(&labeled)}
+		return &alert{Level: "bad", Lines: v.errorLines(&labeled), Invalid: invalid}
 	}
 	return nil
 }

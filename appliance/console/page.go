@@ -39,6 +39,7 @@ type alert struct {
 	Lines   []string
 	Next    string // recommended next step
 	Buttons []link
+	Invalid []string // names of the form fields to mark
 }
 
 // section is a panel on a page. Its non-empty fields are rendered in the order of declaration.

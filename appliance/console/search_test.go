@@ -10,7 +10,7 @@ import (
 var unsearchedViews = map[string][]string{
 	"lists no named objects": {
 		"{$}", "approvals", "cluster-settings", "backups", "certificates", "master-keys", "audit", "usage", "settings", "account",
-		"search", "suggestions", "monitoring", "contexts/{name}", "procedures",
+		"search", "suggestions", "monitoring", "contexts/{name}", "procedures", "support-bundle",
 	},
 	"shows objects that are found as another kind or by ID": {"tokens", "hsm-keys", "old-keys", "inventory", "kmip-clients", "versions"},
 	"is reference material":                                 {"roles", "algorithms", "api", "elements"},

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -21,7 +22,7 @@ func safeRedirect(next string) string {
 }
 
 func signInPage(v *request) (*page, error) {
-	return signInForm(v, safeRedirect(v.query("next")), nil, signInFailure(v))
+	return signInForm(v, safeRedirect(v.query("next")), nil, cmp.Or(v.outageAlert(), signInFailure(v)))
 }
 
 func signInForm(v *request, next string, submitted *formValues, why *alert) (*page, error) {

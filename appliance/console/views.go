@@ -71,6 +71,7 @@ func views() []view {
 		{path: "procedures/switchover", permission: rbac.ReadCluster, show: switchoverPage},
 		{path: "procedures/lost-writes", permission: rbac.ListBackups, show: lostWritesPage},
 		{path: "procedures/fips", permission: rbac.CheckFIPS, show: fipsCheckPage},
+		{path: "support-bundle", permission: rbac.ReadCluster, show: supportBundleFile},
 		{path: "contexts/{name}", permission: rbac.ListContexts, show: contextPage},
 		{path: "contexts/{name}/certificates", permission: rbac.ListSigningObjects, show: contextCertificatesPage},
 		{path: "keys/{name}", permission: rbac.ReadKey, show: keyPage},

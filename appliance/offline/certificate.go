@@ -11,14 +11,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"cryptoserve/appliance/config"
-	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/sys/atomicfile"
@@ -74,14 +72,13 @@ var keyTypes = map[string]func() (crypto.Signer, error){
 func WriteRequest(cfg config.Config, o RequestOptions, out, notes io.Writer) error {
 	server := cfg.ServerConfig()
 	if len(server.RequestedNames) == 0 {
-		return errors.New("the configuration has no name that an external CA would certify; add the hostnames " +
-			"that clients use to the 'names' setting and reload (systemctl reload cryptoserve)")
+		return pki.ErrNoNames
 	}
 	var text []byte
 	var err error
 	where := "stays in the HSM"
 	if o == (RequestOptions{}) {
-		text, err = preparedRequest(cfg.Dir(), server)
+		text, err = server.PreparedRequest(cfg.Dir())
 	} else {
 		text, err = softwareRequest(server, o)
 		where = "is in " + o.KeyFile + "; pass it to 'cryptoserved certificate install --key'"
@@ -95,22 +92,6 @@ func WriteRequest(cfg config.Config, o RequestOptions, out, notes io.Writer) err
 	_, err = fmt.Fprintf(notes, "This is a certificate signing request for %s. The private key %s.\n",
 		strings.Join(server.RequestedNames, ", "), where)
 	return err
-}
-
-// preparedRequest returns the request that the node has signed with its key in the HSM.
-func preparedRequest(dir datadir.Dir, server pki.ServerConfig) ([]byte, error) {
-	request, err := pki.ReadRequest(dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, errors.New("the node has not created a certificate signing request yet; start it, and complete " +
-			"initial setup if it is new")
-	case err != nil:
-		return nil, fmt.Errorf("%s: %w", dir.Path(datadir.RequestFile), err)
-	case !server.Matches(request):
-		return nil, fmt.Errorf("tls.subject or the configured names (%s) have changed; reload the node first "+
-			"(systemctl reload cryptoserve)", strings.Join(server.RequestedNames, ", "))
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: request.Raw}), nil
 }
 
 // softwareRequest generates a key, stores it and returns a request for it.
@@ -128,7 +109,7 @@ func softwareRequest(server pki.ServerConfig, o RequestOptions) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	text, err := encodeKey(key)
+	text, err := pki.EncodeKey(key)
 	if err != nil {
 		return nil, err
 	}
@@ -137,10 +118,4 @@ func softwareRequest(server pki.ServerConfig, o RequestOptions) ([]byte, error) 
 		return nil, fmt.Errorf("cannot store the new key: %w; choose a new file in a writable directory", err)
 	}
 	return request, nil
-}
-
-func encodeKey(key crypto.Signer) ([]byte, error) {
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	defer clear(der)
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }

@@ -3,19 +3,17 @@ package offline
 import (
 	"crypto"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"cryptoserve/appliance/config"
-	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/pki"
-	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/certfile"
 )
 
@@ -39,80 +37,42 @@ func InstallCertificate(cfg config.Config, o InstallOptions, out io.Writer) erro
 		return fmt.Errorf("the node could not read files created by the current user; rerun as the service "+
 			"account: 'runuser -u \"$(id -nu %d)\" -- COMMAND'", owner)
 	}
-	chain, key, err := o.validate(cfg.Dir())
+	installer := pki.Installer{Dir: cfg.Dir(), Config: cfg.ServerConfig()}
+	candidate, err := o.check(installer)
 	if err != nil {
 		return fmt.Errorf("the certificate was not installed: %w", err)
 	}
-	names := cfg.RequestedNames()
-	missing := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return chain.Leaf().VerifyHostname(n) == nil })
-	if len(missing) == len(names) {
-		return fmt.Errorf("the certificate was not installed: it is not valid for any of the node's names (%s)",
-			strings.Join(missing, ", "))
-	}
-	var text []byte
-	report := []string{
-		"installed, valid until " + chain.FirstToExpire().NotAfter.UTC().Format(time.RFC3339),
-		"issued by " + certfile.Name(chain.Leaf().RawIssuer),
-		"clients must trust " + certfile.Name(chain.Top().RawIssuer),
-	}
-	if key != nil {
-		if text, err = encodeKey(key); err != nil {
-			return err
-		}
-		report = append(report, "the private key is stored in the data directory, not in the HSM")
-	}
-	installed := slices.Concat(chain.Path, chain.Alternatives(host.Now()))
-	text = append(text, certfile.EncodePEM(installed...)...)
-	defer clear(text)
-	if err := atomicfile.Replace(cfg.Dir().Path(datadir.CertificateFile), text); err != nil {
+	if err := installer.Install(candidate); err != nil {
 		return host.WithAdvice(err, cfg.DataDir)
 	}
-	if first := chain.FirstToExpire(); first != chain.Leaf() {
-		report = append(report, "warning: "+certfile.Describe(first)+" expires before the server certificate")
+	report := []string{
+		"installed, valid until " + candidate.NotAfter.UTC().Format(time.RFC3339),
+		"issued by " + candidate.Issuer,
+		"clients must trust " + candidate.Root,
 	}
-	if !chain.HasRoot() && o.CAFile == "" {
-		report = append(report, "warning: the chain was not verified up to a root CA; if "+
-			certfile.Name(chain.Top().RawIssuer)+" is an intermediate CA, install again with its certificate, and "+
-			"pass --ca to verify the result")
-	}
-	for _, c := range chain.Unused {
-		if !slices.Contains(installed, c) {
-			report = append(report, "warning: ignored "+certfile.Describe(c)+", which is not part of the chain")
-		}
-	}
-	if len(missing) > 0 {
-		report = append(report, "not valid for "+strings.Join(missing, ", ")+": clients that use these names get a "+
-			"certificate from the cluster CA")
+	for _, warning := range candidate.Warnings {
+		report = append(report, "warning: "+warning)
 	}
 	_, err = fmt.Fprintln(out, strings.Join(report, "\n"))
 	return err
 }
 
-// validate returns the verified chain and its private key, which is nil for the node key in the HSM.
-func (o InstallOptions) validate(dir datadir.Dir) (chain certfile.Chain, key crypto.Signer, err error) {
+func (o InstallOptions) check(installer pki.Installer) (*pki.Candidate, error) {
 	certificates, key, err := o.read()
 	if err != nil {
-		return chain, nil, err
-	}
-	var public crypto.PublicKey
-	if key != nil {
-		public = key.Public()
-	} else if request, err := pki.ReadRequest(dir); err == nil {
-		public = request.PublicKey
-	} else {
-		return chain, nil, fmt.Errorf("cannot read the node's certificate signing request: %w", err)
-	}
-	if chain, err = certfile.Build(certificates, public, host.Now()); err != nil {
-		return chain, nil, fmt.Errorf("%w; request a certificate with the output of 'cryptoserved certificate "+
-			"request' on this node, or pass its key with --key", err)
+		return nil, err
 	}
 	var roots *x509.CertPool
 	if o.CAFile != "" {
 		if roots, err = host.ReadCertPool(o.CAFile); err != nil {
-			return chain, nil, err
+			return nil, err
 		}
 	}
-	return chain, key, chain.Verify(x509.ExtKeyUsageServerAuth, roots, host.Now())
+	candidate, err := installer.Check(certificates, key, roots)
+	if errors.Is(err, certfile.ErrKeyMismatch) {
+		err = fmt.Errorf("%w, or pass its key with --key", err)
+	}
+	return candidate, err
 }
 
 func (o InstallOptions) read() (certificates []*x509.Certificate, key crypto.Signer, err error) {

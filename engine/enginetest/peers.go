@@ -73,12 +73,34 @@ func (p *Peers) configure(c *engine.Config) {
 		p.record("restart %s by %s", id, by)
 		return nil
 	}
+	c.Membership.Certificate = p.certificate
 	c.Membership.AcceptableFinding = func(code string) string {
 		return map[string]string{"acceptable": "The condition."}[code]
 	}
 	c.Membership.NewAuthority = func(context.Context) (entity.Authority, error) {
 		return entity.Authority{Certificate: []byte("next CA"), Key: []byte("next CA key")}, nil
 	}
+}
+
+// certificate accepts every chain, except on node_3, which runs an older version.
+func (p *Peers) certificate(_ context.Context, id string, call nodes.CertificateCall) (nodes.CertificateState, error) {
+	if id == unreachableNode {
+		return nodes.CertificateState{}, fault.New(fault.Conflict, "enginetest.Certificate", "older version")
+	}
+	checked := &nodes.CertificateChain{Digest: call.Digest}
+	if call.Chain != "" {
+		checked = &nodes.CertificateChain{
+			Digest: "abc", Issuer: "CN=Issuer", Root: "CN=Root", Names: []string{"node.example"},
+			NotAfter: time.UnixMilli(Start), Warnings: []string{"a warning"},
+		}
+	}
+	if call.Writes() {
+		p.record("%s certificate %q on %s by %s", call.Action, call.Digest, id, call.By)
+	}
+	return nodes.CertificateState{
+		Request: "the request", Checked: checked,
+		Installed: &nodes.CertificateChain{Digest: "current"}, Previous: &nodes.CertificateChain{Digest: "earlier"},
+	}, nil
 }
 
 func (p *Peers) broadcast(operation string) func(context.Context, []string, string) []error {

@@ -112,6 +112,7 @@ automatically.`,
 		a.confirmClockCommand(),
 		a.acceptFindingCommand(),
 		a.dualControlCommand(),
+		a.nodeCertificateCommand(),
 		a.clusterDigestCommand(),
 		a.finalizeCommand(),
 		{

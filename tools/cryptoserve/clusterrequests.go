@@ -22,7 +22,7 @@ type approveFunc func(a *app, cmd *cobra.Command, r *wire.ClusterRequest) error
 var approvers = map[string]approveFunc{
 	"settings": (*app).approveSettings, "join": (*app).approveJoin, "restore": (*app).approveRestore,
 	"retirement": (*app).approveRetirement, "dismissal": (*app).approveDismissal,
-	"approvers": (*app).approveApprovers,
+	"approvers": (*app).approveApprovers, "certificate": (*app).approveCertificate,
 }
 
 func isClusterRequest(id string) bool {
@@ -73,7 +73,7 @@ func allApprovals(c *client.Client, ctx context.Context, page *client.Page) iter
 func findClusterRequest(c *client.Client, ctx context.Context, id string) (*wire.ClusterRequest, error) {
 	list, err := c.ClusterRequests(ctx)
 	if i := slices.IndexFunc(list.Requests, func(r wire.ClusterRequest) bool { return r.ID == id }); i >= 0 {
-		return &list.Requests[i], nil
+		return &list.Requests[i], c.DescribeRequest(ctx, &list.Requests[i])
 	}
 	return nil, cmp.Or(err, fmt.Errorf("pending request %q %w", id, errNotFound))
 }

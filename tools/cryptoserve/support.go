@@ -2,33 +2,19 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"cryptoserve/api/client"
-	"cryptoserve/engine/redact"
+	"cryptoserve/api/supportbundle"
 )
 
 // supportTimeout replaces the default of --timeout, because a bundle is often needed from a node that does not respond.
 const supportTimeout = 5 * time.Second
-
-// supportBundle is the diagnostic data written by 'support bundle'.
-type supportBundle struct {
-	Made    string            `json:"made"`
-	Program string            `json:"program"`
-	Parts   map[string]any    `json:"parts"`
-	Missing map[string]string `json:"missing,omitempty"` // error for each part that could not be collected
-}
-
-// supportSources maps the name of each part of a bundle to the function that collects it.
-type supportSources map[string]func(context.Context) (any, error)
 
 func (a *app) supportCommand() *cobra.Command {
 	var out, config, log string
@@ -65,11 +51,11 @@ if it collected nothing about the node.`,
 			if err != nil {
 				return err
 			}
-			text, err := json.MarshalIndent(b, "", "  ")
+			text, err := b.Encode()
 			if err != nil {
 				return err
 			}
-			if _, err := to.Write(append(text, '\n')); err != nil {
+			if _, err := to.Write(text); err != nil {
 				return err
 			}
 			return to.Commit()
@@ -82,99 +68,39 @@ if it collected nothing about the node.`,
 }
 
 // nodeSources returns the parts that the node's API provides.
-func (a *app) nodeSources() supportSources {
+func (a *app) nodeSources() supportbundle.Sources {
 	anonymous, noServer := a.connection(false)
 	c, noClient := a.client()
-	return supportSources{
-		"state": func(ctx context.Context) (any, error) {
-			if noServer != nil {
-				return nil, noServer
-			}
-			return a.nodeState(ctx, anonymous)
-		},
-		"cluster": apiSource(a, c, noClient, (*client.Client).Cluster),
-		"backups": apiSource(a, c, noClient, (*client.Client).Backups),
-		"fips":    apiSource(a, c, noClient, (*client.Client).FIPS),
-	}
-}
-
-// apiSource returns a source that sends a request with c, or fails with noClient if that is not nil.
-func apiSource[T any](
-	a *app, c *client.Client, noClient error, request func(*client.Client, context.Context) (T, error),
-) func(context.Context) (any, error) {
-	return func(ctx context.Context) (any, error) {
+	sources := supportbundle.APISources(func(ctx context.Context, request supportbundle.Request) (any, error) {
 		if noClient != nil {
 			return nil, noClient
 		}
 		return callWithTimeout(ctx, a, c, request)
+	})
+	sources[supportbundle.StatePart] = func(ctx context.Context) (any, error) { // it needs no login
+		if noServer != nil {
+			return nil, noServer
+		}
+		return a.nodeState(ctx, anonymous)
 	}
+	return sources
 }
 
-// collectBundle collects all parts concurrently, so that a frozen node costs one timeout.
-func (a *app) collectBundle(ctx context.Context, sources supportSources) (*supportBundle, error) {
-	names := slices.Sorted(maps.Keys(sources))
-	parts, errs := make([]any, len(names)), make([]error, len(names))
-	var collecting sync.WaitGroup
-	for i, name := range names {
-		collecting.Go(func() { parts[i], errs[i] = collectPart(ctx, sources[name]) })
-	}
-	collecting.Wait()
+// collectBundle names the missing parts, and fails if there is nothing about the node.
+func (a *app) collectBundle(ctx context.Context, sources supportbundle.Sources) (*supportbundle.Bundle, error) {
+	b := supportbundle.Collect(ctx, sources)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, ctx.Err()
 	}
-	b := &supportBundle{
-		Made: time.Now().UTC().Format(time.RFC3339), Program: version,
-		Parts: map[string]any{}, Missing: map[string]string{},
+	b.Program = version
+	for _, name := range slices.Sorted(maps.Keys(b.Missing)) {
+		a.note("not collected: %s: %s", name, stripControlChars(b.Missing[name]))
 	}
-	empty := true
-	for i, name := range names {
-		if errs[i] != nil {
-			b.Missing[name] = redact.Text(errs[i].Error())
-			a.note("not collected: %s: %s", name, stripControlChars(b.Missing[name]))
-			continue
-		}
-		b.Parts[name], empty = parts[i], empty && name == hostPart
-	}
-	if empty {
+	if _, onHost := b.Parts[hostPart]; len(b.Parts) == 0 || onHost && len(b.Parts) == 1 {
 		return nil, &hintError{
-			err:  fmt.Errorf("collected nothing about the node: %w", errs[slices.Index(names, "state")]),
+			err:  fmt.Errorf("collected nothing about the node: %w", b.Errors[supportbundle.StatePart]),
 			hint: "run this command as root on the node's host, where it works while the node is down",
 		}
 	}
 	return b, nil
-}
-
-// collectPart returns a source's result as a redacted JSON value.
-func collectPart(ctx context.Context, source func(context.Context) (any, error)) (any, error) {
-	found, err := source(ctx)
-	if err != nil {
-		return nil, err
-	}
-	text, err := json.Marshal(found)
-	if err != nil {
-		return nil, err
-	}
-	var plain any
-	if err := json.Unmarshal(text, &plain); err != nil {
-		return nil, err
-	}
-	return withoutSecrets(plain), nil
-}
-
-// withoutSecrets redacts anything that looks like a secret from the strings in a JSON value, because users sometimes
-// paste credentials into name fields.
-func withoutSecrets(v any) any {
-	switch v := v.(type) {
-	case string:
-		return redact.Text(v)
-	case []any:
-		for i := range v {
-			v[i] = withoutSecrets(v[i])
-		}
-	case map[string]any:
-		for name := range v {
-			v[name] = withoutSecrets(v[name])
-		}
-	}
-	return v
 }

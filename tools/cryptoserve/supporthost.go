@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"cryptoserve/api/credentials"
+	"cryptoserve/api/supportbundle"
 )
 
 const (
@@ -35,7 +36,7 @@ const (
 
 // hostSources returns the parts that come from this host, if its node is selected or a flag names its files. With an
 // explicit configuration file and no --server, it also selects that node for the other parts.
-func (a *app) hostSources(ctx context.Context, config, log string) (supportSources, error) {
+func (a *app) hostSources(ctx context.Context, config, log string) (supportbundle.Sources, error) {
 	for flag, path := range map[string]string{"--config": config, "--log": log} {
 		if _, err := os.Stat(path); path != "" && err != nil {
 			return nil, usagef("%s: %w", flag, err)
@@ -52,7 +53,7 @@ func (a *app) hostSources(ctx context.Context, config, log string) (supportSourc
 			a.setup = setup
 		}
 	}
-	sources, limit := supportSources{}, max(a.timeout, hostTimeout)
+	sources, limit := supportbundle.Sources{}, max(a.timeout, hostTimeout)
 	add := func(name string, source func(context.Context) (any, error)) {
 		sources[name] = func(ctx context.Context) (any, error) {
 			ctx, cancel := context.WithTimeout(ctx, limit)

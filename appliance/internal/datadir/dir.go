@@ -27,6 +27,12 @@ const (
 	RequestFile = "api-request.pem"
 	// CertificateFile holds the certificate that an external CA issued for the request in RequestFile.
 	CertificateFile = "api-certificate.pem"
+	// PreviousCertificateFile holds what CertificateFile held before its last change. It is empty if that was missing.
+	PreviousCertificateFile = "api-certificate.previous"
+	// StagedCertificateFile holds the latest chain that was submitted for a second approver. It is never served.
+	StagedCertificateFile = "api-certificate.staged"
+	// RequestedFile exists from when an operator fetches the request through the API until a certificate is installed.
+	RequestedFile = "api-request.fetched"
 	// ForceNewFile holds the credential for forcing a new cluster. The operator moves it off the host.
 	ForceNewFile = "force-new.credential"
 	// PreviousClusterFile lists, as a JSON array, the IDs of the members that were removed when a new cluster was

@@ -7,6 +7,7 @@ import (
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/service/compliance"
 	"cryptoserve/engine/service/hsmkeys"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 )
 
@@ -50,6 +51,11 @@ var (
 	methodProbeSettings = newQuery("settings-probe", asJSON[probeRequest](), asJSON[[]clustersettings.Probe]())
 	// methodSettingsReport describes the settings in effect on a node.
 	methodSettingsReport = newQuery("settings-report", empty, asJSON[*clustersettings.Report]())
+
+	// methodReadCertificate and methodChangeCertificate perform a step of the procedure for an external certificate.
+	methodReadCertificate   = newQuery("certificate-read", asJSON[nodes.CertificateCall](), asJSON[certificateResponse]())
+	methodChangeCertificate = newMethod("certificate-change", asJSON[nodes.CertificateCall](),
+		asJSON[certificateResponse]())
 
 	// methodBackups lists the backups in a node's directories.
 	methodBackups = newQuery("backups", empty, asJSON[[]backupListing]())

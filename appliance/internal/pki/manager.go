@@ -13,6 +13,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/hsm"
 )
 
@@ -125,13 +126,15 @@ type Validity struct {
 	Use       string    `json:"use"`
 	NotBefore time.Time `json:"not_before"`
 	NotAfter  time.Time `json:"not_after"`
+	Issuer    string    `json:"issuer,omitempty"`
+	Names     []string  `json:"names,omitempty"`
 }
 
 // Validities returns the validity periods of the certificates that this node presents or trusts.
 func (m *Manager) Validities() (list []Validity) {
 	add := func(use string, c *x509.Certificate) {
 		if c != nil {
-			list = append(list, Validity{use, c.NotBefore, c.NotAfter})
+			list = append(list, Validity{use, c.NotBefore, c.NotAfter, certfile.Name(c.RawIssuer), namesOf(c)})
 		}
 	}
 	if a := m.clusterCA.Load(); a != nil {
@@ -143,7 +146,8 @@ func (m *Manager) Validities() (list []Validity) {
 	}
 	if c := m.server.Load(); c != nil {
 		if external := c.external.loaded.Load(); external != nil { // the chain is valid until its first expiry
-			list = append(list, Validity{"api", external.chain.Leaf().NotBefore, external.chain.FirstToExpire().NotAfter})
+			add("api", external.chain.Leaf())
+			list[len(list)-1].NotAfter = external.chain.FirstToExpire().NotAfter
 		} else {
 			add("api", c.node.Load().Leaf)
 		}

@@ -7,10 +7,13 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"slices"
+	"strings"
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/sys/atomicfile"
@@ -115,4 +118,26 @@ func (publicKeyOnly) Sign(io.Reader, []byte, crypto.SignerOpts) ([]byte, error) 
 // ReadRequest returns the signing request that the node has prepared.
 func ReadRequest(dir datadir.Dir) (*x509.CertificateRequest, error) {
 	return parseRequestFile(dir.Path(datadir.RequestFile))
+}
+
+// ErrNoNames means that the node has no names to request.
+var ErrNoNames = errors.New("the configuration has no name that an external CA would certify; add the hostnames " +
+	"that clients use to the 'names' setting and reload (systemctl reload cryptoserve)")
+
+// PreparedRequest returns the request that the node has signed with its key in the HSM.
+func (c ServerConfig) PreparedRequest(dir datadir.Dir) ([]byte, error) {
+	request, err := ReadRequest(dir)
+	switch {
+	case len(c.RequestedNames) == 0:
+		return nil, ErrNoNames
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, errors.New("the node has not created a certificate signing request yet; start it, and complete " +
+			"initial setup if it is new")
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", dir.Path(datadir.RequestFile), err)
+	case !c.Matches(request):
+		return nil, fmt.Errorf("tls.subject or the configured names (%s) have changed; reload the node first "+
+			"(systemctl reload cryptoserve)", strings.Join(c.RequestedNames, ", "))
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: request.Raw}), nil
 }

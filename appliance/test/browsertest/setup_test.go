@@ -72,7 +72,8 @@ func (b *browser) signIn(name, password, sees string) {
 		b.fillIn("username", name)
 		b.fillIn("password", password)
 		b.click("Sign in")
-		return !strings.Contains(b.pageText(), "This error is temporary")
+		text := b.pageText()
+		return !strings.Contains(text, "This error is temporary") && !strings.Contains(text, "The node's state is")
 	})
 	b.requireText(sees)
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -87,7 +88,7 @@ func TestCompanyCertificate(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	blocks := codeBlocks(t, "operate/tls.md", "Use a corporate CA")
-	if len(blocks) != 6 {
+	if len(blocks) != 7 {
 		t.Fatalf("%d blocks", len(blocks))
 	}
 	f, ca := newFreshHost(t), newTestCA(t)
@@ -96,10 +97,14 @@ func TestCompanyCertificate(t *testing.T) {
 	f.awaitState(d, lines, "ready")
 	f.requireSignIn(&record, 0)
 	port := record.Server[strings.LastIndex(record.Server, ":"):]
+	steps, _ := f.run("", "cluster", "certificate", "status", "--output", "json")
+	node := regexp.MustCompile(`node_[0-9a-f]+`).FindString(steps)
+	if node == "" {
+		t.Fatalf("got no node: %s", steps)
+	}
 	here := strings.NewReplacer("/etc/cryptoserve/config.yaml", f.config, "node-1.example.com:8443", "localhost"+port,
 		"[node-1.example.com, keys.example.com]", "[localhost, 127.0.0.1]",
-		"/etc/cryptoserve/node-1.pem", "node-1.pem",
-		"/etc/cryptoserve/company-ca.pem", "company-ca.pem")
+		" node-1 ", " "+node+" ")
 	types := func(line string) (string, error) {
 		c := exec.Command("sh", "-c", here.Replace(line))
 		c.Dir = f.dir
@@ -133,9 +138,18 @@ func TestCompanyCertificate(t *testing.T) {
 	f.write(file("node-1.pem"), string(ca.issue(request, 20*24*time.Hour)))
 	f.write(file("company-ca.pem"), string(encodePEM(ca.root)))
 	follow(blocks[3])
-	install, status := blocks[4][1], blocks[5][0]
-	if out, err := types(install); err != nil || !strings.Contains(out, "Company Issuer") || !strings.Contains(out, "not valid for 127.0.0.1") {
-		t.Fatalf("install: %v\n%s", err, out)
+	install, status := blocks[6][1], blocks[5][0]
+	follow(blocks[4][:1])
+	out, err := types(blocks[4][1] + " --yes")
+	if err == nil || !strings.Contains(out, "requires a second approver") || !strings.Contains(out, "not valid for 127.0.0.1") {
+		t.Fatalf("install: got %v, want a warning and a request for a second approver:\n%s", err, out)
+	}
+	out, _ = types("cryptoserve approval list")
+	f.requireSignIn(&record, 1)
+	follow(blocks[3])
+	out, err = types("cryptoserve approval approve --yes " + regexp.MustCompile(`certificate_\w+`).FindString(out))
+	if err != nil || !strings.Contains(out, "clients must trust CN=Company Root") {
+		t.Fatalf("approve: %v\n%s", err, out)
 	}
 	waitFor(t, "the certificate of the company", func() bool {
 		_, err := types(status)
@@ -152,7 +166,8 @@ func TestCompanyCertificate(t *testing.T) {
 		t.Errorf("the command line does not reach the node of this machine:\n%s", out)
 	}
 
-	// Issue a short-lived certificate for the same CSR.
+	// Issue a short-lived certificate for the same CSR, on the host.
+	follow(blocks[6][:1])
 	f.write(file("node-1.pem"), string(ca.issue(request, 15*time.Minute)))
 	follow([]string{install})
 	waitFor(t, "certificate-ends", func() bool {
@@ -165,6 +180,9 @@ func TestCompanyCertificate(t *testing.T) {
 		t.Errorf("a certificate of another key: %v\n%s", err, out)
 	}
 	follow([]string{status})
+	if out, _ := types("cryptoserve cluster certificate undo --yes " + node); !strings.Contains(out, "requires a second approver") {
+		t.Errorf("an undo needs no second approver:\n%s", out)
+	}
 	d.stop()
 	d, _ = f.serve("ready")
 	follow([]string{status})

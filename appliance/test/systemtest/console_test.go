@@ -453,6 +453,25 @@ func TestConsoleSealed(t *testing.T) {
 			t.Errorf("got %s, %s, want %+v: %s", resp.Status, got, c, text)
 		}
 	}
+
+	const wrongPIN = "wrong-pin-1234"
+	for _, c := range []struct {
+		code, pin, site string
+		status          int
+	}{
+		{"", "", "same-origin", http.StatusBadRequest},
+		{"wrong-code-1234", wrongPIN, "same-origin", http.StatusUnauthorized},
+		{access.Code, "", "cross-site", http.StatusForbidden},
+		{access.Code, " " + wrongPIN, "same-origin", http.StatusBadRequest},
+		{access.Code, wrongPIN, "same-origin", http.StatusForbidden},
+		{access.Code, "", "same-origin", http.StatusOK},
+	} {
+		resp, text := b.open("/console/unseal", url.Values{"code": {c.code}, "pin": {c.pin}}, "Sec-Fetch-Site", c.site)
+		if resp.StatusCode != c.status || strings.Contains(text, access.Code) || strings.Contains(text, "-1234") {
+			t.Errorf("%s form: got %s, want %d and no secret: %s", c.site, resp.Status, c.status, text)
+		}
+	}
+	f.awaitState(d, lines, "ready")
 }
 
 var (

@@ -281,6 +281,14 @@ var (
 	RotateCA        = define("cluster.ca-rotate", operator, mutating, ConfirmPlan, EventUpdate)
 )
 
+// API certificates from an external CA. Installing and undoing are under dual control.
+var (
+	RequestNodeCertificate = define("node.certificate-request", operator, mutating, NoConfirm, EventUpdate)
+	CheckNodeCertificate   = define("node.certificate-check", operator, 0, NoConfirm, EventRead)
+	InstallNodeCertificate = define("node.certificate-install", operator, mutating, NoConfirm, EventUpdate)
+	UndoNodeCertificate    = define("node.certificate-undo", operator, mutating, NoConfirm, EventUpdate)
+)
+
 // Resident keys in the nodes' HSMs.
 var (
 	ListHSMKeys       = define("cluster.hsm-keys", operator|auditor, 0, NoConfirm, EventRead)

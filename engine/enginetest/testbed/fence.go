@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 )
 
@@ -147,6 +148,9 @@ func WithCluster(t *testing.T, c *engine.Config) {
 	known := &FakeNodes{StateDigests: []entity.NodeDigest{{ID: Member(1), Applied: 1, Digest: [32]byte{1}}}}
 	known.Set(Member(1))
 	c.Nodes.ID, c.Nodes.Raft, c.Nodes.Keys, c.RelyingParty = Member(1), known, &FakeKeyTransfer{}, RelyingParty
+	c.Membership.Certificate = func(context.Context, string, nodes.CertificateCall) (nodes.CertificateState, error) {
+		return nodes.CertificateState{Checked: &nodes.CertificateChain{Digest: nodes.ClusterCADigest}}, nil
+	}
 	legacyContextKey, err := backupfile.NewDirectory(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

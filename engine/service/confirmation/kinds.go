@@ -18,13 +18,14 @@ import (
 
 // Values of Request.Kind. The ID of a request starts with its kind and an underscore.
 const (
-	KindApproval   = "approval" // belongs to a tenant; all other kinds belong to the cluster
-	KindSettings   = "settings"
-	KindJoin       = "join"
-	KindRestore    = "restore"
-	KindRetirement = "retirement"
-	KindDismissal  = "dismissal"
-	KindApprovers  = "approvers"
+	KindApproval    = "approval" // belongs to a tenant; all other kinds belong to the cluster
+	KindSettings    = "settings"
+	KindJoin        = "join"
+	KindRestore     = "restore"
+	KindRetirement  = "retirement"
+	KindDismissal   = "dismissal"
+	KindApprovers   = "approvers"
+	KindCertificate = "certificate"
 )
 
 // kind declares a kind of request that awaits a decision.
@@ -49,6 +50,7 @@ var kinds = []kind{
 	{KindRetirement, rbac.ReadMasterKeys, rbac.RetireMasterKey, (*Service).openRetirements, nil},
 	{KindDismissal, rbac.ListBackups, rbac.DismissBackup, (*Service).openDismissals, nil},
 	{KindApprovers, rbac.ReadCluster, rbac.ChangeDualControl, (*Service).openApproverChanges, nil},
+	{KindCertificate, rbac.ReadCluster, rbac.InstallNodeCertificate, (*Service).openCertificateChanges, nil},
 }
 
 var errRejectionNeedsVersion6 = fault.NeedsVersion(opQueue, "rejecting this request requires", 6, "let it expire")
@@ -275,6 +277,26 @@ func (s *Service) approverDetails(view usecase.View, reader *entity.User, c *ent
 		}
 	}
 	return lines
+}
+
+func (s *Service) openCertificateChanges(view usecase.View, _ *entity.User, now int64) (list []Request) {
+	for _, c := range nodes.CertificateConsents(view, now) {
+		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == c.Request }); i >= 0 {
+			list[i].approvedBy, list[i].ExpiresAt = append(list[i].approvedBy, c.By), c.Expiry()
+			continue
+		}
+		name := nodes.MemberName(view.Member(c.Node), c.Node)
+		list = append(list, Request{
+			ID: c.Request, Act: string(rbac.InstallNodeCertificate), Resource: name, Node: c.Node, Digest: c.Digest,
+			Details:   []string{"replaces the API certificate of " + name + " with " + c.Digest},
+			CreatedAt: c.At, ExpiresAt: c.Expiry(), by: c.By,
+			drop: func(ctx context.Context, by *entity.User) error {
+				_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
+				return err
+			},
+		})
+	}
+	return list
 }
 
 // isActive reports whether a user's request still counts.

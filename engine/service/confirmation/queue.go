@@ -25,6 +25,8 @@ type Request struct {
 	// Restore and Abandon are the options that the approver of a restore or retirement must repeat.
 	Restore *entity.AskedRestore
 	Abandon bool
+	// Node and Digest are what the approver of a certificate must repeat.
+	Node, Digest string
 
 	by         string   // the requester's ID
 	approvedBy []string // user IDs

@@ -29,6 +29,8 @@ type Config struct {
 	Upgrade func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
 	// Restart restarts a node into the version that it runs.
 	Restart func(ctx context.Context, id, by string, interrupt bool) error
+	// Certificate has a node perform a step of the procedure for an API certificate from an external CA.
+	Certificate func(ctx context.Context, id string, call nodes.CertificateCall) (nodes.CertificateState, error)
 	// AcceptableFinding returns the detail of the current finding with a code, or "" if there is none that can be
 	// accepted.
 	AcceptableFinding func(code string) string

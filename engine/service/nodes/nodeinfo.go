@@ -48,6 +48,17 @@ type Process struct {
 	Ready bool   `json:"ready"` // the API is open and the readiness probe succeeds
 	// Scraped is true if the process has served its Prometheus metrics.
 	Scraped bool `json:"scraped,omitempty"`
+	// The remaining fields are zero if they are unknown.
+	UptimeSeconds int64     `json:"uptime_seconds,omitempty"`
+	DataDisk      *Capacity `json:"data_disk,omitempty"`
+	AuditDisk     *Capacity `json:"audit_disk,omitempty"`
+	Memory        *Capacity `json:"memory,omitempty"`
+}
+
+// Capacity is the use of a disk or of memory.
+type Capacity struct {
+	UsedBytes  int64 `json:"used"`
+	TotalBytes int64 `json:"total"`
 }
 
 // HSMState is the status of a node's HSM.
@@ -64,6 +75,8 @@ type HSMState struct {
 type Certificate struct {
 	Use                 string // cluster-ca, former-cluster-ca, api-ca, cluster, api or kmip
 	NotBefore, NotAfter time.Time
+	Issuer              string // empty if the node runs an older version
+	Names               []string
 }
 
 // ClusterRecord returns the cluster record with the most recent CA certificate filled in, or nil if the cluster has not

@@ -1506,6 +1506,31 @@ def restart_node(body: wire.RestartNodeRequest) -> Request[wire.RestartedNode]:
     return Request("POST", "/api/v1/cluster/restart", body)
 
 
+def certificate_procedure(member: str) -> Request[wire.CertificateProcedure]:
+    """Shows a node's progress toward an API certificate from an external CA."""
+    return Request("GET", f"/api/v1/cluster/members/{one(member)}/certificate", repeatable=True)
+
+
+def request_node_certificate(member: str) -> Request[wire.NodeCertificateRequest]:
+    """Returns a node's certificate signing request."""
+    return Request("POST", f"/api/v1/cluster/members/{one(member)}/certificate/request", {})
+
+
+def check_node_certificate(member: str, body: wire.CheckNodeCertificateRequest) -> Request[wire.CertificateChain]:
+    """Checks a certificate chain without installing it."""
+    return Request("POST", f"/api/v1/cluster/members/{one(member)}/certificate/check", body)
+
+
+def install_node_certificate(member: str, body: wire.InstallNodeCertificateRequest) -> Request[wire.CertificateChain]:
+    """Installs a node's API certificate."""
+    return Request("POST", f"/api/v1/cluster/members/{one(member)}/certificate/install", body)
+
+
+def undo_node_certificate(member: str, body: wire.UndoNodeCertificateRequest) -> Request[wire.CertificateChain]:
+    """Returns a node to its previous API certificate or the cluster CA's."""
+    return Request("POST", f"/api/v1/cluster/members/{one(member)}/certificate/undo", body)
+
+
 def cluster_digest() -> Request[wire.ClusterDigest]:
     """Compares the state digests of all nodes."""
     return Request("GET", "/api/v1/cluster/digest", repeatable=True)

@@ -2426,6 +2426,7 @@ class ClusterCertificates(TypedDict):
     use: str
     not_before: str
     not_after: str
+    identity: NotRequired[CertificateIdentity]
 
 
 class ClusterActivity(TypedDict):
@@ -2580,6 +2581,8 @@ class ClusterRequest(TypedDict):
     expires_at: str
     restore: NotRequired[RequestedRestore]
     abandon: NotRequired[bool]
+    node: NotRequired[str]
+    digest: NotRequired[str]
 
 
 class RequestedRestore(TypedDict):
@@ -2778,6 +2781,49 @@ UpgradedNode = TypedDict(
 )
 
 
+class CertificateIdentity(TypedDict):
+    issuer: str
+    names: NotRequired[list[str]]
+
+
+class CertificateChain(TypedDict):
+    digest: str
+    issuer: NotRequired[str]
+    root: NotRequired[str]
+    names: NotRequired[list[str]]
+    not_after: NotRequired[str]
+    warnings: NotRequired[list[str]]
+
+
+class CertificateProcedure(TypedDict):
+    node: str
+    step: str
+    next_step: str
+    installed: NotRequired[CertificateChain]
+    previous: NotRequired[CertificateChain]
+    pending: NotRequired[CertificateChain]
+    request: NotRequired[str]
+
+
+class NodeCertificateRequest(TypedDict):
+    request: str
+
+
+class CheckNodeCertificateRequest(TypedDict):
+    chain: str
+    root: NotRequired[str]
+
+
+class InstallNodeCertificateRequest(TypedDict):
+    chain: NotRequired[str]
+    root: NotRequired[str]
+    digest: NotRequired[str]
+
+
+class UndoNodeCertificateRequest(TypedDict):
+    to: str
+
+
 class RestartNodeRequest(TypedDict):
     node: NotRequired[str]
     interrupt: NotRequired[bool]
@@ -2791,6 +2837,15 @@ class NodeProcess(TypedDict):
     id: str
     ready: bool
     scraped: NotRequired[bool]
+    uptime_seconds: NotRequired[int]
+    data_disk: NotRequired[Capacity]
+    audit_disk: NotRequired[Capacity]
+    memory: NotRequired[Capacity]
+
+
+class Capacity(TypedDict):
+    used_bytes: int
+    total_bytes: int
 
 
 class InviteMemberRequest(TypedDict):

@@ -60,6 +60,8 @@ var maxLengths = map[string]int{
 	"token":               auth.MaxTokenBytes,
 	"client_certificate":  16 << 10,
 	"csr":                 16 << 10,
+	"chain":               24 << 10,
+	"root":                24 << 10,
 	"proof":               32 << 10,
 	"pem":                 128 << 10, // a certificate chain
 	"expression":          entity.ExpressionMax,
