@@ -28,7 +28,7 @@ func supportSection() section {
 	return section{
 		Title: "Support bundle",
 		Text: []string{"The bundle has the node, cluster, backup and FIPS status that your roles may read. Review it " +
-			"before you share it. To include a node's log and configuration, run 'cryptoserve support bundle' on its host."},
+			"before you share it. To include a node's log and configuration, create the bundle on its host with the CLI."},
 		Buttons: []link{{Text: "Download support bundle", URL: pageURL("support-bundle")}},
 	}
 }
@@ -61,9 +61,9 @@ func secondary(buttons []link) []link {
 
 var evidencePackOperation = &operation{
 	name: "download-evidence", permission: rbac.SearchAudit, label: "Download evidence pack",
-	title: "Download an evidence pack", command: "cryptoserve audit report --from 2026-10-01 --out evidence",
+	title: "Download an evidence pack", command: "cryptoserve audit report --from FROM --to TO --out evidence",
 	plan: explanation("The pack has what your roles may read. Extract the ZIP file into an empty directory and check " +
-		"it with 'cryptoserve audit verify'. For more than 64 MiB of audit records, use the CLI."),
+		"it with 'cryptoserve audit verify DIR --policy audit.policy'. For more than 64 MiB of records, use the CLI."),
 	returnURL: func(string) string { return pageURL("audit") },
 	fields: func(*request, string) ([]field, error) {
 		from, to := lastQuarter(time.Now().UTC())
