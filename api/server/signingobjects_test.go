@@ -287,7 +287,7 @@ func TestCertificateChains(t *testing.T) {
 	store := func(text string) string { return `POST /api/v1/keys/invoices/certificates {"pem":"` + text + `"}` }
 	chain := f.chainFor("invoices", 1)
 	f.expectAs(f.token, store(chain), http.StatusForbidden, "signing grant")
-	f.expectResponse(store(pemInJSON("CERTIFICATE", rootCertificate())), http.StatusBadRequest, "one of the key's versions")
+	f.expectResponse(store(pemInJSON("CERTIFICATE", rootCertificate())), http.StatusBadRequest, "another public key")
 	f.expectResponse(store(chain+chain), http.StatusBadRequest, "not issued by the next")
 	secret := []byte("a secret that must not be repeated")
 	if a := f.run(store(chain + pemInJSON("PRIVATE KEY", secret))); a.StatusCode != http.StatusBadRequest ||

@@ -129,7 +129,8 @@ func (s *Service) StoreCertificateChain(ctx context.Context, c *usecase.Call, na
 			return v.State != keys.Destroyed && bytes.Equal(v.Public, chain[0].PublicKey)
 		})
 		if i < 0 {
-			return nil, fault.BadField("pem", "must start with a certificate for one of the key's versions")
+			return nil, fault.BadField("pem", "starts with a certificate for another public key; check the key's "+
+				"name, and that the certificate was issued for its request")
 		}
 		r.KeyID, r.Algorithm = versions[i].ID, string(versions[i].Algorithm)
 		replaced := func(old *keys.Certificate) bool {
