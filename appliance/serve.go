@@ -249,7 +249,7 @@ func (n *node) newAPIServer() (*server.Server, error) {
 		cfg.LogFiles = n.signer.File
 	}
 	cfg.Pages = func(api http.Handler) (http.Handler, error) {
-		return console.New(api, n.cfg.InDrill(), n.cfg.Dir().Path("evidence"), n.log.With("part", "console"))
+		return console.New(api, n.cfg.InDrill(), n.cfg.Dir().Path(".evidence.tmp"), n.log.With("part", "console"))
 	}
 	return server.New(cfg)
 }

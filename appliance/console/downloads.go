@@ -169,3 +169,13 @@ func (b *boundedRecords) AuditLines(ctx context.Context, q wire.AuditLinesQuery)
 	}
 	return lines, err
 }
+
+// SearchAudit counts the changes after the period too, because the pack holds them in memory.
+func (b *boundedRecords) SearchAudit(ctx context.Context, q wire.AuditQuery) (wire.AuditResponse, error) {
+	const recordBytes = 1 << 10
+	page, err := b.Client.SearchAudit(ctx, q)
+	if b.left -= recordBytes * len(page.Records); b.left < 0 {
+		return wire.AuditResponse{}, errPackTooLarge
+	}
+	return page, err
+}

@@ -88,8 +88,8 @@ func (b *browser) download() {
 		b.t.Errorf("got the bundle %.500s, %v, want four parts and a version", text, err)
 	}
 	text, rejection := b.submit("/console/do/download-evidence/", "to", "")
-	if strings.Contains(text, "of free disk space") { // the test's file system is small
-		return
+	if free, _, err := audit.Space(b.t.TempDir()); err == nil && free < 2<<30 && strings.Contains(text, "of free disk space") {
+		return // the rejection is right on a small file system
 	}
 	pack, err := zip.NewReader(strings.NewReader(text), int64(len(text)))
 	if err != nil {
