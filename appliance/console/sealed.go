@@ -88,9 +88,13 @@ func sendUnseal(v *request, f formValues) error {
 	if setupCode == "" {
 		return &fieldError{"code", "The setup code is required."}
 	}
-	in := wire.UnsealRequest{PIN: f.Get("pin")}
-	if _, err := userfile.PIN([]byte(in.PIN)); in.PIN != "" && err != nil { // as in the CLI, this costs no login attempt
-		return &fieldError{"pin", "The PIN was not sent: it has surrounding spaces or quotes, or invisible characters."}
+	var in wire.UnsealRequest
+	if typed := f.Get("pin"); typed != "" {
+		pin, err := userfile.PIN([]byte(typed))
+		if err != nil { // as in the CLI, this costs no login attempt
+			return &fieldError{"pin", "The PIN was not sent: it has surrounding spaces or quotes, or invisible characters."}
+		}
+		in.PIN = string(pin)
 	}
 	return v.api.WithToken(client.StaticToken(setupCode)).Unseal(v.ctx, in)
 }
