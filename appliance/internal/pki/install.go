@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/sha256"
 	"crypto/x509"
@@ -110,7 +111,7 @@ func (i Installer) Install(c *Candidate) error {
 		return err
 	}
 	if !slices.Equal(old, text) { // a repeated installation keeps the previous certificate
-		if err := atomicfile.Replace(i.Dir.Path(datadir.PreviousCertificateFile), old); err != nil {
+		if err := i.keepForUndo(old); err != nil {
 			return err
 		}
 	}
@@ -121,6 +122,15 @@ func (i Installer) Install(c *Candidate) error {
 		return atomicfile.Replace(path, text)
 	}
 	return errors.Join(ignoreMissing(os.Remove(path)), atomicfile.SyncDir(string(i.Dir)))
+}
+
+// keepForUndo saves the replaced file, unless it has a private key. That key may have been replaced because it leaked.
+func (i Installer) keepForUndo(old []byte) error {
+	path := i.Dir.Path(datadir.PreviousCertificateFile)
+	if bytes.Contains(old, []byte("PRIVATE KEY-----")) {
+		return ignoreMissing(os.Remove(path))
+	}
+	return atomicfile.Replace(path, old)
 }
 
 func ignoreMissing(err error) error {
