@@ -13,17 +13,18 @@ import (
 
 // withoutValues lists the mutating actions that record no old and new values, and why.
 var withoutValues = map[rbac.Action]string{
-	rbac.ChangePIN:            "both values are secret",
-	rbac.UnsealNode:           "always from sealed to unsealed, and recorded before the protocol version is known",
-	rbac.ResumeCluster:        "always from paused to serving, and recorded before the protocol version is known",
-	rbac.ForceNewCluster:      "always to the node in the record as the only member, and recorded before the protocol version is known",
-	rbac.RunDrill:             "only marks the log, before the protocol version is known",
-	rbac.SupersedeNode:        "always from serving to superseded, and recorded before the protocol version is known",
-	rbac.ReinstateNode:        "always from superseded to serving, and recorded before the protocol version is known",
-	rbac.DismissBackup:        "always from reported to dismissed, for the backup in the record",
-	rbac.RejectClusterRequest: "always from pending to rejected, for the operation and resource in the record",
-	rbac.RemoveAudit:          "the record names the removed range, and the signed retention statement has the values",
-	rbac.ChangeValues:         "holds the values of another action",
+	rbac.ChangePIN:              "both values are secret",
+	rbac.UnsealNode:             "always from sealed to unsealed, and recorded before the protocol version is known",
+	rbac.ResumeCluster:          "always from paused to serving, and recorded before the protocol version is known",
+	rbac.ForceNewCluster:        "always to the node in the record as the only member, and recorded before the protocol version is known",
+	rbac.RunDrill:               "only marks the log, before the protocol version is known",
+	rbac.SupersedeNode:          "always from serving to superseded, and recorded before the protocol version is known",
+	rbac.ReinstateNode:          "always from superseded to serving, and recorded before the protocol version is known",
+	rbac.DismissBackup:          "always from reported to dismissed, for the backup in the record",
+	rbac.RejectClusterRequest:   "always from pending to rejected, for the operation and resource in the record",
+	rbac.RequestNodeCertificate: "always to a pending request, for the node in the record",
+	rbac.RemoveAudit:            "the record names the removed range, and the signed retention statement has the values",
+	rbac.ChangeValues:           "holds the values of another action",
 }
 
 // TestEveryChangeRecordsValues checks that some test sees old and new values for each mutating action: the golden file

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	"cryptoserve/api/wire"
 )
@@ -13,6 +14,10 @@ func (c *Client) DescribeRequest(ctx context.Context, r *wire.ClusterRequest) er
 		return nil
 	}
 	p, err := c.CertificateProcedure(ctx, r.Node)
+	if problem, ok := errors.AsType[*Error](err); ok { // the request of an unavailable node can still be rejected
+		r.Details = append(r.Details, "the node did not describe the certificate: "+problem.Detail)
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -20,5 +25,9 @@ func (c *Client) DescribeRequest(ctx context.Context, r *wire.ClusterRequest) er
 		p.Pending = &wire.CertificateChain{Digest: r.Digest}
 	}
 	r.Details = append(r.Details, p.Pending.Review()...)
+	if r.Digest != wire.ClusterCADigest {
+		r.Details = append(r.Details, "any CA can claim these names, so check your own copy of the certificate "+
+			"against your root CA and compare the digest")
+	}
 	return nil
 }

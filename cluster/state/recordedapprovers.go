@@ -78,7 +78,12 @@ func setConsent(txn *memdb.Txn, c command.SetConsent) command.Outcome {
 	case !validKey(c.Request) || !validKey(c.By) || c.At <= 0 || !isEnabledOperator(txn, c.By):
 		return badApproverRequest
 	case c.Reject:
-		dropConsents(txn, func(old entity.Consent) bool { return old.Request == c.Request })
+		// An approval that uses up the consents also drops them, so only the first of the two succeeds.
+		ofRequest := func(old entity.Consent) bool { return old.Request == c.Request }
+		if !slices.ContainsFunc(clusterRecord(txn).Consents, ofRequest) {
+			return approvalNotFound
+		}
+		dropConsents(txn, ofRequest)
 		return accepted
 	default:
 		return addConsent(txn, entity.Consent{Request: c.Request, By: c.By, At: c.At})
