@@ -25,6 +25,7 @@ func (v *request) secretScope(name string) []byte {
 }
 
 func (v *request) holdSecret(name, secret string) string {
+	// #nosec G407 -- the AEAD generates a random nonce, and takes none
 	return base64.RawURLEncoding.EncodeToString(heldSecrets().Seal(nil, nil, []byte(secret), v.secretScope(name)))
 }
 

@@ -318,6 +318,7 @@ func runOperation(v *request) (*page, error) {
 		out.sections = append(out.sections, section{Buttons: []link{{Text: "Continue", URL: back, Primary: true}}})
 		return &page{Title: done, Sections: out.sections}, nil
 	default:
+		// #nosec G710 -- every return URL is built below the console's own path
 		http.Redirect(v.w, v.r, withNotice(back, a.name), http.StatusSeeOther)
 		return nil, nil //nolint:nilnil // the response has been written
 	}

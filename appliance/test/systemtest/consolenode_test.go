@@ -17,6 +17,7 @@ import (
 	"cryptoserve/api/evidence"
 	"cryptoserve/api/supportbundle"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/audit"
 	"cryptoserve/tools/dev/testenv"
 )
 

@@ -66,16 +66,16 @@ func (s *Service) WalkAudit(
 
 // visit passes the records of a page to fn until fn returns false or the deadline passes. It then updates the page's
 // cursor and Reached time to where it stopped. It always visits at least one record of a non-empty page.
-func (a *SearchResult) visit(fn func(*audit.Entry) bool, end time.Time) (more bool) {
+func (r *SearchResult) visit(fn func(*audit.Entry) bool, end time.Time) (more bool) {
 	shown := 0
-	for more = true; more && shown < len(a.Records); shown++ {
-		more = fn(&a.Records[shown]) && time.Now().Before(end)
+	for more = true; more && shown < len(r.Records); shown++ {
+		more = fn(&r.Records[shown]) && time.Now().Before(end)
 	}
-	for _, left := range slices.Backward(a.Records[shown:]) { // each node resumes at its newest unvisited record
-		a.next[left.Node] = left.Sequence + 1
+	for _, left := range slices.Backward(r.Records[shown:]) { // each node resumes at its newest unvisited record
+		r.next[left.Node] = left.Sequence + 1
 	}
-	if shown > 0 && (shown < len(a.Records) || a.Reached.IsZero()) {
-		a.Reached, _ = time.Parse(time.RFC3339Nano, a.Records[shown-1].Time) // the log writes only valid timestamps
+	if shown > 0 && (shown < len(r.Records) || r.Reached.IsZero()) {
+		r.Reached, _ = time.Parse(time.RFC3339Nano, r.Records[shown-1].Time) // the log writes only valid timestamps
 	}
 	return more && time.Now().Before(end)
 }
