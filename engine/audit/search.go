@@ -60,14 +60,16 @@ type Query struct {
 	GroupBy  string    `json:"group_by,omitempty"`
 }
 
-// Filter applies q.Actions, q.OnNamedKey, q.Subjects and q.Except to a result from a node whose release ignores them.
+// Filter applies q.Actions, q.OnNamedKey, q.Subjects, q.Except and q.Identity to a result from a node whose release
+// ignores them.
 func (f *SearchResult) Filter(q *Query) {
 	all := len(f.Records)
 	oldest := earliest(f.Records)
 	f.Records = slices.DeleteFunc(f.Records, func(e Entry) bool {
 		return len(q.Actions) > 0 && !slices.Contains(q.Actions, e.Action) || q.Except != "" && e.Subject == q.Except ||
 			len(q.Subjects) > 0 && !slices.Contains(q.Subjects, e.Subject) ||
-			slices.Contains(q.OnNamedKey, e.Action) && (e.Resource == "" || e.Context == "")
+			slices.Contains(q.OnNamedKey, e.Action) && (e.Resource == "" || e.Context == "") ||
+			q.Identity != nil && !q.Identity.owns(&e)
 	})
 	if f.Next > 0 && f.Reached.IsZero() && len(f.Records) < all {
 		f.Reached = oldest // the page is no longer full, so report how far the search got
