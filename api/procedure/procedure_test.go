@@ -144,6 +144,26 @@ func TestReplace(t *testing.T) {
 	}
 }
 
+func TestANodeReplacesOneRemovedNodeOfItsKind(t *testing.T) {
+	const later = "2026-01-04T00:00:00Z"
+	c := cluster()
+	c.Members[leader].Now, c.Members[leader].RemovedAt = nil, "2026-01-03T00:00:00Z"
+	c.Members[follower].Now, c.Members[follower].RemovedAt = nil, "2026-01-02T00:00:00Z"
+	c.Members[standby].JoinedAt = later
+	joins := []wire.Join{{ID: "j1", Node: "c", State: "done", CreatedAt: later, Standby: true}}
+	check := func(name, want string) {
+		t.Helper()
+		first := procedure.Replace(c, &c.Members[follower], nil, joins)
+		second := procedure.Replace(c, &c.Members[leader], nil, joins)
+		wantStates(t, name, want, first.Approve, first.Serve, second.Approve, second.Serve)
+	}
+	check("a standby", "to do, to do, to do, to do")
+	c.Members[standby].Standby, c.Members[standby].Now.Voter, joins[0].Standby = false, true, false
+	check("one voter", "done, done, to do, to do")
+	joins = append(joins, wire.Join{ID: "j2", Node: "d", State: "waiting", CreatedAt: later})
+	check("a second request", "done, done, next, to do")
+}
+
 func TestSwitchover(t *testing.T) {
 	c := cluster()
 	wantStates(t, "start", "to do, to do, to do", procedure.Switchover(c, []string{"c"})...)

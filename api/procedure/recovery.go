@@ -3,6 +3,7 @@ package procedure
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"cryptoserve/api/wire"
 )
@@ -10,7 +11,7 @@ import (
 // Replacement holds the steps that replace a node.
 type Replacement struct{ Remove, Invite, Join, Approve, Serve Step }
 
-// Replace returns the progress of replacing a member. The first node that joins after its removal is its replacement.
+// Replace returns the progress of replacing a member.
 func Replace(
 	s *wire.Cluster, old *wire.ClusterMember, invitations []wire.JoinInvitation, joins []wire.Join,
 ) Replacement {
@@ -23,23 +24,20 @@ func Replace(
 		Approve: Step{Name: "Compare the fingerprint and approve the join"},
 		Serve:   Step{Name: "The new node starts and catches up"},
 	}
-	var successor *wire.ClusterMember
-	for _, m := range Members(s) {
-		if since(m.JoinedAt) && (successor == nil || m.JoinedAt+m.ID < successor.JoinedAt+successor.ID) {
-			successor = m
-		}
-	}
-	approved := successor != nil
-	for i := range joins {
-		if j := &joins[i]; since(j.CreatedAt) && j.State != "denied" {
-			r.Approve.ID, r.Join.Detail = j.ID, "requested by "+j.Name+" at "+j.Address
-			approved = approved || j.State != "waiting"
-		}
+	node := replacements(s, joins)[old.ID]
+	approved := node.member != nil
+	if j := node.join; j != nil {
+		r.Approve.ID, r.Join.Detail = j.ID, "requested by "+j.Name+" at "+j.Address
+		approved = approved || j.State != "waiting"
 	}
 	joined := approved || r.Approve.ID != ""
 	invited := joined || slices.ContainsFunc(invitations, func(i wire.JoinInvitation) bool { return since(i.CreatedAt) })
 	serves := false
-	if successor != nil {
+	switch successor := node.member; {
+	case successor == nil:
+	case successor.Now == nil:
+		serves, r.Serve.Detail = true, nameOf(successor)+" has since been removed, and needs its own replacement"
+	default:
 		serves = successor.Now.Healthy && (successor.Now.Voter || successor.Standby)
 		r.Serve.ID, r.Serve.Detail = successor.ID, successor.Now.Reason
 	}
@@ -49,6 +47,59 @@ func Replace(
 	r.Approve.State = after(r.Join, stateOf(approved, Ready))
 	r.Serve.State = after(r.Approve, stateOf(serves, Waiting))
 	return r
+}
+
+// arrival is a node that has joined or has requested to.
+type arrival struct {
+	at      time.Time
+	standby bool
+	member  *wire.ClusterMember // nil until the node has joined
+	join    *wire.Join          // nil if the request is no longer listed
+}
+
+// arrivals returns the members in the order in which they joined, followed by the open requests in order.
+func arrivals(s *wire.Cluster, joins []wire.Join) []arrival {
+	var joined, requested []arrival
+	for i := range s.Members {
+		m := &s.Members[i]
+		joined = append(joined, arrival{at: parseTime(m.JoinedAt), standby: m.Standby, member: m})
+	}
+	for i := range joins {
+		j := &joins[i]
+		switch k := slices.IndexFunc(joined, func(a arrival) bool { return a.member.ID == j.Node }); {
+		case j.State == "denied":
+		case k >= 0:
+			joined[k].join = j
+		default:
+			requested = append(requested, arrival{at: parseTime(j.CreatedAt), standby: j.Standby, join: j})
+		}
+	}
+	byTime := func(a, b arrival) int { return a.at.Compare(b.at) }
+	slices.SortStableFunc(joined, byTime)
+	slices.SortStableFunc(requested, byTime)
+	return append(joined, requested...)
+}
+
+// replacements pairs each removed member, earliest first, with the first unpaired node that arrived after its removal.
+// Only a standby replaces a standby, and only a voter a voter. The result is by the removed member's ID.
+func replacements(s *wire.Cluster, joins []wire.Join) map[string]arrival {
+	removed := slices.DeleteFunc(slices.Clone(s.Members), func(m wire.ClusterMember) bool { return m.Now != nil })
+	slices.SortStableFunc(removed, func(a, b wire.ClusterMember) int {
+		return parseTime(a.RemovedAt).Compare(parseTime(b.RemovedAt))
+	})
+	pairs, unpaired := map[string]arrival{}, arrivals(s, joins)
+	for i := range removed {
+		old := &removed[i]
+		k := slices.IndexFunc(unpaired, func(a arrival) bool {
+			itself := a.member != nil && a.member.ID == old.ID
+			return !itself && a.standby == old.Standby && !a.at.Before(parseTime(old.RemovedAt))
+		})
+		if k >= 0 {
+			pairs[old.ID] = unpaired[k]
+			unpaired = slices.Delete(unpaired, k, k+1)
+		}
+	}
+	return pairs
 }
 
 // after returns Pending until the previous step is done.
