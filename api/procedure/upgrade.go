@@ -10,14 +10,21 @@ import (
 type Upgrade struct {
 	Only      string   // ID of the node to upgrade, or "" for all nodes
 	Restarted []string // IDs of the nodes that this upgrade has restarted
+
+	// A node without a member record reports no versions in the cluster status. Target is the version that it has
+	// agreed to restart into, and Running the version that it runs. Each is "" if unknown.
+	Target, Running string
 }
 
 // Progress returns a step for each node. A node that is still outdated after its restart has Failed, which stops the
-// upgrade. A node without a member record reports no versions, so it is Ready until it has been restarted.
+// upgrade.
 func (u Upgrade) Progress(s *wire.Cluster) Rollout {
 	p := Rollout{Blocker: restartBlocker(s, u.Only)}
 	if len(s.Members) == 0 {
-		p.Steps = []Step{{ID: s.Node, Name: "the node", State: stateOf(len(u.Restarted) > 0, Ready)}}
+		p.Steps = []Step{u.standaloneStep(s.Node)}
+		if p.Steps[0].State == Waiting {
+			p.Blocker = p.Steps[0].Detail
+		}
 	}
 	next := nextOutdatedNode(s, u.Only)
 	for i := range s.Members {
@@ -46,6 +53,23 @@ func (u Upgrade) Progress(s *wire.Cluster) Rollout {
 		p.Steps = append(p.Steps, step)
 	}
 	return p
+}
+
+// standaloneStep returns the step of a node without a member record. Restarted must list it only once its process has
+// changed.
+func (u Upgrade) standaloneStep(id string) Step {
+	step := Step{ID: id, Name: "the node"}
+	switch {
+	case u.Target == "":
+		step.State = Ready
+	case u.Running == u.Target:
+		step.State, step.Detail = Done, "runs the installed version, "+u.Running
+	case u.Running == "" || len(u.Restarted) == 0:
+		step.State, step.Detail = Waiting, "the node does not run version "+u.Target+" yet"
+	default:
+		step.State, step.Detail = Failed, "restarted with version "+u.Running+" instead of "+u.Target
+	}
+	return step
 }
 
 // restartBlocker returns the reason why no node can safely restart now, or "" if a restart is safe. The "only"

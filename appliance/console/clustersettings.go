@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
@@ -259,7 +260,22 @@ func changeClusterSettings(v *request, _ string, f formValues) (outcome, error) 
 	if len(change.Set)+len(change.Unset) == 0 {
 		return outcome{}, &fieldError{settingsField, "are empty; enter at least one"}
 	}
-	return settingsOutcome(v.api.ChangeClusterSettings(v.ctx, change))
+	replaces := v.replacementAlert(&s, values)
+	change.DryRun = change.DryRun || replaces != nil && !change.Confirm
+	out, err := settingsOutcome(v.api.ChangeClusterSettings(v.ctx, change))
+	if apiErr, ok := errors.AsType[*client.Error](err); ok && len(apiErr.Fields) > 0 {
+		why := v.errorAlert(apiErr)
+		why.Invalid = []string{settingsField} // the error names a key in the document
+		return outcome{preview: why}, nil
+	}
+	if replaces != nil && out.preview != nil {
+		replaces.Lines = slices.Concat(out.preview.Lines, replaces.Lines)
+		if out.preview.Level == "bad" {
+			replaces.Level = "bad"
+		}
+		out.preview = replaces
+	}
+	return out, err
 }
 
 // parseSettings reads a YAML document, which may be empty.

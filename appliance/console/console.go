@@ -265,16 +265,17 @@ func (c *Console) renderError(v *request, err error) {
 		http.Redirect(v.w, v.r, signInPath+next, http.StatusSeeOther)
 	case apiErr != nil:
 		v.w.Header().Set("X-Request-Id", apiErr.RequestID)
-		c.renderMessage(v, apiErr.Status, v.errorLines(apiErr)...)
+		c.renderAlert(v, apiErr.Status, v.errorAlert(apiErr))
 	default:
 		c.log.Error("failed to render console page", "path", v.r.URL.Path, "error", err)
 		c.renderMessage(v, http.StatusInternalServerError, "The page could not be rendered. See the node's log for details.")
 	}
 }
 
-// errorLines describes an API error for the user. It suggests asking for another role only if the user lacks the
+// errorAlert describes an API error for the user. It suggests asking for another role only if the user lacks the
 // permission that the page requires. The API's messages for other denials already explain what to do.
-func (v *request) errorLines(apiErr *client.Error) []string {
+func (v *request) errorAlert(apiErr *client.Error) *alert {
+	var runbooks []link
 	lines := []string{sentence(apiErr.Detail)}
 	if apiErr.Detail == "" {
 		lines[0] = sentence(apiErr.Title)
@@ -287,15 +288,20 @@ func (v *request) errorLines(apiErr *client.Error) []string {
 		lines = append(lines, "Your permissions are listed on the Account page. Ask a tenant owner if you need "+
 			"another role.")
 	case apiErr.Retryable && apiErr.State == wire.StateFailed:
-		lines = append(lines, v.outageLines()...)
+		outage := v.outageDetails()
+		lines, runbooks = append(lines, outage.Lines...), outage.Buttons
 	case apiErr.Retryable:
 		lines = append(lines, "This error is temporary. Try again in a moment.")
 	}
-	return append(lines, "Request ID: "+apiErr.RequestID)
+	return &alert{Level: "bad", Lines: append(lines, "Request ID: "+apiErr.RequestID), Buttons: runbooks}
 }
 
 func (c *Console) renderMessage(v *request, status int, lines ...string) {
+	c.renderAlert(v, status, &alert{Level: "bad", Lines: lines})
+}
+
+func (c *Console) renderAlert(v *request, status int, why *alert) {
 	c.render(v, status, &page{
-		Title: http.StatusText(status), Parent: &link{Text: "Home", URL: basePath + "/"}, Alert: &alert{Level: "bad", Lines: lines},
+		Title: http.StatusText(status), Parent: &link{Text: "Home", URL: basePath + "/"}, Alert: why,
 	})
 }

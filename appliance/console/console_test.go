@@ -18,7 +18,7 @@ func TestRoleHintDependsOnPermissions(t *testing.T) {
 	denied := &client.Error{Status: http.StatusForbidden, Detail: "denied"}
 	for action, wantLines := range map[rbac.Action]int{rbac.SealNode: 2, rbac.RemoveMember: 3} {
 		v := &request{user: &wire.WhoAmIResponse{Actions: []string{string(rbac.SealNode)}}, permission: action}
-		if got := v.errorLines(denied); len(got) != wantLines {
+		if got := v.errorAlert(denied).Lines; len(got) != wantLines {
 			t.Errorf("%s: got %q, want %d lines", action, got, wantLines)
 		}
 	}

@@ -26,21 +26,11 @@ func lostWritesPage(v *request) (*page, error) {
 		}
 	}
 	p := v.procedurePage("lost-writes")
-	p.Alert = &alert{Level: "good", Lines: []string{"No backup is known to have writes that the cluster lacks."}}
+	p.Alert = lostWritesAlert(v, &b)
 	for i := range b.Backups {
 		one := &b.Backups[i]
-		if one.Held {
-			p.Alert = &alert{Level: "bad", Lines: []string{"The cluster may lack keys, secrets and revocations."}}
-		}
 		if one.Held || one.ID == v.query("backup") {
 			p.Sections = append(p.Sections, recoverySection(v, one, pending.Requests))
-		}
-	}
-	if b.Unchecked {
-		p.Alert = &alert{
-			Level: "bad", Lines: []string{"The backup targets have not all been checked since the recovery."},
-			Next:    "Make every target readable; the check repeats automatically. If a target is lost, dismiss the check.",
-			Buttons: v.stepButtons(procedureURL("lost-writes", nil), "unchecked", "dismiss-backup"),
 		}
 	}
 	p.Sections = append(p.Sections, stepsSection("Afterward", stepRow(procedure.Step{
@@ -49,6 +39,31 @@ func lostWritesPage(v *request) (*page, error) {
 			"runbook “Recover lost writes”.",
 	})))
 	return p, nil
+}
+
+// lostWritesAlert reports success only if no backup is held and every target has been read.
+func lostWritesAlert(v *request, b *wire.Backups) *alert {
+	a := &alert{Level: "warn"}
+	if slices.ContainsFunc(b.Backups, func(one wire.Backup) bool { return one.Held }) {
+		a.Level, a.Lines = "bad", []string{"The cluster may lack keys, secrets and revocations."}
+	}
+	if b.Problem != "" { // it also reports a held backup that is no longer listed
+		a.Lines = append(a.Lines, sentence(b.Problem))
+	}
+	for _, t := range b.Targets {
+		if t.Problem != "" {
+			a.Lines = append(a.Lines, sentence("target "+t.Name+": "+t.Problem))
+		}
+	}
+	if b.Unchecked {
+		a.Level, a.Lines = "bad", append(a.Lines, "The backup targets have not all been checked since the recovery.")
+		a.Next = "Make every target readable; the check repeats automatically. If a target is lost, dismiss the check."
+		a.Buttons = v.stepButtons(procedureURL("lost-writes", nil), "unchecked", "dismiss-backup")
+	}
+	if len(a.Lines) == 0 {
+		return &alert{Level: "good", Lines: []string{"No backup is known to have writes that the cluster lacks."}}
+	}
+	return a
 }
 
 func recoverySection(v *request, b *wire.Backup, requests []wire.ClusterRequest) section {

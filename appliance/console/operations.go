@@ -381,7 +381,9 @@ func (v *request) formAlert(err error, fields ...field) *alert {
 			invalid = append(invalid, f.Field)
 			labeled.Fields = append(labeled.Fields, wire.ProblemField{Field: labelOf(fields, f.Field), Detail: withLabels(fields, f.Detail)})
 		}
-		return &alert{Level: "bad", Lines: v.errorLines(&labeled), Invalid: invalid}
+		why := v.errorAlert(&labeled)
+		why.Invalid = invalid
+		return why
 	}
 	return nil
 }

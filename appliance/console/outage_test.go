@@ -15,7 +15,8 @@ func withoutQuorum(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	switch r.URL.Path {
 	case "/health/state":
-		_, _ = io.WriteString(w, `{"state":"failed","reasons":[{"detail":"No quorum.","next_step":"Start the nodes."}]}`)
+		_, _ = io.WriteString(w, `{"state":"failed","reasons":[{"code":"stale-replica",`+
+			`"detail":"No quorum.","next_step":"Start the nodes."}]}`)
 	case "/health/ready":
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_, _ = io.WriteString(w, `{"status":"unavailable"}`)
@@ -35,6 +36,9 @@ func TestPagesNameTheRecoveryStepWithoutQuorum(t *testing.T) {
 		text := w.Body.String()
 		if !strings.Contains(text, "“failed”") || !strings.Contains(text, "Start the nodes.") || strings.Contains(text, "temporary") {
 			t.Errorf("%s: want the state and the next step: %s", request, text)
+		}
+		if !strings.Contains(text, findingHelp("stale-replica").URL) {
+			t.Errorf("%s: want a link to the runbook: %s", request, text)
 		}
 	}
 }

@@ -199,3 +199,50 @@ func TestOperationsReturnOnlyToProcedures(t *testing.T) {
 		}
 	}
 }
+
+func TestLostWritesAreRuledOutOnlyAfterAFullCheck(t *testing.T) {
+	const page, none = "/console/procedures/lost-writes", "No backup is known"
+	newProcedureSite(t).open(page, nil, none)
+	for want, b := range map[string]wire.Backups{
+		"Target s3: is offline": {Targets: []wire.BackupTarget{{Name: "s3", Problem: "is offline"}}},
+		"Backup b1 has writes":  {Problem: "Backup b1 has writes"}, // its file is gone
+	} {
+		s := newProcedureSite(t)
+		s.responses["backups"] = b
+		if strings.Contains(s.open(page, nil, want), none) {
+			t.Errorf("%s: the page reports success", want)
+		}
+	}
+}
+
+func TestUpgradeOfAStandaloneNodeWaitsForItsVersion(t *testing.T) {
+	s := newProcedureSite(t)
+	s.cluster.Members, s.cluster.Process = nil, &wire.NodeProcess{ID: "old"}
+	s.responses["upgrade"], s.responses["state"] = wire.UpgradedNode{From: "1.0", To: "1.1"}, wire.State{Version: "1.0"}
+	live := s.find(s.submit(s.open("/console/procedures/upgrade", nil, "Start upgrade"), "Waiting: "), liveURL)
+	s.cluster.Process.ID = "new"
+	s.open(live, nil, "restarted with version 1.0 instead of 1.1")
+	s.responses["state"] = wire.State{Version: "1.1"}
+	s.open(live, nil, "Every node runs its installed version")
+}
+
+func TestSettingsAsYAMLKeepTheInput(t *testing.T) {
+	const edit = "/console/do/change-cluster-settings/"
+	s := newProcedureSite(t)
+	form := s.plan(s.open(edit, nil, ""))
+	rejecting := func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet {
+			s.serveAPI(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", client.ProblemType)
+		w.WriteHeader(http.StatusBadRequest)
+		_, _ = w.Write([]byte(`{"code":"malformed","errors":[{"field":"limits.streams","detail":"is too low"}]}`))
+	}
+	s.console = visitWith(t, rejecting, "/").console
+	for typed, want := range map[string]string{"limits.streams: [": "are invalid", "limits.streams: 1": "is too low"} {
+		form.Set(settingsField, typed)
+		marked := `name="settings"[^>]* aria-invalid="true"[^>]*>\s*(` + regexp.QuoteMeta(typed) + `)<`
+		s.find(s.open(edit, form, want), marked)
+	}
+}

@@ -22,6 +22,7 @@ const (
 	processParameter = "process" // NODE:PROCESS, for each process to replace
 	currentParameter = "current" // the node that has acknowledged its restart
 	nextParameter    = "next"    // the node that a step restarts
+	versionParameter = "version" // the version into which a node without a member record restarts
 )
 
 // recentRestartPeriod is how far back the page looks for an unfinished rolling restart.
@@ -32,14 +33,15 @@ const notFinalized = "The new cluster protocol version is not finalized, so its 
 
 var (
 	restartStep = rolloutStep("restart", rbac.RestartNode, "cryptoserve cluster restart", restartProgress,
-		func(v *request, id string, interrupt bool) error {
+		func(v *request, id string, interrupt bool) (string, error) {
 			_, err := v.api.RestartNode(v.ctx, wire.RestartNodeRequest{Node: id, Interrupt: interrupt})
-			return err
+			return "", err
 		})
-	upgradeStep = rolloutStep("upgrade", rbac.UpgradeNode, "cryptoserve upgrade --all", upgradeProgress,
-		func(v *request, id string, interrupt bool) error {
-			_, err := v.api.UpgradeNode(v.ctx, wire.UpgradeNodeRequest{Node: id, Interrupt: interrupt})
-			return err
+	upgradeStep = rolloutStep("upgrade", rbac.UpgradeNode, "cryptoserve upgrade --all",
+		func(c *wire.Cluster, q url.Values) procedure.Rollout { return upgradeProgress(c, q, "") },
+		func(v *request, id string, interrupt bool) (string, error) {
+			done, err := v.api.UpgradeNode(v.ctx, wire.UpgradeNodeRequest{Node: id, Interrupt: interrupt})
+			return done.To, err
 		})
 )
 
@@ -48,7 +50,7 @@ func rolloutParameters(query string) (q url.Values, next string) {
 	q, _ = url.ParseQuery(query) // malformed pairs are dropped
 	next = q.Get(nextParameter)
 	maps.DeleteFunc(q, func(name string, _ []string) bool {
-		return name != processParameter && name != currentParameter && name != "interrupt"
+		return name != processParameter && name != currentParameter && name != versionParameter && name != "interrupt"
 	})
 	return q, next
 }
@@ -57,7 +59,7 @@ func rolloutParameters(query string) (q url.Values, next string) {
 // so neither a repeated form nor a second operator restarts a node twice.
 func rolloutStep(
 	path string, action rbac.Action, command string, progress func(*wire.Cluster, url.Values) procedure.Rollout,
-	restart func(v *request, id string, interrupt bool) error,
+	restart func(v *request, id string, interrupt bool) (version string, err error),
 ) *operation {
 	retry := func(why string) (outcome, error) {
 		return outcome{preview: &alert{Level: "warn", Lines: []string{sentence(why)}}}, nil
@@ -82,15 +84,19 @@ func rolloutStep(
 		},
 		run: func(v *request, target string, f formValues) (outcome, error) {
 			q, next := rolloutParameters(target)
+			var version string
 			c, err := v.api.Cluster(v.ctx)
 			if err == nil {
 				if step := progress(&c, q).First(procedure.Ready); step == nil || step.ID != next {
 					return retry("the procedure has moved on, so no node was restarted")
 				}
-				err = restart(v, next, f.checked("interrupt"))
+				version, err = restart(v, next, f.checked("interrupt"))
 			}
 			if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusServiceUnavailable {
 				return retry(e.Detail)
+			}
+			if len(c.Members) == 0 && version != "" {
+				q.Set(versionParameter, version)
 			}
 			q.Set(currentParameter, next)
 			q.Set("interrupt", checkboxValue(f.checked("interrupt")))
@@ -115,8 +121,12 @@ func restartProgress(c *wire.Cluster, q url.Values) procedure.Rollout {
 	return r.Progress(c)
 }
 
-func upgradeProgress(c *wire.Cluster, q url.Values) procedure.Rollout {
-	u, members := procedure.Upgrade{Restarted: slices.Clone(q[currentParameter])}, procedure.Members(c)
+// upgradeProgress takes the version that a node without a member record runs, or "" if that is unknown.
+func upgradeProgress(c *wire.Cluster, q url.Values, running string) procedure.Rollout {
+	u, members := procedure.Upgrade{Target: q.Get(versionParameter), Running: running}, procedure.Members(c)
+	if len(c.Members) > 0 {
+		u.Restarted = slices.Clone(q[currentParameter])
+	}
 	for _, t := range rolloutTargets(c, q) { // the response to a restart may have been lost
 		if now := members[t.ID].Process; now != nil && now.ID != t.Process {
 			u.Restarted = append(u.Restarted, t.ID)
@@ -236,8 +246,15 @@ func upgradePage(v *request) (*page, error) {
 	}
 	p, back := v.procedurePage("upgrade"), procedureURL("upgrade", nil)
 	q, _ := rolloutParameters(v.r.URL.RawQuery)
-	progress := upgradeProgress(&c, q)
+	var state wire.State
+	if q.Has(versionParameter) {
+		state, _ = v.api.State(v.ctx) // the step waits while the version is unknown
+	}
+	progress := upgradeProgress(&c, q, state.Version)
 	if next := progress.First(procedure.Ready); next != nil {
+		if len(c.Members) == 0 {
+			q.Del(processParameter) // an earlier process would count as this step's restart
+		}
 		now := procedure.Members(&c)[next.ID].Process
 		if now != nil && !slices.Contains(q[processParameter], next.ID+":"+now.ID) {
 			q.Add(processParameter, next.ID+":"+now.ID)
@@ -254,8 +271,8 @@ func upgradePage(v *request) (*page, error) {
 		return nil, err
 	}
 	finalize := stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Pending})
-	switch idle := progress.Blocker == "" && progress.First(procedure.Ready) == nil; {
-	case c.Upgrade != "" && canFinalize(&c) && (idle || len(c.Members) == 0):
+	switch idle := progress.First(procedure.Ready) == nil || len(c.Members) == 0; {
+	case c.Upgrade != "" && canFinalize(&c) && idle && progress.Blocker == "":
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Ready, Detail: notFinalized},
 			v.stepButtons(back, "", "finalise")...)
 	case c.Upgrade == "" && allDone(progress.Steps):

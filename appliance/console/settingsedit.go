@@ -40,6 +40,8 @@ type settingsEditor struct {
 	held    map[string]string // field name -> new secret, encrypted
 	tested  string            // digest of the change that the page previews
 	warned  bool              // that change may have warnings
+
+	newSecret bool // a secret was typed, so no test has used it
 }
 
 func newSettingsEditor(v *request) (*settingsEditor, error) {
@@ -131,8 +133,12 @@ func submitSettings(v *request) (*page, error) {
 	}
 	// The digest is in the page, so it must not allow guessing a secret.
 	public := clustersettings.Values(change.Set).Public().Encode()
-	tested := digest([]any{fmt.Sprint(e.settings.Revision), public, change.Unset, slices.Sorted(maps.Keys(e.held))})
-	change.DryRun = !e.input.Has(saveButton) || e.input.Get(testedField) != tested
+	replaces := v.replacementAlert(&e.settings, change.Set)
+	tested := digest([]any{
+		fmt.Sprint(e.settings.Revision, replaces != nil), public, change.Unset, slices.Sorted(maps.Keys(e.held)),
+	})
+	untested := e.input.Get(testedField) != tested || e.newSecret
+	change.DryRun = !e.input.Has(saveButton) || untested || replaces != nil && !e.input.checked(warningsField)
 	change.Confirm = !change.DryRun && e.input.checked(warningsField)
 	result, err := v.api.ChangeClusterSettings(v.ctx, change)
 	if err != nil {
@@ -146,16 +152,24 @@ func submitSettings(v *request) (*page, error) {
 		done.Buttons = []link{{Text: "Continue", URL: settingsGroupURL(e.group), Primary: true}}
 		return &page{Title: e.group.Title, Sections: []section{done}}, nil
 	}
-	e.tested, e.warned = tested, len(result.Warnings) > 0
+	e.tested, e.warned = tested, len(result.Warnings) > 0 || replaces != nil
 	e.input.Del(warningsField) // the warnings may be new
+	sections := previewSections(&result)
+	if replaces != nil {
+		sections[0].Alerts = append(sections[0].Alerts, *replaces)
+	}
 	var why *alert
-	if e.input.Has(saveButton) {
+	switch {
+	case !e.input.Has(saveButton):
+	case !untested:
+		why = &alert{Level: "warn", Lines: []string{"Not saved, because the warnings have not been accepted."}}
+	default:
 		why = &alert{
 			Level: "warn", Lines: []string{"Not saved, because the form or the settings changed after the test."},
 			Next: "Review the new results and save again.",
 		}
 	}
-	return e.page(why, previewSections(&result)...), nil
+	return e.page(why, sections...), nil
 }
 
 // change returns the request for the fields that the user has changed. It records invalid input in e.invalid.
@@ -210,7 +224,7 @@ func (e *settingsEditor) read(f *settingsform.Field) (text string, differs bool)
 		}
 		return "", f.Get(e.stored) != nil
 	case text != "":
-		e.held[f.Name] = e.v.holdSecret(f.Name, text)
+		e.held[f.Name], e.newSecret = e.v.holdSecret(f.Name, text), true
 	case held != "":
 		e.held[f.Name] = held
 		if text = e.v.heldSecret(f.Name, held); text == "" {

@@ -32,7 +32,8 @@ type settingsBrowser struct {
 	v         *request
 	values    clustersettings.Values
 	warnings  []string
-	requests  int // for changes
+	own       map[string][]wire.SettingChange // what adopting each node would change; nil if that fails
+	requests  int                             // for changes
 	url, body string
 }
 
@@ -46,7 +47,22 @@ func newSettingsBrowser(t *testing.T, actions ...rbac.Action) *settingsBrowser {
 func (b *settingsBrowser) serveAPI(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if r.Method == http.MethodGet {
-		_ = json.NewEncoder(w).Encode(wire.ClusterSettings{Revision: 7, Values: b.values.Displayed()})
+		s := wire.ClusterSettings{Revision: 7, Values: b.values.Displayed()}
+		for id := range b.own {
+			s.Nodes = append(s.Nodes, wire.NodeSettings{ID: id, Name: id})
+		}
+		_ = json.NewEncoder(w).Encode(s)
+		return
+	}
+	if strings.HasSuffix(r.URL.Path, "/adopt") {
+		var in wire.AdoptClusterSettingsRequest
+		if err := json.NewDecoder(r.Body).Decode(&in); err != nil || !in.DryRun {
+			b.t.Errorf("got %+v, %v, want a dry run", in, err)
+		}
+		if b.own[in.Node] == nil {
+			w.WriteHeader(http.StatusConflict)
+		}
+		_ = json.NewEncoder(w).Encode(wire.ClusterSettingsChange{Changes: b.own[in.Node]})
 		return
 	}
 	b.requests++
@@ -267,4 +283,38 @@ func TestSearchFindsPermittedPagesAndSettings(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestReplacingEntriesFromSetupNeedsConsent(t *testing.T) {
+	const addSink = "audit?list=audit.sinks&kind=relp"
+	for _, c := range []struct {
+		page, field, key string
+		own              []wire.SettingChange
+		warning          string
+	}{
+		{addSink, "name", "audit.sinks", []wire.SettingChange{{Field: "audit.sinks[old].url"}}, "has its own entries"},
+		{addSink, "name", "audit.sinks", nil, "could not be checked"},
+		{addSink, "name", "audit.sinks", []wire.SettingChange{{Field: "audit.keep"}}, ""},
+		{"network", "proxies", "proxies", []wire.SettingChange{{Field: "proxies"}}, "has its own entries"},
+	} {
+		b := newSettingsBrowser(t, rbac.ChangeClusterSettings, rbac.AdoptClusterSettings)
+		b.own = map[string][]wire.SettingChange{"n1": {}, "n2": c.own}
+		delete(b.values, c.key)
+		b.open(c.page).submit(c.field, "new").save()
+		if c.warning != "" {
+			b.expect("Not saved", c.warning, "/console/do/adopt-cluster-settings/n2")
+			if b.values[c.key] != nil {
+				t.Errorf("%s was replaced without consent", c.key)
+			}
+			b.save(warningsField, "yes")
+		}
+		b.expect("Applied")
+	}
+}
+
+func TestARetypedSecretIsTestedBeforeItIsSaved(t *testing.T) {
+	b := newSettingsBrowser(t, rbac.ChangeClusterSettings)
+	b.open("metrics").submit("metrics.token", "hunter3")
+	b.save("metrics.token", "hunter4").expect("Not saved").expectStored()
+	b.save().expectStored(`"metrics.token":"hunter2"`, `"metrics.token":"hunter4"`)
 }

@@ -199,7 +199,7 @@ func (s *setupWizard) startNode(v *request, b *setupSession) (*page, error) {
 	if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusConflict {
 		return s.renderRejection(v, apiErr.Status, &page{
 			Title: "The node was not started", Parent: &link{Text: "Settings", URL: setupPath},
-			Alert: &alert{Level: "bad", Lines: v.errorLines(apiErr), Next: "Continue in the browser that " +
+			Alert: &alert{Level: "bad", Lines: v.errorAlert(apiErr).Lines, Next: "Continue in the browser that " +
 				"provisioned the node most recently. Destroy any secrets printed from an earlier attempt."},
 		})
 	}

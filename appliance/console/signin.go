@@ -76,7 +76,7 @@ func retryForm(v *request, err error, show func(*alert) (*page, error)) (*page, 
 	if !errors.As(err, &apiErr) {
 		return nil, err
 	}
-	p, err := show(&alert{Level: "bad", Lines: v.errorLines(apiErr)})
+	p, err := show(v.errorAlert(apiErr))
 	if err != nil {
 		return nil, err
 	}
