@@ -30,7 +30,7 @@ func fipsCheckPage(v *request) (*page, error) {
 	since, validatedOnly := v.query("since"), v.query("validated-only") != ""
 	p.Sections = []section{{Form: &formSpec{Get: true, Button: "Run check", Fields: []field{
 		{
-			Name: "since", Label: "Requests and TLS clients of the last", Kind: selectField,
+			Name: "since", Label: "Traffic of the last", Kind: selectField,
 			Choices: choices([]string{since}, "week", "day", "hour"),
 		},
 		{
@@ -51,6 +51,11 @@ func fipsCheckPage(v *request) (*page, error) {
 		report.Issues, report.Omitted = report.Issues[:maxFIPSIssues], report.Omitted+more
 	}
 	t := &table{Columns: []string{"Type", "Finding", "Fix"}, Empty: "No findings."}
+	unchecked := section{Title: "Not checked"}
+	for _, what := range report.NotChecked {
+		unchecked.Text = append(unchecked.Text, sentence(what))
+	}
+	report.NotChecked = nil
 	for _, f := range procedure.FIPSFindings(&report, "this check") {
 		t.Rows = append(t.Rows, []cell{text(f.Kind), text(f.Problem), text(sentence(f.Fix))})
 	}
@@ -59,6 +64,10 @@ func fipsCheckPage(v *request) (*page, error) {
 		settings := []link{{Text: "Cluster settings", URL: pageURL("cluster-settings")}}
 		p.Alert.Buttons = slices.Concat(settings, v.procedureLinks("restart"))
 	}
-	p.Sections = append(p.Sections, section{Title: "Findings", Table: t}, cli)
+	p.Sections = append(p.Sections, section{Title: "Findings", Table: t})
+	if len(unchecked.Text) > 0 {
+		p.Sections = append(p.Sections, unchecked)
+	}
+	p.Sections = append(p.Sections, cli)
 	return p, nil
 }

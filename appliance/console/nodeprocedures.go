@@ -102,6 +102,7 @@ func switchoverPage(v *request) (*page, error) {
 		}
 		return p, nil
 	}
+	slices.SortFunc(c.Members, func(a, b wire.ClusterMember) int { return compareNames(a.Name, b.Name) })
 	steps, progress := procedure.Switchover(&c, to), stepsSection("Steps")
 	for _, s := range steps {
 		progress.Table.Rows = append(progress.Table.Rows, stepRow(s))

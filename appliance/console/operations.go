@@ -411,6 +411,9 @@ func withNotice(to, name string) string {
 }
 
 func noticeOf(v *request) string {
+	if v.query(currentParameter) != "" { // the page of a rollout shows the step's progress instead
+		return ""
+	}
 	// A link from another site must not be able to trigger a success message. Older browsers do not send Sec-Fetch-Site.
 	from := v.r.Header.Get("Sec-Fetch-Site")
 	if a := operationsByName[v.query("did")]; a != nil && v.r.Method == http.MethodGet &&

@@ -104,6 +104,10 @@ func (v *request) embed(name, target string, adapt func(*formSpec)) ([]section, 
 			adapt(s.Form)
 		}
 	}
+	if len(p.Sections) > 1 && p.Sections[1].Form != nil { // the checks and the form share a card
+		p.Sections[0].Form = p.Sections[1].Form
+		p.Sections = slices.Delete(p.Sections, 1, 2)
+	}
 	return p.Sections, nil
 }
 

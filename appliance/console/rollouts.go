@@ -137,8 +137,10 @@ func upgradeProgress(c *wire.Cluster, q url.Values, running string) procedure.Ro
 
 // showRollout adds the progress of a rollout to its page, and the form of the next step if there is one.
 func (v *request) showRollout(p *page, path, step string, q url.Values, progress procedure.Rollout) error {
-	nodes := stepsSection("Nodes")
-	for _, s := range progress.Steps {
+	nodes := stepsSection("Progress")
+	nodes.Table.Columns[0] = "Node"
+	byName := func(a, b procedure.Step) int { return compareNames(a.Name, b.Name) }
+	for _, s := range slices.SortedFunc(slices.Values(progress.Steps), byName) {
 		nodes.Table.Rows = append(nodes.Table.Rows, stepRow(s))
 	}
 	p.Sections = append(p.Sections, nodes)
@@ -275,6 +277,9 @@ func upgradePage(v *request) (*page, error) {
 	case c.Upgrade != "" && canFinalize(&c) && idle && progress.Blocker == "":
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Ready, Detail: notFinalized},
 			v.stepButtons(back, "", "finalise")...)
+	case c.Upgrade != "" && allDone(progress.Steps): // a node records its protocol version some time after its start
+		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Waiting, Detail: c.Upgrade})
+		p.LiveURL, p.Buttons = back, []link{{Text: "Refresh", URL: back}}
 	case c.Upgrade == "" && allDone(progress.Steps):
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Done})
 		p.Alert = cmp.Or(p.Alert, &alert{Level: "good", Lines: []string{"Every node runs its installed version."}})

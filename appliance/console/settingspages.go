@@ -183,6 +183,7 @@ func (e *settingsEditor) status(f *settingsform.Field) string {
 	switch stored := settingsform.Text(f.Get(e.stored)); {
 	case e.held[f.Name] != "":
 		notes = append(notes, "Leave this empty to use the secret that you entered.")
+	case e.list != "" && e.entry == "": // a new entry has no stored values
 	case stored == "":
 		notes = append(notes, "Not set.")
 	case f.Secret:
