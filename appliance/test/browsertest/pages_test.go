@@ -46,7 +46,7 @@ func kindOf(path string) string {
 	if len(parts) == 4 && slices.Contains([]string{"api", "contexts", "keys", "policies", "kmip-objects"}, parts[2]) && parts[3] != "" {
 		parts[3] = "NAME"
 	}
-	if len(parts) > 4 && parts[2] == "manual" {
+	if len(parts) > 3 && parts[2] == "manual" && parts[3] != "" {
 		parts = append(parts[:3], "PAGE")
 	}
 	if len(parts) > 4 && parts[2] == "do" {
@@ -88,7 +88,7 @@ func TestPages(t *testing.T) {
 		}
 		for _, to := range links {
 			file := strings.Contains(to, ".csv") || strings.HasPrefix(to, "/console/audit/proof") || to == "/console/audit/policy" // to save, and no page
-			if strings.HasPrefix(to, "/console/") && !file {
+			if strings.HasPrefix(to, "/console/") && !file && to != "/console/support-bundle" {
 				queue = append(queue, to)
 			}
 		}
@@ -134,6 +134,12 @@ func capturePage(b *browser, axe, name, path string) {
 	if status, err := chromedp.Run(b.ctx, chromedp.Evaluate[int](`performance.getEntriesByType("navigation")[0].responseStatus`)); err != nil || status != 200 {
 		b.t.Errorf("%s answers %d: %v", path, status, err)
 	}
+	inspectPage(b, axe, name, path)
+}
+
+// inspectPage is like capturePage, for the page that is open.
+func inspectPage(b *browser, axe, name, path string) {
+	b.t.Helper()
 	b.do("load axe", chromedp.Evaluate[chromedp.Void](axe+";undefined"))
 	act := strings.HasPrefix(name, "do-")
 	for _, colours := range []string{"light", "dark"} {

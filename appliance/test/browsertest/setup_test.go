@@ -48,11 +48,19 @@ func (s *site) newNode(number int) (url, code, log string) {
 // until looks again and again until something holds.
 func until(t *testing.T, what string, holds func() bool) {
 	t.Helper()
+	if !poll(holds) {
+		t.Fatalf("waited in vain for %s", what)
+	}
+}
+
+// poll reports whether a condition holds within stepTimeout.
+func poll(holds func() bool) bool {
 	for begun := time.Now(); !holds(); time.Sleep(100 * time.Millisecond) {
 		if time.Since(begun) > stepTimeout {
-			t.Fatalf("waited in vain for %s", what)
+			return false
 		}
 	}
+	return true
 }
 
 // found returns what a pattern finds on the page.

@@ -23,7 +23,11 @@ var (
 )
 
 // stepTimeout is far above what anything here takes: it ends a test that hangs.
-const stepTimeout = 5 * time.Minute
+var stepTimeout time.Duration
+
+func init() {
+	flag.DurationVar(&stepTimeout, "step-timeout", 5*time.Minute, "how long to wait for one step")
+}
 
 // site is a cluster of three nodes on this machine, and its programs.
 type site struct {
@@ -69,6 +73,13 @@ func emptySite(t *testing.T) *site {
 		t.Fatal(err)
 	}
 	return s
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // siteName is a name of the site that only the browsers of the tests know.

@@ -62,13 +62,6 @@ func TestEverydayTasks(t *testing.T) {
 	w.removeFailedNode()
 }
 
-func (w *workday) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
 func (w *workday) save(name string, content []byte) string {
 	w.t.Helper()
 	path := filepath.Join(w.files, name)
