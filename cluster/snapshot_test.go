@@ -15,6 +15,7 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 // manyTenants returns a state machine whose snapshot spans several frames.
@@ -147,6 +148,13 @@ func TestSnapshotOfEveryTable(t *testing.T) {
 	f.publish(effects{applied: 3})
 	operator := f.view.Load().User(statetest.UserID("ten-a", 2))
 	statetest.MustApply(t, f.db, state.Apply, statetest.NewClusterSettings(1, ""), statetest.NewSettingsRequest(2, operator))
+	for _, m := range f.view.Load().ActiveMembers() {
+		statetest.MustApply(t, f.db, state.Apply, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 6})
+	}
+	certificate := keys.Certificate{ID: "cert_0123456789abcdef", DER: []byte{1}, KeySum: keys.Sum(nil), CreatedAt: 100}
+	statetest.MustApply(t, f.db, state.Apply, command.FinalizeVersion{Version: 6}, command.StoreCertificates{
+		Tenant: "ten-a", Context: statetest.Orchard, By: operator.ID, Certificates: []keys.Certificate{certificate},
+	})
 	f.publish(effects{applied: 4})
 	restored := roundTrip(t, f)
 	before, after := tablesOf(t, f.view.Load()), tablesOf(t, restored.view.Load())
