@@ -1,9 +1,14 @@
 package console
 
-import "cryptoserve/api/wire"
+import (
+	"cmp"
 
-// outageDetails returns the state of a node that does not serve, with its causes, recovery steps and runbooks. It uses
-// nothing but /health/state, so any visitor may see the result.
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/finding"
+)
+
+// outageDetails returns the state of a node that does not serve, with its causes, recovery step and runbooks. Such a
+// node cannot verify a session, so the result has only fixed texts, and names no node or address.
 func (v *request) outageDetails() *alert {
 	state, err := v.api.State(v.ctx)
 	if err != nil || state.State != wire.StateFailed {
@@ -14,14 +19,20 @@ func (v *request) outageDetails() *alert {
 
 func describeOutage(state *wire.State) *alert {
 	a := &alert{Level: "bad", Lines: []string{"The node's state is “" + state.State + "”."}}
+	next := "run 'cryptoserve status' on the node's host for the details."
 	for i, r := range state.Reasons {
 		if i == 0 || r.Urgency == "page" { // the most urgent comes first
-			a.Lines = append(a.Lines, sentence(r.Detail), "Next step: "+sentence(r.NextStep))
+			a.Lines = append(a.Lines, sentence(cmp.Or(finding.KindOf(r.Code).Meaning, r.Code)))
 			help := findingHelp(r.Code)
 			help.Text += ": " + r.Code
 			a.Buttons = append(a.Buttons, help)
 		}
+		if r.Code == "stale-replica" || r.Code == "no-majority" {
+			next = "start or unseal the other nodes, and check the network between them. If most of them are lost " +
+				"permanently, follow the runbook for quorum loss."
+		}
 	}
+	a.Lines = append(a.Lines, "Next step: "+next)
 	return a
 }
 

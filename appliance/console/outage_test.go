@@ -16,7 +16,7 @@ func withoutQuorum(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/health/state":
 		_, _ = io.WriteString(w, `{"state":"failed","reasons":[{"code":"stale-replica",`+
-			`"detail":"No quorum.","next_step":"Start the nodes."}]}`)
+			`"detail":"node-2 is unreachable.","next_step":"Start node-2."}]}`)
 	case "/health/ready":
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_, _ = io.WriteString(w, `{"status":"unavailable"}`)
@@ -34,8 +34,11 @@ func TestPagesNameTheRecoveryStepWithoutQuorum(t *testing.T) {
 		v.r.Method = method
 		v.console.ServeHTTP(w, v.r)
 		text := w.Body.String()
-		if !strings.Contains(text, "“failed”") || !strings.Contains(text, "Start the nodes.") || strings.Contains(text, "temporary") {
+		if !strings.Contains(text, "“failed”") || !strings.Contains(text, "start or unseal") || strings.Contains(text, "temporary") {
 			t.Errorf("%s: want the state and the next step: %s", request, text)
+		}
+		if strings.Contains(text, "node-2") {
+			t.Errorf("%s: the page names another node: %s", request, text)
 		}
 		if !strings.Contains(text, findingHelp("stale-replica").URL) {
 			t.Errorf("%s: want a link to the runbook: %s", request, text)

@@ -217,4 +217,5 @@ func (a *administration) readPagesWithoutQuorum() {
 		b.found(`(?i)(quorum)`)
 		a.inspect(b, name)
 	}
+	visitor.forbidText("node-2", "node-3", a.hosts[1].peer)
 }
