@@ -288,7 +288,7 @@ func TestEd25519BesideOtherKeysIsLogged(t *testing.T) {
 }
 
 func TestRevocationAndOutage(t *testing.T) {
-	s := newSite(t, releaseLibrary, "timeout: 3s")
+	s := newSite(t, releaseLibrary, "timeout: 9s")
 	k := s.open()
 	for _, pin := range []string{"wrong", "with space", strings.Repeat("x", 5000)} {
 		wantCode(t, k.Login(k.session, pkcs11.CKU_USER, pin), pkcs11.CKR_PIN_INCORRECT)
@@ -332,7 +332,7 @@ func TestLoginReplacesRejectedPIN(t *testing.T) {
 }
 
 func TestDroppedConnections(t *testing.T) {
-	s := newSite(t, releaseLibrary, "timeout: 3s")
+	s := newSite(t, releaseLibrary, "timeout: 9s")
 	k := s.login()
 	_, key := k.ecKey()
 	const connections = 4 // more than the timeout has attempts

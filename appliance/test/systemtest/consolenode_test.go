@@ -22,9 +22,9 @@ import (
 )
 
 // TestConsoleManagesAnotherNode uses one node's console for a second node's page and certificate, and for downloads.
+// It runs alone, because its forms are not retried after an election.
 func TestConsoleManagesAnotherNode(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	dir, settings := filepath.Join(t.TempDir(), "node-1"), filepath.Join(t.TempDir(), "names.yaml")
 	noError(t, os.WriteFile(settings, []byte("names: [127.0.0.1, keys.example.com]\n"), 0o600))
 	d := start(t, dir, memberArgs(t, dir)...)
