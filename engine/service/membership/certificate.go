@@ -38,7 +38,7 @@ func (s *Service) CertificateProcedure(ctx context.Context, c *usecase.Call, id 
 		if err != nil {
 			return nil, err
 		}
-		return describeProcedure(&state, s.certificateConsents(id)), nil
+		return describeProcedure(&state, certificateConsents(s.store.View(), id, s.now().UnixMilli())), nil
 	})
 }
 
@@ -181,7 +181,8 @@ func (s *Service) checkChange(
 func (s *Service) approveCertificate(
 	ctx context.Context, c *usecase.Call, r *audit.Record, user *entity.User, id string, call nodes.CertificateCall,
 ) error {
-	p, open := nodes.DualControl(s.store.View(), s.now().UnixMilli()), s.certificateConsents(id)
+	view, now := s.store.View(), s.now().UnixMilli() // a rejection must not fall between the next two reads
+	p, open := nodes.DualControl(view, now), certificateConsents(view, id, now)
 	consent := command.SetConsent{Request: nodes.CertificateRequestID(id, call.Digest), By: user.ID, At: p.At}
 	commit := func() error {
 		cmd, err := s.base.GuardCommand(c.Subject, user, consent)
@@ -216,8 +217,8 @@ func (s *Service) approveCertificate(
 		"approver must approve it within 24 hours.")
 }
 
-func (s *Service) certificateConsents(id string) []nodes.CertificateConsent {
-	all := nodes.CertificateConsents(s.store.View(), s.now().UnixMilli())
+func certificateConsents(view usecase.View, id string, now int64) []nodes.CertificateConsent {
+	all := nodes.CertificateConsents(view, now)
 	return slices.DeleteFunc(all, func(c nodes.CertificateConsent) bool { return c.Node != id })
 }
 
