@@ -153,8 +153,8 @@ func TestANodeReplacesOneRemovedNodeOfItsKind(t *testing.T) {
 	joins := []wire.Join{{ID: "j1", Node: "c", State: "done", CreatedAt: later, Standby: true}}
 	check := func(name, want string) {
 		t.Helper()
-		first := procedure.Replace(c, &c.Members[follower], nil, joins)
-		second := procedure.Replace(c, &c.Members[leader], nil, joins)
+		first := procedure.Replace(c, &c.Members[leader], nil, joins) // the latest removal
+		second := procedure.Replace(c, &c.Members[follower], nil, joins)
 		wantStates(t, name, want, first.Approve, first.Serve, second.Approve, second.Serve)
 	}
 	check("a standby", "to do, to do, to do, to do")

@@ -80,22 +80,22 @@ func arrivals(s *wire.Cluster, joins []wire.Join) []arrival {
 	return append(joined, requested...)
 }
 
-// replacements pairs each removed member, earliest first, with the first unpaired node that arrived after its removal.
-// Only a standby replaces a standby, and only a voter a voter. The result is by the removed member's ID.
+// replacements pairs each node that arrived with the latest unpaired member that was removed before it, so that a
+// member that was never replaced takes no later node. Only a standby replaces a standby, and only a voter a voter. The
+// result is by the removed member's ID.
 func replacements(s *wire.Cluster, joins []wire.Join) map[string]arrival {
-	removed := slices.DeleteFunc(slices.Clone(s.Members), func(m wire.ClusterMember) bool { return m.Now != nil })
-	slices.SortStableFunc(removed, func(a, b wire.ClusterMember) int {
-		return parseTime(a.RemovedAt).Compare(parseTime(b.RemovedAt))
+	unpaired := slices.DeleteFunc(slices.Clone(s.Members), func(m wire.ClusterMember) bool { return m.Now != nil })
+	slices.SortStableFunc(unpaired, func(a, b wire.ClusterMember) int {
+		return parseTime(b.RemovedAt).Compare(parseTime(a.RemovedAt))
 	})
-	pairs, unpaired := map[string]arrival{}, arrivals(s, joins)
-	for i := range removed {
-		old := &removed[i]
-		k := slices.IndexFunc(unpaired, func(a arrival) bool {
+	pairs := map[string]arrival{}
+	for _, a := range arrivals(s, joins) {
+		k := slices.IndexFunc(unpaired, func(old wire.ClusterMember) bool {
 			itself := a.member != nil && a.member.ID == old.ID
 			return !itself && a.standby == old.Standby && !a.at.Before(parseTime(old.RemovedAt))
 		})
 		if k >= 0 {
-			pairs[old.ID] = unpaired[k]
+			pairs[unpaired[k].ID] = a
 			unpaired = slices.Delete(unpaired, k, k+1)
 		}
 	}
