@@ -106,7 +106,7 @@ func (a *app) certificateListCommand() *cobra.Command {
 		Use: "list CONTEXT", Short: "List a context's certificates",
 		Long: `List the certificates stored in a context, including issuers. A certificate "expires soon"
 in its last 30 days, or in the last third of a shorter lifetime. The status depends only on
-its dates; 'cryptoserve key show' has the state of its key.`,
+its dates, not on the state of its key.`,
 		Example: "  cryptoserve key certificate list general",
 	}
 	all := func(c *client.Client, ctx context.Context, p *client.Page) iter.Seq2[listedCertificate, error] {
