@@ -90,9 +90,9 @@ func (m *host) loginThroughLoadBalancer() {
 	m.run(corporateCA + directory)
 	m.run("cat >>" + configFile + " <<EOF\nnames: [keys.example.com]\n" +
 		m.block(loadBalancers, "proxy_protocol:", "10.0.0.7", m.address) + "EOF\nsystemctl restart cryptoserve")
-	m.run(client + "cd /root/corp\n" + m.block(tlsPage, "certificate request") +
+	m.run(client + "cd /root/corp\n" + m.block(tlsPage, "cryptoserved certificate request") +
 		"openssl x509 -req -in node-1.csr -copy_extensions copy -CA company-ca.pem -CAkey ca.key -out node-1.pem\n" +
-		m.block(tlsPage, "certificate install"))
+		m.block(tlsPage, "cryptoserved certificate install"))
 
 	config := m.block(loadBalancers, "send-proxy-v2", "node-1.example.com", m.address)
 	config = regexp.MustCompile(`(?m)^ *server node-[23] .*\n`).ReplaceAllString(config, "")

@@ -23,7 +23,7 @@ var packages = flag.String("packages", "", "the folder of the packages and their
 // basePackages are the Debian packages preinstalled on the hosts; later lists those that apt can install offline.
 const (
 	basePackages   = "procps iproute2 curl ca-certificates"
-	cachedPackages = "softhsm2 rpm gpg gpg-agent dnf haproxy slapd openssh-server prometheus"
+	cachedPackages = "softhsm2 rpm gpg gpg-agent dnf haproxy slapd openssh-server prometheus p11-kit"
 	tree           = "bookworm-7" // increment when the package lists change
 )
 

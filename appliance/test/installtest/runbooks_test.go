@@ -95,7 +95,7 @@ func (s *site) reload() {
 
 func (s *site) installCorporateCertificate() {
 	node := s.nodes[0]
-	node.run("cd /root\n" + s.block(tlsPage, "certificate request"))
+	node.run("cd /root\n" + s.block(tlsPage, "cryptoserved certificate request"))
 	s.desk.write("root", "/root/node-1.csr", node.read("/root/node-1.csr"))
 	s.desk.run(`cd /root
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=Example \
@@ -109,7 +109,7 @@ openssl x509 -req -in node-1.csr -copy_extensions copy -CA company-ca.pem -CAkey
 	s.login(node)
 	node.write("root", "/root/node-1.pem", s.desk.read("/root/node-1.pem"))
 	node.write("root", "/root/company-ca.pem", ca)
-	node.run("cd /root\n" + s.block(tlsPage, "certificate install"))
+	node.run("cd /root\n" + s.block(tlsPage, "cryptoserved certificate install"))
 	s.desk.await(asUser("alice", s.block(tlsPage, "--ca company-ca.pem")))
 	s.decrypt(node, s.messages)
 }

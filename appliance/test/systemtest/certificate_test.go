@@ -88,7 +88,7 @@ func TestCompanyCertificate(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	blocks := codeBlocks(t, "operate/tls.md", "Use a corporate CA")
-	if len(blocks) != 7 {
+	if len(blocks) != 8 {
 		t.Fatalf("%d blocks", len(blocks))
 	}
 	f, ca := newFreshHost(t), newTestCA(t)
@@ -104,7 +104,7 @@ func TestCompanyCertificate(t *testing.T) {
 	}
 	here := strings.NewReplacer("/etc/cryptoserve/config.yaml", f.config, "node-1.example.com:8443", "localhost"+port,
 		"[node-1.example.com, keys.example.com]", "[localhost, 127.0.0.1]",
-		" node-1 ", " "+node+" ")
+		" node-1 ", " "+node+" ", "/etc/cryptoserve/", "")
 	types := func(line string) (string, error) {
 		c := exec.Command("sh", "-c", here.Replace(line))
 		c.Dir = f.dir
@@ -138,7 +138,7 @@ func TestCompanyCertificate(t *testing.T) {
 	f.write(file("node-1.pem"), string(ca.issue(request, 20*24*time.Hour)))
 	f.write(file("company-ca.pem"), string(encodePEM(ca.root)))
 	follow(blocks[3])
-	install, status := blocks[6][1], blocks[5][0]
+	install, status := blocks[7][1], blocks[5][0]
 	follow(blocks[4][:1])
 	out, err := types(blocks[4][1] + " --yes")
 	if err == nil || !strings.Contains(out, "requires a second approver") || !strings.Contains(out, "not valid for 127.0.0.1") {
