@@ -24,7 +24,7 @@ var packages = flag.String("packages", "", "the folder of the packages and their
 const (
 	basePackages   = "procps iproute2 curl ca-certificates"
 	cachedPackages = "softhsm2 rpm gpg gpg-agent dnf haproxy slapd openssh-server prometheus p11-kit"
-	tree           = "bookworm-7" // increment when the package lists change
+	tree           = "bookworm-8" // increment when the package lists change
 )
 
 // lab manages the hosts of a test.
