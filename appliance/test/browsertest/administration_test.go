@@ -12,7 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// administration is the state of a TestAdministration test: a fleet under load, and two operators in browsers.
+// administration is the state of a test of the procedures: a fleet under load, and two operators in browsers.
 type administration struct {
 	*fleet
 
