@@ -1,10 +1,9 @@
 package console
 
 import (
-	"cmp"
+	"slices"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/appliance/finding"
 )
 
 // outageDetails returns the state of a node that does not serve, with its causes, recovery step and runbooks. Such a
@@ -22,15 +21,16 @@ func describeOutage(state *wire.State) *alert {
 	next := "run 'cryptoserve status' on the node's host for the details."
 	for i, r := range state.Reasons {
 		if i == 0 || r.Urgency == "page" { // the most urgent comes first
-			a.Lines = append(a.Lines, sentence(cmp.Or(finding.KindOf(r.Code).Meaning, r.Code)))
 			help := findingHelp(r.Code)
 			help.Text += ": " + r.Code
 			a.Buttons = append(a.Buttons, help)
 		}
-		if r.Code == "stale-replica" || r.Code == "no-majority" {
-			next = "start or unseal the other nodes, and check the network between them. If most of them are lost " +
-				"permanently, follow the runbook for quorum loss."
-		}
+	}
+	lacksQuorum := func(r wire.Reason) bool { return r.Code == "stale-replica" || r.Code == "no-majority" }
+	if slices.ContainsFunc(state.Reasons, lacksQuorum) {
+		a.Lines = append(a.Lines, "It cannot reach a quorum.")
+		next = "start or unseal the other nodes, and check the network between them. If most of them are lost " +
+			"permanently, follow the runbook for quorum loss."
 	}
 	a.Lines = append(a.Lines, "Next step: "+next)
 	return a
