@@ -5527,7 +5527,7 @@ paths:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
             Location: { required: true, schema: { type: string, minLength: 1 } }
-            Set-Cookie: { schema: { type: array, items: { type: string } } }
+            Set-Cookie: { required: true, schema: { type: array, items: { type: string } } }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Empty" }

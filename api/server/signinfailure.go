@@ -3,6 +3,7 @@ package server
 import (
 	"net/http"
 	"net/url"
+	"strings"
 
 	"cryptoserve/api/server/internal/conn"
 	"cryptoserve/api/server/signin"
@@ -17,6 +18,9 @@ func (x *exchange) redirectFailedSignIn() {
 	h := x.w.Header()
 	h.Del("Retry-After")
 	h.Del("Www-Authenticate")
+	if strings.HasPrefix(x.r.URL.Path, CallbackPath) && h.Get("Set-Cookie") == "" { // rejected before its handler
+		http.SetCookie(x.w, signin.ClearCookie())
+	}
 	failure := x.status
 	x.contentType, x.out = conn.ApplicationJSON, x.out[:0]
 	_ = x.redirect(http.StatusSeeOther, PagesPath+"/sign-in?"+query.Encode()) // an empty object always encodes
