@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -104,6 +105,8 @@ func someValue(of reflect.Type, flags bool) reflect.Value {
 		return reflect.ValueOf(strings.NewReader("x"))
 	case of == reflect.TypeFor[io.Writer]():
 		return reflect.ValueOf(io.Discard)
+	case of == reflect.TypeFor[*wire.ClusterRequest]():
+		return reflect.New(of.Elem())
 	default:
 		return reflect.Zero(of)
 	}
