@@ -27,7 +27,7 @@ func (a *app) keyCommand() *cobra.Command {
 			Use: "rotate NAME", Short: "Rotate a named key",
 			Long: `Create a new active version of a named key. Older versions can still verify and decrypt. To
 rotate an adopted key, use 'cryptoserve key adopt' with the same name and a new key pair.
-A certified version keeps signing until you run 'cryptoserve key withdraw'.`,
+A certified version keeps signing until you run 'key withdraw'.`,
 			Example: "  cryptoserve key rotate invoices",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return a.printNewVersion(call(cmd.Context(), a, withArg((*client.Client).RotateKey, args[0])))

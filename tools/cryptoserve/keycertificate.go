@@ -24,7 +24,7 @@ func (a *app) keyCertificateCommand() *cobra.Command {
 			Use: "delete OBJECT", Short: "Delete a stored certificate",
 			Long: `Delete a stored certificate by its object ID. Clients that read it from the appliance no
 longer find it. This neither revokes the certificate nor stops its key version from
-signing; see 'cryptoserve key withdraw'.`,
+signing; see 'key withdraw'.`,
 			Example: "  cryptoserve key certificate delete cert_0123456789abcdef",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				if !strings.HasPrefix(args[0], "cert_") { // the route also deletes an application's keys
@@ -43,7 +43,7 @@ func (a *app) certificateRequestCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "request KEY --subject DN", Short: "Create a certificate signing request",
 		Long: `Create a certificate signing request in PEM for the active version of an RSA, ECDSA or
-Ed25519 key. Send it to your CA, then run 'cryptoserve key certificate store'.`,
+Ed25519 key. Send it to your CA, then run 'key certificate store'.`,
 		Example: "  cryptoserve key certificate request web --subject CN=shop --name shop.example.org -o web.csr",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.raw = true
@@ -71,7 +71,7 @@ PEM, DER, PKCS#7 or PKCS#12. A private key in FILE is never sent. The certificat
 the one that this command stored for the same version.
 
 A version that gets a certificate while it is active becomes certified: after a rotation,
-it keeps signing for clients that select it, until you run 'cryptoserve key withdraw'.`,
+it keeps signing for clients that select it, until you run 'key withdraw'.`,
 		Example: "  cryptoserve key certificate store web chain.pem",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			data, err := readFile("certificate", args[1], caFileBytes)
