@@ -150,7 +150,9 @@ func secretRecovery() recovery[entity.Secret] {
 			case r.KMIP != nil:
 				p.restoreObject(r)
 			case secretOf(p.txn, r.SecretRef) == nil:
-				p.addAs("", p.adding(tableSecrets, r), p.addingNewest(r, r)...)
+				next := *r
+				next.RestoredAside = r.FirstPath != "" && since6(p.txn)
+				p.addAs("", p.adding(tableSecrets, &next), p.addingNewest(r, r)...)
 			default: // its versions get another path, and so do its erasures
 				if w := p.besideSecret(r); r.Versions == 0 && !r.Removed && w.old == nil {
 					p.addAs("is restored under this path, because another secret has its name", w)
@@ -196,6 +198,7 @@ func secretRecovery() recovery[entity.Secret] {
 func keepOfSecret(next, current *entity.Secret) {
 	next.SecretRef, next.FirstPath, next.UpdatedAt = current.SecretRef, current.FirstPath, current.UpdatedAt
 	next.Reserved, next.Erasures, next.Erased = current.Reserved, current.Erasures, current.Erased
+	next.ReturnedAt, next.RestoredAside = current.ReturnedAt, current.RestoredAside
 	next.Locks, next.LocksDueAt = current.Locks, current.LocksDueAt
 	if now := current.KMIP; now != nil {
 		object := *next.KMIP
@@ -525,6 +528,7 @@ func (p *planner) besideSecret(of *entity.Secret) write {
 		w = p.adding(tableSecrets, of)
 		next := w.next.(*entity.Secret)
 		next.SecretRef, next.FirstPath = ref, ""
+		next.ReturnedAt, next.RestoredAside = 0, false
 	}
 	return w
 }
@@ -539,7 +543,11 @@ func (p *planner) returnPath(r *entity.Secret) {
 	writtenThere := func(v *entity.SecretVersion) bool { return v.SealedPath != r.Path }
 	inUse := lost.Versions > r.Versions || movedSecret(p.backup.txn, lost) != nil ||
 		slices.ContainsFunc(secretVersionsNumbered(p.txn, lost.SecretRef, nil), writtenThere)
-	if inUse || !p.exchange(write{t, holder, holder}, write{t, lost, lost}) {
+	returned := *lost
+	if since6(p.txn) {
+		returned.ReturnedAt = p.At
+	}
+	if inUse || !p.exchange(write{t, holder, holder}, write{t, lost, &returned}) {
 		p.note(&p.plan.Skipped, t, lost, "keeps this path, which may be in use; its first path has no value, so write it there")
 		return
 	}

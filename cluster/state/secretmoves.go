@@ -55,6 +55,12 @@ func asideRef(s *entity.Secret, at int64) entity.SecretRef {
 	return withSuffix(firstRef(s), ".deleted-"+time.UnixMilli(s.UpdatedAt).UTC().Format("20060102T150405")+"-"+unique)
 }
 
+// asidePrefix returns what the results of asideRef for one first path have in common.
+func asidePrefix(r entity.SecretRef) string {
+	const variable = "20060102T150405-01234567"
+	return strings.TrimSuffix(withSuffix(r, ".deleted-"+variable).Path, variable)
+}
+
 const besideTime = "20060102T150405.000"
 
 // besideRef returns where a restore puts a secret whose path or version numbers are taken.
@@ -84,6 +90,12 @@ func exchangePaths(txn *memdb.Txn, writes []write) bool {
 	if !strings.HasPrefix(lost.Path, besidePrefix(holder.SecretRef)) || secretOf(txn, aside) != nil ||
 		secretBornAt(txn, holder.SecretRef, lost) != nil {
 		return false
+	}
+	if next, ok := writes[1].next.(*entity.Secret); ok && since6(txn) {
+		returned := *lost
+		returned.ReturnedAt = next.ReturnedAt
+		swap(txn, tableSecrets, lost, &returned)
+		lost = &returned
 	}
 	moveSecret(txn, holder, aside, firstRef(holder).Path)
 	moveSecret(txn, lost, holder.SecretRef, "")

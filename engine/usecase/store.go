@@ -244,6 +244,8 @@ type TenantSecrets interface {
 	SecretStoresIn(s entity.Span) iter.Seq[*entity.SecretStore]
 	Secret(store, path string) *entity.Secret
 	SecretsIn(store string, s entity.Span) iter.Seq[*entity.Secret]
+	// SecretTenures returns the periods in which a secret had each of its paths, oldest first.
+	SecretTenures(s *entity.Secret) []entity.SecretTenure
 	SecretVersion(store, path string, number uint32) *entity.SecretVersion
 	SecretVersions(store, path string) []*entity.SecretVersion // oldest first
 	// SecretVersionsOf is like SecretVersions, but reads lazily.

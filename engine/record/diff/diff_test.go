@@ -67,7 +67,7 @@ var fields = []struct {
 }
 
 // recoveryFields are ignored in every record type. The state machine maintains them for restores.
-const recoveryFields = "Stamps Rekeyed Contained Passkeys.Born ClientKeys.Born Reserved Erasures Shadowed SealedPath"
+const recoveryFields = "Stamps Rekeyed Contained Passkeys.Born ClientKeys.Born Reserved Erasures Shadowed SealedPath ReturnedAt RestoredAside"
 
 // fill sets every leaf of v to a first value, except that the leaf with the given path gets value number n. It returns
 // the paths of all leaves.

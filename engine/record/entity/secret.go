@@ -102,8 +102,18 @@ type Secret struct {
 	Erased bool `cbor:"52,keyasint,omitempty" since:"5"`
 	// Imported means that an import created the secret, whose CreatedAt is then that of the original. It never changes.
 	Imported bool `cbor:"56,keyasint,omitempty" since:"6"`
+	// ReturnedAt is when a restore gave the secret its first path in place of another secret, or 0. RestoredAside means
+	// that it had already left that path when a restore added it. Both serve only to select its audit records.
+	ReturnedAt    int64 `cbor:"57,keyasint,omitempty" since:"6"`
+	RestoredAside bool  `cbor:"58,keyasint,omitempty" since:"6"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
+}
+
+// SecretTenure is a period in which a secret had a name. To is exclusive, and 0 if the secret still has the name.
+type SecretTenure struct {
+	Name     string
+	From, To int64
 }
 
 // Current returns the number of the newest version, or 0 if the secret is nil or has no versions.

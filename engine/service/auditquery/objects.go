@@ -21,7 +21,6 @@ var asideKeys = entity.Span{Prefix: "_aside."}
 type holder struct {
 	name     string // the current one
 	created  int64
-	ended    int64 // when it lost the name, if no successor is known
 	versions []*keys.Version
 }
 
@@ -93,36 +92,21 @@ func keyIdentity(tenant usecase.TenantView, name string) *audit.Identity {
 	return id
 }
 
-// movedPathRoom is the length by which a secret's path can be shortened for the suffix that it gets when it moves.
-const movedPathRoom = len(".deleted-20060102T150405-01234567")
-
 func secretIdentity(tenant usecase.TenantView, name string) *audit.Identity {
 	store, path := entity.SplitSecretName(name, tenant.SecretStore)
 	own := tenant.Secret(store, path)
 	if own == nil {
 		return nil
 	}
-	var all []holder
-	var vacated int64
-	first := cmp.Or(own.FirstPath, path)
-	prefix := first + ".deleted-"
-	if room := max(entity.MaxSecretName-len(store)-1-movedPathRoom, 0); len(first) > room {
-		prefix = strings.ToValidUTF8(first[:room], "")
-	}
-	for s := range tenant.SecretsIn(store, entity.Span{Prefix: prefix}) {
-		if s.FirstPath == first {
-			all = append(all, holder{name: s.Name(), created: s.CreatedAt, ended: s.UpdatedAt})
-			vacated = max(vacated, s.UpdatedAt)
+	id := &audit.Identity{}
+	for _, t := range tenant.SecretTenures(own) {
+		tenure := audit.Tenure{Name: t.Name, From: time.UnixMilli(t.From)}
+		if t.To != 0 {
+			tenure.To = time.UnixMilli(t.To)
 		}
+		id.Names = append(id.Names, tenure)
 	}
-	if s := tenant.Secret(store, first); s != nil {
-		h := holder{name: s.Name(), created: s.CreatedAt}
-		if s.Imported { // it has the creation time of its original
-			h.created = max(h.created, vacated)
-		}
-		all = append(all, h)
-	}
-	return identityOf(name, store+"/"+first, all)
+	return id
 }
 
 // identityOf returns the identity of the object with the given name, among all that were created with the name first.
@@ -147,7 +131,7 @@ func identityOf(name, first string, all []holder) *audit.Identity {
 			succeeded = h.created
 		}
 	}
-	lost := time.UnixMilli(cmp.Or(succeeded, own.ended, own.created))
+	lost := time.UnixMilli(cmp.Or(succeeded, own.created))
 	id.Names = append(id.Names, audit.Tenure{Name: first, From: created, To: lost})
 	return id
 }
