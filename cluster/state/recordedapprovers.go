@@ -74,11 +74,13 @@ func changedApprovers(txn *memdb.Txn, c *entity.ApproverChange, at int64) (*enti
 }
 
 func setConsent(txn *memdb.Txn, c command.SetConsent) command.Outcome {
-	switch {
-	case !validKey(c.Request) || !validKey(c.By) || c.At <= 0 || !isEnabledOperator(txn, c.By):
+	if !validKey(c.Request) || !validKey(c.By) || c.At <= 0 || !isEnabledOperator(txn, c.By) {
 		return badApproverRequest
-	case c.Reject:
-		// An approval that uses up the consents also drops them, so only the first of the two succeeds.
+	}
+	switch by := first[entity.User](txn, tableUsers, indexID, c.By); {
+	case c.Use && (by == nil || !dualControl(txn, c.At).SatisfiedFor(c.Request, nil, by)):
+		return approvalNotFound
+	case c.Reject, c.Use: // only the first of the two succeeds
 		ofRequest := func(old entity.Consent) bool { return old.Request == c.Request }
 		if !slices.ContainsFunc(clusterRecord(txn).Consents, ofRequest) {
 			return approvalNotFound

@@ -14,12 +14,13 @@ type ChangeApprovers struct {
 func (c ChangeApprovers) Author() string { return c.By }
 
 // SetConsent stores an approver's consent to a join or a settings request. With Reject, it instead drops every consent
-// to a request of any kind.
+// to a request of any kind. With Use, it drops them only if they and By satisfy dual control.
 type SetConsent struct {
 	Request string `cbor:"1,keyasint"`
 	By      string `cbor:"2,keyasint"`
 	At      int64  `cbor:"3,keyasint"`
 	Reject  bool   `cbor:"4,keyasint,omitempty"`
+	Use     bool   `cbor:"5,keyasint,omitempty"`
 }
 
 // Author implements Authored.

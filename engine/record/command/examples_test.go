@@ -412,7 +412,7 @@ var examples = [len(kinds)]Command{
 		Change: entity.ApproverChange{Add: []string{userID}, Remove: []string{"user_2"}, Disable: true},
 		By:     userID, At: 1760000000150,
 	},
-	149: SetConsent{Request: "join_0123456789abcdef", By: userID, At: 1760000000151, Reject: true},
+	149: SetConsent{Request: "join_0123456789abcdef", By: userID, At: 1760000000151, Reject: true, Use: true},
 	146: SetBackupReview{entity.BackupReview{
 		Revision: 2, Checked: 7, Settled: []string{"backup_1"},
 		Held:     []entity.HeldBackup{{ID: "backup_3", Reason: entity.HoldUnseen, Node: "node_1", Includes: []string{"backup_2"}}},

@@ -199,7 +199,7 @@ func (s *Service) approveCertificate(
 	case satisfied && !same:
 		return nil
 	case satisfied:
-		consent.Reject = true
+		consent.Use = true
 		return commit()
 	case !p.Cluster.Since6():
 		return fault.NeedsVersion(opCertificate, "changing a certificate under dual control requires", 6,

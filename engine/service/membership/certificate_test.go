@@ -7,11 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/engine"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/service/membership"
 	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
 )
 
 func TestCertificateChangesNeedTwoOperators(t *testing.T) {
@@ -48,6 +51,61 @@ func TestCertificateChangesNeedTwoOperators(t *testing.T) {
 	for i, to := range []string{"previous", nodes.ClusterCADigest} {
 		want("undo to "+to, undo("ann", to), fault.Forbidden, 1+i)
 		want("approved undo to "+to, undo("ben", to), nil, 2+i)
+	}
+}
+
+// interruptedStore calls afterRead once it has taken each view.
+type interruptedStore struct {
+	usecase.Store
+	afterRead func()
+}
+
+func (s *interruptedStore) View() usecase.View {
+	defer s.afterRead()
+	return s.Store.View()
+}
+
+// The rejection follows each read of the approval in turn.
+func TestCertificateIsEitherRejectedOrInstalled(t *testing.T) {
+	t.Run("rejected", func(t *testing.T) { testRejectionDuringApproval(t, false) })
+	t.Run("requested again by the approver", func(t *testing.T) { testRejectionDuringApproval(t, true) })
+}
+
+func testRejectionDuringApproval(t *testing.T, again bool) {
+	store := &interruptedStore{afterRead: func() {}}
+	w := newTeamOn(t, enginetest.New(t, func(c *engine.Config) {
+		store.Store = c.Store
+		c.Store = store
+	}), "ann", "ben")
+	install := func(user string) error {
+		spec := membership.ChainSpec{Digest: "abc"}
+		return testbed.Second(w.Engine.Membership.InstallNodeCertificate(t.Context(), w.as(user), "node_1", spec))
+	}
+	reject := func() error {
+		request := nodes.CertificateRequestID("node_1", "abc")
+		err := w.propose("ann", command.SetConsent{Request: request, By: "user_ann", At: w.now(), Reject: true})
+		if err == nil && again {
+			w.Check(w.propose("ben", command.SetConsent{Request: request, By: "user_ben", At: w.now()}))
+		}
+		return err
+	}
+	for target, reads := 1, 1; target <= reads; target++ {
+		if err := install("ann"); !errors.Is(err, fault.Forbidden) {
+			t.Fatalf("got %v, want a request that awaits approval", err)
+		}
+		rejected := false
+		reads = 0
+		store.afterRead = func() {
+			if reads++; reads == target {
+				rejected = reject() == nil
+			}
+		}
+		err := install("ben")
+		store.afterRead = func() {}
+		if installed := err == nil; installed == rejected {
+			t.Fatalf("read %d: rejected is %v and the approval returned %v, want exactly one to succeed", target, rejected, err)
+		}
+		w.Clock.Advance(25 * time.Hour) // a late approval has become a new request
 	}
 }
 

@@ -33,7 +33,11 @@ type team struct {
 }
 
 func newTeam(t *testing.T, owners ...string) *team {
-	w := &team{Node: enginetest.New(t), t: t, streams: 100}
+	return newTeamOn(t, enginetest.New(t), owners...)
+}
+
+func newTeamOn(t *testing.T, n *enginetest.Node, owners ...string) *team {
+	w := &team{Node: n, t: t, streams: 100}
 	cluster := *w.State.View().Cluster()
 	cluster.TwoPeople = true
 	w.State.Rollback(enginetest.Snapshot{})
