@@ -212,6 +212,10 @@ func (f *fsm) clusterChanged(v *state.View) {
 	if m != nil && m.Standby { // a remaining single voter stops waiting for this node once it has applied this change
 		f.fence.Revoke()
 	}
+	f.signalMembersChanged()
+}
+
+func (f *fsm) signalMembersChanged() {
 	select {
 	case f.membersChanged <- struct{}{}:
 	default:

@@ -134,13 +134,17 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 	}
 	for id := range in {
 		if m := v.Member(id); id != n.cfg.NodeID && m != nil && m.Status == entity.MemberRemoved {
-			// The other of two voters exits when it learns of its removal, and the leader would lose quorum during the
-			// grace period. Raft sends it the last entries anyway.
-			if needed := in[id] == raft.Voter && countVoters(servers) == 2; !needed && !r.gracePeriodOver(id) {
+			// A voter exits when it learns of its removal, and the leader could lose quorum during the grace period. Raft
+			// sends it the last entries anyway.
+			if needed := in[id] == raft.Voter && removalLowersQuorum(servers); !needed && !r.gracePeriodOver(id) {
 				continue
 			}
 			return n.awaitConfigChange(ctx, "remove node "+id, n.raft.RemoveServer(raft.ServerID(id), index, configChangeTimeout))
 		}
+	}
+	// The others reject this removed node, and may lack the votes for an election.
+	if n.fsm.nodeRemoved.Load() && removalLowersQuorum(servers) {
+		return n.awaitConfigChange(ctx, "leave", n.raft.RemoveServer(raft.ServerID(n.cfg.NodeID), index, configChangeTimeout))
 	}
 	for _, m := range v.ActiveMembers() {
 		if m.ID != n.cfg.NodeID && !m.Standby {
@@ -165,11 +169,8 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 		return err
 	}
 	if n.fsm.nodeRemoved.Load() {
-		switch countVoters(servers) {
-		case 0, 1:
+		if countVoters(servers) <= 1 {
 			return nil
-		case 2: // the other voter rejects this removed node, so it could not win an election
-			return n.awaitConfigChange(ctx, "leave", n.raft.RemoveServer(raft.ServerID(n.cfg.NodeID), index, configChangeTimeout))
 		}
 		return n.awaitConfigChange(ctx, "transfer leadership", n.raft.LeadershipTransfer())
 	}
@@ -223,6 +224,10 @@ func (n *Node) awaitTermBarrier(ctx context.Context) error {
 	n.barrierTerm = term
 	return nil
 }
+
+// removalLowersQuorum reports whether the voters that remain after a removal can be a quorum of the next configuration
+// without being one of this configuration.
+func removalLowersQuorum(servers []raft.Server) bool { return countVoters(servers)%2 == 0 }
 
 func countVoters(servers []raft.Server) (count int) {
 	for _, s := range servers {
@@ -285,6 +290,14 @@ func (n *Node) await(ctx context.Context, f raft.Future) error {
 func (n *Node) caughtUp(ctx context.Context, id string, since map[string]time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()
+	go func() { // a removal cannot wait for an unreachable node
+		select {
+		case <-n.fsm.membersChanged:
+			n.fsm.signalMembersChanged()
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	var r statusResponse
 	if err := n.call(ctx, id, methodStatus, struct{}{}, &r); err != nil || !r.Status.Healthy || r.Status.Standby ||
 		r.Status.Applied+promotionMaxLag < n.View().Applied() {

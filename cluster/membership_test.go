@@ -123,24 +123,49 @@ func TestRemoveFollower(t *testing.T) {
 	})
 }
 
-// TestRemoveFollowerOfTwo removes a follower that exits as soon as it learns of its removal, as a real node does.
-func TestRemoveFollowerOfTwo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newTestCluster(t, 2)
-		leader, gone := g.leader(), g.follower()
-		ctx, removed := testContext(t), make(chan error, 1)
-		go func() {
-			_, err := leader.Propose(ctx, command.RemoveMember{ID: gone.cfg.NodeID, At: 5})
-			removed <- err
-		}()
-		g.awaitFailure(gone, ErrRemoved)
-		g.stop(gone)
-		if err := <-removed; err != nil {
-			t.Fatal(err)
-		}
-		eventually(t, "single-node mode", leader.solo.Load)
-		mustPropose(t, leader, statetest.LeaseOne)
-	})
+// TestRemoveVoterThatTheQuorumNeeds removes a voter that exits as soon as it learns of its removal, as a real node does.
+// The others are a quorum only in the new configuration.
+func TestRemoveVoterThatTheQuorumNeeds(t *testing.T) {
+	for name, c := range map[string]struct {
+		voters, dead, silentJoiners int
+		pick                        func(*testCluster) *Node
+	}{
+		"follower of two":        {2, 0, 0, (*testCluster).follower},
+		"follower of four":       {4, 1, 0, (*testCluster).follower},
+		"leader of four":         {4, 1, 0, (*testCluster).leader},
+		"follower during a join": {4, 1, 2, (*testCluster).follower},
+		"leader during a join":   {4, 1, 2, (*testCluster).leader},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newTestCluster(t, c.voters)
+				for range c.dead {
+					g.stop(g.follower())
+				}
+				leader, gone := g.leader(), c.pick(g)
+				for i := c.voters + 1; i <= c.voters+c.silentJoiners; i++ {
+					g.net.Isolate(nodeID(i))
+					g.completeJoin(leader, i)
+					eventually(t, "a non-voter", func() bool { return len(leader.servers()) == i })
+				}
+				ctx, removed := testContext(t), make(chan error, 1)
+				go func() {
+					_, err := leader.Propose(ctx, command.RemoveMember{ID: gone.cfg.NodeID, At: 5})
+					removed <- err
+				}()
+				g.awaitFailure(gone, ErrRemoved)
+				g.stop(gone)
+				if err := <-removed; err != nil && gone != leader {
+					t.Fatal(err)
+				}
+				leader = g.leader()
+				eventually(t, "the new configuration", func() bool {
+					return countVoters(leader.servers()) == c.voters-1 && leader.solo.Load() == (c.voters == 2)
+				})
+				mustPropose(t, leader, statetest.LeaseOne)
+			})
+		})
+	}
 }
 
 // TestRemovePartitionedNode removes a node that is partitioned and cannot learn of it. The node's lease must expire
