@@ -119,17 +119,21 @@ func (f *Facts) quorumWithout(id string, removed bool) Effect {
 		}
 	}
 	spare := healthy - (voters/2 + 1)
+	when := "While the node is out of service"
+	if removed {
+		when = "Afterward"
+	}
 	switch {
 	case healthy == 0:
 		return effect("No other node is serving, so encryption and decryption will be unavailable.")
 	case spare < 0:
-		return effect("Afterward, %d of %d nodes are healthy, which is not a quorum: writes fail and the "+
-			"remaining nodes stop serving.", healthy, voters)
+		return effect("%s, %d of %d nodes are healthy, which is not a quorum: writes fail and the "+
+			"remaining nodes stop serving.", when, healthy, voters)
 	case spare == 0:
-		return effect("Afterward, %d of %d nodes are healthy, and the cluster cannot tolerate another failure: it "+
-			"would stop all requests, including encryption.", healthy, voters)
+		return effect("%s, %d of %d nodes are healthy, and the cluster cannot tolerate another failure: it "+
+			"would stop all requests, including encryption.", when, healthy, voters)
 	default:
-		return effect("Afterward, %d of %d nodes are healthy, and the cluster can tolerate the failure of %d more.", healthy, voters, spare)
+		return effect("%s, %d of %d nodes are healthy, and the cluster can tolerate the failure of %d more.", when, healthy, voters, spare)
 	}
 }
 
