@@ -14558,6 +14558,10 @@ components:
           type: array
           items: { type: string }
           description: "The keys for which the node's own configuration wins."
+        from_setup:
+          type: array
+          items: { $ref: "#/components/schemas/SettingFromSetup" }
+          description: "The settings that still have their value from the node's initial setup."
         pending:
           type: array
           items: { type: string }
@@ -14566,6 +14570,13 @@ components:
           type: array
           items: { type: string }
           description: "The settings that the node cannot use, each with the cause."
+    SettingFromSetup:
+      type: object
+      additionalProperties: false
+      required: [key, value]
+      properties:
+        key: { type: string }
+        value: { type: string, description: "A description of the value, or the names of a list's entries." }
     SettingDifference:
       type: object
       additionalProperties: false

@@ -62,6 +62,9 @@ func (s *Server) getClusterSettings(x *exchange) error {
 		if r := n.Report; r != nil {
 			node.Revision = wireRevision(r.Revision)
 			node.Overridden, node.Pending, node.Rejected = r.Overridden, r.Pending, r.Rejected
+			for _, key := range slices.Sorted(maps.Keys(r.FromSetup)) {
+				node.FromSetup = append(node.FromSetup, wire.SettingFromSetup{Key: key, Value: r.FromSetup[key]})
+			}
 		}
 		out.Nodes = append(out.Nodes, node)
 	}

@@ -4592,10 +4592,19 @@ type NodeSettings struct {
 	Revision uint32 `json:"revision"`
 	// The keys for which the node's own configuration wins.
 	Overridden []string `json:"overridden,omitempty"`
+	// The settings that still have their value from the node's initial setup.
+	FromSetup []SettingFromSetup `json:"from_setup,omitempty"`
 	// The keys that take effect when the node restarts.
 	Pending []string `json:"pending,omitempty"`
 	// The settings that the node cannot use, each with the cause.
 	Rejected []string `json:"rejected,omitempty"`
+}
+
+// SettingFromSetup is used in NodeSettings.FromSetup.
+type SettingFromSetup struct {
+	Key string `json:"key"`
+	// A description of the value, or the names of a list's entries.
+	Value string `json:"value"`
 }
 
 // SettingDifference is used in ClusterSettings.Differences.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/sys/yamlfile"
 )
 
@@ -57,6 +58,35 @@ func (c *Config) Visible() map[string]string {
 	visible["sign_in.providers"], visible["hsm.stores"] = describeValue(providers), describeValue(stores)
 	visible["workload_identity.discovery"] = describeValue(issuers)
 	return visible
+}
+
+// FromSetup describes the replicated keys that have a value although neither the cluster nor the node's file sets one.
+// It gives only the names of a list's entries, and no secret.
+func (c *Config) FromSetup() map[string]string {
+	own, described := c.Own(), map[string]string{}
+	for _, k := range clustersettings.Keys {
+		v := c.field(k.Name)
+		switch {
+		case own.overrides(k.Name), k.List && own.inFile(k.Name), c.fromCluster(k.Name):
+		case k.Name == keyMetricsToken:
+			if c.Metrics.TokenFile != "" {
+				described[k.Name] = "a token file"
+			}
+		case k.List:
+			var names []any
+			for i, name := range clustersettings.EntryNames(plain(v)) {
+				if !c.fromCluster(fmt.Sprintf("%s[%d]", k.Name, i)) {
+					names = append(names, redact("", name))
+				}
+			}
+			if len(names) > 0 {
+				described[k.Name] = describeValue(names)
+			}
+		case !v.IsZero() && (v.Kind() != reflect.Slice || v.Len() > 0):
+			described[k.Name] = describeValue(display(k.Name, own.field(k.Name)))
+		}
+	}
+	return described
 }
 
 // describeValue formats a value, and a list regardless of its order.

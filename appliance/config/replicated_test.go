@@ -107,6 +107,16 @@ func TestEachReplicatedFileHasAContentField(t *testing.T) {
 	}
 }
 
+func TestFromSetup(t *testing.T) {
+	const stored = "service_name: a.example.com\nvault: {enabled: true}\nproxies: [10.0.0.1]\n" +
+		"backup: {targets: [{name: share, directory: /mnt/backups}]}"
+	c := with(t, nodeWith(t, "proxies: [10.0.0.2]", stored), "service_name: b.example.com")
+	want := map[string]string{"vault.enabled": "true", "backup.targets": "share"}
+	if got := c.FromSetup(); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestPrecedence(t *testing.T) {
 	own := nodeWith(t, "vault: {enabled: false}\naudit: {sinks: [{name: siem, kind: relp, address: 'own:1'}]}",
 		`{"proxies": ["10.0.0.1"], "backup": {"targets": [{"name": "local", "directory": "/b"}]}}`)

@@ -32,6 +32,7 @@ type settingsBrowser struct {
 	v         *request
 	values    clustersettings.Values
 	warnings  []string
+	nodes     []wire.NodeSettings
 	own       map[string][]wire.SettingChange // what adopting each node would change; nil if that fails
 	requests  int                             // for changes
 	url, body string
@@ -47,7 +48,7 @@ func newSettingsBrowser(t *testing.T, actions ...rbac.Action) *settingsBrowser {
 func (b *settingsBrowser) serveAPI(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if r.Method == http.MethodGet {
-		s := wire.ClusterSettings{Revision: 7, Values: b.values.Displayed()}
+		s := wire.ClusterSettings{Revision: 7, Values: b.values.Displayed(), Nodes: b.nodes}
 		for id := range b.own {
 			s.Nodes = append(s.Nodes, wire.NodeSettings{ID: id, Name: id})
 		}
@@ -317,4 +318,14 @@ func TestARetypedSecretIsTestedBeforeItIsSaved(t *testing.T) {
 	b.open("metrics").submit("metrics.token", "hunter3")
 	b.save("metrics.token", "hunter4").expect("Not saved").expectStored()
 	b.save().expectStored(`"metrics.token":"hunter2"`, `"metrics.token":"hunter4"`)
+}
+
+func TestSettingsShowValuesFromInitialSetup(t *testing.T) {
+	b := newSettingsBrowser(t)
+	fips := []wire.SettingFromSetup{{Key: "fips.mode", Value: "enabled"}}
+	b.nodes = []wire.NodeSettings{{Name: "one", FromSetup: fips}, {Name: "two"}, {Name: "three", FromSetup: fips}}
+	b.send(http.MethodGet, settingURL("fips.mode"), nil)
+	if want := "From initial setup: enabled on one, three."; !strings.Contains(b.body, want) {
+		t.Errorf("the form lacks %q: %s", want, b.body)
+	}
 }

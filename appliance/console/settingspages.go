@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -64,6 +65,8 @@ func settingsGroupsSection(s *wire.ClusterSettings) section {
 		for _, f := range g.Settings() {
 			if f.Get(s.Values) != nil {
 				set = append(set, f.Name)
+			} else if setupNote(s, f.Name) != "" {
+				set = append(set, f.Name+" (initial setup)")
 			}
 		}
 		t.Rows = append(t.Rows, []cell{{Text: g.Title, URL: settingsGroupURL(g)}, listCell(set, "none")})
@@ -171,6 +174,9 @@ func (e *settingsEditor) field(f *settingsform.Field) settingField {
 		}
 		out.Choices = choices([]string{out.Value}, values...)
 		out.Choices[0].Label = "Not set"
+		if setupNote(&e.settings, f.Key()) != "" {
+			out.Choices[0].Label = "As in initial setup"
+		}
 	case f.PEM, f.Type == settingsform.Strings, f.Type == settingsform.Mapping, strings.Contains(out.Value, "\n"):
 		out.Kind = textareaField
 	}
@@ -185,7 +191,7 @@ func (e *settingsEditor) status(f *settingsform.Field) string {
 		notes = append(notes, "Leave this empty to use the secret that you entered.")
 	case e.list != "" && e.entry == "": // a new entry has no stored values
 	case stored == "":
-		notes = append(notes, "Not set.")
+		notes = append(notes, cmp.Or(setupNote(&e.settings, f.Key()), "Not set."))
 	case f.Secret:
 		notes = append(notes, "Leave this empty to keep the stored secret.")
 	case !f.PEM:
@@ -202,6 +208,23 @@ func (e *settingsEditor) status(f *settingsform.Field) string {
 	return strings.Join(notes, " ") + e.overrides(f.Key())
 }
 
+// setupNote names the values that nodes have from initial setup for a key. It is empty if no node reports one.
+func setupNote(s *wire.ClusterSettings, key string) string {
+	nodes := map[string][]string{} // by value
+	for _, n := range s.Nodes {
+		for _, setting := range n.FromSetup {
+			if setting.Key == key {
+				nodes[setting.Value] = append(nodes[setting.Value], n.Name)
+			}
+		}
+	}
+	var notes []string
+	for _, value := range slices.Sorted(maps.Keys(nodes)) {
+		notes = append(notes, "From initial setup: "+value+" on "+strings.Join(nodes[value], ", ")+".")
+	}
+	return strings.Join(notes, " ")
+}
+
 func (e *settingsEditor) overrides(key string) (note string) {
 	for _, n := range e.settings.Nodes {
 		if slices.Contains(n.Overridden, key) {
@@ -216,8 +239,8 @@ func (e *settingsEditor) listSection(list *settingsform.Field) section {
 	selector, mayChange := settingsform.Selector(list.Name), e.v.can(rbac.ChangeClusterSettings)
 	t := &table{
 		Columns: []string{"Name", "Type", ""}, Empty: "The cluster settings have no entries.",
-		Note: "Entries from initial setup or a node's file appear once you adopt that node's settings." +
-			e.overrides(list.Name),
+		Note: "Entries from initial setup or a node's file appear once you adopt that node's settings. " +
+			setupNote(&e.settings, list.Name) + e.overrides(list.Name),
 	}
 	entries := e.entries(list.Name)
 	for i, name := range clustersettings.EntryNames(entries) {

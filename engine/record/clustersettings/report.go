@@ -15,6 +15,8 @@ type Report struct {
 	Visible map[string]string
 	// Overridden lists the replicated keys that the node's configuration file or environment sets.
 	Overridden []string
+	// FromSetup describes the replicated keys that still have their value from the node's initial setup.
+	FromSetup map[string]string
 	// Pending lists the keys whose new values take effect when the node restarts.
 	Pending []string
 	// Rejected lists the cluster settings that the node cannot use, each as "key: cause".

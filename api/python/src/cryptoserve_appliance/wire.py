@@ -2945,8 +2945,14 @@ class NodeSettings(TypedDict):
     reported: bool
     revision: int
     overridden: NotRequired[list[str]]
+    from_setup: NotRequired[list[SettingFromSetup]]
     pending: NotRequired[list[str]]
     rejected: NotRequired[list[str]]
+
+
+class SettingFromSetup(TypedDict):
+    key: str
+    value: str
 
 
 class SettingDifference(TypedDict):
