@@ -17,6 +17,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/console/manual"
 	"cryptoserve/appliance/console/openapi"
+	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/sys/memcache"
 )
 
@@ -49,11 +50,13 @@ type Console struct {
 	assets    *assets
 	drill     bool // the node runs a recovery drill
 	scratch   string
-	packing   sync.Mutex // held while scratch is in use
+	packs     *quota.Pool
 	mux       *http.ServeMux
 	origins   *http.CrossOriginProtection
 	sessions  memcache.Cache[[32]byte, *wire.WhoAmIResponse] // keyed by session token hash
 	names     memcache.Cache[string, map[string]string]      // tenant ID -> subject ID -> name
+	// useSearches is keyed by user ID.
+	useSearches memcache.Cache[string, *useSearch]
 	// Semaphores that limit concurrent page requests.
 	userSlots, anonymousSlots chan struct{}
 	document                  atomic.Pointer[openapi.Document] // loaded on first use
@@ -98,8 +101,13 @@ func New(api http.Handler, drill bool, scratch string, log *slog.Logger) (*Conso
 	if err != nil {
 		return nil, err
 	}
+	c.useSearches, err = newUseSearches()
+	if err != nil {
+		return nil, err
+	}
+	c.packs = quota.NewPool(packSlots)
 	c.drill, c.scratch = drill, scratch
-	c.clearScratch() // after a crash
+	c.removePacks(scratch) // after a crash
 	c.mux = c.routes()
 	return c, nil
 }

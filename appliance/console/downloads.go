@@ -13,16 +13,30 @@ import (
 	"cryptoserve/api/evidence"
 	"cryptoserve/api/supportbundle"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
 )
 
-// A node assembles one evidence pack at a time on its data disk, so these limits protect that disk.
+// A node assembles evidence packs on its data disk, so these limits protect that disk.
 const (
 	maxPackLogBytes  = 64 << 20
 	minPackFreeBytes = 1 << 30
 	packTimeout      = 5 * time.Minute // for assembling, and again for sending
 )
+
+// packSlots limits the packs that are being assembled or sent. A caller's share is one slot.
+var packSlots = quota.Resource{Name: "evidence packs", Capacity: 4, Reserved: 1, Shares: quota.Shares{Subject: 25}}
+
+// packCaller counts a tenant's administrators as one caller and its other users as another. A tenant therefore gains no
+// slots by adding users, and its auditors cannot keep its administrators out.
+func (v *request) packCaller() *quota.Caller {
+	if rbac.Privileged(v.roles()) {
+		return &quota.Caller{Subject: v.user.TenantID + "/administrators", Privileged: true}
+	}
+	return &quota.Caller{Subject: v.user.TenantID}
+}
 
 func supportSection() section {
 	return section{
@@ -97,22 +111,30 @@ func downloadEvidence(v *request, _ string, f formValues) (outcome, error) {
 		return outcome{}, err
 	}
 	c := v.console
-	if !c.packing.TryLock() {
-		return packRejected("This node is creating another evidence pack. Try again in a few minutes."), nil
+	var slot quota.Hold
+	if err := c.packs.Acquire(&slot, v.packCaller(), 1); err != nil {
+		if fault.Of(err) == fault.RateLimited {
+			return packRejected("This node is creating another evidence pack for your tenant. Try again in a few minutes."), nil
+		}
+		return packRejected("This node is creating too many evidence packs. Try again in a few minutes, or use the CLI."), nil
 	}
-	defer c.packing.Unlock()
+	defer slot.Release()
 	if err := os.MkdirAll(c.scratch, 0o700); err != nil {
 		return outcome{}, err
 	}
-	defer c.clearScratch()
-	if free, _, err := audit.Space(c.scratch); err == nil && free < minPackFreeBytes {
+	dir, err := os.MkdirTemp(c.scratch, "pack")
+	if err != nil {
+		return outcome{}, err
+	}
+	defer c.removePacks(dir)
+	if free, _, err := audit.Space(dir); err == nil && free < minPackFreeBytes {
 		return packRejected("This node has less than 1 GiB of free disk space. Use the CLI."), nil
 	}
 	freePageSlot(v.ctx)
 	ctx, cancel := context.WithTimeout(v.ctx, packTimeout)
 	defer cancel()
 	v.extendDeadline(packTimeout + time.Minute)
-	manifest, err := evidence.Pack(ctx, &boundedRecords{v.api, maxPackLogBytes}, c.scratch, period)
+	manifest, err := evidence.Pack(ctx, &boundedRecords{v.api, maxPackLogBytes}, dir, period)
 	switch {
 	case errors.Is(err, errPackTooLarge), err != nil && ctx.Err() != nil:
 		return outcome{}, &fieldError{"from", "begins a period that is too large for the console; shorten it, or use the CLI"}
@@ -125,7 +147,7 @@ func downloadEvidence(v *request, _ string, f formValues) (outcome, error) {
 	if len(manifest.Missing) > 0 {
 		name = "evidence-incomplete.zip"
 	}
-	v.sendZip(name, c.scratch)
+	v.sendZip(name, dir)
 	return outcome{sent: true}, nil
 }
 
@@ -133,8 +155,8 @@ func packRejected(line string) outcome {
 	return outcome{preview: &alert{Level: "bad", Lines: []string{line}}}
 }
 
-func (c *Console) clearScratch() {
-	if err := os.RemoveAll(c.scratch); err != nil {
+func (c *Console) removePacks(dir string) {
+	if err := os.RemoveAll(dir); err != nil {
 		c.log.Warn("failed to remove evidence pack", "error", err)
 	}
 }

@@ -69,7 +69,7 @@ func TestEveryObjectPageHasAProfile(t *testing.T) {
 }
 
 func TestRecentUseStatesWhatItCovers(t *testing.T) {
-	u := &recentUse{now: testNow}
+	u := &recentUse{useSummary: useSummary{now: testNow}}
 	v := &request{r: httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/console/keys/a?use_from=10", nil)}
 	for i := range 25 {
 		u.Groups = append(u.Groups, wire.AuditGroup{Count: 2, Last: wire.AuditRecord{Subject: strconv.Itoa(i)}})

@@ -23,31 +23,34 @@ const (
 
 // recentUse holds the summary of an object's use, or of a user's changes.
 type recentUse struct {
-	wire.AuditResponse
+	useSummary
 	filter    auditFilter
 	searched  bool // false if the user may not search, or the search failed
-	continued bool // the summary starts where that of an earlier page stopped
-	now       time.Time
+	restarted bool // the earlier parts of a continued search were no longer cached
 }
 
 // loadRecentUse never fails, because operators need an object's page even if the audit logs are busy.
 func (v *request) loadRecentUse(p *profile) *recentUse {
-	u := &recentUse{filter: p.records.with("category", "use"), now: time.Now().UTC()}
+	u := &recentUse{filter: p.records.with("category", "use")}
 	if p.query.CreatedBy != "" { // users cannot use keys
 		u.filter = p.records.with("category", changesCategory)
 	}
 	if !v.can(rbac.SearchAudit) {
 		return u
 	}
-	q := u.filter.query(u.now)
-	q.From, q.Limit, q.After = u.now.Add(-recentUsePeriod).Format(time.RFC3339), recentUseGroups, v.query("use_after")
+	cursor := v.query("use_after")
+	before := v.summaryBefore(cursor)
+	u.restarted = before.Next != cursor
+	q := u.filter.query(before.now)
+	q.From, q.Limit, q.After = before.now.Add(-recentUsePeriod).Format(time.RFC3339), recentUseGroups, before.Next
 	if q.GroupBy = "subject"; p.isSubject() {
 		q.GroupBy = "resource"
 	}
 	ctx, cancel := context.WithTimeout(v.ctx, recentUseTimeout)
 	defer cancel()
 	if found, err := v.api.SearchAudit(ctx, q); err == nil {
-		u.AuditResponse, u.searched, u.continued = found, true, q.After != ""
+		u.useSummary, u.searched = before.plus(found, q.GroupBy), true
+		v.keepSummaries(before, u.useSummary)
 	}
 	return u
 }
@@ -55,7 +58,7 @@ func (v *request) loadRecentUse(p *profile) *recentUse {
 // lastSuccess returns a fact if the summary includes the newest successful request.
 func (u *recentUse) lastSuccess() []fact {
 	for i := range u.Groups {
-		if g := &u.Groups[i]; g.Succeeded && !u.continued {
+		if g := &u.Groups[i]; g.Succeeded {
 			return []fact{{"Last successful use found", recordTimeCell(&g.Last)}}
 		}
 	}
@@ -76,10 +79,7 @@ func (u *recentUse) coverage() string {
 		total += u.Groups[i].Count
 	}
 	period := "the last " + formatDuration(recentUsePeriod)
-	switch {
-	case u.continued:
-		period = "an earlier part of " + period
-	case u.Next != "":
+	if u.Next != "" {
 		period = "the newest part of " + period
 	}
 	return plural(total, noun) + " in " + period + ", according to " + logs + "."
@@ -95,6 +95,9 @@ func (v *request) useAlerts(u *recentUse) []alert {
 		reached := "."
 		if u.SearchedTo != "" {
 			reached = ", at " + timeCell(u.SearchedTo).Text + "."
+		}
+		if u.restarted {
+			reached += " It started again from the newest records, because your earlier results have expired."
 		}
 		next := v.r.URL.EscapedPath() + "?use_after=" + url.QueryEscape(u.Next)
 		alerts = append(alerts, alert{
@@ -166,9 +169,6 @@ func (v *request) recentUseSection(p *profile, u *recentUse) (section, error) {
 		}}
 		return s, nil
 	}
-	if u.continued {
-		s.Buttons = slices.Insert(s.Buttons, 0, link{Text: "Back to the newest", URL: v.r.URL.EscapedPath()})
-	}
 	if s.Text, s.Alerts = []string{u.coverage()}, v.useAlerts(u); len(u.Groups) == 0 {
 		return s, nil
 	}
@@ -176,7 +176,7 @@ func (v *request) recentUseSection(p *profile, u *recentUse) (section, error) {
 	if err != nil {
 		return s, err
 	}
-	if !u.continued && len(u.Hours) > 0 { // a chart ends now
+	if len(u.Hours) > 0 {
 		s.Charts = []chart{u.chart()}
 	}
 	if p.isSubject() {
