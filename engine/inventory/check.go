@@ -36,7 +36,7 @@ func (c *Checker) Stored() []Issue {
 	list := c.users()
 	// Versions are listed newest first, and the fix for the newest unreadable version covers the older ones.
 	var covered Key
-	for _, k := range c.Keys("") {
+	for _, k := range c.suspects().Keys("") {
 		if k.Kind == KindKMIP {
 			list = append(list, c.kmipKey(&k)...)
 			continue
