@@ -15,7 +15,7 @@ func approvalsPage(v *request) (*page, error) {
 	}
 	t := &table{
 		Columns: []string{"Operation", "Resource", "Status", "Requester", "Requested", "Expires"},
-		Empty: "No approval requests. The “Limits and approvals” page lists the operations that require " +
+		Empty: "No requests in this tenant. The “Limits and approvals” page lists the operations that require " +
 			"approval.",
 	}
 	names, err := v.subjectNames()
@@ -25,7 +25,7 @@ func approvalsPage(v *request) (*page, error) {
 	err = fillTable(v, t, v.api.AllApprovals, func(a *wire.Approval) []cell {
 		return []cell{linkCell(a.Act, "approvals", a.ID), text(a.Resource), stateCell(a.State), subjectCell(v, names, a.Requester), timeCell(a.CreatedAt), timeCell(a.ExpiresAt)}
 	})
-	return &page{Title: "Approvals", Sections: append(sections, section{Table: t})}, err
+	return &page{Title: "Approvals", Sections: append(sections, section{Title: "Tenant requests", Table: t})}, err
 }
 
 func approvalPage(v *request) (*page, error) {

@@ -202,7 +202,7 @@ func nodesPage(v *request) (*page, error) {
 	removed := &table{Columns: []string{"Name", "Removed", "Key exposure"}}
 	for i := range c.Members {
 		if m := &c.Members[i]; m.Now == nil {
-			removed.Rows = append(removed.Rows, []cell{linkCell(m.Name, "nodes", m.ID), timeCell(m.RemovedAt), text(m.StillKnows)})
+			removed.Rows = append(removed.Rows, []cell{linkCell(m.Name, "nodes", m.ID), timeCell(m.RemovedAt), text(sentence(m.StillKnows))})
 		}
 	}
 	if len(removed.Rows) > 0 {
@@ -271,7 +271,7 @@ func nodePage(v *request) (*page, error) {
 		} else {
 			facts = append(facts, fact{"Removed", timeCell(m.RemovedAt)})
 			if m.StillKnows != "" {
-				p.Alert = &alert{Level: "notice", Lines: []string{m.StillKnows}}
+				p.Alert = &alert{Level: "notice", Lines: []string{sentence(m.StillKnows)}}
 			}
 		}
 		p.Sections = []section{{Facts: facts}}

@@ -29,7 +29,7 @@ func clusterRequestSections(v *request) ([]section, error) {
 	}
 	for _, r := range list.Requests {
 		buttons := v.buttons(r.ID, "reject-request")
-		if name, known := approve[r.Kind]; known {
+		if name, known := approve[r.Kind]; known && !v.ownsRequest(&r) {
 			buttons = append(v.buttons(r.ID, name), buttons...)
 		}
 		t.Rows = append(t.Rows, []cell{
@@ -38,6 +38,11 @@ func clusterRequestSections(v *request) ([]section, error) {
 		})
 	}
 	return []section{{Title: "Cluster requests", Table: t}}, err
+}
+
+// ownsRequest reports whether the user made a request, and so cannot approve it. A join is requested by its node.
+func (v *request) ownsRequest(r *wire.ClusterRequest) bool {
+	return r.Kind != "join" && r.Requester == v.user.User.Name
 }
 
 func clusterRequest(v *request, id string) (wire.ClusterRequest, error) {
@@ -49,10 +54,17 @@ func clusterRequest(v *request, id string) (wire.ClusterRequest, error) {
 	return wire.ClusterRequest{}, cmp.Or(err, error(errNotFound))
 }
 
+// unverifiedChain starts a node's warning about a certificate chain without a root.
+const unverifiedChain = "the chain was not verified up to a root CA"
+
 func clusterRequestLines(v *request, id string) ([]string, error) {
 	r, err := clusterRequest(v, id)
 	lines := []string{r.Act + ", requested by " + r.Requester + ":"}
 	for _, detail := range r.Details {
+		if strings.HasPrefix(detail, unverifiedChain) { // its advice is for the requester's form
+			detail = "this page does not verify the chain up to a root CA; to do so, check your copy with " +
+				"“Check a copy” on the Certificates page"
+		}
 		lines = append(lines, sentence(detail))
 	}
 	return lines, err

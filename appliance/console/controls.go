@@ -52,9 +52,11 @@ func revealPageControls(html []byte) []byte {
 	return appendRevealed(out, html[done:])
 }
 
-// Revealed returns the field's value with its hidden control characters revealed, or "" if it has none.
+// Revealed returns the field's value with its hidden control characters revealed, or "" if it has none. It
+// ignores a byte order mark before a PEM block, which editors add.
 func (f field) Revealed() string {
-	if f.Kind == passwordField || !strings.ContainsFunc(f.Value, isHiddenControl) {
+	value := strings.ReplaceAll(f.Value, "\ufeff-----BEGIN ", "-----BEGIN ")
+	if f.Kind == passwordField || !strings.ContainsFunc(value, isHiddenControl) {
 		return ""
 	}
 	return revealControls(f.Value)

@@ -84,9 +84,12 @@ var evidencePackOperation = &operation{
 		return []field{
 			{
 				Name: "from", Label: "From", Kind: textField, Required: true, Value: from.Format(time.DateOnly),
-				Help: "A date in UTC, inclusive.",
+				Help: "A date in UTC, inclusive. The default period is the last complete quarter.",
 			},
-			{Name: "to", Label: "To", Kind: textField, Value: to.Format(time.DateOnly), Help: "Exclusive. Empty means now."},
+			{
+				Name: "to", Label: "To", Kind: textField, Value: to.Format(time.DateOnly),
+				Help: "Exclusive: the pack ends before this day. Leave it empty to include today.",
+			},
 		}, nil
 	},
 	run: downloadEvidence,

@@ -58,6 +58,7 @@ var commandGuides = map[string]string{
 	"backup rehearse":           "operate/backups.md#restore",
 	"backup restore":            "operate/backups.md#restore",
 	"cluster accept-finding":    "operate/monitoring.md#accept-a-finding",
+	"cluster certificate":       "operate/tls.md#use-a-corporate-ca",
 	"cluster confirm-clock":     "operate/operations.md#clock-errors",
 	"cluster remove":            "runbooks/failed-node.md",
 	"cluster restart":           "operate/operations.md#restart-nodes",
@@ -91,6 +92,13 @@ func commandHelp(command string) string {
 		}
 	}
 	return manual.URL("reference/cli.md#" + strings.Join(words, "-"))
+}
+
+func (a *operation) manualURL() string {
+	if a.name == "approve-certificate" { // its command approves any kind of request
+		return commandHelp("cryptoserve cluster certificate")
+	}
+	return commandHelp(a.command)
 }
 
 // procedureCommands holds the CLI commands of the procedures that have no runbook of the same name.

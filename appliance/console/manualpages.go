@@ -56,13 +56,3 @@ func (c *Console) manualFile(name, theme string) ([]byte, error) {
 	err = c.assets.layout.Execute(&out, layoutData{page: p, Theme: theme, CurrentURL: manual.URL(name), Drill: c.drill})
 	return out.Bytes(), err
 }
-
-// manualPages returns a link to each page of the manual.
-var manualPages = sync.OnceValue(func() (pages []cell) {
-	names, _ := fs.Glob(Manual, "*/*.md") // the pattern is valid
-	for _, name := range names {
-		source, _ := fs.ReadFile(Manual, name) // embedded
-		pages = append(pages, cell{Text: manual.Title(source), URL: manual.URL(name), Note: name})
-	}
-	return pages
-})

@@ -36,7 +36,13 @@ func stepCell(p *wire.CertificateProcedure) cell {
 // certificateButtons returns the operations that apply at a node's step.
 func certificateButtons(v *request, p *wire.CertificateProcedure) (buttons []link) {
 	if p.Request != "" {
-		return v.buttons(p.Request, "approve-certificate", "reject-request")
+		if r, err := clusterRequest(v, p.Request); err == nil && v.ownsRequest(&r) {
+			return v.buttons(p.Request, "reject-request")
+		}
+		for _, check := range v.buttons(p.Node, "install-node-certificate") {
+			buttons = append(buttons, link{Text: "Check a copy", URL: check.URL})
+		}
+		return append(buttons, v.buttons(p.Request, "approve-certificate", "reject-request")...)
 	}
 	if p.Installed == nil {
 		return nil
@@ -103,10 +109,11 @@ var nodeCertificateOperations = []*operation{
 		plan:    explanation("The request has the names in the node's configuration file. Its private key stays in the HSM."),
 		command: "cryptoserve cluster certificate request {}", notice: "Submit this request to your CA",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
+			name, _ := nodeName(v, id) // a node without a cluster port has none
 			r, err := v.api.RequestNodeCertificate(v.ctx, id)
 			return outcome{sections: []section{{
 				Text: []string{"Ask for a TLS server certificate. Make clients trust your CA before you install it."},
-				Code: &code{Label: "Certificate signing request", Text: r.Request, File: id + ".csr"},
+				Code: &code{Label: "Certificate signing request", Text: r.Request, File: cmp.Or(name, id) + ".csr"},
 			}}}, err
 		},
 	},
@@ -115,8 +122,9 @@ var nodeCertificateOperations = []*operation{
 		title: "Install a certificate on {}", button: "Check or install", targetName: certificateNodeName,
 		plan: explanation("Clients that do not trust the certificate's root CA can no longer connect to the node, so " +
 			"update them first. That includes this browser. Under dual control, a second operator must approve."),
-		command: "cryptoserve cluster certificate install {} node.pem --root company-ca.pem", notice: certificateInstalled,
-		fields: chainFields, run: installNodeCertificate, returnURL: certificatesURL,
+		command: "cryptoserve cluster certificate check {} node.pem --root company-ca.pem\n# then, to install it\n" +
+			"cryptoserve cluster certificate install {} node.pem --root company-ca.pem",
+		notice: certificateInstalled, fields: chainFields, run: installNodeCertificate, returnURL: certificatesURL,
 	},
 	{
 		name: "undo-node-certificate", permission: rbac.UndoNodeCertificate, label: "Undo",
@@ -180,6 +188,7 @@ func installNodeCertificate(v *request, id string, f formValues) (outcome, error
 	for _, line := range chain.Review() {
 		result.Lines = append(result.Lines, sentence(line))
 	}
+	result.Lines = append(result.Lines, "Digest: "+chain.Digest)
 	return outcome{preview: result}, err
 }
 

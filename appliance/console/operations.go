@@ -57,6 +57,8 @@ type operation struct {
 	returnURL func(target string) string
 	// notice is the success message shown on the page at returnURL.
 	notice string
+	// arguments, if set, returns the words that replace {} in command.
+	arguments func(target string) []string
 }
 
 // explanation returns an operation.plan that is the same for every target.
@@ -140,7 +142,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	if err != nil {
 		return nil, err
 	}
-	p := &page{Title: strings.ReplaceAll(a.title, "{}", name), Alert: why, ManualURL: commandHelp(a.command)}
+	p := &page{Title: strings.ReplaceAll(a.title, "{}", name), Alert: why, ManualURL: a.manualURL()}
 	f := &formSpec{Button: a.button, Danger: a.destructive(), CancelURL: a.backURL(v, target)}
 	f.GeneratesKey = slices.Contains([]rbac.Action{rbac.CreateKey, rbac.RotateKey, rbac.RotateMasterKey}, a.permission)
 	if f.Button == "" {
@@ -172,12 +174,8 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 		p.Alert = a.warning(v)
 	}
 	p.Sections = append(p.Sections, section{Form: f})
-	if a.command != "" && !strings.HasPrefix(target, "-") { // the CLI would parse such a target as a flag
-		p.Sections = append(p.Sections, section{
-			Code: &code{
-				Label: "Equivalent CLI command", Text: strings.ReplaceAll(a.command, "{}", interview.ShellQuote(target)),
-			},
-		})
+	if command := a.commandLine(target); command != "" {
+		p.Sections = append(p.Sections, section{Code: &code{Label: "Equivalent CLI command", Text: command}})
 	}
 	return p, nil
 }
@@ -424,4 +422,19 @@ func noticeOf(v *request) string {
 		return "Done."
 	}
 	return ""
+}
+
+// commandLine returns the equivalent CLI command, or "" if there is none.
+func (a *operation) commandLine(target string) string {
+	arguments := []string{target}
+	if a.arguments != nil {
+		arguments = a.arguments(target)
+	}
+	for i, argument := range arguments {
+		if strings.HasPrefix(argument, "-") { // the CLI would parse it as a flag
+			return ""
+		}
+		arguments[i] = interview.ShellQuote(argument)
+	}
+	return strings.ReplaceAll(a.command, "{}", strings.Join(arguments, " "))
 }

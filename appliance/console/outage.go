@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/console/manual"
 )
 
 // outageDetails returns the state of a node that does not serve, with its causes, recovery step and runbooks. Such a
@@ -29,6 +30,7 @@ func describeOutage(state *wire.State) *alert {
 	lacksQuorum := func(r wire.Reason) bool { return r.Code == "stale-replica" || r.Code == "no-majority" }
 	if slices.ContainsFunc(state.Reasons, lacksQuorum) {
 		a.Lines = append(a.Lines, "It cannot reach a quorum.")
+		a.Buttons = append(a.Buttons, link{Text: "Runbook: quorum loss", URL: manual.URL("runbooks/quorum-loss.md")})
 		next = "start or unseal the other nodes, and check the network between them. If most of them are lost " +
 			"permanently, follow the runbook for quorum loss."
 	}

@@ -40,7 +40,7 @@ func TestPagesNameTheRecoveryStepWithoutQuorum(t *testing.T) {
 		if strings.Contains(text, "node-2") {
 			t.Errorf("%s: the page names another node: %s", request, text)
 		}
-		if !strings.Contains(text, findingHelp("stale-replica").URL) {
+		if !strings.Contains(text, findingHelp("stale-replica").URL) || !strings.Contains(text, "/runbooks/quorum-loss") {
 			t.Errorf("%s: want a link to the runbook: %s", request, text)
 		}
 	}

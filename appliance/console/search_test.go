@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cryptoserve/engine/access/rbac"
 )
 
 // unsearchedViews lists the pages whose contents the search does not cover, by reason.
@@ -14,6 +16,22 @@ var unsearchedViews = map[string][]string{
 	},
 	"shows objects that are found as another kind or by ID": {"tokens", "hsm-keys", "old-keys", "inventory", "kmip-clients", "versions"},
 	"is reference material":                                 {"roles", "algorithms", "api", "elements"},
+}
+
+func TestSearchFindsTasks(t *testing.T) {
+	check := manualChecker(t, manualConsole(t))
+	for query, want := range map[string]string{
+		"unseal": "nodes", "support bundle": "manual/operate/operations#support-bundle", "evidence": "do/download-evidence/",
+		"dual control": "approvals", "retention": "holds", "CSR": "certificates", "sso": "cluster-settings/logins",
+	} {
+		v := visitWith(t, nil, "/", rbac.All()...)
+		if !strings.Contains(renderedHTML(v, &page{Sections: pageSearchSections(v, query)}), `"Name"><a href="/console/`+want+`"`) {
+			t.Errorf("%q does not find %s", query, want)
+		}
+		for _, c := range searchManual(query) {
+			check(query, c.URL)
+		}
+	}
 }
 
 func TestSearchCoversEveryKind(t *testing.T) {

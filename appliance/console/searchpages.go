@@ -11,18 +11,18 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
-// pageSearchSections finds the pages and settings that the user may open, and the pages of the manual.
+// pageSearchSections finds the pages, operations and settings that the user may open, and the pages of the manual.
 func pageSearchSections(v *request, wanted string) (sections []section) {
 	for _, kind := range []struct {
-		title string
-		all   []cell
-	}{{"Pages", v.openablePages()}, {"Settings", v.openableSettings()}, {"Manual", manualPages()}} {
-		var matches []cell
-		for _, c := range kind.all {
-			if strings.Contains(strings.ToLower(c.Text+"\n"+c.Note), strings.ToLower(wanted)) {
-				matches = append(matches, c)
-			}
-		}
+		title   string
+		matches []cell
+	}{
+		{"Pages", cellsContaining(v.openablePages(), wanted)},
+		{"Operations", cellsContaining(v.openableOperations(), wanted)},
+		{"Settings", cellsContaining(v.openableSettings(), wanted)},
+		{"Manual", searchManual(wanted)},
+	} {
+		matches := kind.matches
 		switch v.query("kind") {
 		case "":
 			all := pageURL("search") + "?" + url.Values{"q": {wanted}, "kind": {kind.title}}.Encode()
@@ -35,12 +35,41 @@ func pageSearchSections(v *request, wanted string) (sections []section) {
 	return sections
 }
 
+func cellsContaining(all []cell, wanted string) []cell {
+	wanted = strings.ToLower(wanted)
+	return slices.DeleteFunc(all, func(c cell) bool { return !strings.Contains(strings.ToLower(c.Text+"\n"+c.Note), wanted) })
+}
+
+// pageTopics describes the pages whose names do not reveal their tasks.
+var pageTopics = map[string]string{
+	"nodes":        "Seal, unseal or remove a node, or download a support bundle",
+	"certificates": "Create a certificate signing request (CSR), or install a TLS certificate",
+	"approvals":    "Approve or reject requests under dual control",
+	"holds":        "Preserve audit records beyond the retention period",
+}
+
+// searchedOperations lists the operations that need no target, optional feature or special cluster state.
+var searchedOperations = []string{
+	"create-context", "create-key", "create-application", "create-policy", "test-policy", "invite-user",
+	"create-service-user", "create-tenant", "add-issuer", "change-settings", "create-backup", "backup-schedule",
+	"set-hold", "download-evidence", "rotate-ca",
+}
+
+func (v *request) openableOperations() (operations []cell) {
+	for _, name := range searchedOperations {
+		if a := operationsByName[name]; v.can(a.permission) {
+			operations = append(operations, cell{Text: a.label, URL: a.url(""), Note: a.title})
+		}
+	}
+	return operations
+}
+
 func (v *request) openablePages() []cell {
 	pages := []cell{linkCell("Account", "account"), linkCell("API reference", "api")}
 	for _, w := range views() {
 		enabled := w.features == nil || slices.ContainsFunc(w.features, v.hasFeature)
 		if w.group != "" && enabled && v.can(w.permission) {
-			pages = append(pages, cell{Text: w.name, URL: w.url(), Note: w.group})
+			pages = append(pages, cell{Text: w.name, URL: w.url(), Note: cmp.Or(pageTopics[w.path], w.group)})
 		}
 	}
 	for _, p := range procedures {
@@ -50,7 +79,7 @@ func (v *request) openablePages() []cell {
 	}
 	if v.can(rbac.ReadClusterSettings) {
 		for _, g := range settingsform.Groups {
-			pages = append(pages, cell{Text: g.Title, URL: settingsGroupURL(g), Note: "Cluster settings"})
+			pages = append(pages, cell{Text: g.Title, URL: settingsGroupURL(g), Note: "Cluster settings; see " + g.Manual})
 		}
 	}
 	return pages
