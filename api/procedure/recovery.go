@@ -2,6 +2,7 @@ package procedure
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -128,6 +129,25 @@ func Switchover(s *wire.Cluster, to []string) []Step {
 		}
 	}
 	return append(promote, demote...)
+}
+
+// SwitchoverWarning returns a warning if the cluster tolerates fewer node failures after a switchover, or else "".
+func SwitchoverWarning(s *wire.Cluster, to []string) string {
+	var voters, chosen int
+	for id, m := range Members(s) {
+		if !m.Standby {
+			voters++
+		}
+		if slices.Contains(to, id) {
+			chosen++
+		}
+	}
+	before, next := (voters-1)/2, (chosen-1)/2
+	if next >= before {
+		return ""
+	}
+	return fmt.Sprintf("The number of node failures that the cluster tolerates drops from %d to %d, because only the "+
+		"chosen nodes remain voters.", before, next)
 }
 
 // Recovery holds the steps that recover the writes in a backup, or give them up.

@@ -115,6 +115,16 @@ func LatestRestarts(records []wire.AuditRecord) map[string]string {
 	return restarted
 }
 
+// MissedRestart reports whether the result of LatestRestarts omits a member that had joined before it began.
+func MissedRestart(m *wire.ClusterMember, restarted map[string]string) bool {
+	for id, at := range restarted {
+		if id == m.ID || parseTime(m.JoinedAt).After(parseTime(at)) {
+			return false
+		}
+	}
+	return len(restarted) > 0
+}
+
 // parseTime returns the zero time if the API omitted the time.
 func parseTime(stamp string) time.Time {
 	at, _ := time.Parse(time.RFC3339, stamp)

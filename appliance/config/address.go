@@ -24,9 +24,13 @@ func (c *Config) ProxyNetworks() ([]net.IPNet, error) { return proxyNetworks(c.P
 func (c *Config) ProxyProtocolNetworks() ([]net.IPNet, error) { return proxyNetworks(c.ProxyProtocol) }
 
 func proxyNetworks(entries []string) ([]net.IPNet, error) {
-	list, err := realclientip.AddressesAndRangesToIPNets(entries...)
-	if err != nil {
-		return nil, fmt.Errorf("each entry must be an IP address or a CIDR range such as 10.1.0.0/16: %w", err)
+	var list []net.IPNet
+	for _, entry := range entries {
+		parsed, err := realclientip.AddressesAndRangesToIPNets(entry)
+		if err != nil {
+			return nil, fmt.Errorf("each entry must be one IP address or CIDR range such as 10.1.0.0/16, not %q", entry)
+		}
+		list = append(list, parsed...)
 	}
 	for _, n := range list {
 		if ones, _ := n.Mask.Size(); ones == 0 {

@@ -48,7 +48,7 @@ func TestLoadRejects(t *testing.T) {
 		"no version":                   {"hsm: {pin_file: /p}\nversion: 0\n", "version", ""},
 		"relative path":                {"version: 1\ndata_dir: d\nhsm: {pin_file: /p}\n", "data_dir", ""},
 		"listen":                       {"version: 1\nlisten: here\nhsm: {pin_file: /p}\n", "listen", ""},
-		"proxies":                      {"version: 1\nproxies: [proxy.example.org]\nhsm: {pin_file: /p}\n", "", "proxies: each entry"},
+		"proxies":                      {"version: 1\nproxies: [proxy.example.org]\nhsm: {pin_file: /p}\n", "", "proxies: each entry must be one IP address"},
 		"PROXY protocol from anywhere": {"version: 1\nproxy_protocol: ['::/0']\nhsm: {pin_file: /p}\n", "", "proxy_protocol: ::/0"},
 		"everybody is a proxy":         {"version: 1\nproxies: [0.0.0.0/0]\nhsm: {pin_file: /p}\n", "", "proxies: 0.0.0.0/0"},
 		"durability":                   {"version: 1\naudit: {durability: none}\nhsm: {pin_file: /p}\n", "audit.durability", ""},

@@ -21,7 +21,7 @@ func TestDirectoryProviderProblems(t *testing.T) {
 		{"[0].bind_password_file", func(_ section, p *ProviderConfig) { p.BindPasswordFile = "" }},
 		{"[0].check_interval", func(_ section, p *ProviderConfig) { p.CheckInterval = -time.Second }},
 		{"[0].outage_grace", func(_ section, p *ProviderConfig) { p.OutageGrace = time.Minute }},
-		{"[0]", func(_ section, p *ProviderConfig) { p.DefaultRoles = []string{"operator"} }},
+		{"[0].default_roles", func(_ section, p *ProviderConfig) { p.DefaultRoles = []string{"operator"} }},
 		{"[1].name", func(c section, p *ProviderConfig) { c.Providers = append(c.Providers, *p) }},
 		{"[1].tenant", func(c section, p *ProviderConfig) {
 			c.Providers = append(c.Providers, *p)

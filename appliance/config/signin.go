@@ -118,22 +118,14 @@ func (c *SignInConfig) problems() []error {
 		} else if p.ClientSecretFile+p.ClientSecret == "" {
 			bad("%s.client_secret_file: must name the file that holds the client secret", place)
 		}
+		var mapped []string
+		for _, roles := range p.RoleMapping {
+			mapped = append(mapped, roles...)
+		}
+		problems = append(problems, p.roleProblems("default_roles", p.DefaultRoles)...)
+		problems = append(problems, p.roleProblems("role_mapping", mapped)...)
 		for _, err := range problems {
 			bad("%s.%w", place, err)
-		}
-		roles := slices.Clone(p.DefaultRoles)
-		for _, mapped := range p.RoleMapping {
-			roles = append(roles, mapped...)
-		}
-		slices.Sort(roles)
-		for _, role := range slices.Compact(roles) {
-			switch r := entity.Role(role); {
-			case !slices.Contains(entity.Roles, r):
-				bad("%s: unknown role %q", place, role)
-			case !p.ApplianceRoles &&
-				slices.Contains([]entity.Role{entity.Operator, entity.Auditor, entity.Backup}, r):
-				bad("%s: the role %s requires appliance_roles: true", place, role)
-			}
 		}
 	}
 	stand := sensitive.New([]byte("stands for the login state's key")) // placeholder of key length, 32 bytes
@@ -141,6 +133,19 @@ func (c *SignInConfig) problems() []error {
 	if _, err := c.build(stand, func(*ProviderConfig) *credentials { return new(credentials) }); err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			bad("%s", strings.TrimPrefix(line, "signin: "))
+		}
+	}
+	return list
+}
+
+// roleProblems reports the roles under a key that the provider cannot assign.
+func (p *ProviderConfig) roleProblems(key string, roles []string) (list []error) {
+	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
+		switch r := entity.Role(role); {
+		case !slices.Contains(entity.Roles, r):
+			list = append(list, fmt.Errorf("%s: unknown role %q", key, role))
+		case !p.ApplianceRoles && slices.Contains([]entity.Role{entity.Operator, entity.Auditor, entity.Backup}, r):
+			list = append(list, fmt.Errorf("%s: the role %s requires appliance_roles: true", key, role))
 		}
 	}
 	return list

@@ -32,6 +32,7 @@ func clusterSettingsPage(v *request) (*page, error) {
 		p.Sections = append(p.Sections, section{Alerts: alerts})
 	}
 	if r := s.Request; r != nil {
+		showSetupValues(&s, r.Changes)
 		p.Sections = append(p.Sections, section{
 			Title: "Change awaiting approval",
 			Facts: []fact{
@@ -236,6 +237,7 @@ func pendingSettingsLines(v *request, id string) ([]string, error) {
 		return nil, cmp.Or(err, error(errNotFound))
 	}
 	r := s.Request
+	showSetupValues(&s, r.Changes)
 	return slices.Concat([]string{"Requested by " + r.RequestedBy + ":"}, r.Effects, settingChangeLines(r.Changes)), nil
 }
 
@@ -262,7 +264,9 @@ func changeClusterSettings(v *request, _ string, f formValues) (outcome, error) 
 	}
 	replaces := v.replacementAlert(&s, values)
 	change.DryRun = change.DryRun || replaces != nil && !change.Confirm
-	out, err := settingsOutcome(v.api.ChangeClusterSettings(v.ctx, change))
+	result, err := v.api.ChangeClusterSettings(v.ctx, change)
+	showSetupValues(&s, result.Changes)
+	out, err := settingsOutcome(result, err)
 	if apiErr, ok := errors.AsType[*client.Error](err); ok && len(apiErr.Fields) > 0 {
 		why := v.errorAlert(apiErr)
 		why.Invalid = []string{settingsField} // the error names a key in the document

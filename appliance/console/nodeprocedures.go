@@ -95,7 +95,7 @@ func switchoverPage(v *request) (*page, error) {
 		if len(nodes.Choices) > 1 {
 			p.Sections = append(p.Sections, section{
 				Text: []string{"To finish an interrupted switchover, choose the same nodes. To undo it, choose the old voters."},
-				Form: &formSpec{Get: true, Fields: []field{nodes}, Button: "Run checks"},
+				Form: v.nodeSelection(p, &nodes),
 			})
 		} else {
 			p.Alert = &alert{Level: "notice", Lines: []string{"The cluster has no standby."}}
@@ -112,7 +112,10 @@ func switchoverPage(v *request) (*page, error) {
 		p.Alert = &alert{Level: "good", Lines: []string{"The switchover is complete."}, Next: directClients}
 		return p, nil
 	}
-	p.Alert = &alert{Level: "notice", Lines: []string{"Keep both sites running until the switchover is complete."}}
+	p.Alert = &alert{Level: "notice", Lines: []string{"Keep all nodes running until the switchover is complete."}}
+	if warning := procedure.SwitchoverWarning(&c, to); warning != "" {
+		p.Alert = &alert{Level: "warn", Lines: append([]string{warning}, p.Alert.Lines...)}
+	}
 	form, err := v.embed("switchover", strings.Join(to, ","), func(*formSpec) {})
 	p.Sections = append(p.Sections, form...)
 	return p, err
@@ -127,8 +130,9 @@ func switchoverURL(target string) string {
 // switchoverOperation takes the IDs of the new voters, separated by commas.
 var switchoverOperation = &operation{
 	name: "switchover", permission: rbac.SwitchOver, planName: "cluster.switchover", label: "Switch over",
-	title: "Switch over", command: "cryptoserve cluster switchover NODE --yes", returnURL: switchoverURL,
-	notice: "The switchover is complete.",
+	title: "Switch over", command: "cryptoserve cluster switchover {} --yes", returnURL: switchoverURL,
+	arguments: func(target string) []string { return strings.Split(target, ",") },
+	notice:    "The switchover is complete.",
 	fields: func(*request, string) ([]field, error) {
 		return []field{{Name: "ignore-settings", Label: "Proceed even if settings differ", Kind: checkboxField}}, nil
 	},

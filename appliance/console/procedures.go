@@ -111,6 +111,23 @@ func (v *request) embed(name, target string, adapt func(*formSpec)) ([]section, 
 	return p.Sections, nil
 }
 
+// submittedParameter distinguishes a submitted form without a selection from the first visit.
+const submittedParameter = "submitted"
+
+// nodeSelection returns the form that selects a procedure's nodes. It adds an error to the page if none was selected.
+func (v *request) nodeSelection(p *page, nodes *field) *formSpec {
+	if v.query(submittedParameter) != "" && v.query(nodes.Name) == "" {
+		p.Alert = &alert{Level: "bad", Lines: []string{"Select at least one node."}}
+		nodes.Invalid = true
+		for i := range nodes.Choices {
+			nodes.Choices[i].Selected = false
+		}
+	}
+	return &formSpec{
+		Get: true, Hidden: []field{{Name: submittedParameter, Value: "yes"}}, Fields: []field{*nodes}, Button: "Run checks",
+	}
+}
+
 var stepLevels = map[procedure.State]string{
 	procedure.Done: "good", procedure.Ready: "notice", procedure.Waiting: "warn", procedure.Pending: "quiet",
 	procedure.Failed: "bad",

@@ -155,6 +155,33 @@ func TestSwitchoverLeadsToTheNewSite(t *testing.T) {
 	s.wantWrites("switchover")
 }
 
+func TestProceduresFollowTheSelection(t *testing.T) {
+	s := newProcedureSite(t)
+	for page, want := range map[string]string{
+		"restart?node=node-2":      "cryptoserve cluster restart node-2<",
+		"switchover?to=node-1":     "cryptoserve cluster switchover node-1 --yes",
+		"switchover?to=node-2":     "drops from 1 to 0",
+		"restart?submitted=yes":    "Select at least one node",
+		"switchover?submitted=yes": "Select at least one node",
+	} {
+		s.open(proceduresPath+page, nil, want)
+	}
+}
+
+func TestANewNodeHasMissedNoRestart(t *testing.T) {
+	s := newProcedureSite(t)
+	s.responses["audit"] = wire.AuditResponse{Records: []wire.AuditRecord{{Resource: "node-1", Time: stamp(0)}}}
+	s.cluster.Members[1].JoinedAt = "2999-01-01T00:00:00Z"
+	s.open(proceduresPath+"restart", nil, "did not include node-10.")
+}
+
+func TestAnUpgradeStaysFinalizedWhileANodeIsSealed(t *testing.T) {
+	s := newProcedureSite(t)
+	s.cluster.Members[1].Installed, s.cluster.Members[1].Now.Reachable = "", false
+	text := s.open(proceduresPath+"upgrade", nil, "Waiting")
+	s.find(s.find(text, `(?s)Finalize the upgrade(.*?)</tr>`), `(done)`)
+}
+
 func TestLostWritesUnderDualControl(t *testing.T) {
 	s := newProcedureSite(t)
 	s.responses["backups"] = wire.Backups{Backups: []wire.Backup{{ID: "b1", Held: true}}}

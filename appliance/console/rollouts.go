@@ -32,7 +32,7 @@ const notFinalized = "The new cluster protocol version is not finalized, so its 
 	"node can still be rolled back."
 
 var (
-	restartStep = rolloutStep("restart", rbac.RestartNode, "cryptoserve cluster restart", restartProgress,
+	restartStep = rolloutStep("restart", rbac.RestartNode, "cryptoserve cluster restart {}", restartProgress,
 		func(v *request, id string, interrupt bool) (string, error) {
 			_, err := v.api.RestartNode(v.ctx, wire.RestartNodeRequest{Node: id, Interrupt: interrupt})
 			return "", err
@@ -66,7 +66,7 @@ func rolloutStep(
 	}
 	return &operation{
 		name: "rolling-" + path, permission: action, planName: string(action), label: "Continue",
-		title: "Restart the next node", command: command, notice: "The node is restarting.",
+		title: "Restart the next node", command: command, arguments: rolloutNodes, notice: "The node is restarting.",
 		returnURL: func(target string) string {
 			q, _ := rolloutParameters(target)
 			return procedureURL(path, q)
@@ -103,6 +103,16 @@ func rolloutStep(
 			return outcome{returnURL: procedureURL(path, q)}, err
 		},
 	}
+}
+
+// rolloutNodes returns the IDs of all nodes in a step's target.
+func rolloutNodes(target string) (ids []string) {
+	q, _ := rolloutParameters(target)
+	for _, pair := range q[processParameter] {
+		id, _, _ := strings.Cut(pair, ":")
+		ids = append(ids, id)
+	}
+	return ids
 }
 
 func rolloutTargets(c *wire.Cluster, q url.Values) (targets []procedure.Target) {
@@ -194,7 +204,7 @@ func restartPage(v *request) (*page, error) {
 	}
 	progress := restartProgress(&c, q)
 	if len(progress.Steps) == 0 {
-		p.Sections = restartChoice(v, &c)
+		p.Sections = restartChoice(v, p, &c)
 		return p, nil
 	}
 	if allDone(progress.Steps) {
@@ -204,7 +214,7 @@ func restartPage(v *request) (*page, error) {
 }
 
 // restartChoice asks which nodes to restart, and offers to finish the latest rolling restart.
-func restartChoice(v *request, c *wire.Cluster) []section {
+func restartChoice(v *request, p *page, c *wire.Cluster) []section {
 	ctx, cancel := context.WithTimeout(v.ctx, optionalCallTimeout)
 	defer cancel()
 	found, err := v.api.SearchAudit(ctx, wire.AuditQuery{
@@ -226,19 +236,19 @@ func restartChoice(v *request, c *wire.Cluster) []section {
 		})
 		selected := slices.Contains(chosen, m.ID) || len(chosen) == 0 && usual
 		nodes.Choices = append(nodes.Choices, choice{Value: m.ID, Label: name, Selected: selected})
-		if restarted[m.ID] == "" && usual {
+		if usual && procedure.MissedRestart(m, restarted) {
 			rest.Add("node", m.ID)
 			names = append(names, name)
 		}
 	}
 	status := section{Title: "Nodes", Table: t}
-	if len(restarted) > 0 && len(names) > 0 {
+	if len(names) > 0 {
 		status.Alerts = []alert{{
 			Level: "notice", Lines: []string{"The latest restart did not include " + strings.Join(names, ", ") + "."},
 			Buttons: []link{{Text: "Continue with the remaining nodes", URL: procedureURL("restart", rest)}},
 		}}
 	}
-	return []section{status, {Form: &formSpec{Get: true, Fields: []field{nodes}, Button: "Run checks"}}}
+	return []section{status, {Form: v.nodeSelection(p, &nodes)}}
 }
 
 func upgradePage(v *request) (*page, error) {
@@ -283,9 +293,18 @@ func upgradePage(v *request) (*page, error) {
 	case c.Upgrade == "" && allDone(progress.Steps):
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Done})
 		p.Alert = cmp.Or(p.Alert, &alert{Level: "good", Lines: []string{"Every node runs its installed version."}})
+	case c.Upgrade == "" && !q.Has(currentParameter) && noKnownUpgrade(&c):
+		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Done})
 	}
 	compare := procedure.Step{Name: "Compare the nodes' state", State: unobservable}
 	p.Sections = append(p.Sections,
 		stepsSection("Afterward", finalize, stepRow(compare, v.stepButtons(back, "", "compare-nodes")...)))
 	return p, nil
+}
+
+// noKnownUpgrade reports whether each member that reports an installed version runs it. A sealed node reports none.
+func noKnownUpgrade(c *wire.Cluster) bool {
+	return len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m wire.ClusterMember) bool {
+		return m.Now != nil && m.Installed != "" && m.Installed != m.Program
+	})
 }

@@ -147,6 +147,7 @@ func submitSettings(v *request) (*page, error) {
 		}
 		return e.rejectedPage(err)
 	}
+	showSetupValues(&e.settings, result.Changes)
 	if !change.DryRun {
 		done := section{Alerts: []alert{settingsResult(&result)}, Table: settingChangesTable(result.Changes)}
 		done.Buttons = []link{{Text: "Continue", URL: settingsGroupURL(e.group), Primary: true}}
@@ -237,23 +238,47 @@ func (e *settingsEditor) read(f *settingsform.Field) (text string, differs bool)
 // rejectedPage shows the form with an error from the API, and marks the fields that the error names.
 func (e *settingsEditor) rejectedPage(err error) (*page, error) {
 	var labels []field
-	for _, f := range e.fields {
-		key := f.Name
-		if e.list != "" {
-			key = fmt.Sprintf("%s[%d].%s", e.list, e.index, f.Name)
-		}
-		labels = append(labels, field{Name: key, Label: f.Label()})
-		if apiErr, ok := errors.AsType[*client.Error](err); ok {
-			for _, problem := range apiErr.Fields {
-				rest, within := strings.CutPrefix(problem.Field, key)
-				if within && (rest == "" || rest[0] == '[' || rest[0] == '.') {
-					e.invalid[f.Name] = problem.Detail
-				}
+	if apiErr, ok := errors.AsType[*client.Error](err); ok {
+		for _, problem := range apiErr.Fields {
+			if f := e.rejectedField(problem); f != nil {
+				e.invalid[f.Name] = problem.Detail
+				labels = append(labels, field{Name: problem.Field, Label: f.Label()})
 			}
 		}
+	}
+	for _, f := range e.fields {
+		labels = append(labels, field{Name: e.key(f), Label: f.Label()})
 	}
 	if why := e.v.formAlert(err, labels...); why != nil {
 		return e.page(why), nil
 	}
 	return nil, err
+}
+
+// key returns the name that the API's errors use for a field.
+func (e *settingsEditor) key(f *settingsform.Field) string {
+	if e.list == "" {
+		return f.Name
+	}
+	return fmt.Sprintf("%s[%d].%s", e.list, e.index, f.Name)
+}
+
+// rejectedField returns the field that a problem is about, or nil. For a problem with a whole entry or section, that is
+// the field that its text mentions first.
+func (e *settingsEditor) rejectedField(problem wire.ProblemField) (mentioned *settingsform.Field) {
+	detail := " " + strings.NewReplacer("_", " ", "'", " ").Replace(strings.ToLower(problem.Detail))
+	first, length := len(detail), 0
+	for _, f := range e.fields {
+		rest, within := strings.CutPrefix(problem.Field, e.key(f))
+		if within && (rest == "" || rest == "_file" || rest[0] == '[' || rest[0] == '.') {
+			return f
+		}
+		name, inSection := strings.CutPrefix(e.key(f), problem.Field+".")
+		words := " " + strings.TrimSuffix(strings.ReplaceAll(name, "_", " "), "s")
+		at := strings.Index(detail, words)
+		if inSection && at >= 0 && (at < first || at == first && len(words) > length) {
+			mentioned, first, length = f, at, len(words)
+		}
+	}
+	return mentioned
 }

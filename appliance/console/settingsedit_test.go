@@ -329,3 +329,34 @@ func TestSettingsShowValuesFromInitialSetup(t *testing.T) {
 		t.Errorf("the form lacks %q: %s", want, b.body)
 	}
 }
+
+func TestDifferencesShowValuesFromInitialSetup(t *testing.T) {
+	b := newSettingsBrowser(t, rbac.ChangeClusterSettings)
+	delete(b.values, "audit.keep")
+	b.nodes = []wire.NodeSettings{{Name: "one", FromSetup: []wire.SettingFromSetup{{Key: "audit.keep", Value: "400d"}}}}
+	b.send(http.MethodGet, settingURL("audit.keep"), nil).submit("audit.keep", "500d").expect("400d on one<")
+}
+
+func TestAProblemWithAnEntryMarksItsField(t *testing.T) {
+	problems := map[string]wire.ProblemField{
+		"default_roles": {Field: "list[0].default_roles"},
+		"bind_password": {Field: "list[0].bind_password_file"},
+		"tenant":        {Field: "list[0]", Detail: "the tenant is missing"},
+		"tenant_id":     {Field: "list[0]", Detail: "a tenant ID is allowed only with the azure preset"},
+		"s3.bucket":     {Field: "list[0].s3", Detail: "invalid bucket name"},
+	}
+	e := &settingsEditor{list: "list"}
+	for name := range problems {
+		f := &settingsform.Field{}
+		f.Name = name
+		e.fields = append(e.fields, f)
+	}
+	for name, problem := range problems {
+		if f := e.rejectedField(problem); f == nil || f.Name != name {
+			t.Errorf("%+v: got %+v, want %s", problem, f, name)
+		}
+	}
+	if f := e.rejectedField(wire.ProblemField{Field: "list[1]", Detail: "the tenant is missing"}); f != nil {
+		t.Errorf("a problem with another entry marks %s", f.Name)
+	}
+}

@@ -225,6 +225,13 @@ func setupNote(s *wire.ClusterSettings, key string) string {
 	return strings.Join(notes, " ")
 }
 
+// showSetupValues fills in the previous value of each setting that the nodes have from initial setup.
+func showSetupValues(s *wire.ClusterSettings, changes []wire.SettingChange) {
+	for i, c := range changes {
+		changes[i].Before = cmp.Or(c.Before, strings.TrimSuffix(setupNote(s, c.Field), "."))
+	}
+}
+
 func (e *settingsEditor) overrides(key string) (note string) {
 	for _, n := range e.settings.Nodes {
 		if slices.Contains(n.Overridden, key) {

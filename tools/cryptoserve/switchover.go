@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/procedure"
 )
 
 func (a *app) clusterSwitchoverCommand() *cobra.Command {
@@ -30,6 +31,7 @@ fail back, name the nodes of the original site. If that site is lost, use
 						return nil, err
 					}
 				}
+				a.warnAboutSwitchover(ctx, c, ids)
 				result := map[string][]string{"voters": ids}
 				if ignoreSettings {
 					return result, c.SwitchOverIgnoringSettings(ctx, ids)
@@ -43,4 +45,14 @@ fail back, name the nodes of the original site. If that site is lost, use
 	}
 	cmd.Flags().BoolVar(&ignoreSettings, "ignore-settings", false, "proceed although the nodes differ in settings that affect clients")
 	return a.requireConfirmation("cluster.switchover", true, noTarget, cmd)
+}
+
+func (a *app) warnAboutSwitchover(ctx context.Context, c *client.Client, to []string) {
+	status, err := c.Cluster(ctx)
+	if err != nil {
+		return // the switchover reports its own error
+	}
+	if warning := procedure.SwitchoverWarning(&status, to); warning != "" {
+		a.warnOnce(warning)
+	}
 }

@@ -156,7 +156,12 @@ func (t transition) orReplaces(kind effectKind, list []effect) []effect {
 func admitsCallers(t transition) (list []effect) {
 	set, removed := t.changedEntries()
 	for _, a := range t.next.Admissions() {
-		text := fmt.Sprintf("The login provider %s admits users to the tenant %s.", a.ID, a.Tenant)
+		id := strings.Split(strings.ReplaceAll(a.ID, "+", ", "), "/")
+		name, hosts, roles := id[0], id[1], id[2]
+		if hosts != "_" { // a preset with a fixed issuer has no host
+			name += " at " + hosts
+		}
+		text := fmt.Sprintf("The login provider %s admits users to the tenant %s as %s.", name, a.Tenant, roles)
 		if a.Issuer != "" {
 			text = fmt.Sprintf("The keys from %s admit workloads to the tenants that trust that issuer.", a.ID)
 		}
