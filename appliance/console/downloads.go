@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/entity"
 )
 
 // A node assembles evidence packs on its data disk, so these limits protect that disk.
@@ -29,11 +31,11 @@ const (
 // packSlots limits the packs that are being assembled or sent. A caller's share is one slot.
 var packSlots = quota.Resource{Name: "evidence packs", Capacity: 4, Reserved: 1, Shares: quota.Shares{Subject: 25}}
 
-// packCaller counts a tenant's administrators as one caller and its other users as another. A tenant therefore gains no
-// slots by adding users, and its auditors cannot keep its administrators out.
+// packCaller counts a tenant's users as one caller, so that a tenant gains no slots by adding users. Only operators may
+// use the reserve, because every tenant has administrators.
 func (v *request) packCaller() *quota.Caller {
-	if rbac.Privileged(v.roles()) {
-		return &quota.Caller{Subject: v.user.TenantID + "/administrators", Privileged: true}
+	if slices.Contains(v.roles(), entity.Operator) {
+		return &quota.Caller{Subject: v.user.TenantID + "/operators", Privileged: true}
 	}
 	return &quota.Caller{Subject: v.user.TenantID}
 }

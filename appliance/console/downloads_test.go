@@ -17,8 +17,8 @@ func TestInvariant11NoTenantHoldsAllEvidenceSlots(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, step := range []struct{ tenant, role, rejection string }{
-		{"a", "auditor", ""}, {"a", "auditor", "for your tenant"}, {"a", "admin", ""}, {"a", "owner", "for your tenant"},
-		{"b", "auditor", ""}, {"c", "auditor", "too many"}, {"c", "operator", ""}, {"d", "owner", "too many"},
+		{"a", "auditor", ""}, {"a", "auditor", "for your tenant"}, {"a", "owner", "for your tenant"},
+		{"b", "auditor", ""}, {"c", "admin", ""}, {"d", "owner", "too many"}, {"a", "operator", ""},
 	} {
 		v := auditorRequest(t, c, string(rune('A'+i)), "/")
 		v.user.TenantID, v.user.User.Roles = step.tenant, []string{step.role}

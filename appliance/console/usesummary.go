@@ -25,9 +25,8 @@ type useSummary struct {
 	now time.Time // of the first part, which fixes the period
 }
 
-// useSearch is a user's latest search that needs several parts.
+// useSearch is a user's latest search on one page, if it needs several parts.
 type useSearch struct {
-	path string
 	// sums holds the summaries before and after the latest part, so that a reload counts nothing twice.
 	sums [2]useSummary
 }
@@ -44,8 +43,8 @@ func newUseSearches() (memcache.Cache[string, *useSearch], error) {
 
 // summaryBefore returns the summary that ended at a cursor. Without one, it returns the start of a new search.
 func (v *request) summaryBefore(cursor string) useSummary {
-	search, ok := v.console.useSearches.GetIfPresent(v.user.User.ID)
-	if ok && cursor != "" && search.path == v.r.URL.Path {
+	search, ok := v.console.useSearches.GetIfPresent(v.user.User.ID + v.r.URL.Path)
+	if ok && cursor != "" {
 		for _, sum := range search.sums {
 			if sum.Next == cursor {
 				return sum
@@ -57,7 +56,7 @@ func (v *request) summaryBefore(cursor string) useSummary {
 
 func (v *request) keepSummaries(before, after useSummary) {
 	if before.Next != "" || after.Next != "" {
-		v.console.useSearches.Set(v.user.User.ID, &useSearch{path: v.r.URL.Path, sums: [2]useSummary{before, after}})
+		v.console.useSearches.Set(v.user.User.ID+v.r.URL.Path, &useSearch{sums: [2]useSummary{before, after}})
 	}
 }
 

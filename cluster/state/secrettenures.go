@@ -81,12 +81,13 @@ func (t *TenantView) arrivalsAt(r entity.SecretRef) []pathArrival {
 	for s := range t.SecretsIn(r.Store, entity.Span{Prefix: asidePrefix(r)}) {
 		switch {
 		case s.FirstPath != r.Path:
+			continue
 		case s.RestoredAside:
 			lost = append(lost, pathArrival{secret: s, at: s.CreatedAt})
 		default:
 			own = append(own, pathArrival{secret: s, at: cmp.Or(s.ReturnedAt, s.CreatedAt)})
-			vacated = max(vacated, s.UpdatedAt)
 		}
+		vacated = max(vacated, s.UpdatedAt)
 	}
 	if s := t.Secret(r.Store, r.Path); s != nil {
 		created := s.CreatedAt
