@@ -47,6 +47,8 @@ var unrenderedPages = map[string]string{
 	"/console/do/revoke-opaque-token/{target...}":      "an opaque token",
 }
 
+var consoleArea = regexp.MustCompile(`^/console/[\w-]*/?`)
+
 // shownPage is the cost of one console page.
 type shownPage struct {
 	path       string
@@ -71,19 +73,24 @@ func BenchmarkConsole(b *testing.B) {
 		c.routes.Handle(pattern, http.NotFoundHandler())
 	}
 	nodes, _ := c.get("/console/nodes")
-	targets = append(targets, regexp.MustCompile(`node_\w+`).FindString(nodes))
+	node := regexp.MustCompile(`node_\w+`).FindString(nodes)
+	targets = append(targets, node)
+	starts := append(slices.Clone(consoleStarts), "procedures/replace?node="+node)
 	for b.Loop() {
 		c.pages, c.seen, c.assetBytes = nil, map[string]bool{}, 0
-		c.follow(consoleStarts)
+		c.follow(starts)
 		c.openUnlinked(targets)
 	}
 	slices.SortFunc(c.pages, func(x, y shownPage) int { return cmp.Compare(y.cpu, x.cpu) })
+	logged := map[string]bool{} // the areas whose slowest page was logged
 	for i, p := range c.pages {
+		area := consoleArea.FindString(p.path)
 		if p.cpu > pageBudget {
 			b.Errorf("%v exceeds %v: %.120s", p.cpu, pageBudget, p.path)
-		} else if i < 10 || p.first > pageBudget {
+		} else if i < 10 || p.first > pageBudget || !logged[area] {
 			b.Logf("%v (first request %v): %.120s", p.cpu, p.first, p.path)
 		}
+		logged[area] = true
 	}
 	largest := slices.MaxFunc(c.pages, func(x, y shownPage) int { return cmp.Compare(x.bytes, y.bytes) })
 	b.ReportMetric(float64(len(c.pages)), "pages")
@@ -100,6 +107,7 @@ func BenchmarkConsole(b *testing.B) {
 // consoleStarts holds the objects with the most relations, and the pages that only a form leads to.
 var consoleStarts = []string{
 	"contexts/user-pii", "keys/bench-000000", "applications/" + benchApplicationID(0), "",
+	"manual/", "search?q=ldap", "procedures/fips?since=week&validated-only=on",
 	"search?q=E", "search?q=99999", "search?q=no-such-name", "suggestions/subjects?text=E", "suggestions/keys?text=E",
 	"applications?find=E&team=team-1&environment=production&status=active", "keys?find=E&context=user-pii&status=active",
 }
@@ -140,17 +148,18 @@ func (c *consoleCrawl) follow(starts []string) {
 // openUnlinked opens the registered pages that no link led to, for each target that they accept.
 func (c *consoleCrawl) openUnlinked(targets []string) {
 	for _, pattern := range console.Paths() {
-		if c.seen[pattern] {
+		if c.seen[pattern] || unrenderedPages[pattern] != "" { // too many failed requests would be rate-limited
 			continue
 		}
 		start, _, _ := strings.Cut(pattern, "{")
+		statuses := map[string]int{}
 		for _, target := range targets {
-			if _, status := c.measure(start + target); status == http.StatusOK {
+			if _, statuses[target] = c.measure(start + target); statuses[target] == http.StatusOK {
 				c.seen[pattern] = true
 			}
 		}
-		if !c.seen[pattern] && unrenderedPages[pattern] == "" {
-			c.b.Errorf("%s was not rendered; add its object to fillConsole", pattern)
+		if !c.seen[pattern] {
+			c.b.Errorf("%s was not rendered; add its object to fillConsole: %v", pattern, statuses)
 		}
 	}
 }
@@ -160,15 +169,24 @@ func (c *consoleCrawl) kindOf(path string) (pattern, kind string) {
 	u, err := url.Parse(path)
 	must(c.b, err)
 	_, pattern = c.routes.Handler(&http.Request{Method: http.MethodGet, URL: u})
+	if strings.HasPrefix(pattern, "/console/cluster-settings/") { // every group and list has its own form
+		return pattern, path
+	}
 	return pattern, fmt.Sprint(cmp.Or(pattern, u.Path), slices.Sorted(maps.Keys(u.Query())), u.Query().Get("sort"))
 }
 
 // measure records the cost of a page. It repeats an expensive request, which may include a garbage collection.
 func (c *consoleCrawl) measure(path string) (text string, status int) {
 	var costs []time.Duration
+	retryUntil := time.Now().Add(time.Minute)
 	for len(costs) == 0 || costs[0] > pageBudget/2 && len(costs) < 9 {
 		before := cpuTime(c.b, c.d.cmd.Process.Pid)
-		if text, status = c.get(path); status != http.StatusOK {
+		text, status = c.get(path)
+		if status == http.StatusTooManyRequests && time.Now().Before(retryUntil) {
+			time.Sleep(50 * time.Millisecond) // poll until the rate limit allows the request
+			continue
+		}
+		if status != http.StatusOK {
 			return text, status
 		}
 		costs = append(costs, cpuTime(c.b, c.d.cmd.Process.Pid)-before)
