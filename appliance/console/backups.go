@@ -114,6 +114,7 @@ func backupReportSections(r *wire.BackupReport) []section {
 		parts[0].Facts = append(parts[0].Facts, fact{"HSMs that can decrypt the backup", text(r.Tokens)})
 	}
 	if r.Before != "" {
+		alerts[0].Lines = slices.Insert(verdict.Lines, 0, "The backup was restored.")
 		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed", countCell(r.Replaced)})
 	}
 	parts = append(parts, excludedKeySections(r.ExcludedKeys)...)

@@ -46,8 +46,8 @@ func lostWritesAlert(v *request, b *wire.Backups) *alert {
 	a := &alert{Level: "warn"}
 	if slices.ContainsFunc(b.Backups, func(one wire.Backup) bool { return one.Held }) {
 		a.Level, a.Lines = "bad", []string{"The cluster may lack keys, secrets and revocations."}
-	}
-	if b.Problem != "" { // it also reports a held backup that is no longer listed
+		a.Next = "Rehearse each backup below, then restore or dismiss it."
+	} else if b.Problem != "" { // it also reports a held backup that is no longer listed
 		a.Lines = append(a.Lines, sentence(b.Problem))
 	}
 	for _, t := range b.Targets {
@@ -90,7 +90,7 @@ func rehearsalSections(v *request, r *wire.BackupReport, f formValues) []section
 	}
 	form := &formSpec{
 		Get: true, URL: operationPath + "restore-backup/" + url.PathEscape(r.Backup), Button: "Review the restore",
-		Secondary: true,
+		Secondary: v.procedureURL() == "", CancelURL: v.procedureURL(),
 		Hidden: []field{
 			{Name: "back", Value: v.procedureURL()}, {Name: "ignore-problems", Value: f.Get("ignore-problems")},
 		},

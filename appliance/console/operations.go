@@ -313,7 +313,9 @@ func runOperation(v *request) (*page, error) {
 		if done == "" {
 			done = "Done."
 		}
-		out.sections = append(out.sections, section{Buttons: []link{{Text: "Continue", URL: back, Primary: true}}})
+		if next := out.sections[len(out.sections)-1].Form; next == nil || next.CancelURL == "" { // no other way back
+			out.sections = append(out.sections, section{Buttons: []link{{Text: "Continue", URL: back, Primary: true}}})
+		}
 		return &page{Title: done, Sections: out.sections}, nil
 	default:
 		// #nosec G710 -- every return URL is built below the console's own path

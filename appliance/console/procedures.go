@@ -134,7 +134,7 @@ var stepLevels = map[procedure.State]string{
 }
 
 // unobservable is the state of a step whose completion the cluster cannot observe.
-const unobservable procedure.State = "check yourself"
+const unobservable procedure.State = "manual"
 
 func stepRow(s procedure.Step, buttons ...link) []cell {
 	state := cell{Text: string(s.State), State: cmp.Or(stepLevels[s.State], "quiet")}

@@ -148,6 +148,24 @@ func TestUpgradeStopsIfANodeKeepsItsVersion(t *testing.T) {
 	s.open(live, nil, "/console/do/finalise/?back=")
 }
 
+func TestUpgradeStaysLiveUntilItCanBeFinalized(t *testing.T) {
+	s := newProcedureSite(t)
+	s.cluster.CommandVersion, s.cluster.Upgrade = 3, "incomplete"
+	s.cluster.Members[0].CommandVersion = 3
+	live := s.find(s.open("/console/procedures/upgrade", nil, "incomplete"), liveURL)
+	s.cluster.Members[0].CommandVersion = 4
+	s.open(live, nil, "/console/do/finalise/")
+}
+
+func TestUpgradeIsIncompleteIfAHostLacksThePackage(t *testing.T) {
+	s := newProcedureSite(t)
+	m := &s.cluster.Members[1]
+	m.Installed, m.Program = "1.1", "1.1"
+	if strings.Contains(s.open("/console/procedures/upgrade", nil, "different versions: 1.0, 1.1"), "alert good") {
+		t.Error("the page reports success")
+	}
+}
+
 func TestSwitchoverLeadsToTheNewSite(t *testing.T) {
 	s := newProcedureSite(t)
 	text := s.open("/console/procedures/switchover?to=node-2", nil, "Checked.")
@@ -190,6 +208,9 @@ func TestLostWritesUnderDualControl(t *testing.T) {
 	}}
 	rehearse := s.find(s.open("/console/procedures/lost-writes", nil, "b1"), `href="(/console/do/rehearse[^"]+)`)
 	report := s.open(rehearse, s.plan(s.open(rehearse, nil, "")), `name="keys" value="t/k"`)
+	if strings.Contains(report, ">Continue<") {
+		t.Error("the report has a Continue link, which discards the chosen keys")
+	}
 	back := s.find(report, `name="back" value="([^"]+)`)
 	restore := s.find(report, `action="(/console/do/[^"]+)`) + "?" + url.Values{"keys": {"t/k"}, "back": {back}}.Encode()
 	text := s.open(restore, nil, `value="t/k"`)

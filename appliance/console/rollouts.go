@@ -251,6 +251,29 @@ func restartChoice(v *request, p *page, c *wire.Cluster) []section {
 	return []section{status, {Form: v.nodeSelection(p, &nodes)}}
 }
 
+// installStep returns the progress of installing a new package on the hosts.
+func installStep(c *wire.Cluster) procedure.Step {
+	step := procedure.Step{
+		Name: "Install the new package on every host", State: unobservable,
+		Detail: "Read the changelog first, and keep the previous package. Then reload this page.",
+	}
+	installed, begun := map[string]bool{}, c.Upgrade != ""
+	for _, m := range activeMembers(c) {
+		if m.Installed == "" {
+			return step
+		}
+		installed[m.Installed] = true
+		begun = begun || m.Installed != m.Program
+	}
+	switch versions := strings.Join(slices.Sorted(maps.Keys(installed)), ", "); {
+	case len(installed) > 1:
+		step.State, step.Detail = procedure.Waiting, "The hosts have different versions: "+versions+"."
+	case len(installed) == 1 && begun:
+		step.State, step.Detail = procedure.Done, "Every host has version "+versions+"."
+	}
+	return step
+}
+
 func upgradePage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {
@@ -273,10 +296,7 @@ func upgradePage(v *request) (*page, error) {
 		}
 	}
 	backup := procedure.Step{Name: "Create and rehearse a backup", State: unobservable, Detail: c.UpgradeWarning}
-	install := procedure.Step{
-		Name: "Install the new package on every host", State: unobservable,
-		Detail: "Read the changelog first, and keep the previous package. Then reload this page.",
-	}
+	install := installStep(&c)
 	p.Sections = []section{stepsSection("Preparation",
 		stepRow(backup, v.stepButtons(back, "", "create-backup")...), stepRow(install))}
 	if err := v.showRollout(p, "upgrade", "rolling-upgrade", q, progress); err != nil {
@@ -290,9 +310,11 @@ func upgradePage(v *request) (*page, error) {
 	case c.Upgrade != "" && allDone(progress.Steps): // a node records its protocol version some time after its start
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Waiting, Detail: c.Upgrade})
 		p.LiveURL, p.Buttons = back, []link{{Text: "Refresh", URL: back}}
-	case c.Upgrade == "" && allDone(progress.Steps):
+	case allDone(progress.Steps) && install.State != procedure.Waiting:
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Done})
-		p.Alert = cmp.Or(p.Alert, &alert{Level: "good", Lines: []string{"Every node runs its installed version."}})
+		if p.Alert == nil && noticeOf(v) == "" {
+			p.Alert = &alert{Level: "good", Lines: []string{"Every node runs its installed version."}}
+		}
 	case c.Upgrade == "" && !q.Has(currentParameter) && noKnownUpgrade(&c):
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Done})
 	}

@@ -46,6 +46,7 @@ func underDualControl(t *testing.T) *administration {
 func (a *administration) enableDualControl() {
 	a.t.Helper()
 	a.cli("cluster", "dual-control", "enable", "owner", "bob")
+	a.awaitHealthy(4) // another node may serve the page
 	a.owner.open("/console/nodes")
 	a.owner.found(`Can act alone\s+(nobody)`)
 }

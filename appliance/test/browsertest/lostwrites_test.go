@@ -15,9 +15,10 @@ import (
 func (a *administration) recoverLostWrites() {
 	standby := a.hosts[3]
 	a.awaitHealthy(4)
-	a.stop(standby, syscall.SIGTERM) // a suspended process would later read the writes from its socket buffers
+	a.stop(standby, syscall.SIGTERM)
 	lost := a.encryptUnderNewVersion()
 	a.cli("context", "create", "invoices")
+	a.awaitHealthy(3) // any node may create the backup
 	a.cli("backup", "create")
 	a.duringOutage(func() { a.promote(standby) })
 	_, err := a.traffic.Decrypt(a.t.Context(), lost)
@@ -63,6 +64,7 @@ func (f *fleet) promote(standby *host) {
 
 func (a *administration) requestRestore(b *browser) {
 	b.reopenUntil("/console/procedures/lost-writes", "Rehearse the restore")
+	b.forbidText("cryptoserve backup")
 	a.inspect(b, "lost-writes-found")
 	b.choose("Rehearse")
 	a.inspect(b, "lost-writes-rehearse")
@@ -87,7 +89,8 @@ func (a *administration) approveRestore(b *browser) {
 	b.fillIn("reason", "reviewed the plan")
 	a.inspect(b, "lost-writes-approve")
 	b.submit("Approve")
-	b.requireText("Backup taken before the restore")
+	b.requireText("The backup was restored.")
+	b.requireText("You chose the backup's side.")
 	a.inspect(b, "lost-writes-restored")
 	b.choose("Continue")
 	b.requireText("No backup is known to have writes that the cluster lacks.")

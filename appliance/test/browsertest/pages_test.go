@@ -178,6 +178,7 @@ func (b *browser) saveScreenshot(name string) {
 	if *pictures == "" {
 		return
 	}
+	b.do("scroll to the top", chromedp.Evaluate[chromedp.Void]("void scrollTo(0, 0)")) // the sidebar is sticky
 	png, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
 	if err == nil {
 		err = os.WriteFile(filepath.Join(*pictures, name), png, 0o644) // #nosec G306 -- everybody may look

@@ -62,6 +62,7 @@ func (a *administration) upgradeNodes() {
 		a.install(h, filepath.Join(a.bin, "cryptoserved"))
 	}
 	b.reopenUntil("/console/procedures/upgrade", "Start upgrade")
+	b.awaitText("Every host has version")
 	b.forbidText("Finalize upgrade")
 	a.inspect(b, "upgrade-checks")
 	b.press("Start upgrade")
