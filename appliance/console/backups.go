@@ -2,11 +2,13 @@ package console
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/sys/deadline"
@@ -156,6 +158,23 @@ func restoreFields(v *request) []field {
 	})
 }
 
+// restoreFlags returns the CLI flags that give a restore the same result as its form.
+func restoreFlags(fields []field) (flags string) {
+	values := formValues{url.Values{}}
+	for _, f := range fields {
+		values.Set(f.Name, f.Value)
+	}
+	for _, key := range values.names("keys") {
+		flags += " --use-backup-key=" + interview.ShellQuote(key)
+	}
+	for _, name := range []string{"ignore-problems", "force"} {
+		if values.checked(name) {
+			flags += " --" + name
+		}
+	}
+	return flags
+}
+
 func restoreRequest(f formValues) wire.RestoreBackupRequest {
 	req := wire.RestoreBackupRequest{
 		Force: f.checked("force"), IgnoreProblems: f.checked("ignore-problems"), Reason: f.text("reason"),
@@ -211,6 +230,7 @@ var backupOperations = []*operation{
 	{
 		name: "restore-backup", permission: rbac.RestoreBackup, label: "Restore", title: "Restore backup {}", planName: "backup.restore",
 		returnURL: backupsURL, command: "cryptoserve backup restore {} --reason TEXT", notice: "Backup restored",
+		flags: restoreFlags,
 		fields: func(v *request, _ string) ([]field, error) {
 			return append([]field{reasonField(true)}, restoreFields(v)...), nil
 		},

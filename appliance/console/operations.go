@@ -59,6 +59,8 @@ type operation struct {
 	notice string
 	// arguments, if set, returns the words that replace {} in command.
 	arguments func(target string) []string
+	// flags, if set, returns what command lacks for the choices that the form already holds.
+	flags func([]field) string
 }
 
 // explanation returns an operation.plan that is the same for every target.
@@ -175,6 +177,9 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	}
 	p.Sections = append(p.Sections, section{Form: f})
 	if command := a.commandLine(target); command != "" {
+		if a.flags != nil {
+			command += a.flags(f.Fields)
+		}
 		p.Sections = append(p.Sections, section{Code: &code{Label: "Equivalent CLI command", Text: command}})
 	}
 	return p, nil
