@@ -5,6 +5,7 @@ package browsertest
 import (
 	"encoding/json"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -78,6 +79,11 @@ func (f *fleet) newHost() *host {
 	}
 	f.install(h, f.program)
 	f.hosts = append(f.hosts, h)
+	f.root.Cleanup(func() {
+		if log := h.log.String(); f.root.Failed() {
+			f.root.Logf("the end of %s's log:\n%s", h.name, log[max(0, len(log)-8<<10):])
+		}
+	})
 	return h
 }
 
@@ -147,6 +153,10 @@ func (f *fleet) finishJoin(h *host) {
 	f.awaitLine(h, "joined")
 	f.must(h.process.Wait())
 	f.serve(h)
+	until(f.t, "the API of "+h.name, func() bool {
+		conn, err := net.Dial("tcp", h.api)
+		return err == nil && conn.Close() == nil
+	})
 }
 
 func (f *fleet) read(path string) []byte {

@@ -68,6 +68,8 @@ func TestPages(t *testing.T) {
 	queue := []string{"/console/sign-in", "/console/invitation"}
 	capturePage(b, string(axe), "sign-in", queue[0])
 	capturePage(b, string(axe), "invitation", queue[1])
+	b.open("/auth/callback/corp?error=access_denied")
+	inspectPage(b, string(axe), "sign-in-failed", "a failed single sign-on")
 	becomeUser(s, b, "olga", "owner,operator,auditor")
 	checkNavigation(b)
 	checkPicker(b)

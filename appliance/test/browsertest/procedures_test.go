@@ -37,7 +37,10 @@ func (a *administration) restartNodes() {
 	b.requireText("node-1")
 	b.press("Start restart")
 	b.awaitText("Waiting: ")
-	b.saveScreenshot("admin-restart-running-desk-light.png")
+	for _, theme := range []string{"dark", "light"} {
+		b.setScreen(desk, theme)
+		b.saveScreenshot("admin-restart-running-desk-" + theme + ".png")
+	}
 	b.awaitText("The rolling restart is complete.")
 	a.inspect(b, "restart-complete")
 	a.requireOneRestart(a.hosts...)
