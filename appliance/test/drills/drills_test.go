@@ -222,7 +222,7 @@ func diskFull(s *site) *outcome {
 	})
 	o.symptom = regexp.MustCompile("audit-unavailable: .*").FindString(s.output)
 	s.encryptSamples("on a full disk")
-	s.placeholders["DISK"], s.placeholders["DIRECTORY"], s.placeholders["THING"] = folder, folder, dump
+	s.placeholders["DIRECTORY"], s.placeholders["UNNEEDED"] = folder, dump
 	s.followRunbook("disk-full", m)
 	s.until(func() bool {
 		return s.tryRun("cryptoserve status") == nil && !strings.Contains(s.output, "audit-unavailable")

@@ -11,6 +11,12 @@ import (
 
 // unpackaged rewrites commands for the installed package into their equivalents for a node that a drill runs itself.
 var unpackaged = strings.NewReplacer("/etc/cryptoserve/config.yaml", "FILE",
+	"cryptoserve join CODE --name HOSTNAME --hsm softhsm --backup-dir /mnt/backups", "cryptoserved join --config FILE CODE",
+	"'FINGERPRINT'", "FINGERPRINT\ncryptoserved serve --config FILE",
+	" --server https://keys.example.com:8443 --ca ca.pem", " --code-file CODE --password-file PASSWORD",
+	"login --user NAME", "login --user NAME --password-stdin < PASSWORD",
+	">ca.pem", "> CA",
+	"/var/lib/cryptoserve/audit", "DIRECTORY",
 	"systemctl start cryptoserve", "cryptoserved serve --config FILE",
 	"systemctl enable --now cryptoserve", "cryptoserved serve --config FILE")
 
@@ -36,9 +42,11 @@ func sectionCommands(t *testing.T, page, heading string) []string {
 	for line := range strings.Lines(text) {
 		code, indented := strings.CutPrefix(strings.TrimRight(line, "\n"), "    ")
 		switch {
+		case strings.HasPrefix(line, "    #"): // who runs the commands
+		case strings.HasPrefix(line, "    mv /var/lib/cryptoserve/"): // prepare configures a new data directory instead
 		case indented:
 			code, _, _ = strings.Cut(code, "  #")
-			list = append(list, unpackaged.Replace(strings.TrimSpace(code)))
+			list = append(list, strings.Split(unpackaged.Replace(strings.TrimSpace(code)), "\n")...)
 		case len(list) > 0:
 			return list
 		case strings.TrimSpace(line) != "" && !strings.HasPrefix(line, "#"):

@@ -231,7 +231,9 @@ func (s *site) follow(commands []string, m *host) {
 	joining := false
 	for _, c := range commands {
 		if c == "systemctl stop cryptoserve" {
-			s.stop(m)
+			if m.running != nil {
+				s.stop(m)
+			}
 			continue
 		}
 		program, _, _ := strings.Cut(c, " ")

@@ -18,8 +18,7 @@ func standbySite(s *site) *outcome {
 	primary, standby := s.hosts[0], s.newHost()
 	withOldLogin := s.saveLogin(primary)
 	s.prepare(standby)
-	failback := sectionCommands(s.t, "standby", "Failback")
-	join := failback[:len(failback)-1]
+	join := sectionCommands(s.t, "standby", "Failback")
 	s.follow(join, standby)
 	s.followRunbook("standby", primary)
 
@@ -41,16 +40,16 @@ func standbySite(s *site) *outcome {
 	s.placeholders["FILE"] = standby.config()
 	s.placeholders["CREDENTIAL"] = filepath.Join(primary.dir, "force-new.credential")
 	promotion := sectionCommands(s.t, "standby", "Emergency promotion")
-	s.mustFail(promotion[0], "is reachable")
+	s.mustFail(promotion[1], "is reachable")
 
 	s.kill(primary)
 	away := filepath.Join(s.dir, "lost-hsm")
 	s.must(os.Rename(filepath.Join(primary.dir, "token"), away))
 	s.mustFail("cryptoserved cluster force-new --config FILE --credential CREDENTIAL", "cluster promote")
-	s.mustFail(strings.TrimSuffix(promotion[0], " --primary-is-fenced"), "last contact with the primary: 2")
+	s.mustFail(strings.TrimSuffix(promotion[1], " --primary-is-fenced"), "last contact with the primary: 2")
 	o := &outcome{began: time.Now()}
 	o.symptom, _, _ = strings.Cut(s.output, "\n")
-	s.mustRun(promotion[0]) // the runbook then repeats it, as after an interruption
+	s.mustRun(promotion[1]) // the runbook then repeats it, as after an interruption
 	s.follow(promotion, standby)
 	s.target = standby
 	s.decryptSamples()
@@ -69,7 +68,7 @@ func standbySite(s *site) *outcome {
 	rebuilt := s.newHost()
 	s.prepare(rebuilt)
 	s.follow(join, rebuilt)
-	s.switchOver(failback[len(join):], rebuilt)
+	s.switchOver(switchover, rebuilt)
 	s.stop(standby) // the final check decrypts on every running node
 	return o
 }

@@ -21,6 +21,7 @@ func buildPreviousRelease(t *testing.T) string {
 }
 
 // rollBackUpgrade upgrades all nodes to the current build, one at a time, and then rolls back to the previous release.
+// It replaces the binaries itself; installtest follows the runbook with apt.
 func rollBackUpgrade(s *site) *outcome {
 	s.placeholders["PREVIOUS"] = s.hosts[0].program
 	for _, m := range s.hosts {
@@ -38,7 +39,7 @@ func rollBackUpgrade(s *site) *outcome {
 		s.target = s.hosts[(i+1)%len(s.hosts)]
 		s.stop(m)
 		s.placeholders["BINARY"] = m.program
-		s.followRunbook("upgrade-rollback", m)
+		s.follow([]string{"install -m 755 PREVIOUS BINARY", "cryptoserved serve --config FILE"}, m)
 		s.awaitHealthy()
 		s.encryptSamples("on the way back")
 	}

@@ -40,16 +40,8 @@ cryptoserve whoami | grep admin`)
 // switchOverAndBack joins a standby that has no settings of its own, and moves the service to it by changing the
 // service name. It then moves the service back and removes the standby.
 func (s *site) switchOverAndBack() {
-	standby := s.install(8, "dr-1")[0]
-	standby.mountShare()
-	s.reachDirectory(standby)
-	for _, m := range s.nodes {
-		m.resolve(standby.fqdn(), standby)
-		standby.resolve(m.fqdn(), m)
-	}
-	standby.resolve(standby.fqdn(), standby)
-	code := invitationCode.FindString(s.alice("cryptoserve cluster invite"))
-	s.join(standby, s.line("operate/standby.md", "--standby", "CODE", code)+"\n", s.block(setupPage, "cluster approve"))
+	standby := s.addHost(8, "dr-1")
+	s.joinStandby(standby)
 
 	switchOver := func(to ...*host) {
 		var names []string
@@ -60,7 +52,7 @@ func (s *site) switchOverAndBack() {
 		s.desk.resolve(serviceName, to[0])
 		s.useClients()
 	}
-	s.desk.resolve(standby.fqdn(), standby)
+
 	s.alice(s.block(setupPage, "login --user alice", "password-alice.txt", "password",
 		serviceName, s.nodes[0].fqdn()+":8443,https://"+standby.fqdn()))
 	switchOver(standby)

@@ -4,7 +4,6 @@ package installtest
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
 	"cryptoserve/appliance/test/programs"
@@ -24,33 +22,46 @@ type cluster struct {
 	nodes []*host
 }
 
-// TestCluster installs three hosts, kills one, and upgrades all of them while clients encrypt. Every ciphertext must
-// decrypt afterward.
+var clusterScenarios = []scenario{
+	following((*site).enrollClients),
+	following((*site).checkMonitoring),
+	following((*site).maintainUnderLoad, "failed-node", "upgrade-rollback"),
+}
+
+// TestCluster sets up three nodes, replaces one, and upgrades all of them while clients encrypt. Every ciphertext must
+// decrypt afterward, and no host may have leaked a secret.
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	c := &cluster{lab: newLab(t)}
-	c.startHosts("10.78.2.")
-	c.parallel(c.nodes, func(m *host) { m.run(noninteractive + manual(t, "From the repository")) })
-	l, first := c.form(), c.nodes[0]
+	runScenarios(t, clusterScenarios)
+}
 
-	l.underLoad("a machine that dies", func() {
-		c.boot("kill", "node-3")
-		first.run(as("bob") + `timeout 60 sh -c 'until cryptoserve cluster status | grep "2 of 3 nodes are healthy"; do sleep 0.2; done'`)
-		c.boot("start", c.root, "node-3", c.nodes[2].address)
-		c.awaitHealthy()
-	})
+func (s *site) maintainUnderLoad() {
+	s.alice("cryptoserve app create load --keyless --grant user-pii; cryptoserve app token create load -o load.token")
+	c := &cluster{lab: s.lab, nodes: s.nodes}
+	l := c.newLoad(s.desk.read("/home/alice/ca.pem"), s.desk.read("/home/alice/load.token"), serviceName)
+	l.underLoad("a node replacement", s.replaceFirstNode)
+	s.upgradeAndRollBack(l, c.buildNewerPackage())
 
-	c.upgradeAndRollBack(l, c.buildNewerPackage())
-
-	for _, m := range c.nodes {
-		m.run(noninteractive + `cp /etc/cryptoserve/config.yaml /root/config.yaml
-apt-get purge --yes cryptoserve
-apt-get install --yes cryptoserve
-cp /root/config.yaml /etc/cryptoserve/config.yaml
-systemctl start cryptoserve`)
-		c.awaitHealthy()
-	}
+	// A purge deletes config.yaml, which holds none of the settings from setup.
+	s.nodes[2].run(noninteractive + "apt-get purge --yes cryptoserve; apt-get install --yes cryptoserve\n" + startService)
+	s.awaitHealthy()
 	l.decryptAll()
+	s.checkNoLeaks(s.secrets, append(s.nodes, s.desk))
+}
+
+// replaceFirstNode loses the host at which the owners logged in. Its replacement has the same name and address.
+func (s *site) replaceFirstNode() {
+	failed := s.nodes[0]
+	s.boot("kill", failed.name)
+	if err := os.RemoveAll(filepath.Join(s.state, "nodes", failed.name)); err != nil {
+		s.t.Fatal(err)
+	}
+	s.desk.await(asUser("alice", "cryptoserve cluster status | grep '2 of 3 nodes are healthy'"))
+	s.addHost(1, failed.name)
+	s.follow(failed, "failed-node", "cluster remove", "NODE", failed.name)
+	s.secrets.addPINs(failed)
+	s.requireRepaired(failed)
+	s.useClients()
 }
 
 // startHosts boots three hosts that know each other's names. network is their address without the last number.
@@ -82,35 +93,32 @@ until grep -so 'cryptoserve cluster approve .*' /root/join; do kill -0 $joining 
 		code = invitation.FindString(first.run(as("alice") + "cryptoserve cluster invite"))
 	}
 	c.awaitHealthy()
-	return c.newLoad(first.run("cat /root/record.txt"), first.run("cat /root/app.token"))
+	return c.newLoad(first.run("cat /root/record.txt"), first.run("cat /root/app.token"), "")
 }
 
 // upgradeAndRollBack upgrades the nodes to a newer package and rolls them back while clients encrypt.
-func (c *cluster) upgradeAndRollBack(l *load, newer string) {
-	c.t.Helper()
-	first := c.nodes[0]
-	c.installPackage(newer, "cryptoserve upgrade")
-	l.underLoad("an upgrade that a power cut stops, and that is called again", func() {
-		out := first.run(as("alice") + `cryptoserve upgrade --all >/root/upgrade 2>&1 & upgrade=$!
-until grep 'restarting .* -> ' /root/upgrade; do kill -0 $upgrade || { cat /root/upgrade; exit 1; }; sleep 0.1; done
+func (s *site) upgradeAndRollBack(l *load, newer string) {
+	s.t.Helper()
+	s.parallel(s.nodes, func(m *host) { m.requireOutput(noninteractive+"apt-get install --yes "+newer, "cryptoserve upgrade") })
+	l.underLoad("an upgrade that is repeated after a power failure", func() {
+		out := s.alice(`cryptoserve upgrade --all >upgrade 2>&1 & upgrade=$!
+until grep 'restarting .* -> ' upgrade; do kill -0 $upgrade || { cat upgrade; exit 1; }; sleep 0.1; done
 kill -9 $upgrade`)
-		for _, m := range c.nodes {
+		for _, m := range s.nodes {
 			if strings.Contains(out, m.name) {
-				c.boot("kill", m.name)
-				c.boot("start", c.root, m.name, m.address)
+				s.boot("kill", m.name)
+				m.powerOn()
+				s.awaitReady(m.fqdn())
 			}
 		}
-		first.run(as("alice") + "cryptoserve upgrade --all")
-		c.requireVersions(newerVersion)
+		s.parallel(s.nodes, func(m *host) { m.run("cryptoserve upgrade --wait 4m") })
+		s.requireVersions(newerVersion)
 	})
-	c.installPackage("--allow-downgrades cryptoserve="+first.run("apt-cache madison cryptoserve | awk '{ print $3 }'"), "cryptoserve upgrade")
-	l.underLoad("the way back, begun on all machines at once", func() {
-		var back sync.WaitGroup
-		for _, m := range c.nodes {
-			back.Go(func() { m.run("cryptoserve upgrade --wait 4m") })
-		}
-		back.Wait()
-		c.requireVersions("")
+	l.underLoad("the rollback", func() {
+		turns := s.turns("upgrade-rollback", "apt-get", "PACKAGE", "/srv/cryptoserve/cryptoserve_*_amd64.deb")
+		s.parallel(s.nodes, func(m *host) { s.take(m, turns[0]) })
+		s.take(nil, turns[1])
+		s.requireVersions("")
 	})
 }
 
@@ -146,27 +154,19 @@ dpkg-deb --build -Zgzip -z1 tree newer.deb`, "sh", filepath.Join(*packages, "cry
 	return "/srv/newer.deb"
 }
 
-// installPackage installs a package on every host. The installation must restart nothing and print the next step.
-func (c *cluster) installPackage(what, says string) {
-	c.t.Helper()
-	for _, m := range c.nodes {
-		m.requireOutput(noninteractive+"apt-get install --yes "+strings.TrimSpace(what), says)
-	}
-}
-
 // requireVersions wants every node to run a version of the program, and what is installed.
-func (c *cluster) requireVersions(version string) {
-	c.t.Helper()
-	c.awaitHealthy()
-	var status struct {
-		Members []struct{ Program, Installed string }
-	}
-	if err := json.Unmarshal([]byte(c.nodes[0].run(as("bob")+"cryptoserve cluster status --output json")), &status); err != nil {
-		c.t.Fatal(err)
-	}
+func (s *site) requireVersions(version string) {
+	s.t.Helper()
+	s.awaitHealthy()
+	status := query[struct {
+		Members []struct{ Status, Program, Installed string }
+	}](s, "cryptoserve cluster status")
 	for _, m := range status.Members {
+		if m.Status == "removed" {
+			continue
+		}
 		if m.Program != m.Installed || (m.Program == newerVersion) != (version == newerVersion) {
-			c.t.Errorf("the nodes run and have installed %+v, not %q", status.Members, version)
+			s.t.Errorf("the nodes run and have installed %+v, not %q", status.Members, version)
 		}
 	}
 }

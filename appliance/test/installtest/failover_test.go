@@ -8,21 +8,18 @@ import (
 	"testing"
 )
 
-const (
-	standbyPage = "runbooks/standby.md"
-	drillPage   = "runbooks/drill.md"
-	credential  = "/root/force-new.credential"
-)
+var failoverScenarios = []scenario{following((*site).failOver, "standby", "lost-writes", "drill")}
 
-// TestFailover promotes a lagging standby while clients keep sending requests, and then does only what status says.
-// Both kinds of drill follow beside the new primary.
-func TestFailover(t *testing.T) {
+// TestRunbooksFailover follows the runbooks that need a standby.
+func TestRunbooksFailover(t *testing.T) {
 	t.Parallel()
-	s := &site{lab: newLab(t)}
-	hosts := s.install(1, "node-1", "dr-1", "dr-2", "spare", "desk")
-	primary, standby, second, spare := hosts[0], hosts[1], hosts[2], hosts[3]
-	s.desk = hosts[4]
-	s.setUpOneNode(primary, hosts)
+	runScenarios(t, failoverScenarios)
+}
+
+// failOver promotes a lagging standby while clients keep sending requests, recovers the lost writes and fails back.
+// Both kinds of drill follow.
+func (s *site) failOver() {
+	primary, standby, spare := s.nodes[0], s.addHost(5, "dr-1"), s.addHost(6, "spare")
 	s.joinStandby(standby)
 	c := s.newClients(primary)
 	c.work("replicated")
@@ -31,57 +28,66 @@ func TestFailover(t *testing.T) {
 	standby.run("systemctl stop cryptoserve")
 	c.work("lost")
 	c.revoke("replicated")
+	s.alice(createTagsKey)
 	lost := s.backUp()
-	s.boot("kill", primary.name)
+	s.alice("cryptoserve app create latecomer --keyless")
+	s.backUp()
+	s.desk.await(asUser("alice", "rm -rf export; cryptoserve audit export --out export || test $? = 6"))
+	s.parallel(s.nodes, func(m *host) { s.boot("kill", m.name) })
+	s.desk.resolve(serviceName, standby)
 
 	c.node.Store(standby)
 	stop := c.keepSending("lost")
-	standby.run(s.line(standbyPage, "cluster promote", "FILE", configFile, "CREDENTIAL", credential))
-	standby.run("systemctl start cryptoserve")
+	s.follow(standby, "standby", "cluster promote", "CREDENTIAL", s.bring(standby, credentialFile))
 	s.awaitReady(standby.fqdn())
 	s.login(standby)
-	status := s.desk.await(asUser("alice", "cryptoserve status 2>&1 | grep "+lost.id))
+	s.desk.await(asUser("alice", "cryptoserve status 2>&1 | grep 'backup restore'"))
 	c.work("emergency")
 	if c.verify() == nil {
-		t.Fatal("every check passes before the restore, so the standby did not lag")
+		s.t.Fatal("every check passes before the restore, so the standby did not lag")
 	}
-	restore := s.match(`'(cryptoserve backup restore [^']+)'`, status)
-	if out, err := s.desk.try(asUser("alice", restore)); err == nil || !strings.Contains(out, "second approver") {
-		t.Fatalf("got %v, want the restore to wait for a second approver:\n%s", err, out)
-	}
-	t.Log(status, s.desk.run(asUser("bob", restore)))
+	s.recoverLostWrites(standby, lost)
 	s.desk.await(asUser("alice", "! cryptoserve status 2>&1 | grep 'backup restore'"))
-	t.Log("first failure during the failover:", stop())
+	s.t.Log("first failure during the failover:", stop())
 	c.must(c.verify())
 
-	s.joinStandby(second)
-	s.drill(c, standby, second, spare)
+	s.failBack()
+	c.node.Store(primary)
+	s.drill(c, primary, standby, spare)
 }
 
-// setUpOneNode creates a single-node cluster, and gives every host the share and the force-new credential.
-func (s *site) setUpOneNode(first *host, hosts []*host) {
-	s.parallel(hosts, func(m *host) {
-		m.mountShare()
-		for _, other := range hosts {
-			m.resolve(other.fqdn(), other)
-		}
-	})
-	first.write("root", "/root/cluster.yaml", `version: 1
-host: {name: node-1.example.com, hsm: softhsm, backup_dir: /mnt/backups}
-owners: [alice, bob]
-custodians: none, I accept the loss
-cluster_settings: {service_name: keys.example.com, vault: {enabled: true}, kmip: {listen: "0.0.0.0:5696"}}
-`)
-	first.run(s.block(setupPage, "cryptoserve init"))
-	for _, m := range hosts {
-		m.write("root", credential, first.read("/root/setup/force-new.credential"))
+const createTagsKey = "cryptoserve key create tags --context general --algorithm HMAC-SHA256"
+
+// recoverLostWrites restores a backup and chooses its key. It dismisses a later one, and finds that backup's write in
+// the audit export.
+func (s *site) recoverLostWrites(m *host, from backup) {
+	const page = "lost-writes"
+	s.alice(createTagsKey)
+	turns := s.turns(page, "backup rehearse", "BACKUP", from.id)
+	plan := s.take(nil, turns[0])
+	s.take(nil, turns[1])
+	s.follow(nil, page, "--use-backup-key", "BACKUP", from.id, "KEY", s.match(`--use-backup-key (\S+/tags)`, plan))
+	status := s.desk.await(asUser("alice", "cryptoserve status 2>&1 | grep 'backup restore' | grep -v "+from.id))
+	s.follow(nil, page, "backup dismiss", "BACKUP", s.match(`backup restore (\w+)`, status))
+
+	turns = s.turns(page, "audit changes", "POLICY", "audit.policy", "SOURCE", "export",
+		"INDEX", s.match(`log index +(\d+)`, plan))
+	s.take(nil, turns[0])
+	s.alice("tar -c -f audit.tar export audit.policy")
+	m.write("root", "/root/audit.tar", s.desk.read("/home/alice/audit.tar"))
+	// The export is incomplete, because the standby was stopped.
+	m.requireOutput("cd; tar -x -f audit.tar\n"+strings.TrimSpace(turns[1])+" || test $? = 6", "latecomer")
+}
+
+func (s *site) failBack() {
+	for _, m := range s.nodes {
+		m.powerOn()
+		s.follow(m, "standby", "--standby")
 	}
-	for _, user := range owners {
-		s.desk.run("useradd --create-home " + user)
-		s.desk.write(user, "/home/"+user+"/ca.pem", first.read("/root/setup/ca.pem"))
-		s.desk.write(user, "/home/"+user+"/password", first.read("/root/setup/password-"+user+".txt"))
-	}
-	s.login(first)
+	s.desk.await(asUser("alice", s.line(runbook("standby"), "cluster switchover", "NODES", "node-1 node-2 node-3")))
+	s.desk.resolve(serviceName, s.nodes[0])
+	s.awaitHealthy()
+	s.login(s.nodes[0])
 }
 
 func (s *site) joinStandby(m *host) {
@@ -100,13 +106,13 @@ func (s *site) drill(c *clients, production, standby, spare *host) {
 	share := production.run(listShare)
 	stop := c.keepSending("emergency")
 
-	standby.run(s.block(drillPage, "cluster promote", "CREDENTIAL", credential+" --drill-client "+s.desk.address))
-	spare.write("root", configFile, s.block(siteGone, "softhsm_dir", "node-1", spare.name)+
-		"backup: {targets: [{name: share, directory: /mnt/backups}]}\n")
-	spare.write("root", "/root/copy.txt", production.run("tar -c -C "+dataDir+" token token.pin token.so-pin | base64"))
-	spare.run("chmod 644 " + configFile + "; mkdir /root/copy; base64 -d /root/copy.txt | tar -x -C /root/copy")
-	spare.run(s.block(siteGone, "COPY/", "COPY", "/root/copy"))
-	spare.run(s.block(drillPage, "cryptoserved restore", "BACKUP", saved.id))
+	s.follow(standby, "drill", "cluster promote",
+		"CREDENTIAL", s.bring(standby, credentialFile)+" --drill-client "+s.desk.address)
+	s.follow(spare, "site-loss", "softhsm_dir", "node-1", spare.name)
+	spare.configureShare()
+	s.keepHSMCopy(production)
+	s.unpackHSMCopy(spare)
+	s.follow(spare, "drill", "cryptoserved restore", "BACKUP", saved.id)
 	for _, m := range []*host{standby, spare} {
 		s.awaitReady(m.fqdn())
 		s.alice("export CRYPTOSERVE_HOME=$HOME/" + m.name + "\n" +
@@ -117,7 +123,7 @@ curl -fsSL --cacert ca.pem https://` + m.fqdn() + `:8443/console/ | grep DRILL
 cryptoserve app disable emergency --yes
 cryptoserve backup create`)
 	}
-	standby.run(s.block(drillPage, "rm -r"))
+	s.follow(standby, "drill", "rm -r")
 
 	if err := stop(); err != nil {
 		s.t.Errorf("production failed during the drills: %v", err)

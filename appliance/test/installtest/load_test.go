@@ -36,11 +36,12 @@ type load struct {
 	failed  []string
 }
 
-func (c *cluster) newLoad(ca, token string) *load {
+// newLoad returns a client that expects certificates for serverName or, if that is empty, for each host's name.
+func (c *cluster) newLoad(ca, token, serverName string) *load {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(ca))
 	return &load{cluster: c, token: strings.TrimSpace(token), http: &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{
-		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13},
+		TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: serverName, MinVersion: tls.VersionTLS13},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			for _, m := range c.nodes {
 				address = strings.Replace(address, m.name+":", m.address+":", 1)

@@ -3,12 +3,12 @@
 package installtest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/tools/dev/testenv"
 )
 
 // Pages of the manual.
@@ -17,9 +17,6 @@ const (
 	backups    = "operate/backups.md"
 	operations = "operate/operations.md"
 	tlsPage    = "operate/tls.md"
-	shutdown   = "runbooks/planned-shutdown.md"
-	siteGone   = "runbooks/site-loss.md"
-	tokensGone = "runbooks/all-hsms-lost.md"
 )
 
 const (
@@ -27,50 +24,53 @@ const (
 	dataDir    = "/var/lib/cryptoserve"
 )
 
-// TestRunbooks operates the package from installation to disaster recovery with the commands of the manual. It ends by
-// searching everything that the hosts wrote for shares, PINs and passwords.
-func TestRunbooks(t *testing.T) {
+var siteLossScenarios = []scenario{
+	following((*site).enrollClients),
+	following((*site).checkMonitoring),
+	following((*site).switchOverAndBack),
+	following((*site).reload), // before the first restart
+	following((*site).installCorporateCertificate),
+	following((*site).restoreInPlace),
+	following((*site).undoRestore, "undo-restore"),
+	following((*site).loseSite, "planned-shutdown", "migrate-hsm", "site-loss", "all-hsms-lost"),
+}
+
+// TestRunbooksSiteLoss operates a site and then rebuilds it from its off-site files. It ends by searching everything
+// that the hosts wrote for shares, PINs and passwords.
+func TestRunbooksSiteLoss(t *testing.T) {
 	t.Parallel()
-	s := &site{lab: newLab(t), secrets: secrets{}, shares: map[int]string{}}
-	hosts := s.install(1, "node-1", "node-2", "node-3", "desk")
-	s.nodes, s.desk = hosts[:3:3], hosts[3]
-	s.desk.requireOutput(noninteractive+manual(t, "Verify the signing key"), s.signingKey())
+	runScenarios(t, siteLossScenarios)
+}
 
-	s.setUp()
-	s.enrollClients()
-	s.checkMonitoring()
-	if !testenv.Quick() {
-		s.switchOverAndBack()
-	}
-	s.alice("cryptoserve app create till --grant user-pii --out-dir apps")
-	s.alice("cryptoserve app create reports --grant user-pii --save")
-	s.encrypt(s.nodes[0], "after-setup")
-	s.reload() // before the first restart
-	s.installCorporateCertificate()
-	s.restoreInPlace()
-
+// loseSite takes backups under two master keys, loses every node, and recovers in three ways.
+func (s *site) loseSite() {
 	beforeRotation := s.backUp()
 	s.rotateMasterKey()
 	s.plannedShutdown()
 	afterRotation := s.backUp()
 	s.maintain(s.nodes[2])
-
-	s.nodes[1].run("tar -c -C " + dataDir + " token token.pin token.so-pin >/media/share/hsm-copy.tar")
+	s.keepHSMCopy(s.nodes[1])
 	s.parallel(s.nodes, func(m *host) {
 		m.collectDiagnostics()
 		m.powerOff()
 	})
 
-	standby := s.install(5, "standby-1", "standby-2", "standby-3")
-	minimalConfig := s.block(siteGone, "softhsm_dir")
-	s.recoverWithShares(standby[0], minimalConfig, beforeRotation, 1, 2, 3)
-	s.restoreWithHSMCopy(standby[1], minimalConfig, afterRotation)
-	standby[2].mountShare()
-	withShare := minimalConfig + "backup: {targets: [{name: share, directory: /mnt/backups}]}\n"
-	s.recoverWithShares(standby[2], withShare, afterRotation, 5, 2, 4)
-	s.allowShare(standby[2])
+	fresh := s.install(5, "migrated", "restored", "recovered")
+	s.prepare(fresh[0], "hsm: {", "hsm: {profile: minimal, ") // derive-only, like most hardware
+	s.recoverWithShares(fresh[0], "migrate-hsm", beforeRotation, 1, 2, 3)
+	s.prepare(fresh[1])
+	s.restoreWithHSMCopy(fresh[1], afterRotation)
+	s.prepare(fresh[2])
+	fresh[2].mountShare()
+	fresh[2].configureShare()
+	s.recoverWithShares(fresh[2], "all-hsms-lost", afterRotation, 5, 2, 4)
+	s.allowShare(fresh[2])
 
-	s.checkNoLeaks(s.secrets, append(standby, s.desk))
+	s.checkNoLeaks(s.secrets, append(fresh, s.desk))
+}
+
+func (m *host) configureShare() {
+	m.run("cat >>" + configFile + " <<EOF\n" + m.block(backups, "directory: /mnt/backups") + "EOF")
 }
 
 // verifyUnit requires systemd to understand every line of the unit and its drop-ins.
@@ -144,6 +144,15 @@ func (s *site) restoreInPlace() {
 	}
 }
 
+func (s *site) undoRestore() {
+	runs := s.take(nil, s.turns("undo-restore", "--runs")[0])
+	previous := s.match(`(?m)^\S+ +restore +done .*\n\S+ +backup +done .* (backup_\w+) `, runs)
+	s.follow(nil, "undo-restore", "--runs", "BACKUP", previous)
+	if app := query[wire.Application](s, "cryptoserve app show mistake"); app.Status != "active" {
+		s.t.Errorf("the application that the restore disabled is %s, want active", app.Status)
+	}
+}
+
 func (s *site) rotateMasterKey() {
 	s.alice(s.line("operate/key-rotation.md", "cluster rotate-master-key"))
 	s.desk.await(asUser("alice", `cryptoserve cluster master-key --output json | grep '"active": 2'`))
@@ -161,14 +170,14 @@ func (s *site) rotateMasterKey() {
 // plannedShutdown powers off the cluster. The two followers must then serve without the previous leader.
 func (s *site) plannedShutdown() {
 	leader := s.leader()
-	s.alice(s.block(shutdown, "cluster shutdown"))
+	s.follow(nil, "planned-shutdown", "cluster shutdown")
 	s.parallel(s.nodes, func(m *host) {
 		m.await(`test "$(systemctl is-active cryptoserve)" = inactive`)
 		m.powerOff()
 	})
 	start := func(m *host) {
 		m.powerOn()
-		m.run(s.block(shutdown, "systemctl start"))
+		m.run(s.block(runbook("planned-shutdown"), "systemctl start"))
 	}
 	followers := slices.DeleteFunc(slices.Clone(s.nodes), func(m *host) bool { return m == leader })
 	s.parallel(followers, start)
@@ -192,15 +201,9 @@ func (m *host) collectDiagnostics() {
 	m.run("systemctl status --no-pager cryptoserve; cryptoserve doctor --config " + configFile + " || true")
 }
 
-// restoredBackup is where the operator puts the backup. The service cannot read it there.
-const restoredBackup = "/root/site.csbackup"
-
 // prepare follows "Prepare the host" and gives the host the service name and the DNS name of the first node.
-func (s *site) prepare(m *host, config string, from backup) {
-	if _, err := m.tryWithInput("cat >"+configFile, config); err != nil {
-		s.t.Fatal(err)
-	}
-	m.run("install -m 600 " + from.file() + " " + restoredBackup)
+func (s *site) prepare(m *host, edits ...string) {
+	s.follow(m, "site-loss", "softhsm_dir", edits...)
 	m.resolve(s.nodes[0].fqdn(), m)
 	s.desk.resolve(s.nodes[0].fqdn(), m)
 	s.desk.resolve(serviceName, m)
@@ -222,28 +225,28 @@ func (s *site) finishRecovery(m *host, from backup) {
 }
 
 // recoverWithShares rebuilds the site on a fresh host from a backup and the shares of three custodians.
-func (s *site) recoverWithShares(m *host, config string, from backup, a, b, c int) {
-	s.prepare(m, config, from)
-	recoverKeys := s.line(tokensGone, "cryptoserved recover", "BACKUP", restoredBackup)
-	if out, err := m.tryWithInput(recoverKeys, s.shares[a]+s.shares[b]); err == nil {
+func (s *site) recoverWithShares(m *host, page string, from backup, a, b, c int) {
+	share := func(number int) string { return s.offSite[fmt.Sprintf("share-%d.txt", number)] }
+	turns := s.turns(page, "cryptoserved recover", "BACKUP", s.bring(m, from.file()))
+	offline := strings.Split(turns[0], "\n")
+	recoverKeys, restore := offline[1], offline[2]
+	if out, err := m.tryWithInput(recoverKeys, share(a)+share(b)); err == nil {
 		s.t.Fatalf("two shares were enough:\n%s", out)
 	}
-	if out, err := m.tryWithInput(recoverKeys, s.shares[a]+s.shares[b]+s.shares[c]); err != nil {
+	if out, err := m.tryWithInput(recoverKeys, share(a)+share(b)+share(c)); err != nil {
 		s.t.Fatalf("%s: %v\n%s", recoverKeys, err, out)
 	}
-	m.run(s.line(tokensGone, "cryptoserved restore", "BACKUP", restoredBackup))
+	m.run(restore)
 	m.powerOff()
 	m.powerOn()
-	m.run(s.line(tokensGone, "systemctl"))
+	s.take(m, turns[1])
 	s.finishRecovery(m, from)
 }
 
 // restoreWithHSMCopy rebuilds the site on a fresh host from a backup and a copy of a joined node's HSM.
-func (s *site) restoreWithHSMCopy(m *host, config string, from backup) {
-	s.prepare(m, config, from)
-	m.run("mkdir /root/copy; tar -x --no-same-owner -C /root/copy -f /media/share/hsm-copy.tar")
-	m.run(s.block(siteGone, "COPY/", "COPY", "/root/copy") + "rm -r /root/copy /media/share/hsm-copy.tar")
-	m.run(s.block(siteGone, "cryptoserved restore", "BACKUP", restoredBackup))
+func (s *site) restoreWithHSMCopy(m *host, from backup) {
+	s.unpackHSMCopy(m)
+	s.follow(m, "site-loss", "cryptoserved restore", "BACKUP", s.bring(m, from.file()))
 	s.finishRecovery(m, from)
 }
 

@@ -136,7 +136,7 @@ var invitationCode = regexp.MustCompile(`csj1_\S+`)
 
 // join runs a join command on a host, and has the second owner approve it.
 func (s *site) join(m *host, join, approve string) {
-	m.run("(set +e; " + join + "echo exit status $?) >/root/join.log 2>&1 &")
+	m.run("rm -f /root/join.log; (set +e; (set -e; " + join + "); echo exit status $?) >/root/join.log 2>&1 &")
 	printed := m.await("grep -q 'cluster approve\\|^exit status' /root/join.log; cat /root/join.log")
 	s.desk.run(asUser("bob", strings.NewReplacer(
 		"JOIN", s.match(`cluster approve (\S+)`, printed),
@@ -150,9 +150,8 @@ func (s *site) checkSetUp() {
 	first := s.nodes[0]
 	s.awaitHealthy()
 	first.run("ls /mnt/backups/*.csbackup; test ! -e " + dataDir + "/force-new.credential")
-	s.secrets.add(first, "/media/usb/force-new.credential")
-	for number := 1; number <= 5; number++ {
-		s.shares[number] = s.secrets.add(first, fmt.Sprintf("/media/usb/share-%d.txt", number))
+	for _, name := range strings.Fields(first.run("cd /media/usb; ls share-*.txt " + credentialFile)) {
+		s.keep(name, s.secrets.add(first, "/media/usb/"+name))
 	}
 	s.secrets.add(s.desk, "/etc/prometheus/cryptoserve/token")
 	s.secrets[ldapPassword] = []string{s.desk.diskPath("/root/corp/db/data.mdb")}

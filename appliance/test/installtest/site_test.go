@@ -5,12 +5,13 @@ package installtest
 import (
 	"encoding/json"
 	"fmt"
-	"os/exec"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"cryptoserve/api/wire"
@@ -22,11 +23,37 @@ type site struct {
 	nodes    []*host
 	desk     *host // the workstation, which also runs the application
 	secrets  secrets
-	shares   map[int]string // what the custodians have on paper
-	messages []string       // plaintexts; each is encrypted in the file MESSAGE.enc on the workstation
+	offSite  map[string]string // the files that survive the site, by name
+	followed []string          // the runbooks that the current scenario has followed
+	messages []string          // plaintexts; each is encrypted in the file MESSAGE.enc on the workstation
 }
 
 var owners = []string{"alice", "bob"}
+
+// newSite follows start/setup.md on fresh hosts, and has an application encrypt a first message.
+func newSite(t *testing.T) *site {
+	s := &site{lab: newLab(t), secrets: secrets{}, offSite: map[string]string{}}
+	hosts := s.install(1, "node-1", "node-2", "node-3", "desk")
+	s.nodes, s.desk = hosts[:3:3], hosts[3]
+	s.setUp()
+	s.alice("cryptoserve app create till --grant user-pii --out-dir apps")
+	s.encrypt(s.nodes[0], "after-setup")
+	return s
+}
+
+// addHost installs a host that has the share and reaches the nodes and the directory. number ends its address.
+func (s *site) addHost(number int, name string) *host {
+	m := s.install(number, name)[0]
+	m.mountShare()
+	s.reachDirectory(m)
+	m.resolve(m.fqdn(), m)
+	s.desk.resolve(m.fqdn(), m)
+	for _, node := range s.nodes {
+		node.resolve(m.fqdn(), m)
+		m.resolve(node.fqdn(), node)
+	}
+	return m
+}
 
 // fqdn returns the host's name in DNS.
 func (m *host) fqdn() string { return m.name + ".example.com" }
@@ -177,10 +204,9 @@ type backup struct {
 	messages []string
 }
 
-// file returns the path of the backup on any host.
-func (b backup) file() string { return "/media/share/" + b.id + ".csbackup" }
+func (b backup) file() string { return b.id + ".csbackup" }
 
-// backUp creates a backup on the share and rehearses it.
+// backUp creates a backup on the share, rehearses it and keeps a copy off-site.
 func (s *site) backUp() backup {
 	s.t.Helper()
 	id := query[wire.BackupRun](s, s.line(setupPage, "backup create --target share")).Backup
@@ -188,7 +214,13 @@ func (s *site) backUp() backup {
 	if want := version(s.t); report.Manifest.ProgramVersion != want {
 		s.t.Errorf("the backup was created by version %q, want the package's %q", report.Manifest.ProgramVersion, want)
 	}
-	return backup{id: id, messages: slices.Clone(s.messages)}
+	saved := backup{id: id, messages: slices.Clone(s.messages)}
+	content, err := os.ReadFile(filepath.Join(s.state, "share", saved.file()))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.keep(saved.file(), string(content))
+	return saved
 }
 
 // match returns the first submatch of pattern in text.
@@ -199,15 +231,4 @@ func (l *lab) match(pattern, text string) string {
 		l.t.Fatalf("no match for %s in:\n%s", pattern, text)
 	}
 	return found[1]
-}
-
-// signingKey returns the fingerprint of the key that the build signed with.
-func (l *lab) signingKey() string {
-	l.t.Helper()
-	keyring := filepath.Join(*packages, "cryptoserve-archive-keyring.gpg")
-	out, err := exec.Command("gpg", "--homedir", l.t.TempDir(), "--show-keys", "--with-colons", keyring).Output()
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	return l.match(`fpr:+(\w+)`, string(out))
 }
