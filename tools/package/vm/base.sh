@@ -1,0 +1,21 @@
+#!/usr/bin/env bash
+# Installs Debian in a new directory: tools/package/vm/base.sh TREE
+set -euo pipefail
+
+packages=(
+	# The smaller cloud kernel lacks USB and most emulated devices.
+	linux-image-amd64 initramfs-tools zstd grub-cloud-amd64 grub-efi-amd64-signed shim-signed
+	systemd-sysv udev dbus systemd-timesyncd systemd-resolved netplan.io iproute2 nfs-common ca-certificates
+	cloud-init cloud-guest-utils e2fsprogs fdisk open-vm-tools
+	login openssh-server sudo less nano
+	inotify-tools jq softhsm2
+)
+
+# Without RESUME=none, the initramfs would name the build host's swap device.
+# shellcheck disable=SC2016 # mmdebstrap passes the tree as $1
+mmdebstrap --quiet --variant=apt --architectures=amd64 --include="${packages[*]}" --dpkgopt=force-unsafe-io \
+	--setup-hook='mkdir -p "$1/etc/initramfs-tools/conf.d"' \
+	--setup-hook='echo RESUME=none >"$1/etc/initramfs-tools/conf.d/resume"' \
+	trixie "$1" \
+	'deb http://deb.debian.org/debian trixie main' \
+	'deb http://deb.debian.org/debian-security trixie-security main'

@@ -1,0 +1,7 @@
+# The network of a machine without cloud-init data. cloud-init replaces this file.
+network:
+  version: 2
+  ethernets:
+    default:
+      match: {name: "e*"}
+      dhcp4: true
