@@ -45,7 +45,7 @@ func TestAppliance(t *testing.T) {
 	t.Log("run the boot loader steps of a GRUB and a kernel upgrade, and reboot")
 	first.root(`dpkg-reconfigure --frontend noninteractive grub-cloud-amd64
 		/etc/kernel/postinst.d/zz-update-grub
-		systemd-run --on-active=5 systemctl reboot`)
+		systemd-run --on-active=5 --timer-property=AccuracySec=1 systemctl reboot`)
 	first.awaitConsole(bootMessage)
 	first.awaitServing()
 	if line := first.root("cat /proc/cmdline"); !strings.Contains(line, "/boot/vmlinuz-") {
