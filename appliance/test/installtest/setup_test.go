@@ -92,7 +92,7 @@ func (s *site) provideInfrastructure() {
 		m.resolve(serviceName, first)
 		install := noninteractive + "apt-get install --yes --no-install-recommends "
 		if m == s.desk {
-			m.run(install + "slapd openssh-server prometheus")
+			m.run(install + "slapd openssh-server prometheus; mkdir -p /etc/cryptoserve")
 			m.run(corporateCA + "LDAP_NAME=DNS:ldap.example.com LDAP_URL=ldaps:///\n" + ldapServer)
 			return
 		}

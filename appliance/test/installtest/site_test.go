@@ -79,7 +79,11 @@ func (l *lab) install(first int, names ...string) []*host {
 		hosts = append(hosts, l.start(name, fmt.Sprintf("10.78.4.%d", first+i)))
 	}
 	l.parallel(hosts, func(m *host) {
-		m.run(noninteractive + manual(l.t, "From the repository"))
+		section := "From the repository"
+		if m.name == "desk" {
+			section = "Workstations"
+		}
+		m.run(noninteractive + manual(l.t, section))
 	})
 	return hosts
 }
