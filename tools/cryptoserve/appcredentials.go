@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -58,8 +59,8 @@ func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) 
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create directory %s: %w", dir, withoutPath(err))
 	}
-	const others = 0o077
-	if info, err := os.Stat(dir); err == nil && info.Mode().Perm()&others != 0 {
+	const others = 0o077 // Windows has ACLs instead, and reports these bits for every directory
+	if info, err := os.Stat(dir); err == nil && info.Mode().Perm()&others != 0 && runtime.GOOS != "windows" {
 		a.note("directory %s is accessible to other users; token files are readable only by their owner", dir)
 	}
 	to, err := newFileSink(filepath.Join(dir, "new.json"), true)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"cryptoserve/api/client"
@@ -18,9 +19,17 @@ import (
 // credentialsBytes limits the size of a credentials file, which holds a CA and a token.
 const credentialsBytes = caFileBytes + tokenFileBytes
 
-// store returns the directory of saved credentials. Its Dir is empty if neither $CRYPTOSERVE_HOME nor $HOME is set.
+// store returns the directory of saved credentials. Its Dir is empty without $CRYPTOSERVE_HOME or a home directory.
 func (a *app) store() credentials.Store {
-	return credentials.Locate(a.getenv(credentials.HomeVariable), a.getenv("HOME"))
+	return credentials.Locate(a.getenv(credentials.HomeVariable), a.home())
+}
+
+// home is like os.UserHomeDir, which the Go SDK uses, but reads the app's environment.
+func (a *app) home() string {
+	if runtime.GOOS == "windows" {
+		return a.getenv("USERPROFILE")
+	}
+	return a.getenv("HOME")
 }
 
 var errNoHome = &hintError{

@@ -53,7 +53,7 @@ func (a *app) openVaultSource() (*vaultSource, error) {
 		return nil, usagef("set %sADDR to the URL of the source, such as https://vault.example.org:8200", prefix)
 	}
 	token := env("TOKEN")
-	if home := a.getenv("HOME"); token == "" && home != "" {
+	if home := a.home(); token == "" && home != "" {
 		saved, _ := readFile("token", filepath.Join(home, ".vault-token"), tokenFileBytes) // a proxy may need no token
 		token = strings.TrimSpace(string(saved))
 	}
