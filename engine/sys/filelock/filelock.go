@@ -1,7 +1,7 @@
-// Package filelock provides exclusive advisory locks between processes, using flock(2) on a lock file.
+// Package filelock provides exclusive advisory locks between processes, using flock(2) or LockFileEx on a lock file.
 //
 // The lock file is created with mode 0600 and never removed. A lock is released by Close or when the process exits. On
-// systems other than Unix no file is created and locking always succeeds.
+// systems other than Unix and Windows no file is created and locking always succeeds.
 package filelock
 
 import (
