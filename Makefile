@@ -56,9 +56,20 @@ build: pkcs11 ## Build cryptoserved, cryptoserve, cryptoserve-kms and the PKCS#1
 
 PACKAGES ?= dist
 
-deb: ## Build the deb and rpm packages and their apt and dnf repositories in PACKAGES (dist)
-	@tools/package/deps.sh apt-ftparchive:apt-utils gpg:gnupg objdump:binutils rpmsign:rpm createrepo_c:createrepo-c
+package-tools:
+	@tools/package/deps.sh apt-ftparchive:apt-utils gpg:gnupg readelf:binutils rpmsign:rpm createrepo_c:createrepo-c
+
+deb: package-tools ## Build the deb and rpm packages and their apt and dnf repositories in PACKAGES (dist)
 	@$(GOVARS) tools/package/build.sh '$(VERSION)' '$(PACKAGES)'
+
+CROSSCC = $(if $(filter aarch64,$(shell uname -m)), \
+	x86_64-linux-gnu-gcc:gcc-x86-64-linux-gnu /usr/x86_64-linux-gnu/include/stdio.h:libc6-dev-amd64-cross, \
+	aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu /usr/aarch64-linux-gnu/include/stdio.h:libc6-dev-arm64-cross)
+
+dist: package-tools ## Build the packages for amd64 and arm64, the CLI archives and the SDKs, with signed checksums
+	@tools/package/deps.sh $(CROSSCC) jq zip /usr/lib/python3/dist-packages/{pip:python3-pip,setuptools:python3-setuptools,wheel:python3-wheel}
+	@$(GOVARS) tools/package/build.sh '$(VERSION)' '$(PACKAGES)' all
+	@tools/package/checksums.sh '$(PACKAGES)'
 
 image: deb ## Build an OCI image of a test node; needs root
 	@tools/package/deps.sh mmdebstrap
@@ -165,10 +176,18 @@ test-recovery: ## Check the rules of recovery in memory, for STEPS (1000000) ran
 test-drills: deps ## Execute the runbooks on a three-node cluster
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/drills
 
+# The Debian release on the test hosts: bookworm (12) or trixie (13).
+DEBIAN ?= bookworm
+
 # OMIT is a pattern of tests to leave out. Only TestImage needs the image.
 test-package: $(if $(findstring Image,$(OMIT)),deb,image) ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps lintian skopeo
 	VERSION='$(VERSION)' $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -skip '$(OMIT)' -tags e2e ./appliance/test/installtest \
+		-args -packages '$(abspath $(PACKAGES))' -debian '$(DEBIAN)'
+
+test-dist: dist ## Test the checksums, the clients, the arm64 server under QEMU and the Windows CLI under Wine; needs root, not run in CI
+	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps gpgv lintian unzip qemu-aarch64-static:qemu-user-static
+	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -run '^Test(Dist|Lintian)' -tags e2e,dist ./appliance/test/installtest \
 		-args -packages '$(abspath $(PACKAGES))'
 
 # If PICTURES is empty, no screenshots are taken.

@@ -28,16 +28,7 @@ func TestGoProgramsFindTheSDK(t *testing.T) {
 		t.Fatal("the page has no program")
 	}
 	dir := t.TempDir()
-	checkout := filepath.Join(dir, "cryptoserve")
-	for _, part := range []string{
-		"api/cipherform", "api/client", "api/credentials", "api/wire", "api/sdk",
-		"engine/crypto/algs", "engine/sys/atomicfile", "engine/sys/filelock",
-	} {
-		if err := os.CopyFS(filepath.Join(checkout, part), os.DirFS("../"+part)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	copyFile(t, "../go.mod", filepath.Join(checkout, "go.mod"))
+	checkout := filepath.Join(dir, "cryptoserve-go-sdk")
 	// Without -trimpath, which all other builds use, the standard library would be compiled again.
 	env := append(os.Environ(), "GOPROXY=off", "GOTOOLCHAIN=local", "GOFLAGS=-modcacherw -trimpath", "GOMODCACHE="+filepath.Join(dir, "modules"),
 		"GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+checkout+".insteadOf",
@@ -52,6 +43,8 @@ func TestGoProgramsFindTheSDK(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", script, err, out)
 		}
 	}
+	run("..", "tools/package/gomodule.sh "+checkout)
+	run(dir, "tar -czf cryptoserve-go-sdk-VERSION.tar.gz cryptoserve-go-sdk")
 	run(checkout, "git init -q -b main . && git add . && git -c user.name=a -c user.email=a@example.com commit -q -m a")
 
 	ways := 0
@@ -60,6 +53,7 @@ func TestGoProgramsFindTheSDK(t *testing.T) {
 			continue
 		}
 		ways++
+		block = strings.ReplaceAll(block, "/srv/cryptoserve", dir)
 		shop := filepath.Join(dir, "shop")
 		if err := os.RemoveAll(shop); err != nil {
 			t.Fatal(err)
@@ -74,16 +68,5 @@ func TestGoProgramsFindTheSDK(t *testing.T) {
 	}
 	if ways != 2 {
 		t.Errorf("the page has %d ways", ways)
-	}
-}
-
-func copyFile(t *testing.T, from, to string) {
-	t.Helper()
-	text, err := os.ReadFile(from)
-	if err == nil {
-		err = os.WriteFile(to, text, 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
 	}
 }

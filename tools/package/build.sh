@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Builds the packages and their apt and dnf repositories: tools/package/build.sh VERSION OUT
+# Builds the packages and their apt and dnf repositories: tools/package/build.sh VERSION OUT [all]
 #
-# The build is reproducible: it does not depend on the directory, the time or the umask. `make deb` calls it.
+# `make deb` builds them for this host's architecture. With "all", `make dist` adds the other architecture, the CLI
+# archives and the SDKs.
+#
+# The build is reproducible: it does not depend on the directory, the time or the umask.
 # A successful build adds its packages to OUT and replaces the repository indexes. Nothing else in OUT changes.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-version=$1 out=$2
+version=$1 out=$2 scope=${3:-}
 GO=${GO:-go}
-# Unlike go tool, go run honors -trimpath, and so reuses the standard library that was compiled for the binaries.
-nfpm() { "$GO" run -modfile=tools/package/go.mod github.com/goreleaser/nfpm/v2/cmd/nfpm "$@"; }
-cyclonedx() { "$GO" run -modfile=tools/package/go.mod github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod "$@"; }
 
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC GOFLAGS="${GOFLAGS:-} -trimpath -buildvcs=false"
@@ -50,89 +50,26 @@ work=$(mktemp -d) incoming=
 trap 'rm -rf "$work" ${incoming:+"$incoming"}' EXIT
 mkdir -p "$out"
 incoming=$(mktemp -d -p "$out" .incoming.XXXXXX)
-stage=$work/stage kms=$work/kms pkcs11=$work/pkcs11 repository=$work/repository
-mkdir -p "$stage/usr" "$repository"
-share=$stage/usr/share
-put() { install -D -m 644 "$1" "$2"; }
+repository=$work/repository
+mkdir "$repository" "$work/tools"
 
 echo "package: cryptoserve $version"
-export GOFIPS140=${FIPS140:-v1.0.0}
-CGO_ENABLED=1 "$GO" build -ldflags "-s -w -X cryptoserve/appliance.Version=$version" -o "$stage/usr/bin/cryptoserved" ./appliance/cmd/cryptoserved
-CGO_ENABLED=0 "$GO" build -ldflags "-s -w -X main.version=$version" -o "$stage/usr/bin/cryptoserve" ./tools/cryptoserve
-CGO_ENABLED=0 "$GO" build -ldflags "-s -w -X main.version=$version" -o "$kms/usr/bin/cryptoserve-kms" ./tools/cryptoserve-kms
-CGO_ENABLED=0 "$GO" build -ldflags "-s -w -X main.version=$version" -o "$pkcs11/usr/libexec/cryptoserve/" ./tools/cryptoserve-pkcs11
-library=$pkcs11/libcryptoserve-pkcs11.so # its directory depends on the package format
-tools/cryptoserve-pkcs11/module/build.sh "$library" -s
-chmod 644 "$library"
+export GO GOFIPS140=${FIPS140:-v1.0.0} VERSION=$version WORK=$work PATH=$work/tools:$PATH
+# go run caches the linked program, unlike go build, and honors -trimpath, unlike go tool.
+for tool in goreleaser/nfpm/v2/cmd/nfpm CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod; do
+	"$GO" run -modfile=tools/package/go.mod -exec "cp -t '$work/tools'" "github.com/$tool"
+done
 
-# Man pages and shell completion.
-mkdir -p "$share/man/man1" "$share/man/man8"
-"$stage/usr/bin/cryptoserve" man "$share/man/man1"
-"$stage/usr/bin/cryptoserved" man "$share/man/man8"
-gzip -9n "$share"/man/man?/*
-for program in cryptoserve cryptoserved; do
-	for shell in "bash bash-completion/completions/$program" "zsh zsh/vendor-completions/_$program" "fish fish/vendor_completions.d/$program.fish"; do
-		mkdir -p "$share/$(dirname "${shell#* }")"
-		"$stage/usr/bin/$program" completion "${shell%% *}" >"$share/${shell#* }"
+native=$("$GO" env GOHOSTARCH)
+tools/package/packages.sh "$native" "$repository"
+if [ "$scope" = all ]; then
+	[ "$native" = amd64 ] || CC=x86_64-linux-gnu-gcc tools/package/packages.sh amd64 "$repository"
+	[ "$native" = arm64 ] || CC=aarch64-linux-gnu-gcc tools/package/packages.sh arm64 "$repository"
+	for platform in linux-{amd64,arm64} darwin-{amd64,arm64} windows-amd64; do
+		tools/package/cli.sh "$platform" "$repository"
 	done
-done
-
-put tools/package/files/cryptoserve.service "$stage/usr/lib/systemd/system/cryptoserve.service"
-put tools/package/files/sysusers.conf "$stage/usr/lib/sysusers.d/cryptoserve.conf"
-put tools/package/files/tmpfiles.conf "$stage/usr/lib/tmpfiles.d/cryptoserve.conf"
-put tools/package/files/config.yaml "$share/cryptoserve/config.example.yaml"
-for file in tools/package/dropins/*.conf; do
-	put "$file" "$share/cryptoserve/dropins/$(basename "$file")"
-done
-
-put appliance/deploy/prometheus/rules.yml "$share/cryptoserve/prometheus/rules.yml"
-put appliance/deploy/grafana/cryptoserve.json "$share/cryptoserve/grafana/cryptoserve.json"
-
-# Writes a package's SBOMs, licenses and changelogs: document PACKAGE STAGE GO-PACKAGE...
-document() {
-	local doc=$2/usr/share/doc/$1 program
-	mkdir -p "$doc"
-	find "$2/usr" -type f -perm -u+x | while read -r program; do
-		cyclonedx bin -licenses -std -json -noserial -notimestamp -version "$version" -output "$doc/${program##*/}.cdx.json" "$program"
-	done 2> >(grep -v 'module download failed.*cryptoserve@\|license' >&2) # our module is not published; copyright.sh collects the licenses
-	tools/package/copyright.sh "${@:3}" >"$doc/copyright"
-	gzip -9nc CHANGELOG.md >"$doc/changelog.gz"
-	tools/package/changelog.sh "$1" "$version" | gzip -9n >"$doc/changelog.Debian.gz"
-}
-document cryptoserve "$stage" ./appliance/cmd/cryptoserved ./tools/cryptoserve
-(cd appliance/docs && find . \( -name '*.md' -o -name '*.yaml' -o -name '*.png' \) -print0 | xargs -0 -I{} install -D -m 644 {} "$share/doc/cryptoserve/manual/{}")
-
-# The Kubernetes KMS plugin is a package of its own, for control plane hosts.
-mkdir -p "$kms/usr/share/man/man8"
-"$kms/usr/bin/cryptoserve-kms" man "$kms/usr/share/man/man8"
-gzip -9n "$kms"/usr/share/man/man8/*
-put tools/package/kms/cryptoserve-kms.service "$kms/usr/lib/systemd/system/cryptoserve-kms.service"
-put tools/package/kms/sysusers.conf "$kms/usr/lib/sysusers.d/cryptoserve-kms.conf"
-put tools/package/kms/config.yaml "$kms/usr/share/cryptoserve-kms/config.example.yaml"
-put tools/package/kms/encryption-configuration.yaml "$kms/usr/share/cryptoserve-kms/encryption-configuration.yaml"
-put appliance/docs/operate/kubernetes-kms.md "$kms/usr/share/doc/cryptoserve-kms/kubernetes-kms.md"
-document cryptoserve-kms "$kms" ./tools/cryptoserve-kms
-
-# So is the PKCS#11 module, for application hosts. The library is compiled with the headers of miekg/pkcs11.
-put tools/package/pkcs11/cryptoserve.module "$pkcs11/usr/share/p11-kit/modules/cryptoserve.module"
-put tools/package/pkcs11/pkcs11.yaml "$pkcs11/usr/share/cryptoserve-pkcs11/pkcs11.example.yaml"
-put appliance/docs/develop/pkcs11.md "$pkcs11/usr/share/doc/cryptoserve-pkcs11/pkcs11.md"
-document cryptoserve-pkcs11 "$pkcs11" ./tools/cryptoserve-pkcs11 github.com/miekg/pkcs11
-
-# Prints the oldest version of glibc that can load a file.
-glibc() { objdump -T "$1" | grep -o 'GLIBC_[0-9.]*' | sort -Vu | sed -n '$s/GLIBC_//p'; }
-
-find "$stage" "$kms" "$pkcs11" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
-export STAGE=$stage VERSION=$version
-ARCH=$("$GO" env GOARCH)
-GLIBC=$(glibc "$stage/usr/bin/cryptoserved")
-MULTIARCH=$("${CC:-gcc}" -print-multiarch)
-export ARCH GLIBC MULTIARCH
-for kind in deb rpm; do
-	nfpm package --config tools/package/cryptoserve.yaml --packager "$kind" --target "$repository"
-	STAGE=$kms nfpm package --config tools/package/cryptoserve-kms.yaml --packager "$kind" --target "$repository"
-	STAGE=$pkcs11 GLIBC=$(glibc "$library") nfpm package --config tools/package/cryptoserve-pkcs11.yaml --packager "$kind" --target "$repository"
-done
+	tools/package/sdks.sh "$repository"
+fi
 tools/package/repository.sh "$version" "$repository"
 
 # Copy all files before renaming any into place, so that a full disk leaves the existing repository intact. Rename the
@@ -145,3 +82,5 @@ else
 	mv "$incoming/repodata" "$out"
 fi
 echo "package: wrote the packages and their repositories to $out"
+echo "package: send this checksum to the hosts' operators over a separate channel:"
+sha256sum "$out/cryptoserve-repository.sh"

@@ -1,4 +1,4 @@
-# nfpm definition of the Kubernetes KMS plugin. build.sh stages the generated files in $STAGE and sets the variables.
+# nfpm definition of the Kubernetes KMS plugin. packages.sh stages the generated files in $STAGE and sets the variables.
 name: cryptoserve-kms
 arch: $ARCH
 version: $VERSION

@@ -1,4 +1,4 @@
-# nfpm definition of the PKCS#11 module. build.sh stages the generated files in $STAGE and sets the variables.
+# nfpm definition of the PKCS#11 module. packages.sh stages the generated files in $STAGE and sets the variables.
 name: cryptoserve-pkcs11
 arch: $ARCH
 version: $VERSION

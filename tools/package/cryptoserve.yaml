@@ -1,4 +1,4 @@
-# nfpm package definition. build.sh stages the generated files in $STAGE and sets the variables.
+# nfpm package definition. packages.sh stages the generated files in $STAGE and sets the variables.
 name: cryptoserve
 arch: $ARCH
 version: $VERSION
@@ -29,8 +29,13 @@ overrides:
   deb:
     depends: ["libc6 (>= $GLIBC)", systemd-standalone-sysusers | systemd-sysusers, systemd-standalone-tmpfiles | systemd-tmpfiles]
     recommends: [softhsm2]
+    provides: ["cryptoserve-client (= $VERSION-1)"]
+    conflicts: [cryptoserve-client]
+    replaces: [cryptoserve-client]
     scripts: { postinstall: tools/package/deb/postinst, preremove: tools/package/deb/prerm, postremove: tools/package/deb/postrm }
   rpm:
     depends: [glibc >= $GLIBC, systemd >= 251]
     recommends: [softhsm]
+    # "replaces" would become Obsoletes, and dnf would then upgrade every workstation to a server.
+    provides: [cryptoserve-client = $VERSION-1]
     scripts: { postinstall: tools/package/rpm/post, preremove: tools/package/rpm/preun, postremove: tools/package/rpm/postun }

@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 dir=$(realpath "$1")
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH
-version=$(sed -n '/^Package: cryptoserve$/,/^$/s/^Version: //p' "$dir/Packages")
+version=$(sed -n '/^Package: cryptoserve$/,/^$/s/^Version: //p' "$dir/Packages" | sort -u)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

@@ -18,14 +18,23 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-var packages = flag.String("packages", "", "the folder of the packages and their apt repository, from make deb")
+var (
+	packages = flag.String("packages", "", "the directory of the packages and their apt repository, from make deb")
+	debian   = flag.String("debian", "bookworm", "the code name of the Debian release on the hosts")
+)
 
-// basePackages are the Debian packages preinstalled on the hosts; later lists those that apt can install offline.
+// basePackages are the Debian packages preinstalled on the hosts; cachedPackages lists those that apt can install offline.
 const (
 	basePackages   = "procps iproute2 curl ca-certificates"
 	cachedPackages = "softhsm2 rpm gpg gpg-agent dnf haproxy slapd openssh-server prometheus p11-kit"
-	tree           = "bookworm-8" // increment when the package lists change
+	treeRevision   = "8" // increment when the package lists change
 )
+
+// system describes the root file system of a lab's hosts, which is cached under its name.
+type system struct {
+	name, suite       string
+	installed, cached string // lists of Debian packages
+}
 
 // lab manages the hosts of a test.
 type lab struct {
@@ -37,13 +46,18 @@ type lab struct {
 // newLab builds the Debian root file system if it is not cached, and stops the hosts when the test ends.
 func newLab(t *testing.T) *lab {
 	t.Helper()
+	return newLabWith(t, system{*debian + "-" + treeRevision, *debian, basePackages, cachedPackages})
+}
+
+func newLabWith(t *testing.T, s system) *lab {
+	t.Helper()
 	requirePackages(t)
 	testenv.Require(t, errors.Join(testenv.CanMount(), testenv.CanManageNetworks()))
 	cache, err := filepath.Abs("../../../.cache/installtest")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &lab{t: t, root: filepath.Join(cache, tree), state: t.TempDir()}
+	l := &lab{t: t, root: filepath.Join(cache, s.name), state: t.TempDir()}
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +72,11 @@ func newLab(t *testing.T) *lab {
 	})
 	rootfsMutex.Lock()
 	defer rootfsMutex.Unlock()
-	l.boot(append([]string{"make", l.root}, strings.Fields(basePackages)...)...)
+	build := l.command(t.Context(), append([]string{"make", l.root}, strings.Fields(s.installed)...)...)
+	build.Env = append(build.Env, "SUITE="+s.suite, "LATER="+s.cached)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build %s: %v\n%s", l.root, err, out)
+	}
 	return l
 }
 
@@ -68,7 +86,7 @@ var rootfsMutex sync.Mutex
 // command returns an invocation of boot.sh, which documents its own subcommands.
 func (l *lab) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "testdata/boot.sh", args...)
-	cmd.Env = append(os.Environ(), "BOOT_STATE="+l.state, "LATER="+cachedPackages)
+	cmd.Env = append(os.Environ(), "BOOT_STATE="+l.state)
 	return cmd
 }
 
@@ -108,8 +126,8 @@ func (l *lab) start(name, address string) *host {
 func (m *host) copyPackages() {
 	m.t.Helper()
 	archive := []string{"-c", "-C", *packages, "Packages", "Packages.gz", "Release", "InRelease"}
-	archive = append(archive, "cryptoserve-archive-keyring.gpg", "cryptoserve-signing-key.asc", "repodata")
-	for _, file := range built(m.t, "") {
+	archive = append(archive, "cryptoserve-archive-keyring.gpg", "cryptoserve-signing-key.asc", "repodata", repositoryScript)
+	for _, file := range nativePackages(m.t) {
 		archive = append(archive, filepath.Base(file))
 	}
 	content, err := exec.Command("tar", archive...).Output()

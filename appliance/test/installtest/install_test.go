@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -43,6 +45,16 @@ func built(t *testing.T, suffix string) []string {
 		t.Fatalf("no packages in %s: %v", *packages, err)
 	}
 	return files
+}
+
+// nativePackages is like built, but omits the other architecture, which make dist adds.
+func nativePackages(t *testing.T) []string {
+	t.Helper()
+	foreign := `(arm64\.deb|aarch64\.rpm)$`
+	if runtime.GOARCH == "arm64" {
+		foreign = `(amd64\.deb|x86_64\.rpm)$`
+	}
+	return slices.DeleteFunc(built(t, ""), regexp.MustCompile(foreign).MatchString)
 }
 
 // noninteractive keeps the tools of Debian from asking questions.
@@ -88,11 +100,11 @@ TZ=Asia/Tokyo LANG=C tools/package/build.sh "$VERSION" dist`, again)
 			t.Errorf("the build changed %s: %v", name, err)
 		}
 	}
-	files := built(t, "")
-	if len(files) != 7 {
-		t.Fatalf("want four debs and three rpms, got %v", files)
+	files := nativePackages(t)
+	if len(files) != 9 {
+		t.Fatalf("want five debs and four rpms, got %v", files)
 	}
-	for _, file := range append(files, filepath.Join(*packages, "Packages")) {
+	for _, file := range append(files, filepath.Join(*packages, "Packages"), filepath.Join(*packages, repositoryScript)) {
 		first, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -120,7 +132,9 @@ func quickStartSizes(t *testing.T) string {
 func TestPackage(t *testing.T) {
 	t.Parallel()
 	m := newLab(t).start("n1", "10.78.0.1")
-	m.requireOutput(noninteractive+manual(t, "From the repository"), "nothing was started")
+	m.verifyRepository()
+	m.installClient()
+	m.requireOutput(noninteractive+manual(t, "From the repository"), "Removing cryptoserve-client", "nothing was started")
 	m.run("test -s /usr/share/doc/cryptoserve/manual/runbooks/failed-node.md; test -s /usr/share/man/man8/cryptoserved.8.gz")
 	if state, _ := m.try("systemctl is-active cryptoserve || systemctl is-enabled cryptoserve"); strings.TrimSpace(state) != "inactive\ndisabled" {
 		t.Errorf("the installation started or enabled the service: %s", state)

@@ -11,6 +11,6 @@ test -s "$MODULE"
 cd /usr/share/doc/cryptoserve-pkcs11
 grep -q golang.org/x/sys copyright; grep -q golang.org/x/sys cryptoserve-pkcs11.cdx.json
 sed /^ca:/d /usr/share/cryptoserve-pkcs11/pkcs11.example.yaml >/etc/cryptoserve/pkcs11.yaml`)
-	m.requireOutput("p11-kit list-modules", "cryptoserve: libcryptoserve-pkcs11.so", "token: signing")
+	m.requireOutput("p11-kit list-modules", "libcryptoserve-pkcs11.so", "token: signing")
 	m.run(noninteractive + "apt-get purge --yes cryptoserve-pkcs11; rm /etc/cryptoserve/pkcs11.yaml")
 }

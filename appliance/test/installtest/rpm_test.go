@@ -14,7 +14,7 @@ func TestRPM(t *testing.T) {
 	m.run(noninteractive + "apt-get install --yes rpm dnf gpg-agent; cp /srv/cryptoserve/cryptoserve-[0-9]*.rpm /root/new.rpm")
 	// dnf verifies the index and reads the dependencies, but cannot install them on Debian.
 	query := strings.Replace(manual(t, "With dnf"), "dnf install", "dnf --assumeyes --releasever 9 repoquery --requires", 1)
-	m.requireOutput("mkdir -p /etc/yum.repos.d\n"+query, "glibc >= "+m.minimum("glibc"), "systemd >= "+m.minimum("systemd"))
+	m.requireOutput(query, "glibc >= "+m.minimum("glibc"), "systemd >= "+m.minimum("systemd"))
 	m.requireOutput("rpmkeys --import /srv/cryptoserve/cryptoserve-signing-key.asc; rpmkeys --checksig /root/new.rpm",
 		"signatures OK")
 	m.run(`dpkg-deb --fsys-tarfile /srv/cryptoserve/cryptoserve_*.deb | tar -t | sed -n 's|^\./||; /[^/]$/p' | grep -v lintian >/root/deb
@@ -36,6 +36,12 @@ done`)
 	if out, err := m.try("pgrep cryptoserved"); err == nil {
 		t.Errorf("the node runs without its package: %s", out)
 	}
+
+	const cli = " /srv/cryptoserve/cryptoserve-client-*.rpm"
+	m.requireOutput("rpmkeys --checksig"+cli+"; "+act+"--install"+cli, "signatures OK")
+	m.run("cryptoserve --version; " + act + "--erase cryptoserve-client")
+	// If the server obsoleted the client, dnf would upgrade workstations to servers.
+	m.run(`test -z "$(rpm --query --package --obsoletes /root/new.rpm)"`)
 
 	const plugin = " /srv/cryptoserve/cryptoserve-kms-*.rpm"
 	m.requireOutput("rpmkeys --checksig"+plugin+"; "+act+"--install"+plugin, "signatures OK", "nothing was started")
