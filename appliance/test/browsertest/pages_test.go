@@ -40,6 +40,7 @@ var ids = regexp.MustCompile(`/(node_|app_|user_|usr_|key_|approval_|apr_|join_|
 
 // kindOf is the same for pages that differ only in what they are about.
 func kindOf(path string) string {
+	path, _, _ = strings.Cut(path, "#")
 	path, _, _ = strings.Cut(path, "?")
 	path = ids.ReplaceAllString(path, "/ID")
 	parts := strings.Split(path, "/")
