@@ -75,6 +75,11 @@ image: deb ## Build an OCI image of a test node; needs root
 	@tools/package/deps.sh mmdebstrap
 	@$(GOVARS) tools/package/image.sh '$(PACKAGES)'
 
+# After make dist, make deb would drop the other architecture from the index.
+vm: $(if $(wildcard $(PACKAGES)/*_arm64.deb),dist,deb) ## Build the virtual appliance, a qcow2 disk image; needs root
+	@tools/package/deps.sh mmdebstrap qemu-img:qemu-utils mcopy:mtools sfdisk:fdisk mke2fs:e2fsprogs
+	@tools/package/vm/build.sh '$(PACKAGES)'
+
 PREFIX ?= /usr/local
 
 install: build ## Install cryptoserved and cryptoserve in PREFIX/bin (/usr/local)
@@ -189,6 +194,11 @@ test-dist: dist ## Test the checksums, the clients, the arm64 server under QEMU 
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps gpgv lintian unzip qemu-aarch64-static:qemu-user-static
 	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -run '^Test(Dist|Lintian)' -tags e2e,dist ./appliance/test/installtest \
 		-args -packages '$(abspath $(PACKAGES))'
+
+test-vm: vm ## Boot, set up and join two virtual appliances in QEMU; needs root, not run in CI
+	@tools/package/deps.sh qemu-system-x86_64:qemu-system-x86 /usr/share/ovmf/OVMF.fd:ovmf ssh:openssh-client
+	$(TEST) -count=1 -v -timeout 1h -tags e2e ./appliance/test/vmtest \
+		-args -image "$$(ls -t '$(abspath $(PACKAGES))'/cryptoserve-*-amd64.qcow2 | head -n 1)"
 
 # If PICTURES is empty, no screenshots are taken.
 PICTURES ?= dist/pictures
