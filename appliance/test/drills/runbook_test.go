@@ -15,7 +15,7 @@ var unpackaged = strings.NewReplacer("/etc/cryptoserve/config.yaml", "FILE",
 	"'FINGERPRINT'", "FINGERPRINT\ncryptoserved serve --config FILE",
 	" --server https://keys.example.com:8443 --ca ca.pem", " --code-file CODE --password-file PASSWORD",
 	"login --user NAME", "login --user NAME --password-stdin < PASSWORD",
-	">ca.pem", "> CA",
+	">ca.pem", "> CA", ">new-ca.pem", "> CA",
 	"/var/lib/cryptoserve/audit", "DIRECTORY",
 	"systemctl start cryptoserve", "cryptoserved serve --config FILE",
 	"systemctl enable --now cryptoserve", "cryptoserved serve --config FILE")

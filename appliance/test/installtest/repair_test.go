@@ -193,6 +193,7 @@ func (s *site) rotateAfterRemoval() {
 	s.alice("cryptoserve cluster remove " + s.nodes[2].name + " --yes")
 	s.boot("kill", s.nodes[2].name)
 	s.follow(nil, "removed-node", "rotate-master-key")
+	s.alice("mv new-ca.pem ca.pem")
 	s.desk.write("bob", "/home/bob/ca.pem", s.desk.read("/home/alice/ca.pem"))
 	s.login(s.nodes[0])
 	s.follow(nil, "removed-node", "--certified")
