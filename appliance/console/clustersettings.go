@@ -47,7 +47,7 @@ func clusterSettingsPage(v *request) (*page, error) {
 	p.Sections = append(p.Sections, disabledFeatureSections(v)...)
 	values := &table{Columns: []string{"Setting", "Value"}}
 	for _, k := range s.Keys {
-		value := text("not set")
+		value := text(cmp.Or(setupNote(&s, k.Name), "not set"))
 		if brief := clustersettings.Values(s.Values).Brief(k.Name); brief != "" {
 			value = mono(brief)
 		}

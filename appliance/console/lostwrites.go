@@ -35,7 +35,7 @@ func lostWritesPage(v *request) (*page, error) {
 	}
 	p.Sections = append(p.Sections, stepsSection("Afterward", stepRow(procedure.Step{
 		Name: "Repeat the writes that were not restored, revocations first", State: unobservable,
-		Detail: "The plan lists those in the backup. Later ones are only in the lost nodes' audit logs; see the " +
+		Detail: "A rehearsal lists those in a backup. Later ones are only in the lost nodes' audit logs; see the " +
 			"runbook “Recover lost writes”.",
 	})))
 	return p, nil

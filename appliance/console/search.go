@@ -17,7 +17,7 @@ const maxSearchResults = 10
 // and pages.
 func searchPage(v *request) (*page, error) {
 	wanted := v.query("q")
-	p := &page{Title: "Search", Lead: "Results for names that contain “" + wanted + "”."}
+	p := &page{Title: "Search", Lead: "Results for “" + wanted + "”."}
 	if wanted == "" {
 		p.Lead = "Enter any part of a name or a setting, a key ID or an audit receipt in the search box."
 		return p, nil
