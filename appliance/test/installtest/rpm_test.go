@@ -7,6 +7,9 @@ import (
 	"testing"
 )
 
+// rpm starts a command that changes packages. Debian 12 requires a flag for that, which Debian 13 rejects.
+const rpm = "rpm $(grep -q bookworm /etc/os-release && echo --force-debian) --nodeps "
+
 // TestRPM installs the rpm with Debian's rpm, which knows nothing of other packages: its dependencies are not tested, its files and scripts are.
 func TestRPM(t *testing.T) {
 	t.Parallel()
@@ -27,28 +30,27 @@ while [ $# -gt 1 ]; do
 	[ "$(rpm --eval "%{lua:print(rpm.vercmp('$1', '$2'))}")" = -1 ] || { echo "rpm does not sort $1 before $2"; exit 1; }
 	shift
 done`)
-	const act = "rpm --force-debian --nodeps "
-	m.run(act + "--install /root/new.rpm")
+	m.run(rpm + "--install /root/new.rpm")
 	m.run("systemctl start cryptoserve; systemctl status cryptoserve | grep unprovisioned")
-	m.requireOutput(act+"--upgrade --force /root/new.rpm", "cryptoserve upgrade")
+	m.requireOutput(rpm+"--upgrade --force /root/new.rpm", "cryptoserve upgrade")
 	m.run("systemctl is-active cryptoserve")
-	m.run(act + "--erase cryptoserve; test -d /var/lib/cryptoserve")
+	m.run(rpm + "--erase cryptoserve; test -d /var/lib/cryptoserve")
 	if out, err := m.try("pgrep cryptoserved"); err == nil {
 		t.Errorf("the node runs without its package: %s", out)
 	}
 
 	const cli = " /srv/cryptoserve/cryptoserve-client-*.rpm"
-	m.requireOutput("rpmkeys --checksig"+cli+"; "+act+"--install"+cli, "signatures OK")
-	m.run("cryptoserve --version; " + act + "--erase cryptoserve-client")
+	m.requireOutput("rpmkeys --checksig"+cli+"; "+rpm+"--install"+cli, "signatures OK")
+	m.run("cryptoserve --version; " + rpm + "--erase cryptoserve-client")
 	// If the server obsoleted the client, dnf would upgrade workstations to servers.
 	m.run(`test -z "$(rpm --query --package --obsoletes /root/new.rpm)"`)
 
 	const plugin = " /srv/cryptoserve/cryptoserve-kms-*.rpm"
-	m.requireOutput("rpmkeys --checksig"+plugin+"; "+act+"--install"+plugin, "signatures OK", "nothing was started")
-	m.run("id cryptoserve-kms; cryptoserve-kms --version; systemctl cat cryptoserve-kms; " + act + "--erase cryptoserve-kms")
+	m.requireOutput("rpmkeys --checksig"+plugin+"; "+rpm+"--install"+plugin, "signatures OK", "nothing was started")
+	m.run("id cryptoserve-kms; cryptoserve-kms --version; systemctl cat cryptoserve-kms; " + rpm + "--erase cryptoserve-kms")
 
 	const module = " /srv/cryptoserve/cryptoserve-pkcs11-*.rpm"
-	m.requireOutput("rpmkeys --checksig"+module+"; "+act+"--install"+module, "signatures OK")
+	m.requireOutput("rpmkeys --checksig"+module+"; "+rpm+"--install"+module, "signatures OK")
 	m.run("test -x /usr/lib64/pkcs11/libcryptoserve-pkcs11.so; test -x /usr/libexec/cryptoserve/cryptoserve-pkcs11\n" +
-		act + "--erase cryptoserve-pkcs11")
+		rpm + "--erase cryptoserve-pkcs11")
 }

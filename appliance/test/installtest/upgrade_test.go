@@ -111,7 +111,6 @@ func TestPreviousReleaseRPM(t *testing.T) {
 	previous := filepath.Join(l.buildRelease(unnumberedRelease), "cryptoserve-"+unnumberedVersion+"-1.x86_64.rpm")
 	m := l.start("r2", "10.78.6.1")
 	m.copyPackage(previous, "/srv/previous.rpm")
-	const rpm = "rpm --force-debian --nodeps "
 	m.run(noninteractive + "apt-get install --yes rpm; " + rpm + "--install /srv/previous.rpm")
 	m.run("echo '# edited' >>" + configFile + "; cp " + configFile + " /root/edited.yaml")
 	m.run(rpm + "--upgrade /srv/cryptoserve/cryptoserve-[0-9]*.rpm; cmp " + configFile + " /root/edited.yaml")
