@@ -42,6 +42,7 @@ func removedNode(s *site) *outcome {
 	s.placeholders["CA"] = filepath.Join(s.dir, "both-ca.pem")
 	s.followRunbook("removed-node", s.target)
 	s.mustRun(fmt.Sprintf("cp CA %s/ca.pem", s.hosts[0].dir))
+	s.follow(sectionCommands(s.t, "removed-node", "Switch to the new CA"), s.target)
 	s.until(func() bool { // the versions are created asynchronously
 		return s.tryRun("cryptoserve cluster master-key --output json") == nil && !strings.Contains(s.output, `"key_versions": 0`)
 	})

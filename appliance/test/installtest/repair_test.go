@@ -194,6 +194,7 @@ func (s *site) rotateAfterRemoval() {
 	s.boot("kill", s.nodes[2].name)
 	s.follow(nil, "removed-node", "rotate-master-key")
 	s.alice("mv new-ca.pem ca.pem")
+	s.follow(nil, "removed-node", "rotate-ca --use")
 	s.desk.write("bob", "/home/bob/ca.pem", s.desk.read("/home/alice/ca.pem"))
 	s.login(s.nodes[0])
 	s.follow(nil, "removed-node", "--certified")
