@@ -98,7 +98,7 @@ func TestTenantViewAfterDeletion(t *testing.T) {
 	}
 }
 
-// someObjects stands for a count other than 0, or for true.
+// someObjects stands for a count other than 0, for true, or for a value that is derived from records.
 type someObjects struct{}
 
 // worldWithObject gives only ten-a a deleted user, a KMIP client, HSM-only key versions and two KMIP objects. An object's
@@ -173,7 +173,7 @@ func argumentsFrom(t testing.TB, records map[any]bool) map[reflect.Type][]reflec
 	add(100) // a limit
 	for record := range records {
 		switch record.(type) {
-		case *entity.Application, *entity.WorkloadBinding:
+		case *entity.Application, *entity.WorkloadBinding, *entity.Secret:
 			add(record)
 		}
 		r := reflect.ValueOf(record).Elem()
@@ -232,7 +232,7 @@ func recordsIn(t testing.TB, v reflect.Value) []any {
 			found = append(found, recordsIn(t, v.Index(i))...)
 		}
 		return found
-	case reflect.Int, reflect.Bool:
+	case reflect.Int, reflect.Bool, reflect.Struct:
 		if v.IsZero() {
 			return nil
 		}

@@ -10,6 +10,9 @@ import (
 
 // SecretTenures returns the periods in which a secret had each of its paths, oldest first.
 func (t *TenantView) SecretTenures(s *entity.Secret) []entity.SecretTenure {
+	if own := t.Secret(s.Store, s.Path); own == nil || own.Tenant != s.Tenant {
+		return nil
+	}
 	tenures := t.tenuresAt(firstRef(s), s)
 	if s.FirstPath != "" {
 		tenures = append(tenures, entity.SecretTenure{Name: s.Name(), From: s.CreatedAt})
