@@ -16,6 +16,10 @@ packages=(
 mmdebstrap --quiet --variant=apt --architectures=amd64 --include="${packages[*]}" --dpkgopt=force-unsafe-io \
 	--setup-hook='mkdir -p "$1/etc/initramfs-tools/conf.d"' \
 	--setup-hook='echo RESUME=none >"$1/etc/initramfs-tools/conf.d/resume"' \
-	trixie "$1" \
-	'deb http://deb.debian.org/debian trixie main' \
-	'deb http://deb.debian.org/debian-security trixie-security main'
+	trixie "$1"
+
+# The image keeps mmdebstrap's default sources, which have security updates only for a release that it knows.
+if ! grep -q trixie-security "$1/etc/apt/sources.list"; then
+	echo "vm: the image would lack security updates; upgrade mmdebstrap and distro-info-data" >&2
+	exit 1
+fi

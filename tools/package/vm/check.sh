@@ -26,7 +26,7 @@ findings() {
 	nonempty etc/{machine-id,hostid} var/lib/dbus/machine-id | report 'a machine ID'
 	nonempty var/log | report 'a log'
 	{
-		nonempty etc/{resolv.conf,environment} etc/apt/{auth.conf*,sources.list} usr/local/share/ca-certificates
+		nonempty etc/{resolv.conf,environment} etc/apt/auth.conf* usr/local/share/ca-certificates
 		search -rliE '^[^#/]*(proxy|acquire::http)' etc/apt/apt.conf*
 		for path in etc/{hostname,hosts} etc/apt/sources.list.d/*; do
 			cmp -s "$path" "$files/$path" || echo "$path"

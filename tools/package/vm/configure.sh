@@ -15,7 +15,7 @@ guest() {
 }
 
 # mmdebstrap copied or generated these.
-rm -f etc/{hostname,resolv.conf} etc/apt/sources.list etc/apt/apt.conf.d/*mmdebstrap etc/dpkg/dpkg.cfg.d/*mmdebstrap
+rm -f etc/{hostname,resolv.conf} etc/apt/apt.conf.d/*mmdebstrap etc/dpkg/dpkg.cfg.d/*mmdebstrap
 tar -c -C "$here/files" --owner=0 --group=0 --mode=u=rwX,go=rX . | tar -x --no-overwrite-dir
 chmod 600 etc/netplan/*.yaml
 ln -s ../run/systemd/resolve/stub-resolv.conf etc/resolv.conf
