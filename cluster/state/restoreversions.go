@@ -163,7 +163,22 @@ func takeVersion(p *planner, current, next, backup *keys.Version) bool {
 	}
 	current = p.chargeLostMessages(current, backup)
 	next.Leased = current.Leased
+	if next.State == keys.Active && current.State != keys.Active {
+		return p.take(tableVersions, current, next, backup, p.unchangedKey(current))
+	}
 	return p.take(tableVersions, current, next, backup)
+}
+
+// unchangedKey returns a write that changes nothing, but fails its step if the version's key has changed since the plan.
+// A rotation does not write to a suspended version, so the version's own record cannot show it.
+func (p *planner) unchangedKey(v *keys.Version) write {
+	tenant := p.result.Tenant(v.Tenant)
+	if v.KeyName != "" {
+		key := tenant.NamedKey(v.KeyName)
+		return write{tablesByName[tableNamedKeys], key, key}
+	}
+	context := tenant.Context(v.Context)
+	return write{tablesByName[tableContexts], context, context}
 }
 
 // chargeLostMessages raises a version's message count above the backup's, and returns the resulting record.

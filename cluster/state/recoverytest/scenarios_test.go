@@ -90,6 +90,8 @@ func TestRareHistories(t *testing.T) {
 		"a lost minimum is reported for a disabled key":                (*scenario).blockedInDisabledKey,
 		"a serial number that two sites used revokes no token":         (*scenario).reusedSerial,
 		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
+		"a context's rotation outdates a lost resumption":              (*scenario).resumedInRotatedContext,
+		"a named key's rotation outdates a lost resumption":            (*scenario).resumedInRotatedKey,
 	} {
 		t.Run(name, func(t *testing.T) {
 			for version := uint32(5); version <= newestVersion; version++ {
