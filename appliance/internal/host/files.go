@@ -109,8 +109,7 @@ func WithAdvice(err error, dir string) error {
 	case errors.Is(err, unix.EROFS):
 		return fmt.Errorf("%w, then rerun the command", atomicfile.Explain(err))
 	case errors.Is(err, fs.ErrPermission):
-		next = fmt.Sprintf("make the service account the owner of %s and its contents (chown -R %d:%d %s)", dir,
-			os.Geteuid(), os.Getegid(), dir)
+		next = ownershipAdvice(dir, OwnerOf(dir))
 	case errors.Is(err, unix.EADDRINUSE):
 		next = "stop the process that is using the port or choose another port"
 	case errors.Is(err, unix.EADDRNOTAVAIL):
@@ -119,4 +118,16 @@ func WithAdvice(err error, dir string) error {
 		return err
 	}
 	return fmt.Errorf("%w; %s, then rerun the command", err, next)
+}
+
+// ownershipAdvice says how to give the service account access to a directory whose owner has the given UID. Taking a
+// share from another account could lock out the other nodes.
+func ownershipAdvice(dir string, owner int) string {
+	chown := fmt.Sprintf("make the service account the owner of %s and its contents (chown -R %d:%d %s)", dir,
+		os.Geteuid(), os.Getegid(), dir)
+	if owner == 0 || owner == os.Geteuid() {
+		return chown
+	}
+	return fmt.Sprintf("if other nodes use %s, keep its owner: stop the service and give its account the same UID "+
+		"(usermod --uid %d cryptoserve); otherwise, %s", dir, owner, chown)
 }

@@ -2,6 +2,7 @@ package host
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,5 +44,20 @@ func TestUnwritableDirectoryFixNamesTheDirectory(t *testing.T) {
 	}
 	if err := CheckWritable(filepath.Join(os.DevNull, "audit")); !errors.Is(err, syscall.ENOTDIR) {
 		t.Errorf("below a file: %v", err)
+	}
+}
+
+func TestOwnershipAdviceSparesOtherNodes(t *testing.T) {
+	other := os.Geteuid() + 1
+	advice := ownershipAdvice("/mnt/backups", other)
+	shared, _, _ := strings.Cut(advice, "otherwise")
+	if !strings.Contains(shared, fmt.Sprintf("usermod --uid %d ", other)) || strings.Contains(shared, "chown") {
+		t.Errorf("another account's directory: %s", advice)
+	}
+	for _, owner := range []int{0, os.Geteuid()} {
+		advice := ownershipAdvice("/mnt/backups", owner)
+		if !strings.Contains(advice, "chown") || strings.Contains(advice, "usermod") {
+			t.Errorf("owner %d: %s", owner, advice)
+		}
 	}
 }

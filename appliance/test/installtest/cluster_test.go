@@ -58,10 +58,20 @@ func (s *site) replaceFirstNode() {
 	}
 	s.desk.await(asUser("alice", "cryptoserve cluster status | grep '2 of 3 nodes are healthy'"))
 	s.addHost(1, failed.name)
+	s.correctUID(failed)
 	s.follow(failed, "failed-node", "cluster remove", "NODE", failed.name)
 	s.secrets.addPINs(failed)
 	s.requireRepaired(failed)
 	s.useClients()
+}
+
+// correctUID tries to join a host whose service account does not own the share, and follows the error's advice.
+func (s *site) correctUID(m *host) {
+	m.run("usermod --uid 901 cryptoserve")
+	code := invitationCode.FindString(s.alice("cryptoserve cluster invite"))
+	join := s.block(setupPage, "cryptoserve join CODE", "CODE", code, "node-2", m.name)
+	out := m.run("exec 2>&1; if " + join + "then exit 1; fi")
+	m.run("systemctl stop cryptoserve; " + s.match(`\((usermod .*?)\)`, out))
 }
 
 // startHosts boots three hosts that know each other's names. network is their address without the last number.
