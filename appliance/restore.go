@@ -29,6 +29,9 @@ import (
 // restoreTimeout limits how long a site restore may make no progress.
 const restoreTimeout = 30 * time.Minute
 
+const startAdvice = "start the node: systemctl enable --now cryptoserve " +
+	"(without the package: cryptoserved serve --config FILE)"
+
 // Restore creates the first node of a new cluster from a backup and a copy of the HSM, after all nodes have been lost.
 // The "from" argument is a file path, the ID of a backup in a configured target, or empty for the newest backup. The
 // data directory must not contain a node. An interrupted restore starts over. The new cluster keeps the old CA, so
@@ -57,8 +60,7 @@ func restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 	}
 	if ended, err := n.restoreFinished(); err != nil || ended {
 		if ended {
-			_, err = fmt.Fprintln(out,
-				"the interrupted restore had already completed; start the node: cryptoserved serve --config FILE")
+			_, err = fmt.Fprintln(out, "the interrupted restore had already completed; "+startAdvice)
 		}
 		return err
 	}
@@ -100,8 +102,8 @@ func restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 	if err := n.warnSharedPartition(out, s.Cluster.ID); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "restored %s (age %s): %d records from %s into the new cluster %s\n%sstart the node: "+
-		"systemctl enable --now cryptoserve (without the package: cryptoserved serve --config FILE)\nthen log in "+
+	_, err = fmt.Fprintf(out, "restored %s (age %s): %d records from %s into the new cluster %s\n%s"+
+		startAdvice+"\nthen log in "+
 		"with an account from the backup and join the other nodes\nclient keys, opaque tokens and workload bindings "+
 		"in the backup still work; for an application that has only refresh tokens, have an administrator run: "+
 		"cryptoserve app client-key "+
@@ -110,7 +112,7 @@ func restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 		recoveryEffects(s.Cluster, n.cluster.View().Cluster().ProtocolVersion()))
 	if err == nil && len(s.Report.MissingMasterKeys) > 0 {
 		_, err = fmt.Fprintln(out, "WARNING: the restore is incomplete: the HSM lacks the master keys listed "+
-			"above. Restore again with a newer HSM copy, or see runbooks/site-loss.md in the manual")
+			"above. Do not start the node. Restore again with a newer HSM copy, or see runbooks/site-loss.md in the manual")
 	}
 	return err
 }
