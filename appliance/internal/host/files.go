@@ -128,6 +128,7 @@ func ownershipAdvice(dir string, owner int) string {
 	if owner == 0 || owner == os.Geteuid() {
 		return chown
 	}
+	// In the service's user namespace, all other accounts have the same UID, so the shell must look up the real one.
 	return fmt.Sprintf("if other nodes use %s, keep its owner: stop the service and give its account the same UID "+
-		"(usermod --uid %d cryptoserve); otherwise, %s", dir, owner, chown)
+		"(usermod --uid $(stat -Lc %%u %[1]s) cryptoserve); otherwise, %s", dir, chown)
 }

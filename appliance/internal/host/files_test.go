@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -51,7 +50,7 @@ func TestOwnershipAdviceSparesOtherNodes(t *testing.T) {
 	other := os.Geteuid() + 1
 	advice := ownershipAdvice("/mnt/backups", other)
 	shared, _, _ := strings.Cut(advice, "otherwise")
-	if !strings.Contains(shared, fmt.Sprintf("usermod --uid %d ", other)) || strings.Contains(shared, "chown") {
+	if !strings.Contains(shared, "usermod --uid $(stat -Lc %u /mnt/backups) ") || strings.Contains(shared, "chown") {
 		t.Errorf("another account's directory: %s", advice)
 	}
 	for _, owner := range []int{0, os.Geteuid()} {

@@ -71,7 +71,7 @@ func (s *site) correctUID(m *host) {
 	code := invitationCode.FindString(s.alice("cryptoserve cluster invite"))
 	join := s.block(setupPage, "cryptoserve join CODE", "CODE", code, "node-2", m.name)
 	out := m.run("exec 2>&1; if " + join + "then exit 1; fi")
-	m.run("systemctl stop cryptoserve; " + s.match(`\((usermod .*?)\)`, out))
+	m.run("systemctl stop cryptoserve; " + s.match(`(usermod .*? cryptoserve)`, out))
 }
 
 // startHosts boots three hosts that know each other's names. network is their address without the last number.
