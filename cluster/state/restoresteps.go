@@ -7,6 +7,8 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 var restoreSuperseded = rejection(fault.Conflict, "another restore or a recovery has started since")
@@ -131,6 +133,9 @@ func applyStep(txn *memdb.Txn, writes []write) bool {
 		if !admissible(txn, w) || !consistent(txn, w.table, w.next) && consistent(txn, w.table, w.old) {
 			return false
 		}
+		if escapesDeletion(txn, w) && since6(txn) {
+			return false
+		}
 		swap(txn, w.table.name, w.old, w.next)
 	} else if !applyTogether(txn, writes) {
 		return false
@@ -145,6 +150,26 @@ func applyStep(txn *memdb.Txn, writes []write) bool {
 		}
 	}
 	return true
+}
+
+// escapesDeletion reports whether a write adds a version without a deadline to a deleted transit key or removed secret,
+// or clears such a deadline. Nothing would ever erase that version. The planner avoids such writes, but the deletion may
+// be later than the plan. It suffices to check single writes, because a longer step includes the key or secret.
+func escapesDeletion(txn *memdb.Txn, w write) bool {
+	switch v := w.next.(type) {
+	case *keys.Version:
+		c := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
+		return c != nil && c.TransitDeleted() && ofTransitKey(c, v) && v.State != keys.Destroyed && w.omitsDeadline()
+	case *entity.SecretVersion:
+		s := secretOf(txn, v.SecretRef)
+		return s != nil && v.Number <= s.RemovedThrough && w.omitsDeadline()
+	}
+	return false
+}
+
+// omitsDeadline reports whether a write adds a record without a deadline, or clears a deadline.
+func (w write) omitsDeadline() bool {
+	return *w.table.deadlineOf(w.next) == 0 && (w.old == nil || *w.table.deadlineOf(w.old) != 0)
 }
 
 // applyTogether applies writes to records that refer to each other. A record that was inconsistent may stay so.

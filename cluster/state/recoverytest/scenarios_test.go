@@ -92,6 +92,8 @@ func TestRareHistories(t *testing.T) {
 		"a rotation does not take a generation from a restore":         (*scenario).rotationInRestore,
 		"a context's rotation outdates a lost resumption":              (*scenario).resumedInRotatedContext,
 		"a named key's rotation outdates a lost resumption":            (*scenario).resumedInRotatedKey,
+		"no version escapes a key's deletion during a restore":         (*scenario).keyDeletedInRestore,
+		"no version escapes a secret's removal during a restore":       (*scenario).secretRemovedInRestore,
 	} {
 		t.Run(name, func(t *testing.T) {
 			for version := uint32(5); version <= newestVersion; version++ {
