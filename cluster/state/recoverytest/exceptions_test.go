@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // exceptions lists what may differ between a recovered fork and its original without a line of its own in the plan. A
@@ -41,6 +42,8 @@ var exceptions = []struct {
 		onlyIf: func(d difference) bool {
 			return d.got.(*entity.Application).NotBefore >= d.want.(*entity.Application).NotBefore
 		}},
+	{reason: "an unfinished restore left two containments unordered, so a new one covers both",
+		fields: "Application.Contained User.Contained", onlyIf: difference.isContainedAgain},
 	{reason: "it has expired, or its application is gone", fields: "RevokedToken", onlyIf: func(d difference) bool {
 		want, _ := d.want.(*entity.RevokedToken)
 		return want == nil || want.ExpiresAt <= d.now || d.site.view().Application(want.Application) == nil
@@ -85,6 +88,20 @@ func (d difference) excepted() bool {
 		}
 	}
 	return false
+}
+
+// isContainedAgain reports whether a fork of an unfinished restore has replaced a record's containment with a new one.
+func (d difference) isContainedAgain() bool {
+	origin, id := d.compared[0], firstField(d.got, "ID").(string)
+	var before stamp.Stamp
+	if a := origin.Application(id); a != nil {
+		before = a.Contained
+	} else if u := origin.User(id); u != nil {
+		before = u.Contained
+	}
+	_, unfinished := origin.UnfinishedRestore()
+	got := firstField(d.got, "Contained").(stamp.Stamp)
+	return unfinished && !before.IsZero() && !got.IsZero() && got != before
 }
 
 // hasOtherAsideName reports whether a record belongs to a deleted key that is a namesake only in the original.
