@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,9 +30,11 @@ func callLongRunning[T any](cmd *cobra.Command, a *app, doing string, request fu
 		a.timeout = wire.NoTimeout
 	}
 	began := time.Now()
+	var progress sync.WaitGroup
+	defer progress.Wait() // so that no report follows the result
 	done := make(chan struct{})
 	defer close(done)
-	go func() {
+	progress.Go(func() {
 		tick := time.NewTicker(10 * time.Second)
 		defer tick.Stop()
 		for {
@@ -42,7 +45,7 @@ func callLongRunning[T any](cmd *cobra.Command, a *app, doing string, request fu
 				return
 			}
 		}
-	}()
+	})
 	return call(cmd.Context(), a, request)
 }
 
