@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -45,6 +46,10 @@ type liveNode struct {
 	address, session string
 }
 
+// writingCredentials makes the nodes take turns. They share this process's queue for password hashes, whose time limit
+// is too short for several of them under the race detector.
+var writingCredentials sync.Mutex
+
 // serveLive runs a node until the test ends.
 func serveLive(t *testing.T, n *node) liveNode {
 	l := liveNode{node: n, t: t}
@@ -53,6 +58,8 @@ func serveLive(t *testing.T, n *node) liveNode {
 	go func() {
 		ended <- l.serve(ctx, func(address string) error {
 			defer func() { ready <- address }()
+			writingCredentials.Lock()
+			defer writingCredentials.Unlock()
 			return devnode.WriteCredentials(ctx, l.unattendedNode(address))
 		})
 		close(ready)
@@ -123,7 +130,8 @@ func (l liveNode) secretFile(content string) string {
 
 func (l liveNode) await(what string, reached func() bool) {
 	l.t.Helper()
-	for late := time.After(time.Minute); !reached(); {
+	const limit = 3 * time.Minute // a node waits up to a minute before it retries a dependency
+	for late := time.After(limit); !reached(); {
 		select {
 		case <-late:
 			l.t.Fatalf("timed out waiting for %s", what)
