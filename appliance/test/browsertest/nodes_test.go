@@ -118,7 +118,7 @@ func (a *administration) readNodePage() {
 	b.open("/console/nodes")
 	b.choose("node-2")
 	for _, pattern := range []string{
-		`(Warnings)`, `Uptime\s+(\d)`, `Data disk\s+.*(used)`, `Memory.*\s+.*(used)`, `Profile\s+(softhsm2)`,
+		`(Warnings)`, `Uptime\s+<?(\d)`, `Data disk\s+.*(used)`, `Memory.*\s+.*(used)`, `Profile\s+(softhsm2)`,
 		`API certificate\t.+\t.*(localhost)`,
 	} {
 		b.found(pattern)
