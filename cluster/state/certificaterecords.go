@@ -47,6 +47,11 @@ func certificateRecovery() recovery[keys.Certificate] {
 	return recovery[keys.Certificate]{
 		class:  classAccess,
 		stamps: func(r *keys.Certificate) *stamp.Set { return &r.Stamps },
+	}
+}
+
+func certificatePlan() restorePlan[keys.Certificate] {
+	return restorePlan[keys.Certificate]{
 		lost: func(p *planner, r *keys.Certificate) {
 			if p.hasContextOfBackup(r.Tenant, r.Context) {
 				p.add(tableCertificates, r)

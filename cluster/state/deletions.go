@@ -186,15 +186,15 @@ func (s *side) deleted(t *table, record any) (deleted, certain bool) {
 		s.Tenant(tenant).Record() == nil && markedDeleted(s.txn, tenant, ""):
 		return true, true
 	case !born.IsZero():
-		return s.saw(born) && (!t.class.holdsKeys() || t.traceIn(s, record)), true
-	case t.class.holdsKeys() && t.traceIn(s, record):
+		return s.saw(born) && (!t.class.holdsKeys() || t.plan().traceIn(s, record)), true
+	case t.class.holdsKeys() && t.plan().traceIn(s, record):
 		return true, true
 	case s.other.saw(born): // it saw all of this state's writes before version 5, and later deletions leave a tombstone
 		return false, true
 	case t.class.holdsKeys(): // keys left no trace before protocol version 4
 		return s.hadOther, true
 	default:
-		deleted = s.saw(born) || t.traceIn(s, record)
+		deleted = s.saw(born) || t.plan().traceIn(s, record)
 		return deleted, deleted
 	}
 }

@@ -13,7 +13,7 @@ func (b *Backup) Difference(current *View) entity.BackupDifference {
 	d := entity.BackupDifference{Names: map[entity.ClientName]bool{}}
 	for _, t := range tables {
 		if t.hasStamps {
-			t.compare(cluster, backup, &d)
+			t.plan().compare(cluster, backup, &d)
 		}
 	}
 	inUse := map[entity.ClientName]bool{}
@@ -34,19 +34,19 @@ func sideOf(v *View) *side {
 	return &side{View: v, seen: h.vector(), unstamped: h.Unstamped, shared: map[entity.SecretRef]uint32{}}
 }
 
-func (k *recordKind[R]) compare(cluster, backup *side, d *entity.BackupDifference) {
-	t := tablesByName[k.name]
-	for record := range allRecords(cluster.txn, k.name) {
-		if last := k.stampsOf(record).Last(); !d.LostChanges && backup.saw(last) {
-			other := k.counterpart(backup.txn, t, record.(*R))
-			d.LostChanges = other == nil || k.stampsOf(other).Last() != last
+func (r *restorePlan[R]) compare(cluster, backup *side, d *entity.BackupDifference) {
+	t := tablesByName[r.kind.name]
+	for record := range allRecords(cluster.txn, t.name) {
+		if last := t.stampsOf(record).Last(); !d.LostChanges && backup.saw(last) {
+			other := r.counterpart(backup.txn, t, record.(*R))
+			d.LostChanges = other == nil || t.stampsOf(other).Last() != last
 		}
 	}
 	if t.class != classKey {
 		return
 	}
-	for record := range allRecords(backup.txn, k.name) {
-		if !d.LostKeys && k.counterpart(cluster.txn, t, record.(*R)) == nil {
+	for record := range allRecords(backup.txn, t.name) {
+		if !d.LostKeys && r.counterpart(cluster.txn, t, record.(*R)) == nil {
 			deleted, _ := cluster.deleted(t, record)
 			d.LostKeys = !deleted
 		}

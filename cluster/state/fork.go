@@ -112,7 +112,7 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 			continue
 		}
 		for record := range allRecords(b.view.txn, t.name) {
-			switch next := t.fromBackup(f, b.withCheckValues(record)); {
+			switch next := t.plan().fromBackup(f, b.withCheckValues(record)); {
 			case next == nil:
 			case t.name != tableLegacy || newScratch == nil:
 				store(txn, t.name, next)

@@ -9,7 +9,6 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
@@ -130,16 +129,10 @@ type declaration interface {
 	stampsOf(record any) stamp.Set
 	stamped(txn *memdb.Txn, old, record any) any
 	withStamps(record any, set stamp.Set) any
-	isSame(a, b any) bool
 	birthOf(record any) (id []string, born stamp.Stamp, at int64)
-	traceIn(s *side, record any) bool
-	planRestore(p *planner)
-	compare(cluster, backup *side, d *entity.BackupDifference)
-	renamed(record any, n int) any
 	admits(txn *memdb.Txn, old, next any) bool
 	removeRecord(txn *memdb.Txn, record any) bool
 	afterReplace(txn *memdb.Txn, old, next any)
-	fromBackup(f *fork, record any) any
 	afterFork(f *fork, record any) any
 	changesAtFork() bool
 }

@@ -8,6 +8,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 func init() {
@@ -60,8 +61,9 @@ func applicationKind() recordKind[entity.Application] {
 
 func refreshKind() recordKind[entity.RefreshFamily] {
 	return recordKind[entity.RefreshFamily]{
-		number: 8, name: tableRefresh, recovery: refreshRecovery(),
-		id: func(r *entity.RefreshFamily) []string { return []string{r.ID} },
+		number: 8, name: tableRefresh,
+		recovery: signInRecovery(func(r *entity.RefreshFamily) *stamp.Set { return &r.Stamps }),
+		id:       func(r *entity.RefreshFamily) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[entity.RefreshFamily]{
 			indexOwner: {of: func(r *entity.RefreshFamily) []string { return []string{r.Application} }},
 		},
@@ -88,7 +90,7 @@ func refreshKind() recordKind[entity.RefreshFamily] {
 
 func revokedTokenKind() recordKind[entity.RevokedToken] {
 	return recordKind[entity.RevokedToken]{
-		number: 23, name: tableRevoked, recovery: revokedTokenRecovery(),
+		number: 23, name: tableRevoked, recovery: recovery[entity.RevokedToken]{class: classTombstone},
 		id: func(r *entity.RevokedToken) []string { return []string{string(r.Token[:])} },
 		indexes: secondaryIndexes[entity.RevokedToken]{
 			indexOwner: {of: func(r *entity.RevokedToken) []string { return []string{r.Application} }},

@@ -151,7 +151,7 @@ func outcomeKind() recordKind[StoredOutcome] {
 
 func masterKeyKind() recordKind[entity.MasterKey] {
 	return recordKind[entity.MasterKey]{
-		number: 24, name: tableMasterKeys, recovery: masterKeyRecovery(),
+		number: 24, name: tableMasterKeys, recovery: recovery[entity.MasterKey]{class: classMasterKey},
 		id: func(r *entity.MasterKey) []string { return []string{numberKey(r.Generation)} },
 		display: func(r *entity.MasterKey) (string, string) {
 			return "master key generation", fmt.Sprint(r.Generation)
@@ -174,7 +174,7 @@ func masterKeyKind() recordKind[entity.MasterKey] {
 
 func custodiansKind() recordKind[entity.Custodians] {
 	return recordKind[entity.Custodians]{
-		number: 25, name: tableCustodians, recovery: custodiansRecovery(),
+		number: 25, name: tableCustodians, recovery: recovery[entity.Custodians]{class: classMasterKey},
 		id:      func(*entity.Custodians) []string { return []string{""} },
 		display: func(r *entity.Custodians) (string, string) { return "custodian ceremony", r.ID },
 		material: &keyMaterial[entity.Custodians]{

@@ -115,7 +115,7 @@ func importKind() recordKind[keys.Import] {
 
 func usageKind() recordKind[keys.Usage] {
 	return recordKind[keys.Usage]{
-		number: 16, name: tableUsage, recovery: usageRecovery(),
+		number: 16, name: tableUsage, recovery: recovery[keys.Usage]{class: classKey},
 		id:             func(r *keys.Usage) []string { return []string{r.Key} },
 		display:        func(r *keys.Usage) (string, string) { return "usage counter of", r.Key },
 		owner:          func(r *keys.Usage) (string, string) { return r.Tenant, "" },
@@ -131,7 +131,7 @@ func usageKind() recordKind[keys.Usage] {
 
 func deletedKind() recordKind[deletedRecord] {
 	return recordKind[deletedRecord]{
-		number: 31, name: tableDeleted, recovery: tombstoneRecovery(),
+		number: 31, name: tableDeleted, recovery: recovery[deletedRecord]{class: classTombstone},
 		id:             func(r *deletedRecord) []string { return []string{r.Tenant, r.Version} },
 		display:        func(r *deletedRecord) (string, string) { return "deletion record", cmp.Or(r.Version, r.Tenant) },
 		owner:          func(r *deletedRecord) (string, string) { return r.Tenant, "" },

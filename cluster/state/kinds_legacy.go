@@ -16,7 +16,7 @@ func init() {
 
 func legacyMasterKind() recordKind[keys.LegacyMaster] {
 	return recordKind[keys.LegacyMaster]{
-		number: 11, name: tableMasters, recovery: legacyMasterRecovery(),
+		number: 11, name: tableMasters, recovery: recovery[keys.LegacyMaster]{class: classKeyOwner},
 		id: func(r *keys.LegacyMaster) []string { return []string{numberKey(r.Number)} },
 		indexes: secondaryIndexes[keys.LegacyMaster]{
 			indexTenant: {of: func(r *keys.LegacyMaster) []string { return []string{r.Tenant} }},

@@ -69,7 +69,7 @@ func userKind() recordKind[entity.User] {
 
 func deletedUserKind() recordKind[entity.DeletedUser] {
 	return recordKind[entity.DeletedUser]{
-		number: 42, name: tableDeletedUsers, recovery: deletedUserRecovery(),
+		number: 42, name: tableDeletedUsers, recovery: recovery[entity.DeletedUser]{class: classTombstone},
 		id: func(r *entity.DeletedUser) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[entity.DeletedUser]{
 			indexOwner: {of: func(r *entity.DeletedUser) []string { return []string{r.ID} }},
@@ -87,7 +87,7 @@ func deletedUserKind() recordKind[entity.DeletedUser] {
 func sessionKind() recordKind[entity.Session] {
 	return recordKind[entity.Session]{
 		number: 7, name: tableSessions,
-		recovery: signInRecovery(tableSessions, func(r *entity.Session) *stamp.Set { return &r.Stamps }),
+		recovery: signInRecovery(func(r *entity.Session) *stamp.Set { return &r.Stamps }),
 		id:       func(r *entity.Session) []string { return []string{string(r.Hash[:])} },
 		indexes: secondaryIndexes[entity.Session]{
 			indexOwner: {of: func(r *entity.Session) []string { return []string{r.User} }},
@@ -105,7 +105,7 @@ func sessionKind() recordKind[entity.Session] {
 func invitationKind() recordKind[entity.Invitation] {
 	return recordKind[entity.Invitation]{
 		number: 13, name: tableInvitations,
-		recovery: signInRecovery(tableInvitations, func(r *entity.Invitation) *stamp.Set { return &r.Stamps }),
+		recovery: signInRecovery(func(r *entity.Invitation) *stamp.Set { return &r.Stamps }),
 		id:       func(r *entity.Invitation) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[entity.Invitation]{
 			indexOwner: {optional: true, of: func(r *entity.Invitation) []string { return []string{r.CreatedBy} }},
@@ -164,7 +164,7 @@ func policyKind() recordKind[entity.Policy] {
 
 func approvalKind() recordKind[entity.Approval] {
 	return recordKind[entity.Approval]{
-		number: 17, name: tableApprovals, recovery: approvalRecovery(),
+		number: 17, name: tableApprovals, recovery: recovery[entity.Approval]{class: classAccess},
 		id: func(r *entity.Approval) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[entity.Approval]{
 			indexPending: {optional: true, of: func(r *entity.Approval) []string {

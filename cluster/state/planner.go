@@ -93,7 +93,7 @@ func (p *planner) planRecords() {
 	byClass := func(a, b table) int { return cmp.Compare(a.class, b.class) }
 	for _, t := range slices.SortedStableFunc(slices.Values(tables), byClass) {
 		if t.class.restored() {
-			t.planRestore(p)
+			t.plan().planRestore(p)
 		}
 	}
 	p.retry = nil
@@ -239,7 +239,7 @@ func (p *planner) emitStep(step command.RestoreStep, size int) {
 // adding returns the write that takes a lost record from the backup. Its "next" is nil if the record is never copied.
 func (p *planner) adding(table string, record any) write {
 	t := tablesByName[table]
-	return write{table: t, next: t.fromBackup(p.fork, record)}
+	return write{table: t, next: t.plan().fromBackup(p.fork, record)}
 }
 
 // add restores a lost record, together with any further writes, and reports whether it could.
@@ -254,7 +254,7 @@ func (p *planner) addAs(text string, w write, with ...write) bool {
 	}
 	const maxRenames = 100
 	for n, first := 2, w.next; n < maxRenames && conflicts(p.txn, w.table, w.next); n++ {
-		if next := w.table.renamed(first, n); next != nil {
+		if next := w.table.plan().renamed(first, n); next != nil {
 			if w.next = next; n == 2 {
 				text += "; it is renamed, because a current record has its name"
 			}

@@ -3,8 +3,10 @@ package state
 import (
 	"bytes"
 	"errors"
+	"fmt"
 
 	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
@@ -32,21 +34,87 @@ const (
 func (c recoveryClass) restored() bool  { return c >= classMasterKey }
 func (c recoveryClass) holdsKeys() bool { return c == classKeyOwner || c == classKey }
 
-// recovery declares how records of type R are recovered. The functions of an in-place restore get the planner's
-// records, which they must not modify, and call the planner to write.
+// recovery declares what the state machine needs to recover records of type R, and is frozen like a rule. What a restore
+// chooses to write is declared separately, in a restorePlan.
 type recovery[R any] struct {
 	class recoveryClass
 	// stamps points to a record's stamps. It is nil if records are neither deleted individually nor changed by users.
 	stamps func(*R) *stamp.Set
+	// createdAt distinguishes records that have the same name and no stamps. Key material needs it if its name can be
+	// used again.
+	createdAt func(*R) int64
+	// unmove gives a copy of a moved or renamed record its first primary key again.
+	unmove func(*R)
+
+	// admits, if set, is a further condition for a restore to write a record. old is nil if there is none yet.
+	admits func(txn *memdb.Txn, old, next *R) bool
+	// remove, if set, deletes a record of classAccess with those that depend on it, or returns false if it must stay.
+	remove func(txn *memdb.Txn, r *R) bool
+	// replaced, if set, applies the side effects of a restore's change to a record.
+	replaced func(txn *memdb.Txn, old, next *R)
+
+	// forked, if set, edits a record whose later writes may have been lost, so that they cannot conflict with new ones.
+	forked func(f *fork, r *R)
+}
+
+func (r *recovery[R]) validate() error {
+	switch {
+	case r.class == 0:
+		return errors.New("a recovery class is required")
+	case r.stamps != nil && !r.class.restored():
+		return errors.New(`only the classes that a restore copies can have "stamps"`)
+	}
+	return nil
+}
+
+// The kinds are declared by now, because Go initializes files in the order of their names.
+func init() {
+	declarePlan(tableApplications, applicationPlan())
+	declarePlan(tableApprovals, approvalPlan())
+	declarePlan(tableAuditHolds, auditHoldPlan())
+	declarePlan(tableBindings, bindingPlan())
+	declarePlan(tableCertificates, certificatePlan())
+	declarePlan(tableClusterSettings, clusterSettingsPlan())
+	declarePlan(tableContexts, contextPlan())
+	declarePlan(tableCustodians, custodiansPlan())
+	declarePlan(tableDeleted, tombstonePlan())
+	declarePlan(tableDeletedUsers, deletedUserPlan())
+	declarePlan(tableInvitations, signInPlan[entity.Invitation](tableInvitations))
+	declarePlan(tableIssuers, issuerPlan())
+	declarePlan(tableLegacy, legacyKeyPlan())
+	declarePlan(tableMasterKeys, masterKeyPlan())
+	declarePlan(tableMasters, legacyMasterPlan())
+	declarePlan(tableNamedKeys, namedKeyPlan())
+	declarePlan(tablePolicies, policyPlan())
+	declarePlan(tableRefresh, refreshPlan())
+	declarePlan(tableRevoked, revokedTokenPlan())
+	declarePlan(tableSecretStores, storePlan())
+	declarePlan(tableSecretVersions, secretVersionPlan())
+	declarePlan(tableSecrets, secretPlan())
+	declarePlan(tableSessions, signInPlan[entity.Session](tableSessions))
+	declarePlan(tableTenants, tenantPlan())
+	declarePlan(tableTokens, tokenPlan())
+	declarePlan(tableUsage, usagePlan())
+	declarePlan(tableUsers, userPlan())
+	declarePlan(tableVersions, versionPlan())
+
+	for _, t := range tables {
+		if t.class.restored() && t.plan() == nil {
+			panic(fmt.Sprintf("cluster: table %q needs a call of declarePlan", t.name))
+		}
+	}
+}
+
+// restorePlan declares what a restore does with records of type R. Its functions get the planner's records, which they
+// must not modify, and call the planner to write.
+type restorePlan[R any] struct {
+	kind *recordKind[R] // set by declarePlan
+
 	// same reports whether two records with one primary key are the same record. It is needed if the key is a name,
 	// which can be used again.
 	same func(a, b *R) bool
-	// createdAt distinguishes records that have the same name and no stamps. Key material that has "same" needs it.
-	createdAt func(*R) int64
 	// moved, if set, finds a record that a restore has given another primary key in one of the two states.
 	moved func(txn *memdb.Txn, r *R) *R
-	// unmove gives a copy of a moved or renamed record its first primary key again.
-	unmove func(*R)
 	// trace reports whether a state that lacks a record shows that it deleted it; see side.deleted.
 	trace func(in *side, r *R) bool
 
@@ -66,39 +134,59 @@ type recovery[R any] struct {
 
 	// rename gives a lost record its nth alternative name, if the cluster has another record with its name.
 	rename func(r *R, n int)
-	// admits, if set, is a further condition for a restore to write a record. old is nil if there is none yet.
-	admits func(txn *memdb.Txn, old, next *R) bool
-	// remove, if set, deletes a record of classAccess with those that depend on it, or returns false if it must stay.
-	remove func(txn *memdb.Txn, r *R) bool
-	// replaced, if set, applies the side effects of a restore's change to a record.
-	replaced func(txn *memdb.Txn, old, next *R)
-
 	// copied, if set, edits the copy of a record that a restore takes from a backup, or returns false to leave it out.
 	copied func(r *R, at int64) bool
-	// forked, if set, edits a record whose later writes may have been lost, so that they cannot conflict with new ones.
-	forked func(f *fork, r *R)
+}
+
+// tablePlan is a restorePlan without its type parameter.
+type tablePlan interface {
+	planRestore(p *planner)
+	compare(cluster, backup *side, d *entity.BackupDifference)
+	isSame(a, b any) bool
+	traceIn(s *side, record any) bool
+	renamed(record any, n int) any
+	fromBackup(f *fork, record any) any
+}
+
+var plansByTable = map[string]tablePlan{}
+
+// plan returns the table's plan, or nil if no restore copies its records.
+func (t table) plan() tablePlan { return plansByTable[t.name] }
+
+// declarePlan sets the plan of a table, and panics if the declaration is invalid.
+func declarePlan[R any](table string, r restorePlan[R]) {
+	r.kind = tablesByName[table].declaration.(*recordKind[R])
+	if err := r.validate(); err != nil {
+		panic(fmt.Sprintf("cluster: restore plan of table %q: %v", table, err))
+	}
+
+	plansByTable[table] = &r
 }
 
 // validate returns an error unless the declaration says what to do in every case that can occur.
-func (r *recovery[R]) validate() error {
+func (r *restorePlan[R]) validate() error {
+	rules := r.kind.recovery
+	hasStamps := rules.stamps != nil
+	stampedKeys := hasStamps && rules.class.holdsKeys()
+
 	switch {
-	case r.class == 0:
-		return errors.New("a recovery class is required")
-	case r.class.restored() != (r.lost != nil) || r.class.restored() != (r.both != nil):
-		return errors.New(`exactly the classes that a restore copies need "lost" and "both"`)
-	case (r.stamps != nil) != (r.revoked != nil):
+	case !rules.class.restored():
+		return errors.New("no restore copies the kind's class")
+	case r.lost == nil || r.both == nil:
+		return errors.New(`"lost" and "both" are required`)
+	case hasStamps != (r.revoked != nil):
 		return errors.New(`"stamps" and "revoked" must be declared together`)
-	case r.moved != nil && r.unmove == nil:
+	case r.moved != nil && rules.unmove == nil:
 		return errors.New(`"moved" needs "unmove"`)
-	case r.stamps != nil && r.class.holdsKeys() && r.trace == nil:
+	case stampedKeys && r.trace == nil:
 		return errors.New(`key material needs "trace"`)
-	case r.stamps != nil && r.class.holdsKeys() && r.same != nil && r.createdAt == nil:
+	case stampedKeys && r.same != nil && rules.createdAt == nil:
 		return errors.New(`key material with a name needs "createdAt"`)
 	}
 	return nil
 }
 
-// ignore is a recovery function that does nothing.
+// ignore is a plan function that does nothing.
 func ignore[R any](*planner, *R) {}
 
 // keepCurrent is the "both" function of records that never change, or whose changes are not worth recovering.
@@ -109,97 +197,95 @@ func addLost[R any](table string) func(*planner, *R) {
 	return func(p *planner, r *R) { p.add(table, r) }
 }
 
-// planRestore calls the recovery functions for every record of the kind.
-func (k *recordKind[R]) planRestore(p *planner) {
-	t, r := tablesByName[k.name], &k.recovery
+// planRestore calls the plan's functions for every record of the kind.
+func (r *restorePlan[R]) planRestore(p *planner) {
+	t := tablesByName[r.kind.name]
 	if t.deletable(p.txn) { // first, because a lost record may have taken the name
-		for record := range allRecords(p.cluster.txn, k.name) {
-			if k.counterpart(p.backup.txn, t, record.(*R)) == nil {
+		for record := range allRecords(p.cluster.txn, t.name) {
+			if r.counterpart(p.backup.txn, t, record.(*R)) == nil {
 				p.takeDeletion(t, record)
 			}
 		}
 	}
-	for record := range allRecords(p.backup.txn, k.name) {
+	for record := range allRecords(p.backup.txn, t.name) {
 		if p.err != nil {
 			return
 		}
-		if tenant := t.tenantOf(record); tenant == "" || k.name == tableTenants || p.hasTenant(tenant) ||
-			r.class == classMasterKey || r.class == classTombstone {
-			p.retry = func() { k.planFromBackup(p, t, record.(*R)) }
+		if tenant := t.tenantOf(record); tenant == "" || t.name == tableTenants || p.hasTenant(tenant) ||
+			t.class == classMasterKey || t.class == classTombstone {
+			p.retry = func() { r.planFromBackup(p, t, record.(*R)) }
 			p.retry()
 		}
 	}
-	if r.stamps == nil {
+	if !t.hasStamps {
 		return
 	}
-	for record := range allRecords(p.cluster.txn, k.name) {
-		if p.err == nil && k.counterpart(p.backup.txn, t, record.(*R)) == nil {
-			p.retry = func() { k.planFromCluster(p, t, record.(*R)) }
+	for record := range allRecords(p.cluster.txn, t.name) {
+		if p.err == nil && r.counterpart(p.backup.txn, t, record.(*R)) == nil {
+			p.retry = func() { r.planFromCluster(p, t, record.(*R)) }
 			p.retry()
 		}
 	}
 }
 
 // counterpart returns a state's version of a record from the other state, or nil.
-func (k *recordKind[R]) counterpart(txn *memdb.Txn, t *table, record *R) *R {
-	if found, _ := find(txn, t, record).(*R); found != nil && k.isSame(found, record) {
+func (r *restorePlan[R]) counterpart(txn *memdb.Txn, t *table, record *R) *R {
+	if found, _ := find(txn, t, record).(*R); found != nil && r.isSame(found, record) {
 		return found
 	}
-	if k.recovery.moved == nil {
+	if r.moved == nil {
 		return nil
 	}
-	return k.recovery.moved(txn, record)
+	return r.moved(txn, record)
 }
 
-func (k *recordKind[R]) planFromBackup(p *planner, t *table, backup *R) {
-	r := &k.recovery
-	if current := k.counterpart(p.txn, t, backup); current != nil {
+func (r *restorePlan[R]) planFromBackup(p *planner, t *table, backup *R) {
+	if current := r.counterpart(p.txn, t, backup); current != nil {
 		if !bytes.Equal(encodedRecord(current), encodedRecord(backup)) {
-			k.planBoth(p, t, current, backup)
+			r.planBoth(p, t, current, backup)
 		}
 		return
 	}
 	deleted := p.deletedHere(t, backup)
-	changed := k.stampsOf(backup).Changed
-	if deleted && r.class == classAccess && !changed.IsZero() && !p.cluster.saw(changed) {
+	changed := t.stampsOf(backup).Changed
+	if deleted && t.class == classAccess && !changed.IsZero() && !p.cluster.saw(changed) {
 		p.note(&p.plan.Skipped, t, backup, "has lost changes, but the cluster has deleted it")
 	}
 	switch {
 	case !deleted:
 		r.lost(p, backup)
-	case r.deleted != nil && (r.class != classAccess || p.revives(t, backup)):
+	case r.deleted != nil && (t.class != classAccess || p.revives(t, backup)):
 		r.deleted(p, backup)
 	default:
 		p.staysDeleted(t, backup)
 	}
 }
 
-func (k *recordKind[R]) planFromCluster(p *planner, t *table, before *R) {
-	r := &k.recovery
+func (r *restorePlan[R]) planFromCluster(p *planner, t *table, before *R) {
 	current, _ := find(p.txn, t, before).(*R)
-	if current == nil || !k.isSame(current, before) || k.name != tableTenants && p.spares(t.tenantOf(before)) {
+	if current == nil || !r.isSame(current, before) || t.name != tableTenants && p.spares(t.tenantOf(before)) {
 		return
 	}
 	switch deleted, _ := p.backup.deleted(t, before); {
 	case deleted && p.takeDeletion(t, current): // its successor as an owner or operator is back
 	case deleted:
-		if r.class == classAccess && p.retry != nil {
+		if t.class == classAccess && p.retry != nil {
 			p.noteLostDeletion(t, current)
 		}
 		p.absorbing(t, current, stamp.Set{}, diverged, func() { r.revoked(p, current) })
 	case r.newer != nil:
 		r.newer(p, current)
-	case r.class != classCredential:
+	case t.class != classCredential:
 		p.keepNewer(t, current)
 	}
 }
 
 // isSame reports whether two records with one primary key are versions of the same record.
-func (k *recordKind[R]) isSame(a, b any) bool {
-	if k.recovery.same == nil {
+func (r *restorePlan[R]) isSame(a, b any) bool {
+	if r.same == nil {
 		return true
 	}
-	return k.recovery.same(a.(*R), b.(*R))
+	return r.same(a.(*R), b.(*R))
 }
 
 // birthOf returns a record's first primary key, and what distinguishes it from the other records that have had that key.
@@ -214,17 +300,17 @@ func (k *recordKind[R]) birthOf(record any) (id []string, born stamp.Stamp, at i
 	return k.id(&r), born, at
 }
 
-func (k *recordKind[R]) traceIn(s *side, record any) bool {
-	return k.recovery.trace != nil && k.recovery.trace(s, record.(*R))
+func (r *restorePlan[R]) traceIn(s *side, record any) bool {
+	return r.trace != nil && r.trace(s, record.(*R))
 }
 
 // renamed returns a copy of a record with its nth alternative name, or nil if it has none.
-func (k *recordKind[R]) renamed(record any, n int) any {
-	if k.recovery.rename == nil {
+func (r *restorePlan[R]) renamed(record any, n int) any {
+	if r.rename == nil {
 		return nil
 	}
 	next := *record.(*R)
-	k.recovery.rename(&next, n)
+	r.rename(&next, n)
 	return &next
 }
 
@@ -262,9 +348,9 @@ func (k *recordKind[R]) withStamps(record any, set stamp.Set) any {
 }
 
 // fromBackup returns a record as a restore takes it from a backup, or nil if it is left out.
-func (k *recordKind[R]) fromBackup(f *fork, record any) any {
-	next := k.afterFork(f, record).(*R)
-	if k.recovery.copied != nil && !k.recovery.copied(next, f.at) {
+func (r *restorePlan[R]) fromBackup(f *fork, record any) any {
+	next := r.kind.afterFork(f, record).(*R)
+	if r.copied != nil && !r.copied(next, f.at) {
 		return nil
 	}
 	return next

@@ -264,15 +264,26 @@ func TestRestoreYieldsToConcurrentWrites(t *testing.T) {
 }
 
 func TestRecoveryDeclarationsAreComplete(t *testing.T) {
-	for name, edit := range map[string]func(*recovery[keys.Version]){
-		"no class":   func(r *recovery[keys.Version]) { r.class = 0 },
-		"no lost":    func(r *recovery[keys.Version]) { r.lost = nil },
-		"no both":    func(r *recovery[keys.Version]) { r.both = nil },
-		"no revoked": func(r *recovery[keys.Version]) { r.revoked = nil },
-		"no trace":   func(r *recovery[keys.Version]) { r.trace = nil },
+	type plan = restorePlan[keys.Version]
+	validate := func(edit func(*plan)) error {
+		r := versionPlan()
+		r.kind = new(versionKind())
+		edit(&r)
+		return errors.Join(r.kind.recovery.validate(), r.validate())
+	}
+	if err := validate(func(*plan) {}); err != nil {
+		t.Fatalf("the complete declaration is rejected: %v", err)
+	}
+
+	for name, edit := range map[string]func(*plan){
+		"no class":    func(r *plan) { r.kind.recovery.class = 0 },
+		"local class": func(r *plan) { r.kind.recovery.class = classLocal },
+		"no lost":     func(r *plan) { r.lost = nil },
+		"no both":     func(r *plan) { r.both = nil },
+		"no revoked":  func(r *plan) { r.revoked = nil },
+		"no trace":    func(r *plan) { r.trace = nil },
 	} {
-		r := versionRecovery()
-		if edit(&r); r.validate() == nil {
+		if validate(edit) == nil {
 			t.Errorf("%s: the declaration is accepted", name)
 		}
 	}

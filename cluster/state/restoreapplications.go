@@ -15,6 +15,15 @@ func applicationRecovery() recovery[entity.Application] {
 	return recovery[entity.Application]{
 		class:  classAccess,
 		stamps: func(r *entity.Application) *stamp.Set { return &r.Stamps },
+		remove: func(txn *memdb.Txn, r *entity.Application) bool {
+			dropApplication(txn, r)
+			return true
+		},
+	}
+}
+
+func applicationPlan() restorePlan[entity.Application] {
+	return restorePlan[entity.Application]{
 		lost: func(p *planner, r *entity.Application) {
 			if p.containedHere(r.CreatedBy) {
 				p.addDisabled(r, "is restored as disabled, because its creator's access was revoked")
@@ -40,10 +49,6 @@ func applicationRecovery() recovery[entity.Application] {
 		},
 		whole: takeApplication,
 		both:  mergeApplication,
-		remove: func(txn *memdb.Txn, r *entity.Application) bool {
-			dropApplication(txn, r)
-			return true
-		},
 		revoked: func(p *planner, r *entity.Application) {
 			next, note := disabledApplication(r), ""
 			if len(r.ClientKeys) > 0 || r.Status == entity.Enabled {
@@ -141,7 +146,7 @@ func (p *planner) usesOnlyNewerKMIPStores(a *entity.Application) bool {
 // newerThanBackup reports whether the backup's state never had a record.
 func (p *planner) newerThanBackup(table string, record any) bool {
 	t := tablesByName[table]
-	if then := find(p.backup.txn, t, record); then != nil && t.isSame(record, then) {
+	if then := find(p.backup.txn, t, record); then != nil && t.plan().isSame(record, then) {
 		return false
 	}
 	deleted, _ := p.backup.deleted(t, record)
@@ -339,10 +344,15 @@ func (p *planner) mayRestoreCredential(t *table, record any, application, issuer
 }
 
 func tokenRecovery() recovery[entity.OpaqueToken] {
-	issued := func(r *entity.OpaqueToken, _ int64) bool { return !r.Kind.Derived() }
 	return recovery[entity.OpaqueToken]{
 		class:  classCredential,
 		stamps: func(r *entity.OpaqueToken) *stamp.Set { return &r.Stamps },
+	}
+}
+
+func tokenPlan() restorePlan[entity.OpaqueToken] {
+	issued := func(r *entity.OpaqueToken, _ int64) bool { return !r.Kind.Derived() }
+	return restorePlan[entity.OpaqueToken]{
 		trace: func(in *side, r *entity.OpaqueToken) bool {
 			a := in.Application(r.Application)
 			return a != nil && issued(r, 0) && r.Serial <= a.TokensIssued
@@ -361,8 +371,8 @@ func tokenRecovery() recovery[entity.OpaqueToken] {
 	}
 }
 
-func refreshRecovery() recovery[entity.RefreshFamily] {
-	r := signInRecovery(tableRefresh, func(r *entity.RefreshFamily) *stamp.Set { return &r.Stamps })
+func refreshPlan() restorePlan[entity.RefreshFamily] {
+	r := signInPlan[entity.RefreshFamily](tableRefresh)
 	revoke := func(p *planner, current *entity.RefreshFamily) { // the mark also revokes the family's access tokens
 		next := *current
 		next.Revoked = true
@@ -382,9 +392,8 @@ func refreshRecovery() recovery[entity.RefreshFamily] {
 	return r
 }
 
-func revokedTokenRecovery() recovery[entity.RevokedToken] {
-	return recovery[entity.RevokedToken]{
-		class: classTombstone,
+func revokedTokenPlan() restorePlan[entity.RevokedToken] {
+	return restorePlan[entity.RevokedToken]{
 		lost: func(p *planner, r *entity.RevokedToken) {
 			if r.ExpiresAt > p.At && p.result.Application(r.Application) != nil {
 				p.addAs("", p.adding(tableRevoked, r))
@@ -398,13 +407,6 @@ func bindingRecovery() recovery[entity.WorkloadBinding] {
 	return recovery[entity.WorkloadBinding]{
 		class:  classCredential,
 		stamps: func(r *entity.WorkloadBinding) *stamp.Set { return &r.Stamps },
-		lost: func(p *planner, r *entity.WorkloadBinding) {
-			if p.mayRestoreCredential(tablesByName[tableBindings], r, r.Application, r.CreatedBy) {
-				p.add(tableBindings, r)
-			}
-		},
-		both:    keepCurrent[entity.WorkloadBinding],
-		revoked: dropRevoked[entity.WorkloadBinding](tableBindings),
 		admits: func(txn *memdb.Txn, _, next *entity.WorkloadBinding) bool {
 			tenant := (&View{txn: txn}).Tenant(next.Tenant)
 			return !slices.ContainsFunc(tenant.OverlapCandidates(next), func(other *entity.WorkloadBinding) bool {
@@ -414,7 +416,32 @@ func bindingRecovery() recovery[entity.WorkloadBinding] {
 	}
 }
 
+func bindingPlan() restorePlan[entity.WorkloadBinding] {
+	return restorePlan[entity.WorkloadBinding]{
+		lost: func(p *planner, r *entity.WorkloadBinding) {
+			if p.mayRestoreCredential(tablesByName[tableBindings], r, r.Application, r.CreatedBy) {
+				p.add(tableBindings, r)
+			}
+		},
+		both:    keepCurrent[entity.WorkloadBinding],
+		revoked: dropRevoked[entity.WorkloadBinding](tableBindings),
+	}
+}
+
 func issuerRecovery() recovery[entity.WorkloadIssuer] {
+	return recovery[entity.WorkloadIssuer]{
+		class:  classAccess,
+		stamps: func(r *entity.WorkloadIssuer) *stamp.Set { return &r.Stamps },
+		admits: func(txn *memdb.Txn, _, next *entity.WorkloadIssuer) bool {
+			return len(conflictingIssuers(txn, next)) == 0
+		},
+		remove: func(txn *memdb.Txn, r *entity.WorkloadIssuer) bool {
+			return deleteIssuer(txn, command.DeleteIssuer{Tenant: r.Tenant, Issuer: r.ID}).Refused == 0
+		},
+	}
+}
+
+func issuerPlan() restorePlan[entity.WorkloadIssuer] {
 	withKeys := func(i *entity.WorkloadIssuer, keys []entity.IssuerKey) *entity.WorkloadIssuer {
 		next := *i
 		next.Keys, next.KeysRevoked = keys, len(keys) == 0
@@ -426,12 +453,7 @@ func issuerRecovery() recovery[entity.WorkloadIssuer] {
 		}
 		return i
 	}
-	return recovery[entity.WorkloadIssuer]{
-		class:  classAccess,
-		stamps: func(r *entity.WorkloadIssuer) *stamp.Set { return &r.Stamps },
-		admits: func(txn *memdb.Txn, _, next *entity.WorkloadIssuer) bool {
-			return len(conflictingIssuers(txn, next)) == 0
-		},
+	return restorePlan[entity.WorkloadIssuer]{
 		lost: func(p *planner, r *entity.WorkloadIssuer) {
 			// A lost change may have moved a key from another issuer to this one, which cannot wait for a retry,
 			// because its bindings come first.
@@ -449,9 +471,6 @@ func issuerRecovery() recovery[entity.WorkloadIssuer] {
 		},
 		whole: func(p *planner, current, next, backup *entity.WorkloadIssuer) bool {
 			return p.take(tableIssuers, current, trusted(p, next), backup)
-		},
-		remove: func(txn *memdb.Txn, r *entity.WorkloadIssuer) bool {
-			return deleteIssuer(txn, command.DeleteIssuer{Tenant: r.Tenant, Issuer: r.ID}).Refused == 0
 		},
 		both: func(p *planner, current, backup *entity.WorkloadIssuer, o order) {
 			next := current

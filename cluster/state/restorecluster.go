@@ -2,9 +2,8 @@ package state
 
 import "cryptoserve/engine/record/entity"
 
-func masterKeyRecovery() recovery[entity.MasterKey] {
-	return recovery[entity.MasterKey]{
-		class: classMasterKey,
+func masterKeyPlan() restorePlan[entity.MasterKey] {
+	return restorePlan[entity.MasterKey]{
 		lost: func(p *planner, r *entity.MasterKey) {
 			p.addAs("is restored", p.adding(tableMasterKeys, p.source.withCheckValues(r)))
 		},
@@ -25,9 +24,9 @@ func masterKeyRecovery() recovery[entity.MasterKey] {
 	}
 }
 
-func custodiansRecovery() recovery[entity.Custodians] {
-	return recovery[entity.Custodians]{
-		class: classMasterKey, lost: addLost[entity.Custodians](tableCustodians),
+func custodiansPlan() restorePlan[entity.Custodians] {
+	return restorePlan[entity.Custodians]{
+		lost: addLost[entity.Custodians](tableCustodians),
 		both: func(p *planner, current, backup *entity.Custodians, _ order) {
 			if p.unseen && current.ID != backup.ID { // without stamps, either may have replaced the other
 				p.note(&p.plan.Skipped, tablesByName[tableCustodians], backup, "is not restored, because the cluster has "+
@@ -37,11 +36,10 @@ func custodiansRecovery() recovery[entity.Custodians] {
 	}
 }
 
-// tombstoneRecovery passes on the deletions that the backup knows. A record whose destruction the restore only schedules
+// tombstonePlan passes on the deletions that the backup knows. A record whose destruction the restore only schedules
 // then exists beside its tombstone, and takes precedence.
-func tombstoneRecovery() recovery[deletedRecord] {
-	return recovery[deletedRecord]{
-		class: classTombstone,
+func tombstonePlan() restorePlan[deletedRecord] {
+	return restorePlan[deletedRecord]{
 		lost: func(p *planner, r *deletedRecord) {
 			// An application may have been deleted again since, with another key.
 			if r.Version == "" || p.hasTenant(r.Tenant) && !r.holdsLastKeys() {

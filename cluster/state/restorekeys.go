@@ -17,8 +17,14 @@ func contextRecovery() recovery[entity.Context] {
 		class:     classKeyOwner,
 		stamps:    func(r *entity.Context) *stamp.Set { return &r.Stamps },
 		createdAt: func(r *entity.Context) int64 { return r.CreatedAt },
-		same:      sameContext,
 		unmove:    func(r *entity.Context) { r.Name = r.FirstName() },
+		forked:    func(f *fork, r *entity.Context) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
+	}
+}
+
+func contextPlan() restorePlan[entity.Context] {
+	return restorePlan[entity.Context]{
+		same: sameContext,
 		trace: func(in *side, r *entity.Context) bool {
 			return anyMarkedDeleted(in, in.other.Tenant(r.Tenant).ContextVersions(r.Name))
 		},
@@ -46,7 +52,6 @@ func contextRecovery() recovery[entity.Context] {
 		whole:   takeContext,
 		both:    mergeContext,
 		revoked: revokeContext,
-		forked:  func(f *fork, r *entity.Context) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
 	}
 }
 
@@ -55,8 +60,14 @@ func namedKeyRecovery() recovery[keys.NamedKey] {
 		class:     classKeyOwner,
 		stamps:    func(r *keys.NamedKey) *stamp.Set { return &r.Stamps },
 		createdAt: func(r *keys.NamedKey) int64 { return r.CreatedAt },
-		same:      sameNamedKey,
 		unmove:    func(r *keys.NamedKey) { r.Name = firstKeyName(r) },
+		forked:    func(f *fork, r *keys.NamedKey) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
+	}
+}
+
+func namedKeyPlan() restorePlan[keys.NamedKey] {
+	return restorePlan[keys.NamedKey]{
+		same: sameNamedKey,
 		trace: func(in *side, r *keys.NamedKey) bool {
 			tenant := in.other.Tenant(r.Tenant)
 			if c := tenant.Context(r.Context); c == nil || besideTransitKey(c, r.Name) { // nil if alignKeyNames moved it
@@ -71,7 +82,6 @@ func namedKeyRecovery() recovery[keys.NamedKey] {
 		whole:   takeNamedKey,
 		both:    mergeNamedKey,
 		revoked: ignore[keys.NamedKey], // its versions are scheduled for destruction
-		forked:  func(f *fork, r *keys.NamedKey) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
 	}
 }
 
@@ -79,6 +89,13 @@ func versionRecovery() recovery[keys.Version] {
 	return recovery[keys.Version]{
 		class:  classKey,
 		stamps: func(r *keys.Version) *stamp.Set { return &r.Stamps },
+		forked: (*fork).chargeVersion,
+		admits: numberIsCounted,
+	}
+}
+
+func versionPlan() restorePlan[keys.Version] {
+	return restorePlan[keys.Version]{
 		trace:  func(in *side, r *keys.Version) bool { return markedDeleted(in.txn, r.Tenant, r.ID) },
 		lost:   restoreVersion,
 		keep:   keepOfVersion,
@@ -91,8 +108,6 @@ func versionRecovery() recovery[keys.Version] {
 			p.scheduleVersion(&next)
 			p.revoke(tableVersions, r, &next, "is scheduled for destruction")
 		},
-		forked: (*fork).chargeVersion,
-		admits: numberIsCounted,
 	}
 }
 

@@ -11,12 +11,11 @@ import (
 // Imported keys have no stamps, because there can be millions. They are destroyed only with their imported master key,
 // whose record remains. Two clusters can give one number to different imported master keys.
 
-func legacyMasterRecovery() recovery[keys.LegacyMaster] {
-	return recovery[keys.LegacyMaster]{
-		class: classKeyOwner,
-		same:  func(*keys.LegacyMaster, *keys.LegacyMaster) bool { return false }, // restoreLegacyMaster decides
-		lost:  restoreLegacyMaster,
-		both:  keepCurrent[keys.LegacyMaster],
+func legacyMasterPlan() restorePlan[keys.LegacyMaster] {
+	return restorePlan[keys.LegacyMaster]{
+		same: func(*keys.LegacyMaster, *keys.LegacyMaster) bool { return false }, // restoreLegacyMaster decides
+		lost: restoreLegacyMaster,
+		both: keepCurrent[keys.LegacyMaster],
 	}
 }
 
@@ -108,14 +107,19 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 func legacyKeyRecovery() recovery[keys.LegacyKey] {
 	return recovery[keys.LegacyKey]{
 		class: classKey,
-		lost:  restoreLegacyKey,
+		admits: func(txn *memdb.Txn, _, next *keys.LegacyKey) bool { // its master key may have been destroyed since the plan
+			return (&View{txn: txn}).Tenant(next.Tenant).LegacyMaster(next.Master) != nil
+		},
+	}
+}
+
+func legacyKeyPlan() restorePlan[keys.LegacyKey] {
+	return restorePlan[keys.LegacyKey]{
+		lost: restoreLegacyKey,
 		both: func(p *planner, current, backup *keys.LegacyKey, _ order) {
 			if p.masters[backup.Master] != current.Master || !sameLegacyKey(current, backup) {
 				restoreLegacyKey(p, backup)
 			}
-		},
-		admits: func(txn *memdb.Txn, _, next *keys.LegacyKey) bool { // its master key may have been destroyed since the plan
-			return (&View{txn: txn}).Tenant(next.Tenant).LegacyMaster(next.Master) != nil
 		},
 	}
 }
@@ -193,12 +197,11 @@ func (p *planner) moveLegacyKey(current, next *keys.LegacyKey) {
 	p.change("was imported again and moves to the new import", write{tablesByName[tableLegacy], current, next})
 }
 
-func usageRecovery() recovery[keys.Usage] {
-	return recovery[keys.Usage]{
-		class: classKey,
-		same:  func(*keys.Usage, *keys.Usage) bool { return false }, // restoreUsage decides
-		lost:  restoreUsage,
-		both:  keepCurrent[keys.Usage],
+func usagePlan() restorePlan[keys.Usage] {
+	return restorePlan[keys.Usage]{
+		same: func(*keys.Usage, *keys.Usage) bool { return false }, // restoreUsage decides
+		lost: restoreUsage,
+		both: keepCurrent[keys.Usage],
 	}
 }
 

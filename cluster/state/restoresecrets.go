@@ -16,8 +16,14 @@ func storeRecovery() recovery[entity.SecretStore] {
 		class:     classKeyOwner,
 		stamps:    func(r *entity.SecretStore) *stamp.Set { return &r.Stamps },
 		createdAt: func(r *entity.SecretStore) int64 { return r.CreatedAt },
-		same:      sameStore,
-		trace:     func(in *side, r *entity.SecretStore) bool { return storeMarkedDeleted(in, r.Tenant, r.Name) },
+		admits:    func(txn *memdb.Txn, _, next *entity.SecretStore) bool { return overlappingStore(txn, next) == nil },
+	}
+}
+
+func storePlan() restorePlan[entity.SecretStore] {
+	return restorePlan[entity.SecretStore]{
+		same:  sameStore,
+		trace: func(in *side, r *entity.SecretStore) bool { return storeMarkedDeleted(in, r.Tenant, r.Name) },
 		lost: func(p *planner, r *entity.SecretStore) {
 			t := tablesByName[tableSecretStores]
 			switch current, other := secretStoreOf(p.txn, r.Tenant, r.Name), overlappingStore(p.txn, r); {
@@ -54,7 +60,6 @@ func storeRecovery() recovery[entity.SecretStore] {
 				p.noteLostDeletion(tablesByName[tableSecretStores], r)
 			}
 		},
-		admits: func(txn *memdb.Txn, _, next *entity.SecretStore) bool { return overlappingStore(txn, next) == nil },
 	}
 }
 
@@ -131,9 +136,21 @@ func secretRecovery() recovery[entity.Secret] {
 		class:     classKeyOwner,
 		stamps:    func(r *entity.Secret) *stamp.Set { return &r.Stamps },
 		createdAt: func(r *entity.Secret) int64 { return r.CreatedAt },
-		same:      sameSecret,
-		moved:     movedSecret,
 		unmove:    func(r *entity.Secret) { r.SecretRef = firstRef(r) },
+		forked: func(f *fork, r *entity.Secret) {
+			if r.KMIP == nil {
+				r.Erasures = erasedVersions(f.from.txn, r)
+				r.Reserved = f.reserve(r.Versions, r.Reserved)
+				r.Erased = r.Removed && !hasSecretVersions(f.from.txn, r.SecretRef) // a backup may predate the field
+			}
+		},
+	}
+}
+
+func secretPlan() restorePlan[entity.Secret] {
+	return restorePlan[entity.Secret]{
+		same:  sameSecret,
+		moved: movedSecret,
 		trace: func(in *side, r *entity.Secret) bool {
 			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || secretEvicted(in, r) ||
 				pruned(in.View, r) && in.saw(r.Stamps.Born) // see restoreObject and keepObject
@@ -185,13 +202,6 @@ func secretRecovery() recovery[entity.Secret] {
 			p.revokeObject(r) // the versions of other secrets are scheduled for destruction
 		},
 		newer: (*planner).keepObject,
-		forked: func(f *fork, r *entity.Secret) {
-			if r.KMIP == nil {
-				r.Erasures = erasedVersions(f.from.txn, r)
-				r.Reserved = f.reserve(r.Versions, r.Reserved)
-				r.Erased = r.Removed && !hasSecretVersions(f.from.txn, r.SecretRef) // a backup may predate the field
-			}
-		},
 	}
 }
 
@@ -362,9 +372,14 @@ func secretVersionRecovery() recovery[entity.SecretVersion] {
 		class:     classKey,
 		stamps:    func(r *entity.SecretVersion) *stamp.Set { return &r.Stamps },
 		createdAt: func(r *entity.SecretVersion) int64 { return r.CreatedAt },
-		same:      sameSecretVersion,
-		moved:     movedSecretVersion,
 		unmove:    func(r *entity.SecretVersion) { r.Path = cmp.Or(r.SealedPath, r.Path) },
+	}
+}
+
+func secretVersionPlan() restorePlan[entity.SecretVersion] {
+	return restorePlan[entity.SecretVersion]{
+		same:  sameSecretVersion,
+		moved: movedSecretVersion,
 		trace: func(in *side, r *entity.SecretVersion) bool {
 			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || secretEvicted(in, secretOf(in.other.txn, r.SecretRef)) ||
 				numberErased(in, r) && (!erasureInDoubt(in, r) || !in.isBackup && beganInOneStore(in, r))

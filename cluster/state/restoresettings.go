@@ -20,17 +20,22 @@ var errCannotMergeSettings = errors.New("cluster: RestoreOptions.MergeSettings i
 func clusterSettingsRecovery() recovery[entity.ClusterSettings] {
 	return recovery[entity.ClusterSettings]{
 		class: classAccess,
+		replaced: func(txn *memdb.Txn, old, next *entity.ClusterSettings) {
+			if old.Revision != next.Revision {
+				dropAll(txn, tableSettingsRequests, indexID)
+			}
+		},
+	}
+}
+
+func clusterSettingsPlan() restorePlan[entity.ClusterSettings] {
+	return restorePlan[entity.ClusterSettings]{
 		// Both come last, because they depend on the restored operators.
 		lost: func(p *planner, backup *entity.ClusterSettings) {
 			p.last = append(p.last, func() { p.mergeSettings(nil, backup) })
 		},
 		both: func(p *planner, current, backup *entity.ClusterSettings, _ order) {
 			p.last = append(p.last, func() { p.mergeSettings(current, backup) })
-		},
-		replaced: func(txn *memdb.Txn, old, next *entity.ClusterSettings) {
-			if old.Revision != next.Revision {
-				dropAll(txn, tableSettingsRequests, indexID)
-			}
 		},
 	}
 }

@@ -18,19 +18,9 @@ func tenantRecovery() recovery[entity.Tenant] {
 	return recovery[entity.Tenant]{
 		class:  classKeyOwner,
 		stamps: func(r *entity.Tenant) *stamp.Set { return &r.Stamps },
-		trace:  func(in *side, r *entity.Tenant) bool { return markedDeleted(in.txn, r.ID, "") },
-		lost:   restoreTenant,
-		keep:   keepOfTenant,
-		both:   mergeTenant,
 		replaced: func(txn *memdb.Txn, old, next *entity.Tenant) {
 			endUnconsentedSessions(txn, old, next.EffectiveSettings())
 		},
-		revoked: func(p *planner, r *entity.Tenant) {
-			next := *r
-			next.Status, next.DeleteAt = entity.Disabled, cmp.Or(r.DeleteAt, p.deadline(r.ID))
-			p.revoke(tableTenants, r, &next, "is disabled and scheduled for deletion")
-		},
-		rename: func(r *entity.Tenant, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
 		admits: func(txn *memdb.Txn, old, next *entity.Tenant) bool {
 			elsewhere := func(u *entity.User) bool { return u.Tenant != next.ID && !u.Service }
 			return old == nil || old.Status != entity.Enabled || next.Status == entity.Enabled ||
@@ -39,12 +29,27 @@ func tenantRecovery() recovery[entity.Tenant] {
 	}
 }
 
+func tenantPlan() restorePlan[entity.Tenant] {
+	return restorePlan[entity.Tenant]{
+		trace: func(in *side, r *entity.Tenant) bool { return markedDeleted(in.txn, r.ID, "") },
+		lost:  restoreTenant,
+		keep:  keepOfTenant,
+		both:  mergeTenant,
+		revoked: func(p *planner, r *entity.Tenant) {
+			next := *r
+			next.Status, next.DeleteAt = entity.Disabled, cmp.Or(r.DeleteAt, p.deadline(r.ID))
+			p.revoke(tableTenants, r, &next, "is disabled and scheduled for deletion")
+		},
+		rename: func(r *entity.Tenant, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
+	}
+}
+
 // restoreTenant gives a lost tenant its name back, because its users log in with it. A replacement cluster usually has a
 // first tenant of the same name.
 func restoreTenant(p *planner, r *entity.Tenant) {
 	t, other := tablesByName[tableTenants], p.result.TenantNamed(r.Name)
 	for n := 2; other != nil && p.backup.Tenant(other.ID).Record() == nil; n++ {
-		if next := t.renamed(other, n).(*entity.Tenant); p.result.TenantNamed(next.Name) == nil && p.backup.TenantNamed(next.Name) == nil {
+		if next := t.plan().renamed(other, n).(*entity.Tenant); p.result.TenantNamed(next.Name) == nil && p.backup.TenantNamed(next.Name) == nil {
 			p.change("has this new name, because a tenant in the backup has its name", write{t, other, next})
 			break
 		}
@@ -99,21 +104,9 @@ func withRevision(s *entity.Settings, revision uint32) *entity.Settings {
 
 func userRecovery() recovery[entity.User] {
 	return recovery[entity.User]{
-		class:   classAccess,
-		stamps:  func(r *entity.User) *stamp.Set { return &r.Stamps },
-		lost:    addLost[entity.User](tableUsers),
-		deleted: restoreDeletedUser,
-		keep:    keepOfUser,
-		whole:   takeUser,
-		both:    mergeUser,
-		remove:  removeUser,
-		revoked: disableDeletedUser,
-		newer: func(p *planner, r *entity.User) {
-			if p.RollBack {
-				p.change("is newer than the backup and is disabled", p.changing(tableUsers, r, disabledCopy(r), stamp.Set{}, backupOlder))
-			}
-		},
-		rename: func(r *entity.User, n int) { r.Name = fmt.Sprintf("%.15s-restored-%d", r.Name, n) },
+		class:  classAccess,
+		stamps: func(r *entity.User) *stamp.Set { return &r.Stamps },
+		remove: removeUser,
 		admits: func(txn *memdb.Txn, old, next *entity.User) bool {
 			roles := next.Roles
 			if next.Status != entity.Enabled {
@@ -132,6 +125,23 @@ func userRecovery() recovery[entity.User] {
 				revokeSessions(txn, old.ID, [32]byte{})
 			}
 		},
+	}
+}
+
+func userPlan() restorePlan[entity.User] {
+	return restorePlan[entity.User]{
+		lost:    addLost[entity.User](tableUsers),
+		deleted: restoreDeletedUser,
+		keep:    keepOfUser,
+		whole:   takeUser,
+		both:    mergeUser,
+		revoked: disableDeletedUser,
+		newer: func(p *planner, r *entity.User) {
+			if p.RollBack {
+				p.change("is newer than the backup and is disabled", p.changing(tableUsers, r, disabledCopy(r), stamp.Set{}, backupOlder))
+			}
+		},
+		rename: func(r *entity.User, n int) { r.Name = fmt.Sprintf("%.15s-restored-%d", r.Name, n) },
 	}
 }
 
@@ -167,9 +177,8 @@ func (p *planner) removeRevokedLogins(u *entity.User, deletedIn *View, known fun
 	return "; its password may have been revoked or replaced, so reset it"
 }
 
-func deletedUserRecovery() recovery[entity.DeletedUser] {
-	return recovery[entity.DeletedUser]{
-		class: classTombstone,
+func deletedUserPlan() restorePlan[entity.DeletedUser] {
+	return restorePlan[entity.DeletedUser]{
 		lost: func(p *planner, r *entity.DeletedUser) {
 			if p.result.Tenant(r.Tenant).Record() != nil {
 				p.addAs("", p.adding(tableDeletedUsers, r))
@@ -360,17 +369,31 @@ func (p *planner) containedHere(user string) bool {
 	return u != nil && p.deletedHere(tablesByName[tableUsers], u)
 }
 
-// signInRecovery is for sessions, invitations and refresh tokens. They are never taken from a backup, because they
+// signInRecovery is for sessions, invitations and refresh tokens.
+func signInRecovery[R any](stamps func(*R) *stamp.Set) recovery[R] {
+	return recovery[R]{class: classCredential, stamps: stamps}
+}
+
+// signInPlan is for sessions, invitations and refresh tokens. They are never taken from a backup, because they
 // may have been used or revoked since, and their holders can get new ones.
-func signInRecovery[R any](table string, stamps func(*R) *stamp.Set) recovery[R] {
-	return recovery[R]{
-		class: classCredential, stamps: stamps, lost: ignore[R], both: keepCurrent[R], revoked: dropRevoked[R](table),
-		keep:   func(next, current *R) { *next = *current },
-		copied: func(*R, int64) bool { return false },
+func signInPlan[R any](table string) restorePlan[R] {
+	return restorePlan[R]{
+		lost:    ignore[R],
+		both:    keepCurrent[R],
+		revoked: dropRevoked[R](table),
+		keep:    func(next, current *R) { *next = *current },
+		copied:  func(*R, int64) bool { return false },
 	}
 }
 
 func policyRecovery() recovery[entity.Policy] {
+	return recovery[entity.Policy]{
+		class:  classAccess,
+		stamps: func(r *entity.Policy) *stamp.Set { return &r.Stamps },
+	}
+}
+
+func policyPlan() restorePlan[entity.Policy] {
 	add := func(p *planner, r *entity.Policy) {
 		if current := p.result.Tenant(r.Tenant).Policy(r.Name); current == nil {
 			p.add(tablePolicies, r)
@@ -378,11 +401,9 @@ func policyRecovery() recovery[entity.Policy] {
 			p.addBesidePolicy(current, r)
 		}
 	}
-	return recovery[entity.Policy]{
-		class:  classAccess,
-		stamps: func(r *entity.Policy) *stamp.Set { return &r.Stamps },
-		same:   func(a, b *entity.Policy) bool { return a.Stamps.Born == b.Stamps.Born },
-		lost:   add,
+	return restorePlan[entity.Policy]{
+		same: func(a, b *entity.Policy) bool { return a.Stamps.Born == b.Stamps.Born },
+		lost: add,
 		deleted: func(p *planner, r *entity.Policy) { // a policy only restricts
 			next := *r
 			if p.certainlyDeletedHere(tablesByName[tablePolicies], r) {
@@ -423,7 +444,12 @@ func auditHoldRecovery() recovery[entity.AuditHold] {
 	return recovery[entity.AuditHold]{
 		class:  classAccess,
 		stamps: func(r *entity.AuditHold) *stamp.Set { return &r.Stamps },
-		lost:   addLost[entity.AuditHold](tableAuditHolds),
+	}
+}
+
+func auditHoldPlan() restorePlan[entity.AuditHold] {
+	return restorePlan[entity.AuditHold]{
+		lost: addLost[entity.AuditHold](tableAuditHolds),
 		deleted: func(p *planner, r *entity.AuditHold) {
 			if t := tablesByName[tableAuditHolds]; p.certainlyDeletedHere(t, r) {
 				p.staysDeleted(t, r)
@@ -439,11 +465,10 @@ func auditHoldRecovery() recovery[entity.AuditHold] {
 	}
 }
 
-// approvalRecovery takes only decided requests from a backup. A pending one may have been decided since.
-func approvalRecovery() recovery[entity.Approval] {
+// approvalPlan takes only decided requests from a backup. A pending one may have been decided since.
+func approvalPlan() restorePlan[entity.Approval] {
 	decided := func(r *entity.Approval, _ int64) bool { return r.State != entity.ApprovalPending }
-	return recovery[entity.Approval]{
-		class: classAccess,
+	return restorePlan[entity.Approval]{
 		lost: func(p *planner, r *entity.Approval) {
 			if p.cluster.Tenant(r.Tenant).Record() == nil { // otherwise, the cluster has evicted it or has its own history
 				p.addAs("", p.adding(tableApprovals, r))

@@ -16,44 +16,44 @@ import (
 const recoveredWhole = "takes the changes that were lost"
 
 // planBoth plans a record that differs between the two states.
-func (k *recordKind[R]) planBoth(p *planner, t *table, current, backup *R) {
-	here, there := k.stampsOf(current), k.stampsOf(backup)
+func (r *restorePlan[R]) planBoth(p *planner, t *table, current, backup *R) {
+	here, there := t.stampsOf(current), t.stampsOf(backup)
 	o := p.orderOf(here, there)
 	p.absorbing(t, current, there, o, func() {
 		// A rollback is the cluster's own change, although it leaves no stamp.
-		if !t.hasStamps || o != backupNewer || here.RolledBack || !k.takeWhole(p, current, backup) {
-			k.recovery.both(p, current, backup, o)
+		if !t.hasStamps || o != backupNewer || here.RolledBack || !r.takeWhole(p, current, backup) {
+			r.both(p, current, backup, o)
 		}
 	})
 	lostRollback := p.unseen && here.Last() == there.Last() && (here.RolledBack || there.RolledBack)
 	if t.hasStamps && (o.lostChanges() || lostRollback) && p.retry != nil {
-		p.reviews = append(p.reviews, func() { k.noteLostHalf(p, t, backup, o) })
+		p.reviews = append(p.reviews, func() { r.noteLostHalf(p, t, backup, o) })
 	}
 }
 
 // wholeCopy returns the backup's version of a record with the cluster's bookkeeping.
-func (k *recordKind[R]) wholeCopy(p *planner, current, backup *R) *R {
-	next := k.withStamps(backup, k.stampsOf(current)).(*R)
-	if at := k.deadlineOf(next); at != nil && *at != 0 {
-		if now := *k.deadlineOf(current); now >= *at {
+func (r *restorePlan[R]) wholeCopy(p *planner, current, backup *R) *R {
+	next := r.kind.withStamps(backup, r.kind.stampsOf(current)).(*R)
+	if at := r.kind.deadlineOf(next); at != nil && *at != 0 {
+		if now := *r.kind.deadlineOf(current); now >= *at {
 			*at = now
 		} else {
-			tenant, _ := k.ownerOf(next)
+			tenant, _ := r.kind.ownerOf(next)
 			*at = max(*at, p.deadline(tenant))
 		}
 	}
-	if k.recovery.keep != nil {
-		k.recovery.keep(next, current)
+	if r.keep != nil {
+		r.keep(next, current)
 	}
 	return next
 }
 
-func (k *recordKind[R]) takeWhole(p *planner, current, backup *R) bool {
-	next := k.wholeCopy(p, current, backup)
-	if k.recovery.whole != nil {
-		return k.recovery.whole(p, current, next, backup)
+func (r *restorePlan[R]) takeWhole(p *planner, current, backup *R) bool {
+	next := r.wholeCopy(p, current, backup)
+	if r.whole != nil {
+		return r.whole(p, current, next, backup)
 	}
-	return p.take(k.name, current, next, backup)
+	return p.take(r.kind.name, current, next, backup)
 }
 
 // take writes a record that only the backup has changed, together with any further writes. It returns false if that is
@@ -116,12 +116,12 @@ func (p *planner) noteLostDeletion(t *table, record any) {
 }
 
 // noteLostHalf reports how a record with lost changes still differs from the backup.
-func (k *recordKind[R]) noteLostHalf(p *planner, t *table, backup *R, o order) {
-	now := k.counterpart(p.txn, t, backup)
-	if now == nil || k.recovery.erased != nil && k.recovery.erased(backup) {
+func (r *restorePlan[R]) noteLostHalf(p *planner, t *table, backup *R, o order) {
+	now := r.counterpart(p.txn, t, backup)
+	if now == nil || r.erased != nil && r.erased(backup) {
 		return
 	}
-	if want := k.wholeCopy(p, now, backup); p.differs(now, want) {
+	if want := r.wholeCopy(p, now, backup); p.differs(now, want) {
 		p.noteDifference(t, now, want, o)
 	}
 }
@@ -186,7 +186,7 @@ func (p *planner) noteNeverRestored() {
 
 func (p *planner) countNeverRestored(t *table) (n int) {
 	for record := range allRecords(p.backup.txn, t.name) {
-		copied := t.class.restored() && t.fromBackup(p.fork, record) != nil
+		copied := t.class.restored() && t.plan().fromBackup(p.fork, record) != nil
 		if !copied && find(p.txn, t, record) == nil && !p.deletedHere(t, record) {
 			n++
 		}
