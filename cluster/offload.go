@@ -14,7 +14,7 @@ import (
 )
 
 // To save memory, most imported keys are offloaded: they are read on demand from the latest snapshot file (see
-// state/legacykeys.go). After a snapshot is written, the imported keys that it contains are evicted from memory. The
+// state/tables_legacykeys.go). After a snapshot is written, the imported keys that it contains are evicted from memory. The
 // node takes a snapshot when too many imported keys are in memory.
 const (
 	// offloadMinKeys is the number of imported keys at which offloading begins.

@@ -7,7 +7,6 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
 
@@ -87,22 +86,4 @@ func createCluster(txn *memdb.Txn, c command.CreateCluster) command.Outcome {
 
 func unauthenticated(cause fault.Cause, detail string) command.Outcome {
 	return command.Outcome{Refused: fault.Unauthenticated, Cause: cause, Detail: detail}
-}
-
-func leaseUsage(txn *memdb.Txn, c command.LeaseUsage) command.Outcome {
-	before := first[keys.Version](txn, tableVersions, indexID, c.Key)
-	if before == nil {
-		return rejection(fault.NotFound, "the key version does not exist")
-	}
-	limit := keys.GCMRandomNonceLimit
-	switch {
-	case before.Allows(keys.Protect, false):
-	case c.Superseded && before.TransitFormat && before.Allows(keys.Process, false) && before.Leased < keys.RotateAt:
-		limit = keys.RotateAt // the rest covers the counts that a recovery loses; see charge
-	default:
-		return command.Outcome{Total: before.Leased}
-	}
-	granted := min(c.Count, limit-before.Leased)
-	amend(txn, tableVersions, before, func(n *keys.Version) { n.Leased += granted })
-	return command.Outcome{Granted: granted, Total: before.Leased + granted}
 }

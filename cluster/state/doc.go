@@ -17,16 +17,16 @@
 // result belongs to version 6. The section "Versions" of cluster/DESIGN.md says how to declare each.
 //
 //   - kinds_*.go declare each kind of record once: its table, owner, quota, consistency check, key material,
-//     deadline and recovery. kinds.go and recovery.go define the form of a declaration. Shared code iterates over the
+//     deadline and recovery. kinds.go and plan_kinds.go define the form of a declaration. Shared code iterates over the
 //     declarations.
-//   - tables.go reads and writes tables, indexes.go builds index keys, and items.go encodes records for snapshots.
+//   - tables.go reads and writes tables, tables_indexes.go builds index keys, and snapshot_items.go encodes records for snapshots.
 //   - apply.go dispatches each command to its rule. Rules are in files named after the records they change.
 //   - rules.go maps commands to rules and to their effects on permissions, which caches and leases depend on.
-//   - legacykeys.go manages imported keys, most of which are on disk. diskkeys.go looks them up, loader.go indexes
-//     them while reading a snapshot, offload.go evicts them from memory, and spill.go does the same for backups.
-//   - view.go, tenantview.go and tenantlists.go provide read access, and *lookups.go the lookups that avoid a scan.
-//   - backup.go writes and reads backups, and consistency.go checks them.
-//   - history.go stamps writes. restore.go restores a backup in place and lists the files involved. fork.go starts a new
+//   - tables_legacykeys.go manages imported keys, most of which are on disk. tables_diskkeys.go looks them up, snapshot_loader.go indexes
+//     them while reading a snapshot, snapshot_offload.go evicts them from memory, and snapshot_spill.go does the same for backups.
+//   - view.go, view_tenant.go and view_lists.go provide read access, and *lookups.go the lookups that avoid a scan.
+//   - snapshot_backup.go writes and reads backups, and kinds_consistency.go checks them.
+//   - rule_history.go stamps writes. plan_restore.go restores a backup in place and lists the files involved. rule_fork.go starts a new
 //     history after a site restore, a promotion or a forced new cluster. See "Recovery" in cluster/DESIGN.md.
 //
 // Package cluster owns the log, snapshots and membership, and drives this package.

@@ -211,3 +211,47 @@ func applicationMaterial() *keyMaterial[entity.Application] {
 		none:         noInventory,
 	}
 }
+
+func applicationRecovery() recovery[entity.Application] {
+	return recovery[entity.Application]{
+		class:  classAccess,
+		stamps: func(r *entity.Application) *stamp.Set { return &r.Stamps },
+		remove: func(txn *memdb.Txn, r *entity.Application) bool {
+			dropApplication(txn, r)
+			return true
+		},
+	}
+}
+
+func tokenRecovery() recovery[entity.OpaqueToken] {
+	return recovery[entity.OpaqueToken]{
+		class:  classCredential,
+		stamps: func(r *entity.OpaqueToken) *stamp.Set { return &r.Stamps },
+	}
+}
+
+func bindingRecovery() recovery[entity.WorkloadBinding] {
+	return recovery[entity.WorkloadBinding]{
+		class:  classCredential,
+		stamps: func(r *entity.WorkloadBinding) *stamp.Set { return &r.Stamps },
+		admits: func(txn *memdb.Txn, _, next *entity.WorkloadBinding) bool {
+			tenant := (&View{txn: txn}).Tenant(next.Tenant)
+			return !slices.ContainsFunc(tenant.OverlapCandidates(next), func(other *entity.WorkloadBinding) bool {
+				return next.Conflicts(other, tenant)
+			})
+		},
+	}
+}
+
+func issuerRecovery() recovery[entity.WorkloadIssuer] {
+	return recovery[entity.WorkloadIssuer]{
+		class:  classAccess,
+		stamps: func(r *entity.WorkloadIssuer) *stamp.Set { return &r.Stamps },
+		admits: func(txn *memdb.Txn, _, next *entity.WorkloadIssuer) bool {
+			return len(conflictingIssuers(txn, next)) == 0
+		},
+		remove: func(txn *memdb.Txn, r *entity.WorkloadIssuer) bool {
+			return deleteIssuer(txn, command.DeleteIssuer{Tenant: r.Tenant, Issuer: r.ID}).Refused == 0
+		},
+	}
+}

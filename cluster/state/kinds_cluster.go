@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
@@ -213,4 +214,15 @@ func auditMembershipKind() recordKind[entity.AuditMembership] {
 // transferFields returns the paths of the wrapped keys in the entity.KeyTransfer at the given path.
 func transferFields(path string) []string {
 	return []string{path + ".Master", path + ".WrapPrivate", path + ".WrapSecret"}
+}
+
+func clusterSettingsRecovery() recovery[entity.ClusterSettings] {
+	return recovery[entity.ClusterSettings]{
+		class: classAccess,
+		replaced: func(txn *memdb.Txn, old, next *entity.ClusterSettings) {
+			if old.Revision != next.Revision {
+				dropAll(txn, tableSettingsRequests, indexID)
+			}
+		},
+	}
 }

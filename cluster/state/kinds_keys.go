@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 func init() {
@@ -195,4 +196,37 @@ func versionMaterial() *keyMaterial[keys.Version] {
 			},
 		},
 	}
+}
+
+func contextRecovery() recovery[entity.Context] {
+	return recovery[entity.Context]{
+		class:     classKeyOwner,
+		stamps:    func(r *entity.Context) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *entity.Context) int64 { return r.CreatedAt },
+		unmove:    func(r *entity.Context) { r.Name = r.FirstName() },
+		forked:    func(f *fork, r *entity.Context) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
+	}
+}
+
+func namedKeyRecovery() recovery[keys.NamedKey] {
+	return recovery[keys.NamedKey]{
+		class:     classKeyOwner,
+		stamps:    func(r *keys.NamedKey) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *keys.NamedKey) int64 { return r.CreatedAt },
+		unmove:    func(r *keys.NamedKey) { r.Name = firstKeyName(r) },
+		forked:    func(f *fork, r *keys.NamedKey) { r.Reserved = f.reserve(r.Versions, r.Reserved) },
+	}
+}
+
+func versionRecovery() recovery[keys.Version] {
+	return recovery[keys.Version]{
+		class:  classKey,
+		stamps: func(r *keys.Version) *stamp.Set { return &r.Stamps },
+		forked: (*fork).chargeVersion,
+		admits: numberIsCounted,
+	}
+}
+
+func countVersion(txn *memdb.Txn, table string, record any, by int) {
+	addToCounts(txn, table, record.(*keys.Version).Tenant, "", by)
 }

@@ -64,7 +64,7 @@ func legacyMasterKind() recordKind[keys.LegacyMaster] {
 }
 
 // legacyKeyKind declares the imported keys. There can be millions, mostly on disk, so the table is accessed only
-// through legacykeys.go, and totals come from legacyCounts.
+// through tables_legacykeys.go, and totals come from legacyCounts.
 func legacyKeyKind() recordKind[keys.LegacyKey] {
 	return recordKind[keys.LegacyKey]{
 		number: legacyTableNumber, name: tableLegacy, recovery: legacyKeyRecovery(),
@@ -125,6 +125,15 @@ func legacyKeyMaterial() *keyMaterial[keys.LegacyKey] {
 				}
 				return func(func(*keys.LegacyKey) bool) {}
 			},
+		},
+	}
+}
+
+func legacyKeyRecovery() recovery[keys.LegacyKey] {
+	return recovery[keys.LegacyKey]{
+		class: classKey,
+		admits: func(txn *memdb.Txn, _, next *keys.LegacyKey) bool { // its master key may have been destroyed since the plan
+			return (&View{txn: txn}).Tenant(next.Tenant).LegacyMaster(next.Master) != nil
 		},
 	}
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 
@@ -8,6 +9,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 func init() {
@@ -142,5 +144,39 @@ func secretMaterial() *keyMaterial[entity.SecretVersion] {
 				return t.SecretVersionsIn("")
 			},
 		},
+	}
+}
+
+func storeRecovery() recovery[entity.SecretStore] {
+	return recovery[entity.SecretStore]{
+		class:     classKeyOwner,
+		stamps:    func(r *entity.SecretStore) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *entity.SecretStore) int64 { return r.CreatedAt },
+		admits:    func(txn *memdb.Txn, _, next *entity.SecretStore) bool { return overlappingStore(txn, next) == nil },
+	}
+}
+
+func secretRecovery() recovery[entity.Secret] {
+	return recovery[entity.Secret]{
+		class:     classKeyOwner,
+		stamps:    func(r *entity.Secret) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *entity.Secret) int64 { return r.CreatedAt },
+		unmove:    func(r *entity.Secret) { r.SecretRef = firstRef(r) },
+		forked: func(f *fork, r *entity.Secret) {
+			if r.KMIP == nil {
+				r.Erasures = erasedVersions(f.from.txn, r)
+				r.Reserved = f.reserve(r.Versions, r.Reserved)
+				r.Erased = r.Removed && !hasSecretVersions(f.from.txn, r.SecretRef) // a backup may predate the field
+			}
+		},
+	}
+}
+
+func secretVersionRecovery() recovery[entity.SecretVersion] {
+	return recovery[entity.SecretVersion]{
+		class:     classKey,
+		stamps:    func(r *entity.SecretVersion) *stamp.Set { return &r.Stamps },
+		createdAt: func(r *entity.SecretVersion) int64 { return r.CreatedAt },
+		unmove:    func(r *entity.SecretVersion) { r.Path = cmp.Or(r.SealedPath, r.Path) },
 	}
 }

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
@@ -192,5 +194,65 @@ func auditHoldKind() recordKind[entity.AuditHold] {
 		owner:          func(r *entity.AuditHold) (string, string) { return r.Tenant, r.By },
 		tenantDeletion: tenantDeletion{index: indexName},
 		none:           noQuota | noCheck | noMaterial | noDeadline,
+	}
+}
+
+func tenantRecovery() recovery[entity.Tenant] {
+	return recovery[entity.Tenant]{
+		class:  classKeyOwner,
+		stamps: func(r *entity.Tenant) *stamp.Set { return &r.Stamps },
+		replaced: func(txn *memdb.Txn, old, next *entity.Tenant) {
+			endUnconsentedSessions(txn, old, next.EffectiveSettings())
+		},
+		admits: func(txn *memdb.Txn, old, next *entity.Tenant) bool {
+			elsewhere := func(u *entity.User) bool { return u.Tenant != next.ID && !u.Service }
+			return old == nil || old.Status != entity.Enabled || next.Status == entity.Enabled ||
+				len(operators(txn)) == 0 || slices.ContainsFunc(operators(txn), elsewhere)
+		},
+	}
+}
+
+func userRecovery() recovery[entity.User] {
+	return recovery[entity.User]{
+		class:  classAccess,
+		stamps: func(r *entity.User) *stamp.Set { return &r.Stamps },
+		remove: removeUser,
+		admits: func(txn *memdb.Txn, old, next *entity.User) bool {
+			roles := next.Roles
+			if next.Status != entity.Enabled {
+				roles = nil
+			}
+			return old == nil || checkLastRoleHolder(txn, old, roles...).Refused == 0
+		},
+		replaced: func(txn *memdb.Txn, old, next *entity.User) {
+			if next.Revision != old.Revision {
+				withdrawApprovals(txn, old)
+				dropInvitationsOf(txn, old)
+				revokeAllPending(txn, old)
+			}
+			// A disabled user's sessions do not work. They are kept only if an undo may enable the user again.
+			if next.Password != old.Password || next.Contained != old.Contained || next.Status != entity.Enabled && !next.Stamps.RolledBack {
+				revokeSessions(txn, old.ID, [32]byte{})
+			}
+		},
+	}
+}
+
+// signInRecovery is for sessions, invitations and refresh tokens.
+func signInRecovery[R any](stamps func(*R) *stamp.Set) recovery[R] {
+	return recovery[R]{class: classCredential, stamps: stamps}
+}
+
+func policyRecovery() recovery[entity.Policy] {
+	return recovery[entity.Policy]{
+		class:  classAccess,
+		stamps: func(r *entity.Policy) *stamp.Set { return &r.Stamps },
+	}
+}
+
+func auditHoldRecovery() recovery[entity.AuditHold] {
+	return recovery[entity.AuditHold]{
+		class:  classAccess,
+		stamps: func(r *entity.AuditHold) *stamp.Set { return &r.Stamps },
 	}
 }

@@ -1,6 +1,6 @@
 package credential
 
-// Kinds is the table of credential kinds. A new kind also needs a revocation in cluster/state/credentials.go and a row in
+// Kinds is the table of credential kinds. A new kind also needs a revocation in cluster/state/rule_credentials.go and a row in
 // api/server/credentials_test.go; tests fail until it has both.
 var Kinds = []*Kind{
 	Password, Passkey, ProviderAccount, Session, DeviceLogin, ServiceCredential,

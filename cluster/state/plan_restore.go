@@ -1,0 +1,128 @@
+package state
+
+import (
+	"errors"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+)
+
+// An in-place restore compares a backup with the cluster and applies the differences through log commands:
+//
+//   - plan_deletions.go decides whether a record that one state lacks was lost or deleted.
+//   - plan_kinds.go calls the functions that each kind declares for those cases. They are in plan_keys.go,
+//     plan_keyversions.go, plan_secrets.go, plan_kmipobjects.go, plan_legacy.go, plan_users.go,
+//     plan_applications.go, plan_settings.go and plan_cluster.go.
+//   - plan_whole.go has the default for a record that only the backup has changed. plan_rotation.go and
+//     plan_namesakes.go have the cases that the operator decides.
+//   - plan_planner.go collects their writes into steps, and rule_restoresteps.go applies the steps.
+//
+// No progress is stored. Planning again after any step yields the steps that remain.
+
+const (
+	// restoreBatchBytes is the size at which a RestoreRecords command is proposed, and maxStepBytes the size of the
+	// largest step before protocol version 6. Their sum is below the size limit of a command.
+	restoreBatchBytes = 96 << 10
+	maxStepBytes      = 152 << 10
+	// ExtraStepBytes is added to both limits from protocol version 6 on. A step holds a changed secret version twice.
+	ExtraStepBytes = 2 * entity.MaxSecretBytes
+	// restorePasses is how often a restore plans again if concurrent writes have changed its records.
+	restorePasses = 8
+
+	opRestore = "cluster.Restore"
+)
+
+var (
+	errNotEmpty     = errors.New("cluster: only a new cluster without tenants can be rebuilt from a backup")
+	errRestoreRaces = fault.New(fault.Conflict, opRestore, "the restore is incomplete, because other writes keep "+
+		"changing the same records; repeat it")
+	errRestoreRotation = fault.New(fault.Conflict, opRestore, "the restore is incomplete, because a master key rotation "+
+		"took a generation number that the backup needs; recreate the cluster and restore the backup before rotating")
+)
+
+// Plan returns what restoring the backup would do to a state. It changes neither.
+func (b *Backup) Plan(current *View, o entity.RestoreOptions) (entity.RestorePlan, error) {
+	txn := current.fork()
+	if historyOf(txn) == nil {
+		startFirstHistory(txn)
+	}
+	resumes := historyOf(txn).Restore != 0 && historyOf(txn).Restoring == b.Digest
+	beginRestore(txn, b.begin())
+	plan, err := b.plan(ViewInTxn(txn, current.applied), txn, o, nil)
+	plan.Resumes = resumes
+	return plan, err
+}
+
+// Restore applies the plan to a cluster at protocol version 5. "current" returns the cluster's state, which must
+// include every command that "propose" has committed. After an error, the state is consistent and a new call
+// completes the restore.
+func (b *Backup) Restore(
+	current func() *View, o entity.RestoreOptions, propose func(command.Command) (command.Outcome, error),
+) error {
+	begun, err := propose(b.begin())
+	if err != nil {
+		return err
+	}
+	for range restorePasses {
+		view := current()
+		if entity.ConflictingGeneration(view.MasterKeys(), b.MasterKeys()) != 0 {
+			return errRestoreRotation
+		}
+		batch := &restoreBatch{propose: propose}
+		batch.Restore, batch.Contained = begun.Total, historyOf(view.txn).Contained
+		if _, err = b.plan(view, view.fork(), o, batch.add); err == nil {
+			err = batch.flush()
+		}
+		if err != nil {
+			return err
+		}
+		if batch.skipped == 0 {
+			_, err := propose(command.FinishRestore{Restore: begun.Total, Seen: b.history().vector()})
+			return err
+		}
+	}
+	return errRestoreRaces
+}
+
+func (b *Backup) begin() command.BeginRestore {
+	return command.BeginRestore{Digest: b.Digest, Unstamped: b.history().Unstamped}
+}
+
+// history returns what the backup's state has seen.
+func (b *Backup) history() *history {
+	if h := historyOf(b.view.txn); h != nil {
+		return h
+	}
+	return historyBefore5(b.view.Cluster(), b.Index)
+}
+
+func stepFits(txn *memdb.Txn, size int) bool {
+	return size <= maxStepBytes || size <= maxStepBytes+ExtraStepBytes && since6(txn)
+}
+
+// restoreBatch collects steps into commands.
+type restoreBatch struct {
+	command.RestoreRecords
+	propose func(command.Command) (command.Outcome, error)
+	bytes   int
+	skipped uint64
+}
+
+func (b *restoreBatch) add(step command.RestoreStep, size int) error {
+	b.Steps = append(b.Steps, step)
+	if b.bytes += size; b.bytes < restoreBatchBytes {
+		return nil
+	}
+	return b.flush()
+}
+
+func (b *restoreBatch) flush() error {
+	if len(b.Steps) == 0 {
+		return nil
+	}
+	out, err := b.propose(b.RestoreRecords)
+	b.Steps, b.bytes, b.skipped = nil, 0, b.skipped+out.Total
+	return err
+}

@@ -1,0 +1,94 @@
+package state
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/stamp"
+)
+
+// The cluster settings are one record, but each of their parts has its own stamp. A site that has changed its proxies can
+// thereby take another site's removal of a login provider, and keep the proxies.
+
+var errCannotMergeSettings = errors.New("cluster: RestoreOptions.MergeSettings is required")
+
+func clusterSettingsPlan() restorePlan[entity.ClusterSettings] {
+	return restorePlan[entity.ClusterSettings]{
+		// Both come last, because they depend on the restored operators.
+		lost: func(p *planner, backup *entity.ClusterSettings) {
+			p.last = append(p.last, func() { p.mergeSettings(nil, backup) })
+		},
+		both: func(p *planner, current, backup *entity.ClusterSettings, _ order) {
+			p.last = append(p.last, func() { p.mergeSettings(current, backup) })
+		},
+	}
+}
+
+// mergeSettings applies the changes that only the backup has seen. current may be nil.
+func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
+	t, stamps := tablesByName[tableClusterSettings], partStamps(current)
+	lost := entity.LostSettings{
+		Current: current, Backup: backup, Parts: map[string]bool{}, Operators: operators(p.txn),
+		Distrusted: p.containedHere(backup.ChangedBy),
+		Tenant:     func(id string) *entity.Tenant { return p.result.Tenant(id).Record() },
+	}
+	for _, part := range backup.Parts {
+		here, changed := stamps[part.Name]
+		o := p.cluster.orderOf(here, part.Changed)
+		// A part that an earlier restore has left out can come back with the rest of its list.
+		distrusted := slices.ContainsFunc(backup.Origin(part.Name).Users, p.containedHere)
+		if distrusted {
+			lost.DistrustedParts = append(lost.DistrustedParts, part.Name)
+		}
+		if current != nil && !o.lostChanges() {
+			continue
+		}
+		lost.Distrusted = lost.Distrusted || distrusted
+		if lost.Parts[part.Name], stamps[part.Name] = false, part.Changed; changed && o == diverged {
+			lost.Parts[part.Name], stamps[part.Name] = true, p.now
+		}
+	}
+	switch {
+	case p.err != nil:
+	case len(lost.Parts) > 0 && p.MergeSettings == nil:
+		p.err = errCannotMergeSettings
+	case len(lost.Parts) > 0:
+		p.applyLostSettings(lost, stamps)
+	case current == nil:
+		p.add(tableClusterSettings, backup)
+	case !bytes.Equal(current.Values, backup.Values):
+		p.note(&p.plan.Kept, t, current, "differs from the backup and is kept")
+	}
+}
+
+func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]stamp.Stamp) {
+	merged, err := p.MergeSettings(lost)
+	if err != nil {
+		p.err = err
+		return
+	}
+	t, next := tablesByName[tableClusterSettings], withPartStamps(merged.Settings, stamps)
+	list := func(parts []string) string { return strings.ReplaceAll(strings.Join(parts, ", "), "%", "%%") }
+	switch {
+	case lost.Current == nil:
+		p.addAs(list(merged.Applied), p.adding(tableClusterSettings, next))
+	case len(merged.Applied) == 0:
+		p.amend(tableClusterSettings, lost.Current, next)
+	default:
+		p.change(list(merged.Applied), write{t, lost.Current, next})
+	}
+	if merged.LocksOut {
+		p.warn(&p.plan.Skipped, t, next, "leaves no operator a way to log in; set sign_in as the backup's nodes had it "+
+			"before the restore, or see runbooks/locked-out.md after it")
+	}
+	if len(merged.NeedConsent) > 0 {
+		p.warn(&p.plan.Skipped, t, next, "has login providers that differ from the backup's, and admit only owners "+
+			"until their restored tenant consents (see operate/sso.md): "+list(merged.NeedConsent))
+	}
+	if len(merged.Omitted) > 0 {
+		p.note(&p.plan.Skipped, t, next, "differs from lost changes; review and repeat them: "+list(merged.Omitted))
+	}
+}

@@ -1,0 +1,242 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/stamp"
+)
+
+// Where both states have changed access, and in a rollback, the stricter one wins. The exception is an undo, which lifts
+// only what an earlier restore imposed; see stamp.Set.
+
+func userPlan() restorePlan[entity.User] {
+	return restorePlan[entity.User]{
+		lost:    addLost[entity.User](tableUsers),
+		deleted: restoreDeletedUser,
+		keep:    keepOfUser,
+		whole:   takeUser,
+		both:    mergeUser,
+		revoked: disableDeletedUser,
+		newer: func(p *planner, r *entity.User) {
+			if p.RollBack {
+				p.change("is newer than the backup and is disabled", p.changing(tableUsers, r, disabledCopy(r), stamp.Set{}, backupOlder))
+			}
+		},
+		rename: func(r *entity.User, n int) { r.Name = fmt.Sprintf("%.15s-restored-%d", r.Name, n) },
+	}
+}
+
+// restoreDeletedUser restores a user whom the cluster has deleted as disabled.
+func restoreDeletedUser(p *planner, r *entity.User) {
+	next := *r
+	next.Status, next.Contained, next.Stamps = entity.Disabled, p.now, stamp.Set{Born: r.Stamps.Born, Changed: p.now}
+	note := p.removeRevokedLogins(&next, p.cluster.View, func(stamp.Stamp) bool { return true })
+	p.addAs("was deleted after the backup and is restored as disabled"+note, p.adding(tableUsers, &next))
+}
+
+// disableDeletedUser disables a user whom the backup's state has deleted.
+func disableDeletedUser(p *planner, r *entity.User) {
+	next := disabledCopy(r)
+	note := p.removeRevokedLogins(next, p.backup.View, p.backup.saw)
+	p.revoke(tableUsers, r, next, "is disabled"+note)
+}
+
+// removeRevokedLogins removes the password and passkeys that the state which deleted a user may have revoked or replaced,
+// among those for which "known" holds. It returns an addition to the plan's text.
+func (p *planner) removeRevokedLogins(u *entity.User, deletedIn *View, known func(stamp.Stamp) bool) (note string) {
+	d := deletedUserOf(deletedIn.txn, u.Tenant, u.ID)
+	contained := d == nil || !d.Contained.IsZero() // without a record, nothing shows which were the last ones
+	if u.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k entity.Passkey) bool {
+		return known(k.Born) && (contained || !slices.Contains(d.Passkeys, k.ID))
+	}); len(u.Passkeys) == 0 {
+		u.Passkeys = nil
+	}
+	if u.Password == "" || !known(u.Rekeyed) || !contained && d.Rekeyed == u.Rekeyed {
+		return ""
+	}
+	u.Password, u.PasswordBy, u.Rekeyed = "", "", p.now
+	return "; its password may have been revoked or replaced, so reset it"
+}
+
+func deletedUserPlan() restorePlan[entity.DeletedUser] {
+	return restorePlan[entity.DeletedUser]{
+		lost: func(p *planner, r *entity.DeletedUser) {
+			if p.result.Tenant(r.Tenant).Record() != nil {
+				p.addAs("", p.adding(tableDeletedUsers, r))
+			}
+		},
+		both: func(p *planner, current, backup *entity.DeletedUser, _ order) {
+			next := *current
+			next.Contained = p.laterContainment(current.Contained, backup.Contained)
+			if !backup.Rekeyed.IsZero() && backup.Rekeyed != current.Rekeyed && !p.cluster.saw(backup.Rekeyed) {
+				next.Rekeyed = p.now // matches no password
+			}
+			next.Passkeys = slices.DeleteFunc(slices.Clone(current.Passkeys), func(id string) bool {
+				return !p.cluster.sawAll && !slices.Contains(backup.Passkeys, id)
+			})
+			if next.Contained != current.Contained || next.Rekeyed != current.Rekeyed || len(next.Passkeys) != len(current.Passkeys) {
+				p.change("", write{tablesByName[tableDeletedUsers], current, &next})
+			}
+		},
+	}
+}
+
+func disabledCopy(u *entity.User) *entity.User {
+	next := *u
+	if u.Status == entity.Enabled {
+		next.Status, next.Revision = entity.Disabled, u.Revision+1
+	}
+	return &next
+}
+
+// keepOfUser keeps what logins change: the hash of an unchanged password, and the replay protection of passkeys.
+func keepOfUser(next, current *entity.User) {
+	if next.Rekeyed == current.Rekeyed && !next.Rekeyed.IsZero() {
+		next.Password = current.Password
+	}
+	next.Revision, next.Contained, next.Passkeys = current.Revision, current.Contained, slices.Clone(next.Passkeys)
+	for i, k := range next.Passkeys {
+		if used := current.Passkey(k.ID); used != nil {
+			next.Passkeys[i] = *used
+		}
+	}
+}
+
+func takeUser(p *planner, current, next, backup *entity.User) bool {
+	if p.rekeyOrder(next.Tenant, next.ID, current.Rekeyed, backup.Rekeyed) != backupNewer {
+		next.Password, next.PasswordBy, next.Rekeyed = current.Password, current.PasswordBy, current.Rekeyed
+	}
+	if next.Departed && !current.Departed && checkLastRoleHolder(p.txn, current).Refused != 0 {
+		return false // mergeUser warns of the lockout
+	}
+	next.Contained = p.laterContainment(current.Contained, backup.Contained)
+	if next.Status != current.Status || next.Departed != current.Departed || !slices.Equal(next.Roles, current.Roles) {
+		next.Revision++
+	}
+	return p.take(tableUsers, current, next, backup)
+}
+
+func mergeUser(p *planner, current, backup *entity.User, o order) {
+	if !p.applies(o) {
+		return
+	}
+	next := *current
+	if o.lostChanges() {
+		switch rekeyed := p.rekeyOrder(current.Tenant, current.ID, current.Rekeyed, backup.Rekeyed); {
+		case rekeyed == backupNewer:
+			next.Password, next.PasswordBy, next.Rekeyed = backup.Password, backup.PasswordBy, backup.Rekeyed
+		case rekeyed != diverged || current.Password == backup.Password:
+		case backup.Password == "" && !backup.Rekeyed.IsZero(): // the current one may have been set with the revoked one
+			next.Password, next.PasswordBy, next.Rekeyed = "", "", p.now
+		default:
+			p.note(&p.plan.Skipped, tablesByName[tableUsers], current, "keeps the current password, although the backup "+
+				"has another that may be newer; reset it")
+		}
+		next.Contained, next.Controls = p.laterContainment(current.Contained, backup.Contained), entity.AddControls(current.Controls, backup.Controls)
+		next.Passkeys = mergeMembers(p, current.Tenant, current.ID, current.Passkeys, backup.Passkeys, o,
+			func(k entity.Passkey) (member, bool) {
+				return passkeyMember(k), o == backupNewer || p.backup.saw(stamp.Stamp{})
+			})
+	}
+	if o.lostChanges() && backup.Departed && !current.Departed { // the next directory check corrects an outdated verdict
+		next.Departed, next.Revision = true, next.Revision+1
+	}
+	credentials := next
+	next.Status, next.Roles = stricterStatus(current.Status, backup.Status), entity.WeakerRoles(current.Roles, backup.Roles)
+	switch {
+	case o == rolledBack:
+		next.Status, next.Roles = backup.Status, backup.Roles
+	case len(next.Roles) == 0:
+		next.Status, next.Roles = entity.Disabled, current.Roles
+	}
+	if next.Status != current.Status || !slices.Equal(next.Roles, current.Roles) {
+		next.Revision++
+	}
+	if next.Departed != current.Departed && checkLastRoleHolder(p.txn, current).Refused != 0 {
+		if p.retry != nil { // another owner or operator may still be restored
+			p.retries = slices.Insert(p.retries, 0, p.retry) // first, so that the user blocks no other restriction
+			return
+		}
+		current = p.departLastHolder(current)
+	}
+	if !p.merged(tableUsers, current, &next, backup, o) { // the last owner or operator
+		p.change(mergeTexts[o], p.changing(tableUsers, current, &credentials, backup.Stamps, o.partial()))
+	}
+}
+
+// departLastHolder writes the lost departure of the last owner or operator, and returns the resulting user. A departed
+// user does not count as the last one, so the other restrictions then apply.
+func (p *planner) departLastHolder(current *entity.User) *entity.User {
+	p.warn(&p.plan.Changed, tablesByName[tableUsers], current, "is the last owner or operator, but has left the "+
+		"directory and can no longer log in; see runbooks/locked-out.md")
+	departed := *current
+	departed.Departed, departed.Revision = true, current.Revision+1
+	return p.amend(tableUsers, current, &departed).(*entity.User)
+}
+
+// rekeyOrder compares the Rekeyed stamps of two versions of a user or application. A lost replacement takes precedence
+// over a password or key without a stamp, because that may be the one that it replaced.
+func (p *planner) rekeyOrder(tenant, record string, current, backup stamp.Stamp) order {
+	switch o := p.cluster.orderOf(current, backup); {
+	case o != diverged:
+		return o
+	case markedDeleted(p.cluster.txn, tenant, rekeyMember(backup).tombstoneID(record)):
+		return backupOlder
+	case markedDeleted(p.backup.txn, tenant, rekeyMember(current).tombstoneID(record)), current.IsZero() && !backup.IsZero():
+		return backupNewer
+	default:
+		return diverged
+	}
+}
+
+// laterContainment combines the Contained stamps of two versions of a user or application.
+func (p *planner) laterContainment(current, backup stamp.Stamp) stamp.Stamp {
+	switch {
+	case backup.IsZero() || backup == current || p.cluster.saw(backup):
+		return current
+	case current.IsZero() || p.backup.sawChange(current):
+		return backup
+	default:
+		return p.now
+	}
+}
+
+// mergeMembers merges the passkeys or client keys of a record that has lost changes. The second result of "describe" is
+// whether the backup's state once had the member, if that has no stamp.
+func mergeMembers[M any](p *planner, tenant, record string, current, backup []M, o order, describe func(M) (member, bool)) []M {
+	has := func(list []M, m M) bool {
+		this, _ := describe(m)
+		return slices.ContainsFunc(list, func(other M) bool { that, _ := describe(other); return that.id == this.id })
+	}
+	merged := slices.DeleteFunc(slices.Clone(current), func(m M) bool {
+		this, had := describe(m)
+		if !this.born.IsZero() {
+			had = p.backup.saw(this.born)
+		}
+		return !has(backup, m) && (had || markedDeleted(p.backup.txn, tenant, this.tombstoneID(record)))
+	})
+	for _, m := range backup {
+		if o == backupNewer && !has(current, m) { // otherwise, a change in the cluster may have revoked it
+			merged = append(merged, m)
+		}
+	}
+	return merged
+}
+
+// containedHere reports whether the cluster has deleted a user, or revoked what they issued, since the backup's state.
+func (p *planner) containedHere(user string) bool {
+	if d := first[entity.DeletedUser](p.cluster.txn, tableDeletedUsers, indexOwner, user); d != nil && !d.Contained.IsZero() {
+		then := deletedUserOf(p.backup.txn, d.Tenant, user)
+		if (then == nil || then.Contained != d.Contained) && !p.backup.sawChange(d.Contained) {
+			return true
+		}
+	}
+	if u := p.cluster.User(user); u != nil {
+		then := p.backup.User(user)
+		return !u.Contained.IsZero() && (then == nil || then.Contained != u.Contained) && !p.backup.sawChange(u.Contained)
+	}
+	u := p.backup.User(user)
+	return u != nil && p.deletedHere(tablesByName[tableUsers], u)
+}

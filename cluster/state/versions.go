@@ -1,0 +1,73 @@
+package state
+
+import (
+	"slices"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+)
+
+// tooLongBeforeVersion3 enforces the text length limit of protocol versions 1 and 2. It reports whether any of the
+// texts exceeds that limit, and is always false once version 3 is finalized.
+func tooLongBeforeVersion3(txn *memdb.Txn, texts ...string) bool {
+	return slices.ContainsFunc(texts, func(s string) bool { return len(s) > entity.TextBytesBefore3 }) && !since3(txn)
+}
+
+// finalizedVersion returns the finalized cluster protocol version.
+func finalizedVersion(txn *memdb.Txn) uint32 {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").ProtocolVersion()
+}
+
+// since3 reports whether the rules and fields of cluster protocol version 3 apply.
+func since3(txn *memdb.Txn) bool {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since3()
+}
+
+// since4 reports whether the rules and fields of cluster protocol version 4 apply.
+func since4(txn *memdb.Txn) bool {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since4()
+}
+
+// since5 reports whether the rules and fields of cluster protocol version 5 apply.
+func since5(txn *memdb.Txn) bool {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since5()
+}
+
+func since6(txn *memdb.Txn) bool {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since6()
+}
+
+func finalizeVersion(txn *memdb.Txn, c command.FinalizeVersion) command.Outcome {
+	members := activeMembers(txn)
+	switch {
+	case c.Version == 0:
+		return rejection(fault.Malformed, "there is no version 0")
+	case c.Version < finalizedVersion(txn):
+		return rejection(fault.Conflict, "the cluster was finalised at a newer version")
+	case len(members) == 0:
+		return rejection(fault.Conflict, "the cluster has no member that says which version it knows")
+	}
+	for _, m := range members {
+		if m.CommandVersion < c.Version && !m.Standby { // an outdated standby stops until it is upgraded
+			return rejection(fault.Conflict, "an active member has a program that does not know the version; upgrade it or remove it first")
+		}
+	}
+	setProtocolVersion(txn, c.Version)
+	if since5(txn) && historyOf(txn) == nil {
+		startFirstHistory(txn)
+		releaseErasedPaths(txn)
+	}
+	return accepted
+}
+
+func setProtocolVersion(txn *memdb.Txn, version uint32) {
+	began := !since3(txn) && version >= 3
+	replace(txn, tableCluster, first[entity.Cluster](txn, tableCluster, indexID, ""), func(n *entity.Cluster) {
+		n.CommandVersion = version
+		if began { // for finalization by an access recovery; applyGuarded covers users' commands
+			n.LegacyUsesSince = lastRecovery(txn)
+		}
+	})
+}
