@@ -11,23 +11,56 @@
 // random values into the command, so nodes at the same index have equal digests. Imported keys may be read from a
 // snapshot file, but their location does not affect the result.
 //
-// Every version must produce the same result as all released versions for the same entry and state, including the
-// rejection text. A new rule takes effect only once the cluster is finalized at the protocol version that introduced
-// it; see since4 and since5. Versions up to 5 are released, so every new command, stored field, rejection or changed
-// result belongs to version 6. The section "Versions" of cluster/DESIGN.md says how to declare each.
-//
-//   - kinds_*.go declare each kind of record once: its table, owner, quota, consistency check, key material,
-//     deadline and recovery. kinds.go and plan_kinds.go define the form of a declaration. Shared code iterates over the
-//     declarations.
-//   - tables.go reads and writes tables, tables_indexes.go builds index keys, and snapshot_items.go encodes records for snapshots.
-//   - apply.go dispatches each command to its rule. Rules are in files named after the records they change.
-//   - rules.go maps commands to rules and to their effects on permissions, which caches and leases depend on.
-//   - tables_legacykeys.go manages imported keys, most of which are on disk. tables_diskkeys.go looks them up, snapshot_loader.go indexes
-//     them while reading a snapshot, snapshot_offload.go evicts them from memory, and snapshot_spill.go does the same for backups.
-//   - view.go, view_tenant.go and view_lists.go provide read access, and *lookups.go the lookups that avoid a scan.
-//   - snapshot_backup.go writes and reads backups, and kinds_consistency.go checks them.
-//   - rule_history.go stamps writes. plan_restore.go restores a backup in place and lists the files involved. rule_fork.go starts a new
-//     history after a site restore, a promotion or a forced new cluster. See "Recovery" in cluster/DESIGN.md.
-//
 // Package cluster owns the log, snapshots and membership, and drives this package.
+//
+// # What is frozen
+//
+// During a rolling upgrade, two releases apply the same entries. For a cluster at a released protocol version, every
+// command must therefore keep its result: the outcome, including the rejection text, and the stored bytes. Code that
+// contributes to a result is frozen. It can be restructured, but new behavior belongs to the open version, the one that
+// no release has yet, behind a check from versions.go. The section "Versions" of cluster/DESIGN.md says how to declare
+// each kind of change. A file's name shows whether it is frozen:
+//
+//	apply.go, versions.go   dispatch and version checks      frozen
+//	kinds*.go               declarations of record kinds     frozen
+//	rules.go, rule_*.go     commands and restore steps       frozen
+//	tables*.go              storage, indexes and counts      frozen
+//	snapshot_*.go           snapshots and backups            the formats are frozen
+//	view*.go                reads                            frozen if a rule or a declaration uses them
+//	plan_*.go               the restore planner              free to change
+//
+// The planner runs on one node, and reaches the others only through commands. No other file may use it. Whatever a rule
+// calls in another package, such as a validator in package entity, is frozen too. Tests replay the commands that each
+// release has recorded, and fail if a result differs.
+//
+// # Reading order
+//
+//  1. apply.go takes a command to its rule, and rules.go lists the rules with their effects on permissions.
+//  2. rule_auditholds.go is a short example of rules. tables.go has the functions with which they read and write.
+//  3. kinds.go defines the declaration of a record kind, and kinds_tenants.go has examples.
+//  4. view.go and view_tenant.go serve the engine's reads.
+//  5. rule_history.go stamps writes, and rule_fork.go starts a new history after a recovery.
+//  6. plan_restore.go introduces the planner, and rule_restoresteps.go applies its steps. Read "Recovery" in
+//     cluster/DESIGN.md first.
+//  7. snapshot_items.go encodes records. tables_legacykeys.go manages imported keys, most of which stay on disk.
+//
+// # Terms
+//
+//   - A rule is the function that applies one type of command.
+//   - A legacy key is a key version that was imported from upstream CryptoServe.
+//   - A history is an unbroken sequence of writes. A stamp identifies a write by its history's ID and a count. A state
+//     has seen a write if it includes the write's effects.
+//   - A fork is a recovery that continues from a state whose later writes may be lost. It starts a new history.
+//   - A side is one of the two states that a restore compares: "here" is the cluster, and "there" is the backup.
+//   - A record that only one side has is lost if the other never saw it, and otherwise deleted.
+//   - A tombstone, or mark, is a record that proves a deletion. A trace is any such proof, including an erased version
+//     number.
+//   - A step is a list of a restore's writes that the state machine applies together or not at all.
+//   - A restore takes a record whole if it adopts the backup's version instead of merging the two.
+//   - A containment revokes all credentials of a user or application, including the lost ones.
+//   - A deleted transit key or removed secret is set aside, under a reserved name, when a new one takes its name.
+//   - A restore puts a lost secret or policy beside the current one, under a derived name, if its own is taken.
+//   - If the two sides have different keys under one name, one key holds the name, and the other is its namesake, which
+//     still decrypts and verifies. An exchange is the step that swaps them.
+//   - A tenure is a period in which a secret had a path. It assigns the path's audit records to that secret.
 package state

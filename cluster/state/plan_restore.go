@@ -12,9 +12,8 @@ import (
 // An in-place restore compares a backup with the cluster and applies the differences through log commands:
 //
 //   - plan_deletions.go decides whether a record that one state lacks was lost or deleted.
-//   - plan_kinds.go calls the functions that each kind declares for those cases. They are in plan_keys.go,
-//     plan_keyversions.go, plan_secrets.go, plan_kmipobjects.go, plan_legacy.go, plan_users.go,
-//     plan_applications.go, plan_settings.go and plan_cluster.go.
+//   - plan_records.go visits each record, and calls the function that its kind declares for that case. plan_kinds.go
+//     defines and lists those declarations, which are in files named after the records, such as plan_users.go.
 //   - plan_whole.go has the default for a record that only the backup has changed. plan_rotation.go and
 //     plan_namesakes.go have the cases that the operator decides.
 //   - plan_planner.go collects their writes into steps, and rule_restoresteps.go applies the steps.
