@@ -23,7 +23,7 @@ type releasedPackage struct {
 }
 
 var (
-	previousRelease = releasedPackage{"f0539c25", "1.3.0-dev.20261230121620.gf0539c2", "1.3.0~dev.20261230121620.gf0539c2"}
+	previousRelease = releasedPackage{"2436b664", "1.4.0", "1.4.0"}
 	// unnumberedRelease is 1.2.0. Its packages owned config.yaml, and its setup took no backup.
 	unnumberedRelease = releasedPackage{"a78d2a43", "a78d2a43", unnumberedVersion}
 )
