@@ -47,6 +47,22 @@ func (w *world) holdsUnseen(b *backup, k knowledge) bool {
 	return false
 }
 
+// onlyRepeatsDeletions reports whether the unseen writes of a backup only remove what a state has deleted too.
+func (w *world) onlyRepeatsDeletions(b *backup, k knowledge) bool {
+	unseen := func(event int) bool { return w.writes.has(event) && b.sure.has(event) && !k.maybe.has(event) }
+	for _, events := range w.granted {
+		if slices.ContainsFunc(events, unseen) {
+			return false
+		}
+	}
+	for p, events := range w.revoked {
+		if slices.ContainsFunc(events, unseen) && !w.stillRevoked(permit{p.subject, exists}, k) {
+			return false
+		}
+	}
+	return true
+}
+
 // checkRetention checks that the strictest policy deletes no backup with a write that the pruning site has not seen.
 func (w *world) checkRetention(s *site) {
 	var list []backupfile.Stored
@@ -58,7 +74,11 @@ func (w *world) checkRetention(s *site) {
 	expired := backupfile.Prune(s.view().Cluster().ID, list, backupfile.Retention{Newest: 1}, time.UnixMilli(w.now))
 	w.pruned += len(expired)
 	for i, b := range w.backups {
-		if slices.Contains(expired, list[i].Name) && w.holdsUnseen(b, s.knowledge) {
+		if !slices.Contains(expired, list[i].Name) || !w.holdsUnseen(b, s.knowledge) {
+			continue
+		}
+		// Before version 6, a deletion has no stamp, so nothing distinguishes it from the site's own deletion.
+		if b.since6() || !w.onlyRepeatsDeletions(b, s.knowledge) {
 			w.failf("retention deletes %s, which has writes that %s has not seen", b.name, s.name)
 		}
 	}
