@@ -280,6 +280,8 @@ func (f *fixture) normalize(text string, random []string) string {
 	text = randomID.ReplaceAllString(text, "$1*")
 	text = laterTables.ReplaceAllString(text, "$1,...]")
 	text = variableValue.ReplaceAllString(text, `"$1":"*"`)
+	text = strings.ReplaceAll(text, fmt.Sprintf("resource=%d changes=cluster.protocol_version", command.LatestVersion()),
+		"resource=newest changes=cluster.protocol_version")
 	return strings.ReplaceAll(text, fmt.Sprintf(`"command_version":%d`, command.LatestVersion()), `"command_version":"newest"`)
 }
 

@@ -9,22 +9,23 @@ import (
 )
 
 // releasedVersion is the newest cluster protocol version that a release supports.
-const releasedVersion = 5
+const releasedVersion = 6
 
 // firstSchemaVersion is the oldest version with a schema file. Fields declare no version before it.
 const firstSchemaVersion = 4
 
 // releasedRejectionsFile has the rejections of all released versions.
-const releasedRejectionsFile = "testdata/rejections-v5.golden"
+const releasedRejectionsFile = "testdata/rejections-v6.golden"
 
 func schemaFile(version uint32) string { return fmt.Sprintf("testdata/schema-v%d.golden", version) }
 
 // frozenFiles holds the SHA-256 digest of each file that describes a released version, so that neither a flag nor a
 // search and replace can change a file along with the code that it pins.
 var frozenFiles = map[string]string{
-	releasedRejectionsFile: "a1ca7de553dfb0d4963e0c6a634041ef3f0907db2e8af40ff1f0a4dfa299e80a",
+	releasedRejectionsFile: "9a5492c2f24e4c725262a750f9030c16dd7151d7bee7031708ec1911599ea0ba",
 	schemaFile(4):          "470da8c156b2eb509338ff63cbb03d4b6ac69d613f60b4906808edf2852717b8",
 	schemaFile(5):          "b91aff466c9aa94c22c3612eea05aa7b0c40b4fb099f245e502cedb9b641d4db",
+	schemaFile(6):          "57d7d66b028052e8880c3f0f3a21280e9532f6fb5be9aa74aa8b7937a3c0f1e6",
 }
 
 // frozenLines returns the lines of a file in frozenFiles.

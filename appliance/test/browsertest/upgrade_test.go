@@ -14,7 +14,7 @@ import (
 func TestAdministrationUpgradeAndRecovery(t *testing.T) {
 	a := newAdministration(t, newFleet(t, buildPreviousVersion(t)))
 	a.task("upgrade", a.upgradeNodes)
-	a.enableDualControl() // recording approvers needs protocol version 6
+	a.enableDualControl()
 	a.task("lost-writes", a.recoverLostWrites)
 }
 

@@ -118,7 +118,7 @@ func (w *world) report(play func()) (failure string) {
 
 // run takes random steps.
 func (w *world) run() {
-	first := w.newSite(oneOf(w, 4, 5, newestVersion))
+	first := w.newSite(oldestVersion + w.Uint32N(newestVersion-oldestVersion+1))
 	w.populate(first)
 	w.sites = []*site{first}
 	w.backUp(first)
@@ -186,6 +186,9 @@ func abridge(fields []byte) string {
 	}
 	return strings.Join(kept, " ")
 }
+
+// oldestVersion is the lowest protocol version at which a run starts.
+const oldestVersion = 4
 
 // newestVersion is the protocol version of a new cluster.
 var newestVersion = command.LatestVersion()

@@ -117,6 +117,9 @@ func (c *Cluster) Since5() bool { return c.ProtocolVersion() >= 5 }
 // Since6 is like Since4, for cluster protocol version 6.
 func (c *Cluster) Since6() bool { return c.ProtocolVersion() >= 6 }
 
+// Since7 is like Since4, for cluster protocol version 7.
+func (c *Cluster) Since7() bool { return c.ProtocolVersion() >= 7 }
+
 // ParseNodeKey parses a node's public key: an ECDSA P-256 SubjectPublicKeyInfo in DER.
 func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {
 	public, err := x509.ParsePKIXPublicKey(spki)
