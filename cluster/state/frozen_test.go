@@ -26,16 +26,23 @@ var frozenFiles = map[string]string{
 	schemaFile(4):          "470da8c156b2eb509338ff63cbb03d4b6ac69d613f60b4906808edf2852717b8",
 	schemaFile(5):          "b91aff466c9aa94c22c3612eea05aa7b0c40b4fb099f245e502cedb9b641d4db",
 	schemaFile(6):          "57d7d66b028052e8880c3f0f3a21280e9532f6fb5be9aa74aa8b7937a3c0f1e6",
+	recordingFile(6):       "3f199c5b1fa07b4e2be9c628175e8711912beffd1f8531b54affb6aa26737679",
 }
 
 // frozenLines returns the lines of a file in frozenFiles.
 func frozenLines(t *testing.T, name string) []string {
 	t.Helper()
+	return splitLines(frozenText(t, name))
+}
+
+// frozenText returns the contents of a file in frozenFiles.
+func frozenText(t *testing.T, name string) string {
+	t.Helper()
 	text := readText(t, name)
 	if fmt.Sprintf("%x", sha256.Sum256([]byte(text))) != frozenFiles[name] {
 		t.Fatalf("%s describes a released version and must not change; restore it", name)
 	}
-	return splitLines(text)
+	return text
 }
 
 func readText(t *testing.T, name string) string {

@@ -45,5 +45,8 @@
 //  3. In cluster/state, raise releasedVersion and run TestReleasedSchemaIsFrozen with -write-schema. Move the lines of
 //     rejections.golden to the file of released rejections, and rename that file. Enter both digests in
 //     cluster/state/frozen_test.go.
-//  4. Open the next protocol version in engine/record/command/kinds.go, and add its Since method to entity.Cluster.
+//  4. Run tools/dev/record-commands.sh with the release's commit, and enter the digest that it prints in the same file.
+//     First add a case to cluster/state/recoverytest/recordingboundaries_test.go for each new version check that no
+//     test in cluster/state reaches.
+//  5. Open the next protocol version in engine/record/command/kinds.go, and add its Since method to entity.Cluster.
 package compat
