@@ -151,15 +151,23 @@ func declare[R any](k recordKind[R]) {
 	if err := k.validate(); err != nil {
 		panic(fmt.Sprintf("cluster: declaration of table %q: %v", k.name, err))
 	}
+
 	t := &table{
-		name: k.name, number: k.number, class: k.recovery.class, hasStamps: k.recovery.stamps != nil,
-		indexes: k.indexes.schemas(k.id),
-		quota:   k.quota, tenantDeletion: k.tenantDeletion, declaration: &k,
-		id:    func(record any) []string { return k.id(record.(*R)) },
-		empty: func() any { return new(R) },
+		name:           k.name,
+		number:         k.number,
+		class:          k.recovery.class,
+		hasStamps:      k.recovery.stamps != nil,
+		indexes:        k.indexes.schemas(k.id),
+		quota:          k.quota,
+		tenantDeletion: k.tenantDeletion,
+		declaration:    &k,
+		id:             func(record any) []string { return k.id(record.(*R)) },
+		empty:          func() any { return new(R) },
 	}
 	maps.Copy(t.indexes, applicationLookups[t.name])
-	tables, tablesByName[t.name] = append(tables, *t), t
+
+	tables = append(tables, *t)
+	tablesByName[t.name] = t
 	slices.SortFunc(tables, func(a, b table) int { return cmp.Compare(a.number, b.number) })
 	traceWrites(t)
 }
@@ -168,7 +176,10 @@ func declare[R any](k recordKind[R]) {
 func (k *recordKind[R]) validate() error {
 	absent := noOwner.when(k.owner == nil) | noQuota.when(k.quota == nil) | noCheck.when(k.check == nil) |
 		noMaterial.when(k.material == nil) | noDeadline.when(k.deadline == nil)
-	d, m := k.tenantDeletion, k.material
+	d := k.tenantDeletion
+	hasTenantDeletion := d.index != "" || d.cascade != nil || d.with != "" || d.kept != ""
+	hasOwner := k.owner != nil
+
 	switch {
 	case k.number == 0 || k.name == "" || k.id == nil || k.display == nil:
 		return errors.New("number, name, id and display are required")
@@ -176,13 +187,18 @@ func (k *recordKind[R]) validate() error {
 		return errors.New("the number or name is taken")
 	case k.none != absent:
 		return errors.New(`"none" must list exactly the parts that are not declared`)
-	case (k.owner != nil) != (d.index != "" || d.cascade != nil || d.with != "" || d.kept != ""):
+	case hasOwner != hasTenantDeletion:
 		return errors.New("owner and tenantDeletion must be declared together")
-	case m != nil && m.none != noNeeds.when(m.needs == nil && m.totalNeeds == nil)|noInventory.when(m.inventory == nil)|
-		noKeysUnder.when(m.keysUnder == nil)|noReseal.when(m.reseal == nil):
+	case k.material != nil && k.material.none != k.material.absentParts():
 		return errors.New(`"none" of the key material must list exactly the parts that are not declared`)
 	}
+
 	return k.recovery.validate()
+}
+
+func (m *keyMaterial[R]) absentParts() parts {
+	return noNeeds.when(m.needs == nil && m.totalNeeds == nil) | noInventory.when(m.inventory == nil) |
+		noKeysUnder.when(m.keysUnder == nil) | noReseal.when(m.reseal == nil)
 }
 
 // tenantOf returns the ID of a record's tenant, or "" if it has none.

@@ -22,8 +22,10 @@ func init() {
 
 func applicationKind() recordKind[entity.Application] {
 	return recordKind[entity.Application]{
-		number: 5, name: tableApplications, recovery: applicationRecovery(),
-		id: func(r *entity.Application) []string { return []string{r.ID} },
+		number:   5,
+		name:     tableApplications,
+		recovery: applicationRecovery(),
+		id:       func(r *entity.Application) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[entity.Application]{
 			indexTenant: {of: func(r *entity.Application) []string { return []string{r.Tenant} }},
 			indexOwner: {optional: true, unique: true, of: func(r *entity.Application) []string {
@@ -40,28 +42,33 @@ func applicationKind() recordKind[entity.Application] {
 				dropApplication(txn, r)
 			}
 		}},
-		quota: &quota{noun: "applications"},
-		check: func(c *consistencyChecker, r *entity.Application) {
-			t := c.requireTenant(r.Tenant, "application "+r.ID)
-			for _, g := range r.Grants {
-				if t.Context(g.Context) == nil {
-					c.problem("application %s is granted context %s, which does not exist", r.ID, g.Context)
-				}
-			}
-			for _, g := range r.SigningGrants {
-				if t.Context(g.Context) == nil {
-					c.problem("application %s is granted context %s, which does not exist", r.ID, g.Context)
-				}
-			}
-		},
+		quota:    &quota{noun: "applications"},
+		check:    checkApplicationReferences,
 		material: applicationMaterial(),
 		none:     noDeadline,
 	}
 }
 
+func checkApplicationReferences(c *consistencyChecker, r *entity.Application) {
+	t := c.requireTenant(r.Tenant, "application "+r.ID)
+
+	for _, g := range r.Grants {
+		if t.Context(g.Context) == nil {
+			c.problem("application %s is granted context %s, which does not exist", r.ID, g.Context)
+		}
+	}
+
+	for _, g := range r.SigningGrants {
+		if t.Context(g.Context) == nil {
+			c.problem("application %s is granted context %s, which does not exist", r.ID, g.Context)
+		}
+	}
+}
+
 func refreshKind() recordKind[entity.RefreshFamily] {
 	return recordKind[entity.RefreshFamily]{
-		number: 8, name: tableRefresh,
+		number:   8,
+		name:     tableRefresh,
 		recovery: signInRecovery(func(r *entity.RefreshFamily) *stamp.Set { return &r.Stamps }),
 		id:       func(r *entity.RefreshFamily) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[entity.RefreshFamily]{
@@ -90,8 +97,10 @@ func refreshKind() recordKind[entity.RefreshFamily] {
 
 func revokedTokenKind() recordKind[entity.RevokedToken] {
 	return recordKind[entity.RevokedToken]{
-		number: 23, name: tableRevoked, recovery: recovery[entity.RevokedToken]{class: classTombstone},
-		id: func(r *entity.RevokedToken) []string { return []string{string(r.Token[:])} },
+		number:   23,
+		name:     tableRevoked,
+		recovery: recovery[entity.RevokedToken]{class: classTombstone},
+		id:       func(r *entity.RevokedToken) []string { return []string{string(r.Token[:])} },
 		indexes: secondaryIndexes[entity.RevokedToken]{
 			indexOwner: {of: func(r *entity.RevokedToken) []string { return []string{r.Application} }},
 		},
@@ -106,8 +115,10 @@ func revokedTokenKind() recordKind[entity.RevokedToken] {
 
 func issuerKind() recordKind[entity.WorkloadIssuer] {
 	return recordKind[entity.WorkloadIssuer]{
-		number: 33, name: tableIssuers, recovery: issuerRecovery(),
-		id: func(r *entity.WorkloadIssuer) []string { return []string{r.Tenant, r.ID} },
+		number:   33,
+		name:     tableIssuers,
+		recovery: issuerRecovery(),
+		id:       func(r *entity.WorkloadIssuer) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[entity.WorkloadIssuer]{
 			indexName: {unique: true, of: func(r *entity.WorkloadIssuer) []string {
 				return []string{r.Tenant, r.Name}
@@ -129,8 +140,10 @@ func issuerKind() recordKind[entity.WorkloadIssuer] {
 
 func bindingKind() recordKind[entity.WorkloadBinding] {
 	return recordKind[entity.WorkloadBinding]{
-		number: 34, name: tableBindings, recovery: bindingRecovery(),
-		id: func(r *entity.WorkloadBinding) []string { return []string{r.Tenant, r.ID} },
+		number:   34,
+		name:     tableBindings,
+		recovery: bindingRecovery(),
+		id:       func(r *entity.WorkloadBinding) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[entity.WorkloadBinding]{
 			indexOwner:  {of: func(r *entity.WorkloadBinding) []string { return []string{r.Tenant, r.Application} }},
 			indexIssuer: {of: func(r *entity.WorkloadBinding) []string { return []string{r.Tenant, r.Issuer} }},
@@ -152,8 +165,10 @@ func bindingKind() recordKind[entity.WorkloadBinding] {
 
 func tokenKind() recordKind[entity.OpaqueToken] {
 	return recordKind[entity.OpaqueToken]{
-		number: 36, name: tableTokens, recovery: tokenRecovery(),
-		id: func(r *entity.OpaqueToken) []string { return []string{string(r.Hash[:])} },
+		number:   36,
+		name:     tableTokens,
+		recovery: tokenRecovery(),
+		id:       func(r *entity.OpaqueToken) []string { return []string{string(r.Hash[:])} },
 		indexes: secondaryIndexes[entity.OpaqueToken]{
 			indexOwner: {unique: true, of: func(r *entity.OpaqueToken) []string {
 				return []string{r.Tenant, r.Application, r.ID}

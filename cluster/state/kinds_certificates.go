@@ -11,8 +11,10 @@ func init() { declare(certificateKind()) }
 // certificateKind declares stored certificates. Like grants, they stay with the name of a context that is set aside.
 func certificateKind() recordKind[keys.Certificate] {
 	return recordKind[keys.Certificate]{
-		number: 45, name: tableCertificates, recovery: certificateRecovery(),
-		id: func(r *keys.Certificate) []string { return []string{r.Tenant, r.ID} },
+		number:   45,
+		name:     tableCertificates,
+		recovery: certificateRecovery(),
+		id:       func(r *keys.Certificate) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[keys.Certificate]{
 			indexContext: {unique: true, of: func(r *keys.Certificate) []string {
 				return []string{r.Tenant, r.Context, r.ID}

@@ -26,9 +26,11 @@ func init() {
 
 func clusterKind() recordKind[entity.Cluster] {
 	return recordKind[entity.Cluster]{
-		number: 1, name: tableCluster, recovery: recovery[entity.Cluster]{class: classLocal},
-		id:      func(*entity.Cluster) []string { return []string{""} },
-		display: func(r *entity.Cluster) (string, string) { return "cluster", r.ID },
+		number:   1,
+		name:     tableCluster,
+		recovery: recovery[entity.Cluster]{class: classLocal},
+		id:       func(*entity.Cluster) []string { return []string{""} },
+		display:  func(r *entity.Cluster) (string, string) { return "cluster", r.ID },
 		material: &keyMaterial[entity.Cluster]{
 			fields: []string{"CAKey", "APIAuthority.Key", "NextAuthority.Key"},
 			needs: func(r *entity.Cluster, count needCounter) {
@@ -49,17 +51,21 @@ func clusterKind() recordKind[entity.Cluster] {
 
 func historyKind() recordKind[history] {
 	return recordKind[history]{
-		number: 41, name: tableHistory, recovery: recovery[history]{class: classLocal},
-		id:      func(*history) []string { return []string{""} },
-		display: func(*history) (string, string) { return "history", "" },
-		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
+		number:   41,
+		name:     tableHistory,
+		recovery: recovery[history]{class: classLocal},
+		id:       func(*history) []string { return []string{""} },
+		display:  func(*history) (string, string) { return "history", "" },
+		none:     noOwner | noQuota | noCheck | noMaterial | noDeadline,
 	}
 }
 
 func clusterSettingsKind() recordKind[entity.ClusterSettings] {
 	return recordKind[entity.ClusterSettings]{
-		number: 43, name: tableClusterSettings, recovery: clusterSettingsRecovery(),
-		id: func(*entity.ClusterSettings) []string { return []string{""} },
+		number:   43,
+		name:     tableClusterSettings,
+		recovery: clusterSettingsRecovery(),
+		id:       func(*entity.ClusterSettings) []string { return []string{""} },
 		display: func(r *entity.ClusterSettings) (string, string) {
 			return "cluster settings revision", fmt.Sprint(r.Revision)
 		},
@@ -74,9 +80,11 @@ func clusterSettingsKind() recordKind[entity.ClusterSettings] {
 
 func settingsRequestKind() recordKind[entity.SettingsRequest] {
 	return recordKind[entity.SettingsRequest]{
-		number: 44, name: tableSettingsRequests, recovery: recovery[entity.SettingsRequest]{class: classEphemeral},
-		id:      func(*entity.SettingsRequest) []string { return []string{""} },
-		display: func(r *entity.SettingsRequest) (string, string) { return "settings request", r.ID },
+		number:   44,
+		name:     tableSettingsRequests,
+		recovery: recovery[entity.SettingsRequest]{class: classEphemeral},
+		id:       func(*entity.SettingsRequest) []string { return []string{""} },
+		display:  func(r *entity.SettingsRequest) (string, string) { return "settings request", r.ID },
 		material: &keyMaterial[entity.SettingsRequest]{
 			underOtherKeys: []string{"Settings.Secrets"},
 			none:           noNeeds | noInventory | noKeysUnder | noReseal,
@@ -87,9 +95,11 @@ func settingsRequestKind() recordKind[entity.SettingsRequest] {
 
 func memberKind() recordKind[entity.Member] {
 	return recordKind[entity.Member]{
-		number: 18, name: tableMembers, recovery: recovery[entity.Member]{class: classLocal},
-		id:      func(r *entity.Member) []string { return []string{r.ID} },
-		display: func(r *entity.Member) (string, string) { return "node", r.Name },
+		number:   18,
+		name:     tableMembers,
+		recovery: recovery[entity.Member]{class: classLocal},
+		id:       func(r *entity.Member) []string { return []string{r.ID} },
+		display:  func(r *entity.Member) (string, string) { return "node", r.Name },
 		material: &keyMaterial[entity.Member]{
 			totalNeeds: countDiskNeeds,
 			// The record holds no key, and each node re-encrypts its own disk.
@@ -101,8 +111,10 @@ func memberKind() recordKind[entity.Member] {
 
 func joinInvitationKind() recordKind[entity.JoinInvitation] {
 	return recordKind[entity.JoinInvitation]{
-		number: 19, name: tableJoinCodes, recovery: recovery[entity.JoinInvitation]{class: classLocal},
-		id: func(r *entity.JoinInvitation) []string { return []string{r.ID} },
+		number:   19,
+		name:     tableJoinCodes,
+		recovery: recovery[entity.JoinInvitation]{class: classLocal},
+		id:       func(r *entity.JoinInvitation) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[entity.JoinInvitation]{
 			indexCode: {unique: true, of: func(r *entity.JoinInvitation) []string {
 				return []string{string(r.Hash[:])}
@@ -115,9 +127,11 @@ func joinInvitationKind() recordKind[entity.JoinInvitation] {
 
 func joinKind() recordKind[entity.Join] {
 	return recordKind[entity.Join]{
-		number: 20, name: tableJoins, recovery: recovery[entity.Join]{class: classLocal},
-		id:      func(r *entity.Join) []string { return []string{r.ID} },
-		display: func(r *entity.Join) (string, string) { return "join request", r.ID },
+		number:   20,
+		name:     tableJoins,
+		recovery: recovery[entity.Join]{class: classLocal},
+		id:       func(r *entity.Join) []string { return []string{r.ID} },
+		display:  func(r *entity.Join) (string, string) { return "join request", r.ID },
 		material: &keyMaterial[entity.Join]{
 			// The transfer is wrapped for the HSM of the joining node.
 			underOtherKeys: transferFields("Transfer"),
@@ -129,17 +143,21 @@ func joinKind() recordKind[entity.Join] {
 
 func backupRunKind() recordKind[entity.BackupRun] {
 	return recordKind[entity.BackupRun]{
-		number: 21, name: tableBackupRuns, recovery: recovery[entity.BackupRun]{class: classLocal},
-		id:      func(r *entity.BackupRun) []string { return []string{r.ID} },
-		display: func(r *entity.BackupRun) (string, string) { return "backup run", r.ID },
-		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
+		number:   21,
+		name:     tableBackupRuns,
+		recovery: recovery[entity.BackupRun]{class: classLocal},
+		id:       func(r *entity.BackupRun) []string { return []string{r.ID} },
+		display:  func(r *entity.BackupRun) (string, string) { return "backup run", r.ID },
+		none:     noOwner | noQuota | noCheck | noMaterial | noDeadline,
 	}
 }
 
 func outcomeKind() recordKind[StoredOutcome] {
 	return recordKind[StoredOutcome]{
-		number: 22, name: tableOutcomes, recovery: recovery[StoredOutcome]{class: classLocal},
-		id: func(r *StoredOutcome) []string { return []string{string(r.ID[:])} },
+		number:   22,
+		name:     tableOutcomes,
+		recovery: recovery[StoredOutcome]{class: classLocal},
+		id:       func(r *StoredOutcome) []string { return []string{string(r.ID[:])} },
 		indexes: secondaryIndexes[StoredOutcome]{
 			indexLogIndex: {unique: true, of: func(r *StoredOutcome) []string {
 				return []string{logIndexKey(r.Index)}
@@ -152,8 +170,10 @@ func outcomeKind() recordKind[StoredOutcome] {
 
 func masterKeyKind() recordKind[entity.MasterKey] {
 	return recordKind[entity.MasterKey]{
-		number: 24, name: tableMasterKeys, recovery: recovery[entity.MasterKey]{class: classMasterKey},
-		id: func(r *entity.MasterKey) []string { return []string{numberKey(r.Generation)} },
+		number:   24,
+		name:     tableMasterKeys,
+		recovery: recovery[entity.MasterKey]{class: classMasterKey},
+		id:       func(r *entity.MasterKey) []string { return []string{numberKey(r.Generation)} },
 		display: func(r *entity.MasterKey) (string, string) {
 			return "master key generation", fmt.Sprint(r.Generation)
 		},
@@ -175,9 +195,11 @@ func masterKeyKind() recordKind[entity.MasterKey] {
 
 func custodiansKind() recordKind[entity.Custodians] {
 	return recordKind[entity.Custodians]{
-		number: 25, name: tableCustodians, recovery: recovery[entity.Custodians]{class: classMasterKey},
-		id:      func(*entity.Custodians) []string { return []string{""} },
-		display: func(r *entity.Custodians) (string, string) { return "custodian ceremony", r.ID },
+		number:   25,
+		name:     tableCustodians,
+		recovery: recovery[entity.Custodians]{class: classMasterKey},
+		id:       func(*entity.Custodians) []string { return []string{""} },
+		display:  func(r *entity.Custodians) (string, string) { return "custodian ceremony", r.ID },
 		material: &keyMaterial[entity.Custodians]{
 			// The transfers are wrapped under the recovery key, whose private key is sealed under the shared secret.
 			underOtherKeys: append(transferFields("Keys.Transfer"), "PrivateKey"),
@@ -193,17 +215,21 @@ func custodiansKind() recordKind[entity.Custodians] {
 
 func auditLogKind() recordKind[entity.AuditLog] {
 	return recordKind[entity.AuditLog]{
-		number: 26, name: tableAuditLogs, recovery: recovery[entity.AuditLog]{class: classLocal},
-		id:      func(r *entity.AuditLog) []string { return []string{r.Origin} },
-		display: func(r *entity.AuditLog) (string, string) { return "audit log", r.Origin },
-		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
+		number:   26,
+		name:     tableAuditLogs,
+		recovery: recovery[entity.AuditLog]{class: classLocal},
+		id:       func(r *entity.AuditLog) []string { return []string{r.Origin} },
+		display:  func(r *entity.AuditLog) (string, string) { return "audit log", r.Origin },
+		none:     noOwner | noQuota | noCheck | noMaterial | noDeadline,
 	}
 }
 
 func auditMembershipKind() recordKind[entity.AuditMembership] {
 	return recordKind[entity.AuditMembership]{
-		number: 35, name: tableAuditMemberships, recovery: recovery[entity.AuditMembership]{class: classLocal},
-		id: func(r *entity.AuditMembership) []string { return []string{numberKey(r.Number)} },
+		number:   35,
+		name:     tableAuditMemberships,
+		recovery: recovery[entity.AuditMembership]{class: classLocal},
+		id:       func(r *entity.AuditMembership) []string { return []string{numberKey(r.Number)} },
 		display: func(r *entity.AuditMembership) (string, string) {
 			return "audit membership", fmt.Sprint(r.Number)
 		},

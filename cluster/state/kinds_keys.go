@@ -24,7 +24,9 @@ func init() {
 
 func contextKind() recordKind[entity.Context] {
 	return recordKind[entity.Context]{
-		number: 3, name: tableContexts, recovery: contextRecovery(),
+		number:         3,
+		name:           tableContexts,
+		recovery:       contextRecovery(),
 		id:             func(r *entity.Context) []string { return []string{r.Tenant, r.Name} },
 		indexes:        secondaryIndexes[entity.Context]{indexOwner: {optional: true, unique: true, of: creatorKey}},
 		display:        func(r *entity.Context) (string, string) { return "context", r.Name },
@@ -39,8 +41,10 @@ func contextKind() recordKind[entity.Context] {
 
 func versionKind() recordKind[keys.Version] {
 	return recordKind[keys.Version]{
-		number: 4, name: tableVersions, recovery: versionRecovery(),
-		id: func(r *keys.Version) []string { return []string{r.ID} },
+		number:   4,
+		name:     tableVersions,
+		recovery: versionRecovery(),
+		id:       func(r *keys.Version) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[keys.Version]{
 			// r.KeyName is the name of a named key, or empty for a version of the context's own key.
 			indexContext: {of: func(r *keys.Version) []string {
@@ -71,8 +75,10 @@ func versionKind() recordKind[keys.Version] {
 
 func namedKeyKind() recordKind[keys.NamedKey] {
 	return recordKind[keys.NamedKey]{
-		number: 9, name: tableNamedKeys, recovery: namedKeyRecovery(),
-		id: func(r *keys.NamedKey) []string { return []string{r.Tenant, r.Name} },
+		number:   9,
+		name:     tableNamedKeys,
+		recovery: namedKeyRecovery(),
+		id:       func(r *keys.NamedKey) []string { return []string{r.Tenant, r.Name} },
 		indexes: secondaryIndexes[keys.NamedKey]{
 			indexContext: {optional: true, of: namedKeyContextKey},
 			indexOwner:   {optional: true, of: namedKeyCreatorKey},
@@ -89,7 +95,9 @@ func namedKeyKind() recordKind[keys.NamedKey] {
 
 func importKind() recordKind[keys.Import] {
 	return recordKind[keys.Import]{
-		number: 10, name: tableImports, recovery: recovery[keys.Import]{class: classEphemeral},
+		number:         10,
+		name:           tableImports,
+		recovery:       recovery[keys.Import]{class: classEphemeral},
 		id:             func(r *keys.Import) []string { return []string{r.Tenant, r.ID} },
 		display:        func(r *keys.Import) (string, string) { return "import", r.ID },
 		owner:          func(r *keys.Import) (string, string) { return r.Tenant, r.CreatedBy },
@@ -116,7 +124,9 @@ func importKind() recordKind[keys.Import] {
 
 func usageKind() recordKind[keys.Usage] {
 	return recordKind[keys.Usage]{
-		number: 16, name: tableUsage, recovery: recovery[keys.Usage]{class: classKey},
+		number:         16,
+		name:           tableUsage,
+		recovery:       recovery[keys.Usage]{class: classKey},
 		id:             func(r *keys.Usage) []string { return []string{r.Key} },
 		display:        func(r *keys.Usage) (string, string) { return "usage counter of", r.Key },
 		owner:          func(r *keys.Usage) (string, string) { return r.Tenant, "" },
@@ -132,7 +142,9 @@ func usageKind() recordKind[keys.Usage] {
 
 func deletedKind() recordKind[deletedRecord] {
 	return recordKind[deletedRecord]{
-		number: 31, name: tableDeleted, recovery: recovery[deletedRecord]{class: classTombstone},
+		number:         31,
+		name:           tableDeleted,
+		recovery:       recovery[deletedRecord]{class: classTombstone},
 		id:             func(r *deletedRecord) []string { return []string{r.Tenant, r.Version} },
 		display:        func(r *deletedRecord) (string, string) { return "deletion record", cmp.Or(r.Version, r.Tenant) },
 		owner:          func(r *deletedRecord) (string, string) { return r.Tenant, "" },
@@ -143,26 +155,19 @@ func deletedKind() recordKind[deletedRecord] {
 
 func keyDeletionKind() recordKind[keys.Deletion] {
 	return recordKind[keys.Deletion]{
-		number: 32, name: tableKeyDeletions, recovery: recovery[keys.Deletion]{class: classLocal},
-		id:      func(r *keys.Deletion) []string { return []string{r.Label} },
-		display: func(r *keys.Deletion) (string, string) { return "pending deletion of HSM object", r.Label },
-		none:    noOwner | noQuota | noCheck | noMaterial | noDeadline,
+		number:   32,
+		name:     tableKeyDeletions,
+		recovery: recovery[keys.Deletion]{class: classLocal},
+		id:       func(r *keys.Deletion) []string { return []string{r.Label} },
+		display:  func(r *keys.Deletion) (string, string) { return "pending deletion of HSM object", r.Label },
+		none:     noOwner | noQuota | noCheck | noMaterial | noDeadline,
 	}
 }
 
 func versionMaterial() *keyMaterial[keys.Version] {
 	return &keyMaterial[keys.Version]{
 		fields: []string{"Sealed", "Wrapped"},
-		needs: func(r *keys.Version, count needCounter) {
-			switch {
-			case r.DestroyedAt != 0, r.HSMOnly():
-			case r.Derived():
-				count(r.MasterKey(), keys.Need{What: keys.NeedDataKey, State: r.State}, 1)
-			default:
-				count.sealed(r.Sealed, keys.NeedSealedKey, r.State)
-				count.wrapped(r.Wrapped, keys.NeedHSMKey, r.State)
-			}
-		},
+		needs:  countVersionNeeds,
 		inventory: inventoryOf(tableVersions, func(r *keys.Version, found keys.Inventory) {
 			if r.State != keys.Destroyed {
 				found[r.ID] = keys.InventoryEntry{Count: 1, Generation: r.MasterKey()}
@@ -195,6 +200,17 @@ func versionMaterial() *keyMaterial[keys.Version] {
 				}
 			},
 		},
+	}
+}
+
+func countVersionNeeds(r *keys.Version, count needCounter) {
+	switch {
+	case r.DestroyedAt != 0, r.HSMOnly():
+	case r.Derived():
+		count(r.MasterKey(), keys.Need{What: keys.NeedDataKey, State: r.State}, 1)
+	default:
+		count.sealed(r.Sealed, keys.NeedSealedKey, r.State)
+		count.wrapped(r.Wrapped, keys.NeedHSMKey, r.State)
 	}
 }
 

@@ -16,8 +16,10 @@ func init() {
 
 func legacyMasterKind() recordKind[keys.LegacyMaster] {
 	return recordKind[keys.LegacyMaster]{
-		number: 11, name: tableMasters, recovery: recovery[keys.LegacyMaster]{class: classKeyOwner},
-		id: func(r *keys.LegacyMaster) []string { return []string{numberKey(r.Number)} },
+		number:   11,
+		name:     tableMasters,
+		recovery: recovery[keys.LegacyMaster]{class: classKeyOwner},
+		id:       func(r *keys.LegacyMaster) []string { return []string{numberKey(r.Number)} },
 		indexes: secondaryIndexes[keys.LegacyMaster]{
 			indexTenant: {of: func(r *keys.LegacyMaster) []string { return []string{r.Tenant} }},
 		},
@@ -34,26 +36,7 @@ func legacyMasterKind() recordKind[keys.LegacyMaster] {
 				c.requireTenant(r.Tenant, fmt.Sprintf("imported master key %d", r.Number))
 			}
 		},
-		material: &keyMaterial[keys.LegacyMaster]{
-			fields: []string{"Wrapped"},
-			needs: func(r *keys.LegacyMaster, count needCounter) {
-				count.wrapped(r.Wrapped, keys.NeedHSMKey, keys.StateUnknown)
-			},
-			inventory: inventoryOf(tableMasters, func(r *keys.LegacyMaster, found keys.Inventory) {
-				if !r.Destroyed() {
-					generation, _ := keys.WrappedUnder(r.Wrapped)
-					found[fmt.Sprintf("legacy-master/%d", r.Number)] = keys.InventoryEntry{Count: 1, Generation: generation}
-				}
-			}),
-			keysUnder: func(t *TenantView, generation uint32, add reportLine) {
-				for _, r := range t.LegacyMasters() {
-					if under, _ := keys.WrappedUnder(r.Wrapped); under == generation {
-						add("imported master key %d", r.Number)
-					}
-				}
-			},
-			none: noReseal, // HSM-protected keys stay under their master key
-		},
+		material: legacyMasterMaterial(),
 		deadline: &deadline[keys.LegacyMaster]{
 			at:         func(r *keys.LegacyMaster) *int64 { return &r.DestroyAt },
 			index:      indexID,
@@ -63,14 +46,39 @@ func legacyMasterKind() recordKind[keys.LegacyMaster] {
 	}
 }
 
+func legacyMasterMaterial() *keyMaterial[keys.LegacyMaster] {
+	return &keyMaterial[keys.LegacyMaster]{
+		fields: []string{"Wrapped"},
+		needs: func(r *keys.LegacyMaster, count needCounter) {
+			count.wrapped(r.Wrapped, keys.NeedHSMKey, keys.StateUnknown)
+		},
+		inventory: inventoryOf(tableMasters, func(r *keys.LegacyMaster, found keys.Inventory) {
+			if !r.Destroyed() {
+				generation, _ := keys.WrappedUnder(r.Wrapped)
+				found[fmt.Sprintf("legacy-master/%d", r.Number)] = keys.InventoryEntry{Count: 1, Generation: generation}
+			}
+		}),
+		keysUnder: func(t *TenantView, generation uint32, add reportLine) {
+			for _, r := range t.LegacyMasters() {
+				if under, _ := keys.WrappedUnder(r.Wrapped); under == generation {
+					add("imported master key %d", r.Number)
+				}
+			}
+		},
+		none: noReseal, // HSM-protected keys stay under their master key
+	}
+}
+
 // legacyKeyKind declares the imported keys. There can be millions, mostly on disk, so the table is accessed only
 // through tables_legacykeys.go, and totals come from legacyCounts.
 func legacyKeyKind() recordKind[keys.LegacyKey] {
 	return recordKind[keys.LegacyKey]{
-		number: legacyTableNumber, name: tableLegacy, recovery: legacyKeyRecovery(),
-		id:      func(r *keys.LegacyKey) []string { return []string{r.Tenant, r.KeyID} },
-		display: func(r *keys.LegacyKey) (string, string) { return "imported key version", r.KeyID },
-		owner:   func(r *keys.LegacyKey) (string, string) { return r.Tenant, "" },
+		number:   legacyTableNumber,
+		name:     tableLegacy,
+		recovery: legacyKeyRecovery(),
+		id:       func(r *keys.LegacyKey) []string { return []string{r.Tenant, r.KeyID} },
+		display:  func(r *keys.LegacyKey) (string, string) { return "imported key version", r.KeyID },
+		owner:    func(r *keys.LegacyKey) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{cascade: func(txn *memdb.Txn, tenant string) {
 			dropLegacy(txn, tenant, 0)
 		}},
@@ -132,7 +140,8 @@ func legacyKeyMaterial() *keyMaterial[keys.LegacyKey] {
 func legacyKeyRecovery() recovery[keys.LegacyKey] {
 	return recovery[keys.LegacyKey]{
 		class: classKey,
-		admits: func(txn *memdb.Txn, _, next *keys.LegacyKey) bool { // its master key may have been destroyed since the plan
+		admits: func(txn *memdb.Txn, _, next *keys.LegacyKey) bool {
+			// Its master key may have been destroyed since the plan.
 			return (&View{txn: txn}).Tenant(next.Tenant).LegacyMaster(next.Master) != nil
 		},
 	}

@@ -16,6 +16,7 @@ func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 		}
 		found[generation][need] += n
 	}
+
 	for _, t := range tables {
 		t.countNeeds(txn, at, count)
 	}
@@ -53,7 +54,9 @@ func (k *recordKind[R]) countNeeds(txn *memdb.Txn, at int64, count needCounter) 
 		m.totalNeeds(txn, count)
 	case m.needs != nil:
 		for record := range allRecords(txn, k.name) {
-			if r := record.(*R); m.expiry == nil || m.expiry(r) >= at {
+			r := record.(*R)
+			expired := m.expiry != nil && m.expiry(r) < at
+			if !expired {
 				m.needs(r, count)
 			}
 		}
@@ -64,7 +67,11 @@ func (k *recordKind[R]) generationsOf(record any) (generations []uint32) {
 	if k.material == nil || k.material.needs == nil {
 		return nil
 	}
-	k.material.needs(record.(*R), func(generation uint32, _ keys.Need, _ int) { generations = append(generations, generation) })
+
+	k.material.needs(record.(*R), func(generation uint32, _ keys.Need, _ int) {
+		generations = append(generations, generation)
+	})
+
 	slices.Sort(generations)
 	return slices.Compact(generations)
 }
@@ -74,12 +81,14 @@ func countDiskNeeds(txn *memdb.Txn, count needCounter) {
 	later := all[entity.MasterKey](txn, tableMasterKeys, indexID)
 	for _, member := range activeMembers(txn) {
 		count(1, keys.Need{What: keys.NeedStorage}, 1)
+
 		// After a rotation, each node re-encrypts its disk under the cluster's new master key. Until it finishes, a
 		// node may need the last generation that it completed and every later one.
 		for _, m := range slices.Backward(later) {
 			if m.Tenant != "" {
 				continue
 			}
+
 			if m.ActiveAt != 0 && m.RetiredAt == 0 {
 				count(m.Generation, keys.Need{What: keys.NeedDisk}, 1)
 			}

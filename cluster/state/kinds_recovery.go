@@ -71,9 +71,12 @@ func (k *recordKind[R]) birthOf(record any) (id []string, born stamp.Stamp, at i
 	if k.recovery.unmove != nil {
 		k.recovery.unmove(&r)
 	}
-	if born = k.stampsOf(record).Born; born.IsZero() && k.recovery.createdAt != nil {
+
+	born = k.stampsOf(record).Born
+	if born.IsZero() && k.recovery.createdAt != nil {
 		at = k.recovery.createdAt(&r)
 	}
+
 	return k.id(&r), born, at
 }
 
@@ -92,6 +95,7 @@ func (k *recordKind[R]) removeRecord(txn *memdb.Txn, record any) bool {
 	if k.recovery.remove != nil {
 		return k.recovery.remove(txn, record.(*R))
 	}
+
 	drop(txn, k.name, record)
 	return true
 }
@@ -116,6 +120,7 @@ func (k *recordKind[R]) afterFork(f *fork, record any) any {
 	if at := k.deadlineOf(&next); at != nil && *at != 0 { // the cancellation may be among the lost writes
 		*at = max(*at, f.deadline())
 	}
+
 	if k.recovery.forked != nil {
 		k.recovery.forked(f, &next)
 	}

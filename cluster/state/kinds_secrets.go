@@ -20,7 +20,9 @@ func init() {
 
 func storeKind() recordKind[entity.SecretStore] {
 	return recordKind[entity.SecretStore]{
-		number: 38, name: tableSecretStores, recovery: storeRecovery(),
+		number:         38,
+		name:           tableSecretStores,
+		recovery:       storeRecovery(),
 		id:             func(r *entity.SecretStore) []string { return []string{r.Tenant, r.Name} },
 		display:        func(r *entity.SecretStore) (string, string) { return "secret store", r.Name },
 		owner:          func(r *entity.SecretStore) (string, string) { return r.Tenant, r.CreatedBy },
@@ -39,8 +41,10 @@ func storeKind() recordKind[entity.SecretStore] {
 // secretKind declares the metadata of secrets and KMIP objects.
 func secretKind() recordKind[entity.Secret] {
 	return recordKind[entity.Secret]{
-		number: 39, name: tableSecrets, recovery: secretRecovery(),
-		id: func(r *entity.Secret) []string { return []string{r.Tenant, r.Store, r.Path} },
+		number:   39,
+		name:     tableSecrets,
+		recovery: secretRecovery(),
+		id:       func(r *entity.Secret) []string { return []string{r.Tenant, r.Store, r.Path} },
 		indexes: secondaryIndexes[entity.Secret]{
 			indexDestruction: {optional: true, of: tombstoneKey},
 			indexName:        {optional: true, custom: objectNameIndexer{}},
@@ -71,7 +75,9 @@ func secretKind() recordKind[entity.Secret] {
 // secretVersionKind declares the values of secrets and the material of KMIP objects.
 func secretVersionKind() recordKind[entity.SecretVersion] {
 	return recordKind[entity.SecretVersion]{
-		number: 40, name: tableSecretVersions, recovery: secretVersionRecovery(),
+		number:   40,
+		name:     tableSecretVersions,
+		recovery: secretVersionRecovery(),
 		id: func(r *entity.SecretVersion) []string {
 			return []string{r.Tenant, r.Store, r.Path, numberKey(r.Number)}
 		},
@@ -90,7 +96,9 @@ func secretVersionKind() recordKind[entity.SecretVersion] {
 		tenantDeletion: tenantDeletion{index: indexID},
 		quota:          &quota{count: countSecretVersion},
 		check: func(c *consistencyChecker, r *entity.SecretVersion) {
-			if s := secretOf(c.view.txn, r.SecretRef); s == nil || r.Number > s.Versions || r.KMIP != (s.KMIP != nil) {
+			s := secretOf(c.view.txn, r.SecretRef)
+			known := s != nil && r.Number <= s.Versions && r.KMIP == (s.KMIP != nil)
+			if !known {
 				c.problem("version %d of secret %s is unknown to its secret", r.Number, r.Name())
 			}
 		},
@@ -114,24 +122,7 @@ func secretMaterial() *keyMaterial[entity.SecretVersion] {
 			name := fmt.Sprintf("secret/%s/%s/%d/%s", r.Tenant, sealedRef(r).Name(), r.Number, birthKey(r.Stamps))
 			found[name] = keys.InventoryEntry{Count: 1, Generation: generation}
 		}),
-		keysUnder: func(t *TenantView, generation uint32, add reportLine) {
-			secrets, objects := 0, 0
-			for r := range t.SecretVersionsIn("") {
-				switch {
-				case !isSealedUnder(r.Sealed, generation):
-				case r.KMIP:
-					objects++
-				default:
-					secrets++
-				}
-			}
-			if objects > 0 {
-				add("%d KMIP objects", objects)
-			}
-			if secrets > 0 {
-				add("%d secret versions", secrets)
-			}
-		},
+		keysUnder: reportSecretsUnder,
 		reseal: &resealing[entity.SecretVersion]{
 			in:    command.InSecret, // no secret exists before protocol version 4
 			id:    (*entity.SecretVersion).ID,
@@ -144,6 +135,26 @@ func secretMaterial() *keyMaterial[entity.SecretVersion] {
 				return t.SecretVersionsIn("")
 			},
 		},
+	}
+}
+
+func reportSecretsUnder(t *TenantView, generation uint32, add reportLine) {
+	var secrets, objects int
+	for r := range t.SecretVersionsIn("") {
+		switch {
+		case !isSealedUnder(r.Sealed, generation):
+		case r.KMIP:
+			objects++
+		default:
+			secrets++
+		}
+	}
+
+	if objects > 0 {
+		add("%d KMIP objects", objects)
+	}
+	if secrets > 0 {
+		add("%d secret versions", secrets)
 	}
 }
 

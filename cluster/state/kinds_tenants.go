@@ -22,8 +22,10 @@ func init() {
 
 func tenantKind() recordKind[entity.Tenant] {
 	return recordKind[entity.Tenant]{
-		number: 2, name: tableTenants, recovery: tenantRecovery(),
-		id: func(r *entity.Tenant) []string { return []string{r.ID} },
+		number:   2,
+		name:     tableTenants,
+		recovery: tenantRecovery(),
+		id:       func(r *entity.Tenant) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[entity.Tenant]{
 			indexName: {unique: true, of: func(r *entity.Tenant) []string { return []string{r.Name} }},
 		},
@@ -42,8 +44,10 @@ func tenantKind() recordKind[entity.Tenant] {
 
 func userKind() recordKind[entity.User] {
 	return recordKind[entity.User]{
-		number: 6, name: tableUsers, recovery: userRecovery(),
-		id: func(r *entity.User) []string { return []string{r.ID} },
+		number:   6,
+		name:     tableUsers,
+		recovery: userRecovery(),
+		id:       func(r *entity.User) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[entity.User]{
 			indexName: {unique: true, of: func(r *entity.User) []string { return []string{r.Tenant, r.Name} }},
 			indexIdentity: {optional: true, unique: true, of: func(r *entity.User) []string {
@@ -51,8 +55,10 @@ func userKind() recordKind[entity.User] {
 			}},
 			indexTime:       {of: func(r *entity.User) []string { return []string{r.Tenant, signedKey(r.CreatedAt)} }},
 			indexPrivileged: {optional: true, of: privilegedKey},
-			indexOperator:   {optional: true, of: func(r *entity.User) []string { return keyIf(r.Has(entity.Operator), r.ID) }},
-			indexLocal:      {optional: true, of: localNameKey},
+			indexOperator: {optional: true, of: func(r *entity.User) []string {
+				return keyIf(r.Has(entity.Operator), r.ID)
+			}},
+			indexLocal: {optional: true, of: localNameKey},
 		},
 		display: func(r *entity.User) (string, string) { return "user", r.Name },
 		owner:   func(r *entity.User) (string, string) { return r.Tenant, "" },
@@ -71,8 +77,10 @@ func userKind() recordKind[entity.User] {
 
 func deletedUserKind() recordKind[entity.DeletedUser] {
 	return recordKind[entity.DeletedUser]{
-		number: 42, name: tableDeletedUsers, recovery: recovery[entity.DeletedUser]{class: classTombstone},
-		id: func(r *entity.DeletedUser) []string { return []string{r.Tenant, r.ID} },
+		number:   42,
+		name:     tableDeletedUsers,
+		recovery: recovery[entity.DeletedUser]{class: classTombstone},
+		id:       func(r *entity.DeletedUser) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[entity.DeletedUser]{
 			indexOwner: {of: func(r *entity.DeletedUser) []string { return []string{r.ID} }},
 		},
@@ -88,7 +96,8 @@ func deletedUserKind() recordKind[entity.DeletedUser] {
 
 func sessionKind() recordKind[entity.Session] {
 	return recordKind[entity.Session]{
-		number: 7, name: tableSessions,
+		number:   7,
+		name:     tableSessions,
 		recovery: signInRecovery(func(r *entity.Session) *stamp.Set { return &r.Stamps }),
 		id:       func(r *entity.Session) []string { return []string{string(r.Hash[:])} },
 		indexes: secondaryIndexes[entity.Session]{
@@ -106,7 +115,8 @@ func sessionKind() recordKind[entity.Session] {
 
 func invitationKind() recordKind[entity.Invitation] {
 	return recordKind[entity.Invitation]{
-		number: 13, name: tableInvitations,
+		number:   13,
+		name:     tableInvitations,
 		recovery: signInRecovery(func(r *entity.Invitation) *stamp.Set { return &r.Stamps }),
 		id:       func(r *entity.Invitation) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[entity.Invitation]{
@@ -128,8 +138,10 @@ func invitationKind() recordKind[entity.Invitation] {
 // deviceKind declares device logins. One has no tenant until a user approves or denies it.
 func deviceKind() recordKind[entity.Device] {
 	return recordKind[entity.Device]{
-		number: 14, name: tableDevices, recovery: recovery[entity.Device]{class: classEphemeral},
-		id: func(r *entity.Device) []string { return []string{string(r.Hash[:])} },
+		number:   14,
+		name:     tableDevices,
+		recovery: recovery[entity.Device]{class: classEphemeral},
+		id:       func(r *entity.Device) []string { return []string{string(r.Hash[:])} },
 		indexes: secondaryIndexes[entity.Device]{
 			indexCode:  {unique: true, of: func(r *entity.Device) []string { return []string{r.UserCode} }},
 			indexOwner: {optional: true, of: func(r *entity.Device) []string { return []string{r.User} }},
@@ -152,7 +164,9 @@ func deviceKind() recordKind[entity.Device] {
 
 func policyKind() recordKind[entity.Policy] {
 	return recordKind[entity.Policy]{
-		number: 15, name: tablePolicies, recovery: policyRecovery(),
+		number:         15,
+		name:           tablePolicies,
+		recovery:       policyRecovery(),
 		id:             func(r *entity.Policy) []string { return []string{r.Tenant, r.Name} },
 		display:        func(r *entity.Policy) (string, string) { return "policy", r.Name },
 		owner:          func(r *entity.Policy) (string, string) { return r.Tenant, "" },
@@ -166,8 +180,10 @@ func policyKind() recordKind[entity.Policy] {
 
 func approvalKind() recordKind[entity.Approval] {
 	return recordKind[entity.Approval]{
-		number: 17, name: tableApprovals, recovery: recovery[entity.Approval]{class: classAccess},
-		id: func(r *entity.Approval) []string { return []string{r.Tenant, r.ID} },
+		number:   17,
+		name:     tableApprovals,
+		recovery: recovery[entity.Approval]{class: classAccess},
+		id:       func(r *entity.Approval) []string { return []string{r.Tenant, r.ID} },
 		indexes: secondaryIndexes[entity.Approval]{
 			indexPending: {optional: true, of: func(r *entity.Approval) []string {
 				return keyIf(r.State == entity.ApprovalPending, r.Tenant)
@@ -185,8 +201,10 @@ func approvalKind() recordKind[entity.Approval] {
 
 func auditHoldKind() recordKind[entity.AuditHold] {
 	return recordKind[entity.AuditHold]{
-		number: 27, name: tableAuditHolds, recovery: auditHoldRecovery(),
-		id: func(r *entity.AuditHold) []string { return []string{r.ID} },
+		number:   27,
+		name:     tableAuditHolds,
+		recovery: auditHoldRecovery(),
+		id:       func(r *entity.AuditHold) []string { return []string{r.ID} },
 		indexes: secondaryIndexes[entity.AuditHold]{
 			indexName: {unique: true, of: func(r *entity.AuditHold) []string { return []string{r.Tenant, r.Name} }},
 		},
@@ -204,12 +222,18 @@ func tenantRecovery() recovery[entity.Tenant] {
 		replaced: func(txn *memdb.Txn, old, next *entity.Tenant) {
 			endUnconsentedSessions(txn, old, next.EffectiveSettings())
 		},
-		admits: func(txn *memdb.Txn, old, next *entity.Tenant) bool {
-			elsewhere := func(u *entity.User) bool { return u.Tenant != next.ID && !u.Service }
-			return old == nil || old.Status != entity.Enabled || next.Status == entity.Enabled ||
-				len(operators(txn)) == 0 || slices.ContainsFunc(operators(txn), elsewhere)
-		},
+		admits: tenantChangeLeavesOperator,
 	}
+}
+
+func tenantChangeLeavesOperator(txn *memdb.Txn, old, next *entity.Tenant) bool {
+	disables := old != nil && old.Status == entity.Enabled && next.Status != entity.Enabled
+	if !disables {
+		return true
+	}
+
+	elsewhere := func(u *entity.User) bool { return u.Tenant != next.ID && !u.Service }
+	return len(operators(txn)) == 0 || slices.ContainsFunc(operators(txn), elsewhere)
 }
 
 func userRecovery() recovery[entity.User] {
@@ -224,17 +248,22 @@ func userRecovery() recovery[entity.User] {
 			}
 			return old == nil || checkLastRoleHolder(txn, old, roles...).Refused == 0
 		},
-		replaced: func(txn *memdb.Txn, old, next *entity.User) {
-			if next.Revision != old.Revision {
-				withdrawApprovals(txn, old)
-				dropInvitationsOf(txn, old)
-				revokeAllPending(txn, old)
-			}
-			// A disabled user's sessions do not work. They are kept only if an undo may enable the user again.
-			if next.Password != old.Password || next.Contained != old.Contained || next.Status != entity.Enabled && !next.Stamps.RolledBack {
-				revokeSessions(txn, old.ID, [32]byte{})
-			}
-		},
+		replaced: afterUserReplaced,
+	}
+}
+
+func afterUserReplaced(txn *memdb.Txn, old, next *entity.User) {
+	if next.Revision != old.Revision {
+		withdrawApprovals(txn, old)
+		dropInvitationsOf(txn, old)
+		revokeAllPending(txn, old)
+	}
+
+	credentialsChanged := next.Password != old.Password || next.Contained != old.Contained
+	// A disabled user's sessions do not work. They are kept only if an undo may enable the user again.
+	staysDisabled := next.Status != entity.Enabled && !next.Stamps.RolledBack
+	if credentialsChanged || staysDisabled {
+		revokeSessions(txn, old.ID, [32]byte{})
 	}
 }
 
