@@ -12,41 +12,16 @@ import (
 
 func applicationPlan() restorePlan[entity.Application] {
 	return restorePlan[entity.Application]{
-		lost: func(p *planner, r *entity.Application) {
-			if p.containedHere(r.CreatedBy) {
-				p.addDisabled(r, "is restored as disabled, because its creator's access was revoked")
-				return
-			}
-			next := p.withValidReferences(r)
-			p.removeRevokedKeys(next, &entity.Application{})
-			next.ClientKeys = slices.DeleteFunc(slices.Clone(r.ClientKeys), func(k entity.ClientKey) bool { return p.containedHere(k.CreatedBy) })
-			if p.add(tableApplications, next) && p.differs(next, r) {
-				p.noteDifference(tablesByName[tableApplications], next, r, diverged)
-			}
-		},
+		lost: restoreLostApplication,
 		deleted: func(p *planner, r *entity.Application) {
 			next := *r
 			note := p.removeReplacedKeys(&next, p.cluster.View)
 			p.addDisabled(&next, "was deleted after the backup and is restored as disabled"+note)
 		},
-		keep: func(next, current *entity.Application) {
-			next.SealedKey = sealedKeyOf(current, next)
-			next.NotBefore, next.OnlyRestored = current.NotBefore, current.OnlyRestored
-			next.ClientKeysAdded, next.TokensIssued = current.ClientKeysAdded, current.TokensIssued
-			next.Rekeyed, next.Contained = current.Rekeyed, current.Contained
-		},
-		whole: takeApplication,
-		both:  mergeApplication,
-		revoked: func(p *planner, r *entity.Application) {
-			next, note := disabledApplication(r), ""
-			if len(r.ClientKeys) > 0 || r.Status == entity.Enabled {
-				next.ClientKeys, next.Contained, next.NotBefore, next.OnlyRestored = nil, p.now, max(r.NotBefore, p.At), false
-			}
-			if p.backup.saw(r.Rekeyed) {
-				note = p.removeReplacedKeys(next, p.backup.View)
-			}
-			p.revoke(tableApplications, r, next, "is disabled"+note)
-		},
+		keep:    keepOfApplication,
+		whole:   takeApplication,
+		both:    mergeApplication,
+		revoked: disableRevokedApplication,
 		newer: func(p *planner, r *entity.Application) {
 			if p.RollBack && !p.usesOnlyNewerKMIPStores(r) {
 				p.change("is newer than the backup and is disabled",
@@ -62,10 +37,56 @@ func applicationPlan() restorePlan[entity.Application] {
 	}
 }
 
+func restoreLostApplication(p *planner, r *entity.Application) {
+	if p.containedHere(r.CreatedBy) {
+		p.addDisabled(r, "is restored as disabled, because its creator's access was revoked")
+		return
+	}
+
+	next := p.withValidReferences(r)
+	p.removeRevokedKeys(next, &entity.Application{})
+	next.ClientKeys = slices.DeleteFunc(slices.Clone(r.ClientKeys), func(k entity.ClientKey) bool {
+		return p.containedHere(k.CreatedBy)
+	})
+
+	added := p.add(tableApplications, next)
+	if added && p.differs(next, r) {
+		p.noteDifference(tablesByName[tableApplications], next, r, diverged)
+	}
+}
+
+func keepOfApplication(next, current *entity.Application) {
+	next.SealedKey = sealedKeyOf(current, next)
+	next.NotBefore = current.NotBefore
+	next.OnlyRestored = current.OnlyRestored
+	next.ClientKeysAdded = current.ClientKeysAdded
+	next.TokensIssued = current.TokensIssued
+	next.Rekeyed = current.Rekeyed
+	next.Contained = current.Contained
+}
+
+func disableRevokedApplication(p *planner, r *entity.Application) {
+	next := disabledApplication(r)
+	if len(r.ClientKeys) > 0 || r.Status == entity.Enabled {
+		next.ClientKeys = nil
+		next.Contained = p.now
+		next.NotBefore = max(r.NotBefore, p.At)
+		next.OnlyRestored = false
+	}
+
+	note := ""
+	if p.backup.saw(r.Rekeyed) {
+		note = p.removeReplacedKeys(next, p.backup.View)
+	}
+
+	p.revoke(tableApplications, r, next, "is disabled"+note)
+}
+
 func disabledApplication(a *entity.Application) *entity.Application {
 	next := *a
 	if a.Status == entity.Enabled {
-		next.Status, next.DisabledByAdmin = entity.Disabled, true
+		next.Status = entity.Disabled
+		next.DisabledByAdmin = true
 	}
 	return &next
 }
@@ -74,8 +95,13 @@ func disabledApplication(a *entity.Application) *entity.Application {
 func (p *planner) addDisabled(a *entity.Application, text string) {
 	next := disabledApplication(p.withValidReferences(a))
 	p.removeRevokedKeys(next, &entity.Application{})
-	next.ClientKeys, next.Contained, next.Stamps = nil, p.now, stamp.Set{Born: a.Stamps.Born, Changed: p.now}
-	next.NotBefore, next.OnlyRestored = max(a.NotBefore, p.At), false
+
+	next.ClientKeys = nil
+	next.Contained = p.now
+	next.Stamps = stamp.Set{Born: a.Stamps.Born, Changed: p.now}
+	next.NotBefore = max(a.NotBefore, p.At)
+	next.OnlyRestored = false
+
 	p.addAs(text, p.adding(tableApplications, next))
 }
 
@@ -92,9 +118,13 @@ func (p *planner) withValidReferences(a *entity.Application) *entity.Application
 	next.SecretGrants = slices.DeleteFunc(slices.Clone(a.SecretGrants), func(g entity.SecretGrant) bool {
 		return p.isGone(tableSecretStores, a.Tenant, g.Store) || secretStoreOf(p.txn, a.Tenant, g.Store) == nil
 	})
+
 	if certificateInUse(p.txn, a.Certificate, a, true) {
-		next.Certificate, next.KMIPCertificate, next.CertificateIssuedBy = nil, nil, ""
+		next.Certificate = nil
+		next.KMIPCertificate = nil
+		next.CertificateIssuedBy = ""
 	}
+
 	return &next
 }
 
@@ -106,15 +136,19 @@ func (p *planner) hasContextOfBackup(tenant, name string) bool {
 // removeRevokedKeys removes a self-managed key or certificate that a restore would add to the current version of an
 // application, if the cluster has since revoked what its issuer issued.
 func (p *planner) removeRevokedKeys(next, current *entity.Application) {
-	key := len(next.SealedKey) == 0 && !bytes.Equal(next.PublicKey, current.PublicKey) && p.containedHere(next.KeyIssuedBy)
-	certificate := !bytes.Equal(next.Certificate, current.Certificate) && p.containedHere(next.CertificateIssuedBy)
-	if key {
+	addsOwnKey := len(next.SealedKey) == 0 && !bytes.Equal(next.PublicKey, current.PublicKey)
+	keyRevoked := addsOwnKey && p.containedHere(next.KeyIssuedBy)
+	addsCertificate := !bytes.Equal(next.Certificate, current.Certificate)
+	certificateRevoked := addsCertificate && p.containedHere(next.CertificateIssuedBy)
+
+	if keyRevoked {
 		removeSigningKey(next)
 	}
-	if certificate {
+	if certificateRevoked {
 		removeCertificate(next)
 	}
-	if key || certificate {
+
+	if keyRevoked || certificateRevoked {
 		p.review(tablesByName[tableApplications], next, "does not get its key or certificate back, because the "+
 			"access of its issuer was revoked")
 	}
@@ -123,12 +157,16 @@ func (p *planner) removeRevokedKeys(next, current *entity.Application) {
 // usesOnlyNewerKMIPStores reports whether an application is a KMIP client without access to anything in the backup.
 // Disabling it would protect nothing, and would make its data unreadable.
 func (p *planner) usesOnlyNewerKMIPStores(a *entity.Application) bool {
-	return a.KMIPCertificate != nil && len(a.SecretGrants) > 0 &&
-		len(a.Grants)+len(a.PrefixGrants)+len(a.SigningGrants) == 0 &&
-		!slices.ContainsFunc(a.SecretGrants, func(g entity.SecretGrant) bool {
-			s := secretStoreOf(p.txn, a.Tenant, g.Store)
-			return s == nil || !s.KMIP || !p.newerThanBackup(tableSecretStores, s)
-		})
+	isKMIPClient := a.KMIPCertificate != nil && len(a.SecretGrants) > 0
+	hasKeyGrants := len(a.Grants)+len(a.PrefixGrants)+len(a.SigningGrants) > 0
+	if !isKMIPClient || hasKeyGrants {
+		return false
+	}
+
+	return !slices.ContainsFunc(a.SecretGrants, func(g entity.SecretGrant) bool {
+		s := secretStoreOf(p.txn, a.Tenant, g.Store)
+		return s == nil || !s.KMIP || !p.newerThanBackup(tableSecretStores, s)
+	})
 }
 
 // newerThanBackup reports whether the backup's state never had a record.
@@ -137,6 +175,7 @@ func (p *planner) newerThanBackup(table string, record any) bool {
 	if then := find(p.backup.txn, t, record); then != nil && t.plan().isSame(record, then) {
 		return false
 	}
+
 	deleted, _ := p.backup.deleted(t, record)
 	return !deleted
 }
@@ -147,50 +186,80 @@ func takeApplication(p *planner, current, next, backup *entity.Application) bool
 	if p.containedHere(backup.CreatedBy) {
 		return false
 	}
+
 	next = p.withValidReferences(next)
 	if next.Rekeyed != backup.Rekeyed {
 		setApplicationKeys(next, current)
 	}
+
 	next.ClientKeys = current.ClientKeys
 	p.mergeCredentials(next, p.withValidReferences(backup), backupNewer)
+
 	return p.take(tableApplications, current, next, backup)
 }
 
 func setApplicationKeys(a, from *entity.Application) {
-	a.KeyID, a.PublicKey, a.SealedKey, a.Rekeyed = from.KeyID, from.PublicKey, sealedKeyOf(a, from), from.Rekeyed
-	a.Certificate, a.KMIPCertificate, a.Proved = from.Certificate, from.KMIPCertificate, from.Proved
-	a.KeyIssuedBy, a.CertificateIssuedBy = from.KeyIssuedBy, from.CertificateIssuedBy
+	a.SealedKey = sealedKeyOf(a, from) // first, because it reads the old a.KeyID
+	a.KeyID = from.KeyID
+	a.PublicKey = from.PublicKey
+	a.Rekeyed = from.Rekeyed
+
+	a.Certificate = from.Certificate
+	a.KMIPCertificate = from.KMIPCertificate
+	a.Proved = from.Proved
+
+	a.KeyIssuedBy = from.KeyIssuedBy
+	a.CertificateIssuedBy = from.CertificateIssuedBy
 }
 
 func mergeApplication(p *planner, current, backup *entity.Application, o order) {
 	if !p.applies(o) {
 		return
 	}
-	next, then := *current, p.withValidReferences(backup)
+
+	next := *current
+	then := p.withValidReferences(backup)
 	if o != diverged {
 		next.Description = backup.Description // but not the team, which policies read
 	}
+
 	if o == rolledBack {
-		next.Status, next.DisabledByAdmin, next.RevokedByAdmin = backup.Status, backup.DisabledByAdmin, backup.RevokedByAdmin
-		next.Grants = undone(backup.Grants, then.Grants, current.Grants, func(g entity.Grant) string { return g.Context })
+		next.Status = backup.Status
+		next.DisabledByAdmin = backup.DisabledByAdmin
+		next.RevokedByAdmin = backup.RevokedByAdmin
+
+		next.Grants = undone(backup.Grants, then.Grants, current.Grants,
+			func(g entity.Grant) string { return g.Context })
 		next.PrefixGrants = backup.PrefixGrants
-		next.SecretGrants = undone(backup.SecretGrants, then.SecretGrants, current.SecretGrants, entity.SecretGrant.Pattern)
-		next.SigningGrants = undone(backup.SigningGrants, then.SigningGrants, current.SigningGrants, entity.SigningGrant.Pattern)
+		next.SecretGrants = undone(backup.SecretGrants, then.SecretGrants, current.SecretGrants,
+			entity.SecretGrant.Pattern)
+		next.SigningGrants = undone(backup.SigningGrants, then.SigningGrants, current.SigningGrants,
+			entity.SigningGrant.Pattern)
 	} else {
 		if backup.Status != entity.Enabled {
-			next.Status, next.DisabledByAdmin = backup.Status, current.DisabledByAdmin || backup.DisabledByAdmin
+			next.Status = backup.Status
+			next.DisabledByAdmin = current.DisabledByAdmin || backup.DisabledByAdmin
 		}
 		p.narrowGrants(&next, then)
 	}
+
 	if o.lostChanges() {
 		p.mergeCredentials(&next, then, o)
 	}
-	if !p.merged(tableApplications, current, &next, backup, o) { // its new owner may have another application of its name
-		for _, instead := range []entity.Application{next, *current} { // the merged record may also be too large
-			instead.CreatedBy, instead.Status, instead.DisabledByAdmin = current.CreatedBy, entity.Disabled, true
-			if p.change("is disabled instead", p.changing(tableApplications, current, &instead, backup.Stamps, o.partial())) {
-				break
-			}
+
+	if p.merged(tableApplications, current, &next, backup, o) {
+		return
+	}
+
+	// Its new owner may have another application of its name. The merged record may also be too large.
+	for _, instead := range []entity.Application{next, *current} {
+		instead.CreatedBy = current.CreatedBy
+		instead.Status = entity.Disabled
+		instead.DisabledByAdmin = true
+
+		w := p.changing(tableApplications, current, &instead, backup.Stamps, o.partial())
+		if p.change("is disabled instead", w) {
+			break
 		}
 	}
 }
@@ -210,14 +279,18 @@ func undone[G any](backup, valid, current []G, name func(G) string) []G {
 	return list
 }
 
-const losesKey = "loses its key or certificate, because the backup shows an incident that may concern its issuer; register a new one"
+const losesKey = "loses its key or certificate, because the backup shows an incident that may concern its issuer; " +
+	"register a new one"
 
 // mergeCredentials applies the lost revocations and replacements of an application's credentials.
 func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 	rekeyed := p.rekeyOrder(next.Tenant, next.ID, next.Rekeyed, backup.Rekeyed)
 	diverges := "keeps the current key, although the backup has another that may be newer; rotate it"
+
 	// If the backup's state revoked the key, the current one may be from the same intruder.
-	if rekeyed == diverged && len(next.SealedKey) == 0 && len(backup.PublicKey)+len(backup.Certificate) == 0 && !backup.Rekeyed.IsZero() {
+	selfManaged := len(next.SealedKey) == 0
+	keyRevokedThere := len(backup.PublicKey)+len(backup.Certificate) == 0 && !backup.Rekeyed.IsZero()
+	if rekeyed == diverged && selfManaged && keyRevokedThere {
 		if next.KeyIssuedBy != "" && p.containedThere(next.KeyIssuedBy) {
 			removeSigningKey(next)
 			diverges = losesKey
@@ -230,11 +303,13 @@ func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 	if rekeyed == diverged && next.KeyID != backup.KeyID {
 		p.note(&p.plan.Skipped, tablesByName[tableApplications], next, diverges)
 	}
+
 	if rekeyed == backupNewer {
 		current := *next
 		setApplicationKeys(next, backup)
 		p.removeRevokedKeys(next, &current)
 	}
+
 	next.ClientKeys = mergeMembers(p, next.Tenant, next.ID, next.ClientKeys, backup.ClientKeys, o,
 		func(k entity.ClientKey) (member, bool) {
 			return clientKeyMember(k), k.Serial <= backup.ClientKeysAdded
@@ -243,25 +318,35 @@ func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 		return p.cluster.Application(next.ID).ClientKey(k.ID) == nil && p.containedHere(k.CreatedBy)
 	})
 	next.Overlap = p.mergeOverlaps(next, backup.Overlap)
+
 	revoked := next.WasRevoked() || backup.WasRevoked()
 	if next.KeyID == backup.KeyID { // otherwise, the key may have been replaced to correct a cutoff from a wrong clock
 		next.NotBefore = max(next.NotBefore, backup.NotBefore)
 	}
 	next.OnlyRestored = next.NotBefore != 0 && !revoked
+
 	next.Contained = p.laterContainment(next.Contained, backup.Contained)
-	next.ClientKeysAdded, next.TokensIssued = max(next.ClientKeysAdded, backup.ClientKeysAdded), max(next.TokensIssued, backup.TokensIssued)
+	next.ClientKeysAdded = max(next.ClientKeysAdded, backup.ClientKeysAdded)
+	next.TokensIssued = max(next.TokensIssued, backup.TokensIssued)
+
+	ownerDiffers := next.CreatedBy != backup.CreatedBy
 	switch {
 	case o == backupNewer:
 		next.CreatedBy = backup.CreatedBy
-	case next.CreatedBy != backup.CreatedBy && (!p.containedHere(backup.CreatedBy) || p.containedThere(next.CreatedBy)):
-		next.Status, next.DisabledByAdmin = entity.Disabled, true // the former owner must not regain it
+	case ownerDiffers && (!p.containedHere(backup.CreatedBy) || p.containedThere(next.CreatedBy)):
+		// The former owner must not regain it.
+		next.Status = entity.Disabled
+		next.DisabledByAdmin = true
 	}
 }
 
 // containedThere reports whether the backup's state may have responded to an incident of a user, unknown to the cluster.
 func (p *planner) containedThere(user string) bool {
 	u := p.backup.User(user)
-	return u == nil || !p.cluster.saw(u.Rekeyed) || !u.Contained.IsZero() && !p.cluster.saw(u.Contained)
+	if u == nil || !p.cluster.saw(u.Rekeyed) {
+		return true
+	}
+	return !u.Contained.IsZero() && !p.cluster.saw(u.Contained)
 }
 
 // sealedKeyOf returns the sealed form of the backup's key, preferring a copy that the cluster has re-encrypted.
@@ -275,47 +360,65 @@ func sealedKeyOf(current, backup *entity.Application) []byte {
 // narrowGrants restricts an application to what its version in the backup also allows, except in contexts that are
 // newer than the backup and have none of its keys.
 func (p *planner) narrowGrants(next, backup *entity.Application) {
-	before, tenant := *next, p.result.Tenant(next.Tenant)
+	before := *next
+	tenant := p.result.Tenant(next.Tenant)
 	// A grant without a budget has the tenant's default, which a budget from the backup would replace.
 	hasDefault := tenant.Record().EffectiveSettings().Budget != nil
 	narrowed := func(name string) bool {
-		c, shared := tenant.Context(name), p.backupContext(next.Tenant, name) != nil && !p.isGone(tableContexts, next.Tenant, name)
+		c := tenant.Context(name)
+		shared := p.backupContext(next.Tenant, name) != nil && !p.isGone(tableContexts, next.Tenant, name)
 		return c != nil && (shared || !p.newerThanBackup(tableContexts, c))
 	}
+
 	if patterns := backup.PatternGrants(); !patterns.Equal(before.PatternGrants()) {
-		exempt := slices.DeleteFunc(slices.Clone(before.SigningGrants), func(g entity.SigningGrant) bool { return narrowed(g.Context) })
+		exempt := slices.DeleteFunc(slices.Clone(before.SigningGrants),
+			func(g entity.SigningGrant) bool { return narrowed(g.Context) })
 		patterns.Signing = append(exempt, slices.DeleteFunc(slices.Clone(patterns.Signing),
 			func(g entity.SigningGrant) bool { return !narrowed(g.Context) })...)
+
 		patterns.Prefixes = slices.Clone(patterns.Prefixes)
 		for i := range patterns.Prefixes {
 			if hasDefault {
 				patterns.Prefixes[i].Budget = nil
 			}
 		}
-		if patterns = patterns.Intersect(before.PatternGrants()); !patterns.Equal(before.PatternGrants()) {
+
+		patterns = patterns.Intersect(before.PatternGrants())
+		if !patterns.Equal(before.PatternGrants()) {
 			next.SetPatternGrants(patterns)
 		}
 	}
+
 	grants := []entity.Grant{}
 	for _, g := range before.Grants {
 		if narrowed(g.Context) {
 			limit, _ := backup.EffectiveGrant(g.Context)
-			if g.Budget != nil && (!g.Encrypt || !limit.Encrypt) && (!g.Decrypt || !limit.Decrypt) {
-				own, _ := before.EffectiveGrant(g.Context) // dropping the grant would lift its budget from a prefix grant
-				g.Encrypt, g.Decrypt = own.Encrypt, own.Decrypt
+			keepsEncrypt := g.Encrypt && limit.Encrypt
+			keepsDecrypt := g.Decrypt && limit.Decrypt
+			if g.Budget != nil && !keepsEncrypt && !keepsDecrypt {
+				// Dropping the grant would lift its budget from a prefix grant.
+				own, _ := before.EffectiveGrant(g.Context)
+				g.Encrypt = own.Encrypt
+				g.Decrypt = own.Decrypt
 			}
-			g.Encrypt, g.Decrypt, g.Compromised = g.Encrypt && limit.Encrypt, g.Decrypt && limit.Decrypt, g.Compromised && limit.Compromised
+
+			g.Encrypt = g.Encrypt && limit.Encrypt
+			g.Decrypt = g.Decrypt && limit.Decrypt
+			g.Compromised = g.Compromised && limit.Compromised
 			if g.Budget != nil || !hasDefault {
 				g.Budget = limit.Budget.Stricter(g.Budget)
 			}
+
 			if !g.Encrypt && !g.Decrypt {
 				continue
 			}
 		}
 		grants = append(grants, g)
 	}
+
 	if !sameGrants(grants, before.Grants) {
-		next.Grants, next.RevokedByAdmin = grants, updatedAdminRevocations(before.RevokedByAdmin, before.Grants, grants)
+		next.Grants = grants
+		next.RevokedByAdmin = updatedAdminRevocations(before.RevokedByAdmin, before.Grants, grants)
 	}
 }
 
@@ -326,13 +429,17 @@ func (r *deletedRecord) holdsLastKeys() bool { return strings.HasPrefix(r.Versio
 func (p *planner) removeReplacedKeys(a *entity.Application, deletedIn *View) (note string) {
 	digest := ownKeysDigest(a)
 	last := first[deletedRecord](deletedIn.txn, tableDeleted, indexID, a.Tenant, lastKeysPrefix+a.ID)
-	if digest == [32]byte{} || last != nil && last.Keys == digest {
+	hasOwnKeys := digest != [32]byte{}
+	areLastKeys := last != nil && last.Keys == digest
+	if !hasOwnKeys || areLastKeys {
 		return ""
 	}
+
 	if len(a.SealedKey) == 0 {
 		removeSigningKey(a)
 	}
 	removeCertificate(a)
 	a.Rekeyed = p.now
+
 	return "; its key or certificate may have been revoked or replaced, so register a new one"
 }

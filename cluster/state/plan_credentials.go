@@ -9,17 +9,22 @@ import (
 // mayRestoreCredential reports whether a lost credential of an application may come back. It may not if the cluster has
 // since revoked all credentials of the application or of the user who issued it.
 func (p *planner) mayRestoreCredential(t *table, record any, application, issuer string) bool {
-	a, then := p.result.Application(application), p.backup.Application(application)
-	if a != nil && then != nil && (a.Contained.IsZero() || a.Contained == then.Contained || p.backup.sawChange(a.Contained)) &&
-		!p.containedHere(issuer) {
-		return true
+	a := p.result.Application(application)
+	then := p.backup.Application(application)
+	if a != nil && then != nil {
+		notContainedSince := a.Contained.IsZero() || a.Contained == then.Contained || p.backup.sawChange(a.Contained)
+		if notContainedSince && !p.containedHere(issuer) {
+			return true
+		}
 	}
+
 	p.review(t, record, "is not restored, because the access of its application or issuer was revoked")
 	return false
 }
 
 func tokenPlan() restorePlan[entity.OpaqueToken] {
 	issued := func(r *entity.OpaqueToken, _ int64) bool { return !r.Kind.Derived() }
+
 	return restorePlan[entity.OpaqueToken]{
 		trace: func(in *side, r *entity.OpaqueToken) bool {
 			a := in.Application(r.Application)
@@ -31,7 +36,8 @@ func tokenPlan() restorePlan[entity.OpaqueToken] {
 			}
 		},
 		keep: func(next, current *entity.OpaqueToken) { // both states may have renewed it
-			next.RenewedAt, next.ExpiresAt = max(next.RenewedAt, current.RenewedAt), max(next.ExpiresAt, current.ExpiresAt)
+			next.RenewedAt = max(next.RenewedAt, current.RenewedAt)
+			next.ExpiresAt = max(next.ExpiresAt, current.ExpiresAt)
 		},
 		both:    keepCurrent[entity.OpaqueToken],
 		revoked: dropRevoked[entity.OpaqueToken](tableTokens),
@@ -40,12 +46,13 @@ func tokenPlan() restorePlan[entity.OpaqueToken] {
 }
 
 func refreshPlan() restorePlan[entity.RefreshFamily] {
-	r := signInPlan[entity.RefreshFamily](tableRefresh)
 	revoke := func(p *planner, current *entity.RefreshFamily) { // the mark also revokes the family's access tokens
 		next := *current
 		next.Revoked = true
 		p.revoke(tableRefresh, current, &next, "is revoked")
 	}
+
+	r := signInPlan[entity.RefreshFamily](tableRefresh)
 	r.revoked = revoke
 	r.keep = func(next, current *entity.RefreshFamily) { // a lost refresh token may have been used since
 		revoked := next.Revoked || current.Revoked
@@ -57,6 +64,7 @@ func refreshPlan() restorePlan[entity.RefreshFamily] {
 			revoke(p, current)
 		}
 	}
+
 	return r
 }
 
@@ -84,54 +92,74 @@ func bindingPlan() restorePlan[entity.WorkloadBinding] {
 }
 
 func issuerPlan() restorePlan[entity.WorkloadIssuer] {
-	withKeys := func(i *entity.WorkloadIssuer, keys []entity.IssuerKey) *entity.WorkloadIssuer {
-		next := *i
-		next.Keys, next.KeysRevoked = keys, len(keys) == 0
-		return &next
-	}
-	trusted := func(p *planner, i *entity.WorkloadIssuer) *entity.WorkloadIssuer {
-		if i.HasKeysFrom(i.UpdatedBy) && p.containedHere(i.UpdatedBy) {
-			return withKeys(i, nil)
-		}
-		return i
-	}
 	return restorePlan[entity.WorkloadIssuer]{
-		lost: func(p *planner, r *entity.WorkloadIssuer) {
-			// A lost change may have moved a key from another issuer to this one, which cannot wait for a retry,
-			// because its bindings come first.
-			for _, other := range conflictingIssuers(p.txn, r) {
-				then := p.backup.Tenant(other.Tenant).Issuer(other.ID)
-				if then != nil && trusted(p, then) == then && p.orderOf(other.Stamps, then.Stamps) == backupNewer {
-					if w := p.changing(tableIssuers, other, then, then.Stamps, backupNewer); w.next != nil && p.step(w) {
-						p.noteChange(w, recoveredWhole)
-					}
-				}
-			}
-			if next := trusted(p, r); p.add(tableIssuers, next) && next != r {
-				p.noteDifference(tablesByName[tableIssuers], next, r, diverged)
-			}
-		},
+		lost: restoreLostIssuer,
 		whole: func(p *planner, current, next, backup *entity.WorkloadIssuer) bool {
-			return p.take(tableIssuers, current, trusted(p, next), backup)
+			return p.take(tableIssuers, current, p.trustedIssuer(next), backup)
 		},
-		both: func(p *planner, current, backup *entity.WorkloadIssuer, o order) {
-			next := current
-			switch {
-			case !o.lostChanges() || current.UsesDiscovery() && backup.UsesDiscovery():
-			case backup.Stamps.Last().IsZero():
-				if current.UsesDiscovery() || slices.ContainsFunc(current.Keys, func(k entity.IssuerKey) bool { return !backup.Trusts(&k) }) {
-					p.note(&p.plan.Skipped, tablesByName[tableIssuers], current, "keeps the current keys, although the backup "+
-						"has others that may be newer; check them")
-				}
-			default:
-				next = withKeys(current, slices.DeleteFunc(slices.Clone(current.Keys), func(k entity.IssuerKey) bool { return !backup.Trusts(&k) }))
-			}
-			p.merged(tableIssuers, current, next, backup, o.forward())
-		},
+		both: mergeIssuer,
 		revoked: func(p *planner, r *entity.WorkloadIssuer) {
-			p.revoke(tableIssuers, r, withKeys(r, nil), "loses its keys")
+			p.revoke(tableIssuers, r, issuerWithKeys(r, nil), "loses its keys")
 		},
 	}
+}
+
+func restoreLostIssuer(p *planner, r *entity.WorkloadIssuer) {
+	// A lost change may have moved a key from another issuer to this one, which cannot wait for a retry,
+	// because its bindings come first.
+	for _, other := range conflictingIssuers(p.txn, r) {
+		then := p.backup.Tenant(other.Tenant).Issuer(other.ID)
+		hasLostChange := then != nil && p.trustedIssuer(then) == then &&
+			p.orderOf(other.Stamps, then.Stamps) == backupNewer
+		if !hasLostChange {
+			continue
+		}
+
+		w := p.changing(tableIssuers, other, then, then.Stamps, backupNewer)
+		if w.next != nil && p.step(w) {
+			p.noteChange(w, recoveredWhole)
+		}
+	}
+
+	next := p.trustedIssuer(r)
+	added := p.add(tableIssuers, next)
+	if added && next != r {
+		p.noteDifference(tablesByName[tableIssuers], next, r, diverged)
+	}
+}
+
+func mergeIssuer(p *planner, current, backup *entity.WorkloadIssuer, o order) {
+	bothUseDiscovery := current.UsesDiscovery() && backup.UsesDiscovery()
+	untrustedThere := func(k entity.IssuerKey) bool { return !backup.Trusts(&k) }
+
+	next := current
+	switch {
+	case !o.lostChanges() || bothUseDiscovery:
+	case backup.Stamps.Last().IsZero():
+		if current.UsesDiscovery() || slices.ContainsFunc(current.Keys, untrustedThere) {
+			p.note(&p.plan.Skipped, tablesByName[tableIssuers], current,
+				"keeps the current keys, although the backup has others that may be newer; check them")
+		}
+	default:
+		next = issuerWithKeys(current, slices.DeleteFunc(slices.Clone(current.Keys), untrustedThere))
+	}
+
+	p.merged(tableIssuers, current, next, backup, o.forward())
+}
+
+// trustedIssuer returns i itself, or a copy without keys if the cluster has contained the user who supplied them.
+func (p *planner) trustedIssuer(i *entity.WorkloadIssuer) *entity.WorkloadIssuer {
+	if i.HasKeysFrom(i.UpdatedBy) && p.containedHere(i.UpdatedBy) {
+		return issuerWithKeys(i, nil)
+	}
+	return i
+}
+
+func issuerWithKeys(i *entity.WorkloadIssuer, keys []entity.IssuerKey) *entity.WorkloadIssuer {
+	next := *i
+	next.Keys = keys
+	next.KeysRevoked = len(keys) == 0
+	return &next
 }
 
 // signInPlan is for sessions, invitations and refresh tokens. They are never taken from a backup, because they

@@ -29,22 +29,29 @@ type side struct {
 // recall looks in the cluster's backup runs for proof that it has seen a backup from before protocol version 5. Those
 // versions kept no other record of that.
 func (s *side) recall(b *Backup) {
-	here, there, runs := s.Cluster(), b.view.Cluster(), s.BackupRuns()
+	here := s.Cluster()
+	there := b.view.Cluster()
+	runs := s.BackupRuns()
+
 	seen := false
 	for _, r := range runs {
 		if r.Succeeded() && !r.Rehearse && r.Digest == b.Digest {
-			seen, s.hadOther = true, s.hadOther || !r.Restore
+			seen = true
+			s.hadOther = s.hadOther || !r.Restore
 		}
 	}
+
 	// The run of an old backup may have been evicted. Triggered runs have their own limit.
 	evicted := func(runs []*entity.BackupRun, limit int) bool {
-		oldest := slices.IndexFunc(runs, func(r *entity.BackupRun) bool { return r.Succeeded() && !r.Rehearse && !r.Restore })
+		oldest := slices.IndexFunc(runs, runCreatedBackup)
 		return len(runs) >= limit && oldest >= 0 && runs[oldest].Index > b.Index
 	}
 	triggered := slices.DeleteFunc(slices.Clone(runs), func(r *entity.BackupRun) bool { return !r.Triggered })
-	if there != nil && here.ID == there.ID && here.TimesForced == there.TimesForced {
+	sameHistory := there != nil && here.ID == there.ID && here.TimesForced == there.TimesForced
+	if sameHistory {
 		seen = seen || evicted(runs, entity.MaxBackupRuns) || evicted(triggered, entity.MaxTriggeredRuns)
 	}
+
 	if seen {
 		s.seen = s.seen.With(b.history().Seen...)
 	}
@@ -55,11 +62,13 @@ func (s *side) recall(b *Backup) {
 func (s *side) recallSources() {
 	for _, r := range s.BackupRuns() {
 		source := historyBefore5(s.Cluster(), r.Index).Seen
-		if r.Succeeded() && !r.Rehearse && !r.Restore && len(source) > 0 && slices.Contains(s.other.unstamped, source[0]) {
+		if runCreatedBackup(r) && len(source) > 0 && slices.Contains(s.other.unstamped, source[0]) {
 			s.seen = s.seen.With(source...)
 		}
 	}
 }
+
+func runCreatedBackup(r *entity.BackupRun) bool { return r.Succeeded() && !r.Rehearse && !r.Restore }
 
 // saw reports whether the state has seen a write that the other state has.
 func (s *side) saw(write stamp.Stamp) bool {
@@ -72,7 +81,15 @@ func (s *side) saw(write stamp.Stamp) bool {
 // sawChange is like saw, for a change to a record that both states have. In doubt, the change counts as unseen, so that
 // the other state's restriction stays.
 func (s *side) sawChange(write stamp.Stamp) bool {
-	return s.saw(write) && (write.IsZero() || s.rewound == 0 || write.History != s.rewound && write.History != restoresOf(s.rewound))
+	return s.saw(write) && !s.mayBeReused(write)
+}
+
+// mayBeReused reports whether a disk rollback may have caused the other state to give a stamp to a second write.
+func (s *side) mayBeReused(write stamp.Stamp) bool {
+	if write.IsZero() || s.rewound == 0 {
+		return false
+	}
+	return write.History == s.rewound || write.History == restoresOf(s.rewound)
 }
 
 // deleted reports whether the state deleted a record that only the other state has. If not, it never had the record.
@@ -82,7 +99,9 @@ func (s *side) sawChange(write stamp.Stamp) bool {
 // cannot cost a key. A record from before protocol version 5 has no stamp, so the traces that those versions left
 // decide. The second result is false if nothing shows what happened.
 func (s *side) deleted(t *table, record any) (deleted, certain bool) {
-	tenant, born := t.tenantOf(record), t.stampsOf(record).Born
+	tenant := t.tenantOf(record)
+	born := t.stampsOf(record).Born
+
 	switch {
 	case markedDeleted(s.txn, tenant, tombstoneID(t, record)),
 		s.Tenant(tenant).Record() == nil && markedDeleted(s.txn, tenant, ""):

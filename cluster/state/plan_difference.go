@@ -7,15 +7,19 @@ import (
 
 // Difference compares the backup's records with those of a state. It finds nothing lost in an ancestor of that state.
 func (b *Backup) Difference(current *View) entity.BackupDifference {
-	cluster, backup := sideOf(current), sideOf(b.view)
-	cluster.other, backup.other = backup, cluster
+	cluster := sideOf(current)
+	backup := sideOf(b.view)
+	cluster.other = backup
+	backup.other = cluster
 	backup.isBackup = true
+
 	d := entity.BackupDifference{Names: map[entity.ClientName]bool{}}
 	for _, t := range tables {
 		if t.hasStamps {
 			t.plan().compare(cluster, backup, &d)
 		}
 	}
+
 	inUse := map[entity.ClientName]bool{}
 	current.clientNames(func(name entity.ClientName) { inUse[name] = true })
 	b.view.clientNames(func(name entity.ClientName) {
@@ -23,6 +27,7 @@ func (b *Backup) Difference(current *View) entity.BackupDifference {
 			d.Names[name] = true
 		}
 	})
+
 	return d
 }
 
@@ -42,6 +47,7 @@ func (r *restorePlan[R]) compare(cluster, backup *side, d *entity.BackupDifferen
 			d.LostChanges = other == nil || t.stampsOf(other).Last() != last
 		}
 	}
+
 	if t.class != classKey {
 		return
 	}
@@ -60,11 +66,13 @@ func (v *View) clientNames(visit func(entity.ClientName)) {
 			visit(entity.NameOfKey(c.Tenant, c.Name))
 		}
 	}
+
 	for _, k := range all[keys.NamedKey](v.txn, tableNamedKeys, indexID) {
 		if k.Name != k.Context { // otherwise, its context decides
 			visit(entity.NameOfKey(k.Tenant, k.Name))
 		}
 	}
+
 	for _, s := range all[entity.Secret](v.txn, tableSecrets, indexID) {
 		if s.KMIP == nil && !s.Removed {
 			visit(entity.NameOfSecret(s.SecretRef))
@@ -73,6 +81,7 @@ func (v *View) clientNames(visit func(entity.ClientName)) {
 			visit(entity.NameOfObject(s.SecretRef, name.Value))
 		}
 	}
+
 	for _, a := range all[entity.Application](v.txn, tableApplications, indexID) {
 		visit(entity.NameOfApplication(a.Tenant, a.CreatedBy, a.Name, a.Environment))
 	}

@@ -17,26 +17,7 @@ func contextPlan() restorePlan[entity.Context] {
 		trace: func(in *side, r *entity.Context) bool {
 			return anyMarkedDeleted(in, in.other.Tenant(r.Tenant).ContextVersions(r.Name))
 		},
-		lost: func(p *planner, r *entity.Context) {
-			current := p.result.Tenant(r.Tenant).Context(r.Name)
-			if current == nil {
-				p.guardNamesake(r)
-				p.addKey(tableContexts, r, r.Tenant, r.ActiveKey)
-				return
-			}
-			next := *current
-			known := func(v *keys.Version) bool { return p.result.Tenant(r.Tenant).Version(v.ID) != nil }
-			if current.TransitDeleted() && !r.TransitDeleted() && !slices.ContainsFunc(p.backup.Tenant(r.Tenant).ContextVersions(r.Name), known) {
-				editTransitKey(&next).Deleted = false // the deletion was of another key, whose versions keep their deadlines
-				p.note(&p.plan.Changed, tablesByName[tableContexts], current, "is no longer deleted, because a lost key has its name")
-			}
-			// A grant may have recreated the context, whose self-service must not extend to the lost key.
-			if r.Name == classify.DefaultName && current.SelfService && !r.SelfService {
-				next.SelfService, next.Revision = false, current.Revision+1
-			}
-			p.shareName(tableContexts, current, &next, contextNumbers(&next), contextNumbers(r))
-			p.noteLostBlocks(all[keys.Version](p.backup.txn, tableVersions, indexContext+"_prefix", r.Tenant, r.Name))
-		},
+		lost:    restoreLostContext,
 		keep:    keepOfContext,
 		whole:   takeContext,
 		both:    mergeContext,
@@ -44,19 +25,50 @@ func contextPlan() restorePlan[entity.Context] {
 	}
 }
 
+func restoreLostContext(p *planner, r *entity.Context) {
+	current := p.result.Tenant(r.Tenant).Context(r.Name)
+	if current == nil {
+		p.guardNamesake(r)
+		p.addKey(tableContexts, r, r.Tenant, r.ActiveKey)
+		return
+	}
+
+	next := *current
+	known := func(v *keys.Version) bool { return p.result.Tenant(r.Tenant).Version(v.ID) != nil }
+	deletedOnlyHere := current.TransitDeleted() && !r.TransitDeleted()
+	if deletedOnlyHere && !slices.ContainsFunc(p.backup.Tenant(r.Tenant).ContextVersions(r.Name), known) {
+		editTransitKey(&next).Deleted = false // the deletion was of another key, whose versions keep their deadlines
+		p.note(&p.plan.Changed, tablesByName[tableContexts], current,
+			"is no longer deleted, because a lost key has its name")
+	}
+
+	// A grant may have recreated the context, whose self-service must not extend to the lost key.
+	selfServiceOnlyHere := current.SelfService && !r.SelfService
+	if r.Name == classify.DefaultName && selfServiceOnlyHere {
+		next.SelfService = false
+		next.Revision = current.Revision + 1
+	}
+
+	p.shareName(tableContexts, current, &next, contextNumbers(&next), contextNumbers(r))
+	p.noteLostBlocks(all[keys.Version](p.backup.txn, tableVersions, indexContext+"_prefix", r.Tenant, r.Name))
+}
+
 func namedKeyPlan() restorePlan[keys.NamedKey] {
 	return restorePlan[keys.NamedKey]{
 		same: sameNamedKey,
 		trace: func(in *side, r *keys.NamedKey) bool {
 			tenant := in.other.Tenant(r.Tenant)
-			if c := tenant.Context(r.Context); c == nil || besideTransitKey(c, r.Name) { // nil if alignKeyNames moved it
+			c := tenant.Context(r.Context) // nil if alignKeyNames moved it
+			if c == nil || besideTransitKey(c, r.Name) {
 				return anyMarkedDeleted(in, tenant.NamedKeyVersions(r.Name))
 			}
 			return anyMarkedDeleted(in, tenant.ContextVersions(r.Context))
 		},
 		lost: restoreNamedKey,
 		keep: func(next, current *keys.NamedKey) {
-			next.Context, next.Versions, next.Reserved = current.Context, current.Versions, current.Reserved
+			next.Context = current.Context
+			next.Versions = current.Versions
+			next.Reserved = current.Reserved
 		},
 		whole:   takeNamedKey,
 		both:    mergeNamedKey,
@@ -93,15 +105,19 @@ func (p *planner) addKey(table string, record any, tenant, active string) {
 		switch t := tablesByName[tableVersions]; { // a key cannot exist without its active version
 		case v.State == keys.Destroyed:
 		case p.deletedHere(t, v):
-			v, text = v.Destroy(p.At), "remains destroyed"
+			v = v.Destroy(p.At)
+			text = "remains destroyed"
 		case isRetired(p.txn, v):
-			p.skipKey(tablesByName[table], record, "is not restored, because the master key of its active version was "+
-				"retired; for its other versions and keys, create it again with its restrictions and grants, and repeat the restore")
+			p.skipKey(tablesByName[table], record,
+				"is not restored, because the master key of its active version was retired; for its other versions "+
+					"and keys, create it again with its restrictions and grants, and repeat the restore")
 			return
 		}
 		with = append(with, p.addingVersion(v, true))
 	}
-	if p.add(table, record, with...) && len(with) > 0 {
+
+	added := p.add(table, record, with...)
+	if added && len(with) > 0 {
 		p.noteAdded(with[0], text)
 	}
 }
@@ -112,6 +128,7 @@ func (p *planner) shareName(table string, current, next any, here, there keyNumb
 	p.raiseNumbers(here.newest, here.reserved, *there.newest, *there.reserved)
 	*here.reserved = max(*here.reserved, 1) // version numbers are not consecutive
 	here.raiseFloor(there.lowestMinimum())
+
 	p.amend(table, current, next)
 	p.review(tablesByName[table], current,
 		"keeps its current settings, and decrypts with the versions of a lost key of the same name")
@@ -126,14 +143,17 @@ func (p *planner) noteLostBlocks(versions []*keys.Version) {
 			if now == nil || !now.Allows(keys.Process, true) || p.blocked[v.ID] {
 				continue
 			}
+
 			here := blocksOf(p.result, now)
 			if here&keyDisabled != 0 { // a named key of a disabled context is restored as disabled
 				here |= contextDisabled
 			}
-			if p.blocksInBackup(v)&^here != 0 {
+
+			blockedOnlyThere := p.blocksInBackup(v)&^here != 0
+			if blockedOnlyThere {
 				p.blocked[v.ID] = true
-				p.note(&p.plan.Skipped, tablesByName[tableVersions], now, "stays usable, although the backup blocks it by the "+
-					"settings of another context or key with the same name")
+				p.note(&p.plan.Skipped, tablesByName[tableVersions], now, "stays usable, although the backup "+
+					"blocks it by the settings of another context or key with the same name")
 			}
 		}
 	})
@@ -155,18 +175,22 @@ func (p *planner) mergedKey(table string, current, numbered, next, backup any, o
 		}
 		next = numbered
 	}
+
 	p.merged(table, p.amend(table, current, numbered), next, backup, o)
 }
 
 func keepOfContext(next, current *entity.Context) {
-	next.Versions, next.Reserved, next.Revision = current.Versions, current.Reserved, current.Revision
+	next.Versions = current.Versions
+	next.Reserved = current.Reserved
+	next.Revision = current.Revision
 	if next.Transit != nil && current.Transit != nil {
 		editTransitKey(next).CreatedBy = current.Transit.CreatedBy // see releaseErasedKey
 	}
 }
 
 func copyRotationPeriod(next, from *entity.Context) {
-	next.RotationDays, next.RotateAfter = from.RotationDays, from.RotateAfter
+	next.RotationDays = from.RotationDays
+	next.RotateAfter = from.RotateAfter
 	if next.Transit != nil && from.Transit != nil {
 		editTransitKey(next).RotationSeconds = from.Transit.RotationSeconds
 	}
@@ -176,21 +200,27 @@ func takeContext(p *planner, current, next, backup *entity.Context) bool {
 	rotation := p.takeNumbers(tableContexts, current,
 		contextNumbers(current), contextNumbers(next), contextNumbers(backup))
 	if next.ActiveKey != backup.ActiveKey {
-		next.Algorithm, next.Format = current.Algorithm, current.Format
+		next.Algorithm = current.Algorithm
+		next.Format = current.Format
 		copyRotationPeriod(next, current) // the backup's might replace the version
 		if !next.AllowsOwnAlgorithm() {
 			next.SetAlgorithmPolicy(current)
 		}
 	}
+
 	if next.Transit != nil {
 		t := editTransitKey(next)
 		t.Deleted = t.Deleted && !p.keepsVersionOf(next)
 		t.MinEncryption = min(t.MinEncryption, p.activeNumber(next))
-		here, there := ownNamedKey(p.txn, current), ownNamedKey(p.backup.txn, backup)
-		if here != nil && there != nil && here.ActiveKey != there.ActiveKey {
+
+		here := ownNamedKey(p.txn, current)
+		there := ownNamedKey(p.backup.txn, backup)
+		activeVersionDiffers := here != nil && there != nil && here.ActiveKey != there.ActiveKey
+		if activeVersionDiffers {
 			t.RotationSeconds = current.Transit.RotationSeconds // see withTransitSettings
 		}
 	}
+
 	if p.differs(current, next) {
 		next.Revision++
 	}
@@ -200,28 +230,38 @@ func takeContext(p *planner, current, next, backup *entity.Context) bool {
 func mergeContext(p *planner, current, backup *entity.Context, o order) {
 	numbered := *current
 	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
-	next, switched := numbered, numbered
-	switched.Algorithm, switched.Format = backup.Algorithm, backup.Format
+
+	switched := numbered
+	switched.Algorithm = backup.Algorithm
+	switched.Format = backup.Format
+
+	next := numbered
 	var rotation []write
 	if switched.AllowsOwnAlgorithm() && switched.Validate() == nil {
 		rotation = p.rotation(tableContexts, current, contextNumbers(&next), contextNumbers(backup), o.partial())
 	}
-	if len(rotation) > 0 {
-		next.Algorithm, next.Format = backup.Algorithm, backup.Format
+
+	rotates := len(rotation) > 0
+	if rotates {
+		next.Algorithm = backup.Algorithm
+		next.Format = backup.Format
 	}
-	if len(rotation) > 0 && !o.lostChanges() { // takeContext has left them for this choice
+	if rotates && !o.lostChanges() { // takeContext has left them for this choice
 		copyRotationPeriod(&next, backup)
 	}
-	if o.lostChanges() || len(rotation) > 0 {
+
+	if o.lostChanges() || rotates {
 		p.raiseMinimum(contextNumbers(&next), contextNumbers(backup))
 		if next.Transit != nil && backup.Transit != nil { // the active version must still encrypt
 			t := editTransitKey(&next)
 			t.MinEncryption = max(t.MinEncryption, min(backup.Transit.MinEncryption, p.activeNumber(&next)))
 		}
 	}
+
 	if p.applies(o) {
 		p.restrictContext(&next, backup, o)
 	}
+
 	if p.differs(&numbered, &next) {
 		next.Revision++
 	}
@@ -235,32 +275,46 @@ func (p *planner) restrictContext(next, backup *entity.Context, o order) {
 	if o != diverged {
 		next.Description = backup.Description // but not the classification, which policies read
 	}
+
 	if o == rolledBack {
 		next.SetAlgorithmPolicy(backup)
-		next.Status, next.SelfService = backup.Status, backup.SelfService
-		next.Consistency, next.ClientKeySeconds = backup.Consistency, backup.ClientKeySeconds
+		next.Status = backup.Status
+		next.SelfService = backup.SelfService
+		next.Consistency = backup.Consistency
+		next.ClientKeySeconds = backup.ClientKeySeconds
 	} else {
 		next.NarrowAlgorithmPolicy(backup, p.result.Cluster())
-		next.Status, next.SelfService = stricterStatus(next.Status, backup.Status), next.SelfService && backup.SelfService
-		next.Consistency, next.ClientKeySeconds = max(next.Consistency, backup.Consistency), min(next.ClientKeySeconds, backup.ClientKeySeconds)
+		next.Status = stricterStatus(next.Status, backup.Status)
+		next.SelfService = next.SelfService && backup.SelfService
+		next.Consistency = max(next.Consistency, backup.Consistency)
+		next.ClientKeySeconds = min(next.ClientKeySeconds, backup.ClientKeySeconds)
 	}
+
 	if !next.AllowsOwnAlgorithm() || next.Validate() != nil {
 		next.SetAlgorithmPolicy(&before)
-		p.note(&p.plan.Skipped, tablesByName[tableContexts], next, "keeps its algorithm policy, because the backup's would not allow its current algorithm")
+		p.note(&p.plan.Skipped, tablesByName[tableContexts], next,
+			"keeps its algorithm policy, because the backup's would not allow its current algorithm")
 	}
+
 	if next.Transit != nil && backup.Transit != nil {
 		t := editTransitKey(next)
 		t.DeletionAllowed = backup.Transit.DeletionAllowed && (t.DeletionAllowed || o == rolledBack)
-		t.Deleted = t.Deleted || o.lostChanges() && backup.Transit.Deleted && !p.keepsVersionOf(next)
+
+		deletionLost := !t.Deleted && o.lostChanges() && backup.Transit.Deleted
+		if deletionLost && !p.keepsVersionOf(next) {
+			t.Deleted = true
+		}
 	}
 }
 
 // activeNumber returns the number of a transit key's active version, which the current step may be adding.
 func (p *planner) activeNumber(c *entity.Context) uint32 {
-	tenant, id := p.result.Tenant(c.Tenant), c.ActiveKey
+	tenant := p.result.Tenant(c.Tenant)
+	id := c.ActiveKey
 	if o := tenant.NamedKey(c.Name); o != nil && !c.Transit.Type.Symmetric() {
 		id = o.ActiveKey
 	}
+
 	if v := p.versionAfter(c.Tenant, id); v != nil {
 		return v.Number
 	}
@@ -270,7 +324,8 @@ func (p *planner) activeNumber(c *entity.Context) uint32 {
 // keepsVersionOf reports whether the restore leaves any version of a transit key without a deadline. The key must then
 // not count as deleted.
 func (p *planner) keepsVersionOf(c *entity.Context) bool {
-	return slices.ContainsFunc(all[keys.Version](p.txn, tableVersions, indexContext, c.Tenant, c.Name), func(v *keys.Version) bool {
+	versions := all[keys.Version](p.txn, tableVersions, indexContext, c.Tenant, c.Name)
+	return slices.ContainsFunc(versions, func(v *keys.Version) bool {
 		if then := p.backup.Tenant(c.Tenant).Version(v.ID); then != nil {
 			v = p.restrictedVersion(v, then)
 		}
@@ -280,8 +335,10 @@ func (p *planner) keepsVersionOf(c *entity.Context) bool {
 
 func restoreNamedKey(p *planner, r *keys.NamedKey) {
 	t := tablesByName[tableNamedKeys]
-	context, gone := p.backupContext(r.Tenant, r.Context), p.isGone(tableContexts, r.Tenant, r.Context)
+	context := p.backupContext(r.Tenant, r.Context)
+	gone := p.isGone(tableContexts, r.Tenant, r.Context)
 	orphan := gone && besideTransitKey(context, r.Name)
+
 	switch current := p.result.Tenant(r.Tenant).NamedKey(r.Name); {
 	case orphan && current == nil:
 		p.restoreOrphan(r)
@@ -296,11 +353,14 @@ func restoreNamedKey(p *planner, r *keys.NamedKey) {
 		p.skipKey(t, r, "is not restored, because its context cannot be restored")
 	case current == nil:
 		next := *r
-		if active := p.backup.Tenant(r.Tenant).Version(r.ActiveKey); active != nil && !r.Disabled &&
-			p.blocksInBackup(active)&^blocksOf(p.result, active)&contextDisabled != 0 {
-			next.Disabled = true
+		active := p.backup.Tenant(r.Tenant).Version(r.ActiveKey)
+		if active != nil && !r.Disabled {
+			blocksOnlyThere := p.blocksInBackup(active) &^ blocksOf(p.result, active)
+			next.Disabled = blocksOnlyThere&contextDisabled != 0
 		}
-		if p.addKey(tableNamedKeys, &next, r.Tenant, r.ActiveKey); next.Disabled != r.Disabled && !p.isGone(tableNamedKeys, r.Tenant, r.Name) {
+
+		p.addKey(tableNamedKeys, &next, r.Tenant, r.ActiveKey)
+		if next.Disabled != r.Disabled && !p.isGone(tableNamedKeys, r.Tenant, r.Name) {
 			p.review(t, r, "remains unusable: it is disabled, because its context is disabled in the backup")
 		}
 	case current.Context != r.Context || current.Algorithm != r.Algorithm || current.Protection != r.Protection:
@@ -313,32 +373,41 @@ func restoreNamedKey(p *planner, r *keys.NamedKey) {
 }
 
 func takeNamedKey(p *planner, current, next, backup *keys.NamedKey) bool {
-	here, there := p.result.Tenant(next.Tenant).Context(next.Context), p.backupContext(next.Tenant, backup.Context)
-	if here == nil || there == nil || !sameContext(here, there) { // restoreNamedKey may have disabled it without a stamp
+	here := p.result.Tenant(next.Tenant).Context(next.Context)
+	there := p.backupContext(next.Tenant, backup.Context)
+	inSameContext := here != nil && there != nil && sameContext(here, there)
+	if !inSameContext { // restoreNamedKey may have disabled it without a stamp
 		next.Disabled = next.Disabled || current.Disabled
 	}
+
 	rotation := p.takeNumbers(tableNamedKeys, current,
 		namedKeyNumbers(current), namedKeyNumbers(next), namedKeyNumbers(backup))
 	if next.ActiveKey != backup.ActiveKey {
 		next.RotationDays = current.RotationDays // it might replace the version
 	}
+
 	return p.takeKey(tableNamedKeys, current, next, backup, p.withTransitSettings(current, rotation))
 }
 
 func mergeNamedKey(p *planner, current, backup *keys.NamedKey, o order) {
 	numbered := *current
 	p.raiseNumbers(&numbered.Versions, &numbered.Reserved, backup.Versions, backup.Reserved)
+
 	next := numbered
 	rotation := p.rotation(tableNamedKeys, current, namedKeyNumbers(&next), namedKeyNumbers(backup), o.partial())
-	if len(rotation) > 0 && !o.lostChanges() { // takeNamedKey has left it for this choice
+	rotates := len(rotation) > 0
+	if rotates && !o.lostChanges() { // takeNamedKey has left it for this choice
 		next.RotationDays = backup.RotationDays
 	}
-	if o.lostChanges() || len(rotation) > 0 {
+	if o.lostChanges() || rotates {
 		p.raiseMinimum(namedKeyNumbers(&next), namedKeyNumbers(backup))
 	}
+
 	if p.applies(o) {
-		next.Disabled = backup.Disabled || next.Disabled && o != rolledBack
+		staysDisabled := next.Disabled && o != rolledBack
+		next.Disabled = backup.Disabled || staysDisabled
 	}
+
 	p.mergedKey(tableNamedKeys, current, &numbered, &next, backup, o, p.withTransitSettings(current, rotation))
 }
 
@@ -356,7 +425,8 @@ func certificatePlan() restorePlan[keys.Certificate] {
 			if p.hasContextOfBackup(r.Tenant, r.Context) {
 				p.add(tableCertificates, r)
 			} else {
-				p.note(&p.plan.Skipped, tablesByName[tableCertificates], r, "is not restored, because its context is gone")
+				p.note(&p.plan.Skipped, tablesByName[tableCertificates], r,
+					"is not restored, because its context is gone")
 			}
 		},
 		both:    keepCurrent[keys.Certificate],
