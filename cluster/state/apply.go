@@ -32,17 +32,20 @@ func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 	if _, ok := c.(command.CreateCluster); !ok && first[entity.Cluster](txn, tableCluster, indexID, "") == nil {
 		return rejection(fault.Conflict, "there is no cluster yet")
 	}
+
 	if g, ok := c.(command.Guarded); ok {
 		return applyGuarded(txn, g)
 	}
 	if g, ok := c.(command.GuardedApplication); ok {
 		return applyForApplication(txn, g)
 	}
+
 	if act, tenant := command.ApprovalOf(c); act != "" {
 		if first[entity.Tenant](txn, tableTenants, indexID, tenant).EffectiveSettings().Approvers(act) > 0 {
 			return rejection(fault.Forbidden, "the act needs approval")
 		}
 	}
+
 	return execute(txn, c)
 }
 
@@ -52,6 +55,7 @@ func execute(txn *memdb.Txn, c command.Command) command.Outcome {
 	if r.effects&revokesPermissions == 0 {
 		return r.apply(txn, c)
 	}
+
 	approvers := currentApprovers(txn)
 	out := r.apply(txn, c)
 	revokeApprovers(txn, approvers, c)
@@ -77,10 +81,13 @@ func createCluster(txn *memdb.Txn, c command.CreateCluster) command.Outcome {
 	case !validKey(c.Cluster.ID):
 		return rejection(fault.Malformed, "the cluster has no valid id")
 	}
+
 	put(txn, tableCluster, &c.Cluster)
 	if since5(txn) {
-		insert(txn, tableHistory, &history{Now: stamp.Stamp{History: historyID("created", c.Cluster.ID, c.Cluster.CreatedAt)}})
+		id := historyID("created", c.Cluster.ID, c.Cluster.CreatedAt)
+		insert(txn, tableHistory, &history{Now: stamp.Stamp{History: id}})
 	}
+
 	return accepted
 }
 

@@ -11,13 +11,15 @@ import (
 
 func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 	d := c.Device
+	undecided := d.State == entity.DevicePending && d.User == "" && d.Tenant == ""
 	switch {
-	case !validKey(d.UserCode) || d.State != entity.DevicePending || d.User != "" || d.Tenant != "" || d.ExpiresAt <= d.CreatedAt:
+	case !validKey(d.UserCode) || !undecided || d.ExpiresAt <= d.CreatedAt:
 		return rejection(fault.Malformed, "the sign-in is not valid")
 	case first[entity.Device](txn, tableDevices, indexID, string(d.Hash[:])) != nil,
 		first[entity.Device](txn, tableDevices, indexCode, d.UserCode) != nil:
 		return rejection(fault.Conflict, "the sign-in exists already")
 	}
+
 	var ended []*entity.Device
 	for old := range scan[entity.Device](txn, tableDevices, indexTime, entity.Span{}) {
 		if old.ExpiresAt >= d.CreatedAt {
@@ -25,15 +27,19 @@ func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 		}
 		ended = append(ended, old)
 	}
-	switch full := countKeys(txn, tableDevices, indexID, "")-len(ended) >= maxDevices; {
+
+	full := countKeys(txn, tableDevices, indexID, "")-len(ended) >= maxDevices
+	switch {
 	case full && !since3(txn):
 		return rejection(fault.RateLimited, "too many sign-ins wait: try again later")
 	case full:
 		waiting := all[entity.Device](txn, tableDevices, indexID)
-		if evicted := pickEviction(pendingDevices(waiting, d.CreatedAt), networkOf(d.Source), maxDevices, 0); evicted != nil {
+		evicted := pickEviction(pendingDevices(waiting, d.CreatedAt), networkOf(d.Source), maxDevices, 0)
+		if evicted != nil {
 			ended = append(ended, evicted)
 		}
 	}
+
 	for _, old := range ended {
 		drop(txn, tableDevices, old)
 	}
@@ -60,6 +66,7 @@ func networkOf(address string) string {
 	if err != nil || ip.Unmap().Is4() {
 		return address
 	}
+
 	network, err := ip.WithZone("").Prefix(64)
 	if err != nil {
 		return address
@@ -70,6 +77,8 @@ func networkOf(address string) string {
 func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
 	d := first[entity.Device](txn, tableDevices, indexCode, c.UserCode)
 	u := userOf(txn, c.Tenant, c.User)
+	awaitsDecision := d != nil && d.State == entity.DevicePending && d.ExpiresAt > c.At
+
 	switch {
 	case u == nil:
 		return userNotFound
@@ -77,17 +86,22 @@ func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
 		return disabledUser
 	case u.Service:
 		return notInteractive
-	case d == nil || d.State != entity.DevicePending || d.ExpiresAt <= c.At:
+	case !awaitsDecision:
 		return rejection(fault.NotFound, "no sign-in waits under this code")
 	}
+
 	next := *d
-	next.State, next.User, next.Tenant, next.Passkey = entity.DeviceDenied, u.ID, u.Tenant, c.Passkey
+	next.State = entity.DeviceDenied
+	next.User = u.ID
+	next.Tenant = u.Tenant
+	next.Passkey = c.Passkey
 	if since4(txn) {
 		next.SessionEnds = c.SessionEnds
 	}
 	if c.Approve {
 		next.State = entity.DeviceApproved
 	}
+
 	put(txn, tableDevices, &next)
 	return accepted
 }
@@ -96,18 +110,24 @@ func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
 // and be enabled.
 func redeemDevice(txn *memdb.Txn, c command.RedeemDevice) command.Outcome {
 	d := first[entity.Device](txn, tableDevices, indexID, string(c.Hash[:]))
-	if d == nil || d.State != entity.DeviceApproved || d.ExpiresAt <= c.Session.CreatedAt {
+	redeemable := d != nil && d.State == entity.DeviceApproved && d.ExpiresAt > c.Session.CreatedAt
+	if !redeemable {
 		return unauthenticated("device", "the sign-in is unknown, used or over")
 	}
+
 	u := userOf(txn, d.Tenant, d.User)
 	if u == nil || !maySignIn(txn, u) {
 		return unauthenticated("device", "the sign-in is unknown, used or over")
 	}
+
 	s := c.Session
-	s.User, s.Tenant, s.Passkey = u.ID, u.Tenant, d.Passkey
+	s.User = u.ID
+	s.Tenant = u.Tenant
+	s.Passkey = d.Passkey
 	if out := createSession(txn, command.CreateSession{Session: s}); out.Refused != 0 {
 		return out
 	}
+
 	drop(txn, tableDevices, d)
 	return accepted
 }

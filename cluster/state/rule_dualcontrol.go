@@ -21,23 +21,26 @@ func dualControl(txn *memdb.Txn, at int64) entity.DualControl {
 		First:   func(tenant string) string { return firstUser(txn, tenant) },
 		At:      at,
 	}
-	if p.Cluster == nil || !p.Cluster.TwoPeople && !p.Recorded() {
-		return p // dual control is off
+
+	enabled := p.Cluster != nil && (p.Cluster.TwoPeople || p.Recorded())
+	if enabled {
+		p.Operators = operators(txn)
 	}
-	p.Operators = operators(txn)
 	return p
 }
 
 // countOtherApprovers returns the number of operators who qualify as second approvers for a user. A service
 // user may act for any operator, so its result is the sum over all operators.
 func countOtherApprovers(txn *memdb.Txn, user string, at int64) int {
-	p, u := dualControl(txn, at), first[entity.User](txn, tableUsers, indexID, user)
+	p := dualControl(txn, at)
+	u := first[entity.User](txn, tableUsers, indexID, user)
 	if u == nil || len(p.Operators) == 0 {
 		return 0
 	}
 	if !u.Service {
 		return len(p.SecondApprovers(u))
 	}
+
 	sum := 0
 	for _, o := range p.Operators {
 		sum += len(p.SecondApprovers(o))
@@ -53,6 +56,7 @@ func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	if before <= countOtherApprovers(txn, by, at) {
 		return
 	}
+
 	next := *first[entity.Cluster](txn, tableCluster, indexID, "")
 	next.OperatorEnded = at
 	put(txn, tableCluster, &next)
@@ -62,7 +66,8 @@ func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 // operator, because that operator may also administer the directory.
 func recordOperatorDeparture(txn *memdb.Txn, u *entity.User, at int64) {
 	p := dualControl(txn, at)
-	if slices.ContainsFunc(p.Operators, func(o *entity.User) bool { return slices.Contains(p.SecondApprovers(o), u) }) {
+	approvesFor := func(o *entity.User) bool { return slices.Contains(p.SecondApprovers(o), u) }
+	if slices.ContainsFunc(p.Operators, approvesFor) {
 		replace(txn, tableCluster, p.Cluster, func(n *entity.Cluster) { n.OperatorEnded = max(n.OperatorEnded, at) })
 	}
 }

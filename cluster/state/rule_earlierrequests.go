@@ -14,31 +14,42 @@ func dropEarlierRequests(txn *memdb.Txn, added []string) {
 		if id == "" {
 			return false
 		}
+		if slices.Contains(added, id) {
+			return true
+		}
+
 		u := first[entity.User](txn, tableUsers, indexID, id)
-		return slices.Contains(added, id) || u != nil && u.Service && slices.ContainsFunc(added, u.ControlledBy)
+		return u != nil && u.Service && slices.ContainsFunc(added, u.ControlledBy)
 	}
+
 	dropConsents(txn, func(c entity.Consent) bool { return stale(c.By) })
 	if r := settingsRequestOf(txn); r != nil && stale(r.Settings.ChangedBy) {
 		drop(txn, tableSettingsRequests, r)
 	}
+
 	dropWhere(txn, tableJoinCodes, func(i *entity.JoinInvitation) bool { return stale(i.CreatedBy) }, indexID)
 	for _, j := range all[entity.Join](txn, tableJoins, indexID) {
 		if j.State == entity.JoinWaiting && stale(j.InvitedBy) { // two approvers can still admit the node
 			replace(txn, tableJoins, j, func(n *entity.Join) { n.InvitedBy = "" })
 		}
 	}
+
 	for _, r := range all[entity.BackupRun](txn, tableBackupRuns, indexID) {
 		if r.RejectedBy == "" && stale(r.AskedBy) {
 			replace(txn, tableBackupRuns, r, func(n *entity.BackupRun) { n.RejectedBy = applianceActor })
 		}
 	}
+
 	for _, m := range all[entity.MasterKey](txn, tableMasterKeys, indexID) {
 		if stale(m.RetireBy) {
 			replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
-				n.RetireBy, n.RetireAskedAt, n.Abandon = "", 0, false
+				n.RetireBy = ""
+				n.RetireAskedAt = 0
+				n.Abandon = false
 			})
 		}
 	}
+
 	dropDismissalRequests(txn, func(r entity.DismissalRequest) bool { return stale(r.By) })
 }
 
@@ -50,10 +61,12 @@ func distrustEarlierCredentials(txn *memdb.Txn, added []string) {
 		if !u.Service || !slices.ContainsFunc(u.Controls, issuedByAdded) {
 			continue
 		}
+
 		controls := slices.Clone(u.Controls)
 		for i := range controls {
 			controls[i].Made = false
 		}
+
 		if !slices.Equal(controls, u.Controls) {
 			replace(txn, tableUsers, u, func(n *entity.User) { n.Controls = controls })
 		}
@@ -65,6 +78,7 @@ func dropDismissalRequests(txn *memdb.Txn, which func(entity.DismissalRequest) b
 	if cluster.BackupReview == nil || !slices.ContainsFunc(cluster.BackupReview.Requests, which) {
 		return
 	}
+
 	review := *cluster.BackupReview
 	review.Revision++ // so that a concurrent edit cannot bring them back
 	review.Requests = nil
@@ -73,5 +87,6 @@ func dropDismissalRequests(txn *memdb.Txn, which func(entity.DismissalRequest) b
 			review.Requests = append(review.Requests, r)
 		}
 	}
+
 	replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.BackupReview = &review })
 }

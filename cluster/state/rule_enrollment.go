@@ -10,9 +10,11 @@ import (
 // checkEnrollment rejects a change to an application that has the effect of an enrollment in an existing KMIP store, if
 // the tenant requires approval for that. Only EnrollKMIPClient can be approved. old is nil for a new application.
 func checkEnrollment(txn *memdb.Txn, old, next *entity.Application) command.Outcome {
-	if first[entity.Tenant](txn, tableTenants, indexID, next.Tenant).EffectiveSettings().Approvers(entity.ActionEnrollKMIPClient) == 0 {
+	settings := first[entity.Tenant](txn, tableTenants, indexID, next.Tenant).EffectiveSettings()
+	if settings.Approvers(entity.ActionEnrollKMIPClient) == 0 {
 		return accepted
 	}
+
 	isKMIPStore := func(name string) bool {
 		store := secretStoreOf(txn, next.Tenant, name)
 		return store != nil && store.KMIP
@@ -30,6 +32,7 @@ func updateApplication(txn *memdb.Txn, a *entity.Application, how func(*entity.A
 	if out := checkEnrollment(txn, a, &next); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableApplications, &next)
 	return accepted
 }

@@ -20,19 +20,30 @@ func renameNamedKey(txn *memdb.Txn, o *keys.NamedKey, name string) *keys.NamedKe
 	for _, v := range (&View{txn: txn}).Tenant(o.Tenant).NamedKeyVersions(o.Name) {
 		amend(txn, tableVersions, v, func(n *keys.Version) { n.KeyName = name })
 	}
+
 	next := *o
-	if next.Name, next.FormerName = name, firstKeyName(o); next.FormerName == name {
+	next.Name = name
+	next.FormerName = firstKeyName(o)
+	if next.FormerName == name {
 		next.FormerName = ""
 	}
+
 	swap(txn, tableNamedKeys, o, &next)
 	return &next
 }
 
 // exchangeContexts makes a context the namesake of its namesake, which w writes. It needs protocol version 6.
 func exchangeContexts(txn *memdb.Txn, holder *entity.Context, w write) bool {
-	lost, tenant := w.next.(*entity.Context), (&View{txn: txn}).Tenant(holder.Tenant)
+	lost := w.next.(*entity.Context)
+	tenant := (&View{txn: txn}).Tenant(holder.Tenant)
 	imported := func(n *keys.LegacyCount) bool { return n.Context == holder.Name }
 	further := func(o *keys.NamedKey) bool { return o != ownNamedKey(txn, holder) }
+	otherKeysStay := func() bool {
+		return slices.ContainsFunc(tenant.NamedKeysInContext(holder.Name), further) ||
+			slices.ContainsFunc(tenant.LegacyCounts(), imported)
+	}
+	enablesName := holder.Status != entity.Enabled && lost.Status == entity.Enabled
+
 	switch {
 	case !nameIsFree(txn, holder.Tenant, holder.NamesakeName()), checkUnreferenced(txn, lost).Refused != 0:
 		return false
@@ -40,11 +51,11 @@ func exchangeContexts(txn *memdb.Txn, holder *entity.Context, w write) bool {
 		return false
 	case len(slices.Collect(tenant.VersionsInContext(lost.Name))) != len(ownVersions(txn, lost)):
 		return false
-	case holder.Status != entity.Enabled && lost.Status == entity.Enabled && // the keys that stay would become usable
-		(slices.ContainsFunc(tenant.NamedKeysInContext(holder.Name), further) ||
-			slices.ContainsFunc(tenant.LegacyCounts(), imported)):
+	case enablesName && otherKeysStay(): // the keys that stay would become usable
 		return false
-	case !applyStep(txn, []write{w}):
+	}
+
+	if !applyStep(txn, []write{w}) {
 		return false
 	}
 	renameKey(txn, holder, holder.NamesakeName())
@@ -59,10 +70,15 @@ func exchangeNamedKeys(txn *memdb.Txn, holder, lost *keys.NamedKey) bool {
 		c := tenant.Context(o.Context)
 		return c != nil && ownNamedKey(txn, c) == o
 	}
-	if lost.Tenant != holder.Tenant || lost.FormerName != holder.Name || ofTransit(holder) || ofTransit(lost) ||
-		tenant.NamedKey(keyNamesakeName(holder)) != nil {
+
+	isNamesake := lost.Tenant == holder.Tenant && lost.FormerName == holder.Name
+	if !isNamesake || ofTransit(holder) || ofTransit(lost) {
 		return false
 	}
+	if tenant.NamedKey(keyNamesakeName(holder)) != nil {
+		return false
+	}
+
 	renameNamedKey(txn, holder, keyNamesakeName(holder))
 	renameNamedKey(txn, lost, holder.Name)
 	return true
@@ -73,6 +89,7 @@ func exchangeNames(txn *memdb.Txn, writes []write) bool {
 	if len(writes) != 2 {
 		return false
 	}
+
 	if writes[0].table.name == tableSecrets {
 		return exchangePaths(txn, writes)
 	}
@@ -80,20 +97,35 @@ func exchangeNames(txn *memdb.Txn, writes []write) bool {
 		lost, ok := writes[1].old.(*keys.NamedKey)
 		return ok && since6(txn) && exchangeNamedKeys(txn, holder, lost)
 	}
+
 	holder, _ := writes[0].old.(*entity.Context)
 	lost, _ := writes[1].next.(*entity.Context)
-	if holder == nil || lost == nil || lost.Tenant != holder.Tenant || lost.FormerName != holder.Name {
+	hadHoldersName := holder != nil && lost != nil && lost.Tenant == holder.Tenant && lost.FormerName == holder.Name
+	if !hadHoldersName {
 		return false
 	}
+
 	if since6(txn) && entity.IsNamesakeOf(lost.Name, holder.Name) && !holder.TransitDeleted() {
 		return exchangeContexts(txn, holder, writes[1])
 	}
+
 	if holder.Transit == nil {
 		return false
 	}
-	protects := slices.ContainsFunc(ownVersions(txn, holder), func(v *keys.Version) bool { return v.Allows(keys.Protect, false) })
-	shared := len(all[keys.Version](txn, tableVersions, indexContext, lost.Tenant, lost.Name)) != len(ownVersions(txn, lost))
-	if protects || shared || checkSetAside(txn, holder).Refused != 0 || checkUnreferenced(txn, lost).Refused != 0 || !applyStep(txn, writes[1:]) {
+
+	protects := slices.ContainsFunc(ownVersions(txn, holder), func(v *keys.Version) bool {
+		return v.Allows(keys.Protect, false)
+	})
+	inLostContext := all[keys.Version](txn, tableVersions, indexContext, lost.Tenant, lost.Name)
+	shared := len(inLostContext) != len(ownVersions(txn, lost))
+	if protects || shared {
+		return false
+	}
+	if checkSetAside(txn, holder).Refused != 0 || checkUnreferenced(txn, lost).Refused != 0 {
+		return false
+	}
+
+	if !applyStep(txn, writes[1:]) {
 		return false
 	}
 	renameKey(txn, holder, holder.AsideName())
@@ -107,6 +139,7 @@ func newReferences(w write) (names []string) {
 	if w.old != nil && old == nil {
 		return nil
 	}
+
 	switch r := w.next.(type) {
 	case *keys.Version:
 		return []string{r.Context}
