@@ -9,25 +9,34 @@ import (
 
 // addingVersion returns the write that adds a lost version, as its key's active version or only for decryption.
 func (p *planner) addingVersion(v *keys.Version, active bool) write {
-	next, tenant := *v, p.result.Tenant(v.Tenant)
+	next := *v
+	tenant := p.result.Tenant(v.Tenant)
 	if !active && (v.State == keys.Active || v.State == keys.PreActivation) {
 		p.deactivate(&next)
 	}
+
 	if c := tenant.Context(v.Context); c != nil && c.TransitDeleted() && ofTransitKey(c, v) {
-		if p.scheduleVersion(&next); next.DestroyAt != v.DestroyAt {
+		p.scheduleVersion(&next)
+		if next.DestroyAt != v.DestroyAt {
 			p.joinsDeletion(tableVersions, &next, &next.Stamps)
 		}
 	}
-	if !active && next.State == keys.Deactivated && next.DestroyAt == 0 && p.blocksInBackup(v)&^blocksOf(p.result, v) != 0 {
-		next.State, next.Reason = keys.Suspended, restoredBlock
+
+	keptForDecryption := !active && next.State == keys.Deactivated && next.DestroyAt == 0
+	if keptForDecryption && p.blocksInBackup(v)&^blocksOf(p.result, v) != 0 {
+		next.State = keys.Suspended
+		next.Reason = restoredBlock
 	}
+
 	next.Shadowed = tenant.VersionNumbered(v.Context, v.KeyName, v.Number) != nil
 	return p.adding(tableVersions, &next)
 }
 
 // deactivate ends the use of a version that no rotation has replaced, so its certification ends too.
 func (p *planner) deactivate(v *keys.Version) {
-	v.State, v.DeactivatedAt, v.Certified = keys.Deactivated, p.At, false
+	v.State = keys.Deactivated
+	v.DeactivatedAt = p.At
+	v.Certified = false
 }
 
 // restoredBlock is the reason for a suspension that stands in for a lost setting of the version's key.
@@ -43,16 +52,22 @@ const (
 )
 
 func blocksOf(in *View, v *keys.Version) (found blocks) {
-	c, o := in.Tenant(v.Tenant).Context(v.Context), in.Tenant(v.Tenant).NamedKey(v.KeyName)
+	c := in.Tenant(v.Tenant).Context(v.Context)
+	o := in.Tenant(v.Tenant).NamedKey(v.KeyName)
+
 	if c != nil && c.Status != entity.Enabled {
 		found |= contextDisabled
 	}
 	if o != nil && o.Disabled {
 		found |= keyDisabled
 	}
-	if o != nil && v.Number < o.MinimumVersion || o == nil && c != nil && v.Number < c.MinimumVersion {
+
+	belowKeyMinimum := o != nil && v.Number < o.MinimumVersion
+	belowContextMinimum := o == nil && c != nil && v.Number < c.MinimumVersion
+	if belowKeyMinimum || belowContextMinimum {
 		found |= belowMinimum
 	}
+
 	return found
 }
 
@@ -60,7 +75,9 @@ func blocksOf(in *View, v *keys.Version) (found blocks) {
 const retiredMasterKey = "is not restored, because its master key was retired"
 
 func restoreVersion(p *planner, v *keys.Version) {
-	contextGone := p.isGone(tableContexts, v.Tenant, v.Context) && !besideTransitKey(p.backupContext(v.Tenant, v.Context), v.KeyName)
+	contextGone := p.isGone(tableContexts, v.Tenant, v.Context) &&
+		!besideTransitKey(p.backupContext(v.Tenant, v.Context), v.KeyName)
+
 	switch {
 	case contextGone || p.isGone(tableNamedKeys, v.Tenant, v.KeyName):
 		if v.State == keys.Destroyed { // another backup may have the version in a key that can be restored
@@ -70,7 +87,8 @@ func restoreVersion(p *planner, v *keys.Version) {
 		p.skipKey(tablesByName[tableVersions], v, retiredMasterKey)
 	default:
 		w := p.addingVersion(v, false)
-		if p.addAs("is restored", w) && w.next.(*keys.Version).State == keys.Suspended && v.State != keys.Suspended {
+		added := p.addAs("is restored", w)
+		if added && w.next.(*keys.Version).State == keys.Suspended && v.State != keys.Suspended {
 			p.review(w.table, w.next, "is suspended, because the backup blocks it by a setting that its key lacks here")
 		}
 	}
@@ -82,10 +100,13 @@ func (p *planner) scheduleVersion(v *keys.Version) {
 	if v.State == keys.Destroyed || v.DestroyAt != 0 {
 		return
 	}
+
 	if !v.State.MayBecome(keys.Destroyed) {
 		p.deactivate(v)
 	}
-	v.DestroyAt, v.Reason = p.deadline(v.Tenant), cmp.Or(v.Reason, restoredDestruction)
+
+	v.DestroyAt = p.deadline(v.Tenant)
+	v.Reason = cmp.Or(v.Reason, restoredDestruction)
 	if then := p.backup.Tenant(v.Tenant).Version(v.ID); then != nil {
 		v.DestroyAt = max(v.DestroyAt, then.DestroyAt)
 	}
@@ -98,41 +119,59 @@ const restoredDestruction = "destroyed in a restored backup"
 // compromise and a withdrawal cannot be reversed, so they apply even if the stamps suggest that the cluster has seen
 // them.
 func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version {
-	next, lost := *current, p.orderOf(current.Stamps, backup.Stamps).lostChanges()
+	next := *current
+	lost := p.orderOf(current.Stamps, backup.Stamps).lostChanges()
+
+	lostDeactivation := lost && backup.State == keys.Deactivated
+	lostSuspension := lost && backup.State == keys.Suspended
+	servesTransit := current.TransitFormat || current.WithHMACKey
 	switch {
-	case lost && backup.State == keys.Deactivated && (current.TransitFormat || current.WithHMACKey) &&
+	case lostDeactivation && servesTransit &&
 		current.Superseded(p.cluster.Tenant(current.Tenant)) && !backup.Superseded(p.backup.Tenant(backup.Tenant)):
 		next.DeactivatedAt = backup.DeactivatedAt // so that key_version can no longer select it
 	case current.State == keys.Destroyed || current.State == keys.Compromised || current.State == backup.State:
-	case backup.State == keys.Compromised, lost && backup.State == keys.Suspended && current.DestroyAt == 0:
-		next.State, next.Reason, next.Deleted = backup.State, backup.Reason, false
-	case lost && backup.State == keys.Deactivated && current.State == keys.Active && activeKey(p.backup.txn, backup) == backup.ID:
-		next.State, next.DeactivatedAt, next.Reason = backup.State, backup.DeactivatedAt, backup.Reason // not by a rotation
+	case backup.State == keys.Compromised, lostSuspension && current.DestroyAt == 0:
+		next.State = backup.State
+		next.Reason = backup.Reason
+		next.Deleted = false
+	case lostDeactivation && current.State == keys.Active && activeKey(p.backup.txn, backup) == backup.ID:
+		next.State = backup.State // not by a rotation
+		next.DeactivatedAt = backup.DeactivatedAt
+		next.Reason = backup.Reason
 		next.Deleted = backup.Deleted
 	}
+
 	if next.State != keys.Destroyed {
 		next.Withdrawn = current.Withdrawn || backup.Withdrawn
 	}
+
 	// A version that is scheduled for destruction cannot be suspended, but must not sign if that is canceled.
 	unsuspended := backup.State == keys.Suspended && next.State == keys.Deactivated
-	if lost && (next.Certified || next.Deleted) && next.State != keys.Active && (unsuspended || p.endedInBackup(backup)) {
+	maySignLater := (next.Certified || next.Deleted) && next.State != keys.Active
+	if lost && maySignLater && (unsuspended || p.endedInBackup(backup)) {
 		next.Withdrawn = next.Withdrawn || unsuspended // or the Vault-compatible API could still select it
-		next.Certified, next.Deleted = false, false
+		next.Certified = false
+		next.Deleted = false
 	}
+
 	if backup.State == keys.Destroyed {
 		withdrawErased(&next)
 	}
-	if backup.State == keys.Destroyed || lost && backup.DestroyAt != 0 {
+	lostSchedule := lost && backup.DestroyAt != 0
+	if backup.State == keys.Destroyed || lostSchedule {
 		p.scheduleVersion(&next)
 	}
+
 	return &next
 }
 
 // withdrawErased keeps a version that the backup's state has erased from signing again if its destruction is canceled.
 // The erased record no longer shows whether the version was compromised.
 func withdrawErased(v *keys.Version) {
-	if v.State != keys.Destroyed && (v.Certified || v.Deleted) {
-		v.Withdrawn, v.Deleted = true, false
+	maySignLater := v.Certified || v.Deleted
+	if v.State != keys.Destroyed && maySignLater {
+		v.Withdrawn = true
+		v.Deleted = false
 	}
 }
 
@@ -142,13 +181,20 @@ func (p *planner) endedInBackup(v *keys.Version) bool {
 }
 
 func keepOfVersion(next, current *keys.Version) {
-	next.Context, next.FormerContext, next.KeyName = current.Context, current.FormerContext, current.KeyName
-	next.Sealed, next.Origin, next.Leased, next.Shadowed = current.Sealed, current.Origin, current.Leased, current.Shadowed
+	next.Context = current.Context
+	next.FormerContext = current.FormerContext
+	next.KeyName = current.KeyName
+	next.Sealed = current.Sealed
+	next.Origin = current.Origin
+	next.Leased = current.Leased
+	next.Shadowed = current.Shadowed
 	next.Withdrawn = next.Withdrawn || current.Withdrawn
 }
 
 func takeVersion(p *planner, current, next, backup *keys.Version) bool {
-	c, active := p.result.Tenant(next.Tenant).Context(next.Context), activeKey(p.txn, current) == current.ID
+	c := p.result.Tenant(next.Tenant).Context(next.Context)
+	active := activeKey(p.txn, current) == current.ID
+
 	switch {
 	case current.State == keys.Destroyed || backup.State == keys.Destroyed,
 		current.State == keys.Compromised && backup.State != keys.Compromised,
@@ -156,13 +202,16 @@ func takeVersion(p *planner, current, next, backup *keys.Version) bool {
 		next.DestroyAt == 0 && c != nil && c.TransitDeleted() && ofTransitKey(c, next):
 		return false
 	case next.State == keys.Active && !active:
-		next.State, next.DeactivatedAt = keys.Deactivated, cmp.Or(current.DeactivatedAt, p.At)
+		next.State = keys.Deactivated
+		next.DeactivatedAt = cmp.Or(current.DeactivatedAt, p.At)
 		next.Certified = current.Certified
 	case current.State == keys.Active && activeKey(p.backup.txn, backup) != backup.ID: // the rotation has not returned
 		return false
 	}
+
 	current = p.chargeLostMessages(current, backup)
 	next.Leased = current.Leased
+
 	if next.State == keys.Active && current.State != keys.Active {
 		return p.take(tableVersions, current, next, backup, p.unchangedKey(current))
 	}
@@ -177,16 +226,24 @@ func (p *planner) unchangedKey(v *keys.Version) write {
 		key := tenant.NamedKey(v.KeyName)
 		return write{tablesByName[tableNamedKeys], key, key}
 	}
+
 	context := tenant.Context(v.Context)
 	return write{tablesByName[tableContexts], context, context}
 }
 
 // chargeLostMessages raises a version's message count above the backup's, and returns the resulting record.
 func (p *planner) chargeLostMessages(current, backup *keys.Version) *keys.Version {
-	t, counted := tablesByName[tableVersions], *current
-	if counted.Leased = charge(backup.Leased); backup.Leased <= current.Leased || !p.step(write{t, current, &counted}) {
+	if backup.Leased <= current.Leased {
 		return current
 	}
+
+	t := tablesByName[tableVersions]
+	counted := *current
+	counted.Leased = charge(backup.Leased)
+	if !p.step(write{t, current, &counted}) {
+		return current
+	}
+
 	p.note(&p.plan.Kept, t, current, "is charged an allowance for messages that were lost from its count")
 	return &counted
 }
@@ -194,23 +251,28 @@ func (p *planner) chargeLostMessages(current, backup *keys.Version) *keys.Versio
 func mergeVersion(p *planner, current, backup *keys.Version, _ order) {
 	t := tablesByName[tableVersions]
 	current = p.chargeLostMessages(current, backup)
+
 	next := p.restrictedVersion(current, backup)
 	text := versionChange(current, next)
 	if next.State != keys.Active && current.State == keys.Active {
 		text += "; rotate its key to encrypt again"
 	}
+
 	w := p.changing(tableVersions, current, next, backup.Stamps, diverged)
-	if w.next == nil && (current.State != backup.State || current.DestroyAt != 0 && backup.DestroyAt == 0) {
+	scheduledOnlyHere := current.DestroyAt != 0 && backup.DestroyAt == 0
+	differsFromBackup := current.State != backup.State || scheduledOnlyHere
+	if w.next == nil && differsFromBackup {
 		p.note(&p.plan.Kept, t, current, "remains "+versionCondition(current))
 	}
 	p.change(text, w)
 }
 
 func versionChange(current, next *keys.Version) string {
+	signingChanged := next.Withdrawn != current.Withdrawn || next.Certified != current.Certified
 	switch {
 	case next.DestroyAt != current.DestroyAt:
 		return scheduledAsInBackup
-	case next.State == current.State && (next.Withdrawn != current.Withdrawn || next.Certified != current.Certified):
+	case next.State == current.State && signingChanged:
 		return "cannot sign after a rotation"
 	default:
 		return "becomes " + next.State.String()

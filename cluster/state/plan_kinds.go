@@ -155,6 +155,7 @@ func (r *restorePlan[R]) renamed(record any, n int) any {
 	if r.rename == nil {
 		return nil
 	}
+
 	next := *record.(*R)
 	r.rename(&next, n)
 	return &next

@@ -19,7 +19,7 @@ func pruned(in *View, s *entity.Secret) bool {
 }
 
 func (p *planner) restoreObject(backup *entity.Secret) {
-	t, text := tablesByName[tableSecretVersions], "is restored"
+	t := tablesByName[tableSecretVersions]
 	v := secretVersionOf(p.backup.txn, backup.SecretRef, 1)
 	switch twin := p.twinOf(backup); {
 	case twin != nil:
@@ -32,19 +32,26 @@ func (p *planner) restoreObject(backup *entity.Secret) {
 		p.note(&p.plan.Skipped, tablesByName[tableSecrets], backup, retiredMasterKey)
 		return
 	}
-	next, material := p.withFreeNames(backup), *v
+
+	text := "is restored"
+	next := p.withFreeNames(backup)
+	material := *v
 	if next != backup {
 		if p.postpone() { // a later record may free the name, as a key does that this one replaced
 			return
 		}
 		text += "; it is renamed, because a current object has its name"
 	}
+
 	retired := !entity.IsOwnObjectID(backup.Tenant, backup.Path) &&
 		markedDeleted(p.cluster.txn, backup.Tenant, objectMark(backup.SecretRef))
-	if backup.Stamps.Born.IsZero() && !p.backup.saw(stamp.Stamp{}) && pruned(p.cluster.View, backup) || retired ||
-		mayBeErasedWithStore(p.cluster, v) {
-		next, text = p.destroyedObject(next, &material), "may have been erased, and is restored as destroyed"
+	birthUnknown := backup.Stamps.Born.IsZero() && !p.backup.saw(stamp.Stamp{})
+	mayBePruned := birthUnknown && pruned(p.cluster.View, backup)
+	if mayBePruned || retired || mayBeErasedWithStore(p.cluster, v) {
+		next = p.destroyedObject(next, &material)
+		text = "may have been erased, and is restored as destroyed"
 	}
+
 	p.addAs(text, p.adding(tableSecrets, next), p.adding(tableSecretVersions, &material))
 }
 
@@ -75,19 +82,24 @@ func (p *planner) noteTwin(current, backup *entity.Secret) {
 // restrictTwin gives an object the revocation and export restrictions of a lost object with the same ID and key. It
 // reports whether that changes anything.
 func (p *planner) restrictTwin(current, backup *entity.Secret) bool {
-	now, then := current.KMIP, backup.KMIP
+	now := current.KMIP
+	then := backup.KMIP
 	if now.Destroyed() || !bytes.Equal(now.Digest, then.Digest) {
 		return false
 	}
+
 	object := *now
 	if then.State > max(now.State, entity.ObjectActive) {
 		object = *withRevocationOf(now, then)
 	}
 	object.Sensitive = now.Sensitive || then.Sensitive
 	object.NotExtractable = now.NotExtractable || then.NotExtractable
-	if object.State == now.State && object.Sensitive == now.Sensitive && object.NotExtractable == now.NotExtractable {
+
+	sameExportRestrictions := object.Sensitive == now.Sensitive && object.NotExtractable == now.NotExtractable
+	if object.State == now.State && sameExportRestrictions {
 		return false
 	}
+
 	p.change("was created separately on both sides and gets the backup's restrictions",
 		p.changing(tableSecrets, current, withObject(current, &object, p.At), stamp.Set{}, diverged))
 	return true
@@ -99,6 +111,7 @@ func (p *planner) withFreeNames(s *entity.Secret) *entity.Secret {
 	if !slices.ContainsFunc(liveNames(s), taken) {
 		return s
 	}
+
 	next := withObject(s, s.KMIP, s.UpdatedAt)
 	next.KMIP.Names = freeNames(s, taken)
 	return next
@@ -109,6 +122,7 @@ func (p *planner) destroyedObject(s *entity.Secret, material *entity.SecretVersi
 	if s.KMIP.Destroyed() {
 		return s
 	}
+
 	p.scheduleSecretVersion(material)
 	next := withObject(s, s.KMIP, p.At)
 	next.KMIP.DestroyedAt = p.At
@@ -121,73 +135,103 @@ func (p *planner) takeObject(current, next, backup *entity.Secret) bool {
 	if v == nil || backup.KMIP.Erased {
 		return false
 	}
+
 	next.UpdatedAt = backup.UpdatedAt
 	material := *v
-	if material.DestroyAt = 0; backup.KMIP.Destroyed() {
-		next.KMIP.DestroyedAt, material = backup.KMIP.DestroyedAt, *v
+	if backup.KMIP.Destroyed() {
+		next.KMIP.DestroyedAt = backup.KMIP.DestroyedAt
 		p.scheduleSecretVersion(&material)
+	} else {
+		material.DestroyAt = 0
 	}
+
 	named := p.withFreeNames(next)
 	if named != next && p.postpone() {
 		return true
 	}
-	if p.mergeLocks(current, backup, named); p.differs(named, current) {
+
+	p.mergeLocks(current, backup, named)
+	if p.differs(named, current) {
 		named.KMIP.Revision = current.KMIP.Revision + 1
 	}
+
 	return p.take(tableSecrets, current, named, backup, write{tablesByName[tableSecretVersions], v, &material})
 }
 
 // mergeObject applies the lost changes of any other object. It never undoes a revocation, a destruction or an export
 // restriction.
 func (p *planner) mergeObject(current, backup *entity.Secret, o order) {
-	now, then := current.KMIP, backup.KMIP
-	if current.Stamps.Last().IsZero() && backup.Stamps.Last().IsZero() && o == diverged { // revisions predate stamps
-		if o = backupOlder; then.Revision > now.Revision {
+	now := current.KMIP
+	then := backup.KMIP
+
+	unstamped := current.Stamps.Last().IsZero() && backup.Stamps.Last().IsZero()
+	if unstamped && o == diverged { // revisions predate stamps
+		o = backupOlder
+		if then.Revision > now.Revision {
 			o = backupNewer
 		}
 	}
-	next, object := *current, *now
+
+	next := *current
+	object := *now
 	if o == backupNewer && !now.Destroyed() && !then.Erased {
 		object = *withRevocationOf(then, now)
-		object.Revision, object.DestroyedAt, object.Fresh = now.Revision, 0, now.Fresh && then.Fresh
+		object.Revision = now.Revision
+		object.DestroyedAt = 0
+		object.Fresh = now.Fresh && then.Fresh
 		if then.State == now.State { // the dates that will change the state
 			object = *withRevocationOf(&object, then)
 		}
-		object.Sensitive, object.NotExtractable = now.Sensitive, now.NotExtractable
+		object.Sensitive = now.Sensitive
+		object.NotExtractable = now.NotExtractable
 	}
+
 	if o.lostChanges() && !now.Erased {
-		object.Sensitive, object.NotExtractable = object.Sensitive || then.Sensitive, object.NotExtractable || then.NotExtractable
+		object.Sensitive = object.Sensitive || then.Sensitive
+		object.NotExtractable = object.NotExtractable || then.NotExtractable
 	}
+
 	if then.State > now.State {
-		if object.State = then.State; !now.Erased && !then.Erased { // a tombstone has no dates
+		object.State = then.State
+		if !now.Erased && !then.Erased { // a tombstone has no dates
 			object = *withRevocationOf(&object, then)
 		}
 	}
+
 	next.KMIP = &object
 	merged := p.withFreeNames(&next)
 	if !now.Erased {
 		p.mergeLocks(current, backup, merged)
 	}
-	if merged.KMIP.Revision = now.Revision; p.differs(merged, current) {
+
+	merged.KMIP.Revision = now.Revision
+	if p.differs(merged, current) {
 		merged.KMIP.Revision++
 	}
-	if !now.Destroyed() && (then.Erased || o.lostChanges() && then.Destroyed()) {
+
+	lostDestruction := o.lostChanges() && then.Destroyed()
+	if !now.Destroyed() && (then.Erased || lostDestruction) {
 		p.destroyObject(current, merged)
 		return
 	}
+
 	p.merged(tableSecrets, current, merged, backup, o.forward())
 }
 
 // keepObject reports an object that only the cluster has, if the backup's state may have erased it without a trace. Other
 // secrets are reported by version.
 func (p *planner) keepObject(current *entity.Secret) {
-	if o := current.KMIP; o != nil && o.Imported && !o.Destroyed() &&
-		markedDeleted(p.backup.txn, current.Tenant, objectMark(current.SecretRef)) {
+	o := current.KMIP
+	liveImport := o != nil && o.Imported && !o.Destroyed()
+	if liveImport && markedDeleted(p.backup.txn, current.Tenant, objectMark(current.SecretRef)) {
 		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, destroyedTwin)
 		return
 	}
-	if pruned(p.backup.View, current) && !current.KMIP.Destroyed() && current.Stamps.Born.IsZero() && !p.cluster.saw(current.Stamps.Born) {
-		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current, "is kept, although it may have been erased before the backup")
+
+	mayBePruned := pruned(p.backup.View, current) && !o.Destroyed()
+	if mayBePruned && current.Stamps.Born.IsZero() && !p.cluster.saw(current.Stamps.Born) {
+		p.note(&p.plan.Skipped, tablesByName[tableSecrets], current,
+			"is kept, although it may have been erased before the backup")
 	}
 }
 
@@ -204,6 +248,7 @@ func (p *planner) destroyObject(current, next *entity.Secret) {
 	if v == nil {
 		return
 	}
+
 	material := *v
 	p.change("was destroyed before the backup and is scheduled for erasure",
 		p.changing(tableSecrets, current, p.destroyedObject(next, &material), stamp.Set{}, diverged),
@@ -215,12 +260,17 @@ func (p *planner) destroyObject(current, next *entity.Secret) {
 func (p *planner) mergeLocks(current, backup, merged *entity.Secret) {
 	merged.SetLocks(current.LocksAfter(merged.KMIP, p.At, func(cause entity.LockCause) (int64, bool) {
 		i := slices.IndexFunc(backup.Locks, func(l entity.ObjectLock) bool { return l.Cause == cause })
-		if i >= 0 && backup.Locks[i].Until == 0 {
+		lockedInBackup := i >= 0
+		if lockedInBackup && backup.Locks[i].Until == 0 {
 			return 0, true
 		}
-		return undoDeadline(p.txn, current.Tenant, cause, p.At, p.deadline(current.Tenant)), i >= 0 || cause != entity.LockAttributes
+
+		until := undoDeadline(p.txn, current.Tenant, cause, p.At, p.deadline(current.Tenant))
+		return until, lockedInBackup || cause != entity.LockAttributes
 	}))
+
 	if !p.differs(merged.Locks, current.CurrentLocks()) { // keep the encoding of postponed locks
-		merged.Locks, merged.LocksDueAt = current.Locks, current.LocksDueAt
+		merged.Locks = current.Locks
+		merged.LocksDueAt = current.LocksDueAt
 	}
 }

@@ -33,15 +33,19 @@ func importsOf(txn *memdb.Txn, key *keys.LegacyMaster) (found masterImports) {
 		if !bytes.Equal(m.KCV, key.KCV) {
 			continue
 		}
-		if m.CreatedAt == key.CreatedAt && (found.same == nil || m.Destroyed() == key.Destroyed()) {
+
+		sameImport := m.CreatedAt == key.CreatedAt
+		if sameImport && (found.same == nil || m.Destroyed() == key.Destroyed()) {
 			found.same = m
 		}
+
 		switch {
 		case m.Tenant != key.Tenant:
 		case m.Destroyed():
 			found.former = append(found.former, m)
 		case found.live != nil:
-			found.former, found.live = append(found.former, found.live), m
+			found.former = append(found.former, found.live)
+			found.live = m
 		default:
 			found.live = m
 		}
@@ -51,11 +55,13 @@ func importsOf(txn *memdb.Txn, key *keys.LegacyMaster) (found masterImports) {
 
 // masterInCluster returns the cluster's record that stands for an imported master key of the backup, or nil.
 func (p *planner) masterInCluster(backup *keys.LegacyMaster) *keys.LegacyMaster {
-	here, there := importsOf(p.txn, backup), importsOf(p.backup.txn, backup)
+	here := importsOf(p.txn, backup)
+	there := importsOf(p.backup.txn, backup)
 	lostDestructions := len(there.former) - len(here.former)
 	isLatest := func(m *keys.LegacyMaster) bool {
 		return m != nil && there.live != nil && !m.Destroyed() && m.CreatedAt == there.live.CreatedAt
 	}
+
 	switch {
 	case backup.Tenant == "", here.same != nil:
 		return here.same
@@ -72,24 +78,31 @@ func (p *planner) masterInCluster(backup *keys.LegacyMaster) *keys.LegacyMaster 
 }
 
 func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
-	current, masters := p.masterInCluster(backup), all[keys.LegacyMaster](p.txn, tableMasters, indexID)
+	current := p.masterInCluster(backup)
+	masters := all[keys.LegacyMaster](p.txn, tableMasters, indexID)
 	t := tablesByName[tableMasters]
+
 	switch next := *backup; {
 	case current == nil:
-		if next.Number = 1; len(masters) > 0 {
+		next.Number = 1
+		if len(masters) > 0 {
 			next.Number = masters[len(masters)-1].Number + 1
 		}
-		if p.add(tableMasters, &next) && !next.Destroyed() {
+
+		added := p.add(tableMasters, &next)
+		if added && !next.Destroyed() {
 			p.masters[backup.Number] = next.Number
 		}
 	case current.Destroyed() && !backup.Destroyed():
 		p.note(&p.plan.Kept, t, current, "remains destroyed")
 	case !current.Destroyed():
 		p.masters[backup.Number] = current.Number
+
 		// Without stamps, any lost write may be the one that scheduled the destruction.
 		lostWrites := historyOf(p.backup.txn) != nil && !p.cluster.seen.Covers(p.backup.seen...)
+		deletedInBackup := backup.Destroyed() || backup.Scheduled()
 		switch {
-		case current.Scheduled() == (backup.Destroyed() || backup.Scheduled()):
+		case current.Scheduled() == deletedInBackup:
 		case current.Scheduled():
 			p.review(t, current, "remains scheduled for destruction, unlike in the backup; cancel that to keep it")
 		case backup.Scheduled() && !lostWrites:
@@ -128,19 +141,23 @@ func restoreLegacyKey(p *planner, r *keys.LegacyKey) {
 func (p *planner) mergeLegacyKey(r *keys.LegacyKey, add func(*keys.LegacyKey) bool) {
 	next := *r
 	t := tablesByName[tableLegacy]
-	if next.Master = p.masters[r.Master]; next.Master == 0 || underRetiredMasterKey(p.txn, t, r) {
+	next.Master = p.masters[r.Master]
+	if next.Master == 0 || underRetiredMasterKey(p.txn, t, r) {
 		return
 	}
+
 	imported := next.AsImported()
+	wasReplaced := imported.KeyID != r.KeyID
+	isKeyPair := r.Algorithm != ""
 	switch current := legacyKey(p.txn, r.Tenant, imported.KeyID); {
-	case current == nil && imported.KeyID == r.KeyID:
+	case current == nil && !wasReplaced:
 		add(&next)
-	case current != nil && imported.KeyID == r.KeyID && p.importedAgain(current, &next):
+	case current != nil && !wasReplaced && p.importedAgain(current, &next):
 		p.moveLegacyKey(current, &next)
-	case r.Algorithm != "" && current != nil && !sameApartFromMaster(current, imported): // a key pair is bound to its ID
+	case isKeyPair && current != nil && !sameApartFromMaster(current, imported): // a key pair is bound to its ID
 		p.skipKey(t, r, "is not restored, because another imported key has its ID; keep the backup, "+
 			"and repeat the restore if the other import is destroyed")
-	case r.Algorithm != "", current != nil && sameLegacyKey(current, imported):
+	case isKeyPair, current != nil && sameLegacyKey(current, imported):
 	default:
 		p.keepAsReplaced(imported, add)
 	}
@@ -153,12 +170,17 @@ func (p *planner) keepAsReplaced(k *keys.LegacyKey, add func(*keys.LegacyKey) bo
 	if !ok {
 		p.skipKey(tablesByName[tableLegacy], k,
 			"is not restored, because too many imports have used its ID; destroy the wrong ones and repeat the restore")
-	} else if kept != nil {
-		if ok = add(kept); ok {
-			p.replaced[legacyID(kept.Tenant, kept.KeyID)] = kept
-		}
+		return false
 	}
-	return ok
+	if kept == nil {
+		return true
+	}
+
+	added := add(kept)
+	if added {
+		p.replaced[legacyID(kept.Tenant, kept.KeyID)] = kept
+	}
+	return added
 }
 
 func sameApartFromMaster(a, b *keys.LegacyKey) bool {
@@ -170,21 +192,31 @@ func sameApartFromMaster(a, b *keys.LegacyKey) bool {
 // importedAgain reports whether "next" is from a later import of the upstream master key of "current", and may take its
 // place. A different key may not displace a key pair, which cannot be a replaced version, or bypass addOrphanedImport.
 func (p *planner) importedAgain(current, next *keys.LegacyKey) bool {
-	if next.Master <= current.Master ||
-		!sameApartFromMaster(current, next) && (current.Algorithm != "" || p.leftItsName(next.Tenant, next.Context)) {
+	if next.Master <= current.Master {
 		return false
 	}
+
+	differentKey := !sameApartFromMaster(current, next)
+	isKeyPair := current.Algorithm != ""
+	if differentKey && (isKeyPair || p.leftItsName(next.Tenant, next.Context)) {
+		return false
+	}
+
 	tenant := p.result.Tenant(next.Tenant)
-	from, to := tenant.LegacyMaster(current.Master), tenant.LegacyMaster(next.Master)
+	from := tenant.LegacyMaster(current.Master)
+	to := tenant.LegacyMaster(next.Master)
 	return from != nil && to != nil && bytes.Equal(from.KCV, to.KCV)
 }
 
 // moveLegacyKey replaces a key version with its later import, so that it is not destroyed with the earlier one.
 func (p *planner) moveLegacyKey(current, next *keys.LegacyKey) {
-	add := func(k *keys.LegacyKey) bool { return p.add(tableLegacy, k) }
-	if !sameApartFromMaster(current, next) && !p.keepAsReplaced(current, add) {
-		return
+	if !sameApartFromMaster(current, next) {
+		add := func(k *keys.LegacyKey) bool { return p.add(tableLegacy, k) }
+		if !p.keepAsReplaced(current, add) {
+			return
+		}
 	}
+
 	p.change("was imported again and moves to the new import", write{tablesByName[tableLegacy], current, next})
 }
 
@@ -203,6 +235,7 @@ func restoreUsage(p *planner, backup *keys.Usage) {
 		_, context, _ := strings.Cut(backup.Key, "/")
 		next.Key = keys.LegacyUse(p.masters[master], context)
 	}
+
 	t := tablesByName[tableUsage]
 	switch current := first[keys.Usage](p.txn, tableUsage, indexID, next.Key); {
 	case current == nil:

@@ -20,7 +20,10 @@ func sameNamedKey(a, b *keys.NamedKey) bool {
 func (p *planner) standsAlone(table string, key any, active string) bool {
 	t := tablesByName[table]
 	v := p.backup.Tenant(t.tenantOf(key)).Version(active)
-	return v != nil && !p.deletedHere(t, key) && (v.State == keys.Destroyed || !isRetired(p.txn, v))
+	if v == nil || p.deletedHere(t, key) {
+		return false
+	}
+	return v.State == keys.Destroyed || !isRetired(p.txn, v)
 }
 
 // keyNameInCluster is nameInCluster for a named key.
@@ -29,6 +32,7 @@ func (p *planner) keyNameInCluster(o *keys.NamedKey) string {
 	if here := tenant.NamedKey(o.Name); here != nil && sameNamedKey(here, o) {
 		return o.Name
 	}
+
 	for _, v := range p.backup.Tenant(o.Tenant).NamedKeyVersions(o.Name) {
 		if here := tenant.Version(v.ID); here != nil {
 			return here.KeyName
@@ -43,10 +47,13 @@ func (p *planner) alignNamedKeys(txn *memdb.Txn) (displaced []*keys.NamedKey) {
 		if first[keys.NamedKey](txn, tableNamedKeys, indexID, o.Tenant, name) != nil {
 			return
 		}
-		if moved := renameNamedKey(txn, o, name); o.FormerName == "" {
+
+		moved := renameNamedKey(txn, o, name)
+		if o.FormerName == "" {
 			displaced = append(displaced, moved)
 		}
 	}
+
 	var returning []*keys.NamedKey
 	for record := range allRecords(p.backup.txn, tableNamedKeys) {
 		o := record.(*keys.NamedKey)
@@ -61,12 +68,14 @@ func (p *planner) alignNamedKeys(txn *memdb.Txn) (displaced []*keys.NamedKey) {
 			rename(o, name)
 		}
 	}
+
 	for _, o := range returning {
 		if other := first[keys.NamedKey](txn, tableNamedKeys, indexID, o.Tenant, o.FormerName); other != nil {
 			rename(other, keyNamesakeName(other))
 		}
 		rename(o, o.FormerName)
 	}
+
 	p.backup.View = ViewInTxn(txn, p.backup.applied)
 	return displaced
 }
@@ -75,11 +84,14 @@ func (p *planner) alignNamedKeys(txn *memdb.Txn) (displaced []*keys.NamedKey) {
 // cover.
 func (p *planner) guardNamesake(c *entity.Context) {
 	holder := p.result.Tenant(c.Tenant).Context(c.FormerName)
-	if holder == nil || !holder.SelfService || c.SelfService || !entity.IsNamesakeOf(c.Name, c.FormerName) {
+	onlyHolderIsSelfService := holder != nil && holder.SelfService && !c.SelfService
+	if !onlyHolderIsSelfService || !entity.IsNamesakeOf(c.Name, c.FormerName) {
 		return
 	}
+
 	next := *holder
-	next.SelfService, next.Revision = false, holder.Revision+1
+	next.SelfService = false
+	next.Revision = holder.Revision + 1
 	p.change("is no longer self-service, because its grants also cover a lost key with its name",
 		p.changing(tableContexts, holder, &next, holder.Stamps, diverged))
 }
@@ -90,13 +102,18 @@ func (p *planner) assignContextName(holder, lost *entity.Context) {
 	next.Revision = max(lost.Revision, holder.Revision) + 1 // a concurrent ChangeContext is meant for the other
 	vacant := !anyLives(ownVersions(p.txn, holder))
 	next.SelfService = lost.SelfService && (holder.SelfService || vacant)
+
 	p.assignName(tablesByName[tableContexts], holder, lost, &next, vacant)
 }
 
 // assignKeyName is assignContextName for a displaced named key.
 func (p *planner) assignKeyName(o *keys.NamedKey) {
-	t, tenant := tablesByName[tableNamedKeys], p.result.Tenant(o.Tenant)
-	switch holder, lost := tenant.NamedKey(o.FormerName), tenant.NamedKey(o.Name); {
+	t := tablesByName[tableNamedKeys]
+	tenant := p.result.Tenant(o.Tenant)
+	holder := tenant.NamedKey(o.FormerName)
+	lost := tenant.NamedKey(o.Name)
+
+	switch {
 	case lost == nil || !sameNamedKey(lost, o):
 	case holder != nil:
 		p.assignName(t, holder, lost, lost, !anyLives(tenant.NamedKeyVersions(holder.Name)))
@@ -117,15 +134,19 @@ func (p *planner) assignName(t *table, holder, lost, next any, vacant bool) {
 	const sides = "is one key in the cluster and another in the backup; the key that holds the name protects new " +
 		"data, and both decrypt and verify"
 	const apart = "is the backup's key, renamed because another key has its original name; "
-	if (!vacant || !p.unseen) && !p.choose(t, holder, sides) {
+
+	needsChoice := !vacant || !p.unseen
+	if needsChoice && !p.choose(t, holder, sides) {
 		p.note(&p.plan.Skipped, t, lost, apart+"to exchange them, repeat the restore and choose the backup's key")
 		return
 	}
+
 	switch {
 	case p.exchange(write{t, holder, holder}, write{t, lost, next}):
 		p.note(&p.plan.Changed, t, holder, "is set aside, and the backup's key takes its name")
 	case !p.result.Cluster().Since6():
-		p.note(&p.plan.Skipped, t, lost, apart+"to exchange them, finalize cluster protocol version 6 and repeat the restore")
+		p.note(&p.plan.Skipped, t, lost,
+			apart+"to exchange them, finalize cluster protocol version 6 and repeat the restore")
 	default:
 		p.note(&p.plan.Skipped, t, lost, apart+"they cannot be exchanged while a grant names this key, or while the "+
 			"other is disabled and has further keys, or is part of a transit key")
@@ -135,7 +156,8 @@ func (p *planner) assignName(t *table, holder, lost, next any, vacant bool) {
 // exchange is step for command.RestoreStep.Exchange.
 func (p *planner) exchange(writes ...write) bool {
 	step, size := encodeStep(p.txn, writes)
-	if step.Exchange = exchangeNames(p.txn, writes); step.Exchange {
+	step.Exchange = exchangeNames(p.txn, writes)
+	if step.Exchange {
 		p.emitStep(step, size)
 	}
 	return step.Exchange

@@ -32,6 +32,7 @@ func (p *planner) note(list *entity.Listing, t *table, record any, text string) 
 	default:
 		effect = entity.PlanChanged
 	}
+
 	p.report(list, effect, t, record, text)
 }
 
@@ -47,6 +48,7 @@ func (p *planner) warn(list *entity.Listing, t *table, record any, text string) 
 	for i := range first.Entries {
 		first.Entries[i].Urgent = true
 	}
+
 	list.Lines = slices.Insert(list.Lines, 0, first.Lines...)
 	list.Entries = slices.Insert(list.Entries, 0, first.Entries...)
 	list.Count += first.Count
@@ -58,11 +60,13 @@ func (p *planner) noteChange(w write, text string) {
 		p.note(&p.plan.Changed, w.table, w.old, text)
 		return
 	}
+
 	changes := diff.Of([]command.Write{{Old: w.old, New: w.next}})
 	phrase, stops := diff.Consequence(changes)
 	if !strings.Contains(text, strings.TrimPrefix(phrase, "is ")) {
 		text += ", so it " + phrase
 	}
+
 	effect := entity.PlanChanged
 	if stops {
 		effect = entity.PlanStops
@@ -76,15 +80,18 @@ func (p *planner) report(
 	if text == "" {
 		return
 	}
+
 	list.Count++
 	if p.emit != nil { // nothing reads the plan of a running restore
 		return
 	}
+
 	tenant, noun, name := t.describe(record)
 	position := p.plan.Totals[effect].Add(noun)
 	if list.Count > entity.ListingMax && !p.Detail.Lists(effect, position) {
 		return
 	}
+
 	e := entity.PlanEntry{Effect: effect, Kind: noun, Name: name, Changes: p.visibleValues(changes)}
 	e.Tenant = tenantName(tenant, p.result, p.backup.View)
 	if t.name == tableTenants {
@@ -94,6 +101,7 @@ func (p *planner) report(
 		e.Name = entity.Withheld
 	}
 	e.Text = p.source.names.describe(tenant, e.Tenant, noun+" %s "+text, name) + describeValues(e.Changes)
+
 	list.Lines = append(list.Lines, e.Text)
 	list.Entries = append(list.Entries, e)
 }
@@ -106,7 +114,8 @@ func (p *planner) visibleValues(changes []diff.Change) (visible []entity.FieldCh
 		v := entity.FieldChange{Field: c.Field, Old: c.Old, New: c.New}
 		if !c.Shared && p.source.names.hides(c.Tenant) {
 			v.Field, _, _ = strings.Cut(c.Field, ".")
-			v.Old, v.New = entity.Withheld, entity.Withheld
+			v.Old = entity.Withheld
+			v.New = entity.Withheld
 		}
 		visible = append(visible, v)
 	}
@@ -119,6 +128,7 @@ func describeValues(changes []entity.FieldChange) string {
 	if len(changes) == 0 {
 		return ""
 	}
+
 	short := func(value string) string {
 		value = strings.Join(strings.Fields(value), " ")
 		if runes := []rune(value); len(runes) > maxRunes {
@@ -126,6 +136,7 @@ func describeValues(changes []entity.FieldChange) string {
 		}
 		return cmp.Or(value, "(none)")
 	}
+
 	var parts []string
 	for _, c := range changes[:min(len(changes), maxFields)] {
 		parts = append(parts, fmt.Sprintf("%s: %s -> %s", c.Field, short(c.Old), short(c.New)))
@@ -133,5 +144,6 @@ func describeValues(changes []entity.FieldChange) string {
 	if len(changes) > maxFields {
 		parts = append(parts, fmt.Sprintf("and %d more", len(changes)-maxFields))
 	}
+
 	return " [" + strings.Join(parts, "; ") + "]"
 }

@@ -56,17 +56,35 @@ type planner struct {
 func (b *Backup) plan(
 	current *View, txn *memdb.Txn, o entity.RestoreOptions, emit func(command.RestoreStep, int) error,
 ) (entity.RestorePlan, error) {
-	here, there, shared := historyOf(txn), b.history(), map[entity.SecretRef]uint32{}
+	here := historyOf(txn)
+	there := b.history()
+	shared := map[entity.SecretRef]uint32{}
 	p := &planner{
-		RestoreOptions: o, source: b, txn: txn, result: &View{txn: txn}, emit: emit,
+		RestoreOptions: o,
+
 		cluster: &side{View: current, seen: here.vector(), unstamped: here.Unstamped, shared: shared},
 		backup:  &side{View: b.view, isBackup: true, seen: there.vector(), unstamped: there.Unstamped, shared: shared},
+		source:  b,
+		txn:     txn,
+		result:  &View{txn: txn},
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
 		now:     here.restoreStamp(),
-		gone:    map[recordKey]bool{}, spared: map[string]bool{}, masters: map[uint32]uint32{}, orphaned: map[recordKey]bool{},
-		erased: map[entity.SecretRef]entity.Numbers{}, blocked: map[string]bool{}, replaced: map[string]*keys.LegacyKey{},
+		emit:    emit,
+
+		chosen:    map[string]bool{},
+		undecided: map[string]bool{},
+		gone:      map[recordKey]bool{},
+		blocked:   map[string]bool{},
+		spared:    map[string]bool{},
+		erased:    map[entity.SecretRef]entity.Numbers{},
+		masters:   map[uint32]uint32{},
+		replaced:  map[string]*keys.LegacyKey{},
+		orphaned:  map[recordKey]bool{},
 	}
-	p.cluster.other, p.backup.other, p.cluster.sawAll = p.backup, p.cluster, here.vector().Covers(there.vector()...)
+
+	p.cluster.other = p.backup
+	p.backup.other = p.cluster
+	p.cluster.sawAll = here.vector().Covers(there.vector()...)
 	if there.vector().Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore}) {
 		p.backup.rewound = here.Now.History
 	}
@@ -74,15 +92,17 @@ func (b *Backup) plan(
 		p.cluster.recall(b)
 	}
 	p.backup.recallSources()
-	p.chosen, p.undecided = map[string]bool{}, map[string]bool{}
+
 	for _, key := range o.UseBackupKeys {
 		p.chosen[key] = true
 	}
 	p.unseen = !p.cluster.seen.Covers(there.vector()...) || p.lostOnlyDeletions(here, there)
+
 	p.planRecords()
 	if p.unseen && !p.RollBack {
 		p.mark("", p.recoveryID())
 	}
+
 	return p.plan, cmp.Or(p.err, b.view.DiskKeyError(), current.DiskKeyError())
 }
 
@@ -90,12 +110,14 @@ func (p *planner) planRecords() {
 	aligned := p.backup.fork()
 	displaced := p.alignKeyNames(aligned)
 	displacedKeys := p.alignNamedKeys(aligned)
+
 	byClass := func(a, b table) int { return cmp.Compare(a.class, b.class) }
 	for _, t := range slices.SortedStableFunc(slices.Values(tables), byClass) {
 		if t.class.restored() {
 			t.plan().planRestore(p)
 		}
 	}
+
 	p.retry = nil
 	for _, retry := range p.retries {
 		retry()
@@ -108,6 +130,7 @@ func (p *planner) planRecords() {
 			review()
 		}
 	}
+
 	for _, c := range displaced {
 		p.returnName(c)
 		p.restrictSuccessor(c)
@@ -115,6 +138,7 @@ func (p *planner) planRecords() {
 	for _, o := range displacedKeys {
 		p.assignKeyName(o)
 	}
+
 	p.restoreOrphanedImports()
 	p.noteNeverRestored()
 }
@@ -124,11 +148,18 @@ func (p *planner) hasTenant(id string) bool { return p.result.Tenant(id).Record(
 // spares reports whether the restore leaves the records of a tenant alone, because the backup lacks the tenant and the
 // tenant has keys or secrets of its own.
 func (p *planner) spares(tenant string) bool {
-	spared, known := p.spared[tenant]
-	if t := p.cluster.Tenant(tenant); !known {
-		spared = p.backup.Tenant(tenant).Record() == nil && (len(t.Versions())+len(t.LegacyMasters()) > 0 || t.hasSecretStores())
-		p.spared[tenant] = spared
+	if spared, known := p.spared[tenant]; known {
+		return spared
 	}
+
+	spared := false
+	if p.backup.Tenant(tenant).Record() == nil {
+		t := p.cluster.Tenant(tenant)
+		hasKeys := len(t.Versions())+len(t.LegacyMasters()) > 0
+		spared = hasKeys || t.hasSecretStores()
+	}
+
+	p.spared[tenant] = spared
 	return spared
 }
 
@@ -137,12 +168,18 @@ func (p *planner) deletedHere(t *table, record any) bool {
 	if !t.hasStamps {
 		return false
 	}
+
 	tenant := t.tenantOf(record)
-	if t.stampsOf(record).Born.IsZero() && !t.class.holdsKeys() && markedDeleted(p.cluster.txn, tenant, p.arrivalID()) {
+	unstampedAccess := t.stampsOf(record).Born.IsZero() && !t.class.holdsKeys()
+	if unstampedAccess && markedDeleted(p.cluster.txn, tenant, p.arrivalID()) {
 		return markedDeleted(p.cluster.txn, tenant, tombstoneID(t, record))
 	}
+
 	deleted, certain := p.cluster.deleted(t, record)
-	return deleted || !certain && p.cluster.Tenant(tenant).Record() != nil
+	if deleted || certain {
+		return deleted
+	}
+	return p.cluster.Tenant(tenant).Record() != nil
 }
 
 // arrivalID marks, in the table of tombstones, a tenant without stamps that this backup brought to this cluster. The
@@ -180,7 +217,8 @@ func (p *planner) staysDeleted(t *table, record any) {
 // joinsDeletion stamps and reports a lost version that got a deadline, because the cluster has deleted what holds it.
 func (p *planner) joinsDeletion(table string, record any, set *stamp.Set) {
 	set.Changed = p.now
-	p.note(&p.plan.Skipped, tablesByName[table], record, "belongs to a deleted key, secret or store and is scheduled for destruction; cancel that to keep it")
+	p.note(&p.plan.Skipped, tablesByName[table], record,
+		"belongs to a deleted key, secret or store and is scheduled for destruction; cancel that to keep it")
 }
 
 func (p *planner) keepNewer(t *table, record any) {
@@ -205,9 +243,11 @@ func (p *planner) isGone(table string, id ...string) bool {
 
 func (p *planner) orderOf(current, backup stamp.Set) order {
 	o := p.cluster.orderOf(current.Last(), backup.Last())
+
 	// Only within one history does the same stamp imply the same contents, apart from rollbacks.
-	if o == backupOlder && (current.RolledBack || backup.RolledBack) && current.Last() == backup.Last() &&
-		p.source.history().Now.History == p.fork.history {
+	eitherRolledBack := current.RolledBack || backup.RolledBack
+	sameStamp := current.Last() == backup.Last()
+	if o == backupOlder && eitherRolledBack && sameStamp && p.source.history().Now.History == p.fork.history {
 		return rolledBack
 	}
 	return o
@@ -226,6 +266,7 @@ func (p *planner) step(writes ...write) bool {
 	} else if !stepFits(p.txn, size) || !applyStep(p.txn, writes) {
 		return false
 	}
+
 	p.emitStep(encoded, size)
 	return true
 }
@@ -252,31 +293,40 @@ func (p *planner) addAs(text string, w write, with ...write) bool {
 	if w.next == nil {
 		return false
 	}
+
 	const maxRenames = 100
 	for n, first := 2, w.next; n < maxRenames && conflicts(p.txn, w.table, w.next); n++ {
 		if next := w.table.plan().renamed(first, n); next != nil {
-			if w.next = next; n == 2 {
+			w.next = next
+			if n == 2 {
 				text += "; it is renamed, because a current record has its name"
 			}
 		}
 	}
-	if find(p.txn, w.table, w.next) != nil || !p.step(append(with, w)...) {
+
+	added := find(p.txn, w.table, w.next) == nil && p.step(append(with, w)...)
+	if !added {
 		p.leaveOut(w.table, w.next)
-		p.note(&p.plan.Skipped, w.table, w.next, "is not restored, because it is invalid or conflicts with a current record")
+		p.note(&p.plan.Skipped, w.table, w.next,
+			"is not restored, because it is invalid or conflicts with a current record")
 		return false
 	}
+
 	p.noteAdded(w, text)
 	return true
 }
 
 func (p *planner) noteAdded(w write, text string) {
-	if at := w.table.deadlineOf(w.next); text != "" && at != nil && *at != 0 {
+	at := w.table.deadlineOf(w.next)
+	hasDeadline := at != nil && *at != 0
+	if text != "" && hasDeadline {
 		if w.table.name == tableSecrets {
 			text += "; it has a change that an owner can undo"
 		} else {
 			text += "; it is scheduled for destruction"
 		}
 	}
+
 	p.note(&p.plan.Added, w.table, w.next, text)
 }
 
@@ -294,9 +344,11 @@ func (p *planner) changing(table string, current, next any, backup stamp.Set, o 
 	t := tablesByName[table]
 	set := t.stampsOf(current)
 	unchanged := bytes.Equal(encodedRecord(t.withStamps(next, set)), encodedRecord(current))
-	if unchanged && (!set.RolledBack || !o.lostChanges()) { // a lost change must end the chance to undo a rollback
+	endsRollback := set.RolledBack && o.lostChanges() // a lost change must end the chance to undo a rollback
+	if unchanged && !endsRollback {
 		return write{table: t, old: current}
 	}
+
 	return write{table: t, old: current, next: t.withStamps(next, p.mergedStamps(set, backup, o))}
 }
 
@@ -308,9 +360,11 @@ func (p *planner) mergedStamps(set, backup stamp.Set, o order) stamp.Set {
 	case rolledBack:
 		set.RolledBack = backup.RolledBack
 	case backupNewer:
-		set.Changed, set.RolledBack = cmp.Or(backup.Changed, p.now), false
+		set.Changed = cmp.Or(backup.Changed, p.now)
+		set.RolledBack = false
 	case diverged:
-		set.Changed, set.RolledBack = p.now, false
+		set.Changed = p.now
+		set.RolledBack = false
 	}
 	return set
 }
@@ -334,13 +388,21 @@ func (p *planner) change(text string, w write, with ...write) bool {
 // already had their restrictions. Otherwise, a third site that has lifted the record's own restrictions would regard
 // the lost ones as lifted too.
 func (p *planner) absorbing(t *table, current any, backup stamp.Set, o order, merge func()) {
-	retries, skipped := len(p.retries), p.plan.Skipped.Count
+	retries := len(p.retries)
+	skipped := p.plan.Skipped.Count
 	merge()
-	if !t.hasStamps || !o.lostChanges() || p.cluster.sawAll || len(p.retries) != retries || p.plan.Skipped.Count != skipped {
+
+	hasLostChanges := t.hasStamps && o.lostChanges() && !p.cluster.sawAll
+	postponedOrSkipped := len(p.retries) != retries || p.plan.Skipped.Count != skipped
+	if !hasLostChanges || postponedOrSkipped {
 		return
 	}
-	now, set := find(p.txn, t, current), t.stampsOf(current)
-	if next := p.mergedStamps(set, backup, o); now != nil && t.stampsOf(now) == set && next != set {
+
+	now := find(p.txn, t, current)
+	set := t.stampsOf(current)
+	next := p.mergedStamps(set, backup, o)
+	keptItsStamps := now != nil && t.stampsOf(now) == set
+	if keptItsStamps && next != set {
 		p.step(write{t, now, t.withStamps(now, next)})
 	}
 }
@@ -349,9 +411,11 @@ func (p *planner) absorbing(t *table, current any, backup stamp.Set, o order, me
 func (p *planner) merged(table string, current, next, backup any, o order) bool {
 	set := tablesByName[table].stampsOf(backup)
 	w := p.changing(table, current, next, set, o)
-	if w.next == nil && (set.Last().IsZero() || w.table.stampsOf(current).Last() != set.Last()) {
+	sameStamp := !set.Last().IsZero() && w.table.stampsOf(current).Last() == set.Last()
+	if w.next == nil && !sameStamp {
 		p.note(&p.plan.Kept, w.table, current, "keeps its current state")
 	}
+
 	return p.change(mergeTexts[o], w)
 }
 
@@ -370,15 +434,17 @@ func (p *planner) revoke(table string, current, next any, text string) {
 // dropRevoked is the "revoked" function of credentials.
 func dropRevoked[R any](table string) func(*planner, *R) {
 	return func(p *planner, r *R) {
-		if t := tablesByName[table]; p.step(write{table: t, old: r}) {
-			p.noteChange(write{table: t, old: r}, "was revoked before the backup and is revoked")
+		w := write{table: tablesByName[table], old: r}
+		if p.step(w) {
+			p.noteChange(w, "was revoked before the backup and is revoked")
 		}
 	}
 }
 
 // deadline returns the earliest time at which a record of a tenant may be destroyed if the restore schedules that.
 func (p *planner) deadline(tenant string) int64 {
-	return max(p.fork.deadline(), max(p.At, p.WaitFrom)+p.result.Tenant(tenant).Record().EffectiveSettings().DestructionDelay())
+	delay := p.result.Tenant(tenant).Record().EffectiveSettings().DestructionDelay()
+	return max(p.fork.deadline(), max(p.At, p.WaitFrom)+delay)
 }
 
 // differs reports whether two records have different contents.
@@ -389,7 +455,8 @@ func encodeStep(txn *memdb.Txn, writes []write) (step command.RestoreStep, size 
 	for _, w := range writes {
 		encoded := command.RestoreWrite{Table: w.table.number, Old: encodedRecord(w.old), New: encodedRecord(w.next)}
 		encoded.Context = contextCreatedAt(txn, w)
-		step.Writes, size = append(step.Writes, encoded), size+len(encoded.Old)+len(encoded.New)+overhead
+		step.Writes = append(step.Writes, encoded)
+		size += len(encoded.Old) + len(encoded.New) + overhead
 	}
 	return step, size
 }

@@ -17,16 +17,21 @@ func (r *restorePlan[R]) planRestore(p *planner) {
 			}
 		}
 	}
+
 	for record := range allRecords(p.backup.txn, t.name) {
 		if p.err != nil {
 			return
 		}
-		if tenant := t.tenantOf(record); tenant == "" || t.name == tableTenants || p.hasTenant(tenant) ||
-			t.class == classMasterKey || t.class == classTombstone {
+
+		tenant := t.tenantOf(record)
+		needsTenant := tenant != "" && t.name != tableTenants
+		outlivesTenant := t.class == classMasterKey || t.class == classTombstone
+		if !needsTenant || p.hasTenant(tenant) || outlivesTenant {
 			p.retry = func() { r.planFromBackup(p, t, record.(*R)) }
 			p.retry()
 		}
 	}
+
 	if !t.hasStamps {
 		return
 	}
@@ -56,11 +61,14 @@ func (r *restorePlan[R]) planFromBackup(p *planner, t *table, backup *R) {
 		}
 		return
 	}
+
 	deleted := p.deletedHere(t, backup)
 	changed := t.stampsOf(backup).Changed
-	if deleted && t.class == classAccess && !changed.IsZero() && !p.cluster.saw(changed) {
+	accessDeleted := deleted && t.class == classAccess
+	if accessDeleted && !changed.IsZero() && !p.cluster.saw(changed) {
 		p.note(&p.plan.Skipped, t, backup, "has lost changes, but the cluster has deleted it")
 	}
+
 	switch {
 	case !deleted:
 		r.lost(p, backup)
@@ -73,9 +81,13 @@ func (r *restorePlan[R]) planFromBackup(p *planner, t *table, backup *R) {
 
 func (r *restorePlan[R]) planFromCluster(p *planner, t *table, before *R) {
 	current, _ := find(p.txn, t, before).(*R)
-	if current == nil || !r.isSame(current, before) || t.name != tableTenants && p.spares(t.tenantOf(before)) {
+	if current == nil || !r.isSame(current, before) {
 		return
 	}
+	if t.name != tableTenants && p.spares(t.tenantOf(before)) {
+		return
+	}
+
 	switch deleted, _ := p.backup.deleted(t, before); {
 	case deleted && p.takeDeletion(t, current): // its successor as an owner or operator is back
 	case deleted:

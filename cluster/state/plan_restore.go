@@ -48,6 +48,7 @@ func (b *Backup) Plan(current *View, o entity.RestoreOptions) (entity.RestorePla
 		startFirstHistory(txn)
 	}
 	resumes := historyOf(txn).Restore != 0 && historyOf(txn).Restoring == b.Digest
+
 	beginRestore(txn, b.begin())
 	plan, err := b.plan(ViewInTxn(txn, current.applied), txn, o, nil)
 	plan.Resumes = resumes
@@ -64,24 +65,29 @@ func (b *Backup) Restore(
 	if err != nil {
 		return err
 	}
+
 	for range restorePasses {
 		view := current()
 		if entity.ConflictingGeneration(view.MasterKeys(), b.MasterKeys()) != 0 {
 			return errRestoreRotation
 		}
+
 		batch := &restoreBatch{propose: propose}
-		batch.Restore, batch.Contained = begun.Total, historyOf(view.txn).Contained
-		if _, err = b.plan(view, view.fork(), o, batch.add); err == nil {
-			err = batch.flush()
-		}
-		if err != nil {
+		batch.Restore = begun.Total
+		batch.Contained = historyOf(view.txn).Contained
+		if _, err := b.plan(view, view.fork(), o, batch.add); err != nil {
 			return err
 		}
+		if err := batch.flush(); err != nil {
+			return err
+		}
+
 		if batch.skipped == 0 {
 			_, err := propose(command.FinishRestore{Restore: begun.Total, Seen: b.history().vector()})
 			return err
 		}
 	}
+
 	return errRestoreRaces
 }
 
@@ -98,7 +104,10 @@ func (b *Backup) history() *history {
 }
 
 func stepFits(txn *memdb.Txn, size int) bool {
-	return size <= maxStepBytes || size <= maxStepBytes+ExtraStepBytes && since6(txn)
+	if size <= maxStepBytes {
+		return true
+	}
+	return size <= maxStepBytes+ExtraStepBytes && since6(txn)
 }
 
 // restoreBatch collects steps into commands.
@@ -111,7 +120,8 @@ type restoreBatch struct {
 
 func (b *restoreBatch) add(step command.RestoreStep, size int) error {
 	b.Steps = append(b.Steps, step)
-	if b.bytes += size; b.bytes < restoreBatchBytes {
+	b.bytes += size
+	if b.bytes < restoreBatchBytes {
 		return nil
 	}
 	return b.flush()
@@ -121,7 +131,10 @@ func (b *restoreBatch) flush() error {
 	if len(b.Steps) == 0 {
 		return nil
 	}
+
 	out, err := b.propose(b.RestoreRecords)
-	b.Steps, b.bytes, b.skipped = nil, 0, b.skipped+out.Total
+	b.Steps = nil
+	b.bytes = 0
+	b.skipped += out.Total
 	return err
 }

@@ -17,12 +17,14 @@ import (
 func (p *planner) choose(t *table, record any, text string) bool {
 	tenant, noun, name := t.describe(record)
 	owner := tenantName(tenant, p.result)
+
 	_, born, at := t.birthOf(record)
 	sum := sha256.Sum256(fmt.Appendln(nil, tenant, name, born, at))
 	key := fmt.Sprintf("%s/@%x", owner, sum[:8]) // a second approver may not see the name
 	if !p.source.names.hides(tenant) && !p.chosen[key] {
 		key = owner + "/" + name
 	}
+
 	choice := entity.KeyChoice{Key: key, UsesBackup: p.chosen[key] || p.chosen[entity.AllKeys]}
 	choice.Text = p.source.names.describe(tenant, owner, noun+" %s "+text, name)
 	p.plan.Choices = append(p.plan.Choices, choice)
@@ -33,22 +35,28 @@ func (p *planner) choose(t *table, record any, text string) bool {
 // it.
 func (p *planner) mayHaveLookups(v *keys.Version) bool {
 	tenant := p.result.Tenant(v.Tenant)
-	here, there := usageIn(p.cluster, v), usageIn(p.backup, v)
+	here := usageIn(p.cluster, v)
+	there := usageIn(p.backup, v)
 	local := keys.Usage{LastProtect: p.At} // without a count, anything is possible
 	if p.LocalUsage != nil {
 		local = p.LocalUsage(v.ID)
 	}
-	c, o := tenant.Context(v.Context), tenant.NamedKey(v.KeyName)
+
+	c := tenant.Context(v.Context)
+	o := tenant.NamedKey(v.KeyName)
+	computedMACs := here.MACs || there.MACs || local.MACs
 	switch {
 	case o != nil && o.Purpose == keys.PurposeAgree: // its peers use it without a request
 		return true
 	case o != nil && o.Purpose == keys.PurposeMAC, c != nil && c.Transit != nil && ofTransitKey(c, v):
-	case !here.MACs && !there.MACs && !local.MACs: // the Vault-compatible API also computes HMACs with a native context
+	case !computedMACs: // the Vault-compatible API also computes HMACs with a native context
 		return false
 	}
+
 	// Nodes record their counts late, so only a node that serves alone knows that a key is unused.
 	servers := slices.DeleteFunc(activeMembers(p.txn), func(m *entity.Member) bool { return m.Standby })
-	recorded := here.Protected != 0 && (here.Protected != there.Protected || here.LastProtect != there.LastProtect)
+	usageDiffers := here.Protected != there.Protected || here.LastProtect != there.LastProtect
+	recorded := here.Protected != 0 && usageDiffers
 	return recorded || local.LastProtect != 0 || len(servers) > 1
 }
 
@@ -62,18 +70,22 @@ func usageIn(s *side, v *keys.Version) keys.Usage {
 // rotation makes the backup's active version that of a key, if it is newer and may return. It returns the writes to the
 // previous and the new version. "current" is the key's record in the cluster.
 func (p *planner) rotation(table string, current any, here, there keyNumbers, o order) []write {
-	tenant, backup := p.result.Tenant(here.tenant), p.backup.Tenant(here.tenant)
-	active, later := tenant.Version(*here.active), backup.Version(*there.active)
-	if active == nil || later == nil || later.Number <= active.Number || !p.mayActivate(later, o) {
+	tenant := p.result.Tenant(here.tenant)
+	backup := p.backup.Tenant(here.tenant)
+	active := tenant.Version(*here.active)
+	later := backup.Version(*there.active)
+	rotatedInBackup := active != nil && later != nil && later.Number > active.Number
+	if !rotatedInBackup || !p.mayActivate(later, o) {
 		return nil
 	}
+
 	then := backup.Version(active.ID)
 	withdrawnHere := !active.Allows(keys.Protect, false) && !p.backup.sawChange(active.Stamps.Last())
-	if !o.lostChanges() || then == nil || withdrawnHere || p.mayHaveLookups(active) {
-		if !p.chooseRotation(tablesByName[table], current, active, later) {
-			return nil
-		}
+	needsChoice := !o.lostChanges() || then == nil || withdrawnHere || p.mayHaveLookups(active)
+	if needsChoice && !p.chooseRotation(tablesByName[table], current, active, later) {
+		return nil
 	}
+
 	*here.active = later.ID
 	return []write{p.retiring(active, then), p.activating(later)}
 }
@@ -82,14 +94,17 @@ func (p *planner) chooseRotation(t *table, key any, active, later *keys.Version)
 	text := fmt.Sprintf("uses version %d in the cluster and version %d in the backup; both decrypt and verify, but "+
 		"their HMACs and convergent ciphertexts differ", active.Number, later.Number)
 	next := fmt.Sprintf("to return to version %d, repeat the restore and choose the backup's key", later.Number)
+
 	switch {
 	case later.State != keys.Active:
 		next = "the backup has replaced it, so rotate the key"
 	case p.choose(t, key, text):
 		return true
 	default:
-		p.undecided[active.ID], p.undecided[later.ID] = true, true
+		p.undecided[active.ID] = true
+		p.undecided[later.ID] = true
 	}
+
 	p.reviews = append(p.reviews, func() {
 		p.note(&p.plan.Skipped, t, key, fmt.Sprintf("stays at version %d, which may be in use; %s", active.Number, next))
 	})
@@ -108,7 +123,8 @@ func (p *planner) isUndecided(record any) bool {
 		return p.undecided[r.ActiveKey]
 	case *entity.Context:
 		o := ownNamedKey(p.txn, r)
-		return p.undecided[r.ActiveKey] || o != nil && p.undecided[o.ActiveKey]
+		ownKeyUndecided := o != nil && p.undecided[o.ActiveKey]
+		return p.undecided[r.ActiveKey] || ownKeyUndecided
 	}
 	return false
 }
@@ -116,20 +132,27 @@ func (p *planner) isUndecided(record any) bool {
 // mayActivate reports whether the backup's active version can be that of its key in the cluster.
 func (p *planner) mayActivate(v *keys.Version, o order) bool {
 	tenant := p.result.Tenant(v.Tenant)
-	c, current := tenant.Context(v.Context), tenant.Version(v.ID)
+	c := tenant.Context(v.Context)
+	current := tenant.Version(v.ID)
+	keyDeleted := c != nil && c.TransitDeleted() && ofTransitKey(c, v)
 	undeletes := o == backupNewer && v.KeyName == ""
+
 	switch {
 	case v.State != keys.Active && o != backupNewer:
 		return false
-	case v.State == keys.Active && c != nil && c.TransitDeleted() && ofTransitKey(c, v) && !undeletes:
+	case v.State == keys.Active && keyDeleted && !undeletes:
 		return false
 	case current == nil:
-		return !p.deletedHere(tablesByName[tableVersions], v) && (v.State == keys.Destroyed || !isRetired(p.txn, v)) &&
-			tenant.VersionNumbered(v.Context, v.KeyName, v.Number) == nil
+		if p.deletedHere(tablesByName[tableVersions], v) {
+			return false
+		}
+		restorable := v.State == keys.Destroyed || !isRetired(p.txn, v)
+		return restorable && tenant.VersionNumbered(v.Context, v.KeyName, v.Number) == nil
 	case current.Withdrawn && !v.Withdrawn:
 		return false
 	default:
-		return v.State == keys.Active && current.State == keys.Deactivated && current.DestroyAt == 0 && !current.Shadowed
+		onlyDeactivated := current.State == keys.Deactivated && current.DestroyAt == 0 && !current.Shadowed
+		return v.State == keys.Active && onlyDeactivated
 	}
 }
 
@@ -139,9 +162,11 @@ func (p *planner) retiring(v, then *keys.Version) write {
 	if v.State == keys.Active {
 		p.deactivate(&next)
 		if then != nil && then.DeactivatedAt != 0 {
-			next.DeactivatedAt, next.Certified = then.DeactivatedAt, v.Certified // see keys.Version.Superseded
+			next.DeactivatedAt = then.DeactivatedAt // see keys.Version.Superseded
+			next.Certified = v.Certified
 		}
 	}
+
 	return write{tablesByName[tableVersions], v, &next} // it keeps its stamps, so that its own lost changes follow
 }
 
@@ -151,20 +176,27 @@ func (p *planner) activating(v *keys.Version) write {
 	if current == nil {
 		return p.adding(tableVersions, v)
 	}
+
 	next := *current
-	next.State, next.DeactivatedAt, next.Leased = keys.Active, 0, max(current.Leased, v.Leased)
+	next.State = keys.Active
+	next.DeactivatedAt = 0
+	next.Leased = max(current.Leased, v.Leased)
 	next.Certified = current.Certified || v.Certified
 	p.fork.chargeVersion(&next)
+
 	return write{tablesByName[tableVersions], current, &next}
 }
 
 // raiseMinimum applies the backup's minimum version to a key, as far as its active version allows.
 func (p *planner) raiseMinimum(here, there keyNumbers) {
-	active, later := p.versionAfter(here.tenant, *here.active), p.backup.Tenant(here.tenant).Version(*there.active)
+	active := p.versionAfter(here.tenant, *here.active)
+	later := p.backup.Tenant(here.tenant).Version(*there.active)
 	if active == nil || later == nil {
 		return
 	}
+
 	here.raiseFloor(there.lowestMinimum())
+
 	minimum := *here.minimum
 	// The two sides may have used different ranges of numbers, so block only the versions that the backup has blocked.
 	for v := range p.backup.Tenant(here.tenant).VersionsBelow(later.Context, later.KeyName, max(*there.minimum, 1)) {
@@ -173,7 +205,9 @@ func (p *planner) raiseMinimum(here, there keyNumbers) {
 			break
 		}
 	}
-	if *here.minimum = max(*here.minimum, min(minimum, active.Number)); *here.minimum < minimum {
+
+	*here.minimum = max(*here.minimum, min(minimum, active.Number))
+	if *here.minimum < minimum {
 		p.reviews = append(p.reviews, func() {
 			text := "does not apply;"
 			if p.undecided[active.ID] {
@@ -198,9 +232,11 @@ func (p *planner) versionAfter(tenant, id string) *keys.Version {
 func (p *planner) takeNumbers(table string, current any, here, next, there keyNumbers) []write {
 	*next.active = *here.active
 	p.raiseNumbers(next.newest, next.reserved, *there.newest, *there.reserved)
+
 	writes := p.rotation(table, current, next, there, backupNewer)
 	if *next.active != *there.active {
-		*next.minimum, *next.floor = *here.minimum, *here.floor
+		*next.minimum = *here.minimum
+		*next.floor = *here.floor
 		p.raiseMinimum(next, there)
 	}
 	return writes
@@ -209,15 +245,19 @@ func (p *planner) takeNumbers(table string, current any, here, next, there keyNu
 // withTransitSettings adds to the rotation of a transit key's named key the write that lets the minimum encryption
 // version and the exact rotation period, which its context holds, follow.
 func (p *planner) withTransitSettings(o *keys.NamedKey, rotation []write) []write {
-	c, then := p.result.Tenant(o.Tenant).Context(o.Name), p.backup.Tenant(o.Tenant).Context(o.Name)
-	if len(rotation) == 0 || c == nil || then == nil || then.Transit == nil || ownNamedKey(p.txn, c) == nil {
+	c := p.result.Tenant(o.Tenant).Context(o.Name)
+	then := p.backup.Tenant(o.Tenant).Context(o.Name)
+	transitInBackup := then != nil && then.Transit != nil
+	if len(rotation) == 0 || c == nil || !transitInBackup || ownNamedKey(p.txn, c) == nil {
 		return rotation
 	}
+
 	next := *c
 	editTransitKey(&next).MinEncryption = max(c.Transit.MinEncryption, then.Transit.MinEncryption)
 	if p.backup.sawChange(c.Stamps.Last()) { // otherwise, the cluster may have set its own
 		next.Transit.RotationSeconds = then.Transit.RotationSeconds
 	}
+
 	return append(rotation, write{tablesByName[tableContexts], c, &next})
 }
 
@@ -226,6 +266,7 @@ func (p *planner) rotate(key write, rotation []write) bool {
 	if !p.step(append([]write{key}, rotation...)...) { // the key first; see numberIsCounted
 		return false
 	}
+
 	p.noteChange(key, "continues with the backup's newer version")
 	if added := rotation[1]; added.old == nil {
 		p.noteAdded(added, restoredAsIs)
