@@ -23,9 +23,11 @@ func settingsRequestOf(txn *memdb.Txn) *entity.SettingsRequest {
 
 // checkNextSettings rejects settings that cannot be the next revision.
 func checkNextSettings(txn *memdb.Txn, s *entity.ClusterSettings) command.Outcome {
+	incomplete := len(s.Values) == 0 || len(s.Secrets) == 0 || s.ChangedAt <= 0
+	lacksAuthor := s.ChangedBy == "" && s.Revision != 1
+
 	switch {
-	case !since5(txn) || len(s.Values) == 0 || len(s.Secrets) == 0 || s.ChangedAt <= 0 || s.ApprovedBy != "",
-		s.ChangedBy == "" && s.Revision != 1, !isEnabledOperator(txn, s.ChangedBy):
+	case !since5(txn), incomplete, s.ApprovedBy != "", lacksAuthor, !isEnabledOperator(txn, s.ChangedBy):
 		return rejection(fault.Malformed, "the cluster settings are not valid")
 	case s.Revision != clusterSettingsOf(txn).CurrentRevision()+1:
 		return rejection(fault.Conflict, "the cluster settings were changed concurrently")
@@ -38,12 +40,14 @@ func setClusterSettings(txn *memdb.Txn, c command.SetClusterSettings) command.Ou
 	if out := checkNextSettings(txn, s); out.Refused != 0 {
 		return out
 	}
+
 	if s.ChangedBy != "" {
 		by := first[entity.User](txn, tableUsers, indexID, s.ChangedBy)
 		if by == nil || !dualControl(txn, s.ChangedAt).Satisfied(nil, by) {
 			return settingsNeedApprover
 		}
 	}
+
 	dropAll(txn, tableSettingsRequests, indexID)
 	putClusterSettings(txn, s)
 	return accepted
@@ -57,11 +61,13 @@ func requestClusterSettings(txn *memdb.Txn, c command.RequestClusterSettings) co
 	if !validKey(r.ID) || !requestIsOpen(txn, r, r.Settings.ChangedAt) {
 		return rejection(fault.Malformed, "the cluster settings are not valid")
 	}
+
 	old := settingsRequestOf(txn)
 	ofAnother := old != nil && old.Settings.ChangedBy != r.Settings.ChangedBy
 	if ofAnother && keepsRequests(txn) && requestIsOpen(txn, old, r.Settings.ChangedAt) {
 		return requestChanged
 	}
+
 	put(txn, tableSettingsRequests, r)
 	return accepted
 }
@@ -71,35 +77,43 @@ func requestIsOpen(txn *memdb.Txn, r *entity.SettingsRequest, at int64) bool {
 }
 
 func decideClusterSettings(txn *memdb.Txn, c command.DecideClusterSettings) command.Outcome {
-	r, by := settingsRequestOf(txn), first[entity.User](txn, tableUsers, indexID, c.By)
+	r := settingsRequestOf(txn)
+	by := first[entity.User](txn, tableUsers, indexID, c.By)
 	switch {
 	case r == nil || r.ID != c.ID || !requestIsOpen(txn, r, c.At):
 		return rejection(fault.NotFound, "the settings request is not pending")
 	case by == nil || c.At <= 0 || !isEnabledOperator(txn, c.By):
 		return rejection(fault.Malformed, "the decision is not valid")
 	}
+
 	if c.Approve {
 		next := r.Settings
 		if out := checkNextSettings(txn, &next); out.Refused != 0 {
 			return out
 		}
+
 		requester := first[entity.User](txn, tableUsers, indexID, next.ChangedBy)
 		if !dualControl(txn, c.At).SatisfiedFor(r.ID, requester, by) {
 			return settingsNeedApprover
 		}
-		next.ApprovedBy, next.ChangedAt = c.By, c.At
+
+		next.ApprovedBy = c.By
+		next.ChangedAt = c.At
 		putClusterSettings(txn, &next)
 	}
+
 	drop(txn, tableSettingsRequests, r)
 	return accepted
 }
 
 // putClusterSettings stores the next revision, and stamps the parts that it changes.
 func putClusterSettings(txn *memdb.Txn, s *entity.ClusterSettings) {
-	stamps, now := partStamps(clusterSettingsOf(txn)), newStamp(txn)
+	stamps := partStamps(clusterSettingsOf(txn))
+	now := newStamp(txn)
 	for _, part := range s.Parts {
 		stamps[part.Name] = now
 	}
+
 	put(txn, tableClusterSettings, withPartStamps(s, stamps))
 }
 

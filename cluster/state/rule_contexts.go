@@ -30,14 +30,25 @@ func validContext(txn *memdb.Txn, c *entity.Context) bool {
 	return !tooNew && c.Validate() == nil
 }
 
+// validPolicy also rejects the texts and context names that the cluster's protocol version does not allow.
+func validPolicy(txn *memdb.Txn, p *entity.Policy) bool {
+	if p.Validate() != nil || !validKey(p.Tenant) || tooLongBeforeVersion3(txn, p.Description, p.Message) {
+		return false
+	}
+
+	wide := func(name string) bool { return !entity.ValidPlainName(name) }
+	if !since3(txn) && slices.ContainsFunc(p.Contexts, wide) {
+		return false
+	}
+	return !slices.ContainsFunc(p.Contexts, func(name string) bool { return contextNameNeeds4(txn, name) })
+}
+
 func putPolicy(txn *memdb.Txn, c command.PutPolicy) command.Outcome {
 	p := c.Policy
-	wide := func(name string) bool { return !entity.ValidPlainName(name) }
-	if p.Validate() != nil || !validKey(p.Tenant) || tooLongBeforeVersion3(txn, p.Description, p.Message) ||
-		!since3(txn) && slices.ContainsFunc(p.Contexts, wide) ||
-		slices.ContainsFunc(p.Contexts, func(name string) bool { return contextNameNeeds4(txn, name) }) {
+	if !validPolicy(txn, &p) {
 		return rejection(fault.Malformed, "the policy is not valid")
 	}
+
 	before := first[entity.Policy](txn, tablePolicies, indexID, p.Tenant, p.Name)
 	switch {
 	case first[entity.Tenant](txn, tableTenants, indexID, p.Tenant) == nil:
@@ -49,6 +60,7 @@ func putPolicy(txn *memdb.Txn, c command.PutPolicy) command.Outcome {
 	case c.Create && countKeys(txn, tablePolicies, indexID, "", p.Tenant) >= maxPolicies:
 		return rejection(fault.Conflict, "the tenant has as many policies as it can have")
 	}
+
 	if before != nil {
 		p.CreatedAt = before.CreatedAt
 	}
@@ -61,6 +73,7 @@ func deletePolicy(txn *memdb.Txn, c command.DeletePolicy) command.Outcome {
 	if p == nil {
 		return rejection(fault.NotFound, "the policy does not exist")
 	}
+
 	drop(txn, tablePolicies, p)
 	return accepted
 }
@@ -70,18 +83,33 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	if before == nil {
 		return contextNotFound
 	}
+
 	next := c.Context
 	if next.Revision != before.Revision+1 {
 		return rejection(fault.Conflict, "the context was changed in between: read it again")
 	}
+
 	// The command cannot change these fields.
-	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
-	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
-	next.Transit, next.Reserved, next.MinimumFloor, next.FormerName = before.Transit, before.Reserved, before.MinimumFloor, before.FormerName
-	if !validContext(txn, &next) || next.Format == entity.FormatTransit && before.Format != next.Format ||
-		tooLongBeforeVersion3(txn, next.Description) || next.ClientKeySeconds != 0 && !since3(txn) {
+	next.Derivation = before.Derivation
+	next.Status = before.Status
+	next.CreatedAt = before.CreatedAt
+	next.ActiveKey = before.ActiveKey
+	next.Versions = before.Versions
+	next.MinimumVersion = before.MinimumVersion
+	next.Transit = before.Transit
+	next.Reserved = before.Reserved
+	next.MinimumFloor = before.MinimumFloor
+	next.FormerName = before.FormerName
+
+	entersTransitFormat := next.Format == entity.FormatTransit && before.Format != next.Format
+	switch {
+	case !validContext(txn, &next),
+		entersTransitFormat,
+		tooLongBeforeVersion3(txn, next.Description),
+		next.ClientKeySeconds != 0 && !since3(txn):
 		return rejection(fault.Malformed, "the context is not valid")
 	}
+
 	if c.Version == nil {
 		if next.Algorithm != before.Algorithm || next.Format != before.Format {
 			return rejection(fault.Malformed, "another algorithm or format needs a new key version")
@@ -89,12 +117,15 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 		put(txn, tableContexts, &next)
 		return accepted
 	}
+
 	v := *c.Version
 	if out := checkNewVersion(txn, &next, &v, before.NextVersion()); out.Refused != 0 {
 		return out
 	}
+
 	deactivate(txn, before.ActiveKey, v.CreatedAt)
-	next.ActiveKey, next.Versions = v.ID, v.Number
+	next.ActiveKey = v.ID
+	next.Versions = v.Number
 	put(txn, tableContexts, &next)
 	put(txn, tableVersions, &v)
 	return accepted
@@ -108,6 +139,7 @@ func setContextStatus(txn *memdb.Txn, c command.SetContextStatus) command.Outcom
 	case !validStatus(c.Status):
 		return rejection(fault.Malformed, "the context's status is unknown")
 	}
+
 	return replace(txn, tableContexts, before, func(n *entity.Context) { n.Status = c.Status })
 }
 
@@ -116,6 +148,7 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 	if before == nil {
 		return contextNotFound
 	}
+
 	out := removeEmptyContext(txn, before)
 	if out.Refused == 0 {
 		outdatePlans(txn)
@@ -132,9 +165,11 @@ func removeEmptyContext(txn *memdb.Txn, c *entity.Context) command.Outcome {
 	if out := checkUnreferenced(txn, c); out.Refused != 0 {
 		return out
 	}
+
 	for _, v := range versions {
 		markDeleted(txn, v.Tenant, v.ID, v.DestroyedAt)
 	}
+
 	rememberImportedKey(txn, c)
 	dropContext(txn, c, versions)
 	return accepted
@@ -145,6 +180,7 @@ func checkUnreferenced(txn *memdb.Txn, c *entity.Context) command.Outcome {
 	if first[entity.Application](txn, tableApplications, indexGrant, c.Tenant, grantedContext, c.Name) != nil {
 		return rejection(fault.Conflict, "the context is granted to an application")
 	}
+
 	for _, kind := range legacyCounts(txn, c.Tenant) {
 		if kind.Context == c.Name {
 			return rejection(fault.Conflict, "the context has keys of an imported deployment")
@@ -172,15 +208,22 @@ func dropVersions(txn *memdb.Txn, versions []*keys.Version) {
 }
 
 func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
-	ctx, v := c.Context, c.Version
-	if !validContext(txn, &ctx) || ctx.Transit != nil || contextNameNeeds4(txn, ctx.Name) ||
-		tooLongBeforeVersion3(txn, ctx.Description) ||
-		(!entity.ValidPlainName(ctx.Name) || ctx.ClientKeySeconds != 0) && !since3(txn) {
+	ctx := c.Context
+	v := c.Version
+
+	needsVersion3 := !entity.ValidPlainName(ctx.Name) || ctx.ClientKeySeconds != 0
+	switch {
+	case !validContext(txn, &ctx),
+		ctx.Transit != nil,
+		contextNameNeeds4(txn, ctx.Name),
+		tooLongBeforeVersion3(txn, ctx.Description),
+		needsVersion3 && !since3(txn):
 		return rejection(fault.Malformed, "the context is not valid")
 	}
 	if out := checkNewVersion(txn, &ctx, &v, 1); out.Refused != 0 {
 		return out
 	}
+
 	switch {
 	case ctx.ActiveKey != v.ID || ctx.Versions != 1 || ctx.MinimumVersion > 1:
 		return rejection(fault.Malformed, "the context does not name its first key version, or closes it")
@@ -192,6 +235,7 @@ func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 	if out := checkQuota(txn, tableContexts, ctx.Tenant, ""); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableContexts, &ctx)
 	clearDefaultPending(txn, &ctx)
 	put(txn, tableVersions, &v)
@@ -200,7 +244,8 @@ func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 
 // clearDefaultPending ensures that a new context named "default" is not created again automatically after its deletion.
 func clearDefaultPending(txn *memdb.Txn, c *entity.Context) {
-	if t := first[entity.Tenant](txn, tableTenants, indexID, c.Tenant); t != nil && t.DefaultPending && c.Name == classify.DefaultName {
+	t := first[entity.Tenant](txn, tableTenants, indexID, c.Tenant)
+	if t != nil && t.DefaultPending && c.Name == classify.DefaultName {
 		amend(txn, tableTenants, t, func(n *entity.Tenant) { n.DefaultPending = false })
 	}
 }
@@ -210,10 +255,12 @@ func checkNewVersion(txn *memdb.Txn, ctx *entity.Context, v *keys.Version, numbe
 	if out := checkNewActiveVersion(txn, v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number); out.Refused != 0 {
 		return out
 	}
+
+	saltFitsDerivation := (len(v.Salt) == 0) == (ctx.Derivation == entity.Deterministic)
 	switch {
 	case v.Imported:
 		return rejection(fault.Malformed, "the key version of a context is never imported")
-	case v.Derived() && (len(v.Salt) == 0) != (ctx.Derivation == entity.Deterministic):
+	case v.Derived() && !saltFitsDerivation:
 		return rejection(fault.Malformed, "the salt of the key version does not fit the derivation of its context")
 	case v.TransitFormat != (ctx.Format == entity.FormatTransit):
 		return rejection(fault.Malformed, "the key version does not have the format of its context")
@@ -229,14 +276,17 @@ func checkNewActiveVersion(
 	if err := v.Validate(); err != nil {
 		return rejection(fault.Malformed, "the key version is not valid")
 	}
+
+	sameOwner := v.Tenant == tenant && v.Context == context && v.KeyName == keyName
+	unused := v.DeactivatedAt == 0 && v.Leased == 0 && v.DestroyAt == 0 && v.DestroyedAt == 0
 	switch {
-	case v.Tenant != tenant || v.Context != context || v.KeyName != keyName || !strings.HasPrefix(v.ID, keys.IDPrefix(context)):
+	case !sameOwner || !strings.HasPrefix(v.ID, keys.IDPrefix(context)):
 		return rejection(fault.Malformed, "the key version belongs to something else")
 	case !validKey(v.Tenant):
 		return rejection(fault.Malformed, "the tenant has no valid id")
 	case v.Number != number:
 		return rejection(fault.Conflict, "the key version does not have the next number")
-	case v.State != keys.Active || v.DeactivatedAt != 0 || v.Leased != 0 || v.DestroyAt != 0 || v.DestroyedAt != 0:
+	case v.State != keys.Active || !unused:
 		return rejection(fault.Malformed, "the key version is not active and unused")
 	case v.Algorithm != algorithm:
 		return rejection(fault.Malformed, "the key version has another algorithm than what it is of")
@@ -247,6 +297,7 @@ func checkNewActiveVersion(
 	case first[keys.Version](txn, tableVersions, indexID, v.ID) != nil:
 		return rejection(fault.Conflict, "a key version with this id exists already")
 	}
+
 	return checkTransitVersion(txn, v)
 }
 
@@ -268,15 +319,19 @@ func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
 	if ctx == nil {
 		return rejection(fault.NotFound, "the context does not exist")
 	}
+
 	next := *ctx
 	if !v.TransitFormat && ctx.LeavesTransitFormat(first[entity.Tenant](txn, tableTenants, indexID, v.Tenant)) {
-		next.Format, next.Revision = 4, ctx.Revision+1
+		next.Format = 4
+		next.Revision = ctx.Revision + 1
 	}
 	if out := checkNewVersion(txn, &next, &v, ctx.NextVersion()); out.Refused != 0 {
 		return out
 	}
+
 	deactivate(txn, ctx.ActiveKey, v.CreatedAt)
-	next.ActiveKey, next.Versions = v.ID, v.Number
+	next.ActiveKey = v.ID
+	next.Versions = v.Number
 	put(txn, tableContexts, &next)
 	put(txn, tableVersions, &v)
 	return accepted
@@ -289,7 +344,9 @@ func deactivate(txn *memdb.Txn, keyID string, at int64) {
 	if before == nil || before.State != keys.Active {
 		return
 	}
+
 	old := *before
-	old.State, old.DeactivatedAt = keys.Deactivated, at
+	old.State = keys.Deactivated
+	old.DeactivatedAt = at
 	put(txn, tableVersions, &old)
 }

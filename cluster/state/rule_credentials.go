@@ -23,34 +23,19 @@ type revocation struct {
 // revocations has the function that revokes one credential, for each kind. It is nil for a kind that only another
 // system can revoke. An earlier call may have replaced the holder's record, so the functions read it again.
 var revocations = map[*credential.Kind]func(*revocation, *credential.Credential){
-	credential.Password: func(r *revocation, c *credential.Credential) {
-		replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *entity.User) { n.Password, n.PasswordBy = "", "" })
-	},
-	credential.Passkey: func(r *revocation, c *credential.Credential) { // a response selects all of a user's passkeys
-		replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *entity.User) { n.Passkeys = nil })
-	},
-	credential.ProviderAccount: nil,
-	credential.Session:         dropFrom(tableSessions),
-	credential.DeviceLogin:     dropFrom(tableDevices),
-	credential.ServiceCredential: func(r *revocation, c *credential.Credential) {
-		drop(r.txn, tableSessions, c.Record)
-		if u := userOf(r.txn, c.Tenant, c.User); u != nil && r.ForUser() {
-			revokePending(r.txn, u, c.Record.(*entity.Session).CreatedAt)
-		}
-	},
-	credential.Invitation: dropFrom(tableInvitations),
-	credential.JoinCode:   dropFrom(tableJoinCodes),
-	credential.Join:       func(r *revocation, c *credential.Credential) { denyJoin(r.txn, c.Record.(*entity.Join)) },
+	credential.Password:          revokeUserPassword,
+	credential.Passkey:           revokeUserPasskeys,
+	credential.ProviderAccount:   nil,
+	credential.Session:           dropFrom(tableSessions),
+	credential.DeviceLogin:       dropFrom(tableDevices),
+	credential.ServiceCredential: revokeServiceSession,
+	credential.Invitation:        dropFrom(tableInvitations),
+	credential.JoinCode:          dropFrom(tableJoinCodes),
+	credential.Join:              revokePendingJoin,
 
-	credential.AccessToken: func(r *revocation, c *credential.Credential) {
-		replace(r.txn, tableApplications, r.holder(c), func(n *entity.Application) {
-			n.NotBefore, n.OnlyRestored, n.Contained = max(n.NotBefore, r.notBefore), false, outdatePlans(r.txn)
-		})
-	},
-	credential.RefreshToken: revokeFamily,
-	credential.ClientKey: func(r *revocation, c *credential.Credential) {
-		removeClientKeys(r.txn, r.holder(c), func(k entity.ClientKey) bool { return k.ID == c.Record.(*entity.ClientKey).ID })
-	},
+	credential.AccessToken:      revokeAllAccessTokens,
+	credential.RefreshToken:     revokeFamily,
+	credential.ClientKey:        revokeOneClientKey,
 	credential.SigningKey:       revokeOwnKey(removeSigningKey),
 	credential.Certificate:      revokeOwnKey(removeCertificate),
 	credential.OpaqueToken:      revokeTokenTree,
@@ -61,10 +46,7 @@ var revocations = map[*credential.Kind]func(*revocation, *credential.Credential)
 	credential.WorkloadLogin:    revokeTokenTree,
 	credential.ChildToken:       revokeTokenTree,
 
-	// The bindings remain, so that the workloads resume once an administrator sets the keys again.
-	credential.IssuerKeys: func(r *revocation, c *credential.Credential) {
-		replace(r.txn, tableIssuers, c.Record.(*entity.WorkloadIssuer), func(n *entity.WorkloadIssuer) { n.Keys, n.KeysRevoked = nil, true })
-	},
+	credential.IssuerKeys:     revokeIssuerKeys,
 	credential.DiscoveredKeys: nil,
 }
 
@@ -86,6 +68,51 @@ func dropFrom(table string) func(*revocation, *credential.Credential) {
 	return func(r *revocation, c *credential.Credential) { drop(r.txn, table, c.Record) }
 }
 
+func revokeUserPassword(r *revocation, c *credential.Credential) {
+	replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *entity.User) {
+		n.Password = ""
+		n.PasswordBy = ""
+	})
+}
+
+// revokeUserPasskeys removes every passkey, because a response selects all of a user's passkeys.
+func revokeUserPasskeys(r *revocation, c *credential.Credential) {
+	replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *entity.User) { n.Passkeys = nil })
+}
+
+func revokeServiceSession(r *revocation, c *credential.Credential) {
+	drop(r.txn, tableSessions, c.Record)
+
+	if u := userOf(r.txn, c.Tenant, c.User); u != nil && r.ForUser() {
+		revokePending(r.txn, u, c.Record.(*entity.Session).CreatedAt)
+	}
+}
+
+func revokePendingJoin(r *revocation, c *credential.Credential) {
+	denyJoin(r.txn, c.Record.(*entity.Join))
+}
+
+func revokeAllAccessTokens(r *revocation, c *credential.Credential) {
+	replace(r.txn, tableApplications, r.holder(c), func(n *entity.Application) {
+		n.NotBefore = max(n.NotBefore, r.notBefore)
+		n.OnlyRestored = false
+		n.Contained = outdatePlans(r.txn)
+	})
+}
+
+func revokeOneClientKey(r *revocation, c *credential.Credential) {
+	selected := func(k entity.ClientKey) bool { return k.ID == c.Record.(*entity.ClientKey).ID }
+	removeClientKeys(r.txn, r.holder(c), selected)
+}
+
+// revokeIssuerKeys keeps the bindings, so that the workloads resume once an administrator sets the keys again.
+func revokeIssuerKeys(r *revocation, c *credential.Credential) {
+	replace(r.txn, tableIssuers, c.Record.(*entity.WorkloadIssuer), func(n *entity.WorkloadIssuer) {
+		n.Keys = nil
+		n.KeysRevoked = true
+	})
+}
+
 func revokeTokenTree(r *revocation, c *credential.Credential) {
 	dropToken(r.txn, c.Record.(*entity.OpaqueToken))
 }
@@ -96,9 +123,13 @@ func revokeTokenTree(r *revocation, c *credential.Credential) {
 func revokeFamily(r *revocation, c *credential.Credential) {
 	f := c.Record.(*entity.RefreshFamily)
 	issued := f.ExpiresAt - entity.RefreshLifetime.Milliseconds()
-	if !r.HoldsApplication(c.Application) || issued > r.notBefore && since4(r.txn) {
+	onlyThisFamily := !r.HoldsApplication(c.Application)
+	clockWasAhead := issued > r.notBefore
+
+	switch {
+	case onlyThisFamily, clockWasAhead && since4(r.txn):
 		replace(r.txn, tableRefresh, f, func(n *entity.RefreshFamily) { n.Revoked = true })
-	} else {
+	default:
 		drop(r.txn, tableRefresh, f)
 	}
 }
@@ -113,17 +144,25 @@ func revokeOwnKey(remove func(*entity.Application)) func(*revocation, *credentia
 			dropWhere(r.txn, tableTokens, func(t *entity.OpaqueToken) bool { return !t.Kind.Derived() },
 				indexOwner+"_prefix", a.Tenant, a.ID)
 		}
+
 		replace(r.txn, tableApplications, a, func(n *entity.Application) {
 			remove(n)
-			n.KeyID, n.Rekeyed = fmt.Sprintf("appkey_%016x", historyID("revoked", a.KeyID)), newStamp(r.txn)
+			n.KeyID = fmt.Sprintf("appkey_%016x", historyID("revoked", a.KeyID))
+			n.Rekeyed = newStamp(r.txn)
 		})
 	}
 }
 
-func removeSigningKey(a *entity.Application) { a.PublicKey, a.KeyIssuedBy = nil, "" }
+func removeSigningKey(a *entity.Application) {
+	a.PublicKey = nil
+	a.KeyIssuedBy = ""
+}
 
 func removeCertificate(a *entity.Application) {
-	a.Certificate, a.KMIPCertificate, a.Proved, a.CertificateIssuedBy = nil, nil, false, ""
+	a.Certificate = nil
+	a.KMIPCertificate = nil
+	a.Proved = false
+	a.CertificateIssuedBy = ""
 }
 
 // recordKeyIssuer records who registered an application's key and certificate. One that the application already had
@@ -139,6 +178,7 @@ func recordKeyIssuer(old, next *entity.Application, by string) {
 			return by
 		}
 	}
+
 	next.KeyIssuedBy = issuer(next.PublicKey, old.PublicKey, old.KeyIssuedBy)
 	next.CertificateIssuedBy = issuer(next.Certificate, old.Certificate, old.CertificateIssuedBy)
 }
@@ -149,12 +189,16 @@ func deletedUserOf(txn *memdb.Txn, tenant, id string) *entity.DeletedUser {
 
 // rememberUser stores a deleted user as the tenant's most recent one, and forgets the oldest ones over the limit.
 func rememberUser(txn *memdb.Txn, d entity.DeletedUser) {
-	others := slices.DeleteFunc((&View{txn: txn}).Tenant(d.Tenant).DeletedUsers(), func(o *entity.DeletedUser) bool { return o.ID == d.ID })
+	deleted := (&View{txn: txn}).Tenant(d.Tenant).DeletedUsers()
+	others := slices.DeleteFunc(deleted, func(o *entity.DeletedUser) bool { return o.ID == d.ID })
 	slices.SortStableFunc(others, func(a, b *entity.DeletedUser) int { return cmp.Compare(b.Serial, a.Serial) })
+
 	for i, o := range others {
-		if d.Serial = max(d.Serial, o.Serial+1); i >= entity.DeletedUsersMax-1 {
+		d.Serial = max(d.Serial, o.Serial+1)
+		if i >= entity.DeletedUsersMax-1 {
 			drop(txn, tableDeletedUsers, o)
 		}
 	}
+
 	put(txn, tableDeletedUsers, &d)
 }

@@ -21,14 +21,17 @@ func setCustodians(txn *memdb.Txn, c command.SetCustodians) command.Outcome {
 	if before != c.Replaces {
 		return rejection(fault.Conflict, "the custodians were changed in between")
 	}
+
 	if c.Custodians.Validate() != nil || len(c.Custodians.Keys) == 0 {
 		return rejection(fault.Malformed, "the description of the ceremony is not whole")
 	}
 	for i := range c.Custodians.Keys {
-		if k := &c.Custodians.Keys[i]; !validGenerationTransfer(txn, &k.Transfer) || len(k.Proof) > sha256.Size {
+		k := &c.Custodians.Keys[i]
+		if !validGenerationTransfer(txn, &k.Transfer) || len(k.Proof) > sha256.Size {
 			return rejection(fault.Malformed, "the keys for the custodians are not whole")
 		}
 	}
+
 	put(txn, tableCustodians, &c.Custodians)
 	return accepted
 }

@@ -28,17 +28,22 @@ func applyOnce(txn *memdb.Txn, index uint64, c command.Once) command.Outcome {
 	if before := first[StoredOutcome](txn, tableOutcomes, indexID, string(c.ID[:])); before != nil {
 		return before.Outcome
 	}
-	if index > command.DedupWindow && c.After < index-command.DedupWindow {
+
+	olderThanWindow := index > command.DedupWindow && c.After < index-command.DedupWindow
+	if olderThanWindow {
 		return rejection(fault.LedgerUnavailable, "the change came so late that it is not known whether it was made before; look, and repeat it if it was not")
 	}
+
 	inside, err := c.Inner()
 	if err != nil {
 		return rejection(fault.Malformed, "there is no command in it") // unreachable: Decode validated it
 	}
+
 	out := apply(txn, inside)
 	if first[entity.Cluster](txn, tableCluster, indexID, "") == nil {
 		return out // rejected because no cluster exists
 	}
+
 	expireOutcomes(txn, index)
 	put(txn, tableOutcomes, &StoredOutcome{c.ID, index, out})
 	return out

@@ -34,7 +34,8 @@ func rememberImportedSecret(txn *memdb.Txn, s *entity.Secret) {
 func forgoVersions(txn *memdb.Txn, r entity.SecretRef, numbers []uint32) {
 	for _, number := range numbers {
 		s := secretOf(txn, r)
-		if s.Imported && !s.Spent(number) && number <= s.Versions && secretVersionOf(txn, r, number) == nil {
+		importable := s.Imported && !s.Spent(number) && number <= s.Versions
+		if importable && secretVersionOf(txn, r, number) == nil {
 			recordErasure(txn, &entity.SecretVersion{SecretRef: r, Number: number})
 		}
 	}

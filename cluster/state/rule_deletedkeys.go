@@ -27,6 +27,7 @@ func ownKeysDigest(a *entity.Application) (digest [32]byte) {
 	if len(a.SealedKey) > 0 {
 		key = nil
 	}
+
 	if len(key)+len(a.Certificate) == 0 {
 		return digest
 	}
@@ -38,11 +39,14 @@ func rememberLastKeys(txn *memdb.Txn, a *entity.Application) {
 	if !since5(txn) {
 		return
 	}
+
 	next := &deletedRecord{Tenant: a.Tenant, Version: lastKeysPrefix + a.ID, Keys: ownKeysDigest(a)}
 	if old := first[deletedRecord](txn, tableDeleted, indexID, a.Tenant, next.Version); old != nil {
 		drop(txn, tableDeleted, old)
 	}
-	if next.Keys == [32]byte{} && a.Rekeyed.IsZero() { // it never had any
+
+	neverHadKeys := next.Keys == [32]byte{} && a.Rekeyed.IsZero()
+	if neverHadKeys {
 		return
 	}
 	putRecentDeletion(txn, lastKeysPrefix, next)
@@ -52,11 +56,14 @@ func rememberLastKeys(txn *memdb.Txn, a *entity.Application) {
 func putRecentDeletion(txn *memdb.Txn, prefix string, next *deletedRecord) {
 	others := recentDeletions(txn, next.Tenant, prefix)
 	slices.SortStableFunc(others, func(a, b *deletedRecord) int { return cmp.Compare(b.At, a.At) })
+
 	for i, o := range others {
-		if next.At = max(next.At, o.At+1); i >= maxRecentDeletions-1 {
+		next.At = max(next.At, o.At+1)
+		if i >= maxRecentDeletions-1 {
 			drop(txn, tableDeleted, o)
 		}
 	}
+
 	put(txn, tableDeleted, next)
 }
 
@@ -65,6 +72,7 @@ func recentDeletions(txn *memdb.Txn, tenant, prefix string) (list []*deletedReco
 	if err != nil {
 		panic(fmt.Sprintf("cluster: seek in %s: %v", tableDeleted, err)) // the schema is fixed
 	}
+
 	for {
 		r, more := found.Next().(*deletedRecord)
 		if !more || r.Tenant != tenant || !strings.HasPrefix(r.Version, prefix) {
