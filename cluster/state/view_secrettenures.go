@@ -13,6 +13,7 @@ func (t *TenantView) SecretTenures(s *entity.Secret) []entity.SecretTenure {
 	if own := t.Secret(s.Store, s.Path); own == nil || own.Tenant != s.Tenant {
 		return nil
 	}
+
 	tenures := t.tenuresAt(firstRef(s), s)
 	if s.FirstPath != "" {
 		tenures = append(tenures, entity.SecretTenure{Name: s.Name(), From: s.CreatedAt})
@@ -23,6 +24,7 @@ func (t *TenantView) SecretTenures(s *entity.Secret) []entity.SecretTenure {
 	if origin, ok := t.pathInBackup(s); ok {
 		tenures = append(tenures, t.tenuresAt(origin, s)...)
 	}
+
 	slices.SortStableFunc(tenures, func(a, b entity.SecretTenure) int { return cmp.Compare(a.From, b.From) })
 	return tenures
 }
@@ -34,10 +36,12 @@ func (t *TenantView) pathInBackup(s *entity.Secret) (entity.SecretRef, bool) {
 	if end < 0 {
 		return r, false
 	}
+
 	paths := []string{r.Path[:end]}
 	for _, v := range t.SecretVersions(s.Store, s.Path) { // only they know a path that was shortened
 		paths = append(paths, v.SealedPath)
 	}
+
 	for _, path := range slices.Backward(paths) {
 		r.Path = path
 		if isBeside(s, r) {
@@ -58,6 +62,7 @@ func (t *TenantView) tenuresAt(r entity.SecretRef, s *entity.Secret) (tenures []
 		if a.secret.Path != s.Path {
 			continue
 		}
+
 		tenure := entity.SecretTenure{Name: r.Name(), From: a.at, To: s.UpdatedAt}
 		if a.current {
 			tenure.To = 0
@@ -92,6 +97,7 @@ func (t *TenantView) arrivalsAt(r entity.SecretRef) []pathArrival {
 		}
 		vacated = max(vacated, s.UpdatedAt)
 	}
+
 	if s := t.Secret(r.Store, r.Path); s != nil {
 		created := s.CreatedAt
 		if s.Imported { // it has the creation time of its original
@@ -99,6 +105,7 @@ func (t *TenantView) arrivalsAt(r entity.SecretRef) []pathArrival {
 		}
 		own = append(own, pathArrival{secret: s, at: cmp.Or(s.ReturnedAt, created), current: true})
 	}
+
 	for s := range t.SecretsIn(r.Store, entity.Span{Prefix: besidePrefix(r)}) {
 		if isBeside(s, r) {
 			lost = append(lost, pathArrival{secret: s, at: s.CreatedAt})
@@ -109,6 +116,7 @@ func (t *TenantView) arrivalsAt(r entity.SecretRef) []pathArrival {
 			lost = append(lost, pathArrival{secret: a.secret, at: a.secret.CreatedAt})
 		}
 	}
+
 	byTime := func(a, b pathArrival) int { return cmp.Compare(a.at, b.at) }
 	slices.SortStableFunc(own, byTime)
 	slices.SortStableFunc(lost, byTime)

@@ -27,5 +27,7 @@ func removedKey(s *entity.Secret) []string {
 func (t *TenantView) SecretStoreUsage(store string) (secrets, versions, bytes int) {
 	count := func(table, index string) int { return countKeys(t.view.txn, table, index, "", t.id, store) }
 	secrets = count(tableSecrets, indexID) - count(tableSecrets, indexRemoved)
-	return secrets, count(tableSecretVersions, indexID), countRecords(t.view.txn, countStoreBytes, t.id, store)
+	versions = count(tableSecretVersions, indexID)
+	bytes = countRecords(t.view.txn, countStoreBytes, t.id, store)
+	return secrets, versions, bytes
 }

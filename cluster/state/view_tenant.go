@@ -107,7 +107,8 @@ func (t *TenantView) LegacyCounts() []*keys.LegacyCount {
 
 // LegacyMasters returns the master keys of the tenant's imported deployments.
 func (t *TenantView) LegacyMasters() []*keys.LegacyMaster {
-	return slices.DeleteFunc(all[keys.LegacyMaster](t.view.txn, tableMasters, indexTenant, t.id), (*keys.LegacyMaster).Destroyed)
+	masters := all[keys.LegacyMaster](t.view.txn, tableMasters, indexTenant, t.id)
+	return slices.DeleteFunc(masters, (*keys.LegacyMaster).Destroyed)
 }
 
 // LegacyMaster returns one of the tenant's imported master keys by number, or nil if it is missing or destroyed.

@@ -7,7 +7,8 @@ import (
 )
 
 func privilegedKey(u *entity.User) []string {
-	if !u.Administers() && !u.Has(entity.Operator) && len(entity.Recoveries(u.Controls)) == 0 {
+	privileged := u.Administers() || u.Has(entity.Operator) || len(entity.Recoveries(u.Controls)) > 0
+	if !privileged {
 		return notIndexed
 	}
 	return []string{u.Tenant, u.Name}
