@@ -13,68 +13,95 @@ func secretPlan() restorePlan[entity.Secret] {
 	return restorePlan[entity.Secret]{
 		same:  sameSecret,
 		moved: movedSecret,
-		trace: func(in *side, r *entity.Secret) bool {
-			return deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || secretEvicted(in, r) ||
-				pruned(in.View, r) && in.saw(r.Stamps.Born) // see restoreObject and keepObject
-		},
-		lost: func(p *planner, r *entity.Secret) {
-			switch {
-			case p.isGone(tableSecretStores, r.Tenant, r.Store):
-				if r.KMIP != nil && r.KMIP.Destroyed() && since6(p.txn) {
-					p.mark(r.Tenant, objectMark(r.SecretRef))
-				}
-				if r.Imported && r.Removed && since6(p.txn) {
-					p.mark(r.Tenant, importMark(r.Store, firstRef(r).Path))
-				}
-			case r.KMIP != nil:
-				p.restoreObject(r)
-			case secretOf(p.txn, r.SecretRef) == nil:
-				next := *r
-				next.RestoredAside = r.FirstPath != "" && since6(p.txn)
-				p.addAs("", p.adding(tableSecrets, &next), p.addingNewest(r, r)...)
-			default: // its versions get another path, and so do its erasures
-				if w := p.besideSecret(r); r.Versions == 0 && !r.Removed && w.old == nil {
-					p.addAs("is restored under this path, because another secret has its name", w)
-				} else if len(p.erasedThere(r)) > 0 && w.next != nil && p.differs(w.old, w.next) {
-					p.step(w)
-				}
-				p.last = append(p.last, func() { p.returnPath(r) })
-			}
-		},
-		keep: keepOfSecret,
+		trace: hasSecretTrace,
+		lost:  restoreLostSecret,
+		keep:  keepOfSecret,
 		whole: func(p *planner, current, next, backup *entity.Secret) bool { // mergeSecret takes other secrets whole
 			return next.KMIP != nil && !p.isGone(tableSecretStores, next.Tenant, next.Store) &&
 				p.takeObject(current, next, backup)
 		},
-		erased: func(r *entity.Secret) bool { return r.Erased || r.KMIP != nil && r.KMIP.Erased },
-		both: func(p *planner, current, backup *entity.Secret, o order) {
-			switch {
-			case p.isGone(tableSecretStores, backup.Tenant, backup.Store):
-			case current.KMIP != nil:
-				p.mergeObject(current, backup, o)
-			default:
-				p.mergeSecret(current, backup, o)
-				p.noteLostMove(current, backup, o)
-			}
+		erased: func(r *entity.Secret) bool {
+			erasedObject := r.KMIP != nil && r.KMIP.Erased
+			return r.Erased || erasedObject
 		},
-		revoked: func(p *planner, r *entity.Secret) {
-			if secretEvicted(p.backup, r) && !restoredBeside(r) {
-				p.mark(r.Tenant, evictionID(r))
-			}
-			p.revokeObject(r) // the versions of other secrets are scheduled for destruction
-		},
-		newer: (*planner).keepObject,
+		both:    mergeSecretOrObject,
+		revoked: revokeSecretOrObject,
+		newer:   (*planner).keepObject,
 	}
 }
 
+func hasSecretTrace(in *side, r *entity.Secret) bool {
+	if deletedWithStore(in, r.SecretRef, r.Stamps, r.CreatedAt) || secretEvicted(in, r) {
+		return true
+	}
+	return pruned(in.View, r) && in.saw(r.Stamps.Born) // see restoreObject and keepObject
+}
+
+func restoreLostSecret(p *planner, r *entity.Secret) {
+	switch {
+	case p.isGone(tableSecretStores, r.Tenant, r.Store):
+		destroyedObject := r.KMIP != nil && r.KMIP.Destroyed()
+		if destroyedObject && since6(p.txn) {
+			p.mark(r.Tenant, objectMark(r.SecretRef))
+		}
+
+		removedImport := r.Imported && r.Removed
+		if removedImport && since6(p.txn) {
+			p.mark(r.Tenant, importMark(r.Store, firstRef(r).Path))
+		}
+	case r.KMIP != nil:
+		p.restoreObject(r)
+	case secretOf(p.txn, r.SecretRef) == nil:
+		next := *r
+		next.RestoredAside = r.FirstPath != "" && since6(p.txn)
+		p.addAs("", p.adding(tableSecrets, &next), p.addingNewest(r, r)...)
+	default: // its versions get another path, and so do its erasures
+		w := p.besideSecret(r)
+		neverWritten := r.Versions == 0 && !r.Removed
+		if neverWritten && w.old == nil {
+			p.addAs("is restored under this path, because another secret has its name", w)
+		} else if len(p.erasedThere(r)) > 0 && w.next != nil && p.differs(w.old, w.next) {
+			p.step(w)
+		}
+
+		p.last = append(p.last, func() { p.returnPath(r) })
+	}
+}
+
+func mergeSecretOrObject(p *planner, current, backup *entity.Secret, o order) {
+	switch {
+	case p.isGone(tableSecretStores, backup.Tenant, backup.Store):
+	case current.KMIP != nil:
+		p.mergeObject(current, backup, o)
+	default:
+		p.mergeSecret(current, backup, o)
+		p.noteLostMove(current, backup, o)
+	}
+}
+
+func revokeSecretOrObject(p *planner, r *entity.Secret) {
+	if secretEvicted(p.backup, r) && !restoredBeside(r) {
+		p.mark(r.Tenant, evictionID(r))
+	}
+	p.revokeObject(r) // the versions of other secrets are scheduled for destruction
+}
+
 func keepOfSecret(next, current *entity.Secret) {
-	next.SecretRef, next.FirstPath, next.UpdatedAt = current.SecretRef, current.FirstPath, current.UpdatedAt
-	next.Reserved, next.Erasures, next.Erased = current.Reserved, current.Erasures, current.Erased
-	next.ReturnedAt, next.RestoredAside = current.ReturnedAt, current.RestoredAside
-	next.Locks, next.LocksDueAt = current.Locks, current.LocksDueAt
+	next.SecretRef = current.SecretRef
+	next.FirstPath = current.FirstPath
+	next.UpdatedAt = current.UpdatedAt
+	next.Reserved = current.Reserved
+	next.Erasures = current.Erasures
+	next.Erased = current.Erased
+	next.ReturnedAt = current.ReturnedAt
+	next.RestoredAside = current.RestoredAside
+	next.Locks = current.Locks
+	next.LocksDueAt = current.LocksDueAt
+
 	if now := current.KMIP; now != nil {
 		object := *next.KMIP
-		object.Revision, object.Fresh = now.Revision, object.Fresh && now.Fresh
+		object.Revision = now.Revision
+		object.Fresh = object.Fresh && now.Fresh
 		if object.Destroyed() {
 			object.DestroyedAt = now.DestroyedAt
 		}
@@ -85,11 +112,17 @@ func keepOfSecret(next, current *entity.Secret) {
 // addingNewest returns the write that adds a secret's newest version, if that was lost. It must be applied with the
 // secret's record, or readers would find the secret destroyed.
 func (p *planner) addingNewest(s, backup *entity.Secret) []write {
-	t, v := tablesByName[tableSecretVersions], secretVersionOf(p.backup.txn, backup.SecretRef, s.Versions)
-	if v == nil || secretVersionOf(p.txn, s.SecretRef, s.Versions) != nil || movedSecretVersion(p.txn, v) != nil ||
-		p.deletedHere(t, v) || underRetiredMasterKey(p.txn, t, v) {
+	t := tablesByName[tableSecretVersions]
+	v := secretVersionOf(p.backup.txn, backup.SecretRef, s.Versions)
+	if v == nil {
 		return nil
 	}
+
+	present := secretVersionOf(p.txn, s.SecretRef, s.Versions) != nil || movedSecretVersion(p.txn, v) != nil
+	if present || p.deletedHere(t, v) || underRetiredMasterKey(p.txn, t, v) {
+		return nil
+	}
+
 	w := p.addingSecretVersion(v, s)
 	p.noteAdded(w, "is restored")
 	return []write{w}
@@ -99,10 +132,12 @@ func (p *planner) addingNewest(s, backup *entity.Secret) []write {
 // version goes the way of the others.
 func (p *planner) addingSecretVersion(v *entity.SecretVersion, s *entity.Secret) write {
 	next := *versionAt(v, s.SecretRef)
-	if v.DestroyAt == 0 && (v.Number <= s.RemovedThrough || mayBeErasedWithStore(p.cluster, v)) {
+	removed := v.Number <= s.RemovedThrough
+	if v.DestroyAt == 0 && (removed || mayBeErasedWithStore(p.cluster, v)) {
 		p.scheduleSecretVersion(&next)
 		p.joinsDeletion(tableSecretVersions, &next, &next.Stamps)
 	}
+
 	return p.adding(tableSecretVersions, &next)
 }
 
@@ -110,7 +145,9 @@ func (p *planner) scheduleSecretVersion(v *entity.SecretVersion) {
 	if v.DestroyAt != 0 {
 		return
 	}
-	v.DestroyAt, v.Reason = p.deadline(v.Tenant), restoredDestruction
+
+	v.DestroyAt = p.deadline(v.Tenant)
+	v.Reason = restoredDestruction
 	if then := movedSecretVersion(p.backup.txn, v); then != nil {
 		v.DestroyAt = max(v.DestroyAt, then.DestroyAt)
 	}
@@ -120,14 +157,17 @@ func (p *planner) scheduleSecretVersion(v *entity.SecretVersion) {
 // them were erased.
 func (p *planner) withNumbersOf(current, backup *entity.Secret) *entity.Secret {
 	next := *current
-	if p.raiseNumbers(&next.Versions, &next.Reserved, backup.Versions, backup.Reserved); next.KeepsErasures() {
+	p.raiseNumbers(&next.Versions, &next.Reserved, backup.Versions, backup.Reserved)
+	if next.KeepsErasures() {
 		next.Erasures = current.ErasedNumbers().With(p.erasedThere(backup)...)
 	}
+
 	if backup.RemovedThrough >= current.RemovedThrough && backup.Versions > current.Versions {
 		next.Removed = false // the backup's state wrote it after the removal
 	} else if next.Removed {
 		next.RemovedThrough = next.Versions
 	}
+
 	return &next
 }
 
@@ -144,8 +184,10 @@ func (p *planner) removedThrough(current, backup *entity.Secret) uint32 {
 	if backup.RemovedThrough <= current.RemovedThrough {
 		return current.RemovedThrough
 	}
+
 	for _, v := range secretVersionsNumbered(p.txn, current.SecretRef, nil) {
-		if v.Number > current.RemovedThrough && v.Number <= backup.RemovedThrough && v.DestroyAt == 0 && !p.schedules(v) {
+		removedOnlyThere := v.Number > current.RemovedThrough && v.Number <= backup.RemovedThrough
+		if removedOnlyThere && v.DestroyAt == 0 && !p.schedules(v) {
 			return v.Number - 1
 		}
 	}
@@ -157,6 +199,7 @@ func (p *planner) schedules(v *entity.SecretVersion) bool {
 	if then := movedSecretVersion(p.backup.txn, v); then != nil {
 		return then.DestroyAt != 0 && p.orderOf(v.Stamps, then.Stamps).lostChanges()
 	}
+
 	deleted, _ := p.backup.deleted(tablesByName[tableSecretVersions], v)
 	return deleted
 }
@@ -166,34 +209,48 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 	if o == backupNewer {
 		next = *backup
 		keepOfSecret(&next, current)
-		next.UpdatedAt, next.Versions = backup.UpdatedAt, current.Versions
-		next.Removed, next.RemovedThrough = false, min(current.RemovedThrough, backup.RemovedThrough)
+		next.UpdatedAt = backup.UpdatedAt
+		next.Versions = current.Versions
+		next.Removed = false
+		next.RemovedThrough = min(current.RemovedThrough, backup.RemovedThrough)
 	}
-	here, there := secretStoreOf(p.txn, current.Tenant, current.Store), secretStoreOf(p.backup.txn, backup.Tenant, backup.Store)
-	if o == diverged && backup.Retention.MaxVersionsSet && here != nil && there != nil {
+
+	here := secretStoreOf(p.txn, current.Tenant, current.Store)
+	there := secretStoreOf(p.backup.txn, backup.Tenant, backup.Store)
+	bothHaveStore := here != nil && there != nil
+	if o == diverged && backup.Retention.MaxVersionsSet && bothHaveStore {
 		raiseVersionLimit(&next.Retention, here.RetentionOf(current), there.RetentionOf(backup))
 	}
+
 	next = *p.withNumbersOf(&next, backup)
 	if o.lostChanges() {
-		next.RequireCAS, next.RemovedThrough = next.RequireCAS || backup.RequireCAS, p.removedThrough(&next, backup)
-		next.Removed = next.Removed || backup.Removed && next.RemovedThrough == next.Versions
+		next.RemovedThrough = p.removedThrough(&next, backup)
+		next.RequireCAS = next.RequireCAS || backup.RequireCAS
+		followsRemoval := backup.Removed && next.RemovedThrough == next.Versions
+		next.Removed = next.Removed || followsRemoval
 	}
+
 	stamps := backup.Stamps
 	if !o.lostChanges() { // an older stamp would hide the cluster's changes from a later restore
 		stamps = current.Stamps
 	}
 	w := p.changing(tableSecrets, current, &next, stamps, o.forward())
+
 	var newest []write
 	if next.Versions > current.Versions {
 		newest = p.addingNewest(&next, backup)
 	}
+
 	text := ""
 	switch v := secretVersionOf(p.backup.txn, backup.SecretRef, next.Versions); {
 	case o == diverged && next.Versions > current.Versions && !next.Removed:
-		if text = "gets a newer current version from the backup; its own versions stay readable by number"; v == nil || v.DestroyAt != 0 {
+		text = "gets a newer current version from the backup; its own versions stay readable by number"
+		if v == nil || v.DestroyAt != 0 {
 			text += "; that version is destroyed or scheduled for destruction, so write the secret again"
 		}
-	case next.RemovedThrough != current.RemovedThrough || next.RequireCAS != current.RequireCAS || next.Retention != current.Retention:
+	case next.RemovedThrough != current.RemovedThrough,
+		next.RequireCAS != current.RequireCAS,
+		next.Retention != current.Retention:
 		text = recoveredWhole
 	}
 	p.change(text, w, newest...)
@@ -202,10 +259,14 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 // noteLostMove reports a secret that keeps a path at which the backup's state has removed it.
 func (p *planner) noteLostMove(current, backup *entity.Secret, o order) {
 	other := secretOf(p.backup.txn, current.SecretRef)
-	movedAgain := other != nil && !sameSecret(other, current) || o == backupNewer && current.Path != backup.Path
-	if !p.unseen || current.FirstPath != "" && !movedAgain || backup.FirstPath == "" {
+	pathReused := other != nil && !sameSecret(other, current)
+	hasNewerPath := o == backupNewer && current.Path != backup.Path
+	movedAgain := pathReused || hasNewerPath
+	hasSameMove := current.FirstPath != "" && !movedAgain
+	if !p.unseen || hasSameMove || backup.FirstPath == "" {
 		return
 	}
+
 	p.reviews = append(p.reviews, func() {
 		if now := movedSecret(p.txn, backup); now != nil && now.FirstPath == current.FirstPath && !now.Removed {
 			p.note(&p.plan.Skipped, tablesByName[tableSecrets], now, "stays readable at this path, although it was "+
@@ -220,6 +281,7 @@ func (p *planner) onlyHasNewerVersion(record, want any) bool {
 	if !ok {
 		return false
 	}
+
 	same := *now
 	same.Versions = want.(*entity.Secret).Versions
 	return now.Versions > same.Versions && !now.Removed && !p.differs(&same, want)
@@ -228,7 +290,10 @@ func (p *planner) onlyHasNewerVersion(record, want any) bool {
 // raiseVersionLimit applies the backup's limit if it keeps more versions than the current one, so that the next write
 // does not prune what a restore has brought back. It never sets 0, which would defer to the store's or secret's limit.
 func raiseVersionLimit(next *entity.SecretRetention, current, backup entity.SecretRetention) {
-	if limit := cmp.Or(backup.MaxVersions, math.MaxInt32); current.MaxVersions != 0 && limit > current.MaxVersions {
-		next.MaxVersions, next.MaxVersionsSet = limit, true
+	limit := cmp.Or(backup.MaxVersions, math.MaxInt32)
+	keepsMore := current.MaxVersions != 0 && limit > current.MaxVersions
+	if keepsMore {
+		next.MaxVersions = limit
+		next.MaxVersionsSet = true
 	}
 }

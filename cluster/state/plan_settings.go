@@ -29,15 +29,21 @@ func clusterSettingsPlan() restorePlan[entity.ClusterSettings] {
 
 // mergeSettings applies the changes that only the backup has seen. current may be nil.
 func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
-	t, stamps := tablesByName[tableClusterSettings], partStamps(current)
+	t := tablesByName[tableClusterSettings]
+	stamps := partStamps(current)
 	lost := entity.LostSettings{
-		Current: current, Backup: backup, Parts: map[string]bool{}, Operators: operators(p.txn),
+		Current:    current,
+		Backup:     backup,
+		Parts:      map[string]bool{},
+		Operators:  operators(p.txn),
 		Distrusted: p.containedHere(backup.ChangedBy),
 		Tenant:     func(id string) *entity.Tenant { return p.result.Tenant(id).Record() },
 	}
+
 	for _, part := range backup.Parts {
 		here, changed := stamps[part.Name]
 		o := p.cluster.orderOf(here, part.Changed)
+
 		// A part that an earlier restore has left out can come back with the rest of its list.
 		distrusted := slices.ContainsFunc(backup.Origin(part.Name).Users, p.containedHere)
 		if distrusted {
@@ -46,11 +52,16 @@ func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
 		if current != nil && !o.lostChanges() {
 			continue
 		}
+
 		lost.Distrusted = lost.Distrusted || distrusted
-		if lost.Parts[part.Name], stamps[part.Name] = false, part.Changed; changed && o == diverged {
-			lost.Parts[part.Name], stamps[part.Name] = true, p.now
+		changedOnBothSides := changed && o == diverged
+		lost.Parts[part.Name] = changedOnBothSides
+		stamps[part.Name] = part.Changed
+		if changedOnBothSides {
+			stamps[part.Name] = p.now
 		}
 	}
+
 	switch {
 	case p.err != nil:
 	case len(lost.Parts) > 0 && p.MergeSettings == nil:
@@ -70,7 +81,9 @@ func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]
 		p.err = err
 		return
 	}
-	t, next := tablesByName[tableClusterSettings], withPartStamps(merged.Settings, stamps)
+
+	t := tablesByName[tableClusterSettings]
+	next := withPartStamps(merged.Settings, stamps)
 	list := func(parts []string) string { return strings.ReplaceAll(strings.Join(parts, ", "), "%", "%%") }
 	switch {
 	case lost.Current == nil:
@@ -80,6 +93,7 @@ func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]
 	default:
 		p.change(list(merged.Applied), write{t, lost.Current, next})
 	}
+
 	if merged.LocksOut {
 		p.warn(&p.plan.Skipped, t, next, "leaves no operator a way to log in; set sign_in as the backup's nodes had it "+
 			"before the restore, or see runbooks/locked-out.md after it")

@@ -17,9 +17,12 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 	if own == nil || len(empty.Tenants()) > 0 {
 		return nil, errNotEmpty
 	}
+
 	db := New()
 	txn := db.Txn(true)
-	f, legacy := &fork{from: b.view, history: own.Now.History, at: at}, &spillWriter{newScratch: newScratch, loader: NewLoader(txn)}
+	f := &fork{from: b.view, history: own.Now.History, at: at}
+	legacy := &spillWriter{newScratch: newScratch, loader: NewLoader(txn)}
+
 	var err error
 	for _, t := range tables {
 		if t.class == classLocal {
@@ -30,6 +33,7 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 		if !t.class.restored() {
 			continue
 		}
+
 		for record := range allRecords(b.view.txn, t.name) {
 			switch next := t.plan().fromBackup(f, b.withCheckValues(record)); {
 			case next == nil:
@@ -44,9 +48,11 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 	if err := cmp.Or(err, legacy.finish()); err != nil {
 		return nil, err
 	}
+
 	b.copyAuditMemberships(txn, at)
 	insert(txn, tableHistory, b.history().forked(own.Now.History))
 	txn.Commit()
+
 	return NewView(db, empty.applied), b.view.DiskKeyError()
 }
 
@@ -54,8 +60,8 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 // its trust policy verifies that cluster's evidence. Such a cluster has no members yet.
 func (b *Backup) copyAuditMemberships(txn *memdb.Txn, at int64) {
 	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
-	if cluster != nil && cluster.Since4() && cluster.ID != b.Cluster && len(activeMembers(txn)) == 0 &&
-		len(activeMembers(b.view.txn)) > 0 {
+	isAnotherCluster := cluster != nil && cluster.ID != b.Cluster
+	if isAnotherCluster && cluster.Since4() && len(activeMembers(txn)) == 0 && len(activeMembers(b.view.txn)) > 0 {
 		copyAuditMemberships(txn, b.view.txn, at, func(*entity.Member) bool { return true })
 	}
 }

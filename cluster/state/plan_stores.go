@@ -11,43 +11,57 @@ func storePlan() restorePlan[entity.SecretStore] {
 	return restorePlan[entity.SecretStore]{
 		same:  sameStore,
 		trace: func(in *side, r *entity.SecretStore) bool { return storeMarkedDeleted(in, r.Tenant, r.Name) },
-		lost: func(p *planner, r *entity.SecretStore) {
-			t := tablesByName[tableSecretStores]
-			switch current, other := secretStoreOf(p.txn, r.Tenant, r.Name), overlappingStore(p.txn, r); {
-			case other != nil:
-				p.skipKey(t, r, "is not restored, because its name overlaps that of the store "+other.Name+"; delete that "+
-					"store and restore again")
-			case current == nil:
-				next := *r
-				if next.PrunedThrough = 0; p.add(tableSecretStores, &next) {
-					p.takePruningLast(r)
-				}
-			case current.KMIP == r.KMIP && current.Unversioned == r.Unversioned:
-				mergeStore(p, current, r, diverged)
-				p.note(&p.plan.Skipped, t, r, "is combined with another store that has its name; check its settings")
-			default: // the store cannot be renamed, because its values are encrypted under its name
-				p.skipKey(t, r, "is not restored, because a store of another kind has its name; delete that "+
-					"store and restore again")
-			}
-		},
-		keep: func(next, current *entity.SecretStore) { // the stores may have been combined
-			next.ID, next.CreatedAt, next.CreatedBy = current.ID, current.CreatedAt, current.CreatedBy
-			next.MergedIDs, next.PrunedThrough = current.MergedIDs, current.PrunedThrough
-		},
-		whole: func(p *planner, current, next, backup *entity.SecretStore) bool {
-			taken := p.take(tableSecretStores, current, next, backup)
-			if taken {
-				mergeStore(p, secretStoreOf(p.txn, next.Tenant, next.Name), backup, backupOlder)
-			}
-			return taken
-		},
-		both: mergeStore,
+		lost:  restoreSecretStore,
+		keep:  keepOfSecretStore,
+		whole: takeSecretStore,
+		both:  mergeStore,
 		revoked: func(p *planner, r *entity.SecretStore) { // its values are scheduled for destruction
 			if secretStoreOf(p.backup.txn, r.Tenant, r.Name) == nil {
 				p.noteLostDeletion(tablesByName[tableSecretStores], r)
 			}
 		},
 	}
+}
+
+func restoreSecretStore(p *planner, r *entity.SecretStore) {
+	t := tablesByName[tableSecretStores]
+	current := secretStoreOf(p.txn, r.Tenant, r.Name)
+	other := overlappingStore(p.txn, r)
+
+	switch {
+	case other != nil:
+		p.skipKey(t, r, "is not restored, because its name overlaps that of the store "+other.Name+"; delete that "+
+			"store and restore again")
+	case current == nil:
+		next := *r
+		next.PrunedThrough = 0
+		if p.add(tableSecretStores, &next) {
+			p.takePruningLast(r)
+		}
+	case current.KMIP == r.KMIP && current.Unversioned == r.Unversioned:
+		mergeStore(p, current, r, diverged)
+		p.note(&p.plan.Skipped, t, r, "is combined with another store that has its name; check its settings")
+	default: // the store cannot be renamed, because its values are encrypted under its name
+		p.skipKey(t, r, "is not restored, because a store of another kind has its name; delete that "+
+			"store and restore again")
+	}
+}
+
+// keepOfSecretStore keeps the identity of the current store, because the stores may have been combined.
+func keepOfSecretStore(next, current *entity.SecretStore) {
+	next.ID = current.ID
+	next.CreatedAt = current.CreatedAt
+	next.CreatedBy = current.CreatedBy
+	next.MergedIDs = current.MergedIDs
+	next.PrunedThrough = current.PrunedThrough
+}
+
+func takeSecretStore(p *planner, current, next, backup *entity.SecretStore) bool {
+	taken := p.take(tableSecretStores, current, next, backup)
+	if taken {
+		mergeStore(p, secretStoreOf(p.txn, next.Tenant, next.Name), backup, backupOlder)
+	}
+	return taken
 }
 
 func sameStore(a, b *entity.SecretStore) bool {
@@ -57,8 +71,10 @@ func sameStore(a, b *entity.SecretStore) bool {
 // storeMarkedDeleted reports whether a state has deleted the other state's store with the given name. If the state has
 // both the store and its tombstone, which a restore brought, the store counts.
 func storeMarkedDeleted(in *side, tenant, name string) bool {
-	s, own := secretStoreOf(in.other.txn, tenant, name), secretStoreOf(in.txn, tenant, name)
-	return s != nil && (own == nil || !sameStore(own, s)) && markedDeleted(in.txn, tenant, s.ID)
+	s := secretStoreOf(in.other.txn, tenant, name)
+	own := secretStoreOf(in.txn, tenant, name)
+	onlyOtherHasIt := s != nil && (own == nil || !sameStore(own, s))
+	return onlyOtherHasIt && markedDeleted(in.txn, tenant, s.ID)
 }
 
 // deletedWithStore reports whether a state deleted the store of one of the other state's records. A record without stamps
@@ -66,8 +82,16 @@ func storeMarkedDeleted(in *side, tenant, name string) bool {
 func deletedWithStore(in *side, r entity.SecretRef, stamps stamp.Set, createdAt int64) bool {
 	own := secretStoreOf(in.txn, r.Tenant, r.Store)
 	return slices.ContainsFunc(storeDeletions(in, r, stamps, createdAt), func(id string) bool {
-		outlived := own != nil && slices.Contains(storeIDs(own), id) || !in.isBackup && markedDeleted(in.other.txn, r.Tenant, id)
-		return !stamps.Born.IsZero() || !outlived || !in.isBackup && in.saw(stamps.Born)
+		outlived := own != nil && slices.Contains(storeIDs(own), id)
+		if !outlived && !in.isBackup {
+			outlived = markedDeleted(in.other.txn, r.Tenant, id)
+		}
+
+		mayBeExempt := stamps.Born.IsZero() && outlived
+		if !mayBeExempt {
+			return true
+		}
+		return !in.isBackup && in.saw(stamps.Born)
 	})
 }
 
@@ -78,9 +102,11 @@ func storeDeletions(in *side, r entity.SecretRef, stamps stamp.Set, createdAt in
 	if s == nil {
 		return nil
 	}
+
 	return slices.DeleteFunc(storeIDs(s), func(id string) bool {
 		mark := first[deletedRecord](in.txn, tableDeleted, indexID, r.Tenant, id)
-		return mark == nil || stamps.Born.IsZero() && createdAt > mark.At
+		createdAfterDeletion := mark != nil && stamps.Born.IsZero() && createdAt > mark.At
+		return mark == nil || createdAfterDeletion
 	})
 }
 
@@ -91,18 +117,22 @@ func mayBeErasedWithStore(in *side, v *entity.SecretVersion) bool {
 }
 
 func mergeStore(p *planner, current, backup *entity.SecretStore, o order) {
-	if next := *current; o.lostChanges() && current.Unversioned == backup.Unversioned {
+	if o.lostChanges() && current.Unversioned == backup.Unversioned {
+		next := *current
 		next.RequireCAS = current.RequireCAS || backup.RequireCAS
 		if backup.Retention.MaxVersionsSet || !sameStore(current, backup) {
 			raiseVersionLimit(&next.Retention, current.Retention, backup.Retention)
 		}
+
 		p.change(mergeTexts[o], p.changing(tableSecretStores, current, &next, backup.Stamps, o))
 		current = secretStoreOf(p.txn, current.Tenant, current.Name)
 	}
+
 	next := *current
 	added := slices.DeleteFunc(storeIDs(backup), func(id string) bool { return slices.Contains(storeIDs(current), id) })
 	next.MergedIDs = slices.Concat(current.MergedIDs, added)
 	p.amend(tableSecretStores, current, &next)
+
 	p.takePruningLast(backup)
 }
 

@@ -11,29 +11,36 @@ import (
 
 func tenantPlan() restorePlan[entity.Tenant] {
 	return restorePlan[entity.Tenant]{
-		trace: func(in *side, r *entity.Tenant) bool { return markedDeleted(in.txn, r.ID, "") },
-		lost:  restoreTenant,
-		keep:  keepOfTenant,
-		both:  mergeTenant,
-		revoked: func(p *planner, r *entity.Tenant) {
-			next := *r
-			next.Status, next.DeleteAt = entity.Disabled, cmp.Or(r.DeleteAt, p.deadline(r.ID))
-			p.revoke(tableTenants, r, &next, "is disabled and scheduled for deletion")
-		},
-		rename: func(r *entity.Tenant, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
+		trace:   func(in *side, r *entity.Tenant) bool { return markedDeleted(in.txn, r.ID, "") },
+		lost:    restoreTenant,
+		keep:    keepOfTenant,
+		both:    mergeTenant,
+		revoked: disableDeletedTenant,
+		rename:  func(r *entity.Tenant, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
 	}
+}
+
+func disableDeletedTenant(p *planner, r *entity.Tenant) {
+	next := *r
+	next.Status = entity.Disabled
+	next.DeleteAt = cmp.Or(r.DeleteAt, p.deadline(r.ID))
+	p.revoke(tableTenants, r, &next, "is disabled and scheduled for deletion")
 }
 
 // restoreTenant gives a lost tenant its name back, because its users log in with it. A replacement cluster usually has a
 // first tenant of the same name.
 func restoreTenant(p *planner, r *entity.Tenant) {
-	t, other := tablesByName[tableTenants], p.result.TenantNamed(r.Name)
+	t := tablesByName[tableTenants]
+	other := p.result.TenantNamed(r.Name)
 	for n := 2; other != nil && p.backup.Tenant(other.ID).Record() == nil; n++ {
-		if next := t.plan().renamed(other, n).(*entity.Tenant); p.result.TenantNamed(next.Name) == nil && p.backup.TenantNamed(next.Name) == nil {
+		next := t.plan().renamed(other, n).(*entity.Tenant)
+		nameIsFree := p.result.TenantNamed(next.Name) == nil && p.backup.TenantNamed(next.Name) == nil
+		if nameIsFree {
 			p.change("has this new name, because a tenant in the backup has its name", write{t, other, next})
 			break
 		}
 	}
+
 	if r.Stamps.Born.IsZero() {
 		p.mark(r.ID, p.arrivalID())
 	}
@@ -43,9 +50,11 @@ func restoreTenant(p *planner, r *entity.Tenant) {
 func keepOfTenant(next, current *entity.Tenant) {
 	next.Name = current.Name // only a restore renames a tenant
 	next.DefaultPending = next.DefaultPending && current.DefaultPending
+
 	now := current.EffectiveSettings()
 	settings := withRevision(new(*next.EffectiveSettings()), now.Revision)
-	if next.Settings = current.Settings; !bytes.Equal(encodedRecord(settings), encodedRecord(now)) {
+	next.Settings = current.Settings
+	if !bytes.Equal(encodedRecord(settings), encodedRecord(now)) {
 		next.Settings = withRevision(settings, now.Revision+1)
 	}
 }
@@ -56,23 +65,33 @@ func mergeTenant(p *planner, current, backup *entity.Tenant, o order) {
 		cleared.DefaultPending = false
 		current = p.amend(tableTenants, current, &cleared).(*entity.Tenant)
 	}
+
 	if !p.applies(o) {
 		return
 	}
-	next, now := *current, current.EffectiveSettings()
+
+	next := *current
+	now := current.EffectiveSettings()
 	settings := now.Stricter(backup.EffectiveSettings())
-	next.Status, next.FirstUser = stricterStatus(current.Status, backup.Status), cmp.Or(current.FirstUser, backup.FirstUser)
+	next.Status = stricterStatus(current.Status, backup.Status)
+	next.FirstUser = cmp.Or(current.FirstUser, backup.FirstUser)
 	if o == rolledBack {
-		next.Status, *settings = backup.Status, *backup.EffectiveSettings()
+		next.Status = backup.Status
+		*settings = *backup.EffectiveSettings()
 	}
 	if o.lostChanges() && backup.DeleteAt != 0 {
 		next.DeleteAt = cmp.Or(next.DeleteAt, max(backup.DeleteAt, p.deadline(next.ID)))
 	}
-	if settings.Revision = now.Revision; !settings.Equal(now) && !settings.Equal(withRevision(now.Stricter(now), now.Revision)) {
+
+	settings.Revision = now.Revision
+	settingsChanged := !settings.Equal(now) && !settings.Equal(withRevision(now.Stricter(now), now.Revision))
+	if settingsChanged {
 		next.Settings = withRevision(settings, now.Revision+1)
 	}
+
 	if !p.merged(tableTenants, current, &next, backup, o) { // it has the last operators
-		next.Status, next.DeleteAt = current.Status, current.DeleteAt
+		next.Status = current.Status
+		next.DeleteAt = current.DeleteAt
 		p.merged(tableTenants, current, &next, backup, o.partial())
 	}
 }
@@ -83,63 +102,72 @@ func withRevision(s *entity.Settings, revision uint32) *entity.Settings {
 }
 
 func policyPlan() restorePlan[entity.Policy] {
-	add := func(p *planner, r *entity.Policy) {
-		if current := p.result.Tenant(r.Tenant).Policy(r.Name); current == nil {
-			p.add(tablePolicies, r)
-		} else if !p.deletedHere(tablesByName[tablePolicies], r) {
-			p.addBesidePolicy(current, r)
-		}
-	}
 	return restorePlan[entity.Policy]{
-		same: func(a, b *entity.Policy) bool { return a.Stamps.Born == b.Stamps.Born },
-		lost: add,
-		deleted: func(p *planner, r *entity.Policy) { // a policy only restricts
-			next := *r
-			if p.certainlyDeletedHere(tablesByName[tablePolicies], r) {
-				next.Stamps.Changed = p.now // or a later definition from before the deletion would count as the newer
-			}
-			add(p, &next)
-		},
-		both: func(p *planner, current, backup *entity.Policy, o order) {
-			switch next := *backup; {
-			case !p.applies(o):
-			case o == rolledBack, current.Status != entity.Enabled && backup.Status == entity.Enabled:
-				p.merged(tablePolicies, current, &next, backup, o)
-			case o.lostChanges():
-				p.addBesidePolicy(current, backup)
-			default:
-				p.note(&p.plan.Kept, tablesByName[tablePolicies], current, "keeps its current definition")
-			}
-		},
+		same:    func(a, b *entity.Policy) bool { return a.Stamps.Born == b.Stamps.Born },
+		lost:    restoreLostPolicy,
+		deleted: restoreDeletedPolicy,
+		both:    mergePolicy,
 		revoked: func(p *planner, r *entity.Policy) {
 			p.note(&p.plan.Kept, tablesByName[tablePolicies], r, "was deleted before the backup, but is kept")
 		},
 	}
 }
 
+func restoreLostPolicy(p *planner, r *entity.Policy) {
+	if current := p.result.Tenant(r.Tenant).Policy(r.Name); current == nil {
+		p.add(tablePolicies, r)
+	} else if !p.deletedHere(tablesByName[tablePolicies], r) {
+		p.addBesidePolicy(current, r)
+	}
+}
+
+// restoreDeletedPolicy brings a deleted policy back, because a policy only restricts.
+func restoreDeletedPolicy(p *planner, r *entity.Policy) {
+	next := *r
+	if p.certainlyDeletedHere(tablesByName[tablePolicies], r) {
+		next.Stamps.Changed = p.now // or a later definition from before the deletion would count as the newer
+	}
+	restoreLostPolicy(p, &next)
+}
+
+func mergePolicy(p *planner, current, backup *entity.Policy, o order) {
+	next := *backup
+	enabledOnlyThere := current.Status != entity.Enabled && backup.Status == entity.Enabled
+
+	switch {
+	case !p.applies(o):
+	case o == rolledBack, enabledOnlyThere:
+		p.merged(tablePolicies, current, &next, backup, o)
+	case o.lostChanges():
+		p.addBesidePolicy(current, backup)
+	default:
+		p.note(&p.plan.Kept, tablesByName[tablePolicies], current, "keeps its current definition")
+	}
+}
+
 // addBesidePolicy puts a lost definition of a policy in force beside the current one, because neither is known to be the
 // stricter.
 func (p *planner) addBesidePolicy(current, lost *entity.Policy) {
-	next, sameRule := *lost, *lost
-	sameRule.Stamps, sameRule.CreatedAt, sameRule.UpdatedAt = current.Stamps, current.CreatedAt, current.UpdatedAt
+	sameRule := *lost
+	sameRule.Stamps = current.Stamps
+	sameRule.CreatedAt = current.CreatedAt
+	sameRule.UpdatedAt = current.UpdatedAt
+
+	next := *lost
 	next.Name = fmt.Sprintf("%.40s-restored-%d", lost.Name, lost.UpdatedAt)
 	next.Stamps = stamp.Set{Born: p.now} // to a site that has the original, it is a new policy
-	if lost.Status == entity.Enabled && p.differs(&sameRule, current) && p.result.Tenant(lost.Tenant).Policy(next.Name) == nil {
+
+	addsRule := lost.Status == entity.Enabled && p.differs(&sameRule, current)
+	if addsRule && p.result.Tenant(lost.Tenant).Policy(next.Name) == nil {
 		p.addAs("is restored under this name, because the current policy differs", p.adding(tablePolicies, &next))
 	}
 }
 
 func auditHoldPlan() restorePlan[entity.AuditHold] {
 	return restorePlan[entity.AuditHold]{
-		lost: addLost[entity.AuditHold](tableAuditHolds),
-		deleted: func(p *planner, r *entity.AuditHold) {
-			if t := tablesByName[tableAuditHolds]; p.certainlyDeletedHere(t, r) {
-				p.staysDeleted(t, r)
-			} else { // in doubt, the audit records are kept
-				p.add(tableAuditHolds, r)
-			}
-		},
-		both: keepCurrent[entity.AuditHold],
+		lost:    addLost[entity.AuditHold](tableAuditHolds),
+		deleted: restoreDeletedAuditHold,
+		both:    keepCurrent[entity.AuditHold],
 		revoked: func(p *planner, r *entity.AuditHold) {
 			p.note(&p.plan.Kept, tablesByName[tableAuditHolds], r, "was released before the backup, but is kept")
 		},
@@ -147,9 +175,19 @@ func auditHoldPlan() restorePlan[entity.AuditHold] {
 	}
 }
 
+func restoreDeletedAuditHold(p *planner, r *entity.AuditHold) {
+	t := tablesByName[tableAuditHolds]
+	if p.certainlyDeletedHere(t, r) {
+		p.staysDeleted(t, r)
+	} else { // in doubt, the audit records are kept
+		p.add(tableAuditHolds, r)
+	}
+}
+
 // approvalPlan takes only decided requests from a backup. A pending one may have been decided since.
 func approvalPlan() restorePlan[entity.Approval] {
 	decided := func(r *entity.Approval, _ int64) bool { return r.State != entity.ApprovalPending }
+
 	return restorePlan[entity.Approval]{
 		lost: func(p *planner, r *entity.Approval) {
 			if p.cluster.Tenant(r.Tenant).Record() == nil { // otherwise, the cluster has evicted it or has its own history

@@ -27,6 +27,7 @@ func (p *planner) nameInCluster(c *entity.Context) string {
 	if here := tenant.Context(c.AsideName()); here != nil && sameContext(here, c) {
 		return here.Name
 	}
+
 	for _, v := range p.backup.Tenant(c.Tenant).ContextVersions(c.Name) {
 		if here := tenant.Version(v.ID); here != nil {
 			return here.Context
@@ -38,10 +39,12 @@ func (p *planner) nameInCluster(c *entity.Context) string {
 // nameApart returns the name for a context that only the backup has, or "" if it needs no other. A transit key is only
 // set aside if the name has passed from one key to the other, or either is deleted.
 func (p *planner) nameApart(c *entity.Context) string {
-	t, here := tablesByName[tableContexts], p.cluster.Tenant(c.Tenant).Context(c.Name)
+	t := tablesByName[tableContexts]
+	here := p.cluster.Tenant(c.Tenant).Context(c.Name)
 	if here == nil {
 		return ""
 	}
+
 	if here.Transit != nil && c.Transit != nil {
 		erased, _ := p.backup.deleted(t, here)
 		replaced := erased || p.backup.Tenant(c.Tenant).Context(here.AsideName()) != nil
@@ -52,6 +55,7 @@ func (p *planner) nameApart(c *entity.Context) string {
 			return c.AsideName()
 		}
 	}
+
 	if !p.standsAlone(tableContexts, c, c.ActiveKey) {
 		return ""
 	}
@@ -63,13 +67,20 @@ func (p *planner) nameApart(c *entity.Context) string {
 func (p *planner) alignKeyNames(txn *memdb.Txn) (displaced []*entity.Context) {
 	rename := func(c *entity.Context, name string) {
 		t := (&View{txn: txn}).Tenant(c.Tenant)
-		if t.Context(c.Name) != c || t.Context(name) != nil || t.NamedKey(name) != nil && ownNamedKey(txn, c) != nil {
+		if t.Context(c.Name) != c || t.Context(name) != nil {
 			return
 		}
-		if moved := renameKey(txn, c, name); c.FormerName == "" {
+		namedKeysCollide := t.NamedKey(name) != nil && ownNamedKey(txn, c) != nil
+		if namedKeysCollide {
+			return
+		}
+
+		moved := renameKey(txn, c, name)
+		if c.FormerName == "" {
 			displaced = append(displaced, moved)
 		}
 	}
+
 	var returning []*entity.Context
 	for record := range allRecords(p.backup.txn, tableContexts) {
 		c := record.(*entity.Context)
@@ -83,6 +94,7 @@ func (p *planner) alignKeyNames(txn *memdb.Txn) (displaced []*entity.Context) {
 			rename(c, name)
 		}
 	}
+
 	for _, c := range returning {
 		switch other := p.backup.Tenant(c.Tenant).Context(c.FormerName); {
 		case other == nil && p.unseen:
@@ -92,6 +104,7 @@ func (p *planner) alignKeyNames(txn *memdb.Txn) (displaced []*entity.Context) {
 		}
 		rename(c, c.FormerName)
 	}
+
 	p.backup.View = ViewInTxn(txn, p.backup.applied)
 	for _, c := range displaced { // the grants for a transit key do not pass to a native context
 		here := p.cluster.Tenant(c.Tenant).Context(c.FormerName)
@@ -99,11 +112,13 @@ func (p *planner) alignKeyNames(txn *memdb.Txn) (displaced []*entity.Context) {
 		if namesake && c.Status != entity.Enabled { // its named keys stay with the name
 			p.noteLostBlocks(slices.Collect(p.backup.Tenant(c.Tenant).VersionsInContext(c.FormerName)))
 		}
+
 		passes := here != nil && (here.Transit != nil || namesake)
 		if !passes && p.backup.Tenant(c.Tenant).Context(c.FormerName) == nil {
 			p.leaveOut(tablesByName[tableContexts], &entity.Context{Tenant: c.Tenant, Name: c.FormerName})
 		}
 	}
+
 	return displaced
 }
 
@@ -121,7 +136,9 @@ func (p *planner) blocksInBackup(v *keys.Version) blocks {
 // revokeContext marks a transit key that the backup's state has erased as deleted, once the plan has scheduled its versions.
 func revokeContext(p *planner, r *entity.Context) {
 	p.last = append(p.last, func() {
-		if c := p.result.Tenant(r.Tenant).Context(r.Name); c.Transit != nil && !c.Transit.Deleted && !p.keepsVersionOf(c) {
+		c := p.result.Tenant(r.Tenant).Context(r.Name)
+		liveTransitKey := c.Transit != nil && !c.Transit.Deleted
+		if liveTransitKey && !p.keepsVersionOf(c) {
 			next := *c
 			editTransitKey(&next).Deleted = true
 			p.revoke(tableContexts, c, &next, "is deleted")
@@ -132,11 +149,14 @@ func revokeContext(p *planner, r *entity.Context) {
 // returnName gives a lost key that was restored aside its first name, if the key that has the name is deleted, or was
 // recovered under another name in the backup.
 func (p *planner) returnName(c *entity.Context) {
-	t, tenant := tablesByName[tableContexts], p.result.Tenant(c.Tenant)
-	holder, lost := tenant.Context(c.FormerName), tenant.Context(c.Name)
+	t := tablesByName[tableContexts]
+	tenant := p.result.Tenant(c.Tenant)
+	holder := tenant.Context(c.FormerName)
+	lost := tenant.Context(c.Name)
 	if holder == nil || lost == nil || !sameContext(lost, c) {
 		return
 	}
+
 	if entity.IsNamesakeOf(c.Name, c.FormerName) && !lost.TransitDeleted() {
 		p.assignContextName(holder, lost)
 		return
@@ -144,6 +164,7 @@ func (p *planner) returnName(c *entity.Context) {
 	if p.cluster.saw(c.Stamps.Born) {
 		return
 	}
+
 	aside := p.source.view.Tenant(c.Tenant).Context(holder.AsideName()) != nil
 	if holder.TransitDeleted() || aside {
 		w := write{table: t, old: lost}
@@ -151,24 +172,28 @@ func (p *planner) returnName(c *entity.Context) {
 		if before == nil || !p.backup.sawChange(before.Stamps.Last()) {
 			w = p.inheriting(lost, holder)
 		}
+
 		if p.exchange(write{t, holder, holder}, write{t, lost, cmp.Or(w.next, w.old)}) {
 			p.note(&p.plan.Changed, t, holder, "is set aside, and the key that replaced it in the backup takes its name")
 			return
 		}
 	}
+
 	p.note(&p.plan.Skipped, t, lost, "remains set aside, because another key has its name")
 }
 
 // restrictSuccessor applies the lost restrictions of a displaced key to a re-created key that only the cluster has.
 func (p *planner) restrictSuccessor(c *entity.Context) {
 	holder := p.result.Tenant(c.Tenant).Context(c.FormerName)
-	if holder == nil || holder.Transit == nil || !holder.Transit.Recreated || sameContext(holder, c) ||
-		p.backup.Tenant(c.Tenant).Context(holder.Name) != nil {
+	recreated := holder != nil && holder.Transit != nil && holder.Transit.Recreated
+	if !recreated || sameContext(holder, c) || p.backup.Tenant(c.Tenant).Context(holder.Name) != nil {
 		return
 	}
+
 	if !p.cluster.saw(c.Stamps.Last()) {
 		p.change(mergeTexts[diverged], p.inheriting(holder, c))
 	}
+
 	if o := ownNamedKey(p.backup.txn, c); o != nil && o.Disabled && !p.cluster.saw(o.Stamps.Last()) {
 		holder = p.result.Tenant(c.Tenant).Context(c.FormerName)
 		next := *holder
@@ -195,21 +220,32 @@ func (p *planner) restoreOrphan(r *keys.NamedKey) {
 		p.skipKey(t, r, awaitsContext)
 		return
 	}
+
 	next := *r
 	next.Disabled = true
-	if p.addKey(tableNamedKeys, &next, r.Tenant, r.ActiveKey); !p.isGone(tableNamedKeys, r.Tenant, r.Name) {
-		p.review(t, r, "remains unusable: it is disabled, because its context was replaced; check the grants, then enable it")
+	p.addKey(tableNamedKeys, &next, r.Tenant, r.ActiveKey)
+	if !p.isGone(tableNamedKeys, r.Tenant, r.Name) {
+		p.review(t, r,
+			"remains unusable: it is disabled, because its context was replaced; check the grants, then enable it")
 	}
 }
 
 // leftItsName reports whether the backup's context with a name is a transit key that is erased or set aside, or a
 // namesake of a name that is vacant.
 func (p *planner) leftItsName(tenant, name string) bool {
-	lost, aligned := p.source.view.Tenant(tenant).Context(name), p.backup.Tenant(tenant).Context(name)
-	if lost != nil && aligned != lost && p.backup.Tenant(tenant).Context(lost.NamesakeName()) != nil {
+	lost := p.source.view.Tenant(tenant).Context(name)
+	aligned := p.backup.Tenant(tenant).Context(name)
+
+	switch {
+	case lost == nil:
+		return false
+	case aligned != lost && p.backup.Tenant(tenant).Context(lost.NamesakeName()) != nil:
 		return p.isGone(tableContexts, tenant, name) // otherwise, the grants for the name cover both keys
+	case aligned == nil || !sameContext(aligned, lost):
+		return true
+	default:
+		return lost.Transit != nil && p.isGone(tableContexts, tenant, name)
 	}
-	return lost != nil && (aligned == nil || !sameContext(aligned, lost) || lost.Transit != nil && p.isGone(tableContexts, tenant, name))
 }
 
 // restoreOrphanedImports restores the imported upstream keys of the contexts that left their names. Like named keys, they
@@ -218,6 +254,7 @@ func (p *planner) restoreOrphanedImports() {
 	if !p.hasOrphanedImports {
 		return
 	}
+
 	for k := range legacyKeys(p.backup.txn, "") {
 		if p.err == nil && p.hasTenant(k.Tenant) && p.leftItsName(k.Tenant, k.Context) {
 			p.mergeLegacyKey(k, p.addOrphanedImport)
@@ -228,15 +265,19 @@ func (p *planner) restoreOrphanedImports() {
 // addOrphanedImport adds an imported key to the context that has its context's name, from which the key is derived. If that
 // is another context, its grants were not meant for the key, so it is disabled first.
 func (p *planner) addOrphanedImport(k *keys.LegacyKey) bool {
-	t, tenant := tablesByName[tableContexts], p.result.Tenant(k.Tenant)
-	lost, holder := p.source.view.Tenant(k.Tenant).Context(k.Context), tenant.Context(k.Context)
+	t := tablesByName[tableContexts]
+	tenant := p.result.Tenant(k.Tenant)
+	lost := p.source.view.Tenant(k.Tenant).Context(k.Context)
+	holder := tenant.Context(k.Context)
 	if holder != nil && sameContext(holder, lost) {
 		return p.add(tableLegacy, k)
 	}
+
 	key := keyOf(tableContexts, lost)
 	if _, decided := p.orphaned[key]; !decided {
 		p.orphaned[key] = p.disableHolder(lost, holder)
 	}
+
 	holder = tenant.Context(k.Context)
 	return p.orphaned[key] && p.add(tableLegacy, k, write{t, holder, holder}) // the step fails unless it is still disabled
 }
@@ -245,26 +286,32 @@ func (p *planner) addOrphanedImport(k *keys.LegacyKey) bool {
 func (p *planner) disableHolder(lost, holder *entity.Context) bool {
 	t := tablesByName[tableContexts]
 	if holder == nil {
-		p.warn(&p.plan.Skipped, t, lost, "is gone, so its imported keys are not restored; create a context with the same name, and repeat the restore")
+		p.warn(&p.plan.Skipped, t, lost,
+			"is gone, so its imported keys are not restored; create a context with the same name, and repeat the restore")
 		return false
 	}
+
 	next := *holder
 	next.Status = stricterStatus(next.Status, entity.Disabled)
 	if !p.change("", p.changing(tableContexts, holder, &next, holder.Stamps, diverged)) {
 		return false
 	}
-	p.warn(&p.plan.Changed, t, holder, "is disabled, because it receives the imported keys of another context with its name; "+
-		"check the grants, then enable it")
+
+	p.warn(&p.plan.Changed, t, holder, "is disabled, because it receives the imported keys of another context with "+
+		"its name; check the grants, then enable it")
 	return true
 }
 
 // inheriting returns the write that adds the administrative restrictions of another key of the same name to a context.
 func (p *planner) inheriting(c, other *entity.Context) write {
-	next, restrictions := *c, *other
+	next := *c
+	restrictions := *other
 	restrictions.Transit = nil
-	if p.restrictContext(&next, &restrictions, diverged); !p.differs(c, &next) {
+	p.restrictContext(&next, &restrictions, diverged)
+	if !p.differs(c, &next) {
 		return write{table: tablesByName[tableContexts], old: c}
 	}
+
 	next.Revision++
 	return p.changing(tableContexts, c, &next, c.Stamps, diverged)
 }

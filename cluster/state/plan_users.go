@@ -21,7 +21,8 @@ func userPlan() restorePlan[entity.User] {
 		revoked: disableDeletedUser,
 		newer: func(p *planner, r *entity.User) {
 			if p.RollBack {
-				p.change("is newer than the backup and is disabled", p.changing(tableUsers, r, disabledCopy(r), stamp.Set{}, backupOlder))
+				p.change("is newer than the backup and is disabled",
+					p.changing(tableUsers, r, disabledCopy(r), stamp.Set{}, backupOlder))
 			}
 		},
 		rename: func(r *entity.User, n int) { r.Name = fmt.Sprintf("%.15s-restored-%d", r.Name, n) },
@@ -31,7 +32,10 @@ func userPlan() restorePlan[entity.User] {
 // restoreDeletedUser restores a user whom the cluster has deleted as disabled.
 func restoreDeletedUser(p *planner, r *entity.User) {
 	next := *r
-	next.Status, next.Contained, next.Stamps = entity.Disabled, p.now, stamp.Set{Born: r.Stamps.Born, Changed: p.now}
+	next.Status = entity.Disabled
+	next.Contained = p.now
+	next.Stamps = stamp.Set{Born: r.Stamps.Born, Changed: p.now}
+
 	note := p.removeRevokedLogins(&next, p.cluster.View, func(stamp.Stamp) bool { return true })
 	p.addAs("was deleted after the backup and is restored as disabled"+note, p.adding(tableUsers, &next))
 }
@@ -48,15 +52,22 @@ func disableDeletedUser(p *planner, r *entity.User) {
 func (p *planner) removeRevokedLogins(u *entity.User, deletedIn *View, known func(stamp.Stamp) bool) (note string) {
 	d := deletedUserOf(deletedIn.txn, u.Tenant, u.ID)
 	contained := d == nil || !d.Contained.IsZero() // without a record, nothing shows which were the last ones
-	if u.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k entity.Passkey) bool {
+
+	u.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k entity.Passkey) bool {
 		return known(k.Born) && (contained || !slices.Contains(d.Passkeys, k.ID))
-	}); len(u.Passkeys) == 0 {
+	})
+	if len(u.Passkeys) == 0 {
 		u.Passkeys = nil
 	}
-	if u.Password == "" || !known(u.Rekeyed) || !contained && d.Rekeyed == u.Rekeyed {
+
+	isLastPassword := !contained && d.Rekeyed == u.Rekeyed
+	if u.Password == "" || !known(u.Rekeyed) || isLastPassword {
 		return ""
 	}
-	u.Password, u.PasswordBy, u.Rekeyed = "", "", p.now
+
+	u.Password = ""
+	u.PasswordBy = ""
+	u.Rekeyed = p.now
 	return "; its password may have been revoked or replaced, so reset it"
 }
 
@@ -67,26 +78,33 @@ func deletedUserPlan() restorePlan[entity.DeletedUser] {
 				p.addAs("", p.adding(tableDeletedUsers, r))
 			}
 		},
-		both: func(p *planner, current, backup *entity.DeletedUser, _ order) {
-			next := *current
-			next.Contained = p.laterContainment(current.Contained, backup.Contained)
-			if !backup.Rekeyed.IsZero() && backup.Rekeyed != current.Rekeyed && !p.cluster.saw(backup.Rekeyed) {
-				next.Rekeyed = p.now // matches no password
-			}
-			next.Passkeys = slices.DeleteFunc(slices.Clone(current.Passkeys), func(id string) bool {
-				return !p.cluster.sawAll && !slices.Contains(backup.Passkeys, id)
-			})
-			if next.Contained != current.Contained || next.Rekeyed != current.Rekeyed || len(next.Passkeys) != len(current.Passkeys) {
-				p.change("", write{tablesByName[tableDeletedUsers], current, &next})
-			}
-		},
+		both: mergeDeletedUser,
+	}
+}
+
+func mergeDeletedUser(p *planner, current, backup *entity.DeletedUser, _ order) {
+	next := *current
+	next.Contained = p.laterContainment(current.Contained, backup.Contained)
+	lostRekey := !backup.Rekeyed.IsZero() && backup.Rekeyed != current.Rekeyed && !p.cluster.saw(backup.Rekeyed)
+	if lostRekey {
+		next.Rekeyed = p.now // matches no password
+	}
+
+	next.Passkeys = slices.DeleteFunc(slices.Clone(current.Passkeys), func(id string) bool {
+		return !p.cluster.sawAll && !slices.Contains(backup.Passkeys, id)
+	})
+
+	stampsChanged := next.Contained != current.Contained || next.Rekeyed != current.Rekeyed
+	if stampsChanged || len(next.Passkeys) != len(current.Passkeys) {
+		p.change("", write{tablesByName[tableDeletedUsers], current, &next})
 	}
 }
 
 func disabledCopy(u *entity.User) *entity.User {
 	next := *u
 	if u.Status == entity.Enabled {
-		next.Status, next.Revision = entity.Disabled, u.Revision+1
+		next.Status = entity.Disabled
+		next.Revision = u.Revision + 1
 	}
 	return &next
 }
@@ -96,7 +114,10 @@ func keepOfUser(next, current *entity.User) {
 	if next.Rekeyed == current.Rekeyed && !next.Rekeyed.IsZero() {
 		next.Password = current.Password
 	}
-	next.Revision, next.Contained, next.Passkeys = current.Revision, current.Contained, slices.Clone(next.Passkeys)
+
+	next.Revision = current.Revision
+	next.Contained = current.Contained
+	next.Passkeys = slices.Clone(next.Passkeys)
 	for i, k := range next.Passkeys {
 		if used := current.Passkey(k.ID); used != nil {
 			next.Passkeys[i] = *used
@@ -106,15 +127,23 @@ func keepOfUser(next, current *entity.User) {
 
 func takeUser(p *planner, current, next, backup *entity.User) bool {
 	if p.rekeyOrder(next.Tenant, next.ID, current.Rekeyed, backup.Rekeyed) != backupNewer {
-		next.Password, next.PasswordBy, next.Rekeyed = current.Password, current.PasswordBy, current.Rekeyed
+		next.Password = current.Password
+		next.PasswordBy = current.PasswordBy
+		next.Rekeyed = current.Rekeyed
 	}
-	if next.Departed && !current.Departed && checkLastRoleHolder(p.txn, current).Refused != 0 {
+
+	departs := next.Departed && !current.Departed
+	if departs && checkLastRoleHolder(p.txn, current).Refused != 0 {
 		return false // mergeUser warns of the lockout
 	}
+
 	next.Contained = p.laterContainment(current.Contained, backup.Contained)
-	if next.Status != current.Status || next.Departed != current.Departed || !slices.Equal(next.Roles, current.Roles) {
+	accessChanged := next.Status != current.Status || next.Departed != current.Departed ||
+		!slices.Equal(next.Roles, current.Roles)
+	if accessChanged {
 		next.Revision++
 	}
+
 	return p.take(tableUsers, current, next, backup)
 }
 
@@ -122,38 +151,53 @@ func mergeUser(p *planner, current, backup *entity.User, o order) {
 	if !p.applies(o) {
 		return
 	}
+
 	next := *current
 	if o.lostChanges() {
 		switch rekeyed := p.rekeyOrder(current.Tenant, current.ID, current.Rekeyed, backup.Rekeyed); {
 		case rekeyed == backupNewer:
-			next.Password, next.PasswordBy, next.Rekeyed = backup.Password, backup.PasswordBy, backup.Rekeyed
+			next.Password = backup.Password
+			next.PasswordBy = backup.PasswordBy
+			next.Rekeyed = backup.Rekeyed
 		case rekeyed != diverged || current.Password == backup.Password:
 		case backup.Password == "" && !backup.Rekeyed.IsZero(): // the current one may have been set with the revoked one
-			next.Password, next.PasswordBy, next.Rekeyed = "", "", p.now
+			next.Password = ""
+			next.PasswordBy = ""
+			next.Rekeyed = p.now
 		default:
 			p.note(&p.plan.Skipped, tablesByName[tableUsers], current, "keeps the current password, although the backup "+
 				"has another that may be newer; reset it")
 		}
-		next.Contained, next.Controls = p.laterContainment(current.Contained, backup.Contained), entity.AddControls(current.Controls, backup.Controls)
+
+		next.Contained = p.laterContainment(current.Contained, backup.Contained)
+		next.Controls = entity.AddControls(current.Controls, backup.Controls)
 		next.Passkeys = mergeMembers(p, current.Tenant, current.ID, current.Passkeys, backup.Passkeys, o,
 			func(k entity.Passkey) (member, bool) {
 				return passkeyMember(k), o == backupNewer || p.backup.saw(stamp.Stamp{})
 			})
 	}
-	if o.lostChanges() && backup.Departed && !current.Departed { // the next directory check corrects an outdated verdict
-		next.Departed, next.Revision = true, next.Revision+1
+
+	lostDeparture := o.lostChanges() && backup.Departed && !current.Departed
+	if lostDeparture { // the next directory check corrects an outdated verdict
+		next.Departed = true
+		next.Revision++
 	}
+
 	credentials := next
-	next.Status, next.Roles = stricterStatus(current.Status, backup.Status), entity.WeakerRoles(current.Roles, backup.Roles)
+	next.Status = stricterStatus(current.Status, backup.Status)
+	next.Roles = entity.WeakerRoles(current.Roles, backup.Roles)
 	switch {
 	case o == rolledBack:
-		next.Status, next.Roles = backup.Status, backup.Roles
+		next.Status = backup.Status
+		next.Roles = backup.Roles
 	case len(next.Roles) == 0:
-		next.Status, next.Roles = entity.Disabled, current.Roles
+		next.Status = entity.Disabled
+		next.Roles = current.Roles
 	}
 	if next.Status != current.Status || !slices.Equal(next.Roles, current.Roles) {
 		next.Revision++
 	}
+
 	if next.Departed != current.Departed && checkLastRoleHolder(p.txn, current).Refused != 0 {
 		if p.retry != nil { // another owner or operator may still be restored
 			p.retries = slices.Insert(p.retries, 0, p.retry) // first, so that the user blocks no other restriction
@@ -161,6 +205,7 @@ func mergeUser(p *planner, current, backup *entity.User, o order) {
 		}
 		current = p.departLastHolder(current)
 	}
+
 	if !p.merged(tableUsers, current, &next, backup, o) { // the last owner or operator
 		p.change(mergeTexts[o], p.changing(tableUsers, current, &credentials, backup.Stamps, o.partial()))
 	}
@@ -171,8 +216,10 @@ func mergeUser(p *planner, current, backup *entity.User, o order) {
 func (p *planner) departLastHolder(current *entity.User) *entity.User {
 	p.warn(&p.plan.Changed, tablesByName[tableUsers], current, "is the last owner or operator, but has left the "+
 		"directory and can no longer log in; see runbooks/locked-out.md")
+
 	departed := *current
-	departed.Departed, departed.Revision = true, current.Revision+1
+	departed.Departed = true
+	departed.Revision = current.Revision + 1
 	return p.amend(tableUsers, current, &departed).(*entity.User)
 }
 
@@ -184,7 +231,8 @@ func (p *planner) rekeyOrder(tenant, record string, current, backup stamp.Stamp)
 		return o
 	case markedDeleted(p.cluster.txn, tenant, rekeyMember(backup).tombstoneID(record)):
 		return backupOlder
-	case markedDeleted(p.backup.txn, tenant, rekeyMember(current).tombstoneID(record)), current.IsZero() && !backup.IsZero():
+	case markedDeleted(p.backup.txn, tenant, rekeyMember(current).tombstoneID(record)),
+		current.IsZero() && !backup.IsZero():
 		return backupNewer
 	default:
 		return diverged
@@ -205,11 +253,17 @@ func (p *planner) laterContainment(current, backup stamp.Stamp) stamp.Stamp {
 
 // mergeMembers merges the passkeys or client keys of a record that has lost changes. The second result of "describe" is
 // whether the backup's state once had the member, if that has no stamp.
-func mergeMembers[M any](p *planner, tenant, record string, current, backup []M, o order, describe func(M) (member, bool)) []M {
+func mergeMembers[M any](
+	p *planner, tenant, record string, current, backup []M, o order, describe func(M) (member, bool),
+) []M {
 	has := func(list []M, m M) bool {
 		this, _ := describe(m)
-		return slices.ContainsFunc(list, func(other M) bool { that, _ := describe(other); return that.id == this.id })
+		return slices.ContainsFunc(list, func(other M) bool {
+			that, _ := describe(other)
+			return that.id == this.id
+		})
 	}
+
 	merged := slices.DeleteFunc(slices.Clone(current), func(m M) bool {
 		this, had := describe(m)
 		if !this.born.IsZero() {
@@ -217,6 +271,7 @@ func mergeMembers[M any](p *planner, tenant, record string, current, backup []M,
 		}
 		return !has(backup, m) && (had || markedDeleted(p.backup.txn, tenant, this.tombstoneID(record)))
 	})
+
 	for _, m := range backup {
 		if o == backupNewer && !has(current, m) { // otherwise, a change in the cluster may have revoked it
 			merged = append(merged, m)
@@ -227,16 +282,21 @@ func mergeMembers[M any](p *planner, tenant, record string, current, backup []M,
 
 // containedHere reports whether the cluster has deleted a user, or revoked what they issued, since the backup's state.
 func (p *planner) containedHere(user string) bool {
-	if d := first[entity.DeletedUser](p.cluster.txn, tableDeletedUsers, indexOwner, user); d != nil && !d.Contained.IsZero() {
+	d := first[entity.DeletedUser](p.cluster.txn, tableDeletedUsers, indexOwner, user)
+	if d != nil && !d.Contained.IsZero() {
 		then := deletedUserOf(p.backup.txn, d.Tenant, user)
-		if (then == nil || then.Contained != d.Contained) && !p.backup.sawChange(d.Contained) {
+		onlyHere := then == nil || then.Contained != d.Contained
+		if onlyHere && !p.backup.sawChange(d.Contained) {
 			return true
 		}
 	}
+
 	if u := p.cluster.User(user); u != nil {
 		then := p.backup.User(user)
-		return !u.Contained.IsZero() && (then == nil || then.Contained != u.Contained) && !p.backup.sawChange(u.Contained)
+		onlyHere := then == nil || then.Contained != u.Contained
+		return !u.Contained.IsZero() && onlyHere && !p.backup.sawChange(u.Contained)
 	}
+
 	u := p.backup.User(user)
 	return u != nil && p.deletedHere(tablesByName[tableUsers], u)
 }

@@ -17,16 +17,22 @@ const recoveredWhole = "takes the changes that were lost"
 
 // planBoth plans a record that differs between the two states.
 func (r *restorePlan[R]) planBoth(p *planner, t *table, current, backup *R) {
-	here, there := t.stampsOf(current), t.stampsOf(backup)
+	here := t.stampsOf(current)
+	there := t.stampsOf(backup)
 	o := p.orderOf(here, there)
+
 	p.absorbing(t, current, there, o, func() {
 		// A rollback is the cluster's own change, although it leaves no stamp.
-		if !t.hasStamps || o != backupNewer || here.RolledBack || !r.takeWhole(p, current, backup) {
-			r.both(p, current, backup, o)
+		changedOnlyThere := t.hasStamps && o == backupNewer && !here.RolledBack
+		if changedOnlyThere && r.takeWhole(p, current, backup) {
+			return
 		}
+		r.both(p, current, backup, o)
 	})
+
 	lostRollback := p.unseen && here.Last() == there.Last() && (here.RolledBack || there.RolledBack)
-	if t.hasStamps && (o.lostChanges() || lostRollback) && p.retry != nil {
+	hasLostWrites := t.hasStamps && (o.lostChanges() || lostRollback)
+	if hasLostWrites && p.retry != nil {
 		p.reviews = append(p.reviews, func() { r.noteLostHalf(p, t, backup, o) })
 	}
 }
@@ -42,6 +48,7 @@ func (r *restorePlan[R]) wholeCopy(p *planner, current, backup *R) *R {
 			*at = max(*at, p.deadline(tenant))
 		}
 	}
+
 	if r.keep != nil {
 		r.keep(next, current)
 	}
@@ -59,10 +66,14 @@ func (r *restorePlan[R]) takeWhole(p *planner, current, backup *R) bool {
 // take writes a record that only the backup has changed, together with any further writes. It returns false if that is
 // impossible even after all other records are restored.
 func (p *planner) take(table string, current, next, backup any, with ...write) bool {
-	t, text := tablesByName[table], recoveredWhole
-	if at := t.deadlineOf(next); at != nil && *at != 0 && *t.deadlineOf(current) == 0 && table != tableSecrets {
+	t := tablesByName[table]
+	text := recoveredWhole
+	at := t.deadlineOf(next)
+	gainsDeadline := at != nil && *at != 0 && *t.deadlineOf(current) == 0
+	if gainsDeadline && table != tableSecrets {
 		text = scheduledAsInBackup
 	}
+
 	switch w := p.changing(table, current, next, t.stampsOf(backup), backupNewer); {
 	case w.next == nil:
 	case p.step(append(with, w)...):
@@ -83,8 +94,9 @@ func (p *planner) postpone() bool {
 
 // lostOnlyDeletions reports whether the cluster forked just before deletions, which protocol version 5 does not count.
 func (p *planner) lostOnlyDeletions(here, there *history) bool {
-	return slices.Contains(here.Seen, there.Now) && !p.backup.Cluster().Since6() &&
-		p.source.Difference(p.cluster.View).LostChanges && !markedDeleted(p.cluster.txn, "", p.recoveryID())
+	mayHideDeletions := slices.Contains(here.Seen, there.Now) && !p.backup.Cluster().Since6()
+	return mayHideDeletions && p.source.Difference(p.cluster.View).LostChanges &&
+		!markedDeleted(p.cluster.txn, "", p.recoveryID())
 }
 
 // deletedOnlyThere reports whether the backup's state has deleted a record, and had seen all of its changes.
@@ -92,16 +104,22 @@ func (p *planner) deletedOnlyThere(t *table, record any) bool {
 	if tenant := t.tenantOf(record); tenant != "" && p.backup.Tenant(tenant).Record() == nil {
 		return false // the tenant's deletion can still be canceled
 	}
+
 	deleted, _ := p.backup.deleted(t, record)
 	return deleted && p.unseen && p.backup.sawChange(t.stampsOf(record).Last())
 }
 
 // takeDeletion applies the lost deletion of a record that the backup lacks, and reports whether it did.
 func (p *planner) takeDeletion(t *table, record any) bool {
-	w := write{table: t, old: record}
-	if !t.deletable(p.txn) || !p.deletedOnlyThere(t, record) || !p.step(w) {
+	if !t.deletable(p.txn) || !p.deletedOnlyThere(t, record) {
 		return false
 	}
+
+	w := write{table: t, old: record}
+	if !p.step(w) {
+		return false
+	}
+
 	p.noteChange(w, "was deleted before the backup and is deleted")
 	return true
 }
@@ -118,9 +136,13 @@ func (p *planner) noteLostDeletion(t *table, record any) {
 // noteLostHalf reports how a record with lost changes still differs from the backup.
 func (r *restorePlan[R]) noteLostHalf(p *planner, t *table, backup *R, o order) {
 	now := r.counterpart(p.txn, t, backup)
-	if now == nil || r.erased != nil && r.erased(backup) {
+	if now == nil {
 		return
 	}
+	if r.erased != nil && r.erased(backup) {
+		return
+	}
+
 	if want := r.wholeCopy(p, now, backup); p.differs(now, want) {
 		p.noteDifference(t, now, want, o)
 	}
@@ -136,6 +158,7 @@ func (p *planner) noteDifference(t *table, now, want any, o order) {
 	case p.onlyHasNewerVersion(now, want):
 		text = ": the cluster's newer version stays current"
 	}
+
 	p.report(&p.plan.Skipped, entity.PlanRepeat, t, now, "differs from the backup"+text,
 		diff.Of([]command.Write{{Old: now, New: want}})...)
 }
@@ -156,15 +179,23 @@ func (p *planner) revives(t *table, record any) bool {
 // noteNeverRestored counts the lost records of the kinds that no restore copies, and reports the lost settings of the
 // cluster record.
 func (p *planner) noteNeverRestored() {
-	cluster, here, there := tablesByName[tableCluster], p.cluster.Cluster(), p.backup.Cluster()
+	cluster := tablesByName[tableCluster]
+	here := p.cluster.Cluster()
+	there := p.backup.Cluster()
 	if !p.unseen || here == nil || there == nil {
 		return
 	}
+
 	for _, kind := range []struct{ table, plural string }{
-		{tableSessions, "sessions and service user credentials"}, {tableRefresh, "refresh tokens"},
-		{tableTokens, "login and child tokens"}, {tableInvitations, "invitations"}, {tableDevices, "device logins"},
-		{tableApprovals, "pending approval requests"}, {tableSettingsRequests, "pending settings changes"},
-		{tableImports, "pending key imports"}, {tableMasterKeys, "unfinished master key rotations"},
+		{tableSessions, "sessions and service user credentials"},
+		{tableRefresh, "refresh tokens"},
+		{tableTokens, "login and child tokens"},
+		{tableInvitations, "invitations"},
+		{tableDevices, "device logins"},
+		{tableApprovals, "pending approval requests"},
+		{tableSettingsRequests, "pending settings changes"},
+		{tableImports, "pending key imports"},
+		{tableMasterKeys, "unfinished master key rotations"},
 		{tableMembers, "members"},
 	} {
 		if kind.table == tableMembers && here.ID != there.ID {
@@ -174,11 +205,16 @@ func (p *planner) noteNeverRestored() {
 			p.note(&p.plan.Skipped, cluster, here, fmt.Sprintf("does not get the backup's %s (%d)", kind.plural, n))
 		}
 	}
+
 	want := *here
-	want.Backups, want.TwoPeople = there.Backups, there.TwoPeople
-	if here.Approvers == nil || there.Approvers == nil || !slices.Equal(here.Approvers.Users, there.Approvers.Users) {
+	want.Backups = there.Backups
+	want.TwoPeople = there.TwoPeople
+	sameApprovers := here.Approvers != nil && there.Approvers != nil &&
+		slices.Equal(here.Approvers.Users, there.Approvers.Users)
+	if !sameApprovers {
 		want.Approvers = there.Approvers
 	}
+
 	if p.differs(here, &want) {
 		p.noteDifference(cluster, here, &want, diverged)
 	}
