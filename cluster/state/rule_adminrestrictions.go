@@ -22,15 +22,19 @@ func checkAdminRestrictions(txn *memdb.Txn, u *entity.User, c command.Command) c
 	if u.Administers() {
 		return accepted
 	}
+
 	switch c := c.(type) {
 	case command.SetApplicationStatus:
-		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && a.DisabledByAdmin && c.Status == entity.Enabled {
+		a := applicationOf(txn, c.Tenant, c.Application)
+		if a != nil && a.DisabledByAdmin && c.Status == entity.Enabled {
 			return disabledByAdmin
 		}
 	case command.CreateApplication:
 		return checkSelfService(txn, u.Tenant, nil, c.Application.Grants)
 	case command.DeleteApplication: // the creator could otherwise recreate it without the restrictions
-		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && (a.DisabledByAdmin || len(a.RevokedByAdmin) > 0) {
+		a := applicationOf(txn, c.Tenant, c.Application)
+		restricted := a != nil && (a.DisabledByAdmin || len(a.RevokedByAdmin) > 0)
+		if restricted {
 			return disabledByAdmin
 		}
 	case command.ChangeApplication:
@@ -38,13 +42,17 @@ func checkAdminRestrictions(txn *memdb.Txn, u *entity.User, c command.Command) c
 		if a == nil {
 			return accepted
 		}
+
 		for _, g := range c.Grants {
 			old, _ := a.Grant(g.Context)
 			taken, _ := grantIn(a.RevokedByAdmin, g.Context)
-			if taken.Encrypt && g.Encrypt && !old.Encrypt || taken.Decrypt && g.Decrypt && !old.Decrypt {
+			regainsEncrypt := taken.Encrypt && g.Encrypt && !old.Encrypt
+			regainsDecrypt := taken.Decrypt && g.Decrypt && !old.Decrypt
+			if regainsEncrypt || regainsDecrypt {
 				return revokedByAdmin
 			}
 		}
+
 		return checkSelfService(txn, u.Tenant, a.Grants, c.Grants)
 	}
 	return accepted
@@ -55,10 +63,14 @@ func checkSelfService(txn *memdb.Txn, tenant string, before, after []entity.Gran
 	if !since5(txn) {
 		return accepted
 	}
+
 	for _, g := range after {
 		old, _ := grantIn(before, g.Context)
+		gainsEncrypt := g.Encrypt && !old.Encrypt
+		gainsDecrypt := g.Decrypt && !old.Decrypt
+
 		c := first[entity.Context](txn, tableContexts, indexID, tenant, g.Context)
-		if c != nil && !c.SelfService && (g.Encrypt && !old.Encrypt || g.Decrypt && !old.Decrypt) {
+		if c != nil && !c.SelfService && (gainsEncrypt || gainsDecrypt) {
 			return rejection(fault.Forbidden, "the context is no longer self-service")
 		}
 	}
@@ -78,10 +90,13 @@ func recordAdminRestriction(txn *memdb.Txn, u *entity.User, c command.Command) {
 	if !u.Administers() {
 		return
 	}
+
 	switch c := c.(type) {
 	case command.SetApplicationStatus:
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil {
-			replace(txn, tableApplications, a, func(n *entity.Application) { n.DisabledByAdmin = c.Status != entity.Enabled })
+			replace(txn, tableApplications, a, func(n *entity.Application) {
+				n.DisabledByAdmin = c.Status != entity.Enabled
+			})
 		}
 	case command.ContainApplication:
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil && c.Disable {
@@ -105,13 +120,17 @@ func updatedAdminRevocations(already, before, after []entity.Grant) []entity.Gra
 		was, _ := grantIn(already, context)
 		old, _ := grantIn(before, context)
 		now, _ := grantIn(after, context)
+
 		g := entity.Grant{
-			Context: context, Encrypt: (was.Encrypt || old.Encrypt) && !now.Encrypt, Decrypt: (was.Decrypt || old.Decrypt) && !now.Decrypt,
+			Context: context,
+			Encrypt: (was.Encrypt || old.Encrypt) && !now.Encrypt,
+			Decrypt: (was.Decrypt || old.Decrypt) && !now.Decrypt,
 		}
 		if _, known := grantIn(list, context); !known && (g.Encrypt || g.Decrypt) {
 			list = append(list, g)
 		}
 	}
+
 	for _, g := range already {
 		add(g.Context)
 	}

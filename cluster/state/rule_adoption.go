@@ -15,6 +15,7 @@ func checkAdoption(txn *memdb.Txn, o *keys.NamedKey, v *keys.Version) command.Ou
 	if _, ok := keys.ParseAdopted(v.Wrapped); !ok || !o.Adopted {
 		return rejection(fault.Conflict, "a key cannot have both adopted and other versions")
 	}
+
 	for _, other := range all[keys.Version](txn, tableVersions, indexHSMOnly, "adopted") {
 		if v.AdoptionConflict(other) != keys.NoConflict {
 			return rejection(fault.Conflict, "the key pair is already adopted: for another purpose, as a "+

@@ -27,11 +27,13 @@ func createApplication(txn *memdb.Txn, c command.CreateApplication) command.Outc
 			return out
 		}
 	}
+
 	return addApplication(txn, c.Application, false)
 }
 
 // addApplication adds an application. See command.EnrollKMIPClient for the meaning of unproved.
 func addApplication(txn *memdb.Txn, a entity.Application, unproved bool) command.Outcome {
+	validEnvironment := a.Environment == "" || validKey(a.Environment)
 	switch {
 	case !validKey(a.ID) || !validKey(a.Name):
 		return rejection(fault.Malformed, "the application has no valid id or name")
@@ -41,17 +43,19 @@ func addApplication(txn *memdb.Txn, a entity.Application, unproved bool) command
 		return rejection(fault.NotFound, "the tenant does not exist")
 	case first[entity.Application](txn, tableApplications, indexID, a.ID) != nil:
 		return rejection(fault.Conflict, "an application with this id exists already")
-	case a.CreatedBy != "" && (!validKey(a.CreatedBy) || a.Environment != "" && !validKey(a.Environment)):
+	case a.CreatedBy != "" && (!validKey(a.CreatedBy) || !validEnvironment):
 		return rejection(fault.Malformed, "the application has no valid maker or environment")
-	case a.CreatedBy != "" && first[entity.Application](txn, tableApplications, indexOwner, a.CreatedBy, a.Tenant, a.Name, a.Environment) != nil:
+	case a.CreatedBy != "" &&
+		first[entity.Application](txn, tableApplications, indexOwner, a.CreatedBy, a.Tenant, a.Name, a.Environment) != nil:
 		return rejection(fault.Conflict, "the user has an application with this name in this environment already")
-	case len(a.PublicKey) != 0 && len(a.PublicKey) != 32, len(a.Certificate) != 0 && len(a.Certificate) != 32:
+	case !emptyOr32Bytes(a.PublicKey), !emptyOr32Bytes(a.Certificate):
 		return rejection(fault.Malformed, "the application's key or certificate is not valid")
 	case !validKMIPCertificate(txn, a.KMIPCertificate, a.Certificate):
 		return invalidKMIPClient
 	case certificateInUse(txn, a.Certificate, &a, unproved):
 		return rejection(fault.Conflict, "another application has this certificate's key")
 	}
+
 	if out := checkGrants(txn, a.Tenant, a.Grants); out.Refused != 0 {
 		return out
 	}
@@ -61,13 +65,16 @@ func addApplication(txn *memdb.Txn, a entity.Application, unproved bool) command
 	if out := checkQuota(txn, tableApplications, a.Tenant, a.CreatedBy); out.Refused != 0 {
 		return out
 	}
+
 	clientKeys := a.ClientKeys
-	a.ClientKeys, a.ClientKeysAdded = nil, 0
+	a.ClientKeys = nil
+	a.ClientKeysAdded = 0
 	for _, k := range clientKeys {
 		if out := appendClientKey(txn, &a, k); out.Refused != 0 {
 			return out
 		}
 	}
+
 	if since5(txn) {
 		recordKeyIssuer(&entity.Application{}, &a, cmp.Or(a.CreatedBy, entity.ByAppliance))
 	}
@@ -75,6 +82,8 @@ func addApplication(txn *memdb.Txn, a entity.Application, unproved bool) command
 	put(txn, tableApplications, &a)
 	return accepted
 }
+
+func emptyOr32Bytes(b []byte) bool { return len(b) == 0 || len(b) == 32 }
 
 // checkGrants rejects grants with an unknown context, a duplicate context or an invalid budget.
 func checkGrants(txn *memdb.Txn, tenant string, grants []entity.Grant) command.Outcome {
@@ -97,13 +106,16 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 	if a == nil {
 		return applicationNotFound
 	}
+
 	patterns := a.PatternGrants()
-	if !sameGrants(a.Grants, c.Before) || c.PatternsBefore != nil && !c.PatternsBefore.Equal(patterns) {
+	patternsChanged := c.PatternsBefore != nil && !c.PatternsBefore.Equal(patterns)
+	if !sameGrants(a.Grants, c.Before) || patternsChanged {
 		return rejection(fault.Conflict, "the application's grants were changed in between: read them again")
 	}
 	if c.TeamBefore != nil && *c.TeamBefore != a.Team {
 		return rejection(fault.Conflict, "the application's team was changed concurrently; read the application again and retry")
 	}
+
 	if out := checkGrants(txn, c.Tenant, c.Grants); out.Refused != 0 {
 		return out
 	}
@@ -113,17 +125,21 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 			return out
 		}
 	}
+
 	return updateApplication(txn, a, func(n *entity.Application) {
-		n.Team, n.Description, n.Grants = c.Team, c.Description, c.Grants
+		n.Team = c.Team
+		n.Description = c.Description
+		n.Grants = c.Grants
 		n.SetPatternGrants(patterns)
 	})
 }
 
 func sameGrants(a, b []entity.Grant) bool {
 	return slices.EqualFunc(a, b, func(x, y entity.Grant) bool {
-		p, q := x.Budget, y.Budget
-		x.Budget, y.Budget = nil, nil
-		return x == y && (p == nil) == (q == nil) && (p == nil || *p == *q)
+		sameBudget := (x.Budget == nil) == (y.Budget == nil) && (x.Budget == nil || *x.Budget == *y.Budget)
+		x.Budget = nil
+		y.Budget = nil
+		return x == y && sameBudget
 	})
 }
 
@@ -135,6 +151,7 @@ func setApplicationStatus(txn *memdb.Txn, c command.SetApplicationStatus) comman
 	case !validStatus(c.Status):
 		return rejection(fault.Malformed, "the application's status is unknown")
 	}
+
 	return updateApplication(txn, a, func(n *entity.Application) { n.Status = c.Status })
 }
 
@@ -145,7 +162,7 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 		return applicationNotFound
 	case !validKey(c.KeyID) || c.KeyID == a.KeyID:
 		return rejection(fault.Malformed, "the application's key has no new id")
-	case len(c.PublicKey) != 0 && len(c.PublicKey) != 32, len(c.Certificate) != 0 && len(c.Certificate) != 32:
+	case !emptyOr32Bytes(c.PublicKey), !emptyOr32Bytes(c.Certificate):
 		return rejection(fault.Malformed, "the application's key or certificate is not valid")
 	case len(c.PublicKey) == 0 && len(c.Certificate) == 0:
 		return rejection(fault.Malformed, "the application would have neither a key nor a certificate")
@@ -154,16 +171,22 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	case certificateInUse(txn, c.Certificate, a, c.Unproved):
 		return rejection(fault.Conflict, "another application has this certificate's key")
 	}
+
 	next := *a
-	next.KeyID, next.PublicKey, next.SealedKey, next.Certificate = c.KeyID, c.PublicKey, c.SealedKey, c.Certificate
+	next.KeyID = c.KeyID
+	next.PublicKey = c.PublicKey
+	next.SealedKey = c.SealedKey
+	next.Certificate = c.Certificate
 	next.KMIPCertificate = c.KMIPCertificate
 	if out := checkEnrollment(txn, a, &next); out.Refused != 0 {
 		return out
 	}
+
 	recordKeyIssuer(a, &next, c.By)
 	if c.NotBefore > 0 && since4(txn) {
 		next.NotBefore = c.NotBefore
 	}
+
 	becomesCertificateOnly := certificateOnly(txn, &next) && !a.CertificateOnly()
 	if becomesCertificateOnly {
 		c.KeepClientKeys = false
@@ -176,11 +199,14 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 			return out
 		}
 	}
-	if next.Rekeyed = newStamp(txn); !c.KeepClientKeys {
+
+	next.Rekeyed = newStamp(txn)
+	if !c.KeepClientKeys {
 		next.Contained = outdatePlans(txn)
 	}
 	reclaimCertificate(txn, &next, c.Unproved)
 	put(txn, tableApplications, &next)
+
 	revokeFamilies(txn, a.ID)
 	if !c.KeepClientKeys || next.RequiresOwnKey() {
 		dropTokens(txn, a)
@@ -188,6 +214,7 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	if becomesCertificateOnly {
 		dropBindings(txn, a)
 	}
+
 	return accepted
 }
 
@@ -207,8 +234,12 @@ func certificateInUse(txn *memdb.Txn, certificate []byte, a *entity.Application,
 	if len(certificate) == 0 {
 		return false
 	}
+
 	other := first[entity.Application](txn, tableApplications, indexCertificate, string(certificate))
-	return other != nil && other.ID != a.ID && (other.Tenant == a.Tenant || other.Proved || unproved || !since3(txn))
+	if other == nil || other.ID == a.ID {
+		return false
+	}
+	return other.Tenant == a.Tenant || other.Proved || unproved || !since3(txn)
 }
 
 // reclaimCertificate removes the given application's certificate from any other application. If the cluster has more
@@ -219,9 +250,13 @@ func reclaimCertificate(txn *memdb.Txn, a *entity.Application, unproved bool) {
 	if len(a.Certificate) == 0 {
 		return
 	}
-	if other := first[entity.Application](txn, tableApplications, indexCertificate, string(a.Certificate)); other != nil && other.ID != a.ID {
+
+	other := first[entity.Application](txn, tableApplications, indexCertificate, string(a.Certificate))
+	if other != nil && other.ID != a.ID {
 		replace(txn, tableApplications, other, func(n *entity.Application) {
-			n.Certificate, n.KMIPCertificate, n.CertificateIssuedBy = nil, nil, ""
+			n.Certificate = nil
+			n.KMIPCertificate = nil
+			n.CertificateIssuedBy = ""
 		})
 	}
 }
@@ -234,6 +269,7 @@ func revokeApplicationTokens(txn *memdb.Txn, c command.RevokeApplicationTokens) 
 	case c.NotBefore <= 0:
 		return rejection(fault.Malformed, "the revocation has no valid time")
 	}
+
 	revokeCredentials(txn, credential.ForApplication(credentialsIn(txn), a), c.NotBefore)
 	return accepted
 }
@@ -243,6 +279,7 @@ func deleteApplication(txn *memdb.Txn, c command.DeleteApplication) command.Outc
 	if a == nil {
 		return applicationNotFound
 	}
+
 	rememberLastKeys(txn, a)
 	rememberName(txn, a)
 	dropApplication(txn, a)

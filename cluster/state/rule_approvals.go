@@ -30,6 +30,7 @@ func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome 
 	if err != nil {
 		return rejection(fault.Malformed, "the request holds no command") // unreachable: Decode validated it
 	}
+
 	act, owner := command.ApprovalOf(inside)
 	tenant := first[entity.Tenant](txn, tableTenants, indexID, a.Tenant)
 	switch {
@@ -46,19 +47,28 @@ func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome 
 	case first[entity.Approval](txn, tableApprovals, indexID, a.Tenant, a.ID) != nil:
 		return rejection(fault.Conflict, "the request for approval exists already")
 	}
+
 	kept := all[entity.Approval](txn, tableApprovals, indexID+"_prefix", a.Tenant)
-	ended := slices.DeleteFunc(slices.Clone(kept), func(o *entity.Approval) bool { return approvalEndTime(o) > a.CreatedAt })
+	ended := slices.DeleteFunc(slices.Clone(kept), func(o *entity.Approval) bool {
+		return approvalEndTime(o) > a.CreatedAt
+	})
 	if len(kept)-len(ended) >= maxApprovals {
 		return rejection(fault.Conflict, "the tenant has too many requests for approval")
 	}
+
 	// At the limit, evict the oldest finished requests before their retention ends, so that canceled requests cannot
 	// fill the table.
-	slices.SortStableFunc(ended, func(x, y *entity.Approval) int { return cmp.Compare(approvalEndTime(x), approvalEndTime(y)) })
+	slices.SortStableFunc(ended, func(x, y *entity.Approval) int {
+		return cmp.Compare(approvalEndTime(x), approvalEndTime(y))
+	})
 	for i, o := range ended {
-		if approvalEndTime(o) < a.CreatedAt-approvalRetention || len(kept)-i >= maxApprovals {
+		pastRetention := approvalEndTime(o) < a.CreatedAt-approvalRetention
+		atLimit := len(kept)-i >= maxApprovals
+		if pastRetention || atLimit {
 			drop(txn, tableApprovals, o)
 		}
 	}
+
 	put(txn, tableApprovals, &a)
 	return accepted
 }
@@ -116,18 +126,23 @@ func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 		return rejection(fault.Forbidden, "access was recovered for the approver, or for the one who wants the act, less than a week ago: "+
 			"until then they do not count as two people")
 	}
+
 	next := *a
 	next.Decisions = append(slices.Clone(a.Decisions), d)
 	out := command.Outcome{}
 	switch {
 	case !d.Approve:
-		next.State, next.DecidedAt = entity.ApprovalRejected, d.At
+		next.State = entity.ApprovalRejected
+		next.DecidedAt = d.At
 	case len(next.Decisions) >= requiredApprovals(txn, a):
-		next.State, next.DecidedAt = entity.ApprovalExecuted, d.At
+		next.State = entity.ApprovalExecuted
+		next.DecidedAt = d.At
 		if failed := executeApproved(txn, a, d.At); failed.Refused != 0 {
-			next.State, out.Detail = entity.ApprovalFailed, failed.Detail
+			next.State = entity.ApprovalFailed
+			out.Detail = failed.Detail
 		}
 	}
+
 	put(txn, tableApprovals, &next)
 	out.Approval = next.State
 	return out
@@ -140,6 +155,7 @@ func isIndependentApprover(txn *memdb.Txn, a *entity.Approval, voter *entity.Use
 	for _, d := range a.Decisions {
 		others = append(others, d.User)
 	}
+
 	for _, id := range others {
 		other := first[entity.User](txn, tableUsers, indexID, id)
 		if other != nil && entity.CommonController(other, voter, firstUser(txn, voter.Tenant)) != "" {
@@ -164,7 +180,9 @@ func withdrawApprovals(txn *memdb.Txn, u *entity.User) {
 		if !slices.ContainsFunc(a.Decisions, byUser) {
 			continue
 		}
-		replace(txn, tableApprovals, a, func(n *entity.Approval) { n.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), byUser) })
+		replace(txn, tableApprovals, a, func(n *entity.Approval) {
+			n.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), byUser)
+		})
 	}
 }
 
@@ -173,6 +191,7 @@ func executeApproved(txn *memdb.Txn, a *entity.Approval, at int64) command.Outco
 	if !requesterUnchanged(txn, a) {
 		return requesterPermissionsChanged
 	}
+
 	inside, err := command.Decode(a.Command)
 	if err != nil {
 		return rejection(fault.Malformed, "the request holds no command") // unreachable: validated with the request
@@ -180,12 +199,14 @@ func executeApproved(txn *memdb.Txn, a *entity.Approval, at int64) command.Outco
 	if c, ok := inside.(command.ScheduleSecretDestruction); ok && predatesSecret(txn, c) {
 		return secretChanged
 	}
+
 	// The waiting period starts at the final approval. Protocol version 4 omitted that for transit keys.
 	if d, ok := inside.(command.Delayed); ok {
 		if _, transit := inside.(command.DeleteTransitKey); !transit || since5(txn) {
 			inside = d.StartingAt(at)
 		}
 	}
+
 	return execute(txn, inside)
 }
 
@@ -199,5 +220,9 @@ func cancelApproval(txn *memdb.Txn, c command.CancelApproval) command.Outcome {
 	case a.State != entity.ApprovalPending:
 		return rejection(fault.Conflict, "the request was decided already: it is "+a.State.String())
 	}
-	return replace(txn, tableApprovals, a, func(n *entity.Approval) { n.State, n.DecidedAt = entity.ApprovalCanceled, c.At })
+
+	return replace(txn, tableApprovals, a, func(n *entity.Approval) {
+		n.State = entity.ApprovalCanceled
+		n.DecidedAt = c.At
+	})
 }

@@ -22,6 +22,7 @@ func setAuditHold(txn *memdb.Txn, c command.SetAuditHold) command.Outcome {
 	case len(all[entity.AuditHold](txn, tableAuditHolds, indexName+"_prefix", h.Tenant)) >= entity.AuditHoldsMax:
 		return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d holds, as many as it can have: release those that nobody needs", entity.AuditHoldsMax))
 	}
+
 	put(txn, tableAuditHolds, &h)
 	return accepted
 }
@@ -31,6 +32,7 @@ func releaseAuditHold(txn *memdb.Txn, c command.ReleaseAuditHold) command.Outcom
 	if h == nil {
 		return rejection(fault.NotFound, "there is no such hold")
 	}
+
 	drop(txn, tableAuditHolds, h)
 	return accepted
 }

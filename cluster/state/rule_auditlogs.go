@@ -21,6 +21,7 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 	if !next.Valid() {
 		return rejection(fault.Malformed, "the checkpoint is not whole")
 	}
+
 	token, key, err := checkpoint.HSMKey(next.Keys)
 	if err != nil {
 		return rejection(fault.Malformed, "the checkpoint is not one that the node signed")
@@ -28,14 +29,18 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 	if !validAuditLogKeys(&next) { // one unparsable public key would break audit verification for all nodes
 		return rejection(fault.Malformed, "a key of the audit log is none")
 	}
+
 	signed, err := checkpoint.Open(next.Checkpoint, token)
-	if err != nil || signed.Origin != next.Origin || signed.N != next.Size || signed.Hash != next.Root || !originBelongsToNode(txn, next.Origin, next.Node) {
+	matchesLog := err == nil && signed.Origin == next.Origin && signed.N == next.Size && signed.Hash == next.Root
+	if !matchesLog || !originBelongsToNode(txn, next.Origin, next.Node) {
 		return rejection(fault.Malformed, "the checkpoint is not one that the node signed")
 	}
 	if m := first[entity.Member](txn, tableMembers, indexID, next.Node); m != nil && m.Key != key {
 		return rejection(fault.Conflict, "another key signed the checkpoint than that of the node")
 	}
+
 	now := first[entity.AuditLog](txn, tableAuditLogs, indexID, next.Origin)
+	forked := now != nil && next.Size == now.Size && next.Root != now.Root
 	switch {
 	case now == nil:
 		logs := 0
@@ -47,13 +52,14 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 		if logs >= maxAuditLogs {
 			return rejection(fault.Conflict, fmt.Sprintf("the node has begun %d audit logs already", logs))
 		}
-	case next.Size < now.Size || next.Size == now.Size && next.Root != now.Root:
+	case next.Size < now.Size || forked:
 		return rejection(fault.Conflict, fmt.Sprintf("the cluster knows another audit log of this node, with %d records", now.Size))
 	default:
 		if _, before, err := checkpoint.HSMKey(now.Keys); err != nil || before != key {
 			return rejection(fault.Conflict, "another key signed for this audit log before")
 		}
 	}
+
 	put(txn, tableAuditLogs, &next)
 	return accepted
 }
@@ -71,6 +77,7 @@ func validAuditLogKeys(l *entity.AuditLog) bool {
 			return false
 		}
 	}
+
 	_, err := checkpoint.NewWitnessVerifier(l.Witness)
 	return err == nil
 }

@@ -17,19 +17,24 @@ func pastAuditMemberships(txn *memdb.Txn) []*entity.AuditMembership {
 	if len(past) > 0 {
 		return past
 	}
+
 	members := all[entity.Member](txn, tableMembers, indexID)
 	var changes []int64
 	for _, m := range members {
 		changes = append(changes, m.JoinedAt, m.RemovedAt)
 	}
 	slices.Sort(changes)
+
 	for _, at := range slices.Compact(changes) {
 		before := slices.DeleteFunc(slices.Clone(members), func(m *entity.Member) bool {
-			return m.JoinedAt >= at || m.Status != entity.MemberActive && m.RemovedAt < at
+			alreadyRemoved := m.Status != entity.MemberActive && m.RemovedAt < at
+			return m.JoinedAt >= at || alreadyRemoved
 		})
 		if len(before) > 0 {
 			m := auditMembershipOf(txn, before, func(m *entity.Member) bool { return m.RemovedAt == at })
-			m.Number, m.Until, m.Derived = uint32(len(past)+1), at, true // #nosec G115 -- two for each member
+			m.Number = uint32(len(past) + 1) // #nosec G115 -- two for each member
+			m.Until = at
+			m.Derived = true
 			past = append(past, m)
 		}
 	}
@@ -45,6 +50,7 @@ func auditMembershipOf(
 	if cluster := first[entity.Cluster](txn, tableCluster, indexID, ""); cluster != nil {
 		membership.Cluster = cluster.ID
 	}
+
 	logs := all[entity.AuditLog](txn, tableAuditLogs, indexID)
 	for _, m := range members {
 		node := entity.AuditNode{ID: m.ID, Standby: m.Standby, Left: leaves != nil && leaves(m)}
@@ -69,10 +75,12 @@ func endAuditMembership(txn *memdb.Txn, at int64, leaves func(*entity.Member) bo
 func copyAuditMemberships(to, from *memdb.Txn, at int64, leaves func(*entity.Member) bool) {
 	past := pastAuditMemberships(from)
 	ended := auditMembershipOf(from, activeMembers(from), leaves)
-	ended.Number, ended.Until = 1, max(at, 1)
+	ended.Number = 1
+	ended.Until = max(at, 1)
 	if len(past) > 0 {
 		ended.Number = past[len(past)-1].Number + 1
 	}
+
 	for _, m := range append(past, ended) {
 		stored := first[entity.AuditMembership](to, tableAuditMemberships, indexID, numberKey(m.Number))
 		switch keep := ended.Number-m.Number < maxAuditMemberships; {

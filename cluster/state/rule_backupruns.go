@@ -15,38 +15,46 @@ func setBackupSchedule(txn *memdb.Txn, c command.SetBackupSchedule) command.Outc
 	if cluster.Backups != nil {
 		revision = cluster.Backups.Revision
 	}
+
 	switch {
 	case c.Schedule.Validate() != nil:
 		return rejection(fault.Malformed, "the schedule of backups is not valid")
 	case c.Schedule.Revision != revision+1:
 		return rejection(fault.Conflict, "the schedule of backups was changed meanwhile: look at it again")
 	}
+
 	return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.Backups = &c.Schedule })
 }
 
 func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 	r := c.Run
 	before := first[entity.BackupRun](txn, tableBackupRuns, indexID, r.ID)
+	finishesPendingRun := before != nil && before.Pending && !r.Pending && r.Rehearse == before.Rehearse
 	switch {
 	case !validKey(r.ID) || r.At <= 0 || len(r.ID) > entity.BackupNameMax || len(r.Failed) > entity.BackupTextMax:
 		return rejection(fault.Malformed, "the run has no valid id, time or reason")
 	case len(r.Backup) > entity.BackupNameMax || len(r.Target) > entity.BackupNameMax,
 		(r.Triggered || r.Mounted) && !since4(txn):
 		return rejection(fault.Malformed, "the run has no valid backup or target")
-	case before != nil && (!before.Pending || r.Pending || r.Rehearse != before.Rehearse):
+	case before != nil && !finishesPendingRun:
 		return rejection(fault.Conflict, "the run was recorded already")
 	}
+
 	runs := all[entity.BackupRun](txn, tableBackupRuns, indexID)
 	if r.Pending && r.Scheduled && newestScheduled(runs, r.Rehearse) != c.Follows {
 		return rejection(fault.Conflict, "another node has begun with it")
 	}
+
 	put(txn, tableBackupRuns, &r)
-	if cluster := first[entity.Cluster](txn, tableCluster, indexID, ""); r.Mounted && r.Succeeded() &&
-		!slices.Contains(cluster.MountedTargets, r.Target) {
+
+	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
+	newlyMounted := r.Mounted && r.Succeeded() && !slices.Contains(cluster.MountedTargets, r.Target)
+	if newlyMounted {
 		replace(txn, tableCluster, cluster, func(n *entity.Cluster) {
 			n.MountedTargets = append(slices.Clone(n.MountedTargets), r.Target)
 		})
 	}
+
 	// Records of backups triggered outside the schedule have a separate limit, and a new record evicts the oldest of
 	// that kind. With a shared limit, they could evict the records of scheduled runs, which the scheduler needs.
 	triggered := slices.DeleteFunc(slices.Clone(runs), func(o *entity.BackupRun) bool { return !o.Triggered })
@@ -57,6 +65,7 @@ func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 			drop(txn, tableBackupRuns, old)
 		}
 	}
+
 	return accepted
 }
 
@@ -75,5 +84,6 @@ func setBackupReview(txn *memdb.Txn, c command.SetBackupReview) command.Outcome 
 	if now := cluster.BackupReview; now != nil && c.Review.Revision != now.Revision+1 {
 		return rejection(fault.Conflict, "the backup findings have changed; retry")
 	}
+
 	return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.BackupReview = &c.Review })
 }

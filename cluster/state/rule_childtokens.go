@@ -41,7 +41,8 @@ func tokenExpiryKey(children bool) func(*entity.OpaqueToken) []string {
 
 // descendants yields at most entity.ChildTokensPerRoot tokens.
 func descendants(txn *memdb.Txn, application string, lineage []string) iter.Seq[*entity.OpaqueToken] {
-	return scan[entity.OpaqueToken](txn, tableTokens, indexChildLineage, entity.Span{Prefix: lineageKey(lineage)}, application)
+	span := entity.Span{Prefix: lineageKey(lineage)}
+	return scan[entity.OpaqueToken](txn, tableTokens, indexChildLineage, span, application)
 }
 
 // dropToken deletes a token, unless it is already gone, and its descendants. That only frees their quota: verification
@@ -50,6 +51,7 @@ func dropToken(txn *memdb.Txn, t *entity.OpaqueToken) {
 	if tokenByHash(txn, t.Hash) == nil {
 		return
 	}
+
 	for _, descendant := range slices.Collect(descendants(txn, t.Application, t.Lineage())) {
 		drop(txn, tableTokens, descendant)
 	}
@@ -64,10 +66,12 @@ func createChildToken(txn *memdb.Txn, app *entity.Application, t *entity.OpaqueT
 	case app.Status != entity.Enabled || t.Orphaned(tenant) || t.EffectiveExpiry(tenant) <= t.CreatedAt:
 		return tokenRevoked
 	}
+
 	invalid, full := roomForChild(txn, t)
 	if full && invalid == nil {
 		return rejection(fault.Conflict, "there are too many child tokens")
 	}
+
 	if invalid != nil {
 		dropToken(txn, invalid)
 	}
@@ -82,11 +86,13 @@ func roomForChild(txn *memdb.Txn, t *entity.OpaqueToken) (invalid *entity.Opaque
 		tokens := clusterSettingsOf(txn).Quota(tablesByName[tableTokens].quota.noun, scope)
 		return countRecords(txn, countChildTokens, tenant, "")*100 >= tokens*entity.ChildTokenPercent
 	}
+
 	var candidates iter.Seq[*entity.OpaqueToken]
 	var lineages entity.Span
 	switch root := t.Ancestors()[:1]; {
 	case countKeys(txn, tableTokens, indexChildLineage, lineageKey(root), t.Application) >= entity.ChildTokensPerRoot:
-		candidates, lineages.Prefix = descendants(txn, t.Application, root), lineageKey(root)
+		candidates = descendants(txn, t.Application, root)
+		lineages.Prefix = lineageKey(root)
 	case countRecords(txn, countChildTokens, t.Tenant, t.Application) >= entity.ChildTokensPerApplication:
 		candidates = slices.Values(expiredTokens(txn, t.CreatedAt, 1, indexTokenOrigin, t.Application, originChild))
 	case reached(t.Tenant, entity.PerTenant), reached("", entity.PerCluster):
@@ -94,6 +100,7 @@ func roomForChild(txn *memdb.Txn, t *entity.OpaqueToken) (invalid *entity.Opaque
 	default:
 		return nil, false
 	}
+
 	for old := range candidates {
 		if old.ExpiresAt <= t.CreatedAt {
 			return old, true
@@ -117,6 +124,7 @@ func orphanedChild(txn *memdb.Txn, t *entity.OpaqueToken, lineages entity.Span) 
 		if old == nil || old.Orphaned(tenant) || old.EffectiveExpiry(tenant) <= t.CreatedAt {
 			return old
 		}
+
 		lineages.After = lineageKey(old.Ancestors()) + " " // sorts after the siblings and before their children
 	}
 	return nil

@@ -22,6 +22,7 @@ func appendClientKey(txn *memdb.Txn, a *entity.Application, k entity.ClientKey) 
 	case !a.HasRoomForClientKey(k.ID):
 		return rejection(fault.Conflict, "the application has too many client keys")
 	}
+
 	k.Born = newStamp(txn)
 	a.AddClientKey(k)
 	return accepted
@@ -32,10 +33,12 @@ func addClientKey(txn *memdb.Txn, c command.AddClientKey) command.Outcome {
 	if a == nil {
 		return applicationNotFound
 	}
+
 	next := *a
 	if out := appendClientKey(txn, &next, c.Key); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableApplications, &next)
 	return accepted
 }
@@ -48,6 +51,7 @@ func removeClientKey(txn *memdb.Txn, c command.RemoveClientKey) command.Outcome 
 	case a.ClientKey(c.Key) == nil:
 		return clientKeyNotFound
 	}
+
 	removeClientKeys(txn, a, func(k entity.ClientKey) bool { return k.ID == c.Key })
 	return accepted
 }
@@ -58,13 +62,16 @@ func removeClientKeys(txn *memdb.Txn, a *entity.Application, match func(entity.C
 	if !slices.ContainsFunc(a.ClientKeys, match) {
 		return
 	}
+
 	for _, f := range all[entity.RefreshFamily](txn, tableRefresh, indexOwner, a.ID) {
 		if k := a.ClientKey(f.ClientKey); k != nil && match(*k) {
 			replace(txn, tableRefresh, f, func(n *entity.RefreshFamily) { n.Revoked = true })
 		}
 	}
+
 	replace(txn, tableApplications, a, func(n *entity.Application) {
-		if n.ClientKeys = slices.DeleteFunc(slices.Clone(a.ClientKeys), match); len(n.ClientKeys) == 0 {
+		n.ClientKeys = slices.DeleteFunc(slices.Clone(a.ClientKeys), match)
+		if len(n.ClientKeys) == 0 {
 			n.ClientKeys = nil
 		}
 	})

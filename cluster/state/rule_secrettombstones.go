@@ -28,7 +28,8 @@ func erasedKey(s *entity.Secret) []string {
 // markErased brings the Erased field of a removed secret up to date. A restore does not regard that as a change.
 func markErased(txn *memdb.Txn, s *entity.Secret) {
 	next := *s
-	if next.Erased = !hasSecretVersions(txn, s.SecretRef); next.Erased != s.Erased {
+	next.Erased = !hasSecretVersions(txn, s.SecretRef)
+	if next.Erased != s.Erased {
 		swap(txn, tableSecrets, s, &next)
 	}
 }
@@ -47,8 +48,11 @@ func evictSecretTombstone(txn *memdb.Txn, tenant string) {
 		limit := clusterSettingsOf(txn).Quota(entity.QuotaSecretPaths, scope) / pathsPerTombstone
 		return countKeys(txn, tableSecrets, indexErased, "", within...) > limit
 	}
-	switch s := first[entity.Secret](txn, tableSecrets, indexErased+"_prefix", tenant); {
-	case s == nil || !over(entity.PerTenant, tenant) && !over(entity.PerCluster):
+
+	s := first[entity.Secret](txn, tableSecrets, indexErased+"_prefix", tenant)
+	tooMany := s != nil && (over(entity.PerTenant, tenant) || over(entity.PerCluster))
+	switch {
+	case !tooMany:
 	case hasSecretVersions(txn, s.SecretRef): // a restore has added one
 		markErased(txn, s)
 	default:

@@ -20,7 +20,9 @@ func createServiceUser(txn *memdb.Txn, c command.CreateServiceUser) command.Outc
 	case u.HasCredential() || u.PasswordBy != "":
 		return notInteractive
 	}
-	u.Service, u.Controls = true, controlBy(txn, c.By, u.ID, false)
+
+	u.Service = true
+	u.Controls = controlBy(txn, c.By, u.ID, false)
 	return addUser(txn, &u)
 }
 
@@ -37,6 +39,7 @@ func issueCredential(txn *memdb.Txn, c command.IssueCredential) command.Outcome 
 	case s.IssuedBy == u.ID || s.Passkey != "" || len(s.Label) > entity.CredentialLabelMax:
 		return rejection(fault.Malformed, "the credential is invalid")
 	}
+
 	valid := 0
 	for _, old := range all[entity.Session](txn, tableSessions, indexOwner, u.ID) {
 		if old.ExpiresAt >= s.CreatedAt {
@@ -46,6 +49,7 @@ func issueCredential(txn *memdb.Txn, c command.IssueCredential) command.Outcome 
 	if valid >= entity.CredentialsMax {
 		return rejection(fault.Conflict, "the service user has the maximum number of credentials; revoke one first")
 	}
+
 	if out := addSession(txn, &s); out.Refused != 0 {
 		return out
 	}
@@ -61,6 +65,7 @@ func revokeCredential(txn *memdb.Txn, c command.RevokeCredential) command.Outcom
 	if s == nil || !s.IsCredential() || s.Tenant != c.Tenant || s.User != c.User {
 		return rejection(fault.NotFound, "credential not found")
 	}
+
 	drop(txn, tableSessions, s)
 	return accepted
 }

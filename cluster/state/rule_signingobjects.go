@@ -58,16 +58,20 @@ func objectTarget(txn *memdb.Txn, tenantID string, object keys.ObjectRef) signin
 func applySigningWrite(txn *memdb.Txn, app *entity.Application, t signingTarget, c command.Command) command.Outcome {
 	tenant := (&View{txn: txn}).Tenant(app.Tenant)
 	suspended := func(v *keys.Version) bool { return v.State == keys.Suspended }
+	blocked := func(o *keys.NamedKey) bool {
+		return o.Disabled || slices.ContainsFunc(tenant.NamedKeyVersions(o.Name), suspended)
+	}
+
 	_, granted := app.SigningGrant(t.context)
 	switch context := tenant.Context(t.context); {
 	case t.context == "":
 		return signingObjectNotFound
 	case !granted || context == nil || t.tenant != app.Tenant || t.creator != app.ID:
 		return writeNotGranted
-	case context.Status != entity.Enabled,
-		t.key != nil && (t.key.Disabled || slices.ContainsFunc(tenant.NamedKeyVersions(t.key.Name), suspended)):
+	case context.Status != entity.Enabled, t.key != nil && blocked(t.key):
 		return rejection(fault.KeyState, "the context or key is disabled or suspended")
 	}
+
 	switch c := c.(type) {
 	case command.CreateKey:
 		if out := checkSigningKeyRoom(txn, app, &c.NamedKey); out.Refused != 0 {
@@ -78,6 +82,7 @@ func applySigningWrite(txn *memdb.Txn, app *entity.Application, t signingTarget,
 			return writeNotGranted
 		}
 	}
+
 	return apply(txn, c)
 }
 
@@ -90,8 +95,9 @@ func replacesOthersCertificate(txn *memdb.Txn, c command.StoreCertificates) bool
 		replaced := func(old *keys.Certificate) bool {
 			return old.Follows == next.Follows && old.CreatedBy != c.By && !next.Repeats(old)
 		}
-		if next.Follows != "" && objectTarget(txn, c.Tenant, key).creator != c.By &&
-			slices.ContainsFunc(tenant.CertificatesFor(c.Context, next.KeySum), replaced) {
+
+		followsOthersKey := next.Follows != "" && objectTarget(txn, c.Tenant, key).creator != c.By
+		if followsOthersKey && slices.ContainsFunc(tenant.CertificatesFor(c.Context, next.KeySum), replaced) {
 			return true
 		}
 	}
@@ -119,6 +125,7 @@ func labelSigningObject(txn *memdb.Txn, c command.LabelSigningObject) command.Ou
 	if !c.To.Valid() {
 		return signingObjectInvalid
 	}
+
 	relabel := func(l *keys.ObjectLabel) {
 		if c.SetLabel {
 			l.Label = c.To.Label
@@ -127,6 +134,7 @@ func labelSigningObject(txn *memdb.Txn, c command.LabelSigningObject) command.Ou
 			l.ID = c.To.ID
 		}
 	}
+
 	switch c.Object.Class {
 	case keys.PrivateKeyObject:
 		return editObjects(txn, c.Tenant, c.Object.ID, func(o *keys.VersionObjects) { relabel(&o.Private) })
@@ -149,6 +157,7 @@ func editObjects(txn *memdb.Txn, tenant, id string, edit func(*keys.VersionObjec
 	if v == nil || v.Objects == nil || v.State == keys.Destroyed {
 		return signingObjectNotFound
 	}
+
 	objects := *v.Objects
 	edit(&objects)
 	return replace(txn, tableVersions, v, func(n *keys.Version) { n.Objects = &objects })
@@ -158,10 +167,12 @@ func deleteSigningObject(txn *memdb.Txn, c command.DeleteSigningObject) command.
 	if c.Object.Class == keys.PublicKeyObject {
 		return editObjects(txn, c.Tenant, c.Object.ID, func(o *keys.VersionObjects) { o.PublicHidden = true })
 	}
+
 	stored := first[keys.Certificate](txn, tableCertificates, indexID, c.Tenant, c.Object.ID)
 	if stored == nil {
 		return signingObjectNotFound
 	}
+
 	drop(txn, tableCertificates, stored)
 	return accepted
 }
@@ -173,17 +184,23 @@ func deletePrivateKey(txn *memdb.Txn, v *keys.Version, c command.ScheduleDestruc
 	if o == nil || !o.HasObjects(v) || v.State == keys.Suspended {
 		return signingObjectNotFound
 	}
+
 	versions := tenant.NamedKeyVersions(o.Name)
 	last := !slices.ContainsFunc(versions, func(other *keys.Version) bool { return other != v && o.HasObjects(other) })
 	for _, old := range versions {
-		if old != v && (!last || old.State != keys.Deactivated || old.DestroyAt != 0) {
+		goesWithLast := last && old.State == keys.Deactivated && old.DestroyAt == 0
+		if old != v && !goesWithLast {
 			continue
 		}
+
 		replace(txn, tableVersions, old, func(n *keys.Version) {
 			if n.State == keys.Active {
-				n.State, n.DeactivatedAt, n.Deleted = keys.Deactivated, c.At, true
+				n.State = keys.Deactivated
+				n.DeactivatedAt = c.At
+				n.Deleted = true
 			}
-			n.DestroyAt, n.Reason = c.At+c.Wait, cmp.Or(n.Reason, c.Reason)
+			n.DestroyAt = c.At + c.Wait
+			n.Reason = cmp.Or(n.Reason, c.Reason)
 		})
 	}
 	return accepted
@@ -192,8 +209,10 @@ func deletePrivateKey(txn *memdb.Txn, v *keys.Version, c command.ScheduleDestruc
 // undeletePrivateKey edits a version whose destruction is being canceled. If only its deletion had deactivated it, it
 // becomes active again, because a rotation would not give its certificates their key back. A withdrawn version does not.
 func undeletePrivateKey(txn *memdb.Txn, v *keys.Version) {
-	if v.Deleted && !v.Withdrawn && v.State == keys.Deactivated && activeKey(txn, v) == v.ID {
-		v.State, v.DeactivatedAt = keys.Active, 0
+	onlyDeleted := v.Deleted && !v.Withdrawn && v.State == keys.Deactivated
+	if onlyDeleted && activeKey(txn, v) == v.ID {
+		v.State = keys.Active
+		v.DeactivatedAt = 0
 	}
 	v.Deleted = false
 }
@@ -206,14 +225,17 @@ func releaseErasedSigningKey(txn *memdb.Txn, tenantID, name string) {
 	if o == nil || o.CreatedBy == "" {
 		return
 	}
+
 	versions := tenant.NamedKeyVersions(name)
 	if !allDestroyed(versions) {
 		return
 	}
+
 	for _, v := range versions {
 		markDeleted(txn, v.Tenant, v.ID, v.DestroyedAt)
 	}
 	markDeleted(txn, o.Tenant, erasedKeyMark(firstKeyName(o)), 0)
+
 	dropVersions(txn, versions)
 	drop(txn, tableNamedKeys, o)
 }

@@ -24,13 +24,18 @@ func setStandby(txn *memdb.Txn, c command.SetStandby) command.Outcome {
 	if c.Standby && !primaryRemains(txn, c.Members...) {
 		return onlyStandbysRemain
 	}
+
 	changes := func(m *entity.Member) bool { return m.Standby != c.Standby && slices.Contains(c.Members, m.ID) }
 	if slices.ContainsFunc(activeMembers(txn), changes) {
 		endAuditMembership(txn, c.At, nil)
 	}
+
 	for _, id := range c.Members {
 		if m := first[entity.Member](txn, tableMembers, indexID, id); changes(m) {
-			replace(txn, tableMembers, m, func(n *entity.Member) { n.Standby, n.Demoted = c.Standby, c.Standby })
+			replace(txn, tableMembers, m, func(n *entity.Member) {
+				n.Standby = c.Standby
+				n.Demoted = c.Standby
+			})
 		}
 	}
 	return accepted

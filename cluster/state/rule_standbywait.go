@@ -28,6 +28,7 @@ func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 		}
 		checked = generation
 	}
+
 	return replaceSealedKeys(txn, c)
 }
 
@@ -37,6 +38,7 @@ func waiveStandbys(txn *memdb.Txn, c command.WaiveStandbys) command.Outcome {
 	if m == nil || !m.Live() {
 		return masterKeyNotFound
 	}
+
 	waived := slices.Clone(m.WaivedStandbys)
 	for _, standby := range m.AwaitedStandbys(activeMembers(txn)) {
 		if slices.Contains(c.Standbys, standby.ID) {
@@ -44,5 +46,6 @@ func waiveStandbys(txn *memdb.Txn, c command.WaiveStandbys) command.Outcome {
 		}
 	}
 	slices.Sort(waived)
+
 	return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) { n.WaivedStandbys = waived })
 }

@@ -19,7 +19,9 @@ func overlappingStore(txn *memdb.Txn, s *entity.SecretStore) *entity.SecretStore
 			return above
 		}
 	}
-	for under := range scan[entity.SecretStore](txn, tableSecretStores, indexID, entity.Span{Prefix: s.Name + "/"}, s.Tenant) {
+
+	nested := entity.Span{Prefix: s.Name + "/"}
+	for under := range scan[entity.SecretStore](txn, tableSecretStores, indexID, nested, s.Tenant) {
 		return under
 	}
 	return nil

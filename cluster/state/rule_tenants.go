@@ -15,12 +15,13 @@ var (
 
 func createTenant(txn *memdb.Txn, c command.CreateTenant) command.Outcome {
 	t := c.Tenant
+	validSettings := func() bool { return t.Settings == nil || t.Settings.Validate() == nil }
 	switch {
 	case !validKey(t.ID) || !validKey(t.Name):
 		return rejection(fault.Malformed, "the tenant has no valid id or name")
 	case !validStatus(t.Status):
 		return rejection(fault.Malformed, "the tenant has an unknown status")
-	case t.DeleteAt != 0 || t.Settings != nil && t.Settings.Validate() != nil:
+	case t.DeleteAt != 0 || !validSettings():
 		return rejection(fault.Malformed, "the tenant begins with its deletion, or with settings that are not valid")
 	case first[entity.Tenant](txn, tableTenants, indexID, t.ID) != nil:
 		return rejection(fault.Conflict, "a tenant with this id exists already")
@@ -30,6 +31,7 @@ func createTenant(txn *memdb.Txn, c command.CreateTenant) command.Outcome {
 	if out := checkQuota(txn, tableTenants, "", ""); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableTenants, &t)
 	return accepted
 }
@@ -44,6 +46,7 @@ func setTenantStatus(txn *memdb.Txn, c command.SetTenantStatus) command.Outcome 
 	case t.DeleteAt != 0 && c.Status == entity.Enabled:
 		return rejection(fault.Conflict, "the tenant waits for its deletion: cancel that first")
 	}
+
 	return replace(txn, tableTenants, t, func(n *entity.Tenant) { n.Status = c.Status })
 }
 
@@ -57,8 +60,10 @@ func scheduleTenantDeletion(txn *memdb.Txn, c command.ScheduleTenantDeletion) co
 	case !validWait(c.At, c.Wait):
 		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
+
 	next := *t
-	next.Status, next.DeleteAt = entity.Disabled, 0
+	next.Status = entity.Disabled
+	next.DeleteAt = 0
 	if !c.Cancel {
 		next.DeleteAt = c.At + c.Wait
 	}
@@ -76,6 +81,7 @@ func deleteTenant(txn *memdb.Txn, c command.DeleteTenant) command.Outcome {
 	case t.DeleteAt == 0 || c.At < t.DeleteAt:
 		return rejection(fault.Conflict, "the tenant is not due to be deleted")
 	}
+
 	versions := all[keys.Version](txn, tableVersions, indexContext+"_prefix", t.ID)
 	dropTenant(txn, t)
 	scheduleKeyDeletions(txn, versions...)
@@ -103,11 +109,13 @@ func dropTenant(txn *memdb.Txn, tenant *entity.Tenant) {
 			cascade(txn, tenant.ID)
 		}
 	}
+
 	for _, t := range tables {
 		if index := t.tenantDeletion.index; index != "" && t.name != tableTenants {
 			dropAll(txn, t.name, index+"_prefix", tenant.ID)
 		}
 	}
+
 	drop(txn, tableTenants, tenant)
 }
 
@@ -127,6 +135,7 @@ func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {
 	case c.Settings.Revision != t.EffectiveSettings().Revision+1:
 		return rejection(fault.Conflict, "the settings were changed in between: read them again")
 	}
+
 	endUnconsentedSessions(txn, t, &c.Settings)
 	return replace(txn, tableTenants, t, func(n *entity.Tenant) { n.Settings = &c.Settings })
 }
@@ -137,6 +146,7 @@ func endUnconsentedSessions(txn *memdb.Txn, t *entity.Tenant, next *entity.Setti
 	if len(without(t.EffectiveSettings().AllowedProviders, next.AllowedProviders)) == 0 {
 		return
 	}
+
 	for _, u := range all[entity.User](txn, tableUsers, indexName+"_prefix", t.ID) {
 		if u.Issuer != "" && !u.Has(entity.Owner) {
 			revokeSessions(txn, u.ID, [32]byte{})

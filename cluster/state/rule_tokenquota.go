@@ -73,7 +73,9 @@ func countToken(txn *memdb.Txn, table string, record any, by int) {
 		addToCounts(txn, countChildTokens, t.Tenant, t.Application, by)
 		return
 	}
-	if addToCounts(txn, table, t.Tenant, "", by); t.Kind.FromLogin() {
+
+	addToCounts(txn, table, t.Tenant, "", by)
+	if t.Kind.FromLogin() {
 		batch := openCountBatch(txn)
 		batch.add(txn, countLoginTokens, t.Tenant, t.Application, by)
 		batch.add(txn, countLoginNetworks, t.Application, t.Name, by)
@@ -100,14 +102,19 @@ func expiredTokens(txn *memdb.Txn, at int64, limit int, index string, within ...
 
 // roomForToken returns the tokens to delete for a new one, or a rejection if a quota leaves no room.
 func roomForToken(txn *memdb.Txn, t *entity.OpaqueToken) ([]*entity.OpaqueToken, command.Outcome) {
-	v5, limit, percent := since5(txn), math.MaxInt, 100
+	v5 := since5(txn)
+	limit := math.MaxInt
 	if v5 {
 		limit = expiredTokensPerCommand
 	}
+
 	expiredLogins := expiredTokens(txn, t.CreatedAt, limit, indexTokenOrigin, t.Application, originLogin)
-	obsolete := slices.Concat(expiredLogins, expiredTokens(txn, t.CreatedAt, limit, indexTokenOrigin, t.Application, originIssued))
+	expiredIssued := expiredTokens(txn, t.CreatedAt, limit, indexTokenOrigin, t.Application, originIssued)
+	obsolete := slices.Concat(expiredLogins, expiredIssued)
 	logins := countRecords(txn, countLoginTokens, t.Tenant, t.Application) - len(expiredLogins)
 	full := logins >= loginTokenLimit(txn)
+
+	percent := 100
 	switch {
 	case !t.Kind.FromLogin():
 		issued := all[entity.OpaqueToken](txn, tableTokens, indexTokenOrigin+"_prefix", t.Application, originIssued)
@@ -117,7 +124,9 @@ func roomForToken(txn *memdb.Txn, t *entity.OpaqueToken) ([]*entity.OpaqueToken,
 		}
 	case logins == 0:
 	case !v5:
-		if full || len(obsolete) == 0 && checkQuotaShare(txn, tableTokens, t.Tenant, "", loginPercent).Refused != 0 {
+		replacesNone := !full && len(obsolete) == 0
+		shareFull := replacesNone && checkQuotaShare(txn, tableTokens, t.Tenant, "", loginPercent).Refused != 0
+		if full || shareFull {
 			obsolete = append(obsolete, tokenToEvictV4(txn, t))
 		}
 	case full && len(expiredLogins) == 0:
@@ -127,6 +136,7 @@ func roomForToken(txn *memdb.Txn, t *entity.OpaqueToken) ([]*entity.OpaqueToken,
 	default:
 		percent = fewLoginsPercent
 	}
+
 	if len(obsolete) > 0 {
 		return obsolete, accepted
 	}
@@ -139,9 +149,12 @@ func roomInTokenQuotas(txn *memdb.Txn, t *entity.OpaqueToken, percent int) ([]*e
 	if out.Refused == 0 || !since5(txn) {
 		return nil, out
 	}
-	if expired := expiredTokens(txn, t.CreatedAt, expiredTokensPerCommand, indexTokenExpiry, t.Tenant); len(expired) > 0 {
+
+	expired := expiredTokens(txn, t.CreatedAt, expiredTokensPerCommand, indexTokenExpiry, t.Tenant)
+	if len(expired) > 0 {
 		return expired, accepted
 	}
+
 	if t.Kind.FromLogin() && countRecords(txn, countLoginTokens, t.Tenant, t.Application) > 0 {
 		return listOf(tokenToEvict(txn, t.Application)), accepted
 	}
@@ -163,5 +176,6 @@ func tokenToEvictV4(txn *memdb.Txn, next *entity.OpaqueToken) *entity.OpaqueToke
 			candidates = append(candidates, pendingRecord[entity.OpaqueToken]{t, t.Name, evictionRank(t)})
 		}
 	}
+
 	return pickEviction(candidates, candidates[0].creator, len(candidates), len(candidates))
 }
