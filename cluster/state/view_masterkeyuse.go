@@ -14,6 +14,7 @@ func (b *Backup) KeysUnder(generation uint32) (names []string) {
 		if b.names.hides(tenant.ID) {
 			owner = "" // describe names the tenant
 		}
+
 		add := func(format string, args ...any) {
 			names = append(names, b.names.describe(tenant.ID, tenant.Name, format, args...)+owner)
 		}

@@ -16,16 +16,24 @@ func (v *View) Past() *stamp.Past {
 	if c == nil {
 		return &stamp.Past{}
 	}
+
 	log := historyBefore5(c, v.applied).Seen
 	p := &stamp.Past{
-		Cluster: c.ID, Log: log[0], Seen: log, CountsDeletions: c.Since6(), Restored: slices.Clone(c.RestoredFrom),
+		Cluster:         c.ID,
+		Log:             log[0],
+		Seen:            log,
+		CountsDeletions: c.Since6(),
+		Restored:        slices.Clone(c.RestoredFrom),
 	}
 	if h := historyOf(v.txn); h != nil {
-		p.Now, p.Seen, p.Unstamped = h.Now, h.vector(), h.Unstamped
+		p.Now = h.Now
+		p.Seen = h.vector()
+		p.Unstamped = h.Unstamped
 	}
 	if c.BackupReview != nil {
 		p.Settled = c.BackupReview.Settled
 	}
+
 	runs := v.BackupRuns()
 	for _, r := range runs {
 		if createdBackup(r) {
@@ -34,6 +42,7 @@ func (v *View) Past() *stamp.Past {
 			p.Restored = append(p.Restored, r.Backup)
 		}
 	}
+
 	triggered := slices.DeleteFunc(slices.Clone(runs), func(r *entity.BackupRun) bool { return !r.Triggered })
 	p.Forgotten = max(evictedBelow(runs, entity.MaxBackupRuns), evictedBelow(triggered, entity.MaxTriggeredRuns))
 	return p
@@ -55,13 +64,16 @@ func ReadPast(r io.Reader) (*stamp.Past, error) {
 	in := &backupReader{r: bufio.NewReader(r)}
 	txn := New().Txn(true)
 	defer txn.Abort()
+
 	needed := []uint8{
 		tableNamed(tableCluster).number, tableNamed(tableBackupRuns).number, tableNamed(tableHistory).number,
 	}
+
 	header, err := in.header()
 	for err == nil {
 		var i item
-		switch _, i, err = in.next(); {
+		_, i, err = in.next()
+		switch {
 		case err != nil:
 		case i.Table == tableNone:
 			return ViewInTxn(txn, header.Index).Past(), in.expectEOF()
@@ -74,10 +86,12 @@ func ReadPast(r io.Reader) (*stamp.Past, error) {
 
 // Recovery returns the ID of the state's history if a recovery started it, and otherwise 0.
 func (v *View) Recovery() uint64 {
-	h, c := historyOf(v.txn), v.Cluster()
+	h := historyOf(v.txn)
+	c := v.Cluster()
 	if h == nil || len(h.Seen) == 0 {
 		return 0
 	}
+
 	finalized := h.Unstamped.Covers(stamp.Stamp{History: h.Now.History})
 	created := len(c.RestoredFrom) == 0 && h.Now.History == historyID("created", c.ID, c.CreatedAt)
 	if finalized || created {

@@ -29,16 +29,21 @@ func countOfResource(resource string) string {
 
 // QuotaUsage returns the usage of each of entity.Quotas. Its cost does not grow with the state.
 func (v *View) QuotaUsage() []entity.QuotaUsage {
-	list, settings := make([]entity.QuotaUsage, len(entity.Quotas)), clusterSettingsOf(v.txn)
+	list := make([]entity.QuotaUsage, len(entity.Quotas))
+	settings := clusterSettingsOf(v.txn)
 	for i, q := range entity.Quotas {
 		u := &list[i]
-		if u.Quota, u.Limit = q, settings.Quota(q.Resource, q.Scope); q.Resource == entity.QuotaLoginTokens {
+		u.Quota = q
+		u.Limit = settings.Quota(q.Resource, q.Scope)
+		if q.Resource == entity.QuotaLoginTokens {
 			u.Limit = loginTokenLimit(v.txn)
 		}
+
 		largest := largestCount(v.txn, countOfResource(q.Resource), q.Scope)
 		if largest == nil {
 			continue
 		}
+
 		u.Used = largest.n
 		if t := v.Tenant(largest.tenant).Record(); t != nil {
 			u.Tenant = t.Name
@@ -64,7 +69,12 @@ func largestCount(txn *memdb.Txn, table string, scope entity.QuotaScope) *record
 		counts, _ := txn.Get(tableRecordCounts, indexLargest+"_prefix", table, groupCreators) // the schema is fixed
 		for range maxExemptCreators {
 			c, _ := counts.Next().(*recordCount)
-			if c == nil || first[entity.User](txn, tableUsers, indexID, c.creator) != nil && !isTenantAdmin(txn, c.creator) {
+			if c == nil {
+				return nil
+			}
+
+			exempt := first[entity.User](txn, tableUsers, indexID, c.creator) == nil || isTenantAdmin(txn, c.creator)
+			if !exempt {
 				return c
 			}
 		}

@@ -23,6 +23,7 @@ func (f nameFilter) describe(tenant, tenantName, format string, args ...any) str
 	if !f.hides(tenant) {
 		return fmt.Sprintf(format, args...)
 	}
+
 	args = slices.Clone(args)
 	for i, arg := range args {
 		if text, ok := arg.(string); ok && text == tenant {
@@ -31,6 +32,7 @@ func (f nameFilter) describe(tenant, tenantName, format string, args ...any) str
 			args[i] = entity.Withheld
 		}
 	}
+
 	line := fmt.Sprintf(format, args...)
 	if !strings.Contains(format, "tenant %s") {
 		line += " (tenant " + tenantName + ")"

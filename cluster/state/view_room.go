@@ -22,11 +22,13 @@ func (v *View) RoomForTransitKey(app *entity.Application, name string) error {
 	if !belowKeyQuota(v.txn, app, name) {
 		return keyQuotaReached.Err(opRoom)
 	}
+
 	if old := deletedTransitKey(v.txn, app.Tenant, name); old != nil {
 		if out := checkSetAside(v.txn, old); out.Refused != 0 {
 			return out.Err(opRoom)
 		}
 	}
+
 	return checkQuota(v.txn, tableContexts, app.Tenant, "").Err(opRoom)
 }
 
@@ -47,6 +49,7 @@ func (v *View) RoomForKMIPObjects(records []*entity.Secret) error {
 		}
 		bytes += objectBytes(s)
 	}
+
 	return checkObjectQuota(v.txn, records[0].SecretRef, len(records), bytes).Err(opRoom)
 }
 
