@@ -21,6 +21,7 @@ func destroyKMIPObject(txn *memdb.Txn, c command.DestroyKMIPObject) command.Outc
 	case s.KMIP.Destroyed():
 		return rejection(fault.KeyState, "the KMIP object is already destroyed")
 	}
+
 	scheduleErasure(txn, s, c.At, c.Wait, c.Reason)
 	return accepted
 }
@@ -29,10 +30,12 @@ func destroyKMIPObjects(txn *memdb.Txn, c command.DestroyKMIPObjects) command.Ou
 	if !validObjectDestruction(txn, c.At, c.Wait, c.Reason) {
 		return kmipObjectInvalid
 	}
+
 	var live []*entity.Secret
 	for s := range scan[entity.Secret](txn, tableSecrets, indexID, entity.Span{}, c.Tenant, c.Store) {
 		if s.KMIP != nil && !s.KMIP.Destroyed() && s.CreatedAt <= c.CreatedThrough {
-			if live = append(live, s); len(live) == command.MaxDestroyedObjects {
+			live = append(live, s)
+			if len(live) == command.MaxDestroyedObjects {
 				break
 			}
 		}
@@ -40,6 +43,7 @@ func destroyKMIPObjects(txn *memdb.Txn, c command.DestroyKMIPObjects) command.Ou
 	if len(live) == 0 {
 		return kmipObjectNotFound
 	}
+
 	for _, s := range live {
 		scheduleErasure(txn, s, c.At, c.Wait, c.Reason)
 	}
@@ -52,8 +56,13 @@ func validObjectDestruction(txn *memdb.Txn, at, wait int64, reason string) bool 
 
 // scheduleErasure destroys a live object. The destruction changes no quota count.
 func scheduleErasure(txn *memdb.Txn, s *entity.Secret, at, wait int64, reason string) {
-	next, v := withObject(s, s.KMIP, at), *secretVersionOf(txn, s.SecretRef, 1)
-	next.KMIP.DestroyedAt, v.DestroyAt, v.Reason = at, at+wait, reason
+	next := withObject(s, s.KMIP, at)
+	next.KMIP.DestroyedAt = at
+
+	v := *secretVersionOf(txn, s.SecretRef, 1)
+	v.DestroyAt = at + wait
+	v.Reason = reason
+
 	put(txn, tableSecrets, next)
 	put(txn, tableSecretVersions, &v)
 }
@@ -66,9 +75,14 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 		return kmipObjectNotFound
 	case c.At <= 0:
 		return kmipObjectInvalid
-	case !s.KMIP.Destroyed() && (!c.Unlock || len(s.Locks) == 0) || s.KMIP.Erased:
+	}
+
+	unlocks := c.Unlock && len(s.Locks) > 0
+	hasChangeToUndo := s.KMIP.Destroyed() || unlocks
+	if !hasChangeToUndo || s.KMIP.Erased {
 		return rejection(fault.Conflict, "the KMIP object is not scheduled for erasure")
 	}
+
 	next := withObject(s, s.KMIP, c.At)
 	taken := func(name entity.ObjectName) bool { return nameTaken(txn, s, name) }
 	if c.Unlock {
@@ -81,14 +95,19 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 		}
 		next.SetLocks(locks)
 	}
+
 	next.KMIP.DestroyedAt = 0
 	next.KMIP.Names = freeNames(next, taken)
 	recount(txn, tableSecrets, s, next)
 	if !s.KMIP.Destroyed() {
 		return accepted
 	}
+
 	v := secretVersionOf(txn, s.SecretRef, 1)
-	return replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) { n.DestroyAt, n.Reason = 0, "" })
+	return replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) {
+		n.DestroyAt = 0
+		n.Reason = ""
+	})
 }
 
 // tombstoneKey is the index key that orders a tenant's erased KMIP objects by the time of their destruction.
@@ -110,11 +129,13 @@ func erasedObject(s *entity.Secret) *entity.Secret {
 // tenant's own oldest tombstones, so tombstones never block a write or displace those of another tenant.
 func buryKMIPObject(txn *memdb.Txn, s *entity.Secret) {
 	recount(txn, tableSecrets, s, erasedObject(s))
+
 	for range 2 { // one more than was added, because a restore can exceed the limit
 		oldest := first[entity.Secret](txn, tableSecrets, indexDestruction+"_prefix", s.Tenant)
 		if oldest == nil || !tooManyTombstones(txn, s.Tenant) {
 			return
 		}
+
 		drop(txn, tableSecrets, oldest)
 		retireObjectID(txn, oldest)
 		replace(txn, tableSecretStores, secretStoreOf(txn, oldest.Tenant, oldest.Store), func(n *entity.SecretStore) {

@@ -40,7 +40,8 @@ func recordLocks(txn *memdb.Txn, old, next *entity.Secret, c command.UpdateKMIPO
 // owner can then free them and repeat the undo.
 func locksOfTakenNames(s *entity.Secret, taken func(entity.ObjectName) bool) (locks []entity.ObjectLock) {
 	for _, l := range s.CurrentLocks() {
-		if names := slices.DeleteFunc(slices.Clone(l.Names), func(n entity.ObjectName) bool { return !taken(n) }); len(names) > 0 {
+		names := slices.DeleteFunc(slices.Clone(l.Names), func(n entity.ObjectName) bool { return !taken(n) })
+		if len(names) > 0 {
 			locks = append(locks, entity.ObjectLock{Cause: l.Cause, At: l.At, Until: l.Until, Names: names})
 		}
 	}
@@ -60,14 +61,17 @@ func nextLockDue(txn *memdb.Txn, tenant string) *entity.Secret {
 }
 
 func expireKMIPLocks(txn *memdb.Txn, c command.ExpireKMIPLocks) command.Outcome {
+	expired := func(l entity.ObjectLock) bool { return l.Until != 0 && l.Until <= c.At }
+
 	out := rejection(fault.Conflict, "no lock of a KMIP object is due")
 	for range maxExpiredObjects {
 		s := nextLockDue(txn, c.Tenant)
 		if s == nil || s.LocksDueAt > c.At {
 			break
 		}
+
 		next := *s
-		next.SetLocks(slices.DeleteFunc(s.CurrentLocks(), func(l entity.ObjectLock) bool { return l.Until != 0 && l.Until <= c.At }))
+		next.SetLocks(slices.DeleteFunc(s.CurrentLocks(), expired))
 		swap(txn, tableSecrets, s, &next) // no user changed the object, so it keeps its stamps
 		out = accepted
 	}

@@ -42,10 +42,12 @@ func kmipObjectsNamed(txn *memdb.Txn, tenant, store, name string) iter.Seq[*enti
 		if strings.Contains(name, "\x00") { // it would match the primary key that follows the name in the index
 			return
 		}
+
 		it, err := txn.Get(tableSecrets, indexName, tenant, store, name)
 		if err != nil {
 			panic("cluster: list KMIP objects by name: " + err.Error()) // the schema is fixed
 		}
+
 		for r := it.Next(); r != nil; r = it.Next() {
 			if !yield(r.(*entity.Secret)) {
 				return
@@ -74,6 +76,7 @@ func nameHolder(txn *memdb.Txn, s *entity.Secret, name entity.ObjectName) *entit
 	if name.Shared { // any number of objects may have it, so do not visit them
 		return nil
 	}
+
 	for other := range kmipObjectsNamed(txn, s.Tenant, s.Store, name.Value) {
 		if excludes(other, s, name) {
 			return other
@@ -86,6 +89,7 @@ func checkObjectNames(txn *memdb.Txn, s *entity.Secret) command.Outcome {
 	if !slices.ContainsFunc(liveNames(s), func(name entity.ObjectName) bool { return nameTaken(txn, s, name) }) {
 		return accepted
 	}
+
 	out := rejection(fault.Conflict, "a KMIP object with this name already exists")
 	out.Cause = command.CauseNameTaken
 	return out

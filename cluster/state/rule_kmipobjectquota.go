@@ -45,6 +45,7 @@ func adjustObjectCounts(txn *memdb.Txn, record any, by int) bool {
 		addToCounts(txn, countKMIPBytes, v.Tenant, v.Store, by*v.Size)
 		return true
 	}
+
 	s, ok := record.(*entity.Secret)
 	switch {
 	case !ok || s.KMIP == nil:
@@ -62,11 +63,13 @@ func adjustObjectCounts(txn *memdb.Txn, record any, by int) bool {
 // Destroyed objects count until they are erased.
 func checkObjectQuota(txn *memdb.Txn, in entity.SecretRef, objects, bytes int) command.Outcome {
 	scope, limit, unit := exceededQuota(txn, in.Tenant, entity.PerStore, in.Store, []quotaGrowth{
-		{entity.QuotaKMIPObjects, "objects", objects}, {entity.QuotaKMIPBytes, "bytes", bytes},
+		{entity.QuotaKMIPObjects, "objects", objects},
+		{entity.QuotaKMIPBytes, "bytes", bytes},
 	})
 	if scope == "" {
 		return accepted
 	}
+
 	out := rejection(fault.Conflict, fmt.Sprintf("the %s has reached its KMIP quota of %d %s", scope, limit, unit))
 	out.Cause = command.CauseQuota
 	return out

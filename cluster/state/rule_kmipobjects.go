@@ -27,9 +27,12 @@ func kmipObjectOf(txn *memdb.Txn, r entity.SecretRef) *entity.Secret {
 
 // withObject returns a copy of a secret that holds the next revision of its object.
 func withObject(s *entity.Secret, o *entity.KMIPObject, at int64) *entity.Secret {
-	next, object := *s, *o
+	object := *o
 	object.Revision = s.KMIP.Revision + 1
-	next.KMIP, next.UpdatedAt = &object, at
+
+	next := *s
+	next.KMIP = &object
+	next.UpdatedAt = at
 	return &next
 }
 
@@ -37,11 +40,15 @@ func createKMIPObjects(txn *memdb.Txn, c command.CreateKMIPObjects) command.Outc
 	if len(c.Objects) == 0 || len(c.Objects) > 2 {
 		return kmipObjectInvalid
 	}
-	if a, b := &c.Objects[0], &c.Objects[len(c.Objects)-1]; a != b &&
-		(a.Version.Tenant != b.Version.Tenant || a.Version.Store != b.Version.Store || a.Version.Path == b.Version.Path ||
-			!keyPair(a.Object.Type, b.Object.Type)) {
-		return kmipObjectInvalid
+	if len(c.Objects) == 2 {
+		a := &c.Objects[0]
+		b := &c.Objects[1]
+		sameStore := a.Version.Tenant == b.Version.Tenant && a.Version.Store == b.Version.Store
+		if !sameStore || a.Version.Path == b.Version.Path || !keyPair(a.Object.Type, b.Object.Type) {
+			return kmipObjectInvalid
+		}
 	}
+
 	var (
 		records []*entity.Secret
 		bytes   int
@@ -54,11 +61,14 @@ func createKMIPObjects(txn *memdb.Txn, c command.CreateKMIPObjects) command.Outc
 		if out := checkObjectNames(txn, s); out.Refused != 0 {
 			return out
 		}
-		records, bytes = append(records, s), bytes+objectBytes(s)+n.Version.Size
+
+		records = append(records, s)
+		bytes += objectBytes(s) + n.Version.Size
 	}
 	if out := checkObjectQuota(txn, records[0].SecretRef, len(records), bytes); out.Refused != 0 {
 		return out
 	}
+
 	for i, s := range records {
 		putKMIPObject(txn, s, c.Objects[i].Version)
 	}
@@ -66,10 +76,17 @@ func createKMIPObjects(txn *memdb.Txn, c command.CreateKMIPObjects) command.Outc
 }
 
 func newKMIPObject(n command.NewKMIPObject) *entity.Secret {
-	v, o := n.Version, n.Object
+	v := n.Version
+	o := n.Object
 	o.Revision = 1
+
 	return &entity.Secret{
-		SecretRef: v.SecretRef, Versions: 1, CreatedAt: v.CreatedAt, CreatedBy: v.CreatedBy, UpdatedAt: v.CreatedAt, KMIP: &o,
+		SecretRef: v.SecretRef,
+		Versions:  1,
+		CreatedAt: v.CreatedAt,
+		CreatedBy: v.CreatedBy,
+		UpdatedAt: v.CreatedAt,
+		KMIP:      &o,
 	}
 }
 
@@ -82,13 +99,15 @@ func putKMIPObject(txn *memdb.Txn, s *entity.Secret, material entity.SecretVersi
 func checkNewKMIPObject(txn *memdb.Txn, s *entity.Secret, v *entity.SecretVersion) command.Outcome {
 	store := secretStoreOf(txn, s.Tenant, s.Store)
 	generation, _ := keys.SealedUnder(v.Sealed)
+
 	switch {
 	case store == nil:
 		return secretStoreNotFound
 	case !store.KMIP:
 		return secretStoreKind
 	case entity.CheckSecretPath(s.Store, s.Path) != nil || !validKey(s.CreatedBy) || s.CreatedAt <= 0,
-		v.Number != 1 || !validNewSecretVersion(txn, v), s.KMIP.Check() != nil || s.KMIP.Destroyed() || s.KMIP.Erased:
+		v.Number != 1 || !validNewSecretVersion(txn, v),
+		s.KMIP.Check() != nil || s.KMIP.Destroyed() || s.KMIP.Erased:
 		return kmipObjectInvalid
 	case s.KMIP.Imported && objectIDTaken(txn, s.SecretRef):
 		return kmipObjectIDTaken
@@ -106,20 +125,28 @@ func updateKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) command.Outcom
 	if out := checkObjectQuota(txn, s.SecretRef, 0, objectBytes(next)-objectBytes(s)); out.Refused != 0 {
 		return out
 	}
+
 	recount(txn, tableSecrets, s, next)
 	return accepted
 }
 
 // updatedKMIPObject returns an object's record before and after an update. It checks everything but the quotas.
 func updatedKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) (s, next *entity.Secret, _ command.Outcome) {
-	s, o := kmipObjectOf(txn, c.Secret), &c.Object
+	s = kmipObjectOf(txn, c.Secret)
+	o := &c.Object
 	switch {
 	case s == nil:
 		return nil, nil, kmipObjectNotFound
 	case o.Revision != s.KMIP.Revision:
 		return nil, nil, kmipObjectChanged
-	case c.At <= 0 || o.Check() != nil || o.State < s.KMIP.State || !reflect.DeepEqual(o.ObjectMaterial, s.KMIP.ObjectMaterial),
-		o.DestroyedAt != s.KMIP.DestroyedAt || o.Erased != s.KMIP.Erased,
+	}
+
+	revertsState := o.State < s.KMIP.State
+	changesMaterial := !reflect.DeepEqual(o.ObjectMaterial, s.KMIP.ObjectMaterial)
+	changesDestruction := o.DestroyedAt != s.KMIP.DestroyedAt || o.Erased != s.KMIP.Erased
+	switch {
+	case c.At <= 0 || o.Check() != nil,
+		revertsState || changesMaterial || changesDestruction,
 		o.Destroyed() && o.State != entity.ObjectCompromised:
 		return nil, nil, kmipObjectInvalid
 	case o.Erased:
@@ -127,6 +154,7 @@ func updatedKMIPObject(txn *memdb.Txn, c command.UpdateKMIPObject) (s, next *ent
 	case o.Destroyed():
 		o = withRevocationOf(s.KMIP, o)
 	}
+
 	next = withObject(s, o, c.At)
 	next.KMIP.Fresh = o.Fresh && s.KMIP.Fresh // MarkKMIPObjectRead keeps the revision
 	recordLocks(txn, s, next, c)
@@ -138,11 +166,15 @@ func rekeyKMIPObject(txn *memdb.Txn, c command.RekeyKMIPObject) command.Outcome 
 	if out.Refused != 0 {
 		return out
 	}
-	s, material := newKMIPObject(c.Replacement), c.Replacement.Version
-	if s.Tenant != old.Tenant || s.Store != old.Store || old.KMIP.Destroyed() || len(replaced.KMIP.Names) > 0 ||
-		old.KMIP.Type != entity.ObjectSymmetricKey || s.KMIP.Type != entity.ObjectSymmetricKey {
+
+	s := newKMIPObject(c.Replacement)
+	material := c.Replacement.Version
+	sameStore := s.Tenant == old.Tenant && s.Store == old.Store
+	bothSymmetric := old.KMIP.Type == entity.ObjectSymmetricKey && s.KMIP.Type == entity.ObjectSymmetricKey
+	if !sameStore || old.KMIP.Destroyed() || len(replaced.KMIP.Names) > 0 || !bothSymmetric {
 		return kmipObjectInvalid
 	}
+
 	for _, out := range []command.Outcome{
 		checkNewKMIPObject(txn, s, &material),
 		checkObjectNames(txn, &entity.Secret{SecretRef: old.SecretRef, KMIP: s.KMIP}), // the old key's names are free
@@ -152,6 +184,7 @@ func rekeyKMIPObject(txn *memdb.Txn, c command.RekeyKMIPObject) command.Outcome 
 			return out
 		}
 	}
+
 	recount(txn, tableSecrets, old, replaced)
 	putKMIPObject(txn, s, material)
 	return accepted
@@ -160,9 +193,13 @@ func rekeyKMIPObject(txn *memdb.Txn, c command.RekeyKMIPObject) command.Outcome 
 // withRevocationOf returns a copy of o with the state of another revision, and with the dates and reason of that state.
 func withRevocationOf(o, other *entity.KMIPObject) *entity.KMIPObject {
 	next := *o
-	next.State, next.ActivationAt, next.DeactivationAt = other.State, other.ActivationAt, other.DeactivationAt
-	next.CompromisedAt, next.CompromiseOccurredAt = other.CompromisedAt, other.CompromiseOccurredAt
-	next.RevocationCode, next.RevocationMessage = other.RevocationCode, other.RevocationMessage
+	next.State = other.State
+	next.ActivationAt = other.ActivationAt
+	next.DeactivationAt = other.DeactivationAt
+	next.CompromisedAt = other.CompromisedAt
+	next.CompromiseOccurredAt = other.CompromiseOccurredAt
+	next.RevocationCode = other.RevocationCode
+	next.RevocationMessage = other.RevocationMessage
 	return &next
 }
 
@@ -171,6 +208,7 @@ func markKMIPObjectRead(txn *memdb.Txn, c command.MarkKMIPObjectRead) command.Ou
 	if s == nil {
 		return kmipObjectNotFound
 	}
+
 	o := *s.KMIP
 	o.Fresh = false
 	return amend(txn, tableSecrets, s, func(n *entity.Secret) { n.KMIP = &o })
@@ -183,6 +221,7 @@ func mayWriteObjects(app *entity.Application, c command.Command) bool {
 		_, write := app.SecretAccess(r.Store, r.Path)
 		return !write || r.Tenant != app.Tenant
 	}
+
 	switch c := c.(type) {
 	case command.CreateKMIPObjects:
 		return !slices.ContainsFunc(c.Objects, func(n command.NewKMIPObject) bool { return denied(n.Version.SecretRef) })

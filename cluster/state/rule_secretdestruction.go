@@ -32,7 +32,8 @@ func nextSecretDue(txn *memdb.Txn, tenant string, at int64) *entity.SecretVersio
 }
 
 func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestruction) command.Outcome {
-	s, whole := secretOf(txn, c.Secret), len(c.Versions) == 0
+	s := secretOf(txn, c.Secret)
+	whole := len(c.Versions) == 0
 	switch {
 	case s == nil || s.KMIP != nil:
 		return secretNotFound
@@ -43,17 +44,25 @@ func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestructi
 	case whole && c.Newest != s.Versions, c.SecretCreatedAt != 0 && c.SecretCreatedAt != s.CreatedAt:
 		return secretChanged
 	}
+
 	for _, v := range secretVersionsNumbered(txn, c.Secret, c.Versions) {
 		if v.DestroyAt == 0 {
-			replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) { n.DestroyAt, n.Reason = c.At+c.Wait, c.Reason })
+			replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) {
+				n.DestroyAt = c.At + c.Wait
+				n.Reason = c.Reason
+			})
 		}
 	}
+
 	if whole {
 		next := *s
-		next.Removed, next.RemovedThrough, next.UpdatedAt = true, s.Versions, c.At
+		next.Removed = true
+		next.RemovedThrough = s.Versions
+		next.UpdatedAt = c.At
 		recount(txn, tableSecrets, s, &next)
 		trimRemovedSecret(txn, c.Secret)
 	}
+
 	forgoVersions(txn, c.Secret, c.Versions)
 	return accepted
 }
@@ -66,21 +75,30 @@ func predatesSecret(txn *memdb.Txn, c command.ScheduleSecretDestruction) bool {
 }
 
 func cancelSecretDestruction(txn *memdb.Txn, s *entity.Secret, numbers []uint32) command.Outcome {
-	next, canceled := *s, false
+	next := *s
+	canceled := false
 	store := secretStoreOf(txn, s.Tenant, s.Store)
 	for _, v := range secretVersionsNumbered(txn, s.SecretRef, numbers) {
 		// Under dual control, an overwritten value has no deadline. It is recovered only by number.
 		overwritten := store != nil && store.Unversioned && v.Number != s.Versions
-		if v.DestroyAt != 0 || overwritten && !v.Recovered && len(numbers) > 0 {
+		recoveredByNumber := overwritten && !v.Recovered && len(numbers) > 0
+		if v.DestroyAt != 0 || recoveredByNumber {
 			kept := *v
-			kept.DestroyAt, kept.Reason, kept.Pruned, kept.Recovered = 0, "", false, overwritten
+			kept.DestroyAt = 0
+			kept.Reason = ""
+			kept.Pruned = false
+			kept.Recovered = overwritten
 			recount(txn, tableSecretVersions, v, &kept)
-			next.Removed, next.RemovedThrough, canceled = false, min(next.RemovedThrough, v.Number-1), true
+
+			next.Removed = false
+			next.RemovedThrough = min(next.RemovedThrough, v.Number-1)
+			canceled = true
 		}
 	}
 	if !canceled {
 		return noSecretDestruction
 	}
+
 	recount(txn, tableSecrets, s, &next)
 	return accepted
 }
@@ -89,11 +107,13 @@ func shredSecrets(txn *memdb.Txn, c command.ShredSecrets) command.Outcome {
 	if nextSecretDue(txn, c.Tenant, c.At) == nil {
 		return noSecretDestruction
 	}
+
 	for range maxShreddedSecrets {
 		v := nextSecretDue(txn, c.Tenant, c.At)
 		if v == nil {
 			break
 		}
+
 		drop(txn, tableSecretVersions, v)
 		if v.KMIP {
 			buryKMIPObject(txn, secretOf(txn, v.SecretRef))
@@ -129,11 +149,13 @@ func trimRemovedSecret(txn *memdb.Txn, r entity.SecretRef) {
 	if s == nil || !s.Removed {
 		return
 	}
+
 	if len(s.Labels) > 0 && !hasSecretVersions(txn, r) {
 		next := *s
 		next.Labels = nil
 		recount(txn, tableSecrets, s, &next)
 	}
+
 	if since5(txn) {
 		markErased(txn, secretOf(txn, r))
 		evictSecretTombstone(txn, r.Tenant)

@@ -18,14 +18,20 @@ func importSecret(txn *memdb.Txn, c command.ImportSecret) command.Outcome {
 	case old == nil && (secretOf(txn, c.Secret) != nil || store.MayHaveErased(c.CreatedAt)):
 		return secretChanged
 	case old == nil:
-		next.Imported, next.CreatedAt = true, c.CreatedAt
-		next.Labels, next.RequireCAS, next.Retention = c.Labels, c.RequireCAS, c.Retention
+		next.Imported = true
+		next.CreatedAt = c.CreatedAt
+		next.Labels = c.Labels
+		next.RequireCAS = c.RequireCAS
+		next.Retention = c.Retention
 	}
+
 	raises := c.Current > next.Versions
-	if !next.ImportedFrom(c.CreatedAt) || c.Replaces != next.Versions || raises && next.Spent(c.Current) {
+	raisesToSpent := raises && next.Spent(c.Current)
+	if !next.ImportedFrom(c.CreatedAt) || c.Replaces != next.Versions || raisesToSpent {
 		return secretChanged
 	}
 	next.Versions = max(next.Versions, c.Current)
+
 	var growth secretUsage
 	if c.Version != nil {
 		if out := checkImportedVersion(txn, next, c); out.Refused != 0 {
@@ -36,6 +42,7 @@ func importSecret(txn *memdb.Txn, c command.ImportSecret) command.Outcome {
 	if out := checkSecretQuota(txn, next.Tenant, c.By, growth.plus(old, next)); out.Refused != 0 {
 		return out
 	}
+
 	if old == nil || raises {
 		saveSecret(txn, old, next)
 	}
@@ -49,6 +56,7 @@ func checkImportedVersion(txn *memdb.Txn, s *entity.Secret, c command.ImportSecr
 	v := *c.Version
 	v.ExpiresAt = 0 // unlike a write, an import brings its own
 	generation, _ := keys.SealedUnder(v.Sealed)
+
 	switch {
 	case !validNewSecretVersion(txn, &v), v.KMIP, v.SealedPath != "", v.SecretRef != s.SecretRef, v.CreatedBy != c.By,
 		v.Number > c.Current, v.CreatedAt <= 0, c.Version.ExpiresAt < 0:

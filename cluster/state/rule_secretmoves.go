@@ -82,20 +82,24 @@ func besidePrefix(r entity.SecretRef) string {
 func exchangePaths(txn *memdb.Txn, writes []write) bool {
 	holder, _ := writes[0].old.(*entity.Secret)
 	lost, _ := writes[1].old.(*entity.Secret)
-	if holder == nil || lost == nil || holder.KMIP != nil || lost.Tenant != holder.Tenant || lost.Store != holder.Store {
+	sameStore := holder != nil && lost != nil && lost.Tenant == holder.Tenant && lost.Store == holder.Store
+	if !sameStore || holder.KMIP != nil {
 		return false
 	}
+
 	aside := asideRef(holder, lost.CreatedAt)
-	if !strings.HasPrefix(lost.Path, besidePrefix(holder.SecretRef)) || secretOf(txn, aside) != nil ||
-		secretBornAt(txn, holder.SecretRef, lost) != nil {
+	besideHolder := strings.HasPrefix(lost.Path, besidePrefix(holder.SecretRef))
+	if !besideHolder || secretOf(txn, aside) != nil || secretBornAt(txn, holder.SecretRef, lost) != nil {
 		return false
 	}
+
 	if next, ok := writes[1].next.(*entity.Secret); ok && since6(txn) {
 		returned := *lost
 		returned.ReturnedAt = next.ReturnedAt
 		swap(txn, tableSecrets, lost, &returned)
 		lost = &returned
 	}
+
 	moveSecret(txn, holder, aside, firstRef(holder).Path)
 	moveSecret(txn, lost, holder.SecretRef, "")
 	return true
@@ -111,18 +115,23 @@ func saveSecret(txn *memdb.Txn, old, next *entity.Secret) {
 
 func moveSecret(txn *memdb.Txn, s *entity.Secret, to entity.SecretRef, firstPath string) {
 	defer batchCounts(txn)()
+
 	for _, v := range secretVersionsNumbered(txn, s.SecretRef, nil) {
 		swap(txn, tableSecretVersions, v, versionAt(v, to))
 	}
+
 	next := *s
-	next.SecretRef, next.FirstPath = to, firstPath
+	next.SecretRef = to
+	next.FirstPath = firstPath
 	swap(txn, tableSecrets, s, &next)
 }
 
 // versionAt returns a copy of a version that belongs to the secret at the given path.
 func versionAt(v *entity.SecretVersion, to entity.SecretRef) *entity.SecretVersion {
 	next := *v
-	if next.SecretRef, next.SealedPath = to, sealedRef(v).Path; next.SealedPath == to.Path {
+	next.SecretRef = to
+	next.SealedPath = sealedRef(v).Path
+	if next.SealedPath == to.Path {
 		next.SealedPath = ""
 	}
 	return &next

@@ -37,9 +37,15 @@ func secretBytes(record any) int {
 
 // countSecret updates the record counts for a secret or a secret version. KMIP objects have their own counts.
 func countSecret(txn *memdb.Txn, table string, record any, by int) {
-	if s, ok := record.(*entity.Secret); ok && isSecretTombstone(s) || adjustObjectCounts(txn, record, by) {
+	if s, ok := record.(*entity.Secret); ok && isSecretTombstone(s) {
 		return
 	}
+
+	countedAsObject := adjustObjectCounts(txn, record, by)
+	if countedAsObject {
+		return
+	}
+
 	tenant, creator := tablesByName[table].ownerOf(record)
 	if v, ok := record.(*entity.SecretVersion); ok && v.Pruned {
 		batch := openCountBatch(txn)
@@ -47,6 +53,7 @@ func countSecret(txn *memdb.Txn, table string, record any, by int) {
 		batch.add(txn, countPruned+entity.QuotaSecretBytes, tenant, creator, by*secretBytes(v))
 		creator = ""
 	}
+
 	addToCounts(txn, table, tenant, creator, by)
 	if n := secretBytes(record); n > 0 {
 		addToCounts(txn, countSecretBytes, tenant, creator, by*n)
@@ -55,7 +62,8 @@ func countSecret(txn *memdb.Txn, table string, record any, by int) {
 
 // plus adds the growth from replacing a secret's record. The old record is nil for a new secret.
 func (u secretUsage) plus(old, next *entity.Secret) secretUsage {
-	if u.bytes += secretBytes(next); old == nil {
+	u.bytes += secretBytes(next)
+	if old == nil {
 		u.secrets++
 	} else {
 		u.bytes -= secretBytes(old)
@@ -77,9 +85,11 @@ func checkSecretQuota(txn *memdb.Txn, tenant, writer string, added secretUsage, 
 	own := added
 	for _, v := range pruned {
 		if v.CreatedBy == writer {
-			own.versions, own.bytes = own.versions-1, own.bytes-secretBytes(v)
+			own.versions--
+			own.bytes -= secretBytes(v)
 		}
 	}
+
 	scope, limit, unit := exceededQuota(txn, tenant, entity.PerWriter, writer, own.growth())
 	if scope == "" && own != added {
 		scope, limit, unit = exceededQuota(txn, tenant, entity.PerTenant, "", added.growth())
@@ -90,6 +100,7 @@ func checkSecretQuota(txn *memdb.Txn, tenant, writer string, added secretUsage, 
 	if scope == "" {
 		return accepted
 	}
+
 	out := rejection(fault.Conflict, fmt.Sprintf("the %s has reached its secret quota of %d %s", scope, limit, unit))
 	out.Cause = command.CauseQuota
 	return out
@@ -103,8 +114,13 @@ func exceededWithPruned(txn *memdb.Txn, tenant, writer string, added secretUsage
 		count := resourceCounts[g.resource]
 		held := countRecords(txn, count, tenant, writer) + countRecords(txn, countPruned+g.resource, tenant, writer)
 		limit = settings.Quota(g.resource, entity.PerWriter)
-		if g.by > 0 && held+g.by > limit &&
-			countRecords(txn, count, tenant, "")+g.by > settings.Quota(g.resource, entity.PerTenant)*prunedPercent/100 {
+		exceedsOwnQuota := g.by > 0 && held+g.by > limit
+		if !exceedsOwnQuota {
+			continue
+		}
+
+		nearlyFullAt := settings.Quota(g.resource, entity.PerTenant) * prunedPercent / 100
+		if countRecords(txn, count, tenant, "")+g.by > nearlyFullAt {
 			return entity.PerWriter, limit, g.unit
 		}
 	}

@@ -30,8 +30,10 @@ func configureSecretStore(txn *memdb.Txn, c command.ConfigureSecretStore) comman
 	case !s.Retention.With(c.Retention).Valid():
 		return secretInvalid
 	}
+
 	return replace(txn, tableSecretStores, s, func(n *entity.SecretStore) {
-		if n.Retention = s.Retention.With(c.Retention); c.RequireCAS != nil {
+		n.Retention = s.Retention.With(c.Retention)
+		if c.RequireCAS != nil {
 			n.RequireCAS = *c.RequireCAS
 		}
 	})
@@ -43,17 +45,21 @@ func displacedVersions(txn *memdb.Txn, s *entity.Secret, c command.PutSecret, li
 	if limit == 0 || c.ErasePrunedAt == 0 || s.Versions == 0 {
 		return nil
 	}
+
 	settings := first[entity.Tenant](txn, tableTenants, indexID, s.Tenant).EffectiveSettings()
 	if settings.Approvers(entity.ActionDestroyKey) > 0 {
 		return nil
 	}
+
 	excess := countKeys(txn, tableSecretVersions, indexUnpruned, "", s.Tenant, s.Store, s.Path) + 1 - int(limit)
 	for v := range scan[entity.SecretVersion](txn, tableSecretVersions, indexUnpruned, entity.Span{}, s.Tenant, s.Store, s.Path) {
 		if len(displaced) >= min(excess, maxPrunedVersions) {
 			break
 		}
+
 		next := *v
-		if next.Pruned = true; v.DestroyAt == 0 {
+		next.Pruned = true
+		if v.DestroyAt == 0 {
 			next.DestroyAt = max(c.ErasePrunedAt, c.Version.CreatedAt+settings.DestructionDelay())
 		}
 		displaced = append(displaced, &next)

@@ -50,6 +50,7 @@ func createSecretStore(txn *memdb.Txn, c command.CreateSecretStore) command.Outc
 	if out := checkQuota(txn, tableSecretStores, s.Tenant, ""); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableSecretStores, &s)
 	return accepted
 }
@@ -62,13 +63,16 @@ func deleteSecretStore(txn *memdb.Txn, c command.DeleteSecretStore) command.Outc
 	case first[entity.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", s.Tenant, s.Name) != nil:
 		return rejection(fault.Conflict, "the secret store is not empty")
 	}
+
 	for _, tombstone := range all[entity.Secret](txn, tableSecrets, indexID+"_prefix", s.Tenant, s.Name) {
 		retireObjectID(txn, tombstone)
 		rememberImportedSecret(txn, tombstone)
 	}
+
 	dropAll(txn, tableSecrets, indexID+"_prefix", s.Tenant, s.Name)
 	drop(txn, tableSecretStores, s)
 	dropSecretGrants(txn, s.Tenant, s.Name)
+
 	outdatePlans(txn)
 	for _, id := range storeIDs(s) {
 		markDeleted(txn, s.Tenant, id, c.At)
@@ -89,27 +93,36 @@ func secretForWrite(
 	case entity.CheckSecretPath(r.Store, r.Path) != nil || !validKey(by) || at <= 0:
 		return nil, nil, secretInvalid
 	}
+
 	next = &entity.Secret{SecretRef: r, CreatedAt: at, CreatedBy: by}
-	switch old = secretOf(txn, r); {
+	old = secretOf(txn, r)
+	switch {
 	case old == nil:
 	case !old.Removed:
 		*next = *old
 	case !since5(txn):
-		next.Versions, next.RemovedThrough, next.Reserved, next.Erasures = old.Versions, old.RemovedThrough, old.Reserved, old.Erasures
+		next.Versions = old.Versions
+		next.RemovedThrough = old.RemovedThrough
+		next.Reserved = old.Reserved
+		next.Erasures = old.Erasures
 	case secretOf(txn, asideRef(old, at)) != nil:
 		return nil, nil, secretChanged
 	default:
 		old = nil
 	}
+
 	next.UpdatedAt = at
 	return old, next, accepted
 }
 
 // validNewSecretVersion applies the protocol's limit on the size. The proposer applies the cluster setting.
 func validNewSecretVersion(txn *memdb.Txn, v *entity.SecretVersion) bool {
-	fits := v.Size <= entity.DefaultSecretBytes || v.Size <= entity.MaxSecretBytes && since6(txn)
-	return v.Number > 0 && v.Size >= 0 && fits && len(v.Sealed) > v.Size &&
-		v.DeletedAt == 0 && v.DestroyAt == 0 && v.Reason == "" && v.ExpiresAt == 0 && !v.Pruned && !v.Recovered
+	fitsDefault := v.Size <= entity.DefaultSecretBytes
+	fitsRaisedLimit := !fitsDefault && v.Size <= entity.MaxSecretBytes && since6(txn)
+	validSize := v.Size >= 0 && (fitsDefault || fitsRaisedLimit) && len(v.Sealed) > v.Size
+	inInitialState := v.DeletedAt == 0 && v.DestroyAt == 0 && v.Reason == "" && v.ExpiresAt == 0 &&
+		!v.Pruned && !v.Recovered
+	return v.Number > 0 && validSize && inInitialState
 }
 
 func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {
@@ -122,20 +135,28 @@ func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {
 		return out
 	case !validNewSecretVersion(txn, &v) || v.KMIP:
 		return secretInvalid
-	case v.Number != next.NextVersion() || c.Replaces != next.Current() || (next.RequireCAS || store.RequireCAS) && !c.Checked,
-		c.SecretCreatedAt != 0 && c.SecretCreatedAt != next.CreatedAt, !mayProtect(txn, v.Tenant, generation):
+	}
+
+	staleVersion := v.Number != next.NextVersion() || c.Replaces != next.Current()
+	lacksRequiredCAS := (next.RequireCAS || store.RequireCAS) && !c.Checked
+	recreated := c.SecretCreatedAt != 0 && c.SecretCreatedAt != next.CreatedAt
+	if staleVersion || lacksRequiredCAS || recreated || !mayProtect(txn, v.Tenant, generation) {
 		return secretChanged
 	}
+
 	retention := store.RetentionOf(next)
 	displaced := displacedVersions(txn, next, c, retention.MaxVersions)
 	growth := secretUsage{versions: 1, bytes: secretBytes(&v)}.plus(old, next)
 	if out := checkSecretQuota(txn, v.Tenant, v.CreatedBy, growth, displaced...); out.Refused != 0 {
 		return out
 	}
+
 	for _, d := range displaced {
 		recount(txn, tableSecretVersions, secretVersionOf(txn, d.SecretRef, d.Number), d)
 	}
-	next.Versions, v.ExpiresAt = v.Number, retention.Expiry(v.CreatedAt)
+
+	next.Versions = v.Number
+	v.ExpiresAt = retention.Expiry(v.CreatedAt)
 	saveSecret(txn, old, next)
 	put(txn, tableSecretVersions, &v)
 	return accepted
@@ -146,6 +167,7 @@ func setSecretMetadata(txn *memdb.Txn, c command.SetSecretMetadata) command.Outc
 	if out.Refused != 0 {
 		return out
 	}
+
 	labels := map[string]string{}
 	if !c.Clear {
 		maps.Copy(labels, next.Labels)
@@ -157,18 +179,23 @@ func setSecretMetadata(txn *memdb.Txn, c command.SetSecretMetadata) command.Outc
 	if entity.CheckSecretLabels(labels) != nil {
 		return rejection(fault.Malformed, "the labels of the secret are not valid")
 	}
-	if next.Labels = labels; len(labels) == 0 {
+
+	next.Labels = labels
+	if len(labels) == 0 {
 		next.Labels = nil
 	}
-	if next.Retention = next.Retention.With(c.Retention); !next.Retention.Valid() {
+	next.Retention = next.Retention.With(c.Retention)
+	if !next.Retention.Valid() {
 		return secretInvalid
 	}
 	if c.RequireCAS != nil {
 		next.RequireCAS = *c.RequireCAS
 	}
+
 	if out := checkSecretQuota(txn, next.Tenant, next.CreatedBy, secretUsage{}.plus(old, next)); out.Refused != 0 {
 		return out
 	}
+
 	saveSecret(txn, old, next)
 	return accepted
 }
@@ -181,17 +208,27 @@ func setSecretDeleted(txn *memdb.Txn, c command.SetSecretDeleted) command.Outcom
 	case c.At <= 0:
 		return secretInvalid
 	}
-	numbers, at, expiry := c.Versions, int64(0), secretStoreOf(txn, s.Tenant, s.Store).RetentionOf(s).Expiry(c.At)
+
+	numbers := c.Versions
 	if len(numbers) == 0 {
 		numbers = []uint32{s.Current()}
 	}
+
+	at := int64(0)
+	expiry := secretStoreOf(txn, s.Tenant, s.Store).RetentionOf(s).Expiry(c.At)
 	if c.Deleted {
-		at, expiry = c.At, 0
+		at = c.At
+		expiry = 0
 		forgoVersions(txn, c.Secret, numbers)
 	}
+
 	for _, v := range secretVersionsNumbered(txn, c.Secret, numbers) {
-		if v.DestroyAt == 0 && (c.Deleted == (v.DeletedAt == 0) || v.ExpiresAt != 0) {
-			replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) { n.DeletedAt, n.ExpiresAt = at, expiry })
+		togglesDeletion := c.Deleted == (v.DeletedAt == 0)
+		if v.DestroyAt == 0 && (togglesDeletion || v.ExpiresAt != 0) {
+			replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) {
+				n.DeletedAt = at
+				n.ExpiresAt = expiry
+			})
 		}
 	}
 	return accepted
@@ -202,6 +239,7 @@ func secretVersionsNumbered(txn *memdb.Txn, r entity.SecretRef, numbers []uint32
 	if len(numbers) == 0 {
 		return all[entity.SecretVersion](txn, tableSecretVersions, indexID+"_prefix", r.Tenant, r.Store, r.Path)
 	}
+
 	for _, number := range slices.Compact(slices.Sorted(slices.Values(numbers))) {
 		if v := secretVersionOf(txn, r, number); v != nil {
 			found = append(found, v)
