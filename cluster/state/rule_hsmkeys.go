@@ -25,6 +25,7 @@ func labelInUse(txn *memdb.Txn, label string) bool {
 	if first[keys.Version](txn, tableVersions, indexLabel, label) != nil {
 		return true
 	}
+
 	var blobs [][]byte
 	if c := first[entity.Cluster](txn, tableCluster, indexID, ""); c != nil {
 		blobs = append(blobs, c.CAKey)
@@ -40,6 +41,7 @@ func labelInUse(txn *memdb.Txn, label string) bool {
 	for _, i := range all[keys.Import](txn, tableImports, indexID) {
 		blobs = append(blobs, i.Wrapped)
 	}
+
 	return slices.ContainsFunc(blobs, func(blob []byte) bool { return len(blob) > 0 && keys.ResidentLabel(blob) == label })
 }
 
@@ -55,6 +57,7 @@ func checkHSMOnlyVersion(txn *memdb.Txn, v *keys.Version) command.Outcome {
 	case first[keys.Deletion](txn, tableKeyDeletions, indexID, hsmLabel(v)) != nil:
 		return rejection(fault.Conflict, "the HSM object of the new key is being deleted")
 	}
+
 	limit := first[entity.Tenant](txn, tableTenants, indexID, v.Tenant).EffectiveSettings().MaxResidentKeys()
 	if (&View{txn: txn}).Tenant(v.Tenant).ResidentCount() >= int(limit) {
 		return rejection(fault.Conflict, "the tenant has reached its limit of resident key versions")
@@ -69,6 +72,7 @@ func scheduleKeyDeletions(txn *memdb.Txn, versions ...*keys.Version) {
 	if !since4(txn) {
 		return
 	}
+
 	for _, v := range versions {
 		label := hsmLabel(v)
 		// Two versions share a label if the same key was imported twice.
@@ -85,6 +89,7 @@ func deleteOrphanedKey(txn *memdb.Txn, c command.DeleteOrphanedKey) command.Outc
 	case labelInUse(txn, c.Label):
 		return rejection(fault.Conflict, "the HSM object belongs to a key of this cluster")
 	}
+
 	put(txn, tableKeyDeletions, &keys.Deletion{Label: c.Label, Orphan: true, Foreign: c.Foreign})
 	return accepted
 }
@@ -98,12 +103,14 @@ func confirmKeyDeletions(txn *memdb.Txn, c command.ConfirmKeyDeletions) command.
 		if d == nil {
 			continue
 		}
+
 		var confirmed []string
 		for _, m := range members {
 			if m.ID == c.Node || slices.Contains(d.Confirmed, m.ID) {
 				confirmed = append(confirmed, m.ID)
 			}
 		}
+
 		if len(confirmed) == len(members) {
 			drop(txn, tableKeyDeletions, d)
 		} else {

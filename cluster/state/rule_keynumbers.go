@@ -10,7 +10,9 @@ import (
 // version is written together with its key.
 func numberIsCounted(txn *memdb.Txn, old, next *keys.Version) bool {
 	tenant := (&View{txn: txn}).Tenant(next.Tenant)
-	c, o := tenant.Context(next.Context), tenant.NamedKey(next.KeyName)
+	c := tenant.Context(next.Context)
+	o := tenant.NamedKey(next.KeyName)
+
 	switch {
 	case old != nil || next.State == keys.Active:
 		return true

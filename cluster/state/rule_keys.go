@@ -12,13 +12,18 @@ import (
 )
 
 func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
-	o, v := c.NamedKey, c.Version
-	if o.Validate() != nil || tooLongBeforeVersion3(txn, o.Description) || !since4(txn) && !entity.ValidPlainName(o.Name) {
+	o := c.NamedKey
+	v := c.Version
+
+	valid := o.Validate() == nil && !tooLongBeforeVersion3(txn, o.Description) &&
+		(since4(txn) || entity.ValidPlainName(o.Name))
+	if !valid {
 		return rejection(fault.Malformed, "the key is not valid")
 	}
 	if out := checkNewNamedKeyVersion(txn, &o, &v, 1); out.Refused != 0 {
 		return out
 	}
+
 	switch {
 	case o.ActiveKey != v.ID || o.Versions != 1 || o.MinimumVersion > 1 || o.Disabled:
 		return rejection(fault.Malformed, "the key does not name its first version, closes it, or begins disabled")
@@ -30,9 +35,11 @@ func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
 	if out := checkQuota(txn, tableNamedKeys, o.Tenant, ""); out.Refused != 0 {
 		return out
 	}
+
 	if out := consumeImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableNamedKeys, &o)
 	put(txn, tableVersions, &v)
 	return accepted
@@ -43,9 +50,13 @@ func checkNewNamedKeyVersion(txn *memdb.Txn, o *keys.NamedKey, v *keys.Version, 
 	if out := checkNewActiveVersion(txn, v, o.Tenant, o.Context, o.Name, o.Algorithm, number); out.Refused != 0 {
 		return out
 	}
-	if (len(v.Wrapped) != 0) != (o.Protection == keys.HSM) {
+
+	isWrapped := len(v.Wrapped) != 0
+	hsmProtected := o.Protection == keys.HSM
+	if isWrapped != hsmProtected {
 		return rejection(fault.Malformed, "the key version is not protected as its key says")
 	}
+
 	if out := checkHSMOnlyVersion(txn, v); out.Refused != 0 {
 		return out
 	}
@@ -62,9 +73,11 @@ func consumeImport(txn *memdb.Txn, id string, v *keys.Version, protection keys.P
 		}
 		return accepted
 	}
+
 	if !v.Imported {
 		return rejection(fault.Malformed, "the key version is not marked as imported")
 	}
+
 	pair, out := pendingImport(txn, v.Tenant, id, protection, v.CreatedAt)
 	if out.Refused == 0 {
 		drop(txn, tableImports, pair)
@@ -93,15 +106,20 @@ func rotateKey(txn *memdb.Txn, c command.RotateKey) command.Outcome {
 	if o == nil {
 		return rejection(fault.NotFound, "the key does not exist")
 	}
+
 	if out := checkNewNamedKeyVersion(txn, o, &v, o.NextVersion()); out.Refused != 0 {
 		return out
 	}
 	if out := consumeImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
 		return out
 	}
+
 	v.InheritLabels(versionOf(txn, o.Tenant, o.ActiveKey))
 	deactivate(txn, o.ActiveKey, v.CreatedAt)
-	replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.ActiveKey, n.Versions = v.ID, v.Number })
+	replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) {
+		n.ActiveKey = v.ID
+		n.Versions = v.Number
+	})
 	put(txn, tableVersions, &v)
 	return accepted
 }
@@ -111,6 +129,7 @@ func setKeyDisabled(txn *memdb.Txn, c command.SetKeyDisabled) command.Outcome {
 	if o == nil {
 		return rejection(fault.NotFound, "the key does not exist")
 	}
+
 	return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.Disabled = c.Disabled })
 }
 
@@ -131,6 +150,7 @@ func createImport(txn *memdb.Txn, c command.CreateImport) command.Outcome {
 	case first[keys.Import](txn, tableImports, indexID, i.Tenant, i.ID) != nil:
 		return rejection(fault.Conflict, "an import with this id exists already")
 	}
+
 	var ended []*keys.Import
 	var waiting []pendingRecord[keys.Import]
 	for _, old := range all[keys.Import](txn, tableImports, indexID+"_prefix", i.Tenant) {
@@ -140,6 +160,7 @@ func createImport(txn *memdb.Txn, c command.CreateImport) command.Outcome {
 			waiting = append(waiting, pendingRecord[keys.Import]{old, old.CreatedBy, old.CreatedAt})
 		}
 	}
+
 	if !since3(txn) {
 		if len(waiting) >= maxImportsPerUser {
 			return rejection(fault.Conflict, "too many imports wait for their keys: use one of them, or wait until they expire")
@@ -147,6 +168,7 @@ func createImport(txn *memdb.Txn, c command.CreateImport) command.Outcome {
 	} else if evicted := pickEviction(waiting, i.CreatedBy, maxImportsPerUser, maxImports); evicted != nil {
 		ended = append(ended, evicted)
 	}
+
 	for _, old := range ended {
 		drop(txn, tableImports, old)
 	}
@@ -159,14 +181,17 @@ func dropImport(txn *memdb.Txn, c command.DropImport) command.Outcome {
 	if pair == nil {
 		return rejection(fault.NotFound, "the import does not exist, or was used")
 	}
+
 	drop(txn, tableImports, pair)
 	return accepted
 }
 
 func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
-	if !validKey(c.Tenant) || len(c.Masters) > 1 || len(c.Masters) == 1 && c.Import == "" {
+	masterLacksImport := len(c.Masters) == 1 && c.Import == ""
+	if !validKey(c.Tenant) || len(c.Masters) > 1 || masterLacksImport {
 		return rejection(fault.Malformed, "the import names no tenant, more than one master key, or one without its pair")
 	}
+
 	masters := map[uint32]bool{}
 	for _, m := range all[keys.LegacyMaster](txn, tableMasters, indexTenant, c.Tenant) {
 		masters[m.Number] = !m.Destroyed()
@@ -181,20 +206,25 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 		}
 		masters[m.Number] = true
 	}
+
 	if first[entity.Tenant](txn, tableTenants, indexID, c.Tenant) == nil {
 		return rejection(fault.NotFound, "the tenant does not exist")
 	}
+
 	var pair *keys.Import
 	if c.Import != "" {
 		at := int64(0)
 		if len(c.Masters) == 1 {
 			at = c.Masters[0].CreatedAt
 		}
+
 		var out command.Outcome
-		if pair, out = pendingImport(txn, c.Tenant, c.Import, keys.HSM, at); out.Refused != 0 {
+		pair, out = pendingImport(txn, c.Tenant, c.Import, keys.HSM, at)
+		if out.Refused != 0 {
 			return out
 		}
 	}
+
 	type change struct{ before, k *keys.LegacyKey }
 	var changes []change
 	named := map[string]bool{}
@@ -213,6 +243,7 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 			return rejection(fault.Conflict, "an imported key version exists already, and is another")
 		}
 		named[k.KeyID] = true
+
 		before := legacyKey(txn, k.Tenant, k.KeyID)
 		if before != nil {
 			if sameLegacyKey(before, k) {
@@ -221,6 +252,7 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 			if !since3(txn) || legacyKeyVerified(txn, before) {
 				return rejection(fault.Conflict, "an imported key version exists already, and is another")
 			}
+
 			if since5(txn) { // an unused key may be correct, and its parameters may be known nowhere else
 				kept, ok := asReplaced(txn, before, nil)
 				if !ok {
@@ -233,6 +265,7 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 		}
 		changes = append(changes, change{before, k})
 	}
+
 	if pair != nil {
 		drop(txn, tableImports, pair)
 	}
@@ -267,7 +300,9 @@ func asReplaced(txn *memdb.Txn, k *keys.LegacyKey, planned map[string]*keys.Lega
 // imported master key.
 func legacyKeyVerified(txn *memdb.Txn, k *keys.LegacyKey) bool {
 	u := first[keys.Usage](txn, tableUsage, indexID, keys.LegacyUse(k.Master, k.Context))
-	return k.Algorithm != "" || u != nil && u.Processed > 0
+	isKeyPair := k.Algorithm != ""
+	hasDecrypted := u != nil && u.Processed > 0
+	return isKeyPair || hasDecrypted
 }
 
 // destroyLegacy destroys an imported master key and its key versions. Since protocol version 4, a nonzero c.Wait makes
@@ -277,6 +312,7 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	if m == nil || m.Tenant != c.Tenant || m.Destroyed() {
 		return rejection(fault.NotFound, "there is no imported master key with this number")
 	}
+
 	schedule := since4(txn) && c.Wait != 0
 	switch {
 	case m.Scheduled():
@@ -284,8 +320,10 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	case schedule && !validWait(c.At, c.Wait):
 		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
+
 	since := first[entity.Cluster](txn, tableCluster, indexID, "").LegacyUsesSince
-	if m.CreatedAt < since && since+c.Wait > c.At {
+	mayHaveUncountedUse := m.CreatedAt < since && since+c.Wait > c.At
+	if mayHaveUncountedUse {
 		return rejection(fault.KeyState, "uses of imported keys are counted only since version 3 was finalised, which was within the waiting "+
 			"period for destructions: try again when it is over")
 	}
@@ -299,10 +337,12 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 				"rewrap what they encrypted first")
 		}
 	}
+
 	if schedule {
 		newStamp(txn) // the record has no stamps, but a restore must notice that a write was lost
 		return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.DestroyAt = c.At + c.Wait })
 	}
+
 	dropLegacy(txn, c.Tenant, c.Master)
 	eraseLegacyMaster(txn, m, c.Tenant)
 	return accepted
@@ -316,7 +356,13 @@ func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, tenant string) {
 	for _, one := range contextsWithLegacyUsage(txn, m.Tenant, m.Number) {
 		dropUsage(txn, keys.LegacyUse(m.Number, one.Name))
 	}
-	replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.Tenant, n.Wrapped, n.DestroyAt = tenant, nil, 0 })
+
+	replace(txn, tableMasters, m, func(n *keys.LegacyMaster) {
+		n.Tenant = tenant
+		n.Wrapped = nil
+		n.DestroyAt = 0
+	})
+
 	// A migration stored the key as an HSM object, which another import of the same key may share.
 	if c := first[entity.Cluster](txn, tableCluster, indexID, ""); c != nil && c.Migrated && !m.Destroyed() {
 		if label := keys.ResidentLabel(m.Wrapped); !labelInUse(txn, label) {
@@ -328,13 +374,18 @@ func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, tenant string) {
 // sameLegacyKey reports whether two records describe the same imported key. It ignores the creation time and the
 // encrypted key bytes, which differ when an import is repeated.
 func sameLegacyKey(a, b *keys.LegacyKey) bool {
-	x, y := *a, *b
-	x.CreatedAt, y.CreatedAt = 0, 0
+	x := *a
+	y := *b
+	x.CreatedAt = 0
+	y.CreatedAt = 0
+
 	_, p := keys.SealedUnder(x.Sealed)
 	_, q := keys.SealedUnder(y.Sealed)
 	if len(p) == len(q) {
-		x.Sealed, y.Sealed = nil, nil
+		x.Sealed = nil
+		y.Sealed = nil
 	}
+
 	return reflect.DeepEqual(x, y)
 }
 
@@ -343,6 +394,7 @@ func leaseUsage(txn *memdb.Txn, c command.LeaseUsage) command.Outcome {
 	if before == nil {
 		return rejection(fault.NotFound, "the key version does not exist")
 	}
+
 	limit := keys.GCMRandomNonceLimit
 	switch {
 	case before.Allows(keys.Protect, false):
@@ -351,6 +403,7 @@ func leaseUsage(txn *memdb.Txn, c command.LeaseUsage) command.Outcome {
 	default:
 		return command.Outcome{Total: before.Leased}
 	}
+
 	granted := min(c.Count, limit-before.Leased)
 	amend(txn, tableVersions, before, func(n *keys.Version) { n.Leased += granted })
 	return command.Outcome{Granted: granted, Total: before.Leased + granted}

@@ -29,6 +29,7 @@ func activeKey(txn *memdb.Txn, v *keys.Version) string {
 		}
 		return ""
 	}
+
 	if c := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context); c != nil {
 		return c.ActiveKey
 	}
@@ -48,8 +49,11 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 	case c.State == keys.Active && activeKey(txn, v) != v.ID:
 		return rejection(fault.KeyState, "another version protects by now")
 	}
+
 	next := *v
-	next.State, next.Reason, next.Deleted = c.State, c.Reason, false
+	next.State = c.State
+	next.Reason = c.Reason
+	next.Deleted = false
 	switch {
 	case c.State != keys.Deactivated:
 	case c.Resume:
@@ -57,6 +61,7 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 	default:
 		endUse(&next, c.At)
 	}
+
 	put(txn, tableVersions, &next)
 	return accepted
 }
@@ -79,14 +84,17 @@ func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.
 	case !v.State.MayBecome(keys.Destroyed):
 		return rejection(fault.KeyState, "a version that is "+v.State.String()+" cannot be destroyed: rotate, deactivate or mark it as compromised first")
 	}
+
 	next := *v
-	next.DestroyAt, next.Reason = 0, c.Reason
+	next.DestroyAt = 0
+	next.Reason = c.Reason
 	if !c.Cancel {
 		next.DestroyAt = c.At + c.Wait
 	} else {
 		undeleteTransitKey(txn, v)
 		undeletePrivateKey(txn, &next)
 	}
+
 	put(txn, tableVersions, &next)
 	return accepted
 }
@@ -99,6 +107,7 @@ func destroyVersion(txn *memdb.Txn, c command.DestroyVersion) command.Outcome {
 	case v.DestroyAt == 0 || c.At < v.DestroyAt || !v.State.MayBecome(keys.Destroyed):
 		return rejection(fault.Conflict, "the version is not due to be destroyed")
 	}
+
 	put(txn, tableVersions, v.Destroy(c.At))
 	scheduleKeyDeletions(txn, v)
 	releaseErasedSigningKey(txn, v.Tenant, v.KeyName)
@@ -115,8 +124,13 @@ func setMinimumVersion(txn *memdb.Txn, c command.SetMinimumVersion) command.Outc
 		if c.Minimum > o.Versions {
 			return rejection(fault.Conflict, "the key has no such version")
 		}
-		return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.MinimumVersion, n.MinimumFloor = c.Minimum, 0 })
+
+		return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) {
+			n.MinimumVersion = c.Minimum
+			n.MinimumFloor = 0
+		})
 	}
+
 	before := first[entity.Context](txn, tableContexts, indexID, c.Tenant, c.Context)
 	switch {
 	case before == nil:
@@ -124,7 +138,11 @@ func setMinimumVersion(txn *memdb.Txn, c command.SetMinimumVersion) command.Outc
 	case c.Minimum > before.Versions:
 		return rejection(fault.Conflict, "the context has no such version")
 	}
-	return replace(txn, tableContexts, before, func(n *entity.Context) { n.MinimumVersion, n.MinimumFloor = c.Minimum, 0 })
+
+	return replace(txn, tableContexts, before, func(n *entity.Context) {
+		n.MinimumVersion = c.Minimum
+		n.MinimumFloor = 0
+	})
 }
 
 func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {
@@ -132,6 +150,7 @@ func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {
 		if versionOf(txn, u.Tenant, u.Key) == nil && !isLegacyUsage(txn, &u) {
 			continue
 		}
+
 		if before := first[keys.Usage](txn, tableUsage, indexID, u.Key); before != nil {
 			u = before.Add(u)
 		}
@@ -146,6 +165,7 @@ func isLegacyUsage(txn *memdb.Txn, u *keys.Usage) bool {
 	if !ok || !since3(txn) {
 		return false
 	}
+
 	m := first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(number))
 	return m != nil && m.Tenant == u.Tenant && !m.Destroyed()
 }
@@ -161,5 +181,6 @@ func setKeyRotation(txn *memdb.Txn, c command.SetKeyRotation) command.Outcome {
 	if o == nil {
 		return rejection(fault.NotFound, "the key does not exist")
 	}
+
 	return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.RotationDays = c.Days })
 }

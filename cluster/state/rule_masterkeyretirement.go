@@ -17,7 +17,8 @@ import (
 // abandoned as lost, it also deletes the copy that is wrapped under the custodians' recovery key. Backups created under
 // that generation still contain their own copy.
 func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome {
-	m, by := masterKeyOf(txn, c.Generation), first[entity.User](txn, tableUsers, indexID, c.By)
+	m := masterKeyOf(txn, c.Generation)
+	by := first[entity.User](txn, tableUsers, indexID, c.By)
 	switch {
 	case m == nil:
 		return masterKeyNotFound
@@ -27,7 +28,9 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 		return requestChanged
 	case c.Rejects != 0:
 		return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
-			n.RetireBy, n.RetireAskedAt, n.Abandon = "", 0, false
+			n.RetireBy = ""
+			n.RetireAskedAt = 0
+			n.Abandon = false
 		})
 	case c.Abandon && !since4(txn):
 		return rejection(fault.Conflict, "abandoning a master key requires cluster protocol version 4")
@@ -36,6 +39,7 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 	case m.ActiveAt == 0 || protects(txn, m):
 		return rejection(fault.Conflict, "new keys are made under this master key: replace it first")
 	}
+
 	lost := c.Abandon && !heldByMember(txn, m)
 	if !lost && recentlyReplaced(txn, m, c.At) {
 		return rejection(fault.Conflict, "the master key was replaced less than ten minutes ago, and a request that runs may still bring a key under it: "+
@@ -48,24 +52,33 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 		}
 		return rejection(fault.Conflict, fmt.Sprintf("%d records need this master key still: 'cryptoserve cluster master-key' says which", count))
 	}
+
 	var asked *entity.User
 	if id := m.RetireRequester(c.At, c.Abandon); id != "" {
 		asked = first[entity.User](txn, tableUsers, indexID, id)
 	}
 	if !dualControl(txn, c.At).Satisfied(asked, by) {
 		earlier := first[entity.User](txn, tableUsers, indexID, m.RetireRequester(c.At, m.Abandon))
-		if earlier != nil && earlier.Active() && keepsRequests(txn) && earlier.ID != c.By {
+		replacesOthersRequest := earlier != nil && earlier.Active() && earlier.ID != c.By
+		if replacesOthersRequest && keepsRequests(txn) {
 			return requestChanged
 		}
+
 		return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
-			n.RetireBy, n.RetireAskedAt, n.Abandon = c.By, c.At, c.Abandon
+			n.RetireBy = c.By
+			n.RetireAskedAt = c.At
+			n.Abandon = c.Abandon
 		})
 	}
+
 	if !c.Abandon { // the custodians' copy of a lost key may be the last one
 		dropCustodianCopy(txn, m.Generation)
 	}
 	return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
-		n.RetiredAt, n.RetireBy, n.RetireAskedAt, n.Abandon = c.At, "", 0, c.Abandon
+		n.RetiredAt = c.At
+		n.RetireBy = ""
+		n.RetireAskedAt = 0
+		n.Abandon = c.Abandon
 	})
 }
 
@@ -87,7 +100,9 @@ var masterKeyDrainMillis = seam.Interval(10*time.Minute, 500*time.Millisecond).M
 // record under it. A replacement time far in the future was written by a wrong clock and is ignored.
 func recentlyReplaced(txn *memdb.Txn, m *entity.MasterKey, now int64) bool {
 	at := replacedAt(txn, m)
-	return at != 0 && now < at+masterKeyDrainMillis && (at <= now+masterKeyDrainMillis || !since4(txn))
+	draining := at != 0 && now < at+masterKeyDrainMillis
+	plausibleTime := at <= now+masterKeyDrainMillis
+	return draining && (plausibleTime || !since4(txn))
 }
 
 // replacedAt returns when the given master key was replaced: the activation time of the next generation with the same
@@ -110,6 +125,7 @@ func dropMasterKey(txn *memdb.Txn, c command.DropMasterKey) command.Outcome {
 	case m.RetiredAt == 0:
 		return rejection(fault.Conflict, "the master key was not retired")
 	}
+
 	put(txn, tableMasterKeys, m.Without(c.Node))
 	return accepted
 }
@@ -123,6 +139,7 @@ func recordDiskGeneration(txn *memdb.Txn, c command.RecordDiskGeneration) comman
 	case !m.Held(c.Node) || !isActiveMember(txn, c.Node):
 		return rejection(fault.Conflict, "the node does not have this master key")
 	}
+
 	h := *m.Holder(c.Node)
 	h.Covers = true
 	put(txn, tableMasterKeys, m.With(h))

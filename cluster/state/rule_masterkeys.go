@@ -45,7 +45,8 @@ func activeGeneration(txn *memdb.Txn, tenant string) uint32 {
 }
 
 func protects(txn *memdb.Txn, m *entity.MasterKey) bool {
-	return (m.Tenant == "" || tenantExists(txn, m.Tenant)) && m.Generation == activeGeneration(txn, m.Tenant)
+	ownerExists := m.Tenant == "" || tenantExists(txn, m.Tenant)
+	return ownerExists && m.Generation == activeGeneration(txn, m.Tenant)
 }
 
 func tenantExists(txn *memdb.Txn, id string) bool {
@@ -58,12 +59,15 @@ func mayProtect(txn *memdb.Txn, tenant string, generation uint32) bool {
 	if generation <= 1 {
 		return true
 	}
+
 	m := masterKeyOf(txn, generation)
-	return m != nil && m.ActiveAt != 0 && m.RetiredAt == 0 && (m.Tenant == "" || m.Tenant == tenant)
+	usable := m != nil && m.ActiveAt != 0 && m.RetiredAt == 0
+	return usable && (m.Tenant == "" || m.Tenant == tenant)
 }
 
 func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
-	next, kept, firstOwn := uint32(2), 1, c.Tenant != ""
+	kept := 1
+	firstOwn := c.Tenant != ""
 	list := all[entity.MasterKey](txn, tableMasterKeys, indexID)
 	for _, m := range list {
 		if m.RetiredAt == 0 && m.ActiveAt != 0 {
@@ -71,6 +75,8 @@ func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
 			firstOwn = firstOwn && m.Tenant != c.Tenant
 		}
 	}
+
+	next := uint32(2)
 	if len(list) > 0 {
 		switch last := list[len(list)-1]; {
 		case !last.Pending():
@@ -81,9 +87,11 @@ func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
 			next = last.Generation
 		}
 	}
-	if since4(txn) && (len(list) == 0 || !list[len(list)-1].Pending()) {
+	replacesPending := len(list) > 0 && list[len(list)-1].Pending()
+	if since4(txn) && !replacesPending {
 		next = max(next, c.Generation)
 	}
+
 	switch {
 	case c.Generation != next:
 		return rejection(fault.Conflict, "another master key was made in between")
@@ -99,8 +107,15 @@ func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
 	case c.Tenant != "" && !tenantExists(txn, c.Tenant):
 		return tenantNotFound
 	}
+
 	outdatePlans(txn)
-	put(txn, tableMasterKeys, &entity.MasterKey{Generation: next, Maker: c.Maker, BeganAt: c.At, RotateKeys: c.RotateKeys, Tenant: c.Tenant})
+	put(txn, tableMasterKeys, &entity.MasterKey{
+		Generation: next,
+		Maker:      c.Maker,
+		BeganAt:    c.At,
+		RotateKeys: c.RotateKeys,
+		Tenant:     c.Tenant,
+	})
 	return accepted
 }
 
@@ -110,16 +125,22 @@ func isActiveMember(txn *memdb.Txn, node string) bool {
 }
 
 func askMasterKey(txn *memdb.Txn, c command.AskMasterKey) command.Outcome {
-	m, r := masterKeyOf(txn, c.Generation), c.Request
+	m := masterKeyOf(txn, c.Generation)
+	r := c.Request
+
+	nodeKeyFits := len(r.NodeKey) > 0 && len(r.NodeKey) <= maxNodeKey
+	joinKeyFits := len(r.JoinKey) > 0 && len(r.JoinKey) <= maxJoinKey
+	oaepFits := r.OAEP != "" && len(r.OAEP) <= entity.NodeNameMax
+	signatureFits := len(r.Signature) > 0 && len(r.Signature) <= maxNodeKey
 	switch {
 	case m == nil || m.RetiredAt != 0:
 		return masterKeyNotFound
 	case !isActiveMember(txn, c.Node):
 		return memberNotFound
-	case len(r.NodeKey) == 0 || len(r.NodeKey) > maxNodeKey || len(r.JoinKey) == 0 || len(r.JoinKey) > maxJoinKey ||
-		r.OAEP == "" || len(r.OAEP) > entity.NodeNameMax || len(r.Signature) == 0 || len(r.Signature) > maxNodeKey:
+	case !nodeKeyFits || !joinKeyFits || !oaepFits || !signatureFits:
 		return rejection(fault.Malformed, "the request for the master key is not whole")
 	}
+
 	// A node that already held this master key may request it again, for example after its HSM was rolled back.
 	put(txn, tableMasterKeys, m.With(entity.MasterHolder{Node: c.Node, Request: &r}))
 	return accepted
@@ -130,17 +151,21 @@ func giveMasterKey(txn *memdb.Txn, c command.GiveMasterKey) command.Outcome {
 	if m == nil || m.RetiredAt != 0 {
 		return masterKeyNotFound
 	}
+
 	h := m.Holder(c.Node)
 	// An HSM without trusted wrapping hands out its copies before it stores the key and records the check values.
 	atGeneration := since4(txn) && !m.Generated()
+	ofOtherKeys := !atGeneration && !c.Transfer.Check.Equal(&m.Check)
+	stillRequested := h != nil && h.Request != nil && sha256.Sum256(h.Request.JoinKey) == c.JoinKey
 	switch {
 	case !isActiveMember(txn, c.Node):
 		return memberNotFound
-	case h == nil || h.Request == nil || sha256.Sum256(h.Request.JoinKey) != c.JoinKey:
+	case !stillRequested:
 		return rejection(fault.Conflict, "the node does not ask for the master key with this key any more")
-	case !validGenerationTransfer(txn, &c.Transfer) || !atGeneration && !c.Transfer.Check.Equal(&m.Check):
+	case !validGenerationTransfer(txn, &c.Transfer) || ofOtherKeys:
 		return rejection(fault.Malformed, "the key transfer is not whole, or of other keys")
 	}
+
 	put(txn, tableMasterKeys, m.With(entity.MasterHolder{Node: c.Node, Request: h.Request, Transfer: &c.Transfer}))
 	return accepted
 }
@@ -161,6 +186,7 @@ func holdMasterKey(txn *memdb.Txn, c command.HoldMasterKey) command.Outcome {
 	case m.Held(c.Node):
 		return accepted
 	}
+
 	next := m.With(entity.MasterHolder{Node: c.Node, HeldAt: c.At})
 	next.Check = c.Check
 	put(txn, tableMasterKeys, next)
@@ -177,6 +203,7 @@ func activateMasterKey(txn *memdb.Txn, c command.ActivateMasterKey) command.Outc
 	case c.At <= 0:
 		return rejection(fault.Malformed, "the activation has no time")
 	}
+
 	for _, member := range activeMembers(txn) {
 		if !member.Standby && !m.Held(member.ID) { // a standby requests the key later
 			return rejection(fault.Conflict, "a node does not have the master key yet")
@@ -185,6 +212,7 @@ func activateMasterKey(txn *memdb.Txn, c command.ActivateMasterKey) command.Outc
 	if c := custodiansOf(txn); c != nil && !c.Has(m) {
 		return rejection(fault.Conflict, "the master key is not wrapped for the custodians yet")
 	}
+
 	return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) { n.ActiveAt = c.At })
 }
 
@@ -199,6 +227,7 @@ func cancelRotation(txn *memdb.Txn, c command.CancelRotation) command.Outcome {
 	case m == nil || !m.Pending():
 		return rejection(fault.Conflict, "no master key rotation is in progress")
 	}
+
 	dropCustodianCopy(txn, m.Generation)
 	if !m.Generated() {
 		drop(txn, tableMasterKeys, m)
@@ -212,6 +241,7 @@ func loseMasterKey(txn *memdb.Txn, c command.LoseMasterKey) command.Outcome {
 	if m == nil || m.RetiredAt != 0 {
 		return masterKeyNotFound
 	}
+
 	put(txn, tableMasterKeys, m.Without(c.Node))
 	return accepted
 }
@@ -228,12 +258,16 @@ const maxAuthority = 4096
 
 func prepareAuthority(txn *memdb.Txn, c command.PrepareAuthority) command.Outcome {
 	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
+
+	certificateFits := len(c.Next.Certificate) > 0 && len(c.Next.Certificate) <= maxAuthority
+	keyFits := len(c.Next.Key) > 0 && len(c.Next.Key) <= maxAuthority
 	switch {
-	case len(c.Next.Certificate) == 0 || len(c.Next.Certificate) > maxAuthority || len(c.Next.Key) == 0 || len(c.Next.Key) > maxAuthority:
+	case !certificateFits || !keyFits:
 		return rejection(fault.Malformed, "the new CA is not whole")
 	case cluster.NextAuthority != nil:
 		return rejection(fault.Conflict, "another new CA was made in between")
 	}
+
 	return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.NextAuthority = &c.Next })
 }
 
@@ -247,5 +281,9 @@ func useAuthority(txn *memdb.Txn, c command.UseAuthority) command.Outcome {
 	case awaitsStandby(txn, keys.AuthorityUnder(cluster.NextAuthority.Key)):
 		return standbyLacksMasterKey
 	}
-	return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.APIAuthority, n.NextAuthority = n.NextAuthority, nil })
+
+	return replace(txn, tableCluster, cluster, func(n *entity.Cluster) {
+		n.APIAuthority = n.NextAuthority
+		n.NextAuthority = nil
+	})
 }

@@ -17,6 +17,7 @@ func replaceSealedKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	if c.At <= 0 {
 		return rejection(fault.Malformed, "the keys were sealed anew at no time")
 	}
+
 	var change []func()
 	left := map[uint32]bool{}
 	for _, k := range c.Keys {
@@ -24,16 +25,21 @@ func replaceSealedKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 		if set == nil || sha256.Sum256(now) != k.Was {
 			continue
 		}
+
 		before, old := keys.SealedUnder(now)
 		after, next := keys.SealedUnder(k.Sealed)
 		if after <= before || !mayProtect(txn, k.Tenant, after) || len(next) != len(old) {
 			return rejection(fault.Malformed, "a key is not sealed under a later master key that every node has and that is for its tenant")
 		}
-		change, left[before] = append(change, set), true
+
+		change = append(change, set)
+		left[before] = true
 	}
+
 	for _, set := range change {
 		set()
 	}
+
 	for _, m := range all[entity.MasterKey](txn, tableMasterKeys, indexID) {
 		if left[m.Generation] {
 			replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) { n.LeftAt = max(n.LeftAt, c.At) })
@@ -46,7 +52,8 @@ func replaceSealedKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 // replaces it with k.Sealed. Both are nil if the record does not exist.
 func sealedKeyField(txn *memdb.Txn, k *command.ResealedKey) (now []byte, set func()) {
 	for _, t := range tables {
-		if now, set = t.sealedField(txn, k); set != nil {
+		now, set = t.sealedField(txn, k)
+		if set != nil {
 			return now, set
 		}
 	}
@@ -78,11 +85,13 @@ func (k *recordKind[R]) sealedField(txn *memdb.Txn, key *command.ResealedKey) (n
 	if in := k.resealedIn(); in == 0 || in != key.Of {
 		return nil, nil
 	}
+
 	s := k.material.reseal
 	r := s.find(txn, key.Tenant, key.ID)
 	if r == nil {
 		return nil, nil
 	}
+
 	return *s.field(r), func() {
 		amend(txn, k.name, r, func(n *R) {
 			if s.prepare != nil {
@@ -97,6 +106,7 @@ func (k *recordKind[R]) sealedKeys(t *TenantView, due func(uint32) bool, yield f
 	if k.resealedIn() == 0 {
 		return true
 	}
+
 	s := k.material.reseal
 	for r := range s.candidates(t, due) {
 		sealed := *s.field(r)

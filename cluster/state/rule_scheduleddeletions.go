@@ -26,6 +26,7 @@ func cancelLegacyDestruction(txn *memdb.Txn, c command.CancelLegacyDestruction) 
 	if m == nil {
 		return out
 	}
+
 	return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.DestroyAt = 0 })
 }
 
@@ -37,6 +38,7 @@ func shredLegacy(txn *memdb.Txn, c command.ShredLegacy) command.Outcome {
 	if c.At < m.DestroyAt {
 		return rejection(fault.Conflict, "the imported master key is not due for destruction")
 	}
+
 	dropLegacy(txn, c.Tenant, c.Master)
 	eraseLegacyMaster(txn, m, c.Tenant)
 	return accepted
@@ -46,6 +48,7 @@ func postponeDeletions(txn *memdb.Txn, c command.PostponeDeletions) command.Outc
 	if !validWait(c.Until, c.By) {
 		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
+
 	for _, t := range tables {
 		t.postpone(txn, c)
 	}
@@ -76,10 +79,12 @@ func (k *recordKind[R]) postpone(txn *memdb.Txn, c command.PostponeDeletions) {
 	if k.deadline == nil {
 		return
 	}
+
 	scheduled := all[R](txn, k.name, k.deadline.index)
 	if k.deadline.order != nil {
 		slices.SortFunc(scheduled, k.deadline.order)
 	}
+
 	for _, r := range scheduled {
 		if k.deadline.isDue(r, c.Until) {
 			replace(txn, k.name, r, func(n *R) { *k.deadline.at(n) += c.By })
@@ -96,6 +101,7 @@ func (k *recordKind[R]) dueBy(t *TenantView, at int64) (due []any) {
 	if k.deadline == nil {
 		return nil
 	}
+
 	for _, r := range k.deadline.candidates(t, at) {
 		if k.deadline.isDue(r, at) {
 			due = append(due, r)
