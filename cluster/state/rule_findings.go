@@ -8,6 +8,7 @@ import (
 
 func setAcceptedFinding(txn *memdb.Txn, c command.SetAcceptedFinding) command.Outcome {
 	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
+
 	var accepted []entity.AcceptedFinding
 	for _, f := range cluster.Accepted {
 		if f.Code != c.Finding.Code {
@@ -17,5 +18,6 @@ func setAcceptedFinding(txn *memdb.Txn, c command.SetAcceptedFinding) command.Ou
 	if c.Finding.Detail != "" {
 		accepted = append(accepted, c.Finding)
 	}
+
 	return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.Accepted = accepted })
 }

@@ -49,9 +49,15 @@ func charge(leased uint64) uint64 {
 // chargeVersion charges a key version that has a message limit and may encrypt again.
 func (f *fork) chargeVersion(v *keys.Version) {
 	c := f.from.Tenant(v.Tenant).Context(v.Context)
-	selectable := v.State == keys.Deactivated && v.TransitFormat && v.Leased > 0 && f.from.Cluster().Since5() // by key_version
-	if (v.State == keys.Active || v.State == keys.Suspended || selectable) &&
-		(v.Leased > 0 || v.KeyName == "" && c != nil && c.CountsMessages()) {
+	selectable := v.State == keys.Deactivated && v.TransitFormat && v.Leased > 0 &&
+		f.from.Cluster().Since5() // by key_version
+	mayEncrypt := v.State == keys.Active || v.State == keys.Suspended || selectable
+	if !mayEncrypt {
+		return
+	}
+
+	contextCountsMessages := v.KeyName == "" && c != nil && c.CountsMessages()
+	if v.Leased > 0 || contextCountsMessages {
 		v.Leased = charge(v.Leased)
 	}
 }
@@ -62,11 +68,13 @@ func (f *fork) deadline() int64 { return max(f.at, f.waitFrom) + entity.DefaultD
 // forkHistory starts a new history in place. "before" is the history so far.
 func forkHistory(txn *memdb.Txn, before *history, id uint64, at int64) {
 	insert(txn, tableHistory, before.forked(id))
+
 	f := &fork{from: ViewInTxn(txn, 0), history: id, at: at}
 	for _, t := range tables {
 		if !t.changesAtFork() {
 			continue
 		}
+
 		for record := range allRecords(f.from.txn, t.name) {
 			if next := t.afterFork(f, record); !bytes.Equal(encodedRecord(next), encodedRecord(record)) {
 				swap(txn, t.name, record, next)
@@ -81,6 +89,7 @@ func startHistory(txn *memdb.Txn, c command.StartHistory) command.Outcome {
 	if before == nil || c.History == 0 || c.At <= 0 {
 		return rejection(fault.Malformed, "a new history needs an ID, a time and cluster protocol version 5")
 	}
+
 	if !before.includes(c.History) {
 		forkHistory(txn, before, c.History, c.At)
 	}

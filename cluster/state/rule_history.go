@@ -73,7 +73,9 @@ func restoresOf(history uint64) uint64 { return historyID("restores", history) }
 // endRestore ends the unfinished restore, if there is one.
 func (h *history) endRestore() {
 	if h.Restore != 0 {
-		h.Seen, h.Restore, h.Restoring = h.Seen.With(h.restoreStamp()), 0, [32]byte{}
+		h.Seen = h.Seen.With(h.restoreStamp())
+		h.Restore = 0
+		h.Restoring = [32]byte{}
 	}
 }
 
@@ -89,7 +91,9 @@ func (h *history) vector() stamp.Vector {
 func (h *history) forked(id uint64) *history {
 	next := &history{Now: stamp.Stamp{History: id}, Seen: h.vector(), Unstamped: h.Unstamped}
 	if h.Restore != 0 {
-		next.Now.Count, next.Restore, next.Restoring = h.Now.Count+1, h.Now.Count+1, h.Restoring // another ID ends its commands
+		next.Now.Count = h.Now.Count + 1
+		next.Restore = h.Now.Count + 1 // another ID ends its commands
+		next.Restoring = h.Restoring
 	}
 	return next
 }
@@ -105,6 +109,7 @@ func historyBefore5(c *entity.Cluster, index uint64) *history {
 	if c == nil {
 		return &history{}
 	}
+
 	v := stamp.Vector{{History: historyID("log", c.ID, c.TimesForced), Count: index}}
 	return &history{Seen: v, Unstamped: v}
 }
@@ -116,6 +121,7 @@ func startFirstHistory(txn *memdb.Txn) {
 	for _, m := range activeMembers(txn) { // distinguishes two sites that were forced from the same cluster
 		id = append(id, m.ID)
 	}
+
 	start := stamp.Stamp{History: historyID(id...)}
 	insert(txn, tableHistory, &history{Now: start, Unstamped: stamp.Vector{start}})
 }
@@ -127,10 +133,13 @@ func (k *recordKind[R]) stamped(txn *memdb.Txn, old, record any) any {
 	if now.IsZero() {
 		return record
 	}
-	next, set := *record.(*R), stamp.Set{Born: now}
+
+	next := *record.(*R)
+	set := stamp.Set{Born: now}
 	if old != nil {
 		set = stamp.Set{Born: k.stampsOf(old).Born, Changed: now}
 	}
+
 	*k.recovery.stamps(&next) = set
 	return &next
 }

@@ -43,6 +43,7 @@ func createJoinInvitation(txn *memdb.Txn, c command.CreateJoinInvitation) comman
 		first[entity.JoinInvitation](txn, tableJoinCodes, indexCode, string(i.Hash[:])) != nil:
 		return rejection(fault.Conflict, "the invitation exists already")
 	}
+
 	var ended []*entity.JoinInvitation
 	before := all[entity.JoinInvitation](txn, tableJoinCodes, indexID)
 	for _, old := range before {
@@ -53,6 +54,7 @@ func createJoinInvitation(txn *memdb.Txn, c command.CreateJoinInvitation) comman
 	if len(before)-len(ended) >= maxJoinInvitations {
 		return rejection(fault.Conflict, "too many invitations wait: withdraw some, or wait until they end")
 	}
+
 	for _, old := range ended {
 		drop(txn, tableJoinCodes, old)
 	}
@@ -65,6 +67,7 @@ func dropJoinInvitation(txn *memdb.Txn, c command.DropJoinInvitation) command.Ou
 	if i == nil {
 		return rejection(fault.NotFound, "the invitation does not exist")
 	}
+
 	drop(txn, tableJoinCodes, i)
 	return accepted
 }
@@ -78,12 +81,14 @@ func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 	if i == nil || i.ID != j.Invitation || i.ExpiresAt <= j.CreatedAt || !isEnabledOperator(txn, i.CreatedBy) {
 		return badJoinCode
 	}
+
 	if out := checkJoin(&j); out.Refused != 0 {
 		return out
 	}
 	if j.Standby && !since4(txn) {
 		return standbyNeedsVersion4
 	}
+
 	var ended []*entity.Join
 	open := 0
 	for _, old := range all[entity.Join](txn, tableJoins, indexID) {
@@ -99,18 +104,23 @@ func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 			open++
 		}
 	}
+
 	if open >= maxJoins {
 		return rejection(fault.RateLimited, "too many nodes ask to join: decide on some of them, or try again later")
 	}
 	if out := checkJoinEligibility(txn, &j); out.Refused != 0 {
 		return out
 	}
+
 	for _, old := range ended {
 		drop(txn, tableJoins, old)
 	}
-	if j.InvitedBy = ""; since3(txn) {
+
+	j.InvitedBy = ""
+	if since3(txn) {
 		j.InvitedBy = i.CreatedBy
 	}
+
 	drop(txn, tableJoinCodes, i)
 	put(txn, tableJoins, &j)
 	return accepted
@@ -124,23 +134,27 @@ func isJoinOpen(j *entity.Join) bool {
 // checkJoin validates the fields of a new join request.
 func checkJoin(j *entity.Join) command.Outcome {
 	wrap := j.Method == entity.JoinWrap
-	checked := validCheckValues(&j.Check)
+	hasJoinKey := len(j.JoinKey) > 0 || j.OAEP != ""
+	joinKeyValid := len(j.JoinKey) > 0 && len(j.JoinKey) <= maxJoinKey && j.OAEP != ""
+	hasCheckValue := len(j.Check.Master) > 0 || len(j.Check.WrapPrivate) > 0 || len(j.Check.WrapSecret) > 0
+	waiting := j.State == entity.JoinWaiting && j.Transfer == nil && j.DecidedBy == "" && j.DecidedAt == 0
+
 	switch {
 	case !validKey(j.ID) || !entity.ValidNodeID(j.Node) || !entity.ValidNodeName(j.Name):
 		return rejection(fault.Malformed, "the node has no valid id or name")
-	case !entity.ValidNodeAddress(j.Address) || j.API != "" && !entity.ValidNodeAddress(j.API):
+	case !validNodeAddresses(j.Address, j.API):
 		return rejection(fault.Malformed, "the node has no valid address")
 	case len(j.NodeKey) == 0 || len(j.NodeKey) > maxNodeKey:
 		return rejection(fault.Malformed, "the node has no valid key")
 	case !wrap && j.Method != entity.JoinShared && j.Method != entity.JoinPreloaded:
 		return rejection(fault.Malformed, "the method of the key transfer is not known")
-	case wrap && (len(j.JoinKey) == 0 || len(j.JoinKey) > maxJoinKey || j.OAEP == ""), !wrap && (len(j.JoinKey) > 0 || j.OAEP != ""):
+	case wrap && !joinKeyValid, !wrap && hasJoinKey:
 		return rejection(fault.Malformed, "the join key does not fit the method of the key transfer")
-	case !wrap && !checked, wrap && (len(j.Check.Master) > 0 || len(j.Check.WrapPrivate) > 0 || len(j.Check.WrapSecret) > 0):
+	case !wrap && !validCheckValues(&j.Check), wrap && hasCheckValue:
 		return rejection(fault.Malformed, "the key check values do not fit the method of the key transfer")
 	case len(j.Program) > entity.NodeNameMax || len(j.OAEP) > entity.NodeNameMax:
 		return rejection(fault.Malformed, "the version of the program is too long")
-	case j.State != entity.JoinWaiting || j.Transfer != nil || j.DecidedBy != "" || j.DecidedAt != 0 || j.ExpiresAt <= j.CreatedAt:
+	case !waiting || j.ExpiresAt <= j.CreatedAt:
 		return rejection(fault.Malformed, "the request to join does not wait")
 	}
 	return accepted
@@ -168,6 +182,7 @@ func checkJoinEligibility(txn *memdb.Txn, j *entity.Join) command.Outcome {
 			return rejection(fault.Conflict, "the cluster has a node with this address")
 		}
 	}
+
 	if needed := first[entity.Cluster](txn, tableCluster, indexID, "").ProtocolVersion(); j.CommandVersion < needed {
 		return rejection(fault.Conflict, fmt.Sprintf(
 			"the cluster writes commands of version %d, which the node's program does not know: install a newer program on it", needed))
@@ -204,10 +219,14 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 	case c.Approve && !joinHasSecondApprover(txn, j, c):
 		return rejection(fault.Forbidden, "a join needs two people: one who invites the node, and another one who approves it")
 	}
+
 	next := *j
-	next.State, next.DecidedBy, next.DecidedAt = entity.JoinDenied, c.By, c.At
+	next.State = entity.JoinDenied
+	next.DecidedBy = c.By
+	next.DecidedAt = c.At
 	if c.Approve {
-		next.State, next.Transfer = entity.JoinApproved, c.Transfer
+		next.State = entity.JoinApproved
+		next.Transfer = c.Transfer
 	}
 	put(txn, tableJoins, &next)
 	return accepted
@@ -235,7 +254,10 @@ func validTransfer(t *entity.KeyTransfer) bool {
 // validGenerationTransfer is like validTransfer, but since protocol version 4 it also accepts the master key alone, from
 // an HSM that has no wrapping keys.
 func validGenerationTransfer(txn *memdb.Txn, t *entity.KeyTransfer) bool {
-	return validTransfer(t) || since4(txn) && t.MasterOnly() && len(t.Master) <= maxWrapped && validCheckValues(&t.Check)
+	if validTransfer(t) {
+		return true
+	}
+	return since4(txn) && t.MasterOnly() && len(t.Master) <= maxWrapped && validCheckValues(&t.Check)
 }
 
 func completeJoin(txn *memdb.Txn, c command.CompleteJoin) command.Outcome {
@@ -253,11 +275,23 @@ func completeJoin(txn *memdb.Txn, c command.CompleteJoin) command.Outcome {
 	if out := checkJoinEligibility(txn, j); out.Refused != 0 {
 		return out
 	}
-	replace(txn, tableJoins, j, func(n *entity.Join) { n.State, n.Transfer = entity.JoinDone, nil })
+
+	replace(txn, tableJoins, j, func(n *entity.Join) {
+		n.State = entity.JoinDone
+		n.Transfer = nil
+	})
 	endAuditMembership(txn, c.At, nil)
 	put(txn, tableMembers, &entity.Member{
-		ID: j.Node, Name: j.Name, Address: j.Address, Key: sha256.Sum256(j.NodeKey), Status: entity.MemberActive, API: j.API,
-		JoinedAt: c.At, CommandVersion: j.CommandVersion, Program: j.Program, Standby: j.Standby,
+		ID:             j.Node,
+		Name:           j.Name,
+		Address:        j.Address,
+		Key:            sha256.Sum256(j.NodeKey),
+		Status:         entity.MemberActive,
+		API:            j.API,
+		JoinedAt:       c.At,
+		CommandVersion: j.CommandVersion,
+		Program:        j.Program,
+		Standby:        j.Standby,
 	})
 	return accepted
 }

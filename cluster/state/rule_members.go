@@ -19,13 +19,21 @@ var (
 // validReason reports whether a reason is within entity.ReasonMax. The limit counts characters from protocol version
 // 3 on, and bytes before that.
 func validReason(txn *memdb.Txn, reason string) bool {
-	return len(reason) <= entity.ReasonMax || utf8.RuneCountInString(reason) <= entity.ReasonMax && since3(txn)
+	if len(reason) <= entity.ReasonMax {
+		return true
+	}
+	return utf8.RuneCountInString(reason) <= entity.ReasonMax && since3(txn)
+}
+
+// validNodeAddresses reports whether a node's address and its optional API address are valid.
+func validNodeAddresses(address, api string) bool {
+	return entity.ValidNodeAddress(address) && (api == "" || entity.ValidNodeAddress(api))
 }
 
 // checkMemberInfo validates the addresses and versions that a member reports.
 func checkMemberInfo(txn *memdb.Txn, address, api, program string, version uint32) command.Outcome {
 	switch {
-	case !entity.ValidNodeAddress(address) || api != "" && !entity.ValidNodeAddress(api) || len(program) > entity.NodeNameMax:
+	case !validNodeAddresses(address, api) || len(program) > entity.NodeNameMax:
 		return rejection(fault.Malformed, "the member has no valid address or program")
 	case version < finalizedVersion(txn):
 		return nodeVersionTooOld
@@ -46,6 +54,7 @@ func addMember(txn *memdb.Txn, c command.AddMember) command.Outcome {
 	if out := checkMemberInfo(txn, m.Address, m.API, m.Program, m.CommandVersion); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableMembers, &m)
 	return accepted
 }
@@ -58,6 +67,7 @@ func updateMember(txn *memdb.Txn, c command.UpdateMember) command.Outcome {
 	case m.Status != entity.MemberActive:
 		return removedMember
 	}
+
 	if out := checkMemberInfo(txn, c.Address, c.API, c.Program, c.CommandVersion); out.Refused != 0 {
 		return out
 	}
@@ -72,8 +82,12 @@ func updateMember(txn *memdb.Txn, c command.UpdateMember) command.Outcome {
 	if c.Name != "" && (!since4(txn) || !entity.ValidNodeName(c.Name)) {
 		return rejection(fault.Malformed, "the member has no valid id or name")
 	}
+
 	return replace(txn, tableMembers, m, func(n *entity.Member) {
-		n.Address, n.API, n.CommandVersion, n.Program = c.Address, c.API, c.CommandVersion, c.Program
+		n.Address = c.Address
+		n.API = c.API
+		n.CommandVersion = c.CommandVersion
+		n.Program = c.Program
 		n.Name = cmp.Or(c.Name, n.Name)
 	})
 }
@@ -92,6 +106,7 @@ func removeMember(txn *memdb.Txn, c command.RemoveMember) command.Outcome {
 	case !primaryRemains(txn, c.ID):
 		return onlyStandbysRemain
 	}
+
 	endAuditMembership(txn, c.At, func(m *entity.Member) bool { return m.ID == c.ID })
 	markMemberRemoved(txn, m, c.At)
 	return accepted
@@ -99,7 +114,10 @@ func removeMember(txn *memdb.Txn, c command.RemoveMember) command.Outcome {
 
 // markMemberRemoved marks a member as removed. The record is kept so that the node's certificate stays rejected.
 func markMemberRemoved(txn *memdb.Txn, m *entity.Member, at int64) {
-	replace(txn, tableMembers, m, func(n *entity.Member) { n.Status, n.RemovedAt = entity.MemberRemoved, at })
+	replace(txn, tableMembers, m, func(n *entity.Member) {
+		n.Status = entity.MemberRemoved
+		n.RemovedAt = at
+	})
 }
 
 func activeMembers(txn *memdb.Txn) []*entity.Member {
@@ -133,11 +151,13 @@ func resetMembers(txn *memdb.Txn, c command.ResetMembers) command.Outcome {
 	case c.At <= 0:
 		return rejection(fault.Malformed, "the removal has no time")
 	}
+
 	if c.History != 0 {
 		before := cmp.Or(historyOf(txn), historyBefore5(first[entity.Cluster](txn, tableCluster, indexID, ""), c.Index))
 		setProtocolVersion(txn, max(finalizedVersion(txn), 5))
 		forkHistory(txn, before, c.History, c.At)
 	}
+
 	endAuditMembership(txn, c.At, func(m *entity.Member) bool { return m.ID != c.Survivor })
 	for _, m := range activeMembers(txn) {
 		if m.ID != c.Survivor {
@@ -145,8 +165,12 @@ func resetMembers(txn *memdb.Txn, c command.ResetMembers) command.Outcome {
 		}
 	}
 	if survivor.Standby {
-		replace(txn, tableMembers, survivor, func(n *entity.Member) { n.Standby, n.Demoted = false, false })
+		replace(txn, tableMembers, survivor, func(n *entity.Member) {
+			n.Standby = false
+			n.Demoted = false
+		})
 	}
+
 	if since4(txn) {
 		cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
 		return replace(txn, tableCluster, cluster, func(n *entity.Cluster) { n.TimesForced++ })

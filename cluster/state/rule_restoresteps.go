@@ -17,10 +17,13 @@ func beginRestore(txn *memdb.Txn, c command.BeginRestore) command.Outcome {
 	if historyOf(txn) == nil {
 		return restoreSuperseded // unreachable: the proposer checks the protocol version
 	}
+
 	id := newStamp(txn).Count
 	editHistory(txn, func(h *history) {
 		h.endRestore()
-		h.Restore, h.Restoring, h.Unstamped = id, c.Digest, h.Unstamped.With(c.Unstamped...)
+		h.Restore = id
+		h.Restoring = c.Digest
+		h.Unstamped = h.Unstamped.With(c.Unstamped...)
 	})
 	return command.Outcome{Total: id}
 }
@@ -34,6 +37,7 @@ func restoreRecords(txn *memdb.Txn, c command.RestoreRecords) (out command.Outco
 	if !restoring(txn, c.Restore) {
 		return restoreSuperseded
 	}
+
 	newStamp(txn) // the steps bring their own stamps, but two different states must not have the same count
 	current := historyOf(txn).Contained == c.Contained
 	for _, step := range c.Steps {
@@ -41,7 +45,14 @@ func restoreRecords(txn *memdb.Txn, c command.RestoreRecords) (out command.Outco
 		if step.Exchange {
 			run = exchangeNames
 		}
-		if writes := decodeStep(txn, step); !current || writes == nil || !run(txn, writes) {
+
+		writes := decodeStep(txn, step)
+		applied := false
+		if current && writes != nil {
+			applied = run(txn, writes)
+		}
+
+		if !applied {
 			out.Total++
 			if current && slices.ContainsFunc(step.Writes, claimsReference) {
 				outdatePlans(txn)
@@ -62,6 +73,7 @@ func finishRestore(txn *memdb.Txn, c command.FinishRestore) command.Outcome {
 	if !restoring(txn, c.Restore) {
 		return restoreSuperseded
 	}
+
 	editHistory(txn, func(h *history) {
 		h.endRestore()
 		for _, s := range c.Seen {
@@ -88,11 +100,14 @@ func decodeStep(txn *memdb.Txn, step command.RestoreStep) (writes []write) {
 		if at < 0 || !tables[at].class.restored() {
 			return nil
 		}
-		if len(encoded.New) == 0 && tables[at].class != classCredential &&
-			(len(step.Writes) > 1 || !tables[at].deletable(txn)) {
+
+		deletesNonCredential := len(encoded.New) == 0 && tables[at].class != classCredential
+		if deletesNonCredential && (len(step.Writes) > 1 || !tables[at].deletable(txn)) {
 			return nil
 		}
-		w, data := write{table: &tables[at]}, encoded.New
+
+		w := write{table: &tables[at]}
+		data := encoded.New
 		if len(data) == 0 {
 			data = encoded.Old
 		}
@@ -100,15 +115,19 @@ func decodeStep(txn *memdb.Txn, step command.RestoreStep) (writes []write) {
 		if command.Unmarshal(data, record) != nil {
 			return nil
 		}
-		if w.old = find(txn, w.table, record); !bytes.Equal(encodedRecord(w.old), encoded.Old) {
+
+		w.old = find(txn, w.table, record)
+		if !bytes.Equal(encodedRecord(w.old), encoded.Old) {
 			return nil
 		}
+
 		if len(encoded.New) > 0 {
 			w.next = record
 		}
 		if encoded.Context != 0 && encoded.Context != contextCreatedAt(txn, w) {
 			return nil
 		}
+
 		writes = append(writes, w)
 	}
 	return writes
@@ -120,16 +139,23 @@ func applyStep(txn *memdb.Txn, writes []write) bool {
 		if w.next == nil && w.table.class == classAccess {
 			return w.table.removeRecord(txn, w.old)
 		}
-		if !admissible(txn, w) || !consistent(txn, w.table, w.next) && consistent(txn, w.table, w.old) {
+
+		if !admissible(txn, w) {
+			return false
+		}
+		breaksConsistency := !consistent(txn, w.table, w.next) && consistent(txn, w.table, w.old)
+		if breaksConsistency {
 			return false
 		}
 		if escapesDeletion(txn, w) && since6(txn) {
 			return false
 		}
+
 		swap(txn, w.table.name, w.old, w.next)
 	} else if !applyTogether(txn, writes) {
 		return false
 	}
+
 	for _, w := range writes {
 		switch {
 		case w.next == nil:
@@ -149,10 +175,12 @@ func escapesDeletion(txn *memdb.Txn, w write) bool {
 	switch v := w.next.(type) {
 	case *keys.Version:
 		c := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
-		return c != nil && c.TransitDeleted() && ofTransitKey(c, v) && v.State != keys.Destroyed && w.omitsDeadline()
+		ofDeletedKey := c != nil && c.TransitDeleted() && ofTransitKey(c, v)
+		return ofDeletedKey && v.State != keys.Destroyed && w.omitsDeadline()
 	case *entity.SecretVersion:
 		s := secretOf(txn, v.SecretRef)
-		return s != nil && v.Number <= s.RemovedThrough && w.omitsDeadline()
+		removed := s != nil && v.Number <= s.RemovedThrough
+		return removed && w.omitsDeadline()
 	}
 	return false
 }
@@ -165,13 +193,17 @@ func (w write) omitsDeadline() bool {
 // applyTogether applies writes to records that refer to each other. A record that was inconsistent may stay so.
 func applyTogether(txn *memdb.Txn, writes []write) bool {
 	checked := slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return !consistent(txn, w.table, w.old) })
+
 	done := 0
 	for ; done < len(writes) && admissible(txn, writes[done]); done++ {
 		swap(txn, writes[done].table.name, writes[done].old, writes[done].next)
 	}
-	if done == len(writes) && !slices.ContainsFunc(checked, func(w write) bool { return !consistent(txn, w.table, w.next) }) {
+
+	becameInconsistent := func(w write) bool { return !consistent(txn, w.table, w.next) }
+	if done == len(writes) && !slices.ContainsFunc(checked, becameInconsistent) {
 		return true
 	}
+
 	for _, w := range slices.Backward(writes[:done]) {
 		swap(txn, w.table.name, w.next, w.old)
 	}
@@ -183,8 +215,13 @@ func admissible(txn *memdb.Txn, w write) bool {
 	if w.next == nil {
 		return true
 	}
-	return !conflicts(txn, w.table, w.next) && w.table.admits(txn, w.old, w.next) &&
-		(w.old != nil || w.table.class != classKey || !underRetiredMasterKey(txn, w.table, w.next))
+
+	if conflicts(txn, w.table, w.next) || !w.table.admits(txn, w.old, w.next) {
+		return false
+	}
+
+	addsKey := w.old == nil && w.table.class == classKey
+	return !addsKey || !underRetiredMasterKey(txn, w.table, w.next)
 }
 
 func underRetiredMasterKey(txn *memdb.Txn, t *table, record any) bool {
@@ -198,6 +235,7 @@ func conflicts(txn *memdb.Txn, t *table, record any) bool {
 		if name == indexID || !index.Unique || !single {
 			continue
 		}
+
 		if indexed, key, _ := indexer.FromObject(record); indexed {
 			// As an index argument, the encoded key gets its final zero byte back.
 			other, _ := txn.First(t.name, name, string(key[:len(key)-1]))
@@ -215,6 +253,7 @@ func consistent(txn *memdb.Txn, t *table, record any) bool {
 	if record == nil {
 		return true
 	}
+
 	c := &consistencyChecker{view: &View{txn: txn}, report: &Report{}}
 	t.runCheck(c, record)
 	return c.report.Found == 0
