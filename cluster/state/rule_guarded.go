@@ -12,14 +12,18 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	tenant := first[entity.Tenant](txn, tableTenants, indexID, g.Tenant)
 	user := first[entity.User](txn, tableUsers, indexID, g.User)
 	session := first[entity.Session](txn, tableSessions, indexID, string(g.Session[:]))
+
+	tenantEnabled := tenant != nil && tenant.Status == entity.Enabled
+	userUnchanged := user != nil && user.Tenant == g.Tenant && user.Status == entity.Enabled &&
+		user.Revision == g.Revision
+	sessionValid := session != nil && session.User == g.User && session.Tenant == g.Tenant && session.ExpiresAt > g.At
 	switch {
-	case tenant == nil || tenant.Status != entity.Enabled,
-		user == nil || user.Tenant != g.Tenant || user.Status != entity.Enabled || user.Revision != g.Revision,
-		session == nil || session.User != g.User || session.Tenant != g.Tenant || session.ExpiresAt <= g.At:
+	case !tenantEnabled || !userUnchanged || !sessionValid:
 		return sessionInvalid
 	case g.NoPasskey && !user.Service && session.Passkey == "" && tenant.EffectiveSettings().NeedsPasskey(user.Roles):
 		return passkeyRequired
 	}
+
 	inside, err := g.Inner()
 	if err != nil {
 		return rejection(fault.Malformed, "the guarded command is not valid") // unreachable: Decode validated it
@@ -27,6 +31,7 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	if name := command.AuthorOf(inside); name != "" && name != g.User {
 		return rejection(fault.Forbidden, "nobody decides in the name of another")
 	}
+
 	if !since3(txn) {
 		out := apply(txn, inside)
 		if since3(txn) { // this command finalized version 3
@@ -36,6 +41,7 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 		}
 		return out
 	}
+
 	if out := checkAdminRestrictions(txn, user, inside); out.Refused != 0 {
 		return out
 	}
@@ -45,20 +51,24 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	if d, ok := inside.(command.DeleteUser); ok && recentlyRecovered(txn, d.User, g.At) {
 		return rejection(fault.Conflict, "access was recovered for this user less than a week ago, and everybody is to see it: disable them instead")
 	}
+
 	if end, ok := inside.(command.EndSession); ok {
 		revokePendingOfSession(txn, g, end)
 	}
-	ended, others := hasEffect(inside, removesOperator), 0
-	if ended {
+
+	mayRemoveOperator := hasEffect(inside, removesOperator)
+	others := 0
+	if mayRemoveOperator {
 		others = countOtherApprovers(txn, g.User, g.At)
 	}
+
 	out := apply(txn, inside)
 	if out.Refused == 0 {
 		recordAdminRestriction(txn, user, inside)
 		recordAppointment(txn, g.User, inside)
 		cancelNomination(txn, g.User, inside)
 		startWaitingPeriod(txn, g.At)
-		if ended {
+		if mayRemoveOperator {
 			recordOperatorRemoval(txn, g.User, others, g.At)
 		}
 	}

@@ -20,31 +20,39 @@ var (
 func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.Outcome {
 	tenant := first[entity.Tenant](txn, tableTenants, indexID, g.Tenant)
 	app := applicationOf(txn, g.Tenant, g.Application)
-	if tenant == nil || tenant.Status != entity.Enabled || app == nil || app.Status != entity.Enabled ||
-		!credentialValid(txn, app, &g.Credential) {
+	tenantEnabled := tenant != nil && tenant.Status == entity.Enabled
+	appEnabled := app != nil && app.Status == entity.Enabled
+	if !tenantEnabled || !appEnabled || !credentialValid(txn, app, &g.Credential) {
 		return rejection(fault.Unauthenticated, "the application's credential is no longer valid")
 	}
+
 	inside, err := g.Inner()
 	if target, ok := signingTargetOf(txn, inside); ok {
 		return applySigningWrite(txn, app, target, inside)
 	}
+
 	if !mayWrite(app, g.Target) || !mayWriteObjects(app, inside) {
 		return writeNotGranted
 	}
 	if err != nil || command.AuthorOf(inside) != "" {
 		return rejection(fault.Malformed, "the guarded command is not valid")
 	}
+
 	name := g.Target.Context
 	_, creates := inside.(command.CreateTransitKey)
 	replaces := creates && deletedTransitKey(txn, g.Tenant, name) != nil
-	if name == "" || !replaces && first[entity.Context](txn, tableContexts, indexID, g.Tenant, name) != nil {
+	targetIsNew := name != "" && (replaces || first[entity.Context](txn, tableContexts, indexID, g.Tenant, name) == nil)
+	if !targetIsNew {
 		return apply(txn, inside)
 	}
+
 	if !belowKeyQuota(txn, app, name) {
 		return keyQuotaReached
 	}
+
 	out := apply(txn, inside)
-	if created := first[entity.Context](txn, tableContexts, indexID, g.Tenant, name); out.Refused == 0 && created != nil && created.Transit != nil {
+	created := first[entity.Context](txn, tableContexts, indexID, g.Tenant, name)
+	if out.Refused == 0 && created != nil && created.Transit != nil {
 		transit := *created.Transit
 		transit.CreatedBy = app.ID
 		replace(txn, tableContexts, created, func(n *entity.Context) { n.Transit = &transit })
@@ -65,6 +73,7 @@ func credentialValid(txn *memdb.Txn, app *entity.Application, c *command.Credent
 		if binding == nil || binding.Application != app.ID {
 			return false
 		}
+
 		issuer := issuerOf(txn, app.Tenant, binding.Issuer)
 		return issuer != nil && issuer.Trusts(c.IssuerKey)
 	case c.ClientKey != "":
@@ -72,8 +81,8 @@ func credentialValid(txn *memdb.Txn, app *entity.Application, c *command.Credent
 	case c.Certificate:
 		return c.KeyID == app.KeyID && (!app.OnlyOwnSigningKey() || !view.Cluster().Since6())
 	default:
-		return c.KeyID == app.KeyID && (app.NotBefore == 0 || c.IssuedAt > app.NotBefore/1000) &&
-			!view.AccessRevoked(c.Token, c.Family)
+		issuedAfterRevocation := app.NotBefore == 0 || c.IssuedAt > app.NotBefore/1000
+		return c.KeyID == app.KeyID && issuedAfterRevocation && !view.AccessRevoked(c.Token, c.Family)
 	}
 }
 
@@ -86,6 +95,7 @@ func mayWrite(app *entity.Application, t entity.Target) bool {
 	if t.Context != "" {
 		return slices.ContainsFunc(app.PrefixGrants, func(g entity.PrefixGrant) bool { return manages(g, t.Context) })
 	}
+
 	_, write := app.SecretAccess(t.Store, t.Path)
 	return write
 }
@@ -102,8 +112,14 @@ func belowKeyQuota(txn *memdb.Txn, app *entity.Application, name string) bool {
 			freed = 1
 		}
 	}
+
 	return slices.ContainsFunc(app.PrefixGrants, func(g entity.PrefixGrant) bool {
-		return manages(g, name) && int64(aside) < max(int64(g.MaxKeys), minAsideQuota) &&
-			int64(countKeys(txn, tableContexts, indexOwner, g.Prefix, app.ID, app.Tenant)-freed) < int64(g.MaxKeys)
+		belowAsideQuota := int64(aside) < max(int64(g.MaxKeys), minAsideQuota)
+		if !manages(g, name) || !belowAsideQuota {
+			return false
+		}
+
+		owned := countKeys(txn, tableContexts, indexOwner, g.Prefix, app.ID, app.Tenant) - freed
+		return int64(owned) < int64(g.MaxKeys)
 	})
 }

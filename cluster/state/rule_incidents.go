@@ -24,6 +24,7 @@ func revokeAccess(txn *memdb.Txn, c command.RevokeAccess) command.Outcome {
 	case t.ExpiresAt <= c.At || first[entity.RevokedToken](txn, tableRevoked, indexID, string(t.Token[:])) != nil:
 		return accepted
 	}
+
 	var ended []*entity.RevokedToken
 	before := all[entity.RevokedToken](txn, tableRevoked, indexOwner, t.Application)
 	for _, old := range before {
@@ -34,6 +35,7 @@ func revokeAccess(txn *memdb.Txn, c command.RevokeAccess) command.Outcome {
 	if len(before)-len(ended) >= maxRevoked {
 		return rejection(fault.RateLimited, "too many access tokens of the application were ended one by one: end all of them at once")
 	}
+
 	for _, old := range ended {
 		drop(txn, tableRevoked, old)
 	}
@@ -46,13 +48,18 @@ func containApplication(txn *memdb.Txn, c command.ContainApplication) command.Ou
 		return endOverlap(txn, c)
 	}
 	out := revokeApplicationTokens(txn, command.RevokeApplicationTokens{
-		Tenant: c.Tenant, Application: c.Application, NotBefore: c.NotBefore,
+		Tenant:      c.Tenant,
+		Application: c.Application,
+		NotBefore:   c.NotBefore,
 	})
 	if out.Refused != 0 || !c.Disable {
 		return out
 	}
+
 	return setApplicationStatus(txn, command.SetApplicationStatus{
-		Tenant: c.Tenant, Application: c.Application, Status: entity.Disabled,
+		Tenant:      c.Tenant,
+		Application: c.Application,
+		Status:      entity.Disabled,
 	})
 }
 
@@ -64,6 +71,7 @@ func endOverlap(txn *memdb.Txn, c command.ContainApplication) command.Outcome {
 	if a.Overlap == nil || a.Overlap.Until > c.NotBefore {
 		return accepted // an earlier leader has ended it
 	}
+
 	if hasOldCertificateAndNewKey(a) {
 		// Revoking the certificate would change the key ID, which the new key's tokens name.
 		replace(txn, tableApplications, a, func(n *entity.Application) {
@@ -72,7 +80,9 @@ func endOverlap(txn *memdb.Txn, c command.ContainApplication) command.Outcome {
 		})
 		a = applicationOf(txn, c.Tenant, c.Application)
 	}
+
 	revokeCredentials(txn, credential.ForOverlap(credentialsIn(txn), a), a.Overlap.Since)
+
 	a = applicationOf(txn, c.Tenant, c.Application)
 	return replace(txn, tableApplications, a, func(n *entity.Application) { n.Overlap = nil })
 }
@@ -95,12 +105,15 @@ func startOverlap(a *entity.Application, c command.ContainUser) *entity.Overlap 
 func containUser(txn *memdb.Txn, c command.ContainUser) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	heir := userOf(txn, c.Tenant, c.Heir)
+
 	var deleted *entity.DeletedUser
-	if u == nil && c.Deleted && validKey(c.User) && first[entity.Tenant](txn, tableTenants, indexID, c.Tenant) != nil &&
-		first[entity.User](txn, tableUsers, indexID, c.User) == nil {
+	userWasDeleted := u == nil && c.Deleted && validKey(c.User) && tenantExists(txn, c.Tenant) &&
+		first[entity.User](txn, tableUsers, indexID, c.User) == nil
+	if userWasDeleted {
 		deleted = cmp.Or(deletedUserOf(txn, c.Tenant, c.User), entity.ForgottenUser(c.Tenant, c.User))
 		u = deleted.User()
 	}
+
 	switch {
 	case u == nil:
 		return userNotFound
@@ -109,6 +122,7 @@ func containUser(txn *memdb.Txn, c command.ContainUser) command.Outcome {
 	case c.NotBefore < 0:
 		return rejection(fault.Malformed, "the revocation has no valid time")
 	}
+
 	if c.RecoveredAt != 0 {
 		if u.Recovered(c.RecoveredAt) == 0 {
 			return rejection(fault.Conflict, "the user did not come in by a recovery of access in the last week")
@@ -116,14 +130,19 @@ func containUser(txn *memdb.Txn, c command.ContainUser) command.Outcome {
 	} else if out := checkLastRoleHolder(txn, u); out.Refused != 0 { // the user loses all credentials below
 		return out
 	}
+
 	for _, a := range applicationsOf(txn, u) {
-		if heir != nil && first[entity.Application](txn, tableApplications, indexOwner, heir.ID, a.Tenant, a.Name, a.Environment) != nil {
+		heirHasSameName := heir != nil &&
+			first[entity.Application](txn, tableApplications, indexOwner, heir.ID, a.Tenant, a.Name, a.Environment) != nil
+		if heirHasSameName {
 			return rejection(fault.Conflict, "who is to have the applications has one with the same name and environment: rename or delete it first")
 		}
 	}
+
 	withdrawApprovals(txn, u) // first, because revoking a service user's credential closes that user's requests
 	options := credential.Options{Applications: c.NotBefore > 0, Keys: c.Keys}
 	revokeCredentials(txn, credential.ForUser(credentialsIn(txn), u, options), c.NotBefore)
+
 	if heir != nil {
 		for _, a := range applicationsOf(txn, u) {
 			next := *a
@@ -134,14 +153,18 @@ func containUser(txn *memdb.Txn, c command.ContainUser) command.Outcome {
 			recount(txn, tableApplications, a, &next)
 		}
 	}
+
 	if deleted != nil {
 		next := *deleted
 		next.Contained = outdatePlans(txn)
 		rememberUser(txn, next)
 		return accepted
 	}
+
 	changeUser(txn, userOf(txn, u.Tenant, u.ID), func(n *entity.User) {
-		if n.PasswordBy, n.Rekeyed = "", newStamp(txn); c.NotBefore > 0 || c.Left {
+		n.PasswordBy = ""
+		n.Rekeyed = newStamp(txn)
+		if c.NotBefore > 0 || c.Left {
 			n.Contained = outdatePlans(txn)
 		}
 		if c.Left {
@@ -161,11 +184,13 @@ func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
 	if m == nil {
 		return memberNotFound
 	}
+
 	if m.Status == entity.MemberActive { // an already removed node still needs the cleanup below
 		if out := removeMember(txn, command.RemoveMember{ID: c.Member, At: c.At}); out.Refused != 0 {
 			return out
 		}
 	}
+
 	revokeCredentials(txn, credential.ForNode(credentialsIn(txn), c.Keep), 0)
 	dropAll(txn, tableSettingsRequests, indexID) // the node could have made it in any operator's name
 	dropConsents(txn, func(entity.Consent) bool { return true })
@@ -174,5 +199,8 @@ func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
 
 // denyJoin denies a pending or approved join request.
 func denyJoin(txn *memdb.Txn, j *entity.Join) {
-	replace(txn, tableJoins, j, func(n *entity.Join) { n.State, n.Transfer = entity.JoinDenied, nil })
+	replace(txn, tableJoins, j, func(n *entity.Join) {
+		n.State = entity.JoinDenied
+		n.Transfer = nil
+	})
 }

@@ -22,6 +22,7 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 	t := c.Token
 	tenant := (&View{txn: txn}).Tenant(t.Tenant)
 	app := applicationOf(txn, t.Tenant, t.Application)
+
 	switch {
 	case app == nil:
 		return applicationNotFound
@@ -36,6 +37,7 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 	case t.Orphaned(tenant):
 		return rejection(fault.Conflict, "the application requires its own key or certificate")
 	}
+
 	obsolete, out := roomForToken(txn, &t)
 	if out.Refused != 0 {
 		return out
@@ -43,7 +45,9 @@ func createOpaqueToken(txn *memdb.Txn, c command.CreateOpaqueToken) command.Outc
 	for _, old := range obsolete {
 		dropToken(txn, old)
 	}
-	if t.Serial = 0; !t.Kind.FromLogin() && historyOf(txn) == nil {
+
+	t.Serial = 0
+	if !t.Kind.FromLogin() && historyOf(txn) == nil {
 		t.Serial = app.TokensIssued + 1
 		amend(txn, tableApplications, app, func(n *entity.Application) { n.TokensIssued = t.Serial })
 	}
@@ -56,8 +60,10 @@ func renewOpaqueToken(txn *memdb.Txn, c command.RenewOpaqueToken) command.Outcom
 	if t == nil || t.TTL == 0 || t.ExpiresAt <= c.At || t.Orphaned((&View{txn: txn}).Tenant(t.Tenant)) {
 		return tokenRevoked
 	}
+
 	return replace(txn, tableTokens, t, func(n *entity.OpaqueToken) {
-		n.RenewedAt, n.ExpiresAt = c.At, max(t.ExpiresAt, min(c.ExpiresAt, c.At+t.TTL, t.NotAfter))
+		n.RenewedAt = c.At
+		n.ExpiresAt = max(t.ExpiresAt, min(c.ExpiresAt, c.At+t.TTL, t.NotAfter))
 	})
 }
 

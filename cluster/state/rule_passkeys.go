@@ -31,9 +31,11 @@ func addPasskey(txn *memdb.Txn, c command.AddPasskey) command.Outcome {
 	case len(u.Passkeys) >= entity.PasskeysMax:
 		return rejection(fault.Conflict, "the user has as many passkeys as one can have: remove one first")
 	}
+
 	if s := first[entity.Session](txn, tableSessions, indexID, string(c.Session[:])); s != nil && s.User == u.ID {
 		replace(txn, tableSessions, s, func(n *entity.Session) { n.Passkey = k.ID })
 	}
+
 	k.Born = newStamp(txn)
 	return replace(txn, tableUsers, u, func(n *entity.User) { n.Passkeys = append(slices.Clone(u.Passkeys), k) })
 }
@@ -43,6 +45,7 @@ func usePasskey(txn *memdb.Txn, c command.UsePasskey) command.Outcome {
 	if u == nil {
 		return userNotFound
 	}
+
 	k := u.Passkey(c.Passkey)
 	switch {
 	case k == nil:
@@ -52,16 +55,23 @@ func usePasskey(txn *memdb.Txn, c command.UsePasskey) command.Outcome {
 	case k.Cloned(c.Counter):
 		return unauthenticated("counter", "the passkey has signed more often elsewhere")
 	}
+
 	next := k.WithAssertion(c.Answer, c.Counter)
 	if next == nil {
 		return rejection(fault.RateLimited, "too many sign-ins with this passkey: try again in some minutes")
 	}
-	next.Synced = next.Synced || c.Synced && since4(txn)
+	if !next.Synced {
+		next.Synced = c.Synced && since4(txn)
+	}
+
 	s := c.Session
-	s.User, s.Tenant, s.Passkey = u.ID, u.Tenant, k.ID
+	s.User = u.ID
+	s.Tenant = u.Tenant
+	s.Passkey = k.ID
 	if out := createSession(txn, command.CreateSession{Session: s}); out.Refused != 0 {
 		return out
 	}
+
 	return amend(txn, tableUsers, u, func(n *entity.User) {
 		n.Passkeys = slices.Clone(u.Passkeys)
 		*n.Passkey(k.ID) = *next
@@ -76,6 +86,7 @@ func removePasskey(txn *memdb.Txn, c command.RemovePasskey) command.Outcome {
 	case c.Passkey != "" && u.Passkey(c.Passkey) == nil:
 		return passkeyNotFound
 	}
+
 	isRemoved := func(id string) bool { return id != "" && (c.Passkey == "" || id == c.Passkey) }
 	dropWhere(txn, tableDevices, func(d *entity.Device) bool { return isRemoved(d.Passkey) }, indexOwner, u.ID)
 	for _, s := range all[entity.Session](txn, tableSessions, indexOwner, u.ID) {
@@ -87,6 +98,7 @@ func removePasskey(txn *memdb.Txn, c command.RemovePasskey) command.Outcome {
 			drop(txn, tableSessions, s)
 		}
 	}
+
 	return replace(txn, tableUsers, u, func(n *entity.User) {
 		n.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k entity.Passkey) bool { return isRemoved(k.ID) })
 	})

@@ -12,8 +12,9 @@ import (
 // checkPatternGrants rejects prefix, secret and signing grants that the cluster cannot store.
 func checkPatternGrants(txn *memdb.Txn, tenant string, p entity.PatternGrants) command.Outcome {
 	invalidBudget := func(g entity.PrefixGrant) bool { return g.Budget != nil && g.Budget.Validate() != nil }
-	if !p.Empty() && !since4(txn) || max(len(p.Prefixes), len(p.Secrets)) > entity.MaxPatternGrants ||
-		slices.ContainsFunc(p.Prefixes, invalidBudget) {
+	unsupported := !p.Empty() && !since4(txn)
+	tooMany := max(len(p.Prefixes), len(p.Secrets)) > entity.MaxPatternGrants
+	if unsupported || tooMany || slices.ContainsFunc(p.Prefixes, invalidBudget) {
 		return rejection(fault.Malformed, "the prefix grants or secret grants are not valid")
 	}
 	for _, g := range p.Secrets {
@@ -21,6 +22,7 @@ func checkPatternGrants(txn *memdb.Txn, tenant string, p entity.PatternGrants) c
 			return secretStoreNotFound
 		}
 	}
+
 	if entity.CheckSigningGrants(p.Signing) != nil {
 		return rejection(fault.Malformed, "the signing grants are not valid")
 	}

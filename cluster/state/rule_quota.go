@@ -34,15 +34,20 @@ func checkQuota(txn *memdb.Txn, table, tenant, creator string) command.Outcome {
 
 // checkQuotaShare is like checkQuota for a caller that may fill only a percentage of each quota, rounded up.
 func checkQuotaShare(txn *memdb.Txn, table, tenant, creator string, percent int) command.Outcome {
-	noun, settings := tablesByName[table].quota.noun, clusterSettingsOf(txn)
+	noun := tablesByName[table].quota.noun
+	settings := clusterSettingsOf(txn)
 	limit := func(scope entity.QuotaScope) int { return (settings.Quota(noun, scope)*percent + 99) / 100 }
-	perCluster, perTenant, perCreator := limit(entity.PerCluster), limit(entity.PerTenant), limit(entity.PerDeveloper)
+	perCluster := limit(entity.PerCluster)
+	perTenant := limit(entity.PerTenant)
+	perCreator := limit(entity.PerDeveloper)
+
 	switch {
 	case countRecords(txn, table, "", "") >= perCluster:
 		return rejection(fault.Conflict, fmt.Sprintf("the cluster has %d %s, as many as it can have: delete those that nobody needs", perCluster, noun))
 	case perTenant > 0 && countRecords(txn, table, tenant, "") >= perTenant:
 		return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d %s, as many as it can have: delete those that nobody needs", perTenant, noun))
-	case perCreator > 0 && creator != "" && countRecords(txn, table, tenant, creator) >= perCreator && !isTenantAdmin(txn, creator):
+	case perCreator > 0 && creator != "" && countRecords(txn, table, tenant, creator) >= perCreator &&
+		!isTenantAdmin(txn, creator):
 		return rejection(fault.Conflict, fmt.Sprintf(
 			"the user has made %d %s, as many as a developer can have: delete those that nobody needs, or ask an administrator to make more",
 			perCreator, noun))
@@ -63,10 +68,16 @@ func exceededQuota(
 	txn *memdb.Txn, tenant string, holderScope entity.QuotaScope, holder string, growth []quotaGrowth,
 ) (scope entity.QuotaScope, limit int, unit string) {
 	settings := clusterSettingsOf(txn)
-	for _, in := range []struct {
+	scopes := []struct {
 		scope          entity.QuotaScope
 		tenant, holder string
-	}{{holderScope, tenant, holder}, {entity.PerTenant, tenant, ""}, {entity.PerCluster, "", ""}} {
+	}{
+		{holderScope, tenant, holder},
+		{entity.PerTenant, tenant, ""},
+		{entity.PerCluster, "", ""},
+	}
+
+	for _, in := range scopes {
 		for _, g := range growth {
 			limit = settings.Quota(g.resource, in.scope)
 			if g.by > 0 && countRecords(txn, resourceCounts[g.resource], in.tenant, in.holder)+g.by > limit {
@@ -100,6 +111,7 @@ func pickEviction[R any](waiting []pendingRecord[R], creator string, each, all i
 	for _, w := range waiting {
 		has[w.creator]++
 	}
+
 	from := creator
 	if has[creator] < each {
 		if len(waiting) < all {
@@ -111,6 +123,7 @@ func pickEviction[R any](waiting []pendingRecord[R], creator string, each, all i
 			}
 		}
 	}
+
 	var oldest pendingRecord[R]
 	for _, w := range waiting {
 		if w.creator == from && (oldest.record == nil || cmp.Less(w.since, oldest.since)) {

@@ -27,29 +27,44 @@ func eligibleApprover(txn *memdb.Txn, id string) *entity.User {
 }
 
 func changeApprovers(txn *memdb.Txn, c command.ChangeApprovers) command.Outcome {
-	cluster, by, id := clusterRecord(txn), first[entity.User](txn, tableUsers, indexID, c.By), c.Change.ID()
-	setup := c.By == "" && cluster.Approvers == nil
-	if c.At <= 0 || !setup && (by == nil || by.Service || !isEnabledOperator(txn, c.By)) {
+	cluster := clusterRecord(txn)
+	by := first[entity.User](txn, tableUsers, indexID, c.By)
+	id := c.Change.ID()
+
+	if c.At <= 0 {
 		return badApproverRequest
 	}
+
+	setup := c.By == "" && cluster.Approvers == nil
+	mayChange := setup || (by != nil && !by.Service && isEnabledOperator(txn, c.By))
+	if !mayChange {
+		return badApproverRequest
+	}
+
 	next, out := changedApprovers(txn, &c.Change, c.At)
 	if out.Refused != 0 {
 		return out
 	}
+
 	if !setup && !dualControl(txn, c.At).SatisfiedFor(id, nil, by) {
 		return addConsent(txn, entity.Consent{Request: id, By: c.By, At: c.At, Change: &c.Change})
 	}
+
 	switchesMode := next == nil || cluster.Approvers == nil
 	dropConsents(txn, func(old entity.Consent) bool { return old.Request == id || switchesMode })
+
 	added := slices.DeleteFunc(slices.Clone(c.Change.Add), cluster.Approvers.Has)
 	dropEarlierRequests(txn, added)
 	distrustEarlierCredentials(txn, added)
+
 	return replace(txn, tableCluster, clusterRecord(txn), func(n *entity.Cluster) { n.Approvers = next })
 }
 
 // changedApprovers returns the record that results from a change. It is nil if the change turns the mode off.
 func changedApprovers(txn *memdb.Txn, c *entity.ApproverChange, at int64) (*entity.Approvers, command.Outcome) {
-	now, adds, removes := clusterRecord(txn).Approvers, len(c.Add) > 0, len(c.Remove) > 0
+	now := clusterRecord(txn).Approvers
+	adds := len(c.Add) > 0
+	removes := len(c.Remove) > 0
 	switch {
 	case adds && removes, c.Disable == (adds || removes), now == nil && !adds:
 		return nil, badApproverRequest
@@ -60,14 +75,17 @@ func changedApprovers(txn *memdb.Txn, c *entity.ApproverChange, at int64) (*enti
 	case slices.ContainsFunc(c.Remove, func(id string) bool { return !now.Has(id) }):
 		return nil, rejection(fault.Conflict, "the user is not an approver")
 	}
+
 	next := &entity.Approvers{}
 	if now.RecentlyRevoked(at) {
-		next.Revoked, next.RevokedAt = now.Revoked, now.RevokedAt
+		next.Revoked = now.Revoked
+		next.RevokedAt = now.RevokedAt
 	}
 	if now != nil {
 		next.Users = without(now.Users, c.Remove)
 	}
-	if next.Users = union(next.Users, c.Add); len(next.Users) == 0 || len(next.Users) > entity.MaxOperatorApprovers {
+	next.Users = union(next.Users, c.Add)
+	if len(next.Users) == 0 || len(next.Users) > entity.MaxOperatorApprovers {
 		return nil, rejection(fault.Conflict, "the cluster must have 1 to 32 approvers")
 	}
 	return next, accepted
@@ -77,6 +95,7 @@ func setConsent(txn *memdb.Txn, c command.SetConsent) command.Outcome {
 	if !validKey(c.Request) || !validKey(c.By) || c.At <= 0 || !isEnabledOperator(txn, c.By) {
 		return badApproverRequest
 	}
+
 	switch by := first[entity.User](txn, tableUsers, indexID, c.By); {
 	case c.Use && (by == nil || !dualControl(txn, c.At).SatisfiedFor(c.Request, nil, by)):
 		return approvalNotFound
@@ -85,6 +104,7 @@ func setConsent(txn *memdb.Txn, c command.SetConsent) command.Outcome {
 		if !slices.ContainsFunc(clusterRecord(txn).Consents, ofRequest) {
 			return approvalNotFound
 		}
+
 		dropConsents(txn, ofRequest)
 		return accepted
 	default:
@@ -97,9 +117,11 @@ func addConsent(txn *memdb.Txn, c entity.Consent) command.Outcome {
 	var list []entity.Consent
 	own := 0
 	for _, old := range clusterRecord(txn).Consents {
-		if !old.Open(c.At) || old.By == c.By && old.Request == c.Request {
+		renewed := old.By == c.By && old.Request == c.Request
+		if !old.Open(c.At) || renewed {
 			continue
 		}
+
 		list = append(list, old)
 		if old.By == c.By {
 			own++
@@ -108,6 +130,7 @@ func addConsent(txn *memdb.Txn, c entity.Consent) command.Outcome {
 	if own >= maxConsents {
 		return rejection(fault.Conflict, "the operator has too many pending requests")
 	}
+
 	return replace(txn, tableCluster, clusterRecord(txn), func(n *entity.Cluster) { n.Consents = append(list, c) })
 }
 
@@ -116,6 +139,7 @@ func dropConsents(txn *memdb.Txn, which func(entity.Consent) bool) {
 	if cluster == nil || !slices.ContainsFunc(cluster.Consents, which) {
 		return
 	}
+
 	var kept []entity.Consent
 	for _, c := range cluster.Consents {
 		if !which(c) {
@@ -163,6 +187,7 @@ func currentApprovers(txn *memdb.Txn) (list []*entity.User) {
 	if cluster == nil || cluster.Approvers == nil {
 		return nil
 	}
+
 	for _, id := range cluster.Approvers.Users {
 		if u := eligibleApprover(txn, id); u != nil {
 			list = append(list, u)
@@ -177,13 +202,16 @@ func revokeApprovers(txn *memdb.Txn, before []*entity.User, c command.Command) {
 	_, restores := c.(command.RestoreRecords)
 	var revoked []string
 	for _, old := range before {
-		if u := eligibleApprover(txn, old.ID); u == nil || restores && gainedCredential(old, u) {
+		u := eligibleApprover(txn, old.ID)
+		credentialRestored := u != nil && restores && gainedCredential(old, u)
+		if u == nil || credentialRestored {
 			revoked = append(revoked, old.ID)
 		}
 	}
 	if len(revoked) == 0 {
 		return
 	}
+
 	dropConsents(txn, func(c entity.Consent) bool { return slices.Contains(revoked, c.By) })
 	replace(txn, tableCluster, clusterRecord(txn), func(n *entity.Cluster) {
 		now := n.Approvers
@@ -192,8 +220,9 @@ func revokeApprovers(txn *memdb.Txn, before []*entity.User, c command.Command) {
 }
 
 func gainedCredential(old, next *entity.User) bool {
-	return next.Password != old.Password && next.Password != "" ||
-		slices.ContainsFunc(next.Passkeys, func(k entity.Passkey) bool { return old.Passkey(k.ID) == nil })
+	gainedPassword := next.Password != old.Password && next.Password != ""
+	isNew := func(k entity.Passkey) bool { return old.Passkey(k.ID) == nil }
+	return gainedPassword || slices.ContainsFunc(next.Passkeys, isNew)
 }
 
 // startWaitingPeriod dates the latest revocation of an approver, unless it has a date.

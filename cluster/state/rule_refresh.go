@@ -26,7 +26,9 @@ func createRefresh(txn *memdb.Txn, c command.CreateRefresh) command.Outcome {
 	case f.ClientKey != "" && app.ClientKey(f.ClientKey) == nil: // removed while the tokens were being issued
 		return clientKeyNotFound
 	}
-	dropWhere(txn, tableRefresh, func(old *entity.RefreshFamily) bool { return old.ExpiresAt < f.CreatedAt }, indexOwner, f.Application)
+
+	expired := func(old *entity.RefreshFamily) bool { return old.ExpiresAt < f.CreatedAt }
+	dropWhere(txn, tableRefresh, expired, indexOwner, f.Application)
 	put(txn, tableRefresh, &f)
 	return accepted
 }
@@ -41,11 +43,15 @@ func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
 	case before.ExpiresAt < c.At:
 		return unauthenticated("expired", "the refresh token has expired")
 	}
+
 	app := first[entity.Application](txn, tableApplications, indexID, before.Application)
 	tenant := first[entity.Tenant](txn, tableTenants, indexID, before.Tenant)
-	if app == nil || app.Status != entity.Enabled || tenant == nil || tenant.Status != entity.Enabled {
+	appEnabled := app != nil && app.Status == entity.Enabled
+	tenantEnabled := tenant != nil && tenant.Status == entity.Enabled
+	if !appEnabled || !tenantEnabled {
 		return unauthenticated("application", "the application or its tenant is disabled")
 	}
+
 	next := *before
 	switch {
 	case before.Hash == c.Presented:
@@ -53,7 +59,8 @@ func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
 			next.Previous = bytes.Clone(c.Presented[:])
 		}
 		if since4(txn) {
-			next.PreviousExpiresAt, next.Unsaved = before.ExpiresAt, false
+			next.PreviousExpiresAt = before.ExpiresAt
+			next.Unsaved = false
 		}
 	case bytes.Equal(before.Previous, c.Presented[:]): // a retry: the client may never have received the newest token
 		next.Unsaved = before.PreviousExpiresAt != 0
@@ -62,10 +69,13 @@ func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
 		put(txn, tableRefresh, &next)
 		return unauthenticated(CauseReuse, "the refresh token was used before: all tokens that came from it are revoked")
 	}
+
 	if c.Next == c.Presented || c.ExpiresAt <= c.At {
 		return rejection(fault.Malformed, "the next refresh token is not new, or ends before it begins")
 	}
-	next.Hash, next.ExpiresAt = c.Next, c.ExpiresAt
+
+	next.Hash = c.Next
+	next.ExpiresAt = c.ExpiresAt
 	next.Generation++
 	put(txn, tableRefresh, &next)
 	return accepted
@@ -83,5 +93,6 @@ func revokeRefresh(txn *memdb.Txn, c command.RevokeRefresh) command.Outcome {
 	if f == nil || f.Tenant != c.Tenant {
 		return accepted
 	}
+
 	return replace(txn, tableRefresh, f, func(n *entity.RefreshFamily) { n.Revoked = true })
 }

@@ -13,16 +13,20 @@ import (
 // access later. Applications, users and keys that are already in service are left for an administrator to review.
 func revokePending(txn *memdb.Txn, u *entity.User, since int64) {
 	dropWhere(txn, tableInvitations, func(i *entity.Invitation) bool { return i.CreatedAt >= since }, indexOwner, u.ID)
-	dropWhere(txn, tableJoinCodes, func(i *entity.JoinInvitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }, indexID)
+	invitedByUser := func(i *entity.JoinInvitation) bool { return i.CreatedBy == u.ID && i.CreatedAt >= since }
+	dropWhere(txn, tableJoinCodes, invitedByUser, indexID)
+
 	if r := settingsRequestOf(txn); r != nil && r.Settings.ChangedBy == u.ID && r.Settings.ChangedAt >= since {
 		drop(txn, tableSettingsRequests, r)
 	}
+
 	for _, j := range all[entity.Join](txn, tableJoins, indexID) {
 		if j.State == entity.JoinApproved && j.DecidedBy == u.ID && j.DecidedAt >= since {
 			denyJoin(txn, j)
 		}
 	}
 	dropConsents(txn, func(c entity.Consent) bool { return c.By == u.ID && c.At >= since })
+
 	byUser := func(d entity.Decision) bool { return d.User == u.ID && d.At >= since }
 	for _, a := range all[entity.Approval](txn, tableApprovals, indexPending) {
 		next := *a
@@ -52,9 +56,11 @@ func revokeAllPending(txn *memdb.Txn, u *entity.User) {
 func revokePendingOfSession(txn *memdb.Txn, g command.Guarded, c command.EndSession) {
 	s := first[entity.Session](txn, tableSessions, indexID, string(c.Hash[:]))
 	u := userOf(txn, g.Tenant, g.User)
-	if !since3(txn) || c.Hash == g.Session || s == nil || u == nil || s.User != u.ID {
+	endsOtherOwnSession := c.Hash != g.Session && s != nil && u != nil && s.User == u.ID
+	if !since3(txn) || !endsOtherOwnSession {
 		return
 	}
+
 	revokePending(txn, u, s.CreatedAt)
 }
 
@@ -64,6 +70,7 @@ func isEnabledOperator(txn *memdb.Txn, user string) bool {
 	if !since3(txn) || user == "" || user == applianceActor {
 		return true
 	}
+
 	u := first[entity.User](txn, tableUsers, indexID, user)
 	return u != nil && u.Has(entity.Operator) && maySignIn(txn, u)
 }
