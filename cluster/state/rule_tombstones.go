@@ -29,6 +29,7 @@ func markDeleted(txn *memdb.Txn, tenant, id string, at int64) {
 	if !since4(txn) {
 		return
 	}
+
 	if id == "" {
 		dropAll(txn, tableDeleted, indexID+"_prefix", tenant)
 	}
@@ -44,7 +45,12 @@ func markedDeleted(txn *memdb.Txn, tenant, id string) bool {
 // A context or named key always gets one, like its versions, because another site may have only other versions of it.
 func markIfUnseen(txn *memdb.Txn, t *table, record any) {
 	h := historyOf(txn)
-	if h != nil && (!h.saw(t.stampsOf(record).Born) || t.name == tableContexts || t.name == tableNamedKeys) {
+	if h == nil {
+		return
+	}
+
+	hasVersions := t.name == tableContexts || t.name == tableNamedKeys
+	if !h.saw(t.stampsOf(record).Born) || hasVersions {
 		put(txn, tableDeleted, &deletedRecord{Tenant: t.tenantOf(record), Version: tombstoneID(t, record)})
 	}
 }
@@ -69,13 +75,16 @@ func membersOf(record any) (id string, members []member) {
 		for _, k := range r.Passkeys {
 			members = append(members, passkeyMember(k))
 		}
-		id, rekeyed = r.ID, r.Rekeyed
+		id = r.ID
+		rekeyed = r.Rekeyed
 	case *entity.Application:
 		for _, k := range r.ClientKeys {
 			members = append(members, clientKeyMember(k))
 		}
-		id, rekeyed = r.ID, r.Rekeyed
+		id = r.ID
+		rekeyed = r.Rekeyed
 	}
+
 	if !rekeyed.IsZero() { // rekeyOrder needs no tombstone for one without a stamp
 		members = append(members, rekeyMember(rekeyed))
 	}
@@ -86,6 +95,7 @@ func membersOf(record any) (id string, members []member) {
 func markUnseenMembers(txn *memdb.Txn, t *table, old, next any) {
 	id, before := membersOf(old)
 	_, after := membersOf(next)
+
 	for _, m := range before {
 		if h := historyOf(txn); h != nil && !h.saw(m.born) && !slices.Contains(after, m) {
 			put(txn, tableDeleted, &deletedRecord{Tenant: t.tenantOf(old), Version: m.tombstoneID(id)})

@@ -21,22 +21,23 @@ var (
 const transitDeletionReason = "the transit key was deleted"
 
 func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcome {
-	ctx, o := c.Context, c.NamedKey
-	if ctx.Transit == nil || ctx.Transit.Deleted || ctx.Validate() != nil || len(c.Versions) == 0 ||
-		(o == nil) != ctx.Transit.Type.Symmetric() || (o == nil) != (c.ContextVersion == nil) ||
-		ctx.Transit.DerivesKeyPairs() && !since5(txn) {
+	ctx := c.Context
+	if !wellFormedTransitKey(txn, c) {
 		return transitKeyInvalid
 	}
 	if first[entity.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil {
 		return tenantNotFound
 	}
+
 	old := deletedTransitKey(txn, ctx.Tenant, ctx.Name)
 	if out := claimTransitName(txn, &ctx, old); out.Refused != 0 {
 		return out
 	}
+
 	if old == nil {
 		return addTransitKey(txn, ctx, c)
 	}
+
 	old = renameKey(txn, old, old.AsideName()) // the checks of a new version read the context that has the name
 	out := addTransitKey(txn, ctx, c)
 	if out.Refused != 0 {
@@ -46,6 +47,23 @@ func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcom
 		releaseErasedKey(txn, old.Tenant, old.Name)
 	}
 	return out
+}
+
+// wellFormedTransitKey reports whether a command has a valid context and the records that its key type requires.
+func wellFormedTransitKey(txn *memdb.Txn, c command.CreateTransitKey) bool {
+	transit := c.Context.Transit
+	if transit == nil || transit.Deleted || c.Context.Validate() != nil || len(c.Versions) == 0 {
+		return false
+	}
+
+	needsNamedKey := !transit.Type.Symmetric()
+	hasNamedKey := c.NamedKey != nil
+	hasContextVersion := c.ContextVersion != nil
+	if hasNamedKey != needsNamedKey || hasContextVersion != hasNamedKey {
+		return false
+	}
+
+	return !transit.DerivesKeyPairs() || since5(txn)
 }
 
 // addTransitKey validates and stores the records of a transit key whose name is free. ctx replaces c.Context.
@@ -61,9 +79,12 @@ func addTransitKey(txn *memdb.Txn, ctx entity.Context, c command.CreateTransitKe
 			return out
 		}
 	}
-	if ctx.ActiveKey != own.ID || ctx.Versions != own.Number || ctx.MinimumVersion > own.Number {
+
+	versionsMatch := ctx.ActiveKey == own.ID && ctx.Versions == own.Number && ctx.MinimumVersion <= own.Number
+	if !versionsMatch {
 		return transitKeyInvalid
 	}
+
 	number := uint32(1)
 	if c.Versions[0].Imported {
 		number = c.Versions[0].Number
@@ -71,9 +92,11 @@ func addTransitKey(txn *memdb.Txn, ctx entity.Context, c command.CreateTransitKe
 	if out := checkTransitVersions(txn, &ctx, o, c.Versions, number); out.Refused != 0 {
 		return out
 	}
+
 	if out := checkQuota(txn, tableContexts, ctx.Tenant, ""); out.Refused != 0 {
 		return out
 	}
+
 	putVersions(txn, c.Versions)
 	put(txn, tableContexts, &ctx)
 	clearDefaultPending(txn, &ctx)
@@ -86,11 +109,18 @@ func addTransitKey(txn *memdb.Txn, ctx entity.Context, c command.CreateTransitKe
 
 // checkTransitNamedKey validates the named key of a new transit key.
 func checkTransitNamedKey(txn *memdb.Txn, ctx *entity.Context, o *keys.NamedKey, active *keys.Version) command.Outcome {
-	if o.Validate() != nil || o.Tenant != ctx.Tenant || o.Name != ctx.Name || o.Context != ctx.Name ||
-		o.Algorithm != ctx.Transit.Type.Algorithm() || o.Protection != keys.Host || o.Disabled || o.Adopted ||
-		o.ActiveKey != active.ID || o.Versions != active.Number || o.MinimumVersion > active.Number {
+	if o.Validate() != nil {
 		return transitKeyInvalid
 	}
+
+	namesMatch := o.Tenant == ctx.Tenant && o.Name == ctx.Name && o.Context == ctx.Name
+	algorithmMatches := o.Algorithm == ctx.Transit.Type.Algorithm()
+	enabledHostKey := o.Protection == keys.Host && !o.Disabled && !o.Adopted
+	versionsMatch := o.ActiveKey == active.ID && o.Versions == active.Number && o.MinimumVersion <= active.Number
+	if !namesMatch || !algorithmMatches || !enabledHostKey || !versionsMatch {
+		return transitKeyInvalid
+	}
+
 	return checkQuota(txn, tableNamedKeys, o.Tenant, "")
 }
 
@@ -101,13 +131,18 @@ func checkTransitVersions(
 ) command.Outcome {
 	seen := map[string]bool{}
 	for i, v := range list {
-		if seen[v.ID] || (v.State == keys.Deactivated) != (i < len(list)-1) {
+		deactivated := v.State == keys.Deactivated
+		superseded := i < len(list)-1
+		if seen[v.ID] || deactivated != superseded {
 			return transitKeyInvalid
 		}
 		seen[v.ID] = true
-		if v.State == keys.Deactivated { // in all other respects, it must be a valid new version
-			v.State, v.DeactivatedAt = keys.Active, 0
+
+		if deactivated { // in all other respects, it must be a valid new version
+			v.State = keys.Active
+			v.DeactivatedAt = 0
 		}
+
 		var out command.Outcome
 		switch {
 		case o != nil:
@@ -120,6 +155,7 @@ func checkTransitVersions(
 		if out.Refused != 0 {
 			return out
 		}
+
 		number++
 	}
 	return accepted
@@ -141,6 +177,7 @@ func transitKeyOf(txn *memdb.Txn, tenant, name string) (*entity.Context, *keys.N
 	case ctx.Transit.Type.Symmetric():
 		return ctx, nil, accepted
 	}
+
 	o := first[keys.NamedKey](txn, tableNamedKeys, indexID, tenant, name)
 	if o == nil || o.Context != name {
 		return nil, nil, transitKeyNotFound
@@ -153,16 +190,23 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 	if out.Refused != 0 {
 		return out
 	}
+
 	if len(c.Versions) == 0 {
 		return transitKeyInvalid
 	}
-	last, previous, newest := &c.Versions[len(c.Versions)-1], ctx.ActiveKey, ctx.Versions
+
+	previous := ctx.ActiveKey
+	newest := ctx.Versions
 	if o != nil {
-		previous, newest = o.ActiveKey, o.Versions
+		previous = o.ActiveKey
+		newest = o.Versions
 	}
+
+	last := &c.Versions[len(c.Versions)-1]
 	if c.Minimum > last.Number {
 		return transitKeyInvalid
 	}
+
 	newer, out := checkGapVersions(txn, ctx, o, c.Versions, newest)
 	if out.Refused == 0 {
 		out = checkTransitVersions(txn, ctx, o, newer, newest+1)
@@ -170,23 +214,34 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 	if out.Refused != 0 {
 		return out
 	}
-	if putVersions(txn, c.Versions); len(newer) == 0 {
+
+	putVersions(txn, c.Versions)
+	if len(newer) == 0 {
 		return accepted
 	}
+
 	deactivate(txn, previous, newer[0].CreatedAt)
-	if awaited := ctx.Transit.MinEncryption; newest < awaited && awaited <= last.Number && since6(txn) {
+
+	awaited := ctx.Transit.MinEncryption
+	addsAwaited := newest < awaited && awaited <= last.Number
+	if addsAwaited && since6(txn) {
 		// The import that created the key has reached its minimum version.
 		replace(txn, tableContexts, ctx, func(n *entity.Context) { editTransitKey(n).MinEncryption = 0 })
 		ctx = first[entity.Context](txn, tableContexts, indexID, c.Tenant, c.Name)
 	}
+
 	if o != nil {
 		return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) {
-			n.ActiveKey, n.Versions, n.MinimumVersion = last.ID, last.Number, max(n.MinimumVersion, c.Minimum)
+			n.ActiveKey = last.ID
+			n.Versions = last.Number
+			n.MinimumVersion = max(n.MinimumVersion, c.Minimum)
 			namedKeyNumbers(n).raiseFloor(c.Minimum)
 		})
 	}
 	return replace(txn, tableContexts, ctx, func(n *entity.Context) {
-		n.ActiveKey, n.Versions, n.MinimumVersion = last.ID, last.Number, max(n.MinimumVersion, c.Minimum)
+		n.ActiveKey = last.ID
+		n.Versions = last.Number
+		n.MinimumVersion = max(n.MinimumVersion, c.Minimum)
 		contextNumbers(n).raiseFloor(c.Minimum)
 	})
 }
@@ -197,17 +252,28 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 func checkGapVersions(
 	txn *memdb.Txn, ctx *entity.Context, o *keys.NamedKey, list []keys.Version, newest uint32,
 ) ([]keys.Version, command.Outcome) {
-	tenant, previous := (&View{txn: txn}).Tenant(ctx.Tenant), uint32(0)
+	tenant := (&View{txn: txn}).Tenant(ctx.Tenant)
+	var previous uint32
 	for ; len(list) > 0; list = list[1:] {
 		v := list[0]
-		if !v.Imported || v.State != keys.Deactivated || v.Number <= previous || v.Number > min(newest, reservedOf(txn, &v)) ||
-			tenant.VersionNumbered(v.Context, v.KeyName, v.Number) != nil {
+		importedForDecryption := v.Imported && v.State == keys.Deactivated
+		if !importedForDecryption || v.Number <= previous {
 			break
 		}
+
+		numberReserved := v.Number <= min(newest, reservedOf(txn, &v))
+		fillsGap := numberReserved && tenant.VersionNumbered(v.Context, v.KeyName, v.Number) == nil
+		if !fillsGap {
+			break
+		}
+
 		if slices.ContainsFunc(list[1:], func(other keys.Version) bool { return other.ID == v.ID }) {
 			return nil, transitKeyInvalid
 		}
-		v.State, v.DeactivatedAt, previous = keys.Active, 0, v.Number
+
+		previous = v.Number
+		v.State = keys.Active
+		v.DeactivatedAt = 0
 		if out := checkTransitVersions(txn, ctx, o, []keys.Version{v}, v.Number); out.Refused != 0 {
 			return nil, out
 		}
@@ -220,36 +286,44 @@ func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.
 	if before == nil || before.TransitDeleted() {
 		return transitKeyNotFound
 	}
+
 	ctx := *before
 	var o keys.NamedKey
-	numbers, days := contextNumbers(&ctx), &ctx.RotationDays
+	numbers := contextNumbers(&ctx)
+	days := &ctx.RotationDays
 	if c.KeyName != "" {
 		found := first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.KeyName)
 		if found == nil || found.Context != c.Context {
 			return transitKeyNotFound
 		}
 		o = *found
-		numbers, days = namedKeyNumbers(&o), &o.RotationDays
+		numbers = namedKeyNumbers(&o)
+		days = &o.RotationDays
 	}
+
 	if c.Minimum != nil {
 		if max(*c.Minimum, 1) < numbers.lowestMinimum() || *c.Minimum > *numbers.newest {
 			return rejection(fault.Conflict, "the minimum version is below the current minimum or above the newest version")
 		}
 		if since5(txn) {
-			*numbers.floor, *numbers.minimum = numbers.lowestMinimum(), *c.Minimum
+			*numbers.floor = numbers.lowestMinimum()
+			*numbers.minimum = *c.Minimum
 		} else {
 			*numbers.minimum = max(*numbers.minimum, *c.Minimum)
 		}
 	}
+
 	if c.RotationDays != nil {
 		*days = *c.RotationDays
 	}
 	if !configureTransitProperties(&ctx, c, *numbers.newest) {
 		return transitKeyInvalid
 	}
+
 	if ctx.RotationDays != before.RotationDays {
 		ctx.Revision++ // a concurrent ChangeContext must not undo this change
 	}
+
 	put(txn, tableContexts, &ctx)
 	if c.KeyName != "" {
 		put(txn, tableNamedKeys, &o)
@@ -262,6 +336,7 @@ func configureTransitProperties(ctx *entity.Context, c command.ConfigureTransitK
 	if ctx.Transit == nil {
 		return c.DeletionAllowed == nil && c.MinEncryption == nil && c.RotationSeconds == 0
 	}
+
 	t := editTransitKey(ctx)
 	if c.DeletionAllowed != nil {
 		t.DeletionAllowed = *c.DeletionAllowed
@@ -272,6 +347,7 @@ func configureTransitProperties(ctx *entity.Context, c command.ConfigureTransitK
 	if c.MinEncryption != nil {
 		t.MinEncryption = *c.MinEncryption
 	}
+
 	return t.MinEncryption <= newest
 }
 
@@ -294,67 +370,96 @@ func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcom
 	case !ctx.Transit.DeletionAllowed:
 		return rejection(fault.KeyState, "the transit key does not allow deletion; set deletion_allowed first")
 	}
+
 	for _, v := range all[keys.Version](txn, tableVersions, indexContext, c.Tenant, c.Name) {
-		if v.State == keys.Destroyed || v.DestroyAt != 0 || !ofTransitKey(ctx, v) {
+		if destroyedOrScheduled(v) || !ofTransitKey(ctx, v) {
 			continue
 		}
 		replace(txn, tableVersions, v, func(n *keys.Version) {
 			if !n.State.MayBecome(keys.Destroyed) {
 				endUse(n, c.At)
 			}
-			n.DestroyAt, n.Reason = c.At+c.Wait, cmp.Or(n.Reason, transitDeletionReason)
+			n.DestroyAt = c.At + c.Wait
+			n.Reason = cmp.Or(n.Reason, transitDeletionReason)
 		})
 	}
+
 	return replace(txn, tableContexts, ctx, func(n *entity.Context) { editTransitKey(n).Deleted = true })
 }
 
 // trimTransitKey schedules the destruction of the versions below c.Below. The named key is nil for a symmetric key type.
 func trimTransitKey(txn *memdb.Txn, ctx *entity.Context, o *keys.NamedKey, c command.DeleteTransitKey) command.Outcome {
-	minimum, object := ctx.MinimumVersion, ""
+	minimum := ctx.MinimumVersion
+	keyName := ""
 	if o != nil {
-		minimum, object = o.MinimumVersion, o.Name
+		minimum = o.MinimumVersion
+		keyName = o.Name
 	}
-	list := slices.Collect((&View{txn: txn}).Tenant(c.Tenant).VersionsBelow(c.Name, object, c.Below))
-	list = slices.DeleteFunc(list, func(v *keys.Version) bool { return v.State == keys.Destroyed || v.DestroyAt != 0 })
-	if c.Below > minimum || slices.ContainsFunc(list, func(v *keys.Version) bool { return !v.State.MayBecome(keys.Destroyed) }) {
+
+	list := slices.Collect((&View{txn: txn}).Tenant(c.Tenant).VersionsBelow(c.Name, keyName, c.Below))
+	list = slices.DeleteFunc(list, destroyedOrScheduled)
+
+	mustStay := func(v *keys.Version) bool { return !v.State.MayBecome(keys.Destroyed) }
+	if c.Below > minimum || slices.ContainsFunc(list, mustStay) {
 		return rejection(fault.KeyState, "a version to trim is in use or suspended; read the key and try again")
 	}
+
 	for _, v := range list {
 		replace(txn, tableVersions, v, func(n *keys.Version) {
-			n.DestroyAt, n.Reason = c.At+c.Wait, cmp.Or(n.Reason, "the transit key was trimmed")
+			n.DestroyAt = c.At + c.Wait
+			n.Reason = cmp.Or(n.Reason, "the transit key was trimmed")
 		})
 	}
 	return accepted
 }
 
+func destroyedOrScheduled(v *keys.Version) bool {
+	return v.State == keys.Destroyed || v.DestroyAt != 0
+}
+
 // ofTransitKey reports whether a version in the context of a transit key belongs to that key, and not to a named key that
 // only shares the context.
 func ofTransitKey(c *entity.Context, v *keys.Version) bool {
-	return v.KeyName == "" || v.KeyName == c.Name && !c.Transit.Type.Symmetric()
+	if v.KeyName == "" {
+		return true
+	}
+	return v.KeyName == c.Name && !c.Transit.Type.Symmetric()
 }
 
 // undeleteTransitKey makes a deleted transit key visible again after the destruction of its version v was canceled.
 func undeleteTransitKey(txn *memdb.Txn, v *keys.Version) {
 	ctx := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
-	if ctx == nil || !ctx.TransitDeleted() || v.KeyName != "" && v.KeyName != ctx.Name {
+	if ctx == nil || !ctx.TransitDeleted() {
 		return
 	}
+
+	ofOtherKey := v.KeyName != "" && v.KeyName != ctx.Name
+	if ofOtherKey {
+		return
+	}
+
 	replace(txn, tableContexts, ctx, func(n *entity.Context) {
 		t := editTransitKey(n)
-		t.Deleted, t.DeletionAllowed = false, false
+		t.Deleted = false
+		t.DeletionAllowed = false
 	})
 }
 
 // checkTransitVersion checks that a new version's transit properties fit its context.
 func checkTransitVersion(txn *memdb.Txn, v *keys.Version) command.Outcome {
 	ctx := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
+	inAsideContext := ctx != nil && ctx.FormerName != ""
+
 	switch {
 	case v.NeedsVersion4() && !since4(txn):
 		return rejection(fault.Malformed, "the key version is not valid")
 	case ctx != nil && ctx.TransitDeleted():
 		return transitKeyDeleted
-	case ctx != nil && ctx.FormerName != "" && v.KeyName != "" && (v.KeyName != ctx.Name || ownNamedKey(txn, ctx) == nil):
-		return asideNameUsed // another named key would not move with the context
+	case inAsideContext && v.KeyName != "":
+		ofOwnNamedKey := v.KeyName == ctx.Name && ownNamedKey(txn, ctx) != nil
+		if !ofOwnNamedKey {
+			return asideNameUsed // another named key would not move with the context
+		}
 	}
 	return accepted
 }

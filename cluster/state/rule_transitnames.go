@@ -22,7 +22,8 @@ var (
 
 // deletedTransitKey returns the deleted transit key that a new key with the name would replace, or nil.
 func deletedTransitKey(txn *memdb.Txn, tenant, name string) *entity.Context {
-	if c := first[entity.Context](txn, tableContexts, indexID, tenant, name); c != nil && c.TransitDeleted() && since5(txn) {
+	c := first[entity.Context](txn, tableContexts, indexID, tenant, name)
+	if c != nil && c.TransitDeleted() && since5(txn) {
 		return c
 	}
 	return nil
@@ -31,7 +32,8 @@ func deletedTransitKey(txn *memdb.Txn, tenant, name string) *entity.Context {
 // ownNamedKey returns the named key of a transit key whose type is not symmetric, and otherwise nil.
 func ownNamedKey(txn *memdb.Txn, c *entity.Context) *keys.NamedKey {
 	o := first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.Name)
-	if o == nil || o.Context != c.Name || c.Transit == nil || c.Transit.Type.Symmetric() {
+	inContext := o != nil && o.Context == c.Name
+	if !inContext || c.Transit == nil || c.Transit.Type.Symmetric() {
 		return nil
 	}
 	return o
@@ -54,8 +56,12 @@ func nameIsFree(txn *memdb.Txn, tenant, name string) bool {
 // outOfService reports whether an administrator has disabled a transit key or suspended one of its versions.
 func outOfService(txn *memdb.Txn, c *entity.Context) bool {
 	o := ownNamedKey(txn, c)
-	return c.Status != entity.Enabled || o != nil && o.Disabled ||
-		slices.ContainsFunc(ownVersions(txn, c), func(v *keys.Version) bool { return v.State == keys.Suspended })
+	namedKeyDisabled := o != nil && o.Disabled
+	if c.Status != entity.Enabled || namedKeyDisabled {
+		return true
+	}
+
+	return slices.ContainsFunc(ownVersions(txn, c), func(v *keys.Version) bool { return v.State == keys.Suspended })
 }
 
 // checkSetAside checks that a transit key may leave its name to another.
@@ -63,7 +69,8 @@ func checkSetAside(txn *memdb.Txn, c *entity.Context) command.Outcome {
 	switch {
 	case outOfService(txn, c):
 		return rejection(fault.KeyState, "the deleted key with this name is disabled or suspended; ask an administrator to lift that")
-	case !nameIsFree(txn, c.Tenant, c.AsideName()), first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.Name) != ownNamedKey(txn, c):
+	case !nameIsFree(txn, c.Tenant, c.AsideName()),
+		first[keys.NamedKey](txn, tableNamedKeys, indexID, c.Tenant, c.Name) != ownNamedKey(txn, c):
 		return transitNameTaken
 	}
 	return accepted
@@ -80,12 +87,16 @@ func claimTransitName(txn *memdb.Txn, c, old *entity.Context) command.Outcome {
 	case old == nil:
 		return transitNameTaken
 	}
-	if c.InheritSettings(old); !c.AllowsOwnAlgorithm() {
+
+	c.InheritSettings(old)
+	if !c.AllowsOwnAlgorithm() {
 		return rejection(fault.AlgorithmDisallowed, "the algorithm policy for this name does not allow the key type; choose another type")
 	}
+
 	editTransitKey(c).Recreated = true
 	c.Revision = old.Revision + 1                   // a concurrent ChangeContext is meant for the old key
 	c.CreatedAt = max(c.CreatedAt, old.CreatedAt+1) // see command.RestoreWrite.Context
+
 	return checkSetAside(txn, old)
 }
 
@@ -98,20 +109,29 @@ func renameKey(txn *memdb.Txn, c *entity.Context, name string) *entity.Context {
 		}
 		return original
 	}
+
 	for _, v := range ownVersions(txn, c) {
 		amend(txn, tableVersions, v, func(n *keys.Version) {
-			if n.Context, n.FormerContext = name, former(v.CreatedIn()); n.KeyName != "" {
+			n.Context = name
+			n.FormerContext = former(v.CreatedIn())
+			if n.KeyName != "" {
 				n.KeyName = name
 			}
 		})
 	}
+
 	next := *c
-	next.Name, next.FormerName = name, former(c.FirstName())
+	next.Name = name
+	next.FormerName = former(c.FirstName())
+
 	if o := ownNamedKey(txn, c); o != nil {
 		moved := *o
-		moved.Name, moved.Context, moved.FormerName = name, name, next.FormerName
+		moved.Name = name
+		moved.Context = name
+		moved.FormerName = next.FormerName
 		swap(txn, tableNamedKeys, o, &moved)
 	}
+
 	swap(txn, tableContexts, c, &next)
 	return &next
 }
@@ -124,16 +144,23 @@ func releaseErasedKey(txn *memdb.Txn, tenant, name string) {
 	if c == nil {
 		return
 	}
+
 	for v := range (&View{txn: txn}).Tenant(tenant).VersionsInContext(name) {
 		if v.State != keys.Destroyed && ofTransitKey(c, v) {
 			return
 		}
 	}
+
 	var settings entity.Context
 	settings.InheritSettings(c)
 	customized := !bytes.Equal(encodedRecord(&settings), encodedRecord(&entity.Context{Status: entity.Enabled}))
+
 	stays := c.FormerName == "" && (customized || outOfService(txn, c))
-	if stays || removeEmptyContext(txn, c).Refused != 0 {
+	if !stays {
+		out := removeEmptyContext(txn, c)
+		stays = out.Refused != 0
+	}
+	if stays {
 		amend(txn, tableContexts, c, func(n *entity.Context) { editTransitKey(n).CreatedBy = "" })
 	}
 }

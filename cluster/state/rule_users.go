@@ -33,10 +33,15 @@ func userOf(txn *memdb.Txn, tenant, id string) *entity.User {
 // checkLastRoleHolder rejects a change that would leave a tenant without an owner or the appliance without an operator.
 // The variadic argument lists the roles that u would still have after the change.
 func checkLastRoleHolder(txn *memdb.Txn, u *entity.User, left ...entity.Role) command.Outcome {
-	switch {
-	case !slices.Contains(left, entity.Owner) && u.IsLastWithRole(entity.Owner, all[entity.User](txn, tableUsers, indexPrivileged, u.Tenant)):
-		return lastOwner
-	case !slices.Contains(left, entity.Operator) && since3(txn) && maySignIn(txn, u) && u.IsLastWithRole(entity.Operator, operators(txn)):
+	if !slices.Contains(left, entity.Owner) {
+		privileged := all[entity.User](txn, tableUsers, indexPrivileged, u.Tenant)
+		if u.IsLastWithRole(entity.Owner, privileged) {
+			return lastOwner
+		}
+	}
+
+	needsOtherOperator := !slices.Contains(left, entity.Operator) && since3(txn) && maySignIn(txn, u)
+	if needsOtherOperator && u.IsLastWithRole(entity.Operator, operators(txn)) {
 		return lastOperator
 	}
 	return accepted
@@ -55,6 +60,7 @@ func changeUser(txn *memdb.Txn, u *entity.User, change func(*entity.User)) {
 	change(&next)
 	next.Revision++
 	put(txn, tableUsers, &next)
+
 	withdrawApprovals(txn, u)
 	dropInvitationsOf(txn, u)
 	revokeAllPending(txn, u)
@@ -63,7 +69,8 @@ func changeUser(txn *memdb.Txn, u *entity.User, change func(*entity.User)) {
 // dropInvitationsOf revokes the invitations that a user created, because the user may no longer be allowed to grant the
 // roles in those invitations.
 func dropInvitationsOf(txn *memdb.Txn, u *entity.User) {
-	dropWhere(txn, tableInvitations, func(i *entity.Invitation) bool { return i.CreatedBy == u.ID }, indexID+"_prefix", u.Tenant)
+	createdByUser := func(i *entity.Invitation) bool { return i.CreatedBy == u.ID }
+	dropWhere(txn, tableInvitations, createdByUser, indexID+"_prefix", u.Tenant)
 }
 
 func setUserRoles(txn *memdb.Txn, c command.SetUserRoles) command.Outcome {
@@ -77,6 +84,7 @@ func setUserRoles(txn *memdb.Txn, c command.SetUserRoles) command.Outcome {
 	if out := checkLastRoleHolder(txn, u, c.Roles...); out.Refused != 0 {
 		return out
 	}
+
 	changeUser(txn, u, func(n *entity.User) { n.Roles = c.Roles })
 	return accepted
 }
@@ -89,11 +97,13 @@ func setUserStatus(txn *memdb.Txn, c command.SetUserStatus) command.Outcome {
 	case !validStatus(c.Status):
 		return rejection(fault.Malformed, "the user's status is unknown")
 	}
+
 	if c.Status != entity.Enabled {
 		if out := checkLastRoleHolder(txn, u); out.Refused != 0 {
 			return out
 		}
 	}
+
 	changeUser(txn, u, func(n *entity.User) { n.Status = c.Status })
 	if c.Status != entity.Enabled {
 		revokeSessions(txn, u.ID, [32]byte{})
@@ -111,6 +121,7 @@ func setUserDeparted(txn *memdb.Txn, c command.SetUserDeparted) command.Outcome 
 	case c.Departed:
 		recordOperatorDeparture(txn, u, c.At)
 	}
+
 	changeUser(txn, u, func(n *entity.User) { n.Departed = c.Departed })
 	return accepted
 }
@@ -123,16 +134,28 @@ func deleteUser(txn *memdb.Txn, c command.DeleteUser) command.Outcome {
 	if out := checkLastRoleHolder(txn, u); out.Refused != 0 {
 		return out
 	}
+
 	revokeSessions(txn, u.ID, [32]byte{})
 	withdrawApprovals(txn, u)
-	if t := first[entity.Tenant](txn, tableTenants, indexID, u.Tenant); since3(txn) && t.FirstUser == "" && firstUser(txn, u.Tenant) == u.ID {
-		replace(txn, tableTenants, t, func(n *entity.Tenant) { n.FirstUser = u.ID }) // or the next user would count as the first
+
+	t := first[entity.Tenant](txn, tableTenants, indexID, u.Tenant)
+	unrecordedFirstUser := since3(txn) && t.FirstUser == "" && firstUser(txn, u.Tenant) == u.ID
+	if unrecordedFirstUser { // record the ID, or the next user would count as the first
+		replace(txn, tableTenants, t, func(n *entity.Tenant) { n.FirstUser = u.ID })
 	}
+
 	revokeAllPending(txn, u)
 	dropUser(txn, u)
+
 	if since5(txn) {
 		d := entity.DeletedUser{
-			ID: u.ID, Tenant: u.Tenant, Name: u.Name, Roles: u.Roles, Issuer: u.Issuer, Controls: u.Controls, Rekeyed: u.Rekeyed,
+			ID:       u.ID,
+			Tenant:   u.Tenant,
+			Name:     u.Name,
+			Roles:    u.Roles,
+			Issuer:   u.Issuer,
+			Controls: u.Controls,
+			Rekeyed:  u.Rekeyed,
 		}
 		for _, k := range u.Passkeys {
 			d.Passkeys = append(d.Passkeys, k.ID)
@@ -170,8 +193,10 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 	case c.RehashOf != "" && c.RehashOf != u.Password:
 		return rejection(fault.Conflict, "the password was changed meanwhile")
 	}
+
 	next := *u
-	next.Password, next.PasswordBy = c.Password, c.By
+	next.Password = c.Password
+	next.PasswordBy = c.By
 	if since3(txn) {
 		if c.RehashOf != "" {
 			next.PasswordBy = u.PasswordBy // a rehash of the same password
@@ -184,12 +209,15 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 			next.Controls = entity.AddControls(controlBy(txn, c.By, u.ID, false), before)
 		}
 	}
+
 	if c.RehashOf != "" {
 		store(txn, tableUsers, &next)
 		return accepted
 	}
+
 	next.Rekeyed = newStamp(txn)
 	put(txn, tableUsers, &next)
+
 	revokeSessions(txn, u.ID, c.Keep)
 	revokeAllPending(txn, u)
 	return accepted
@@ -197,9 +225,16 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 
 func touchSession(txn *memdb.Txn, c command.TouchSession) command.Outcome {
 	s := first[entity.Session](txn, tableSessions, indexID, string(c.Hash[:]))
-	if s == nil || c.At <= s.SeenAt && (!since4(txn) || !entity.FutureDated(s.SeenAt, c.At)) {
+	if s == nil {
 		return accepted
 	}
+
+	advances := c.At > s.SeenAt
+	correctsFutureDate := !advances && since4(txn) && entity.FutureDated(s.SeenAt, c.At)
+	if !advances && !correctsFutureDate {
+		return accepted
+	}
+
 	return amend(txn, tableSessions, s, func(n *entity.Session) { n.SeenAt = c.At })
 }
 
@@ -217,6 +252,7 @@ func endSessions(txn *memdb.Txn, c command.EndSessions) command.Outcome {
 	if u == nil {
 		return userNotFound
 	}
+
 	revokeSessions(txn, u.ID, c.Keep)
 	revokeAllPending(txn, u)
 	return accepted
@@ -224,8 +260,9 @@ func endSessions(txn *memdb.Txn, c command.EndSessions) command.Outcome {
 
 func createInvitation(txn *memdb.Txn, c command.CreateInvitation) command.Outcome {
 	i := c.Invitation
+	wellFormed := validKey(i.ID) && entity.ValidRoles(i.Roles) && len(i.Email) <= entity.EmailMax
 	switch {
-	case !validKey(i.ID) || !entity.ValidRoles(i.Roles) || len(i.Email) > entity.EmailMax || i.ExpiresAt <= i.CreatedAt:
+	case !wellFormed || i.ExpiresAt <= i.CreatedAt:
 		return rejection(fault.Malformed, "the invitation is not valid")
 	case !validKey(i.Tenant) || first[entity.Tenant](txn, tableTenants, indexID, i.Tenant) == nil:
 		return tenantNotFound
@@ -233,6 +270,7 @@ func createInvitation(txn *memdb.Txn, c command.CreateInvitation) command.Outcom
 		first[entity.Invitation](txn, tableInvitations, indexCode, string(i.Hash[:])) != nil:
 		return rejection(fault.Conflict, "the invitation exists already")
 	}
+
 	waiting := 0
 	for _, old := range all[entity.Invitation](txn, tableInvitations, indexID+"_prefix", i.Tenant) {
 		if old.ExpiresAt >= i.CreatedAt {
@@ -242,7 +280,9 @@ func createInvitation(txn *memdb.Txn, c command.CreateInvitation) command.Outcom
 	if waiting >= maxInvitations {
 		return rejection(fault.Conflict, "too many invitations wait: withdraw some, or wait until they expire")
 	}
-	dropWhere(txn, tableInvitations, func(old *entity.Invitation) bool { return old.ExpiresAt < i.CreatedAt }, indexID+"_prefix", i.Tenant)
+
+	expired := func(old *entity.Invitation) bool { return old.ExpiresAt < i.CreatedAt }
+	dropWhere(txn, tableInvitations, expired, indexID+"_prefix", i.Tenant)
 	put(txn, tableInvitations, &i)
 	return accepted
 }
@@ -252,6 +292,7 @@ func dropInvitation(txn *memdb.Txn, c command.DropInvitation) command.Outcome {
 	if i == nil {
 		return rejection(fault.NotFound, "the invitation does not exist")
 	}
+
 	drop(txn, tableInvitations, i)
 	return accepted
 }
@@ -263,21 +304,34 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 	if i == nil || i.ExpiresAt <= c.At {
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
+
 	t := first[entity.Tenant](txn, tableTenants, indexID, i.Tenant)
 	creator := first[entity.User](txn, tableUsers, indexID, i.CreatedBy)
-	if t == nil || t.Status != entity.Enabled || i.CreatedBy != "" && (creator == nil || creator.Status != entity.Enabled) {
+	tenantEnabled := t != nil && t.Status == entity.Enabled
+	creatorEnabled := creator != nil && creator.Status == entity.Enabled
+	creatorRevoked := i.CreatedBy != "" && !creatorEnabled
+	if !tenantEnabled || creatorRevoked {
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
 	if creator != nil && since3(txn) && !maySignIn(txn, creator) {
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
-	if creator != nil && creator.Tenant != i.Tenant && (!creator.Has(entity.Operator) || hasOwner(txn, i.Tenant)) {
+
+	fromOtherTenant := creator != nil && creator.Tenant != i.Tenant
+	if fromOtherTenant && (!creator.Has(entity.Operator) || hasOwner(txn, i.Tenant)) {
 		// An operator from another tenant may invite users only while this tenant has no owner.
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
+
 	u := c.User
-	u.Tenant, u.Roles, u.Status, u.Revision = i.Tenant, i.Roles, entity.Enabled, 0
-	u.Controls, u.Passkeys, u.Service = nil, nil, false
+	u.Tenant = i.Tenant
+	u.Roles = i.Roles
+	u.Status = entity.Enabled
+	u.Revision = 0
+	u.Controls = nil
+	u.Passkeys = nil
+	u.Service = false
+
 	if u.Issuer == "" && since3(txn) && firstUser(txn, i.Tenant) != "" {
 		// The inviter knew the invitation code and could have created this account for themselves. Record that, so that
 		// dual control does not treat the two accounts as independent. Accounts at an identity provider are exempt. So
@@ -287,11 +341,13 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 	if u.Issuer != "" && since3(txn) {
 		u.Controls = entity.Recoveries(controlBy(txn, i.CreatedBy, u.ID, true))
 	}
+
 	founds := false
 	if i.CreatedBy == "" && since3(txn) { // issued by the appliance during access recovery on a host
 		u.Controls = []entity.Control{entity.Recovery(i.CreatedAt)}
 		founds = u.Has(entity.Owner) && !ownerCanSignIn(txn, i.Tenant)
 	}
+
 	if out := addUser(txn, &u); out.Refused != 0 {
 		return out
 	}
@@ -319,7 +375,9 @@ func ownerCanSignIn(txn *memdb.Txn, tenant string) bool {
 
 // firstUser returns the ID of a tenant's first user.
 func firstUser(txn *memdb.Txn, tenant string) string {
-	return first[entity.Tenant](txn, tableTenants, indexID, tenant).FirstUserID(listOf(first[entity.User](txn, tableUsers, indexTime, tenant)))
+	t := first[entity.Tenant](txn, tableTenants, indexID, tenant)
+	oldest := first[entity.User](txn, tableUsers, indexTime, tenant)
+	return t.FirstUserID(listOf(oldest))
 }
 
 // controlBy returns the entries to add to User.Controls when one user creates or modifies another user's account. The
@@ -345,19 +403,26 @@ func recordAppointment(txn *memdb.Txn, by string, c command.Command) {
 			of = c.User
 		}
 	}
+
 	u := first[entity.User](txn, tableUsers, indexID, of)
 	if u == nil || !since3(txn) {
 		return
 	}
-	replace(txn, tableUsers, u, func(n *entity.User) { n.Controls = entity.AddControls(u.Controls, controlBy(txn, by, of, true)) })
+
+	replace(txn, tableUsers, u, func(n *entity.User) {
+		n.Controls = entity.AddControls(u.Controls, controlBy(txn, by, of, true))
+	})
 }
 
 func createUser(txn *memdb.Txn, c command.CreateUser) command.Outcome {
 	u := c.User
-	u.Controls, u.Passkeys, u.Service = nil, nil, false
+	u.Controls = nil
+	u.Passkeys = nil
+	u.Service = false
 	if u.PasswordBy != "" && since3(txn) {
 		u.Controls = controlBy(txn, u.PasswordBy, u.ID, true)
 	}
+
 	return addUser(txn, &u)
 }
 
@@ -365,6 +430,7 @@ func addUser(txn *memdb.Txn, u *entity.User) command.Outcome {
 	if out := checkNewUser(txn, u); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableUsers, u)
 	return accepted
 }
@@ -385,14 +451,23 @@ func checkNewUser(txn *memdb.Txn, u *entity.User) command.Outcome {
 		return rejection(fault.Conflict, "a user with this id exists already")
 	case first[entity.User](txn, tableUsers, indexName, u.Tenant, u.Name) != nil:
 		return rejection(fault.Conflict, "a user with this name exists already")
-	case (u.Issuer == "") != (u.Subject == "") || u.Issuer != "" && (!validKey(u.Issuer) || !validKey(u.Subject)):
+	case !validProviderIdentity(u):
 		return rejection(fault.Malformed, "the user has no valid name at an identity provider")
 	case u.Issuer != "" && u.Password != "":
 		return rejection(fault.Malformed, "the user signs in at an identity provider and has a password")
 	case u.Issuer != "" && first[entity.User](txn, tableUsers, indexIdentity, u.Issuer, u.Tenant, u.Subject) != nil:
 		return rejection(fault.Conflict, "a user with this name at the identity provider exists already")
 	}
+
 	return checkQuota(txn, tableUsers, u.Tenant, "")
+}
+
+// validProviderIdentity reports whether a user has both a valid issuer and a valid subject, or neither field.
+func validProviderIdentity(u *entity.User) bool {
+	if u.Issuer == "" {
+		return u.Subject == ""
+	}
+	return validKey(u.Issuer) && validKey(u.Subject)
 }
 
 func createSession(txn *memdb.Txn, c command.CreateSession) command.Outcome {
@@ -408,6 +483,7 @@ func createSession(txn *memdb.Txn, c command.CreateSession) command.Outcome {
 	case user.Service || s.IsCredential():
 		return notInteractive
 	}
+
 	return addSession(txn, &s)
 }
 
@@ -422,7 +498,9 @@ func addSession(txn *memdb.Txn, s *entity.Session) command.Outcome {
 	case first[entity.Session](txn, tableSessions, indexID, string(s.Hash[:])) != nil:
 		return rejection(fault.Conflict, "the session exists already")
 	}
-	dropWhere(txn, tableSessions, func(old *entity.Session) bool { return old.ExpiresAt < s.CreatedAt }, indexOwner, s.User)
+
+	expired := func(old *entity.Session) bool { return old.ExpiresAt < s.CreatedAt }
+	dropWhere(txn, tableSessions, expired, indexOwner, s.User)
 	put(txn, tableSessions, s)
 	return accepted
 }
@@ -432,6 +510,7 @@ func removeUser(txn *memdb.Txn, u *entity.User) bool {
 	if checkLastRoleHolder(txn, u).Refused != 0 {
 		return false
 	}
+
 	withdrawApprovals(txn, u)
 	revokeAllPending(txn, u)
 	dropUser(txn, u)

@@ -24,15 +24,19 @@ func issuerOf(txn *memdb.Txn, tenant, id string) *entity.WorkloadIssuer {
 func conflictingIssuers(txn *memdb.Txn, i *entity.WorkloadIssuer) []*entity.WorkloadIssuer {
 	view := &View{txn: txn}
 	return slices.DeleteFunc(view.IssuersFor(i.Issuer, i.Audience), func(other *entity.WorkloadIssuer) bool {
-		return other.Tenant == i.Tenant && other.ID == i.ID || view.Cluster().Since6() && !i.Conflicts(other)
+		sameRecord := other.Tenant == i.Tenant && other.ID == i.ID
+		if sameRecord {
+			return true
+		}
+		return view.Cluster().Since6() && !i.Conflicts(other)
 	})
 }
 
 func createIssuer(txn *memdb.Txn, c command.CreateIssuer) command.Outcome {
 	i := c.Issuer
+	namesValid := validKey(i.ID) && validKey(i.Name) && validKey(i.Issuer) && validKey(i.Audience)
 	switch {
-	case !validKey(i.ID) || !validKey(i.Name) || !validKey(i.Issuer) || !validKey(i.Audience),
-		len(i.Keys) > entity.IssuerKeysMax:
+	case !namesValid || len(i.Keys) > entity.IssuerKeysMax:
 		return issuerInvalid
 	case first[entity.Tenant](txn, tableTenants, indexID, i.Tenant) == nil:
 		return tenantNotFound
@@ -40,6 +44,7 @@ func createIssuer(txn *memdb.Txn, c command.CreateIssuer) command.Outcome {
 		first[entity.WorkloadIssuer](txn, tableIssuers, indexName, i.Tenant, i.Name) != nil:
 		return rejection(fault.Conflict, "an issuer with this name already exists")
 	}
+
 	if others := conflictingIssuers(txn, &i); len(others) > 0 {
 		if others[0].Tenant == i.Tenant && (&View{txn: txn}).Cluster().Since6() {
 			return issuerKeyInUse
@@ -49,6 +54,7 @@ func createIssuer(txn *memdb.Txn, c command.CreateIssuer) command.Outcome {
 	if out := checkQuota(txn, tableIssuers, i.Tenant, ""); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableIssuers, &i)
 	return accepted
 }
@@ -61,11 +67,16 @@ func setIssuerKeys(txn *memdb.Txn, c command.SetIssuerKeys) command.Outcome {
 	case len(c.Keys) > entity.IssuerKeysMax:
 		return issuerInvalid
 	}
+
 	next := *i
-	next.Keys, next.KeysRevoked, next.UpdatedBy, next.UpdatedAt = c.Keys, false, c.By, c.At
+	next.Keys = c.Keys
+	next.KeysRevoked = false
+	next.UpdatedBy = c.By
+	next.UpdatedAt = c.At
 	if len(conflictingIssuers(txn, &next)) > 0 {
 		return issuerKeyInUse
 	}
+
 	put(txn, tableIssuers, &next)
 	return accepted
 }
@@ -75,6 +86,7 @@ func deleteIssuer(txn *memdb.Txn, c command.DeleteIssuer) command.Outcome {
 	if i == nil {
 		return issuerNotFound
 	}
+
 	dropAll(txn, tableBindings, indexIssuer, i.Tenant, i.ID)
 	drop(txn, tableIssuers, i)
 	return accepted
@@ -82,8 +94,9 @@ func deleteIssuer(txn *memdb.Txn, c command.DeleteIssuer) command.Outcome {
 
 func createBinding(txn *memdb.Txn, c command.CreateBinding) command.Outcome {
 	b := c.Binding
+	restrictsSubject := b.Subject != "" && b.Subject != "*"
 	switch {
-	case !validKey(b.ID) || b.Subject == "" || b.Subject == "*" || len(b.Claims) > entity.ClaimsMax,
+	case !validKey(b.ID) || !restrictsSubject || len(b.Claims) > entity.ClaimsMax,
 		first[entity.WorkloadBinding](txn, tableBindings, indexID, b.Tenant, b.ID) != nil:
 		return rejection(fault.Malformed, "the binding is not valid")
 	case applicationOf(txn, b.Tenant, b.Application) == nil:
@@ -96,6 +109,7 @@ func createBinding(txn *memdb.Txn, c command.CreateBinding) command.Outcome {
 		entity.BindingsMax:
 		return rejection(fault.Conflict, "the application has too many bindings")
 	}
+
 	tenant := (&View{txn: txn}).Tenant(b.Tenant)
 	for _, other := range tenant.OverlapCandidates(&b) {
 		switch {
@@ -105,9 +119,11 @@ func createBinding(txn *memdb.Txn, c command.CreateBinding) command.Outcome {
 			return rejection(fault.Conflict, "the binding already exists")
 		}
 	}
+
 	if out := checkQuota(txn, tableBindings, b.Tenant, b.CreatedBy); out.Refused != 0 {
 		return out
 	}
+
 	put(txn, tableBindings, &b)
 	return accepted
 }
@@ -117,6 +133,7 @@ func deleteBinding(txn *memdb.Txn, c command.DeleteBinding) command.Outcome {
 	if b == nil {
 		return rejection(fault.NotFound, "the binding does not exist")
 	}
+
 	drop(txn, tableBindings, b)
 	return accepted
 }

@@ -210,7 +210,11 @@ func init() { // avoids an initialization cycle through decideApproval
 func tick(*memdb.Txn, command.Tick) command.Outcome { return accepted }
 
 func ruleFor[C command.Command](apply func(*memdb.Txn, C) command.Outcome, effects effect) rule {
-	return rule{reflect.TypeFor[C](), func(txn *memdb.Txn, c command.Command) command.Outcome { return apply(txn, c.(C)) }, effects}
+	return rule{
+		commandType: reflect.TypeFor[C](),
+		apply:       func(txn *memdb.Txn, c command.Command) command.Outcome { return apply(txn, c.(C)) },
+		effects:     effects,
+	}
 }
 
 // ruleOf returns the rule for a decoded command. A test checks that every type has one.
@@ -228,6 +232,7 @@ func hasEffect(c command.Command, e effect) bool {
 	if !ok {
 		return true
 	}
+
 	r, ok := rules[reflect.TypeOf(c)]
 	return !ok || r.effects&e != 0
 }

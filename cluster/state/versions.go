@@ -49,11 +49,13 @@ func finalizeVersion(txn *memdb.Txn, c command.FinalizeVersion) command.Outcome 
 	case len(members) == 0:
 		return rejection(fault.Conflict, "the cluster has no member that says which version it knows")
 	}
+
 	for _, m := range members {
 		if m.CommandVersion < c.Version && !m.Standby { // an outdated standby stops until it is upgraded
 			return rejection(fault.Conflict, "an active member has a program that does not know the version; upgrade it or remove it first")
 		}
 	}
+
 	setProtocolVersion(txn, c.Version)
 	if since5(txn) && historyOf(txn) == nil {
 		startFirstHistory(txn)
