@@ -78,6 +78,7 @@ func (b *Backup) withCheckValues(record any) any {
 	if !ok {
 		return record
 	}
+
 	next := *m
 	if check, ok := b.checkValues[m.Generation]; ok {
 		next.Check = check
@@ -92,6 +93,7 @@ func (b *Backup) View() *View { return b.view }
 // digest; Write scans it again.
 func NewBackup(v *View, cluster string, term uint64) (*Backup, error) {
 	b := &Backup{Cluster: cluster, Index: v.applied, Term: term, view: v}
+
 	digest := sha256.New()
 	err := v.EncodeItems(func(encoded []byte) error {
 		b.Records++
@@ -101,6 +103,7 @@ func NewBackup(v *View, cluster string, term uint64) (*Backup, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: back up: %w", err)
 	}
+
 	b.Digest = [32]byte(digest.Sum(nil))
 	return b, nil
 }
@@ -115,15 +118,19 @@ func (b *Backup) Write(w io.Writer) error {
 
 func (b *Backup) write(w io.Writer) error {
 	out := bufio.NewWriter(w)
-	if err := writeMetadata(out, backupHeader{Format: backupFormat, Cluster: b.Cluster, Index: b.Index, Term: b.Term}); err != nil {
+	header := backupHeader{Format: backupFormat, Cluster: b.Cluster, Index: b.Index, Term: b.Term}
+	if err := writeMetadata(out, header); err != nil {
 		return err
 	}
+
 	if err := b.view.EncodeItems(func(encoded []byte) error { return writeLengthPrefixed(out, encoded) }); err != nil {
 		return err
 	}
+
 	if err := writeMetadata(out, backupTrailer{Count: b.Records, Digest: b.Digest}); err != nil {
 		return err
 	}
+
 	return out.Flush()
 }
 
@@ -132,10 +139,12 @@ func writeMetadata(w io.Writer, v any) error {
 	if err != nil {
 		return err
 	}
+
 	encoded, err := command.Marshal(item{Table: tableNone, Record: record})
 	if err != nil {
 		return err
 	}
+
 	return writeLengthPrefixed(w, encoded)
 }
 
@@ -143,11 +152,13 @@ func writeLengthPrefixed(w io.Writer, encoded []byte) error {
 	if len(encoded) > maxBackupRecord {
 		return fmt.Errorf("a record of %d bytes is too long", len(encoded))
 	}
+
 	var length [4]byte
 	binary.BigEndian.PutUint32(length[:], uint32(len(encoded))) //nolint:gosec // at most maxBackupRecord
 	if _, err := w.Write(length[:]); err != nil {
 		return err
 	}
+
 	_, err := w.Write(encoded)
 	return err
 }
@@ -171,10 +182,12 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Backup{Cluster: header.Cluster, Index: header.Index, Term: header.Term}
 	db := New()
 	txn := db.Txn(true)
 	defer txn.Abort()
+
 	digest := sha256.New()
 	flushCounts := batchCounts(txn)
 	legacy := &spillWriter{newScratch: newScratch, loader: NewLoader(txn)}
@@ -183,11 +196,13 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 		if err != nil {
 			return nil, err
 		}
+
 		if i.Table != legacyTableNumber {
 			if err := legacy.finish(); err != nil {
 				return nil, err
 			}
 		}
+
 		if i.Table == tableNone {
 			var t backupTrailer
 			if err := command.Unmarshal(i.Record, &t); err != nil {
@@ -199,6 +214,7 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 			s.Digest = t.Digest
 			break
 		}
+
 		if i.Table == legacyTableNumber && newScratch != nil {
 			err = legacy.add(encoded)
 		} else {
@@ -207,15 +223,19 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 		if err != nil {
 			return nil, fmt.Errorf("record %d: %w", s.Records, err)
 		}
+
 		digest.Write(encoded)
 		s.Records++
 	}
+
 	if err := in.expectEOF(); err != nil {
 		return nil, err
 	}
+
 	flushCounts()
 	txn.Commit()
 	s.view = NewView(db, header.Index)
+
 	// The trailer check covered the bytes that were read. Compute the digest again from the loaded tables, which
 	// differs if records were duplicated or out of order.
 	now := s.view.Digest()
@@ -242,6 +262,7 @@ func (b *backupReader) header() (backupHeader, error) {
 	if i.Table != tableNone {
 		return h, errors.New("the header is missing")
 	}
+
 	if err := command.Unmarshal(i.Record, &h); err != nil {
 		return h, fmt.Errorf("header: %w", err)
 	}
@@ -258,10 +279,12 @@ func (b *backupReader) next() ([]byte, item, error) {
 	if _, err := io.ReadFull(b.r, length[:]); err != nil {
 		return nil, i, b.truncated(err)
 	}
+
 	n := binary.BigEndian.Uint32(length[:])
 	if n == 0 || n > maxBackupRecord {
 		return nil, i, fmt.Errorf("item %d has the invalid length %d", b.number, n)
 	}
+
 	encoded := make([]byte, n)
 	if _, err := io.ReadFull(b.r, encoded); err != nil {
 		return nil, i, b.truncated(err)
@@ -269,6 +292,7 @@ func (b *backupReader) next() ([]byte, item, error) {
 	if err := command.Unmarshal(encoded, &i); err != nil {
 		return nil, i, fmt.Errorf("item %d: %w", b.number, err)
 	}
+
 	b.number++
 	return encoded, i, nil
 }

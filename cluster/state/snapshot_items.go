@@ -28,6 +28,7 @@ func (v *View) EncodeItems(yield func(encoded []byte) error) error {
 			}
 			continue
 		}
+
 		for r := range allRecords(v.txn, t.name) {
 			encoded, err := encodeItem(t.number, r)
 			if err != nil {
@@ -49,20 +50,24 @@ func encodeItem(table uint8, r any) ([]byte, error) {
 // be authenticated: checking that it is canonical would encode every record again.
 func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 	defer batchCounts(txn)()
+
 	next := func(v any) (err error) {
 		b, err = command.UnmarshalFirstTrusted(b, v)
 		return err
 	}
+
 	for len(b) > 0 {
 		const pair = 0x82 // the head of an item, which is skipped so that the record is not copied
 		if b[0] != pair {
 			return n, fmt.Errorf("%w: not an item", command.ErrMalformed)
 		}
+
 		var table uint8
 		b = b[1:]
 		if err := next(&table); err != nil {
 			return n, err
 		}
+
 		if err := loadRecord(txn, table, next); err != nil {
 			return n, err
 		}
@@ -81,15 +86,18 @@ func loadRecord(txn *memdb.Txn, number uint8, decode func(record any) error) err
 	if at < 0 {
 		return fmt.Errorf("unknown table %d; upgrade this node", number)
 	}
+
 	t := &tables[at]
 	r := t.empty()
 	if err := decode(r); err != nil {
 		return fmt.Errorf("record of table %s: %w", t.name, err)
 	}
+
 	if k, ok := r.(*keys.LegacyKey); ok {
 		putLegacy(txn, k)
 		return nil
 	}
+
 	adjustRecordCounts(txn, t.name, r, 1)
 	if err := txn.Insert(t.name, r); err != nil {
 		return fmt.Errorf("record of table %s: %w", t.name, err)
@@ -102,6 +110,7 @@ func encodedRecord(record any) []byte {
 	if record == nil {
 		return nil
 	}
+
 	encoded, err := command.Marshal(record)
 	if err != nil {
 		panic(fmt.Sprintf("cluster: encode a %T: %v", record, err)) // it was decoded before

@@ -43,15 +43,19 @@ func (l *Loader) LoadFrame(encoded []byte) (n uint64, leave bool, err error) {
 		}
 	}
 	l.pastDiskFrames = len(l.index.first) > 0
+
 	if l.txn != nil {
 		n, err = DecodeItems(l.txn, encoded)
 		return n, false, err
 	}
+
 	for ; len(encoded) > 0; n++ {
 		var i item
-		if encoded, err = command.UnmarshalFirstTrusted(encoded, &i); err != nil {
+		encoded, err = command.UnmarshalFirstTrusted(encoded, &i)
+		if err != nil {
 			return n, false, err
 		}
+
 		if i.Table == legacyTableNumber {
 			var k keys.LegacyKey
 			if _, err := command.UnmarshalFirstTrusted(i.Record, &k); err != nil {
@@ -69,11 +73,14 @@ func (x *diskKeyIndex) add(frame []legacyRecord) error {
 		if r.key <= x.last {
 			return errOrder
 		}
+
 		x.last = r.key
 		x.counts[r.record.Kind()]++
 		fingerprints = binary.BigEndian.AppendUint16(fingerprints, fingerprint(r.key))
 	}
-	x.first, x.fingerprints = append(x.first, frame[0].key), append(x.fingerprints, string(fingerprints))
+
+	x.first = append(x.first, frame[0].key)
+	x.fingerprints = append(x.fingerprints, string(fingerprints))
 	return nil
 }
 
@@ -89,12 +96,15 @@ func decodeLegacy(encoded []byte) ([]legacyRecord, error) {
 		if i.Table != legacyTableNumber {
 			return nil, errMixedFrame
 		}
+
 		r := legacyRecord{record: new(keys.LegacyKey), encoded: rest[:len(rest)-len(next)]}
 		if _, err := command.UnmarshalFirstTrusted(i.Record, r.record); err != nil {
 			return nil, err
 		}
 		r.key = legacyID(r.record.Tenant, r.record.KeyID)
-		list, rest = append(list, r), next
+
+		list = append(list, r)
+		rest = next
 	}
 	return list, nil
 }
@@ -120,11 +130,13 @@ func (l *Loader) Summary() ([]byte, error) {
 		kind.Keys = n
 		head.Counts = append(head.Counts, kind)
 	}
+
 	all, err := command.Marshal(head)
 	for i, key := range l.index.first {
 		for _, part := range []string{key, l.index.fingerprints[i]} {
-			encoded, wrong := command.Marshal([]byte(part))
-			all, err = append(all, encoded...), errors.Join(err, wrong)
+			encoded, partErr := command.Marshal([]byte(part))
+			all = append(all, encoded...)
+			err = errors.Join(err, partErr)
 		}
 	}
 	return all, err
@@ -138,22 +150,28 @@ func (l *Loader) LoadSummary(summary []byte) error {
 	if err != nil {
 		return err
 	}
+
 	x := diskKeyIndex{last: head.Last, counts: map[keys.LegacyCount]int{}}
 	for _, kind := range head.Counts {
 		n := kind.Keys
 		kind.Keys = 0
 		x.counts[kind] = n
 	}
+
 	for len(rest) > 0 {
 		var parts [2][]byte
 		for i := range parts {
-			if rest, err = command.UnmarshalFirstTrusted(rest, &parts[i]); err != nil {
+			rest, err = command.UnmarshalFirstTrusted(rest, &parts[i])
+			if err != nil {
 				return err
 			}
 		}
-		x.first, x.fingerprints = append(x.first, string(parts[0])), append(x.fingerprints, string(parts[1]))
+		x.first = append(x.first, string(parts[0]))
+		x.fingerprints = append(x.fingerprints, string(parts[1]))
 	}
-	l.index, l.pastDiskFrames = x, true
+
+	l.index = x
+	l.pastDiskFrames = true
 	return nil
 }
 
@@ -164,6 +182,7 @@ func (l *Loader) AttachFrames(frames Frames, onReadError func(error)) {
 	if s == nil {
 		return
 	}
+
 	for kind, n := range l.index.counts {
 		addCount(l.txn, kind, n)
 	}

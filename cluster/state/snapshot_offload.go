@@ -13,17 +13,20 @@ import (
 // is the state from which that snapshot was written. Changes made since then are preserved.
 func (l *Loader) SwitchFrames(txn *memdb.Txn, before *View, frames Frames, onReadError func(error)) {
 	next := newDiskKeys(&l.index, frames, onReadError)
+
 	for _, key := range l.mixedFrameKeys { // keys outside the on-disk index must be in memory
 		tenant, id := splitLegacyID(key)
 		if k := legacyKey(txn, tenant, id); k != nil {
 			insert(txn, tableLegacy, k)
 		}
 	}
+
 	for _, t := range all[tombstone](before.txn, tableTombstones, indexID) {
 		if tombstoneOf(txn, *t) == t { // the new snapshot already reflects this deletion
 			remove(txn, tableTombstones, t)
 		}
 	}
+
 	if now := diskKeysOf(txn); now != nil {
 		remove(txn, tableDiskKeys, now)
 	}
@@ -42,7 +45,8 @@ func (v *View) LegacyKeysInMemory() []*keys.LegacyKey {
 func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
 	s := diskKeysOf(txn)
 	for _, k := range list {
-		if s != nil && s.frameOf(legacyID(k.Tenant, k.KeyID)) >= 0 && first[keys.LegacyKey](txn, tableLegacy, indexID, k.Tenant, k.KeyID) == k {
+		onDisk := s != nil && s.frameOf(legacyID(k.Tenant, k.KeyID)) >= 0
+		if onDisk && first[keys.LegacyKey](txn, tableLegacy, indexID, k.Tenant, k.KeyID) == k {
 			remove(txn, tableLegacy, k)
 		}
 	}

@@ -29,19 +29,23 @@ func (s *spillWriter) add(encoded []byte) error {
 			return err
 		}
 	}
+
 	s.frame = append(s.frame, encoded...)
 	return nil
 }
 
 func (s *spillWriter) flush() (err error) {
 	if s.scratch == nil {
-		if s.scratch, err = s.newScratch(); err != nil {
+		s.scratch, err = s.newScratch()
+		if err != nil {
 			return err
 		}
 	}
+
 	if _, leave, err := s.loader.LoadFrame(s.frame); err != nil || !leave {
 		return cmp.Or(err, errMixedFrame)
 	}
+
 	err = s.scratch.Add(s.frame)
 	s.frame = s.frame[:0]
 	return err
@@ -52,17 +56,20 @@ func (s *spillWriter) finish() error {
 	if len(s.frame) == 0 {
 		return nil
 	}
+
 	if s.scratch == nil { // few enough to keep in memory
 		_, err := DecodeItems(s.loader.txn, s.frame)
 		s.frame = nil
 		return err
 	}
+
 	if err := s.flush(); err != nil {
 		return err
 	}
 	if err := s.scratch.Complete(); err != nil {
 		return err
 	}
+
 	s.loader.AttachFrames(s.scratch, func(error) {}) // callers check View.DiskKeyError
 	return nil
 }

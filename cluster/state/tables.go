@@ -84,6 +84,7 @@ func first[R any](txn *memdb.Txn, table, index string, parts ...any) *R {
 	if err != nil {
 		panic(fmt.Sprintf("cluster: look up in %s by %s: %v", table, index, err))
 	}
+
 	r, _ := found.(*R)
 	return r
 }
@@ -95,6 +96,7 @@ func all[R any](txn *memdb.Txn, table, index string, parts ...any) []*R {
 	if err != nil {
 		panic(fmt.Sprintf("cluster: list %s by %s: %v", table, index, err))
 	}
+
 	var found []*R
 	for r := it.Next(); r != nil; r = it.Next() {
 		found = append(found, r.(*R))
@@ -110,11 +112,13 @@ func find(txn *memdb.Txn, t *table, record any) any {
 		}
 		return nil
 	}
+
 	parts := t.id(record)
 	args := make([]any, len(parts))
 	for i, p := range parts {
 		args[i] = p
 	}
+
 	found, err := txn.First(t.name, indexID, args...)
 	if err != nil {
 		panic(fmt.Sprintf("cluster: look up in %s: %v", t.name, err)) // the schema is fixed
@@ -133,10 +137,12 @@ func put(txn *memdb.Txn, table string, record any) {
 		store(txn, table, record)
 		return
 	}
+
 	old := find(txn, t, record)
 	if old == nil {
 		adjustRecordCounts(txn, table, record, 1)
 	}
+
 	next := t.stamped(txn, old, record)
 	insert(txn, table, next)
 	markUnseenMembers(txn, t, old, next)
@@ -157,6 +163,7 @@ func store(txn *memdb.Txn, table string, record any) {
 		putLegacy(txn, k)
 		return
 	}
+
 	if t := tablesByName[table]; t.quota != nil && find(txn, t, record) == nil {
 		adjustRecordCounts(txn, table, record, 1)
 	}
@@ -208,6 +215,7 @@ func amend[R any](txn *memdb.Txn, table string, r *R, how func(*R)) command.Outc
 func drop(txn *memdb.Txn, table string, record any) {
 	adjustRecordCounts(txn, table, record, -1)
 	remove(txn, table, record)
+
 	if t := tablesByName[table]; t.hasStamps {
 		countWrite(txn)
 		markIfUnseen(txn, t, record)
@@ -229,10 +237,12 @@ func dropAll(txn *memdb.Txn, table, index string, parts ...any) {
 	if err != nil {
 		panic(fmt.Sprintf("cluster: list %s: %v", table, err))
 	}
+
 	var found []any
 	for r := it.Next(); r != nil; r = it.Next() {
 		found = append(found, r)
 	}
+
 	for _, r := range found {
 		drop(txn, table, r)
 	}
@@ -243,6 +253,7 @@ func allRecords(txn *memdb.Txn, table string) iter.Seq[any] {
 	if table != tableLegacy {
 		return recordsInMemory(txn, table)
 	}
+
 	return func(yield func(any) bool) {
 		for k := range legacyKeys(txn, "") {
 			if !yield(k) {
@@ -259,6 +270,7 @@ func recordsInMemory(txn *memdb.Txn, table string) iter.Seq[any] {
 		if err != nil {
 			panic(fmt.Sprintf("cluster: list %s: %v", table, err)) // the schema is fixed
 		}
+
 		for r := it.Next(); r != nil; r = it.Next() {
 			if !yield(r) {
 				return

@@ -31,18 +31,22 @@ var recordCountIndexes = map[string]*memdb.IndexSchema{
 	indexID: {Unique: true, Indexer: indexer[recordCount]{parts: func(t *recordCount) []string {
 		return []string{t.table, t.tenant, t.creator}
 	}}},
-	indexLargest: {Indexer: indexer[recordCount]{optional: true, parts: func(t *recordCount) []string {
-		group := groupCreators
-		switch {
-		case t.table == countLoginNetworks:
-			group = t.tenant
-		case t.tenant == "":
-			return []string{""}
-		case t.creator == "":
-			group = groupTenants
-		}
-		return []string{t.table, group, signedKey(-int64(t.n))}
-	}}},
+	indexLargest: {Indexer: indexer[recordCount]{optional: true, parts: largestCountKey}},
+}
+
+// largestCountKey is the key of a count in indexLargest.
+func largestCountKey(t *recordCount) []string {
+	group := groupCreators
+	switch {
+	case t.table == countLoginNetworks:
+		group = t.tenant
+	case t.tenant == "":
+		return []string{""}
+	case t.creator == "":
+		group = groupTenants
+	}
+
+	return []string{t.table, group, signedKey(-int64(t.n))}
 }
 
 // signedKey encodes a number as the last part of an index key, so that the keys sort numerically.
@@ -67,6 +71,7 @@ func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
 		if creator != "" && entity.DefaultQuota(t.quota.noun, entity.PerDeveloper) == 0 {
 			creator = ""
 		}
+
 		addToCounts(txn, table, tenant, creator, by)
 	}
 }
@@ -95,7 +100,9 @@ func storeCount(txn *memdb.Txn, table, tenant, creator string, by int) {
 	if by == 0 {
 		return
 	}
-	next := &recordCount{table: table, tenant: tenant, creator: creator, n: countRecords(txn, table, tenant, creator) + by}
+
+	n := countRecords(txn, table, tenant, creator) + by
+	next := &recordCount{table: table, tenant: tenant, creator: creator, n: n}
 	if next.n == 0 {
 		remove(txn, tableRecordCounts, next)
 	} else {
@@ -116,8 +123,10 @@ func batchCounts(txn *memdb.Txn) (flush func()) {
 	if openCountBatch(txn) != nil {
 		return func() {}
 	}
+
 	open := &recordCount{batch: &countBatch{}}
 	insert(txn, tableRecordCounts, open)
+
 	return func() {
 		remove(txn, tableRecordCounts, open)
 		for key, by := range *open.batch { // the order does not affect the result

@@ -113,7 +113,9 @@ func (s *diskKeys) findInFrame(i int, key string) (found *keys.LegacyKey) {
 		frame = &cachedFrame{i, encoded}
 		place.Store(frame)
 	}
-	of, fingerprints := fingerprint(key), s.fingerprints[i]
+
+	of := fingerprint(key)
+	fingerprints := s.fingerprints[i]
 	for rest := frame.encoded; len(rest) > 0 && len(fingerprints) > 0; fingerprints = fingerprints[2:] {
 		var one item
 		next, err := command.UnmarshalFirstTrusted(rest, &one)
@@ -122,9 +124,11 @@ func (s *diskKeys) findInFrame(i int, key string) (found *keys.LegacyKey) {
 			return nil
 		}
 		rest = next
+
 		if uint16(fingerprints[0])<<8|uint16(fingerprints[1]) != of {
 			continue
 		}
+
 		k := new(keys.LegacyKey)
 		if _, err := command.UnmarshalFirstTrusted(one.Record, k); err != nil {
 			s.fail(err)
@@ -143,6 +147,7 @@ func (s *diskKeys) from(key string) iter.Seq[legacyRecord] {
 		if s == nil {
 			return
 		}
+
 		for i := max(s.frameOf(key), 0); i < len(s.first) && key <= s.last; i++ {
 			for _, r := range s.read(i) {
 				if r.key >= key && !yield(r) {
@@ -157,10 +162,12 @@ func (s *diskKeys) from(key string) iter.Seq[legacyRecord] {
 // and returns nil.
 func (s *diskKeys) read(i int) []legacyRecord {
 	encoded, err := s.frames.Frame(i)
-	var list []legacyRecord
-	if err == nil {
-		list, err = decodeLegacy(encoded)
+	if err != nil {
+		s.fail(err)
+		return nil
 	}
+
+	list, err := decodeLegacy(encoded)
 	if err != nil {
 		s.fail(err)
 		return nil
@@ -194,6 +201,7 @@ func (v *View) VerifyDiskKeys(next func() bool) {
 	if s == nil {
 		return
 	}
+
 	for i := range s.first {
 		if _, err := s.frames.Frame(i); err != nil {
 			s.fail(err)

@@ -97,14 +97,17 @@ func (x indexer[R]) FromObject(record any) (bool, []byte, error) {
 	if !ok {
 		return false, nil, fmt.Errorf("cluster: unexpected %T in a table of %T", record, r)
 	}
+
 	parts := x.parts(r)
 	if x.optional && parts[0] == "" {
 		return false, nil, nil
 	}
+
 	n := len(parts)
 	for _, p := range parts {
 		n += len(p)
 	}
+
 	key := make([]byte, 0, n)
 	for _, p := range parts {
 		key = append(append(key, p...), 0)
@@ -122,6 +125,7 @@ func (x indexer[R]) FromArgs(args ...any) ([]byte, error) {
 		}
 		n += len(s) + 1
 	}
+
 	key := make([]byte, 0, n)
 	for _, a := range args {
 		key = append(append(key, a.(string)...), 0)

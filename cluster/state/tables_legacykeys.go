@@ -35,8 +35,10 @@ type tombstone struct {
 }
 
 var legacyTables = map[string]memdb.Indexer{
-	tableDiskKeys:   indexer[diskKeys]{parts: func(*diskKeys) []string { return []string{""} }},
-	tableTombstones: indexer[tombstone]{parts: func(h *tombstone) []string { return []string{h.tenant, numberKey(h.master), h.id} }},
+	tableDiskKeys: indexer[diskKeys]{parts: func(*diskKeys) []string { return []string{""} }},
+	tableTombstones: indexer[tombstone]{parts: func(h *tombstone) []string {
+		return []string{h.tenant, numberKey(h.master), h.id}
+	}},
 	tableCounts: indexer[keys.LegacyCount]{parts: func(c *keys.LegacyCount) []string {
 		return []string{c.Tenant, numberKey(c.Master), c.Context, string(c.Algorithm), numberKey(c.SealedUnder)}
 	}},
@@ -72,8 +74,9 @@ func unlessDeleted(txn *memdb.Txn, k *keys.LegacyKey) *keys.LegacyKey {
 
 // isDeleted reports whether an imported key on disk was deleted after the snapshot was written.
 func isDeleted(txn *memdb.Txn, k *keys.LegacyKey) bool {
-	return tombstoneOf(txn, tombstone{k.Tenant, 0, k.KeyID}) != nil ||
-		tombstoneOf(txn, tombstone{k.Tenant, k.Master, ""}) != nil || tombstoneOf(txn, tombstone{k.Tenant, 0, ""}) != nil
+	return tombstoneOf(txn, tombstone{tenant: k.Tenant, id: k.KeyID}) != nil ||
+		tombstoneOf(txn, tombstone{tenant: k.Tenant, master: k.Master}) != nil ||
+		tombstoneOf(txn, tombstone{tenant: k.Tenant}) != nil
 }
 
 func tombstoneOf(txn *memdb.Txn, t tombstone) *tombstone {
@@ -84,7 +87,8 @@ func tombstoneOf(txn *memdb.Txn, t tombstone) *tombstone {
 func legacyKeys(txn *memdb.Txn, tenant string) iter.Seq[*keys.LegacyKey] {
 	return func(yield func(*keys.LegacyKey) bool) {
 		for r := range legacyRecordsFrom(txn, tenant) {
-			if tenant != "" && r.record.Tenant != tenant || !yield(r.record) {
+			pastTenant := tenant != "" && r.record.Tenant != tenant
+			if pastTenant || !yield(r.record) {
 				return
 			}
 		}
@@ -98,12 +102,15 @@ func legacyRecordsFrom(txn *memdb.Txn, tenant string) iter.Seq[legacyRecord] {
 		if err != nil {
 			panic(fmt.Sprintf("cluster: seek in %s: %v", tableLegacy, err)) // the schema is fixed
 		}
+
 		next := func() (r legacyRecord, more bool) {
-			if r.record, more = found.Next().(*keys.LegacyKey); more {
+			r.record, more = found.Next().(*keys.LegacyKey)
+			if more {
 				r.key = legacyID(r.record.Tenant, r.record.KeyID)
 			}
 			return r, more
 		}
+
 		inMemory, more := next()
 		for r := range diskKeysOf(txn).from(tenant + "\x00") {
 			for more && inMemory.key < r.key {
@@ -112,13 +119,16 @@ func legacyRecordsFrom(txn *memdb.Txn, tenant string) iter.Seq[legacyRecord] {
 				}
 				inMemory, more = next()
 			}
-			if more && inMemory.key == r.key || isDeleted(txn, r.record) {
+
+			superseded := more && inMemory.key == r.key
+			if superseded || isDeleted(txn, r.record) {
 				continue
 			}
 			if !yield(r) {
 				return
 			}
 		}
+
 		for ; more; inMemory, more = next() {
 			if !yield(inMemory) {
 				return
@@ -143,6 +153,7 @@ func replaceLegacy(txn *memdb.Txn, before, k *keys.LegacyKey) {
 			insert(txn, tableTombstones, &tombstone{tenant: k.Tenant, id: k.KeyID})
 		}
 	}
+
 	countLegacy(txn, k, 1)
 	insert(txn, tableLegacy, k)
 }
@@ -154,12 +165,15 @@ func dropLegacy(txn *memdb.Txn, tenant string, master uint32) {
 			remove(txn, tableLegacy, k)
 		}
 	}
+
 	for _, c := range legacyCounts(txn, tenant) {
 		if master == 0 || c.Master == master {
 			remove(txn, tableCounts, c)
 		}
 	}
-	insert(txn, tableTombstones, &tombstone{tenant: tenant, master: master}) // always needed: a snapshot in progress may contain the keys
+
+	// The tombstone is always needed: a snapshot in progress may contain the keys.
+	insert(txn, tableTombstones, &tombstone{tenant: tenant, master: master})
 }
 
 // legacyCounts returns a tenant's imported key counts, sorted by master key and context. An empty tenant selects all
@@ -178,7 +192,9 @@ func addCount(txn *memdb.Txn, kind keys.LegacyCount, by int) {
 	if before := first[keys.LegacyCount](txn, tableCounts, indexID, parts...); before != nil {
 		kind.Keys = before.Keys
 	}
-	if kind.Keys += by; kind.Keys == 0 {
+
+	kind.Keys += by
+	if kind.Keys == 0 {
 		remove(txn, tableCounts, &kind)
 		return
 	}
@@ -191,14 +207,17 @@ func (v *View) encodeLegacy(yield func(encoded []byte) error) error {
 		encoded := r.encoded
 		if encoded == nil {
 			var err error
-			if encoded, err = encodeItem(legacyTableNumber, r.record); err != nil {
+			encoded, err = encodeItem(legacyTableNumber, r.record)
+			if err != nil {
 				return fmt.Errorf("encode an imported key: %w", err)
 			}
 		}
+
 		if err := yield(encoded); err != nil {
 			return err
 		}
 	}
+
 	return v.DiskKeyError()
 }
 

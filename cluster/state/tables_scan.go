@@ -16,10 +16,12 @@ func scan[R any](txn *memdb.Txn, table, index string, span entity.Span, within .
 	if span == (entity.Span{}) && len(within) > 0 {
 		return scanTenant[R](txn, table, index, within...)
 	}
+
 	return func(yield func(*R) bool) {
 		keys := indexerOf[R](table, index)
 		bound, _ := keys.FromArgs(within...) // cannot fail: all parts are strings
 		bound = append(bound, span.Prefix...)
+
 		from := within
 		switch {
 		case span.After != "" && span.After >= span.Prefix:
@@ -27,10 +29,12 @@ func scan[R any](txn *memdb.Txn, table, index string, span entity.Span, within .
 		case span.Prefix != "":
 			from = append(from[:len(from):len(from)], span.Prefix)
 		}
+
 		found, err := txn.LowerBound(table, index, from...)
 		if err != nil {
 			panic(fmt.Sprintf("cluster: seek in %s by %s: %v", table, index, err))
 		}
+
 		for next := found.Next(); next != nil; next = found.Next() {
 			_, key, _ := keys.FromObject(next)
 			if !bytes.HasPrefix(key, bound) || !yield(next.(*R)) {
@@ -48,6 +52,7 @@ func scanTenant[R any](txn *memdb.Txn, table, index string, within ...any) iter.
 		if err != nil {
 			panic(fmt.Sprintf("cluster: list %s by %s: %v", table, index, err))
 		}
+
 		for next := found.Next(); next != nil; next = found.Next() {
 			if !yield(next.(*R)) {
 				return

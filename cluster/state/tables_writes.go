@@ -35,19 +35,25 @@ func ApplyTraced(txn *memdb.Txn, index uint64, c command.Command, t *command.Tra
 	txn.TrackChanges()
 	earlier := slices.Clone(txn.Changes())
 	before := txn.Snapshot()
+
 	outcome := Apply(txn, index, c)
-	t.Index, t.Writes = index, nil
+
+	t.Index = index
+	t.Writes = nil
 	seen := map[recordKey]bool{}
 	for _, change := range slices.Concat(txn.Changes(), earlier) {
 		if tracedTables[change.Table] == nil {
 			continue
 		}
+
 		record := change.After
 		if record == nil {
 			record = change.Before
 		}
+
 		key := keyOf(change.Table, record)
-		if w := (command.Write{Old: lookUp(before, key), New: lookUp(txn, key)}); w.Old != w.New && !seen[key] {
+		w := command.Write{Old: lookUp(before, key), New: lookUp(txn, key)}
+		if w.Old != w.New && !seen[key] {
 			seen[key] = true
 			t.Writes = append(t.Writes, w)
 		}
@@ -74,6 +80,7 @@ func (v *View) WritesTo(next *View) []command.Write {
 				writes = append(writes, command.Write{Old: old})
 			}
 		}
+
 		for record := range recordsInMemory(next.txn, table) {
 			writes = append(writes, command.Write{Old: lookUp(v.txn, keyOf(table, record)), New: record})
 		}

@@ -67,7 +67,8 @@ func (v *View) LegacyMasters() int {
 
 // DestroyedLegacyMasters returns the records of destroyed imported master keys, whose objects may still exist in an HSM.
 func (v *View) DestroyedLegacyMasters() []*keys.LegacyMaster {
-	return slices.DeleteFunc(all[keys.LegacyMaster](v.txn, tableMasters, indexID), func(m *keys.LegacyMaster) bool { return !m.Destroyed() })
+	masters := all[keys.LegacyMaster](v.txn, tableMasters, indexID)
+	return slices.DeleteFunc(masters, func(m *keys.LegacyMaster) bool { return !m.Destroyed() })
 }
 
 // TenantNamed returns a tenant by its name.
@@ -87,6 +88,7 @@ func (v *View) AccessRevoked(token [32]byte, family string) bool {
 	if first[entity.RevokedToken](v.txn, tableRevoked, indexID, string(token[:])) != nil {
 		return true
 	}
+
 	f := v.RefreshFamily(family)
 	return f != nil && f.Revoked
 }
@@ -206,5 +208,6 @@ func (v *View) Digest() [32]byte {
 	if err != nil {
 		return [32]byte{}
 	}
+
 	return [32]byte(h.Sum(nil))
 }

@@ -39,6 +39,7 @@ func (grantIndexer) FromObject(record any) (bool, [][]byte, error) {
 	a := record.(*entity.Application)
 	var list [][]byte
 	add := func(kind, name string) { list = append(list, []byte(a.Tenant+"\x00"+kind+"\x00"+name+"\x00")) }
+
 	for _, g := range a.Grants {
 		add(grantedContext, g.Context)
 	}
@@ -53,6 +54,7 @@ func (grantIndexer) FromObject(record any) (bool, [][]byte, error) {
 			add(grantedContext, g.Context)
 		}
 	}
+
 	return len(list) > 0, list, nil
 }
 
@@ -63,10 +65,12 @@ func (grantIndexer) FromArgs(args ...any) ([]byte, error) {
 
 // ContextGrantees returns the applications with a grant of any kind that covers a context, in order of ID.
 func (t *TenantView) ContextGrantees(name string) []*entity.Application {
-	list, byPrefix := t.grantees(grantedContext, name), t.prefixGrantees(name)
+	list := t.grantees(grantedContext, name)
+	byPrefix := t.prefixGrantees(name)
 	if len(byPrefix) == 0 {
 		return list
 	}
+
 	list = append(list, byPrefix...)
 	slices.SortFunc(list, func(a, b *entity.Application) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(list)
@@ -89,6 +93,7 @@ func (t *TenantView) prefixGrantees(name string) (list []*entity.Application) {
 			list = append(list, t.grantees(grantedPrefix, name[:n])...)
 		}
 	}
+
 	slices.SortFunc(list, func(a, b *entity.Application) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(list)
 }
@@ -144,8 +149,11 @@ func (t *TenantView) BindingCandidates(issuer, subject string) []*entity.Workloa
 		if countKeys(t.view.txn, tableBindings, indexSubject, subject[:n], t.id, issuer, anySubject) == 0 {
 			break // no longer prefix is bound either
 		}
-		list = append(list, all[entity.WorkloadBinding](t.view.txn, tableBindings, indexSubject, t.id, issuer, anySubject, subject[:n])...)
+		byPrefix := all[entity.WorkloadBinding](t.view.txn, tableBindings, indexSubject,
+			t.id, issuer, anySubject, subject[:n])
+		list = append(list, byPrefix...)
 	}
+
 	slices.SortFunc(list, func(a, b *entity.WorkloadBinding) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(list)
 }
@@ -186,7 +194,11 @@ func (t *TenantView) OpaqueTokens() iter.Seq[*entity.OpaqueToken] {
 func (t *TenantView) FirstExpiringToken() *entity.OpaqueToken {
 	token := first[entity.OpaqueToken](t.view.txn, tableTokens, indexTokenExpiry+"_prefix", t.id)
 	child := first[entity.OpaqueToken](t.view.txn, tableTokens, indexChildExpiry+"_prefix", t.id)
-	if token == nil || child != nil && child.ExpiresAt < token.ExpiresAt {
+
+	if token == nil {
+		return child
+	}
+	if child != nil && child.ExpiresAt < token.ExpiresAt {
 		return child
 	}
 	return token

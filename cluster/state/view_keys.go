@@ -91,12 +91,15 @@ func (t *TenantView) NamedKeysInContext(name string) []*keys.NamedKey {
 func (t *TenantView) KeyNamesInContext(name string, limit int) (names []string, total int) {
 	total = countKeys(t.view.txn, tableNamedKeys, indexContext, "", t.id, name)
 	for o := range scanTenant[keys.NamedKey](t.view.txn, tableNamedKeys, indexContext, t.id, name) {
-		if names = append(names, o.Name); len(names) >= limit {
+		names = append(names, o.Name)
+		if len(names) >= limit {
 			break
 		}
 	}
+
 	if o := t.NamedKey(name); o != nil && o.Context == name {
-		names, total = append(names, name), total+1
+		names = append(names, name)
+		total++
 		slices.Sort(names)
 	}
 	return names[:min(len(names), limit)], total
@@ -132,12 +135,14 @@ func (t *TenantView) ContextsGrantedTo(a *entity.Application, s entity.Span) ite
 			if name, exact := strings.CutSuffix(start, "\x00"); exact {
 				contexts = slices.Values(listOf(t.Context(name)))
 			}
+
 			for c := range contexts {
 				if entity.IsAsideName(c.Name) {
 					if _, covered := a.EffectiveGrant(c.Name); !covered {
 						continue
 					}
 				}
+
 				if c.Name > last && !yield(c) {
 					return
 				}
@@ -154,19 +159,25 @@ const maxSortedNamedKeys = 1000
 func (t *TenantView) NamedKeyCandidates(a *entity.Application, s entity.Span) iter.Seq[*keys.NamedKey] {
 	var list []*keys.NamedKey
 	count := func(index, start string) int { return countKeys(t.view.txn, tableNamedKeys, index, start, t.id) }
+
 	for _, start := range grantedRanges(a, "") {
 		if len(list)+count(indexContext, start)+count(indexID, start) > maxSortedNamedKeys {
 			return t.NamedKeysIn(s)
 		}
+
 		if name, exact := strings.CutSuffix(start, "\x00"); exact {
 			list = append(list, t.NamedKeysInContext(name)...)
 			continue
 		}
+
 		for _, index := range []string{indexContext, indexID} { // see namedKeyContextKey
-			list = slices.AppendSeq(list, scan[keys.NamedKey](t.view.txn, tableNamedKeys, index, entity.Span{Prefix: start}, t.id))
+			byPrefix := scan[keys.NamedKey](t.view.txn, tableNamedKeys, index, entity.Span{Prefix: start}, t.id)
+			list = slices.AppendSeq(list, byPrefix)
 		}
 	}
-	list = slices.DeleteFunc(list, func(o *keys.NamedKey) bool { return o.Name <= s.After || !strings.HasPrefix(o.Name, s.Prefix) })
+
+	outsideSpan := func(o *keys.NamedKey) bool { return o.Name <= s.After || !strings.HasPrefix(o.Name, s.Prefix) }
+	list = slices.DeleteFunc(list, outsideSpan)
 	slices.SortFunc(list, func(a, b *keys.NamedKey) int { return cmp.Compare(a.Name, b.Name) })
 	return slices.Values(slices.Compact(list))
 }
@@ -189,6 +200,7 @@ func grantedRanges(a *entity.Application, within string) (starts []string) {
 			starts = append(starts, max(g.Prefix, within))
 		}
 	}
+
 	slices.Sort(starts)
 	return starts
 }
@@ -202,6 +214,7 @@ func (v *View) HSMOnlyVersions() (list []keys.TenantVersion) {
 		}
 		list = append(list, keys.TenantVersion{TenantName: name, Version: k})
 	}
+
 	slices.SortFunc(list, func(a, b keys.TenantVersion) int {
 		return cmp.Or(cmp.Compare(a.TenantName, b.TenantName), cmp.Compare(a.Version.KeyName, b.Version.KeyName),
 			cmp.Compare(a.Version.Number, b.Version.Number))

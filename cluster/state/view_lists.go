@@ -60,13 +60,16 @@ func (t *TenantView) VersionsBelow(context, keyName string, number uint32) iter.
 		if number == 0 {
 			from = ":" // sorts after all digits
 		}
+
 		found, err := t.view.txn.ReverseLowerBound(tableVersions, indexContext, t.id, context, keyName, from)
 		if err != nil {
 			panic(fmt.Sprintf("cluster: seek key versions: %v", err)) // the schema is fixed
 		}
+
 		for next := found.Next(); next != nil; next = found.Next() {
 			v := next.(*keys.Version)
-			if v.Tenant != t.id || v.Context != context || v.KeyName != keyName || !yield(v) {
+			sameKey := v.Tenant == t.id && v.Context == context && v.KeyName == keyName
+			if !sameKey || !yield(v) {
 				return
 			}
 		}
@@ -80,7 +83,9 @@ func (t *TenantView) VersionNumbered(context, keyName string, number uint32) (fo
 		if v.Number != number {
 			break
 		}
-		if found == nil || found.Shadowed && !v.Shadowed {
+
+		shadowsFound := found != nil && found.Shadowed && !v.Shadowed
+		if found == nil || shadowsFound {
 			found = v
 		}
 	}
