@@ -26,12 +26,14 @@
 //	rules.go, rule_*.go     commands and restore steps       frozen
 //	tables*.go              storage, indexes and counts      frozen
 //	snapshot_*.go           snapshots and backups            the formats are frozen
-//	view*.go                reads                            frozen if a rule or a declaration uses them
+//	view*.go                reads                            frozen, because rules use them; new ones can be added
 //	plan_*.go               the restore planner              free to change
 //
-// The planner runs on one node, and reaches the others only through commands. No other file may use it. Whatever a rule
-// calls in another package, such as a validator in package entity, is frozen too. Tests replay the commands that each
-// release has recorded, and fail if a result differs.
+// Whatever a rule calls in another package, such as a validator in package entity, is frozen too. Tests replay the
+// commands that each release has recorded, and fail if a result differs.
+//
+// The planner runs on one node, and reaches the others only through commands or a new cluster's snapshot. No other file
+// may use it. Its steps must be valid at the cluster's protocol version, and the IDs of its marks are stored data.
 //
 // # Reading order
 //
@@ -52,15 +54,19 @@
 //     has seen a write if it includes the write's effects.
 //   - A fork is a recovery that continues from a state whose later writes may be lost. It starts a new history.
 //   - A side is one of the two states that a restore compares: "here" is the cluster, and "there" is the backup.
-//   - A record that only one side has is lost if the other never saw it, and otherwise deleted.
-//   - A tombstone, or mark, is a record that proves a deletion. A trace is any such proof, including an erased version
-//     number.
+//     "then" is the backup's version of a record.
+//   - A record that only one side has is lost if the other never saw it, and otherwise deleted. Key material counts as
+//     deleted only if there is also a trace, such as a tombstone or an erased version number.
+//   - A mark is a record in tableDeleted. Most are tombstones, which prove a deletion; the planner's own marks record
+//     what a restore has done. tableTombstones is unrelated, and hides deleted legacy keys that are still on disk.
+//   - A member of a user or application is one of its passkeys, client keys or passwords. Elsewhere, it is a node.
 //   - A step is a list of a restore's writes that the state machine applies together or not at all.
 //   - A restore takes a record whole if it adopts the backup's version instead of merging the two.
 //   - A containment revokes all credentials of a user or application, including the lost ones.
 //   - A deleted transit key or removed secret is set aside, under a reserved name, when a new one takes its name.
 //   - A restore puts a lost secret or policy beside the current one, under a derived name, if its own is taken.
 //   - If the two sides have different keys under one name, one key holds the name, and the other is its namesake, which
-//     still decrypts and verifies. An exchange is the step that swaps them.
+//     still decrypts and verifies.
+//   - An exchange is a step that gives a key or secret the name of another.
 //   - A tenure is a period in which a secret had a path. It assigns the path's audit records to that secret.
 package state

@@ -222,11 +222,11 @@ func tenantRecovery() recovery[entity.Tenant] {
 		replaced: func(txn *memdb.Txn, old, next *entity.Tenant) {
 			endUnconsentedSessions(txn, old, next.EffectiveSettings())
 		},
-		admits: tenantChangeLeavesOperator,
+		admits: tenantChangeKeepsAnOperator,
 	}
 }
 
-func tenantChangeLeavesOperator(txn *memdb.Txn, old, next *entity.Tenant) bool {
+func tenantChangeKeepsAnOperator(txn *memdb.Txn, old, next *entity.Tenant) bool {
 	disables := old != nil && old.Status == entity.Enabled && next.Status != entity.Enabled
 	if !disables {
 		return true
@@ -261,8 +261,8 @@ func afterUserReplaced(txn *memdb.Txn, old, next *entity.User) {
 
 	credentialsChanged := next.Password != old.Password || next.Contained != old.Contained
 	// A disabled user's sessions do not work. They are kept only if an undo may enable the user again.
-	staysDisabled := next.Status != entity.Enabled && !next.Stamps.RolledBack
-	if credentialsChanged || staysDisabled {
+	disabledWithoutUndo := next.Status != entity.Enabled && !next.Stamps.RolledBack
+	if credentialsChanged || disabledWithoutUndo {
 		revokeSessions(txn, old.ID, [32]byte{})
 	}
 }

@@ -36,7 +36,7 @@ func parseSource(t *testing.T) (*token.FileSet, []*ast.File) {
 }
 
 func TestFileNamesShowWhatIsFrozen(t *testing.T) {
-	known := regexp.MustCompile(`^(doc|apply|versions|rules?|kinds|tables|snapshot|view|plan)[_.]`)
+	known := regexp.MustCompile(`^((doc|apply|versions|rules)\.go$|(kinds|tables|view)[_.]|(rule|snapshot|plan)_)`)
 
 	positions, files := parseSource(t)
 	for _, file := range files {
@@ -52,7 +52,7 @@ func TestNoRuleCallsThePlanner(t *testing.T) {
 	inPlanner := func(at token.Pos) bool { return strings.HasPrefix(positions.Position(at).Filename, "plan_") }
 
 	// Loading the imports would take seconds. Without them, the checker still resolves the package's own names, except
-	// for the methods of a value that an imported function returns. Those are compared by name.
+	// for the methods of a value that an imported function returns. The unexported ones are compared by name.
 	info := &types.Info{Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{}}
 	checker := types.Config{Error: func(error) {}}
 	_, _ = checker.Check("state", positions, files, info)

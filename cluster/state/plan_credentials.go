@@ -109,9 +109,9 @@ func restoreLostIssuer(p *planner, r *entity.WorkloadIssuer) {
 	// because its bindings come first.
 	for _, other := range conflictingIssuers(p.txn, r) {
 		then := p.backup.Tenant(other.Tenant).Issuer(other.ID)
-		hasLostChange := then != nil && p.trustedIssuer(then) == then &&
+		hasTrustedLostChange := then != nil && p.trustedIssuer(then) == then &&
 			p.orderOf(other.Stamps, then.Stamps) == backupNewer
-		if !hasLostChange {
+		if !hasTrustedLostChange {
 			continue
 		}
 

@@ -43,12 +43,12 @@ func (s *side) recall(b *Backup) {
 
 	// The run of an old backup may have been evicted. Triggered runs have their own limit.
 	evicted := func(runs []*entity.BackupRun, limit int) bool {
-		oldest := slices.IndexFunc(runs, runCreatedBackup)
+		oldest := slices.IndexFunc(runs, createdBackup)
 		return len(runs) >= limit && oldest >= 0 && runs[oldest].Index > b.Index
 	}
 	triggered := slices.DeleteFunc(slices.Clone(runs), func(r *entity.BackupRun) bool { return !r.Triggered })
-	sameHistory := there != nil && here.ID == there.ID && here.TimesForced == there.TimesForced
-	if sameHistory {
+	sameLog := there != nil && here.ID == there.ID && here.TimesForced == there.TimesForced
+	if sameLog {
 		seen = seen || evicted(runs, entity.MaxBackupRuns) || evicted(triggered, entity.MaxTriggeredRuns)
 	}
 
@@ -62,13 +62,11 @@ func (s *side) recall(b *Backup) {
 func (s *side) recallSources() {
 	for _, r := range s.BackupRuns() {
 		source := historyBefore5(s.Cluster(), r.Index).Seen
-		if runCreatedBackup(r) && len(source) > 0 && slices.Contains(s.other.unstamped, source[0]) {
+		if createdBackup(r) && len(source) > 0 && slices.Contains(s.other.unstamped, source[0]) {
 			s.seen = s.seen.With(source...)
 		}
 	}
 }
-
-func runCreatedBackup(r *entity.BackupRun) bool { return r.Succeeded() && !r.Rehearse && !r.Restore }
 
 // saw reports whether the state has seen a write that the other state has.
 func (s *side) saw(write stamp.Stamp) bool {

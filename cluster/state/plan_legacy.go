@@ -100,9 +100,9 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 
 		// Without stamps, any lost write may be the one that scheduled the destruction.
 		lostWrites := historyOf(p.backup.txn) != nil && !p.cluster.seen.Covers(p.backup.seen...)
-		deletedInBackup := backup.Destroyed() || backup.Scheduled()
+		destroyedOrScheduledThere := backup.Destroyed() || backup.Scheduled()
 		switch {
-		case current.Scheduled() == deletedInBackup:
+		case current.Scheduled() == destroyedOrScheduledThere:
 		case current.Scheduled():
 			p.review(t, current, "remains scheduled for destruction, unlike in the backup; cancel that to keep it")
 		case backup.Scheduled() && !lostWrites:

@@ -170,8 +170,8 @@ func (p *planner) deletedHere(t *table, record any) bool {
 	}
 
 	tenant := t.tenantOf(record)
-	unstampedAccess := t.stampsOf(record).Born.IsZero() && !t.class.holdsKeys()
-	if unstampedAccess && markedDeleted(p.cluster.txn, tenant, p.arrivalID()) {
+	unstampedNonKey := t.stampsOf(record).Born.IsZero() && !t.class.holdsKeys()
+	if unstampedNonKey && markedDeleted(p.cluster.txn, tenant, p.arrivalID()) {
 		return markedDeleted(p.cluster.txn, tenant, tombstoneID(t, record))
 	}
 

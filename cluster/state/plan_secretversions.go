@@ -134,26 +134,26 @@ func doubtID(v *entity.SecretVersion) string {
 // beganInOneStore reports whether a version's store was created by the same write in both states. Secrets without stamps
 // cannot be told from those of an earlier store with the same name.
 func beganInOneStore(in *side, v *entity.SecretVersion) bool {
-	here := secretStoreOf(in.txn, v.Tenant, v.Store)
-	there := secretStoreOf(in.other.txn, v.Tenant, v.Store)
-	return here != nil && there != nil && here.ID == there.ID
+	own := secretStoreOf(in.txn, v.Tenant, v.Store)
+	other := secretStoreOf(in.other.txn, v.Tenant, v.Store)
+	return own != nil && other != nil && own.ID == other.ID
 }
 
 // sharedThrough returns the number of the newest version of a secret that both states have, or 0. They then had the same
 // earlier versions too, unless a recovery has combined two histories in the secret.
 func (s *side) sharedThrough(r entity.SecretRef) uint32 {
 	through, known := s.shared[r]
-	there := secretOf(s.other.txn, r)
-	if known || there == nil || there.Reserved != 0 {
+	other := secretOf(s.other.txn, r)
+	if known || other == nil || other.Reserved != 0 {
 		return through
 	}
 
-	here := movedSecret(s.txn, there)
-	if here == nil || here.Reserved != 0 {
+	own := movedSecret(s.txn, other)
+	if own == nil || own.Reserved != 0 {
 		return 0
 	}
 
-	for _, v := range secretVersionsNumbered(s.txn, here.SecretRef, nil) {
+	for _, v := range secretVersionsNumbered(s.txn, own.SecretRef, nil) {
 		if other := secretVersionOf(s.other.txn, r, v.Number); other != nil && sameSecretVersion(v, other) {
 			through = v.Number
 		}

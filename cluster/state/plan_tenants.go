@@ -166,7 +166,7 @@ func (p *planner) addBesidePolicy(current, lost *entity.Policy) {
 func auditHoldPlan() restorePlan[entity.AuditHold] {
 	return restorePlan[entity.AuditHold]{
 		lost:    addLost[entity.AuditHold](tableAuditHolds),
-		deleted: restoreDeletedAuditHold,
+		deleted: restoreAuditHoldInDoubt,
 		both:    keepCurrent[entity.AuditHold],
 		revoked: func(p *planner, r *entity.AuditHold) {
 			p.note(&p.plan.Kept, tablesByName[tableAuditHolds], r, "was released before the backup, but is kept")
@@ -175,7 +175,7 @@ func auditHoldPlan() restorePlan[entity.AuditHold] {
 	}
 }
 
-func restoreDeletedAuditHold(p *planner, r *entity.AuditHold) {
+func restoreAuditHoldInDoubt(p *planner, r *entity.AuditHold) {
 	t := tablesByName[tableAuditHolds]
 	if p.certainlyDeletedHere(t, r) {
 		p.staysDeleted(t, r)

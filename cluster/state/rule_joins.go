@@ -134,7 +134,7 @@ func isJoinOpen(j *entity.Join) bool {
 // checkJoin validates the fields of a new join request.
 func checkJoin(j *entity.Join) command.Outcome {
 	wrap := j.Method == entity.JoinWrap
-	hasJoinKey := len(j.JoinKey) > 0 || j.OAEP != ""
+	hasWrapFields := len(j.JoinKey) > 0 || j.OAEP != ""
 	joinKeyValid := len(j.JoinKey) > 0 && len(j.JoinKey) <= maxJoinKey && j.OAEP != ""
 	hasCheckValue := len(j.Check.Master) > 0 || len(j.Check.WrapPrivate) > 0 || len(j.Check.WrapSecret) > 0
 	waiting := j.State == entity.JoinWaiting && j.Transfer == nil && j.DecidedBy == "" && j.DecidedAt == 0
@@ -148,7 +148,7 @@ func checkJoin(j *entity.Join) command.Outcome {
 		return rejection(fault.Malformed, "the node has no valid key")
 	case !wrap && j.Method != entity.JoinShared && j.Method != entity.JoinPreloaded:
 		return rejection(fault.Malformed, "the method of the key transfer is not known")
-	case wrap && !joinKeyValid, !wrap && hasJoinKey:
+	case wrap && !joinKeyValid, !wrap && hasWrapFields:
 		return rejection(fault.Malformed, "the join key does not fit the method of the key transfer")
 	case !wrap && !validCheckValues(&j.Check), wrap && hasCheckValue:
 		return rejection(fault.Malformed, "the key check values do not fit the method of the key transfer")

@@ -43,8 +43,8 @@ func createKMIPObjects(txn *memdb.Txn, c command.CreateKMIPObjects) command.Outc
 	if len(c.Objects) == 2 {
 		a := &c.Objects[0]
 		b := &c.Objects[1]
-		sameStore := a.Version.Tenant == b.Version.Tenant && a.Version.Store == b.Version.Store
-		if !sameStore || a.Version.Path == b.Version.Path || !keyPair(a.Object.Type, b.Object.Type) {
+		inOneStore := a.Version.Tenant == b.Version.Tenant && a.Version.Store == b.Version.Store
+		if !inOneStore || a.Version.Path == b.Version.Path || !keyPair(a.Object.Type, b.Object.Type) {
 			return kmipObjectInvalid
 		}
 	}
@@ -169,9 +169,9 @@ func rekeyKMIPObject(txn *memdb.Txn, c command.RekeyKMIPObject) command.Outcome 
 
 	s := newKMIPObject(c.Replacement)
 	material := c.Replacement.Version
-	sameStore := s.Tenant == old.Tenant && s.Store == old.Store
+	inOneStore := s.Tenant == old.Tenant && s.Store == old.Store
 	bothSymmetric := old.KMIP.Type == entity.ObjectSymmetricKey && s.KMIP.Type == entity.ObjectSymmetricKey
-	if !sameStore || old.KMIP.Destroyed() || len(replaced.KMIP.Names) > 0 || !bothSymmetric {
+	if !inOneStore || old.KMIP.Destroyed() || len(replaced.KMIP.Names) > 0 || !bothSymmetric {
 		return kmipObjectInvalid
 	}
 

@@ -82,8 +82,8 @@ func besidePrefix(r entity.SecretRef) string {
 func exchangePaths(txn *memdb.Txn, writes []write) bool {
 	holder, _ := writes[0].old.(*entity.Secret)
 	lost, _ := writes[1].old.(*entity.Secret)
-	sameStore := holder != nil && lost != nil && lost.Tenant == holder.Tenant && lost.Store == holder.Store
-	if !sameStore || holder.KMIP != nil {
+	inOneStore := holder != nil && lost != nil && lost.Tenant == holder.Tenant && lost.Store == holder.Store
+	if !inOneStore || holder.KMIP != nil {
 		return false
 	}
 

@@ -49,8 +49,8 @@ func markIfUnseen(txn *memdb.Txn, t *table, record any) {
 		return
 	}
 
-	hasVersions := t.name == tableContexts || t.name == tableNamedKeys
-	if !h.saw(t.stampsOf(record).Born) || hasVersions {
+	alwaysMarked := t.name == tableContexts || t.name == tableNamedKeys
+	if !h.saw(t.stampsOf(record).Born) || alwaysMarked {
 		put(txn, tableDeleted, &deletedRecord{Tenant: t.tenantOf(record), Version: tombstoneID(t, record)})
 	}
 }

@@ -40,8 +40,8 @@ func checkLastRoleHolder(txn *memdb.Txn, u *entity.User, left ...entity.Role) co
 		}
 	}
 
-	needsOtherOperator := !slices.Contains(left, entity.Operator) && since3(txn) && maySignIn(txn, u)
-	if needsOtherOperator && u.IsLastWithRole(entity.Operator, operators(txn)) {
+	checksOperators := !slices.Contains(left, entity.Operator) && since3(txn) && maySignIn(txn, u)
+	if checksOperators && u.IsLastWithRole(entity.Operator, operators(txn)) {
 		return lastOperator
 	}
 	return accepted

@@ -45,8 +45,8 @@ func (v *View) LegacyKeysInMemory() []*keys.LegacyKey {
 func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
 	s := diskKeysOf(txn)
 	for _, k := range list {
-		onDisk := s != nil && s.frameOf(legacyID(k.Tenant, k.KeyID)) >= 0
-		if onDisk && first[keys.LegacyKey](txn, tableLegacy, indexID, k.Tenant, k.KeyID) == k {
+		inDiskRange := s != nil && s.frameOf(legacyID(k.Tenant, k.KeyID)) >= 0
+		if inDiskRange && first[keys.LegacyKey](txn, tableLegacy, indexID, k.Tenant, k.KeyID) == k {
 			remove(txn, tableLegacy, k)
 		}
 	}

@@ -35,6 +35,7 @@ func since5(txn *memdb.Txn) bool {
 	return first[entity.Cluster](txn, tableCluster, indexID, "").Since5()
 }
 
+// since6 reports whether the rules and fields of cluster protocol version 6 apply.
 func since6(txn *memdb.Txn) bool {
 	return first[entity.Cluster](txn, tableCluster, indexID, "").Since6()
 }
