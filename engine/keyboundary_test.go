@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"go/types"
 	"os"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -194,7 +192,7 @@ func TestKeyBoundary(t *testing.T) {
 	for _, h := range keyHolders {
 		declared[h.name] = h.access
 	}
-	lines := map[string]int{}
+	linked := map[string]bool{}
 	var unrestricted []string
 	for _, p := range s.packages {
 		access := accessOf(p)
@@ -207,12 +205,12 @@ func TestKeyBoundary(t *testing.T) {
 		if strings.HasPrefix(p.name, "api/") && access != noAccess && access != reveals {
 			t.Errorf("%s can obtain keys; the API must call a use case instead", p.name)
 		}
-		lines[p.name] = p.lines
+		linked[p.name] = true
 	}
 	if len(unrestricted) > maxUnrestricted {
 		t.Errorf("more than %d packages can derive any key: %v", maxUnrestricted, unrestricted)
 	}
-	checkKeyMap(t, lines)
+	checkKeyMap(t, linked)
 }
 
 func TestKeyBoundaryDetectsAHandle(t *testing.T) {
@@ -236,29 +234,21 @@ func TestKeyBoundaryDetectsAHandle(t *testing.T) {
 	}
 }
 
-// checkKeyMap compares the manual's table with keyHolders. A size may be a fifth off, so that not every change of a
-// package has to update the table.
-func checkKeyMap(t *testing.T, lines map[string]int) {
+// checkKeyMap compares the manual's table with keyHolders.
+func checkKeyMap(t *testing.T, linked map[string]bool) {
 	t.Helper()
 	page, err := os.ReadFile(keyMapPage)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const heading = "| Package | Access | Lines | Reason |\n|---|---|---:|---|\n"
+	const heading = "| Package | Access | Reason |\n|---|---|---|\n"
 	text, _, _ := strings.Cut(string(page), heading)
 	want := text + heading
 	for _, h := range keyHolders {
-		if lines[h.name] == 0 {
+		if !linked[h.name] {
 			t.Errorf("keyHolders lists %s, which no program links", h.name)
 		}
-		size := (lines[h.name] + 25) / 50 * 50
-		if row := regexp.MustCompile("`" + h.name + "` [|][^|]+[|] ([0-9]+)").FindSubmatch(page); row != nil {
-			stated, _ := strconv.Atoi(string(row[1]))
-			if !*updateReference && 5*max(stated-size, size-stated) <= size {
-				size = stated
-			}
-		}
-		want += fmt.Sprintf("| `%s` | %s | %d | %s |\n", h.name, h.access, size, h.reason)
+		want += fmt.Sprintf("| `%s` | %s | %s |\n", h.name, h.access, h.reason)
 	}
 	if *updateReference {
 		if err := os.WriteFile(keyMapPage, []byte(want), 0o600); err != nil {

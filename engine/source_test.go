@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,15 +21,14 @@ import (
 
 // listedPackage is a package as `go list` reports it.
 type listedPackage struct {
-	ImportPath, Dir, Export            string
-	GoFiles, CgoFiles, CompiledGoFiles []string
+	ImportPath, Dir, Export string
+	CompiledGoFiles         []string
 }
 
 // sourcePackage is a type-checked package of this module.
 type sourcePackage struct {
-	name  string // relative to the module
-	lines int
-	info  *types.Info
+	name string // relative to the module
+	info *types.Info
 }
 
 // source holds the packages that the shipped programs link.
@@ -42,7 +40,7 @@ type source struct {
 
 var loadSource = sync.OnceValues(func() (*source, error) {
 	cmd := exec.Command("go", "list", "-trimpath", "-export", "-compiled", "-deps",
-		"-json=ImportPath,Dir,Export,GoFiles,CgoFiles,CompiledGoFiles", "cryptoserve/appliance/cmd/cryptoserved",
+		"-json=ImportPath,Dir,Export,CompiledGoFiles", "cryptoserve/appliance/cmd/cryptoserved",
 		"cryptoserve/tools/cryptoserve", "cryptoserve/tools/cryptoserve-kms", "cryptoserve/tools/cryptoserve-pkcs11")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
@@ -87,13 +85,6 @@ func (s *source) add(p *listedPackage) error {
 	checked, err := s.check(p.ImportPath, files...)
 	if err != nil {
 		return err
-	}
-	for _, name := range slices.Concat(p.GoFiles, p.CgoFiles) {
-		text, err := os.ReadFile(filepath.Join(p.Dir, name))
-		if err != nil {
-			return err
-		}
-		checked.lines += bytes.Count(text, []byte("\n"))
 	}
 	s.packages = append(s.packages, checked)
 	return nil
