@@ -24,6 +24,10 @@ FIPS140 ?= v1.0.0
 export GO FIPS140
 # With GOGC=400 the go command and the tests need about 10% less CPU time.
 GOVARS = GOGC=400 GOFIPS140=$(FIPS140)
+# deps, run, cluster and test share packages that compile faster but run slower. With OPTIMIZE=1, they share those of the
+# other targets instead. That is the default with TEST_DEFERRED, because the test binaries then run the slow tests too.
+export OPTIMIZE ?= $(if $(TEST_DEFERRED),1)
+FASTBUILD := tools/dev/fastbuild.sh
 
 # No target is up to date because a file has its name.
 .PHONY: $(shell sed -n 's,^\([a-z][a-z0-9/-]*\):.*,\1,p' Makefile)
@@ -36,7 +40,7 @@ help: ## List the targets
 	done
 
 deps: ## Install SoftHSM2 if it is missing
-	@$(GOVARS) $(GO) run $(COMPILE) ./softhsm/cmd/softhsm-install
+	@$(GOVARS) $(FASTBUILD) $(GO) run $(COMPILE) ./softhsm/cmd/softhsm-install
 
 # Only the cluster tests need these tools.
 netdeps:
@@ -88,11 +92,12 @@ install: build ## Install cryptoserved and cryptoserve in PREFIX/bin (/usr/local
 
 build-notice:
 	@echo 'Building the server and the CLI. The first build takes a few minutes.'
+	$(if $(OPTIMIZE),,@echo "This is a development build; 'make build' gives the optimized server.")
 
 # Unlike build, this compiles the CLI with cgo, so that it shares all packages with the server and the tests. It also
 # omits debug information, which is slow to link.
 dev-build: build-notice deps
-	@$(GOVARS) CGO_ENABLED=1 $(GO) $(BUILD) -ldflags '-w -X cryptoserve/appliance.Version=$(VERSION) -X main.version=$(VERSION)' \
+	@$(GOVARS) CGO_ENABLED=1 $(FASTBUILD) $(GO) $(BUILD) -ldflags '-w -X cryptoserve/appliance.Version=$(VERSION) -X main.version=$(VERSION)' \
 		-o bin/ ./appliance/cmd/cryptoserved ./tools/cryptoserve
 
 run: dev-build ## Run a development node in .dev
@@ -113,7 +118,7 @@ INMEMORY := env -u GOTMPDIR TMPDIR=$$(tools/dev/testdir.sh) TEST_DISK_DIR=$${GOT
 
 # With TEST_DEFERRED, this keeps the test binaries for test-deferred. A cached result would add nothing to that file.
 test: deps ## Run the short tests; needs no privileges
-	$(INMEMORY) $(TIER) -short $(if $(TEST_DEFERRED),-count=1 -exec '"$(CURDIR)/tools/dev/deferred.sh" keep') ./...
+	$(FASTBUILD) $(INMEMORY) $(TIER) -short $(if $(TEST_DEFERRED),-count=1 -exec '"$(CURDIR)/tools/dev/deferred.sh" keep') ./...
 
 test-integration: deps netdeps opensc ## Run the slow tests too; those that lack a privilege skip, or fail if CI is set
 	$(INMEMORY) $(TIER) ./...
@@ -274,7 +279,7 @@ test-clients-java: deps ## Run the manual's Java and Node.js programs; installs 
 
 PKCS11TEST := $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags clients ./tools/cryptoserve-pkcs11
 
-test-clients-pkcs11: dev-build pkcs11 ## Test the PKCS#11 module with nginx, jarsigner, OpenSSH and osslsigncode, which it installs; needs root
+test-clients-pkcs11: deps build ## Test the PKCS#11 module with nginx, jarsigner, OpenSSH and osslsigncode, which it installs; needs root
 	@tools/package/deps.sh nginx openssl osslsigncode jarsigner:default-jdk-headless ssh-keygen:openssh-client \
 		"/usr/lib/$$(gcc -print-multiarch)/engines-3/pkcs11.so:libengine-pkcs11-openssl"
 	$(INMEMORY) $(PKCS11TEST) -run '^TestClient'
@@ -345,7 +350,7 @@ bench-transit: bin/bench ## Compare transit with the native API, and with the Va
 bench-kmip: bin/bench ## Compare KMIP Get with the native API, and measure Locate and 500 simultaneous clients
 	bin/bench --dir .cache --only kmip $(BENCHFLAGS)
 
-bench-pkcs11: dev-build pkcs11 ## Compare the signing rate of the PKCS#11 module with the Go SDK's
+bench-pkcs11: deps build ## Compare the signing rate of the PKCS#11 module with the Go SDK's
 	$(PKCS11TEST) -run '^$$' -bench ModuleAndSDK -benchtime 7x
 
 bench-scale: bin/bench ## Measure large states, beside the Vault binary VAULT if set; SCALE selects rows, as in keys=50000,misses

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // manyOf is a record of n small encryptions.
@@ -281,6 +282,7 @@ func TestTooManyItems(t *testing.T) {
 }
 
 func TestItemsTakeNoMemory(t *testing.T) {
+	testenv.Optimized(t)
 	for name, r := range map[string]*Record{"plain": manyOf(100), "longest": longest(), "hostile": {Items: hostileItems, Result: Denied}} {
 		var b body
 		if n := testing.AllocsPerRun(10, func() { b.write("node-1", r.Time, r) }); n > 0 {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/audit"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // emptyLog discards records.
@@ -13,6 +14,7 @@ func (emptyLog) Append(*audit.Record) (audit.Receipt, error) { return audit.Rece
 
 // The interface call does not make an operation's audit record escape to the heap.
 func TestRecordsStayOnTheStack(t *testing.T) {
+	testenv.Optimized(t)
 	b := &Base{audit: emptyLog{}}
 	if n := testing.AllocsPerRun(100, func() {
 		r := audit.Record{Action: "crypto.encrypt"}

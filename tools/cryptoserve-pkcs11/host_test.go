@@ -18,7 +18,7 @@ import (
 	"cryptoserve/appliance/test/programs"
 )
 
-// built returns a file of `make dev-build pkcs11`.
+// built returns a file of `make build`.
 func built(name string) string { return must(filepath.Abs("../../bin/" + name)) }
 
 func (n *node) clientConfig(token string) client.Config {

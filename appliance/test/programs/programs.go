@@ -34,7 +34,8 @@ func Build(dir, program string, flags ...string) (string, error) {
 		return path, nil
 	}
 	// Unlike go build, go run caches the linked binary, and linking is the slowest step. With -trimpath and the frozen
-	// FIPS module, it shares compiled packages with `make build` and tools/dev/gotest.sh.
+	// FIPS module, it shares compiled packages with `make build` and tools/dev/gotest.sh. Under `make test`, it
+	// inherits that target's compiler flags through GOFLAGS.
 	run := exec.Command("go", append(append([]string{"run", "-trimpath", "-exec", "cp"}, flags...), program, path)...) // #nosec G204 -- arguments come from tests
 	run.Env = append(os.Environ(), "GOFIPS140="+cmp.Or(os.Getenv("FIPS140"), "v1.0.0"))
 	if out, err := run.CombinedOutput(); err != nil {

@@ -363,6 +363,7 @@ func TestNonce(t *testing.T) {
 }
 
 func TestNoAllocationPerSegment(t *testing.T) {
+	testenv.Optimized(t)
 	testenv.Sequential(t)
 	piece := pattern(SegmentBytes - tagBytes)
 	w := testWriter(t, io.Discard, standard)

@@ -84,6 +84,21 @@ func Race() bool {
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
+// Optimized marks a test that holds only with the compiler flags of a release, such as a limit on allocations, which
+// depend on inlining. With other flags, as in a default `make test`, it counts as a slow test.
+func Optimized(tb testing.TB) {
+	tb.Helper()
+	if hasCompilerFlags() {
+		Slow(tb)
+	}
+}
+
+// hasCompilerFlags reports whether the test binary was built with -gcflags, which a release does not use.
+func hasCompilerFlags() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool { return s.Key == "-gcflags" })
+}
+
 // SelectFlag defines a flag that runs only the given test. Make targets use the flag instead of a -run pattern, because
 // a pattern would silently match nothing if the test were renamed. Call SelectFlag before the flags are parsed.
 func SelectFlag(name string, test func(*testing.T)) {

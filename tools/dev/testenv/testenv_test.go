@@ -51,6 +51,17 @@ func TestSlowSkipsOnlyInShortMode(t *testing.T) {
 	}
 }
 
+func TestOptimizedSkipsOnlyInAShortRunWithCompilerFlags(t *testing.T) {
+	flags := os.Getenv("GOFLAGS")
+	want := testing.Short() && strings.Contains(flags, "-gcflags")
+
+	r := &recorder{TB: t}
+	Optimized(r)
+	if skipped := r.outcome != ""; skipped != want {
+		t.Errorf("skipped is %v, want %v with -short=%v and GOFLAGS=%s", skipped, want, testing.Short(), flags)
+	}
+}
+
 func TestSequentialSkipsOnlyOnRequest(t *testing.T) {
 	for _, value := range []string{"", "1"} {
 		t.Setenv("TEST_SKIP_SEQUENTIAL", value)
