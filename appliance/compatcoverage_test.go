@@ -20,7 +20,7 @@ import (
 
 // emptyTables gives the reason for each table that has no record in the data of the newest release. The only valid
 // reason is that the release cannot create one, as with a table that was added later.
-var emptyTables = map[string]string{"certificates": "added in protocol version 6"}
+var emptyTables = map[string]string{}
 
 // TestCompatDataCoversEveryTable keeps a kind of record from being forgotten when a release is recorded. A rehearsal
 // counts the records in every table of package state.

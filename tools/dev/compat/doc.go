@@ -1,18 +1,20 @@
 // Package compat checks that the current source is compatible with the interfaces and stored data of each release.
 //
 // testdata has one directory per released cluster protocol version (command.LatestVersion at that release): v2
-// for 1.0.0, v3 for 1.1.0, v4 for 1.2.0 and v5 for 1.3.0. Each contains:
+// for 1.0.0, v3 for 1.1.0, v4 for 1.2.0, v5 for 1.3.0 and v6 for 1.4.0. Each contains:
 //
-//   - commit: the release's commit, from which tests build its daemon, CLI and SDKs.
+//   - commit: the release's commit, from which tests build its daemon, CLI, SDKs and PKCS#11 module.
 //   - node.tar.gz: a node's data directory with its SoftHSM2 store and a backup, and a manifest of recorded requests
 //     and responses. From v3 on, the archive holds the state after a crash rather than a clean stop. It then also
 //     includes rotated and per-tenant master keys, key custodians' shares, a signed audit log and an export of that
 //     log. From v4 on, every table of the replicated state has a record, and the archive includes a standby, an
 //     evidence pack, the output of 'cryptoserve export', imported transit keys, a key store with adopted keys, and an
 //     OpenID Connect user and an LDAP user with their sessions. The archived configuration names no identity provider.
-//     From v5 on, the backup target holds an audit archive of both nodes.
+//     From v5 on, the backup target holds an audit archive of both nodes. From v6 on, the node has signing objects, and
+//     an imported secret and KMIP object.
 //   - recovered.tar.gz, from v5 on: a small node with the fields that only recoveries and outages set. It went through
-//     a site restore, an in-place restore, and a master key rotation without its standby.
+//     a site restore, an in-place restore, and a master key rotation without its standby. From v6 on, it also has
+//     recorded approvers, requests that await them, and a backup with unseen writes.
 //   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes.
 //   - config.yaml: a configuration file that sets every configuration key.
 //   - settings.yaml and setup.yaml, from v5 on: the keys that exist only as cluster settings, and a file for
@@ -25,7 +27,8 @@
 // expire. The data has no resident keys, which a node creates only on an HSM that cannot wrap keys.
 //
 // The clients directory holds applications written against the released SDKs. The tests run them with both the released
-// and the current SDKs, using credential files written by either version.
+// and the current SDKs, using credential files written by either version. From v6 on, the released PKCS#11 module and
+// its helper process sign through the current daemon.
 //
 // Tests that build or start released binaries need the build tag compat, which `make verify-compat` sets. The exception
 // is the upgrade-rollback drill, which runs with the other drills. Each release's source and binaries are created once

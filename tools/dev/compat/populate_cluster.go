@@ -84,17 +84,27 @@ func (m *populator) awaitAuditArchive() {
 	m.err = errors.Join(m.err, last)
 }
 
-// clusterSettings stores a secret and a quota, and enables the audit archive. The owner created the second operator, so
-// only that operator's changes need approval.
+// clusterSettings stores a secret, a limit and a quota, and enables the audit archive. The owner created the second
+// operator, so only that operator's changes need approval.
 func (m *populator) clusterSettings() {
 	m.login("operator", "user-operator", password)
-	m.changeSettings(object{"audit": object{"archive": "local"}, "metrics": object{"token": rand.Text() + rand.Text()}}, "owner")
+	m.changeSettings(object{
+		"audit": object{"archive": "local"}, "metrics": object{"token": rand.Text() + rand.Text()},
+		"limits": object{"secret_bytes": 512 << 10},
+	}, "owner")
 	change := m.changeSettings(object{"quotas": object{"contexts_per_tenant": 5000}}, "operator")
 	m.do("owner", http.MethodPost, clusterSettingsPath+"/approve", with(pick(change, "request"), "confirm", true))
 }
 
 func (m *populator) changeSettings(values object, as string) object {
 	return m.do(as, http.MethodPatch, clusterSettingsPath, object{"set": values, "confirm": true})
+}
+
+// acceptedFinding accepts that the owner can act without the second operator.
+func (m *populator) acceptedFinding() {
+	finding := object{"code": "dual-control-off"}
+	m.do("owner", http.MethodPost, "/api/v1/cluster/accept-finding", finding)
+	m.recordOnly("accepted finding", "owner", "/api/v1/cluster", object{"health": object{"accepted": []object{finding}}})
 }
 
 // settingsRequest leaves a change of the cluster settings pending. Its approval decrypts the stored secrets.

@@ -62,6 +62,16 @@ func (m *populator) clientKey() {
 
 func (m *populator) clientCertificate() {
 	const name = "with-certificate"
+	m.newApplication(name, object{"client_certificate": m.newClientCertificate(name)})
+
+	m.record("credential", "client certificate", "", http.MethodGet, "/api/v1/auth/application", nil, object{"application": object{"name": name}})
+	m.last().Certificate = name
+	m.recordVaultLogin("cert", object{})
+	m.last().Certificate = name
+}
+
+// newClientCertificate adds a certificate and its key to the manifest, and returns the certificate as PEM.
+func (m *populator) newClientCertificate(name string) string {
 	public, private := m.newKey()
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
@@ -73,11 +83,21 @@ func (m *populator) clientCertificate() {
 	m.check(err)
 	certificate := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	m.manifest.Certificates[name] = certificate + string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
-	m.newApplication(name, object{"client_certificate": certificate})
+	return certificate
+}
 
-	m.record("credential", "client certificate", "", http.MethodGet, "/api/v1/auth/application", nil, object{"application": object{"name": name}})
-	m.last().Certificate = name
-	m.recordVaultLogin("cert", object{})
+// handedOverApplication gives a departing user's application to the owner, with an overlap for its credentials.
+func (m *populator) handedOverApplication() {
+	const name = "handed-over"
+	user := m.do("owner", http.MethodPost, usersPath, object{"name": "leaving", "roles": []string{"admin"}, "password": password})
+	m.login("leaving", "leaving", password)
+	public, _ := m.newKey()
+	m.do("leaving", http.MethodPost, applicationsPath,
+		object{"name": name, "public_key": b64(string(public)), "client_certificate": m.newClientCertificate(name)})
+
+	m.do("owner", http.MethodPost, "/api/v1/incidents/person",
+		object{"user": user["id"], "left": true, "hand_over_to": m.userID("owner"), "overlap_seconds": 86400, "plan": "any"})
+	m.record("credential", "during an overlap", "", http.MethodGet, "/api/v1/auth/application", nil, object{"application": object{"name": name}})
 	m.last().Certificate = name
 }
 
@@ -110,6 +130,22 @@ func (m *populator) workloadIdentity() {
 	token := signJWT(private, "one", object{"iss": issuer, "aud": audience, "sub": subject, "team": "web"})
 	m.recordToken("workload token", token, name)
 	m.recordVaultLogin("jwt", object{"jwt": token})
+
+	overlapping := object{"issuer": "production", "subject": subject}
+	m.workloadRole("short-lived", token, with(overlapping, "max_ttl_seconds", 1200))
+	m.workloadRole("periodic", token, with(overlapping, "periodic", true))
+}
+
+// workloadRole creates an application whose binding overlaps another, and records a login that selects it by its role.
+func (m *populator) workloadRole(role, token string, binding object) {
+	const ttl = 600
+	app := m.newApplication(role, object{"keyless": true})
+	path := applicationsPath + "/" + stringAt(app, "application", "id") + "/bindings"
+	m.do("owner", http.MethodPost, path, with(binding, "ttl_seconds", ttl))
+
+	m.record("workload identity", role+" binding", "owner", http.MethodGet, path, nil,
+		object{"bindings": []object{{"required_role": role, "ttl_seconds": ttl}}})
+	m.recordVaultLogin("jwt", object{"jwt": token, "role": role})
 }
 
 func (m *populator) newKey() (ed25519.PublicKey, ed25519.PrivateKey) {

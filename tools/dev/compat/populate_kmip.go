@@ -96,6 +96,15 @@ func (m *populator) kmipObjects() {
 	m.recordKMIP("Locate active", "db-2", &payloads.LocateRequestPayload{Attribute: kmipTemplate("active").Attribute})
 }
 
+// importedKMIPObject imports a key under the ID that another server gave it.
+func (m *populator) importedKMIPObject() {
+	const id = "other-server:17"
+	m.do("owner", http.MethodPost, "/api/v1/kmip/objects/"+id+"/import",
+		object{"store": "db-1", "algorithm": "AES", "bits": 128, "material": b64("0123456789abcdef")})
+	m.record("KMIP object", "imported", "owner", http.MethodGet, "/api/v1/kmip/objects/"+id, nil, object{"id": id})
+	m.recordKMIP("Get imported", "db-1", &payloads.GetRequestPayload{UniqueIdentifier: id})
+}
+
 // kmipLocks replaces a key with ReKey, and makes changes to another that an owner can undo.
 func (m *populator) kmipLocks() {
 	create := func(name string, more ...kmip.Attribute) string {

@@ -108,12 +108,35 @@ func (m *populator) unversionedSecrets() {
 // which is still encrypted for its first path.
 func (m *populator) reusedSecretPath() {
 	m.putSecret("reused", "first")
-	m.do("owner", http.MethodPost, storesPath+"/secret/destroy", object{"path": "reused", "all": true, "reason": "of a release", "wait_days": 30})
+	m.destroySecret("reused")
 	m.putSecret("reused", "second")
 	moved := m.find(storesPath+"/secret/secrets", "secrets", "path", "reused.deleted-")
 	m.command("secret", "cancel-destroy", "secret/"+moved)
 	m.recordSecret("reused", "second")
 	m.recordSecret(moved, "first")
+}
+
+// importedSecret imports the third version of a secret, as a migration from Vault does.
+func (m *populator) importedSecret() {
+	const created = "2020-01-02T03:04:05Z"
+	m.do("owner", http.MethodPost, storesPath+"/secret/import", object{
+		"path": "imported", "created_at": created, "current_version": 3,
+		"version": object{"version": 3, "created_at": created, "value": b64(`{"value":"third"}`)},
+	})
+	m.recordSecret("imported?version=3", "third")
+	m.recordRead(secretPath+"metadata/imported", object{"current_version": 3})
+}
+
+// largeSecret stores a value above the default limit, which clusterSettings has raised.
+func (m *populator) largeSecret() {
+	value := strings.Repeat("x", 65<<10)
+	m.putSecret("large", value)
+	m.recordSecret("large", value)
+}
+
+// destroySecret schedules the destruction of a secret, which frees its path.
+func (m *populator) destroySecret(path string) {
+	m.do("owner", http.MethodPost, storesPath+"/secret/destroy", object{"path": path, "all": true, "reason": "of a release", "wait_days": 30})
 }
 
 func (m *populator) putSecret(path, value string) {

@@ -126,3 +126,19 @@ func (m *populator) redirect(path string, cookies []*http.Cookie) (location stri
 	}
 	return location, resp.Cookies()
 }
+
+// clusterSettings returns the cluster settings that add the OpenID provider under another name. Leave that change
+// pending, so that a replay contacts no provider.
+func (p *providers) clusterSettings() object {
+	return object{"sign_in": object{"base_url": passkeyOrigin, "providers": []object{{
+		"name": "partner", "preset": "oidc", "tenant": "default", "issuer": p.openID.URL, "ca": string(p.openID.CAPEM),
+		"client_id": p.openID.ClientID, "client_secret": p.openID.ClientSecret,
+	}}}}
+}
+
+// allowedProvider gives the tenant's consent to a login provider that no operator has added yet.
+func (m *populator) allowedProvider() {
+	const id = "planned/id.example.org/viewer/0123456789abcdef0123456789abcdef"
+	m.command("settings", "allow-provider", id)
+	m.recordOnly("setting", "owner", "/api/v1/settings", object{"allowed_providers": []string{id}})
+}

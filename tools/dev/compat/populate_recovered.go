@@ -9,7 +9,8 @@ import (
 )
 
 // populateRecovered creates the records that only recoveries and outages leave. It rebuilds the site from an old backup,
-// writes to it, and then merges a newer backup of the lost site.
+// writes to it, and then merges a newer backup of the lost site. It also creates the records that would disturb the
+// tests of the main node, because they expire or need a second approver.
 func (m *populator) populateRecovered(p *providers) {
 	m.encryptTransit("kept", "before the first backup")
 	m.putSecret("kept", "first")
@@ -21,31 +22,53 @@ func (m *populator) populateRecovered(p *providers) {
 	m.vault(http.MethodPost, transitPath+"keys/kept/rotate", nil)
 	m.encryptTransit("kept", "lost")
 	m.useConflictingNames("lost")
+	m.putSecret("returned", "lost")
+	m.putSecret("replaced", "first")
+	m.destroySecret("replaced")
+	m.putSecret("replaced", "second")
 	newer := m.backUp()
 
-	// The newer backup turns up later. Otherwise, the rebuilt site would not reuse its names.
-	stored, hidden := filepath.Join(m.dir, backupDir, newer+".csbackup"), filepath.Join(m.Work, newer)
-	m.check(os.Rename(stored, hidden))
+	m.putSecret("unseen", "first")
+	ancestor := m.backUp()
+	m.putSecret("unseen", "second")
+	unseen := m.backUp()
+
+	// The newer backups turn up later. Otherwise, the rebuilt site would not reuse their names.
+	target := filepath.Join(m.dir, backupDir)
+	m.moveBackups(target, m.Work, newer, ancestor, unseen)
 	m.rebuildSite(older)
 	m.vault(http.MethodPost, transitPath+"keys/kept/rotate", nil)
 	m.encryptTransit("kept", "after the site restore")
 	m.useConflictingNames("current")
 	m.putSecret("kept", "third")
+	m.putSecret("returned", "current")
+	m.destroySecret("returned")
 	m.eraseSecrets()
 	rolledBack := m.newApplication("rolled-back", object{})
-	m.check(os.Rename(hidden, stored))
+	m.moveBackups(m.Work, target, newer)
 	m.do("owner", http.MethodPost, "/api/v1/backups/"+newer+"/restore", object{"reason": "a drill", "force": true, "new_cluster": true})
 
 	m.recordSecret("kept", "third")
 	m.recordSecret("kept?version=2", "second")
 	m.recordRead(secretPath+"metadata/kept", object{})
+	m.recordSecret("returned", "lost")
+	m.recordSecret("replaced", "second")
 	m.recordSecret("conflict", "current")
 	m.recordSecret(m.find(storesPath+"/secret/secrets", "secrets", "path", "conflict.restored-"), "lost")
 	m.record("application", "rolled back", "owner", http.MethodGet, applicationsPath+"/"+stringAt(rolledBack, "application", "id"), nil,
 		object{"status": "disabled"})
+
 	m.departedUsers(p)
 	m.waivedStandby()
-	m.userCounters()
+	m.deletedSigningKey()
+	m.handedOverApplication()
+	m.allowedProvider()
+	m.userCounters(p)
+
+	m.moveBackups(m.Work, target, ancestor, unseen)
+	m.approvers()
+	m.backupRequests(unseen)
+
 	// The next version number must skip the reserved ones.
 	m.record("transit", "rotate signing", "vault", http.MethodPost, transitPath+"keys/signing/rotate", nil, nil)
 	m.last().partial = true
@@ -67,6 +90,13 @@ func (m *populator) encryptTransit(key, text string) {
 
 func (m *populator) backUp() (id string) {
 	return stringAt(m.do("owner", http.MethodPost, "/api/v1/backups", object{"target": "local"}), "backup")
+}
+
+func (m *populator) moveBackups(from, to string, ids ...string) {
+	for _, id := range ids {
+		name := id + ".csbackup"
+		m.check(os.Rename(filepath.Join(from, name), filepath.Join(to, name)))
+	}
 }
 
 // rebuildSite replaces the node with one that is restored from a backup. Only the HSMs, the backups, the configuration
@@ -110,7 +140,7 @@ func (m *populator) eraseSecrets() {
 // departedUsers deletes an OpenID Connect user, and locks an LDAP user's account in the directory.
 func (m *populator) departedUsers(p *providers) {
 	m.manifest.Tokens["deleted"] = m.openIDSession(p.openID)
-	m.do("owner", http.MethodDelete, usersPath+"/"+stringAt(m.do("deleted", http.MethodGet, "/api/v1/session", nil), "user", "id"), nil)
+	m.do("owner", http.MethodDelete, usersPath+"/"+m.userID("deleted"), nil)
 
 	login := m.do("", http.MethodPost, loginPath, object{"username": directoryUser, "password": password})
 	path := usersPath + "/" + stringAt(login, "user", "id")
@@ -129,14 +159,14 @@ func (m *populator) waivedStandby() {
 
 // userCounters leaves a request to change the cluster settings by a user whose record has changed, and a tenant's
 // second deleted user. Both have counters that are otherwise zero, and so not stored.
-func (m *populator) userCounters() {
+func (m *populator) userCounters(p *providers) {
 	create := func(name string) (path string) {
 		user := m.do("owner", http.MethodPost, usersPath, object{"name": name, "roles": []string{"viewer"}, "password": password})
 		return usersPath + "/" + stringAt(user, "id")
 	}
 	m.do("owner", http.MethodDelete, create("second-deleted"), nil)
-	m.do("owner", http.MethodPut, create("promoted")+"/roles", object{"roles": []string{"operator"}})
+	m.do("owner", http.MethodPut, create("promoted")+"/roles", object{"roles": []string{"operator", "owner"}})
 	m.login("operator", "promoted", password)
-	change := m.changeSettings(object{"limits": object{"streams": 99}}, "operator")
+	change := m.changeSettings(p.clusterSettings(), "operator")
 	m.recordOnly("cluster settings", "owner", clusterSettingsPath, object{"request": object{"id": change["request"]}})
 }

@@ -38,13 +38,18 @@ func (m *populator) login(as, user, secret string) {
 	m.manifest.Tokens[as] = stringAt(m.do("", http.MethodPost, loginPath, object{"username": user, "password": secret}), "token")
 }
 
+// userID returns the ID of the user whose session is stored under the name "as".
+func (m *populator) userID(as string) string {
+	return stringAt(m.do(as, http.MethodGet, "/api/v1/session", nil), "user", "id")
+}
+
 // incidents creates the records that incident responses and deletions leave of users and applications.
 func (m *populator) incidents() {
 	m.do("owner", http.MethodPost, usersPath, object{"name": "contained", "roles": []string{"viewer"}, "password": password})
 	m.command("incident", "person", "contained", "--revoke-keys", "--yes")
 
 	m.userWithPasskey("deleted")
-	id := stringAt(m.do("deleted", http.MethodGet, "/api/v1/session", nil), "user", "id")
+	id := m.userID("deleted")
 	m.do("owner", http.MethodPost, usersPath+"/"+id+"/password", object{"password": "another " + password})
 	m.do("owner", http.MethodDelete, usersPath+"/"+id, nil)
 	m.command("incident", "person", id, "--revoke-keys", "--yes")
