@@ -53,6 +53,7 @@
 //   - A history is an unbroken sequence of writes. A stamp identifies a write by its history's ID and a count. A state
 //     has seen a write if it includes the write's effects.
 //   - A fork is a recovery that continues from a state whose later writes may be lost. It starts a new history.
+//   - A renewal continues a history under a new ID after a cold start. The origin is the ID before all renewals.
 //   - A side is one of the two states that a restore compares: "here" is the cluster, and "there" is the backup.
 //     "then" is the backup's version of a record.
 //   - A record that only one side has is lost if the other never saw it, and otherwise deleted. Key material counts as

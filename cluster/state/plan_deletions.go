@@ -20,8 +20,8 @@ type side struct {
 	sawAll bool
 	// hadOther means that this state has a record of creating the other state's backup.
 	hadOther bool
-	// rewound is the ID of the other state's history if this state is ahead of it there. The other state's disks were
-	// then rolled back, and it has given the same stamps to other writes.
+	// rewound is the ID of the other state's history if its disks were rolled back, so that it may have given the
+	// same stamps to other writes; see rewoundHistory.
 	rewound uint64
 	shared  map[entity.SecretRef]uint32 // caches sharedThrough
 }

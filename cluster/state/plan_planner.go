@@ -23,6 +23,8 @@ type planner struct {
 	result          *View      // a view of txn
 	fork            *fork
 	now             stamp.Stamp // stamps the changes that the restore makes
+	origin          uint64      // of the cluster's history
+	reused          uint64      // the history whose stamps a disk rollback has reused, or 0; only a rehearsal sets it
 
 	unseen bool            // the backup has writes that the cluster has not seen
 	chosen map[string]bool // the set of UseBackupKeys
@@ -69,6 +71,7 @@ func (b *Backup) plan(
 		result:  &View{txn: txn},
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
 		now:     here.restoreStamp(),
+		origin:  here.origin(),
 		emit:    emit,
 
 		chosen:    map[string]bool{},
@@ -85,9 +88,7 @@ func (b *Backup) plan(
 	p.cluster.other = p.backup
 	p.backup.other = p.cluster
 	p.cluster.sawAll = here.vector().Covers(there.vector()...)
-	if there.vector().Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore}) {
-		p.backup.rewound = here.Now.History
-	}
+	p.backup.rewound = rewoundHistory(here, there)
 	if historyOf(b.view.txn) == nil {
 		p.cluster.recall(b)
 	}
@@ -98,6 +99,7 @@ func (b *Backup) plan(
 	}
 	p.unseen = !p.cluster.seen.Covers(there.vector()...) || p.lostOnlyDeletions(here, there)
 
+	p.noteReusedStamps(here, there)
 	p.planRecords()
 	if p.unseen && !p.RollBack {
 		p.mark("", p.recoveryID())
@@ -185,7 +187,7 @@ func (p *planner) deletedHere(t *table, record any) bool {
 // arrivalID marks, in the table of tombstones, a tenant without stamps that this backup brought to this cluster. The
 // cluster then never had the tenant's records before protocol version 5, so there is no doubt about them.
 func (p *planner) arrivalID() string {
-	return fmt.Sprintf("+%x/%x", p.fork.history, p.source.Digest[:16])
+	return fmt.Sprintf("+%x/%x", p.origin, p.source.Digest[:16])
 }
 
 // mark adds a tombstone.
@@ -209,7 +211,10 @@ func (p *planner) certainlyDeletedHere(t *table, record any) bool {
 
 func (p *planner) staysDeleted(t *table, record any) {
 	p.leaveOut(t, record)
-	if t.class != classCredential || t.name == tableBindings {
+	switch {
+	case t.class == classAccess && p.isReused(t.stampsOf(record).Born):
+		p.review(t, record, "is only in the backup, and was either lost or deleted; create it again if you need it")
+	case t.class != classCredential || t.name == tableBindings:
 		p.note(&p.plan.Kept, t, record, "remains deleted")
 	}
 }
@@ -244,10 +249,10 @@ func (p *planner) isGone(table string, id ...string) bool {
 func (p *planner) orderOf(current, backup stamp.Set) order {
 	o := p.cluster.orderOf(current.Last(), backup.Last())
 
-	// Only within one history does the same stamp imply the same contents, apart from rollbacks.
+	// Only within one site does the same stamp imply the same contents, apart from rollbacks.
 	eitherRolledBack := current.RolledBack || backup.RolledBack
 	sameStamp := current.Last() == backup.Last()
-	if o == backupOlder && eitherRolledBack && sameStamp && p.source.history().Now.History == p.fork.history {
+	if o == backupOlder && eitherRolledBack && sameStamp && p.source.history().origin() == p.origin {
 		return rolledBack
 	}
 	return o

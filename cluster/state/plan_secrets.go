@@ -239,6 +239,7 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 	var newest []write
 	if next.Versions > current.Versions {
 		newest = p.addingNewest(&next, backup)
+		p.noteOvertakenValue(current)
 	}
 
 	text := ""
@@ -254,6 +255,22 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 		text = recoveredWhole
 	}
 	p.change(text, w, newest...)
+}
+
+// noteOvertakenValue reports a secret whose current version gives way to a lost one that may be older. The cluster wrote
+// it before it had reserved the lost numbers, or another site has reserved more.
+func (p *planner) noteOvertakenValue(s *entity.Secret) {
+	v := secretVersionOf(p.cluster.txn, s.SecretRef, s.Current())
+	if v == nil || movedSecretVersion(p.backup.txn, v) != nil {
+		return
+	}
+
+	if !p.backup.saw(v.Stamps.Born) || p.isReused(v.Stamps.Born) {
+		p.reviews = append(p.reviews, func() {
+			p.note(&p.plan.Skipped, tablesByName[tableSecrets], s, "has a current value that the backup lacks, but a "+
+				"lost version with a higher number replaces it; write that value again if it is the newer one")
+		})
+	}
 }
 
 // noteLostMove reports a secret that keeps a path at which the backup's state has removed it.

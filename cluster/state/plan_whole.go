@@ -35,6 +35,11 @@ func (r *restorePlan[R]) planBoth(p *planner, t *table, current, backup *R) {
 	if hasLostWrites && p.retry != nil {
 		p.reviews = append(p.reviews, func() { r.noteLostHalf(p, t, backup, o) })
 	}
+
+	unordered := o == backupOlder && p.isReused(there.Changed)
+	if unordered && p.retry != nil {
+		p.reviews = append(p.reviews, func() { r.noteUnordered(p, t, backup) })
+	}
 }
 
 // wholeCopy returns the backup's version of a record with the cluster's bookkeeping.
@@ -126,7 +131,10 @@ func (p *planner) takeDeletion(t *table, record any) bool {
 
 // noteLostDeletion reports a record that remains although the backup's state has deleted it.
 func (p *planner) noteLostDeletion(t *table, record any) {
-	if p.unseen {
+	switch {
+	case p.isReused(t.stampsOf(record).Born):
+		p.review(t, record, "is not in the backup, and is either newer or was deleted; enable it or delete it again")
+	case p.unseen:
 		p.reviews = append(p.reviews, func() {
 			p.note(&p.plan.Skipped, t, record, "still exists, although it was deleted before the backup; delete it again")
 		})
@@ -166,7 +174,7 @@ func (p *planner) noteDifference(t *table, now, want any, o order) {
 // recoveryID marks, in the table of tombstones, a backup whose lost writes this cluster has recovered. The backup is an
 // ancestor from then on, but repeating its restore must still revive nothing.
 func (p *planner) recoveryID() string {
-	return fmt.Sprintf("=%x/%x", p.fork.history, p.source.Digest[:16])
+	return fmt.Sprintf("=%x/%x", p.origin, p.source.Digest[:16])
 }
 
 // revives reports whether the restore brings back a user, application or policy that the cluster has deleted. A

@@ -5,21 +5,22 @@ import (
 	"math"
 
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // A fork is a recovery that continues from a state whose later writes may have been lost: a site restore, a promotion,
-// a forced new cluster or a resume that accepts data loss. It starts a new history, and changes nothing that clients
-// compare.
+// a forced new cluster, a resume that accepts data loss, or the discovery of a disk rollback. It starts a new history,
+// and changes nothing that clients compare.
 type fork struct {
 	from    *View
 	history uint64
 	at      int64
 	// waitFrom is when new waiting periods start, if that is after "at".
 	waitFrom int64
+	// lostBlocks is the sum of the version numbers that forks among the lost writes have reserved.
+	lostBlocks uint64
 }
 
 // A fork reserves between minReserved and maxReserved version numbers. The size depends on the new history, so that two
@@ -29,11 +30,15 @@ const (
 	maxReserved = 1_000_000
 )
 
+// block returns how many version numbers the fork reserves.
+func (f *fork) block() uint64 {
+	return f.lostBlocks + minReserved + f.history%(maxReserved-minReserved)
+}
+
 // reserve returns the new value of a key's or secret's Reserved field.
 func (f *fork) reserve(newest, reserved uint32) uint32 {
 	last := uint64(max(newest, reserved))
-	block := minReserved + f.history%(maxReserved-minReserved)
-	return uint32(max(last, min(last+block, math.MaxInt32-maxVersions))) //nolint:gosec // no greater than a uint32
+	return uint32(max(last, min(last+f.block(), math.MaxInt32-maxVersions))) //nolint:gosec // no greater than a uint32
 }
 
 // minAllowance is the least number of messages that a fork assumes to have been lost from a key version's count.
@@ -66,10 +71,14 @@ func (f *fork) chargeVersion(v *keys.Version) {
 func (f *fork) deadline() int64 { return max(f.at, f.waitFrom) + entity.DefaultDestroyWait }
 
 // forkHistory starts a new history in place. "before" is the history so far.
-func forkHistory(txn *memdb.Txn, before *history, id uint64, at int64) {
-	insert(txn, tableHistory, before.forked(id))
+func forkHistory(txn *memdb.Txn, before *history, f *fork) {
+	forked := before.forked(f.history)
+	if since7(txn) {
+		forked.Reserved += f.block()
+	}
+	insert(txn, tableHistory, forked)
 
-	f := &fork{from: ViewInTxn(txn, 0), history: id, at: at}
+	f.from = ViewInTxn(txn, 0)
 	for _, t := range tables {
 		if !t.changesAtFork() {
 			continue
@@ -87,11 +96,24 @@ func forkHistory(txn *memdb.Txn, before *history, id uint64, at int64) {
 func startHistory(txn *memdb.Txn, c command.StartHistory) command.Outcome {
 	before := historyOf(txn)
 	if before == nil || c.History == 0 || c.At <= 0 {
-		return rejection(fault.Malformed, "a new history needs an ID, a time and cluster protocol version 5")
+		return badHistory
 	}
 
 	if !before.includes(c.History) {
-		forkHistory(txn, before, c.History, c.At)
+		forkHistory(txn, before, &fork{history: c.History, at: c.At})
+	}
+	return accepted
+}
+
+func forkAfterLoss(txn *memdb.Txn, c command.ForkAfterLoss) command.Outcome {
+	before := historyOf(txn)
+	if before == nil || c.History == 0 || c.At <= 0 {
+		return badHistory
+	}
+
+	if before.origin() == c.Origin && !before.includes(c.History) {
+		lostBlocks := max(c.Reserved, before.Reserved) - before.Reserved
+		forkHistory(txn, before, &fork{history: c.History, at: c.At, lostBlocks: lostBlocks})
 	}
 	return accepted
 }

@@ -151,7 +151,7 @@ func TestChangesPermissions(t *testing.T) {
 		command.CancelRotation{}, command.LoseMasterKey{}, command.WaiveStandbys{}, command.IssueCredential{},
 		command.CreateOpaqueToken{}, command.RenewOpaqueToken{}, command.PurgeOpaqueTokens{},
 		command.RequestClusterSettings{},
-		command.SetStandby{}, command.BeginRestore{}, command.FinishRestore{},
+		command.SetStandby{}, command.BeginRestore{}, command.FinishRestore{}, command.RenewHistory{},
 		command.DeleteOrphanedKey{}, command.ConfirmKeyDeletions{},
 		command.PrepareAuthority{}, command.UseAuthority{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.RecordDiskGeneration{},
 	} {

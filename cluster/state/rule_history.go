@@ -1,11 +1,14 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 
 	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
@@ -22,7 +25,16 @@ type history struct {
 	Restoring [32]byte `cbor:"5,keyasint,omitzero"`
 	// Contained is the count of the latest write that outdates the whole plan of a restore; see outdatePlans.
 	Contained uint64 `cbor:"6,keyasint,omitempty"`
+
+	// RenewedFrom and Reserved are explained in stamp.Past.
+	RenewedFrom uint64 `cbor:"7,keyasint,omitempty" since:"7"`
+	Reserved    uint64 `cbor:"8,keyasint,omitempty" since:"7"`
+	// Upgrade is the last write before protocol version 7 was finalized, or zero if the cluster began at that version.
+	Upgrade stamp.Stamp `cbor:"9,keyasint,omitzero" since:"7"`
 }
+
+// origin returns the ID that the history had before any renewal. It identifies a site until its next fork.
+func (h *history) origin() uint64 { return cmp.Or(h.RenewedFrom, h.Now.History) }
 
 func historyOf(txn *memdb.Txn) *history { return first[history](txn, tableHistory, indexID, "") }
 
@@ -81,7 +93,8 @@ func (h *history) endRestore() {
 
 // vector returns all writes that the state has seen.
 func (h *history) vector() stamp.Vector {
-	if h.Now.IsZero() {
+	unusedRenewal := h.RenewedFrom != 0 && h.Now.Count == 0 // omitted, so that restarts alone do not grow the state
+	if h.Now.IsZero() || unusedRenewal {
 		return h.Seen
 	}
 	return h.Seen.With(h.Now)
@@ -89,13 +102,35 @@ func (h *history) vector() stamp.Vector {
 
 // forked returns a new history that continues this one. An unfinished restore stays unfinished, so that status reports it.
 func (h *history) forked(id uint64) *history {
-	next := &history{Now: stamp.Stamp{History: id}, Seen: h.vector(), Unstamped: h.Unstamped}
+	next := &history{
+		Now:       stamp.Stamp{History: id},
+		Seen:      h.vector(),
+		Unstamped: h.Unstamped,
+		Reserved:  h.Reserved,
+		Upgrade:   h.Upgrade,
+	}
 	if h.Restore != 0 {
 		next.Now.Count = h.Now.Count + 1
 		next.Restore = h.Now.Count + 1 // another ID ends its commands
 		next.Restoring = h.Restoring
 	}
 	return next
+}
+
+var badHistory = rejection(fault.Malformed, "a new history needs an ID, a time and cluster protocol version 5")
+
+func renewHistory(txn *memdb.Txn, c command.RenewHistory) command.Outcome {
+	before := historyOf(txn)
+	if before == nil || c.History == 0 {
+		return badHistory
+	}
+
+	if !before.includes(c.History) {
+		next := before.forked(c.History)
+		next.RenewedFrom = before.origin()
+		insert(txn, tableHistory, next)
+	}
+	return accepted
 }
 
 // historyID derives the ID of a history from values that no other history has.

@@ -155,7 +155,7 @@ func resetMembers(txn *memdb.Txn, c command.ResetMembers) command.Outcome {
 	if c.History != 0 {
 		before := cmp.Or(historyOf(txn), historyBefore5(first[entity.Cluster](txn, tableCluster, indexID, ""), c.Index))
 		setProtocolVersion(txn, max(finalizedVersion(txn), 5))
-		forkHistory(txn, before, c.History, c.At)
+		forkHistory(txn, before, &fork{history: c.History, at: c.At})
 	}
 
 	endAuditMembership(txn, c.At, func(m *entity.Member) bool { return m.ID != c.Survivor })

@@ -79,7 +79,7 @@ func finishRestore(txn *memdb.Txn, c command.FinishRestore) command.Outcome {
 		for _, s := range c.Seen {
 			if s.History == h.Now.History { // the backup is ahead only if this cluster's disks were rolled back
 				h.Now.Count = max(h.Now.Count, s.Count)
-			} else {
+			} else if !h.Seen.Covers(s) {
 				h.Seen = h.Seen.With(s)
 			}
 		}

@@ -141,6 +141,8 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(finishRestore, noEffects),
 		ruleFor(resetMembers, changesAndRevokes|changesCluster),
 		ruleFor(startHistory, changesPermissions),
+		ruleFor(renewHistory, noEffects),
+		ruleFor(forkAfterLoss, changesPermissions),
 		ruleFor(dropImport, noEffects),
 		ruleFor(destroyLegacy, changesAndRevokes|removesKeys),
 		ruleFor(cancelLegacyDestruction, changesPermissions),

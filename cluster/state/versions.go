@@ -40,6 +40,11 @@ func since6(txn *memdb.Txn) bool {
 	return first[entity.Cluster](txn, tableCluster, indexID, "").Since6()
 }
 
+// since7 reports whether the rules and fields of cluster protocol version 7 apply.
+func since7(txn *memdb.Txn) bool {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since7()
+}
+
 func finalizeVersion(txn *memdb.Txn, c command.FinalizeVersion) command.Outcome {
 	members := activeMembers(txn)
 	switch {
@@ -57,10 +62,14 @@ func finalizeVersion(txn *memdb.Txn, c command.FinalizeVersion) command.Outcome 
 		}
 	}
 
+	was7 := since7(txn)
 	setProtocolVersion(txn, c.Version)
 	if since5(txn) && historyOf(txn) == nil {
 		startFirstHistory(txn)
 		releaseErasedPaths(txn)
+	}
+	if since7(txn) && !was7 {
+		editHistory(txn, func(h *history) { h.Upgrade = h.Now })
 	}
 	return accepted
 }

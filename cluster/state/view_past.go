@@ -29,6 +29,9 @@ func (v *View) Past() *stamp.Past {
 		p.Now = h.Now
 		p.Seen = h.vector()
 		p.Unstamped = h.Unstamped
+		p.RenewedFrom = h.RenewedFrom
+		p.Upgraded = h.Upgrade.History == h.origin()
+		p.Reserved = h.Reserved
 	}
 	if c.BackupReview != nil {
 		p.Settled = c.BackupReview.Settled
@@ -84,7 +87,7 @@ func ReadPast(r io.Reader) (*stamp.Past, error) {
 	return nil, fmt.Errorf("cluster: read backup: %w", err)
 }
 
-// Recovery returns the ID of the state's history if a recovery started it, and otherwise 0.
+// Recovery returns the origin of the state's history if a recovery started it, and otherwise 0.
 func (v *View) Recovery() uint64 {
 	h := historyOf(v.txn)
 	c := v.Cluster()
@@ -92,12 +95,12 @@ func (v *View) Recovery() uint64 {
 		return 0
 	}
 
-	finalized := h.Unstamped.Covers(stamp.Stamp{History: h.Now.History})
-	created := len(c.RestoredFrom) == 0 && h.Now.History == historyID("created", c.ID, c.CreatedAt)
+	finalized := h.Unstamped.Covers(stamp.Stamp{History: h.origin()})
+	created := len(c.RestoredFrom) == 0 && h.origin() == historyID("created", c.ID, c.CreatedAt)
 	if finalized || created {
 		return 0
 	}
-	return h.Now.History
+	return h.origin()
 }
 
 // UnfinishedRestore returns the state digest of the backup whose in-place restore has begun but not finished, if any.
@@ -112,4 +115,10 @@ func (v *View) UnfinishedRestore() (digest [32]byte, found bool) {
 func (v *View) HasHistory(id uint64) bool {
 	h := historyOf(v.txn)
 	return h != nil && h.includes(id)
+}
+
+// AwaitsRenewal reports whether protocol version 7 is finalized, but the history still has its ID from before that.
+func (v *View) AwaitsRenewal() bool {
+	h := historyOf(v.txn)
+	return h != nil && h.Upgrade.History == h.Now.History
 }

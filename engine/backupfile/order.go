@@ -40,7 +40,7 @@ func (t tip) includes(other tip) bool {
 	if stamp.Place(t.past, other.past) != stamp.Ancestor {
 		return false
 	}
-	forked := !other.past.Now.IsZero() && other.past.Now.History != t.past.Now.History
+	forked := !other.past.Now.IsZero() && other.past.Origin() != t.past.Origin()
 	suspect := forked || other.CreatedAt.After(t.CreatedAt)
 	return !suspect || !stamp.Doubtful(t.past, other.past)
 }

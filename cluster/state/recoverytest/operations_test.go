@@ -245,6 +245,9 @@ func (w *world) restoreAndUndo(s *site, b *backup) {
 	w.keep(s, undo)
 	(&restoration{world: w, backup: b, options: w.restoreOptions(false)}).restoreOn(plain)
 	w.restore(s, b, true, false)
+	if w.coin() {
+		w.coldStart(s)
+	}
 	w.restore(s, undo, true, false)
 	kept, after := factsOf(plain.view()), factsOf(s.view())
 	for _, p := range undo.facts.list {

@@ -49,8 +49,9 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 			failures++
 		}
 	}
-	t.Logf("%d steps, with %d forks, %d completed restores, %d interrupted restores, %d undos and %d untouched forks",
-		total.steps, total.forks, total.restores, total.interrupted, total.undos, total.recoveries)
+	t.Logf("%d steps, with %d forks, %d disk rollbacks, %d completed restores, %d interrupted restores, %d undos and "+
+		"%d untouched forks",
+		total.steps, total.forks, total.rollbacks, total.restores, total.interrupted, total.undos, total.recoveries)
 	if t.Failed() || steps < defaultSteps || *firstSeed != 0 {
 		return
 	}
@@ -67,7 +68,7 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 // tally counts what all runs have done.
 type tally struct {
 	steps, forks, restores, interrupted, undos int
-	recoveries, pruned                         int
+	recoveries, pruned, rollbacks              int
 	accepted                                   map[reflect.Type]int
 	onAccepted                                 func(before *state.View, c command.Command) // may be nil
 }

@@ -21,6 +21,7 @@ var proportionalCommands = map[string]string{
 	"DeleteTenant":       "deletes them",
 	"DestroyKMIPObjects": "destroys all objects of a store",
 	"StartHistory":       "reserves version numbers in every key and secret",
+	"ForkAfterLoss":      "starts a new history",
 	"ResetMembers":       "starts a new history",
 	"ContainNode":        "revokes every session",
 	"ContainUser":        "judges every credential by the rules that also produce the incident report",

@@ -135,6 +135,10 @@ func (w *world) run() {
 			w.restoreAny(s)
 		case n < 18:
 			w.recoverUntouched(s)
+		case n < 20:
+			w.coldStart(s)
+		case n < 22:
+			w.rollBackAny(s)
 		default:
 			w.ordinary(s)
 		}
@@ -243,6 +247,9 @@ func (w *world) submit(s *site, c command.Command) command.Outcome {
 			inner = nil
 		}
 		w.observe(s, inner, changes)
+	}
+	if s.view().AwaitsRenewal() { // the leader renews the history before the next write
+		w.coldStart(s)
 	}
 	return out
 }

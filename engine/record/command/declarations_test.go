@@ -39,8 +39,10 @@ var notAuthored = map[string]string{
 		SetContextStatus SetCustodians SetKeyDisabled
 		SetKeyRotation SetMinimumVersion SetSecretDeleted SetStandby SetTenantStatus SetUserRoles SetUserStatus
 		SetVersionState ShredLegacy ShredSecrets StartHistory Tick TouchSession UpdateKMIPObject UpdateMember
-		SetUserDeparted UseAuthority UsePasskey WaiveStandbys ExpireKMIPLocks`,
+		SetUserDeparted UseAuthority UsePasskey WaiveStandbys ExpireKMIPLocks RenewHistory ForkAfterLoss`,
 }
+
+const completesDestruction = "completes a destruction that was approved when it was scheduled"
 
 // notApprovable lists the commands that do not implement Approvable, by reason. A command that makes stored material
 // permanently unobtainable does not belong here.
@@ -49,7 +51,7 @@ var notApprovable = map[string]string{
 		Guarded GuardedApplication Once`,
 	"is part of an approval request": `
 		CancelApproval DecideApproval RequestApproval`,
-	"completes a destruction that was approved when it was scheduled": `
+	completesDestruction: `
 		DeleteTenant DestroyVersion ShredLegacy ShredSecrets`,
 	"cannot wait for approval, so an owner can undo it at any time if destructions need approval": `
 		ExpireKMIPLocks UpdateKMIPObject`,
@@ -79,7 +81,7 @@ var notApprovable = map[string]string{
 		SetContextStatus SetCustodians SetIssuerKeys
 		SetKeyDisabled SetKeyRotation SetMinimumVersion SetPassword SetSecretDeleted SetSecretMetadata SetStandby
 		SetTenantStatus SetUserRoles SetUserStatus SetVersionState StartHistory Tick TouchSession
-		UpdateMember SetUserDeparted UseAuthority UsePasskey WaiveStandbys`,
+		UpdateMember SetUserDeparted UseAuthority UsePasskey WaiveStandbys RenewHistory ForkAfterLoss`,
 }
 
 // checkDeclared requires every command either to implement I or to be listed in exceptions.

@@ -395,6 +395,8 @@ var examples = [len(kinds)]Command{
 	135: BeginRestore{Digest: [32]byte(fill(32, 44)), Unstamped: stamp.Vector{{History: 3, Count: 9}}},
 	136: RestoreRecords{Restore: 7, Contained: 5, Steps: []RestoreStep{{Writes: []RestoreWrite{{Table: 4, Old: fill(3, 1), New: fill(3, 2)}}}}},
 	137: FinishRestore{Restore: 7, Seen: stamp.Vector{{History: 3, Count: 9}}},
+	155: RenewHistory{History: 9},
+	156: ForkAfterLoss{Origin: 7, History: 11, At: 1760000000130, Reserved: 10007},
 	138: StartHistory{History: 7, At: 1760000000114},
 	139: ExpireKMIPLocks{Tenant: tenantID, At: 1760000000130},
 	140: SetUserDeparted{Tenant: tenantID, User: userID, Departed: true, At: 1760000000145},

@@ -167,6 +167,8 @@ var kinds = [...]kind{
 	152: kindOf[LabelSigningObject](6),
 	153: kindOf[DeleteSigningObject](6),
 	154: kindOf[WithdrawVersion](6),
+	155: kindOf[RenewHistory](7),
+	156: kindOf[ForkAfterLoss](7),
 }
 
 // kind describes one command type.

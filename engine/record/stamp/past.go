@@ -1,6 +1,9 @@
 package stamp
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Past is what a state, live or in a backup, knows about its own history.
 type Past struct {
@@ -12,6 +15,12 @@ type Past struct {
 	// Now is the state's latest write, or zero before protocol version 5. Seen has all writes that it has seen.
 	Now  Stamp
 	Seen Vector
+	// RenewedFrom is the origin of the state's history if that has been renewed, and otherwise 0.
+	RenewedFrom uint64
+	// Upgraded means that the origin was in use before protocol version 7, when a disk rollback could reuse its stamps.
+	Upgraded bool
+	// Reserved is the sum of the version numbers that forks have reserved from protocol version 7 on.
+	Reserved uint64
 	// Unstamped holds the stamps that stand for writes before protocol version 5, even if their count is 0.
 	Unstamped Vector
 	// CountsDeletions is false before protocol version 6, when a deletion did not advance Now.
@@ -23,6 +32,9 @@ type Past struct {
 	// Settled lists the reported backups that an operator has restored or dismissed.
 	Settled []string
 }
+
+// Origin returns the ID of the history that the state's creation or latest recovery started.
+func (p *Past) Origin() uint64 { return cmp.Or(p.RenewedFrom, p.Now.History) }
 
 // Place says where a backup belongs in the history of a state. If the result is Ancestor, see also Doubtful.
 func Place(state, backup *Past) Relation {
@@ -48,8 +60,24 @@ func Doubtful(state, backup *Past) bool {
 	case backup.Now.IsZero():
 		return backup.Log.History == state.Log.History
 	}
+
+	sameHistory := backup.Now.History == state.Now.History
+	beforeUpgrade := state.Upgraded && backup.Now.History == state.Origin()
 	next := Stamp{History: backup.Now.History, Count: backup.Now.Count + 1}
-	return backup.Now.History == state.Now.History || !backup.CountsDeletions && !state.Seen.Covers(next)
+	mayHaveDeleted := !backup.CountsDeletions && !state.Seen.Covers(next)
+	return sameHistory || beforeUpgrade || mayHaveDeleted
+}
+
+// ProvesRollback reports whether a backup with unseen writes shows that the state's disks were rolled back since its
+// latest recovery. It is false for the backup of another site that only continues from the state's past.
+func ProvesRollback(state, backup *Past) bool {
+	if !backup.Seen.Covers(Stamp{History: state.Origin()}) {
+		return false // the recovery has allowed for these writes
+	}
+
+	sameLog := backup.Log.History == state.Log.History
+	continuedThere := func(s Stamp) bool { return backup.Seen.Covers(Stamp{History: s.History, Count: s.Count + 1}) }
+	return sameLog || slices.ContainsFunc(state.Seen, continuedThere)
 }
 
 // Recorded reports whether the state has a record of creating or restoring a backup.
@@ -64,7 +92,7 @@ func (p *Past) forgot(backup *Past) bool {
 func (p *Past) covers(backup *Past) bool {
 	seen := p.Seen
 	// A log that began at version 5 has no backups without stamps, although a sibling's log may have its ID.
-	if p.Now.IsZero() || p.Unstamped.Covers(Stamp{History: p.Now.History}) {
+	if p.Now.IsZero() || p.Unstamped.Covers(Stamp{History: p.Origin()}) {
 		seen = seen.With(p.Log)
 	}
 	if _, knowsLog := seen.find(backup.Log); backup.Now.IsZero() && !knowsLog {

@@ -5,13 +5,25 @@
 // write, and a Vector says which writes a state has seen. If a state lacks a record although it has seen the write that
 // created it, the record was deleted. Otherwise, it was lost.
 //
+// From protocol version 7 on, a cold start renews the history: it continues under a new ID, in case the disks were rolled
+// back. The origin of a history is the ID that it had before all renewals.
+//
 // Only the state machine assigns stamps, from cluster protocol version 5 on.
 package stamp
 
 import (
 	"cmp"
+	"crypto/rand"
+	"encoding/binary"
 	"slices"
 )
+
+// NewHistory returns a random history ID, which is not 0.
+func NewHistory() uint64 {
+	var random [8]byte
+	rand.Read(random[:])
+	return binary.BigEndian.Uint64(random[:]) | 1
+}
 
 // Stamp is a position in a history. The zero value stands for any write before protocol version 5.
 type Stamp struct {

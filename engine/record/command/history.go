@@ -1,0 +1,41 @@
+package command
+
+// RenewHistory continues the cluster's history under a new ID, and changes nothing else. A node cannot know that its disk
+// was rolled back, so the leader commits this after a cold start, before the first write could reuse a lost stamp. It
+// does nothing if the state has seen the ID.
+type RenewHistory struct {
+	History uint64 `cbor:"1,keyasint"`
+}
+
+// ForkAfterLoss is like StartHistory, for a cluster that has learned from a backup that it lost writes. Every node may
+// propose it, so it does nothing unless the state still has the given stamp.Past.Origin.
+type ForkAfterLoss struct {
+	Origin  uint64 `cbor:"1,keyasint"`
+	History uint64 `cbor:"2,keyasint"`
+	At      int64  `cbor:"3,keyasint"`
+	// Reserved is the backup's stamp.Past.Reserved. The lost writes may include forks, whose numbers are skipped too.
+	Reserved uint64 `cbor:"4,keyasint,omitempty"`
+}
+
+// ConflictsWithLostWrites reports whether a command must wait until the backups have been checked for lost writes. Such
+// a command takes a version number that those may have used, or completes a destruction that they may have canceled.
+func ConflictsWithLostWrites(c Command) bool {
+	switch c := c.(type) {
+	case Guarded:
+		inside, _ := c.Inner()
+		return ConflictsWithLostWrites(inside)
+	case GuardedApplication:
+		inside, _ := c.Inner()
+		return ConflictsWithLostWrites(inside)
+	case RotateContext, RotateKey, AddTransitVersions, PutSecret, ImportSecret:
+		return true
+	case ChangeContext:
+		return c.Version != nil
+	case DecideApproval: // the approved command may be a rotation
+		return c.Decision.Approve
+	case DestroyVersion, ShredLegacy, ShredSecrets, ExpireKMIPLocks, DeleteTenant:
+		return true
+	default:
+		return false
+	}
+}
