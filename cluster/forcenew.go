@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/stamp"
 )
 
 // Recovered is the result of Recover.
@@ -74,7 +75,7 @@ func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err err
 			r.Removed = append(r.Removed, m.ID)
 		}
 	}
-	reset := command.ResetMembers{Survivor: cfg.NodeID, At: time.Now().UnixMilli(), History: newHistoryID(), Index: last.Index}
+	reset := command.ResetMembers{Survivor: cfg.NodeID, At: time.Now().UnixMilli(), History: stamp.NewHistory(), Index: last.Index}
 	if err := n.applyUnlogged(&raft.Log{Index: r.Index, Term: last.Term, Type: raft.LogCommand}, reset); err != nil {
 		return nil, err
 	}

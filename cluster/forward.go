@@ -205,7 +205,8 @@ func mayForward(from string, once command.Once) bool {
 		return false
 	}
 	switch c := inside.(type) {
-	case command.CreateCluster, command.AddMember, command.ResetMembers, command.StartHistory, command.Tick:
+	case command.CreateCluster, command.AddMember, command.ResetMembers, command.StartHistory, command.RenewHistory,
+		command.Tick:
 		return false
 	case command.UpdateMember:
 		return c.ID == from

@@ -86,6 +86,12 @@ func (n *Node) tickLoop() {
 
 // tick appends a log entry that grants the given lease renewal requests, and waits until this node has applied it.
 func (n *Node) tick(ctx context.Context, taken []fence.Refresh) error {
+	if !n.renewal.warm.Load() {
+		if err := n.startPendingHistories(ctx); err != nil {
+			return err
+		}
+	}
+
 	var t command.Tick
 	for _, r := range taken {
 		t.Refreshes = append(t.Refreshes, command.Refresh{Node: r.Node, Nonce: r.Nonce})

@@ -46,6 +46,7 @@ func (n *Node) reconcileLoop() {
 		}
 		n.lag.sample(n.View().Applied(), time.Now())
 		n.updateConnections(&r, r.hadLease && !before)
+		n.noteWarmStart()
 		if err := n.reconcileForks(); err != nil {
 			n.cfg.raftLog().Warn("failed to delete the fork marker", "error", err.Error())
 		}

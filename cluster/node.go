@@ -16,6 +16,7 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/stamp"
 	"cryptoserve/engine/sys/deadline"
 )
 
@@ -68,6 +69,7 @@ type Node struct {
 	resumed             atomic.Bool              // an operator overrode the rollback check; see Resume
 	shutdown            atomic.Bool              // see PlanShutdown
 	forks               pendingForks
+	renewal             renewal
 
 	comparisons comparisons
 	divergedAt  atomic.Uint64 // see DigestStatus.DivergedAt
@@ -198,6 +200,7 @@ func newNode(cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, net: cfg.Network, closed: make(chan struct{}), raftStopped: make(chan struct{}), commitAnnouncements: make(chan struct{}, 1),
 		snapshotLock: make(chan struct{}, 1)}
 	n.ctx, n.stop = context.WithCancel(context.Background())
+	n.renewal.history = stamp.NewHistory()
 	n.fsm = newFSM(cfg.NodeID, cfg.Clock, keys)
 	n.fsm.closed = n.closed
 	n.rebuilding = storage.Rebuilding(cfg.Dir)

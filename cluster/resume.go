@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/cluster/rollback"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/stamp"
 )
 
 // The rollback guard keeps a starting node out of Raft until its peers confirm that its disk was not rolled back. This
@@ -175,7 +176,7 @@ func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) 
 	ctx, cancel = context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
 	if acceptLoss {
-		request := forkMessage{newHistoryID()}
+		request := forkMessage{stamp.NewHistory()}
 		for id := range states { // a quorum must store the request before any node can elect a leader
 			if _, err := n.callFork(ctx, id, request); err != nil {
 				return nil, fault.Wrap(fault.Unavailable, opResume,

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -38,13 +36,6 @@ type pendingForks struct {
 type quorumForks struct {
 	term uint64
 	ids  []uint64
-}
-
-// newHistoryID returns a random ID that is not 0.
-func newHistoryID() uint64 {
-	var random [8]byte
-	rand.Read(random[:])
-	return binary.BigEndian.Uint64(random[:]) | 1
 }
 
 func (n *Node) serveFork(c forkMessage) (forkMessage, error) {
@@ -118,9 +109,9 @@ func (n *Node) collectForks(ctx context.Context) (ids []uint64, err error) {
 	return nil, errors.Join(errors.New("the new leader cannot reach a quorum"), err)
 }
 
-// startPendingHistories commits the start of every history that Resume has requested. The leader must call it before it
-// appends a write. Concurrent calls may commit the same command, which takes effect once. Before protocol version 5, the
-// requests stay pending.
+// startPendingHistories commits the start of every history that Resume has requested, and any renewal that is due. The
+// leader must call it before it appends a write. Concurrent calls may commit the same command, which takes effect once.
+// Before protocol version 5, the requests stay pending.
 func (n *Node) startPendingHistories(ctx context.Context) error {
 	term, pending := n.raft.CurrentTerm(), n.forks.quorum.Load()
 	if pending == nil || pending.term != term {
@@ -141,19 +132,29 @@ func (n *Node) startPendingHistories(ctx context.Context) error {
 		if v := n.View(); !v.Cluster().Since5() || v.HasHistory(id) {
 			continue
 		}
-		data, err := n.fsm.keys.SealCommand(mustEncode(command.StartHistory{History: id, At: time.Now().UnixMilli()}))
-		if err != nil {
+		if err := n.commitHistory(ctx, command.StartHistory{History: id, At: time.Now().UnixMilli()}); err != nil {
 			return err
 		}
-		_, outcome, err := n.raftApply(ctx, data)
-		if err == nil {
-			err = outcome.Err(opResume)
-		}
-		if err != nil {
-			return fmt.Errorf("start a new history: %w", err)
-		}
-		n.announceCommit()
 	}
+	return n.renewHistory(ctx)
+}
+
+// commitHistory commits a command that starts or renews a history. This node must be the leader.
+func (n *Node) commitHistory(ctx context.Context, c command.Command) error {
+	data, err := n.fsm.keys.SealCommand(mustEncode(c))
+	if err != nil {
+		return err
+	}
+
+	_, outcome, err := n.raftApply(ctx, data)
+	if err == nil {
+		err = outcome.Err(opPropose)
+	}
+	if err != nil {
+		return fmt.Errorf("start a new history: %w", err)
+	}
+
+	n.announceCommit()
 	return nil
 }
 
