@@ -124,13 +124,22 @@ func (b *Base) settleRecheck(ctx context.Context, c *Call) error {
 	return nil
 }
 
+// GuardCommits sets a function that can delay or reject a command in Commit. Call it before the engine serves requests.
+func (b *Base) GuardCommits(guard func(command.Command) error) { b.mayCommit = guard }
+
 // Commit proposes a command to the Raft log and waits for its outcome. Once the command is applied or rejected, this
 // node has applied all earlier entries, so the call no longer needs a read lease. Wrap user commands with GuardCommand,
 // so that permissions are rechecked at apply time.
 func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
+	if b.mayCommit != nil {
+		if err := b.mayCommit(cmd); err != nil {
+			return err
+		}
+	}
 	if err := b.settleRecheck(ctx, c); err != nil {
 		return err
 	}
+
 	var out command.Outcome
 	err := c.Traced(ctx, func(ctx context.Context) (err error) {
 		out, err = b.Store.Propose(ctx, cmd)

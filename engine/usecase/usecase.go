@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/clock"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -28,6 +29,7 @@ type Base struct {
 
 	audit      AuditLog
 	implicit   func(entity.ClientName) error // see GuardImplicit
+	mayCommit  func(command.Command) error   // see GuardCommits
 	limits     *limits
 	throttles  throttles
 	work       workQueues

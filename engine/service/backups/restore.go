@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/stamp"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/sys/seam"
@@ -125,6 +126,11 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 			return err
 		})
 		return outcome, err
+	}
+	if report.Relation == stamp.Unseen { // no survey may have found the backup yet
+		if err := s.forkIfRolledBack(ctx, state.Past()); err != nil {
+			return nil, err
+		}
 	}
 	if out.Before, err = s.prepareRestore(ctx, dest, report.Finalizes, propose); err != nil {
 		return nil, err

@@ -93,5 +93,6 @@ func New(base *usecase.Base, d Deps, c Config) *Service {
 	s.surveyor.result.Store(&survey{})
 	s.loadLocalReview()
 	base.GuardImplicit(s.checkImplicit)
+	base.GuardCommits(s.awaitFirstSurvey)
 	return s
 }

@@ -22,7 +22,7 @@ type surveyor struct {
 	placer Placer // used by the running survey only
 	result atomic.Pointer[survey]
 	// suspect is set from when a target that may not have been read before lists a backup of which the cluster has no
-	// record, until a survey has ended. Nothing else reveals a disk rollback.
+	// record, until a survey has saved its findings. Nothing else reveals a disk rollback.
 	suspect atomic.Bool
 	targets sync.Map // availability by Target.String
 
@@ -138,6 +138,14 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	if err := s.forkIfRolledBack(ctx, found.unseen()...); err != nil {
+		return err
+	}
+	if s.store.View().Recovery() != recovery {
+		return s.runSurvey(ctx) // the survey after a recovery is stricter
+	}
+
 	next := s.reviewWith(before, found, recovering, len(unread) == 0)
 	if len(unread) == 0 {
 		placer.retain(files)
@@ -149,8 +157,9 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	if err := s.saveReview(ctx, before, next); err != nil {
 		return err
 	}
-	s.surveyor.result.Store(&survey{next.Revision, found.relations, s.heldNames(ctx, next, found), unread})
+
 	s.surveyor.suspect.Store(false)
+	s.surveyor.result.Store(&survey{next.Revision, found.relations, s.heldNames(ctx, next, found), unread})
 	return nil
 }
 

@@ -1,0 +1,72 @@
+package backups
+
+import (
+	"context"
+
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/stamp"
+)
+
+// Only a newer backup reveals that all of a cluster's disks were rolled back. From protocol version 7 on, the cluster
+// then forks, as a promoted standby does. The commands that the fork protects wait until the node has looked.
+
+// awaitFirstSurvey delays a command that could conflict with lost writes. If the survey forks the history, the state
+// machine rejects the command as outdated. A target that has not been listed within surveyWait blocks nothing.
+func (s *Service) awaitFirstSurvey(cmd command.Command) error {
+	surveyed := s.surveyor.result.Load().ended() && !s.surveyor.suspect.Load()
+	if surveyed || !s.store.View().Cluster().Since7() || !s.surveys() || !command.ConflictsWithLostWrites(cmd) {
+		return nil
+	}
+	if s.store.Lease() == 0 { // the survey would be skipped
+		return errSurveying
+	}
+
+	s.awaitSurvey(0)
+
+	// Right after a recovery, unknown backups are expected, and the protections are in place.
+	if s.surveyor.suspect.Load() && !s.unchecked(s.review()) {
+		return errSurveying
+	}
+	return nil
+}
+
+// forkIfRolledBack forks the history if any of the backups, which must have unseen writes, proves a disk rollback.
+func (s *Service) forkIfRolledBack(ctx context.Context, unseen ...*stamp.Past) error {
+	view := s.store.View()
+	if len(unseen) == 0 || !view.Cluster().Since7() {
+		return nil
+	}
+
+	here := view.Past()
+	fork := command.ForkAfterLoss{
+		Origin:  here.Origin(),
+		History: stamp.NewHistory(),
+		At:      s.base.Clock().Latest().UnixMilli(), // a clock that is behind must not shorten a waiting period
+	}
+	rolledBack := false
+	for _, backup := range unseen {
+		if stamp.ProvesRollback(here, backup) {
+			rolledBack = true
+			fork.Reserved = max(fork.Reserved, backup.Reserved)
+		}
+	}
+	if !rolledBack {
+		return nil
+	}
+
+	s.log.Warn("a backup shows that this cluster was rolled back; reserving version numbers and postponing destructions")
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	_, err := s.store.Propose(ctx, fork)
+	return err
+}
+
+// unseen returns the histories of the backups with unseen writes.
+func (f *placement) unseen() (list []*stamp.Past) {
+	for _, e := range f.reported {
+		if f.relations[e.id] == stamp.Unseen {
+			list = append(list, e.past)
+		}
+	}
+	return list
+}
