@@ -21,10 +21,10 @@ extract() {
 	cp -r --parents tools/dev/recorder cluster/state/replaytest cluster/state/recoverytest/recording*_test.go "$work/source"
 }
 
-# wrap_apply makes the copy's state.Apply log its calls.
+# wrap_apply makes the copy's state.Apply log its calls. The new file's name must pass TestFileNamesShowWhatIsFrozen.
 wrap_apply() {
 	sed -i 's/^func Apply(/func releasedApply(/' "$work"/source/cluster/state/*.go
-	cat >"$work/source/cluster/state/capture.go" <<-'GO'
+	cat >"$work/source/cluster/state/rule_capture.go" <<-'GO'
 		package state
 
 		import (

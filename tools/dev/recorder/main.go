@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"os"
 	"path/filepath"
 
@@ -22,10 +21,12 @@ import (
 
 func main() {
 	if len(os.Args) < 3 {
-		log.Fatal("usage: recorder DIRECTORY LOG...")
+		fmt.Fprintln(os.Stderr, "usage: recorder DIRECTORY LOG...")
+		os.Exit(2)
 	}
 	if err := run(os.Args[1], os.Args[2:]); err != nil {
-		log.Fatal(err)
+		fmt.Fprintln(os.Stderr, "recorder:", err)
+		os.Exit(1)
 	}
 }
 
@@ -57,7 +58,7 @@ func addLog(r *recording, path string) error {
 		return err
 	}
 
-	decoder := gob.NewDecoder(bytes.NewReader(data))
+	decoder := gob.NewDecoder(bytes.NewReader(data)) // #nosec G709 -- package capture has just written the log
 	for {
 		var entry capture.Entry
 		err := decoder.Decode(&entry)
