@@ -45,11 +45,13 @@
 //     testdata directories never change.
 //  2. Add the new keys to the YAML files. Tests in package appliance report a missing configuration key, an empty
 //     table, and a new field that no record sets.
-//  3. In cluster/state, raise releasedVersion and run TestReleasedSchemaIsFrozen with -write-schema. Move the lines of
-//     rejections.golden to the file of released rejections, and rename that file. Enter both digests in
-//     cluster/state/frozen_test.go.
-//  4. Run tools/dev/record-commands.sh with the release's commit, and enter the digest that it prints in the same file.
-//     First add a case to cluster/state/recoverytest/recordingboundaries_test.go for each new version check that no
-//     test in cluster/state reaches.
-//  5. Open the next protocol version in engine/record/command/kinds.go, and add its Since method to entity.Cluster.
+//  3. In cluster/state/frozen_test.go, raise releasedVersion. Run TestReleasedSchemaIsFrozen with -write-schema and the
+//     path that schemaFile returns; the test writes that file, and fails until it has a digest. Move the lines of
+//     rejections.golden to releasedRejectionsFile, and rename that file after the new version. Enter the SHA-256 digests
+//     of both files in frozenFiles.
+//  4. Add a case to cluster/state/recoverytest/recordingboundaries_test.go for each new version check that no test in
+//     cluster/state reaches. Then run tools/dev/record-commands.sh with the release's commit, enter the digest that it
+//     prints in frozenFiles, and test cluster/state/replaytest.
+//  5. Open the next protocol version: raise latestVersion in engine/record/command/kinds.go, and add its Since method to
+//     entity.Cluster.
 package compat
