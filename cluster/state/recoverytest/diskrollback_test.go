@@ -105,11 +105,11 @@ func (w *world) rollBackAny(original *site) {
 
 func TestDiskRollback(t *testing.T) {
 	for name, play := range map[string]func(*scenario){
-		"a newer secret stays current after each rollback":        (*scenario).repeatedRollback,
+		"a newer secret stays current after each rollback":    (*scenario).repeatedRollback,
 		"a secret that is written before the check is listed": (*scenario).writtenBeforeTheCheck,
-		"unordered revocations are listed":                        (*scenario).rollbackBeforeVersion7,
-		"an upgraded cluster orders its writes":                   (*scenario).rollbackAfterTheUpgrade,
-		"restarts without writes do not grow the history":         (*scenario).idleRestarts,
+		"unordered revocations are listed":                    (*scenario).rollbackBeforeVersion7,
+		"an upgraded cluster orders its writes":               (*scenario).rollbackAfterTheUpgrade,
+		"restarts without writes do not grow the history":     (*scenario).idleRestarts,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(1, &tally{accepted: map[reflect.Type]int{}})
