@@ -44,6 +44,8 @@ var exceptions = []struct {
 		}},
 	{reason: "an unfinished restore left two containments unordered, so a new one covers both",
 		fields: "Application.Contained User.Contained", onlyIf: difference.isContainedAgain},
+	{reason: "a grant cannot return without its store, and the plan lists both", fields: "Application.SecretGrants",
+		onlyIf: difference.lacksOnlyGrantsOfSkippedStores},
 	{reason: "it has expired, or its application is gone", fields: "RevokedToken", onlyIf: func(d difference) bool {
 		want, _ := d.want.(*entity.RevokedToken)
 		return want == nil || want.ExpiresAt <= d.now || d.site.view().Application(want.Application) == nil
@@ -99,9 +101,22 @@ func (d difference) isContainedAgain() bool {
 	} else if u := origin.User(id); u != nil {
 		before = u.Contained
 	}
-	_, unfinished := origin.UnfinishedRestore()
+
+	_, running := origin.UnfinishedRestore()
+	unfinished := running || !origin.Past().Seen.Covers(before) // a later restore ends it, but leaves its stamp unseen
 	got := firstField(d.got, "Contained").(stamp.Stamp)
 	return unfinished && !before.IsZero() && !got.IsZero() && got != before
+}
+
+// lacksOnlyGrantsOfSkippedStores reports whether an application has all its secret grants, except those that the plan
+// lists together with their store.
+func (d difference) lacksOnlyGrantsOfSkippedStores() bool {
+	listed := func(g entity.SecretGrant) bool {
+		return d.reports("store "+g.Store+" is not restored") && d.reports("grants."+g.Store+"/"+g.Path)
+	}
+
+	want := slices.DeleteFunc(slices.Clone(d.want.(*entity.Application).SecretGrants), listed)
+	return slices.Equal(want, d.got.(*entity.Application).SecretGrants)
 }
 
 // hasOtherAsideName reports whether a record belongs to a deleted key that is a namesake only in the original.
