@@ -28,6 +28,14 @@ func (b *Backup) Difference(current *View) entity.BackupDifference {
 		}
 	})
 
+	// Several objects can have one label, so a label that is in use here may still belong to a lost object.
+	labeled := current.labelUses()
+	for use := range b.view.labelUses() {
+		if !labeled[use] {
+			d.Names[entity.NameOfSigningObject(use.tenant, use.context, use.name)] = true
+		}
+	}
+
 	return d
 }
 

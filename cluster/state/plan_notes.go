@@ -12,10 +12,18 @@ import (
 )
 
 // Each function here adds an entry about a record to the plan, unless the text is empty. The text completes the
-// sentence "the record ...". It is a format without arguments, and must contain no names.
+// sentence "the record ...". It is a format without arguments, and must contain no names except through mention.
 
 // restoredAsIs is the text for a record that comes back with nothing to point out.
 const restoredAsIs = "is restored"
+
+// mention prepares a name in a tenant for use in such a text. It withholds what the plan's reader may not see.
+func (p *planner) mention(tenant, name string) string {
+	if p.source.names.hides(tenant) {
+		return entity.Withheld
+	}
+	return strings.ReplaceAll(name, "%", "%%")
+}
 
 // note adds an entry without values.
 func (p *planner) note(list *entity.Listing, t *table, record any, text string) {

@@ -143,6 +143,7 @@ func (p *planner) planRecords() {
 
 	p.restoreOrphanedImports()
 	p.noteNeverRestored()
+	p.noteSharedLabels()
 }
 
 func (p *planner) hasTenant(id string) bool { return p.result.Tenant(id).Record() != nil }

@@ -30,8 +30,8 @@ func restoreSecretStore(p *planner, r *entity.SecretStore) {
 
 	switch {
 	case other != nil:
-		p.skipKey(t, r, "is not restored, because its name overlaps that of the store "+other.Name+"; delete that "+
-			"store and restore again")
+		p.skipKey(t, r, "is not restored, because its name overlaps that of the store "+p.mention(r.Tenant, other.Name)+
+			"; delete that store and restore again")
 	case current == nil:
 		next := *r
 		next.PrunedThrough = 0

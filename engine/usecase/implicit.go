@@ -1,8 +1,11 @@
 package usecase
 
 import (
+	"bytes"
+
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 // A client that does not find its key or secret usually creates it, and cannot know that a recovery has lost it. Every
@@ -24,8 +27,8 @@ func (b *Base) CheckImplicit(names ...entity.ClientName) error {
 	return nil
 }
 
-// implicitNames returns the secret paths and KMIP names that an application's command brings into use. KMIP counts as
-// implicit because clients create whatever they fail to locate.
+// implicitNames returns the secret paths, KMIP names, and PKCS#11 labels and IDs that an application's command brings
+// into use. KMIP and PKCS#11 count as implicit because clients create whatever they fail to locate.
 func implicitNames(tenant TenantView, cmd command.Command) (names []entity.ClientName) {
 	switch cmd := cmd.(type) {
 	case command.PutSecret:
@@ -42,6 +45,16 @@ func implicitNames(tenant TenantView, cmd command.Command) (names []entity.Clien
 		}
 	case command.RekeyKMIPObject:
 		return newObjectNames(tenant, cmd.Replaced.Secret, cmd.Replacement.Object.Names)
+	case command.CreateKey:
+		v := &cmd.Version
+		return entity.NamesOfLabels(v.Tenant, v.Context,
+			v.ObjectLabel(keys.PrivateKeyObject), v.ObjectLabel(keys.PublicKeyObject))
+	case command.StoreCertificates:
+		for _, c := range cmd.Certificates {
+			names = append(names, entity.NamesOfLabels(cmd.Tenant, cmd.Context, c.Object)...)
+		}
+	case command.LabelSigningObject:
+		return changedLabels(tenant, cmd)
 	}
 	return names
 }
@@ -66,4 +79,27 @@ func newObjectNames(tenant TenantView, ref entity.SecretRef, list []entity.Objec
 		}
 	}
 	return names
+}
+
+// changedLabels returns the label and ID that a command gives to a signing object, unless the object has them already.
+func changedLabels(tenant TenantView, cmd command.LabelSigningObject) []entity.ClientName {
+	var context string
+	var old keys.ObjectLabel
+	if c := tenant.Certificate(cmd.Object.ID); c != nil {
+		context = c.Context
+		old = c.Object
+	} else if v := tenant.Version(cmd.Object.ID); v != nil {
+		context = v.Context
+		old = v.ObjectLabel(cmd.Object.Class)
+	}
+
+	var changed keys.ObjectLabel
+	if cmd.SetLabel && cmd.To.Label != old.Label {
+		changed.Label = cmd.To.Label
+	}
+	if cmd.SetID && !bytes.Equal(cmd.To.ID, old.ID) {
+		changed.ID = cmd.To.ID
+	}
+
+	return entity.NamesOfLabels(cmd.Tenant, context, changed)
 }

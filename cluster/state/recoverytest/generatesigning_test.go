@@ -16,18 +16,20 @@ func (g *gen) createdVersion() *keys.Version {
 	return g.signingVersion(func(v *keys.Version) bool { return v.Objects != nil })
 }
 
-func (g *gen) signingObject() (tenant string, object keys.ObjectRef) {
+// signingObject returns a certificate, or a key object of one of the classes.
+func (g *gen) signingObject(classes ...keys.ObjectClass) (tenant string, object keys.ObjectRef) {
 	if g.coin() {
 		c := pick[keys.Certificate](g, "certificates")
 		return c.Tenant, keys.ObjectRef{Class: keys.CertificateObject, ID: c.ID}
 	}
 	v := g.createdVersion()
-	return v.Tenant, keys.ObjectRef{Class: keys.PublicKeyObject, ID: v.ID}
+	return v.Tenant, keys.ObjectRef{Class: oneOf(g.world, classes...), ID: v.ID}
 }
 
 func certifyVersion(g *gen) command.Command {
 	v := g.signingVersion()
 	c := keys.Certificate{ID: fmt.Sprintf("cert_%016x", g.next()), DER: g.bytes(), KeySum: keys.Sum([]byte(v.ID)), CreatedAt: g.now}
+	c.Object = g.objectLabel()
 	if g.coin() {
 		c.Follows = v.ID
 	}
@@ -42,15 +44,16 @@ var signingCommands = []generator{
 		g.require(g.site.since6())
 		context := g.context()
 		c := g.newKey(context.Tenant, context.Name, oneOf(g.world, "p11-a", "p11-b"))
-		c.NamedKey.CreatedBy, c.Version.Objects = "app", &keys.VersionObjects{}
+		c.NamedKey.CreatedBy = "app"
+		c.Version.Objects = &keys.VersionObjects{Private: g.objectLabel(), Public: g.objectLabel()}
 		return c
 	},
 	func(g *gen) command.Command {
-		tenant, object := g.signingObject()
-		return command.LabelSigningObject{Tenant: tenant, Object: object, To: keys.ObjectLabel{Label: g.id("label")}, SetLabel: true}
+		tenant, object := g.signingObject(keys.PrivateKeyObject, keys.PublicKeyObject)
+		return command.LabelSigningObject{Tenant: tenant, Object: object, To: g.objectLabel(), SetLabel: true, SetID: g.coin()}
 	},
 	func(g *gen) command.Command {
-		tenant, object := g.signingObject()
+		tenant, object := g.signingObject(keys.PublicKeyObject)
 		return command.DeleteSigningObject{Tenant: tenant, Object: object}
 	},
 	func(g *gen) command.Command {

@@ -161,6 +161,7 @@ func (r *restoration) run() {
 	after := factsOf(s.view())
 	r.check(before, after, true)
 	r.checkPlan(before, after)
+	r.checkLabels(before, after)
 
 	for _, c := range proposed {
 		r.apply(replica, c)

@@ -172,7 +172,7 @@ func (r *restoration) listsAsLost(record any, ordinary bool) bool {
 	return slices.ContainsFunc(entries, func(e entity.PlanEntry) bool {
 		says := func(text string) bool { return text != "" && strings.Contains(e.Text, text) }
 		switch {
-		case !slices.ContainsFunc(names, says):
+		case !slices.ContainsFunc(names, says), says(sharesLabel):
 			return false
 		case says("differs from the backup"), says("remains deleted"), says("is restored as disabled"):
 			return !ordinary || says("_aside.") // a grant does not follow a key to another name

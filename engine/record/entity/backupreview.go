@@ -62,7 +62,7 @@ type BackupDifference struct {
 	LostKeys bool
 	// LostChanges means that the backup has changed or deleted a record since the state last wrote it.
 	LostChanges bool
-	// Names has the names that are in use only in the backup.
+	// Names has the names that are in use only in the backup, and the PKCS#11 labels and IDs that an object has only there.
 	Names map[ClientName]bool
 }
 

@@ -159,7 +159,7 @@ func (s *Service) chainCommand(w *viewer, v *keys.Version, chain []certfile.Outl
 	for _, issuer := range chain[1:] {
 		if len(w.copies(v.Context, issuer)) == 0 && !bytes.Equal(issuer.DER, leaf.DER) {
 			id := sha256.Sum256(issuer.DER)
-			l := keys.ObjectLabel{Label: stem(certfile.Name(issuer.Subject)), ID: id[:issuerIDBytes]}
+			l := keys.ObjectLabel{Label: keys.LabelStem(certfile.Name(issuer.Subject)), ID: id[:issuerIDBytes]}
 			if checkLabel("", l) != nil {
 				l.Label = ""
 			}

@@ -106,34 +106,8 @@ func hidden(v *keys.Version, class keys.ObjectClass) bool {
 	return class == keys.PublicKeyObject && v.Objects != nil && v.Objects.PublicHidden
 }
 
-// stem shortens a label so that the suffix of any version fits after it.
-func stem(label string) string {
-	const most = keys.ObjectLabelMax - len(".v4294967295")
-	if len(label) <= most {
-		return label
-	}
-	runes := []rune(label)
-	return string(runes[:min(len(runes), most)])
-}
-
-// displayedLabel adds the suffix .vN unless v holds the plain label: it is the newest certified version with that
-// label or, if there is none, the active one. Clients pick any match, so two versions must not share a label.
-func displayedLabel(v *keys.Version, class keys.ObjectClass, listed []*keys.Version) keys.ObjectLabel {
-	l := v.ObjectLabel(class)
-	holder := slices.IndexFunc(listed, func(other *keys.Version) bool {
-		return other.KeepsSigning() && other.ObjectLabel(class).Label == l.Label
-	})
-	if holder < 0 {
-		holder = slices.Index(listed, v)
-	}
-	if l.Label != "" && (holder < 0 || listed[holder] != v) {
-		l.Label = fmt.Sprintf("%s.v%d", stem(l.Label), v.Number)
-	}
-	return l
-}
-
 func (w *viewer) keyObject(k *keys.NamedKey, v *keys.Version, class keys.ObjectClass, listed []*keys.Version) *Object {
-	o := &Object{Ref: keys.ObjectRef{Class: class, ID: v.ID}, Label: displayedLabel(v, class, listed), Key: k, Version: v}
+	o := &Object{Ref: keys.ObjectRef{Class: class, ID: v.ID}, Label: keys.DisplayedLabel(v, class, listed), Key: k, Version: v}
 	o.Modifiable = w.checkModifiable(o) == nil
 	return o
 }
@@ -141,7 +115,7 @@ func (w *viewer) keyObject(k *keys.NamedKey, v *keys.Version, class keys.ObjectC
 func (w *viewer) certificateObject(c *keys.Certificate) *Object {
 	o := &Object{Ref: keys.ObjectRef{Class: keys.CertificateObject, ID: c.ID}, Label: c.Object, Certificate: c}
 	if v := w.followed(c); v != nil {
-		o.Label = displayedLabel(v, keys.PrivateKeyObject, w.listed(w.tenant.NamedKey(v.KeyName)))
+		o.Label = keys.DisplayedLabel(v, keys.PrivateKeyObject, w.listed(w.tenant.NamedKey(v.KeyName)))
 	}
 	o.Modifiable = w.checkModifiable(o) == nil
 	return o
@@ -189,7 +163,7 @@ type Filter struct {
 // mayMatch is a cheap test on the stored label and ID.
 func (f *Filter) mayMatch(stored keys.ObjectLabel) bool {
 	return (f.ID == nil || bytes.Equal(*f.ID, stored.ID)) &&
-		(f.Label == nil || strings.HasPrefix(*f.Label, stem(stored.Label)))
+		(f.Label == nil || strings.HasPrefix(*f.Label, keys.LabelStem(stored.Label)))
 }
 
 // matches also accepts the plain label if there is an ID, because libp11 reloads an object by both after a rotation.

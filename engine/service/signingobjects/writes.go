@@ -47,7 +47,7 @@ func labelTaken(key string) error {
 		"or ID; choose another label and ID, or ask an administrator to destroy that key")
 }
 
-// versionSuffix matches the end of a label that displayedLabel has derived.
+// versionSuffix matches the end of a label that keys.DisplayedLabel has derived.
 var versionSuffix = regexp.MustCompile(`\.v[0-9]+$`)
 
 // checkUnclaimed keeps an application from giving an object the label or ID of another creator's key, because clients
@@ -55,7 +55,7 @@ var versionSuffix = regexp.MustCompile(`\.v[0-9]+$`)
 func (w *viewer) checkUnclaimed(contextName string, l keys.ObjectLabel, keySum string) error {
 	plain := versionSuffix.ReplaceAllString(l.Label, "")
 	shares := func(o keys.ObjectLabel) bool {
-		sameLabel := l.Label == o.Label || plain != l.Label && plain == stem(o.Label)
+		sameLabel := l.Label == o.Label || plain != l.Label && plain == keys.LabelStem(o.Label)
 		return o.Label != "" && sameLabel || len(l.ID) > 0 && bytes.Equal(l.ID, o.ID)
 	}
 	holds := func(v *keys.Version) bool { return keys.Sum(v.Public) == keySum }
@@ -64,10 +64,7 @@ func (w *viewer) checkUnclaimed(contextName string, l keys.ObjectLabel, keySum s
 			continue
 		}
 		k := w.tenant.NamedKey(v.KeyName)
-		// A stopped version passes its label on at the next rotation.
-		inUse := k.HasObjects(v) || v.ID == k.ActiveKey && v.State != keys.Destroyed && v.DestroyAt == 0 &&
-			keys.Certifiable(v.Algorithm)
-		if k.CreatedBy != w.app.ID && inUse && !slices.ContainsFunc(w.tenant.NamedKeyVersions(k.Name), holds) {
+		if k.CreatedBy != w.app.ID && k.ClaimsLabels(v) && !slices.ContainsFunc(w.tenant.NamedKeyVersions(k.Name), holds) {
 			return labelTaken(k.Name)
 		}
 	}
@@ -117,6 +114,12 @@ func (s *Service) createKey(ctx context.Context, c *usecase.Call, in *KeySpec) (
 		if err != nil {
 			return nil, err
 		}
+
+		// The commit checks this too, but generation can occupy the HSM for minutes, and clients retry.
+		if err := s.base.CheckImplicit(entity.NamesOfLabels(k.Tenant, k.Context, in.Private, in.Public)...); err != nil {
+			return nil, err
+		}
+
 		if err := creation.Generate(ctx, k, v); err != nil {
 			return nil, err
 		}
