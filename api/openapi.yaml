@@ -10931,6 +10931,9 @@ components:
           description: Versions that were destroyed or scheduled for destruction, or that precede the key's first version.
           items: { type: integer, format: uint32 }
         min_decryption_version: { type: integer, format: uint32, description: The key's minimum version after the import. }
+        warning:
+          type: string
+          description: Present if the import raises that minimum, and a second key that a restore kept for the name still decrypts.
     LegacyImportRequest:
       type: object
       description: >-
@@ -13735,6 +13738,9 @@ components:
       required: [version]
       properties:
         version: { type: integer, minimum: 0, description: The minimum version number. 0 allows all versions. }
+        warning:
+          type: string
+          description: Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies.
     KeyRotation:
       type: object
       additionalProperties: false

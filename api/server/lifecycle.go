@@ -7,6 +7,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/service/keyversions"
 	"cryptoserve/engine/usecase"
 )
@@ -33,9 +34,9 @@ func lifecycleRoutes(l Limits) []route {
 		act("destroy", rbac.DestroyVersion, withBody((*Server).destroyVersion)),
 		act("cancel-destroy", rbac.CancelDestruction, versionChange((*keyversions.Service).CancelDestruction)),
 		writeRoute(l, http.MethodPut, contextsPath+"/:context/minimum-version", rbac.SetMinimumVersion,
-			withBody((*Server).setContextMinimumVersion)),
+			minimumChange("context", (*keyversions.Service).SetContextMinimum)),
 		writeRoute(l, http.MethodPut, keysPath+"/:key/minimum-version", rbac.SetMinimumVersion,
-			withBody((*Server).setKeyMinimumVersion)),
+			minimumChange("key", (*keyversions.Service).SetKeyMinimum)),
 		writeRoute(l, http.MethodPut, keysPath+"/:key/rotation", rbac.SetKeyRotation,
 			withBody((*Server).setKeyRotation)),
 	}
@@ -104,14 +105,18 @@ func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
 	return x.respond(resp)
 }
 
-func (s *Server) setContextMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
-	return x.respondOrError(in,
-		s.config.Engine.KeyVersions.SetContextMinimum(x.r.Context(), &x.call, x.params.ByName("context"), in.Version))
-}
+// minimumChange returns a handler that sets the minimum version of the context or key in a path parameter.
+func minimumChange(
+	param string, set func(*keyversions.Service, context.Context, *usecase.Call, string, uint32) (string, error),
+) handler {
+	return withBody(func(s *Server, x *exchange, in *wire.MinimumVersion) error {
+		if in.Warning != "" {
+			return fault.BadField("warning", "appears only in responses; omit it")
+		}
 
-func (s *Server) setKeyMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
-	return x.respondOrError(in,
-		s.config.Engine.KeyVersions.SetKeyMinimum(x.r.Context(), &x.call, x.params.ByName("key"), in.Version))
+		warning, err := set(s.config.Engine.KeyVersions, x.r.Context(), &x.call, x.params.ByName(param), in.Version)
+		return x.respondOrError(wire.MinimumVersion{Version: in.Version, Warning: warning}, err)
+	})
 }
 
 func (s *Server) setKeyRotation(x *exchange, in *wire.KeyRotation) error {

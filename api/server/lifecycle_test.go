@@ -64,6 +64,14 @@ func TestKeyRotationIsStored(t *testing.T) {
 	}
 }
 
+func TestMinimumVersionRequestHasNoWarning(t *testing.T) {
+	t.Parallel()
+	p := newFixture(t).run("PUT " + piiPath + `/minimum-version {"version":1,"warning":"text"}`).problem(t)
+	if len(p.Errors) != 1 || p.Errors[0].Field != "warning" {
+		t.Errorf("got %+v, want the field rejected", p)
+	}
+}
+
 // TestDestroyThatNeedsApproval checks the 202 response with its approval request, and that an absent waiting period
 // differs from 0.
 func TestDestroyThatNeedsApproval(t *testing.T) {

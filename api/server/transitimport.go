@@ -28,6 +28,6 @@ func (s *Server) importTransitKey(x *exchange, in *wire.TransitImportRequest) er
 	}
 	return x.respond(wire.TransitImportResponse{
 		Created: res.Created, Added: res.Added, Unchanged: res.Unchanged, Skipped: res.Skipped,
-		MinDecryptionVersion: res.Minimum,
+		MinDecryptionVersion: res.Minimum, Warning: res.Warning,
 	})
 }

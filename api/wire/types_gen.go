@@ -1077,6 +1077,8 @@ type TransitImportResponse struct {
 	Skipped []uint32 `json:"skipped"`
 	// The key's minimum version after the import.
 	MinDecryptionVersion uint32 `json:"min_decryption_version"`
+	// Present if the import raises that minimum, and a second key that a restore kept for the name still decrypts.
+	Warning string `json:"warning,omitempty"`
 }
 
 // LegacyImportRequest is the request body of POST /api/v1/legacy-imports.
@@ -3713,6 +3715,8 @@ type DestroyRequest struct {
 type MinimumVersion struct {
 	// The minimum version number. 0 allows all versions.
 	Version uint32 `json:"version"`
+	// Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies.
+	Warning string `json:"warning,omitempty"`
 }
 
 // KeyRotation is the request body of PUT /api/v1/keys/{key}/rotation and the response of PUT

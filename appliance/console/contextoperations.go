@@ -115,12 +115,22 @@ var contextOperations = []*operation{
 		fields: minimumField,
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			version, err := f.number("version")
-			if err == nil {
-				_, err = v.api.SetContextMinimum(v.ctx, name, uint32(version))
+			if err != nil {
+				return outcome{}, err
 			}
-			return outcome{}, err
+
+			minimum, err := v.api.SetContextMinimum(v.ctx, name, uint32(version))
+			return savedMinimum(minimum), err
 		},
 	},
+}
+
+// savedMinimum shows the warning about a namesake, if there is one.
+func savedMinimum(m wire.MinimumVersion) (out outcome) {
+	if m.Warning != "" {
+		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: []string{m.Warning}}}}}
+	}
+	return out
 }
 
 func minimumField(*request, string) ([]field, error) {

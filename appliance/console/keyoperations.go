@@ -80,10 +80,12 @@ var keyOperations = []*operation{
 		command: "cryptoserve key minimum-version {} VERSION", notice: "The minimum version was set. Older versions can no longer be used.", fields: minimumField,
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			version, err := f.number("version")
-			if err == nil {
-				_, err = v.api.SetKeyMinimum(v.ctx, name, uint32(version))
+			if err != nil {
+				return outcome{}, err
 			}
-			return outcome{}, err
+
+			minimum, err := v.api.SetKeyMinimum(v.ctx, name, uint32(version))
+			return savedMinimum(minimum), err
 		},
 	},
 }

@@ -205,6 +205,9 @@ func vaultImportWarnings(backup *transitbackup.Key, key *vaultImportKey) []strin
 		list = append(list, fmt.Sprintf("min_decryption_version is %d in the backup but stays %d on the appliance",
 			backup.MinDecryptionVersion, key.MinDecryptionVersion))
 	}
+	if key.Warning != "" {
+		list = append(list, stripControlChars(key.Warning))
+	}
 	if backup.MinEncryptionVersion > backup.MinDecryptionVersion {
 		list = append(list, fmt.Sprintf("min_encryption_version (%d) is not imported; only the newest version encrypts "+
 			"and signs, but older ones can still compute HMACs and convergent ciphertexts", backup.MinEncryptionVersion))

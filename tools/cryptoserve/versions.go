@@ -251,7 +251,7 @@ which old versions are still in use.`,
 				return commandUsageError(cmd, "VERSION must be a version number, or 0")
 			}
 			return callAndPrint(cmd.Context(), a, withArgs(set, args[0], uint32(version)), func(m wire.MinimumVersion) table {
-				return table{{"minimum version", m.Version}}
+				return table{{"minimum version", m.Version}}.addIfSet("warning", m.Warning)
 			})
 		},
 	})

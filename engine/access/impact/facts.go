@@ -35,6 +35,9 @@ type Facts struct {
 	NeedsSecondOperator bool
 	// DualControlWithout describes how disabling a user affects dual control, or returns "". It may be nil.
 	DualControlWithout func(*entity.User) string
+	// NamesakeWarning describes the namesakes that still decrypt for a context or its named key, or returns "". It may
+	// be nil.
+	NamesakeWarning func(*entity.Context, *keys.NamedKey) string
 	// FindAdoption looks up a key pair in a key store on behalf of a tenant. An empty tenant selects the caller's.
 	FindAdoption func(tenant, store, uri string) (*Adoption, error)
 	// CertifiedVersions names the certified key versions of a tenant, or of all tenants for "". It may be nil.

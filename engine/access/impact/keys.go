@@ -24,7 +24,7 @@ var keyOperations = []Operation{
 	})},
 	{Action: rbac.DeleteContext, plan: onContext(deleteContextEffects)},
 	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onContext(func(f *Facts, c *entity.Context, _ string) []Effect {
-		return f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name))
+		return append(f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name)), f.namesakeEffects(c.Name, nil)...)
 	})},
 	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		if k.Adopted {
@@ -42,7 +42,7 @@ var keyOperations = []Operation{
 			countAndList(f.grantedApplications(k.Context, anyGrant), "application", "applications"))}, f.lastUseEffects(f.Tenant.NamedKeyVersions(k.Name))...)
 	})},
 	{Action: rbac.SetMinimumVersion, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
-		return f.minimumVersionEffects(f.Tenant.NamedKeyVersions(k.Name))
+		return append(f.minimumVersionEffects(f.Tenant.NamedKeyVersions(k.Name)), f.namesakeEffects(k.Context, k)...)
 	})},
 	{Action: rbac.SuspendVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return append([]Effect{effect("The version cannot be used until it is resumed. No data is lost.")}, f.versionMessageKeyEffects(v)...)
@@ -182,6 +182,18 @@ func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 		}
 	}
 	return append(list, certifiedEffects("stops signing if it is below the minimum", versions...)...)
+}
+
+// namesakeEffects warns that a minimum version does not block the namesakes of a named key or, for nil, of a context.
+func (f *Facts) namesakeEffects(context string, k *keys.NamedKey) []Effect {
+	if f.NamesakeWarning == nil {
+		return nil
+	}
+
+	if warning := f.NamesakeWarning(f.Tenant.Context(context), k); warning != "" {
+		return []Effect{effect("%s", warning)}
+	}
+	return nil
 }
 
 // versionMessageKeyEffects warns that message keys already issued in v's context stay usable. It returns nil for a

@@ -140,7 +140,7 @@ func (s *Service) compilePlan(subject *rbac.Subject, action rbac.Action, name st
 		allowCompromised: grant.Compromised, Budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
 	p.DefaultSuite, p.DefaultSuiteErr = s.DefaultSuite(context)
-	p.namesakes = p.findNamesakes()
+	p.namesakes = p.TransitKey().Namesakes(p.Tenant)
 	s.attachPolicies(p, app, action, epoch)
 	return p, nil
 }
@@ -210,7 +210,7 @@ func (s *Service) compileKeyPlan(subject *rbac.Subject, action rbac.Action, name
 		NamedKey:         key,
 		allowCompromised: grant.Compromised, Budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
-	p.namesakes = p.findNamesakes()
+	p.namesakes = p.TransitKey().Namesakes(p.Tenant)
 	s.attachPolicies(p, app, action, epoch)
 	return p, nil
 }

@@ -4,36 +4,11 @@ import (
 	"slices"
 
 	"cryptoserve/engine/internal/keyref"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
 // Clients cannot tell which of two keys with one name protected a value, so a request for the name also decrypts and
 // verifies with its namesakes; see entity.NamesakeName. A namesake's own status and minimum version apply.
-
-// findNamesakes returns the enabled namesakes that can serve a request for p's key.
-func (p *Plan) findNamesakes() (found []keyref.TransitKey) {
-	span := entity.Span{Prefix: entity.NamesakePrefix(p.TransitKey().Name())}
-	covered := func(c *entity.Context) bool { // by the grant that authorized p
-		return c != nil && c.Status == entity.Enabled && c.FirstName() == p.Context.Name
-	}
-	if p.NamedKey == nil {
-		for c := range p.Tenant.ContextsIn(span) {
-			if covered(c) {
-				found = append(found, keyref.TransitKey{Context: c})
-			}
-		}
-		return found
-	}
-	for o := range p.Tenant.NamedKeysIn(span) {
-		alike := o.FormerName == p.NamedKey.Name && o.Algorithm == p.NamedKey.Algorithm &&
-			o.Protection == p.NamedKey.Protection
-		if c := p.Tenant.Context(o.Context); alike && !o.Disabled && covered(c) {
-			found = append(found, keyref.TransitKey{Context: c, NamedKey: o})
-		}
-	}
-	return found
-}
 
 // KeyOf returns p's key or the namesake that has a version. If none has it, KeyOf returns p's key and false.
 func (p *Plan) KeyOf(v *keys.Version) (keyref.TransitKey, bool) {

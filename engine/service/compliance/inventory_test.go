@@ -186,7 +186,7 @@ func TestFIPSCheck(t *testing.T) {
 	}
 	w.Check(testbed.ErrorOf(w.Engine.NamedKeys.SetKeyDisabled(ctx, w.Owner(), key, true)))
 	expect(compliance.FIPSQuery{}, "application billing", "context chacha", "user carol") // version 1 still decrypts
-	w.Check(w.Engine.KeyVersions.SetContextMinimum(ctx, w.Owner(), "chacha", 2))
+	w.Check(testbed.Second(w.Engine.KeyVersions.SetContextMinimum(ctx, w.Owner(), "chacha", 2)))
 	expect(compliance.FIPSQuery{Since: w.Now().UnixMilli() + 1}, "user carol")
 }
 

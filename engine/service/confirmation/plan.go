@@ -11,8 +11,10 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/tenants"
@@ -134,6 +136,9 @@ func (s *Service) computePlan(
 		},
 		Nodes: func() []entity.NodeStatus { return s.nodes.NodeStates(ctx) }, Unflushed: s.keyring.UnflushedUsage,
 		CertifiedVersions: func(tenant string) []string { return s.base.CertifiedVersions(c, tenant) },
+		NamesakeWarning: func(in *entity.Context, k *keys.NamedKey) string {
+			return keyref.TransitKey{Context: in, NamedKey: k}.NamesakeWarning(tenant)
+		},
 		FindAdoption: func(tenant, store, uri string) (*impact.Adoption, error) {
 			return s.namedKeys.FindAdoption(ctx, c, user, tenant, store, uri)
 		},

@@ -72,7 +72,9 @@ func TestMACVersionStates(t *testing.T) {
 	}
 	change := w.VersionOperations(w.Owner)
 	minimum := func(n uint32) func(string) error {
-		return func(string) error { return w.Engine.KeyVersions.SetKeyMinimum(t.Context(), w.Owner(), key, n) }
+		return func(string) error {
+			return testbed.Second(w.Engine.KeyVersions.SetKeyMinimum(t.Context(), w.Owner(), key, n))
+		}
 	}
 	for i, step := range []struct {
 		change func(id string) error

@@ -96,7 +96,7 @@ func (m *lifecycleModel) rotate(t *rapid.T) {
 
 func (m *lifecycleModel) setMinimum(t *rapid.T) {
 	minimum := uint32(rapid.IntRange(0, len(m.versions())).Draw(t, "minimum"))
-	if err := m.w.Engine.KeyVersions.SetContextMinimum(m.w.T.Context(), m.w.Owner(), m.context, minimum); err != nil {
+	if _, err := m.w.Engine.KeyVersions.SetContextMinimum(m.w.T.Context(), m.w.Owner(), m.context, minimum); err != nil {
 		t.Fatal(err)
 	}
 	m.minimum = minimum

@@ -119,8 +119,10 @@ func TestVersionLifecyclePermissions(t *testing.T) {
 	ctx := t.Context()
 	calls := func(c func() *usecase.Call) map[string]func(id string) error {
 		acts := w.VersionOperations(c)
-		acts["context minimum"] = func(string) error { return w.Engine.KeyVersions.SetContextMinimum(ctx, c(), "user-pii", 1) }
-		acts["key minimum"] = func(string) error { return w.Engine.KeyVersions.SetKeyMinimum(ctx, c(), key, 1) }
+		acts["context minimum"] = func(string) error {
+			return testbed.Second(w.Engine.KeyVersions.SetContextMinimum(ctx, c(), "user-pii", 1))
+		}
+		acts["key minimum"] = func(string) error { return testbed.Second(w.Engine.KeyVersions.SetKeyMinimum(ctx, c(), key, 1)) }
 		acts["rotation"] = func(string) error { return w.Engine.KeyVersions.SetKeyRotation(ctx, c(), key, 30) }
 		return acts
 	}
@@ -230,12 +232,12 @@ func TestVersionLifecycleValidation(t *testing.T) {
 		"destroy in a lifetime":       {destroy(old, "r", 367), fault.Malformed, "wait_days"},
 		"destroy too soon":            {destroy(old, "r", 6), fault.Malformed, "wait_days"},
 		"destroy nothing":             {destroy("key_user-pii_0000000000000000", "r"), fault.NotFound, ""},
-		"minimum above all":           {w.Engine.KeyVersions.SetContextMinimum(ctx, w.Owner(), "user-pii", 3), fault.Conflict, ""},
-		"minimum, no context":         {w.Engine.KeyVersions.SetContextMinimum(ctx, w.Owner(), "none", 1), fault.NotFound, ""},
-		"minimum, bad context":        {w.Engine.KeyVersions.SetContextMinimum(ctx, w.Owner(), "No!", 1), fault.Malformed, "context"},
-		"key minimum above all":       {w.Engine.KeyVersions.SetKeyMinimum(ctx, w.Owner(), key, 2), fault.Conflict, ""},
-		"key minimum, no key":         {w.Engine.KeyVersions.SetKeyMinimum(ctx, w.Owner(), "none", 1), fault.NotFound, ""},
-		"key minimum, bad key":        {w.Engine.KeyVersions.SetKeyMinimum(ctx, w.Owner(), "No!", 1), fault.Malformed, "key"},
+		"minimum above all":           {testbed.Second(w.Engine.KeyVersions.SetContextMinimum(ctx, w.Owner(), "user-pii", 3)), fault.Conflict, ""},
+		"minimum, no context":         {testbed.Second(w.Engine.KeyVersions.SetContextMinimum(ctx, w.Owner(), "none", 1)), fault.NotFound, ""},
+		"minimum, bad context":        {testbed.Second(w.Engine.KeyVersions.SetContextMinimum(ctx, w.Owner(), "No!", 1)), fault.Malformed, "context"},
+		"key minimum above all":       {testbed.Second(w.Engine.KeyVersions.SetKeyMinimum(ctx, w.Owner(), key, 2)), fault.Conflict, ""},
+		"key minimum, no key":         {testbed.Second(w.Engine.KeyVersions.SetKeyMinimum(ctx, w.Owner(), "none", 1)), fault.NotFound, ""},
+		"key minimum, bad key":        {testbed.Second(w.Engine.KeyVersions.SetKeyMinimum(ctx, w.Owner(), "No!", 1)), fault.Malformed, "key"},
 		"rotation, negative":          {w.Engine.KeyVersions.SetKeyRotation(ctx, w.Owner(), key, -1), fault.Malformed, "days"},
 		"rotation, too long":          {w.Engine.KeyVersions.SetKeyRotation(ctx, w.Owner(), key, 3651), fault.Malformed, "days"},
 		"rotation, no key":            {w.Engine.KeyVersions.SetKeyRotation(ctx, w.Owner(), "none", 1), fault.NotFound, ""},
@@ -508,7 +510,7 @@ func TestKeyBelowTheMinimumLeavesTheCaches(t *testing.T) {
 	old := w.ActiveKey("user-pii")
 	w.Rotate("user-pii")
 	for _, minimum := range []uint32{2, 0} {
-		if err := w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.Owner(), "user-pii", minimum); err != nil {
+		if _, err := w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.Owner(), "user-pii", minimum); err != nil {
 			t.Fatal(err)
 		}
 		w.Engine.Periodic.MaintainCaches()

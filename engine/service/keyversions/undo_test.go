@@ -49,8 +49,8 @@ func TestInvariant17BlockingAKeyNeedsApprovalOrCanBeUndone(t *testing.T) {
 		},
 		{"minimum version", func() error {
 			w.Check(testbed.ErrorOf(e.Contexts.RotateContext(ctx, admin(), "orders")))
-			return e.KeyVersions.SetContextMinimum(ctx, admin(), "orders", 2)
-		}, func() error { return e.KeyVersions.SetContextMinimum(ctx, owner(), "orders", 1) }},
+			return testbed.Second(e.KeyVersions.SetContextMinimum(ctx, admin(), "orders", 2))
+		}, func() error { return testbed.Second(e.KeyVersions.SetContextMinimum(ctx, owner(), "orders", 1)) }},
 		{"deleted context", func() error {
 			w.Check(grant(admin()))
 			if e.Contexts.DeleteContext(ctx, admin(), "orders") == nil {

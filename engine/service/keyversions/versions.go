@@ -92,32 +92,54 @@ func (s *Service) versions(
 }
 
 // SetContextMinimum sets the lowest version of a context key that may still decrypt. 0 removes the minimum.
-func (s *Service) SetContextMinimum(ctx context.Context, c *usecase.Call, name string, minimum uint32) error {
+// It returns a warning if a namesake still decrypts.
+func (s *Service) SetContextMinimum(
+	ctx context.Context, c *usecase.Call, name string, minimum uint32,
+) (warning string, err error) {
 	r := c.Begin(rbac.SetMinimumVersion)
 	r.Context = name
-	return s.base.Change(ctx, c, &r, rbac.SetMinimumVersion, func() (command.Command, error) {
+
+	err = s.base.Change(ctx, c, &r, rbac.SetMinimumVersion, func() (command.Command, error) {
 		if !entity.ValidContextName(name) {
 			return nil, keyref.ErrContextName
 		}
-		if s.store.View().Tenant(c.Subject.Tenant).Context(name) == nil {
+
+		tenant := s.store.View().Tenant(c.Subject.Tenant)
+		key := keyref.TransitKey{Context: tenant.Context(name)}
+		if key.Context == nil {
 			return nil, contexts.ErrNoContext
 		}
+
+		warning = key.MinimumWarning(tenant, minimum)
 		return command.SetMinimumVersion{Tenant: c.Subject.Tenant, Context: name, Minimum: minimum}, nil
 	})
+	return warning, err
 }
 
 // SetKeyMinimum is like SetContextMinimum for a named key.
-func (s *Service) SetKeyMinimum(ctx context.Context, c *usecase.Call, name string, minimum uint32) error {
+func (s *Service) SetKeyMinimum(
+	ctx context.Context, c *usecase.Call, name string, minimum uint32,
+) (warning string, err error) {
 	r := c.Begin(rbac.SetMinimumVersion)
 	r.Resource = name
-	return s.base.Change(ctx, c, &r, rbac.SetMinimumVersion, func() (command.Command, error) {
+
+	err = s.base.Change(ctx, c, &r, rbac.SetMinimumVersion, func() (command.Command, error) {
 		o, err := s.namedKeys.NamedKey(c.Subject.Tenant, name)
 		if err != nil {
 			return nil, err
 		}
 		r.Context = o.Context
+
+		tenant := s.store.View().Tenant(o.Tenant)
+		key := keyref.TransitKey{Context: tenant.Context(o.Context), NamedKey: o}
+		if key.Context == nil {
+			return nil, contexts.ErrNoContext
+		}
+
+		warning = key.MinimumWarning(tenant, minimum)
 		return command.SetMinimumVersion{Tenant: o.Tenant, Context: o.Context, KeyName: o.Name, Minimum: minimum}, nil
 	})
+	return warning, err
 }
 
 // SetKeyRotation sets the age in days at which a named key is rotated automatically. 0 disables automatic rotation.

@@ -85,7 +85,7 @@ func TestTransitDecryptFailuresAreEqual(t *testing.T) {
 	t.Parallel()
 	w := newTransitDataFixture(t)
 	w.StoreTransitKey("t-aes", testbed.DerivedAES, testbed.KnownSecret(1), testbed.KnownSecret(2), testbed.KnownSecret(3))
-	w.Check(w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.Owner(), "t-aes", 2))
+	w.Check(testbed.Second(w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.Owner(), "t-aes", 2)))
 	params, context := transitcipher.Params{Algorithm: algs.AES256GCM, Derived: true}, []byte("c")
 	text := func(label uint32, key byte) []byte {
 		body, err := params.Seal(nil, testbed.KnownSecret(key).Key, context, []byte("p"), nil)

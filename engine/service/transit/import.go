@@ -52,6 +52,7 @@ type ImportResult struct {
 	// Skipped lists versions that are destroyed or scheduled for destruction, or that precede the key's first version.
 	Skipped []uint32
 	Minimum uint32 // the key's minimum version after the import
+	Warning string // set if the import raises that minimum, and a namesake still decrypts
 }
 
 // ImportKey creates a transit key from imported versions, or adds the versions that an existing key lacks. It
@@ -247,6 +248,10 @@ func (s *Service) planTransitUpdate(
 	if last.Number <= key.Latest() { // the import only fills a gap, so the active version stays
 		last.State, last.DeactivatedAt, minimum = keys.Deactivated, s.now().UnixMilli(), 0
 	}
+	if minimum > res.Minimum {
+		res.Warning = key.NamesakeWarning(tenant)
+	}
+
 	res.Added, res.Minimum = versionNumbers(missing), max(res.Minimum, minimum)
 	return res, command.AddTransitVersions{Tenant: key.Context.Tenant, Name: in.Name, Versions: sealed, Minimum: minimum}, nil
 }

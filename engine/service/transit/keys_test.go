@@ -179,9 +179,9 @@ func TestTransitKeyConfig(t *testing.T) {
 			t.Fatalf("%s: the application cannot lower its own minimum: %v", kind, err)
 		}
 		if kind.Symmetric() {
-			w.Check(w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.Owner(), name, 2))
+			w.Check(testbed.Second(w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.Owner(), name, 2)))
 		} else {
-			w.Check(w.Engine.KeyVersions.SetKeyMinimum(t.Context(), w.Owner(), name, 2))
+			w.Check(testbed.Second(w.Engine.KeyVersions.SetKeyMinimum(t.Context(), w.Owner(), name, 2)))
 		}
 		for minimum, want := range map[uint32]fault.Kind{0: fault.Forbidden, 1: fault.Forbidden, 3: fault.Malformed} {
 			_, err := w.ConfigureTransitKey(name, transit.KeyConfig{MinDecryptionVersion: &minimum, DeletionAllowed: new(true)})

@@ -22,7 +22,7 @@ type KeyConfig struct {
 
 // ConfigureKey changes the settings of a key on behalf of an application. It changes all of them or none.
 func (s *Service) ConfigureKey(ctx context.Context, c *usecase.Call, name string, in KeyConfig) (KeyInfo, error) {
-	return s.changeTransitKey(ctx, c, rbac.ConfigureTransitKey, name, func(w *transitWrite) (command.Command, error) {
+	info, err := s.changeTransitKey(ctx, c, rbac.ConfigureTransitKey, name, func(w *transitWrite) (command.Command, error) {
 		k := w.key
 		cmd := command.ConfigureTransitKey{Tenant: k.Context.Tenant, Context: k.Context.Name, KeyName: k.KeyName()}
 		unchanged, decryption, encryption := cmd, k.Minimum(), k.MinEncryption()
@@ -55,6 +55,15 @@ func (s *Service) ConfigureKey(ctx context.Context, c *usecase.Call, name string
 		}
 		return cmd, nil
 	})
+	if err != nil || in.MinDecryptionVersion == nil {
+		return info, err
+	}
+
+	tenant := s.store.View().Tenant(c.Tenant())
+	if warning := info.MinimumWarning(tenant, *in.MinDecryptionVersion); warning != "" {
+		info.Warnings = append(info.Warnings, warning)
+	}
+	return info, nil
 }
 
 // checkMinimums checks that an application may give a key these minimum versions for decryption and encryption.

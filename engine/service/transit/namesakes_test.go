@@ -2,6 +2,8 @@ package transit_test
 
 import (
 	"bytes"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -133,6 +135,52 @@ func TestReusedNameKeepsBothKeys(t *testing.T) {
 			t.Errorf("the namesake of %s needs no grant", name)
 		}
 	}
+}
+
+func TestMinimumVersionWarnsOfNamesake(t *testing.T) {
+	t.Parallel()
+	first := testbed.NewTransitKeyFixture(t)
+	w := secondSite(t, first)
+	lost := useNames(first, false, algs.Ed25519)
+	useNames(w, false, algs.Ed25519)
+	w.RestoreState(first.ForkedBackup())
+	ctx, e := t.Context(), w.Engine
+
+	// check sets the minimum by each route, and expects the advice exactly while the namesake's values are accepted.
+	check := func(noun, name string, want bool) {
+		t.Helper()
+		plan, err := e.Confirmation.PlanAction(ctx, w.Owner(), noun+".minimum-version", name)
+		w.Check(err)
+		info, err := w.ConfigureTransitKey(name, transit.KeyConfig{MinDecryptionVersion: new(uint32(2))})
+		w.Check(err)
+
+		set := e.KeyVersions.SetContextMinimum
+		if noun == "key" {
+			set = e.KeyVersions.SetKeyMinimum
+		}
+		warning, err := set(ctx, w.Owner(), name, 2)
+		w.Check(err)
+
+		if got := lost[name](w, name); got != want {
+			t.Errorf("%s accepts its namesake's values: got %t, want %t", name, got, want)
+		}
+		advice := "cryptoserve " + noun + " disable " + namesakeOf(w, name)
+		for route, got := range map[string]any{"plan": plan.Effects, "transit": info.Warnings, "native": warning} {
+			if strings.Contains(fmt.Sprint(got), advice) != want {
+				t.Errorf("%s, %s: got %q, want a warning: %t", name, route, got, want)
+			}
+		}
+	}
+
+	w.Check(testbed.Second(e.Transit.RotateKey(ctx, w.Call(), "t-aes")))
+	check("context", "t-aes", true)
+	w.Check(testbed.Second(e.Contexts.SetContextDisabled(ctx, w.Owner(), namesakeOf(w, "t-aes"), true)))
+	check("context", "t-aes", false)
+
+	w.Check(testbed.Second(e.Transit.RotateKey(ctx, w.Call(), "t-sign")))
+	check("key", "t-sign", true)
+	w.Check(testbed.Second(e.NamedKeys.SetKeyDisabled(ctx, w.Owner(), namesakeOf(w, "t-sign"), true)))
+	check("key", "t-sign", false)
 }
 
 func TestLostRotationChangesNoHMACInUse(t *testing.T) {

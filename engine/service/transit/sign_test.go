@@ -82,7 +82,7 @@ func TestTransitSignatures(t *testing.T) {
 	if got, err := verify(old); err != nil || !got.Valid {
 		t.Errorf("an older version and a long salt: %+v, %v", got, err)
 	}
-	w.Check(e.KeyVersions.SetKeyMinimum(ctx, w.Owner(), "t-rsa-2048", 2))
+	w.Check(testbed.Second(e.KeyVersions.SetKeyMinimum(ctx, w.Owner(), "t-rsa-2048", 2)))
 	sign := func(in transit.SignRequest) error { return testbed.Second(e.Transit.Sign(ctx, w.Call(), &in)) }
 	for what, c := range map[string]struct {
 		err  error
@@ -143,7 +143,7 @@ func TestTransitHMACs(t *testing.T) {
 		!bytes.Equal(got.Data, transitcipher.Standard.Append(nil, 1, want.MAC)) {
 		t.Errorf("a native MAC key: %s, %v", got.Data, err)
 	}
-	w.Check(e.KeyVersions.SetContextMinimum(ctx, w.Owner(), "t-aes", 2))
+	w.Check(testbed.Second(e.KeyVersions.SetContextMinimum(ctx, w.Owner(), "t-aes", 2)))
 	for _, c := range []struct {
 		in   transit.HMACRequest
 		want fault.Kind

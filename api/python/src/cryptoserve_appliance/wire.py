@@ -646,6 +646,7 @@ class TransitImportResponse(TypedDict):
     unchanged: list[int]
     skipped: list[int]
     min_decryption_version: int
+    warning: NotRequired[str]
 
 
 class LegacyImportRequestKeys(TypedDict):
@@ -2384,6 +2385,7 @@ class DestroyRequest(TypedDict):
 
 class MinimumVersion(TypedDict):
     version: int
+    warning: NotRequired[str]
 
 
 class KeyRotation(TypedDict):
