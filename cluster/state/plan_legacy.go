@@ -136,6 +136,17 @@ func restoreLegacyKey(p *planner, r *keys.LegacyKey) {
 	}
 }
 
+// storeFirstImport adds a context's first lost imported key to the planner's state. There are too many to store them all
+// again, but an exchange of names depends on whether a context has any.
+func (p *planner) storeFirstImport(w write) {
+	k := w.next.(*keys.LegacyKey)
+	context := [2]string{k.Tenant, k.Context}
+	if w.old == nil && !p.imported[context] {
+		p.imported[context] = true
+		swap(p.txn, tableLegacy, nil, k)
+	}
+}
+
 // mergeLegacyKey calls "add" if the cluster lacks an imported key version. If the cluster has another with its ID, either
 // may be the correct one, so the lost one is added as a replaced version.
 func (p *planner) mergeLegacyKey(r *keys.LegacyKey, add func(*keys.LegacyKey) bool) {

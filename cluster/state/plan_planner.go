@@ -50,6 +50,7 @@ type planner struct {
 
 	replaced map[string]*keys.LegacyKey // the replaced imported key versions that the plan adds; txn does not show them
 	orphaned map[recordKey]bool         // caches disableHolder
+	imported map[[2]string]bool         // by tenant and context; see storeFirstImport
 
 	hasOrphanedImports bool // keys are waiting for restoreOrphanedImports
 }
@@ -83,6 +84,7 @@ func (b *Backup) plan(
 		masters:   map[uint32]uint32{},
 		replaced:  map[string]*keys.LegacyKey{},
 		orphaned:  map[recordKey]bool{},
+		imported:  map[[2]string]bool{},
 	}
 
 	p.cluster.other = p.backup
@@ -265,10 +267,11 @@ func (p *planner) applies(o order) bool { return o.lostChanges() || p.RollBack }
 // step applies writes to the planner's state and emits them, or reports that the state machine would not accept them.
 func (p *planner) step(writes ...write) bool {
 	encoded, size := encodeStep(p.txn, writes)
-	if w := writes[len(writes)-1]; w.table.name == tableLegacy { // too many to store again; other writes only guard it
+	if w := writes[len(writes)-1]; w.table.name == tableLegacy { // the other writes only guard it
 		if !admissible(p.txn, w) || !consistent(p.txn, w.table, w.next) {
 			return false
 		}
+		p.storeFirstImport(w)
 	} else if !stepFits(p.txn, size) || !applyStep(p.txn, writes) {
 		return false
 	}

@@ -172,3 +172,15 @@ func (c *scenario) importOfLostSuccessor() {
 	c.requireAlone(b, "pear", key)
 	c.requireImportIn(b, entity.Enabled)
 }
+
+func (c *scenario) importBlocksExchange() {
+	a := c.start(max(c.version, 6))
+	b := c.promote(a, false)
+	c.createTransitKey(a)
+	c.importUpstream(a)
+	c.createTransitKey(b)
+	c.mustSubmit(b, command.SetContextStatus{Tenant: c.tenant, Name: "pear", Status: entity.Disabled})
+
+	c.restore(b, c.snapshot(a), false, false, entity.AllKeys)
+	c.requireImportIn(b, entity.Disabled)
+}

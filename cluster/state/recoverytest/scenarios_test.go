@@ -46,6 +46,7 @@ func TestRareHistories(t *testing.T) {
 		"a reused name gives no access to lost imported keys":          (*scenario).importUnderReusedName,
 		"a rotation in a restore exposes no lost imported key":         (*scenario).reusedNameChangesInRestore,
 		"imported keys return with the key that takes its name back":   (*scenario).importOfLostSuccessor,
+		"the plan promises no exchange that a lost import prevents":    (*scenario).importBlocksExchange,
 		"re-creating a key sheds no lost disabling of its named key":   (*scenario).lostDisabling,
 		"an application cannot lower the minimum of a combined key":    (*scenario).combinedMinimum,
 		"a lost administrator's minimum cannot be lowered":             (*scenario).lostTransitMinimums,
