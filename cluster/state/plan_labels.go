@@ -18,6 +18,7 @@ type signingName struct{ tenant, context, name string }
 type labelUse struct {
 	signingName
 	object keys.ObjectRef
+	listed bool // false for a stopped key version, which clients do not find
 }
 
 // labelUses returns the set of the labels and IDs of all keys and certificates.
@@ -37,7 +38,7 @@ func (v *View) labelUses() map[labelUse]bool {
 
 		object := keys.ObjectRef{Class: keys.CertificateObject, ID: c.ID}
 		for _, name := range label.Names() {
-			uses[labelUse{signingName{c.Tenant, c.Context, name}, object}] = true
+			uses[labelUse{signingName{c.Tenant, c.Context, name}, object, true}] = true
 		}
 	}
 
@@ -54,7 +55,7 @@ func (v *View) labelsOfKey(k *keys.NamedKey) (uses []labelUse) {
 		stored := version.ObjectLabel(class)
 		displayed := keys.DisplayedLabel(version, class, versions)
 		for _, name := range append(stored.Names(), displayed.Names()...) {
-			uses = append(uses, labelUse{signingName{k.Tenant, k.Context, name}, object})
+			uses = append(uses, labelUse{signingName{k.Tenant, k.Context, name}, object, k.HasObjects(version)})
 		}
 	}
 

@@ -42,9 +42,11 @@ func tokenObjects(f *facts) map[keys.ObjectRef]tokenObject {
 	}
 
 	for _, c := range recordsOf[keys.Certificate](f) {
-		if c.Follows == "" {
-			objects[keys.ObjectRef{Class: keys.CertificateObject, ID: c.ID}] = tokenObject{c.Object, c.Tenant, c.Context, ""}
+		label := c.Object
+		if v := f.Tenant(c.Tenant).Version(c.Follows); v != nil {
+			label = v.ObjectLabel(keys.PrivateKeyObject)
 		}
+		objects[keys.ObjectRef{Class: keys.CertificateObject, ID: c.ID}] = tokenObject{label, c.Tenant, c.Context, ""}
 	}
 	return objects
 }

@@ -55,7 +55,8 @@ var versionSuffix = regexp.MustCompile(`\.v[0-9]+$`)
 func (w *viewer) checkUnclaimed(contextName string, l keys.ObjectLabel, keySum string) error {
 	plain := versionSuffix.ReplaceAllString(l.Label, "")
 	shares := func(o keys.ObjectLabel) bool {
-		sameLabel := l.Label == o.Label || plain != l.Label && plain == keys.LabelStem(o.Label)
+		namesVersion := plain != l.Label && plain == keys.LabelStem(o.Label)
+		sameLabel := l.Label == o.Label || namesVersion
 		return o.Label != "" && sameLabel || len(l.ID) > 0 && bytes.Equal(l.ID, o.ID)
 	}
 	holds := func(v *keys.Version) bool { return keys.Sum(v.Public) == keySum }

@@ -37,6 +37,7 @@ func (s *Service) ConfigureKey(ctx context.Context, c *usecase.Call, name string
 				return nil, err
 			}
 		}
+
 		if in.RotationPeriod != nil {
 			days, seconds, err := s.rotationFields(*in.RotationPeriod)
 			if err != nil {
@@ -50,6 +51,7 @@ func (s *Service) ConfigureKey(ctx context.Context, c *usecase.Call, name string
 		if allowed := in.DeletionAllowed; allowed != nil && *allowed != k.Properties().DeletionAllowed {
 			cmd.DeletionAllowed = allowed
 		}
+
 		if cmd == unchanged {
 			return nil, nil
 		}
