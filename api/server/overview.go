@@ -1,8 +1,11 @@
 package server
 
 import (
+	"slices"
+
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/service/confirmation"
+	"cryptoserve/engine/service/tenants"
 )
 
 // getOverview returns the node's status and the items that await the caller's decision.
@@ -15,6 +18,9 @@ func (s *Server) getOverview(x *exchange) error {
 	resp := wire.Overview{
 		Summary: health.Summary, State: health.State, Reasons: health.Reasons, Health: s.healthReport(),
 		Waiting: make([]wire.Waiting, 0, len(list)),
+	}
+	if detail := s.config.Engine.Tenants.DescribeUnmetRules(x.call.Subject.ID); detail != "" {
+		nameUnmetRules(&resp, detail)
 	}
 	for _, w := range list {
 		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve " + w.ID + "' or " +
@@ -30,4 +36,18 @@ func (s *Server) getOverview(x *exchange) error {
 		})
 	}
 	return x.respond(resp)
+}
+
+// nameUnmetRules replaces the general finding about approval rules, which is public and cached, with an owner's own.
+func nameUnmetRules(o *wire.Overview, detail string) {
+	own := wire.Reason{Code: tenants.CodeRuleUnmet, Urgency: "notice", Detail: detail, NextStep: tenants.UnmetRuleAdvice}
+	withOwn := func(list []wire.Reason) []wire.Reason {
+		others := slices.DeleteFunc(slices.Clone(list), func(r wire.Reason) bool { return r.Code == own.Code })
+		return append(others, own)
+	}
+
+	o.Reasons = withOwn(o.Reasons)
+	if o.Health != nil {
+		o.Health.Findings = withOwn(o.Health.Findings)
+	}
 }

@@ -57,3 +57,13 @@ func (r *ClusterRequest) DualControlChange() DualControlChange {
 	action, users, _ := strings.Cut(r.Resource, " ")
 	return DualControlChange{Action: action, Users: strings.Fields(users), Request: r.ID}
 }
+
+// UnmetApprovalRules returns the detail and next step of the finding about approval rules that cannot be met, if any.
+func (o *Overview) UnmetApprovalRules() []string {
+	for _, r := range o.Reasons {
+		if r.Code == "approval-rule-unmet" {
+			return []string{r.Detail, r.NextStep}
+		}
+	}
+	return nil
+}

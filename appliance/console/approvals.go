@@ -183,3 +183,13 @@ var approvalOperations = []*operation{
 		},
 	},
 }
+
+// unmetRuleSections warns of approval rules that cannot be met, after a change that has no preview.
+func unmetRuleSections(v *request) []section {
+	overview, _ := v.api.Overview(v.ctx) // the change has succeeded in any case
+	lines := overview.UnmetApprovalRules()
+	if len(lines) == 0 {
+		return nil
+	}
+	return []section{{Alerts: []alert{{Level: "warn", Lines: lines}}}}
+}

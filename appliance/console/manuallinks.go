@@ -31,6 +31,7 @@ var noticeGuides = map[string]string{
 	"audit-not-forwarded":       "operate/audit-forwarding.md",
 	"one-owner":                 "operate/access.md#roles",
 	"one-operator":              "operate/access.md#dual-control",
+	"approval-rule-unmet":       "operate/access.md#unmet-approval-rules",
 	"dual-control-off":          "operate/access.md#dual-control",
 	"issuer-keys-revoked":       "develop/workload-identity.md#keys",
 	"address-unreachable":       "operate/addresses.md#unreachable-addresses",

@@ -49,7 +49,10 @@ var userOperations = []*operation{
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			_, err := v.api.SetUserRoles(v.ctx, id, wire.RolesRequest{Roles: f.Values["roles"]})
-			return outcome{}, err
+			if err != nil {
+				return outcome{}, err
+			}
+			return outcome{sections: unmetRuleSections(v)}, nil
 		},
 	},
 	{

@@ -51,8 +51,13 @@ func (p *planner) review(t *table, record any, text string) {
 
 // warn is note for a rare entry that must be shown however long the list is.
 func (p *planner) warn(list *entity.Listing, t *table, record any, text string) {
+	p.highlight(list, entity.PlanStops, t, record, text)
+}
+
+// highlight is warn for any effect.
+func (p *planner) highlight(list *entity.Listing, effect entity.PlanEffect, t *table, record any, text string) {
 	var first entity.Listing
-	p.report(&first, entity.PlanStops, t, record, text)
+	p.report(&first, effect, t, record, text)
 	for i := range first.Entries {
 		first.Entries[i].Urgent = true
 	}

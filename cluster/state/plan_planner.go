@@ -146,6 +146,7 @@ func (p *planner) planRecords() {
 	p.restoreOrphanedImports()
 	p.noteNeverRestored()
 	p.noteSharedLabels()
+	p.noteDualControl()
 }
 
 func (p *planner) hasTenant(id string) bool { return p.result.Tenant(id).Record() != nil }

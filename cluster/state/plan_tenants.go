@@ -79,6 +79,9 @@ func mergeTenant(p *planner, current, backup *entity.Tenant, o order) {
 		next.Status = backup.Status
 		*settings = *backup.EffectiveSettings()
 	}
+	if !o.lostChanges() {
+		p.spareLogins(current, &next, settings)
+	}
 	if o.lostChanges() && backup.DeleteAt != 0 {
 		next.DeleteAt = cmp.Or(next.DeleteAt, max(backup.DeleteAt, p.deadline(next.ID)))
 	}

@@ -20,7 +20,7 @@ func userPlan() restorePlan[entity.User] {
 		both:    mergeUser,
 		revoked: disableDeletedUser,
 		newer: func(p *planner, r *entity.User) {
-			if p.RollBack {
+			if p.RollBack && !p.sparesUser(r) {
 				p.change("is newer than the backup and is disabled",
 					p.changing(tableUsers, r, disabledCopy(r), stamp.Set{}, backupOlder))
 			}
@@ -144,11 +144,18 @@ func takeUser(p *planner, current, next, backup *entity.User) bool {
 		next.Revision++
 	}
 
+	p.keepApproverCredentials(current, next, backup)
 	return p.take(tableUsers, current, next, backup)
 }
 
 func mergeUser(p *planner, current, backup *entity.User, o order) {
 	if !p.applies(o) {
+		return
+	}
+
+	losesRoles := !slices.Equal(entity.WeakerRoles(current.Roles, backup.Roles), current.Roles)
+	restricts := losesRoles || backup.Status != entity.Enabled
+	if restricts && !o.lostChanges() && p.sparesUser(current) {
 		return
 	}
 
@@ -196,6 +203,13 @@ func mergeUser(p *planner, current, backup *entity.User, o order) {
 	}
 	if next.Status != current.Status || !slices.Equal(next.Roles, current.Roles) {
 		next.Revision++
+	}
+
+	if o.lostChanges() {
+		for _, merged := range []*entity.User{&next, &credentials} {
+			p.keepApproverCredentials(current, merged, backup)
+			p.mergeVouching(current, merged, backup)
+		}
 	}
 
 	if next.Departed != current.Departed && checkLastRoleHolder(p.txn, current).Refused != 0 {

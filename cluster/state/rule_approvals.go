@@ -149,7 +149,7 @@ func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 }
 
 // isIndependentApprover reports whether the user is independent of the requester and of each earlier approver. Two
-// accounts are not independent if one person could control both; see entity.CommonController.
+// accounts are not independent if one person could control both; see entity.ApprovalConflict.
 func isIndependentApprover(txn *memdb.Txn, a *entity.Approval, voter *entity.User) bool {
 	others := []string{a.Requester}
 	for _, d := range a.Decisions {
@@ -158,7 +158,7 @@ func isIndependentApprover(txn *memdb.Txn, a *entity.Approval, voter *entity.Use
 
 	for _, id := range others {
 		other := first[entity.User](txn, tableUsers, indexID, id)
-		if other != nil && entity.CommonController(other, voter, firstUser(txn, voter.Tenant)) != "" {
+		if other != nil && entity.ApprovalConflict(other, voter, firstUser(txn, voter.Tenant), a.CreatedAt) != "" {
 			return false
 		}
 	}

@@ -50,6 +50,8 @@ func changeApprovers(txn *memdb.Txn, c command.ChangeApprovers) command.Outcome 
 		return addConsent(txn, entity.Consent{Request: id, By: c.By, At: c.At, Change: &c.Change})
 	}
 
+	vouchForSuccessors(txn, c, by)
+
 	switchesMode := next == nil || cluster.Approvers == nil
 	dropConsents(txn, func(old entity.Consent) bool { return old.Request == id || switchesMode })
 

@@ -202,11 +202,7 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 			next.PasswordBy = u.PasswordBy // a rehash of the same password
 		}
 		if c.By != "" {
-			before := entity.Recoveries(u.Controls)
-			if len(u.Passkeys) > 0 { // a previous holder of the account may have added a passkey
-				before = u.Controls
-			}
-			next.Controls = entity.AddControls(controlBy(txn, c.By, u.ID, false), before)
+			next.RecordReset(controlBy(txn, c.By, u.ID, false))
 		}
 	}
 
@@ -411,6 +407,9 @@ func recordAppointment(txn *memdb.Txn, by string, c command.Command) {
 
 	replace(txn, tableUsers, u, func(n *entity.User) {
 		n.Controls = entity.AddControls(u.Controls, controlBy(txn, by, of, true))
+		if by != of && !clusterRecord(txn).Approvers.Has(of) {
+			n.EndVouching()
+		}
 	})
 }
 
@@ -431,6 +430,7 @@ func addUser(txn *memdb.Txn, u *entity.User) command.Outcome {
 		return out
 	}
 
+	u.EndVouching() // a command cannot supply it
 	put(txn, tableUsers, u)
 	return accepted
 }

@@ -62,3 +62,19 @@ func withRule(rules []wire.ApprovalRule, act string, count int) ([]wire.Approval
 	}
 	return withRule(rules, guard, count)
 }
+
+// notingUnmetRules warns if the tenant's approval rules cannot be met after a command has changed a user. Scripts and
+// --yes skip the preview, and a change of roles has none.
+func (a *app) notingUnmetRules(run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := run(cmd, args); err != nil {
+			return err
+		}
+
+		overview, _ := call(cmd.Context(), a, (*client.Client).Overview) // the change has succeeded in any case
+		for _, line := range overview.UnmetApprovalRules() {
+			a.note("%s", stripControlChars(line))
+		}
+		return nil
+	}
+}

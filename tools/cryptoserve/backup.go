@@ -320,8 +320,8 @@ BACKUP is an ID from 'backup list'. To restore a file, first copy it into a back
 as ID.csbackup.
 
 With --force, the restore also withdraws access that was granted after the backup, and
-disables newer users and applications. Keys are never rolled back, and destroyed keys stay
-destroyed.
+disables newer users and applications, except the users who approve it. Keys are never
+rolled back, and destroyed keys stay destroyed.
 
 To restore a lost cluster's backup into an unrelated replacement cluster, add --new-cluster,
 which also withdraws newer access. The replacement's HSM must hold the lost cluster's keys.

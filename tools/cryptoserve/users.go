@@ -55,14 +55,14 @@ revoke them, before or afterward, use 'cryptoserve incident person USER'.
 
 // notingCredentials reports what an offboarding command leaves valid, because scripts and --yes skip its preview.
 func (a *app) notingCredentials(run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
+	return a.notingUnmetRules(func(cmd *cobra.Command, args []string) error {
 		err := run(cmd, args)
 		if err == nil {
 			a.note("credentials that the user issued remain valid; list them with 'cryptoserve incident person %s --dry-run'",
 				stripControlChars(args[0]))
 		}
 		return err
-	}
+	})
 }
 
 func (a *app) userCommand() *cobra.Command {
@@ -83,11 +83,11 @@ directory is listed as departed.`,
 			Use: "roles USER ROLE...", Short: "Replace the roles of a user",
 			Long:    "Replace all of a user's roles with the given roles.\n\n" + usersHelp + "\nA tenant's last owner cannot lose the owner role.",
 			Example: "  cryptoserve user roles alice developer admin",
-			RunE: func(cmd *cobra.Command, args []string) error {
+			RunE: a.notingUnmetRules(func(cmd *cobra.Command, args []string) error {
 				return callAndPrint(cmd.Context(), a, withArg(byID(userID, func(c *client.Client, ctx context.Context, id string) (wire.User, error) {
 					return c.SetUserRoles(ctx, id, wire.RolesRequest{Roles: args[1:]})
 				}), args[0]), userView)
-			},
+			}),
 		},
 		a.requireConfirmation("user.disable", false, targetByLookup(userID), &cobra.Command{
 			Use: "disable USER", Short: "Disable a user and revoke their sessions",
@@ -183,6 +183,7 @@ func (a *app) userResetCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", newFileHelp)
+	cmd.RunE = a.notingUnmetRules(cmd.RunE)
 	return a.requireConfirmation("user.password-reset", false, targetByLookup(userID), cmd)
 }
 

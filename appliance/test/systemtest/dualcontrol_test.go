@@ -64,6 +64,7 @@ func TestReplaceTheFirstOwnerUnderDualControl(t *testing.T) {
 	as("alice", 0, "cluster dual-control enable alice bob")
 	wantStatus("alice", "alice bob", "")
 
+	as("alice", 0, "approval require key.destroy 1")
 	invite("bob", "carol")
 	as("alice", 3, "cluster dual-control add carol")
 	request := regexp.MustCompile(`approvers_\w+`).FindString(as("bob", 0, "approval list"))
@@ -72,10 +73,17 @@ func TestReplaceTheFirstOwnerUnderDualControl(t *testing.T) {
 	as("carol", 0, "cluster dual-control remove alice")
 	as("bob", 0, "incident person alice --left --hand-over bob --yes")
 	wantStatus("bob", "bob carol", "")
-	if out := as("bob", 0, "cluster status"); strings.Contains(out, "approver-revoked") {
+	out := as("bob", 0, "cluster status")
+	if strings.Contains(out, "approver-revoked") || strings.Contains(out, "rule-unmet") {
 		t.Errorf("a planned replacement raised a finding:\n%s", out)
 	}
 	as("bob", 3, "cluster dual-control disable")
+
+	for _, command := range []string{"user roles carol operator", "status"} {
+		if out := as("bob", 0, command); !strings.Contains(out, "rules for key.destroy, settings.change") {
+			t.Errorf("%s does not name the rules that cannot be met:\n%s", command, out)
+		}
+	}
 	d.stop()
 }
 

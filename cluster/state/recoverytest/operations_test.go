@@ -62,6 +62,9 @@ func (w *world) fork(from *backup) {
 }
 
 func (w *world) restoreAny(s *site) {
+	if w.coin() {
+		w.recordApprovers(s)
+	}
 	b := oneOf(w, w.backups...)
 	if s.unfinished != nil && w.IntN(4) > 0 {
 		b = s.unfinished
@@ -101,6 +104,7 @@ func (w *world) restore(s *site, b *backup, rollBack, disturbed bool, choices ..
 		r.options.WaitFrom = w.now + day
 	}
 	r.options.UseBackupKeys = choices
+	r.options.ApprovedBy = approversOfRestore(s)
 	if b.View().Cluster().Since6() { // a restore finalizes only version 5
 		w.finalizeFor(s, b)
 	}
@@ -162,6 +166,7 @@ func (r *restoration) run() {
 	r.check(before, after, true)
 	r.checkPlan(before, after)
 	r.checkLabels(before, after)
+	r.checkPlannedApprovers(before, after)
 
 	for _, c := range proposed {
 		r.apply(replica, c)

@@ -26,6 +26,7 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	r.checkValid(after)
 	r.checkNothingRemoved(before, after)
 	r.checkNothingRelaxed(before, after, knew)
+	r.checkApprovers(before, after, knew, event)
 	r.checkRevocations(before, after, knew, event)
 	r.checkDeadlines(before, after, knew)
 	r.checkKeys(before, after, r.backup)

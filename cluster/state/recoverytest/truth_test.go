@@ -46,6 +46,7 @@ type truth struct {
 	removals                    map[string][]int    // the removals of a whole secret or transit key, by tenant and name
 	unusable                    map[string]bool     // the signing keys that were restored after their master key was retired
 	leftOut                     map[string][]int    // the restores that did not bring a subject back
+	accounts                    accountEvents
 }
 
 func newTruth() truth {
@@ -53,7 +54,7 @@ func newTruth() truth {
 		granted: map[permit][]int{}, revoked: map[permit][]int{}, withdrawn: map[permit][]int{},
 		numbers: map[string]string{}, values: map[string][]string{}, leftOut: map[string][]int{},
 		removals: map[string][]int{}, unusable: map[string]bool{}, policies: map[string]int{},
-		numberedIn: map[string]uint64{},
+		numberedIn: map[string]uint64{}, accounts: newAccountEvents(),
 	}
 }
 
@@ -92,6 +93,7 @@ func (w *world) observe(s *site, c command.Command, changes memdb.Changes) {
 	if !s.since5() {
 		w.unstamped.add(event)
 	}
+	w.accounts.observe(c, changes, event)
 	for _, change := range byIdentity(changes) {
 		before, after := describe(change.Before), describe(change.After)
 		if !slices.Equal(before.permits, after.permits) {

@@ -98,6 +98,7 @@ func newWorld(seed uint64, total *tally) *world {
 		}
 	}
 	w.menu = append(w.menu, tenantCommands...)
+	w.menu = append(w.menu, approverCommands...)
 	return w
 }
 

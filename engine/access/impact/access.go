@@ -57,7 +57,8 @@ var accessOperations = []Operation{
 			"requests are also revoked. The user can log in again.")}
 	})},
 	{Action: rbac.ResetPassword, plan: onUser(func(f *Facts, u *entity.User) []Effect {
-		return []Effect{f.sessionEffect(u), effect("The user's current password stops working.")}
+		return append([]Effect{f.sessionEffect(u), effect("The user's current password stops working.")},
+			optionalEffect(f.RulesAfterReset, u)...)
 	})},
 	{Action: rbac.RemovePasskeys, plan: onUser(func(_ *Facts, u *entity.User) []Effect {
 		return []Effect{effect("The user can no longer log in with %s, and passkey sessions are revoked. The user "+
@@ -156,15 +157,19 @@ func onUser(effects func(*Facts, *entity.User) []Effect) func(*Facts, string) (*
 // onDepartingUser is like onUser, and adds the effect on dual control.
 func onDepartingUser(effects func(*Facts, *entity.User) []Effect) func(*Facts, string) (*Plan, error) {
 	return onUser(func(f *Facts, u *entity.User) []Effect {
-		list := effects(f, u)
-		if f.DualControlWithout == nil {
-			return list
-		}
-		if text := f.DualControlWithout(u); text != "" {
-			list = append(list, effect("%s", text))
-		}
-		return list
+		return slices.Concat(effects(f, u), optionalEffect(f.DualControlWithout, u), optionalEffect(f.RulesWithout, u))
 	})
+}
+
+// optionalEffect returns the effect on a user that a function describes, if any. The function may be nil.
+func optionalEffect(describe func(*entity.User) string, u *entity.User) []Effect {
+	if describe == nil {
+		return nil
+	}
+	if text := describe(u); text != "" {
+		return []Effect{effect("%s", text)}
+	}
+	return nil
 }
 
 func (f *Facts) sessionEffect(u *entity.User) Effect {

@@ -38,6 +38,9 @@ type Facts struct {
 	// NamesakeWarning describes the namesakes that still decrypt for a context or its named key, or returns "". It may
 	// be nil.
 	NamesakeWarning func(*entity.Context, *keys.NamedKey) string
+	// RulesWithout and RulesAfterReset warn of approval rules that cannot be met once a user is disabled or the caller
+	// resets their password, or return "". They may be nil.
+	RulesWithout, RulesAfterReset func(*entity.User) string
 	// FindAdoption looks up a key pair in a key store on behalf of a tenant. An empty tenant selects the caller's.
 	FindAdoption func(tenant, store, uri string) (*Adoption, error)
 	// CertifiedVersions names the certified key versions of a tenant, or of all tenants for "". It may be nil.

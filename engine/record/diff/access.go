@@ -64,6 +64,7 @@ func user(u *entity.User) *object {
 	o.mark("departed", u.Departed)
 	o.hidden("password", u.Password)
 	set(o, "password_set_by", u.PasswordBy)
+	o.time("independent_since", u.VouchedAt)
 	for i := range u.Passkeys {
 		p := &u.Passkeys[i]
 		set(o, "passkeys."+p.ID, fmt.Sprintf("%s (%s, %s)", p.Name, p.RelyingParty, p.Algorithm))

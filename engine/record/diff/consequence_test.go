@@ -43,7 +43,7 @@ allowed_providers allowed_regions application approvals approved_by attack_vecto
 category claims client_key_seconds compromise_occurred_at compromised_at consistency context context_rate contexts
 convergent count cross_border_allowed deactivation_at delete_version_after deletion_allowed deletion_method
 derivation derived destroy_wait enforcement environment expires_at expression forbid_transit_format format
-frameworks frequency from generated imported issuer key_bytes kind kmip kmip_certificate_expires_at
+frameworks frequency from generated imported independent_since issuer key_bytes kind kmip kmip_certificate_expires_at
 latency_requirement_ms length locks max_keys max_ttl max_versions minimum_bits not_after not_extractable
 notification_required old_credentials_expire_at
 operations operations_per_second operator_audit_scope parent passkey_roles pci periodic phi pii

@@ -9,6 +9,8 @@ type RestoreOptions struct {
 	At, WaitFrom int64
 	// RollBack also withdraws the access that was granted after the backup.
 	RollBack bool
+	// ApprovedBy holds the IDs of the users who approved the restore. A rollback spares them, so that they can undo it.
+	ApprovedBy []string
 	// UseBackupKeys holds the KeyChoice.Key of each choice that the operator decided for the backup, or AllKeys.
 	UseBackupKeys []string
 	// Detail limits the entries that the plan holds.

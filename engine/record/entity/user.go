@@ -73,6 +73,10 @@ type User struct {
 	// Departed is set while the user's LDAP directory denies them access or is no longer configured. Unlike Status, it
 	// follows the directory, and no user can change it.
 	Departed bool `cbor:"20,keyasint,omitempty" since:"5"`
+	// VouchedAt is when two independent users of the tenant vouched for this user, by recording them as an approver, and
+	// Vouched is that write. Controls does not apply to the tenant's later approval requests; see ApprovalConflict.
+	VouchedAt int64       `cbor:"21,keyasint,omitempty" since:"7"`
+	Vouched   stamp.Stamp `cbor:"22,keyasint,omitzero" since:"7"`
 	// Rekeyed is the latest change of the password, and Contained the latest incident response for this user.
 	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`

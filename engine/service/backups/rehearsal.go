@@ -63,6 +63,7 @@ func (s *Service) rehearse(
 	found := &Rehearsal{Run: run}
 	m, state, report, err := s.OpenBackup(ctx, dest, id, visible)
 	if err == nil {
+		in.approvedBy = in.approvers(s.store.View(), id, run.At)
 		err = s.planRestore(ctx, m, state, &report, in)
 	}
 	if report.forced != nil {

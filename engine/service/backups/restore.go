@@ -32,7 +32,8 @@ type RestoreSpec struct {
 	Detail         entity.PlanDetail
 	Reason         string // written to the node's log
 
-	by *entity.User // the caller; nil for the appliance
+	by         *entity.User // the caller; nil for the appliance
+	approvedBy []string     // see entity.RestoreOptions
 }
 
 // Restored is the result of a restore.
@@ -100,6 +101,7 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 		err = s.store.Barrier(ctx) // a follower must not plan from a stale state
 	}
 	if err == nil {
+		in.approvedBy = in.approvers(s.store.View(), id, run.At)
 		err = s.planRestore(ctx, m, state, &report, in)
 	}
 	if err != nil {
@@ -111,7 +113,7 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 	run.ID += in.runSuffix(report.Recovers)
 	user, err := s.base.AuthorizeUser(c, rbac.RestoreBackup)
 	if err == nil {
-		err = s.requireRestoreApproval(ctx, user, run, in)
+		err = s.requireRestoreApproval(ctx, user, run, &in)
 	}
 	if err != nil {
 		return nil, err
@@ -155,7 +157,7 @@ func (s *Service) restoreOptions(ctx context.Context, in RestoreSpec, rollBack b
 	// A clock that is behind must not shorten a waiting period.
 	return entity.RestoreOptions{
 		At: s.now().UnixMilli(), WaitFrom: s.base.Clock().Latest().UnixMilli(), RollBack: rollBack,
-		UseBackupKeys: in.UseBackupKeys, Detail: in.Detail, LocalUsage: s.localUsage,
+		UseBackupKeys: in.UseBackupKeys, Detail: in.Detail, LocalUsage: s.localUsage, ApprovedBy: in.approvedBy,
 		MergeSettings: func(lost entity.LostSettings) (entity.MergedSettings, error) {
 			return s.settings.MergeSettings(ctx, in.by, lost)
 		},
@@ -313,18 +315,19 @@ func UnfinishedRestore(view usecase.View) []nodes.Notice {
 }
 
 // requireRestoreApproval allows a restore if another operator requested the same restore within the last 24 hours.
-// Otherwise it records the request for a second approver and returns an error.
-func (s *Service) requireRestoreApproval(ctx context.Context, u *entity.User, run *entity.BackupRun, in RestoreSpec) error {
+// Otherwise it records the request for a second approver and returns an error. It updates the caller and the
+// approvers in the options, because a request may have arrived since the plan.
+func (s *Service) requireRestoreApproval(
+	ctx context.Context, u *entity.User, run *entity.BackupRun, in *RestoreSpec,
+) error {
 	view := s.store.View()
 	p := nodes.DualControl(view, run.At)
-	if u == nil || p.Satisfied(nil, u) {
+	in.by = u
+	in.approvedBy = in.approvers(view, run.Backup, run.At)
+	if u == nil || p.Satisfied(nil, u) || len(in.requesters(view, p, run.Backup)) > 0 {
 		return nil
 	}
-	for _, r := range RestoreRequests(view, run.At) {
-		if r.Backup == run.Backup && r.Forced == in.rollsBack() && in.matchesRun(r) && p.Satisfied(view.User(r.AskedBy), u) {
-			return nil
-		}
-	}
+
 	run.AskedBy, run.Forced = u.ID, in.rollsBack()
 	if view.Cluster().Since6() {
 		run.Asked = &entity.AskedRestore{

@@ -128,6 +128,8 @@ func (s *Service) computePlan(
 	f := &impact.Facts{
 		Now: s.now(), Tenant: tenant, Cluster: view, Credentials: credential.In(view), Node: s.nodes.ID,
 		NeedsSecondOperator: s.nodes.NeedsSecondApprover(user), DualControlWithout: s.nodes.DualControlWithout,
+		RulesWithout:    func(u *entity.User) string { return tenants.WarnOfDeparture(view, u, s.now().UnixMilli()) },
+		RulesAfterReset: func(u *entity.User) string { return tenants.WarnOfReset(view, u, user, s.now().UnixMilli()) },
 		FindTenant: func(ref string) impact.Tenant {
 			if t := usecase.FindTenant(view, ref); t != nil {
 				return view.Tenant(t.ID)

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
 )
@@ -97,8 +98,20 @@ func (s *Service) ContainUser(ctx context.Context, c *usecase.Call, id string, i
 					plan.FollowUps = append(plan.FollowUps, incident.Item{Description: "review dual control. " + effect})
 				}
 			}
+			if losesLogin := in.Offboard || u.Issuer == ""; losesLogin {
+				plan.FollowUps = append(approvalRuleItems(view, u, now.UnixMilli()), plan.FollowUps...)
+			}
 			return plan, cmd, nil
 		})
+}
+
+// approvalRuleItems warns of the approval rules that cannot be met without a user.
+func approvalRuleItems(view usecase.View, u *entity.User, at int64) []incident.Item {
+	warning := tenants.WarnOfDeparture(view, u, at)
+	if warning == "" {
+		return nil
+	}
+	return []incident.Item{{Description: "replace the user as an approver of the tenant's requests. " + warning}}
 }
 
 var errResponseNeedsVersion5 = fault.NeedsVersion("engine.incident", "a response that revokes certificates and "+

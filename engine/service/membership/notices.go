@@ -8,6 +8,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/usecase"
 )
 
@@ -118,6 +119,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 		})
 	}
 	list = append(list, dualControlNotices(view, now, visible)...)
+	list = append(list, unmetRuleNotices(view, now)...)
 	if operators < 2 {
 		list = append(list, nodes.Notice{
 			Code: "one-operator",
@@ -147,6 +149,26 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 		})
 	}
 	return list
+}
+
+// unmetRuleNotices reports the tenants that have an approval rule which cannot be met.
+func unmetRuleNotices(view usecase.View, now int64) []nodes.Notice {
+	var names []string
+	for _, t := range view.Tenants() {
+		if t.Status == entity.Enabled && len(tenants.UnmetRules(view, t.ID, now)) > 0 {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	return []nodes.Notice{{
+		Code:     tenants.CodeRuleUnmet,
+		Names:    names,
+		Detail:   "A tenant has too few independent admins to meet an approval rule. Its owners see which one.",
+		NextStep: tenants.UnmetRuleAdvice,
+	}}
 }
 
 func hasExpiringKMIPClient(tenant usecase.TenantView, now int64) bool {

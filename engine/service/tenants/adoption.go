@@ -2,6 +2,7 @@ package tenants
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"cryptoserve/engine/crypto/keyenc"
@@ -13,7 +14,7 @@ import (
 
 // HasIndependentApprover reports whether another user of the requester's tenant could approve the requester's requests.
 func HasIndependentApprover(view usecase.View, requester *entity.User) bool {
-	request := &entity.Approval{Tenant: requester.Tenant, Requester: requester.ID}
+	request := &entity.Approval{Tenant: requester.Tenant, Requester: requester.ID, CreatedAt: math.MaxInt64}
 	return slices.ContainsFunc(approversOf(view.Tenant(request.Tenant)), func(u *entity.User) bool {
 		conflict, _ := conflictingApprover(view, request, u)
 		return u.ID != requester.ID && u.PasswordBy != requester.ID && conflict == nil

@@ -27,7 +27,7 @@ func conflictingApprover(view usecase.View, a *entity.Approval, approver *entity
 	}
 	for _, id := range others {
 		if other := view.User(id); other != nil {
-			if both := entity.CommonController(other, approver, first); both != "" {
+			if both := entity.ApprovalConflict(other, approver, first, a.CreatedAt); both != "" {
 				return other, both
 			}
 		}
