@@ -152,6 +152,7 @@ func (l *ChangeLog) add(r *wire.AuditRecord) error {
 		n.newHistory = append(n.newHistory, r)
 	}
 	mutating := rbac.Action(r.Action).Mutating()
+	tookEffect := r.Result == audit.Success.String() && !audit.MeansNoEffect(r.Cause)
 	request := r.RequestID + " " + r.Action
 	delete(n.started, request)
 	key := valuesKey{r.RequestID, r.Action, r.CommitIndex}
@@ -162,8 +163,8 @@ func (l *ChangeLog) add(r *wire.AuditRecord) error {
 		n.values[key] = append(n.values[key], r)
 	case mutating && r.Result == audit.Started.String():
 		n.started[request] = r
-	// The first condition is that of a search for changes. The others add side effects and partial failures.
-	case mutating && r.Result == audit.Success.String(), len(r.Changes) > 0, len(n.values[key]) > 0:
+	// Values also reveal side effects and partial failures.
+	case mutating && tookEffect, len(r.Changes) > 0, len(n.values[key]) > 0:
 		n.collect(append(Change{r}, n.values[key]...), l.after.Index)
 		delete(n.values, key)
 	}

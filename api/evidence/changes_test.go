@@ -71,3 +71,24 @@ func TestChangeLogRejectsPartialInput(t *testing.T) {
 		}
 	}
 }
+
+func TestChangeLogOmitsRequestsWithoutEffect(t *testing.T) {
+	for fields, want := range map[string]int{
+		`"action":"cluster.settings-change"`:                                1,
+		`"action":"cluster.settings-change","cause":"dry-run"`:              0,
+		`"action":"cluster.settings-adopt","cause":"unchanged"`:             0,
+		`"action":"incident.person","cause":"plan"`:                         0,
+		`"action":"backup.restore","cause":"forced"`:                        1,
+		`"action":"incident.person","cause":"plan","changes":[{"new":"x"}]`: 1,
+	} {
+		l := NewChangeLog(Point{})
+		record := `{"seq":1,"time":"2026-01-01T00:00:00Z","node":"a","result":"success",` + fields + "}"
+		if err := l.ReadJSON(strings.NewReader(record)); err != nil {
+			t.Fatal(err)
+		}
+
+		if changes, _, err := l.Finish(); err != nil || len(changes) != want {
+			t.Errorf("%s: got %d changes, %v, want %d", fields, len(changes), err, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 
 	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -55,7 +56,7 @@ func (b *Base) RunIncidentPlan(
 		if err == nil {
 			_, err = prepared(user)
 		}
-		r.Cause = "plan"
+		r.Cause = audit.CausePlan
 		if err := b.Finish(c, &r, err); err != nil {
 			return nil, err
 		}

@@ -170,11 +170,14 @@ func (s *Service) changeSettings(
 	switch {
 	case err != nil:
 	case len(p.keys) == 0:
-		p.Outcome, r.Cause = SettingsUnchanged, string(SettingsUnchanged)
+		p.Outcome = SettingsUnchanged
+		r.Cause = audit.CauseUnchanged
 	case o.DryRun:
-		p.Outcome, r.Cause = SettingsPlanned, "dry-run"
+		p.Outcome = SettingsPlanned
+		r.Cause = audit.CauseDryRun
 	case p.Request != "": // it repeats the pending request
-		p.Outcome, r.Cause = SettingsPending, string(SettingsUnchanged)
+		p.Outcome = SettingsPending
+		r.Cause = audit.CauseUnchanged
 	case unconfirmed:
 		err = fault.New(fault.Conflict, opSettings, "nothing was changed, because the change needs confirmation. "+
 			strings.Join(p.Warnings, " "))
