@@ -28,7 +28,8 @@ var consequences = []struct {
 	{[]string{"names"}, losesItem, "loses a name, as after a ReKey"},
 	{[]string{"state"}, func(_, next string) bool { return next != "active" }, "is not active"},
 	{[]string{"name", "former_name", "former_context"}, always, "has another name"},
-	{[]string{"grants", "roles"}, losesItem, "loses permissions"},
+	{[]string{"grants"}, losesItem, "loses permissions"},
+	{[]string{"roles"}, losesAction, "loses permissions"},
 	{
 		[]string{"password", "passkeys", "key_id", "public_key", "certificate", "kmip_certificate", "client_keys"},
 		wasSet, "loses a credential",
@@ -63,7 +64,7 @@ func Consequence(changes []Change) (phrase string, stops bool) {
 				continue
 			}
 			known = true
-			if rule.when(c.Old, c.New) {
+			if rule.when(c.Old, withWiderGrants(c, changes)) {
 				gravest = min(gravest, rank)
 			}
 		}

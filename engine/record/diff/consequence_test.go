@@ -23,6 +23,14 @@ func TestConsequence(t *testing.T) {
 		{"kmip-object", "names", "disk", "", "loses a name, as after a ReKey", true},
 		{"application", "grants.a.b", "encrypt,decrypt", "decrypt", "loses permissions", true},
 		{"application", "grants.a", "", "decrypt", "", false},
+		{"user", "roles", "developer", "admin", "", false},
+		{"user", "roles", "viewer", "developer", "", false},
+		{"user", "roles", "admin,viewer", "owner", "", false},
+		{"user", "roles", "admin", "developer", "loses permissions", true},
+		{"user", "roles", "owner", "admin", "loses permissions", true},
+		{"user", "roles", "admin,operator", "owner", "loses permissions", true},
+		{"user", "roles", "backup", "operator", "loses permissions", true},
+		{"user", "roles", "viewer", "", "loses permissions", true},
 		{"user", "password", Hidden, Hidden, "loses a credential", true},
 		{"key", "minimum_version", "9", "10", "rejects older versions", true},
 		{"key", "minimum_version", "10", "9", "", false},
@@ -32,6 +40,29 @@ func TestConsequence(t *testing.T) {
 		change := audit.Change{Object: tt.object, Field: tt.field, Old: tt.old, New: tt.next}
 		if phrase, stops := Consequence([]Change{{Change: change}}); phrase != tt.phrase || stops != tt.stops {
 			t.Errorf("%+v: got %q, %v, want %q, %v", change, phrase, stops, tt.phrase, tt.stops)
+		}
+	}
+}
+
+func TestWiderGrantLosesNoPermissions(t *testing.T) {
+	for _, tt := range []struct {
+		removed, had, added, has string
+		stops                    bool
+	}{
+		{"pay-eu", "decrypt", "pay-*", "encrypt,decrypt", false},
+		{"pay-*", "decrypt", "*", "decrypt", false},
+		{"kv/a/b", "read", "kv/a/*", "read", false},
+		{"pay-eu", "decrypt", "pay-*", "encrypt", true},
+		{"pay-*", "decrypt", "pay-eu*", "decrypt", true},
+		{"pay-eu", "decrypt", "pay", "decrypt", true},
+		{"kv/a", "read", "*", "decrypt", true},
+	} {
+		_, stops := Consequence([]Change{
+			{Change: audit.Change{Field: "grants." + tt.removed, Old: tt.had}},
+			{Change: audit.Change{Field: "grants." + tt.added, New: tt.has}},
+		})
+		if stops != tt.stops {
+			t.Errorf("%+v: got stops = %t", tt, stops)
 		}
 	}
 }
