@@ -13947,6 +13947,13 @@ components:
           description: Where the backup belongs in this cluster's history. A settled backup was restored or dismissed.
           x-extensible-enum: [ancestor, unseen, settled, unrelated, unplaced]
         held: { type: boolean, description: A finding names the backup until an operator restores or dismisses it. }
+        hold_note:
+          type: string
+          description: >-
+            Refines the finding about a held backup. With key-choice, it was restored and a key choice is open. With
+            successor, it is from a site that replaced this cluster, and should not be restored here. With sibling, it
+            may be from another site that was also promoted or forced.
+          x-extensible-enum: [key-choice, successor, sibling]
     BackupManifest:
       type: object
       additionalProperties: false

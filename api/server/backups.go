@@ -80,7 +80,7 @@ func (s *Server) listBackups(x *exchange) error {
 func wireBackup(b *backups.BackupInfo) wire.Backup {
 	out := wire.Backup{
 		ID: b.ID, Target: b.Target, Node: b.Node, Bytes: b.Bytes, StoredAt: formatUnixMilli(b.Stored.UnixMilli()),
-		Problem: b.Problem, History: b.Relation.String(), Held: b.Held,
+		Problem: b.Problem, History: b.Relation.String(), Held: b.Held, HoldNote: string(b.Note),
 	}
 	if b.Settled {
 		out.History = "settled"

@@ -4003,6 +4003,10 @@ type Backup struct {
 	History string `json:"history,omitempty"`
 	// A finding names the backup until an operator restores or dismisses it.
 	Held bool `json:"held,omitempty"`
+	// Refines the finding about a held backup. With key-choice, it was restored and a key choice is open. With
+	// successor, it is from a site that replaced this cluster, and should not be restored here. With sibling, it may be
+	// from another site that was also promoted or forced. One of: key-choice, successor, sibling.
+	HoldNote string `json:"hold_note,omitempty"`
 }
 
 // BackupManifest is used in Backup.Manifest.

@@ -11,6 +11,7 @@ import (
 	"cryptoserve/api/procedure"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/entity"
 )
 
 // lostWritesPage shows the backups that a finding names, and the one that the user has just worked on.
@@ -44,9 +45,8 @@ func lostWritesPage(v *request) (*page, error) {
 // lostWritesAlert reports success only if no backup is held and every target has been read.
 func lostWritesAlert(v *request, b *wire.Backups) *alert {
 	a := &alert{Level: "warn"}
-	if slices.ContainsFunc(b.Backups, func(one wire.Backup) bool { return one.Held }) {
-		a.Level, a.Lines = "bad", []string{"The cluster may lack keys, secrets and revocations."}
-		a.Next = "Rehearse each backup below, then restore or dismiss it."
+	if held := heldBackupAlert(b.Backups); held != nil {
+		a = held
 	} else if b.Problem != "" { // it also reports a held backup that is no longer listed
 		a.Lines = append(a.Lines, sentence(b.Problem))
 	}
@@ -66,13 +66,44 @@ func lostWritesAlert(v *request, b *wire.Backups) *alert {
 	return a
 }
 
+// heldBackupAlert returns the most urgent advice about the held backups, or nil if there are none.
+func heldBackupAlert(backups []wire.Backup) *alert {
+	notes := map[entity.HoldNote]bool{}
+	for i := range backups {
+		if backups[i].Held {
+			notes[entity.HoldNote(backups[i].HoldNote)] = true
+		}
+	}
+
+	a := &alert{Level: "bad", Lines: []string{"The cluster may lack keys, secrets and revocations."}}
+	switch {
+	case len(notes) == 0:
+		return nil
+	case notes[entity.NoteSuccessor]:
+		a.Next = "Another site has replaced this cluster, so do not restore its backups here. Keep clients away, " +
+			"create a backup here, and restore that on the new site."
+	case notes[entity.NoteSibling]:
+		a.Next = "Another site may also have been promoted or forced. Restore the backups below only if this is the " +
+			"cluster to keep."
+	case notes[entity.NoteChoice] && len(notes) == 1:
+		a.Level = "warn"
+		a.Lines = []string{"A restore has left a key choice open."}
+		a.Next = "Rehearse the backup to choose its side of a key, or dismiss it to keep the cluster's side."
+	default:
+		a.Next = "Rehearse each backup below, then restore or dismiss it."
+	}
+	return a
+}
+
 func recoverySection(v *request, b *wire.Backup, requests []wire.ClusterRequest) section {
 	r, back := procedure.Recover(b, requests), procedureURL("lost-writes", url.Values{"backup": {b.ID}})
 	var decide []link
 	switch {
+	case r.Request != nil && v.ownsRequest(r.Request):
+		decide = v.stepButtons(back, r.Request.ID, "reject-request")
 	case r.Request != nil:
 		decide = v.stepButtons(back, r.Request.ID, "approve-"+r.Request.Kind, "reject-request")
-	case r.Decide.State == procedure.Ready:
+	case r.Decide.State == procedure.Ready && entity.HoldNote(b.HoldNote) != entity.NoteSuccessor:
 		decide = v.stepButtons(back, b.ID, "restore-backup", "dismiss-backup")
 	case b.Held:
 		decide = v.stepButtons(back, b.ID, "dismiss-backup")

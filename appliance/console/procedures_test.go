@@ -227,6 +227,36 @@ func TestLostWritesUnderDualControl(t *testing.T) {
 	s.open(back, nil, "/console/do/approve-restore/r1?back=")
 }
 
+func TestLostWritesOfferNoApprovalToTheRequester(t *testing.T) {
+	for _, kind := range []string{"restore", "dismissal"} {
+		s := newProcedureSite(t)
+		s.responses["backups"] = wire.Backups{Backups: []wire.Backup{{ID: "b1", Held: true}}}
+		s.responses["requests"] = wire.ClusterRequests{
+			Requests: []wire.ClusterRequest{{ID: "r1", Kind: kind, Resource: "b1", Requester: "ann"}},
+		}
+
+		text := s.open(proceduresPath+"lost-writes", nil, "/console/do/reject-request/r1")
+		if strings.Contains(text, "/console/do/approve-") {
+			t.Errorf("the requester is offered to approve the %s", kind)
+		}
+	}
+}
+
+func TestLostWritesAdviceFollowsTheHoldNote(t *testing.T) {
+	for note, advice := range map[string]string{
+		"": "then restore or dismiss", "key-choice": "key choice open", "successor": "do not restore", "sibling": "only if",
+	} {
+		s := newProcedureSite(t)
+		backup := wire.Backup{ID: "b1", Held: true, HoldNote: note, RehearsedAt: stamp(0)}
+		s.responses["backups"] = wire.Backups{Backups: []wire.Backup{backup}}
+
+		text := s.open(proceduresPath+"lost-writes", nil, advice)
+		if got, want := strings.Contains(text, "/console/do/restore-backup/"), note != "successor"; got != want {
+			t.Errorf("note %q: a restore is offered: %t, want %t", note, got, want)
+		}
+	}
+}
+
 func TestFIPSCheckRunsOnRequest(t *testing.T) {
 	s := newProcedureSite(t)
 	s.responses["check"] = wire.FIPSCheck{Result: "blocked", Issues: []wire.FIPSIssue{{Name: "ann", Problem: "old hash"}}}

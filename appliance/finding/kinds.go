@@ -83,7 +83,7 @@ var Kinds = []Kind{
 	cluster("keys-not-backed-up", Ticket, "The latest backup lacks keys that are in use"),
 	cluster("backup-late", Ticket, "A scheduled backup or rehearsal is overdue"),
 	cluster("restore-unfinished", Ticket, "A restore has not finished"),
-	cluster("backup-kept", Ticket, "A backup is unreadable or was not fully restored"),
+	cluster("backup-kept", Ticket, "A backup is unreadable, was not fully restored or has an open key choice"),
 	node("records-put-back", Ticket, "The node started from a rolled-back copy of its data"),
 	cluster("standby-keys-missing", Ticket, "A standby's HSM lacks keys"),
 	node("standby-disconnected", Ticket, "The node is a standby and is not replicating"),

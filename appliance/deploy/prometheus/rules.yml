@@ -347,7 +347,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "A backup is unreadable or was not fully restored"
+          summary: "A backup is unreadable, was not fully restored or has an open key choice"
           description: "It may have the only copy of some keys, so retention keeps it."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservebackupkept
       - alert: CryptoServeRestoreUnfinished

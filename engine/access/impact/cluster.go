@@ -160,6 +160,12 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 }
 
 func planDismissBackup(f *Facts, id string) (*Plan, error) {
+	if f.AwaitsKeyChoice != nil && f.AwaitsKeyChoice(id) {
+		return f.requireSecondOperator(newPlan(id,
+			effect("The cluster's side of each open key choice stays. The restored keys still decrypt and verify."),
+			effect("Retention may delete the backup. Its side can then no longer be chosen."))), nil
+	}
+
 	return f.requireSecondOperator(newPlan(id,
 		effect("The lost writes are not recovered, and clients can create other keys and secrets under their names."),
 		effect("Retention may delete a dismissed backup. Data encrypted under its lost keys is then permanently "+

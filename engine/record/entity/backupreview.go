@@ -20,7 +20,7 @@ type HeldBackup struct {
 	ID     string     `cbor:"1,keyasint"`
 	Reason HoldReason `cbor:"2,keyasint"`
 	Node   string     `cbor:"3,keyasint"` // the node that found it; others may not have its target
-	// Includes has the IDs of its ancestors, which would otherwise be held too.
+	// Includes has the IDs of its ancestors, which would otherwise be held too. A HoldNote may follow them.
 	Includes []string `cbor:"4,keyasint,omitempty"`
 }
 
@@ -32,7 +32,7 @@ const (
 	HoldUnseen HoldReason = iota + 1
 	// HoldSuspect means that the check after a recovery could not read the backup.
 	HoldSuspect
-	// HoldPartial means that a restore had to leave out some of the backup's keys.
+	// HoldPartial means that a restore had to leave out some of the backup's keys, or see NoteChoice.
 	HoldPartial
 	// HoldUnplaced means that a routine check could not read the backup.
 	HoldUnplaced

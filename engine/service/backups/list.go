@@ -34,6 +34,7 @@ type BackupInfo struct {
 	Relation  stamp.Relation
 	// Held means that a finding names the backup, and Settled that an operator has restored or dismissed it since.
 	Held, Settled bool
+	Note          entity.HoldNote
 }
 
 // TargetInfo describes a backup target. Problem is set if the target could not be listed.

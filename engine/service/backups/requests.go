@@ -33,6 +33,17 @@ func closes(r, request *entity.BackupRun) bool {
 	return r.Backup == request.Backup && (r.Succeeded() || same && (r.RejectedBy != "" || r.AskedBy == request.AskedBy))
 }
 
+// repeatedRequest returns the pending request that has the same author, backup and options as a new one, or nil.
+func repeatedRequest(view usecase.View, request *entity.BackupRun) *entity.BackupRun {
+	for _, r := range RestoreRequests(view, request.At) {
+		sameOptions := r.Forced == request.Forced && runDigest(r) == runDigest(request)
+		if sameOptions && r.Backup == request.Backup && r.AskedBy == request.AskedBy {
+			return r
+		}
+	}
+	return nil
+}
+
 // RequestedOptions returns the options of a restore request, or nil if it predates protocol version 6 and has any.
 func RequestedOptions(r *entity.BackupRun) *entity.AskedRestore {
 	if r.Asked == nil && !r.Forced && runDigest(r) == "" {
@@ -59,6 +70,11 @@ func (s *Service) DismissalRequests(now int64) []entity.DismissalRequest {
 	return slices.DeleteFunc(slices.Clone(s.review().Requests), func(r entity.DismissalRequest) bool {
 		return r.At < now-RequestLifetime || !s.dismissible(r.ID)
 	})
+}
+
+// AwaitsKeyChoice reports whether a backup is held only for an open key choice.
+func (s *Service) AwaitsKeyChoice(id string) bool {
+	return s.review().Hold(id).Note() == entity.NoteChoice
 }
 
 // DropDismissalRequests closes the requests to dismiss a backup.

@@ -329,6 +329,10 @@ func (s *Service) requireRestoreApproval(
 	}
 
 	run.AskedBy, run.Forced = u.ID, in.rollsBack()
+	if earlier := repeatedRequest(view, run); earlier != nil {
+		return nodes.RepeatedRequestError(p, u, "restoring a backup", earlier.At+RequestLifetime)
+	}
+
 	if view.Cluster().Since6() {
 		run.Asked = &entity.AskedRestore{
 			Force: in.Force, NewCluster: in.NewCluster, IgnoreProblems: in.IgnoreProblems, UseBackupKeys: in.chosenKeys(),

@@ -142,6 +142,8 @@ func (s *Service) reviewWith(
 			count[h.Reason]++
 		}
 	}
+
+	s.noteOrigins(next, found)
 	return next
 }
 
@@ -159,7 +161,7 @@ func holdsUnseen(r *entity.BackupReview, id string) bool {
 // settle releases a backup and its ancestors. An ancestor that is held in its own right stays held, because this backup
 // may be gone.
 func settle(r *entity.BackupReview, id string) {
-	ids := append([]string{id}, r.Hold(id).Includes...)
+	ids := append([]string{id}, r.Hold(id).Ancestors()...)
 	r.Held = slices.DeleteFunc(r.Held, func(h entity.HeldBackup) bool { return h.ID == id })
 	for _, id := range ids {
 		if r.Hold(id).Reason == 0 && !slices.Contains(r.Settled, id) {
@@ -169,32 +171,44 @@ func settle(r *entity.BackupReview, id string) {
 	r.Settled = r.Settled[max(0, len(r.Settled)-maxSettled):]
 }
 
-// settleRestore releases a restored backup and its ancestors. If the restore was partial, the backup itself stays held.
-func settleRestore(r *entity.BackupReview, restored *stamp.Past, partial bool) {
+// settleRestore releases a restored backup and its ancestors. If there is a remainder, the backup itself stays held.
+func settleRestore(r *entity.BackupReview, restored *stamp.Past, left remainder) {
 	id := restored.Backup
 	for _, h := range slices.Clone(r.Held) {
-		if h.Reason != entity.HoldPartial && slices.Contains(restored.Created, h.ID) {
+		hasSkippedKeys := h.Reason == entity.HoldPartial && h.Note() != entity.NoteChoice
+		if !hasSkippedKeys && slices.Contains(restored.Created, h.ID) {
 			settle(r, h.ID)
 		}
 	}
+
 	settle(r, id)
-	if partial {
+	if left.keys || left.choices {
 		r.Settled = slices.DeleteFunc(r.Settled, func(other string) bool { return other == id })
-		r.Held = append(r.Held, entity.HeldBackup{ID: id, Reason: entity.HoldPartial})
+		r.Held = append(r.Held, left.hold(id))
 	}
 }
 
 // restoreAndSettle runs a restore and updates the review. The restored backup counts as an ancestor afterward, so one
-// with unseen writes is held first: an interruption must not leave it to retention.
+// with unseen writes or a key choice is held first: an interruption must not leave it to retention.
 func (s *Service) restoreAndSettle(
 	ctx context.Context, id string, state LoadedState, report *StateReport, restore func() error,
 ) error {
-	if report.Relation != stamp.Unseen && s.review().Hold(id).Reason == 0 {
+	review := s.review()
+	undecided := len(report.Plan.Choices) > 0 && !slices.Contains(review.Settled, id)
+	hold := review.Hold(id)
+	switch {
+	case hold.Reason != 0:
+	case report.Relation == stamp.Unseen:
+		hold = entity.HeldBackup{ID: id, Reason: entity.HoldUnseen, Node: s.nodes.ID}
+	case undecided:
+		hold = remainder{choices: true}.hold(id)
+	default:
 		return restore()
 	}
+
 	err := s.editReview(ctx, func(r *entity.BackupReview) {
 		if r.Hold(id).Reason == 0 {
-			r.Held = append(r.Held, entity.HeldBackup{ID: id, Reason: entity.HoldUnseen, Node: s.nodes.ID})
+			r.Held = append(r.Held, hold)
 		}
 	})
 	if err == nil {
@@ -203,8 +217,14 @@ func (s *Service) restoreAndSettle(
 	if err != nil {
 		return err
 	}
+
+	left, err := s.remainderOf(ctx, state)
+	if err != nil {
+		return err
+	}
+	left.keys = left.keys || report.Plan.SkipsKeys
+
 	past := state.Past()
 	past.Backup = id
-	partial := report.Plan.SkipsKeys || state.Difference().LostKeys
-	return s.editReview(ctx, func(r *entity.BackupReview) { settleRestore(r, past, partial) })
+	return s.editReview(ctx, func(r *entity.BackupReview) { settleRestore(r, past, left) })
 }

@@ -240,19 +240,24 @@ func (s *Service) hasSuspect(items []backupfile.Item) bool {
 // this node's review. If this node joined later, it has never held them, but its retention must spare them too if the
 // restore was partial.
 func (s *Service) settleRestored(ctx context.Context, review *entity.BackupReview, found *placement) {
+	lastRestore := s.lastRestore()
 	here := s.store.View().Past()
+	local := !s.store.View().Cluster().Since6()
 	for _, id := range here.Restored {
 		e, reason := found.read[id], review.Hold(id).Reason
 		if e == nil || e.past == nil || found.relations[id] != stamp.Ancestor {
 			continue
 		}
 		prunable := reason == 0 && e.past.Cluster == here.Cluster && !slices.Contains(review.Settled, id)
-		if reason != entity.HoldUnseen && !prunable {
+		mayBeDecided := local && review.Hold(id).Note() == entity.NoteChoice && e.settledAfter != lastRestore
+		if reason != entity.HoldUnseen && !prunable && !mayBeDecided {
 			continue
 		}
+
 		e.difference = nil // it may predate the restore
-		if s.surveyor.placer.compare(ctx, e) == nil {
-			settleRestore(review, e.past, e.difference.LostKeys)
+		if left, err := s.readRemainder(ctx, e); err == nil {
+			settleRestore(review, e.past, left)
+			e.settledAfter = lastRestore
 		} else {
 			found.relations[id] = stamp.Unplaced
 		}
@@ -292,6 +297,7 @@ func (s *Service) annotate(list []BackupInfo) {
 			b.Relation = last.relations[b.ID]
 		}
 		b.Held, b.Settled = review.Hold(b.ID).Reason != 0, slices.Contains(review.Settled, b.ID)
+		b.Note = review.Hold(b.ID).Note()
 	}
 }
 

@@ -25,16 +25,24 @@ func (s *Service) unchecked(review *entity.BackupReview) bool {
 
 // HistoryFindings returns the findings about backups that have, or may have, writes that the cluster lacks, most urgent
 // first. It does not contact other nodes or targets.
-func (s *Service) HistoryFindings() []nodes.Problem { return s.findingsThrough(entity.HoldUnplaced) }
+func (s *Service) HistoryFindings() []nodes.Problem {
+	return s.findings(func(entity.HeldBackup) bool { return true })
+}
 
-// findingsThrough omits the holds whose reason is less urgent than the given one.
-func (s *Service) findingsThrough(last entity.HoldReason) (list []nodes.Problem) {
+// findingsThrough omits the holds whose reason is less urgent than the given one. It also omits key choices, because
+// the cluster has both keys.
+func (s *Service) findingsThrough(last entity.HoldReason) []nodes.Problem {
+	return s.findings(func(h entity.HeldBackup) bool { return h.Reason <= last && h.Note() != entity.NoteChoice })
+}
+
+// findings describes the selected holds, which must include the critical ones.
+func (s *Service) findings(selects func(entity.HeldBackup) bool) (list []nodes.Problem) {
 	review, critical := s.review(), 0
 	byUrgency := func(a, b entity.HeldBackup) int {
 		return cmp.Or(cmp.Compare(a.Reason, b.Reason), strings.Compare(b.ID, a.ID))
 	}
 	for _, h := range slices.SortedFunc(slices.Values(review.Held), byUrgency) {
-		if h.Reason <= last {
+		if selects(h) {
 			list = append(list, describeHold(h))
 		}
 		if h.Reason.Critical() {
@@ -55,31 +63,6 @@ func (s *Service) findingsThrough(last entity.HoldReason) (list []nodes.Problem)
 		NextStep: "Make every target readable; the check repeats automatically. If a target is lost, run " +
 			"'cryptoserve backup dismiss unchecked --reason TEXT'.",
 	})
-}
-
-func describeHold(h entity.HeldBackup) nodes.Problem {
-	p := nodes.Problem{Code: "backup-kept"}
-	if h.Reason.Critical() {
-		p.Code = "backup-unseen-writes"
-	}
-	switch h.Reason {
-	case entity.HoldUnseen:
-		p.Detail = "Backup " + h.ID + " has writes that this cluster has not seen. Keys, secrets and revocations may " +
-			"be missing."
-		p.NextStep = "Review them with 'cryptoserve backup rehearse " + h.ID + "', and recover them with " +
-			"'cryptoserve backup restore " + h.ID + " --confirm " + h.ID + " --reason TEXT'. The runbook " +
-			"\"Recover lost writes\" also covers writes after that backup."
-	case entity.HoldPartial:
-		p.Detail = "Backup " + h.ID + " has keys or secrets that its restore could not bring back."
-		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to list them, fix the cause and restore it again."
-	case entity.HoldSuspect, entity.HoldUnplaced:
-		p.Detail = "Backup " + h.ID + " cannot be read or decrypted, and may have writes that this cluster has " +
-			"not seen."
-		p.NextStep = "Run 'cryptoserve backup rehearse " + h.ID + "' to see the cause, then load its master key into " +
-			"the HSM or replace the file."
-	}
-	p.NextStep += " To give up the backup's writes, run 'cryptoserve backup dismiss " + h.ID + " --reason TEXT'."
-	return p
 }
 
 // CheckNoUnseenWrites returns an error while a backup has, or may have, keys that the cluster lacks. Call it before
@@ -118,7 +101,7 @@ func endangers(findings []nodes.Problem) error {
 func (s *Service) ConfirmNoUnseenWrites() error {
 	s.awaitSurvey(0)
 	complete := s.surveyor.result.Load().complete() // before the findings, which a survey saves first
-	if err := endangers(s.HistoryFindings()); err != nil {
+	if err := endangers(s.findingsThrough(entity.HoldUnplaced)); err != nil {
 		return err
 	}
 	if !complete && s.surveys() {
@@ -207,10 +190,16 @@ func (s *Service) dismiss(review *entity.BackupReview, id string, user *entity.U
 	view, now := s.store.View(), s.now().UnixMilli()
 	p := nodes.DualControl(view, now)
 	review.Requests = slices.DeleteFunc(review.Requests, func(r entity.DismissalRequest) bool {
-		return r.At < now-RequestLifetime || r.ID == id && user != nil && r.By == user.ID
+		return r.At < now-RequestLifetime
 	})
 	approves := func(r entity.DismissalRequest) bool { return r.ID == id && p.Satisfied(view.User(r.By), user) }
 	if user != nil && !p.Satisfied(nil, user) && !slices.ContainsFunc(review.Requests, approves) {
+		for _, r := range review.Requests {
+			if r.ID == id && r.By == user.ID {
+				return nodes.RepeatedRequestError(p, user, "dismissing a backup", r.At+RequestLifetime)
+			}
+		}
+
 		review.Requests = append(review.Requests, entity.DismissalRequest{ID: id, By: user.ID, At: now})
 		return nodes.SecondApproverError(p, user, "dismissing a backup", user.Name+" has requested it, and another "+
 			"operator must run the same command within 24 hours.")

@@ -326,7 +326,7 @@ func TestPartlyRestoredBackupIsKept(t *testing.T) {
 	}
 }
 
-func TestRestoreSettlesABackupWhoseNamesWereReused(t *testing.T) {
+func TestReusedNamesLeaveOnlyAKeyChoice(t *testing.T) {
 	t.Parallel()
 	k := newSite(t, atVersion(5))
 	create := func() {
@@ -340,9 +340,9 @@ func TestRestoreSettlesABackupWhoseNamesWereReused(t *testing.T) {
 	k.share.down.Store(false)
 	k.fork()
 	k.Check(testbed.Second(k.Restore(lost, backups.RestoreSpec{})))
-	k.wantFinding("", "")
+	k.wantFinding("backup-kept", "--use-backup-key")
 	k.becomeNewNode()
-	k.wantFinding("", "")
+	k.wantFinding("backup-kept", "--use-backup-key")
 }
 
 func TestFirstRequestAfterADiskRollbackCreatesNoLostName(t *testing.T) {

@@ -216,6 +216,8 @@ func (s *Service) openDismissals(view usecase.View, _ *entity.User, now int64) (
 		detail := "permanently gives up the unseen writes in " + r.ID + " and its ancestors"
 		if r.ID == backups.Unchecked {
 			detail = "stops checking the backup targets for lost writes"
+		} else if s.backups.AwaitsKeyChoice(r.ID) {
+			detail = "keeps the cluster's side of the open key choices in " + r.ID
 		}
 		list = append(list, Request{
 			ID: fmt.Sprintf("%s_%s_%x", KindDismissal, r.ID, r.At), Act: string(rbac.DismissBackup), Resource: r.ID,

@@ -79,6 +79,9 @@ func (s *Service) RetireMasterKey(
 					earlier.Name, m.Abandon))
 			case earlier.ID != by.ID || m.Abandon != in.Abandon:
 				next += fmt.Sprintf(" This replaces the request by %s (abandon: %t).", earlier.Name, m.Abandon)
+			default:
+				expiry := m.RetireAskedAt + entity.RetireRequestLifetime
+				return nil, nodes.RepeatedRequestError(p, by, "retiring a master key", expiry)
 			}
 			waiting = nodes.SecondApproverError(p, by, "retiring a master key", next)
 		}

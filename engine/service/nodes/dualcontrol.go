@@ -145,3 +145,10 @@ func DescribeOffboarding(view usecase.View, u *entity.User, at int64) string {
 	}
 	return text
 }
+
+// RepeatedRequestError is the SecondApproverError for a user who repeats their own pending request. Leave that request
+// as it is: a new one would have another ID than the one that the second approver was given.
+func RepeatedRequestError(p entity.DualControl, u *entity.User, what string, expiresAt int64) error {
+	return SecondApproverError(p, u, what, u.Name+" has requested it and cannot also approve it. Another operator "+
+		"must run the same command by "+FormatMillis(expiresAt)+".")
+}

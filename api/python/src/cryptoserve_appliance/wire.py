@@ -2532,6 +2532,7 @@ class Backup(TypedDict):
     rehearsal_failed: NotRequired[str]
     history: NotRequired[str]
     held: NotRequired[bool]
+    hold_note: NotRequired[str]
 
 
 class BackupManifest(TypedDict):
