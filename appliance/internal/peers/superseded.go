@@ -57,7 +57,8 @@ func (s *Service) SupersededFinding() *nodes.Problem {
 		Detail: "This node is superseded and serves no requests: " + promoted + " started a new cluster with 'promote' " +
 			"or 'force-new'.",
 		NextStep: "Direct all clients to the new cluster. Stop this node and keep its data directory, which may hold " +
-			"key versions that exist nowhere else. To make it serve again, run " +
+			"key versions that exist nowhere else; the runbook \"Recover lost writes\" recovers them. " +
+			"To make it serve again, run " +
 			"'cryptoserved cluster reinstate --config FILE'; see " +
 			"CryptoServeSplitBrain in runbooks/alerts.md.",
 	}

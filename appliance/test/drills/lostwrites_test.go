@@ -11,7 +11,10 @@ import (
 const createTagsKey = "cryptoserve key create tags --context general --algorithm MAC"
 
 // lostWrites rebuilds a site from an old backup, and then recovers from a newer backup and from the audit log.
+// Another site first recovers from its old nodes.
 func lostWrites(s *site) *outcome {
+	recoverFromOldNodes(newSite(s.t, 1, ""))
+
 	first, fresh := s.hosts[0], s.newHost()
 	target, export := filepath.Join(first.dir, "backups"), filepath.Join(s.dir, "export")
 	s.placeholders["POLICY"] = filepath.Join(s.dir, "audit.policy")
@@ -37,7 +40,7 @@ func lostWrites(s *site) *outcome {
 	s.renewTokens()
 	s.mustRun(createTagsKey)
 	s.mustRun("cryptoserve user create responder --role viewer --password-file <(printf 'one more long password')")
-	s.awaitUnseenWrites(true)
+	s.awaitFinding("backup-unseen-writes", true)
 
 	s.placeholders["BACKUP"] = newer
 	s.mustRun(runbookCommands(s.t, "lost-writes")[0])
@@ -47,13 +50,15 @@ func lostWrites(s *site) *outcome {
 	s.placeholders["BACKUP"] = unwanted
 	s.follow(sectionCommands(s.t, "lost-writes", "Dismiss a backup"), fresh)
 	s.placeholders["BACKUP"] = newer
-	s.awaitUnseenWrites(false)
+	s.awaitFinding("backup-unseen-writes", false)
 	s.followRunbook("lost-writes", fresh) // the backup is an ancestor by now
+	s.awaitFinding("key choice open", true)
 
 	for range 2 { // repeating a choice is harmless
 		s.follow(sectionCommands(s.t, "lost-writes", "Choose a key"), fresh)
 	}
 	s.find(`replaced +(0) records`)
+	s.awaitFinding("key choice open", false)
 	s.requireUserStatus("responder", "active")
 	o.recoveryTime = time.Since(o.began)
 
@@ -77,11 +82,12 @@ func (s *site) createBackup() (id string) {
 	return field(s.t, s.output, "backup")
 }
 
-func (s *site) awaitUnseenWrites(reported bool) {
+// awaitFinding waits until the status has, or no longer has, a text.
+func (s *site) awaitFinding(text string, reported bool) {
 	s.t.Helper()
 	s.until(func() bool {
 		err := s.tryRun("cryptoserve status --output json")
-		return (reported || err == nil) && strings.Contains(s.output, "backup-unseen-writes") == reported
+		return (reported || err == nil) && strings.Contains(s.output, text) == reported
 	})
 }
 
