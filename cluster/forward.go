@@ -198,7 +198,7 @@ func mayBeLogged(err error) bool {
 
 // mayForward reports whether the given member may forward a command to the leader. A member may not forward commands
 // that create the cluster, add or reset members, start a history, renew leases (Tick), or report on behalf of another
-// member.
+// member. ForkAfterLoss is allowed, because any node may find the backup that proves a loss.
 func mayForward(from string, once command.Once) bool {
 	inside, ok := state.Innermost(once)
 	if !ok {

@@ -74,6 +74,10 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 	if err != nil {
 		return command.Outcome{}, err
 	}
+
+	if n.solo.Load() && n.View().AwaitsRenewal() { // a node without a network has no loop that would notice
+		_ = n.startPendingHistories(ctx) // on failure, the next write tries again
+	}
 	return outcome, outcome.Err(opPropose)
 }
 

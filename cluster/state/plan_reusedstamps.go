@@ -16,7 +16,9 @@ import (
 // records show that, and otherwise 0.
 func rewoundHistory(here, there *history) uint64 {
 	backup := there.vector()
-	if backup.Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore}) {
+	backupIsAhead := backup.Covers(stamp.Stamp{History: here.Now.History, Count: here.Restore})
+	upgradeWasLost := here.Upgrade.IsZero() && there.Upgrade.History == here.Now.History
+	if backupIsAhead || upgradeWasLost {
 		return here.Now.History
 	}
 
@@ -24,7 +26,8 @@ func rewoundHistory(here, there *history) uint64 {
 	old := here.Upgrade.History
 	pastTheEnd := stamp.Stamp{History: old, Count: here.Upgrade.Count + 1}
 	continuedThere := backup.Covers(pastTheEnd) && !here.vector().Covers(pastTheEnd)
-	upgradedTwice := there.Upgrade.History == old && there.Upgrade != here.Upgrade
+	renewedTwice := there.UpgradeID != here.UpgradeID && !there.awaitsRenewal()
+	upgradedTwice := there.Upgrade.History == old && (there.Upgrade != here.Upgrade || renewedTwice)
 	if continuedThere || upgradedTwice {
 		return old
 	}

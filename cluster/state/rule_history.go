@@ -31,10 +31,15 @@ type history struct {
 	Reserved    uint64 `cbor:"8,keyasint,omitempty" since:"7"`
 	// Upgrade is the last write before protocol version 7 was finalized, or zero if the cluster began at that version.
 	Upgrade stamp.Stamp `cbor:"9,keyasint,omitzero" since:"7"`
+	// UpgradeID is the history that followed it, which tells two upgrades after the same number of writes apart.
+	UpgradeID uint64 `cbor:"10,keyasint,omitempty" since:"7"`
 }
 
 // origin returns the ID that the history had before any renewal. It identifies a site until its next fork.
 func (h *history) origin() uint64 { return cmp.Or(h.RenewedFrom, h.Now.History) }
+
+// awaitsRenewal reports whether protocol version 7 is finalized, but the history still has its ID from before that.
+func (h *history) awaitsRenewal() bool { return !h.Upgrade.IsZero() && h.UpgradeID == 0 }
 
 func historyOf(txn *memdb.Txn) *history { return first[history](txn, tableHistory, indexID, "") }
 
@@ -108,7 +113,12 @@ func (h *history) forked(id uint64) *history {
 		Unstamped: h.Unstamped,
 		Reserved:  h.Reserved,
 		Upgrade:   h.Upgrade,
+		UpgradeID: h.UpgradeID,
 	}
+	if h.awaitsRenewal() {
+		next.UpgradeID = id
+	}
+
 	if h.Restore != 0 {
 		next.Now.Count = h.Now.Count + 1
 		next.Restore = h.Now.Count + 1 // another ID ends its commands

@@ -120,5 +120,5 @@ func (v *View) HasHistory(id uint64) bool {
 // AwaitsRenewal reports whether protocol version 7 is finalized, but the history still has its ID from before that.
 func (v *View) AwaitsRenewal() bool {
 	h := historyOf(v.txn)
-	return h != nil && h.Upgrade.History == h.Now.History
+	return h != nil && h.awaitsRenewal()
 }

@@ -53,7 +53,7 @@ func (w *world) rollBackDisks(disks *site) *site {
 // survey does what a node does when it finds a backup, and reports whether that proved a rollback.
 func (w *world) survey(s *site, b *backup) bool {
 	here := s.view().Past()
-	if b.relationTo(s) != stamp.Unseen || !stamp.ProvesRollback(here, b.past()) {
+	if b.relationTo(s) != stamp.Unseen || !stamp.ProvesRollback(here, b.past(), false) {
 		return false
 	}
 
@@ -63,7 +63,7 @@ func (w *world) survey(s *site, b *backup) bool {
 	w.checkFork(s, before, false)
 
 	fork.History += 2 // as another node proposes it
-	if _, changes := w.apply(s, fork); len(changes) > 0 || stamp.ProvesRollback(s.view().Past(), b.past()) {
+	if _, changes := w.apply(s, fork); len(changes) > 0 || stamp.ProvesRollback(s.view().Past(), b.past(), false) {
 		w.failf("one backup forks the history twice")
 	}
 	return true
@@ -190,21 +190,24 @@ func (c *scenario) toRepeat(s *site, b *backup) string {
 }
 
 func (c *scenario) rollbackBeforeVersion7() {
-	for _, newWrites := range []int{1, 8} { // fewer and more than were lost
-		for upgrades := range 3 { // of neither side, the cluster, or both
+	for _, newWrites := range []int{1, 4, 8} { // four writes are lost
+		for _, upgraded := range []string{"neither", "cluster", "backup", "cluster and backup"} {
 			original := c.start(6)
 			disks, user := c.disableAfterACopy(original)
 			s := c.rollBackDisks(disks)
 			for range newWrites {
 				c.mustSubmit(s, statetest.NewUser(c.tenant, c.id("user")))
 			}
-			for _, upgraded := range []*site{s, original}[:upgrades] {
-				c.finalize(upgraded)
+			if strings.Contains(upgraded, "cluster") {
+				c.finalize(s)
+			}
+			if strings.Contains(upgraded, "backup") {
+				c.finalize(original)
 			}
 
 			listed := c.toRepeat(s, c.snapshot(original))
 			if !strings.Contains(listed, "cannot order") || !strings.Contains(listed, user.Name) {
-				c.failf("%d writes, %d upgrades: want a warning and %s, got:\n%s", newWrites, upgrades, user.Name, listed)
+				c.failf("%d writes, %s upgraded: want a warning and %s, got:\n%s", newWrites, upgraded, user.Name, listed)
 			}
 		}
 	}

@@ -19,7 +19,7 @@ type Past struct {
 	RenewedFrom uint64
 	// Upgraded means that the origin was in use before protocol version 7, when a disk rollback could reuse its stamps.
 	Upgraded bool
-	// Reserved is the sum of the version numbers that forks have reserved from protocol version 7 on.
+	// Reserved is the sum of the version numbers that forks have reserved in place, from protocol version 7 on.
 	Reserved uint64
 	// Unstamped holds the stamps that stand for writes before protocol version 5, even if their count is 0.
 	Unstamped Vector
@@ -69,15 +69,11 @@ func Doubtful(state, backup *Past) bool {
 }
 
 // ProvesRollback reports whether a backup with unseen writes shows that the state's disks were rolled back since its
-// latest recovery. It is false for the backup of another site that only continues from the state's past.
-func ProvesRollback(state, backup *Past) bool {
-	if !backup.Seen.Covers(Stamp{History: state.Origin()}) {
-		return false // the recovery has allowed for these writes
-	}
-
-	sameLog := backup.Log.History == state.Log.History
-	continuedThere := func(s Stamp) bool { return backup.Seen.Covers(Stamp{History: s.History, Count: s.Count + 1}) }
-	return sameLog || slices.ContainsFunc(state.Seen, continuedThere)
+// latest recovery, which has allowed for earlier losses. The backup of another site proves nothing. byOwnNode means that
+// one of the state's primary members created the backup, perhaps after it had forced a new cluster.
+func ProvesRollback(state, backup *Past, byOwnNode bool) bool {
+	sameSite := backup.Log.History == state.Log.History || byOwnNode
+	return sameSite && backup.Seen.Covers(Stamp{History: state.Origin()})
 }
 
 // Recorded reports whether the state has a record of creating or restoring a backup.

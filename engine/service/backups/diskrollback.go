@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"time"
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/stamp"
@@ -10,11 +11,19 @@ import (
 // Only a newer backup reveals that all of a cluster's disks were rolled back. From protocol version 7 on, the cluster
 // then forks, as a promoted standby does. The commands that the fork protects wait until the node has looked.
 
+// peerListWait limits how long the first survey waits for other nodes to list their directories. It leaves time to list
+// this node's targets within surveyWait.
+const peerListWait = 2 * time.Second
+
+// mayBeRolledBack reports whether the node has yet to check the backups in a cluster that could fork.
+func (s *Service) mayBeRolledBack() bool {
+	return !s.surveyor.checkedForRollback.Load() && s.store.View().Cluster().Since7()
+}
+
 // awaitFirstSurvey delays a command that could conflict with lost writes. If the survey forks the history, the state
 // machine rejects the command as outdated. A target that has not been listed within surveyWait blocks nothing.
 func (s *Service) awaitFirstSurvey(cmd command.Command) error {
-	surveyed := s.surveyor.result.Load().ended() && !s.surveyor.suspect.Load()
-	if surveyed || !s.store.View().Cluster().Since7() || !s.surveys() || !command.ConflictsWithLostWrites(cmd) {
+	if !s.mayBeRolledBack() || !s.surveys() || !command.ConflictsWithLostWrites(cmd) {
 		return nil
 	}
 	if s.store.Lease() == 0 { // the survey would be skipped
@@ -24,14 +33,14 @@ func (s *Service) awaitFirstSurvey(cmd command.Command) error {
 	s.awaitSurvey(0)
 
 	// Right after a recovery, unknown backups are expected, and the protections are in place.
-	if s.surveyor.suspect.Load() && !s.unchecked(s.review()) {
+	if s.mayBeRolledBack() && s.surveyor.suspect.Load() && !s.unchecked(s.review()) {
 		return errSurveying
 	}
 	return nil
 }
 
 // forkIfRolledBack forks the history if any of the backups, which must have unseen writes, proves a disk rollback.
-func (s *Service) forkIfRolledBack(ctx context.Context, unseen ...*stamp.Past) error {
+func (s *Service) forkIfRolledBack(ctx context.Context, unseen ...*examined) error {
 	view := s.store.View()
 	if len(unseen) == 0 || !view.Cluster().Since7() {
 		return nil
@@ -45,27 +54,29 @@ func (s *Service) forkIfRolledBack(ctx context.Context, unseen ...*stamp.Past) e
 	}
 	rolledBack := false
 	for _, backup := range unseen {
-		if stamp.ProvesRollback(here, backup) {
+		author := view.Member(backup.manifest.Node)
+		byOwnNode := author != nil && author.Primary()
+		if stamp.ProvesRollback(here, backup.past, byOwnNode) {
 			rolledBack = true
-			fork.Reserved = max(fork.Reserved, backup.Reserved)
+			fork.Reserved = max(fork.Reserved, backup.past.Reserved)
 		}
 	}
 	if !rolledBack {
 		return nil
 	}
 
-	s.log.Warn("a backup shows that this cluster was rolled back; reserving version numbers and postponing destructions")
+	s.log.Warn("a backup has writes that this cluster lost; reserving version numbers and postponing destructions")
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	_, err := s.store.Propose(ctx, fork)
 	return err
 }
 
-// unseen returns the histories of the backups with unseen writes.
-func (f *placement) unseen() (list []*stamp.Past) {
+// unseen returns the backups with unseen writes.
+func (f *placement) unseen() (list []*examined) {
 	for _, e := range f.reported {
 		if f.relations[e.id] == stamp.Unseen {
-			list = append(list, e.past)
+			list = append(list, e)
 		}
 	}
 	return list

@@ -1,6 +1,7 @@
 package backups_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -95,5 +96,35 @@ func TestDestructionWaitsForALostCancellation(t *testing.T) {
 	_ = k.Engine.Tenants.PurgeTenants(t.Context()) // fails, because the deletion is no longer due
 	if k.Store.View().Tenant("ten-doomed").Record() == nil {
 		t.Error("the tenant was deleted, although a backup has the cancellation")
+	}
+}
+
+func TestFirstWriteFindsABackupOnAnotherNode(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, atVersion(7))
+	writer := k.WriteSecret("first")
+	k.lose(func() { k.write(writer()) })
+
+	remote := []backups.BackupTarget{{Name: "local", Node: "node_2", Storage: k.share}}
+	k.config.Backups.RemoteTargets = func(context.Context) []backups.BackupTarget { return remote }
+	k.config.Backups.Targets, _ = testbed.NewTargets(t)
+	k.restart()
+
+	if k.write(writer()) == 2 {
+		t.Error("got version 2, which a lost write has")
+	}
+}
+
+func TestFinalizingProtectsAgainstAKnownLoss(t *testing.T) {
+	t.Parallel()
+	k := newSite(t, atVersion(6))
+	writer := k.WriteSecret("first")
+	lost := k.lose(func() { k.write(writer()) })
+	k.wantFinding("backup-unseen-writes", lost)
+
+	k.AddSelf("node_1", 7)
+	k.Propose(command.FinalizeVersion{Version: 7})
+	if k.write(writer()) == 2 {
+		t.Error("got version 2, which a lost write has")
 	}
 }

@@ -130,7 +130,7 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 		return outcome, err
 	}
 	if report.Relation == stamp.Unseen { // no survey may have found the backup yet
-		if err := s.forkIfRolledBack(ctx, state.Past()); err != nil {
+		if err := s.forkIfRolledBack(ctx, &examined{manifest: m, past: state.Past()}); err != nil {
 			return nil, err
 		}
 	}

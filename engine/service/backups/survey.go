@@ -24,7 +24,9 @@ type surveyor struct {
 	// suspect is set from when a target that may not have been read before lists a backup of which the cluster has no
 	// record, until a survey has saved its findings. Nothing else reveals a disk rollback.
 	suspect atomic.Bool
-	targets sync.Map // availability by Target.String
+	// checkedForRollback is set once a survey at protocol version 7 has placed the backups, and forked if necessary.
+	checkedForRollback atomic.Bool
+	targets            sync.Map // availability by Target.String
 
 	mu     sync.Mutex
 	latest surveyRun
@@ -82,7 +84,7 @@ func (s *Service) WatchTargets() {
 	last, review := s.surveyor.result.Load(), s.review()
 	outdated := !last.ended() || last.revision != review.Revision || slices.Contains(last.unread, pendingTargets)
 	failing := slices.ContainsFunc(s.BackupTargets(), func(t BackupTarget) bool { return s.availabilityOf(&t).err != nil })
-	if !s.targetsPending() && (outdated || failing || s.unchecked(review)) {
+	if !s.targetsPending() && (outdated || failing || s.unchecked(review) || s.mayBeRolledBack()) {
 		s.startSurvey(surveyRetry)
 	}
 }
@@ -142,6 +144,7 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	if err := s.forkIfRolledBack(ctx, found.unseen()...); err != nil {
 		return err
 	}
+	s.surveyor.checkedForRollback.Store(view.Cluster().Since7())
 	if s.store.View().Recovery() != recovery {
 		return s.runSurvey(ctx) // the survey after a recovery is stricter
 	}
@@ -170,8 +173,8 @@ func (s *Service) targetsPending() bool {
 	return s.config.TargetsPending != nil && s.config.TargetsPending()
 }
 
-// listFiles returns the backups in this node's targets and, if withPeers is set, in the directories of other nodes. It
-// also names the places that may have backups but could not be listed.
+// listFiles returns the backups in this node's targets and, if withPeers is set or this is the first survey, in the
+// directories of other nodes. It also names the places that may have backups but could not be listed.
 func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []storedFile, unread []string) {
 	if s.targetsPending() {
 		unread = append(unread, pendingTargets)
@@ -179,6 +182,10 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 	view, targets := s.store.View(), s.BackupTargets()
 	if withPeers {
 		targets = slices.Concat(targets, s.remoteTargets(ctx))
+	} else if s.mayBeRolledBack() && s.surveys() {
+		brief, cancel := context.WithTimeout(ctx, peerListWait)
+		defer cancel()
+		targets = slices.Concat(targets, s.remoteTargets(brief))
 	}
 	schedule, perNode := s.activeSchedule(), false
 	scheduled := func(t BackupTarget) bool { return schedule != nil && t.Name == schedule.Target }
