@@ -43,7 +43,7 @@ func (in *RestoreSpec) approvers(view usecase.View, id string, at int64) (ids []
 // partners returns the users who approve a restore together with the caller, as far as they are known.
 func (in *RestoreSpec) partners(view usecase.View, rule entity.DualControl, id string) (list []*entity.User) {
 	for _, requester := range in.requesters(view, rule, id) {
-		list = append(list, representedBy(view, requester)...)
+		list = append(list, representedBy(view, rule, requester)...)
 	}
 
 	awaitsPartner := len(list) == 0 && !rule.Satisfied(nil, in.by)
@@ -53,15 +53,16 @@ func (in *RestoreSpec) partners(view usecase.View, rule entity.DualControl, id s
 	return list
 }
 
-// representedBy returns the requester and, for a service user, those who issued its credentials.
-func representedBy(view usecase.View, requester *entity.User) []*entity.User {
+// representedBy returns the requester and, for a service user, the recorded approvers who issued its credentials. Its
+// request is no other issuer's consent.
+func representedBy(view usecase.View, rule entity.DualControl, requester *entity.User) []*entity.User {
 	list := []*entity.User{requester}
 	if !requester.Service {
 		return list
 	}
 
 	for _, c := range requester.Controls {
-		if issuer := view.User(c.User); issuer != nil && !c.Made {
+		if issuer := view.User(c.User); rule.IsApprover(issuer) && !c.Made {
 			list = append(list, issuer)
 		}
 	}

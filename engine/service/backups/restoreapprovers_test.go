@@ -55,3 +55,33 @@ func TestApproversCanUndoTheirForcedRestore(t *testing.T) {
 
 	wantPlan(alice, entity.PlanRepeat, "bob is not rolled back") // nobody else could approve
 }
+
+func TestServiceUsersRequestSparesOnlyRecordedIssuers(t *testing.T) {
+	t.Parallel()
+	for _, recorded := range []bool{false, true} {
+		k := newSite(t, func(c *entity.Cluster) { c.TwoPeople = true })
+		propose := func(c command.Command) { k.Check(testbed.Second(k.Store.Node.Propose(t.Context(), c))) }
+		older := k.Create("local").Backup
+		issuer := k.Account(k.Tenant, "issuer", entity.Operator)
+		bob := k.Account(k.Tenant, "bob", entity.Operator)
+		carol := k.Account(k.Tenant, "carol", entity.Operator)
+		now := k.Now().UnixMilli()
+		if recorded {
+			change := entity.ApproverChange{Add: []string{issuer.ID, bob.ID, carol.ID}}
+			propose(command.ChangeApprovers{Change: change, At: now})
+		}
+
+		propose(command.CreateServiceUser{By: issuer.ID, User: entity.User{
+			ID: "user_ci", Tenant: k.Tenant, Name: "ci", Roles: issuer.Roles, Status: entity.Enabled, CreatedAt: now,
+		}})
+		propose(command.RecordBackup{Run: entity.BackupRun{
+			ID: "request", At: now, Restore: true, Backup: older, Forced: true, AskedBy: "user_ci", Failed: "waiting",
+		}})
+
+		_, err := k.Engine.Backups.RestoreBackup(t.Context(), k.SignedIn(bob), older, backups.RestoreSpec{Force: true})
+		k.Check(err)
+		if spared := k.Store.View().User(issuer.ID).Active(); spared != recorded {
+			t.Errorf("the issuer is spared: %t, want %t", spared, recorded)
+		}
+	}
+}
