@@ -24,8 +24,13 @@ func vouchForSuccessors(txn *memdb.Txn, c command.ChangeApprovers, by *entity.Us
 			continue
 		}
 
+		since := afterPendingRequests(txn, by.Tenant, c.At)
+		if successor.VouchedAt != 0 { // a repeated recording must not invalidate pending requests
+			since = min(since, successor.VouchedAt)
+		}
+
 		replace(txn, tableUsers, successor, func(n *entity.User) {
-			n.VouchedAt = afterPendingRequests(txn, by.Tenant, c.At)
+			n.VouchedAt = since
 			n.Vouched = newStamp(txn)
 		})
 	}

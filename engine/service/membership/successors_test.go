@@ -152,6 +152,16 @@ func TestSuccessorCannotApproveEarlierRequests(t *testing.T) {
 	w.wantApproval(w.askToDropRules("bob"), "cyd", true)
 }
 
+func TestRepeatedRecordingKeepsRequestsApprovable(t *testing.T) {
+	t.Parallel()
+	w := newSuccession(t, enginetest.New(t))
+	w.recordSuccessor()
+	request := w.askToDropRules("bob")
+
+	w.agree(adding("cyd"), "ann", "bob")
+	w.wantApproval(request, "cyd", true)
+}
+
 func TestSuccessorIsDependentBeforeVersion7(t *testing.T) {
 	t.Parallel()
 	n := enginetest.New(t)
