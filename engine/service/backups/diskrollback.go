@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"time"
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/stamp"
@@ -10,10 +9,6 @@ import (
 
 // Only a newer backup reveals that all of a cluster's disks were rolled back. From protocol version 7 on, the cluster
 // then forks, as a promoted standby does. The commands that the fork protects wait until the node has looked.
-
-// peerListWait limits how long the first survey waits for other nodes to list their directories. It leaves time to list
-// this node's targets within surveyWait.
-const peerListWait = 2 * time.Second
 
 // mayBeRolledBack reports whether the node has yet to check the backups in a cluster that could fork.
 func (s *Service) mayBeRolledBack() bool {

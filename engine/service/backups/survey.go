@@ -135,7 +135,8 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	defer cancel()
 	before, recovery := s.review(), view.Recovery()
 	recovering := recovery != 0 && before.Checked != recovery
-	files, unread := s.listFiles(ctx, recovering || len(before.Held) > 0)
+	firstCheck := s.mayBeRolledBack() && s.surveys()
+	files, unread := s.listFiles(ctx, firstCheck || recovering || len(before.Held) > 0)
 	found, err := placer.place(ctx, files, before)
 	if err != nil {
 		return err
@@ -173,8 +174,8 @@ func (s *Service) targetsPending() bool {
 	return s.config.TargetsPending != nil && s.config.TargetsPending()
 }
 
-// listFiles returns the backups in this node's targets and, if withPeers is set or this is the first survey, in the
-// directories of other nodes. It also names the places that may have backups but could not be listed.
+// listFiles returns the backups in this node's targets and, if withPeers is set, in the directories of other nodes. It
+// also names the places that may have backups but could not be listed.
 func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []storedFile, unread []string) {
 	if s.targetsPending() {
 		unread = append(unread, pendingTargets)
@@ -182,10 +183,6 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 	view, targets := s.store.View(), s.BackupTargets()
 	if withPeers {
 		targets = slices.Concat(targets, s.remoteTargets(ctx))
-	} else if s.mayBeRolledBack() && s.surveys() {
-		brief, cancel := context.WithTimeout(ctx, peerListWait)
-		defer cancel()
-		targets = slices.Concat(targets, s.remoteTargets(brief))
 	}
 	schedule, perNode := s.activeSchedule(), false
 	scheduled := func(t BackupTarget) bool { return schedule != nil && t.Name == schedule.Target }
