@@ -81,7 +81,8 @@ func heldBackupAlert(backups []wire.Backup) *alert {
 		return nil
 	case notes[entity.NoteSuccessor]:
 		a.Next = "Another site has replaced this cluster, so do not restore its backups here. Keep clients away, " +
-			"create a backup here, and restore that on the new site."
+			"create a backup here, and restore that on the new site. If that site no longer exists, see the runbook " +
+			"\"Recover lost writes\" before you dismiss anything."
 	case notes[entity.NoteSibling]:
 		a.Next = "Another site may also have been promoted or forced. Restore the backups below only if this is the " +
 			"cluster to keep."

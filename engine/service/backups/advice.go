@@ -23,8 +23,8 @@ func describeHold(h entity.HeldBackup) nodes.Problem {
 		p.Detail += " is from a site that was promoted, forced or rebuilt to replace this cluster. This cluster lacks " +
 			"that site's keys, secrets and revocations."
 		p.NextStep = "Do not restore it here. Keep clients away from this cluster, run 'cryptoserve backup create' here, " +
-			"and recover its writes on the new site; see the runbook \"Recover lost writes\". If that site was only a " +
-			"test, run " + dismiss + "."
+			"and recover its writes on the new site; see the runbook \"Recover lost writes\". It also says what to do " +
+			"if that site no longer exists. If that site was only a test, run " + dismiss + "."
 	case h.Note() == entity.NoteSibling:
 		p.Detail += " has writes that this cluster has not seen, and may be from another site that was also promoted " +
 			"or forced."

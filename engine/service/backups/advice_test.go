@@ -172,6 +172,7 @@ func TestRebuiltSitesBackupIsNotAdvisedToTheOriginal(t *testing.T) {
 
 	rebuilt.wantFinding("backup-unseen-writes", adviceRestore+later)
 	k.wantFinding("backup-unseen-writes", adviceLeave)
+	k.wantFinding("backup-unseen-writes", "if that site no longer exists")
 	if summary := k.Engine.Backups.BackupSummary(); strings.Contains(summary, "backup restore") {
 		t.Errorf("the original's status advises a restore: %s", summary)
 	}
