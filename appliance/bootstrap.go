@@ -43,6 +43,8 @@ type bootstrapState struct {
 // serveBootstrap serves the limited API of an unprovisioned or sealed node, until mode.done is closed or ctx is
 // canceled.
 func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrapState) (err error) {
+	mode.state.Reasons = append(mode.state.Reasons, n.sweepBeforeLogin(ctx)...)
+
 	certificate, err := pki.TemporaryCertificate(n.config().CertificateNames())
 	if err != nil {
 		return err

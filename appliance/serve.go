@@ -53,6 +53,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	var loops sync.WaitGroup
 	n.hsm.AnnounceKeygen(n.announceKeygen)
 	loops.Go(func() { _ = n.hsm.Run(background) }) // always returns nil
+	loops.Go(func() { n.hsm.WatchJoinKeys(background) })
 	loops.Go(func() { n.pki.Server().Run(background, certificateCheckInterval) })
 	loops.Go(func() { n.pki.KMIP().Run(background) })
 	loops.Go(func() { n.watchState(background) })

@@ -302,8 +302,10 @@ func (n *node) localFindings(state *wire.State) []finding.Finding {
 	list = append(list, memoryFindings(host.ReadMemory())...)
 	list = append(list, n.settingsFindings()...)
 	list = append(list, n.addressFindings()...)
+
 	list = append(list, finding.CheckExportable(n.hsm.Unexportable())...)
 	list = append(list, finding.CheckKeyProtection(n.hsm.Weakness())...)
+	list = append(list, finding.CheckJoinKeys(n.hsm.LeftoverJoinKeys())...)
 	if p := n.engine.HSMKeys.UnusableKeysFinding(); p != nil {
 		list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
 	}

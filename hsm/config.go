@@ -34,6 +34,8 @@ type Config struct {
 	// NodeLabel is the label of the node key. The default is cs-node. Nodes that share an HSM must each use
 	// cs-node-<suffix> with a unique suffix of lowercase letters, digits and hyphens. The label is at most 64 bytes.
 	NodeLabel string
+	// NodeID lets a node recognize its own join keys after a restart. If it is empty, NodeLabel and the cluster ID do.
+	NodeID string
 	// PIN is the user PIN. Open makes its own copy.
 	PIN sensitive.Bytes
 	// ReadPIN, if set, returns the current PIN. The Token calls it before each login after the first, and periodically
@@ -100,6 +102,8 @@ type Config struct {
 	soPIN sensitive.Bytes
 	// officer means that PIN is the security officer PIN, which has its own login history.
 	officer bool
+	// publicSession allows NoLogin even if the PKCS#11 token requires a login, because only public objects are used.
+	publicSession bool
 	// noKeyCheck disables the part of the periodic health check that looks for the wrapping keys and for master keys
 	// after generation 1. Tests set it so that a health check does not consume a fault that was injected for another
 	// call.

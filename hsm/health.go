@@ -105,6 +105,7 @@ func (t *Token) markUp() {
 	})
 	if after != nil {
 		t.cfg.Log.Info("HSM recovered", "token", t.cfg.TokenLabel, "outage", time.Since(before.since))
+		t.joinKeys.requestSweep()
 	}
 }
 

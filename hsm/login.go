@@ -25,6 +25,8 @@ func (c *Config) userType() uint { return cmp.Or(c.UserType, pkcs11.CKU_USER) }
 // checkLogin fails if the flags of the PKCS#11 token rule out the configured login.
 func (c *Config) checkLogin(op string, flags uint) error {
 	switch {
+	case c.publicSession:
+		return nil
 	case c.NoLogin && flags&pkcs11.CKF_LOGIN_REQUIRED != 0:
 		return fault.New(fault.Malformed, op, "the PKCS#11 token requires a login, but login is disabled; "+
 			"remove the login setting and configure the PIN")

@@ -26,6 +26,8 @@ type Cluster struct {
 	// MigratedFrom is the ID of the cluster whose wrapped keys were migrated for this cluster, or "". That cluster's HSM
 	// had no resident keys, so the resident key objects that carry its ID belong to this cluster.
 	MigratedFrom string
+	// AbandonedID is the cluster ID of this node's earlier, unconfirmed setup attempt, or "".
+	AbandonedID string
 }
 
 // tagSeparator separates the label from the cluster ID in CKA_ID.

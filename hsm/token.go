@@ -41,6 +41,7 @@ type Token struct {
 
 	weakness atomic.Pointer[attributeProblem] // see Weakness
 
+	joinKeys  joinKeyState
 	refreshes refreshLimit
 	known     knownGenerations
 
@@ -78,6 +79,7 @@ func open(c Config) (*Token, error) {
 		wake:    make(chan struct{}, 1),
 		closing: make(chan struct{}),
 	}
+	t.joinKeys.wake = make(chan struct{}, 1)
 	t.health.Store(&health{changed: make(chan struct{})})
 	t.cfg.Blocked = t.BlockedWithin
 	m, process, err := t.cfg.loadModule(t.markDown)

@@ -4,14 +4,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/rsa"
-	"crypto/sha256"
 	"crypto/x509"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math/big"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/miekg/pkcs11"
@@ -28,18 +25,6 @@ type Transfer struct {
 	OAEPHash                        algs.Name // also used for MGF1
 	Master, WrapPrivate, WrapSecret []byte
 	KeyCheckValues                  KCVs
-}
-
-// joinPrefix is the label prefix of a joining node's public key in the sending HSM. It is followed by the first 8 hex
-// digits of the key's fingerprint.
-const joinPrefix = LabelJoin + "-"
-
-// JoinFingerprint returns the SHA-256 hash of JoinKeys.Join.
-func JoinFingerprint(public []byte) [sha256.Size]byte { return sha256.Sum256(public) }
-
-// JoinLabel returns the label under which TransferKeys imports the join key with the given fingerprint.
-func JoinLabel(fingerprint [sha256.Size]byte) string {
-	return joinPrefix + hex.EncodeToString(fingerprint[:4])
 }
 
 // joinPublicKeyObject describes the HSM object that holds a joining node's public key. The object must be modifiable so
@@ -125,21 +110,23 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 	if strongest < 0 {
 		return Transfer{}, fieldError(op, "oaep_hash", "the OAEP hash must be SHA-256 or SHA-1")
 	}
-	// Run one transfer at a time. Each transfer first deletes leftover join keys, so a concurrent transfer would delete
-	// the join key that this one imports.
+
+	// The lock also excludes sweeps, which treat every join key of this node as a leftover.
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return Transfer{}, err
 	}
 	defer t.unlockKeygen()
+
+	label := t.newJoinLabel(JoinFingerprint(join))
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 		defer cancel()
 		// The security officer's login also rewrites the token's files, so sync them.
-		if derr := errors.Join(t.deleteJoinKeys(ctx, op), t.syncFiles(op)); derr != nil {
+		if derr := errors.Join(t.deleteJoinKey(ctx, op, label), t.syncFiles(op)); derr != nil {
 			transfer, err = Transfer{}, errors.Join(err, derr)
 		}
 	}()
-	label := JoinLabel(JoinFingerprint(join))
+
 	if err := t.importJoinKey(ctx, op, label, pub, importOAEP[strongest:]); err != nil {
 		return Transfer{}, err
 	}
@@ -166,52 +153,16 @@ func (t *Token) withOfficerLogin(ctx context.Context, op string, f func() error)
 	return t.exclusively(ctx, op, func([]*session) error { return f() })
 }
 
-// DeleteJoinKeys deletes any public keys of joining nodes that a crash in TransferKeys left in this HSM. While such a
-// key remains, an attacker with the matching private key and this HSM's PIN could extract the cluster keys. Nodes that
-// share an HSM must not run DeleteJoinKeys or TransferKeys concurrently.
-func (t *Token) DeleteJoinKeys(ctx context.Context) error {
-	const op = "hsm.DeleteJoinKeys"
-	if err := t.lockKeygen(ctx, op); err != nil {
-		return err
+// deleteJoinKey deletes the join key of a transfer that has ended. If that fails, WatchJoinKeys takes over.
+func (t *Token) deleteJoinKey(ctx context.Context, op, label string) error {
+	err := t.do(ctx, op, func(s *session) error { return t.deleteLabels(op, s, label) })
+	if err == nil {
+		return nil
 	}
-	defer t.unlockKeygen()
-	return t.deleteJoinKeys(ctx, op)
-}
+	t.joinKeys.requestSweep()
 
-func (t *Token) deleteJoinKeys(ctx context.Context, op string) error {
-	err := t.do(ctx, op, func(s *session) error { return t.sweepJoinKeys(op, s) })
-	if err != nil {
-		return fault.Wrap(fault.Of(err), op, "a trusted join key may remain in the HSM; it will be deleted at the "+
-			"next restart or transfer. To remove it now, delete every object labeled "+joinPrefix+"... with the vendor utility", err)
-	}
-	return nil
-}
-
-// sweepJoinKeys deletes every RSA public key whose label starts with joinPrefix, except those of other clusters.
-func (t *Token) sweepJoinKeys(op string, s *session) error {
-	found, err := t.module.Find(s.handle, []*pkcs11.Attribute{
-		pkcs11.NewAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_PUBLIC_KEY), pkcs11.NewAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_RSA)})
-	if err == nil && len(found) == 0 {
-		_, err = t.module.GetTokenInfo(t.slot)
-	}
-	if err != nil {
-		return err
-	}
-	for _, h := range found {
-		label, err := readAttribute(t.module, s, h, pkcs11.CKA_LABEL)
-		if err != nil {
-			return err
-		}
-		if !strings.HasPrefix(string(label), joinPrefix) {
-			continue
-		}
-		if err := t.deleteLabels(op, s, string(label)); errors.Is(err, ErrNotOwner) {
-			t.logNotDeleted(string(label))
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
+	return fault.Wrap(fault.Of(err), op, "a trusted join key may remain in the HSM; the node keeps trying to delete "+
+		"it. To remove it now, delete the public key "+label+" with the vendor utility", err)
 }
 
 // importJoinKey stores a joining node's public key in the HSM. The key is not yet marked as trusted, and importJoinKey

@@ -56,8 +56,9 @@ var children = map[string]func(childRequest) error{
 	"trust": func(o childRequest) error {
 		return Trust(o.config(), o.Label, [sha256.Size]byte(o.Fingerprint))
 	},
-	"known master":  makeKnownMaster,
-	"open and wait": openAndWait,
+	"killed transfer": killedTransfer,
+	"known master":    makeKnownMaster,
+	"open and wait":   openAndWait,
 }
 
 func TestMain(m *testing.M) {

@@ -26,7 +26,7 @@ import (
 // PIN.
 func Trust(c Config, label string, fingerprint [sha256.Size]byte) error {
 	const op = "hsm.Trust"
-	if label != JoinLabel(fingerprint) {
+	if base, _ := splitJoinLabel(label); base != JoinLabel(fingerprint) {
 		return fault.New(fault.Malformed, op, "the label does not match the join key's fingerprint")
 	}
 	c, err := c.withDefaults()

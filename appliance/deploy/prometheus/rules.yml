@@ -419,8 +419,8 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "An HSM unwraps keys with less protection than requested"
-          description: "Anyone with the HSM PIN and a wrapped key may be able to read that key. Run 'cryptoserve cluster status'."
+          summary: "An HSM protects keys less than requested"
+          description: "The HSM ignores a protection attribute or still trusts a join key, so its PIN may help to extract keys. Run 'cryptoserve cluster status'."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservehsmweakkeys
       - alert: CryptoServeMasterKeyRotationStalled
         expr: cryptoserve_finding{code="master-key-rotation-stalled"} == 1

@@ -67,9 +67,10 @@ func New(c Config) *Manager {
 func (m *Manager) Token() *hsm.Token { return m.token }
 
 // Open opens the HSM and makes one login attempt; a wrong PIN is never retried. If pin is empty, Open uses the
-// configured PIN and rereads it before each later login. It zeroizes pin.
+// configured PIN and rereads it before each later login. It zeroizes pin. On a node, it also deletes the join keys of
+// interrupted transfers.
 func (m *Manager) Open(ctx context.Context, pin sensitive.Bytes) error {
-	c, store, err := m.cfg.ClientConfig()
+	c, err := m.clientConfig()
 	if err != nil {
 		return err
 	}
@@ -82,15 +83,51 @@ func (m *Manager) Open(ctx context.Context, pin sensitive.Bytes) error {
 		c.ReadPIN = m.rereadPIN
 	}
 	defer c.PIN.Destroy() // hsm.Open makes its own copy
-	c.Generation, c.CheckValue, c.Cluster = m.Generation, m.masterCheckValue, m.hsmCluster
-	if !m.stateless {
-		c.ExpectedGenerations = m.expectedGenerations
-	}
-	c.NodeLabel, c.Log, c.AfterLogin = m.identity.NodeLabel, m.log.With("part", "hsm"), m.afterLogin(c.Module, store)
+
 	if m.token, err = hsm.Open(ctx, c); err != nil {
 		return fmt.Errorf("HSM: %w", err)
 	}
+	if m.stateless { // a command may run beside the node, whose transfer it would take for a leftover
+		return nil
+	}
+
+	if err := m.token.DeleteJoinKeys(ctx); err != nil {
+		return fmt.Errorf("HSM: %w", err)
+	}
 	return nil
+}
+
+// DeleteJoinKeysWithoutLogin deletes the join keys of interrupted transfers while the HSM is not open. It returns the
+// labels of the trusted ones that remain.
+func (m *Manager) DeleteJoinKeysWithoutLogin(ctx context.Context) ([]string, error) {
+	c, err := m.clientConfig()
+	if err != nil {
+		return nil, err
+	}
+
+	return hsm.DeleteJoinKeysWithoutLogin(ctx, c)
+}
+
+// clientConfig returns the configuration of this node's connection, without a PIN.
+func (m *Manager) clientConfig() (hsm.Config, error) {
+	c, store, err := m.cfg.ClientConfig()
+	if err != nil {
+		return c, err
+	}
+
+	c.Generation = m.Generation
+	c.CheckValue = m.masterCheckValue
+	c.Cluster = m.hsmCluster
+	if !m.stateless {
+		c.ExpectedGenerations = m.expectedGenerations
+	}
+
+	c.NodeID = m.identity.NodeID
+	c.NodeLabel = m.identity.NodeLabel
+	c.Log = m.log.With("part", "hsm")
+	c.AfterLogin = m.afterLogin(c.Module, store)
+
+	return c, nil
 }
 
 // Close closes the HSM if it is open.
@@ -133,6 +170,7 @@ func (m *Manager) hsmCluster() hsm.Cluster {
 	// node does not know the cluster's version until it has the cluster record, so it leaves objects untagged until
 	// then. The exception is when the invitation code showed that version 4 is finalized.
 	owner := hsm.Cluster{ID: id.ClusterID, Inherited: id.TokenAdopted, Untagged: id.Joined && !m.invitedSince4}
+	owner.AbandonedID = id.KeysOf
 	if c := m.cluster(); c != nil {
 		if record := c.View().Cluster(); record != nil {
 			owner.Untagged, owner.MigratedFrom = !record.Since4(), record.MigratedFrom
