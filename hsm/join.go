@@ -311,6 +311,8 @@ func (t *Token) deleteLabels(op string, s *session, labels ...string) error {
 	return nil
 }
 
+var errStillListed = errors.New("the HSM reported the object as deleted but still lists it")
+
 func (t *Token) deleteLabel(s *session, label string) error {
 	if !t.attached {
 		return pkcs11.Error(pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED)
@@ -328,7 +330,7 @@ func (t *Token) deleteLabel(s *session, label string) error {
 		return nil
 	}
 	if found, err = t.findLabel(s, label); err == nil && len(found) > 0 {
-		err = errors.New("the HSM reported the object as deleted but still lists it")
+		err = errStillListed
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package hsm
 import (
 	"crypto/x509"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,9 +65,14 @@ func (t *Token) sweepJoinKeys(op string, s *session) error {
 			failure = t.destroyJoinKey(op, s, h, key.label)
 		}
 
-		// The search decides, because another node may have deleted the key meanwhile.
-		if missing, _ := t.missingObject(s, h, key.label); missing != "" {
+		missing, _ := t.missingObject(s, h, key.label)
+		unlisted := missing != ""
+		deleted := failure == nil || classOf(failure) == classObject // possibly by another node
+		if unlisted && deleted {
 			continue
+		}
+		if unlisted && key.trusted {
+			t.joinKeys.hidden = append(t.joinKeys.hidden, key.label)
 		}
 
 		firstSeen[key] = since
@@ -79,6 +85,7 @@ func (t *Token) sweepJoinKeys(op string, s *session) error {
 		}
 	}
 
+	leftovers = append(leftovers, t.joinKeys.hidden...)
 	t.joinKeys.firstSeen = firstSeen
 	t.joinKeys.leftovers.Store(&leftovers)
 
@@ -191,8 +198,13 @@ func (t *Token) mayBeShared(s *session) bool {
 
 // destroyJoinKey deletes a leftover by its handle, because a foreign object may have the same label.
 func (t *Token) destroyJoinKey(op string, s *session, h pkcs11.ObjectHandle, label string) error {
+	t.joinKeys.hidden = slices.DeleteFunc(t.joinKeys.hidden, func(l string) bool { return l == label })
+
 	if err := t.module.DestroyObject(s.handle, h); err != nil {
 		return notDeletedError(op, label, err)
+	}
+	if missing, err := t.missingObject(s, h, label); err == nil && missing == "" {
+		return notDeletedError(op, label, errStillListed)
 	}
 	t.cfg.Log.Warn("deleted join key of an interrupted key transfer", "token", t.cfg.TokenLabel, "label", label)
 

@@ -236,6 +236,62 @@ func TestUndeletableJoinKeyIsReportedAndBlocksNoStart(t *testing.T) {
 	r.wantJoinKeys(t, 0, 0)
 }
 
+// keepingModule returns err instead of deleting an object. After an error, it hides the object as SoftHSM2 does.
+type keepingModule struct {
+	cachingModule
+
+	err      error
+	repaired bool
+}
+
+func (m *keepingModule) DestroyObject(s pkcs11.SessionHandle, h pkcs11.ObjectHandle) error {
+	if m.repaired {
+		return m.Module.DestroyObject(s, h)
+	}
+	if m.err != nil {
+		m.hidden = append(m.hidden, h)
+	}
+
+	return m.err
+}
+
+func TestSweepReportsJoinKeyThatOnlySeemsDeleted(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for name, module := range map[string]*keepingModule{
+		"hidden":       {err: pkcs11.Error(pkcs11.CKR_FUNCTION_FAILED)},
+		"still listed": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, _ := newPair(t)
+			r.leaveTrustedKey(t, JoinLabel(JoinFingerprint(hostJoinKey())), "cluster_1")
+			inject := r.cfg.wrapModule
+			r.cfg.wrapModule = func(m p11.Module) p11.Module {
+				module.Module = m
+				return inject(module)
+			}
+			r.open(t)
+
+			for range 2 {
+				r.sweep(t)
+				if got := r.LeftoverJoinKeys(); len(got) != 1 {
+					t.Fatalf("reported %q, want one join key", got)
+				}
+			}
+			if got := r.log.count("failed to delete leftover join keys"); got != 1 {
+				t.Errorf("logged %d failures, want 1", got)
+			}
+
+			module.repaired = true
+			if err := r.doExclusive(t.Context(), "test", r.tryReopen); err != nil {
+				t.Fatal(err)
+			}
+			r.sweep(t)
+			r.wantJoinKeys(t, 0, 0)
+		})
+	}
+}
+
 func TestJoinKeyIsDeletedAfterHelperCrash(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

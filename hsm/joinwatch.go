@@ -24,6 +24,10 @@ type joinKeyState struct {
 	firstSeen map[joinKey]time.Time
 	failure   string // the last one that was logged
 
+	// hidden has the labels of trusted keys that searches omit since their deletion failed. SoftHSM2 hides an object whose
+	// file it cannot remove until it is reinitialized. Sweeps hold a session, so detach may reset this field.
+	hidden []string
+
 	leftovers atomic.Pointer[[]string] // see LeftoverJoinKeys
 	wake      chan struct{}            // signals WatchJoinKeys
 }
@@ -43,7 +47,7 @@ func (t *Token) LeftoverJoinKeys() []string {
 		return nil
 	}
 
-	return slices.Sorted(slices.Values(*labels))
+	return slices.Compact(slices.Sorted(slices.Values(*labels)))
 }
 
 // DeleteJoinKeys deletes the join keys of interrupted transfers when a node starts, before Run. A key that remains is

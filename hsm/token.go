@@ -157,6 +157,7 @@ func (t *Token) attach(c *connection) {
 // detach finalizes the module, which invalidates all session and key handles. The caller must hold every session.
 func (t *Token) detach() error {
 	t.ring.reset()
+	t.joinKeys.hidden = nil
 	if !t.attached {
 		return nil
 	}
