@@ -113,7 +113,7 @@ func forceNew(
 			"revocations, so prefer another node if one survives")
 	}
 	recovered, err := n.auditForceNew(func(begin func() error) (*cluster.Recovered, error) {
-		return cluster.RecoverIf(cluster.Config{
+		return cluster.Recover(cluster.Config{
 			Dir: n.cfg.Dir().RaftDir(), Outside: string(cfg.Dir()), NodeID: n.identity.NodeID,
 			ClusterID: n.identity.ClusterID, StorageKey: key, Covers: n.storageKeys, Log: log.With("part", "cluster"),
 		}, func(view *cluster.View) error {

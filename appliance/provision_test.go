@@ -25,7 +25,8 @@ func TestSetupRetryUsesOnlyItsOwnKeys(t *testing.T) {
 	module, store := softhsmtest.New(t)
 	softhsmtest.Setenv(t, store.Env()) // the operator's own SOFTHSM2_CONF
 	cfg := config.Config{HSM: config.HSMConfig{Module: module, TokenLabel: "t", PINFile: filepath.Join(t.TempDir(), "pin")}}
-	err := errors.Join(hsm.InitToken(module, "t", sensitive.New([]byte("87654321")), sensitive.New([]byte(pin))),
+	tokenConfig := hsm.Config{Module: module, TokenLabel: "t", PIN: sensitive.New([]byte(pin))}
+	err := errors.Join(hsm.InitTokenWith(tokenConfig, sensitive.New([]byte("87654321"))),
 		os.WriteFile(cfg.HSM.PINFile, []byte(pin), 0o600))
 	if err != nil {
 		t.Fatal(err)

@@ -103,7 +103,9 @@ var products = map[string]func(*example){
 	"jws": func(e *example) {
 		key := must(signature.ParsePrivate(algs.Ed25519, e.bytes("ed25519-seed")))
 		kid := strings.TrimSuffix(strings.TrimPrefix(e.text("header"), `{"alg":"EdDSA","kid":"`), `"}`)
-		e.want("jws", []byte(must(signature.SignJWS(key, "", kid, e.bytes("message")))))
+		input, options, err := signature.JWSInput(algs.Ed25519, signature.Options{}, kid, e.bytes("message"))
+		must(0, err)
+		e.want("jws", []byte(signature.AssembleJWS(input, must(key.Sign(input, options)))))
 	},
 	"audit-record": func(e *example) { e.want("line", []byte(auditLine(e.text("line")))) },
 }

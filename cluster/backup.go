@@ -29,12 +29,3 @@ func (n *Node) ReadBackup(r io.Reader) (*state.Backup, error) {
 }
 
 func (n *Node) newScratch() (state.Scratch, error) { return storage.NewScratch(n.cfg.Dir) }
-
-// WriteBackup calls Backup and writes the result to w.
-func (n *Node) WriteBackup(w io.Writer) (index, term uint64, digest [32]byte, err error) {
-	b, err := n.Backup()
-	if err != nil {
-		return 0, 0, digest, err
-	}
-	return b.Index, b.Term, b.Digest, b.Write(w)
-}

@@ -150,7 +150,7 @@ func TestInvariant15DivergedNodeStops(t *testing.T) {
 
 		cfg := testConfig(t, aside)
 		cfg.NodeID = nodeID(i)
-		if _, err := Recover(cfg); err != nil {
+		if _, err := Recover(cfg, nil); err != nil {
 			t.Fatal(err)
 		}
 		if kept := mustOpen(t, cfg); !hasSplitKey(kept, "only-here") || !kept.Status().Healthy {

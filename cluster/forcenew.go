@@ -30,11 +30,10 @@ type Recovered struct {
 // The new cluster starts a new history, which finalizes protocol version 5 if that is still open.
 //
 // Recover is atomic across crashes and can be repeated.
-func Recover(cfg Config) (*Recovered, error) { return RecoverIf(cfg, nil) }
-
-// RecoverIf is like Recover, but first passes the node's latest state to the "check" callback. If the callback returns
-// an error, RecoverIf changes nothing and returns that error.
-func RecoverIf(cfg Config, check func(*View) error) (*Recovered, error) {
+//
+// Unless the "check" callback is nil, Recover first passes it the node's latest state. If the callback returns an
+// error, Recover changes nothing and returns that error.
+func Recover(cfg Config, check func(*View) error) (*Recovered, error) {
 	var rejected error
 	r, err := forceNewCluster(cfg, func(v *View) error {
 		if check != nil {

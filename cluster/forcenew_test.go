@@ -32,7 +32,7 @@ func TestRecover(t *testing.T) {
 		mustPropose(t, g.leader(), statetest.LeaseOne)
 		g.assertEqualDigests()
 		survivor := g.follower()
-		if _, err := Recover(g.configOf(survivor)); !errors.Is(err, storage.ErrInUse) {
+		if _, err := Recover(g.configOf(survivor), nil); !errors.Is(err, storage.ErrInUse) {
 			t.Fatalf("of a node that runs: %v", err)
 		}
 		var gone []*Node
@@ -47,11 +47,11 @@ func TestRecover(t *testing.T) {
 		}
 		mustClose(t, survivor)
 		dryRun := errors.New("nothing was changed")
-		if _, err := RecoverIf(g.configOf(survivor), func(*View) error { return dryRun }); err == nil || err.Error() != dryRun.Error() {
+		if _, err := Recover(g.configOf(survivor), func(*View) error { return dryRun }); err == nil || err.Error() != dryRun.Error() {
 			t.Fatalf("got %v, want only the error of the check", err)
 		}
 		for range 2 { // Recover can be repeated
-			r, err := Recover(g.configOf(survivor))
+			r, err := Recover(g.configOf(survivor), nil)
 			if err != nil || r.Index == 0 {
 				t.Fatalf("Recover: got %+v, %v, want success with a nonzero index", r, err)
 			}
@@ -85,14 +85,14 @@ func TestRecover(t *testing.T) {
 func TestRecoverRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
-		if _, err := Recover(cfg); err == nil || !strings.Contains(err.Error(), "no replicated state") {
+		if _, err := Recover(cfg, nil); err == nil || !strings.Contains(err.Error(), "no replicated state") {
 			t.Fatalf("of an empty directory: %v", err)
 		}
 		n := mustOpen(t, cfg)
 		mustPropose(t, n, statetest.Seed()...)
 		mustClose(t, n)
 		index, digest := n.Digest()
-		if _, err := Recover(cfg); err == nil || !strings.Contains(err.Error(), "cannot reset the membership") {
+		if _, err := Recover(cfg, nil); err == nil || !strings.Contains(err.Error(), "cannot reset the membership") {
 			t.Fatalf("of a node that is no member: %v", err)
 		}
 		n = mustOpen(t, cfg)
@@ -104,7 +104,7 @@ func TestRecoverRefuses(t *testing.T) {
 		if err := openAndClose(waiting); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Recover(waiting); err == nil || !strings.Contains(err.Error(), "never received") {
+		if _, err := Recover(waiting, nil); err == nil || !strings.Contains(err.Error(), "never received") {
 			t.Fatalf("of a node that has received nothing: %v", err)
 		}
 	})
@@ -134,7 +134,7 @@ func TestRecoverInterrupted(t *testing.T) {
 		mustClose(t, survivor)
 		cfg := g.configOf(survivor)
 		cfg.wrapStores = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) { return undeletable{l}, s }
-		if _, err := Recover(cfg); !errors.Is(err, errUndeletable) {
+		if _, err := Recover(cfg, nil); !errors.Is(err, errUndeletable) {
 			t.Fatalf("Recover: got %v, want errUndeletable", err)
 		}
 		n := g.start(nodeNumber(survivor), false)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 
 	"pgregory.net/rapid"
 
@@ -413,7 +414,8 @@ func (d *commandGenerator) act() command.Command {
 
 // ofApprovals draws an approval command, usually for an existing request.
 func (d *commandGenerator) ofApprovals() command.Command {
-	if a := drawRecord(d, "approval", d.v.Tenant(d.tenant).Approvals()); a != nil {
+	approvals := slices.Collect(d.v.Tenant(d.tenant).ApprovalsIn(entity.Span{}))
+	if a := drawRecord(d, "approval", approvals); a != nil {
 		d.approval = a.ID
 	}
 	switch choose(d.t, "approval command", 8) {

@@ -356,12 +356,6 @@ func (n *Node) View() *View { return n.fsm.view.Load() }
 // atomic load.
 func (n *Node) Epoch() uint64 { return n.fsm.epoch.Load() }
 
-// Digest returns the last applied index and the digest of the state at that index.
-func (n *Node) Digest() (index uint64, digest [32]byte) {
-	v := n.View()
-	return v.Applied(), v.Digest()
-}
-
 // Snapshot takes a snapshot and compacts the log. It does nothing if there are no new entries.
 func (n *Node) Snapshot() error {
 	if err := n.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {

@@ -164,7 +164,7 @@ func checkRules(t *rapid.T, v *state.View) {
 			}
 			checkOwner(t, o.Name, o.ActiveKey, o.Versions, tenant.NamedKeyVersions(o.Name))
 		}
-		for _, a := range tenant.Approvals() {
+		for a := range tenant.ApprovalsIn(entity.Span{}) {
 			checkApproval(t, tenant, a)
 		}
 	}

@@ -116,7 +116,7 @@ func TestRollbackLosesWriteWithoutGuard(t *testing.T) {
 		}
 		mustClose(t, back)
 		delete(g.nodes, back.cfg.NodeID)
-		alone, err := Recover(g.configOf(back)) // preserves the write that only this node has
+		alone, err := Recover(g.configOf(back), nil) // preserves the write that only this node has
 		if err != nil || alone.Index == 0 {
 			t.Fatalf("Recover: got %v, want success with a nonzero index", err)
 		}
@@ -187,7 +187,7 @@ func TestRecoverAfterRollback(t *testing.T) {
 				if !marks {
 					cfg.Outside = ""
 				}
-				if _, err := Recover(cfg); err != nil {
+				if _, err := Recover(cfg, nil); err != nil {
 					t.Fatal(err)
 				}
 				n = g.start(2, false)

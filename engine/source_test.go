@@ -91,7 +91,11 @@ func (s *source) add(p *listedPackage) error {
 }
 
 func (s *source) check(path string, files ...*ast.File) (*sourcePackage, error) {
-	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
+	info := &types.Info{
+		Types: map[ast.Expr]types.TypeAndValue{},
+		Defs:  map[*ast.Ident]types.Object{},
+		Uses:  map[*ast.Ident]types.Object{},
+	}
 	_, err := (&types.Config{Importer: s.importer}).Check(path, s.files, files, info)
 	return &sourcePackage{name: strings.TrimPrefix(path, "cryptoserve/"), info: info}, err
 }

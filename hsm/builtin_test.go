@@ -3,6 +3,8 @@ package hsm
 import (
 	"reflect"
 	"testing"
+
+	"cryptoserve/hsm/profile"
 )
 
 func TestBuiltinProfiles(t *testing.T) {
@@ -18,7 +20,7 @@ func TestBuiltinProfiles(t *testing.T) {
 			}
 			makers[m] = true
 		}
-		again, err := ParseProfile([]byte(p.String()))
+		again, err := profile.Parse([]byte(p.String()))
 		if err != nil || !reflect.DeepEqual(*again, p) {
 			t.Errorf("%s: written and read it is another one: %v\n%s", p.Name, err, &p)
 		}

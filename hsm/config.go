@@ -98,7 +98,7 @@ type Config struct {
 	// true, calls do not time out. Open replaces it.
 	Blocked func(within time.Duration) bool
 
-	// soPIN is a second PIN to redact from the module's output, such as the security officer PIN in InitToken.
+	// soPIN is a second PIN to redact from the module's output, such as the security officer PIN in InitTokenWith.
 	soPIN sensitive.Bytes
 	// officer means that PIN is the security officer PIN, which has its own login history.
 	officer bool

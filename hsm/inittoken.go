@@ -12,13 +12,8 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// InitToken initializes a PKCS#11 token in the first free slot with the given label, security officer PIN and user PIN.
-// It never modifies an initialized token. It returns fault.Conflict if the label is in use or no slot is free.
-func InitToken(module, label string, soPIN, pin sensitive.Bytes) error {
-	return InitTokenWith(Config{Module: module, TokenLabel: label, PIN: pin}, soPIN)
-}
-
-// InitTokenWith is like InitToken for the token that c describes. It uses only Module, Env, TokenLabel and PIN.
+// InitTokenWith initializes a PKCS#11 token in the first free slot. It uses only c.Module, c.Env, c.TokenLabel and
+// c.PIN, and never modifies an initialized token. It returns fault.Conflict if the label is in use or no slot is free.
 func InitTokenWith(c Config, soPIN sensitive.Bytes) error {
 	const op = "hsm.InitToken"
 	label, pin := c.TokenLabel, c.PIN

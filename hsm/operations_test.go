@@ -19,7 +19,6 @@ func operations(r *fixture, node, wrapped crypto.Signer) map[string]func(context
 	ops := map[string]func(context.Context) error{
 		"Expand":          func(ctx context.Context) error { _, err := r.Expand(ctx, nil, 64); return err },
 		"Random":          func(ctx context.Context) error { _, err := r.Random(ctx, 16); return err },
-		"Reader":          func(ctx context.Context) error { _, err := r.Reader(ctx).Read(make([]byte, 16)); return err },
 		"GenerateWrapped": func(ctx context.Context) error { _, _, err := r.GenerateWrapped(ctx); return err },
 		"Provisioned":     func(ctx context.Context) error { _, err := r.Provisioned(ctx); return err },
 		"GenerateKey":     func(ctx context.Context) error { _, _, err := r.GenerateKey(ctx, "", algs.HMACSHA256); return err },

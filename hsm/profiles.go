@@ -70,8 +70,6 @@ func Profiles() []Profile {
 // ProfileNamed returns a built-in profile, or fault.Malformed with the list of valid names.
 func ProfileNamed(name string) (*Profile, error) { return builtinProfiles().Named(name) }
 
-// ParseProfile parses a custom profile, which has the fields of one entry in profiles.yaml.
-func ParseProfile(text []byte) (*Profile, error) { return profile.Parse(text) }
-
-// ParseTolerantProfile is like ParseProfile, but returns the profile with the error if earlier releases accepted it.
+// ParseTolerantProfile parses a custom profile, which has the fields of one entry in profiles.yaml. If earlier
+// releases accepted an invalid profile, it returns the profile together with the error.
 func ParseTolerantProfile(text []byte) (*Profile, error) { return profile.ParseTolerant(text) }

@@ -3,7 +3,6 @@ package hsm
 import (
 	"context"
 	"fmt"
-	"io"
 
 	"cryptoserve/engine/fault"
 )
@@ -45,17 +44,4 @@ func (t *Token) Random(ctx context.Context, n int) ([]byte, error) {
 		return nil, err
 	}
 	return out, nil
-}
-
-// Reader returns an io.Reader whose Read method calls Random with ctx.
-func (t *Token) Reader(ctx context.Context) io.Reader { return &randomReader{ctx, t} }
-
-type randomReader struct {
-	ctx context.Context
-	t   *Token
-}
-
-func (r *randomReader) Read(p []byte) (int, error) {
-	b, err := r.t.Random(r.ctx, min(len(p), maxRandom))
-	return copy(p, b), err
 }

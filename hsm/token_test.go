@@ -73,7 +73,7 @@ func TestInitTokenNeverTouchesAToken(t *testing.T) {
 func TestEnvOverridesInheritedStore(t *testing.T) {
 	module, inherited := softhsmtest.New(t)
 	softhsmtest.Setenv(t, inherited.Env())
-	if err := InitToken(module, "inherited", pin(testSOPIN), pin(testPIN)); err != nil {
+	if err := InitTokenWith(Config{Module: module, TokenLabel: "inherited", PIN: pin(testPIN)}, pin(testSOPIN)); err != nil {
 		t.Fatal(err)
 	}
 	r := newFixture(t)
@@ -198,7 +198,7 @@ func TestEndedContextIsSeenBeforeTheToken(t *testing.T) {
 func TestOperationsBeforeLoad(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t).open(t)
-	needsNone := map[string]bool{"Random": true, "Reader": true, "Provisioned": true}
+	needsNone := map[string]bool{"Random": true, "Provisioned": true}
 	for name, f := range operations(r, r.NodeSigner(), nil) {
 		err := f(t.Context())
 		if needsNone[name] && err != nil {

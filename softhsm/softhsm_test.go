@@ -151,13 +151,6 @@ func TestStoreOpenAfterMove(t *testing.T) {
 	if want := "directories.tokendir = " + filepath.Join(parent, "new", "tokens") + "\n"; !strings.HasPrefix(string(conf), want) {
 		t.Errorf("configuration does not name the new directory:\n%s", conf)
 	}
-	t.Setenv(ConfEnv, "")
-	if err := s.Use(); err != nil {
-		t.Fatal(err)
-	}
-	if got := os.Getenv(ConfEnv); got != s.Conf() {
-		t.Errorf("%s=%q, want %q", ConfEnv, got, s.Conf())
-	}
 }
 
 func TestStoreRefusesUnquotablePath(t *testing.T) {

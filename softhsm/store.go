@@ -144,14 +144,6 @@ func (s *Store) Tokens() string { return filepath.Join(s.dir, tokensName) }
 // Env returns the environment variables, as KEY=value, that select this store in a child process.
 func (s *Store) Env() []string { return []string{ConfEnv + "=" + s.Conf()} }
 
-// Use selects this store for the whole process. It takes effect the next time the module is initialized.
-func (s *Store) Use() error {
-	if err := os.Setenv(ConfEnv, s.Conf()); err != nil {
-		return fmt.Errorf("use SoftHSM2 store: %w", err)
-	}
-	return nil
-}
-
 // HasToken reports whether the store has a token with the given label. SoftHSM2 stores the label in plaintext, padded
 // with spaces to the 32 bytes of CK_TOKEN_INFO.label and preceded by that length.
 func (s *Store) HasToken(label string) bool {

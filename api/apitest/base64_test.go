@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/api/server"
+	"cryptoserve/api"
 )
 
 // TestBase64Text compares base64Text with the regular expression it replaces, on all strings of up to eight letters,
 // padding characters and newlines.
 func TestBase64Text(t *testing.T) {
-	if !bytes.Contains(server.OpenAPI(), []byte("pattern: "+base64Pattern+"\n")) {
+	if !bytes.Contains(api.Document, []byte("pattern: "+base64Pattern+"\n")) {
 		t.Error("the document has another pattern by now")
 	}
 	want := regexp.MustCompile(base64Pattern)

@@ -21,7 +21,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
-	"cryptoserve/api/server"
+	"cryptoserve/api"
 )
 
 // base is the document's URI in the schema compiler. It is never fetched.
@@ -54,7 +54,7 @@ type Document struct {
 // Load reads the OpenAPI document that the API server publishes.
 func Load() (*Document, error) {
 	var tree any
-	if err := yaml.UnmarshalWithOptions(server.OpenAPI(), &tree, yaml.Strict()); err != nil {
+	if err := yaml.UnmarshalWithOptions(api.Document, &tree, yaml.Strict()); err != nil {
 		return nil, fmt.Errorf("read openapi.yaml: %w", err)
 	}
 	text, err := json.Marshal(tree)

@@ -13,7 +13,7 @@ import (
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/token"
 
-	"cryptoserve/api/server"
+	"cryptoserve/api"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -118,7 +118,7 @@ func TestDataOperationsHaveValidExamples(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
-	d, tree := loadDocument(t), jsonTree(t, server.OpenAPI())
+	d, tree := loadDocument(t), jsonTree(t, api.Document)
 	for _, op := range d.Operations() {
 		if !strings.HasPrefix(op.Path, "/api/v1/crypto/") {
 			continue
@@ -143,7 +143,7 @@ func TestOpenAPIJSONEqualsYAML(t *testing.T) {
 	t.Parallel()
 	closed := newClosedFixture(t, "sealed")
 	for name, c := range map[string]struct{ yaml, json []byte }{
-		"main":      {server.OpenAPI(), newFixture(t).do(t, http.MethodGet, "/openapi.json", "").body},
+		"main":      {api.Document, newFixture(t).do(t, http.MethodGet, "/openapi.json", "").body},
 		"bootstrap": {bootstrapDocument(t, closed), closed.do(http.MethodGet, "/openapi.json", "", "").Body.Bytes()},
 	} {
 		var served any

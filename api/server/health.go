@@ -69,9 +69,6 @@ func (s *Server) acceptFinding(x *exchange, in *wire.AcceptFindingRequest) error
 	return x.respond(wire.AcceptedFinding(accepted))
 }
 
-// OpenAPI returns the document that describes this API, in YAML. The caller must not change it.
-func OpenAPI() []byte { return api.Document }
-
 func (s *Server) getOpenAPI(x *exchange) error {
 	x.out, x.outShared = api.Document, true
 	x.contentType = conn.ApplicationYAML

@@ -353,7 +353,7 @@ func orDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Handler returns the API without its listener, for tests and for other servers of the node.
+// Handler returns the API without its listener, for tests.
 func (s *Server) Handler() http.Handler { return s.http.Handler }
 
 // Serve accepts connections on l and closes l before returning. After Shutdown is called, it waits for the shutdown to

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/api"
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
@@ -144,7 +145,7 @@ func TestHealth(t *testing.T) {
 	if a := get("/health/state"); json.Unmarshal(a.body, &got) != nil || !reflect.DeepEqual(got, state) {
 		t.Errorf("state: %s", a.body)
 	}
-	if a := get("/openapi.yaml"); !bytes.Equal(a.body, server.OpenAPI()) || a.Header.Get("Content-Type") != "application/yaml" {
+	if a := get("/openapi.yaml"); !bytes.Equal(a.body, api.Document) || a.Header.Get("Content-Type") != "application/yaml" {
 		t.Errorf("openapi.yaml: %d bytes of %s", len(a.body), a.Header.Get("Content-Type"))
 	}
 	if n := len(f.Audit.Records()); n != 0 {

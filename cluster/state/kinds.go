@@ -124,7 +124,6 @@ type declaration interface {
 	sealedKeys(t *TenantView, due func(uint32) bool, yield func(any, command.ResealedKey) bool) (more bool)
 	postpone(txn *memdb.Txn, c command.PostponeDeletions)
 	dueBy(t *TenantView, at int64) []any
-	keyFields() (underMasterKeys, underOtherKeys []string)
 
 	stampsOf(record any) stamp.Set
 	stamped(txn *memdb.Txn, old, record any) any
@@ -226,11 +225,4 @@ func (k *recordKind[R]) runCheck(c *consistencyChecker, record any) {
 	if k.check != nil {
 		k.check(c, record.(*R))
 	}
-}
-
-func (k *recordKind[R]) keyFields() (underMasterKeys, underOtherKeys []string) {
-	if k.material == nil {
-		return nil, nil
-	}
-	return k.material.fields, k.material.underOtherKeys
 }

@@ -63,14 +63,6 @@ func (b *Backup) Report() Report {
 	return r
 }
 
-// check returns the inconsistencies between a record of the table and the records in view. The record itself need not
-// be in view. Names that the filter hides are withheld.
-func (t table) check(view *View, names nameFilter, record any) (problems []string) {
-	c := &consistencyChecker{view: view, report: &Report{}, names: names, table: t, record: record}
-	t.runCheck(c, record)
-	return c.report.Problems
-}
-
 // consistencyChecker validates records and their references. It reports only IDs and names, which are not secret.
 type consistencyChecker struct {
 	view   *View

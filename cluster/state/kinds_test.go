@@ -151,7 +151,7 @@ func TestEveryOwnerIsDeclared(t *testing.T) {
 // under a master key blocks that key's retirement.
 func TestEveryEncryptedFieldIsDeclared(t *testing.T) {
 	for _, table := range tables {
-		underMaster, underOther := table.keyFields()
+		underMaster, underOther := table.declaration.(keyFieldLister).keyFields()
 		missing := slices.Concat(underMaster, underOther)
 		record := table.newRecord()
 		for _, f := range fieldsOf(record) {
@@ -257,7 +257,7 @@ func TestEverySealedKeyIsFoundAndReplaced(t *testing.T) {
 			continue
 		}
 		db := world(t)
-		fields, _ := table.keyFields()
+		fields, _ := table.declaration.(keyFieldLister).keyFields()
 		editFirst(t, db, table, func(record any) {
 			reflect.ValueOf(record).Elem().FieldByName(fields[0]).SetBytes(underGeneration(7))
 		})
@@ -296,4 +296,24 @@ func editFirst(t *testing.T, db *memdb.MemDB, of table, change func(record any))
 		}
 	}
 	t.Fatalf("statetest.World has no record of ten-a in table %s", of.name)
+}
+
+// check returns the inconsistencies between a record of the table and the records in view. The record itself need not
+// be in view. Names that the filter hides are withheld.
+func (t table) check(view *View, names nameFilter, record any) (problems []string) {
+	c := &consistencyChecker{view: view, report: &Report{}, names: names, table: t, record: record}
+	t.runCheck(c, record)
+	return c.report.Problems
+}
+
+// keyFieldLister is implemented by every record kind.
+type keyFieldLister interface {
+	keyFields() (underMasterKeys, underOtherKeys []string)
+}
+
+func (k *recordKind[R]) keyFields() (underMasterKeys, underOtherKeys []string) {
+	if k.material == nil {
+		return nil, nil
+	}
+	return k.material.fields, k.material.underOtherKeys
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -338,7 +339,7 @@ func TestApprovalsAreBounded(t *testing.T) {
 	}
 	ids := func(db *memdb.MemDB) string {
 		var b bytes.Buffer
-		for _, a := range tenantA(db).Approvals() {
+		for a := range tenantA(db).ApprovalsIn(entity.Span{}) {
 			b.WriteString(a.ID + " ")
 		}
 		return b.String()
@@ -377,7 +378,7 @@ func TestApprovalsAreBounded(t *testing.T) {
 	})
 	t.Run("one less", func(t *testing.T) {
 		db := fill(t, maxApprovals-1, func(int, *entity.Approval) {})
-		if out := ask(t, db, "ten-a"); out.Refused != 0 || len(tenantA(db).Approvals()) != maxApprovals {
+		if out := ask(t, db, "ten-a"); out.Refused != 0 || len(allApprovals(tenantA(db))) != maxApprovals {
 			t.Fatalf("request: got %+v, want success and %d stored requests", out, maxApprovals)
 		}
 	})
@@ -391,9 +392,13 @@ func TestApprovalsAreBounded(t *testing.T) {
 			}
 		})
 		out := ask(t, db, "ten-a")
-		if out.Refused != 0 || tenantA(db).Approval("a-0020") != nil || tenantA(db).Approval("a-0010") == nil || len(tenantA(db).Approvals()) != maxApprovals {
+		if out.Refused != 0 || tenantA(db).Approval("a-0020") != nil || tenantA(db).Approval("a-0010") == nil || len(allApprovals(tenantA(db))) != maxApprovals {
 			t.Fatalf("got %+v, %d requests, want success and %d requests, with a-0010 and without a-0020",
-				out, len(tenantA(db).Approvals()), maxApprovals)
+				out, len(allApprovals(tenantA(db))), maxApprovals)
 		}
 	})
+}
+
+func allApprovals(t *TenantView) []*entity.Approval {
+	return slices.Collect(t.ApprovalsIn(entity.Span{}))
 }

@@ -195,11 +195,6 @@ func (t *TenantView) Approval(id string) *entity.Approval {
 	return first[entity.Approval](t.view.txn, tableApprovals, indexID, t.id, id)
 }
 
-// Approvals returns the tenant's approval requests in order of ID.
-func (t *TenantView) Approvals() []*entity.Approval {
-	return all[entity.Approval](t.view.txn, tableApprovals, indexID+"_prefix", t.id)
-}
-
 // TryApproved returns the outcome that the request's command would have if the final approval came at the given time.
 // It runs the command on a private copy of the state.
 func (v *View) TryApproved(a *entity.Approval, at int64) command.Outcome {

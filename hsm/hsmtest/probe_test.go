@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/hsm"
+	"cryptoserve/hsm/profile"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -63,7 +64,7 @@ func TestProbeOfVendors(t *testing.T) {
 			}
 			_, own, _ := strings.Cut(text, "hsm.profile to its path\n\n")
 			var err error
-			if c.Profile, err = hsm.ParseProfile([]byte(own)); err != nil {
+			if c.Profile, err = profile.Parse([]byte(own)); err != nil {
 				t.Fatalf("the profile that was printed: %v\n%s", err, text)
 			}
 			token, _ := open(t, c)

@@ -176,7 +176,7 @@ func (n *node) attempt(t *testing.T, provider, user string) attempt {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return attempt{query: signintest.Authorize(t, n.newBrowser(t), target, user, password).Query(), cookie: state.Value()}
+	return attempt{query: signintest.Authorize(t, n.newBrowser(t), target, user, password).Query(), cookie: state.Cookie().Value}
 }
 
 // finish calls Finish with the attempt.

@@ -43,7 +43,7 @@ func TestAuthorizationRequest(t *testing.T) {
 				t.Errorf("%s is not 256 fresh bits", name)
 			}
 			seen[q.Get(name)] = true
-			if strings.Contains(state.Value(), q.Get(name)) {
+			if strings.Contains(state.Cookie().Value, q.Get(name)) {
 				t.Errorf("the cookie shows the %s", name)
 			}
 		}
@@ -99,7 +99,7 @@ func TestStates(t *testing.T) {
 		cause fault.Cause
 	}{
 		{"no cookie", func(a *attempt) { a.cookie = "" }, "corp", signin.CauseCookie},
-		{"cookie under another key", func(a *attempt) { a.cookie = foreign.Value() }, "corp", signin.CauseCookie},
+		{"cookie under another key", func(a *attempt) { a.cookie = foreign.Cookie().Value }, "corp", signin.CauseCookie},
 		{"cookie with a flipped bit", func(a *attempt) {
 			b := []byte(a.cookie)
 			b[len(b)/2] ^= 1
@@ -355,7 +355,7 @@ func TestRedirects(t *testing.T) {
 				t.Fatal(err)
 			}
 			callback := signintest.Authorize(t, n.newBrowser(t), target, "ann", password)
-			_, got, err := n.Finish(t.Context(), "corp", callback.Query(), state.Value())
+			_, got, err := n.Finish(t.Context(), "corp", callback.Query(), state.Cookie().Value)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -30,9 +30,6 @@ type State struct {
 	value string
 }
 
-// Value returns the cookie value to pass to Finish.
-func (s State) Value() string { return s.value }
-
 // Cookie returns the cookie to set with the redirect. It uses SameSite=Lax, because a browser would not send a
 // SameSite=Strict cookie when the provider redirects back to this node.
 func (s State) Cookie() *http.Cookie { return newCookie(s.value, int(StateLifetime/time.Second)) }

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
+	hsmprofile "cryptoserve/hsm/profile"
 )
 
 // preloadedProfile is the profile of the first node: it takes the master key that is there, as the others do.
@@ -36,7 +37,7 @@ func TestThreeModules(t *testing.T) {
 		profile := ""
 		if i == 0 {
 			var err error
-			if c.Profile, err = hsm.ParseProfile([]byte(preloadedProfile)); err != nil {
+			if c.Profile, err = hsmprofile.Parse([]byte(preloadedProfile)); err != nil {
 				t.Fatal(err)
 			}
 			s.write(m, "profile.yaml", preloadedProfile)

@@ -479,15 +479,6 @@ func pause(ctx context.Context, d time.Duration) {
 // Group is the set of sinks for one log.
 type Group []*Sink
 
-// Run runs all sinks until ctx is canceled.
-func (g Group) Run(ctx context.Context) {
-	var running sync.WaitGroup
-	for _, s := range g {
-		running.Go(func() { s.Run(ctx) })
-	}
-	running.Wait()
-}
-
 // Status returns the delivery status of each sink.
 func (g Group) Status() []Status {
 	list := make([]Status, 0, len(g))

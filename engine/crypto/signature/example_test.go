@@ -9,7 +9,7 @@ import (
 )
 
 // The key and payload of RFC 8037 appendix A.
-func ExampleSignJWS() {
+func ExampleJWSInput() {
 	seed, err := base64.RawURLEncoding.DecodeString("nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A")
 	if err != nil {
 		panic(err)
@@ -20,10 +20,16 @@ func ExampleSignJWS() {
 	}
 	defer key.Destroy()
 	payload := []byte("Example of Ed25519 signing")
-	jws, err := signature.SignJWS(key, "", "", payload)
+	input, options, err := signature.JWSInput(algs.Ed25519, signature.Options{}, "", payload)
 	if err != nil {
 		panic(err)
 	}
+	signed, err := key.Sign(input, options)
+	if err != nil {
+		panic(err)
+	}
+	jws := signature.AssembleJWS(input, signed)
+
 	fmt.Println(jws)
 	public, err := signature.ParsePublic(algs.Ed25519, key.Public())
 	if err != nil {

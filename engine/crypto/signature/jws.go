@@ -69,23 +69,6 @@ var jwsAlgorithms = map[algs.Name][]jwsAlgorithm{
 	algs.MLDSA87:      {{alg: "ML-DSA-87"}},
 }
 
-// SignJWS returns a JWS with a detached payload, header || ".." || signature (RFC 7515 appendix F). The header is
-// {"alg":A,"kid":K}; "kid" is omitted if empty. An empty hash selects the default.
-//
-// SignJWS returns fault.Malformed if JWS does not define the algorithm or hash, as with SLH-DSA, Ed25519+ML-DSA-65 and
-// SHA-3. It also returns fault.Malformed if kid is invalid UTF-8 or longer than 1024 bytes.
-func SignJWS(key *PrivateKey, hash algs.Name, kid string, payload []byte) (string, error) {
-	input, o, err := JWSInput(key.name, Options{Hash: hash}, kid, payload)
-	if err != nil {
-		return "", err
-	}
-	signature, err := key.Sign(input, o)
-	if err != nil {
-		return "", err
-	}
-	return AssembleJWS(input, signature), nil
-}
-
 // jwsSettings resolves the options of a JWS, which can select only a hash and a padding.
 func jwsSettings(op string, c scheme, o Options) (settings, error) {
 	if o.Prehashed || len(o.Context) != 0 {
@@ -95,8 +78,12 @@ func jwsSettings(op string, c scheme, o Options) (settings, error) {
 	return c.resolveOptions(op, o)
 }
 
-// JWSInput returns the JWS signing input (RFC 7515 section 5.1) and the signing options, for callers that sign with a
-// key held elsewhere, such as in an HSM. Pass the input and its signature to AssembleJWS.
+// JWSInput returns the JWS signing input (RFC 7515 section 5.1) and the signing options. Pass the input and its
+// signature to AssembleJWS. The header is {"alg":A,"kid":K}; "kid" is omitted if empty. An empty hash selects the
+// default.
+//
+// JWSInput returns fault.Malformed if JWS does not define the algorithm or hash, as with SLH-DSA, Ed25519+ML-DSA-65 and
+// SHA-3. It also returns fault.Malformed if kid is invalid UTF-8 or longer than 1024 bytes.
 func JWSInput(name algs.Name, asked Options, kid string, payload []byte) (input []byte, o Options, err error) {
 	const op = "signature.JWSInput"
 	c, err := find(op, name)
@@ -131,7 +118,8 @@ func JWSInput(name algs.Name, asked Options, kid string, payload []byte) (input 
 	return signingInput(base64url.AppendEncode(nil, header), payload), candidates[i].options(), nil
 }
 
-// AssembleJWS builds a detached JWS from the result of JWSInput and its signature.
+// AssembleJWS builds a detached JWS from the result of JWSInput and its signature: header || ".." || signature
+// (RFC 7515 appendix F).
 func AssembleJWS(input, signature []byte) string {
 	header, _, _ := bytes.Cut(input, []byte{'.'})
 	jws := make([]byte, 0, len(header)+2+base64url.EncodedLen(len(signature)))

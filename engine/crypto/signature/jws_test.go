@@ -177,7 +177,7 @@ func TestJWSRoundTrip(t *testing.T) {
 		candidates := jwsAlgorithms[name]
 		private, public := testKeys(t, name)
 		if len(candidates) == 0 {
-			if _, err := SignJWS(private, "", "k", payload); !errors.Is(err, fault.Malformed) {
+			if _, err := signJWS(private, "", "k", payload); !errors.Is(err, fault.Malformed) {
 				t.Errorf("%s: got %v, want Malformed", name, err)
 			}
 			// A header that claims another algorithm does not help.
@@ -190,7 +190,7 @@ func TestJWSRoundTrip(t *testing.T) {
 		}
 		for _, c := range candidates {
 			for _, kid := range []string{"", "a kid", `quote " and <html>`, "Schlüssel"} {
-				jws, err := SignJWS(private, c.hash, kid, payload)
+				jws, err := signJWS(private, c.hash, kid, payload)
 				if err != nil {
 					t.Fatalf("%s: %v", name, err)
 				}
@@ -343,7 +343,7 @@ func TestJWSWithHSMKey(t *testing.T) {
 func FuzzVerifyJWS(f *testing.F) {
 	private, public := testKeys(f, algs.Ed25519)
 	payload := []byte("a payload")
-	good, err := SignJWS(private, "", "kid", payload)
+	good, err := signJWS(private, "", "kid", payload)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -364,4 +364,17 @@ func FuzzVerifyJWS(f *testing.F) {
 			}
 		}
 	})
+}
+
+// signJWS returns a JWS with a detached payload.
+func signJWS(key *PrivateKey, hash algs.Name, kid string, payload []byte) (string, error) {
+	input, o, err := JWSInput(key.name, Options{Hash: hash}, kid, payload)
+	if err != nil {
+		return "", err
+	}
+	signature, err := key.Sign(input, o)
+	if err != nil {
+		return "", err
+	}
+	return AssembleJWS(input, signature), nil
 }

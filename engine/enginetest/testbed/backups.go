@@ -302,7 +302,7 @@ func (w *Fixture) whileStopped(work func(cluster.Config) error) {
 func (w *Fixture) ForceNew() {
 	w.T.Helper()
 	w.AddSelf("node_1", command.LatestVersion())
-	w.whileStopped(func(c cluster.Config) error { return Second(cluster.Recover(c)) })
+	w.whileStopped(func(c cluster.Config) error { return Second(cluster.Recover(c, nil)) })
 	w.Restart()
 }
 

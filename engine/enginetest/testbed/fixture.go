@@ -65,11 +65,12 @@ func runWithHSM(m *testing.M) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := errors.Join(store.Use(), softhsmtest.PreloadRSAKeys(dir)); err != nil {
+	if err := errors.Join(os.Setenv(softhsm.ConfEnv, store.Conf()), softhsmtest.PreloadRSAKeys(dir)); err != nil {
 		return 0, err
 	}
 	pin := sensitive.Copy([]byte("123456"))
-	if err := hsm.InitToken(library, "engine", sensitive.Copy([]byte("12345678")), pin); err != nil {
+	tokenConfig := hsm.Config{Module: library, TokenLabel: "engine", PIN: pin}
+	if err := hsm.InitTokenWith(tokenConfig, sensitive.Copy([]byte("12345678"))); err != nil {
 		return 0, err
 	}
 	ctx := context.Background()

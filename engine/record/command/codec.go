@@ -144,18 +144,8 @@ func Unmarshal(data []byte, v any) error {
 	return nil
 }
 
-// UnmarshalFirst is like Unmarshal for the first value of a sequence, and returns the remaining bytes.
-func UnmarshalFirst(data []byte, v any) (rest []byte, err error) {
-	var raw cbor.RawMessage
-	rest, err = decoding.UnmarshalFirst(data, &raw)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
-	}
-	return rest, Unmarshal(raw, v)
-}
-
-// UnmarshalFirstTrusted is like UnmarshalFirst but skips the check for canonical encoding. Use it only for
-// authenticated data that Marshal produced.
+// UnmarshalFirstTrusted decodes the first value of a sequence and returns the remaining bytes. Unlike Unmarshal, it
+// skips the check for canonical encoding. Use it only for authenticated data that Marshal produced.
 func UnmarshalFirstTrusted(data []byte, v any) (rest []byte, err error) {
 	if rest, err = decoding.UnmarshalFirst(data, v); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)

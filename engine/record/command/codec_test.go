@@ -298,15 +298,15 @@ func TestNestingIsBounded(t *testing.T) {
 func TestFirstReadsASequence(t *testing.T) {
 	data := append(raw(t, LeaseUsage{Key: "a", Count: 1}), raw(t, LeaseUsage{Key: "b", Count: 2})...)
 	var a, b LeaseUsage
-	rest, err := UnmarshalFirst(data, &a)
+	rest, err := UnmarshalFirstTrusted(data, &a)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rest, err = UnmarshalFirst(rest, &b)
+	rest, err = UnmarshalFirstTrusted(rest, &b)
 	if err != nil || len(rest) != 0 || a.Key != "a" || b.Count != 2 {
 		t.Fatalf("%+v %+v, %d bytes left, %v", a, b, len(rest), err)
 	}
-	if _, err := UnmarshalFirst(nil, &LeaseUsage{}); !errors.Is(err, ErrMalformed) {
+	if _, err := UnmarshalFirstTrusted(nil, &LeaseUsage{}); !errors.Is(err, ErrMalformed) {
 		t.Fatalf("the end of the sequence: %v", err)
 	}
 }

@@ -69,10 +69,16 @@ func TestForeignKeyID(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, kid := range []string{"", "2019-signing", "key_user-pii_0000000000000000"} {
-		jws, err := signature.SignJWS(key, "", kid, []byte("paid"))
+		input, options, err := signature.JWSInput(algs.ECDSAP256, signature.Options{}, kid, []byte("paid"))
 		if err != nil {
 			t.Fatal(err)
 		}
+		signed, err := key.Sign(input, options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		jws := signature.AssembleJWS(input, signed)
+
 		for message, want := range map[string]bool{"paid": true, "unpaid": false} {
 			got, err := w.Engine.KeyOps.Verify(t.Context(), w.Call(), &keyops.VerifyRequest{
 				SignRequest: keyops.SignRequest{Key: spec.Name, Message: []byte(message), Format: "jws"}, JWS: jws,
