@@ -207,8 +207,10 @@ func (w ImportFixture) Request(name string, keyType entity.TransitType, first, l
 // Imports checks the result of an import, which has the form "{created [added] [unchanged] [skipped] minimum}".
 func (w ImportFixture) Imports(in *transit.Import, want string) {
 	w.T.Helper()
-	if res, err := w.Engine.Transit.ImportKey(w.T.Context(), w.Owner(), in); err != nil || fmt.Sprint(res) != want {
-		w.T.Fatalf("got %v and error %v, want %s", res, err, want)
+	res, err := w.Engine.Transit.ImportKey(w.T.Context(), w.Owner(), in)
+	got := fmt.Sprintf("{%t %v %v %v %d}", res.Created, res.Added, res.Unchanged, res.Skipped, res.Minimum)
+	if err != nil || got != want {
+		w.T.Fatalf("got %s and error %v, want %s", got, err, want)
 	}
 }
 
