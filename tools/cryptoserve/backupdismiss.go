@@ -19,7 +19,8 @@ func (a *app) backupDismissCommand() *cobra.Command {
 		Long: `Clear the finding about a backup that 'cryptoserve status' reports, without restoring it.
 Retention may then delete it and its ancestors, and clients may reuse the names of its keys
 and secrets. If a backup target is lost, use "unchecked" as BACKUP to end the check that
-follows a recovery. Dismissing a restored backup keeps the cluster's side of its key choices.
+follows a recovery. Dismissing a restored backup keeps the cluster's side of its key
+choices.
 
 Under dual control, a second operator must run the same command within 24 hours.`,
 		Example: "  cryptoserve backup dismiss backup_20260304t050607z_0123456789abcdef --reason test --yes",
