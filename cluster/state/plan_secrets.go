@@ -245,7 +245,7 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 	text := ""
 	switch v := secretVersionOf(p.backup.txn, backup.SecretRef, next.Versions); {
 	case o == diverged && next.Versions > current.Versions && !next.Removed:
-		text = "gets a newer current version from the backup; its own versions stay readable by number"
+		text = "gets its current version from the backup, which has a higher number; its own versions are kept"
 		if v == nil || v.DestroyAt != 0 {
 			text += "; that version is destroyed or scheduled for destruction, so write the secret again"
 		}
@@ -268,7 +268,7 @@ func (p *planner) noteOvertakenValue(s *entity.Secret) {
 	if !p.backup.saw(v.Stamps.Born) || p.isReused(v.Stamps.Born) {
 		p.reviews = append(p.reviews, func() {
 			p.note(&p.plan.Skipped, tablesByName[tableSecrets], s, "has a current value that the backup lacks, but a "+
-				"lost version with a higher number replaces it; write that value again if it is the newer one")
+				"lost version with a higher number replaces it; to keep it, read it first and write that value again afterward")
 		})
 	}
 }
