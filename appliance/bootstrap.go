@@ -19,6 +19,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/console"
+	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/pki"
@@ -38,12 +39,18 @@ type bootstrapState struct {
 	done      <-chan struct{}
 	accepting *sync.WaitGroup // done once the bootstrap server stops accepting; may be nil
 	next      string          // the command that the operator should run next
+
+	retrySweep func(context.Context, <-chan time.Time) // runs if the first sweep for join keys fails; may be nil
 }
 
 // serveBootstrap serves the limited API of an unprovisioned or sealed node, until mode.done is closed or ctx is
 // canceled.
 func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrapState) (err error) {
-	mode.state.Reasons = append(mode.state.Reasons, n.sweepBeforeLogin(ctx)...)
+	joinKeys, sweepErr := n.sweepBeforeLogin(ctx)
+	if sweepErr != nil {
+		n.log.Warn("failed to check HSM for leftover join keys; will retry", "error", sweepErr)
+	}
+	mode.state.Reasons = append(mode.state.Reasons, finding.Reasons(finding.CheckJoinKeys(joinKeys))...)
 
 	certificate, err := pki.TemporaryCertificate(n.config().CertificateNames())
 	if err != nil {
@@ -84,6 +91,9 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 		ended <- n.publishSetupCodes(showing, code, listener.access(), certificates, reloaded, out, mode)
 	})
 	serving.Go(func() { n.reloadDuringBootstrap(showing, certificates, reloaded) })
+	if sweepErr != nil && mode.retrySweep != nil {
+		serving.Go(func() { mode.retrySweep(showing, time.Tick(sealedSweepInterval)) })
+	}
 	defer n.serveBootstrapSocket(mode.state)()
 	n.systemd().Ready(mode.state.State + ": run '" + mode.next + "'")
 	serving.Go(func() { n.systemd().RunWatchdog(showing, func() {}) })

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/hsmops"
@@ -96,6 +97,47 @@ func TestEveryStartDeletesLeftoverJoinKeys(t *testing.T) {
 		if _, err := os.Stat(path); !os.IsNotExist(err) {
 			t.Errorf("%s: stat returned %v, want the join key to be deleted", name, err)
 		}
+	}
+}
+
+func TestSealedNodeRetriesSweepUntilHSMReturns(t *testing.T) {
+	testenv.Slow(t)
+	first := newDevNode(t)
+	path, object := captureJoinKey(t, first)
+	if err := first.hsmOps.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, object, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	sealed := &unsealing{node: &node{cfg: first.cfg, log: first.log, identity: first.identity}}
+	sealed.node.cfg.HSM.TokenSerial = "absent"
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+
+	ticks := make(chan time.Time)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		sealed.retrySweep(ctx, ticks)
+	}()
+	for range 2 {
+		select {
+		case ticks <- time.Time{}:
+		case <-done:
+			t.Fatal("the node stopped retrying while the HSM was missing")
+		}
+	}
+
+	sealed.mu.Lock()
+	sealed.node.cfg = first.cfg
+	sealed.mu.Unlock()
+	close(ticks)
+	<-done
+
+	if _, err := os.Stat(path); !os.IsNotExist(err) {
+		t.Errorf("stat returned %v, want the join key to be deleted", err)
 	}
 }
 

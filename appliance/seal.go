@@ -99,7 +99,7 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 			State: wire.StateSealed, Reasons: []wire.Reason{*reason}, Version: Version, Node: n.identity.NodeID,
 			Cluster: n.identity.ClusterID, Drill: n.cfg.InDrill(),
 		},
-		unseal: s.unseal, done: s.opened, next: "cryptoserve unseal",
+		unseal: s.unseal, done: s.opened, next: "cryptoserve unseal", retrySweep: s.retrySweep,
 	})
 	if err != nil || ctx.Err() != nil {
 		return false, err

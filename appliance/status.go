@@ -306,6 +306,7 @@ func (n *node) localFindings(state *wire.State) []finding.Finding {
 	list = append(list, finding.CheckExportable(n.hsm.Unexportable())...)
 	list = append(list, finding.CheckKeyProtection(n.hsm.Weakness())...)
 	list = append(list, finding.CheckJoinKeys(n.hsm.LeftoverJoinKeys())...)
+	list = append(list, finding.CheckJoinKeySearch(n.hsm.JoinKeySearchFails())...)
 	if p := n.engine.HSMKeys.UnusableKeysFinding(); p != nil {
 		list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
 	}

@@ -44,8 +44,10 @@ func (t *Token) joinKeyGrace(key joinKey) time.Duration {
 func (t *Token) sweepJoinKeys(op string, s *session) error {
 	found, err := t.findJoinKeys(s)
 	if err != nil {
+		t.joinKeys.failedSearches.Add(1)
 		return err
 	}
+	t.joinKeys.failedSearches.Store(0)
 
 	now := time.Now()
 	firstSeen := map[joinKey]time.Time{}

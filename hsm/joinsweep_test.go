@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -234,6 +235,39 @@ func TestUndeletableJoinKeyIsReportedAndBlocksNoStart(t *testing.T) {
 
 	r.sweep(t)
 	r.wantJoinKeys(t, 0, 0)
+}
+
+func TestFailingJoinKeySearchIsReported(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	r, _ := newPair(t)
+	r.open(t)
+	failure := p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_FUNCTION_FAILED)}
+
+	r.faults.Set("C_FindObjects", failure)
+	for i := 1; i <= maxFailedSearches; i++ {
+		r.sweep(t)
+		if got, want := r.JoinKeySearchFails(), i == maxFailedSearches; got != want {
+			t.Errorf("reported after %d failures: %t, want %t", i, got, want)
+		}
+	}
+
+	r.faults.Clear()
+	r.sweep(t)
+	if r.JoinKeySearchFails() {
+		t.Error("the failure is still reported after a successful search")
+	}
+	r.closeNow(t)
+
+	r.cfg.wrapModule = func(m p11.Module) p11.Module {
+		faults := p11test.NewInjector(m)
+		faults.Set("C_FindObjects", failure)
+		return faults
+	}
+	_, err := DeleteJoinKeysWithoutLogin(t.Context(), r.cfg)
+	if err == nil || !strings.Contains(err.Error(), "failed to search") {
+		t.Errorf("got %v without a login, want a failed search", err)
+	}
 }
 
 // keepingModule returns err instead of deleting an object. After an error, it hides the object as SoftHSM2 does.

@@ -2,9 +2,12 @@ package hsm
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"cryptoserve/engine/fault"
 )
 
 const (
@@ -14,6 +17,8 @@ const (
 	joinKeyRecheck = 5 * time.Second
 	// maxJoinKeyPause limits the pause after sweeps that keep ending in an HSM outage.
 	maxJoinKeyPause = 10 * time.Minute
+	// maxFailedSearches is the number of consecutive failures at which a search counts as broken.
+	maxFailedSearches = 5
 )
 
 const opDeleteJoinKeys = "hsm.DeleteJoinKeys"
@@ -28,8 +33,9 @@ type joinKeyState struct {
 	// file it cannot remove until it is reinitialized. Sweeps hold a session, so detach may reset this field.
 	hidden []string
 
-	leftovers atomic.Pointer[[]string] // see LeftoverJoinKeys
-	wake      chan struct{}            // signals WatchJoinKeys
+	failedSearches atomic.Int64             // since the last one that succeeded
+	leftovers      atomic.Pointer[[]string] // see LeftoverJoinKeys
+	wake           chan struct{}            // signals WatchJoinKeys
 }
 
 func (j *joinKeyState) requestSweep() {
@@ -48,6 +54,12 @@ func (t *Token) LeftoverJoinKeys() []string {
 	}
 
 	return slices.Compact(slices.Sorted(slices.Values(*labels)))
+}
+
+// JoinKeySearchFails reports whether the search for join keys keeps failing although the HSM is up, so that
+// LeftoverJoinKeys may be incomplete. It does not call the HSM.
+func (t *Token) JoinKeySearchFails() bool {
+	return t.joinKeys.failedSearches.Load() >= maxFailedSearches && !t.health.Load().down()
 }
 
 // DeleteJoinKeys deletes the join keys of interrupted transfers when a node starts, before Run. A key that remains is
@@ -69,8 +81,8 @@ func (t *Token) DeleteJoinKeys(ctx context.Context) error {
 }
 
 // DeleteJoinKeysWithoutLogin is DeleteJoinKeys for a node that has no PIN or must not use it. Join keys are public
-// objects, which any read/write session may delete in standard PKCS#11. It returns the labels of
-// the trusted join keys that remain.
+// objects, which any read/write session may delete in standard PKCS#11. It returns the labels of the trusted join keys
+// that remain, or an error if it could not search for them.
 func DeleteJoinKeysWithoutLogin(ctx context.Context, c Config) ([]string, error) {
 	c.NoLogin = true
 	c.publicSession = true
@@ -80,9 +92,14 @@ func DeleteJoinKeysWithoutLogin(ctx context.Context, c Config) ([]string, error)
 	if err != nil {
 		return nil, err
 	}
-	t.trySweep(ctx)
 
-	return t.LeftoverJoinKeys(), t.Close(context.WithoutCancel(ctx))
+	clean := t.trySweep(ctx)
+	searched := t.joinKeys.leftovers.Load() != nil
+	if !clean && !searched {
+		err = fault.New(fault.HSMUnavailable, opDeleteJoinKeys, "failed to search the HSM for join keys")
+	}
+
+	return t.LeftoverJoinKeys(), errors.Join(err, t.Close(context.WithoutCancel(ctx)))
 }
 
 // WatchJoinKeys deletes the join keys of interrupted transfers until ctx is canceled: after an outage, after a transfer

@@ -15,3 +15,16 @@ func CheckJoinKeys(labels []string) []Finding {
 		NextStep: "If this lasts more than a few minutes, delete each listed public key with the vendor utility.",
 	}}
 }
+
+// CheckJoinKeySearch returns a finding if the node cannot search its HSM for join keys.
+func CheckJoinKeySearch(fails bool) []Finding {
+	if !fails {
+		return nil
+	}
+
+	return []Finding{{
+		Code:     "hsm-weak-keys",
+		Detail:   "The search for leftover join keys keeps failing, so the HSM may still trust one.",
+		NextStep: "Fix the HSM error that the node logged as \"failed to delete leftover join keys\".",
+	}}
+}
