@@ -131,9 +131,12 @@ func (p *planner) noteDualControl() {
 // it also finds what an interrupted attempt left out.
 func (p *planner) noteKeptCredentials(after entity.DualControl) {
 	users := tablesByName[tableUsers]
-	for _, backup := range all[entity.User](p.backup.txn, tableUsers, indexOperator) {
+	for record := range allRecords(p.backup.txn, tableUsers) {
+		backup := record.(*entity.User)
 		u := p.result.User(backup.ID)
-		if u == nil {
+		// The last operator keeps the role even if the backup has removed it.
+		isOperator := u != nil && (u.Has(entity.Operator) || backup.Has(entity.Operator))
+		if !isOperator {
 			continue
 		}
 

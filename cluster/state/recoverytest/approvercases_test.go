@@ -96,6 +96,27 @@ func TestApproverSurvivesOwnLostChanges(t *testing.T) {
 	}
 }
 
+func TestLastOperatorIsToldOfKeptPassword(t *testing.T) {
+	playTeam(t, func(c *team) {
+		fork := c.promote(c.site, false)
+		for _, u := range fork.view().Tenant(c.tenant).Users() {
+			if u.ID != "bob" {
+				c.mustSubmit(fork, command.SetUserStatus{Tenant: c.tenant, User: u.ID, Status: entity.Disabled})
+			}
+		}
+		c.record(fork, "", "bob")
+
+		c.setPassword("bob", "")
+		c.mustSubmit(c.site, command.SetUserRoles{Tenant: c.tenant, User: "bob", Roles: []entity.Role{entity.Owner}})
+
+		if listed := c.toRepeat(fork, c.snapshot(c.site)); !strings.Contains(listed, "bob keeps the current password") {
+			c.failf("want bob's password among the writes to repeat, got:\n%s", listed)
+		}
+		c.merge(fork, c.site)
+		c.wantApprovers(fork, "bob")
+	})
+}
+
 func TestLostRevocationOfApproverWins(t *testing.T) {
 	for name, lose := range map[string]func(*team){
 		"reset": func(c *team) { c.setPassword("bob", "ann") },
