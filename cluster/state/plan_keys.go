@@ -221,6 +221,9 @@ func takeContext(p *planner, current, next, backup *entity.Context) bool {
 		}
 	}
 
+	p.withholdSelfService(current, next)
+	p.followNamesake(current, next)
+
 	if p.differs(current, next) {
 		next.Revision++
 	}
@@ -260,6 +263,10 @@ func mergeContext(p *planner, current, backup *entity.Context, o order) {
 
 	if p.applies(o) {
 		p.restrictContext(&next, backup, o)
+		p.withholdSelfService(current, &next)
+	}
+	if o.lostChanges() {
+		p.followNamesake(current, &next)
 	}
 
 	if p.differs(&numbered, &next) {

@@ -96,6 +96,36 @@ func (p *planner) guardNamesake(c *entity.Context) {
 		p.changing(tableContexts, holder, &next, holder.Stamps, diverged))
 }
 
+// followNamesake is guardNamesake for a namesake whose self-service was ended in the backup, where it holds the name.
+func (p *planner) followNamesake(current, next *entity.Context) {
+	losesSelfService := current.SelfService && !next.SelfService
+	if !losesSelfService {
+		return
+	}
+
+	holderUnknownThere := p.backup.Tenant(next.Tenant).Context(next.FormerName) == nil
+	if holderUnknownThere {
+		p.guardNamesake(next)
+	}
+}
+
+// withholdSelfService keeps a name from gaining self-service that would also cover a namesake without it, unless it
+// covers that namesake in the backup too.
+func (p *planner) withholdSelfService(current, next *entity.Context) {
+	gainsSelfService := next.SelfService && !current.SelfService
+	if !gainsSelfService {
+		return
+	}
+
+	namesakes := entity.Span{Prefix: entity.NamesakePrefix(next.Name)}
+	for c := range p.result.Tenant(next.Tenant).ContextsIn(namesakes) {
+		coveredThere := p.source.view.Tenant(c.Tenant).Context(c.Name) != nil
+		if !c.SelfService && !coveredThere && anyLives(ownVersions(p.txn, c)) {
+			next.SelfService = false
+		}
+	}
+}
+
 // assignContextName decides which context holds a name that the backup gives to a namesake.
 func (p *planner) assignContextName(holder, lost *entity.Context) {
 	next := *lost

@@ -132,11 +132,22 @@ func doubtID(v *entity.SecretVersion) string {
 }
 
 // beganInOneStore reports whether a version's store was created by the same write in both states. Secrets without stamps
-// cannot be told from those of an earlier store with the same name.
+// cannot be told from those of an earlier store with the same name. If a restore has combined the two stores, the secret's
+// creation time decides.
 func beganInOneStore(in *side, v *entity.SecretVersion) bool {
 	own := secretStoreOf(in.txn, v.Tenant, v.Store)
 	other := secretStoreOf(in.other.txn, v.Tenant, v.Store)
-	return own != nil && other != nil && own.ID == other.ID
+	if own == nil || other == nil || !sameStore(own, other) {
+		return false
+	}
+	if own.ID == other.ID {
+		return true
+	}
+
+	of := secretOf(in.other.txn, v.SecretRef)
+	return slices.ContainsFunc(homesOf(in.txn, v, of), func(s *entity.Secret) bool {
+		return s.CreatedAt == of.CreatedAt && s.ErasedNumbers().Contains(v.Number)
+	})
 }
 
 // sharedThrough returns the number of the newest version of a secret that both states have, or 0. They then had the same
