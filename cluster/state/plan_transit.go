@@ -91,6 +91,7 @@ func (p *planner) alignKeyNames(txn *memdb.Txn) (displaced []*entity.Context) {
 		case name == c.FormerName:
 			returning = append(returning, c)
 		default:
+			p.noteOtherAsideName(c, name)
 			rename(c, name)
 		}
 	}
@@ -120,6 +121,22 @@ func (p *planner) alignKeyNames(txn *memdb.Txn) (displaced []*entity.Context) {
 	}
 
 	return displaced
+}
+
+// noteOtherAsideName reports a context that is a namesake in one state and only set aside in the other. That decides
+// whether requests for its first name reach it. "name" is its name in the cluster.
+func (p *planner) noteOtherAsideName(c *entity.Context, name string) {
+	here := p.cluster.Tenant(c.Tenant).Context(name)
+	asideInBoth := c.FormerName != "" && here != nil && sameContext(here, c)
+	if !p.unseen || !asideInBoth {
+		return
+	}
+
+	effect := "requests for its first name do not decrypt with it"
+	if entity.IsNamesakeOf(name, c.FormerName) {
+		effect = "requests for its first name still decrypt with it, unless it is disabled or deleted"
+	}
+	p.note(&p.plan.Skipped, tablesByName[tableContexts], here, "has another name in the backup, but keeps this one; "+effect)
 }
 
 // backupContext returns the context that has a name in the backup, after or else before alignKeyNames.

@@ -76,6 +76,17 @@ func (c *scenario) selfServiceOfNamesake() {
 	c.requireSelfService(b, false)
 }
 
+func (c *scenario) namesakeSetAside() {
+	a, b := c.twoKeysWithOneName()
+	c.merge(b, a)
+	c.replaceTransitKey(a)
+
+	if plan := c.plan(b, a); skipped(plan, "still decrypt with it") != 1 {
+		c.failf("the plan lists %q, want the namesake that the backup has set aside", plan.Skipped.Lines)
+	}
+	c.merge(b, a)
+}
+
 // erasedInCombinedStore erases a value without stamps. Another site has it beside a secret of the store's predecessor.
 func (c *scenario) erasedInCombinedStore() {
 	a := c.start(4)
