@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -190,6 +191,7 @@ func (r *restoration) run() {
 func (r *restoration) runDisturbed() {
 	s := r.site
 	before, left, writes := factsOf(s.view()), r.IntN(24), 2
+	beganAt7 := s.since7()
 	propose := func(c command.Command) (command.Outcome, error) {
 		if left--; left < 0 {
 			return command.Outcome{}, errInterrupted
@@ -223,7 +225,13 @@ func (r *restoration) runDisturbed() {
 		}
 		return total, nil
 	})
-	if !errors.Is(err, errInterrupted) && entity.ConflictingGeneration(s.view().MasterKeys(), r.backup.MasterKeys()) == 0 {
+
+	// Finalizing protocol version 7 renews the history, which stops a running restore. It must remain unfinished.
+	_, unfinished := s.view().UnfinishedRestore()
+	upgraded := !beganAt7 && s.since7()
+	stoppedByUpgrade := upgraded && unfinished && errors.Is(err, fault.Conflict)
+	stopped := errors.Is(err, errInterrupted) || stoppedByUpgrade
+	if !stopped && entity.ConflictingGeneration(s.view().MasterKeys(), r.backup.MasterKeys()) == 0 {
 		r.must(err)
 	}
 	after := factsOf(s.view())
