@@ -576,7 +576,10 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 		case *entity.AuditHold, *keys.LegacyMaster:
 			excused = gone(d.subject)
 		case *keys.Certificate:
-			excused = gone(d.subject) || contextGone(t, v.Context) || r.reports(v.ID+" is not restored")
+			// An earlier restore left it out with its deleted context, whose name has since passed to a re-created key.
+			key := t.Context(v.Context).Transit
+			wentWithPredecessor := key != nil && key.Recreated && anyIn(r.leftOut[d.subject], knew.maybe)
+			excused = gone(d.subject) || contextGone(t, v.Context) || r.reports(v.ID+" is not restored") || wentWithPredecessor
 		case *keys.LegacyKey:
 			excused = gone(d.subject, describe(t.LegacyMaster(v.Master)).subject) || contextGone(t, v.Context) ||
 				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}] || awaitsContext(v.Tenant, v.Context)
