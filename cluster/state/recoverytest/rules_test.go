@@ -221,7 +221,7 @@ func (r *restoration) noteLeftOut(after *facts, event int) {
 	for _, d := range r.backup.facts.subjects {
 		switch d.record.(type) {
 		case *entity.Context, *keys.NamedKey, *keys.Version, *keys.LegacyMaster, *entity.SecretVersion, *entity.Approval,
-			*entity.WorkloadIssuer, *keys.Certificate:
+			*entity.WorkloadIssuer, *keys.Certificate, *entity.Secret: // only a KMIP object's secret is a subject
 			if !after.has(d.subject) {
 				r.leftOut[d.subject] = append(r.leftOut[d.subject], event)
 			}
