@@ -186,6 +186,21 @@ func (r *restoration) lostGrant(p permit, knew knowledge) bool {
 	return r.backup.facts.permits[p] && slices.ContainsFunc(r.granted[p], lost)
 }
 
+// grantOfCombinedStore reports whether a permit is the backup's grant for a store that the site has deleted, and that the
+// backup's state has combined with the site's current one. An earlier restore may have left the grant out.
+func (r *restoration) grantOfCombinedStore(p permit, tenant string, knew knowledge) bool {
+	verb, name, _ := strings.Cut(p.what, " ")
+	isSecretGrant := verb == "reads" || verb == "writes"
+	if !isSecretGrant || !r.backup.facts.permits[p] {
+		return false
+	}
+
+	here := r.compared[0].Tenant(tenant).SecretStore(name)
+	there := r.backup.facts.Tenant(tenant).SecretStore(name)
+	combined := here != nil && there != nil && slices.Contains(there.MergedIDs, here.ID)
+	return combined && r.mayHaveDeleted(there.ID, knew)
+}
+
 // checkNothingRelaxed checks the permits that a restore adds.
 func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) {
 	for _, p := range after.list {
@@ -203,7 +218,7 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 			if deleted && !returnsDisabled(d) && (!hold || !anyIn(r.revoked[p], r.unstamped)) && r.stillRevoked(p, r.site.knowledge) {
 				r.failf("%s was deleted and has returned", p.subject)
 			}
-		case r.lostGrant(p, knew):
+		case r.lostGrant(p, knew), r.grantOfCombinedStore(p, d.tenant, knew):
 		case before.has(p.subject) && !strings.HasPrefix(p.what, accepts) && !anyIn(r.withdrawn[p], knew.maybe):
 			r.failf("a restriction was relaxed: %v", p)
 		}
