@@ -98,6 +98,9 @@ func TestNoClusterSettingStopsANode(t *testing.T) {
 		"vault.enabled": true, "kmip.listen": kmip, "metrics.token": secret, "fips.mode": "preferred",
 	})
 	waitFor(t, "a request to restart", func() bool { return strings.Contains(d.finding("restart-needed"), "fips.mode") })
+	waitFor(t, "the KMIP key, whose generation can outlast a shutdown on a busy host", func() bool {
+		return strings.Contains(d.stderr.String(), "issued KMIP server certificate")
+	})
 	d.stop()
 	saved := filepath.Join(dir, "cluster-settings.json")
 	if text := d.file("cluster-settings.json"); strings.Contains(text+d.stderr.String()+auditText(t, dir), secret) {
