@@ -105,6 +105,9 @@ func (r *restoration) checkApprovers(before, after *facts, knew knowledge, event
 	for _, id := range approverIDs(before.Cluster()) {
 		if !after.Cluster().Approvers.Has(id) {
 			r.checkCauseOfRevocation(before.User(id), after, knew)
+			if revokedWithLastOperators(before, after, id) {
+				r.allowKeptPassword(after.User(id), knew, event)
+			}
 			continue
 		}
 
@@ -137,6 +140,19 @@ func (r *restoration) anyLost(events []int, knew knowledge) bool {
 func qualifies(f *facts, id string) bool {
 	u := f.User(id)
 	return u != nil && u.MayApprove() && f.permits[permit{u.Tenant, "is enabled"}]
+}
+
+// revokedWithLastOperators reports whether a restore has revoked an approver only by disabling the tenant that had the
+// last operators. That waits until another operator is restored, so the user was still an approver when it was planned.
+func revokedWithLastOperators(before, after *facts, id string) bool {
+	u := after.User(id)
+	if u == nil || !u.MayApprove() || qualifies(after, id) {
+		return false
+	}
+
+	return !slices.ContainsFunc(recordsOf[entity.User](before), func(other *entity.User) bool {
+		return other.Tenant != u.Tenant && qualifies(before, other.ID)
+	})
 }
 
 func (r *restoration) checkCauseOfRevocation(u *entity.User, after *facts, knew knowledge) {

@@ -3,6 +3,7 @@ package recoverytest
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"cryptoserve/engine/backupfile"
@@ -47,16 +48,21 @@ func (w *world) holdsUnseen(b *backup, k knowledge) bool {
 	return false
 }
 
-// onlyRepeatsDeletions reports whether the unseen writes of a backup only remove what a state has deleted too.
-func (w *world) onlyRepeatsDeletions(b *backup, k knowledge) bool {
+// onlyRepeatsDeletions reports whether the unseen writes of a backup only remove what a site has deleted too, or
+// sessions that it lacks. No restore copies a session, so a site can know of one without ever having had it.
+func (w *world) onlyRepeatsDeletions(b *backup, s *site) bool {
+	k := s.knowledge
 	unseen := func(event int) bool { return w.writes.has(event) && b.sure.has(event) && !k.maybe.has(event) }
 	for _, events := range w.granted {
 		if slices.ContainsFunc(events, unseen) {
 			return false
 		}
 	}
+
+	here := factsOf(s.view())
 	for p, events := range w.revoked {
-		if slices.ContainsFunc(events, unseen) && !w.stillRevoked(permit{p.subject, exists}, k) {
+		absentSession := strings.HasPrefix(p.subject, "session") && !here.has(p.subject)
+		if slices.ContainsFunc(events, unseen) && !absentSession && !w.stillRevoked(permit{p.subject, exists}, k) {
 			return false
 		}
 	}
@@ -78,7 +84,7 @@ func (w *world) checkRetention(s *site) {
 			continue
 		}
 		// Before version 6, a deletion has no stamp, so nothing distinguishes it from the site's own deletion.
-		if b.since6() || !w.onlyRepeatsDeletions(b, s.knowledge) {
+		if b.since6() || !w.onlyRepeatsDeletions(b, s) {
 			w.failf("retention deletes %s, which has writes that %s has not seen", b.name, s.name)
 		}
 	}

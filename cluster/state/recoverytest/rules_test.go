@@ -26,6 +26,7 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	r.checkValid(after)
 	r.checkNothingRemoved(before, after)
 	r.checkNothingRelaxed(before, after, knew)
+	r.noteWithheld(before, after, knew, event)
 	r.checkApprovers(before, after, knew, event)
 	r.checkRevocations(before, after, knew, event)
 	r.checkDeadlines(before, after, knew)
@@ -219,6 +220,7 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 				r.failf("%s was deleted and has returned", p.subject)
 			}
 		case r.lostGrant(p, knew), r.grantOfCombinedStore(p, d.tenant, knew):
+		case r.backup.facts.permits[p] && anyIn(r.withheld[p], knew.maybe):
 		case before.has(p.subject) && !strings.HasPrefix(p.what, accepts) && !anyIn(r.withdrawn[p], knew.maybe):
 			r.failf("a restriction was relaxed: %v", p)
 		}
@@ -226,6 +228,18 @@ func (r *restoration) checkNothingRelaxed(before, after *facts, knew knowledge) 
 	for _, a := range recordsOf[entity.Application](before) {
 		if now := after.Application(a.ID); now != nil && now.NotBefore < a.NotBefore {
 			r.failf("the revoked access tokens of %s are valid again", a.ID)
+		}
+	}
+}
+
+// noteWithheld records the lost grants that an application did not get because it was rolled back. Nobody has revoked
+// them, so they may return with a later lost change of the application.
+func (r *restoration) noteWithheld(before, after *facts, knew knowledge, event int) {
+	for _, p := range r.backup.facts.list {
+		a := before.Application(p.subject)
+		rolledBack := a != nil && a.Stamps.RolledBack
+		if rolledBack && !after.permits[p] && r.lostGrant(p, knew) {
+			r.withheld[p] = append(r.withheld[p], event)
 		}
 	}
 }

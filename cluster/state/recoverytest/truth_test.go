@@ -46,6 +46,7 @@ type truth struct {
 	removals                    map[string][]int    // the removals of a whole secret or transit key, by tenant and name
 	unusable                    map[string]bool     // the signing keys that were restored after their master key was retired
 	leftOut                     map[string][]int    // the restores that did not bring a subject back
+	withheld                    map[permit][]int    // the restores that kept a lost grant from a rolled-back application
 	accounts                    accountEvents
 }
 
@@ -54,7 +55,7 @@ func newTruth() truth {
 		granted: map[permit][]int{}, revoked: map[permit][]int{}, withdrawn: map[permit][]int{},
 		numbers: map[string]string{}, values: map[string][]string{}, leftOut: map[string][]int{},
 		removals: map[string][]int{}, unusable: map[string]bool{}, policies: map[string]int{},
-		numberedIn: map[string]uint64{}, accounts: newAccountEvents(),
+		numberedIn: map[string]uint64{}, withheld: map[permit][]int{}, accounts: newAccountEvents(),
 	}
 }
 
