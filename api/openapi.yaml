@@ -14535,13 +14535,13 @@ components:
       additionalProperties: false
       required: [name, limit, default, used, nearly_full]
       properties:
-        name: { type: string, description: "The name of the setting." }
+        name: { type: string, description: "The name of the setting, or of a lifetime cap if it does not start with quotas." }
         limit: { type: integer, format: int64, description: "The value in effect." }
         default: { type: integer, format: int64 }
         used: { type: integer, format: int64, description: "The highest usage within the quota's scope." }
         nearly_full: { type: boolean, description: "The usage is at least 80% of the limit." }
         tenant: { type: string, description: "The name of the tenant with that usage." }
-        subject: { type: string, description: "The ID of the user or application with that usage." }
+        subject: { type: string, description: "The ID of the user, application, key version or node with that usage." }
     SettingKey:
       type: object
       additionalProperties: false

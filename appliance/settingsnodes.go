@@ -109,13 +109,8 @@ func (n *node) settingsFindings() []finding.Finding {
 	return list
 }
 
-// quotaFindings returns the finding about record quotas.
+// quotaFindings returns the finding about record quotas and lifetime caps.
 func (n *node) quotaFindings() []finding.Finding {
-	var nearlyFull []string
-	for _, u := range n.cluster.View().QuotaUsage() {
-		if u.NearlyFull() {
-			nearlyFull = append(nearlyFull, u.Setting())
-		}
-	}
-	return finding.CheckQuotas(nearlyFull)
+	view := n.cluster.View()
+	return finding.CheckQuotas(append(view.QuotaUsage(), view.LifetimeCaps()...))
 }

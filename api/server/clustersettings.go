@@ -53,7 +53,7 @@ func (s *Server) getClusterSettings(x *exchange) error {
 	}
 	for _, q := range status.Quotas {
 		out.Quotas = append(out.Quotas, wire.RecordQuota{
-			Name: q.Setting(), Limit: int64(q.Limit), Default: int64(q.Default), Used: int64(q.Used),
+			Name: q.Name(), Limit: int64(q.Limit), Default: int64(q.Default), Used: int64(q.Used),
 			NearlyFull: q.NearlyFull(), Tenant: q.Tenant, Subject: q.Subject,
 		})
 	}

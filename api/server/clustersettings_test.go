@@ -210,6 +210,7 @@ func TestQuotaSettings(t *testing.T) {
 	f.expectSettings(alice, lower+`}`, http.StatusConflict, 0, "leaves no room")
 	f.expectSettings(alice, lower+`,"confirm":true}`, http.StatusOK, 1)
 	f.expectSettings(alice, showClusterSettings, http.StatusOK, 1, name+`","limit":1,"default":2000000`, `"nearly_full":true,"tenant":"`)
+	f.expectSettings(alice, showClusterSettings, http.StatusOK, 1, `"master_key_generations","limit":100,"default":100,"used":1`)
 	f.expectSettings(alice, create("second"), http.StatusConflict, 1, name)
 	f.expectSettings(alice, changeClusterSettings+`{"unset":["`+name+`"]}`, http.StatusOK, 2)
 	f.expectSettings(alice, create("second"), http.StatusCreated, 2)

@@ -4574,7 +4574,7 @@ type SettingKey struct {
 
 // RecordQuota is used in ClusterSettings.Quotas.
 type RecordQuota struct {
-	// The name of the setting.
+	// The name of the setting, or of a lifetime cap if it does not start with quotas.
 	Name string `json:"name"`
 	// The value in effect.
 	Limit   int64 `json:"limit"`
@@ -4585,7 +4585,7 @@ type RecordQuota struct {
 	NearlyFull bool `json:"nearly_full"`
 	// The name of the tenant with that usage.
 	Tenant string `json:"tenant,omitempty"`
-	// The ID of the user or application with that usage.
+	// The ID of the user, application, key version or node with that usage.
 	Subject string `json:"subject,omitempty"`
 }
 

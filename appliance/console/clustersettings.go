@@ -77,8 +77,14 @@ func quotasTable(quotas []wire.RecordQuota) *table {
 		if q.NearlyFull {
 			used.Note = "nearly full"
 		}
+
+		name := cell{Text: q.Name}
+		if _, isSetting := clustersettings.Lookup(q.Name); isSetting {
+			name.URL = settingURL(q.Name)
+		}
+
 		t.Rows = append(t.Rows, []cell{
-			{Text: q.Name, URL: settingURL(q.Name)}, countCell(q.Limit), countCell(q.Default), used,
+			name, countCell(q.Limit), countCell(q.Default), used,
 			{Text: cmp.Or(q.Tenant, "–"), Note: q.Subject},
 		})
 	}

@@ -36,7 +36,8 @@ func (f *Finding) Urgency() Urgency { return KindOf(f.Code).Urgency }
 // Covers reports whether the finding has the code, or is a cluster-wide emergency that may be reported in its place.
 func (f *Finding) Covers(code string) bool {
 	kind := KindOf(f.Code)
-	return f.Code == code || kind.Scope == Cluster && kind.Urgency == Page
+	emergency := kind.Scope == Cluster && kind.Urgency == Page && !kind.Acceptable
+	return f.Code == code || emergency
 }
 
 // Sort sorts findings by urgency and then by consequence, most serious first. The sort is stable.

@@ -76,6 +76,8 @@ var Kinds = []Kind{
 	node("memory-full", Page, "The node rejects new records for lack of memory"),
 	cluster("peer-diverged", Page, "A node's state differs from the majority's"),
 	cluster("no-spare-node", Page, "A voter is down, and one more failure causes quorum loss"),
+	// A key's security margin is shrinking.
+	acceptable(cluster(membership.CodeConvergentKeyOverused, Page, "A convergent key has used 80% of its message limit")),
 	// Keys, data or audit records are lost, or would be with the cluster.
 	node("master-key-missing", Ticket, "The HSM lacks a master key"),
 	cluster("backup-failed", Ticket, "The last scheduled backup or rehearsal failed"),
@@ -117,7 +119,8 @@ var Kinds = []Kind{
 	node("certificate-ends", Ticket, "A certificate expires soon"),
 	cluster("kmip-certificate-expiring", Ticket, "The certificate of a KMIP client expires soon"),
 	node("memory-low", Ticket, "The node needs more memory"),
-	cluster("quota-nearly-full", Ticket, "A record quota is at least 80% full"),
+	cluster("quota-nearly-full", Ticket, "A record quota or lifetime cap is at least 80% full"),
+	acceptable(cluster(membership.CodeMessageLimitNear, Ticket, "A key that serves lookups has used 60% of its message limit")),
 	node("audit-disk-filling", Ticket, "The audit disk will be full within three weeks"),
 	node("clock-untrusted", Ticket, "The system clock is far from the node's reference time"),
 	cluster("clock-skew", Ticket, "The nodes' clocks differ by more than a second"),

@@ -11,7 +11,8 @@ import (
 // Records holds the metrics that require a scan of the replicated state.
 type Records struct {
 	Versions [keys.Destroyed + 1]int // key versions, by state
-	// KeyUsed is the highest ratio of reserved encryptions to the message limit among all active key versions.
+	// KeyUsed is the highest ratio of reserved encryptions to the message limit among all active key versions,
+	// except convergent ones, which the limit neither rotates nor stops.
 	// DecryptUsed is the highest ratio of usage to decryption budget among all applications.
 	KeyUsed, DecryptUsed float64
 	ApprovalsWaiting     int
@@ -24,7 +25,12 @@ func CountRecords(view *cluster.View) (r Records) {
 		tenant := view.Tenant(t.ID)
 		for _, v := range tenant.Versions() {
 			r.Versions[v.State]++
-			if v.State == keys.Active {
+			if v.State != keys.Active || v.Leased == 0 {
+				continue
+			}
+
+			convergent := v.TransitFormat && tenant.Context(v.Context).Convergent()
+			if !convergent {
 				r.KeyUsed = max(r.KeyUsed, float64(v.Leased)/float64(keys.GCMRandomNonceLimit))
 			}
 		}

@@ -279,7 +279,7 @@ var table = []Metric{
 	{
 		"key_budget_used_ratio", gauge, nil,
 		"Highest ratio of messages to the message limit among active key versions, updated about once a minute. " +
-			"Keys rotate automatically at 0.8.",
+			"Keys rotate automatically at 0.8. Convergent keys are excluded, and raise findings instead.",
 		func(r *Snapshot, s emitter) { s.value(r.Records.KeyUsed) },
 	},
 	{

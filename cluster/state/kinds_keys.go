@@ -24,11 +24,14 @@ func init() {
 
 func contextKind() recordKind[entity.Context] {
 	return recordKind[entity.Context]{
-		number:         3,
-		name:           tableContexts,
-		recovery:       contextRecovery(),
-		id:             func(r *entity.Context) []string { return []string{r.Tenant, r.Name} },
-		indexes:        secondaryIndexes[entity.Context]{indexOwner: {optional: true, unique: true, of: creatorKey}},
+		number:   3,
+		name:     tableContexts,
+		recovery: contextRecovery(),
+		id:       func(r *entity.Context) []string { return []string{r.Tenant, r.Name} },
+		indexes: secondaryIndexes[entity.Context]{
+			indexOwner:   {optional: true, unique: true, of: creatorKey},
+			indexNearCap: {optional: true, of: contextNearCapKey},
+		},
 		display:        func(r *entity.Context) (string, string) { return "context", r.Name },
 		owner:          func(r *entity.Context) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
@@ -54,6 +57,7 @@ func versionKind() recordKind[keys.Version] {
 			indexHSMOnly:     {optional: true, of: hsmOnlyKey},
 			indexDestruction: {optional: true, of: versionDestructionKey},
 			indexCertified:   {optional: true, of: certifiedKey},
+			indexNearCap:     {optional: true, of: versionNearCapKey},
 		},
 		display: func(r *keys.Version) (string, string) { return "key version", r.ID },
 		owner:   func(r *keys.Version) (string, string) { return r.Tenant, "" },
@@ -82,6 +86,7 @@ func namedKeyKind() recordKind[keys.NamedKey] {
 		indexes: secondaryIndexes[keys.NamedKey]{
 			indexContext: {optional: true, of: namedKeyContextKey},
 			indexOwner:   {optional: true, of: namedKeyCreatorKey},
+			indexNearCap: {optional: true, of: namedKeyNearCapKey},
 		},
 		display:        func(r *keys.NamedKey) (string, string) { return "key", r.Name },
 		owner:          func(r *keys.NamedKey) (string, string) { return r.Tenant, "" },

@@ -45,6 +45,7 @@ const (
 	indexPending    = "pending"   // approval requests
 	indexRemoved    = "removed"   // secrets
 	indexCertified  = "certified" // key versions
+	indexNearCap    = "nearcap"   // keys near maxVersions, and versions near their message limit
 )
 
 // notIndexed is the key of a record that an optional index omits.

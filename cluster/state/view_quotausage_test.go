@@ -59,6 +59,9 @@ func TestEveryQuotaIsASetting(t *testing.T) {
 			}
 			message, _ := command.RejectionMessage(out.Detail)
 			named := strings.Contains(message, q.Setting()) && strings.Contains(message, fmt.Sprint(limit))
+			if strings.HasPrefix(q.Resource, "secret_") {
+				named = named && strings.Contains(message, "max_versions")
+			}
 			if used < limit && out.Refused != 0 || used == limit && !named {
 				t.Errorf("%s at %d: %q", q.Setting(), used, message)
 			}

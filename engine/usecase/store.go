@@ -101,6 +101,8 @@ type View interface {
 	LabelInUse(label string) bool
 	// HSMOnlyVersions lists the resident and adopted versions of all tenants.
 	HSMOnlyVersions() []keys.TenantVersion
+	// VersionsNearMessageLimit lists the active versions of all tenants that have reached keys.WarnAt.
+	VersionsNearMessageLimit() []*keys.Version
 	// TryApproved returns the outcome that an approval request's command would have at the given time in Unix
 	// milliseconds. It changes nothing.
 	TryApproved(a *entity.Approval, at int64) command.Outcome
@@ -121,6 +123,7 @@ type Room interface {
 	// VersionCount returns the number of a tenant's key versions, or of the cluster's if tenant is empty.
 	VersionCount(tenant string) int
 	QuotaUsage() []entity.QuotaUsage
+	LifetimeCaps() []entity.QuotaUsage
 }
 
 // ErrNoTenant is returned for a tenant that does not exist.

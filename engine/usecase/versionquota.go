@@ -35,6 +35,7 @@ func (b *Base) CheckVersionQuota(s *rbac.Subject, n int) error {
 		}
 		if view.VersionCount(in.tenant)+n > limit {
 			return fault.Wrap(fault.Conflict, "engine.version", fmt.Sprintf("the %s has reached its quota of %d key versions; "+
+				"destroyed versions count until their context is deleted, so "+
 				"destroy unused keys and delete their contexts, or ask an operator to raise the cluster setting %s",
 				q.Scope, limit, q.Setting()), command.CauseQuota)
 		}

@@ -90,6 +90,22 @@ groups:
           summary: "A key is close to its message limit"
           description: "Automatic rotation at 80% of the limit has failed. At 100% the key can no longer encrypt."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekeybudgetlow
+      - alert: CryptoServeMessageLimitNear
+        expr: cryptoserve_finding{code="message-limit-near"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A key that serves equality lookups has used 60% of its message limit"
+          description: "Its next rotation changes convergent ciphertexts or HMACs. Prepare its clients."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservemessagelimitnear
+      - alert: CryptoServeConvergentKeyOverused
+        expr: cryptoserve_finding{code="convergent-key-overused"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A convergent key has used 80% of its message limit"
+          description: "It keeps serving, at a growing risk of a nonce collision. Prepare its clients before you rotate it."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveconvergentkeyoverused
       - alert: CryptoServeApprovalsPending
         expr: max by (job) (cryptoserve_approvals_waiting) > 0
         for: 15m
@@ -235,7 +251,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "A record quota is nearly full"
+          summary: "A record quota or lifetime cap is nearly full"
           description: "Run 'cryptoserve cluster settings show' for the usage."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservequotanearlyfull
       - alert: CryptoServeAuditArchiveBehind

@@ -28,6 +28,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-archive-behind"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="quota-nearly-full"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="message-limit-near"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="convergent-key-overused"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="memory-low"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="memory-full"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-unavailable"}', values: '1x15'}
@@ -92,6 +94,8 @@ tests:
           - {labels: '{alertname="CryptoServeDataDiskFull"}', value: 1}
           - {labels: '{alertname="CryptoServeAuditArchiveBehind"}', value: 1}
           - {labels: '{alertname="CryptoServeQuotaNearlyFull"}', value: 1}
+          - {labels: '{alertname="CryptoServeMessageLimitNear"}', value: 1}
+          - {labels: '{alertname="CryptoServeConvergentKeyOverused"}', value: 1}
           - {labels: '{alertname="CryptoServeMemoryLow"}', value: 1}
           - {labels: '{alertname="CryptoServeMemoryFull"}', value: 1}
           - {labels: '{alertname="CryptoServeSettingsUnavailable"}', value: 1}
@@ -167,6 +171,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-archive-behind"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="quota-nearly-full"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="message-limit-near"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="convergent-key-overused"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="memory-low"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="memory-full"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="settings-unavailable"}', values: '0x60'}

@@ -872,6 +872,7 @@ var rejectionMessages = []struct{ frozen, message string }{
 	{
 		"the %s has reached its secret quota of %d %s",
 		"the %s has reached its secret quota of %s %s; destroy unused versions, which count until they are erased, " +
+			"set max_versions so that writes prune old ones, " +
 			"delete an unused store, which frees its paths, or ask an operator to raise the cluster setting " +
 			"quotas.secret_%[3]s_per_%[1]s",
 	},

@@ -27,6 +27,16 @@ const (
 	QuotaCertificates   = "certificates" // requires cluster protocol version 6
 )
 
+// The lifetime caps, which ordinary service fills over the years. Each is reported as a QuotaUsage without a scope,
+// because no cluster setting changes it.
+const (
+	CapMasterKeys       = "master_key_generations" // activated and not retired
+	CapMasterKeyNumbers = "master_key_generation_numbers"
+	CapVersionsPerKey   = "versions_per_key"
+	CapResidentKeys     = "resident_key_limit"
+	CapAuditLogs        = "audit_logs_per_node"
+)
+
 const (
 	// QuotaSection is the section of the cluster settings that holds the quotas.
 	QuotaSection = "quotas"
@@ -134,8 +144,17 @@ func (s *ClusterSettings) Quota(resource string, scope QuotaScope) int {
 type QuotaUsage struct {
 	Quota
 	Limit, Used int
-	// Tenant is the name of the tenant with that usage, and Subject the ID of its user or application, if any.
+	// Tenant is the name of the tenant with that usage, and Subject the ID of its user, application, key version
+	// or node, if any.
 	Tenant, Subject string
+}
+
+// Name returns the quota's setting, or the name of the lifetime cap.
+func (u *QuotaUsage) Name() string {
+	if u.Scope == "" {
+		return u.Resource
+	}
+	return u.Setting()
 }
 
 // NearlyFull reports whether the usage has reached QuotaWarningPercent.

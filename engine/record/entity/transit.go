@@ -129,6 +129,9 @@ func (c *Context) LeavesTransitFormat(t *Tenant) bool {
 // number of messages per key version.
 func (c *Context) CountsMessages() bool { return c.Format == 3 || c.Format == FormatTransit }
 
+// Convergent reports whether the context's own key is a convergent transit key. c may be nil.
+func (c *Context) Convergent() bool { return c != nil && c.Transit != nil && c.Transit.Convergent }
+
 // validateTransit checks that the context's format and algorithm fit its transit key.
 func (c *Context) validateTransit() error {
 	t := c.Transit

@@ -26,6 +26,10 @@ const GCMRandomNonceLimit uint64 = 1 << 32
 // automatically. It is 80% of GCMRandomNonceLimit.
 const RotateAt = GCMRandomNonceLimit / 10 * 8
 
+// WarnAt is the number of reserved encryptions from which a key that serves equality lookups is reported. It is 60% of
+// GCMRandomNonceLimit.
+const WarnAt = GCMRandomNonceLimit / 10 * 6
+
 // Version is the record of one key version. Records are never modified in place and are safe for concurrent use.
 type Version struct {
 	ID        string    `cbor:"1,keyasint"` // key_<context>_<16 hex>, unique in the cluster

@@ -132,7 +132,7 @@ func (s *Service) NewVersion(ctx context.Context, c *entity.Context, number uint
 	if err := s.fips.Check(row, algs.Protect); err != nil {
 		return nil, err
 	}
-	if c.Transit != nil && c.Transit.Convergent {
+	if c.Convergent() {
 		if err := s.fips.Check(algs.Convergent, algs.Protect); err != nil {
 			return nil, err
 		}

@@ -70,6 +70,9 @@ var errMessageLimit = fault.New(fault.KeyState, "engine.usage",
 // reserve messages in blocks through the Raft log, and SpendMessage reserves a new block if this node has none left.
 // Once all nodes together have reserved keys.RotateAt messages, it rotates the key. It returns ErrSuperseded if the
 // version is no longer active.
+//
+// A convergent key is counted, but neither rotated nor stopped. A rotation would make equality lookups miss every stored
+// value, and the count overstates the risk, because a repeated plaintext uses no new nonce.
 func (s *Service) SpendMessage(ctx context.Context, v *keys.Version) error {
 	m := s.budgetOf(v)
 	if m.remaining.Add(-1) >= 0 {
@@ -85,6 +88,12 @@ func (s *Service) SpendMessage(ctx context.Context, v *keys.Version) error {
 	if err != nil {
 		return err
 	}
+
+	if out.Total >= keys.RotateAt && s.isConvergent(v) && s.mayEncrypt(v) {
+		m.remaining.Store(budgetBlock - 1) // even if the count has stopped at the limit
+		return nil
+	}
+
 	m.remaining.Store(int64(out.Granted) - 1) //nolint:gosec // at most budgetBlock is granted
 	// Rotate even if nothing was granted, because an earlier rotation may have failed and left no messages.
 	if out.Total >= keys.RotateAt {
@@ -106,7 +115,7 @@ func (s *Service) SpendMessage(ctx context.Context, v *keys.Version) error {
 // node can still use the messages it has reserved, and the next reservation retries the rotation. The rotation
 // continues if the caller disconnects. A suspended version is not rotated, which would defeat the suspension.
 func (s *Service) rotateByCount(ctx context.Context, v *keys.Version) {
-	if now := s.store.View().Tenant(v.Tenant).Version(v.ID); now == nil || !now.Allows(keys.Protect, false) || !s.isActive(v) {
+	if s.isConvergent(v) || !s.mayEncrypt(v) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rotateByCountTimeout)
@@ -121,6 +130,16 @@ func (s *Service) rotateByCount(ctx context.Context, v *keys.Version) {
 	if err != nil {
 		s.log.Warn("failed to rotate key near its message limit", "key_id", v.ID, "error", err)
 	}
+}
+
+func (s *Service) isConvergent(v *keys.Version) bool {
+	return v.TransitFormat && s.store.View().Tenant(v.Tenant).Context(v.Context).Convergent()
+}
+
+// mayEncrypt reports whether v is still its key's active version, in a state that allows encryption.
+func (s *Service) mayEncrypt(v *keys.Version) bool {
+	current := s.store.View().Tenant(v.Tenant).Version(v.ID)
+	return current != nil && current.Allows(keys.Protect, false) && s.isActive(v)
 }
 
 // isActive reports whether v is the active version of its context or named key.

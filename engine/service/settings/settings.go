@@ -74,6 +74,10 @@ func (s *Service) ClusterSettings(ctx context.Context, c *usecase.Call) (*Settin
 			status.Authors = append(status.Authors, authors)
 		}
 		status.ChangedBy, status.ChangedAt, status.Quotas = userName(view, record.ChangedBy), record.ChangedAt, view.QuotaUsage()
+		for _, u := range view.LifetimeCaps() {
+			u.Subject = usecase.WithholdIDNames(u.Subject) // operators do not see the names of a tenant's keys
+			status.Quotas = append(status.Quotas, u)
+		}
 		if request := s.openSettingsRequest(view); request != nil {
 			status.Request, err = s.describeRequest(view, request, values)
 		}

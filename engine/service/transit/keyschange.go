@@ -131,7 +131,7 @@ func errSuspendedVersion(v *keys.Version) error {
 
 // RotateKey creates a new active version of a key on behalf of an application.
 func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (KeyInfo, error) {
-	return s.changeTransitKey(ctx, c, rbac.RotateTransitKey, name, func(w *transitWrite) (command.Command, error) {
+	info, err := s.changeTransitKey(ctx, c, rbac.RotateTransitKey, name, func(w *transitWrite) (command.Command, error) {
 		k := w.key
 		switch {
 		case k.Latest() >= k.Reserved()+maxApplicationRotations:
@@ -155,6 +155,23 @@ func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (
 		w.record.KeyID, w.record.Algorithm = v.ID, string(v.Algorithm)
 		return command.RotateKey{Version: *v}, nil
 	})
+	if err != nil {
+		return KeyInfo{}, err
+	}
+
+	info.Warnings = append(info.Warnings, rotationCapWarnings(info.TransitKey)...)
+	return info, nil
+}
+
+// rotationCapWarnings announces maxApplicationRotations to the application, which is the only caller that it limits.
+func rotationCapWarnings(k keyref.TransitKey) []string {
+	const warnAt = maxApplicationRotations * entity.QuotaWarningPercent / 100
+	if k.Latest() < k.Reserved()+warnAt {
+		return nil
+	}
+
+	return []string{fmt.Sprintf("an application can rotate this key only up to version %d; set auto_rotate_period, "+
+		"or move to another key", k.Reserved()+maxApplicationRotations)}
 }
 
 var errTransitApproval = fault.New(fault.Forbidden, opTransitKey, "the tenant requires approval to destroy keys, and an "+

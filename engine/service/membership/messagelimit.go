@@ -1,0 +1,65 @@
+package membership
+
+import (
+	"fmt"
+
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+// The codes of the notices about keys whose outputs clients store and compare.
+const (
+	CodeMessageLimitNear      = "message-limit-near"
+	CodeConvergentKeyOverused = "convergent-key-overused"
+)
+
+const messageLimitAdvice = "Run 'cryptoserve cluster status' for the keys. Have their clients send key_version in lookups, " +
+	"then run 'cryptoserve context rotate NAME' as an administrator of the tenant, and migrate the stored values."
+
+// messageLimitNotices reports the keys that are near their message limit and whose rotation would break equality
+// lookups. A convergent key waits for an administrator. Any other key uses random nonces and has to rotate, so that
+// rotation is announced if it will change HMACs. The details hold counts, so that another key ends an acceptance.
+func messageLimitNotices(view usecase.View, visible func(tenant string) bool) (list []nodes.Notice) {
+	var near, overused []string
+	for _, v := range view.VersionsNearMessageLimit() {
+		tenant := view.Tenant(v.Tenant)
+		c := tenant.Context(v.Context)
+		inService := c != nil && c.Status == entity.Enabled && tenant.Record().Status == entity.Enabled
+		if !inService {
+			continue
+		}
+
+		id := v.ID
+		if !visible(v.Tenant) {
+			id = usecase.WithholdIDNames(id)
+		}
+		name := tenant.Record().Name + " (" + id + ")"
+
+		convergent := v.TransitFormat && c.Convergent()
+		usage := tenant.Usage(v.ID)
+		switch {
+		case convergent && v.Leased >= keys.RotateAt:
+			overused = append(overused, name)
+		case convergent, usage != nil && usage.MACs:
+			near = append(near, name)
+		}
+	}
+
+	if len(overused) > 0 {
+		list = append(list, nodes.Notice{
+			Code: CodeConvergentKeyOverused, Names: overused, NextStep: messageLimitAdvice,
+			Detail: fmt.Sprintf("Convergent keys have used at least 80%% of their message limit (keys: %d). They keep "+
+				"serving, but each new plaintext raises the risk of a nonce collision.", len(overused)),
+		})
+	}
+	if len(near) > 0 {
+		list = append(list, nodes.Notice{
+			Code: CodeMessageLimitNear, Names: near, NextStep: messageLimitAdvice,
+			Detail: fmt.Sprintf("Keys that serve equality lookups have used at least 60%% of their message limit (keys: %d). "+
+				"A convergent key needs a planned rotation. Any other key rotates at 80%%, which changes its HMACs.", len(near)),
+		})
+	}
+	return list
+}
