@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -20,6 +22,29 @@ func TestCountRecords(t *testing.T) {
 	want.Versions[keys.Active], want.Versions[keys.Deactivated] = 4, 2
 	if got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
+	}
+}
+
+// The alert on KeyUsed tells the operator to rotate the key, which would break a convergent key's lookups.
+func TestKeyUsedOmitsConvergentKeys(t *testing.T) {
+	for convergent, want := range map[bool]float64{false: 1, true: 0} {
+		db := state.New()
+		statetest.MustApply(t, db, state.Apply, statetest.NewCluster(), statetest.NewTenant("ten-a"))
+
+		c := statetest.NewContext("ten-a", "index", statetest.KeyID("index", 1))
+		c.Context.Transit = &entity.TransitKey{Type: entity.TransitAES256, Derived: true, Convergent: convergent}
+		c.Version.TransitFormat = true
+		c.Version.Leased = keys.GCMRandomNonceLimit
+
+		txn := db.Txn(true)
+		if err := errors.Join(txn.Insert("contexts", &c.Context), txn.Insert("versions", &c.Version)); err != nil {
+			t.Fatal(err)
+		}
+		txn.Commit()
+
+		if got := CountRecords(state.NewView(db, 1)).KeyUsed; got != want {
+			t.Errorf("convergent %t: got %v, want %v", convergent, got, want)
+		}
 	}
 }
 
