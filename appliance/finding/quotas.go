@@ -23,8 +23,8 @@ var quotaAdvice = map[string]string{
 	entity.CapMasterKeyNumbers: "Generation numbers are never reused, so rotate master keys less often.",
 	entity.CapVersionsPerKey: "A key cannot rotate at its limit of versions, which includes destroyed ones. Move its " +
 		"clients to a new key, then disable it.",
-	entity.CapResidentKeys: "Resident keys cannot rotate at resident_key_limit. Destroy unused versions, or raise it in " +
-		"the tenant's settings.",
+	entity.CapResidentKeys: "Resident keys cannot rotate at resident_key_limit. Destroy unused versions, or have an owner " +
+		"raise it in the tenant's settings. A value above the default also requires the operator role.",
 	entity.CapAuditLogs: "The cluster records no checkpoints for a node's audit logs beyond the limit. Replace the node.",
 }
 

@@ -18,6 +18,8 @@ const (
 const messageLimitAdvice = "Run 'cryptoserve cluster status' for the keys. Have their clients send key_version in lookups, " +
 	"then run 'cryptoserve context rotate NAME' as an administrator of the tenant, and migrate the stored values."
 
+const acceptOveruseAdvice = " If the keys will never encrypt 2^32 distinct values, you can accept this finding instead."
+
 // messageLimitNotices reports the keys that are near their message limit and whose rotation would break equality
 // lookups. A convergent key waits for an administrator. Any other key uses random nonces and has to rotate, so that
 // rotation is announced if it will change HMACs. The details hold counts, so that another key ends an acceptance.
@@ -49,7 +51,7 @@ func messageLimitNotices(view usecase.View, visible func(tenant string) bool) (l
 
 	if len(overused) > 0 {
 		list = append(list, nodes.Notice{
-			Code: CodeConvergentKeyOverused, Names: overused, NextStep: messageLimitAdvice,
+			Code: CodeConvergentKeyOverused, Names: overused, NextStep: messageLimitAdvice + acceptOveruseAdvice,
 			Detail: fmt.Sprintf("Convergent keys have used at least 80%% of their message limit (keys: %d). They keep "+
 				"serving, but each new plaintext raises the risk of a nonce collision.", len(overused)),
 		})
