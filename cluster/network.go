@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cryptoserve/cluster/transport"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -18,6 +19,8 @@ type Network interface {
 	Streams() raft.StreamLayer
 	// Call sends a peer RPC and returns the response.
 	Call(ctx context.Context, node, address, method string, request []byte) ([]byte, error)
+	// MeasureSkew returns how far a peer's wall clock is ahead of this node's.
+	MeasureSkew(ctx context.Context, node, address string) (time.Duration, error)
 	// Handle sets the handler for peer RPCs; nil removes it.
 	Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error))
 	// Drop closes all connections to a node. Recheck closes the connections to nodes that Node.Member no longer
@@ -143,6 +146,19 @@ func (p transportNetwork) Call(ctx context.Context, node, address, method string
 		return p.Query(ctx, peer, method, request)
 	}
 	return p.Transport.Call(ctx, peer, method, request)
+}
+
+// MeasureSkew sends the cheapest request that every version knows. Each response carries the peer's time.
+func (p transportNetwork) MeasureSkew(ctx context.Context, node, address string) (time.Duration, error) {
+	request, err := command.Marshal(indexRequest{})
+	if err != nil {
+		return 0, err
+	}
+
+	if _, err := p.Call(ctx, node, address, methodApplied, request); err != nil {
+		return 0, err
+	}
+	return p.Skew(node), nil
 }
 
 func (p transportNetwork) Handle(h func(ctx context.Context, from, method string, request []byte) ([]byte, error)) {

@@ -180,6 +180,7 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.loops.Go(n.reconcileLoop)
 	n.loops.Go(n.standbyLoop)
 	n.loops.Go(n.compareLoop)
+	n.loops.Go(n.leaderClockLoop)
 	return n, nil
 }
 

@@ -184,6 +184,9 @@ func (p *Port) Drop(node string) { p.drop(func(c *conn) bool { return c.to == no
 // Recheck closes the connections with nodes that Allow rejects.
 func (p *Port) Recheck() { p.drop(func(c *conn) bool { return !p.allows(c.to) }) }
 
+// MeasureSkew returns zero, because all nodes share the clock of this process.
+func (*Port) MeasureSkew(context.Context, string, string) (time.Duration, error) { return 0, nil }
+
 func (p *Port) drop(which func(*conn) bool) {
 	p.mu.Lock()
 	var all []*conn

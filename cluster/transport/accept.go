@@ -148,6 +148,12 @@ func (t *Transport) connect(ctx context.Context, peer Peer, proto string) (*memb
 	}
 	if r, ok := errors.AsType[*certificateError](err); ok {
 		t.warnings.warn(msgCertificateRejected, slog.String("to", peer.String()), slog.String("node", r.node), slog.Any("error", err))
+
+		// Raft streams under the peer's earlier certificate could keep a leader in office that no call can reach. An
+		// inbound handshake must not have this effect, because anyone can present a copy of an expired certificate.
+		if r.outsideValidity {
+			t.Drop(peer.ID)
+		}
 	}
 	return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, err)
 }

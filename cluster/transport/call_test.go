@@ -459,7 +459,9 @@ func TestSkew(t *testing.T) {
 	testenv.Slow(t) // measures real time
 	w := newWorld(t)
 	a := w.node("node_a")
-	b := w.node("node_b", func(c *Config) { c.ClockOffset = 90 * time.Second })
+	b := w.node("node_b", func(c *Config) {
+		c.Now = func() time.Time { return time.Now().Add(90 * time.Second) }
+	})
 	if d := a.Skew("node_b"); d != 0 {
 		t.Errorf("skew of a node that was never heard: %v", d)
 	}

@@ -47,6 +47,8 @@ func (e *RemoteError) Error() string {
 type certificateError struct {
 	reason string
 	node   string // from the certificate; empty if not yet verified
+	// outsideValidity is set if the certificate is expired or not yet valid by this node's clock.
+	outsideValidity bool
 }
 
 func (r *certificateError) Error() string { return r.reason }

@@ -47,9 +47,11 @@ type Config struct {
 	Join http.Handler
 	// Dial opens TCP connections; the default is a net.Dialer. Tests use it to inject delays and partitions.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// ClockOffset is added to this node's clock. It is for tests.
-	ClockOffset time.Duration
-	Log         *slog.Logger // nil discards
+	// Listener, if not nil, is served in place of the Listen address. It is for tests.
+	Listener net.Listener
+	// Now is this node's wall clock; the default is time.Now.
+	Now func() time.Time
+	Log *slog.Logger // nil discards
 }
 
 func (c Config) validate() error {
@@ -63,7 +65,21 @@ func (c Config) validate() error {
 	return nil
 }
 
-func (c Config) now() time.Time { return time.Now().Add(c.ClockOffset) }
+func (c Config) now() time.Time {
+	if c.Now != nil {
+		return c.Now()
+	}
+	return time.Now()
+}
+
+func (c Config) listen() (net.Listener, error) {
+	if c.Listener != nil {
+		return c.Listener, nil
+	}
+
+	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
+	return lc.Listen(context.Background(), "tcp", c.Listen)
+}
 
 // Peer is a node ID and its address. Its text form is ID@host:port.
 type Peer struct {
@@ -122,8 +138,7 @@ func Listen(cfg Config) (*Transport, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("cluster port: %w", err)
 	}
-	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
-	listener, err := lc.Listen(context.Background(), "tcp", cfg.Listen)
+	listener, err := cfg.listen()
 	if err != nil {
 		return nil, fmt.Errorf("cluster port: %w", err)
 	}

@@ -3,6 +3,7 @@ package transport
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"strings"
 	"time"
 )
@@ -39,10 +40,8 @@ func verifyIssued(leaf, ca *x509.Certificate, usage x509.ExtKeyUsage, clusterID 
 	})
 	switch {
 	case err == nil:
-	case now.Before(leaf.NotBefore) || now.After(leaf.NotAfter):
-		return "", rejectCertificate("", "the certificate is valid from %s to %s, but this node's time is %s; "+
-			"check the clocks of both nodes",
-			leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	case !validAt(leaf, now):
+		return "", rejectValidity("", leaf, now)
 	default:
 		return "", rejectCertificate("", "the certificate was not issued by this cluster's CA: %v", err)
 	}
@@ -112,17 +111,32 @@ func (t *Transport) verifyPeer(usage x509.ExtKeyUsage, expected string) func(tls
 	}
 }
 
-// verifyStillMember checks that a connection's peer is still a member with the same key and that its certificate has
-// not expired. It needs no signature verification.
+// verifyStillMember checks that a connection's peer is still a member with the same key and that its certificate is
+// within its validity period. It needs no signature verification.
+//
+// If the certificate is not, this node's clock may have jumped, so every connection with such a certificate is closed.
+// Otherwise a leader would reject all lease renewals while its Raft heartbeats prevented an election.
 func (t *Transport) verifyStillMember(c *memberConn) error {
+	now := t.cfg.now()
 	key, ok := t.cfg.Member(c.node)
 	switch {
 	case !ok:
 		return rejectCertificate(c.node, "node %s is no longer a member", c.node)
 	case key != c.key:
 		return rejectCertificate(c.node, "the certificate of node %s does not match its registered key", c.node)
-	case t.cfg.now().After(c.leaf.NotAfter):
-		return rejectCertificate(c.node, "the certificate of node %s expired at %s", c.node, c.leaf.NotAfter.UTC().Format(time.RFC3339))
+	case !validAt(c.leaf, now):
+		t.conns.closeIf(func(other *memberConn) bool { return !validAt(other.leaf, now) })
+		return rejectValidity(c.node, c.leaf, now)
 	}
 	return nil
+}
+
+func validAt(leaf *x509.Certificate, now time.Time) bool {
+	return !now.Before(leaf.NotBefore) && !now.After(leaf.NotAfter)
+}
+
+func rejectValidity(node string, leaf *x509.Certificate, now time.Time) error {
+	reason := fmt.Sprintf("the certificate is valid from %s to %s, but this node's time is %s; check the clocks of both nodes",
+		leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	return &certificateError{reason: reason, node: node, outsideValidity: true}
 }
