@@ -86,13 +86,13 @@ func Evaluate(
 	case !c.Current && c.RejectedBy > 0:
 		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum+" Other nodes do not accept it as a member.",
 			"Run 'cryptoserve cluster members' on another node. If this node was removed, stop it. To reuse the "+
-				"host, clear its data directory and HSM and join it as a new node.")
+				"host, clear its data directory and HSM and join it as a new node. If it is still a member, check its clock.")
 	case !c.Current && raft.Voteless != "":
 		r.add(wire.StateFailed, fault.StaleReplica, "The node is not serving yet: "+raft.Voteless+".",
 			nonVoterNextStep(raft, c.Socket))
 	case !c.Current:
 		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum,
-			"Start the stopped nodes, and check the network and this node's disk. The node resumes automatically when "+
+			"Start the stopped nodes, and check the network and this node's disk and clock. The node resumes automatically when "+
 				"it reaches a quorum. If a majority of the nodes is permanently lost, follow runbooks/quorum-loss.md.")
 	case !raft.Healthy:
 		r.add(wire.StateDegraded, fault.LedgerUnavailable, "Writes cannot be committed. Encryption and decryption "+
