@@ -44,6 +44,9 @@ func (n *node) openClock() {
 	}))
 }
 
+// readClock may be passed as a function value before openClock has run.
+func (n *node) readClock() clock.Reading { return n.clock.Read() }
+
 // logClockFile logs a failure to read or save the state of the clock guard, which detects clock jumps. Such a failure
 // is not fatal, because stale state only delays scheduled deletions.
 func (n *node) logClockFile(err error) {

@@ -176,6 +176,7 @@ func (n *node) attachHSM(open func(*hsmops.Manager) error) error {
 	n.onClose(stores)
 	n.pki = pki.NewManager(pki.Config{
 		Dir: n.cfg.Dir(), Identity: n.identity, HSM: n.hsm, Cluster: n.clusterRecord, Members: n.currentMembers, Log: n.log,
+		Clock: n.readClock,
 	})
 	return nil
 }

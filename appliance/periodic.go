@@ -78,6 +78,19 @@ func (n *node) runDuties(ctx context.Context) {
 	}
 }
 
+// endMissedOverlaps ends the overlaps that expired while the cluster was down, without waiting for the first round.
+func (n *node) endMissedOverlaps(ctx context.Context) {
+	if !n.cluster.Leads() || n.peers.Superseded() {
+		return
+	}
+
+	ctx, cancel := deadline.WithTimeout(ctx, periodicTimeout)
+	defer cancel()
+	if err := n.engine.Incidents.EndOverlaps(ctx); err != nil {
+		n.log.Warn("failed to end expired overlaps; retrying", "error", err)
+	}
+}
+
 // factsWithBacklog adds the pending background work to the node's facts, so that every member can report the leader's.
 func (n *node) factsWithBacklog(ctx context.Context) peers.Facts {
 	f := n.facts(ctx)

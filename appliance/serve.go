@@ -138,6 +138,7 @@ func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() 
 		n.syncSettings(waiting)
 		n.syncClock(waiting)
 		n.clockSynced.Store(true)
+		n.endMissedOverlaps(waiting)
 		n.awaitMasterKeys(waiting)
 	}()
 	for {

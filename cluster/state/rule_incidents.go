@@ -28,7 +28,9 @@ func revokeAccess(txn *memdb.Txn, c command.RevokeAccess) command.Outcome {
 	var ended []*entity.RevokedToken
 	before := all[entity.RevokedToken](txn, tableRevoked, indexOwner, t.Application)
 	for _, old := range before {
-		if old.ExpiresAt <= c.At {
+		remaining := old.ExpiresAt - c.Earliest
+		mayBeValid := c.Earliest != 0 && remaining > 0 && remaining <= entity.MaxAccessTokenLifetime
+		if old.ExpiresAt <= c.At && !mayBeValid {
 			ended = append(ended, old)
 		}
 	}

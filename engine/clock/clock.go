@@ -4,8 +4,8 @@
 // restarts. The reference time follows changes of the system clock only slowly, and not at all while the two differ by
 // more than MaxGap.
 //
-// Deadlines are compared with the earlier of the two times, and waiting periods start at the later one. A clock error
-// in either direction therefore delays a deletion instead of causing one.
+// Each timed action uses the bound of a Reading that is safe for it. appliance/docs/internals/clock.md states the rule
+// and lists the actions.
 package clock
 
 import (
@@ -32,6 +32,11 @@ const (
 	// enough to catch up after an ordinary restart or reboot.
 	maxCredit   = 15 * time.Minute
 	creditRatio = 10
+
+	// maxDowntime is the largest gap that Timestamp attributes to downtime rather than to a wrong system clock.
+	maxDowntime = 5 * 365 * 24 * time.Hour
+	// firstKnownYear separates real reference times from those that have been counting up from Unknown.
+	firstKnownYear = 2000
 )
 
 // Unknown is the reference time that a Guard uses if it has no evidence of the current time. It is so early that no
@@ -74,6 +79,21 @@ func (r Reading) Start(wait time.Duration) time.Time {
 // Future reports whether t is more than MaxSkew later than both the system clock and the reference time. A stored
 // timestamp for which this is true must have come from a clock that was ahead.
 func (r Reading) Future(t time.Time) bool { return t.Sub(r.Latest()) > MaxSkew }
+
+// Postdated is a stricter Future, for actions that cannot be undone. Future alone also holds for a correct timestamp if
+// both times are behind: the reference time lags after downtime, and follows a slow system clock by up to MaxGap.
+func (r Reading) Postdated(t time.Time) bool { return r.Trusted() && r.Future(t.Add(-MaxGap)) }
+
+// Timestamp returns the time to store as the start of a long lifetime, which must still be plausible after the system
+// clock is corrected. That is the system clock, unless it is untrusted and downtime cannot explain the gap.
+func (r Reading) Timestamp() time.Time {
+	behind := r.Gap() < -MaxGap
+	farAhead := r.Gap() > maxDowntime && r.Reference.UTC().Year() >= firstKnownYear
+	if behind || farAhead {
+		return r.Reference
+	}
+	return r.Wall
+}
 
 // Agrees reports whether the system clocks of two readings are within MaxSkew of each other.
 func (r Reading) Agrees(other Reading) bool { return r.Wall.Sub(other.Wall).Abs() <= MaxSkew }

@@ -170,8 +170,8 @@ func UntrustedClock(r clock.Reading) *nodes.Problem {
 		Code: "clock-untrusted",
 		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node's reference time, "+
 			"which is based on its uptime, is %s. Until this "+
-			"is resolved, only uptime counts toward the deletion of keys, tenants and audit records, and no "+
-			"backups are pruned.",
+			"is resolved, scheduled key rotations, the renewal of the KMIP server certificate and the deletion of keys, "+
+			"secrets, tenants and audit records are delayed: they fall due by the earlier of the two times. No backups are pruned.",
 			formatMinute(r.Wall), formatMinute(r.Reference)),
 		NextStep: "Correct the host's clock. If it is already correct, for example after a long outage or a restore, " +
 			"run 'cryptoserve cluster confirm-clock'.",

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
 )
@@ -26,6 +26,7 @@ const (
 type KMIPCertificates struct {
 	api     *ServerCertificates
 	members func() (list []*entity.Member, current bool)
+	clock   func() clock.Reading
 
 	wanted, settled atomic.Pointer[KMIPEndpoint] // equal once an update for wanted has ended; nil if the port is closed
 	served          atomic.Pointer[kmipPair]
@@ -76,7 +77,7 @@ func (k *KMIPCertificates) refresh(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, kmipUpdateTimeout)
 	defer cancel()
-	err := k.update(ctx, endpoint, host.Now())
+	err := k.update(ctx, endpoint, k.clock())
 	if err == nil {
 		k.failingSince.Store(nil)
 		return
@@ -87,7 +88,7 @@ func (k *KMIPCertificates) refresh(ctx context.Context) {
 	}
 }
 
-func (k *KMIPCertificates) update(ctx context.Context, endpoint *KMIPEndpoint, now time.Time) error {
+func (k *KMIPCertificates) update(ctx context.Context, endpoint *KMIPEndpoint, now clock.Reading) error {
 	if k.served.Load() == nil {
 		pair, err := k.store.load(ctx)
 		if errors.Is(err, errKMIPFileUnusable) {
@@ -107,12 +108,12 @@ func (k *KMIPCertificates) update(ctx context.Context, endpoint *KMIPEndpoint, n
 }
 
 // updatePair serves new certificates even if it cannot store them, so that a full disk does not lock out clients.
-func (k *KMIPCertificates) updatePair(ctx context.Context, ca *issuer, endpoint *KMIPEndpoint, now time.Time) error {
+func (k *KMIPCertificates) updatePair(ctx context.Context, ca *issuer, endpoint *KMIPEndpoint, now clock.Reading) error {
 	pair := k.served.Load()
 	if pair != nil && pair.due(ca.certificate, now) {
 		pair = nil // replace the keys too
 	}
-	if pair == nil || !endpoint.describedBy(pair.leaf(), ca.certificate) {
+	if pair == nil || pair.notYetValid(now) || !endpoint.describedBy(pair.leaf(), ca.certificate) {
 		err := k.store.withNumber(ca.certificate, func(number int) (err error) {
 			pair, err = issueKMIPPair(ca, endpoint, k.api.nodeID, number, pair, now)
 			return err

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
@@ -49,6 +50,8 @@ type kmipFixture struct {
 	endpoint KMIPEndpoint
 	nodes    []*entity.Member
 	stale    bool
+
+	wallError, referenceError time.Duration
 }
 
 // runKMIP runs a test in a synctest bubble, with the ECDSA certificate that the node issued first.
@@ -73,6 +76,9 @@ func (f *kmipFixture) restart() *x509.Certificate {
 	f.KMIPCertificates = &KMIPCertificates{
 		api: f.server.ServerCertificates, store: kmipStore{dir: f.dir, hsm: &f.held, nodeID: "node_1"},
 		members: func() ([]*entity.Member, bool) { return f.nodes, !f.stale },
+		clock: func() clock.Reading {
+			return clock.Reading{Wall: time.Now().Add(f.wallError), Reference: time.Now().Add(f.referenceError)}
+		},
 	}
 	f.Configure(new(f.endpoint))
 	return f.get(hello("unlisted.example.org"))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 )
@@ -52,12 +53,13 @@ func (k *KMIPCertificates) CRL(path string) ([]byte, error) {
 	}
 }
 
-func (k *KMIPCertificates) updateCRL(ca *issuer, members []*entity.Member, now time.Time) error {
+func (k *KMIPCertificates) updateCRL(ca *issuer, members []*entity.Member, reading clock.Reading) error {
+	now := reading.Wall
 	next := &revocationList{path: crlPath(ca.certificate), signedAt: now}
 	for _, m := range members {
 		// Skip nodes that left before the CA existed, or whose certificates have all expired.
 		if at := time.UnixMilli(m.RemovedAt); m.Status == entity.MemberRemoved &&
-			at.After(ca.certificate.NotBefore) && now.Before(at.Add(kmipLifetime+crlLifetime)) {
+			at.After(ca.certificate.NotBefore) && reading.Earliest().Before(at.Add(kmipLifetime+crlLifetime)) {
 			next.removed = append(next.removed, m)
 		}
 	}

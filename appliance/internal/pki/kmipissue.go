@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/sys/certfile"
 )
 
@@ -90,9 +91,24 @@ type kmipPair [kmipKeyTypes]tls.Certificate
 func (p *kmipPair) leaf() *x509.Certificate { return p[kmipECDSA].Leaf }
 func (p *kmipPair) renewAt() time.Time      { return p.leaf().NotAfter.Add(-kmipRenewal) }
 
-// due reports whether the certificates are from another CA, expire soon or were issued while the clock was ahead.
-func (p *kmipPair) due(ca *x509.Certificate, now time.Time) bool {
-	return !bytes.Equal(p.leaf().AuthorityKeyId, ca.SubjectKeyId) || now.After(p.renewAt()) || now.Before(p.leaf().NotBefore)
+// due reports whether the certificates are from another CA or expire soon.
+func (p *kmipPair) due(ca *x509.Certificate, now clock.Reading) bool {
+	return !bytes.Equal(p.leaf().AuthorityKeyId, ca.SubjectKeyId) || now.Earliest().After(p.renewAt())
+}
+
+// notYetValid reports whether the certificates were issued while the clock was ahead.
+func (p *kmipPair) notYetValid(now clock.Reading) bool {
+	return now.Postdated(p.leaf().NotBefore.Add(caBackdate))
+}
+
+// kmipValidity returns a validity period that still applies after a wrong clock is corrected.
+func kmipValidity(ca *x509.Certificate, now clock.Reading) (notBefore, notAfter time.Time) {
+	issued := now.Timestamp()
+	notBefore = now.Earliest().Add(-caBackdate)
+	if notBefore.Before(ca.NotBefore) && ca.NotBefore.Before(issued) { // the reference time may be clock.Unknown
+		notBefore = ca.NotBefore
+	}
+	return notBefore, issued.Add(kmipLifetime)
 }
 
 func (p *kmipPair) withChain(ca *x509.Certificate) *kmipPair {
@@ -105,11 +121,13 @@ func (p *kmipPair) withChain(ca *x509.Certificate) *kmipPair {
 
 // issueKMIPPair issues a node's pair with the given number. It keeps the keys of previous, unless that is nil.
 func issueKMIPPair(
-	ca *issuer, e *KMIPEndpoint, nodeID string, number int, previous *kmipPair, now time.Time,
+	ca *issuer, e *KMIPEndpoint, nodeID string, number int, previous *kmipPair, now clock.Reading,
 ) (*kmipPair, error) {
-	if now.Before(ca.certificate.NotBefore) || now.After(ca.certificate.NotAfter) {
+	if now.Wall.Before(ca.certificate.NotBefore) || now.Wall.After(ca.certificate.NotAfter) {
 		return nil, errors.New("the CA certificate is not valid now; check the node's clock")
 	}
+
+	notBefore, notAfter := kmipValidity(ca.certificate, now)
 	var pair kmipPair
 	for keyType := range pair {
 		key, err := previous.keyOrNew(keyType)
@@ -119,8 +137,8 @@ func issueKMIPPair(
 		t := &x509.Certificate{
 			SerialNumber:          kmipSerial(nodeID, number*kmipKeyTypes+keyType),
 			Subject:               pkix.Name{Organization: []string{"CryptoServe"}, CommonName: cmp.Or(e.hostName(), nodeID)},
-			NotBefore:             now.Add(-caBackdate),
-			NotAfter:              now.Add(kmipLifetime),
+			NotBefore:             notBefore,
+			NotAfter:              notAfter,
 			KeyUsage:              x509.KeyUsageDigitalSignature,
 			ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 			BasicConstraintsValid: true,

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/sys/certfile"
@@ -27,7 +28,9 @@ type Config struct {
 	Cluster func() *entity.Cluster
 	// Members returns all members, including removed ones, and whether the replicated state is current.
 	Members func() (list []*entity.Member, current bool)
-	Log     *slog.Logger
+	// Clock reads the guarded clock. Only the KMIP certificates need it.
+	Clock func() clock.Reading
+	Log   *slog.Logger
 }
 
 // Manager holds the CAs of a node and the certificates that it issues from them. It starts empty; CreateCA, LoadCA or
@@ -38,6 +41,7 @@ type Manager struct {
 	hsm      *hsm.Token
 	record   func() *entity.Cluster
 	members  func() (list []*entity.Member, current bool)
+	clock    func() clock.Reading
 	log      *slog.Logger
 
 	clusterCA atomic.Pointer[issuer]             // the cluster CA
@@ -50,7 +54,7 @@ type Manager struct {
 
 // NewManager returns a Manager without a CA. It does not call the HSM.
 func NewManager(c Config) *Manager {
-	return &Manager{dir: c.Dir, identity: c.Identity, hsm: c.HSM, record: c.Cluster, members: c.Members, log: c.Log}
+	return &Manager{dir: c.Dir, identity: c.Identity, hsm: c.HSM, record: c.Cluster, members: c.Members, clock: c.Clock, log: c.Log}
 }
 
 // ServerConfig determines the certificates of the API.
@@ -89,7 +93,9 @@ func (m *Manager) OpenServer(c ServerConfig) error {
 	s.external.byDefault.Store(&c.Default)
 	s.external.reload()
 	m.updateRequest(c)
-	m.kmip.Store(&KMIPCertificates{api: s, members: m.members, store: kmipStore{dir: m.dir, hsm: m.hsm, nodeID: s.nodeID}})
+	m.kmip.Store(&KMIPCertificates{
+		api: s, members: m.members, clock: m.clock, store: kmipStore{dir: m.dir, hsm: m.hsm, nodeID: s.nodeID},
+	})
 	m.server.Store(s)
 	return nil
 }

@@ -58,6 +58,7 @@ var clusterOperations = []Operation{
 			volatileEffect(f.Now.UTC().Format(time.DateOnly), "The node's clock reads %s. Confirm only if this time is correct.",
 				f.Now.UTC().Format(time.RFC3339)),
 			effect("Audit records and backups whose retention period is over according to this clock are deleted. "+
+				"Key rotations and KMIP certificate renewals that are due by it take place. "+
 				"Scheduled key and tenant deletions keep their remaining waiting time."),
 		), nil
 	}},

@@ -461,6 +461,9 @@ var fullPatterns = entity.PatternGrants{
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
 var extendedExamples = map[string]Command{
+	"RevokeAccess-earliest": RevokeAccess{At: 1760000000046, Earliest: 1760000000045, Token: entity.RevokedToken{
+		Token: [32]byte(fill(32, 60)), Tenant: tenantID, Application: applicationID, ExpiresAt: 1760003600046,
+	}},
 	"SetVersionState-resume":     SetVersionState{Tenant: tenantID, Key: "key_web_1", State: keys.Deactivated, At: 1760000000181, Reason: "fixed", Resume: true},
 	"ScheduleDestruction-delete": ScheduleDestruction{Tenant: tenantID, Key: "key_web_1", At: 1760000000182, Wait: 1, Cancel: true, Reason: "unused", Delete: true},
 	"CreateKey-signing": CreateKey{

@@ -7,6 +7,9 @@ import "cryptoserve/engine/record/entity"
 type RevokeAccess struct {
 	Token entity.RevokedToken `cbor:"1,keyasint"`
 	At    int64               `cbor:"2,keyasint"`
+	// Earliest, if not 0, is the current time in case At is from a clock that is ahead. The records of tokens that are
+	// valid at that time are kept.
+	Earliest int64 `cbor:"3,keyasint,omitempty" since:"7"`
 }
 
 // ContainApplication revokes an application's tokens as RevokeApplicationTokens does, and disables the application if

@@ -183,8 +183,8 @@ func (s *Service) RevokeOwnToken(ctx context.Context, c *usecase.Call, ref Token
 			"cannot revoke itself; ask an administrator to remove the binding or replace the certificate"))
 	default:
 		r.Resource = subject.ID
-		return s.base.CommitRecorded(ctx, c, &r, command.RevokeAccess{At: s.now().UnixMilli(), Token: entity.RevokedToken{
+		return s.base.CommitRecorded(ctx, c, &r, s.accessRevocation(entity.RevokedToken{
 			Token: subject.Token, Tenant: subject.Tenant, Application: subject.ID, ExpiresAt: own.Token.ExpiresAt,
-		}})
+		}))
 	}
 }

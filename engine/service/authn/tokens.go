@@ -155,7 +155,7 @@ func (s *Service) RevokeToken(ctx context.Context, c *usecase.Call, what Revocat
 	}
 	if t := what.Access; t != nil {
 		r.Resource, r.Tenant, r.Subject, r.Kind = t.Application, t.Tenant, t.Application, rbac.KindApplication.String()
-		return s.base.CommitRecorded(ctx, c, &r, command.RevokeAccess{Token: *t, At: s.now().UnixMilli()})
+		return s.base.CommitRecorded(ctx, c, &r, s.accessRevocation(*t))
 	}
 	if what.Opaque != [32]byte{} {
 		if t := view.OpaqueToken(what.Opaque); t != nil {
@@ -302,8 +302,21 @@ func (s *Service) RevokeTokens(ctx context.Context, c *usecase.Call, id string) 
 		if err != nil {
 			return nil, err
 		}
-		// Also revoke tokens that were just issued by a node whose clock is slightly ahead of this node's.
-		until := s.now().Add(TokenLeeway)
-		return command.RevokeApplicationTokens{Tenant: app.Tenant, Application: app.ID, NotBefore: until.UnixMilli()}, nil
+		cutoff := RevocationCutoff(s.base.Clock())
+		return command.RevokeApplicationTokens{Tenant: app.Tenant, Application: app.ID, NotBefore: cutoff}, nil
 	})
+}
+
+// RevocationCutoff returns the issue time, in Unix milliseconds, up to which a revocation covers access tokens. It
+// includes tokens that were just issued by a node whose clock is slightly ahead of this node's.
+func RevocationCutoff(now clock.Reading) int64 { return now.Latest().Add(TokenLeeway).UnixMilli() }
+
+// accessRevocation returns the command that revokes one access token.
+func (s *Service) accessRevocation(t entity.RevokedToken) command.RevokeAccess {
+	now := s.base.Clock()
+	cmd := command.RevokeAccess{Token: t, At: now.Wall.UnixMilli()}
+	if s.store.View().Cluster().Since7() {
+		cmd.Earliest = now.Earliest().UnixMilli()
+	}
+	return cmd
 }

@@ -139,7 +139,7 @@ func (s *Service) NewVersion(ctx context.Context, c *entity.Context, number uint
 	}
 	v := &keys.Version{
 		ID: keyring.NewKeyID(c.Name), Tenant: c.Tenant, Context: c.Name, Number: number, State: keys.Active,
-		Algorithm: c.Algorithm, Bits: keys.DEKBits, CreatedAt: s.now().UnixMilli(),
+		Algorithm: c.Algorithm, Bits: keys.DEKBits, CreatedAt: s.base.Clock().Timestamp().UnixMilli(),
 	}
 	if row.Class == algs.ClassHybrid {
 		return v, s.keyring.GenerateKeyPair(ctx, v, kem.Generate)

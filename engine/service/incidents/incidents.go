@@ -33,7 +33,7 @@ func (s *Service) ContainApplication(ctx context.Context, c *usecase.Call, id st
 		view, now := s.store.View(), s.now()
 		plan := incident.Application(credential.In(view), view.Tenant(app.Tenant), app, disable, now.UnixMilli())
 		return plan, command.ContainApplication{
-			Tenant: app.Tenant, Application: app.ID, NotBefore: now.Add(authn.TokenLeeway).UnixMilli(), Disable: disable,
+			Tenant: app.Tenant, Application: app.ID, NotBefore: authn.RevocationCutoff(s.base.Clock()), Disable: disable,
 		}, nil
 	})
 }
@@ -86,10 +86,12 @@ func (s *Service) ContainUser(ctx context.Context, c *usecase.Call, id string, i
 				Tenant: u.Tenant, User: u.ID, Left: in.Offboard, Heir: in.NewOwner, Keys: in.RevokeKeys, Deleted: deleted,
 			}
 			if in.Overlap != 0 {
-				cmd.OverlapSince, cmd.OverlapUntil = now.UnixMilli(), now.Add(in.Overlap).UnixMilli()
+				if err := s.startOverlap(view, u, &cmd, in.Overlap); err != nil {
+					return nil, nil, err
+				}
 			}
 			if in.Revoke || in.RevokeKeys {
-				cmd.NotBefore = now.Add(authn.TokenLeeway).UnixMilli()
+				cmd.NotBefore = authn.RevocationCutoff(s.base.Clock())
 			}
 			plan := incident.User(personOf(view, u, &cmd), choices, now.UnixMilli())
 			// A local approver who loses their password and passkeys is revoked, even if the account stays enabled.
@@ -185,7 +187,7 @@ func (s *Service) ContainRecovered(
 			}
 			c.AffectAs(u.Tenant, u.ID)
 			cmd := command.ContainUser{
-				Tenant: u.Tenant, User: u.ID, Left: true, NotBefore: now.Add(authn.TokenLeeway).UnixMilli(), RecoveredAt: now.UnixMilli(),
+				Tenant: u.Tenant, User: u.ID, Left: true, NotBefore: authn.RevocationCutoff(s.base.Clock()), RecoveredAt: now.UnixMilli(),
 				Keys: view.Cluster().Since5(),
 			}
 			plan := incident.Recovered(personOf(view, u, &cmd), now.UnixMilli())

@@ -3,12 +3,17 @@ package incidents
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/authn"
+	"cryptoserve/engine/usecase"
 )
 
 const maxOverlap = 30 * 24 * time.Hour
@@ -29,17 +34,58 @@ func (in *UserIncident) checkOverlap(cluster *entity.Cluster) error {
 	return nil
 }
 
+// startOverlap adds an overlap to the response for a user. An overlap recognizes old credentials by their creation time,
+// so it is rejected if a credential that a fast clock has dated would outlive it.
+func (s *Service) startOverlap(view usecase.View, u *entity.User, cmd *command.ContainUser, length time.Duration) error {
+	since := s.base.Clock().Latest()
+	cmd.OverlapSince = since.UnixMilli()
+	cmd.OverlapUntil = since.Add(length).UnixMilli()
+
+	response := personOf(view, u, cmd).Response
+	for _, a := range view.Tenant(u.Tenant).Applications() {
+		if response.HoldsApplication(a) && hasCredentialAfter(view, a, since.Add(authn.TokenLeeway)) {
+			return fault.New(fault.Conflict, "engine.incident", "a credential of the application "+a.Name+" is dated in the "+
+				"future and would outlive the overlap; check the clock, and revoke that credential or respond without an overlap")
+		}
+	}
+	return nil
+}
+
+// hasCredentialAfter reports whether an overlap that starts at the given time would spare a current credential.
+func hasCredentialAfter(view usecase.View, a *entity.Application, at time.Time) bool {
+	revoked := func(since int64) (count int) {
+		probe := *a
+		probe.Overlap = &entity.Overlap{Since: since}
+		response := credential.ForOverlap(credential.In(view), &probe)
+		for _, kind := range credential.Kinds {
+			for _, c := range response.Selected(kind) {
+				if c.Expires > at.UnixMilli() {
+					count++
+				}
+			}
+		}
+		return count
+	}
+	return revoked(at.UnixMilli()) < revoked(math.MaxInt64)
+}
+
+// overlapEnded also holds for an overlap that began while the clock was ahead, because its real age is unknown.
+func overlapEnded(o *entity.Overlap, now clock.Reading) bool {
+	return o.Until <= now.Latest().UnixMilli() || now.Postdated(time.UnixMilli(o.Since))
+}
+
 // EndOverlaps revokes the old credentials of the applications whose overlap has expired. It is a periodic task.
 func (s *Service) EndOverlaps(ctx context.Context) error {
-	view, now := s.store.View(), s.base.Clock().Earliest().UnixMilli()
+	view := s.store.View()
+	now := s.base.Clock()
 	var errs []error
 	for _, t := range view.Tenants() {
 		for _, a := range view.Tenant(t.ID).Applications() {
-			if a.Overlap == nil || a.Overlap.Until > now {
+			if a.Overlap == nil || !overlapEnded(a.Overlap, now) {
 				continue
 			}
 			end := func() (command.Command, error) {
-				return command.ContainApplication{Tenant: t.ID, Application: a.ID, NotBefore: now, EndOverlap: true}, nil
+				return command.ContainApplication{Tenant: t.ID, Application: a.ID, NotBefore: a.Overlap.Until, EndOverlap: true}, nil
 			}
 			errs = append(errs, s.base.ChangeResource(ctx, s.base.PeriodicCall(t.ID), rbac.EndOverlap, a.ID, end))
 		}

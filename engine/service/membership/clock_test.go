@@ -169,22 +169,6 @@ func TestClockGuardBeforeFinalization(t *testing.T) {
 	}
 }
 
-func TestFutureVersionDoesNotStopRotation(t *testing.T) {
-	t.Parallel()
-	g := newClockFixture(t)
-	g.EditContext("user-pii", func(c *entity.Context) { c.RotationDays = 30 })
-	for i, step := range []struct {
-		jump     time.Duration
-		versions uint32
-	}{{testbed.Year, 2}, {-testbed.Year, 3}, {0, 3}, {-testbed.Year, 3}} {
-		g.jump(step.jump)
-		g.MustRunTasks()
-		if n := g.Store.View().Tenant(g.Tenant).Context("user-pii").Versions; n != step.versions {
-			t.Errorf("step %d: %d versions, want %d", i, n, step.versions)
-		}
-	}
-}
-
 func TestUntrustedClockPrunesNoBackups(t *testing.T) {
 	t.Parallel()
 	targets, path := testbed.NewTargets(t)

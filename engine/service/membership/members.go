@@ -169,7 +169,7 @@ func (s *Service) RemoveMember(ctx context.Context, c *usecase.Call, id string, 
 		if in.Force {
 			r.Cause = "forced"
 		}
-		return command.RemoveMember{ID: id, At: s.now().UnixMilli()}, nil
+		return command.RemoveMember{ID: id, At: s.base.Clock().Timestamp().UnixMilli()}, nil
 	})
 	if err != nil {
 		return nil, err

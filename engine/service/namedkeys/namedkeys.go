@@ -138,7 +138,8 @@ func (s *Service) NewNamedKey(tenantID string, spec KeySpec) (*keys.NamedKey, er
 func (s *Service) NewNamedKeyVersion(o *keys.NamedKey, number uint32) *keys.Version {
 	return &keys.Version{
 		ID: keyring.NewKeyID(o.Context), Tenant: o.Tenant, Context: o.Context, KeyName: o.Name, Number: number, State: keys.Active,
-		Algorithm: o.Algorithm, CreatedAt: s.now().UnixMilli(), WithHMACKey: keyref.StoresHMACKey(s.keyring.TransitPropertiesOf(o).Type),
+		Algorithm: o.Algorithm, CreatedAt: s.base.Clock().Timestamp().UnixMilli(),
+		WithHMACKey: keyref.StoresHMACKey(s.keyring.TransitPropertiesOf(o).Type),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/record/entity"
@@ -19,8 +20,20 @@ import (
 // in Unix milliseconds.
 type rotationHorizon struct {
 	from, until int64             // the period in which no key becomes due by age
+	activation  int64             // the next activation time of a master key; see createdUnder
 	newest      int64             // creation time of the newest version that is rotated by age
 	counted     []*entity.Context // rotated by usage
+}
+
+// holds reports whether the time alone has made no key due since the horizon was computed. h may be nil.
+func (h *rotationHorizon) holds(now clock.Reading) bool {
+	if h == nil {
+		return false
+	}
+
+	earliest := now.Earliest().UnixMilli()
+	inPeriod := h.from <= earliest && earliest < h.until
+	return inPeriod && now.Timestamp().UnixMilli() < h.activation && !now.Postdated(time.UnixMilli(h.newest))
 }
 
 // rotationCheck decides which of a tenant's contexts and named keys are due for rotation.
@@ -38,17 +51,20 @@ type rotationCheck struct {
 
 // newRotationCheck returns nil for a tenant that is deleted or scheduled for deletion.
 func (r *taskRound) newRotationCheck(view usecase.View, tenant string) *rotationCheck {
-	t, now := view.Tenant(tenant).Record(), r.now.UnixMilli()
+	t := view.Tenant(tenant).Record()
 	if t == nil || t.DeleteAt != 0 {
 		return nil
 	}
+
+	now := r.clock.Timestamp().UnixMilli() // the creation time that a new version would get
 	k := &rotationCheck{
 		round: r, tenant: view.Tenant(tenant), enabled: t.Status == entity.Enabled,
-		replaced: replacedMasterKeys(view, tenant, now), horizon: rotationHorizon{from: now, until: math.MaxInt64},
+		replaced: replacedMasterKeys(view, tenant, now),
+		horizon:  rotationHorizon{from: r.clock.Earliest().UnixMilli(), until: math.MaxInt64, activation: math.MaxInt64},
 	}
 	for _, m := range view.MasterKeys() {
-		if m.ActiveAt > now { // see createdUnder
-			k.horizon.until = min(k.horizon.until, m.ActiveAt)
+		if m.ActiveAt > now {
+			k.horizon.activation = min(k.horizon.activation, m.ActiveAt)
 		}
 	}
 	return k
@@ -86,29 +102,52 @@ func (k *rotationCheck) keyDue(o *keys.NamedKey) bool {
 	return k.replaced != nil && k.replaced(active)
 }
 
-// dueByAge reports whether a key version has reached the given age. If the period is 0, it returns false. A
-// version dated in the future has an unknown age and is treated as due.
+// dueByAge reports whether a key version has reached the given age. If the period is 0, it returns false.
 func (k *rotationCheck) dueByAge(active *keys.Version, period time.Duration) bool {
 	if period == 0 || active == nil || !active.Allows(keys.Protect, false) {
 		return false
 	}
-	at := active.CreatedAt + period.Milliseconds()
-	if k.round.now.UnixMilli() >= at || k.round.clock.Future(time.UnixMilli(active.CreatedAt)) {
+
+	created := k.creationTime(active)
+	at := created + period.Milliseconds()
+	if k.round.clock.Earliest().UnixMilli() >= at {
 		return true
 	}
-	k.horizon.until, k.horizon.newest = min(k.horizon.until, at), max(k.horizon.newest, active.CreatedAt)
+
+	k.horizon.until = min(k.horizon.until, at)
+	k.horizon.newest = max(k.horizon.newest, created)
 	return false
+}
+
+// creationTime returns the time from which a version's age counts. For a version that a fast clock has postdated, that
+// is the creation of its latest correctly dated predecessor, or else of its tenant, so that it is never rotated late. The
+// result is 0 if those are postdated too.
+func (k *rotationCheck) creationTime(v *keys.Version) int64 {
+	plausible := func(at int64) bool { return !k.round.clock.Postdated(time.UnixMilli(at)) }
+	if plausible(v.CreatedAt) {
+		return v.CreatedAt
+	}
+
+	for earlier := range k.tenant.VersionsBelow(v.Context, v.KeyName, v.Number) {
+		if plausible(earlier.CreatedAt) {
+			return earlier.CreatedAt
+		}
+	}
+
+	if at := k.tenant.Record().CreatedAt; plausible(at) {
+		return at
+	}
+	return 0
 }
 
 // rotateDue queues the rotations that are due in a tenant. If there are none, it returns a horizon. While the records are
 // unchanged, the caller may pass that to the next call, which then avoids the scan.
 func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant string, last *rotationHorizon) *rotationHorizon {
-	k, now := r.newRotationCheck(view, tenant), r.now.UnixMilli()
+	k := r.newRotationCheck(view, tenant)
 	if k == nil {
 		return nil
 	}
-	if last != nil && last.from <= now && now < last.until && !r.clock.Future(time.UnixMilli(last.newest)) &&
-		!slices.ContainsFunc(last.counted, k.contextDue) {
+	if last.holds(r.clock) && !slices.ContainsFunc(last.counted, k.contextDue) {
 		return last
 	}
 	var fast, slow []any

@@ -62,7 +62,8 @@ func (s *Service) unwrapTransitVersions(ctx context.Context, tenant usecase.Tena
 	if err != nil {
 		return nil, err
 	}
-	now, list := s.now().UnixMilli(), make([]plainVersion, len(in.Versions))
+	now := s.base.Clock().Timestamp().UnixMilli()
+	list := make([]plainVersion, len(in.Versions))
 	for i, wrapped := range in.Versions {
 		v := &list[i]
 		// A creation time in the future would postpone rotation by age.

@@ -1,0 +1,173 @@
+package membership_test
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/authn"
+	"cryptoserve/engine/service/incidents"
+	"cryptoserve/engine/usecase"
+)
+
+const farBehind, farAhead = -17 * testbed.Year, 33 * testbed.Year
+
+func newMonthlyRotation(t *testing.T) *clockFixture {
+	t.Helper()
+	g := newClockFixture(t)
+	g.EditContext("user-pii", func(c *entity.Context) { c.RotationDays = 30 })
+	return g
+}
+
+func (g *clockFixture) expectVersions(want uint32) {
+	g.T.Helper()
+	g.MustRunTasks()
+	if got := g.Store.View().Tenant(g.Tenant).Context("user-pii").Versions; got != want {
+		g.T.Fatalf("got %d versions, want %d", got, want)
+	}
+}
+
+func TestInvariant21WrongClockRotatesNoKey(t *testing.T) {
+	t.Parallel()
+	for name, offset := range map[string]time.Duration{
+		"far behind": farBehind, "hours behind": -20 * time.Hour, "ahead": testbed.Year, "far ahead": farAhead,
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newMonthlyRotation(t)
+			g.jump(offset)
+			g.expectVersions(1)
+
+			g.Rotate("user-pii") // a requested rotation does not wait
+			g.expectVersions(2)
+			g.jump(-offset)
+			g.expectVersions(2)
+
+			g.pass(29 * testbed.Day)
+			g.expectVersions(2)
+			g.pass(2 * testbed.Day)
+			g.expectVersions(3)
+			g.expectVersions(3)
+		})
+	}
+}
+
+func TestRotationAfterDowntimeWaitsForConfirmation(t *testing.T) {
+	t.Parallel()
+	g := newMonthlyRotation(t)
+	g.jump(425 * testbed.Day)
+	g.expectVersions(1)
+
+	g.Check(g.confirm())
+	g.expectVersions(2)
+	g.expectVersions(2)
+}
+
+// departure is a developer's application, which is handed over with an overlap of one hour.
+type departure struct {
+	*clockFixture
+
+	app *entity.Application
+}
+
+func newDeparture(t *testing.T) *departure {
+	t.Helper()
+	g := newClockFixture(t)
+	g.SelfService("open")
+	developer := g.NewUserSubject(g.Tenant, "leaver", entity.Developer)
+	spec := applications.ApplicationSpec{Name: "mine", Grants: testbed.FullGrants("open")}
+	return &departure{g, (&testbed.AppFixture{Fixture: g.Fixture}).Create(developer, spec)}
+}
+
+func (d *departure) addKey() string {
+	key := d.Engine.Applications.NewClientKey(nil, &applications.ClientKeySpec{PublicKey: bytes.Repeat([]byte{1}, 32)})
+	d.Propose(command.AddClientKey{Tenant: d.Tenant, Application: d.app.ID, Key: *key})
+	return key.ID
+}
+
+func (d *departure) handOver() error {
+	owner := d.Owner()
+	in := incidents.UserIncident{Offboard: true, Overlap: time.Hour, NewOwner: owner.Subject.ID}
+	_, err := d.Engine.Incidents.ContainUser(d.T.Context(), owner, d.app.CreatedBy, in, usecase.AnyPlan)
+	return err
+}
+
+func TestInvariant21NoClockExtendsAnOverlap(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ before, after, uptime time.Duration }{
+		"downtime before": {before: 20 * time.Hour, uptime: time.Hour},
+		"downtime during": {after: 20 * time.Hour},
+		"set back":        {after: farBehind, uptime: time.Hour},
+		"started behind":  {before: farBehind, after: -farBehind, uptime: time.Hour},
+		"started ahead":   {before: farAhead, after: -farAhead},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDeparture(t)
+			key := d.addKey()
+			valid := func() bool {
+				d.MustRunTasks()
+				return d.Engine.Authn.Application(d.app.ID).ClientKey(key) != nil
+			}
+
+			d.pass(time.Minute)
+			d.jump(c.before)
+			d.Check(d.handOver())
+			if !valid() {
+				t.Fatal("the old key was revoked at the start of the overlap")
+			}
+
+			d.jump(c.after)
+			d.pass(c.uptime + time.Minute)
+			if valid() {
+				t.Error("the old key outlived the overlap")
+			}
+		})
+	}
+}
+
+func TestOverlapRejectsAPostdatedCredential(t *testing.T) {
+	t.Parallel()
+	d := newDeparture(t)
+	d.jump(farAhead)
+	d.addKey()
+	d.jump(-farAhead)
+
+	if err := d.handOver(); fault.Of(err) != fault.Conflict {
+		t.Errorf("got %v, want a conflict", err)
+	}
+}
+
+func TestInvariant21RevocationsSurviveAWrongClock(t *testing.T) {
+	t.Parallel()
+	d := newDeparture(t)
+	start := d.Now()
+	revoke := func(id byte) {
+		token := &entity.RevokedToken{
+			Token: [32]byte{id}, Tenant: d.Tenant, Application: d.app.ID, ExpiresAt: d.Now().Add(time.Hour).UnixMilli(),
+		}
+		d.Check(d.Engine.Authn.RevokeToken(t.Context(), testbed.CallOf(nil), authn.Revocation{Access: token}))
+	}
+
+	revoke(1)
+	d.jump(farAhead)
+	revoke(2)
+	if !d.Store.View().AccessRevoked([32]byte{1}, "") {
+		t.Error("a fast clock dropped the revocation of a valid token")
+	}
+
+	d.pass(2 * time.Hour)
+	revoke(3)
+	if d.Store.View().AccessRevoked([32]byte{1}, "") {
+		t.Error("the revocation of an expired token was kept")
+	}
+
+	d.jump(farBehind - farAhead)
+	d.Check(d.Engine.Authn.RevokeTokens(t.Context(), d.Owner(), d.app.ID))
+	if cutoff := time.UnixMilli(d.Engine.Authn.Application(d.app.ID).NotBefore); cutoff.Before(start) {
+		t.Errorf("a slow clock revoked only the tokens from before %v", cutoff)
+	}
+}
