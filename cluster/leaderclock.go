@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +26,21 @@ type voterClock struct {
 	id   string
 	skew time.Duration
 	err  error
+}
+
+// offset returns the skew, or its extreme if a certificate was rejected. Such a voter is the last choice for a successor,
+// but its Raft streams may still be open.
+//
+// Certificates are renewed halfway through their lifetime, so a voter that is far enough ahead to reject this node's
+// presents a postdated one. Any other rejection therefore counts as behind.
+func (c voterClock) offset() time.Duration {
+	switch {
+	case errors.Is(c.err, transport.ErrPostdated):
+		return math.MaxInt64
+	case errors.Is(c.err, transport.ErrRefused):
+		return math.MinInt64
+	}
+	return c.skew
 }
 
 // leaderClockLoop transfers leadership if a majority of the voters disagree with this node's clock. A leader that is
@@ -80,29 +98,23 @@ func (n *Node) voterClocks(ctx context.Context) []voterClock {
 }
 
 // clockOutvoted reports whether a majority of the clocks are ahead of this node's, or a majority are behind, and returns
-// a voter of that majority. If all clocks differ, leadership therefore settles on the median. A rejected certificate
-// hides the direction, and counts for both.
+// the nearest voter of that majority. If all clocks differ, leadership therefore moves toward the median and stays there.
 func clockOutvoted(clocks []voterClock) (successor string, outvoted bool) {
-	var ahead, behind, rejected []string
+	var ahead, behind []voterClock
 	for _, c := range clocks {
 		switch {
-		case errors.Is(c.err, transport.ErrRefused):
-			rejected = append(rejected, c.id)
-		case c.skew > maxLeaderSkew:
-			ahead = append(ahead, c.id)
-		case c.skew < -maxLeaderSkew:
-			behind = append(behind, c.id)
+		case c.offset() > maxLeaderSkew:
+			ahead = append(ahead, c)
+		case c.offset() < -maxLeaderSkew:
+			behind = append(behind, c)
 		}
 	}
 
-	for _, measured := range [][]string{ahead, behind} {
-		majority := len(measured)+len(rejected) > len(clocks)/2
-		if majority && len(measured) > 0 {
-			return measured[0], true
+	byDistance := func(a, b voterClock) int { return cmp.Compare(a.offset().Abs(), b.offset().Abs()) }
+	for _, side := range [][]voterClock{ahead, behind} {
+		if len(side) > len(clocks)/2 {
+			return slices.MinFunc(side, byDistance).id, true
 		}
-	}
-	if len(rejected) > len(clocks)/2 {
-		return rejected[0], true // Raft streams may still be open
 	}
 	return "", false
 }

@@ -100,6 +100,28 @@ func TestFollowerClockJump(t *testing.T) {
 	})
 }
 
+func TestAllClocksJump(t *testing.T) {
+	testenv.Slow(t)
+
+	synctest.Test(t, func(t *testing.T) {
+		g := newTLSCluster(t, 5*time.Hour, time.Hour, 10*time.Hour)
+		a, b, c := g.nodes[nodeID(1)], g.nodes[nodeID(2)], g.nodes[nodeID(3)]
+
+		for _, offset := range []time.Duration{48 * time.Hour, 0} {
+			for _, h := range g.hosts {
+				h.setClock(offset)
+			}
+
+			jumped := time.Now()
+			eventually(t, "every node holds a lease from after the jump", func() bool {
+				serving := a.Current() && b.Current() && c.Current()
+				return serving && time.Since(jumped) > fenceLease
+			})
+			requireServing(t, a, b, c)
+		}
+	})
+}
+
 // TestWrongClockDoesNotKeepLeadership elects a node whose clock is wrong by too little to invalidate a certificate.
 func TestWrongClockDoesNotKeepLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -127,6 +149,8 @@ func TestClockOutvoted(t *testing.T) {
 		behind   = voterClock{id: "behind", skew: -time.Hour}
 		down     = voterClock{id: "down", err: transport.ErrUnreachable}
 		rejected = voterClock{id: "rejected", err: transport.ErrRefused}
+		future   = voterClock{id: "future", err: transport.ErrPostdated}
+		farAhead = voterClock{id: "far ahead", skew: 2 * time.Hour}
 	)
 	for _, c := range []struct {
 		clocks []voterClock
@@ -140,6 +164,11 @@ func TestClockOutvoted(t *testing.T) {
 		{[]voterClock{same, ahead, ahead}, "ahead"},
 		{[]voterClock{same, rejected, behind}, "behind"},
 		{[]voterClock{same, rejected, rejected}, "rejected"},
+		{[]voterClock{same, future, ahead}, "ahead"},
+		// In these cases, any other successor would transfer leadership back.
+		{[]voterClock{same, rejected, ahead}, ""},
+		{[]voterClock{same, future, behind}, ""},
+		{[]voterClock{same, behind, farAhead, farAhead, ahead}, "ahead"},
 	} {
 		got, outvoted := clockOutvoted(c.clocks)
 		if got != c.want || outvoted != (c.want != "") {

@@ -13,6 +13,8 @@ var (
 	ErrInterrupted = errors.New("no response from the peer, outcome unknown")
 	// ErrRefused means that one node does not accept the other as a member. It accompanies ErrUnreachable.
 	ErrRefused = errors.New("not accepted as a member of the cluster")
+	// ErrPostdated means that the peer's certificate is not yet valid by this node's clock. It accompanies ErrRefused.
+	ErrPostdated = errors.New("the peer's certificate is not yet valid")
 	// ErrTooLarge means that a request exceeds MaxMessageBytes and was not sent.
 	ErrTooLarge = errors.New("message too large for a peer RPC")
 	// ErrClosed means that the local transport is closed.
@@ -49,11 +51,17 @@ type certificateError struct {
 	node   string // from the certificate; empty if not yet verified
 	// outsideValidity is set if the certificate is expired or not yet valid by this node's clock.
 	outsideValidity bool
+	postdated       bool // not yet valid
 }
 
 func (r *certificateError) Error() string { return r.reason }
 
-func (r *certificateError) Unwrap() error { return ErrRefused }
+func (r *certificateError) Unwrap() []error {
+	if r.postdated {
+		return []error{ErrRefused, ErrPostdated}
+	}
+	return []error{ErrRefused}
+}
 
 func rejectCertificate(node, format string, args ...any) error {
 	return &certificateError{reason: fmt.Sprintf(format, args...), node: node}

@@ -25,8 +25,12 @@ func TestClockJumpClosesConnections(t *testing.T) {
 		}
 
 		offset.Store(int64(jump))
-		if _, err := a.Call(ctx, b.peer, "m", nil); !errors.Is(err, ErrRefused) {
+		_, err := a.Call(ctx, b.peer, "m", nil)
+		if !errors.Is(err, ErrRefused) {
 			t.Errorf("call after a jump of %v: got %v, want ErrRefused", jump, err)
+		}
+		if got, want := errors.Is(err, ErrPostdated), jump < 0; got != want {
+			t.Errorf("ErrPostdated after a jump of %v = %t, want %t", jump, got, want)
 		}
 		if n := len(a.conns.list()); n != 0 {
 			t.Errorf("%d connections after a jump of %v, want 0", n, jump)

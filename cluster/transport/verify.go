@@ -138,5 +138,5 @@ func validAt(leaf *x509.Certificate, now time.Time) bool {
 func rejectValidity(node string, leaf *x509.Certificate, now time.Time) error {
 	reason := fmt.Sprintf("the certificate is valid from %s to %s, but this node's time is %s; check the clocks of both nodes",
 		leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
-	return &certificateError{reason: reason, node: node, outsideValidity: true}
+	return &certificateError{reason: reason, node: node, outsideValidity: true, postdated: now.Before(leaf.NotBefore)}
 }
