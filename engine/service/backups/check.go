@@ -36,6 +36,8 @@ type checkResult struct {
 	// skipped is set if only other nodes can reach the backup target. onHost is set if the target is a directory on
 	// this host's own disk.
 	skipped, onHost bool
+	// unchecked is the number of older backups that remained when the check reached maxCheckReads.
+	unchecked int
 }
 
 // fileVersion is the cache key for the result of reading a backup. It identifies the file and the conditions under
@@ -180,7 +182,8 @@ var (
 
 func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
 	result := &checkResult{}
-	for _, run := range p.f.expectedBackups() {
+	expected := p.f.expectedBackups()
+	for i, run := range expected {
 		found, err := p.retrieve(ctx, run)
 		if errors.Is(err, fault.HSMUnavailable) {
 			return nil, err
@@ -199,6 +202,7 @@ func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
 			break
 		}
 		if p.reads >= maxCheckReads {
+			result.unchecked = len(expected) - i - 1
 			break
 		}
 	}

@@ -56,7 +56,7 @@ func (s *Service) BackupStatus() BackupStatus {
 			status.Warnings = append(status.Warnings, *t)
 		}
 		if n := s.keysNotBackedUp(result); n > 0 {
-			status.Warnings = append(status.Warnings, s.keysNotBackedUpWarning(n))
+			status.Warnings = append(status.Warnings, s.keysNotBackedUpWarning(n, result.unchecked))
 		}
 	}
 	if t := futureDatedWarning(s.store.View().BackupRuns(), s.now()); t != nil {
@@ -128,13 +128,18 @@ func (s *Service) keysNotBackedUp(result *checkResult) int {
 	return c.missing
 }
 
-func (s *Service) keysNotBackedUpWarning(n int) nodes.Problem {
+func (s *Service) keysNotBackedUpWarning(n, unchecked int) nodes.Problem {
 	t := nodes.Problem{
 		Code: "keys-not-backed-up", Reason: fmt.Sprintf("the latest retrievable backup lacks %d of the keys in use", n),
 		Detail: "Some keys in use have not been backed up. Data encrypted with them is unrecoverable if the " +
 			"cluster is lost.",
 		NextStep: "Run 'cryptoserve backup create'. To schedule backups, see 'cryptoserve backup schedule --help'.",
 	}
+	if unchecked > 0 {
+		t.Reason = fmt.Sprintf("the check stopped after %d unreadable backups, and skipped %d more", maxCheckReads, unchecked)
+		t.Detail = "The newest backups cannot be read, and older ones were not checked. The keys in use may have no backup."
+	}
+
 	if s.activeSchedule() != nil && s.store.View().Cluster().Since4() {
 		t.NextStep = "New keys are backed up automatically within about 15 minutes. To back them up now, run " +
 			"'cryptoserve backup create'."
