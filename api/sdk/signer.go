@@ -150,7 +150,8 @@ func (a *App) Decrypter(ctx context.Context, key string) (crypto.Decrypter, erro
 	return decrypter{k}, nil
 }
 
-// Decrypt decrypts a ciphertext that was encrypted under the current key version or an older one.
+// Decrypt decrypts a ciphertext that was encrypted under the current key version or an older one. If the key has too many
+// versions to search, it returns ErrKeyState; use Client().DecryptWithKey with a KeyID instead.
 func (d decrypter) Decrypt(_ io.Reader, ciphertext []byte, opts crypto.DecrypterOpts) ([]byte, error) {
 	if o, ok := opts.(*rsa.OAEPOptions); opts != nil && (!ok || o.Hash != crypto.SHA256 || o.MGFHash != 0 && o.MGFHash != crypto.SHA256 || len(o.Label) > 0) {
 		return nil, errors.New("sdk: the key supports only RSA-OAEP with SHA-256 and no label")

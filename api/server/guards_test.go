@@ -243,6 +243,7 @@ var unshared = map[string]string{
 	"Rejections":      "it limits error responses on HTTP/2; other connections have one response at a time",
 	"Streams":         "only the REST API has streams",
 	"Spool":           "only the REST API has streams",
+	"VersionSearches": "only the REST API accepts data without its key version",
 	"PasswordWork":    "only the REST API hashes passwords",
 	"SignIns":         "only the REST API has password logins",
 	"HSMWork":         "the engine applies it to its HSM interface, which no protocol can bypass",

@@ -26,6 +26,15 @@ type waiter struct {
 	granted      chan struct{}
 }
 
+func newWaiter(caller *Caller, memory int64) *waiter {
+	names, n := caller.accounts()
+	t := &waiter{memory: memory, granted: make(chan struct{})}
+	if n > 0 {
+		t.tenant, t.user = names[n-1], names[min(1, n-1)] //nolint:gosec // G602: n is at least 1
+	}
+	return t
+}
+
 // NewQueue returns a queue that limits the total memory and the number of concurrently running calls. Each queued or
 // running call also uses one unit of the resource r, which limits the length of the queue.
 func NewQueue(r Resource, memory, calls int64) *Queue {
@@ -40,14 +49,9 @@ func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end fun
 	if err := q.slots.Acquire(place, caller, 1); err != nil {
 		return nil, err
 	}
-	names, n := caller.accounts()
-	t := &waiter{memory: memory, granted: make(chan struct{})}
-	if n > 0 {
-		t.tenant, t.user = names[n-1], names[min(1, n-1)] //nolint:gosec // G602: n is at least 1
-	}
+	t := newWaiter(caller, memory)
 	q.mu.Lock()
-	q.active[t.tenant]++
-	q.active[t.user]++
+	q.track(t)
 	q.waiting = append(q.waiting, t)
 	q.dispatch()
 	q.mu.Unlock()
@@ -74,6 +78,22 @@ func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end fun
 		q.mu.Unlock()
 		place.Release()
 	}, nil
+}
+
+// Join makes the queue remember when it last served a caller, until leave is called. Work that takes many turns would
+// otherwise count as a new arrival each time, and overtake the callers that have several calls queued.
+func (q *Queue) Join(caller *Caller) (leave func()) {
+	t := newWaiter(caller, 0)
+
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.track(t)
+
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.untrack(t)
+	}
 }
 
 // dispatch starts queued calls while capacity remains. If the next call is waiting for memory, only calls that need no
@@ -112,6 +132,11 @@ func (q *Queue) before(t, other *waiter) bool {
 		return a < b
 	}
 	return q.lastGrant[t.user] < q.lastGrant[other.user]
+}
+
+func (q *Queue) track(t *waiter) {
+	q.active[t.tenant]++
+	q.active[t.user]++
 }
 
 func (q *Queue) untrack(t *waiter) {

@@ -66,6 +66,11 @@ func ListWork() Resource {
 	return Resource{Name: "list queue slots", Capacity: 8192, Shares: fairShares}
 }
 
+// VersionSearches limits the decryptions and verifications that are searching a key's older versions.
+func VersionSearches() Resource {
+	return Resource{Name: "version search queue slots", Capacity: 1024, Shares: fairShares}
+}
+
 // Spool limits the disk space used to buffer stream input. Input is buffered until the client starts to read the
 // response.
 func Spool() Resource {

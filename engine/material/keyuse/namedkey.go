@@ -108,20 +108,21 @@ func (s *Service) KeyAlgorithm(o *keys.NamedKey, name algs.Name, use algs.Use) (
 	return row, s.fips.Check(row, use)
 }
 
-// maxCandidateVersions is the maximum number of key versions that a decryption or verification tries if the request
-// does not specify a version.
-const maxCandidateVersions = 16
-
 // VersionChoice selects a version of a named key by ID, by number or by both. The zero value selects none.
 type VersionChoice struct {
 	KeyID  string
 	Number uint32
+	// Hint, if not nil, returns the ID of the version to try first when none is selected. It may return any text.
+	Hint func() string
 }
+
+func (c VersionChoice) selects() bool { return c.KeyID != "" || c.Number != 0 }
 
 // ProcessWithKey runs an operation that decrypts or verifies existing data with a named key. If choice selects a
 // version, it calls the work function with that version. Otherwise it tries the usable versions, newest first, until
-// the function returns true. If no version matches, it returns noMatchErr, which may be nil. If a version could not be
-// tried because its HSM object is unusable, it returns that error instead, because the data may belong to that version.
+// the function returns true. If no version matches, it returns noMatchErr, which may be nil. If a version was not
+// tried, because its HSM object is unusable or the search reached a limit, it returns an error that says so instead:
+// the data may belong to that version.
 func (s *Service) ProcessWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name string, choice VersionChoice,
 	purpose keys.Purpose,
@@ -136,6 +137,7 @@ func (s *Service) ProcessWith(
 	work func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error), noMatchErr error,
 ) error {
 	ctx = quota.WithCaller(ctx, c.Caller())
+	search := versionSearch{service: s, choice: choice, publicKeys: action == rbac.Verify}
 	err := s.base.RetryIfChanged(ctx, c, r, func() error {
 		p, row, err := find()
 		if err != nil {
@@ -156,43 +158,24 @@ func (s *Service) ProcessWith(
 			return err
 		}
 		warnings := usecase.MergeWarnings(s.fips.Warnings(row), policyWarnings)
-		candidates, err := p.candidates(choice)
+
+		v, err := search.run(ctx, p, r, func(v *keys.Version) (bool, error) { return work(ctx, v, row, warnings) })
 		if err != nil {
 			return err
 		}
-		if choice != (VersionChoice{}) {
-			r.KeyID = candidates[0].ID
-		}
-		var unusable error // the first version that is missing from its HSM or was replaced there
-		for _, v := range candidates {
-			done, err := work(ctx, v, row, warnings)
-			if errors.Is(err, fault.KeyState) {
-				unusable = cmp.Or(unusable, err)
-				continue
-			}
-			if err != nil {
-				return err
-			}
-			if !done {
-				continue
-			}
-			r.KeyID = v.ID
-			if err := s.base.RenewLease(ctx, c, p.Strict()); err != nil {
-				return err
-			}
-			if err := s.recheckProcess(c, action, p, v, row, r); err != nil {
-				return err
-			}
-			s.keyring.CountProcess(v)
-			return nil
-		}
+
 		if err := s.base.RenewLease(ctx, c, p.Strict()); err != nil {
 			return err
 		}
-		if err := s.recheckProcess(c, action, p, nil, row, r); err != nil {
+		if err := s.recheckProcess(c, action, p, v, row, r); err != nil {
 			return err
 		}
-		return cmp.Or[error](unusable, errNoVersionMatched)
+		if v == nil {
+			return cmp.Or[error](search.inconclusive, errNoVersionMatched)
+		}
+
+		s.keyring.CountProcess(v)
+		return nil
 	})
 	if errors.Is(err, errNoVersionMatched) {
 		err = noMatchErr
@@ -205,18 +188,23 @@ func (s *Service) ProcessWith(
 // with the Raft log and retry.
 var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no key version matched")
 
-// candidates returns the usable versions that a request selects, newest first. Those of p's key precede its namesakes'.
-func (p *Plan) candidates(choice VersionChoice) ([]*keys.Version, error) {
+// candidates returns the usable versions that a request selects, newest first, with those of p's key before its
+// namesakes'. recent holds the first recentVersions of both groups, and older the rest.
+func (p *Plan) candidates(choice VersionChoice) (recent, older []*keys.Version, _ error) {
 	own, err := p.selected(choice)
 	others := p.OtherVersions(choice.Number)
 	others = slices.DeleteFunc(others, func(v *keys.Version) bool { return choice.KeyID != "" && v.ID != choice.KeyID })
-	if list := append(p.processable(own), p.processable(others)...); len(list) > 0 {
-		return list, nil
+
+	recent, older = p.processable(own)
+	otherRecent, otherOlder := p.processable(others)
+	if len(recent)+len(otherRecent) > 0 {
+		return append(recent, otherRecent...), append(older, otherOlder...), nil
 	}
+
 	if err != nil && len(others) == 0 {
-		return nil, err
+		return nil, nil, err
 	}
-	return nil, fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the "+
+	return nil, nil, fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the "+
 		"version's state and the key's minimum version")
 }
 
@@ -238,17 +226,22 @@ func (p *Plan) selected(choice VersionChoice) ([]*keys.Version, error) {
 			return nil, fault.New(fault.NotFound, "engine.key", "key version not found")
 		}
 		return []*keys.Version{v}, nil
-	case p.NamedKey.Versions == 1 && p.NamedKey.Reserved == 0: // after a recovery, two versions can share a number
+	case p.hasOneVersion():
 		return []*keys.Version{p.Active}, nil
 	default:
 		return p.Tenant.NamedKeyVersions(p.NamedKey.Name), nil
 	}
 }
 
-// processable filters a list in place.
-func (p *Plan) processable(list []*keys.Version) []*keys.Version {
+func (p *Plan) hasOneVersion() bool {
+	return p.NamedKey.Versions == 1 && p.NamedKey.Reserved == 0 // after a recovery, two versions can share a number
+}
+
+// processable filters a list in place, and splits it after recentVersions.
+func (p *Plan) processable(list []*keys.Version) (recent, older []*keys.Version) {
 	list = slices.DeleteFunc(list, func(v *keys.Version) bool { return !p.MayProcess(v) })
-	return list[:min(len(list), maxCandidateVersions)]
+	n := min(len(list), recentVersions)
+	return list[:n:n], list[n:]
 }
 
 // recheckProcess is like recheckDecrypt for a named key: it confirms that the subject may still perform the operation

@@ -8,6 +8,7 @@ import (
 
 	"github.com/maypok86/otter/v2"
 
+	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/internal/policyeval"
 	"cryptoserve/engine/material/keyring"
@@ -45,6 +46,7 @@ type Service struct {
 
 	plans    memcache.Cache[planKey, *Plan]
 	hotPlans hotPlanCache
+	searches *quota.Queue
 }
 
 // New returns a Service.
@@ -56,6 +58,6 @@ func New(base *usecase.Base, d Deps) (*Service, error) {
 	})
 	return &Service{
 		base: base, store: base.Store, now: base.Now, fips: d.FIPS, keyring: d.Keyring, policyCache: d.PolicyCache,
-		plans: plans,
+		plans: plans, searches: newSearchQueue(),
 	}, err
 }

@@ -3,8 +3,11 @@ package keyops
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"strings"
+
+	"github.com/go-json-experiment/json"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -229,7 +232,34 @@ func (s *Service) Verify(ctx context.Context, c *usecase.Call, in *VerifyRequest
 	r := c.Begin(rbac.Verify)
 	r.Resource, r.In = in.Key, len(in.Message)
 	find := s.signingKeyFinder(c, rbac.Verify, &in.SignRequest, algs.Process)
-	return s.VerifyWith(ctx, c, find, keyuse.VersionChoice{KeyID: in.KeyID, Number: in.Version}, &r, in.verify)
+
+	choice := keyuse.VersionChoice{KeyID: in.KeyID, Number: in.Version}
+	if jws := in.JWS; jws != "" {
+		choice.Hint = func() string { return kidOf(jws) }
+	}
+	return s.VerifyWith(ctx, c, find, choice, &r, in.verify)
+}
+
+// kidOf returns the kid header of a JWS, or "". It leaves validation to signature.VerifyJWS, whose parser is slower.
+func kidOf(jws string) string {
+	const maxHeaderBytes = 64 << 10 // VerifyJWS accepts no more
+	encoded, _, _ := strings.Cut(jws, ".")
+	if len(encoded) > maxHeaderBytes {
+		return ""
+	}
+
+	text, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil {
+		return ""
+	}
+
+	var header struct {
+		KeyID string `json:"kid"`
+	}
+	if err := json.Unmarshal(text, &header); err != nil {
+		return ""
+	}
+	return header.KeyID
 }
 
 // VerifyWith calls check with the key versions that use selects, until it accepts the signature. It writes the audit

@@ -105,7 +105,7 @@ var referenceText = map[string]struct{ meaning, remedy string }{
 		"Resolve the conflict described in `detail`. After a concurrent update, read the resource again and resend.",
 	},
 	"key-state": {
-		"The key or key version cannot be used in its current state, for example because it is disabled or suspended.",
+		"The key or key version cannot be used in its current state, for example because it is disabled or suspended. The key may also have too many versions to search.",
 		"Check the state with `cryptoserve key versions`, then follow the advice in the error.",
 	},
 	"length-required": {
