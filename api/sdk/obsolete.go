@@ -23,8 +23,9 @@ func (c *Config) obsolete(ctx context.Context, settings credentials.Settings, lo
 	}
 	defer developer.CloseIdleConnections()
 	saved := settings.App
+	sameCA := saved.CA == login.CA || login.CA != "" && strings.Contains(saved.CA, login.CA)
 	// A new CA alone may be a rotation, and a new tenant alone a login to another tenant.
-	if tenant := claimsOf(saved.AccessToken).Tenant; tenant != "" && saved.CA != login.CA {
+	if tenant := claimsOf(saved.AccessToken).Tenant; tenant != "" && !sameCA {
 		if user, err := developer.WhoAmI(ctx); err == nil && user.TenantID != tenant {
 			return true
 		}

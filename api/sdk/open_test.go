@@ -35,7 +35,8 @@ type fakeNode struct {
 	life       time.Duration // access token lifetime
 	ended      bool          // refresh tokens from earlier registrations are revoked
 	nodes      []string
-	clientKeys bool // otherwise the node rejects the client_key field, as released nodes do
+	cas        string // the CAs that the cluster reports
+	clientKeys bool   // otherwise the node rejects the client_key field, as released nodes do
 }
 
 func newFakeNode(t *testing.T) *fakeNode {
@@ -110,7 +111,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			Application: wire.Application{PrefixGrants: []wire.PrefixGrant{{Pattern: "user-*", Encrypt: true}}},
 		})
 	case "/api/v1/session":
-		writeJSON(w, wire.WhoAmIResponse{TenantID: "ten_1"})
+		writeJSON(w, wire.WhoAmIResponse{TenantID: "ten_1", CACertificates: n.cas})
 	case "/api/v1/applications/app_active":
 		writeJSON(w, wire.Application{Status: "active"})
 	case "/api/v1/applications/app_disabled":
@@ -339,6 +340,28 @@ func TestOpenAfterANewLogin(t *testing.T) {
 	}
 	if err := encrypts(t, shop); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestOpenSavesPendingCA(t *testing.T) {
+	n := newFakeNode(t)
+	pending := otherCA(t)
+	n.cas = n.ca() + pending
+	n.login(nil)
+	if err := encrypts(t, shop); err != nil {
+		t.Fatal(err)
+	}
+
+	paths, err := filepath.Glob(filepath.Join(defaultStore().AppsDir(), "*.json"))
+	if err != nil || len(paths) != 1 {
+		t.Fatalf("token files %v: %v", paths, err)
+	}
+	saved, err := credentials.LoadApp(paths[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if saved.CA != pending+n.ca() {
+		t.Errorf("saved CAs:\n%s", saved.CA)
 	}
 }
 

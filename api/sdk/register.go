@@ -77,10 +77,7 @@ func (c *Config) register(
 	if err != nil {
 		return nil, err
 	}
-	saved.Server, saved.CA = session.Server, string(session.CA)
-	if c.Client.CA != nil {
-		saved.CA = string(client.Certificates(c.Client.CA))
-	}
+	saved.Server, saved.CA = session.Server, c.savedCAs(ctx, developer, session.CA)
 	saved.Server = saved.Nodes() // released SDKs read only this member
 	path, err := saveTokens(store, saved)
 	if err != nil {
@@ -92,6 +89,22 @@ func (c *Config) register(
 		return nil, err
 	}
 	return app, c.checkAccess(ctx, app)
+}
+
+// savedCAs returns the CA certificates for a new token file.
+func (c *Config) savedCAs(ctx context.Context, developer *client.Client, trusted []byte) string {
+	if c.Client.CA != nil {
+		trusted = client.Certificates(c.Client.CA)
+	}
+
+	ca, err := credentials.WithClusterCAs(trusted, func() (string, error) {
+		me, err := developer.WhoAmI(ctx)
+		return me.CACertificates, err
+	})
+	if err != nil {
+		slog.Warn("failed to read the cluster's CAs; the token file may lack a renewed or pending one", "error", err)
+	}
+	return ca
 }
 
 // requestCredential registers the application and returns the content of its token file, without the server and CA.

@@ -75,6 +75,10 @@ func TestDeviceLoginWaits(t *testing.T) {
 	refusals := []string{"authorization-pending", "authorization-pending"}
 	last := ""
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/api/v1/session" {
+			_, _ = w.Write([]byte(`{}`))
+			return
+		}
 		if r.Header.Get("Authorization") != "" {
 			t.Error("a token was sent")
 		}

@@ -78,11 +78,11 @@ func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forS
 	if !applicationIDPattern.MatchString(c.AppID) {
 		return fmt.Errorf("%w: invalid application ID", client.ErrAnswer)
 	}
-	from, err := a.connection(false)
+	from, err := a.connection(true)
 	if err != nil {
 		return err
 	}
-	c.CA = string(from.ca)
+	c.CA = a.savedCAs(ctx, from)
 	a.addServers(&c, &from)
 	to.SetName(c.FileName())
 	if err := credentials.Encode(to, c); err != nil {

@@ -74,6 +74,23 @@ func (a *app) warnOnce(warning string) {
 	}
 }
 
+// savedCAs returns the CA certificates for a new credential file. The connection must be authenticated. A failure is
+// only a warning, because the credential has been issued and would otherwise be lost.
+func (a *app) savedCAs(ctx context.Context, to connection) string {
+	ca, err := credentials.WithClusterCAs(to.ca, func() (string, error) {
+		c, err := a.connect(to)
+		if err != nil {
+			return "", err
+		}
+		me, err := callWithTimeout(ctx, a, c, (*client.Client).WhoAmI)
+		return me.CACertificates, err
+	})
+	if err != nil {
+		a.note("WARNING: failed to read the cluster's CAs, so the saved credential may lack a renewed or pending one: %v", err)
+	}
+	return ca
+}
+
 // saveSession replaces the saved session with a file that only its owner can read.
 func (a *app) saveSession(to connection, s wire.SessionResponse) error {
 	dir := a.store().Dir

@@ -146,7 +146,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (n *fakeNode) record(r *http.Request, body []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if r.URL.Path != "/api/v1/overview" { // it only follows up on a command's own request
+	if r.URL.Path != "/api/v1/overview" && r.URL.Path != "/api/v1/session" { // they only follow up on a command's own request
 		n.last = r.Method + " " + r.URL.RequestURI() + " " + string(body)
 	}
 	n.count++

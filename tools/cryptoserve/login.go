@@ -80,6 +80,9 @@ func (a *app) signIn(ctx context.Context, request func(*client.Client, context.C
 	if err != nil {
 		return err
 	}
+
+	to.token = client.StaticToken(s.Token)
+	to.ca = []byte(a.savedCAs(ctx, to))
 	if err := a.saveSession(to, s); err != nil {
 		return err
 	}

@@ -24,6 +24,17 @@ def certificates(text: str) -> str:
     return "".join(found)
 
 
+def with_cluster_cas(trusted: str, reported: str) -> str:
+    """Adds the CAs that the cluster reports to the trusted certificates, which may include a proxy's CA."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    valid = certificates(reported)
+    if valid:
+        context.load_verify_locations(cadata=valid)
+
+    cas = map(ssl.DER_cert_to_PEM_cert, context.get_ca_certs(binary_form=True))
+    return "".join(ca for ca in cas if ca not in trusted) + trusted
+
+
 def disclosure(text: str) -> str:
     """Describes the secrets in a CA file and how to rotate them. Returns "" if there are none."""
     found = []

@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import Any, Dict, List, Optional
 
 from . import calls, files, wire
+from .authority import with_cluster_cas
 from .clientkey import claims_of
 from .errors import (
     AuthorizationError,
@@ -43,7 +44,9 @@ def obsolete(protocol: Protocol, saved: Dict[str, Any]) -> Steps[bool]:
     with suppress(CryptoServeError):
         # A new CA alone may be a rotation, and a new tenant alone a login to another tenant.
         tenant = claims_of(saved.get("access_token") or "").get("tid")
-        if tenant and saved.get("ca") != session.ca:
+        saved_ca = saved.get("ca") or ""
+        same_ca = session.ca in saved_ca if session.ca else not saved_ca
+        if tenant and not same_ca:
             user = yield from protocol.call(calls.who_am_i(), session.token)
             if user["tenant_id"] != tenant:
                 return True
@@ -52,6 +55,16 @@ def obsolete(protocol: Protocol, saved: Dict[str, Any]) -> Steps[bool]:
             app = yield from protocol.call(calls.read_application(saved["app_id"]), session.token)
             return app["status"] == "active" and not app.get("tokens_revoked_at")
     return False
+
+
+def saved_cas(protocol: Protocol, trusted: str, session: str) -> Steps[str]:
+    """Returns the CA certificates for a new credential file, including a renewed or pending one."""
+    try:
+        user = yield from protocol.call(calls.who_am_i(), session)
+    except CryptoServeError as error:
+        log.warning("failed to read the cluster's CAs; the token file may lack a renewed or pending one: %s", error)
+        return trusted
+    return with_cluster_cas(trusted, user.get("ca_certificates", ""))
 
 
 def _log_created(wanted: wire.RegisterRequest, app_id: str) -> None:

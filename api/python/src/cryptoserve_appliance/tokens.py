@@ -353,7 +353,7 @@ class ApplicationTokens(Tokens):
                 "private_key": private_key,
             }
         if session.ca and session.ca != files.NO_CERTIFICATE:
-            members["ca"] = session.ca
+            members["ca"] = yield from registration.saved_cas(protocol, session.ca, session.token)
         self.file = self.file or files.home() / "apps" / f"{answer['app_id']}.json"
         self._keep(members)
 
