@@ -150,7 +150,8 @@ func (n *node) dropResolvedAcceptances(ctx context.Context) {
 	}
 	raised := n.raisedFindings(new(n.state()))
 	for _, a := range accepted {
-		if slices.ContainsFunc(raised, func(f finding.Finding) bool { return f.Covers(a.Code) }) {
+		current := slices.ContainsFunc(raised, func(f finding.Finding) bool { return f.Covers(a.Code) })
+		if current || finding.KindOf(a.Code).Event {
 			continue
 		}
 		_, err := n.cluster.Propose(ctx, command.SetAcceptedFinding{Finding: entity.AcceptedFinding{Code: a.Code}})

@@ -190,7 +190,7 @@ func (n *node) provisionFirstNode(
 	record.Cluster = n.identity.ClusterID
 	record.MadeAt = n.identity.CreatedAt
 	record.Server = "https://" + n.config().ClientAddress()
-	record.CA = string(n.pki.Server().TrustPEM())
+	record.CA = string(n.pki.TrustPEM())
 	record.MasterKCV = n.identity.MasterKCV
 	record.FIPS, record.Custodians = cmp.Or(n.cfg.FIPS.Mode, "disabled"), wire.NoCustodians
 	if custodians != nil {

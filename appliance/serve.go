@@ -238,7 +238,7 @@ func (n *node) newAPIServer() (*server.Server, error) {
 		return nil, err
 	}
 	cfg := server.Config{
-		Proxies: proxies, Now: host.Now, Engine: n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state,
+		Proxies: proxies, Now: host.Now, Engine: n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.publicState,
 		Health: n.health, HealthReport: n.healthReport, Ready: n.ready, Standby: n.cluster.Standby,
 		Sealing: n.seal.done(),
 		Stopped: n.stopped, Refuses: n.refusal, AwaitSettings: n.awaitSettings, Log: n.log.With("part", "api"),

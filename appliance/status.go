@@ -46,6 +46,16 @@ func (n *node) state() wire.State {
 	}
 }
 
+// publicState is like state, but omits accepted events, which would otherwise be listed permanently.
+func (n *node) publicState() wire.State {
+	state := n.state()
+	state.Reasons = slices.DeleteFunc(state.Reasons, func(r wire.Reason) bool {
+		acceptance := entity.AcceptedFinding{Code: r.Code, Detail: r.Detail}
+		return finding.KindOf(r.Code).Event && slices.Contains(n.acceptedFindings(), acceptance)
+	})
+	return state
+}
+
 // notReadyReason returns why this node cannot take over traffic from another node, or "" if it can. It checks only
 // local components, not whether the node's replicated state is current.
 func (n *node) notReadyReason() string {
@@ -173,7 +183,7 @@ func (n *node) conditions() health.Conditions {
 		AuditLog:     n.signer.TamperFinding(),
 		Unsigned:     n.signer.UnsignedFinding(),
 		Sinks:        health.SinkFindings(n.sinks.Status(), now),
-		PreviousCA:   n.pki.PreviousCANotice(now),
+		RenewedCA:    n.pki.RenewalFinding(now),
 	}
 	if c.Current {
 		c.Upgrade = n.engine.Membership.Upgrade()

@@ -49,7 +49,7 @@ func (v *request) remedies(code string) []link {
 		return v.procedureLinks("fips")
 	case "access-recovered":
 		return v.buttons("", "contain-recovery")
-	case "certificate-ends":
+	case "certificate-ends", "ca-renewed":
 		return page("Certificates", "certificates")
 	case "kmip-certificate-expiring":
 		if !v.can(rbac.ListKMIPClients) {

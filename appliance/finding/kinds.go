@@ -24,6 +24,9 @@ type Kind struct {
 	// Acceptable lets an operator accept a Cluster finding instead of fixing it. The acceptance applies to the finding's
 	// detail, which must therefore change only when the condition does.
 	Acceptable bool
+	// Event marks an acceptable finding whose detail identifies an event that cannot recur. Its acceptance is never
+	// removed, because a leader that joined later may not know of the event.
+	Event bool
 }
 
 func node(code string, u Urgency, meaning string) Kind {
@@ -37,6 +40,11 @@ func cluster(code string, u Urgency, meaning string) Kind {
 func acceptable(k Kind) Kind {
 	k.Acceptable = true
 	return k
+}
+
+func event(k Kind) Kind {
+	k.Event = true
+	return acceptable(k)
 }
 
 // KindOf returns the declaration of a code. An unknown code gets the highest urgency, Page.
@@ -117,6 +125,7 @@ var Kinds = []Kind{
 	cluster(membership.FIPSMismatch, Ticket, "Nodes run in different FIPS modes"),
 	// Requests will fail unless an operator acts.
 	node("certificate-ends", Ticket, "A certificate expires soon"),
+	event(cluster("ca-renewed", Ticket, "Clients may hold only the CA certificate from before a renewal")),
 	cluster("kmip-certificate-expiring", Ticket, "The certificate of a KMIP client expires soon"),
 	node("memory-low", Ticket, "The node needs more memory"),
 	cluster("quota-nearly-full", Ticket, "A record quota or lifetime cap is at least 80% full"),

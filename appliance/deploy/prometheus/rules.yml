@@ -380,8 +380,16 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A certificate expires soon"
-          description: "Automatic renewal failed, an external certificate is due for renewal, or clients may still trust only the previous cluster CA certificate."
+          description: "Automatic renewal failed, or an external certificate is due for renewal."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservecertificateends
+      - alert: CryptoServeCARenewed
+        expr: cryptoserve_finding{code="ca-renewed"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Clients need the renewed CA certificate"
+          description: "Credential files and CA files from before the renewal stop working when the previous certificate expires."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservecarenewed
       - alert: CryptoServeKMIPCertificateExpiring
         expr: cryptoserve_finding{code="kmip-certificate-expiring"} == 1
         for: 10m

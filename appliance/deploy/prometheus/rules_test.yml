@@ -48,6 +48,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-kept"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restore-unfinished"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="ca-renewed"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="kmip-certificate-expiring"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restart-needed"}', values: '1x15'}
@@ -114,6 +115,7 @@ tests:
           - {labels: '{alertname="CryptoServeBackupKept"}', value: 1}
           - {labels: '{alertname="CryptoServeRestoreUnfinished"}', value: 1}
           - {labels: '{alertname="CryptoServeCertificateEnds"}', value: 1}
+          - {labels: '{alertname="CryptoServeCARenewed"}', value: 1}
           - {labels: '{alertname="CryptoServeKMIPCertificateExpiring"}', value: 1}
           - {labels: '{alertname="CryptoServeConfigurationNotTaken"}', value: 1}
           - {labels: '{alertname="CryptoServeRestartNeeded"}', value: 1}
@@ -192,6 +194,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-kept"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restore-unfinished"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="ca-renewed"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="kmip-certificate-expiring"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="restart-needed"}', values: '0x60'}

@@ -59,8 +59,8 @@ type Conditions struct {
 	AuditLog     *nodes.Problem // a signed audit log was forked
 	Unsigned     *nodes.Problem // an audit log is no longer being signed
 	Sinks        []*nodes.Problem
-	Dialed       []string // the other members and their addresses, while the node has no lease
-	PreviousCA   string   // notice that the previous CA certificate expires soon
+	Dialed       []string       // the other members and their addresses, while the node has no lease
+	RenewedCA    *nodes.Problem // clients may hold only the previous CA certificate
 }
 
 // Evaluate returns the node's state with reasons and next steps. The result is served without authentication, so it
@@ -133,11 +133,8 @@ func Evaluate(
 	if t := c.Clock; t != nil { // does not affect the node's state
 		r.Reasons = append(r.Reasons, wire.Reason{Code: t.Code, Detail: t.Detail, NextStep: t.NextStep})
 	}
-	if c.PreviousCA != "" { // does not affect the node's state
-		r.Reasons = append(r.Reasons, wire.Reason{
-			Code: "certificate-ends", Detail: c.PreviousCA,
-			NextStep: "Update clients with the certificate from 'cryptoserve cluster ca'.",
-		})
+	if t := c.RenewedCA; t != nil { // does not affect the node's state
+		r.Reasons = append(r.Reasons, wire.Reason{Code: t.Code, Detail: t.Detail, NextStep: t.NextStep})
 	}
 	if u := c.Upgrade; u != nil { // does not affect the node's state
 		r.Reasons = append(r.Reasons, wire.Reason{

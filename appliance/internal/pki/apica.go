@@ -47,10 +47,21 @@ func (m *Manager) TrustPEM() []byte {
 	if s := m.Server(); s != nil {
 		text = s.TrustPEM()
 	}
-	if record := m.record(); record != nil && record.NextAuthority != nil {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: record.NextAuthority.Certificate})...)
+	return append(text, m.pendingPEM()...)
+}
+
+// OwnCAsPEM is like TrustPEM, but omits the chain from an external CA.
+func (m *Manager) OwnCAsPEM() []byte {
+	return append([]byte(EncodePEM(m.apiIssuer().certificate)), m.pendingPEM()...)
+}
+
+// pendingPEM returns the CA that a rotation has created but not activated, or nil.
+func (m *Manager) pendingPEM() []byte {
+	record := m.record()
+	if record == nil || record.NextAuthority == nil {
+		return nil
 	}
-	return text
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: record.NextAuthority.Certificate})
 }
 
 // NewAPICA creates a new CA for API certificates.

@@ -14,7 +14,12 @@ import (
 	"cryptoserve/appliance/internal/host"
 )
 
-const caLifetime = 10 * 365 * 24 * time.Hour
+const (
+	// caLifetime is the lifetime of a new CA's certificate: 20 years, including leap days.
+	caLifetime = (20*365 + 5) * 24 * time.Hour
+	// caRenewedLifetime is the lifetime of a renewed certificate. Releases up to 1.4.0 reject a longer renewal.
+	caRenewedLifetime = 10 * 365 * 24 * time.Hour
+)
 
 // caBackdate is how far the start of a CA certificate's validity is backdated. It allows for a clock that was ahead
 // when the CA was created, for example because of a wrong time zone. Such an error is hard to fix later, because
@@ -31,8 +36,6 @@ const (
 	// caStartupRenewal is how long before expiry a starting node renews the CA certificate without waiting for the
 	// leader. With an expired certificate, the node could not connect to its peers.
 	caStartupRenewal = 30 * 24 * time.Hour
-	// caExpiryNotice is how far in advance the node warns that the previous CA certificate will expire.
-	caExpiryNotice = 180 * 24 * time.Hour
 )
 
 // issuer is a CA certificate with its HSM-protected signing key.
@@ -72,15 +75,23 @@ func caTemplate(now time.Time) *x509.Certificate {
 // with the same expiry, the encoded bytes break the tie, so that all nodes choose the same certificate.
 func supersedes(next, before *x509.Certificate, now time.Time) bool {
 	later := next.NotAfter.Compare(before.NotAfter)
+	plausibleExpiry := later == 0 || !next.NotAfter.After(now.Add(caRenewedLifetime+caSettleTime))
+
 	return next.IsCA && (later > 0 || later == 0 && bytes.Compare(next.Raw, before.Raw) > 0) &&
-		!next.NotAfter.After(now.Add(caLifetime+caSettleTime)) && !now.Before(next.NotBefore) &&
+		plausibleExpiry && !now.Before(next.NotBefore) &&
 		bytes.Equal(next.RawSubject, before.RawSubject) &&
 		bytes.Equal(next.RawSubjectPublicKeyInfo, before.RawSubjectPublicKeyInfo) &&
 		before.CheckSignature(next.SignatureAlgorithm, next.RawTBSCertificate, next.Signature) == nil
 }
 
-// issuedAt returns when a CA certificate was issued, according to the issuing node's clock.
-func issuedAt(c *x509.Certificate) time.Time { return c.NotAfter.Add(-caLifetime) }
+// renewedAt returns when a renewal set a CA certificate's expiry, according to the renewing node's clock.
+func renewedAt(c *x509.Certificate) time.Time { return c.NotAfter.Add(-caRenewedLifetime) }
+
+// settling reports whether either end of a CA certificate's validity was set so recently that the nodes may still have
+// different certificates.
+func settling(c *x509.Certificate, now time.Time) bool {
+	return now.Sub(renewedAt(c)).Abs() <= caSettleTime || now.Sub(c.NotBefore) <= caBackdate+caSettleTime
+}
 
 // renew returns a new CA certificate for the same subject and key. The new validity period includes the old one, so the
 // certificate is usable even if this node's clock is wrong.
@@ -90,6 +101,7 @@ func (a *issuer) renew(now time.Time) (*x509.Certificate, error) {
 		return nil, err
 	}
 	t := caTemplate(now)
+	t.NotAfter = now.Add(caRenewedLifetime)
 	// Keep the subject key ID, which existing certificates refer to.
 	t.SerialNumber, t.RawSubject, t.SubjectKeyId = serial, a.certificate.RawSubject, a.certificate.SubjectKeyId
 	if a.certificate.NotBefore.Before(t.NotBefore) {
@@ -181,7 +193,7 @@ func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
 	a, now := m.clusterCA.Load(), host.Now()
 	early := now.Before(a.certificate.NotBefore) // not yet valid, so peers cannot connect
 	due := early || now.After(a.certificate.NotAfter.Add(-caOverlap))
-	if !due && now.Sub(issuedAt(a.certificate)) > caSettleTime {
+	if !due && !settling(a.certificate, now) {
 		return nil
 	}
 	best := newestCA(a.certificate, peerCAs(), now)
@@ -202,9 +214,12 @@ func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
 func (m *Manager) replaceCA(next *x509.Certificate) error {
 	before := m.clusterCA.Load()
 	previous := before.certificate
-	if f := m.previous.Load(); f != nil && host.Now().Sub(issuedAt(previous)) < caSettleTime {
-		previous = f // after two quick renewals, clients still have the original
+	// Clients still have the earlier certificate after two quick renewals, or after one that a slow clock caused.
+	sameRenewal := settling(previous, host.Now()) || next.NotAfter.Equal(previous.NotAfter)
+	if f := m.previous.Load(); f != nil && sameRenewal {
+		previous = f
 	}
+
 	m.identity.FormerCA, m.identity.CACertificate = previous.Raw, next.Raw
 	if err := m.dir.WriteIdentity(m.identity); err != nil {
 		return err

@@ -45,7 +45,7 @@ func checkChain(t *testing.T, ca, leaf *x509.Certificate, at time.Time) {
 	}
 }
 
-// TestAuthorityRenewsItself checks that the CA certificate is renewed after eight years without a restart. Certificates
+// TestAuthorityRenewsItself checks that the CA certificate is renewed after 18 years without a restart. Certificates
 // issued under either CA certificate verify against the other, so nodes and clients can use the previous one until its
 // expiry, which is reported.
 func TestAuthorityRenewsItself(t *testing.T) {
@@ -63,7 +63,7 @@ func TestAuthorityRenewsItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	renewed := m.clusterCA.Load().certificate
-	if renewed == first || renewed.NotAfter.Before(host.Now().Add(caLifetime-time.Hour)) {
+	if renewed == first || renewed.NotAfter.Before(host.Now().Add(caRenewedLifetime-time.Hour)) {
 		t.Fatalf("the CA ends at %v", renewed.NotAfter)
 	}
 	if err := m.Server().issue(host.Now()); err != nil {
@@ -78,9 +78,9 @@ func TestAuthorityRenewsItself(t *testing.T) {
 	for _, c := range []struct {
 		at    time.Time
 		tells bool
-	}{{first.NotAfter.Add(-caExpiryNotice - time.Hour), false}, {first.NotAfter.Add(-time.Hour), true}, {first.NotAfter.Add(time.Hour), false}} {
-		if (m.PreviousCANotice(c.at) != "") != c.tells {
-			t.Errorf("at %v: %q", c.at, m.PreviousCANotice(c.at))
+	}{{first.NotAfter.Add(-caOverlap - time.Hour), false}, {first.NotAfter.Add(-time.Hour), true}, {first.NotAfter.Add(time.Hour), true}} {
+		if (m.RenewalFinding(c.at) != nil) != c.tells {
+			t.Errorf("at %v: %v", c.at, m.RenewalFinding(c.at))
 		}
 	}
 	if err := renewAsLeader(m); err != nil || m.clusterCA.Load().certificate != renewed {
@@ -154,7 +154,7 @@ func TestRenewedByAllNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if m.previous.Load() != first || m.PreviousCANotice(host.Now()) == "" {
+	if m.previous.Load() != first || m.RenewalFinding(host.Now()) == nil {
 		t.Error("nobody is told that the certificate ends that programs have")
 	}
 }
@@ -188,8 +188,8 @@ func TestAuthorityRenewedByAFastClock(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkChain(t, next, leaf, at)
-	if !issuedAt(next).Equal(fast) {
-		t.Errorf("made at %v, not %v", issuedAt(next), fast)
+	if !renewedAt(next).Equal(fast) {
+		t.Errorf("made at %v, not %v", renewedAt(next), fast)
 	}
 	if supersedes(certificate(at.Add(caBackdate+time.Minute)), former, at) {
 		t.Error("they take one that is not valid yet")

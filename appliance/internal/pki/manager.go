@@ -46,6 +46,7 @@ type Manager struct {
 
 	clusterCA atomic.Pointer[issuer]             // the cluster CA
 	previous  atomic.Pointer[x509.Certificate]   // the cluster CA certificate before its last renewal
+	first     atomic.Pointer[x509.Certificate]   // caches firstCA
 	apiCA     atomic.Pointer[issuer]             // replaces the cluster CA for the API, after a rotation
 	server    atomic.Pointer[ServerCertificates] // nil until OpenServer
 	kmip      atomic.Pointer[KMIPCertificates]   // nil until OpenServer
@@ -199,16 +200,4 @@ func (m *Manager) Finding(now time.Time) *nodes.Problem {
 		return cmp.Or(c.external.finding(now), m.KMIP().finding(now))
 	}
 	return nil
-}
-
-// PreviousCANotice returns a warning if the previous cluster CA certificate, which clients may still rely on, expires
-// soon. It returns "" otherwise.
-func (m *Manager) PreviousCANotice(now time.Time) string {
-	previous := m.previous.Load()
-	if previous == nil || m.apiCA.Load() != nil || now.Before(previous.NotAfter.Add(-caExpiryNotice)) ||
-		now.After(previous.NotAfter) {
-		return ""
-	}
-	return "Clients that trust only the previous cluster CA certificate will fail to connect after " +
-		previous.NotAfter.UTC().Format(time.RFC3339) + "."
 }

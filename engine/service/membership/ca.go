@@ -15,6 +15,11 @@ import (
 
 const opAuthority = "engine.ca"
 
+// clientUpdates lists where clients keep the CA certificates. No client reads them again while it runs.
+const clientUpdates = "Update the ca field of each credential file, and the CA files of the PKCS#11 module, the KMS " +
+	"plugin, KMIP and Vault clients, Prometheus and load balancers. Restart those programs, SDK applications and " +
+	"every program that loads the module, and log in again with --ca. See operate/ca.md."
+
 // AuthorityChange is the result of one step of a CA rotation.
 type AuthorityChange struct {
 	Certificates [][]byte // DER CA certificates that clients must trust, active CA first
@@ -62,10 +67,10 @@ func (s *Service) ReplaceAuthority(ctx context.Context, c *usecase.Call, use boo
 	out := &AuthorityChange{Certificates: s.trustedCAs()}
 	if use {
 		out.NextStep = "All nodes will present certificates from the new CA within a minute. Clients can then " +
-			"stop trusting the previous CA."
+			"stop trusting the previous CA, which 'cryptoserve cluster ca' now omits. " + clientUpdates
 	} else {
-		out.NextStep = "Distribute these certificates to every client that trusts the CA, then run 'cryptoserve " +
-			"cluster rotate-ca --use'."
+		out.NextStep = "Give every client both CAs, which 'cryptoserve cluster ca' prints. " + clientUpdates +
+			" Then run 'cryptoserve cluster rotate-ca --use'."
 	}
 	return out, nil
 }
