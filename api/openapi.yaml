@@ -11314,6 +11314,31 @@ components:
           type: array
           description: Decisions awaiting the caller, sorted by deadline.
           items: { $ref: "#/components/schemas/Waiting" }
+        expiring:
+          type: array
+          description: >-
+            Up to 1,000 credentials and certificates that expire soon or expired recently, sorted by expiry with the due
+            ones first. Admins, owners and auditors see those of their tenant. Operators see the certificates in the
+            responding node's settings, and a count for each tenant whose items they cannot see. The list is updated in the background.
+          items: { $ref: "#/components/schemas/ExpiringItem" }
+        expiring_omitted: { type: integer, description: The number of further items that did not fit in the list. }
+    ExpiringItem:
+      type: object
+      description: A credential or certificate that expires soon or expired recently.
+      additionalProperties: false
+      required: [kind, name, expires_at, state, next_step]
+      properties:
+        kind:
+          type: string
+          x-extensible-enum: [credential, stored-certificate, setting, tenant]
+          description: An item of the kind tenant stands for all due items of that tenant, and has their earliest expiry.
+        name: { type: string, description: "A description that identifies the item and its holder, context or setting." }
+        expires_at: { type: string, format: date-time }
+        state:
+          type: string
+          x-extensible-enum: [upcoming, due, expired]
+          description: The finding expiry-due counts the items that are due or expired.
+        next_step: { type: string }
     AuditResponse:
       type: object
       additionalProperties: false

@@ -1436,6 +1436,12 @@ type Overview struct {
 	Reasons []Reason `json:"reasons"`
 	// Decisions awaiting the caller, sorted by deadline.
 	Waiting []Waiting `json:"waiting"`
+	// Up to 1,000 credentials and certificates that expire soon or expired recently, sorted by expiry with the due ones
+	// first. Admins, owners and auditors see those of their tenant. Operators see the certificates in the responding
+	// node's settings, and a count for each tenant whose items they cannot see. The list is updated in the background.
+	Expiring []ExpiringItem `json:"expiring,omitempty"`
+	// The number of further items that did not fit in the list.
+	ExpiringOmitted int `json:"expiring_omitted,omitempty"`
 }
 
 // Waiting is used in Overview.Waiting.
@@ -1448,6 +1454,22 @@ type Waiting struct {
 	What string `json:"what"`
 	// The deadline for the decision. An RFC 3339 time.
 	Due      string `json:"due"`
+	NextStep string `json:"next_step"`
+}
+
+// ExpiringItem is used in Overview.Expiring.
+//
+// A credential or certificate that expires soon or expired recently.
+type ExpiringItem struct {
+	// An item of the kind tenant stands for all due items of that tenant, and has their earliest expiry. One of:
+	// credential, stored-certificate, setting, tenant.
+	Kind string `json:"kind"`
+	// A description that identifies the item and its holder, context or setting.
+	Name string `json:"name"`
+	// An RFC 3339 time.
+	ExpiresAt string `json:"expires_at"`
+	// The finding expiry-due counts the items that are due or expired. One of: upcoming, due, expired.
+	State    string `json:"state"`
 	NextStep string `json:"next_step"`
 }
 

@@ -866,6 +866,16 @@ class Overview(TypedDict):
     health: NotRequired[HealthReport]
     reasons: list[Reason]
     waiting: list[Waiting]
+    expiring: NotRequired[list[ExpiringItem]]
+    expiring_omitted: NotRequired[int]
+
+
+class ExpiringItem(TypedDict):
+    kind: str
+    name: str
+    expires_at: str
+    state: str
+    next_step: str
 
 
 class AuditResponseMissing(TypedDict):
