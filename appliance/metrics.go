@@ -110,6 +110,7 @@ func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 			}
 		}
 	}
+	r.Expiring = n.engine.Compliance.ExpiryCounts()
 	for _, c := range n.pki.Validities() {
 		r.Certificates = append(r.Certificates, metrics.Certificate{Purpose: c.Use, NotAfter: c.NotAfter})
 	}

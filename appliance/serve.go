@@ -68,6 +68,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.verifyHSMKeys(background) })
 	loops.Go(func() { n.watchDirectories(background) })
 	loops.Go(func() { n.watchIssuers(background) })
+	loops.Go(func() { n.watchExpiries(background) })
 	loops.Go(func() { n.announceMember(background) })
 	loops.Go(func() { n.watchAddresses(background) })
 	loops.Go(func() { n.watchDependencies(background) })

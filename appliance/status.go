@@ -295,6 +295,7 @@ func (n *node) localFindings(state *wire.State) []finding.Finding {
 	list = append(list, n.directoryFindings()...)
 	list = append(list, n.portFindings()...)
 	list = append(list, n.issuerFindings()...)
+	list = append(list, finding.CheckExpiry(n.engine.Compliance.ExpiryCounts(), n.identity.NodeID)...)
 	list = append(list, n.dependencyFindings(time.Now())...)
 	if installed := n.upgrades.installedVersion.Load(); installed != nil {
 		list = append(list, finding.CheckInstalledVersion(Version, *installed)...)

@@ -22,7 +22,7 @@ var forAuthentication = strings.Fields(`
 var notUseCases = strings.Fields(`
 	Applications.APIAddresses Applications.KMIPTrust Applications.ServerURLs Applications.UsableContexts
 	Backups.BackupDirectory Backups.ExcludedKeys HSMKeys.StoreKinds Nodes.HSMRedundancy Tenants.IsTenant
-	Tenants.Providers Tenants.DescribeUnmetRules Applications.GrantWarnings
+	Tenants.Providers Tenants.DescribeUnmetRules Applications.GrantWarnings Compliance.ExpiringFor
 `)
 
 // serviceMethods returns the exported methods of the engine's services, except Admission, by their name there.

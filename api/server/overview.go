@@ -35,7 +35,21 @@ func (s *Server) getOverview(x *exchange) error {
 			Kind: w.Kind, ID: w.ID, What: what, Due: formatUnixMilli(w.ExpiresAt), NextStep: next,
 		})
 	}
+
+	s.addExpiring(&resp, x.call.Subject.ID)
 	return x.respond(resp)
+}
+
+func (s *Server) addExpiring(o *wire.Overview, user string) {
+	items, omitted := s.config.Engine.Compliance.ExpiringFor(user)
+	o.ExpiringOmitted = omitted
+
+	for _, item := range items {
+		o.Expiring = append(o.Expiring, wire.ExpiringItem{
+			Kind: string(item.Kind), Name: item.Name, ExpiresAt: formatUnixMilli(item.ExpiresAt),
+			State: string(item.State), NextStep: item.NextStep,
+		})
+	}
 }
 
 // nameUnmetRules replaces the general finding about approval rules, which is public and cached, with an owner's own.

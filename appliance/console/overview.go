@@ -144,6 +144,7 @@ func overviewPage(v *request) (*page, error) {
 	if len(o.Waiting) > 0 || cluster == nil {
 		p.Sections = append(p.Sections, pendingSection(o.Waiting))
 	}
+	p.Sections = append(p.Sections, expiringSections(&o)...)
 	if cluster != nil {
 		p.Sections = append(p.Sections, backlogSections(cluster.Backlog)...)
 		p.Sections = append(p.Sections, activitySection(cluster.Activity, now), section{Title: "Nodes", Table: membersTable(cluster)})

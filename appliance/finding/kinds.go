@@ -148,6 +148,7 @@ var Kinds = []Kind{
 	cluster("one-owner", Notice, "A tenant has fewer than two owners"),
 	cluster("one-operator", Notice, "The cluster has fewer than two operators"),
 	// Other notices.
+	cluster("expiry-due", Notice, "Credentials or certificates expire soon and have not been replaced"),
 	cluster("approval-rule-unmet", Notice, "A tenant has too few independent admins to meet an approval rule"),
 	acceptable(cluster(membership.CodeDualControlOff, Notice, "One of several operators can act alone")),
 	cluster("issuer-keys-revoked", Notice, "The keys of a workload issuer were revoked"),

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
 	auditsink "cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/expiry"
 	"cryptoserve/engine/latency"
 	"cryptoserve/engine/material/keyring"
 	"cryptoserve/hsm"
@@ -47,6 +48,7 @@ type Snapshot struct {
 	SignIns      []server.SignIns
 	Quotas       []server.Held
 	Certificates []Certificate
+	Expiring     expiry.Counts
 	KeyCaches    []keyring.KeyCacheStats
 	Disks        []Disk
 	Backups      Backups

@@ -10,6 +10,7 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/finding"
+	"cryptoserve/engine/expiry"
 	"cryptoserve/engine/latency"
 	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/record/keys"
@@ -341,6 +342,14 @@ var table = []Metric{
 			s.timestamp(c.NotAfter, c.Purpose)
 		}
 	}},
+	{
+		"expiring_items", gauge, []string{"kind"}, "Credentials and certificates that are due for replacement or expired recently.",
+		func(r *Snapshot, s emitter) {
+			for _, kind := range []expiry.Kind{expiry.Credential, expiry.Setting, expiry.StoredCertificate} {
+				s.value(float64(r.Expiring[kind]), string(kind))
+			}
+		},
+	},
 	{
 		"operators_acting_alone", gauge, nil, "Operators who need no second approver; 0 under dual control.",
 		func(r *Snapshot, s emitter) { s.value(float64(r.ActingAlone)) },

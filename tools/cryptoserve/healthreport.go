@@ -25,6 +25,9 @@ type diagnosis struct {
 	Health *wire.HealthReport `json:"health,omitempty"`
 	// Peer is the state of the node that answered instead of the selected one.
 	Peer *wire.State `json:"peer,omitempty"`
+	// Expiring and ExpiringOmitted are those of wire.Overview.
+	Expiring        []wire.ExpiringItem `json:"expiring,omitempty"`
+	ExpiringOmitted int                 `json:"expiring_omitted,omitempty"`
 
 	waiting  []wire.Waiting // decisions that await the user of the saved session
 	loggedIn bool
@@ -67,7 +70,7 @@ func (a *app) diagnoseNode(ctx context.Context, to connection) (*diagnosis, erro
 	d := &diagnosis{State: &state, loggedIn: err == nil}
 	if user.saved && a.output == outputTable {
 		a.addReport(ctx, d, user, &state)
-		d.Health = nil // only the pending decisions are shown
+		d.Health = nil // only the pending decisions and expiries are shown
 	}
 	return d, nil
 }
@@ -111,6 +114,7 @@ func (a *app) addReport(ctx context.Context, d *diagnosis, user connection, stat
 	overview, err := callBriefly(ctx, a, user, (*client.Client).Overview)
 	d.loggedIn = exitCode(err) != exitDenied
 	d.Health = overview.Health
+	d.Expiring, d.ExpiringOmitted = overview.Expiring, overview.ExpiringOmitted
 	if user.saved {
 		d.waiting = overview.Waiting
 	}
@@ -152,6 +156,23 @@ func (d *diagnosis) addFindings(view table, label string, node *wire.State) tabl
 	default:
 		return append(view, []any{"scope", "one node; log in to see the findings of all nodes"})
 	}
+}
+
+// addExpiring appends the list of what expires. Consecutive items share their next step.
+func (d *diagnosis) addExpiring(view table) table {
+	for i, item := range d.Expiring {
+		view = append(view, []any{"expiry", item.ExpiresAt + " (" + item.State + "): " + item.Name})
+
+		last := i == len(d.Expiring)-1
+		if last || d.Expiring[i+1].NextStep != item.NextStep {
+			view = view.addIfSet("next step", item.NextStep)
+		}
+	}
+
+	if d.ExpiringOmitted > 0 {
+		view = append(view, []any{"expiry", fmt.Sprintf("%d more not shown", d.ExpiringOmitted)})
+	}
+	return view
 }
 
 // addHealth appends the cluster's findings, and then each node's state and findings.

@@ -15,13 +15,14 @@ import (
 	"cryptoserve/api/wire"
 )
 
-func TestStatusListsPendingDecisions(t *testing.T) {
+func TestStatusListsPendingDecisionsAndExpiries(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		writeResponse(w, 200, "application/json", map[string]any{
 			"/health/ready": wire.Health{Status: "ok"},
 			"/health/state": wire.State{State: wire.StateOperational},
 			"/api/v1/overview": wire.Overview{
 				Health: &wire.HealthReport{Summary: "all nodes"}, Waiting: []wire.Waiting{{ID: "approval_1"}},
+				Expiring: []wire.ExpiringItem{{Name: "token_1", ExpiresAt: "2030-01-02T00:00:00Z", State: "due"}}, ExpiringOmitted: 4,
 			},
 		}[r.URL.Path])
 	}))
@@ -51,6 +52,11 @@ func TestStatusListsPendingDecisions(t *testing.T) {
 		text := out.String()
 		if code != 0 || !strings.Contains(text, "approval_1") || strings.Contains(text, "all nodes") != wantReport {
 			t.Errorf("%s: exit code %d: %s", line, code, text)
+		}
+		for _, want := range []string{"2030-01-02", "(due): token_1", "4 more"} {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s: got %s, want %q in it", line, text, want)
+			}
 		}
 	}
 }

@@ -25,6 +25,9 @@ requests that await your approval. If the node does not answer, another node tha
 login knows reports instead. If no server is configured, the command queries the node on
 this host, which requires root or the service account.
 
+Administrators also see their tenant's credentials and certificates that expire soon.
+Operators see the affected tenants, and the expiring certificates in the node's settings.
+
 The exit code is 0 if the node is serving (operational or degraded) and 4 if it is not
 serving or is unreachable. With --wait, the command first waits up to --timeout for the
 node to pass its readiness probe, and reports only that node. Use it after restarting a
@@ -58,6 +61,7 @@ node, before you restart the next one.`,
 				view = append(view, []any{"audit disk", fmt.Sprintf("full in about %d days", days)})
 			}
 			view = d.addFindings(view, "reason", state)
+			view = d.addExpiring(view)
 			for _, w := range d.waiting {
 				view = append(view, []any{"pending decision", w.Kind + " " + w.ID + ": " + w.What + ", due " + w.Due}, []any{"next step", w.NextStep})
 			}

@@ -398,6 +398,14 @@ groups:
           summary: "The certificate of a KMIP client expires soon"
           description: "It expires within 30 days or has expired. A client with an expired certificate cannot fetch its keys."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekmipcertificateexpiring
+      - alert: CryptoServeExpiryDue
+        expr: sum by (job) (max by (job, kind) (cryptoserve_expiring_items)) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Credentials or certificates expire soon"
+          description: "Items that expire soon or expired recently, and have not been replaced: {{ $value }}."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveexpirydue
       - alert: CryptoServeMasterKeyMissing
         expr: cryptoserve_finding{code="master-key-missing"} == 1
         for: 5m

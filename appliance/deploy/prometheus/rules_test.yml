@@ -259,6 +259,22 @@ tests:
         eval_time: 11m
         exp_samples:
           - {labels: '{alertname="CryptoServeRestartNeeded", instance="b", severity="ticket"}', value: 1}
+  - name: expiring items raise one alert that counts each once
+    interval: 1m
+    input_series:
+      - {series: 'cryptoserve_expiring_items{job="cryptoserve", instance="a", kind="credential"}', values: '2x15 0x15'}
+      - {series: 'cryptoserve_expiring_items{job="cryptoserve", instance="b", kind="credential"}', values: '2x15 0x15'}
+      - {series: 'cryptoserve_expiring_items{job="cryptoserve", instance="b", kind="setting"}', values: '1x15 0x15'}
+    alert_rule_test:
+      - alertname: CryptoServeExpiryDue
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: cryptoserve, severity: ticket}
+            exp_annotations:
+              summary: "Credentials or certificates expire soon"
+              description: "Items that expire soon or expired recently, and have not been replaced: 3."
+              runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveexpirydue
+      - {alertname: CryptoServeExpiryDue, eval_time: 20m, exp_alerts: []}
   - name: budgets run out
     interval: 1m
     input_series:

@@ -1,10 +1,12 @@
-// Package compliance reports the algorithms, the FIPS status, the cryptographic inventory, and what FIPS mode would
-// block.
+// Package compliance reports the algorithms, the FIPS status, the cryptographic inventory, what FIPS mode would
+// block, and what expires soon.
 package compliance
 
 import (
+	"sync/atomic"
 	"time"
 
+	"cryptoserve/engine/expiry"
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/internal/policyeval"
 	"cryptoserve/engine/inventory"
@@ -50,6 +52,7 @@ type Service struct {
 	policyCache *policyeval.Cache
 
 	fipsCheck fipsCheckState
+	expiries  atomic.Pointer[expiry.List] // nil before the first scan
 }
 
 // New returns a Service.

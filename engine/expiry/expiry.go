@@ -1,0 +1,122 @@
+// Package expiry derives the list of credentials and certificates that expire soon. It only reads state.
+package expiry
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/record/credential"
+)
+
+// Kind is the source of an item.
+type Kind string
+
+// An item of the kind Tenant summarizes a tenant's items for a user who may not see them.
+const (
+	Credential        Kind = "credential"
+	StoredCertificate Kind = "stored-certificate"
+	Setting           Kind = "setting"
+	Tenant            Kind = "tenant"
+)
+
+// State is how close an item is to its expiry.
+type State string
+
+// An Upcoming item is listed but not counted, so that a weekly token does not raise a permanent alert.
+const (
+	Upcoming State = "upcoming"
+	Due      State = "due"
+	Expired  State = "expired"
+)
+
+// Periods, in milliseconds.
+const (
+	day        = int64(24 * time.Hour / time.Millisecond)
+	notice     = 30 * day
+	longLived  = 400 * day // longer than a yearly certificate with its grace period
+	longNotice = 90 * day
+	// retention is how long an expired item stays listed. It is finite because CA bundles keep obsolete certificates.
+	retention = 30 * day
+)
+
+// Item is an entry of the list.
+type Item struct {
+	Kind           Kind
+	Name, NextStep string
+	ExpiresAt      int64 // Unix milliseconds
+	State          State
+	// ownFinding means that another finding reports the item.
+	ownFinding bool
+}
+
+func (i *Item) counted() bool { return i.State != Upcoming && !i.ownFinding }
+
+// compareItems sorts by expiry, with the upcoming items last, so that they cannot displace others from a full list.
+func compareItems(a, b Item) int {
+	rank := func(s State) int { return slices.Index([]State{Expired, Due, Upcoming}, s) }
+	return cmp.Or(rank(a.State)-rank(b.State), cmp.Compare(a.ExpiresAt, b.ExpiresAt), cmp.Compare(a.Name, b.Name))
+}
+
+// role is equal for the candidates that can replace each other.
+type role struct{ kind, holder, purpose string }
+
+// candidate is a credential or certificate, whether or not it expires soon.
+type candidate struct {
+	role        role
+	from, until int64
+	describe    func() Item // deferred, because few candidates are listed
+}
+
+// stateAt returns "" if the candidate does not belong in the list.
+func (c *candidate) stateAt(now int64) State {
+	lifetime, left := c.until-c.from, c.until-now
+	horizon := notice
+	if lifetime > longLived {
+		horizon = longNotice
+	}
+
+	switch {
+	case lifetime < credential.ShortLived, left > horizon, left < -retention:
+		return ""
+	case left <= 0:
+		return Expired
+	case left <= lifetime/3:
+		return Due
+	default:
+		return Upcoming
+	}
+}
+
+// selectItems returns the candidates that expire soon and have not been replaced. A successor has the same role, is
+// no older, is already valid and expires later. One that is due itself hides only expired candidates, because tokens
+// that were issued together for several hosts all need replacing.
+func selectItems(candidates []candidate, now int64) (items []Item) {
+	slices.SortFunc(candidates, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(b.from, a.from), cmp.Compare(b.until, a.until))
+	})
+
+	type successors struct{ anyUntil, freshUntil int64 }
+	newer := map[role]successors{}
+	for _, c := range candidates {
+		state, next := c.stateAt(now), newer[c.role]
+		replaced := next.freshUntil > c.until || state == Expired && next.anyUntil > c.until
+		if state != "" && !replaced {
+			item := c.describe()
+			item.ExpiresAt, item.State = c.until, state
+			items = append(items, item)
+		}
+
+		if c.from > now {
+			continue
+		}
+		next.anyUntil = max(next.anyUntil, c.until)
+		if state != Due {
+			next.freshUntil = max(next.freshUntil, c.until)
+		}
+		newer[c.role] = next
+	}
+
+	slices.SortFunc(items, compareItems)
+	return items
+}
