@@ -95,6 +95,7 @@ fields:
   ChangeSecretMetadataRequest: {require_cas: "*bool omitzero name=RequireCAS", max_versions: "*uint32 omitzero"}
   Binding: {ttl_seconds: omitzero name=TTLSeconds, max_ttl_seconds: omitzero name=MaxTTLSeconds, periodic: omitzero}
   CreateBindingRequest: {role_required: "*bool omitzero", ttl_seconds: name=TTLSeconds, max_ttl_seconds: name=MaxTTLSeconds}
+  Overview: { expiring_omitted: omitzero }
   SecretMetadata: {require_cas: name=RequireCAS, max_versions: omitzero}
   LabelSigningObjectRequest: {label: "*string omitzero", id: "*[]byte omitzero"}
   SigningObject: {version: uint32 omitzero, imported: omitzero, modifiable: omitzero}

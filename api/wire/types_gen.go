@@ -1441,7 +1441,7 @@ type Overview struct {
 	// node's settings, and a count for each tenant whose items they cannot see. The list is updated in the background.
 	Expiring []ExpiringItem `json:"expiring,omitempty"`
 	// The number of further items that did not fit in the list.
-	ExpiringOmitted int `json:"expiring_omitted,omitempty"`
+	ExpiringOmitted int `json:"expiring_omitted,omitzero"`
 }
 
 // Waiting is used in Overview.Waiting.

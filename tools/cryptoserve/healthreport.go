@@ -27,7 +27,7 @@ type diagnosis struct {
 	Peer *wire.State `json:"peer,omitempty"`
 	// Expiring and ExpiringOmitted are those of wire.Overview.
 	Expiring        []wire.ExpiringItem `json:"expiring,omitempty"`
-	ExpiringOmitted int                 `json:"expiring_omitted,omitempty"`
+	ExpiringOmitted int                 `json:"expiring_omitted,omitzero"`
 
 	waiting  []wire.Waiting // decisions that await the user of the saved session
 	loggedIn bool
