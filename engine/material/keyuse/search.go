@@ -177,7 +177,8 @@ func (s *versionSearch) attempts(v *keys.Version) (used *int, limit int) {
 
 func (s *versionSearch) describeStop(total int) string {
 	return fmt.Sprintf("the search stopped after %d of %d usable key versions, so the result is unknown; select the "+
-		"version with key_id (--key-id in the CLI)", s.software+s.hsm, total)
+		"version by ID (key_id in the REST API, --key-id in the CLI) or, to verify, by number (version)",
+		s.software+s.hsm, total)
 }
 
 // interrupted adds the search's progress to a temporary error, such as a timeout or a full queue.

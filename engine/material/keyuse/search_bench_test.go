@@ -8,14 +8,19 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/keyops"
 )
 
+// rotateKey proposes the rotations directly, because RotateKey writes audit records and lists every version each time.
 func rotateKey(w *testbed.Fixture, key string, times int) {
-	owner := w.Owner().Subject
+	ring := testbed.Keyring(w.Engine)
 	for range times {
-		w.Check(testbed.Second(w.Engine.NamedKeys.RotateKey(w.T.Context(), testbed.CallOf(owner), key)))
+		o := w.Store.View().Tenant(w.App.Tenant).NamedKey(key)
+		v := w.Engine.NamedKeys.NewNamedKeyVersion(o, o.NextVersion())
+		w.Check(ring.GenerateKeyMaterial(w.T.Context(), o, v))
+		w.Propose(command.RotateKey{Version: *v})
 	}
 }
 

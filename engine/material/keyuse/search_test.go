@@ -67,6 +67,7 @@ func TestSearchLimitsHSMAttempts(t *testing.T) {
 	rotateKey(w, in.Key, 1)
 	_, err := w.Engine.KeyOps.VerifyMAC(t.Context(), w.Call(), &in)
 	testbed.WantError(t, err, fault.KeyState, "stopped after 64 of 65")
+	testbed.WantError(t, err, fault.KeyState, "by number (version)")
 
 	// Signatures are verified on the host.
 	signed, _ := newSignature(w, w.NewKey(algs.ECDSAP256, keys.HSM), "")
@@ -170,4 +171,33 @@ func TestInterruptedSearchHasNoVerdict(t *testing.T) {
 
 	_, err = w.Engine.KeyOps.Verify(t.Context(), w.Call(), &old)
 	testbed.WantError(t, err, fault.Unavailable, "stopped after 16 of 20")
+}
+
+func TestSearchRejectsVersionCompromisedMeanwhile(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t)
+	key := w.NewKey(algs.Ed25519, keys.Host)
+	_, first := newSignature(w, key, "")
+	rotateKey(w, key, 19)
+
+	c := w.Call()
+	r := c.Begin(rbac.Verify)
+	matched := false
+	work := func(_ context.Context, v *keys.Version, _ algs.Row, _ []string) (bool, error) {
+		if v.ID != first {
+			return false, nil
+		}
+
+		matched = true
+		w.Check(w.VersionOperations(w.Owner)["compromise"](first))
+		return true, nil
+	}
+
+	// A node that catches up and searches again finds no match instead.
+	noMatch := fault.New(fault.KeyState, "test", "no match")
+	err := testbed.KeyUse(w.Engine).ProcessWithKey(t.Context(), c, &r, rbac.Verify, key, keyuse.VersionChoice{},
+		keys.PurposeSign, work, noMatch)
+	if !matched || fault.Of(err) != fault.KeyState {
+		t.Errorf("matched = %v, error = %v, want a match that is rejected", matched, err)
+	}
 }
