@@ -23,9 +23,8 @@ func (c *Config) obsolete(ctx context.Context, settings credentials.Settings, lo
 	}
 	defer developer.CloseIdleConnections()
 	saved := settings.App
-	sameCA := saved.CA == login.CA || login.CA != "" && strings.Contains(saved.CA, login.CA)
 	// A new CA alone may be a rotation, and a new tenant alone a login to another tenant.
-	if tenant := claimsOf(saved.AccessToken).Tenant; tenant != "" && !sameCA {
+	if tenant := claimsOf(saved.AccessToken).Tenant; tenant != "" && !sameCA(saved.CA, login.CA) {
 		if user, err := developer.WhoAmI(ctx); err == nil && user.TenantID != tenant {
 			return true
 		}
@@ -35,6 +34,14 @@ func (c *Config) obsolete(ctx context.Context, settings credentials.Settings, lo
 	}
 	app, err := developer.Application(ctx, saved.AppID)
 	return err == nil && app.Status == "active" && app.TokensRevokedAt == ""
+}
+
+// sameCA reports whether two "ca" fields are equal, apart from the CAs that the newer file has added.
+func sameCA(a, b string) bool {
+	if a == "" || b == "" {
+		return a == b
+	}
+	return strings.Contains(a, b) || strings.Contains(b, a)
 }
 
 type tokenClaims struct {

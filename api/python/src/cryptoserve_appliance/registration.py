@@ -44,8 +44,8 @@ def obsolete(protocol: Protocol, saved: Dict[str, Any]) -> Steps[bool]:
     with suppress(CryptoServeError):
         # A new CA alone may be a rotation, and a new tenant alone a login to another tenant.
         tenant = claims_of(saved.get("access_token") or "").get("tid")
-        saved_ca = saved.get("ca") or ""
-        same_ca = session.ca in saved_ca if session.ca else not saved_ca
+        shorter, longer = sorted((saved.get("ca") or "", session.ca or ""), key=len)
+        same_ca = shorter in longer if shorter else not longer  # the newer file may have added CAs
         if tenant and not same_ca:
             user = yield from protocol.call(calls.who_am_i(), session.token)
             if user["tenant_id"] != tenant:
