@@ -19,7 +19,6 @@ import (
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/membership"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/hsm"
@@ -50,8 +49,7 @@ func (n *node) state() wire.State {
 func (n *node) publicState() wire.State {
 	state := n.state()
 	state.Reasons = slices.DeleteFunc(state.Reasons, func(r wire.Reason) bool {
-		acceptance := entity.AcceptedFinding{Code: r.Code, Detail: r.Detail}
-		return finding.KindOf(r.Code).Event && slices.Contains(n.acceptedFindings(), acceptance)
+		return finding.KindOf(r.Code).Event && finding.IsAccepted(n.acceptedFindings(), r.Code, r.Detail)
 	})
 	return state
 }
@@ -260,13 +258,15 @@ func (n *node) ready() error {
 func (n *node) findings(state *wire.State) []finding.Finding {
 	accepted := n.acceptedFindings()
 	return slices.DeleteFunc(n.raisedFindings(state), func(f finding.Finding) bool {
-		return slices.Contains(accepted, entity.AcceptedFinding{Code: f.Code, Detail: f.Detail})
+		return finding.IsAccepted(accepted, f.Code, f.Detail)
 	})
 }
 
 // raisedFindings returns localFindings plus the findings about the members' Raft status, most urgent first.
 func (n *node) raisedFindings(state *wire.State) []finding.Finding {
 	list := n.localFindings(state)
+	finding.UpdateEvents(list, n.polledPeers())
+
 	// If the running nodes are blocked waiting for a stopped node, state.Reasons already gives the fix. Omit the
 	// cluster findings, whose advice to start nodes or force a new cluster would be misleading.
 	misleading := n.cluster.Status().Blocked != nil || n.isolatedStandby() || n.peers.Superseded()

@@ -25,7 +25,8 @@ type Kind struct {
 	// detail, which must therefore change only when the condition does.
 	Acceptable bool
 	// Event marks an acceptable finding whose detail identifies an event that cannot recur. Its acceptance is never
-	// removed, because a leader that joined later may not know of the event.
+	// removed, because a leader that joined later may not know of the event. The details of successive events must sort
+	// in chronological order, also across releases.
 	Event bool
 }
 

@@ -71,7 +71,7 @@ func Report(nodes []wire.NodeHealth, accepted []entity.AcceptedFinding, healthyD
 				}
 				all = append(all, r)
 			case source[r.Code] != i:
-			case slices.Contains(accepted, entity.AcceptedFinding{Code: r.Code, Detail: r.Detail}):
+			case IsAccepted(accepted, r.Code, r.Detail):
 				report.Accepted = append(report.Accepted, wire.AcceptedFinding{Code: r.Code, Detail: r.Detail})
 			default:
 				report.Findings = append(report.Findings, r)

@@ -19,12 +19,17 @@ func (m *Manager) RenewalFinding(now time.Time) *nodes.Problem {
 		return nil
 	}
 
-	// An acceptance applies to the detail, so the time of the renewal, on which nodes can differ, is not part of it.
-	issued := "before " + renewedAt(current.certificate).UTC().Format(time.RFC3339)
-	if renewedAt(current.certificate).After(now.Add(caSettleTime)) { // renewed while the clock was wrong
+	// A node that joins late issues its own certificate, which the others adopt only when theirs is due.
+	switched := renewedAt(current.certificate)
+	if adopted := replaced.NotAfter.Add(caSettleTime - caOverlap); switched.Before(adopted) {
+		switched = adopted
+	}
+	issued := "before " + switched.UTC().Format(time.RFC3339)
+	if switched.After(now.Add(caSettleTime)) { // renewed while the clock was wrong
 		issued = "so far"
 	}
 
+	// Acceptances store and compare the detail, so it must keep its wording and vary only in the expiry.
 	return &nodes.Problem{
 		Code: "ca-renewed",
 		Detail: "The cluster CA certificate was renewed. Credential files, saved logins and CA files from before the " +
@@ -45,14 +50,10 @@ func (m *Manager) replacedCA(current *x509.Certificate, now time.Time) *x509.Cer
 		return previous
 	}
 
-	// The node may have joined after the renewal, or renewed again while its clock was wrong.
+	// The node may have renewed again while its clock was wrong.
 	first := m.firstCA()
 	if !expiring(first) {
 		return nil
-	}
-	secondRenewal := first.NotAfter.Add(caRenewedLifetime - 2*caOverlap)
-	if !extended(previous) && !renewedAt(current).Before(secondRenewal) {
-		return nil // the other nodes report a later certificate, which this node never had
 	}
 	return first
 }

@@ -104,3 +104,29 @@ func TestRenewalFindingIsStable(t *testing.T) {
 	startAfter(t, m, 40*caYear)
 	check("after a start with a fast clock")
 }
+
+// TestSecondRenewalAdoptsEarlierCertificate covers a certificate that another node issued when it joined, years ago.
+func TestSecondRenewalAdoptsEarlierCertificate(t *testing.T) {
+	m := newTestManager(t)
+	startAfter(t, m, 19*caYear)
+	first := m.RenewalFinding(host.Now())
+	due := m.CACertificate().NotAfter.Add(-caOverlap)
+	joined, err := m.clusterCA.Load().renew(due.Add(-3 * caYear))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	shiftClock(t, 27*caYear+time.Hour)
+	err = m.RenewCA(func() bool { return true }, func() [][]byte { return [][]byte{joined.Raw} })
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	second := m.RenewalFinding(host.Now())
+	if first == nil || second == nil || second.Detail <= first.Detail {
+		t.Fatalf("%v must sort after %v", second, first)
+	}
+	if want := "issued before " + due.Add(caSettleTime).Format(time.RFC3339); !strings.Contains(second.NextStep, want) {
+		t.Errorf("got %q, want %q", second.NextStep, want)
+	}
+}
