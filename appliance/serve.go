@@ -137,9 +137,9 @@ func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() 
 		defer close(leased)
 		n.awaitQuorum(waiting)
 		n.syncSettings(waiting)
+		n.endMissedOverlaps(waiting) // before syncClock, which may wait for an unreachable peer
 		n.syncClock(waiting)
 		n.clockSynced.Store(true)
-		n.endMissedOverlaps(waiting)
 		n.awaitMasterKeys(waiting)
 	}()
 	for {

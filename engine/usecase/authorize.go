@@ -204,6 +204,12 @@ func (b *Base) SessionUser(view View, s *rbac.Subject) (*entity.User, error) {
 		!session.IsCredential() && session.LastSeen()+SessionIdle.Milliseconds() <= now {
 		return nil, ErrNotAuthenticated
 	}
+
+	// A slow clock must not revive a service credential. Logins are exempt, so that an operator can confirm the clock.
+	if session.IsCredential() && session.ExpiresAt <= b.Clock().Timestamp().UnixMilli() {
+		return nil, ErrNotAuthenticated
+	}
+
 	tenant := view.Tenant(s.Tenant)
 	if t := tenant.Record(); t == nil || t.Status != entity.Enabled {
 		return nil, ErrNotAuthenticated

@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -30,6 +31,7 @@ type KMIPCertificates struct {
 
 	wanted, settled atomic.Pointer[KMIPEndpoint] // equal once an update for wanted has ended; nil if the port is closed
 	served          atomic.Pointer[kmipPair]
+	interim         atomic.Pointer[kmipPair] // see updateInterim
 	crl             atomic.Pointer[revocationList]
 	failingSince    atomic.Pointer[time.Time]
 
@@ -104,7 +106,7 @@ func (k *KMIPCertificates) update(ctx context.Context, endpoint *KMIPEndpoint, n
 	}
 	defer k.settled.Store(endpoint)
 	ca := k.api.currentIssuer()
-	return errors.Join(k.updateCRL(ca, members, now), k.updatePair(ctx, ca, endpoint, now))
+	return errors.Join(k.updateCRL(ca, members, now), k.updatePair(ctx, ca, endpoint, now), k.updateInterim(ca, endpoint, now))
 }
 
 // updatePair serves new certificates even if it cannot store them, so that a full disk does not lock out clients.
@@ -115,7 +117,7 @@ func (k *KMIPCertificates) updatePair(ctx context.Context, ca *issuer, endpoint 
 	}
 	if pair == nil || pair.notYetValid(now) || !endpoint.describedBy(pair.leaf(), ca.certificate) {
 		err := k.store.withNumber(ca.certificate, func(number int) (err error) {
-			pair, err = issueKMIPPair(ca, endpoint, k.api.nodeID, number, pair, now)
+			pair, err = issueKMIPPair(ca, endpoint, k.api.nodeID, number, pair, now, kmipLifetime)
 			return err
 		})
 		if err != nil {
@@ -159,7 +161,7 @@ func (k *KMIPCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Cert
 		return external, nil
 	}
 	k.settle()
-	pair := k.served.Load()
+	pair := cmp.Or(k.interim.Load(), k.served.Load())
 	if pair == nil {
 		return k.api.standby.Load(), nil
 	}

@@ -55,3 +55,32 @@ func TestPostdatedKMIPCertificateKeepsItsKey(t *testing.T) {
 		}
 	})
 }
+
+func TestKMIPServesAfterItsCertificateExpiredInAnOutage(t *testing.T) {
+	const outage = 425 * 24 * time.Hour
+	runKMIP(t, func(t *testing.T, f *kmipFixture, first *x509.Certificate) {
+		f.stretchCA()
+		f.referenceError = kmipLifetime - outage/2
+		f.wallError = f.referenceError + outage
+
+		interim := f.restart()
+		if interim.NotAfter.Before(f.clock().Wall) || !sameKey(first, interim) {
+			t.Errorf("got a certificate until %v, want a valid one for the same key", interim.NotAfter)
+		}
+		if !f.after(time.Minute).Equal(interim) {
+			t.Error("the interim certificate was issued again")
+		}
+
+		f.wallError = f.referenceError
+		if !f.after(time.Minute).Equal(first) || !f.restart().Equal(first) {
+			t.Error("correcting the clock did not bring back the pinned certificate")
+		}
+
+		f.wallError += outage
+		f.restart()
+		f.referenceError = f.wallError
+		if sameKey(first, f.after(time.Minute)) {
+			t.Error("confirming the clock did not renew the key")
+		}
+	})
+}

@@ -102,13 +102,13 @@ func (p *kmipPair) notYetValid(now clock.Reading) bool {
 }
 
 // kmipValidity returns a validity period that still applies after a wrong clock is corrected.
-func kmipValidity(ca *x509.Certificate, now clock.Reading) (notBefore, notAfter time.Time) {
+func kmipValidity(ca *x509.Certificate, now clock.Reading, lifetime time.Duration) (notBefore, notAfter time.Time) {
 	issued := now.Timestamp()
 	notBefore = now.Earliest().Add(-caBackdate)
 	if notBefore.Before(ca.NotBefore) && ca.NotBefore.Before(issued) { // the reference time may be clock.Unknown
 		notBefore = ca.NotBefore
 	}
-	return notBefore, issued.Add(kmipLifetime)
+	return notBefore, issued.Add(lifetime)
 }
 
 func (p *kmipPair) withChain(ca *x509.Certificate) *kmipPair {
@@ -121,13 +121,13 @@ func (p *kmipPair) withChain(ca *x509.Certificate) *kmipPair {
 
 // issueKMIPPair issues a node's pair with the given number. It keeps the keys of previous, unless that is nil.
 func issueKMIPPair(
-	ca *issuer, e *KMIPEndpoint, nodeID string, number int, previous *kmipPair, now clock.Reading,
+	ca *issuer, e *KMIPEndpoint, nodeID string, number int, previous *kmipPair, now clock.Reading, lifetime time.Duration,
 ) (*kmipPair, error) {
 	if now.Wall.Before(ca.certificate.NotBefore) || now.Wall.After(ca.certificate.NotAfter) {
 		return nil, errors.New("the CA certificate is not valid now; check the node's clock")
 	}
 
-	notBefore, notAfter := kmipValidity(ca.certificate, now)
+	notBefore, notAfter := kmipValidity(ca.certificate, now, lifetime)
 	var pair kmipPair
 	for keyType := range pair {
 		key, err := previous.keyOrNew(keyType)

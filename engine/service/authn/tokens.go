@@ -115,9 +115,11 @@ func (s *Service) checkRefreshable(r *audit.Record, familyID string) error {
 		return usecase.ErrApplicationDisabled
 	}
 	// Do not issue a token while this node's clock is far behind, because the token could expire as soon as the clock
-	// is corrected.
-	if now := s.base.Clock(); now.Gap() < -clock.MaxGap &&
-		entity.FutureDated(family.ExpiresAt-entity.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
+	// is corrected, or could revive an expired family permanently.
+	now := s.base.Clock()
+	issuedLater := entity.FutureDated(family.ExpiresAt-entity.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli())
+	mayBeExpired := family.ExpiresAt <= now.Latest().UnixMilli()
+	if now.Gap() < -clock.MaxGap && (issuedLater || mayBeExpired) {
 		return fault.New(fault.Unavailable, "engine.refresh",
 			"this node's clock appears to be behind; ask an operator to correct it, or to run "+
 				"'cryptoserve cluster confirm-clock' if the time "+

@@ -37,7 +37,13 @@ func (in *UserIncident) checkOverlap(cluster *entity.Cluster) error {
 // startOverlap adds an overlap to the response for a user. An overlap recognizes old credentials by their creation time,
 // so it is rejected if a credential that a fast clock has dated would outlive it.
 func (s *Service) startOverlap(view usecase.View, u *entity.User, cmd *command.ContainUser, length time.Duration) error {
-	since := s.base.Clock().Latest()
+	now := s.base.Clock()
+	since := now.Latest()
+	if since.Sub(now.Timestamp()) > clock.MaxGap { // after a correction, the replacements would count as old too
+		return fault.New(fault.Conflict, "engine.incident", "this node's clock appears to be years ahead; ask an operator "+
+			"to correct or confirm it, or respond without an overlap")
+	}
+
 	cmd.OverlapSince = since.UnixMilli()
 	cmd.OverlapUntil = since.Add(length).UnixMilli()
 

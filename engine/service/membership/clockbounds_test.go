@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/service/incidents"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
 )
 
@@ -103,7 +104,7 @@ func TestInvariant21NoClockExtendsAnOverlap(t *testing.T) {
 		"downtime during": {after: 20 * time.Hour},
 		"set back":        {after: farBehind, uptime: time.Hour},
 		"started behind":  {before: farBehind, after: -farBehind, uptime: time.Hour},
-		"started ahead":   {before: farAhead, after: -farAhead},
+		"started ahead":   {before: testbed.Year, after: -testbed.Year},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDeparture(t)
@@ -169,5 +170,48 @@ func TestInvariant21RevocationsSurviveAWrongClock(t *testing.T) {
 	d.Check(d.Engine.Authn.RevokeTokens(t.Context(), d.Owner(), d.app.ID))
 	if cutoff := time.UnixMilli(d.Engine.Authn.Application(d.app.ID).NotBefore); cutoff.Before(start) {
 		t.Errorf("a slow clock revoked only the tokens from before %v", cutoff)
+	}
+}
+
+func TestOverlapRejectsAClockThatIsFarAhead(t *testing.T) {
+	t.Parallel()
+	d := newDeparture(t)
+	d.jump(farAhead)
+	if err := d.handOver(); fault.Of(err) != fault.Conflict {
+		t.Errorf("got %v, want a conflict", err)
+	}
+
+	d.Check(d.confirm())
+	d.Check(d.handOver())
+}
+
+func TestSlowClockRevivesNoLongLivedCredential(t *testing.T) {
+	t.Parallel()
+	g := newClockFixture(t)
+	family := g.Family(g.App, "fam_1", [32]byte{1})
+	family.ExpiresAt = g.Now().Add(entity.RefreshLifetime).UnixMilli()
+	g.Check(g.Engine.Authn.StartRefresh(t.Context(), g.Appliance(g.Tenant), family))
+
+	user, err := g.Engine.Users.CreateUser(t.Context(), g.Owner(),
+		users.UserSpec{Name: "pipeline", Roles: []entity.Role{entity.Developer}, Service: true})
+	g.Check(err)
+	spec := users.CredentialSpec{Hash: [32]byte{3}, Seconds: int(entity.RefreshLifetime / time.Second)}
+	_, err = g.Engine.Users.IssueCredential(t.Context(), g.Owner(), user.ID, spec)
+	g.Check(err)
+	if g.Engine.Authn.SessionSubject(spec.Hash) == nil {
+		t.Fatal("the new service credential does not work")
+	}
+
+	g.pass(entity.RefreshLifetime + testbed.Day)
+	g.jump(-10 * testbed.Day)
+	if g.Engine.Authn.SessionSubject(spec.Hash) != nil {
+		t.Error("the expired service credential works again")
+	}
+
+	err = g.Engine.Authn.RotateRefresh(t.Context(), testbed.CallOf(nil), authn.RefreshRotation{
+		Family: family.ID, Presented: [32]byte{1}, Next: [32]byte{2}, ExpiresAt: g.Now().Add(entity.RefreshLifetime),
+	})
+	if fault.Of(err) != fault.Unavailable {
+		t.Errorf("the expired refresh token: got %v, want an error about the clock", err)
 	}
 }

@@ -72,8 +72,9 @@ func (s *Service) RunTasks(ctx context.Context) error {
 	s.keyring.UpdateCoarseNow()
 	var errs []error
 	if s.store.Leads() {
-		errs = append(s.runTasks(ctx, s.now()), s.tenants.PurgeTenants(ctx), s.authn.PurgeOpaqueTokens(ctx))
-		errs = append(errs, s.incidents.EndOverlaps(ctx))
+		errs = append(errs, s.incidents.EndOverlaps(ctx)) // first, because rotations may outlast ctx
+		errs = append(errs, s.runTasks(ctx, s.now())...)
+		errs = append(errs, s.tenants.PurgeTenants(ctx), s.authn.PurgeOpaqueTokens(ctx))
 		s.keyring.SweepKeyCaches()
 	} else {
 		s.tasks.latest.Store(nil)
