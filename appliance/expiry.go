@@ -32,8 +32,8 @@ func (n *node) watchExpiries(ctx context.Context) {
 		}
 
 		pause := minExpiryPause
-		if n.engine.Admission.HasLease() || n.cluster.Replicating() {
-			n.engine.Compliance.ScanExpiries(configured)
+		upToDate := n.engine.Admission.HasLease() || n.cluster.Replicating()
+		if upToDate && n.engine.Compliance.ScanExpiries(configured) {
 			pause = max(pause, time.Duration(n.cluster.View().Size())*expiryPausePerRecord)
 		}
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/cluster/state/memdb"
@@ -72,6 +73,21 @@ func TestExpiryListAddsNoScanToStatus(t *testing.T) {
 	}
 }
 
+func TestIdleNodeDoesNotRescanExpiries(t *testing.T) {
+	t.Parallel()
+	f, _ := expiringTokens(t, 2, 1)
+
+	f.Clock.Advance(time.Hour)
+	if f.Engine.Compliance.ScanExpiries(nil) {
+		t.Error("got a scan, want none while nothing changes")
+	}
+
+	f.Clock.Advance(24 * time.Hour)
+	if !f.Engine.Compliance.ScanExpiries(nil) {
+		t.Error("got no scan, want one after a token has expired")
+	}
+}
+
 // BenchmarkStatusWithExpiries measures a status request that lists ten items, and the background scan.
 func BenchmarkStatusWithExpiries(b *testing.B) {
 	for _, credentials := range []int{1000, 100_000} {
@@ -86,7 +102,7 @@ func BenchmarkStatusWithExpiries(b *testing.B) {
 		b.Run(fmt.Sprint(credentials, "/background"), func(b *testing.B) {
 			f, _ := expiringTokens(b, credentials, 10)
 			for b.Loop() {
-				f.Engine.Compliance.ScanExpiries(nil)
+				expiry.Scan(f.State.View(), nil, f.Clock.Now().UnixMilli())
 			}
 		})
 	}

@@ -4,6 +4,8 @@ import (
 	"crypto/x509"
 	"reflect"
 	"regexp"
+	"slices"
+	"strings"
 	"sync"
 
 	"cryptoserve/appliance/internal/host"
@@ -17,7 +19,7 @@ const ServerCertificateSetting = "tls.certificate_file"
 // certificateSetting matches the names of the settings that hold certificates or refer to a file of them.
 var certificateSetting = regexp.MustCompile(`\.(ca|certificate)(_file)?$`)
 
-// Certificates returns the certificates in all settings except ServerCertificateSetting, in no particular order. It
+// Certificates returns the certificates in all settings except ServerCertificateSetting, sorted by setting. It
 // skips named pipes, and what it cannot read or parse, which UnusableFiles reports.
 func (c *Config) Certificates() (list []expiry.Configured) {
 	var mu sync.Mutex
@@ -39,6 +41,8 @@ func (c *Config) Certificates() (list []expiry.Configured) {
 		}
 	})
 	reads.Wait()
+
+	slices.SortStableFunc(list, func(a, b expiry.Configured) int { return strings.Compare(a.Setting, b.Setting) })
 	return list
 }
 

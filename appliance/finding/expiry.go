@@ -31,6 +31,6 @@ func CheckExpiry(counts expiry.Counts, nodeID string) []Finding {
 	return []Finding{{
 		"expiry-due", "Expiring soon or recently expired: " + strings.Join(parts, ", ") + ".",
 		"For names and dates, run 'cryptoserve status' or open the dashboard as an administrator of the tenant. " +
-			"Operators see the affected tenants and settings.",
+			"Operators see the affected tenants, and the settings of the node that they connect to.",
 	}}
 }

@@ -18,5 +18,20 @@ func (v *View) KeyRevision() any {
 	return revision
 }
 
+// expiryTables are the tables that hold long-term credentials, certificates, and their holders and keys.
+var expiryTables = [...]string{
+	tableTenants, tableUsers, tableApplications, tableSessions, tableRefresh, tableTokens,
+	tableContexts, tableNamedKeys, tableVersions, tableCertificates,
+}
+
+// ExpiryRevision is like KeyRevision for the records from which the expiry list is derived.
+func (v *View) ExpiryRevision() any {
+	var revision [len(expiryTables)]any
+	for i, name := range expiryTables {
+		revision[i] = v.txn.Revision(name)
+	}
+	return revision
+}
+
 // Size returns the approximate number of records, including the imported keys on disk, without reading them.
 func (v *View) Size() int { return v.txn.Size() + v.CountLegacyKeys() }

@@ -3,6 +3,7 @@ package expiry
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -65,19 +66,24 @@ type role struct{ kind, holder, purpose string }
 type candidate struct {
 	role        role
 	from, until int64
+	overdue     int64       // see credential.Term
 	describe    func() Item // deferred, because few candidates are listed
+}
+
+// horizon returns how long before its expiry a candidate is listed.
+func horizon(lifetime int64) int64 {
+	if lifetime > longLived {
+		return longNotice
+	}
+	return notice
 }
 
 // stateAt returns "" if the candidate does not belong in the list.
 func (c *candidate) stateAt(now int64) State {
 	lifetime, left := c.until-c.from, c.until-now
-	horizon := notice
-	if lifetime > longLived {
-		horizon = longNotice
-	}
 
 	switch {
-	case lifetime < credential.ShortLived, left > horizon, left < -retention:
+	case lifetime < credential.ShortLived, left > horizon(lifetime), left < -retention:
 		return ""
 	case left <= 0:
 		return Expired
@@ -86,6 +92,25 @@ func (c *candidate) stateAt(now int64) State {
 	default:
 		return Upcoming
 	}
+}
+
+// stableFor returns the time until a candidate next reaches a threshold of stateAt, becomes valid or becomes overdue.
+func stableFor(candidates []candidate, now int64) int64 {
+	shortest := int64(math.MaxInt64)
+	for _, c := range candidates {
+		lifetime, left := c.until-c.from, c.until-now
+		waits := [...]int64{
+			left - horizon(lifetime), left - lifetime/3, left, left + retention + 1,
+			c.from - now, c.overdue - now,
+		}
+
+		for _, wait := range waits {
+			if wait > 0 {
+				shortest = min(shortest, wait)
+			}
+		}
+	}
+	return shortest
 }
 
 // selectItems returns the candidates that expire soon and have not been replaced. A successor has the same role, is

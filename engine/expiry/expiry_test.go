@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -38,6 +39,7 @@ type world struct {
 	user       *entity.User
 	version    *keys.Version
 	configured []Configured
+	records    map[string]any // one for each table
 }
 
 func scanWorld(t *testing.T, arrange func(*world)) *List {
@@ -45,7 +47,7 @@ func scanWorld(t *testing.T, arrange func(*world)) *List {
 	key := statetest.NewKey("acme", "web", "www", statetest.KeyID("web", 2))
 	key.Version.Public, key.Version.State = []byte("www"), keys.Active
 	w := &world{
-		t: t, txn: db.Txn(true), version: &key.Version,
+		t: t, txn: db.Txn(true), version: &key.Version, records: map[string]any{},
 		tenant: &entity.Tenant{ID: "acme", Name: "acme", Status: entity.Enabled},
 		app:    &entity.Application{ID: "app_1", Tenant: "acme", Name: "shop", Status: entity.Enabled},
 		user:   &entity.User{ID: "user_1", Tenant: "acme", Name: "deploy", Status: entity.Enabled},
@@ -60,10 +62,59 @@ func scanWorld(t *testing.T, arrange func(*world)) *List {
 	w.add("objects", &key.NamedKey)
 	w.add("versions", w.version)
 	w.txn.Commit()
-	return Scan(view{state.NewView(db, 0)}, w.configured, today)
+
+	v := view{state.NewView(db, 0)}
+	list := Scan(v, w.configured, today)
+	w.checkTimeOutdates(list, v)
+	w.checkEditsOutdate(list, db)
+	return list
+}
+
+// checkTimeOutdates verifies that a list is current only while a new scan finds the same items.
+func (w *world) checkTimeOutdates(list *List, v view) {
+	if list.Current(v, w.configured, today-1) {
+		w.t.Error("the list is current, want a scan after the clock went back")
+	}
+
+	for days := range int64(125) {
+		fresh := Scan(v, w.configured, on(days))
+		if !list.Current(v, w.configured, on(days)) {
+			list = fresh
+		}
+
+		same := reflect.DeepEqual(list.tenants, fresh.tenants) && reflect.DeepEqual(list.settings, fresh.settings)
+		if !same {
+			w.t.Fatalf("day %d: kept %+v, want %+v", days, list, fresh)
+		}
+	}
+}
+
+// checkEditsOutdate verifies that a list is current until a setting or any table of the world changes.
+func (w *world) checkEditsOutdate(list *List, db *memdb.MemDB) {
+	unchanged := view{state.NewView(db, 1)}
+	if !list.Current(unchanged, w.configured, today) {
+		w.t.Error("the list is outdated, want no scan of the same records")
+	}
+	if list.Current(unchanged, []Configured{{Setting: "new.ca"}}, today) {
+		w.t.Error("the list is current, want a scan after a setting changed")
+	}
+
+	for table, record := range w.records {
+		edited := db.Snapshot()
+		txn := edited.Txn(true)
+		if err := txn.Insert(table, record); err != nil {
+			w.t.Fatal(err)
+		}
+		txn.Commit()
+
+		if list.Current(view{state.NewView(edited, 1)}, w.configured, today) {
+			w.t.Errorf("the list is current, want a scan after a write to %s", table)
+		}
+	}
 }
 
 func (w *world) add(table string, record any) {
+	w.records[table] = record
 	if err := w.txn.Insert(table, record); err != nil {
 		w.t.Fatal(err)
 	}

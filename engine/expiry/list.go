@@ -23,6 +23,12 @@ type List struct {
 	settings  []Item
 	tenants   map[string]tenantItems // by tenant ID
 	summaries map[string]Item        // by tenant ID
+
+	// The inputs of the scan, and the milliseconds for which time alone does not change its result.
+	revision   any
+	configured []Configured
+	scannedAt  int64
+	stableFor  int64
 }
 
 type tenantItems struct {
@@ -32,8 +38,14 @@ type tenantItems struct {
 
 // Scan returns the list for a time in Unix milliseconds. It reads every credential, context and stored certificate.
 func Scan(view usecase.View, configured []Configured, now int64) *List {
-	l := &List{Counts: Counts{}, tenants: map[string]tenantItems{}, summaries: map[string]Item{}}
-	l.settings = selectItems(settings(configured), now)
+	l := &List{
+		Counts: Counts{}, tenants: map[string]tenantItems{}, summaries: map[string]Item{},
+		revision: usecase.ExpiryRevision(view), configured: slices.Clone(configured), scannedAt: now,
+	}
+
+	inSettings := settings(configured)
+	l.settings = selectItems(inSettings, now)
+	l.stableFor = stableFor(inSettings, now)
 	l.count(l.settings)
 
 	for id, held := range credential.In(view).LongTerm(now) {
@@ -42,9 +54,19 @@ func Scan(view usecase.View, configured []Configured, now int64) *List {
 		for c := range tenant.ContextsIn(entity.Span{}) {
 			candidates = append(candidates, storedCertificates(tenant, c.Name)...)
 		}
+
 		l.addTenant(tenant.Record(), selectItems(candidates, now))
+		l.stableFor = min(l.stableFor, stableFor(candidates, now))
 	}
 	return l
+}
+
+// Current reports whether a Scan with these arguments is unnecessary. It reads no records.
+func (l *List) Current(view usecase.View, configured []Configured, now int64) bool {
+	if age := now - l.scannedAt; age < 0 || age >= l.stableFor {
+		return false
+	}
+	return l.revision == usecase.ExpiryRevision(view) && slices.Equal(l.configured, configured)
 }
 
 // count adds items to l.Counts, and returns those that it counted.

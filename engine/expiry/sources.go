@@ -16,7 +16,7 @@ func credentials(held []credential.Held) []candidate {
 	list := make([]candidate, 0, len(held))
 	for i := range held {
 		h := &held[i]
-		c := candidate{role: role{h.Kind.Name, h.Holder(), h.Purpose}, from: h.From, until: h.Until}
+		c := candidate{role: role{h.Kind.Name, h.Holder(), h.Purpose}, from: h.From, until: h.Until, overdue: h.Overdue}
 		isKMIP := h.Kind == credential.Certificate
 		if isKMIP {
 			if parsed, err := certfile.ParseOutline(h.Application.KMIPCertificate.DER); err == nil {

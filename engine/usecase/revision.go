@@ -5,6 +5,8 @@ type TrackedView interface {
 	// KeyRevision returns a comparable value that is equal for two views only if they have the same keys, secrets, master
 	// keys, members, tenants, users and applications. Usage counts, sessions and tokens do not affect it.
 	KeyRevision() any
+	// ExpiryRevision is like KeyRevision for the records from which the expiry list is derived.
+	ExpiryRevision() any
 	// Size returns the approximate number of records.
 	Size() int
 }
@@ -13,6 +15,14 @@ type TrackedView interface {
 func KeyRevision(view View) any {
 	if v, ok := view.(TrackedView); ok {
 		return v.KeyRevision()
+	}
+	return new(int)
+}
+
+// ExpiryRevision returns the result of TrackedView.ExpiryRevision, or for another view a value that equals no other.
+func ExpiryRevision(view View) any {
+	if v, ok := view.(TrackedView); ok {
+		return v.ExpiryRevision()
 	}
 	return new(int)
 }

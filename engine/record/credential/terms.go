@@ -17,6 +17,8 @@ type Term struct {
 	Until int64 // entity.NoExpiry if there is no end, and 0 if the term is of no interest
 	// Purpose is the name that the issuer gave to the credential, if any.
 	Purpose string
+	// Overdue is when the term shortens unless the credential is renewed, or 0.
+	Overdue int64
 }
 
 // expiryRule declares how the credentials of a kind expire. It has either a reason why that needs no announcement, or
@@ -77,14 +79,19 @@ func certificateTerm(_ *scope, c *Credential, _ int64) Term {
 // without a renewal.
 func tokenTerm(_ *scope, c *Credential, now int64) Term {
 	t := c.Record.(*entity.OpaqueToken)
-	renewable := t.ExpiresAt < t.NotAfter
-	overdue := t.TTL >= ShortLived && t.ExpiresAt-now <= t.TTL/4
-	lapsed := t.ExpiresAt <= now
+	if renewable := t.ExpiresAt < t.NotAfter; !renewable {
+		return Term{From: t.CreatedAt, Until: t.NotAfter, Purpose: t.Name}
+	}
 
-	if renewable && (overdue || lapsed) {
+	overdue := t.ExpiresAt
+	if t.TTL >= ShortLived {
+		overdue -= t.TTL / 4
+	}
+
+	if now >= overdue {
 		return Term{From: max(t.CreatedAt, t.RenewedAt), Until: t.ExpiresAt, Purpose: t.Name}
 	}
-	return Term{From: t.CreatedAt, Until: t.NotAfter, Purpose: t.Name}
+	return Term{From: t.CreatedAt, Until: t.NotAfter, Purpose: t.Name, Overdue: overdue}
 }
 
 // childTerm omits the descendants of a login, which end with it, and those of an expired token.

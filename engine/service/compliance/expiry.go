@@ -4,10 +4,16 @@ import "cryptoserve/engine/expiry"
 
 // ScanExpiries updates the list of what expires, given the certificates in the node's settings. It reads every
 // credential, so only a background task may call it. It uses the later bound of the clock, so that a slow clock cannot
-// delay a warning.
-func (s *Service) ScanExpiries(configured []expiry.Configured) {
+// delay a warning. It returns false, without a scan, if the list is still current.
+func (s *Service) ScanExpiries(configured []expiry.Configured) bool {
 	now := s.base.Clock().Latest().UnixMilli()
-	s.expiries.Store(expiry.Scan(s.store.View(), configured, now))
+	view := s.store.View()
+	if last := s.expiries.Load(); last != nil && last.Current(view, configured, now) {
+		return false
+	}
+
+	s.expiries.Store(expiry.Scan(view, configured, now))
+	return true
 }
 
 // ExpiryCounts returns the counts of the last scan, which the caller must not modify.
