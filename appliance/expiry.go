@@ -28,7 +28,8 @@ func (n *node) watchExpiries(ctx context.Context) {
 	for {
 		if c := n.config(); c != readFrom || time.Since(readAt) >= fileCheckInterval {
 			configured = n.configuredCertificates(c)
-			readFrom, readAt = c, time.Now()
+			readFrom = c
+			readAt = time.Now()
 		}
 
 		pause := minExpiryPause

@@ -77,7 +77,8 @@ func (c *Config) register(
 	if err != nil {
 		return nil, err
 	}
-	saved.Server, saved.CA = session.Server, c.savedCAs(ctx, developer, session.CA)
+	saved.Server = session.Server
+	saved.CA = c.savedCAs(ctx, developer, session.CA)
 	saved.Server = saved.Nodes() // released SDKs read only this member
 	path, err := saveTokens(store, saved)
 	if err != nil {

@@ -80,7 +80,8 @@ func horizon(lifetime int64) int64 {
 
 // stateAt returns "" if the candidate does not belong in the list.
 func (c *candidate) stateAt(now int64) State {
-	lifetime, left := c.until-c.from, c.until-now
+	lifetime := c.until - c.from
+	left := c.until - now
 
 	switch {
 	case lifetime < credential.ShortLived, left > horizon(lifetime), left < -retention:
@@ -98,7 +99,8 @@ func (c *candidate) stateAt(now int64) State {
 func stableFor(candidates []candidate, now int64) int64 {
 	shortest := int64(math.MaxInt64)
 	for _, c := range candidates {
-		lifetime, left := c.until-c.from, c.until-now
+		lifetime := c.until - c.from
+		left := c.until - now
 		waits := [...]int64{
 			left - horizon(lifetime), left - lifetime/3, left, left + retention + 1,
 			c.from - now, c.overdue - now,
@@ -124,11 +126,14 @@ func selectItems(candidates []candidate, now int64) (items []Item) {
 	type successors struct{ anyUntil, freshUntil int64 }
 	newer := map[role]successors{}
 	for _, c := range candidates {
-		state, next := c.stateAt(now), newer[c.role]
-		replaced := next.freshUntil > c.until || state == Expired && next.anyUntil > c.until
+		state := c.stateAt(now)
+		next := newer[c.role]
+		outlived := state == Expired && next.anyUntil > c.until
+		replaced := next.freshUntil > c.until || outlived
 		if state != "" && !replaced {
 			item := c.describe()
-			item.ExpiresAt, item.State = c.until, state
+			item.ExpiresAt = c.until
+			item.State = state
 			items = append(items, item)
 		}
 

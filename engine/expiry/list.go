@@ -98,7 +98,8 @@ func (l *List) For(u *entity.User) (items []Item, omitted int) {
 	seesOwn := rbac.UserMay(u.Roles, rbac.ListCredentials)
 	if seesOwn {
 		own := l.tenants[u.Tenant]
-		items, omitted = slices.Clone(own.items), own.omitted
+		items = slices.Clone(own.items)
+		omitted = own.omitted
 	}
 	if rbac.UserMay(u.Roles, rbac.ReadClusterSettings) {
 		items = append(items, l.settings...)

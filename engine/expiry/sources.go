@@ -50,7 +50,9 @@ func storedCertificates(tenant usecase.TenantView, context string) (list []candi
 		return nil
 	}
 
-	keyNames, inService := map[string]string{}, map[string]bool{} // by the digest of the public key
+	// Both maps are indexed by the digest of the public key.
+	keyNames := map[string]string{}
+	inService := map[string]bool{}
 	for v := range tenant.VersionsInContext(context) {
 		if k := tenant.NamedKey(v.KeyName); k != nil {
 			sum := keys.Sum(v.Public)

@@ -114,7 +114,8 @@ func (a *app) addReport(ctx context.Context, d *diagnosis, user connection, stat
 	overview, err := callBriefly(ctx, a, user, (*client.Client).Overview)
 	d.loggedIn = exitCode(err) != exitDenied
 	d.Health = overview.Health
-	d.Expiring, d.ExpiringOmitted = overview.Expiring, overview.ExpiringOmitted
+	d.Expiring = overview.Expiring
+	d.ExpiringOmitted = overview.ExpiringOmitted
 	if user.saved {
 		d.waiting = overview.Waiting
 	}

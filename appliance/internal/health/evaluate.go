@@ -106,6 +106,7 @@ func Evaluate(
 		last.NextStep += " If the other nodes are running at other addresses, set cluster.address_map; see " +
 			"operate/addresses.md."
 	}
+
 	r.addDigests(raft.Digests)
 	if raft.PutBack && raft.Voteless == "" {
 		outcome := "It has recovered the missing writes from the other nodes."
@@ -119,6 +120,7 @@ func Evaluate(
 				"nodes at once can lose writes. Restart the node to clear this finding.",
 		})
 	}
+
 	r.addFinding(c.SplitBrain)
 	r.addFinding(c.Backups)
 	r.addFinding(c.Certificates)
@@ -130,6 +132,7 @@ func Evaluate(
 	for _, t := range c.Sinks {
 		r.addFinding(t)
 	}
+
 	if t := c.Clock; t != nil { // does not affect the node's state
 		r.Reasons = append(r.Reasons, wire.Reason{Code: t.Code, Detail: t.Detail, NextStep: t.NextStep})
 	}

@@ -30,7 +30,8 @@ func newWaiter(caller *Caller, memory int64) *waiter {
 	names, n := caller.accounts()
 	t := &waiter{memory: memory, granted: make(chan struct{})}
 	if n > 0 {
-		t.tenant, t.user = names[n-1], names[min(1, n-1)] //nolint:gosec // G602: n is at least 1
+		t.tenant = names[n-1]       // #nosec G602 -- n is at least 1
+		t.user = names[min(1, n-1)] // #nosec G602 -- n is at least 1
 	}
 	return t
 }

@@ -27,7 +27,8 @@ func (s *Service) ExpiryCounts() expiry.Counts {
 // ExpiringFor returns the items of the last scan that a user's current roles allow, and the number that did not fit.
 // The caller must have authorized the request.
 func (s *Service) ExpiringFor(user string) (items []expiry.Item, omitted int) {
-	list, u := s.expiries.Load(), s.store.View().User(user)
+	list := s.expiries.Load()
+	u := s.store.View().User(user)
 	if list == nil || u == nil {
 		return nil, 0
 	}
