@@ -95,7 +95,7 @@ func (b *Base) authorizeKeylessOnce(c *Call, action rbac.Action) error {
 		return err
 	}
 	view := b.Store.View()
-	app, err := CurrentApplication(view, view.Tenant(s.Tenant), s)
+	app, err := b.CurrentApplication(view, view.Tenant(s.Tenant), s)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (b *Base) AuthorizeApplication(c *Call, action rbac.Action, t entity.Target
 	}
 	view := b.Store.View()
 	tenant := view.Tenant(s.Tenant)
-	app, err := CurrentApplication(view, tenant, s)
+	app, err := b.CurrentApplication(view, tenant, s)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -145,7 +145,7 @@ func (b *Base) AwaitApplication(ctx context.Context, c *Call) (*entity.Applicati
 	}
 	view := b.Store.View()
 	tenant := view.Tenant(c.Subject.Tenant)
-	app, err := CurrentApplication(view, tenant, c.Subject)
+	app, err := b.CurrentApplication(view, tenant, c.Subject)
 	return app, tenant, err
 }
 
@@ -158,7 +158,20 @@ func deniedOnTarget(s *rbac.Subject, action rbac.Action, t entity.Target) error 
 
 // CurrentApplication returns the subject's application. It fails if the subject is not an application, or if its
 // tenant, application or credential is no longer valid.
-func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*entity.Application, error) {
+func (b *Base) CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*entity.Application, error) {
+	app, err := unrevokedApplication(view, tenant, s)
+	if err != nil {
+		return nil, err
+	}
+
+	if b.OverlapExpired(app) && predatesOverlap(view, app, s) {
+		return nil, ErrRevoked
+	}
+	return app, nil
+}
+
+// unrevokedApplication is the part of CurrentApplication that depends only on the replicated state.
+func unrevokedApplication(view View, tenant TenantView, s *rbac.Subject) (*entity.Application, error) {
 	if s.Kind != rbac.KindApplication {
 		return nil, ErrForbidden
 	}

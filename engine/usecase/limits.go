@@ -78,7 +78,7 @@ func (b *Base) authorizeAnyContext(c *Call, action rbac.Action) error {
 		return err
 	}
 	view := b.Store.View()
-	app, err := CurrentApplication(view, view.Tenant(s.Tenant), s)
+	app, err := b.CurrentApplication(view, view.Tenant(s.Tenant), s)
 	if err != nil {
 		return err
 	}

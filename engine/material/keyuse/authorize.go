@@ -116,7 +116,7 @@ func (s *Service) compilePlan(subject *rbac.Subject, action rbac.Action, name st
 	}
 	view := s.store.View()
 	tenant := view.Tenant(subject.Tenant)
-	app, err := usecase.CurrentApplication(view, tenant, subject)
+	app, err := s.base.CurrentApplication(view, tenant, subject)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func (s *Service) compileKeyPlan(subject *rbac.Subject, action rbac.Action, name
 	}
 	view := s.store.View()
 	tenant := view.Tenant(subject.Tenant)
-	app, err := usecase.CurrentApplication(view, tenant, subject)
+	app, err := s.base.CurrentApplication(view, tenant, subject)
 	if err != nil {
 		return nil, err
 	}

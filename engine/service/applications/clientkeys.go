@@ -135,7 +135,7 @@ func (s *Service) ReadOwnApplication(ctx context.Context, c *usecase.Call) (OwnA
 		view := s.store.View()
 		tenant := view.Tenant(c.Subject.Tenant)
 		own.Tenant = tenant.Record()
-		own.Application, err = usecase.CurrentApplication(view, tenant, c.Subject)
+		own.Application, err = s.base.CurrentApplication(view, tenant, c.Subject)
 	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return OwnApplication{}, err

@@ -75,7 +75,7 @@ func (s *Service) findOwnToken(ctx context.Context, c *usecase.Call, action rbac
 func (s *Service) resolveToken(subject *rbac.Subject, ref TokenRef) (OwnToken, error) {
 	view := s.store.View()
 	tenant := view.Tenant(subject.Tenant)
-	app, err := usecase.CurrentApplication(view, tenant, subject)
+	app, err := s.base.CurrentApplication(view, tenant, subject)
 	var t *entity.OpaqueToken
 	switch {
 	case err != nil:

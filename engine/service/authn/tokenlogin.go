@@ -97,7 +97,7 @@ func (s *Service) verifyLogin(in TokenLogin) (*rbac.Subject, *entity.Application
 		return nil, nil, err
 	}
 	view := s.store.View()
-	app, err := usecase.CurrentApplication(view, view.Tenant(subject.Tenant), subject)
+	app, err := s.base.CurrentApplication(view, view.Tenant(subject.Tenant), subject)
 	account := fault.Account{Tenant: subject.Tenant, Kind: subject.Kind.String(), Name: subject.ID}
 	switch explained, ok := errors.AsType[*usecase.CredentialError](err); {
 	case ok && !subject.Opaque:

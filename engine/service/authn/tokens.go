@@ -114,6 +114,10 @@ func (s *Service) checkRefreshable(r *audit.Record, familyID string) error {
 	if app == nil || app.Status != entity.Enabled {
 		return usecase.ErrApplicationDisabled
 	}
+	if s.base.OverlapExpired(app) && family.CreatedAt <= app.Overlap.Since {
+		return usecase.ErrRevoked
+	}
+
 	// Do not issue a token while this node's clock is far behind, because the token could expire as soon as the clock
 	// is corrected, or could revive an expired family permanently.
 	now := s.base.Clock()
@@ -198,7 +202,7 @@ func (s *Service) VerifyToken(
 	var app *entity.Application
 	if err == nil && verified != nil && verified.Tenant == c.Subject.Tenant {
 		view := s.store.View()
-		if found, err := usecase.CurrentApplication(view, view.Tenant(verified.Tenant), verified); err == nil {
+		if found, err := s.base.CurrentApplication(view, view.Tenant(verified.Tenant), verified); err == nil {
 			app, r.Resource = found, found.ID
 		}
 	}

@@ -82,7 +82,7 @@ func (s *Service) tokenSubject(view usecase.View, t *entity.OpaqueToken, secretI
 	if t.Expires() && !s.unexpired(view, t) {
 		return nil, credentialDenied(subject, CauseTokenExpired)
 	}
-	app, err := usecase.CurrentApplication(view, view.Tenant(t.Tenant), subject)
+	app, err := s.base.CurrentApplication(view, view.Tenant(t.Tenant), subject)
 	if err != nil {
 		return nil, credentialDenied(subject, CauseTokenRevoked)
 	}

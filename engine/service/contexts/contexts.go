@@ -46,7 +46,7 @@ func (s *Service) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Li
 	tenant := view.Tenant(subject.Tenant)
 	contexts, visible := tenant.ContextsIn(part), func(*entity.Context) bool { return true }
 	if subject.Kind == rbac.KindApplication {
-		app, err := usecase.CurrentApplication(view, tenant, subject)
+		app, err := s.base.CurrentApplication(view, tenant, subject)
 		if err != nil {
 			return nil, err
 		}

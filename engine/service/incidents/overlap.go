@@ -38,14 +38,14 @@ func (in *UserIncident) checkOverlap(cluster *entity.Cluster) error {
 // so it is rejected if a credential that a fast clock has dated would outlive it.
 func (s *Service) startOverlap(view usecase.View, u *entity.User, cmd *command.ContainUser, length time.Duration) error {
 	now := s.base.Clock()
-	since := now.Latest()
-	if since.Sub(now.Timestamp()) > clock.MaxGap { // after a correction, the replacements would count as old too
+	since := now.Timestamp()                    // Latest stays ahead after a fast clock is corrected, so replacements would predate it
+	if now.Latest().Sub(since) > clock.MaxGap { // after a correction, the replacements would count as old too
 		return fault.New(fault.Conflict, "engine.incident", "this node's clock appears to be years ahead; ask an operator "+
 			"to correct or confirm it, or respond without an overlap")
 	}
 
 	cmd.OverlapSince = since.UnixMilli()
-	cmd.OverlapUntil = since.Add(length).UnixMilli()
+	cmd.OverlapUntil = now.Latest().Add(length).UnixMilli()
 
 	response := personOf(view, u, cmd).Response
 	for _, a := range view.Tenant(u.Tenant).Applications() {

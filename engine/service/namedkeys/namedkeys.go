@@ -307,7 +307,7 @@ func (s *Service) visibleKeys(c *usecase.Call, action rbac.Action) (func(*keys.N
 		_, err := s.base.AuthorizeUser(c, action)
 		return func(*keys.NamedKey) bool { return true }, tenant, err
 	}
-	app, err := usecase.CurrentApplication(view, tenant, subject)
+	app, err := s.base.CurrentApplication(view, tenant, subject)
 	if err != nil {
 		return nil, nil, err
 	}

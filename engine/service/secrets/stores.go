@@ -121,7 +121,7 @@ func (s *Service) authorizeStoreList(c *usecase.Call) (access, error) {
 	}
 	view := s.base.Store.View()
 	tenant := view.Tenant(c.Tenant())
-	app, err := usecase.CurrentApplication(view, tenant, c.Subject)
+	app, err := s.base.CurrentApplication(view, tenant, c.Subject)
 	return access{tenant, app}, err
 }
 

@@ -65,7 +65,7 @@ func (s *Service) identify(c *usecase.Call, action rbac.Action) (w *viewer, err 
 	}
 	view := s.base.Store.View()
 	w.tenant = view.Tenant(c.Tenant())
-	w.app, err = usecase.CurrentApplication(view, w.tenant, c.Subject)
+	w.app, err = s.base.CurrentApplication(view, w.tenant, c.Subject)
 	return w, err
 }
 

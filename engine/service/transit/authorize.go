@@ -53,7 +53,7 @@ func (s *Service) transitPlanFor(c *usecase.Call, action rbac.Action, name strin
 	if key.Context == nil || c.Subject.Kind != rbac.KindApplication {
 		return p, err
 	}
-	app, appErr := usecase.CurrentApplication(view, tenant, c.Subject)
+	app, appErr := s.base.CurrentApplication(view, tenant, c.Subject)
 	switch {
 	case appErr != nil:
 		return nil, appErr
