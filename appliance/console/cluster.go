@@ -138,7 +138,7 @@ func memberAlert(c *wire.Cluster, m *wire.ClusterMember) *alert {
 	}
 	return &alert{
 		Level: "warn", Lines: []string{m.Name + " is unreachable at " + m.Address + "."},
-		Next: "Check its host, service and network; 'cryptoserve cluster status --output json' shows the connection error. " +
+		Next: "Check its host, service, network and clock; 'cryptoserve cluster status --output json' shows the connection error. " +
 			"If the node is permanently lost, remove it from the cluster.",
 	}
 }

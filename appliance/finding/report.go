@@ -33,7 +33,7 @@ func Sealed() wire.NodeHealth {
 func Unreachable() wire.NodeHealth {
 	return inferred(wire.HealthUnknown, Finding{
 		"node-unreachable", "The node did not respond, so its findings are unknown.",
-		"Check its host, service and network. If the node is permanently lost, follow runbooks/failed-node.md.",
+		"Check its host, service, network and clock. If the node is permanently lost, follow runbooks/failed-node.md.",
 	})
 }
 

@@ -33,7 +33,12 @@ func credentials(held []credential.Held) []candidate {
 }
 
 func replacementAdvice(k *credential.Kind) string {
+	permanentByDefault := k == credential.OpaqueToken || k == credential.SecretID || k == credential.ServiceCredential
+
 	switch {
+	case permanentByDefault:
+		return "Run '" + k.Replace + "' with the same name or label, update the client, and revoke the old credential. " +
+			"Set --expires-in, because the new one does not expire by default."
 	case k == credential.Certificate:
 		return "Run 'cryptoserve kmip renew CLIENT' and install the certificate."
 	case k.Replace == "":

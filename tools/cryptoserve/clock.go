@@ -16,8 +16,9 @@ untrusted clock and you have checked the time. The confirmation applies to every
 whose clock agrees with the confirmed time.
 
 After the confirmation, audit records and backups that are past their retention period are
-deleted. Keys and tenants that are scheduled for deletion still wait out the rest of their
-waiting period.`,
+deleted, overdue keys are rotated, and the KMIP server certificate is renewed if it is due.
+Keys and tenants that are scheduled for deletion still wait out the rest of their waiting
+period.`,
 		Example: "  cryptoserve cluster confirm-clock",
 		RunE: printResult(a, func(c *client.Client, ctx context.Context) (struct{}, error) {
 			return struct{}{}, c.ConfirmClock(ctx)

@@ -83,6 +83,11 @@ func (k Key) normalize(value any) any {
 }
 
 func unknownKey(key string) error {
+	switch key {
+	case entity.CapMasterKeys, entity.CapMasterKeyNumbers, entity.CapVersionsPerKey, entity.CapResidentKeys, entity.CapAuditLogs:
+		return fault.BadField(key, "is a lifetime cap, which no cluster setting changes; see reference/limits.md for the remedy")
+	}
+
 	if IsQuota(key) {
 		return fault.BadField(key, "is not a quota; 'cryptoserve cluster settings show' lists them")
 	}

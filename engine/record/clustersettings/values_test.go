@@ -51,6 +51,7 @@ func TestNestedAndDottedKeysAreTheSame(t *testing.T) {
 func TestParseRejectsByName(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"hsm": {"module": "/x.so"}}`:                         "hsm.module is not a cluster setting",
+		`{"master_key_generations": 200}`:                      "master_key_generations is a lifetime cap",
 		`{"quotas": null}`:                                     "quotas is a section without settings",
 		`{"vault": {}}`:                                        "vault is a section without settings",
 		`{"vault": {"enable": true}}`:                          "this section has vault.enabled",
