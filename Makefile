@@ -180,6 +180,10 @@ test-lifecycle: deps ## Run random key, backup and node operations against a mod
 	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags lifecycle ./appliance/test/lifecycletest \
 		-args -scenario '$(SCENARIO)' -seed $(SEED) -minutes $(EXPLORE)
 
+test-aging: deps ## Take three nodes through twenty years, with the fixed seed or SEED
+	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags lifecycle,aging -run TestInvariant22 ./appliance/test/lifecycletest \
+		-args -seed $(SEED) -daemon '$(abspath $(SEAM_DAEMON))'
+
 STEPS ?= 1000000
 
 test-recovery: ## Check the rules of recovery in memory, for STEPS (1000000) random steps from SEED on

@@ -14,10 +14,11 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/sys/seam"
 )
 
 // certificateCheckInterval is how often the API certificate files are checked for changes.
-const certificateCheckInterval = 2 * time.Second
+var certificateCheckInterval = seam.Interval(2*time.Second, 100*time.Millisecond)
 
 // stopTimeout limits how long shutdown waits for background tasks after requests have drained.
 const stopTimeout = 10 * time.Second

@@ -43,6 +43,9 @@ type node struct {
 	processes []*process
 }
 
+// now returns the time on the node's wall clock.
+func (n *node) now() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) }
+
 // newNode prepares a host without data or HSM.
 func (w *world) newNode() *node {
 	n := &node{name: fmt.Sprint("node-", len(w.hosts)+1), api: programs.FreeAddress(w.t), kmip: programs.FreeAddress(w.t)}
@@ -56,8 +59,7 @@ func (w *world) newNode() *node {
 	w.hosts = append(w.hosts, n)
 
 	// Clients share the clock of the node, or they would reject its certificate during a clock jump.
-	now := func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) }
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: w.roots, Time: now}}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: w.roots, Time: n.now}}
 	w.t.Cleanup(transport.CloseIdleConnections)
 	n.http = &http.Client{Transport: transport, Timeout: time.Minute}
 	var err error
@@ -76,6 +78,11 @@ func (w *world) writeConfig(n *node, dev bool) {
 	if w.deriveOnly {
 		profile = "luna"
 	}
+	module, probeInterval := library, "5s"
+	if !w.reliableHSM {
+		module = hsmtest.Shim(w.t, library, hsmtest.FaultsIn(n.faultDir))
+		probeInterval = "200ms"
+	}
 	config := fmt.Sprintf(`version: 1
 data_dir: %q
 listen: %q
@@ -88,11 +95,10 @@ backup: {targets: [{name: share, directory: %q}]}
 hsm:
   module: %q
   profile: %s
-  probe_interval: 200ms
+  probe_interval: %s
   wait: 20s
   stores: [%s]
-`, n.dir, n.api, n.kmip, w.backupDir(), hsmtest.Shim(w.t, library, hsmtest.FaultsIn(n.faultDir)), profile,
-		w.storeConfig(n, library))
+`, n.dir, n.api, n.kmip, w.backupDir(), module, profile, probeInterval, w.storeConfig(n, library))
 	if !dev {
 		config += fmt.Sprintf("  softhsm_dir: %q\n  pin_file: %q\n  so_pin_file: %q\n",
 			filepath.Join(n.dir, hsmDir), filepath.Join(n.dir, pinFile), filepath.Join(n.dir, soPINFile))

@@ -12,4 +12,6 @@
 // To add an operation, add a row to the table in operations_test.go and write its function. The function establishes
 // its own preconditions, makes its choices with world.choose, calls the API and updates the model. A new kind of
 // record in the model also needs a check in checkInvariants and a rule in world.restore.
+//
+// The tag aging adds a test that takes three nodes through twenty years; see aging_test.go and "make test-aging".
 package lifecycletest

@@ -115,7 +115,7 @@ type kmipSender func(kmip.OperationPayload) (*kmip.ResponseBatchItem, error)
 
 // withKMIP calls f with a connection to the KMIP port of a node.
 func (w *world) withKMIP(n *node, f func(kmipSender) error) error {
-	config := &tls.Config{RootCAs: w.roots, Certificates: []tls.Certificate{w.kmipCertificate}}
+	config := &tls.Config{RootCAs: w.roots, Time: n.now, Certificates: []tls.Certificate{w.kmipCertificate}}
 	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", n.kmip, config)
 	if err != nil {
 		return pending("%v", err)

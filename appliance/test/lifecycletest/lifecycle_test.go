@@ -25,6 +25,7 @@ var (
 	minutes  = flag.Float64("minutes", 0, "start runs with new seeds for this many minutes")
 	trace    = flag.Bool("trace", false, "log each step when it starts")
 	patience = flag.Duration("patience", 3*time.Minute, "how long to wait for a condition before failing")
+	prebuilt = flag.String("daemon", "", "test this daemon, built with the tag testseam, instead of building one")
 )
 
 // scenario is a topology and an HSM profile.
@@ -33,6 +34,8 @@ type scenario struct {
 	nodes       int
 	clusterPort bool
 	deriveOnly  bool
+	// reliableHSM saves the CPU time of injecting and detecting HSM faults.
+	reliableHSM bool
 	// initialCustodians chooses custodians during setup. A derive-only HSM cannot add them later.
 	initialCustodians bool
 	seed              int // the fixed seed
@@ -72,8 +75,11 @@ func runTests(m *testing.M) (code int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(sharedDir)) }()
-	if daemon, err = buildDaemon(sharedDir); err != nil {
-		return 0, err
+	daemon = *prebuilt
+	if daemon == "" {
+		if daemon, err = buildDaemon(sharedDir); err != nil {
+			return 0, err
+		}
 	}
 	if err := softhsmtest.PreloadRSAKeys(sharedDir); err != nil {
 		return 0, err

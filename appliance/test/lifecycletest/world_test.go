@@ -72,8 +72,8 @@ func newWorld(t *testing.T, s scenario) *world {
 	}
 }
 
-// setUp creates a cluster with two tenants, each with a user and a context, and one of each record that steps revoke.
-func (w *world) setUp() {
+// setUpFirstNode creates a cluster of one node, with the test's user as its only owner and operator.
+func (w *world) setUpFirstNode() {
 	w.history = append(w.history, "     setup")
 	w.must(os.Mkdir(w.backupDir(), 0o700))
 	w.sessions[operatorTenant] = w.bootstrap()
@@ -91,6 +91,11 @@ func (w *world) setUp() {
 		return errOf(c.SetUserRoles(w.ctx, first.ID, wire.RolesRequest{Roles: []string{"auditor"}}))
 	})
 	clear(w.sessions)
+}
+
+// setUp creates a cluster with two tenants, each with a user and a context, and one of each record that steps revoke.
+func (w *world) setUp() {
+	w.setUpFirstNode()
 	w.operator("create a tenant", func(c *client.Client) error {
 		invited, err := c.CreateTenant(w.ctx, wire.CreateTenantRequest{Name: otherTenant})
 		if hasCode(err, "conflict") {
@@ -199,17 +204,25 @@ func errOf[T any](_ T, err error) error { return err }
 // eventually repeats attempt until it succeeds. It fails the test on a permanent error, a crash or a timeout.
 func (w *world) eventually(what string, attempt func() error) {
 	w.t.Helper()
+	if err := w.retry(attempt); err != nil {
+		w.t.Fatalf("%s: %v", what, err)
+	}
+}
+
+// retry is like eventually, but returns a permanent error or a timeout.
+func (w *world) retry(attempt func() error) error {
+	w.t.Helper()
 	deadline := time.Now().Add(*patience)
 	for pause := 10 * time.Millisecond; ; pause = min(pause*3/2, 250*time.Millisecond) {
 		err := attempt()
 		w.checkNoCrash()
 		switch {
 		case err == nil:
-			return
+			return nil
 		case !transient(err):
-			w.t.Fatalf("%s: got %v, want success or a transient error", what, err)
+			return fmt.Errorf("got %w, want success or a transient error", err)
 		case time.Now().After(deadline):
-			w.t.Fatalf("%s: timed out after %v: %v", what, *patience, err)
+			return fmt.Errorf("timed out after %v: %w", *patience, err)
 		}
 		time.Sleep(pause)
 	}
