@@ -16,7 +16,11 @@ const (
 
 // batchLoad returns a load of batch requests that each encrypt batchItems plaintexts of size bytes.
 func batchLoad(tb testing.TB, s *server, size int) *load {
-	in := wire.BatchEncryptRequest{Context: benchContext}
+	return batchLoadIn(tb, s, benchContext, size)
+}
+
+func batchLoadIn(tb testing.TB, s *server, contextName string, size int) *load {
+	in := wire.BatchEncryptRequest{Context: contextName}
 	for range batchItems {
 		in.Items = append(in.Items, wire.BatchEncryptItem{Plaintext: plaintext(size)})
 	}

@@ -19,6 +19,12 @@
 // Vault server. `make bench-kmip` compares KMIP Get with native decryption, and measures Locate and a burst of
 // connections. `make bench-scale` measures nodes with up to 1,000,000 records, which it writes as snapshots.
 //
+// Three more groups run with `make bench-transit BENCHFLAGS='--only GROUP'`:
+//
+//   - steady repeats the comparison with Vault, including all background work on the node's audit log.
+//   - soak loads a node that has an archive and a sink, and prints its rate, backlogs and resource use each minute.
+//   - costs measures hybrid contexts, ciphertext overhead, audit disk use and, with strace, a disk with 10 ms syncs.
+//
 // The benchmarks in hsm and engine/format/envelope measure those packages in isolation. The final table compares each
 // result with a target and a limit. Missing a target is only reported; missing a limit fails the run.
 //

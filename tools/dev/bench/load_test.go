@@ -84,7 +84,11 @@ func encryptLoad(tb testing.TB, s *server, size int) *load {
 }
 
 func encryptLoadAt(tb testing.TB, s *server, path string, size int) *load {
-	return newLoad(tb, s, path, wire.EncryptRequest{Plaintext: plaintext(size), Context: benchContext}, func(r wire.EncryptResponse) error {
+	return encryptLoadIn(tb, s, path, benchContext, size)
+}
+
+func encryptLoadIn(tb testing.TB, s *server, path, contextName string, size int) *load {
+	return newLoad(tb, s, path, wire.EncryptRequest{Plaintext: plaintext(size), Context: contextName}, func(r wire.EncryptResponse) error {
 		if len(r.Ciphertext) < size+28 {
 			return fmt.Errorf("a ciphertext of %d bytes is too short for a plaintext of %d bytes", len(r.Ciphertext), size)
 		}
@@ -95,12 +99,16 @@ func encryptLoadAt(tb testing.TB, s *server, path string, size int) *load {
 // decryptLoad encrypts size bytes on the server once, and returns a load that decrypts the result. The load checks that
 // the original plaintext is returned.
 func decryptLoad(b *testing.B, s *server, size int) *load {
+	return decryptLoadIn(b, s, benchContext, size)
+}
+
+func decryptLoadIn(b *testing.B, s *server, contextName string, size int) *load {
 	c, err := dial(b.Context(), s)
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer func() { _ = c.Close() }() // no request is in flight
-	body, err := c.do(encryptLoad(b, s, size).request)
+	body, err := c.do(encryptLoadIn(b, s, encryptPath, contextName, size).request)
 	var sealed wire.EncryptResponse
 	if err == nil {
 		err = json.Unmarshal(body, &sealed)
@@ -108,7 +116,7 @@ func decryptLoad(b *testing.B, s *server, size int) *load {
 	if err != nil {
 		b.Fatalf("%s: %v", s.name, err)
 	}
-	return newLoad(b, s, decryptPath, wire.DecryptRequest{Ciphertext: sealed.Ciphertext, Context: benchContext}, func(r wire.DecryptResponse) error {
+	return newLoad(b, s, decryptPath, wire.DecryptRequest{Ciphertext: sealed.Ciphertext, Context: contextName}, func(r wire.DecryptResponse) error {
 		if !bytes.Equal(r.Plaintext, plaintext(size)) {
 			return errors.New("the decrypted plaintext does not match the original")
 		}

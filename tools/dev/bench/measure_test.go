@@ -28,7 +28,7 @@ type options struct {
 	beside, vault       string
 	sizeList, partList  string
 	connections, rounds int
-	objects             int
+	objects, minutes    int
 	slice, settle       time.Duration
 	bareOnly, short     bool
 	streamBytes         int64
@@ -53,19 +53,22 @@ const (
 	partTransit = "transit"
 	partKMIP    = "kmip"
 	partScale   = "scale"
+	partSteady  = "steady"
+	partSoak    = "soak"
+	partCosts   = "costs"
 )
 
 var (
 	parts = []string{partSingle, partLarge, partStream, partBatch, partSDK, partSign, partFormat4}
 	// optionalParts run only if selected.
-	optionalParts = []string{partTransit, partKMIP, partScale}
+	optionalParts = []string{partTransit, partKMIP, partScale, partSteady, partSoak, partCosts}
 )
 
 func (o *options) register(flags *flag.FlagSet) {
 	flags.StringVar(&o.daemon, "daemon", "bin/cryptoserved", "`path` to the cryptoserved binary to measure")
 	flags.StringVar(&o.beside, "beside", "", "`path` to a second cryptoserved binary, such as a build of the "+
 		"parent commit, to compare single requests and the scale row writes with")
-	flags.StringVar(&o.vault, "vault", "", "`path` to a vault binary to compare the transit and scale groups with")
+	flags.StringVar(&o.vault, "vault", "", "`path` to a vault binary to compare the transit, steady and scale groups with")
 	flags.StringVar(&o.scaleList, "scale", "", "comma-separated `rows` of the scale group, each NAME or NAME=RECORDS "+
 		"(default: "+defaultScaleRows+")")
 	flags.IntVar(&o.vaultRecords, "vault-records", baseRecords, "number of keys, tokens and secrets that the scale "+
@@ -77,6 +80,7 @@ func (o *options) register(flags *flag.FlagSet) {
 		"such as 32,1024,65536")
 	flags.IntVar(&o.connections, "connections", 16, "number of concurrent keep-alive connections")
 	flags.IntVar(&o.objects, "objects", 100_000, "number of objects that the kmip group creates")
+	flags.IntVar(&o.minutes, "minutes", 20, "number of minutes that the soak group measures, after its warm-up")
 	flags.IntVar(&o.rounds, "rounds", 7, "number of measurement rounds per benchmark")
 	flags.DurationVar(&o.slice, "slice", 2*time.Second, "how long each server is measured in one round")
 	flags.DurationVar(&o.settle, "settle", 5*time.Second, "how long to wait after a daemon starts before "+
@@ -114,6 +118,9 @@ func (o *options) check() error {
 	if o.connections < 1 || o.rounds < 1 || o.slice <= 0 || o.settle < 0 || o.streamBytes < 1 || o.objects < 1 {
 		return errors.New("--connections, --rounds, --slice, --objects and --stream-bytes must be positive, and " +
 			"--settle must not be negative")
+	}
+	if o.minutes < 2 || o.minutes > 55 {
+		return errors.New("--minutes must be between 2 and 55, because the load's access token is valid for an hour")
 	}
 	if o.vaultRecords < 0 {
 		return errors.New("--vault-records must not be negative")
@@ -249,7 +256,7 @@ func BenchmarkSideBySide(b *testing.B) {
 	}{
 		{partSingle, s.single}, {partLarge, s.large}, {partStream, s.streams}, {partBatch, s.batches},
 		{partSDK, s.coalescing}, {partSign, s.signatures}, {partTransit, s.transit}, {partKMIP, s.kmip},
-		{partScale, s.scale},
+		{partScale, s.scale}, {partSteady, s.steady}, {partSoak, s.soak}, {partCosts, s.costs},
 	} {
 		if s.only[part.name] {
 			b.Run(part.name, part.measure)

@@ -1,0 +1,151 @@
+package bench
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"cryptoserve/api/wire"
+)
+
+// costAlgorithms are the baseline and the hybrid algorithms. costContext names their contexts.
+var costAlgorithms = []string{
+	"AES-256-GCM", "X25519MLKEM768+AES-256-GCM", "P256MLKEM768+AES-256-GCM", "AES-256-GCM+ML-KEM-768", "AES-256-GCM+ML-KEM-1024",
+}
+
+// costContext returns a name as long as benchContext, because a ciphertext contains it.
+func costContext(algorithm int) string { return fmt.Sprintf("bench-%d", algorithm) }
+
+// costs measures the inputs for sizing a deployment.
+func (s *bench) costs(b *testing.B) {
+	b.Run("hybrid", s.hybridCost)
+	b.Run("ciphertext", s.ciphertextCost)
+	b.Run("audit-disk", s.auditDiskCost)
+	b.Run("sync-10ms", s.slowSyncCost)
+}
+
+// withCostContexts creates a context for each of costAlgorithms, and returns the node as an application that may use them.
+func (n *scaleNode) withCostContexts(b *testing.B) *server {
+	var grants []object
+	for i, algorithm := range costAlgorithms {
+		fatalIf(b, n.call(n.owner, "/api/v1/contexts", object{"name": costContext(i), "algorithm": algorithm}, nil))
+		grants = append(grants, object{"context": costContext(i), "encrypt": true, "decrypt": true})
+	}
+
+	var app wire.IssuedApplication
+	fatalIf(b, n.call(n.owner, "/api/v1/applications", object{"name": "costs", "grants": grants}, &app))
+	return n.withToken(app.AccessToken)
+}
+
+// hybridCost compares hybrid contexts with an AES context.
+func (s *bench) hybridCost(b *testing.B) {
+	app := s.newNode(b).start(b).withCostContexts(b)
+	for _, operation := range []struct {
+		name  string
+		items float64
+		load  func(context string) *load
+	}{
+		{"encrypt", 1, func(context string) *load { return encryptLoadIn(b, app, encryptPath, context, goalSize) }},
+		{"decrypt", 1, func(context string) *load { return decryptLoadIn(b, app, context, goalSize) }},
+		{"batch", batchItems, func(context string) *load { return batchLoadIn(b, app, context, goalSize) }},
+	} {
+		var rows []*row
+		for i, algorithm := range costAlgorithms {
+			rows = append(rows, &row{name: algorithm, load: keepConnected(b, operation.load(costContext(i)), s.connections)})
+		}
+
+		s.take(b, min(s.rounds, partRounds), s.slice/5, rows...)
+		for _, r := range rows {
+			m := compared(r, rows[0], "aes")
+			m["items/s"] = m["op/s"] * operation.items
+			show(b, operation.name+"/"+r.name, m)
+		}
+	}
+}
+
+// ciphertextCost reports how much longer a ciphertext is than its plaintext. Transit ciphertexts are text.
+func (s *bench) ciphertextCost(b *testing.B) {
+	n := s.newNode(b).start(b)
+	app := n.withCostContexts(b)
+	for _, size := range []int{goalSize, 1024} {
+		report := func(name string, length int) {
+			show(b, fmt.Sprintf("%dB/%s", size, name), metrics{"bytes": float64(length), "added-bytes": float64(length - size)})
+		}
+
+		for i := range costAlgorithms {
+			var response wire.EncryptResponse
+			fatalIf(b, app.call(app.token, encryptPath, object{"context": costContext(i), "plaintext": plaintext(size)}, &response))
+			report(response.Algorithm, len(response.Ciphertext))
+		}
+
+		var response struct{ Data struct{ Ciphertext string } }
+		fatalIf(b, n.call(n.token, transitPath, object{"plaintext": plaintext(size)}, &response))
+		report("transit", len(response.Data.Ciphertext))
+	}
+}
+
+// auditDiskCost measures the files of a full segment of encryption records, before and after compression.
+func (s *bench) auditDiskCost(b *testing.B) {
+	const requestsPerDay = 1000 * 86_400
+
+	n := s.upkeepNode(b, nil)
+	l := keepConnected(b, encryptLoad(b, n.asDemo(b), goalSize), s.connections)
+	segmentBytes := n.auditFiles(b).size(0, ".log")
+	for range exemptSegments {
+		s.finishSegment(b, n, l)
+	}
+	n.compressBacklog(b)
+
+	files := n.auditFiles(b)
+	records := float64(files.firsts[1] - files.firsts[0])
+	report := func(name string, perRequest float64) {
+		show(b, name, metrics{"bytes/op": perRequest, "GB/day-at-1000-op/s": perRequest * requestsPerDay / 1e9})
+	}
+	report("uncompressed", float64(segmentBytes)/records)
+	report("compressed", float64(files.size(0, ".log.zst"))/records)
+	report("index", float64(files.size(0, ".index"))/records)
+	report("merkle-tree", float64(bytesUnder(b, filepath.Join(n.dir, "notary", "tree")))/float64(files.active()))
+}
+
+// slowSyncCost compares a node whose syncs strace delays by 10 ms with an ordinary one.
+func (s *bench) slowSyncCost(b *testing.B) {
+	const syncs = "fsync,fdatasync"
+
+	fast := s.upkeepNode(b, object{"searchable": "1d"})
+	slow := s.upkeepNode(b, object{"searchable": "1d"})
+	fatalIf(b, slow.stop())
+	slow.command = slices.Concat([]string{
+		"strace", "--daemonize", "--follow-forks", "--seccomp-bpf", "--output=" + os.DevNull, "--trace=" + syncs,
+		fmt.Sprintf("--inject=%s:delay_exit=%d", syncs, (10 * time.Millisecond).Microseconds()),
+	}, slow.command)
+	slow.start(b)
+
+	compare := func(name string, measure func(n *scaleNode, round int) slice) {
+		var base, delayed row
+		for round := range min(s.rounds, 3) {
+			base.slices = append(base.slices, measure(fast, round))
+			delayed.slices = append(delayed.slices, measure(slow, round))
+		}
+		show(b, name, compared(&delayed, &base, "undelayed"))
+	}
+
+	for _, connections := range []int{1, s.connections, manyCallers} {
+		loads := map[*scaleNode]*load{}
+		for _, n := range []*scaleNode{fast, slow} {
+			loads[n] = keepConnected(b, encryptLoad(b, n.asDemo(b), goalSize), connections)
+		}
+		compare(fmt.Sprintf("encrypt/connections=%d", connections), func(n *scaleNode, _ int) slice {
+			one, err := loads[n].run(b.Context(), connections, s.slice/2)
+			fatalIf(b, err)
+			return one
+		})
+	}
+
+	writes := 8 * s.connections
+	for _, op := range []scaleOperation{secretWrite, keyCreation} {
+		compare(op.name, func(n *scaleNode, round int) slice { return n.each(b, op, round*writes, writes, s.connections) })
+	}
+}
