@@ -92,7 +92,7 @@ func (k *RetentionWorker) compressTo(ctx context.Context, path string, from segm
 	if err != nil {
 		return err
 	}
-	to := &syncingWriter{file: room}
+	to := &syncingWriter{file: diskFile{room}}
 	if err = compress(to, k.throttled(ctx, from), size); err == nil {
 		err = room.Truncate(to.written)
 	}
@@ -104,7 +104,7 @@ func (k *RetentionWorker) compressTo(ctx context.Context, path string, from segm
 
 // syncingWriter syncs a file after every megabyte, so that appends to the log never wait behind a large sync.
 type syncingWriter struct {
-	file             *os.File
+	file             syncableWriter
 	written, pending int64
 }
 
@@ -112,7 +112,7 @@ func (s *syncingWriter) Write(b []byte) (int, error) {
 	n, err := s.file.Write(b)
 	s.written += int64(n)
 	if s.pending += int64(n); err == nil && s.pending >= 1<<20 {
-		s.pending, err = 0, datasync(s.file)
+		s.pending, err = 0, s.file.datasync()
 	}
 	return n, err
 }

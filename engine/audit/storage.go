@@ -105,18 +105,37 @@ func fill(ctx context.Context, f *os.File, size int64) error {
 	if err := allocate(f, size); err != nil {
 		return err
 	}
-	zeros := make([]byte, min(size, 1<<20))
-	for off := int64(0); off < size; {
+	if err := writeZeros(ctx, diskFile{f}, size); err != nil {
+		return err
+	}
+	return f.Sync()
+}
+
+// zeroWriteBytes is small because Linux caches a file in folios as large as the writes that filled it. Each later
+// append and sync walks all the blocks of a folio.
+const zeroWriteBytes = 16 << 10
+
+// syncableWriter is a file that is written sequentially.
+type syncableWriter interface {
+	io.Writer
+	datasync() error
+}
+
+// writeZeros syncs as it writes, because requests would wait behind the sync of a whole segment. The caller must sync
+// the remainder.
+func writeZeros(ctx context.Context, file syncableWriter, size int64) error {
+	zeros := make([]byte, zeroWriteBytes)
+	to := &syncingWriter{file: file}
+
+	for to.written < size {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		n, err := f.WriteAt(zeros[:min(int64(len(zeros)), size-off)], off)
-		if err != nil {
+		if _, err := to.Write(zeros[:min(zeroWriteBytes, size-to.written)]); err != nil {
 			return err
 		}
-		off += int64(n)
 	}
-	return f.Sync()
+	return nil
 }
 
 func (d *disk) rename(from, to string) error {

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
 	"slices"
 	"strconv"
 	"strings"
@@ -52,13 +54,40 @@ func IsTally(line []byte) bool { return bytes.Contains(line, tallyMember) }
 
 // adjustMark rewrites the line at b[from:] until its hash has the tally mark if and only if it is a tally. It does so by
 // adding microseconds to the latency, which is needed for one in 256 ordinary records.
-func adjustMark(b []byte, from int, hash [HashBytes]byte, r *Record, head *[hashHex]byte) ([]byte, [HashBytes]byte) {
-	for latency := max(r.Latency.Microseconds(), 0); HasTallyMark(hash) != r.tally; {
-		latency++
-		b = b[:len(b)-len(lineHash)-hashHex-len(lineEnd)]
-		b, hash = appendHash(strconv.AppendInt(b[:bytes.LastIndexByte(b, ':')+1], latency, 10), from, head)
+func adjustMark(b []byte, from int, sum [HashBytes]byte, r *Record, head *[hashHex]byte) ([]byte, [HashBytes]byte) {
+	if HasTallyMark(sum) == r.tally {
+		return b, sum
 	}
-	return b, hash
+
+	b = b[:len(b)-len(lineHash)-hashHex-len(lineEnd)]
+	b = b[:bytes.LastIndexByte(b, ':')+1]
+	latency := nextLatency(sha256.New().(resumableHash), b[from:], max(r.Latency.Microseconds(), 0), r.tally)
+	b = strconv.AppendInt(b, latency, 10)
+	return appendHash(b, from, head)
+}
+
+// resumableHash is a hash whose state can be saved and restored.
+type resumableHash interface {
+	hash.Hash
+	encoding.BinaryMarshaler
+	encoding.BinaryUnmarshaler
+}
+
+// nextLatency returns the next higher latency that, appended to prefix, gives a hash with or without the tally mark.
+// It hashes prefix only once, because a tally of up to 50 kB takes 256 attempts on average while all requests wait.
+func nextLatency(h resumableHash, prefix []byte, latency int64, marked bool) int64 {
+	_, _ = h.Write(prefix) // none of these calls fails with SHA-256
+	state, _ := h.MarshalBinary()
+	buffer := make([]byte, 0, HashBytes)
+
+	for {
+		latency++
+		_ = h.UnmarshalBinary(state)
+		_, _ = h.Write(strconv.AppendInt(buffer, latency, 10))
+		if HasTallyMark([HashBytes]byte(h.Sum(buffer))) == marked {
+			return latency
+		}
+	}
 }
 
 // tallyTag returns the label of a tenant in the tally whose range starts at the given record. Tags reveal no tenant ID

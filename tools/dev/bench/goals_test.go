@@ -60,6 +60,7 @@ var goals = []goal{
 	{"  memory", "scale/keys=1000000/start", "ready-peak-MB", 3000, 6000, true},
 	{"  memory under load", "scale/keys=1000000/encrypt", "peak-MB", 3000, 6000, true},
 	{"  encryption: CPU time", "scale/keys=1000000/encrypt", "cpu-of-empty", 1.5, 4, true},
+	{"slowest request at a segment change", "scale/segment-change=65536/daemon", "added-ms", 25, 100, true},
 	{"rotating 100,000 keys", "scale/rotation=100000/rotate", "total-s", 600, 1200, true},
 	{"cache misses, 5 ms per HSM call", "scale/misses=5000/encrypt", "misses/s", 700, 550, false},
 }

@@ -30,6 +30,7 @@ var scaleRows = []scaleRow{
 	{"secrets", 250_000, func(s *bench, b *testing.B, n int) { s.scaleStartup(b, population{secrets: n}) }},
 	{"cluster-keys", 250_000, func(s *bench, b *testing.B, n int) { s.scaleCluster(b, population{keys: n}) }},
 	{"cluster-secrets", 250_000, func(s *bench, b *testing.B, n int) { s.scaleCluster(b, population{secrets: n}) }},
+	{"segment-change", installedSegmentKiB, (*bench).scaleSegmentChange},
 	{"rotation", 100_000, (*bench).scaleRotation},
 	{"restore", 1_000_000, (*bench).scaleRestore},
 	{"misses", 5000, (*bench).scaleMisses},
