@@ -40,7 +40,11 @@ func (s *bench) upkeepNode(b *testing.B, settings object) *scaleNode {
 	path := filepath.Join(b.TempDir(), "config.yaml")
 	fatalIf(b, os.WriteFile(path, content, 0o600))
 
-	return s.newNode(b, "--config", path).start(b)
+	// The dev command provisions the node and writes its tokens, but only serve reloads the configuration.
+	n := s.newNode(b, "--config", path).start(b)
+	fatalIf(b, n.stop())
+	n.command = []string{s.daemon, "serve", "--config", filepath.Join(n.dir, "config.yaml")}
+	return n.start(b)
 }
 
 // withToken returns the same server for another caller.
@@ -187,6 +191,9 @@ func (n *scaleNode) drainBacklog(b *testing.B, keep time.Duration, backlog func(
 	fatalIf(b, n.Cmd.Process.Signal(syscall.SIGHUP))
 
 	eventually(b, func() error {
+		if n.Exited() {
+			b.Fatalf("the node has exited:\n%s", n.log)
+		}
 		if left := backlog(n.auditFiles(b)); left > 0 {
 			return fmt.Errorf("a backlog of %d records\n%s", left, n.log)
 		}
