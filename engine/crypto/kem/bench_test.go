@@ -2,31 +2,39 @@ package kem
 
 import (
 	"testing"
+	"time"
 
 	"cryptoserve/engine/crypto/algs"
 )
 
 var benchmarked = []algs.Name{algs.MLKEM512, algs.MLKEM768, algs.MLKEM1024, algs.XWing, algs.P256MLKEM768AES256GCM}
 
+// BenchmarkEncapsulate alternates between parsing the public key and finding it in the cache.
 func BenchmarkEncapsulate(b *testing.B) {
 	for _, name := range benchmarked {
 		p := keyPair(b, name)
-		b.Run(string(name)+"/with-ParsePublic", func(b *testing.B) {
-			b.ReportAllocs()
+		b.Run(string(name), func(b *testing.B) {
+			var uncached, cached time.Duration
 			for b.Loop() {
-				if _, _, err := Encapsulate(name, p.public); err != nil {
+				began := time.Now()
+				key, err := ParsePublic(name, p.public)
+				if err != nil {
 					b.Fatal(err)
 				}
-			}
-		})
-		key := mustPublic(b, name, p.public)
-		b.Run(string(name)+"/parsed", func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
 				if _, _, err := key.Encapsulate(); err != nil {
 					b.Fatal(err)
 				}
+				uncached += time.Since(began)
+
+				began = time.Now()
+				if _, _, err := Encapsulate(name, p.public); err != nil {
+					b.Fatal(err)
+				}
+				cached += time.Since(began)
 			}
+
+			b.ReportMetric(float64(cached)/float64(b.N), "ns/op")
+			b.ReportMetric(cached.Seconds()/uncached.Seconds(), "of-uncached-time")
 		})
 	}
 }

@@ -153,9 +153,9 @@ func (p *PublicKey) Encrypt(plaintext, info, aad []byte) ([]byte, error) {
 	return key.encrypt(plaintext, info, aad)
 }
 
-// Encapsulate is shorthand for ParsePublic followed by PublicKey.Encapsulate.
+// Encapsulate is shorthand for ParsePublic followed by PublicKey.Encapsulate. It caches the parsed key.
 func Encapsulate(name algs.Name, public []byte) (ciphertext, secret []byte, err error) {
-	key, err := ParsePublic(name, public)
+	key, err := encapsulationKeys.parse(name, public)
 	if err != nil {
 		return nil, nil, err
 	}
