@@ -14,9 +14,9 @@ import (
 	"cryptoserve/hsm/internal/subprocess"
 )
 
-// storeConn is one helper process of a Store, logged in to the store's PKCS#11 token. Key pairs are used through
-// crypto11 in the helper. Their attributes are read through a separate session, because crypto11 omits some private
-// keys from its results and aborts a listing at the first key that it does not support.
+// storeConn is one helper process of a Store, logged in to the store's PKCS#11 token. crypto11 in the helper finds
+// each private key's public key. Everything else bypasses it, because it omits some private keys from its results, aborts
+// a listing at the first key that it does not support, and asks for the length of every output.
 type storeConn struct {
 	helper *subprocess.Client
 	slot   uint
@@ -30,18 +30,12 @@ type storeConn struct {
 	failed context.Context
 	fail   context.CancelCauseFunc
 
-	// pool holds one element for each crypto11 session in use. Calls queue here and not in the helper, where the wait
-	// would count toward the call timeout.
-	pool chan struct{}
-
-	sessionMu sync.Mutex
-	session   pkcs11.SessionHandle // for searches and attributes
+	pool   chan *storeSession // idle sessions for signing and decryption
+	search *storeSession      // for searches and attributes
+	finder chan struct{}      // holds an element while crypto11's session is idle
 
 	pairs sync.Map // *storePair by the URI that found it
 }
-
-// storeExtraSessions is the number of sessions outside the pool: storeConn.session, and one that crypto11 keeps open.
-const storeExtraSessions = 2
 
 // connectStore starts a helper process, which is killed when ctx is canceled, and logs in.
 func connectStore(ctx context.Context, c *Config) (*storeConn, error) {
@@ -57,7 +51,10 @@ func connectStore(ctx context.Context, c *Config) (*storeConn, error) {
 		return nil, err
 	}
 	conn.slot, conn.label, conn.token = opened.slot, opened.label, m.token
-	conn.session, conn.pool = opened.sessions[0], make(chan struct{}, m.sessions)
+	conn.search = &storeSession{handle: opened.sessions[0], open: true}
+	conn.fillPool(m.sessions)
+	conn.finder = make(chan struct{}, 1)
+	conn.finder <- struct{}{}
 	return conn, nil
 }
 
@@ -65,7 +62,7 @@ func connectStore(ctx context.Context, c *Config) (*storeConn, error) {
 // opens its only session, storeModule hands the token to crypto11.
 type storeModule struct {
 	*subprocess.Client
-	sessions int              // size of the crypto11 pool; zero selects the default
+	sessions int              // size of the pool; zero selects the default
 	token    pkcs11.TokenInfo // set by OpenSession
 }
 
@@ -84,7 +81,7 @@ func (m *storeModule) OpenSession(slot, flags uint) (pkcs11.SessionHandle, error
 	if err := checkSessions("hsm.Store", info, m.sessions+storeExtraSessions); err != nil {
 		return 0, err
 	}
-	if err := m.OpenStore(slot, m.sessions); err != nil {
+	if err := m.OpenStore(slot); err != nil {
 		return 0, err
 	}
 	return m.Client.OpenSession(slot, flags)
@@ -105,20 +102,6 @@ func (c *storeConn) check() error {
 	return err
 }
 
-// withSession runs f, which must make one crypto11 call at a time, when a pooled session is free.
-func (c *storeConn) withSession(ctx context.Context, f func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, c.limit)
-	defer cancel()
-	select {
-	case c.pool <- struct{}{}:
-		defer func() { <-c.pool }()
-		return f()
-	case <-ctx.Done():
-		return fault.Wrap(fault.HSMUnavailable, "hsm.Store",
-			"the store has no free session; retry later, or raise its sessions setting", ctx.Err())
-	}
-}
-
 // find returns the objects of a class with the given label and ID. An empty label or ID matches any.
 func (c *storeConn) find(class uint, label string, id []byte) ([]pkcs11.ObjectHandle, error) {
 	template := []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_CLASS, class)}
@@ -128,9 +111,9 @@ func (c *storeConn) find(class uint, label string, id []byte) ([]pkcs11.ObjectHa
 	if len(id) > 0 {
 		template = append(template, pkcs11.NewAttribute(pkcs11.CKA_ID, id))
 	}
-	c.sessionMu.Lock()
-	defer c.sessionMu.Unlock()
-	found, err := c.helper.Find(c.session, template)
+	c.search.mu.Lock()
+	defer c.search.mu.Unlock()
+	found, err := c.helper.Find(c.search.handle, template)
 	if err == nil && len(found) == 0 {
 		_, err = c.helper.GetTokenInfo(c.slot) // SoftHSM2 finds nothing in a token that has been removed
 	}
@@ -139,15 +122,15 @@ func (c *storeConn) find(class uint, label string, id []byte) ([]pkcs11.ObjectHa
 
 // attributes reads attributes of an object, and omits those that the module does not know.
 func (c *storeConn) attributes(object pkcs11.ObjectHandle, types ...uint) (map[uint][]byte, error) {
-	c.sessionMu.Lock()
-	defer c.sessionMu.Unlock()
+	c.search.mu.Lock()
+	defer c.search.mu.Unlock()
 	values := map[uint][]byte{}
 	read := func(types ...uint) error {
 		template := make([]*pkcs11.Attribute, len(types))
 		for i, t := range types {
 			template[i] = pkcs11.NewAttribute(t, nil)
 		}
-		got, err := c.helper.GetAttributeValue(c.session, object, template)
+		got, err := c.helper.GetAttributeValue(c.search.handle, object, template)
 		for _, a := range got {
 			values[a.Type] = a.Value
 		}

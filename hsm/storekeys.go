@@ -60,7 +60,6 @@ const ownLabelPrefix = "cs-"
 // storePair is a key pair that a storeConn has looked up.
 type storePair struct {
 	StoredKey
-	number uint                // identifies the key pair to the helper process
 	object pkcs11.ObjectHandle // the private key
 	public crypto.PublicKey
 	usages map[uint]bool // CKA_SIGN and CKA_DECRYPT
@@ -223,8 +222,8 @@ func (c *storeConn) findPublic(ctx context.Context, pair *storePair, name p11uri
 		}
 	}
 	var matches int
-	err := c.withSession(ctx, func() (err error) {
-		pair.number, matches, pair.Public, err = c.helper.FindKeyPair(name.ID, []byte(name.Label))
+	err := withPooled(ctx, c.finder, c.limit, func(struct{}) (err error) {
+		matches, pair.Public, err = c.helper.FindKeyPair(name.ID, []byte(name.Label))
 		return err
 	})
 	switch {

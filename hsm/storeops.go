@@ -5,10 +5,8 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
-	"encoding/asn1"
 	"errors"
 	"fmt"
-	"math/big"
 
 	"github.com/miekg/pkcs11"
 	"golang.org/x/time/rate"
@@ -40,7 +38,7 @@ func (s *Store) Check(ctx context.Context, uri string, name algs.Name, public []
 func (s *Store) check(ctx context.Context, op string, key adopted) error {
 	return s.withPair(ctx, op, key, false, func(c *storeConn, pair *storePair) error {
 		if k := key.kind; k.oaep != nil {
-			return c.withSession(ctx, func() error { return c.checkOAEP(k.oaep, pair) })
+			return c.withSession(ctx, func(session pkcs11.SessionHandle) error { return c.checkOAEP(session, k.oaep, pair) })
 		}
 		// A random digest has no known preimage, so the test signature is valid for no message.
 		h := hashes[algs.SHA256]
@@ -101,8 +99,8 @@ func (s *Store) decryptOAEP(ctx context.Context, op string, key adopted, ciphert
 	var valid bool
 	if len(ciphertext) == key.kind.bits/8 {
 		if err := s.withPair(ctx, op, key, true, func(c *storeConn, pair *storePair) error {
-			return c.withSession(ctx, func() (err error) {
-				plaintext, valid, err = c.decrypt(key.kind.oaep, pair, ciphertext, label)
+			return c.withSession(ctx, func(session pkcs11.SessionHandle) (err error) {
+				plaintext, valid, err = c.decrypt(session, key.kind.oaep, pair, ciphertext, label)
 				return err
 			})
 		}); err != nil {
@@ -197,54 +195,36 @@ func mismatchedPair() error {
 // sign returns a signature that it has verified.
 func (c *storeConn) sign(ctx context.Context, k *keyKind, pair *storePair, h *hashSpec, digest []byte) (
 	signed []byte, err error) {
-	input := digest
-	if k.curve != nil {
-		_, input = k.signingInput(h, digest)
-	}
-	if err := c.withSession(ctx, func() error {
-		signed, err = c.helper.SignWithKeyPair(pair.number, k.mechanism, h.host, input)
+	mechanism, input := k.signingInput(h, digest)
+	if err := c.withSession(ctx, func(session pkcs11.SessionHandle) error {
+		signed, err = c.helper.Sign(session, mechanism, pair.object, input)
 		return err
 	}); err != nil {
 		return nil, err
 	}
 	// Verify after releasing the session, so that other operations can use it.
-	if k.curve != nil {
-		signed = k.curve.rawSignature(signed)
-	}
 	if k.verify(pair.public, h, digest, signed) != nil {
 		return nil, mismatchedPair()
 	}
 	return signed, nil
 }
 
-// rawSignature converts a DER ECDSA signature to r || s. It returns nil if the signature is malformed.
-func (c *curve) rawSignature(der []byte) []byte {
-	var parsed struct{ R, S *big.Int }
-	if _, err := asn1.Unmarshal(der, &parsed); err != nil || max(parsed.R.BitLen(), parsed.S.BitLen()) > 8*c.bytes {
-		return nil
-	}
-	raw := make([]byte, 2*c.bytes)
-	parsed.R.FillBytes(raw[:c.bytes])
-	parsed.S.FillBytes(raw[c.bytes:])
-	return raw
-}
-
 // decrypt reports an invalid ciphertext as valid == false, whichever code the HSM returned for it.
 //
 // A plaintext cannot be verified with the public key, so every call also decrypts a known ciphertext. That separates
 // invalid input from a failing key, and detects a handle that the HSM has reassigned to another key.
-func (c *storeConn) decrypt(o *oaep, pair *storePair, ciphertext, label []byte) (
+func (c *storeConn) decrypt(session pkcs11.SessionHandle, o *oaep, pair *storePair, ciphertext, label []byte) (
 	plaintext []byte, valid bool, _ error) {
-	plaintext, err := c.decryptBlock(o, pair, ciphertext, label)
+	plaintext, err := c.helper.Decrypt(session, o.mechanism(label), pair.object, ciphertext)
 	if storeLost(err) {
 		return nil, false, err
 	}
-	if err := c.roundTrip(o, pair, nil, nil); err != nil {
+	if err := c.roundTrip(session, o, pair, nil, nil); err != nil {
 		clear(plaintext)
 		return nil, false, err
 	}
 	if err != nil { // the failure may have been transient
-		plaintext, err = c.decryptBlock(o, pair, ciphertext, label)
+		plaintext, err = c.helper.Decrypt(session, o.mechanism(label), pair.object, ciphertext)
 	}
 	if storeLost(err) {
 		return nil, false, err
@@ -253,13 +233,14 @@ func (c *storeConn) decrypt(o *oaep, pair *storePair, ciphertext, label []byte) 
 }
 
 // roundTrip encrypts a message with one OAEP label and has the HSM decrypt it with another.
-func (c *storeConn) roundTrip(o *oaep, pair *storePair, encryptLabel, decryptLabel []byte) error {
+func (c *storeConn) roundTrip(session pkcs11.SessionHandle, o *oaep, pair *storePair,
+	encryptLabel, decryptLabel []byte) error {
 	want := []byte("cryptoserve/kcv")
 	ciphertext, err := o.encrypt(pair.public.(*rsa.PublicKey), want, encryptLabel)
 	if err != nil {
 		return keyProblem(fault.AlgorithmDisallowed, ErrKeyUnsupported, "the public key is invalid: "+err.Error())
 	}
-	got, err := c.decryptBlock(o, pair, ciphertext, decryptLabel)
+	got, err := c.helper.Decrypt(session, o.mechanism(decryptLabel), pair.object, ciphertext)
 	if errors.Is(err, pkcs11.Error(pkcs11.CKR_ENCRYPTED_DATA_INVALID)) || err == nil && !bytes.Equal(got, want) {
 		return mismatchedPair()
 	}
@@ -267,12 +248,12 @@ func (c *storeConn) roundTrip(o *oaep, pair *storePair, encryptLabel, decryptLab
 }
 
 // checkOAEP verifies that the key decrypts and that the HSM does not ignore OAEP labels.
-func (c *storeConn) checkOAEP(o *oaep, pair *storePair) error {
-	if err := c.roundTrip(o, pair, nil, nil); err != nil || !o.labels {
+func (c *storeConn) checkOAEP(session pkcs11.SessionHandle, o *oaep, pair *storePair) error {
+	if err := c.roundTrip(session, o, pair, nil, nil); err != nil || !o.labels {
 		return err
 	}
 	label := []byte("cryptoserve/kcv")
-	accepted, rejected := c.roundTrip(o, pair, label, label), c.roundTrip(o, pair, nil, label)
+	accepted, rejected := c.roundTrip(session, o, pair, label, label), c.roundTrip(session, o, pair, nil, label)
 	switch {
 	case storeLost(accepted):
 		return accepted

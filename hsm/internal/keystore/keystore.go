@@ -1,14 +1,11 @@
-// Package keystore uses key pairs that other applications created in a PKCS#11 token. It runs in a store's helper
+// Package keystore finds key pairs that other applications created in a PKCS#11 token. It runs in a store's helper
 // process, and is the only package that imports crypto11. It never creates, changes or deletes an object.
 package keystore
 
 import (
-	"crypto"
-	"crypto/rsa"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/ThalesGroup/crypto11"
@@ -20,25 +17,24 @@ import (
 // poolWait limits the wait for a pooled session. It is a safeguard: the daemon sends at most one call per session.
 const poolWait = time.Minute
 
-// Store is a crypto11 context and the key pairs found in it. It is safe for concurrent use.
+// Sessions is the number of sessions that a Store opens: one for Find, and one that crypto11 keeps idle.
+const Sessions = 2
+
+// Store is a crypto11 context. It is safe for concurrent use.
 type Store struct {
 	config  crypto11.Config
 	context *crypto11.Context
 	// separate means that crypto11 has its own instance of the module, which does not share the caller's login.
 	// p11-kit-client.so creates an instance for each call to C_GetFunctionList.
 	separate bool
-
-	mu      sync.RWMutex
-	numbers map[[2]string]uint // by CKA_ID and CKA_LABEL
-	pairs   map[uint]crypto.Signer
 }
 
-// Open hands module m, which was loaded from path and initialized, over to crypto11 with a pool of sessions for the
-// token in slot. m must have no open sessions, and remains usable.
+// Open hands module m, which was loaded from path and initialized, over to crypto11 for the token in slot.
+// m must have no open sessions, and remains usable.
 //
 // Open does not log in. The caller does so through m, with its own safeguards against locking the token, and then calls
 // ShareLogin.
-func Open(m p11.Module, path string, slot uint, sessions int) (*Store, error) {
+func Open(m p11.Module, path string, slot uint) (*Store, error) {
 	before, err := m.GetTokenInfo(slot)
 	if err != nil {
 		return nil, err
@@ -46,9 +42,9 @@ func Open(m p11.Module, path string, slot uint, sessions int) (*Store, error) {
 	if err := m.Finalize(); err != nil { // crypto11 rejects a module that is already initialized
 		return nil, err
 	}
-	s := &Store{numbers: map[[2]string]uint{}, pairs: map[uint]crypto.Signer{}, config: crypto11.Config{
+	s := &Store{config: crypto11.Config{
 		Path: path, SlotNumber: new(int(slot)), LoginNotSupported: true, // #nosec G115 -- crypto11 converts it back
-		MaxSessions:     sessions + 1, // crypto11 keeps one session outside its pool
+		MaxSessions:     Sessions,
 		PoolWaitTimeout: poolWait,
 	}}
 	if s.context, err = crypto11.Configure(new(s.config)); err != nil {
@@ -91,9 +87,8 @@ func (s *Store) ShareLogin(userType uint, pin []byte) error {
 }
 
 // Find counts the matching private keys that have a public key object or a certificate. If there is exactly one, Find
-// also returns a number for Sign and Decrypt, and the DER SubjectPublicKeyInfo. Finding the same ID and label again
-// reuses the number.
-func (s *Store) Find(id, label []byte) (number uint, matches int, public []byte, err error) {
+// also returns its DER SubjectPublicKeyInfo.
+func (s *Store) Find(id, label []byte) (matches int, public []byte, err error) {
 	defer func() {
 		// crypto11 parses objects that other applications wrote. A malformed one must fail only its own lookup.
 		if r := recover(); r != nil {
@@ -102,45 +97,10 @@ func (s *Store) Find(id, label []byte) (number uint, matches int, public []byte,
 	}()
 	found, err := s.context.FindKeyPairs(id, label)
 	if err != nil || len(found) != 1 {
-		return 0, len(found), nil, err
+		return len(found), nil, err
 	}
 	if public, err = x509.MarshalPKIXPublicKey(found[0].Public()); err != nil {
-		return 0, 0, nil, err
+		return 0, nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	name := [2]string{string(id), string(label)}
-	if s.numbers[name] == 0 {
-		s.numbers[name] = uint(len(s.pairs)) + 1
-	}
-	s.pairs[s.numbers[name]] = found[0]
-	return s.numbers[name], 1, public, nil
-}
-
-func (s *Store) pair(number uint) crypto.Signer {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.pairs[number]
-}
-
-// Sign signs a digest. An ECDSA signature is DER-encoded. If pss is set, an RSA key signs with PSS and a salt as long
-// as the digest. hash must be SHA-2: for other hashes, crypto11 returns an invalid RSA signature without an error.
-func (s *Store) Sign(number uint, hash crypto.Hash, pss bool, digest []byte) ([]byte, error) {
-	key := s.pair(number)
-	if key == nil {
-		return nil, pkcs11.Error(pkcs11.CKR_KEY_HANDLE_INVALID)
-	}
-	if pss {
-		return key.Sign(nil, digest, &rsa.PSSOptions{Hash: hash, SaltLength: rsa.PSSSaltLengthEqualsHash})
-	}
-	return key.Sign(nil, digest, hash)
-}
-
-// Decrypt decrypts an RSA-OAEP ciphertext that has no label.
-func (s *Store) Decrypt(number uint, hash crypto.Hash, ciphertext []byte) ([]byte, error) {
-	key, ok := s.pair(number).(crypto.Decrypter)
-	if !ok {
-		return nil, errors.New("the key is not an RSA key")
-	}
-	return key.Decrypt(nil, ciphertext, &rsa.OAEPOptions{Hash: hash})
+	return 1, public, nil
 }

@@ -13,6 +13,16 @@ typedef struct {
 	cs_word flags;
 } cs_interface;
 
+// cs_find_list returns the result of C_GetFunctionList in a module that stays loaded, or NULL.
+static void *cs_find_list(const char *path) {
+	void *library = dlopen(path, RTLD_LAZY | RTLD_NOLOAD), *list = NULL;
+	if (library == NULL) return NULL;
+	cs_word (*get)(void **) = dlsym(library, "C_GetFunctionList");
+	if (get == NULL || get(&list) != 0) list = NULL;
+	dlclose(library);
+	return list;
+}
+
 // cs_find_list_3_2 returns the PKCS#11 3.2 function list of a module that stays loaded, or NULL.
 static void *cs_find_list_3_2(const char *path) {
 	void *library = dlopen(path, RTLD_LAZY | RTLD_NOLOAD);
@@ -45,11 +55,12 @@ import (
 // findFunctions32 returns the module's PKCS#11 3.2 function list, or nil if it has none that shares the sessions of
 // miekg/pkcs11. C_GetInfo is no guide: NSS reports 2.40 and has the list, and SoftHSM 2.7.0 reports 3.2 and lacks it.
 func (l *Library) findFunctions32() unsafe.Pointer {
-	if l.functions == nil {
-		return nil
-	}
 	path := C.CString(l.path)
 	defer C.free(unsafe.Pointer(path))
+
+	if C.cs_find_list(path) != l.functions { // each caller gets its own instance of the module
+		return nil
+	}
 	return C.cs_find_list_3_2(path)
 }
 

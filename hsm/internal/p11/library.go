@@ -2,7 +2,6 @@ package p11
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"sync"
@@ -17,7 +16,7 @@ type Library struct {
 	path     string
 	reserved unsafe.Pointer // pReserved argument of C_Initialize, or nil; never freed
 
-	functions   unsafe.Pointer        // see sharedFunctionList
+	functions   unsafe.Pointer        // see functionList
 	functions32 func() unsafe.Pointer // see findFunctions32
 	usedSlots   sync.Map              // slots in which a session was opened
 }
@@ -52,7 +51,7 @@ func Load(path, parameters string) (*Library, error) {
 	if ctx == nil {
 		return nil, fmt.Errorf("cannot open PKCS#11 module %s: not a PKCS#11 library for this platform", path)
 	}
-	l := &Library{calls: &calls{ctx}, path: resolved, functions: sharedFunctionList(resolved)}
+	l := &Library{calls: &calls{ctx}, path: resolved, functions: functionList(ctx)}
 	l.functions32 = sync.OnceValue(l.findFunctions32)
 	if parameters != "" {
 		l.reserved = cString(parameters)
@@ -161,13 +160,6 @@ func (l *Library) GenerateKeyPair(s pkcs11.SessionHandle, m Mechanism, public, p
 	return l.Ctx.GenerateKeyPair(s, c.list(), public, private)
 }
 
-// WrapKey is C_WrapKey.
-func (l *Library) WrapKey(s pkcs11.SessionHandle, m Mechanism, wrapping, key pkcs11.ObjectHandle) ([]byte, error) {
-	c := m.inC()
-	defer c.free()
-	return l.Ctx.WrapKey(s, c.list(), wrapping, key)
-}
-
 // UnwrapKey calls C_UnwrapKey. It rejects an empty wrapped key, on which miekg/pkcs11 panics.
 func (l *Library) UnwrapKey(s pkcs11.SessionHandle, m Mechanism, unwrapping pkcs11.ObjectHandle, wrapped []byte,
 	a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
@@ -196,26 +188,15 @@ func (l *Library) DeriveKey(s pkcs11.SessionHandle, m Mechanism, base pkcs11.Obj
 func (l *Library) Sign(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, data []byte) ([]byte, error) {
 	c := m.inC()
 	defer c.free()
-	if err := l.begin(signInit, s, c, key); err != nil {
-		return nil, err
-	}
-	if l.functions != nil && signatureBytes[m.Type] > 0 {
-		return l.signOnce(s, c, key, data)
-	}
-	return l.Ctx.Sign(s, data)
+	return l.run(signing, s, c, key, data, signatureBytes[m.Type])
 }
 
 // Encrypt is C_EncryptInit and C_Encrypt.
 func (l *Library) Encrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, plaintext []byte) ([]byte, error) {
 	c := m.inC()
 	defer c.free()
-	if err := l.begin(encryptInit, s, c, key); err != nil {
-		return nil, err
-	}
-	ciphertext, err := l.Ctx.Encrypt(s, plaintext)
-	if m.GCM != nil && errors.Is(err, pkcs11.Error(pkcs11.CKR_BUFFER_TOO_SMALL)) {
-		ciphertext, err = l.encryptWithTagRoom(s, c, key, plaintext)
-	}
+
+	ciphertext, err := l.run(encryption, s, c, key, plaintext, len(plaintext)+encryptionOverhead)
 	if err == nil && m.GCM != nil {
 		m.GCM.Nonce = bytes.Clone(unsafe.Slice((*byte)(c.nonce), len(m.GCM.Nonce))) // #nosec G103 -- owned by c
 	}
@@ -226,8 +207,5 @@ func (l *Library) Encrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.Object
 func (l *Library) Decrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, ciphertext []byte) ([]byte, error) {
 	c := m.inC()
 	defer c.free()
-	if err := l.begin(decryptInit, s, c, key); err != nil {
-		return nil, err
-	}
-	return l.Ctx.Decrypt(s, ciphertext)
+	return l.run(decryption, s, c, key, ciphertext, len(ciphertext))
 }

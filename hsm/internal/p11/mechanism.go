@@ -95,29 +95,11 @@ func (c *cMechanism) pointer() unsafe.Pointer {
 	return c.copy(words(c.typ, c.address(c.parameter), uint(len(c.parameter))))
 }
 
-// initFunction is a function that starts an operation.
-type initFunction struct {
-	index    C.int // in CK_FUNCTION_LIST
-	fallback func(*pkcs11.Ctx, pkcs11.SessionHandle, []*pkcs11.Mechanism, pkcs11.ObjectHandle) error
-}
-
-var (
-	encryptInit = initFunction{C.CS_ENCRYPT_INIT, (*pkcs11.Ctx).EncryptInit}
-	decryptInit = initFunction{C.CS_DECRYPT_INIT, (*pkcs11.Ctx).DecryptInit}
-	signInit    = initFunction{C.CS_SIGN_INIT, (*pkcs11.Ctx).SignInit}
-)
-
-// begin starts an operation, and returns an InitError if that fails. A module without a shared function list can be
-// called only through miekg/pkcs11. Its parameter structure then ends with the call, but the buffers still outlive it.
-func (l *Library) begin(f initFunction, s pkcs11.SessionHandle, c *cMechanism, key pkcs11.ObjectHandle) error {
-	var err error
-	if l.functions == nil {
-		err = f.fallback(l.Ctx, s, c.list(), key)
-	} else if code := C.cs_init(l.functions, f.index, C.cs_word(s), c.pointer(), C.cs_word(key)); code != 0 {
-		err = pkcs11.Error(code)
-	}
-	if err != nil {
-		return &InitError{err}
+// begin starts an operation, and returns an InitError if that fails.
+func (l *Library) begin(op operation, s pkcs11.SessionHandle, c *cMechanism, key pkcs11.ObjectHandle) error {
+	code := C.cs_init(l.functions, op.init, C.cs_word(s), c.pointer(), C.cs_word(key))
+	if code != pkcs11.CKR_OK {
+		return &InitError{pkcs11.Error(code)}
 	}
 	return nil
 }

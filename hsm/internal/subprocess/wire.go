@@ -185,10 +185,8 @@ const (
 	callGenerateRandom
 	callSetPIN
 	callDecapsulateKey
-	callOpenStore // this call and the next three use package keystore
+	callOpenStore // this call and the next use package keystore
 	callStoreFind
-	callStoreSign
-	callStoreDecrypt
 	callEnd // marks the end of the valid values
 )
 

@@ -15,7 +15,9 @@ static word begin(word session, mechanism *m, word key) {
 
 static word finish(word session, unsigned char *in, word in_length, void *out, word *out_length) {
 	void *from = in_length ? (void *)kept->parameter[in[0]] : kept->parameter;
+	word room = *out_length;
 	*out_length = in_length ? kept->parameter[in[1]] : kept->length;
+	if (out && room < *out_length) return 0x150; // CKR_BUFFER_TOO_SMALL
 	if (out) memcpy(out, from, *out_length);
 	return 0;
 }
