@@ -124,7 +124,7 @@ func (r *steadyRow) suspend(b *testing.B) {
 	r.suspended = time.Now()
 }
 
-// resume continues the server, and charges it for the time until it serves again.
+// resume continues the server, and waits until it serves. A node is charged for that time.
 func (r *steadyRow) resume(b *testing.B) {
 	began := time.Now()
 	fatalIf(b, r.server.Cmd.Process.Signal(syscall.SIGCONT))
@@ -132,7 +132,10 @@ func (r *steadyRow) resume(b *testing.B) {
 		r.load = keepConnected(b, r.requests, r.connections)
 	}
 	eventually(b, r.load.work)
-	r.total.elapsed += time.Since(began)
+
+	if r.node != nil {
+		r.total.elapsed += time.Since(began)
+	}
 }
 
 // finishUpkeep lets the suspended node compress and then delete its remaining segments, and stops it.

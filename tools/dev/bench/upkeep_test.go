@@ -79,10 +79,23 @@ func keepConnected(b *testing.B, l *load, connections int) *load {
 
 	return &load{cpu: l.server.cpu, work: func() error {
 		c := <-idle
-		_, err := c.do(l.request)
+		err := l.sendWithRetries(c)
 		idle <- c
 		return err
 	}}
+}
+
+// sendWithRetries prints and retries failures, so that one rejection does not end a long run. They count as latency.
+func (l *load) sendWithRetries(c *conn) (err error) {
+	for attempt := range 8 {
+		if _, err = c.do(l.request); err == nil {
+			return nil
+		}
+
+		fmt.Printf("failed request to %s: %v\n", l.server.name, err)
+		time.Sleep(20 * time.Millisecond << attempt)
+	}
+	return err
 }
 
 // extend adds another interval's measurements.
