@@ -51,6 +51,21 @@ func ReturnsOnce(file string, code, turn uint) Rule {
 // file named after the function, such as C_GenerateKey. The file holds the CKR code to return, in hexadecimal.
 func FaultsIn(dir string) Rule { return Rule("d " + dir) }
 
+// LogsCalls appends a line with the function's name to file for each PKCS#11 call.
+func LogsCalls(file string) Rule { return Rule("c " + file) }
+
+// WantsBuffer returns CKR_BUFFER_TOO_SMALL for an output buffer of less than size bytes. If ends is set, that also ends
+// the operation, contrary to PKCS#11.
+func WantsBuffer(size uint, ends bool) Rule {
+	if ends {
+		return Rule(fmt.Sprintf("b %x 1", size))
+	}
+	return Rule(fmt.Sprintf("b %x 0", size))
+}
+
+// ReportsSessionLimit sets the session limits in CK_TOKEN_INFO, without enforcing them.
+func ReportsSessionLimit(sessions uint) Rule { return Rule(fmt.Sprintf("z %x", sessions)) }
+
 // Delays makes every PKCS#11 call take d longer. Calls still run in parallel.
 func Delays(d time.Duration) Rule { return Rule(fmt.Sprintf("w %x", d.Microseconds())) }
 

@@ -18,6 +18,7 @@ bench_mldsa() {
 
 case ${1:-} in
 node)
+	bench ../../engine/crypto/kem Encapsulate 5000 10m
 	bench systemtest 'Scale|Imported|Pages|Site' 5 1h
 	;;
 cluster)
@@ -27,6 +28,7 @@ cluster)
 	bench clustertest Standby 4 10m
 	;;
 hsm)
+	tools/dev/gotest.sh -count=1 -v -run '^TestCallCounts$' ./hsm/hsmtest
 	bench systemtest SlowHSM 3 20m
 	bench ../../hsm/hsmtest 'ResidentSign|StoreSign' 10 10m
 	bench_mldsa

@@ -17,6 +17,9 @@
 //	o FILE answer turn                   the call with this number, of whatever function, gets an answer unless FILE exists, and makes it
 //	d DIRECTORY                          a function returns the code in the file DIRECTORY/FUNCTION while that file exists
 //	w microseconds                       every call takes this much longer; calls still run in parallel
+//	c FILE                               the name of each called function is appended to FILE
+//	b bytes ends                         output buffers must have this size; ends: a smaller one ends the operation
+//	z sessions                           the session limit in CK_TOKEN_INFO
 //	q                                    calls run one at a time
 //	h FILE                               C_GenerateKeyPair waits while FILE exists, and creates FILE.waiting when it does
 //	v FUNCTION attribute value           keys from this function report this value of a boolean attribute
@@ -57,7 +60,7 @@ static const char *names[] = {
 typedef CK_RV (*function)(word, word, word, word, word, word, word, word);
 
 static struct rule { char kind; word n[5]; } rules[128];
-static int used;
+static int used, callLog = -1;
 static char maker[33], once[4096], faults[4096], parameters[4096], hold[4096];
 static unsigned char origins[1 << 16]; // the function that created each object, by handle
 static function real[FUNCTIONS];
@@ -203,7 +206,17 @@ static void waitWhileHeld(void) {
 	while (!access(hold, F_OK)) usleep(5000);
 }
 
+// outputLength returns where a call has the size of its output buffer, and sets buffer. It returns NULL for other calls.
+static word *outputLength(word f, word *x, word *buffer) {
+	CK_ATTRIBUTE *a = (CK_ATTRIBUTE *)x[2];
+	if (f == N_C_Sign || f == N_C_Encrypt || f == N_C_Decrypt) return *buffer = x[3], (word *)x[4];
+	if (f == N_C_WrapKey) return *buffer = x[4], (word *)x[5];
+	if (f == N_C_GetAttributeValue && x[3] == 1 && a->type == CKA_VALUE) return *buffer = (word)a->pValue, &a->ulValueLen;
+	return NULL;
+}
+
 static CK_RV call(word f, word *x) {
+	if (callLog >= 0) dprintf(callLog, "%s\n", names[f]);
 	if (f == N_C_GenerateKeyPair) waitWhileHeld();
 	EACH(r, 'w') usleep(r->n[0]);
 	word fault = injected(f);
@@ -214,6 +227,13 @@ static CK_RV call(word f, word *x) {
 	EACH(r, 'f') if (r->n[0] == f && (!r->n[3] || (turn >= r->n[2] && turn <= r->n[3]))) return answer(r->n[1], f, x);
 	EACH(r, 'l') if (r->n[0] == f && (x[2] < r->n[1] || x[2] > r->n[2])) return answer(r->n[3], f, x);
 	EACH(r, 'r') if (f == N_C_OpenSession && !(x[1] & CKF_RW_SESSION)) return r->n[0];
+	EACH(r, 'b') {
+		word buffer, *length = outputLength(f, x, &buffer);
+		if (!length || (buffer && *length >= r->n[0])) continue;
+		*length = r->n[0];
+		if (!buffer) return CKR_OK;
+		return r->n[1] ? answer(CKR_BUFFER_TOO_SMALL, f, x) : CKR_BUFFER_TOO_SMALL;
+	}
 
 	CK_ATTRIBUTE first[64], second[64];
 	word numbers[2][64];
@@ -250,12 +270,16 @@ static CK_RV call(word f, word *x) {
 	if (result == CKR_OK) result = real[f](x[0], x[1], x[2], x[3], x[4], x[5], x[6], x[7]);
 	if (result == CKR_OK && f == N_C_GenerateKey) origins[*(word *)x[4] % sizeof origins] = f;
 	if (result == CKR_OK && (f == N_C_GenerateKeyPair || f == N_C_UnwrapKey)) origins[*(word *)x[7] % sizeof origins] = f;
-	EACH(r, 'x') if (result == CKR_OK && f == N_C_Encrypt) { // the caller has asked for the length first
+	EACH(r, 'x') if (result == CKR_OK && f == N_C_Encrypt) { // the caller has left room for them
 		if (x[3]) memset((char *)x[3] + *(word *)x[4], 1, 16);
 		*(word *)x[4] += 16;
 	}
 	if (result == CKR_OK && *maker && f == N_C_GetInfo) memcpy(((CK_INFO *)x[0])->manufacturerID, maker, 32);
 	if (result == CKR_OK && *maker && f == N_C_GetTokenInfo) memcpy(((CK_TOKEN_INFO *)x[1])->manufacturerID, maker, 32);
+	EACH(r, 'z') if (result == CKR_OK && f == N_C_GetTokenInfo) {
+		CK_TOKEN_INFO *info = (CK_TOKEN_INFO *)x[1];
+		info->ulMaxSessionCount = info->ulMaxRwSessionCount = r->n[0];
+	}
 	EACH(r, 'p') if (result == CKR_OK && f == N_C_GetTokenInfo) {
 		CK_TOKEN_INFO *info = (CK_TOKEN_INFO *)x[1];
 		info->flags = (info->flags | r->n[0]) & ~r->n[1];
@@ -299,6 +323,10 @@ static CK_RV load(void) {
 		line[strcspn(line, "\n")] = 0;
 		if (*line == 'm') {
 			snprintf(maker, sizeof maker, "%-32.32s", line + 2);
+			continue;
+		}
+		if (*line == 'c') {
+			callLog = open(line + 2, O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600);
 			continue;
 		}
 		if (*line == 'd') {
