@@ -1,12 +1,14 @@
 package audit
 
 import (
+	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"flag"
 	"fmt"
+	"io"
 	"runtime"
 	"slices"
 	"sync"
@@ -179,5 +181,43 @@ func BenchmarkSearch(b *testing.B) {
 				b.Fatalf("%d rows, %v", len(w.Rows), err)
 			}
 		}
+	})
+}
+
+// BenchmarkUpkeep measures the CPU time per record of each background task.
+func BenchmarkUpkeep(b *testing.B) {
+	records := make([]*Record, 20_000)
+	for i := range records {
+		r := sample()
+		r.Time = testStart.Add(time.Duration(i) * 66_667)
+		r.RequestID = fmt.Sprint("154e1c7638c6efcf-", i)
+		records[i] = r
+	}
+	seg := buildOf(records...)
+	text, size := bytes.NewReader(seg.bytes), int64(seg.end)
+
+	measure := func(name string, task func() error) {
+		b.Run(name, func(b *testing.B) {
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+
+			began := threadTime()
+			for b.Loop() {
+				if err := task(); err != nil {
+					b.Fatal(err)
+				}
+			}
+			b.ReportMetric(float64(threadTime()-began)/float64(b.N*len(records)), "cpu-ns/record")
+		})
+	}
+
+	measure("index", func() error {
+		x := newIndexBuilder(segmentRef{first: 1}, "node-1")
+		return x.extend(text, size, defaultBlockBytes, true, func(int64) error { return nil })
+	})
+	measure("compress", func() error { return compress(io.Discard, text, size) })
+	measure("verify", func() error {
+		s := scan{file: text, size: size, ref: segmentRef{first: 1}, at: chainPos{next: 1}, report: func(f Finding) { b.Error(f) }}
+		return s.run()
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/sys/atomicfile"
 )
 
@@ -24,34 +25,50 @@ const (
 	compressRetryDelay = 5 * time.Minute
 )
 
-// compressOldest compresses the oldest uncompressed segment in refs[:n] if that segment is old enough or disk space is
-// low. It reports whether it compressed a segment. If compression fails, the segment is left unchanged and skipped for
-// compressRetryDelay.
-func (k *RetentionWorker) compressOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
+// compressDue compresses the oldest uncompressed segments for about passDuration, and reports whether it compressed
+// any. If compression fails, the segment is left unchanged and skipped for compressRetryDelay.
+func (k *RetentionWorker) compressDue(ctx context.Context, refs []segmentRef) (progress bool, err error) {
+	began := time.Now()
 	now := k.Now()
-	for i, ref := range refs[:n] {
-		if at, ok := k.compressFailures[ref.first]; ref.compressed || ok && now.Sub(at) < compressRetryDelay {
+	for i := range len(refs) - protectedSegments {
+		ref := &refs[i]
+		if ref.compressed || now.Sub(k.compressFailures[ref.first]) < compressRetryDelay {
 			continue
 		}
-		due := ref.hasCompressedCopy || k.diskLow()
-		if !due && k.CompressAfter > 0 {
-			end, err := k.startTime(refs[i+1])
-			if err != nil {
-				return false, err
-			}
-			due = now.Sub(end) > k.CompressAfter
+		if due, err := k.compressionDue(refs[i:], now); !due {
+			return progress, err
 		}
-		if !due {
-			return false, nil
-		}
-		err := k.compressSegment(ctx, ref)
+
+		err := k.compressSegment(ctx, *ref)
 		if err != nil && ctx.Err() == nil {
 			k.compressFailures[ref.first] = now
 			err = fmt.Errorf("failed to compress %s, which was left unchanged: %w", ref.name(), err)
 		}
-		return err == nil, err
+		_, statErr := k.Log.segments.refresh(ref.first)
+		if err := errors.Join(err, statErr, ctx.Err()); err != nil {
+			return progress, err
+		}
+
+		progress = true
+		k.preallocateScratch(ctx)
+		if time.Since(began) >= passDuration {
+			break
+		}
 	}
-	return false, nil
+	return progress, nil
+}
+
+// compressionDue reports whether to compress refs[0], because it is old enough or disk space is low.
+func (k *RetentionWorker) compressionDue(refs []segmentRef, now time.Time) (bool, error) {
+	if refs[0].hasCompressedCopy || k.diskLow() {
+		return true, nil
+	}
+	if k.CompressAfter == 0 {
+		return false, nil
+	}
+
+	end, err := k.endTime(refs[1:], clock.Exact(now))
+	return err == nil && now.Sub(end) > k.CompressAfter, err
 }
 
 // compressSegment replaces an uncompressed segment with a compressed one. It removes the original only after reading

@@ -118,6 +118,12 @@
 // missing. A second copy of the statement is stored outside the log directory, so that the node can detect that the
 // directory was emptied. In that case, sequence numbers resume after a gap.
 //
+// # Background work
+//
+// An open Log keeps its segments in one list, which readers, searches and the RetentionWorker share. Verify and Print
+// read the directory instead. Indexing and retention each take at most a quarter of one CPU, unless the log outruns them
+// or the disk is nearly full. Log.Backlog reports what they have yet to do.
+//
 // # Index
 //
 // Each closed segment has an index, audit-<first sequence>.index, about 1% of its size. The index records which 256 KiB

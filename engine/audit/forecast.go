@@ -2,8 +2,6 @@ package audit
 
 import (
 	"errors"
-	"io/fs"
-	"os"
 	"sort"
 	"time"
 )
@@ -76,15 +74,11 @@ func (k *RetentionWorker) measureDisk(refs []segmentRef) (o diskUsage, err error
 		return o, err
 	}
 	for i, ref := range refs {
-		info, err := os.Stat(ref.path)
 		switch {
-		case errors.Is(err, fs.ErrNotExist):
-		case err != nil:
-			return o, err
 		case ref.compressed:
-			o.compressed += info.Size()
+			o.compressed += ref.size
 		case i < len(refs)-protectedSegments:
-			o.plain += info.Size()
+			o.plain += ref.size
 		}
 	}
 	// Use the higher of two growth rates. The last day's average catches sudden growth. The last week's average

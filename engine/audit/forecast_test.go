@@ -46,7 +46,7 @@ func TestForecast(t *testing.T) {
 		{10 << 20, MaxDaysLeft, MaxDaysLeft, 0}, {1 << 20, 400, 600, 0}, {0, 50, 130, 0},
 	} {
 		free = int64(tt.free)
-		refs, err := listSegments(cfg.Dir)
+		refs, err := l.segments.current()
 		check(t, err)
 		check(t, k.forecast(refs))
 		if days := l.Status().DaysLeft; days < tt.from || days > tt.to || strings.Count(out.String(), "filling up") != tt.warnings {
@@ -60,7 +60,7 @@ func TestForecast(t *testing.T) {
 		_, err := l.Append(r)
 		check(t, err)
 	}
-	refs, err := listSegments(cfg.Dir)
+	refs, err := l.segments.current()
 	check(t, err)
 	check(t, k.forecast(refs))
 	check(t, k.forecast(refs))

@@ -45,8 +45,8 @@ func newIndexBuilder(ref segmentRef, node string) *indexBuilder {
 // extend adds the segment's newly written lines to the index, in complete blocks of about blockBytes bytes. If the
 // segment is closed, a shorter last block is indexed too. After each block, extend releases the lock and calls the rest
 // callback, so that the caller can throttle the work.
-func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed bool, rest func() error) error {
-	buffer := make([]byte, 0, blockBytes+shortLine)
+func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed bool, rest func(read int64) error) error {
+	buffer := make([]byte, 0, min(size, blockBytes+shortLine))
 	for off := x.root.size; off < size; off = x.root.size {
 		lines, whole, err := nextBlock(file, off, size, blockBytes, buffer)
 		if err != nil {
@@ -56,7 +56,7 @@ func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed b
 			if err := x.add(lines); err != nil {
 				return err
 			}
-			if err := rest(); err != nil {
+			if err := rest(int64(len(lines))); err != nil {
 				return err
 			}
 		}
@@ -127,17 +127,25 @@ func (x *indexBuilder) add(lines []byte) (err error) {
 		}
 	}
 	from := len(x.terms)
+	var p parser
+	var previous line
+	var usage usageRun
 	for rest := lines; len(rest) > 0; {
 		n := bytes.IndexByte(rest, '\n') + 1
-		l, v := parseLine(rest[:n])
-		if v != lineValid || !x.advance(&l) {
+		l, v := p.parse(rest[:n])
+		if v != lineValid || !x.advance(l) {
 			return errSegmentCorrupt
 		}
 		rest, x.root.lastLine = rest[n:], int64(n)
 		if !l.header {
-			x.addRecord(&l, number, &k)
+			x.addTime(l, &previous, &k)
+			x.addRecord(l, &previous, number)
+			usage.add(l, x.usage)
+			previous = *l
 		}
 	}
+	usage.flush(x.usage)
+
 	fresh := x.terms[from:]
 	slices.Sort(fresh)
 	if fresh = slices.Compact(fresh); len(fresh) > maxBlockTerms {
@@ -167,8 +175,13 @@ func (x *indexBuilder) advance(l *line) bool {
 	return true
 }
 
-// addRecord indexes a record in the block with the given number.
-func (x *indexBuilder) addRecord(l *line, number int, k *block) {
+// addTime widens the time range of a block to include a record.
+func (x *indexBuilder) addTime(l, previous *line, k *block) {
+	sameSecond := bytes.HasPrefix(previous.time, l.time[:len(time.DateTime)])
+	if sameSecond && !x.root.began.IsZero() {
+		return
+	}
+
 	at, err := time.Parse(time.RFC3339Nano, string(l.time))
 	if err != nil { // searches also treat an invalid date as the zero time
 		at = time.Time{}
@@ -177,28 +190,35 @@ func (x *indexBuilder) addRecord(l *line, number int, k *block) {
 		x.root.began = at
 	}
 	k.from, k.to = min(k.from, at.Unix()), max(k.to, at.Unix())
-	term := func(kind termKind, text []byte) {
-		if len(text) > 0 {
+}
+
+// addRecord indexes a record in the block with the given number. It skips the values that the block's previous record
+// has too, which are most of them.
+func (x *indexBuilder) addRecord(l, previous *line, number int) {
+	term := func(kind termKind, text, indexed []byte) {
+		if len(text) > 0 && !bytes.Equal(text, indexed) {
 			x.terms = append(x.terms, termOf(kind, text)|uint64(number)) // #nosec G115 -- a block number
 		}
 	}
-	term(inRequestID, l.requestID)
-	term(inTenant, l.tenant)
-	term(inSubject, l.subject)
-	term(inContext, l.context)
-	term(inAction, l.action)
-	term(inResult, l.result)
-	term(inCode, l.code)
-	term(inKey, l.keyID)
-	term(inKey, l.resource)
-	lastTexts(l.batch, func(text []byte) { term(inKey, text) })
+	term(inRequestID, l.requestID, previous.requestID)
+	term(inTenant, l.tenant, previous.tenant)
+	term(inSubject, l.subject, previous.subject)
+	term(inContext, l.context, previous.context)
+	term(inAction, l.action, previous.action)
+	term(inResult, l.result, previous.result)
+	term(inCode, l.code, previous.code)
+	term(inKey, l.keyID, previous.keyID)
+	term(inKey, l.resource, previous.resource)
+	if bytes.IndexByte(l.batch, '"') >= 0 {
+		lastTexts(l.batch, func(text []byte) { term(inKey, text, nil) })
+	}
+
 	x.root.blocksWith(l.action).set(number)
 	if l.items > 0 {
 		if failed := x.root.blocksWith([]byte(failedItemsPosting)); l.failed > 0 {
 			failed.set(number)
 		}
 	}
-	x.usage.add(l)
 }
 
 // blocksWith returns the set of blocks that contain an action, and adds the action if it is new. A linear search

@@ -18,6 +18,8 @@ type indexCache struct {
 	key  atomic.Pointer[ecdsa.PublicKey]
 	// active is the in-memory index of the active segment.
 	active atomic.Pointer[indexBuilder]
+	// dropped counts the verified indexes that were discarded, so that the indexer knows when to look for them.
+	dropped atomic.Uint64
 
 	mu    sync.Mutex
 	known map[uint64]cachedIndex // keyed by the segment's first sequence number
@@ -41,12 +43,17 @@ func (x *indexCache) trust(key crypto.PublicKey) {
 	}
 }
 
-// has reports whether a segment has a verified index.
-func (x *indexCache) has(first uint64) bool {
+// times returns the time range of a segment, which is known if it has a verified index.
+func (x *indexCache) times(first uint64) indexedTimes {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.known[first].segment != nil
+
+	k := x.known[first]
+	return indexedTimes{known: k.segment != nil, from: k.from, to: k.to}
 }
+
+// has reports whether a segment has a verified index.
+func (x *indexCache) has(first uint64) bool { return x.times(first).known }
 
 // invalidate discards the cached verification result for a segment's index, so that the index is verified again on its
 // next use. The error argument gives the reason and may be nil. If it is a damagedError, the index is rebuilt instead,
@@ -54,10 +61,18 @@ func (x *indexCache) has(first uint64) bool {
 func (x *indexCache) invalidate(first uint64, why error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	delete(x.known, first)
+	x.drop(first)
 	if errors.As(why, new(damagedError)) {
 		x.store(first, cachedIndex{damage: why})
 	}
+}
+
+// drop discards the result for an index. The caller must hold x.mu.
+func (x *indexCache) drop(first uint64) {
+	if x.known[first].segment != nil {
+		x.dropped.Add(1)
+	}
+	delete(x.known, first)
 }
 
 // store caches the result for an index. The caller must hold x.mu.
@@ -98,7 +113,7 @@ func (x *indexCache) openFile(ref segmentRef) (*indexFile, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if err != nil {
-		delete(x.known, ref.first)
+		x.drop(ref.first)
 		return nil, err
 	}
 	from, to := timeRange(file.blocks)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -26,6 +27,17 @@ type indexer struct {
 	worker      *RetentionWorker
 	retryAt     map[uint64]time.Time // when to retry a segment that could not be indexed
 	errorLogged bool                 // the current failure has been logged
+	pacer       pacer
+
+	pending  map[uint64]pendingIndex // the closed segments without a valid index
+	surveyed uint64                  // revision at the last survey
+	extended uint64                  // last durable record when the active index was last extended
+}
+
+// pendingIndex describes a closed segment without a valid index.
+type pendingIndex struct {
+	since   time.Time
+	corrupt bool // the segment cannot be indexed, so it is no backlog
 }
 
 // run builds indexes until ctx is canceled.
@@ -36,6 +48,7 @@ func (x *indexer) run(ctx context.Context) {
 	tick := time.NewTicker(indexInterval)
 	defer tick.Stop()
 	for {
+		x.pacer.reset()
 		for x.next(ctx) {
 		}
 		select {
@@ -78,36 +91,133 @@ func (x *indexer) removeOrphans() {
 	}
 }
 
-// round indexes one closed segment that lacks an index and extends the index of the active segment. It reports whether
-// more closed segments may need indexing.
+// round indexes closed segments for about passDuration and extends the index of the active segment. It reports whether
+// more closed segments may need indexing. It reads no file if nothing has changed.
 func (x *indexer) round(ctx context.Context) (more bool, err error) {
-	refs, err := listSegments(x.worker.dir)
-	if err != nil || len(refs) == 0 {
-		return false, err
+	log := x.worker.Log
+	durable := log.Status().Durable
+	revision := x.revision()
+	refs := log.segments.snapshot()
+	if len(refs) == 0 {
+		return false, nil
 	}
-	known, now := &x.worker.Log.indexes, x.worker.Now()
+
+	if revision != x.surveyed {
+		if err := x.survey(ctx, refs[:len(refs)-1]); err != nil {
+			return false, err
+		}
+		x.surveyed = revision
+	}
+
+	more, err = x.indexPending(ctx)
+	x.measureBacklog()
+
 	newest := refs[len(refs)-1]
-	for _, ref := range slices.Backward(refs[:len(refs)-1]) {
-		if known.has(ref.first) || now.Before(x.retryAt[ref.first]) {
-			continue
-		}
-		if err = x.indexClosed(ctx, ref); err != nil {
-			wait := compressRetryDelay
-			if errors.Is(err, errSegmentCorrupt) {
-				wait, err = recheckDelay, nil // Verify and the retention worker report the corruption
-			}
-			x.retryAt[ref.first] = now.Add(wait)
-		} else {
-			delete(x.retryAt, ref.first)
-			x.errorLogged = false
-		}
-		more = true
-		break
-	}
-	if newest.compressed {
+	if newest.compressed || durable == x.extended {
 		return more, err
 	}
-	return more, errors.Join(err, x.indexActive(ctx, newest))
+	if problem := x.indexActive(ctx, newest); problem != nil {
+		return more, errors.Join(err, problem)
+	}
+	x.extended = durable
+	return more || x.revision() != revision, err
+}
+
+// revision returns a positive number that grows whenever another segment may need an index.
+func (x *indexer) revision() uint64 {
+	return 1 + x.worker.Log.segments.added.Load() + x.worker.Log.indexes.dropped.Load()
+}
+
+// survey verifies the indexes that it has not seen, and adds the segments without a valid one to x.pending.
+func (x *indexer) survey(ctx context.Context, closed []segmentRef) error {
+	log := x.worker.Log
+	for _, ref := range slices.Backward(closed) {
+		_, pending := x.pending[ref.first]
+		verified := ref.times.known && log.indexes.has(ref.first)
+		if pending || verified {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+
+		if file, err := log.indexes.openFile(ref); err == nil {
+			_ = file.file.Close() // opened read-only
+		} else {
+			x.pending[ref.first] = pendingIndex{since: x.worker.Now()}
+		}
+		log.segments.setTimes(ref.first, log.indexes.times(ref.first))
+	}
+	return nil
+}
+
+// indexPending works on x.pending, newest first, for about passDuration. It reports whether any segment was due.
+func (x *indexer) indexPending(ctx context.Context) (more bool, err error) {
+	now := x.worker.Now()
+	due := slices.DeleteFunc(slices.Collect(maps.Keys(x.pending)), func(first uint64) bool { return now.Before(x.retryAt[first]) })
+	slices.Sort(due)
+
+	began := time.Now()
+	for _, first := range slices.Backward(due) {
+		if problem := x.attempt(ctx, first, now); problem != nil {
+			err = problem
+		}
+		if ctx.Err() != nil || time.Since(began) >= passDuration {
+			break
+		}
+	}
+	return len(due) > 0, err
+}
+
+// attempt indexes a pending segment, or schedules the next attempt.
+func (x *indexer) attempt(ctx context.Context, first uint64, now time.Time) (err error) {
+	log := x.worker.Log
+	ref, listed := log.segments.find(first)
+	if listed {
+		err = x.indexClosed(ctx, ref)
+	}
+
+	switch {
+	case err == nil:
+		log.segments.setTimes(first, log.indexes.times(first))
+		delete(x.pending, first)
+		delete(x.retryAt, first)
+		x.errorLogged = false
+	case errors.Is(err, errSegmentCorrupt): // Verify and the retention worker report the corruption
+		x.pending[first] = pendingIndex{corrupt: true}
+		x.retryAt[first] = now.Add(recheckDelay)
+	case errors.Is(err, fs.ErrNotExist) && x.moved(ref): // the next round tries again
+	default:
+		x.retryAt[first] = now.Add(compressRetryDelay)
+		return err
+	}
+	return nil
+}
+
+// moved reports whether a segment was compressed or removed since it was listed.
+func (x *indexer) moved(ref segmentRef) bool {
+	segments := &x.worker.Log.segments
+	_, err := segments.refresh(ref.first)
+	current, _ := segments.find(ref.first)
+	return err == nil && current.path != ref.path
+}
+
+// measureBacklog updates the backlog of indexing.
+func (x *indexer) measureBacklog() {
+	log := x.worker.Log
+	refs := log.segments.snapshot()
+	var all Pending
+	for first, p := range x.pending {
+		i, listed := position(refs, first)
+		closed := listed && i+1 < len(refs)
+		if closed && !p.corrupt {
+			all.add(refs[i:], p.since)
+		}
+	}
+
+	log.backlogMu.Lock()
+	defer log.backlogMu.Unlock()
+	log.backlog.Index = all
 }
 
 // indexActive extends the in-memory index of the active segment.
@@ -134,9 +244,9 @@ func (x *indexer) extend(ctx context.Context, builder *indexBuilder, ref segment
 		return err
 	}
 	began := threadTime()
-	err = builder.extend(file, size, x.worker.Log.cfg.blockBytes, closed, func() error {
+	err = builder.extend(file, size, x.worker.Log.cfg.blockBytes, closed, func(read int64) error {
 		worked := threadTime() - began
-		err := x.worker.throttle(ctx, worked)
+		err := x.pacer.pause(ctx, read, worked)
 		began = threadTime()
 		return err
 	})
@@ -155,7 +265,7 @@ func (x *indexer) indexClosed(ctx context.Context, ref segmentRef) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	if x.worker.diskLow() {
+	if x.worker.diskNearlyFull() {
 		return errLowDiskSpace
 	}
 	builder := known.active.Load()

@@ -44,9 +44,6 @@ func (l *Log) Lines(ctx context.Context, q LinesQuery) ([]byte, error) {
 	}
 	r := l.ReadFrom(q.After + 1)
 	run, err := r.Next(ctx, LinesBytes)
-	if errors.Is(err, fs.ErrNotExist) { // the segment was removed concurrently
-		run, err = r.Next(ctx, LinesBytes)
-	}
 	if err = errors.Join(err, r.Close()); err != nil {
 		return nil, err
 	}
@@ -142,7 +139,7 @@ func (l *Log) Extent(ctx context.Context, from, to time.Time) (Extent, error) {
 	_ = l.waitSynced(ctx, l.Status().Sequence) // include acknowledged records; a failed log can still be read
 	e := Extent{Last: l.Status().Durable}
 	if !to.IsZero() {
-		found, err := searchUntil(ctx, end, l.cfg.Dir, &l.indexes, Query{To: to, Limit: 1})
+		found, err := searchUntil(ctx, end, &l.segments, &l.indexes, Query{To: to, Limit: 1})
 		switch {
 		case err != nil:
 			return Extent{}, err
@@ -163,12 +160,15 @@ func (l *Log) Extent(ctx context.Context, from, to time.Time) (Extent, error) {
 // none. The end argument is a deadline for the search. If it passes first, firstSince returns the sequence number of
 // the first record that it has not examined.
 func (l *Log) firstSince(end, from time.Time) (uint64, error) {
-	refs, err := listSegments(l.cfg.Dir)
+	refs, err := l.segments.current()
 	if err != nil {
 		return 0, err
 	}
 	s := newSearch(&Query{From: from})
 	for _, ref := range refs {
+		if ref.times.outside(from, time.Time{}) {
+			continue
+		}
 		if from.IsZero() || !time.Now().Before(end) {
 			return ref.first, nil
 		}

@@ -151,6 +151,10 @@ type Log struct {
 
 	searches chan struct{} // semaphore with one slot per search
 	indexes  indexCache
+	segments segmentList
+
+	backlogMu sync.Mutex
+	backlog   Backlog
 
 	tallier  tallier
 	tallyDue chan struct{} // signaled after every tallyRecords records

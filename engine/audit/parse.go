@@ -3,8 +3,8 @@ package audit
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/hex"
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -91,15 +91,26 @@ func (c *cursor) result(l *line) {
 // parseLine parses one line, including its newline. It accepts only the canonical encoding that the log writes, so a
 // record has no alternative spellings. Any data after the newline makes the line invalid.
 func parseLine(b []byte) (line, parseStatus) {
-	if len(b) > maxLine {
-		return line{}, lineInvalid
-	}
-	// The cursor and the line both escape to the heap through the functions in bodyFields, so allocate them together.
-	p := struct {
-		cursor cursor
-		line   line
-	}{cursor: cursor{b: b}}
+	l, status := new(parser).parse(b)
+	return *l, status
+}
+
+// parser holds a cursor and a line, which escape to the heap through the functions in bodyFields. Reusing one saves an
+// allocation per line.
+type parser struct {
+	cursor cursor
+	line   line
+}
+
+// parse is like parseLine, but its result is valid only until the next call.
+func (p *parser) parse(b []byte) (*line, parseStatus) {
+	*p = parser{}
+	p.cursor.b = b
 	c, l := &p.cursor, &p.line
+	if len(b) > maxLine {
+		return l, lineInvalid
+	}
+
 	c.literal(lineStart)
 	switch c.oneOf(`"seq":`, `"segment":`) {
 	case 0:
@@ -117,13 +128,13 @@ func parseLine(b []byte) (line, parseStatus) {
 	c.literal(lineEnd)
 	switch {
 	case c.bad:
-		return *l, lineInvalid
+		return l, lineInvalid
 	case c.short:
-		return *l, linePartial
+		return l, linePartial
 	case c.i != len(b):
-		return *l, lineInvalid
+		return l, lineInvalid
 	default:
-		return *l, lineValid
+		return l, lineValid
 	}
 }
 
@@ -280,19 +291,59 @@ func (c *cursor) hash(into *[HashBytes]byte) {
 		return
 	}
 	rest := c.rest()
-	n := min(len(rest), hashHex)
-	for _, d := range rest[:n] {
-		if (d < '0' || d > '9') && (d < 'a' || d > 'f') {
-			c.fail()
-			return
-		}
-	}
-	if n < hashHex {
-		c.short = true
+	if len(rest) < hashHex {
+		c.bad = slices.ContainsFunc(rest, func(d byte) bool { return hexValues[d] == notHex })
+		c.short = !c.bad
 		return
 	}
-	_, _ = hex.Decode(into[:], rest[:n]) // cannot fail: the digits were checked
-	c.i += n
+
+	// The digits are random, so a branch on each would often be mispredicted.
+	var sum [HashBytes]byte
+	var seen byte
+	digits := (*[hashHex]byte)(rest)
+	for i := range sum {
+		high, low := hexValues[digits[2*i]], hexValues[digits[2*i+1]]
+		sum[i] = high<<4 | low
+		seen |= high | low
+	}
+	if seen == notHex {
+		c.fail()
+		return
+	}
+
+	*into = sum
+	c.i += hashHex
+}
+
+const notHex = 0xff
+
+// hexValues maps a lowercase hex digit to its value, and any other byte to notHex.
+var hexValues = func() (values [256]byte) {
+	for i := range values {
+		values[i] = notHex
+	}
+	for value := range byte(16) {
+		values["0123456789abcdef"[value]] = value
+	}
+	return values
+}()
+
+// verbatim marks the ASCII characters that stand for themselves in a string.
+var verbatim = func() (set [256]bool) {
+	for r := range rune(utf8.RuneSelf) {
+		set[r] = r != '"' && r != '\\' && !mustEscape(r)
+	}
+	return set
+}()
+
+// verbatimPrefix returns the number of verbatim characters at the start of b.
+func verbatimPrefix(b []byte) int {
+	for i, ch := range b {
+		if !verbatim[ch] {
+			return i
+		}
+	}
+	return len(b)
 }
 
 // name parses a node name.
@@ -364,7 +415,12 @@ func (c *cursor) valueUpTo(limit int) []byte {
 // still-escaped text without quotes.
 func (c *cursor) text(limit int) []byte {
 	c.literal(`"`)
+	if c.stopped() {
+		return nil
+	}
+
 	start := c.i
+	c.i += min(verbatimPrefix(c.rest()), limit)
 	for {
 		ch, ok := c.peek()
 		if !ok {

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 )
 
 // Reader tails a log, returning its records in order, for example to forward them. It returns only durable records. A
@@ -36,7 +37,7 @@ func (l *Log) ReadFrom(sequence uint64) *Reader { return &Reader{log: l, next: m
 
 // Oldest returns the first sequence number that the log still holds.
 func (l *Log) Oldest() (uint64, error) {
-	refs, err := listSegments(l.cfg.Dir)
+	refs, err := l.segments.current()
 	if err != nil || len(refs) == 0 {
 		return 0, errors.Join(err, errors.New("audit: the log has no segments"))
 	}
@@ -88,34 +89,51 @@ func (r *Reader) Close() error {
 
 // seek opens the segment that contains the next record, or the oldest segment if that record was removed.
 func (r *Reader) seek() error {
-	refs, err := listSegments(r.log.cfg.Dir)
-	if err != nil {
-		return err
-	}
-	if len(refs) == 0 {
-		return errors.New("audit: the log has no segments")
-	}
-	at := refs[0]
-	for _, ref := range refs[1:] {
-		if ref.first <= r.next {
-			at = ref
+	for {
+		refs := r.log.segments.snapshot()
+		if len(refs) == 0 {
+			return errors.New("audit: the log has no segments")
+		}
+
+		after, _ := position(refs, r.next+1)
+		if gone, err := r.openListed(refs[max(after-1, 0)]); !gone {
+			return err
 		}
 	}
-	return r.open(at)
 }
 
 // nextSegment advances to the following segment.
 func (r *Reader) nextSegment() error {
-	refs, err := listSegments(r.log.cfg.Dir)
-	if err != nil {
-		return err
-	}
-	for _, ref := range refs {
-		if ref.first > r.ref.first {
-			return errors.Join(r.Close(), r.open(ref))
+	if _, listed := r.log.segments.find(r.next); !listed { // check the disk before skipping records
+		if _, err := r.log.segments.refresh(r.next); err != nil {
+			return err
 		}
 	}
-	return fmt.Errorf("audit: %s does not contain record %d, and there is no later segment", r.ref.name(), r.next)
+
+	for {
+		refs := r.log.segments.snapshot()
+		next, _ := position(refs, r.ref.first+1)
+		if next == len(refs) {
+			return fmt.Errorf("audit: %s does not contain record %d, and there is no later segment", r.ref.name(), r.next)
+		}
+
+		if err := r.Close(); err != nil {
+			return err
+		}
+		if gone, err := r.openListed(refs[next]); !gone {
+			return err
+		}
+	}
+}
+
+// openListed opens a segment. If the file is gone, it corrects the segment list, and the caller must choose again.
+func (r *Reader) openListed(ref segmentRef) (gone bool, err error) {
+	if err := r.open(ref); !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+
+	_, err = r.log.segments.refresh(ref.first)
+	return err == nil, err
 }
 
 func (r *Reader) open(ref segmentRef) error {
@@ -144,15 +162,35 @@ func (r *Reader) read(last uint64, limit int) (Run, error) {
 			r.window = make([]byte, limit)
 		}
 		b := r.window[:min(int64(limit), r.size-r.off)]
-		if err := readFull(r.file, b, r.off); err != nil {
-			return Run{}, err
-		}
-		run, n, err := r.take(b, last)
+		run, n, err := r.fill(b, last)
 		if r.off += int64(n); err != nil || run.Last > 0 || n == 0 {
 			return run, err
 		}
 	}
 	return Run{}, nil
+}
+
+// usualLine exceeds the length of nearly all records, in bytes.
+const usualLine = 1 << 10
+
+// fill reads into b and returns the result of take. A reader that keeps up needs only a few records, so fill first tries
+// a read of their likely size.
+func (r *Reader) fill(b []byte, last uint64) (run Run, n int, err error) {
+	likely := 0
+	if records := last - r.next + 1; records < uint64(len(b)/usualLine) { // #nosec G115 -- a length
+		likely = int(records+1) * usualLine // #nosec G115 -- checked above
+		if err := readFull(r.file, b[:likely], r.off); err != nil {
+			return Run{}, 0, err
+		}
+		if run, n, err = r.take(b[:likely], last); run.Last == last {
+			return run, n, err
+		}
+	}
+
+	if err := readFull(r.file, b[likely:], r.off+int64(likely)); err != nil {
+		return Run{}, 0, err
+	}
+	return r.take(b, last)
 }
 
 // take returns the complete lines in b whose sequence numbers are in [r.next, last]. It also returns the number of

@@ -17,15 +17,31 @@ import (
 // recheckDelay is the delay before retrying the oldest segment after it failed verification or could not be removed.
 const recheckDelay = time.Hour
 
-// removeOldest removes the oldest segment if it has expired, or completes an interrupted removal. Only the first n
-// segments are eligible.
-func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
-	if n == 0 {
-		return false, nil
+// removeExpired removes segments for about passDuration, and reports whether it removed any.
+func (k *RetentionWorker) removeExpired(ctx context.Context, refs []segmentRef) (progress bool, err error) {
+	began := time.Now()
+	for ; len(refs) > protectedSegments && ctx.Err() == nil; refs = refs[1:] {
+		removed, err := k.removeOldest(ctx, refs)
+		progress = progress || removed
+		if !removed || time.Since(began) >= passDuration {
+			return progress, err
+		}
 	}
+	return progress, ctx.Err()
+}
+
+// removeOldest removes the oldest segment if it has expired, or completes an interrupted removal.
+func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef) (bool, error) {
 	ref, from := refs[0], k.statement.firstPos()
 	if ref.first < from.next {
 		return k.finishRemoval(ctx, ref)
+	}
+	if ref.first > from.next { // check the disk before signing for missing records
+		returned, err := k.Log.segments.refresh(from.next)
+		if returned || err != nil {
+			k.relistAt = time.Time{}
+			return false, err
+		}
 	}
 	if k.Retention == 0 {
 		return false, nil
@@ -187,7 +203,9 @@ func (k *RetentionWorker) removeSegment(ref segmentRef, removal *Removal) error 
 	if err := errors.Join(os.Remove(ref.path), atomicfile.SyncDir(k.dir)); err != nil {
 		return err
 	}
+	_, _ = k.Log.segments.refresh(ref.first) // on failure, repeated by the next pass
 	delete(k.startTimes, ref.first)
+	delete(k.compressFailures, ref.first)
 	k.Log.indexes.invalidate(ref.first, nil)
 	_ = os.Remove(ref.indexPath()) // on failure, removed at the next startup
 	return k.recordRemoval(ref, removal, Success)

@@ -20,6 +20,9 @@ func (l *Log) resume() error {
 	if err != nil {
 		return err
 	}
+	l.segments.dir = l.cfg.Dir
+	l.segments.refs = refs
+
 	n := len(refs)
 	if n == 0 || refs[n-1].compressed {
 		return l.startAfterGap(refs)
@@ -200,6 +203,7 @@ func (l *Log) create() error {
 	if err := l.cfg.storage.rename(spare, filepath.Join(l.cfg.Dir, segmentName(l.seq+1))); err != nil {
 		return errors.Join(err, file.Close())
 	}
+	l.segments.add(l.seq+1, l.seg.size)
 	if err := l.writeHeader(); err != nil {
 		return errors.Join(err, file.Close())
 	}

@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	// retentionInterval is the time between retention passes. lowSpaceInterval replaces it while the disk is nearly
-	// full.
+	// retentionInterval is the time between retention passes. lowSpaceInterval replaces it after a segment change and
+	// while the disk is nearly full.
 	retentionInterval = time.Minute
 	lowSpaceInterval  = 2 * time.Second
-	// throttleFactor is the ratio of the retention worker's sleep time to its working time. It limits the worker to 1%
-	// of one CPU.
-	throttleFactor = 99
+	// relistDelay, multiplied by the number of segments, is the least time between two listings of the directory.
+	// Listing therefore takes the same share of CPU time at any length of the log.
+	relistDelay = 100 * time.Millisecond
 	// protectedSegments is the number of newest segments that are never compressed or removed. Open reads the last two
 	// segments at startup, and earlier releases cannot read compressed segments.
 	protectedSegments = 2
@@ -114,6 +114,9 @@ type RetentionWorker struct {
 	lastLogged       string
 	warningLevel     int // number of warnAtDaysLeft thresholds crossed
 	indexer          indexer
+	pacer            pacer
+	relistAt         time.Time // earliest time of the next directory listing
+	listedModTime    time.Time // modification time of the directory before the last listing
 }
 
 // NewRetentionWorker returns a retention worker for an open log.
@@ -125,7 +128,8 @@ func NewRetentionWorker(c RetentionConfig) (*RetentionWorker, error) {
 	k := &RetentionWorker{
 		RetentionConfig: c, dir: c.Log.cfg.Dir, log: c.Log.cfg.Log, startTimes: map[uint64]time.Time{}, compressFailures: map[uint64]time.Time{},
 	}
-	k.indexer = indexer{worker: k, retryAt: map[uint64]time.Time{}}
+	k.pacer = pacer{worker: k}
+	k.indexer = indexer{worker: k, pacer: pacer{worker: k}, pending: map[uint64]pendingIndex{}, retryAt: map[uint64]time.Time{}}
 	return k, nil
 }
 
@@ -136,11 +140,16 @@ func (k *RetentionWorker) Run(ctx context.Context) {
 	indexing.Go(func() { k.indexer.run(ctx) })
 	runtime.LockOSThread() // throttling measures this thread's CPU time
 	defer runtime.UnlockOSThread()
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTicker(lowSpaceInterval)
 	defer tick.Stop()
+
 	var last time.Time
+	var seen uint64
 	for {
-		if since := time.Since(last); last.IsZero() || since >= retentionInterval || since >= lowSpaceInterval && k.diskNearlyFull() {
+		added := k.Log.segments.added.Load()
+		due := time.Since(last) >= retentionInterval || added != seen
+		if due || k.diskNearlyFull() {
+			seen = added
 			k.logOnce(k.runOnce(ctx))
 			last = time.Now()
 		}
@@ -167,29 +176,67 @@ func (k *RetentionWorker) logOnce(err error) {
 // runOnce compresses and removes the segments that are due. It removes nothing until it has signed a retention
 // statement with the node's key, which requires the HSM.
 func (k *RetentionWorker) runOnce(ctx context.Context) error {
+	k.pacer.reset()
 	for {
-		refs, err := listSegments(k.dir)
-		if err != nil {
+		progress, err := k.pass(ctx)
+		if errors.Is(err, fs.ErrNotExist) { // an operator has moved a file
+			k.relistAt = time.Time{}
+		}
+
+		k.measureBacklog(ctx)
+		if !progress || ctx.Err() != nil {
 			return err
 		}
-		err = errors.Join(k.forecast(refs), k.updateStatement(refs))
-		err = errors.Join(err, k.chainErr) // keep a log that contradicts its statement as evidence
-		closed := max(0, len(refs)-protectedSegments)
-		if closed > 0 {
-			k.preallocateScratch(ctx)
+	}
+}
+
+// pass removes or compresses segments for about passDuration, and reports whether it should be called again.
+func (k *RetentionWorker) pass(ctx context.Context) (progress bool, err error) {
+	listErr := k.relist(ctx)
+	refs, err := k.Log.segments.current()
+	if err != nil {
+		return false, err
+	}
+
+	err = errors.Join(listErr, k.forecast(refs), k.updateStatement(refs))
+	err = errors.Join(err, k.chainErr) // keep a log that contradicts its statement as evidence
+	if len(refs) <= protectedSegments {
+		return false, err
+	}
+	k.preallocateScratch(ctx)
+
+	if k.signed != nil && k.chainErr == nil {
+		removed, problem := k.removeExpired(ctx, refs)
+		err = errors.Join(err, problem)
+		if removed && problem != nil {
+			k.logOnce(err) // the next pass may not repeat it
 		}
-		if k.signed != nil && k.chainErr == nil {
-			removed, problem := k.removeOldest(ctx, refs, closed)
-			if removed {
-				continue
-			}
-			err = errors.Join(err, problem)
-		}
-		compressed, problem := k.compressOldest(ctx, refs, closed)
-		if !compressed || ctx.Err() != nil {
-			return errors.Join(err, problem)
+		if removed {
+			return true, err
 		}
 	}
+
+	compressed, problem := k.compressDue(ctx, refs)
+	return compressed && problem == nil, errors.Join(err, problem)
+}
+
+// relist picks up the files that an operator has added or removed. It does nothing while the directory is unchanged.
+func (k *RetentionWorker) relist(ctx context.Context) error {
+	if time.Now().Before(k.relistAt) {
+		return nil
+	}
+
+	info, err := os.Stat(k.dir)
+	if err != nil || info.ModTime().Equal(k.listedModTime) {
+		return err
+	}
+	if err := k.Log.segments.reconcile(ctx); err != nil {
+		return err
+	}
+
+	k.listedModTime = info.ModTime()
+	k.relistAt = time.Now().Add(time.Duration(len(k.Log.segments.snapshot())) * relistDelay)
+	return nil
 }
 
 // updateStatement signs a new retention statement in two cases: a segment has been closed since the last statement, or
@@ -319,21 +366,6 @@ func (k *RetentionWorker) signAndStore(next Statement, record func() error) erro
 	return nil
 }
 
-// throttle pauses in proportion to the CPU time just used.
-func (k *RetentionWorker) throttle(ctx context.Context, worked time.Duration) error {
-	if err := ctx.Err(); err != nil || k.diskNearlyFull() {
-		return err
-	}
-	timer := time.NewTimer(min(k.throttleFactor*worked, time.Minute))
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
-}
-
 // diskNearlyFull reports whether the disk is so full that the worker should free space at full speed, even if that
 // slows down requests.
 func (k *RetentionWorker) diskNearlyFull() bool {
@@ -345,26 +377,4 @@ func (k *RetentionWorker) diskNearlyFull() bool {
 func (k *RetentionWorker) diskLow() bool {
 	free, total, err := k.space(k.dir)
 	return err == nil && free < total/lowSpaceFraction || k.diskNearlyFull()
-}
-
-// throttledReader reads a segment for the retention worker and pauses after each read.
-type throttledReader struct {
-	segmentReader
-	worker *RetentionWorker
-	ctx    context.Context //nolint:containedctx // io.ReaderAt takes no context
-	worked time.Duration   // thread CPU time at the start of the last pause
-}
-
-func (k *RetentionWorker) throttled(ctx context.Context, l segmentReader) *throttledReader {
-	return &throttledReader{l, k, ctx, threadTime()}
-}
-
-func (c *throttledReader) ReadAt(b []byte, off int64) (int, error) {
-	n, err := c.segmentReader.ReadAt(b, off)
-	if err != nil {
-		return n, err
-	}
-	since := c.worked
-	c.worked = threadTime() // CPU time spent pausing counts toward the next pause
-	return n, c.worker.throttle(c.ctx, c.worked-since)
 }

@@ -38,7 +38,7 @@ type scan struct {
 	// a running node may be writing the segment during the scan.
 	newest, live bool
 	report       func(Finding)
-	// record, if not nil, is called for each valid record.
+	// record, if not nil, is called for each valid record. It must not retain the line.
 	record func(*line)
 
 	headerNode string // node name in the segment header
@@ -55,14 +55,15 @@ type scan struct {
 
 // run verifies the segment. It returns only read errors; integrity problems are passed to s.report.
 func (s *scan) run() error {
+	var p parser
 	for off := int64(0); off < s.size; {
 		b, n, err := s.line(off)
 		if err != nil {
 			return err
 		}
 		if n > 0 {
-			if l, v := parseLine(b[:n]); v == lineValid {
-				s.link(off, &l)
+			if l, v := p.parse(b[:n]); v == lineValid {
+				s.link(off, l)
 				off += int64(n)
 				s.end = off
 				continue

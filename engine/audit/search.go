@@ -189,7 +189,7 @@ func (l *Log) Search(ctx context.Context, q Query) (SearchResult, error) {
 		return SearchResult{}, err
 	}
 	defer done()
-	return searchUntil(ctx, end, l.cfg.Dir, &l.indexes, q)
+	return searchUntil(ctx, end, &l.segments, &l.indexes, q)
 }
 
 // acquireSearch waits until fewer than maxSearches searches are running and all appended records have been written. The
@@ -209,20 +209,26 @@ func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), er
 	return func() { <-l.searches }, nil
 }
 
-func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCache, q Query) (SearchResult, error) {
-	refs, err := listSegments(dir)
+func searchUntil(ctx context.Context, end time.Time, segments *segmentList, known *indexCache, q Query) (SearchResult, error) {
+	refs, err := segments.current()
 	if err != nil {
 		return SearchResult{}, err
 	}
 	if q.Sequence > 0 {
 		q.Before, known = q.Sequence+1, nil // lookups by sequence number bypass the index
 	}
+	if q.Before > 0 {
+		n, _ := position(refs, q.Before)
+		refs = refs[:n]
+	}
+
 	out := SearchResult{Records: []Entry{}}
 	s := newUserSearch(&q, &out)
 	// A segment that starts before q.From does not end the search, because the clock may have been behind. Indexes
 	// make the older segments cheap to skip.
-	for _, ref := range slices.Backward(refs) {
-		if q.Before > 0 && ref.first >= q.Before {
+	for i, ref := range slices.Backward(refs) {
+		mayBeSkipped := i > 0 && q.Sequence == 0 // the oldest segment supplies RetainedSince
+		if mayBeSkipped && ref.times.outside(q.From, q.To) {
 			continue
 		}
 		spent := s.summary != nil && s.summary.scanned >= summaryBytes
@@ -237,8 +243,8 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 				return err
 			})
 		}
-		if errors.Is(err, fs.ErrNotExist) { // removed concurrently, along with all older segments
-			break
+		if errors.Is(err, fs.ErrNotExist) { // removed since it was listed; older segments may remain
+			continue
 		}
 		if err != nil {
 			return SearchResult{}, err

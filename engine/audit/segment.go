@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 )
 
 const (
@@ -44,6 +45,21 @@ type segmentRef struct {
 	compressed bool
 	// hasCompressedCopy means that an interrupted compression left the compressed file next to the plain one.
 	hasCompressedCopy bool
+
+	// Only a segmentList sets these fields. They are zero until the retention worker has seen the segment.
+	size  int64 // of the file at path
+	times indexedTimes
+}
+
+// indexedTimes is the time range of a segment according to its verified index.
+type indexedTimes struct {
+	known    bool
+	from, to int64 // in Unix seconds
+}
+
+// outside reports whether the segment is known to have no record in [from, to). A zero time means no bound.
+func (t indexedTimes) outside(from, to time.Time) bool {
+	return t.known && !overlaps(t.from, t.to, from, to)
 }
 
 func (s segmentRef) name() string { return filepath.Base(s.path) }

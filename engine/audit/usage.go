@@ -56,7 +56,7 @@ func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 	if q.Budget > 0 && q.Budget < time.Until(end) {
 		end = time.Now().Add(q.Budget)
 	}
-	refs, err := listSegments(l.cfg.Dir)
+	refs, err := l.segments.current()
 	if err != nil {
 		return Usage{}, err
 	}
@@ -66,6 +66,9 @@ func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 	}
 	out, all := Usage{Before: len(refs) > 0 && refs[0].first > 1}, usagePage{q: &q, usageTotals: usageTotals{}}
 	for i, ref := range slices.Backward(refs) {
+		if i > 0 && ref.times.outside(from, to) { // the oldest segment supplies Since
+			continue
+		}
 		if i < len(refs)-1 && !time.Now().Before(end) {
 			out.Before = true
 			break
@@ -75,9 +78,9 @@ func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 			continue
 		}
 		part, began, err := l.indexes.totals(ref)
-		if errors.Is(err, fs.ErrNotExist) { // removed concurrently, along with all older segments
+		if errors.Is(err, fs.ErrNotExist) { // removed since it was listed; older segments may remain
 			out.Before = true
-			break
+			continue
 		}
 		if err != nil {
 			return Usage{}, err
@@ -164,14 +167,13 @@ func (x *indexCache) totals(ref segmentRef) (usageTotals, time.Time, error) {
 // tallySegment adds a segment's records to the given totals, starting at the given offset. It returns the time of the
 // first record added.
 func tallySegment(ref segmentRef, from int64, all usageTotals) (began time.Time, err error) {
-	file, size, err := ref.open()
-	if errors.Is(err, fs.ErrNotExist) && !ref.compressed { // compressed concurrently
-		ref.path, ref.compressed = ref.path+compressedSuffix, true
-		file, size, err = ref.open()
-	}
+	file, size, err := ref.openCurrent()
 	if err != nil {
 		return began, err
 	}
+
+	var p parser
+	var usage usageRun
 	first := true
 	err = forEachChunk(file, byteRange{from, size}, func(lines []byte) {
 		if first {
@@ -179,11 +181,12 @@ func tallySegment(ref segmentRef, from int64, all usageTotals) (began time.Time,
 		}
 		for len(lines) > 0 {
 			n := bytes.IndexByte(lines, '\n') + 1
-			if l, v := parseLine(lines[:n]); v == lineValid && !l.header {
-				all.add(&l)
+			if l, v := p.parse(lines[:n]); v == lineValid && !l.header {
+				usage.add(l, all)
 			}
 			lines = lines[n:]
 		}
 	})
+	usage.flush(all)
 	return began, errors.Join(err, file.Close())
 }

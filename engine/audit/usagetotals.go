@@ -42,8 +42,22 @@ type usageTotals map[UsageKey]UsageCounts
 // dataActionPrefix selects the actions that count as usage: the data operations.
 const dataActionPrefix = "crypto."
 
-// add counts a record.
-func (s usageTotals) add(l *line) {
+// usageRun counts consecutive records with the same UsageKey, which saves building and hashing the key for each.
+type usageRun struct {
+	key    UsageKey
+	counts UsageCounts
+}
+
+// flush moves the counts to the totals.
+func (r *usageRun) flush(to usageTotals) {
+	if r.counts != (UsageCounts{}) {
+		to[r.key] = to[r.key].Plus(r.counts)
+		r.counts = UsageCounts{}
+	}
+}
+
+// add counts a record. The totals are complete only after flush.
+func (r *usageRun) add(l *line, to usageTotals) {
 	if len(l.subject) == 0 || len(l.time) < len("2026-12") || !bytes.HasPrefix(l.action, []byte(dataActionPrefix)) {
 		return
 	}
@@ -56,8 +70,15 @@ func (s usageTotals) add(l *line) {
 	default:
 		one.Refused = 1
 	}
-	w := UsageKey{string(l.time[:len("2026-12")]), string(l.tenant), string(l.subject), string(l.action)}
-	s[w] = s[w].Plus(one)
+
+	month := l.time[:len("2026-12")]
+	sameCaller := r.key.Subject == string(l.subject) && r.key.Tenant == string(l.tenant)
+	sameKey := sameCaller && r.key.Action == string(l.action) && r.key.Month == string(month)
+	if !sameKey {
+		r.flush(to)
+		r.key = UsageKey{string(month), string(l.tenant), string(l.subject), string(l.action)}
+	}
+	r.counts = r.counts.Plus(one)
 }
 
 // encode serializes the totals, sorted by UsageKey. Each string is stored as the length of the prefix that it shares

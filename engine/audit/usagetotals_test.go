@@ -18,7 +18,9 @@ func TestUsageCountsFailedItems(t *testing.T) {
 		hash := hexOf(Hash{})
 		text, _ := appendHash(append(appendRecordStart(nil, 1, 0, &hash), w.text...), 0, &hash)
 		l, _ := parseLine(text)
-		totals.add(&l)
+		var run usageRun
+		run.add(&l, totals)
+		run.flush(totals)
 		return UsageKey{Month: "2026-01", Subject: r.Subject, Action: r.Action}
 	}
 	add(Record{Action: "crypto.decrypt"})

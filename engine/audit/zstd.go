@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -46,14 +47,19 @@ func (s segmentRef) open() (segmentReader, int64, error) {
 	return f, info.Size(), nil
 }
 
-// openCurrent opens the segment, even if it was compressed after it was listed.
+// openCurrent opens the segment, even if it was compressed or decompressed after it was listed.
 func (s *segmentRef) openCurrent() (segmentReader, int64, error) {
 	file, size, err := s.open()
-	if errors.Is(err, fs.ErrNotExist) && !s.compressed {
-		s.path, s.compressed = s.path+compressedSuffix, true
-		file, size, err = s.open()
+	if !errors.Is(err, fs.ErrNotExist) {
+		return file, size, err
 	}
-	return file, size, err
+
+	current, err := statSegment(filepath.Dir(s.path), s.first)
+	if err != nil {
+		return nil, 0, err
+	}
+	*s = current
+	return s.open()
 }
 
 // damagedError marks corrupt contents of a compressed segment, index or statement, as opposed to an I/O error.

@@ -31,6 +31,7 @@ var scaleRows = []scaleRow{
 	{"cluster-keys", 250_000, func(s *bench, b *testing.B, n int) { s.scaleCluster(b, population{keys: n}) }},
 	{"cluster-secrets", 250_000, func(s *bench, b *testing.B, n int) { s.scaleCluster(b, population{secrets: n}) }},
 	{"segment-change", installedSegmentKiB, (*bench).scaleSegmentChange},
+	{"audit-start", 30_000, (*bench).scaleAuditStart},
 	{"rotation", 100_000, (*bench).scaleRotation},
 	{"restore", 1_000_000, (*bench).scaleRestore},
 	{"misses", 5000, (*bench).scaleMisses},
@@ -38,7 +39,7 @@ var scaleRows = []scaleRow{
 }
 
 const (
-	defaultScaleRows = "writes,keys,secrets,keys=1000000,cluster-keys,cluster-secrets,rotation,restore,misses,packages"
+	defaultScaleRows = "writes,keys,secrets,keys=1000000,cluster-keys,cluster-secrets,audit-start,rotation,restore,misses,packages"
 	// minRecords exceeds the number of contexts of a new development node.
 	minRecords = 100
 	// baseRecords is the size of the state with which the cost of writes is compared.

@@ -1,0 +1,192 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// segmentList holds the segments of an open log, so that its users need not list a directory of a million files.
+// Operators can still move files: a caller that misses one calls refresh, and the retention worker calls reconcile.
+// Verify and Print never use the list.
+type segmentList struct {
+	dir   string
+	added atomic.Uint64 // number of insertions
+
+	mu     sync.Mutex
+	refs   []segmentRef // oldest first
+	shared bool         // a snapshot uses the memory of refs
+}
+
+// position returns the index at which the segment with the given first record is, or would be inserted.
+func position(refs []segmentRef, first uint64) (i int, found bool) {
+	return slices.BinarySearchFunc(refs, first, func(ref segmentRef, first uint64) int { return cmp.Compare(ref.first, first) })
+}
+
+// snapshot returns the segments, oldest first. The result never changes, and the caller must not modify it.
+func (s *segmentList) snapshot() []segmentRef {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.shared = true
+	return slices.Clip(s.refs)
+}
+
+// current is like snapshot, but first checks where the log starts, because callers report that without opening a file.
+func (s *segmentList) current() ([]segmentRef, error) {
+	for {
+		refs := s.snapshot()
+		if len(refs) == 0 {
+			return nil, nil
+		}
+
+		changed, err := s.refresh(refs[0].first)
+		if err != nil || !changed {
+			return refs, err
+		}
+	}
+}
+
+// find returns the segment with the given first record.
+func (s *segmentList) find(first uint64) (segmentRef, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	i, found := position(s.refs, first)
+	if !found {
+		return segmentRef{}, false
+	}
+	return s.refs[i], true
+}
+
+// add lists a segment that the log has just created.
+func (s *segmentList) add(first uint64, size int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.put(segmentRef{path: filepath.Join(s.dir, segmentName(first)), first: first, size: size})
+}
+
+// setTimes stores the time range of a segment, if it is still listed.
+func (s *segmentList) setTimes(first uint64, times indexedTimes) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if i, found := position(s.refs, first); found {
+		ref := s.refs[i]
+		ref.times = times
+		s.put(ref)
+	}
+}
+
+// refresh updates, inserts or deletes one entry according to the files on disk.
+func (s *segmentList) refresh(first uint64) (changed bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	i, listed := position(s.refs, first)
+	ref, err := statSegment(s.dir, first)
+	switch {
+	case err == nil:
+		if listed {
+			ref.times = s.refs[i].times
+		}
+		return s.put(ref), nil
+	case !errors.Is(err, fs.ErrNotExist):
+		return false, err
+	case !listed:
+		return false, nil
+	case i == 0:
+		s.refs = s.refs[1:]
+	default:
+		s.unshare()
+		s.refs = slices.Delete(s.refs, i, i+1)
+	}
+	return true, nil
+}
+
+// put inserts or replaces an entry. The caller must hold s.mu.
+func (s *segmentList) put(ref segmentRef) (changed bool) {
+	i, listed := position(s.refs, ref.first)
+	if listed && s.refs[i] == ref {
+		return false
+	}
+
+	if i < len(s.refs) { // appending affects no snapshot
+		s.unshare()
+	}
+	if listed {
+		s.refs[i] = ref
+		return true
+	}
+
+	s.refs = slices.Insert(s.refs, i, ref)
+	s.added.Add(1)
+	return true
+}
+
+// unshare makes s.refs safe to modify. The caller must hold s.mu.
+func (s *segmentList) unshare() {
+	if s.shared {
+		s.refs = slices.Clone(s.refs)
+		s.shared = false
+	}
+}
+
+// reconcile lists the directory, and refreshes the entries that differ from it or have no size yet.
+func (s *segmentList) reconcile(ctx context.Context) error {
+	onDisk, err := listSegments(s.dir)
+	if err != nil {
+		return err
+	}
+
+	var stale []uint64
+	listed := s.snapshot()
+	for _, ref := range listed {
+		i, found := position(onDisk, ref.first)
+		sameFiles := found && onDisk[i].path == ref.path && onDisk[i].hasCompressedCopy == ref.hasCompressedCopy
+		if !sameFiles || ref.size == 0 {
+			stale = append(stale, ref.first)
+		}
+	}
+	for _, ref := range onDisk {
+		if _, found := position(listed, ref.first); !found {
+			stale = append(stale, ref.first)
+		}
+	}
+
+	for _, first := range stale {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if _, err := s.refresh(first); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// statSegment describes the files of one segment. It checks the plain file first, because compression deletes that
+// file last.
+func statSegment(dir string, first uint64) (segmentRef, error) {
+	path := filepath.Join(dir, segmentName(first))
+	plain, err := os.Stat(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return segmentRef{}, err
+	}
+
+	compressed, err := os.Stat(path + compressedSuffix)
+	if plain != nil {
+		return segmentRef{path: path, first: first, size: plain.Size(), hasCompressedCopy: err == nil}, nil
+	}
+	if err != nil {
+		return segmentRef{}, err
+	}
+	return segmentRef{path: path + compressedSuffix, first: first, size: compressed.Size(), compressed: true}, nil
+}
