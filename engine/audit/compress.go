@@ -101,7 +101,8 @@ func (k *RetentionWorker) compressSegment(ctx context.Context, ref segmentRef) e
 	if err := k.beforeStep("remove the plain segment"); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(ref.path), atomicfile.SyncDir(k.dir))
+	_ = from.Close() // an open file cannot be freed in steps
+	return unlinkSegment(ref.path)
 }
 
 func (k *RetentionWorker) compressTo(ctx context.Context, path string, from segmentReader, size int64) error {

@@ -465,7 +465,7 @@ func (x *index) checkSegment(ref segmentRef, node string) error {
 	if x.first != ref.first || x.node != node {
 		return damaged(fmt.Errorf("the index belongs to the segment starting at record %d on node %s", x.first, x.node))
 	}
-	f, err := os.Open(ref.path)
+	f, err := openLinked(ref.path)
 	if err != nil {
 		return err
 	}

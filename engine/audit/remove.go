@@ -11,7 +11,6 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/clock"
-	"cryptoserve/engine/sys/atomicfile"
 )
 
 // recheckDelay is the delay before retrying the oldest segment after it failed verification or could not be removed.
@@ -200,7 +199,7 @@ func (k *RetentionWorker) removeSegment(ref segmentRef, removal *Removal) error 
 	if err := k.beforeStep("remove"); err != nil {
 		return err
 	}
-	if err := errors.Join(os.Remove(ref.path), atomicfile.SyncDir(k.dir)); err != nil {
+	if err := unlinkSegment(ref.path); err != nil {
 		return err
 	}
 	_, _ = k.Log.segments.refresh(ref.first) // on failure, repeated by the next pass

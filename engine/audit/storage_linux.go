@@ -46,6 +46,21 @@ func dropCache(f *os.File) error {
 	return os.NewSyscallError("fadvise", err)
 }
 
+// isLastReference reports whether f is known to have no name, and no other descriptor or mapping in any process.
+func isLastReference(f *os.File) bool {
+	var stat unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &stat); err != nil || stat.Nlink > 0 { // #nosec G115 -- as above
+		return false
+	}
+
+	// The kernel grants a write lease only on a file that is not open elsewhere; see fcntl(2).
+	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
+}
+
 // Space returns the available and total bytes of the file system that contains dir.
 func Space(dir string) (free, total int64, err error) {
 	var s unix.Statfs_t

@@ -16,6 +16,8 @@ func allocate(*os.File, int64) error { return nil }
 
 func dropCache(*os.File) error { return nil }
 
+func isLastReference(*os.File) bool { return false }
+
 // Space always returns errors.ErrUnsupported on this platform.
 func Space(string) (free, total int64, err error) { return 0, 0, errors.ErrUnsupported }
 

@@ -29,7 +29,7 @@ type segmentReader interface {
 
 // open opens the segment for reading and returns its uncompressed size.
 func (s segmentRef) open() (segmentReader, int64, error) {
-	f, err := os.Open(s.path)
+	f, err := openLinked(s.path)
 	if err != nil {
 		return nil, 0, err
 	}
