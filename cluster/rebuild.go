@@ -20,6 +20,8 @@ const opRebuild = "cluster.Rebuild"
 // Rebuild gives a new single-node cluster the state of a lost cluster's backup, at the given time in Unix milliseconds;
 // see Backup.CopyInto. It installs that state as a snapshot, which Raft supports only in a new cluster, so the node must
 // have no peers and no tenants, and must not be serving yet. A running cluster uses Backup.Restore instead.
+//
+// Rebuild releases the backup's records once it has copied them.
 func (n *Node) Rebuild(ctx context.Context, b *state.Backup, at int64) error {
 	if !n.solo.Load() {
 		return fault.New(fault.Conflict, opRebuild, "only a new single-node cluster can be rebuilt from a backup")
@@ -44,6 +46,8 @@ func (n *Node) rebuild(ctx context.Context, b *state.Backup, at int64) error {
 	if err != nil {
 		return err
 	}
+	b.Release()
+
 	// Raft would keep a timeout running while it installs the state.
 	err = n.raft.Restore(&raft.SnapshotMeta{Version: storage.SnapshotVersion}, &restoreSource{term, rebuilt}, 0)
 	if err := errors.Join(err, n.fsm.failure()); err != nil {
@@ -81,6 +85,6 @@ func (r *restoreSource) WriteTo(w io.Writer) (int64, error) {
 		return 0, errors.New("cluster: the leader changed during the restore")
 	}
 	view := r.view
-	r.view = nil // Raft loads the snapshot next, and the memory is sized for only two copies of the state
+	r.view = nil // Raft loads the snapshot next, which creates another copy of the state
 	return 0, sink.WriteState(sink.Meta.Index, view.EncodeItems)
 }

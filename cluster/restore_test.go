@@ -94,7 +94,10 @@ func TestRestoreSurvivesRestart(t *testing.T) {
 		if n.Expired(n.Lease()) || len(n.View().Tenant("ten-lost").Versions()) != 4 || n.Epoch() == epoch {
 			t.Fatal("the node has no lease, the state is not that of the backup, or the epoch did not change")
 		}
-		if err := n.Rebuild(testContext(t), b, 99); err == nil {
+		if len(b.View().Tenants()) > 0 {
+			t.Error("the backup's records are still in memory")
+		}
+		if err := n.Rebuild(testContext(t), lostSite(t, 2, 2), 99); err == nil {
 			t.Fatal("a cluster with tenants was rebuilt")
 		}
 		_, restored := n.Digest()

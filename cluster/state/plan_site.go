@@ -24,6 +24,7 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 	legacy := &spillWriter{newScratch: newScratch, loader: NewLoader(txn)}
 
 	var err error
+	flushCounts := batchCounts(txn)
 	for _, t := range tables {
 		if t.class == classLocal {
 			for record := range allRecords(empty.txn, t.name) {
@@ -49,6 +50,7 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 		return nil, err
 	}
 
+	flushCounts()
 	b.copyAuditMemberships(txn, at)
 	insert(txn, tableHistory, b.history().forked(own.Now.History))
 	txn.Commit()

@@ -154,6 +154,7 @@ func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {
 		if before := first[keys.Usage](txn, tableUsage, indexID, u.Key); before != nil {
 			u = before.Add(u)
 		}
+		shareStrings(txn, &u)
 		put(txn, tableUsage, &u)
 	}
 	return accepted

@@ -89,6 +89,9 @@ func (b *Backup) withCheckValues(record any) any {
 // View returns the state in the backup.
 func (b *Backup) View() *View { return b.view }
 
+// Release frees the backup's records. Afterward, it has an empty state.
+func (b *Backup) Release() { b.view = NewView(New(), b.Index) }
+
 // NewBackup prepares a backup of v. term is the term of the last applied entry. It scans the state once to compute the
 // digest; Write scans it again.
 func NewBackup(v *View, cluster string, term uint64) (*Backup, error) {
@@ -218,7 +221,7 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 		if i.Table == legacyTableNumber && newScratch != nil {
 			err = legacy.add(encoded)
 		} else {
-			err = putItem(txn, i)
+			err = putItemUnchecked(txn, i) // see the second digest below
 		}
 		if err != nil {
 			return nil, fmt.Errorf("record %d: %w", s.Records, err)
@@ -233,17 +236,18 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	}
 
 	flushCounts()
+	txn.Compact()
 	txn.Commit()
 	s.view = NewView(db, header.Index)
 
 	// The trailer check covered the bytes that were read. Compute the digest again from the loaded tables, which
-	// differs if records were duplicated or out of order.
+	// differs if records were duplicated, out of order or not canonically encoded.
 	now := s.view.Digest()
 	if err := s.view.DiskKeyError(); err != nil {
 		return nil, err
 	}
 	if now != s.Digest {
-		return nil, errOrder
+		return nil, fmt.Errorf("%w, or their encoding is not deterministic CBOR", errOrder)
 	}
 	return s, nil
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -97,6 +98,10 @@ func TestReadBackupRefuses(t *testing.T) {
 		return bytes.Join(slices.Replace(slices.Clone(parts), at, at+replaced, by...), nil)
 	}
 	trailer := func(count uint64, digest [32]byte) []byte { return extra(backupTrailer{Count: count, Digest: digest}) }
+	onlyTenant := func(record ...byte) []byte { // with a matching trailer
+		part := raw(item{Table: 2, Record: record})
+		return slices.Concat(parts[0], part, trailer(1, sha256.Sum256(part[4:])))
+	}
 	swapped := with(2, 2, parts, parts[3], parts[2])
 	for name, c := range map[string]struct {
 		records []byte
@@ -115,7 +120,10 @@ func TestReadBackupRefuses(t *testing.T) {
 		"an impossible length":  {[]byte{0xff, 0xff, 0xff, 0xff}, "invalid length"},
 		"no length":             {make([]byte, 4), "invalid length"},
 		"an unknown table":      {with(2, 1, parts, raw(item{Table: 250, Record: []byte{0xa0}})), "table 250"},
-		"a record of no table":  {with(2, 1, parts, raw(item{Table: 2, Record: []byte{0xf6}})), "table tenants"},
+		"a record of no table":  {onlyTenant(0x01), "table tenants"},
+		"an unknown field":      {onlyTenant(0xa1, 0x18, 0xff, 0x01), "table tenants"},
+		"a null record":         {onlyTenant(0xf6), "not deterministic"},
+		"missing fields":        {onlyTenant(0xa0), "not deterministic"},
 		"what is no item":       {[]byte{0, 0, 0, 1, 0xa0}, "item 0"},
 		"a cut within a record": {records[:len(records)/2], "truncated in"},
 		"a cut within a length": {records[:len(parts[0])+2], "truncated in item 1"},

@@ -81,6 +81,14 @@ func putItem(txn *memdb.Txn, i item) error {
 	return loadRecord(txn, i.Table, func(r any) error { return command.Unmarshal(i.Record, r) })
 }
 
+// putItemUnchecked is like putItem, but leaves it to the caller to verify that the encoding is canonical.
+func putItemUnchecked(txn *memdb.Txn, i item) error {
+	return loadRecord(txn, i.Table, func(r any) error {
+		_, err := command.UnmarshalFirstTrusted(i.Record, r)
+		return err
+	})
+}
+
 func loadRecord(txn *memdb.Txn, number uint8, decode func(record any) error) error {
 	at := slices.IndexFunc(tables, func(t table) bool { return t.number == number })
 	if at < 0 {
@@ -98,6 +106,7 @@ func loadRecord(txn *memdb.Txn, number uint8, decode func(record any) error) err
 		return nil
 	}
 
+	shareStrings(txn, r)
 	adjustRecordCounts(txn, t.name, r, 1)
 	if err := txn.Insert(t.name, r); err != nil {
 		return fmt.Errorf("record of table %s: %w", t.name, err)
