@@ -28,13 +28,16 @@ type effects struct {
 
 const changeBatch = 1000
 
-// batches yields the changes in order, a part at a time.
+// batches yields the changes in order, a part at a time. A part is valid only until yield returns.
 func (e *effects) batches(yield func([]diff.Change) bool) {
 	if !yield(e.changes) {
 		return
 	}
+
+	var part []diff.Change
 	for writes := range slices.Chunk(e.backlog, changeBatch) {
-		if !yield(diff.Of(writes)) {
+		part = diff.Append(part[:0], writes)
+		if !yield(part) {
 			return
 		}
 	}
@@ -139,6 +142,9 @@ func (w *changeWriter) add(changes []diff.Change) {
 			w.own = append(w.own, ch.Change)
 		}
 		if ch.Tenant != "" && (ch.Tenant != w.outcome.Tenant || !private && !ch.Shared) {
+			if len(separate) == 0 { // most batches belong to one tenant
+				separate[ch.Tenant] = make([]audit.Change, 0, len(changes)-i)
+			}
 			separate[ch.Tenant] = append(separate[ch.Tenant], ch.Change)
 		}
 	}

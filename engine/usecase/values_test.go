@@ -70,7 +70,11 @@ func TestBatchesHaveEveryChangeInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	batches := slices.Collect(c.effects.batches)
+
+	var batches [][]diff.Change
+	for part := range c.effects.batches {
+		batches = append(batches, slices.Clone(part))
+	}
 	if got, want := slices.Concat(batches...), diff.Of(all); len(batches) != 3 || !slices.Equal(got, want) {
 		t.Errorf("got %d changes in %d batches, want %d in 3, in the order of the writes", len(got), len(batches), len(want))
 	}

@@ -31,8 +31,10 @@ type Change struct {
 }
 
 // Of returns the fields that differ between the old and the new record of each write.
-func Of(writes []command.Write) []Change {
-	var changes []Change
+func Of(writes []command.Write) []Change { return Append(nil, writes) }
+
+// Append is like Of, but appends to changes.
+func Append(changes []Change, writes []command.Write) []Change {
 	for _, w := range writes {
 		before, after := describe(w.Old), describe(w.New)
 		for i := range max(len(before), len(after)) {
