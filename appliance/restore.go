@@ -68,6 +68,8 @@ func restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 		return err
 	}
 	host.TuneGC()
+	defer host.KeepPeakMemory()()
+
 	ctx, cancel := deadline.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	if err := n.openForRestore(ctx); err != nil {

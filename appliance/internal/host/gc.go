@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 )
 
 // gcPercent lets the heap grow to five times the live data between collections. The live heap is only a few megabytes
@@ -21,17 +22,34 @@ func TuneGC() { startPacing() }
 
 var startPacing = sync.OnceFunc(func() { pace(pacing{}) })
 
+// KeepPeakMemory keeps the soft memory limit from falling until release is called. It is for a task that needs its peak
+// memory early: returning that memory would only make the rest of the task collect garbage more often.
+func KeepPeakMemory() (release func()) {
+	peakHolds.Add(1)
+	return func() { peakHolds.Add(-1) }
+}
+
+var peakHolds atomic.Int32
+
 // pacing holds the collector's target percentage and soft memory limit.
 type pacing struct {
 	percent int
 	limit   int64
 }
 
-// pace sets them for the current heap, and runs again after the next collection. Its argument is what it set last.
+// floor returns the lowest soft memory limit that may follow p.
+func (p pacing) floor() int64 {
+	if peakHolds.Load() > 0 {
+		return p.limit
+	}
+	return 0
+}
+
+// pace sets the pacing for the current heap, and runs again after the next collection. Its argument is what it set last.
 func pace(current pacing) {
 	memory, scanned := ReadMemory(), []metrics.Sample{{Name: "/gc/scan/total:bytes"}}
 	metrics.Read(scanned)
-	next := pacing{growthPercent(memory.Live, scanned[0].Value.Uint64()), memory.softLimit()}
+	next := pacing{growthPercent(memory.Live, scanned[0].Value.Uint64()), memory.softLimit(current.floor())}
 	// Each change briefly stops all goroutines.
 	if _, set := os.LookupEnv("GOGC"); !set && next.percent != current.percent {
 		debug.SetGCPercent(next.percent)

@@ -20,3 +20,21 @@ func TestGrowthPercent(t *testing.T) {
 		}
 	}
 }
+
+func TestKeepPeakMemory(t *testing.T) {
+	peak := pacing{limit: 4e9}
+	expect := func(m Memory, want int64) {
+		t.Helper()
+		if got := m.softLimit(peak.floor()); got != want {
+			t.Errorf("%+v: got limit %d, want %d", m, got, want)
+		}
+	}
+
+	release := KeepPeakMemory()
+	expect(Memory{Live: 2e9, Available: 8e9}, 4e9)
+	expect(Memory{Live: 3e9, Available: 8e9}, 4.2e9)
+	expect(Memory{Live: 2e9, Available: 4e9}, 3.6e9)
+
+	release()
+	expect(Memory{Live: 2e9, Available: 8e9}, 2.8e9)
+}

@@ -28,6 +28,14 @@ const (
 // minSoftLimit restricts the heap growth of a node with few records during bursts of large requests.
 const minSoftLimit = 512 << 20
 
+// The headroom is the memory above the live heap in which garbage accumulates. It is 75% of the live heap up to
+// ampleHeadroom, and never less than 40%. Halving it doubles the collector's CPU time.
+const (
+	maxHeadroomPercent = 75
+	minHeadroomPercent = 40
+	ampleHeadroom      = 700 << 20
+)
+
 // Memory describes the process's memory in bytes.
 type Memory struct {
 	Live      uint64 // the heap after the latest collection
@@ -50,9 +58,15 @@ func (m Memory) Low() bool {
 // Full reports whether the node must store no more records.
 func (m Memory) Full() bool { return m.Live > m.Available/100*fullPercent }
 
-// softLimit returns the memory that the Go runtime should stay within until the next collection.
-func (m Memory) softLimit() int64 {
-	return int64(min(max(m.Live/4*7, minSoftLimit), m.Available/100*ceilingPercent)) // #nosec G115 -- Available fits
+// softLimit returns the memory that the Go runtime should stay within until the next collection. It is at least
+// floor, if that much is available.
+func (m Memory) softLimit(floor int64) int64 {
+	headroom := min(m.Live/100*maxHeadroomPercent, ampleHeadroom)
+	headroom = max(headroom, m.Live/100*minHeadroomPercent)
+
+	wanted := int64(m.Live + headroom)                   // #nosec G115 -- a heap's size fits
+	ceiling := int64(m.Available / 100 * ceilingPercent) // #nosec G115 -- Available fits
+	return min(max(wanted, floor, minSoftLimit), ceiling)
 }
 
 var memoryOverride = sync.OnceValue(func() uint64 {

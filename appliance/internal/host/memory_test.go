@@ -15,13 +15,15 @@ func TestMemoryFollowsTheHost(t *testing.T) {
 	}{
 		{Memory{Live: 10 * mb, Available: 8000 * mb}, minSoftLimit, false, false},
 		{Memory{Live: 10 * mb, Available: 300 * mb}, 270 * mb, false, false},
-		{Memory{Live: 1000 * mb, Available: 8000 * mb}, 1750 * mb, false, false},
-		{Memory{Live: 1000 * mb, Available: 2000 * mb}, 1750 * mb, true, false},
+		{Memory{Live: 1000 * mb, Available: 8000 * mb}, 1000*mb + ampleHeadroom, false, false},
+		{Memory{Live: 1000 * mb, Available: 2000 * mb}, 1000*mb + ampleHeadroom, true, false},
+		{Memory{Live: 400 * mb, Available: 8000 * mb}, 700 * mb, false, false},
+		{Memory{Live: 2000 * mb, Available: 8000 * mb}, 2800 * mb, false, false},
 		{Memory{Live: 1400 * mb, Available: 2000 * mb}, 1800 * mb, true, true},
-		{Memory{Live: 1000 * mb, Available: 8000 * mb, Override: 500 * mb}, 1750 * mb, true, false},
+		{Memory{Live: 1000 * mb, Available: 8000 * mb, Override: 500 * mb}, 1000*mb + ampleHeadroom, true, false},
 	} {
-		if m := c.memory; m.softLimit() != c.limit || m.Low() != c.low || m.Full() != c.full {
-			t.Errorf("%+v: got limit %d, low %t, full %t", c, m.softLimit(), m.Low(), m.Full())
+		if m := c.memory; m.softLimit(0) != c.limit || m.Low() != c.low || m.Full() != c.full {
+			t.Errorf("%+v: got limit %d, low %t, full %t", c, m.softLimit(0), m.Low(), m.Full())
 		}
 	}
 	if m := ReadMemory(); m.Available <= m.Live || m.Available == math.MaxInt64 {
