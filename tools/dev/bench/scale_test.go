@@ -34,12 +34,13 @@ var scaleRows = []scaleRow{
 	{"audit-start", 30_000, (*bench).scaleAuditStart},
 	{"rotation", 100_000, (*bench).scaleRotation},
 	{"restore", 1_000_000, (*bench).scaleRestore},
+	{"memory", 1_000_000, (*bench).scaleMemory},
 	{"misses", 5000, (*bench).scaleMisses},
 	{"packages", 100_000, (*bench).scalePackages},
 }
 
 const (
-	defaultScaleRows = "writes,keys,secrets,keys=1000000,cluster-keys,cluster-secrets,audit-start,rotation,restore,misses,packages"
+	defaultScaleRows = "writes,keys,secrets,keys=1000000,cluster-keys,cluster-secrets,audit-start,rotation,restore,memory,misses,packages"
 	// minRecords exceeds the number of contexts of a new development node.
 	minRecords = 100
 	// baseRecords is the size of the state with which the cost of writes is compared.
@@ -85,9 +86,7 @@ func (s *bench) scaleWrites(b *testing.B, records int) {
 	}
 	nodes := []*scaleNode{start(s, "", baseRecords), start(s, "", records)}
 	if s.options.beside != "" {
-		other := *s.options
-		other.daemon = other.beside
-		nodes = append(nodes, start(&bench{options: &other, dir: s.dir}, "beside-", baseRecords))
+		nodes = append(nodes, start(s.besideBuild(), "beside-", baseRecords))
 	}
 	operations := []scaleOperation{keyCreation, firstEncryption, appRoleLogin, secretWrite}
 	if s.vault != "" {
