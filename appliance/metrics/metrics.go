@@ -30,6 +30,8 @@ const Prefix = "cryptoserve_"
 type Snapshot struct {
 	// Stores is the number of configured key stores, of which StoresUnavailable are unavailable.
 	Stores, StoresUnavailable int
+	// AuditBacklog is the number of audit records that await each kind of background work.
+	AuditBacklog map[string]uint64
 
 	Version  string
 	State    string

@@ -303,6 +303,15 @@ var table = []Metric{
 		},
 	},
 	{
+		"audit_backlog_records", gauge, []string{"work"}, "Audit records that are due for `indexing`, `compression`, " +
+			"`retention`, `archiving`, `forwarding` (by the slowest sink) or `cosigning`.",
+		func(r *Snapshot, s emitter) {
+			for work, records := range r.AuditBacklog {
+				s.value(float64(records), work)
+			}
+		},
+	},
+	{
 		"audit_sink_waiting_records", gauge, []string{"sink"}, "Audit records not yet delivered to a " +
 			"[collector](../operate/audit-forwarding.md), by sink name.",
 		func(r *Snapshot, s emitter) {
