@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// batchBytes is the approximate size of a batch.
+	// batchBytes is the approximate size of a batch, unless the sink is falling behind (see batchSize).
 	batchBytes = 512 << 10
-	// batchDelay is the pause after each batch, so that a busy log is sent in a few large batches.
+	// batchDelay is the pause after catching up, so that a busy log is sent in a few large batches.
 	batchDelay = 100 * time.Millisecond
 	// defaultTimeout bounds connecting, sending an HTTPS batch, and waiting for the next acknowledgment.
 	defaultTimeout = 30 * time.Second
@@ -89,8 +89,8 @@ type Sink struct {
 	batch      []record      // records that were read but not yet sent
 	batchLimit int           // maximum records per send; the value batchBytes means no limit
 	narrowed   bool          // batchLimit was reduced after a rejection
-	began      time.Time     // when the batch was read
-	backlog    bool          // more records are waiting after this batch
+	size       batchSize
+	backlog    bool // more records are waiting after this batch
 	rejection  rejection
 	bisecting  bool // looking for a record, at or before suspect, that causes disconnects
 	suspect    uint64
@@ -271,6 +271,7 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 			s.batch = s.batch[n:]
 		}
 		if err != nil {
+			s.size.noteFailure(time.Now())
 			response, rejected := errors.AsType[rejectedError](err)
 			if n == 0 && (rejected || again) {
 				s.batchLimit = max(1, len(records)/2) // bisect to isolate a rejected record
@@ -282,12 +283,8 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 			return err
 		}
 		again, s.batchLimit = false, min(2*s.batchLimit, batchBytes)
-		if len(s.batch) == 0 {
-			rest := batchDelay
-			if s.backlog { // limit catching up to half of one CPU
-				rest = min(rest, time.Since(s.began))
-			}
-			pause(ctx, rest)
+		if len(s.batch) == 0 && !s.backlog {
+			pause(ctx, batchDelay)
 		}
 	}
 }
@@ -297,7 +294,8 @@ func (s *Sink) readBatch(ctx context.Context) error {
 	if s.reader == nil {
 		s.reader = s.Log.ReadFrom(s.sent + 1)
 	}
-	run, err := s.reader.Next(ctx, batchBytes)
+	limit := s.size.next(s.backlog, s.Status().Waiting, time.Now())
+	run, err := s.reader.Next(ctx, limit)
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -306,7 +304,7 @@ func (s *Sink) readBatch(ctx context.Context) error {
 		return fmt.Errorf("read audit log: %w", err)
 	}
 	s.batch = s.batch[:0]
-	s.began, s.backlog = time.Now(), len(run.Text) > batchBytes/2
+	s.backlog = len(run.Text) > batchBytes/2
 	if run.StartsSegment || run.First != s.read.Sequence+1 {
 		s.read = audit.Mark{} // the previous line's hash is unknown
 	}
@@ -352,17 +350,22 @@ func (s *Sink) rewind() {
 	if s.reader != nil {
 		_ = s.reader.Close() // opened read-only
 	}
-	s.reader, s.batch = nil, nil
+	s.reader, s.batch, s.backlog = nil, nil, false
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.read, s.sent, s.unacked = s.cursor.Taken, s.cursor.Taken.Sequence, nil
 }
 
-// noteIdle records that no records are waiting to be sent.
+// noteIdle records that the batch was sent. A backlog keeps its age until the next batch is read.
 func (s *Sink) noteIdle() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.oldest = (time.Time{}); s.Log.Status().Durable <= s.sent && len(s.unacked) == 0 {
+
+	caughtUp := s.Log.Status().Durable <= s.sent
+	if caughtUp || !s.backlog {
+		s.oldest = time.Time{}
+	}
+	if caughtUp && len(s.unacked) == 0 {
 		s.failing = time.Time{}
 	}
 }

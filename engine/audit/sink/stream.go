@@ -38,7 +38,7 @@ func (s *Stream) open(ctx context.Context, timeout time.Duration, receive func(n
 	if err != nil {
 		return nil, err
 	}
-	conn = quickAckConn{conn}
+	conn = &quickAckConn{Conn: conn}
 	if s.TLS != nil {
 		config, err := s.TLS()
 		if err == nil {
@@ -70,15 +70,22 @@ func connect(conn net.Conn, timeout time.Duration, receive func(net.Conn) error)
 // quickAckConn sends a TCP ACK immediately after each read. A collector writes each record acknowledgment separately,
 // and Nagle's algorithm (RFC 896) holds back its next write until the previous one has received a TCP ACK. The usual 40
 // ms ACK delay would therefore limit throughput.
-type quickAckConn struct{ net.Conn }
+type quickAckConn struct {
+	net.Conn
+	filled bool // the last read filled its buffer, so more data is probably waiting
+}
 
-// ackReadDelay is the pause before each read from a collector. It lets several acknowledgments arrive and be read
+// ackReadDelay is the pause before waiting for a collector. It lets several acknowledgments arrive and be read
 // together, because waking up for each one would dominate CPU time.
 const ackReadDelay = time.Millisecond
 
-func (p quickAckConn) Read(b []byte) (int, error) {
-	time.Sleep(ackReadDelay)
+func (p *quickAckConn) Read(b []byte) (int, error) {
+	if !p.filled {
+		time.Sleep(ackReadDelay)
+	}
+
 	n, err := p.Conn.Read(b)
+	p.filled = n == len(b)
 	quickAck(p.Conn)
 	return n, err
 }
