@@ -23,10 +23,8 @@ const (
 	// saveInterval is how often the tree's size and root hash are saved. At startup, the records added since the last
 	// save are read from the log again.
 	saveInterval = 10 * time.Second
-	// runBytes is how many bytes of the log are read at a time. While Grow works through a backlog, it sleeps after
-	// each read for throttleFactor times the duration of that read, to leave CPU time for requests.
-	runBytes       = 1 << 20
-	throttleFactor = 4
+	// runBytes is how many bytes of the log are read at a time.
+	runBytes = 1 << 20
 )
 
 // ErrRemoved means that a proof needs the hashes of records that are no longer in the log.
@@ -46,6 +44,8 @@ type Tree struct {
 	Config
 
 	reader  *audit.Reader
+	grown   Head      // the latest result of Grow
+	dirty   bool      // grown has not been saved
 	saved   time.Time // time of the last save attempt
 	unsaved bool      // the last save failed
 
@@ -197,33 +197,36 @@ func (t *Tree) readRemoved() int64 {
 	return size
 }
 
-// Grow adds all durable records to the tree and returns the new head.
+// Grow adds the records that are durable now to the tree and returns the new head. It does not wait for later ones,
+// because a busy log always has more.
 func (t *Tree) Grow(ctx context.Context) (Head, error) {
-	for t.next() <= t.Log.Status().Durable {
-		began := time.Now()
-		before := t.next()
+	for last := t.Log.Status().Durable; t.next() <= last; {
 		if err := t.grow(ctx, runBytes); err != nil {
 			return Head{}, err
 		}
-		if t.next()-before < runBytes>>10 {
-			continue
-		}
-		select {
-		case <-time.After(throttleFactor * time.Since(began)):
-		case <-ctx.Done():
-			return Head{}, ctx.Err()
+		if err := ctx.Err(); err != nil {
+			return Head{}, err
 		}
 	}
-	head, err := t.Head()
-	if err == nil && time.Since(t.saved) > saveInterval {
+
+	if t.grown.First != t.first || t.grown.N != t.size() {
+		head, err := t.Head()
+		if err != nil {
+			return Head{}, err
+		}
+		t.grown, t.dirty = head, true
+	}
+
+	if t.dirty && time.Since(t.saved) > saveInterval {
 		// A failed save is not fatal; the next startup just reads more of the log.
-		unsaved := t.save(head.Tree)
-		if unsaved != nil && !t.unsaved {
-			t.Logger.Warn("failed to save audit Merkle tree; will retry", "error", unsaved)
+		err := t.save(t.grown.Tree)
+		if err != nil && !t.unsaved {
+			t.Logger.Warn("failed to save audit Merkle tree; will retry", "error", err)
 		}
-		t.unsaved = unsaved != nil
+		t.unsaved = err != nil
+		t.dirty = t.unsaved
 	}
-	return head, err
+	return t.grown, nil
 }
 
 // Head returns the tree's current size and root hash.
