@@ -53,6 +53,7 @@ type archiveTarget struct {
 	backups.BackupTarget
 	writer   archive.Writer
 	selector archive.Selector
+	observed *notary.Signed    // the newest checkpoint that the selector has seen
 	flush    chan chan<- error // requests the final upload
 	wake     chan struct{}     // requests an early upload
 
@@ -204,7 +205,9 @@ func (t *archiveTarget) pause(ctx context.Context, s *Signer, witnesses []string
 			result <- t.syncFinal(ctx, s, witnesses)
 			return false
 		case <-time.After(archivePoll):
-			_, _, _ = t.observe(s, witnesses) // the next upload reports the error
+			if opened := s.notary.Load(); opened != nil && opened.Newest() != t.observed {
+				_, _, _ = t.observe(s, witnesses) // the next upload reports the error
+			}
 		}
 	}
 }
@@ -245,6 +248,7 @@ func (t *archiveTarget) observe(s *Signer, witnesses []string) (*notary.Notary, 
 		t.selector.Observe(recorded, parsed, time.Now())
 	}
 	t.selector.Observe(newest, parsed, time.Now())
+	t.observed = newest
 	return opened, policy, nil
 }
 

@@ -11,7 +11,7 @@ import (
 const (
 	// segmentCheckWait is how long retention waits for a check. A slower check continues, and a later pass uses its result.
 	segmentCheckWait = 30 * time.Second
-	// segmentCheckValidity is how long a success is used. It must outlast retention's throttled scan of the segment.
+	// segmentCheckValidity is how long a success is used. It must outlast retention's scan of the segment.
 	segmentCheckValidity = 45 * time.Minute
 	// segmentCheckRetry is how long a failure is used.
 	segmentCheckRetry = 5 * time.Minute

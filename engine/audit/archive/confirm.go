@@ -19,7 +19,7 @@ func (w *Writer) Confirm(ctx context.Context, s audit.Span) (err error) {
 	if !end.covers(s) {
 		return errNotUploaded
 	}
-	c := &confirmation{Writer: w, id: end.logID, span: s}
+	c := &confirmation{Writer: w, id: end.logID, span: s, lastPart: end.part}
 	if err := c.list(ctx); err != nil {
 		return err
 	}
@@ -43,8 +43,9 @@ func (w *Writer) Confirm(ctx context.Context, s audit.Span) (err error) {
 // confirmation is the state of one call of Confirm.
 type confirmation struct {
 	*Writer
-	id   logID
-	span audit.Span
+	id       logID
+	span     audit.Span
+	lastPart uint64 // the first record of the archive's last part
 
 	parts []uint64 // the parts that may overlap the span, and the next one, in order
 	name  string   // the current part
@@ -55,15 +56,12 @@ type confirmation struct {
 func (c *confirmation) list(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	entries, err := c.Store.List(ctx, c.id.dir())
-	if err != nil {
-		return err
-	}
+
 	c.parts = nil
 	// A part has fewer records than a directory, so it reaches into the next directory at most.
-	from, _ := slices.BinarySearch(entries, partDir(c.span.First-min(c.span.First, dirRecords)))
-	for _, entry := range entries[from:] {
-		parts, _, err := c.id.listParts(ctx, c.Store, entry)
+	from := max(c.span.First/dirRecords, 1) - 1
+	for dir := from; dir <= c.lastPart/dirRecords; dir++ {
+		parts, _, err := c.id.listParts(ctx, c.Store, partDir(dir*dirRecords))
 		c.parts = append(c.parts, parts...)
 		if err != nil || len(parts) > 0 && parts[len(parts)-1] > c.span.Last {
 			return err
@@ -121,6 +119,10 @@ func (c *confirmation) seek(ctx context.Context, sequence uint64) error {
 func (c *confirmation) rewrite(ctx context.Context, sequence uint64) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
+
+	if c.newest.logID == c.id {
+		c.lastPart = max(c.lastPart, c.newest.part)
+	}
 	if err := c.list(ctx); err != nil { // Sync may have filled the gap
 		return err
 	}

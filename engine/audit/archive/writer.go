@@ -16,12 +16,8 @@ import (
 	"cryptoserve/engine/audit/notary"
 )
 
-const (
-	// stepTimeout limits the transfer of one part, and the search for the end of the archive.
-	stepTimeout = 10 * time.Minute
-	// throttleFactor is the ratio of pauses to work between parts. It limits a backlog to a quarter of one CPU.
-	throttleFactor = 3
-)
+// stepTimeout limits the transfer of one part, and the search for the end of the archive.
+const stepTimeout = 10 * time.Minute
 
 var errBacklog = errors.New("the remaining records do not fit in one file")
 
@@ -32,10 +28,12 @@ type Writer struct {
 	// Rewrote, if set, is called with each range of records that Confirm uploads again.
 	Rewrote func(first, last uint64)
 
-	writing sync.Mutex // serializes uploads, so that parts never overlap, and guards source
+	writing sync.Mutex // serializes uploads, so that parts never overlap, and guards source and newest
 	source  source     // from the latest call of Sync
+	newest  position   // the last part that was found, or whose upload was attempted
 
 	end       atomic.Pointer[position] // nil until Sync has read the archive, and after a failure
+	archived  atomic.Uint64            // the last record of end, which a failure does not reset
 	partBytes int                      // for tests; 0 means the default
 }
 
@@ -58,6 +56,24 @@ func (p *position) covers(s audit.Span) bool {
 
 // Uploaded reports whether the archive extends to the end of a segment. Only Confirm shows that it still has the records.
 func (w *Writer) Uploaded(s audit.Span) bool { return w.end.Load().covers(s) }
+
+// Backlog returns the number of records in the log that are not known to be archived.
+func (w *Writer) Backlog() uint64 {
+	done := w.archived.Load()
+	if oldest, err := w.Log.Oldest(); err == nil {
+		done = max(done, oldest-1)
+	}
+
+	durable := w.Log.Status().Durable
+	return durable - min(done, durable)
+}
+
+// setEnd records the end of the archive. The caller must hold w.writing.
+func (w *Writer) setEnd(end *position) {
+	w.newest = *end
+	w.end.Store(end)
+	w.archived.Store(end.last)
+}
 
 // Sync archives the records up to one of the notary's checkpoints.
 func (w *Writer) Sync(ctx context.Context, n *notary.Notary, latest *notary.Signed, policy []byte) error {
@@ -118,7 +134,7 @@ func (w *Writer) sync(
 	if err != nil {
 		return err
 	}
-	w.end.Store(end)
+	w.setEnd(end)
 	if mode == unlessIdle && w.idle(ctx, audit.LinesQuery{After: end.last, Last: latest.Next() - 1}) {
 		return nil
 	}
@@ -126,14 +142,11 @@ func (w *Writer) sync(
 	if err != nil {
 		return err
 	}
-	var worked time.Duration
 	for first := max(end.last+1, oldest, id.start); first < latest.Next(); {
-		select {
-		case <-time.After(throttleFactor * worked):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := ctx.Err(); err != nil {
+			return err
 		}
-		began := time.Now()
+
 		next := &position{logID: id, part: first}
 		data, err := w.build(ctx, w.source, next, latest.Next()-1)
 		if err != nil {
@@ -142,11 +155,12 @@ func (w *Writer) sync(
 		if mode == singlePart && next.last+1 < latest.Next() {
 			return errBacklog
 		}
-		worked = time.Since(began)
+
+		w.newest = *next
 		if err := w.upload(ctx, next, data); err != nil {
 			return err
 		}
-		w.end.Store(next)
+		w.setEnd(next)
 		first = next.last + 1
 	}
 	if oldest < id.start {
@@ -172,6 +186,18 @@ func (w *Writer) resume(ctx context.Context, id logID) (*position, error) {
 		}
 	}
 	w.end.Store(nil)
+
+	// An old log has many directories, so a retry looks in the last one before it lists them all.
+	if w.newest.logID == id {
+		parts, _, err := id.listParts(ctx, w.Store, partDir(w.newest.part))
+		if err != nil {
+			return nil, err
+		}
+		if len(parts) > 0 {
+			return w.compare(ctx, id, parts[len(parts)-1])
+		}
+	}
+
 	entries, err := w.Store.List(ctx, id.dir())
 	if err != nil {
 		return nil, err
@@ -238,6 +264,7 @@ func (w *Writer) build(ctx context.Context, from source, at *position, limit uin
 // read returns consecutive records for build, up to the given one at most. It does not verify them, so that a modified
 // record cannot keep later ones out of the archive.
 func (w *Writer) read(ctx context.Context, at *position, limit uint64) (lines []byte, err error) {
+	size := cmp.Or(w.partBytes, partBytes)
 	r := w.Log.ReadFrom(at.part)
 	defer func() { err = errors.Join(err, r.Close()) }()
 	for {
@@ -252,9 +279,18 @@ func (w *Writer) read(ctx context.Context, at *position, limit uint64) (lines []
 		case lines == nil:
 			at.part = run.First
 		}
+
+		if len(lines) > audit.LinesBytes { // a large part is allocated once, with room for its last line
+			lines = slices.Grow(lines, size+audit.LinesBytes-len(lines))
+		}
+		if run.Last < limit && len(lines)+len(run.Text) < size {
+			lines, at.last = append(lines, run.Text...), run.Last
+			continue
+		}
+
 		for line := range bytes.Lines(run.Text) {
 			lines, at.last = append(lines, line...), audit.LastLine(line)
-			if at.last >= limit || len(lines) >= cmp.Or(w.partBytes, partBytes) {
+			if at.last >= limit || len(lines) >= size {
 				return lines, nil
 			}
 		}
