@@ -107,11 +107,15 @@ func (n *node) flushArchive(ctx context.Context, failure error) {
 	}
 }
 
-// auditFindings reports an archive that is failing or behind, and a log that has no copy off the host.
+// auditFindings reports archiving or maintenance that is behind, and a log that has no copy off the host.
 func (n *node) auditFindings() (list []finding.Finding) {
 	if p := n.archive.Finding(time.Now()); p != nil {
 		list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
 	}
+	if p := n.maintenance.Finding(); p != nil {
+		list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
+	}
+
 	copies := 0
 	if n.archive.OffHost(time.Now()) {
 		copies++
@@ -129,7 +133,7 @@ func (n *node) openRetention() (err error) {
 	n.selectArchive(n.config())
 	n.retention, err = auditing.NewRetention(auditing.RetentionConfig{
 		Audit: n.audit, Key: n.hsm.NodeSigner(), Clock: n.clock, Engine: n.engine, Sinks: &n.sinks, Log: n.log,
-		Archive: &n.archive, Current: func() bool { return n.usesCurrent("audit") },
+		Archive: &n.archive, Maintenance: &n.maintenance, Current: func() bool { return n.usesCurrent("audit") },
 	}, &n.config().Audit)
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/api/server"
 	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/auditing"
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/metrics"
@@ -89,6 +90,7 @@ func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 	}
 	r.Findings = append(r.Findings, n.silentPeerFindings()...)
 	r.ActingAlone = len(n.engine.Membership.DualControlStatus(func(string) bool { return false }).ActingAlone)
+	r.AuditBacklog = auditing.Backlogs(n.audit, &n.archive, &n.sinks, n.signer)
 	r.KeyCaches = n.engine.KeyCaches()
 	r.Stores, r.StoresUnavailable = n.countStores()
 	mode, err := n.cfg.FIPS.EffectiveMode()

@@ -55,6 +55,7 @@ type node struct {
 	clock          *clock.Guard
 	sinks          auditing.Sinks
 	archive        auditing.Archive
+	maintenance    auditing.Maintenance
 	stores         *hsmops.Stores
 	hsmOps         *hsmops.Manager
 	hsm            *hsm.Token

@@ -75,6 +75,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.watchDependencies(background) })
 	loops.Go(func() { n.runMasterKeyRotation(background) })
 	loops.Go(func() { n.retention.Run(background) })
+	loops.Go(func() { n.maintenance.Watch(background, n.audit) })
 	loops.Go(func() { n.audit.RunTallies(background) })
 	loops.Go(func() { n.signer.Run(background) })
 	loops.Go(func() { n.archive.Run(background, n.signer, n.cfg.Audit.WitnessKeys()) })

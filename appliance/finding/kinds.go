@@ -132,6 +132,7 @@ var Kinds = []Kind{
 	cluster("quota-nearly-full", Ticket, "A record quota or lifetime cap is at least 80% full"),
 	acceptable(cluster(membership.CodeMessageLimitNear, Ticket, "A key that serves lookups has used 60% of its message limit")),
 	node("audit-disk-filling", Ticket, "The audit disk will be full within three weeks"),
+	node("audit-maintenance-behind", Ticket, "Audit indexing, compression or retention is behind"),
 	node("clock-untrusted", Ticket, "The system clock is far from the node's reference time"),
 	cluster("clock-skew", Ticket, "The nodes' clocks differ by more than a second"),
 	// Maintenance is unfinished, or the service is slow.

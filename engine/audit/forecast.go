@@ -18,25 +18,39 @@ const (
 // warnAtDaysLeft lists the thresholds, in days until the disk is full, at which a warning is logged.
 var warnAtDaysLeft = []int{21, 7, 2, 1}
 
+// Lag names the work that is not freeing disk space in time. The forecast assumes that such work frees none.
+type Lag struct{ Compression, Removal bool }
+
 // diskUsage is the disk space that a log uses.
 type diskUsage struct {
 	free       int64 // free bytes on the disk
 	plain      int64 // bytes in closed segments that can still be compressed
 	compressed int64
 	daily      int64 // uncompressed bytes written per day
+	lag        Lag
+}
+
+// ratio returns the compression ratio that the forecast can rely on.
+func (o diskUsage) ratio() int64 {
+	if o.lag.Compression {
+		return 1
+	}
+	return compressionRatio
 }
 
 // daysLeft estimates the number of days until the disk is full at the current growth rate, from 1 to MaxDaysLeft. The
 // argument is the retention period; zero means that records are kept indefinitely.
 func (o diskUsage) daysLeft(keep time.Duration) int {
-	daily := o.daily / compressionRatio
+	daily := o.daily / o.ratio()
 	if daily == 0 {
 		return MaxDaysLeft
 	}
-	if keep > 0 && float64(daily)*keep.Hours()/24 < float64(o.free+o.plain+o.compressed) {
+
+	removing := keep > 0 && !o.lag.Removal
+	if removing && float64(daily)*keep.Hours()/24 < float64(o.free+o.plain+o.compressed) {
 		return MaxDaysLeft
 	}
-	room := o.free + o.plain - o.plain/compressionRatio
+	room := o.free + o.plain - o.plain/o.ratio()
 	return int(min(max(room/daily, 1), MaxDaysLeft))
 }
 
@@ -47,6 +61,10 @@ func (k *RetentionWorker) forecast(refs []segmentRef) error {
 	if err != nil {
 		return err
 	}
+	if k.Lag != nil {
+		o.lag = k.Lag()
+	}
+
 	keep := k.Retention
 	if k.held { // the oldest segment is being kept past its expiry, for an unknown time
 		keep = 0
@@ -61,7 +79,7 @@ func (k *RetentionWorker) forecast(refs []segmentRef) error {
 	}
 	if level > k.warningLevel {
 		k.log.Warn("audit disk is filling up; add space or reduce audit.keep",
-			"dir", k.dir, "days", days, "free_bytes", o.free, "daily_bytes", o.daily/compressionRatio)
+			"dir", k.dir, "days", days, "free_bytes", o.free, "daily_bytes", o.daily/o.ratio())
 	}
 	k.warningLevel = level
 	return nil

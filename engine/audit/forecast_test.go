@@ -18,6 +18,8 @@ func TestDaysLeft(t *testing.T) {
 		{"nothing is written", diskUsage{free: gib}, 0, MaxDaysLeft},
 		{"free space takes packed records", diskUsage{free: 100 * gib, daily: 6 * gib}, 0, 100},
 		{"plain segments make room when they are packed", diskUsage{free: 10 * gib, plain: 60 * gib, daily: 6 * gib}, 0, 60},
+		{"compression is behind", diskUsage{free: 96 * gib, plain: 60 * gib, daily: 6 * gib, lag: Lag{Compression: true}}, 90 * day, 16},
+		{"removal is behind", diskUsage{free: 100 * gib, daily: 6 * gib, lag: Lag{Removal: true}}, 90 * day, 100},
 		{"full tomorrow", diskUsage{daily: gib}, 0, 1},
 		{"what is kept fits", diskUsage{free: 100 * gib, daily: 6 * gib}, 90 * day, MaxDaysLeft},
 		{"what is kept does not fit", diskUsage{free: 100 * gib, daily: 6 * gib}, 400 * day, 100},

@@ -48,6 +48,8 @@ type RetentionConfig struct {
 	// Needed reports whether an expired segment is still needed, in which case it and all later segments are kept.
 	// nearlyFull is set if the disk is almost out of space. If Needed is nil, expired segments are never needed.
 	Needed func(s Span, nearlyFull bool) bool
+	// Lag returns the backlogs that the disk forecast must allow for. If nil, there are none.
+	Lag func() Lag
 	// Now returns the current time. If nil, time.Now is used.
 	Now func() time.Time
 	// Clock returns the time used to decide whether a segment has expired. Unlike Now, it is protected against jumps of

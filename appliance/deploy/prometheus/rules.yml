@@ -270,6 +270,14 @@ groups:
           summary: "The audit disk will be full within three weeks"
           description: "The node rejects operations once the disk is full."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveauditdiskfilling
+      - alert: CryptoServeAuditMaintenanceBehind
+        expr: cryptoserve_finding{code="audit-maintenance-behind"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Audit indexing, compression or retention is behind"
+          description: "Searches slow down, or the audit disk fills faster than planned."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveauditmaintenancebehind
       - alert: CryptoServeAuditLogChanged
         expr: cryptoserve_finding{code="audit-log-changed"} == 1
         labels: {severity: page}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
@@ -23,6 +24,8 @@ type RetentionConfig struct {
 	Sinks   *Sinks
 	Archive *Archive
 	Log     *slog.Logger
+	// Maintenance provides the backlogs for the disk forecast.
+	Maintenance *Maintenance
 	// Current reports whether the periods and the sinks are up to date. Nothing is deleted otherwise.
 	Current func() bool
 }
@@ -49,6 +52,7 @@ func (r *Retention) newWorker(settings *config.AuditConfig) (*audit.RetentionWor
 	return audit.NewRetentionWorker(audit.RetentionConfig{
 		Log: r.cfg.Audit, Key: r.cfg.Key, CompressAfter: settings.Searchable, Retention: settings.Keep, Needed: r.needed,
 		Now: host.Now, Clock: r.cfg.Clock.Read,
+		Lag: func() audit.Lag { return r.cfg.Maintenance.lag(r.cfg.Archive, time.Now()) },
 	})
 }
 

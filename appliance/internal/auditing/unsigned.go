@@ -16,9 +16,8 @@ import (
 const (
 	// compareInterval is how often the audit logs are compared with their checkpoints.
 	compareInterval = time.Minute
-	// maxUnsigned is how long signing may stall before it is reported. Signing is stalled if an audit log has unsigned
-	// records and its checkpoint does not advance. A node with no checkpoint yet has a separate limit, maxNeverSigned,
-	// because it may first have to read a long log.
+	// maxUnsigned is how long a record may stay unsigned before that is reported. A node with no checkpoint yet has a
+	// separate limit, maxNeverSigned, because it may first have to read a long log.
 	maxUnsigned    = 5 * time.Minute
 	maxNeverSigned = time.Hour
 )
@@ -26,29 +25,40 @@ const (
 // progress holds the sequence numbers of a log's last record and last signed record.
 type progress struct{ last, signed uint64 }
 
-// stallTracker records, by node ID, the time at which signing of the node's audit log stopped making progress.
-type stallTracker map[string]stall
+// stallTracker holds, by node ID, the observations of an audit log that signing has not caught up with, oldest first.
+type stallTracker map[string][]observation
 
-type stall struct {
-	signed uint64
-	since  time.Time
+type observation struct {
+	progress
+	at time.Time
 }
 
-// observe updates the tracker and returns the nodes whose signing has stalled for too long. A log is not stalled if it
-// is fully signed or its checkpoint is advancing, no matter how far behind the checkpoint is. A node that is missing
-// from the given map keeps its previous state.
+// observe updates the tracker and returns the nodes whose signing has been stalled or behind for too long. A node that
+// is missing from the given map keeps its previous state.
 func (u stallTracker) observe(now time.Time, logs map[string]progress) (nodes []string) {
 	for id, l := range logs {
-		before, known := u[id]
-		switch {
-		case l.last == l.signed:
+		if l.last == l.signed {
 			delete(u, id)
-		case !known || before.signed != l.signed:
-			u[id] = stall{l.signed, now}
-		case now.Sub(before.since) >= maxUnsigned && (l.signed > 0 || now.Sub(before.since) >= maxNeverSigned):
+			continue
+		}
+
+		// The checkpoint must also have moved, because that of a truncated log covers every record.
+		open := slices.DeleteFunc(u[id], func(o observation) bool { return o.last <= l.signed && o.signed != l.signed })
+		open = append(open, observation{l, now})
+		if len(open) > 1 && now.Sub(open[1].at) >= maxNeverSigned {
+			open = open[1:] // the next one is overdue too
+		}
+		u[id] = open
+
+		limit := maxUnsigned
+		if l.signed == 0 {
+			limit = maxNeverSigned
+		}
+		if now.Sub(open[0].at) >= limit {
 			nodes = append(nodes, id)
 		}
 	}
+
 	slices.Sort(nodes)
 	return nodes
 }

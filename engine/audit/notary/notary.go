@@ -93,6 +93,7 @@ type Notary struct {
 	disputed      atomic.Bool               // true while the disputing map is not empty
 	signing       atomic.Pointer[Signed]    // latest signed checkpoint, possibly unpublished; read only Origin and Keys
 	noQuorumSince atomic.Pointer[time.Time] // when a majority of nodes stopped cosigning; nil otherwise
+	lastCosigned  atomic.Uint64
 
 	recorded        bool        // the newest checkpoint is in the replicated state
 	clusterRejected atomic.Bool // the replicated state has a conflicting checkpoint
@@ -169,6 +170,9 @@ func (n *Notary) Uncosigned() time.Duration {
 	}
 	return 0
 }
+
+// LastCosigned returns the last record that a majority of the nodes has cosigned since Open, or 0.
+func (n *Notary) LastCosigned() uint64 { return n.lastCosigned.Load() }
 
 // ForkedLogs describes each audit log that conflicts with a checkpoint that this node cosigned.
 func (n *Notary) ForkedLogs() []string {

@@ -137,6 +137,7 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 	}
 	if cosigned > nodes/2 {
 		n.noQuorumSince.Store(nil)
+		n.lastCosigned.Store(s.Next() - 1)
 	} else if n.noQuorumSince.Load() == nil {
 		n.noQuorumSince.Store(new(time.Now()))
 	}
