@@ -57,15 +57,10 @@ func (p *position) covers(s audit.Span) bool {
 // Uploaded reports whether the archive extends to the end of a segment. Only Confirm shows that it still has the records.
 func (w *Writer) Uploaded(s audit.Span) bool { return w.end.Load().covers(s) }
 
-// Backlog returns the number of records in the log that are not known to be archived.
+// Backlog returns the number of records after the last one that is known to be archived. It performs no I/O.
 func (w *Writer) Backlog() uint64 {
-	done := w.archived.Load()
-	if oldest, err := w.Log.Oldest(); err == nil {
-		done = max(done, oldest-1)
-	}
-
 	durable := w.Log.Status().Durable
-	return durable - min(done, durable)
+	return durable - min(w.archived.Load(), durable)
 }
 
 // setEnd records the end of the archive. The caller must hold w.writing.
