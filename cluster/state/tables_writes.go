@@ -31,31 +31,14 @@ func keyOf(table string, record any) recordKey {
 
 // ApplyTraced is like Apply, but also stores the command's writes in t.
 func ApplyTraced(txn *memdb.Txn, index uint64, c command.Command, t *command.Trace) command.Outcome {
-	// txn.Changes merges all writes to a record since tracking began, which may include those of earlier commands.
 	txn.TrackChanges()
-	earlier := slices.Clone(txn.Changes())
-	before := txn.Snapshot()
-
 	outcome := Apply(txn, index, c)
 
 	t.Index = index
 	t.Writes = nil
-	seen := map[recordKey]bool{}
-	for _, change := range slices.Concat(txn.Changes(), earlier) {
-		if tracedTables[change.Table] == nil {
-			continue
-		}
-
-		record := change.After
-		if record == nil {
-			record = change.Before
-		}
-
-		key := keyOf(change.Table, record)
-		w := command.Write{Old: lookUp(before, key), New: lookUp(txn, key)}
-		if w.Old != w.New && !seen[key] {
-			seen[key] = true
-			t.Writes = append(t.Writes, w)
+	for _, change := range txn.Changes() {
+		if tracedTables[change.Table] != nil && change.Before != change.After {
+			t.Writes = append(t.Writes, command.Write{Old: change.Before, New: change.After})
 		}
 	}
 	return outcome

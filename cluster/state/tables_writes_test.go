@@ -43,3 +43,19 @@ func TestApplyTracedInOneTransaction(t *testing.T) {
 		t.Errorf("deleted %v, leaving %v", old, gone)
 	}
 }
+
+// Tracing examines every tracked change, so keeping those of earlier commands would make a batch's cost quadratic.
+func TestApplyTracedDoesNotRevisitEarlierCommands(t *testing.T) {
+	db := New()
+	statetest.MustApply(t, db, Apply, statetest.World()...)
+	txn := db.Txn(true)
+	defer txn.Abort()
+
+	ApplyTraced(txn, 7, statetest.User("ten-a", 8, entity.Viewer), new(command.Trace))
+	first := len(txn.Changes())
+
+	ApplyTraced(txn, 8, statetest.User("ten-a", 9, entity.Viewer), new(command.Trace))
+	if second := len(txn.Changes()); first == 0 || second != first {
+		t.Errorf("got %d and %d tracked changes, want the same positive number for both commands", first, second)
+	}
+}

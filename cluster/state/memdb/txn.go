@@ -155,14 +155,10 @@ func (c Change) Created() bool { return c.Before == nil }
 // Deleted reports whether the record is gone.
 func (c Change) Deleted() bool { return c.After == nil }
 
-// TrackChanges makes the transaction record its writes from now on.
-func (t *Txn) TrackChanges() {
-	if t.changes == nil {
-		t.changes = Changes{}
-	}
-}
+// TrackChanges makes the transaction record its writes from now on, and discards the record of earlier ones.
+func (t *Txn) TrackChanges() { t.changes = Changes{} }
 
-// Changes returns the net changes since the first call of TrackChanges.
+// Changes returns the net changes since the latest call of TrackChanges.
 func (t *Txn) Changes() Changes {
 	net, latest := slices.Clone(t.changes), map[[2]string]int{}
 	for i, c := range net {
