@@ -26,6 +26,7 @@ type scaleRow struct {
 
 var scaleRows = []scaleRow{
 	{"writes", 100_000, (*bench).scaleWrites},
+	{"bulk", 1280, (*bench).scaleBulk},
 	{"keys", 250_000, func(s *bench, b *testing.B, n int) { s.scaleStartup(b, population{keys: n}) }},
 	{"secrets", 250_000, func(s *bench, b *testing.B, n int) { s.scaleStartup(b, population{secrets: n}) }},
 	{"cluster-keys", 250_000, func(s *bench, b *testing.B, n int) { s.scaleCluster(b, population{keys: n}) }},
@@ -40,7 +41,7 @@ var scaleRows = []scaleRow{
 }
 
 const (
-	defaultScaleRows = "writes,keys,secrets,keys=1000000,cluster-keys,cluster-secrets,audit-start,rotation,restore,memory,misses,packages"
+	defaultScaleRows = "writes,bulk,keys,secrets,keys=1000000,cluster-keys,cluster-secrets,audit-start,rotation,restore,memory,misses,packages"
 	// minRecords exceeds the number of contexts of a new development node.
 	minRecords = 100
 	// baseRecords is the size of the state with which the cost of writes is compared.
