@@ -179,25 +179,10 @@ var guards = map[string]guard{
 		c.rejects(c.create(c.site, c.owner, "slow", true), errSlowWork)
 	}},
 	"concurrent key creations": {slow: true, check: func(c cell) {
-		// Block the permitted creations in their commits. One more request must then run out of time.
-		limit := max(1, runtime.GOMAXPROCS(0)/2)
-		release, entered, results := make(chan struct{}), make(chan struct{}, limit+1), make(chan error, limit)
-		s := newSiteWith(c.t, 10*time.Second)
-		s.State.OnPropose(func(context.Context) error {
-			if entered <- struct{}{}; len(entered) <= limit {
-				<-release
-			}
-			return nil
-		})
-		for i := range limit {
-			go func() { results <- c.create(s, s.owner, "key-"+strconv.Itoa(i), false) }()
-			waitFor(c.t, "a commit", func() bool { return len(entered) > i })
-		}
-		s.rejects(c.create(s, s.owner, "last", false), "too many keys concurrently")
-		close(release)
-		for range limit {
-			s.allows(<-results)
-		}
+		c.checkCreationLimit(max(16, runtime.GOMAXPROCS(0)/2), false)
+	}},
+	"concurrent RSA key creations": {slow: true, check: func(c cell) {
+		c.checkCreationLimit(max(1, runtime.GOMAXPROCS(0)/2), true)
 	}},
 	"key version quota": {
 		exempt: map[string]string{"KMIP": "KMIP objects have no key versions; cluster/state tests their own quotas"},
@@ -317,5 +302,36 @@ func TestGuardMatrixIsComplete(t *testing.T) {
 		if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && covered[f.Name.Name] == (unshared[f.Name.Name] != "") {
 			t.Errorf("quota.%s needs either a row in guards or a reason in unshared", f.Name.Name)
 		}
+	}
+}
+
+// checkCreationLimit blocks the permitted creations in their commits. One more request must then run out of time.
+func (c cell) checkCreationLimit(limit int, rsa bool) {
+	release := make(chan struct{})
+	entered := make(chan struct{}, limit+2)
+	s := newSiteWith(c.t, 10*time.Second)
+	s.State.OnPropose(func(context.Context) error {
+		permitted := len(entered) < limit
+		entered <- struct{}{}
+		if permitted {
+			<-release
+		}
+		return nil
+	})
+
+	results := make(chan error, limit)
+	for i := range limit {
+		go func() { results <- c.create(s, s.owner, "key-"+strconv.Itoa(i), rsa) }()
+	}
+	waitFor(c.t, "the commits", func() bool { return len(entered) == limit })
+
+	if rsa {
+		s.allows(c.create(s, s.owner, "cheap", false))
+	}
+	s.rejects(c.create(s, s.owner, "last", rsa), "too many keys concurrently")
+
+	close(release)
+	for range limit {
+		s.allows(<-results)
 	}
 }

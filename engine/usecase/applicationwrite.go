@@ -20,6 +20,8 @@ type ApplicationWrite struct {
 	// such write per target at a time, and calls Build again after a conflict with a write on another node. Build must
 	// return an error for a conflict that a retry cannot resolve.
 	Rebuild bool
+
+	versions int // the number of key versions that the latest command creates
 }
 
 var errTargetBusy = fault.New(fault.Unavailable, "engine.change",
@@ -51,12 +53,12 @@ func (b *Base) ChangeAsApplication(ctx context.Context, c *Call, r *audit.Record
 	if err := b.RecordStart(c, r); err != nil {
 		return err
 	}
-	err = b.Commit(ctx, c, cmd)
+	err = b.commitVersions(ctx, c, cmd, w.versions)
 	for rebuilt := 0; rebuilt < maxRebuilds && w.Rebuild && lostRace(err); rebuilt++ {
 		if cmd, err = b.buildForApplication(c, &w); err != nil || cmd == nil {
 			break
 		}
-		err = b.Commit(ctx, c, cmd)
+		err = b.commitVersions(ctx, c, cmd, w.versions)
 	}
 	return b.Finish(c, r, err)
 }
@@ -80,7 +82,8 @@ func (b *Base) buildForApplication(c *Call, w *ApplicationWrite) (command.Comman
 	if err := b.CheckImplicit(implicitNames(tenant, cmd)...); err != nil {
 		return nil, err
 	}
-	if err := b.CheckVersionQuota(c.Subject, addedVersions(cmd)); err != nil {
+	w.versions = addedVersions(cmd)
+	if err := b.CheckVersionQuota(c.Subject, w.versions); err != nil {
 		return nil, err
 	}
 	encoded, err := command.Encode(cmd)

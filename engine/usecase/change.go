@@ -28,7 +28,20 @@ func (b *Base) Change(
 func (b *Base) ChangeAs(
 	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*entity.User) (command.Command, error),
 ) error {
-	end, err := b.PaceCreation(ctx, c, action)
+	return b.change(ctx, c, r, action, ExpensiveKey, build)
+}
+
+// ChangeKey is like Change for a command that stores a new key of a known cost.
+func (b *Base) ChangeKey(
+	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, cost KeyCost, build func() (command.Command, error),
+) error {
+	return b.change(ctx, c, r, action, cost, func(*entity.User) (command.Command, error) { return build() })
+}
+
+func (b *Base) change(
+	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, cost KeyCost, build func(*entity.User) (command.Command, error),
+) error {
+	end, err := b.PaceCreation(ctx, c, action, cost)
 	if err != nil {
 		return b.Finish(c, r, err)
 	}
@@ -46,12 +59,14 @@ func (b *Base) ChangeAs(
 		defer done()
 	}
 	rotates := false
+	versions := 0
 	buildGuarded := func() (command.Command, error) {
 		cmd, err := build(user)
 		if err != nil {
 			return nil, err
 		}
 		rotates = isRotation(cmd)
+		versions = addedVersions(cmd)
 		return b.GuardCommand(c.Subject, user, cmd)
 	}
 	cmd, err := buildGuarded()
@@ -64,10 +79,10 @@ func (b *Base) ChangeAs(
 	if err := b.RecordStart(c, r); err != nil {
 		return err
 	}
-	err = b.Commit(ctx, c, cmd)
-	for rebuilt := 0; rebuilt < maxRebuilds && rotates && user != nil && fault.Of(err) == fault.Conflict; rebuilt++ {
+	err = b.commitVersions(ctx, c, cmd, versions)
+	for rebuilt := 0; rebuilt < maxRebuilds && rotates && user != nil && lostRace(err); rebuilt++ {
 		if cmd, err = buildGuarded(); err == nil {
-			err = b.Commit(ctx, c, cmd)
+			err = b.commitVersions(ctx, c, cmd, versions)
 		}
 	}
 	return b.Finish(c, r, err)

@@ -34,6 +34,7 @@ type Base struct {
 	throttles  throttles
 	work       workQueues
 	rotations  *KeyedLock // serializes user-initiated rotations per context or key
+	pending    pendingVersions
 	background sync.WaitGroup
 	userAgents userAgentCache
 	since3     atomic.Bool // cached result of Since3

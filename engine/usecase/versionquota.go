@@ -14,8 +14,13 @@ import (
 // tenth, so that they can always replace a compromised key.
 //
 // The state machine cannot enforce this quota, because it must accept the appliance's own rotations, which keep a key
-// below its message limit. Concurrent requests may therefore exceed the quota slightly.
+// below its message limit. commitVersions enforces it among one node's concurrent creations and rotations.
 func (b *Base) CheckVersionQuota(s *rbac.Subject, n int) error {
+	return b.checkVersionQuota(s, n, nil)
+}
+
+// checkVersionQuota also leaves room for the pending versions, which are counted as in pendingVersions.
+func (b *Base) checkVersionQuota(s *rbac.Subject, n int, pending map[string]int) error {
 	if n == 0 || s.Kind == rbac.KindAppliance {
 		return nil
 	}
@@ -33,7 +38,8 @@ func (b *Base) CheckVersionQuota(s *rbac.Subject, n int) error {
 		if !s.Privileged {
 			limit -= limit / 10
 		}
-		if view.VersionCount(in.tenant)+n > limit {
+		used := view.VersionCount(in.tenant) + pending[in.tenant]*pendingWeight
+		if used+n > limit {
 			return fault.Wrap(fault.Conflict, "engine.version", fmt.Sprintf("the %s has reached its quota of %d key versions; "+
 				"destroyed versions count until their context is deleted, so "+
 				"destroy unused keys and delete their contexts, or ask an operator to raise the cluster setting %s",

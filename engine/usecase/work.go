@@ -3,12 +3,9 @@ package usecase
 import (
 	"context"
 	"runtime"
-	"slices"
-	"sync"
 	"time"
 
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 )
 
@@ -20,16 +17,20 @@ type workQueues struct {
 	// slow is for work that takes up to seconds and cannot be interrupted. Lists have their own queue, because their
 	// turns take about a millisecond.
 	slow, lists  *quota.Queue
-	hsmKeygen    *quota.Queue // see HSMKeygen
-	longLists    *KeyedLock   // by subject
-	keyCreations *KeyedLock   // by subject and by tenant
+	hsmKeygen    *quota.Queue           // see HSMKeygen
+	longLists    *KeyedLock             // by subject
+	keyCreations map[KeyCost]*KeyedLock // by subject and by tenant
 }
 
 func newWorkQueues() workQueues {
 	half := max(1, runtime.GOMAXPROCS(0)/2)
 	return workQueues{
 		slow: quota.NewQueue(quota.SlowWork(), 0, int64(half)), lists: quota.NewQueue(quota.ListWork(), 0, int64(half)),
-		longLists: NewKeyedLock(), keyCreations: newKeyedSemaphore(half),
+		longLists: NewKeyedLock(),
+		keyCreations: map[KeyCost]*KeyedLock{
+			ExpensiveKey: newKeyedSemaphore(half),
+			CheapKey:     newKeyedSemaphore(max(half, minCheapCreations)),
+		},
 		hsmKeygen: quota.NewQueue(quota.SlowWork(), 0, 1),
 	}
 }
@@ -66,41 +67,6 @@ func patience(ctx context.Context) time.Duration {
 // the request.
 func (a *Admission) SlowWork(ctx context.Context) (end func(), err error) {
 	return awaitTurn(ctx, a.base.work.slow, quota.CallerOf(ctx), patience(ctx))
-}
-
-// keyCreations lists the actions whose purpose is to store a new key.
-var keyCreations = []rbac.Action{
-	rbac.CreateContext, rbac.RotateContext, rbac.CreateKey, rbac.RotateKey, rbac.CreateTransitKey, rbac.RotateTransitKey,
-	rbac.KMIPCreate, rbac.KMIPRegister, rbac.KMIPRekey, rbac.CreateSigningKey,
-}
-
-var errCreationsBusy = &fault.Error{
-	Kind: fault.RateLimited, Op: "engine.turn", RetryAfter: time.Second,
-	Detail: "this tenant is creating too many keys concurrently; retry later, with fewer parallel requests",
-}
-
-// PaceCreation limits a tenant's concurrent key creations to half the number of CPUs, because even a cheap key costs as
-// much as dozens of encryptions. Each subject has the same limit, so that it cannot fill the tenant's queue. Administrators
-// have only their own, so that an emergency rotation does not wait. It does nothing for other actions. Call it before
-// authorization, which the wait would outdate.
-func (b *Base) PaceCreation(ctx context.Context, c *Call, action rbac.Action) (end func(), err error) {
-	if c.Subject == nil || c.Subject.Kind == rbac.KindAppliance || !slices.Contains(keyCreations, action) {
-		return func() {}, nil
-	}
-	endOwn, ok := b.work.keyCreations.Lock(ctx, c.Subject.ID, patience(ctx))
-	if !ok {
-		return nil, errCreationsBusy
-	}
-	if c.Subject.Privileged {
-		return endOwn, nil
-	}
-	endShared, ok := b.work.keyCreations.Lock(ctx, "tenant "+c.Subject.Tenant, patience(ctx))
-	if !ok {
-		endOwn()
-		return nil, errCreationsBusy
-	}
-	c.endPacing = sync.OnceFunc(func() { endShared(); endOwn() })
-	return c.endPacing, nil
 }
 
 const (

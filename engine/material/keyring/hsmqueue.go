@@ -8,6 +8,7 @@ import (
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/signature"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/usecase"
 )
@@ -19,6 +20,14 @@ func IsSlowAlgorithm(name algs.Name) bool { return strings.HasPrefix(string(name
 // IsSlowToGenerate reports whether generating a key of the algorithm takes tens of milliseconds or more.
 func IsSlowToGenerate(name algs.Name) bool {
 	return IsSlowAlgorithm(name) || strings.HasPrefix(string(name), "RSA")
+}
+
+// CostOf returns the cost of generating a key.
+func CostOf(name algs.Name, protection keys.Protection) usecase.KeyCost {
+	if protection == keys.HSM || IsSlowToGenerate(name) {
+		return usecase.ExpensiveKey
+	}
+	return usecase.CheapKey
 }
 
 // awaitGeneration waits for a turn at slow work if the algorithm needs one.

@@ -88,7 +88,7 @@ func (s *Service) RotateFrom(ctx context.Context, c *usecase.Call, name, from st
 	r := c.Begin(rbac.RotateContext)
 	r.Context = name
 	var out RotateResult
-	err := s.base.Change(ctx, c, &r, rbac.RotateContext, func() (command.Command, error) {
+	err := s.base.ChangeKey(ctx, c, &r, rbac.RotateContext, usecase.CheapKey, func() (command.Command, error) {
 		if !entity.ValidContextName(name) {
 			return nil, keyref.ErrContextName
 		}

@@ -55,7 +55,10 @@ func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec Conte
 	if record.Derivation == entity.DerivationUnknown {
 		record.Derivation = entity.Salted
 	}
-	return record, s.base.ChangeResource(ctx, c, rbac.CreateContext, spec.Name, func() (command.Command, error) {
+
+	r := c.Begin(rbac.CreateContext)
+	r.Resource = spec.Name
+	return record, s.base.ChangeKey(ctx, c, &r, rbac.CreateContext, usecase.CheapKey, func() (command.Command, error) {
 		if entity.ValidContextName(spec.Name) && !entity.ValidPlainName(spec.Name) &&
 			!s.store.View().Cluster().Since3() {
 			return nil, fault.NeedsVersion("engine.context", "context names that start with a digit or "+

@@ -98,7 +98,7 @@ func (s *Service) create(
 		}
 	}()
 	r, created := c.Begin(action), make([]Object, len(list))
-	end, err := s.base.PaceCreation(ctx, c, action)
+	end, err := s.base.PaceCreation(ctx, c, action, list[0].cost(action))
 	if err != nil {
 		return created, s.base.Finish(c, &r, err)
 	}
@@ -129,6 +129,15 @@ func (s *Service) create(
 		clear(created)
 	}
 	return created, err
+}
+
+// cost returns the cost of generating or validating the object's material.
+func (o *newObject) cost(action rbac.Action) usecase.KeyCost {
+	mayBeRSA := o.Algorithm == entity.ObjectRSA || action == rbac.KMIPRegister // the declared algorithm is not yet verified
+	if o.Type == entity.ObjectPrivateKey && mayBeRSA {
+		return usecase.ExpensiveKey
+	}
+	return usecase.CheapKey
 }
 
 // encryptNew returns a new object as it is stored.

@@ -27,7 +27,7 @@ var errRekeyNeedsVersion5 = fault.NeedsVersion(op, "ReKey requires", 5)
 // section 4.4). The replacement takes the names, and the keys are linked. The old key keeps its state and material.
 func (s *Service) RekeyObject(ctx context.Context, c *usecase.Call, id string, how Rekey) (string, error) {
 	r := beginOn(c, rbac.KMIPRekey, id)
-	end, err := s.base.PaceCreation(ctx, c, rbac.KMIPRekey)
+	end, err := s.base.PaceCreation(ctx, c, rbac.KMIPRekey, usecase.CheapKey)
 	if err != nil {
 		return "", s.base.Finish(c, &r, err)
 	}

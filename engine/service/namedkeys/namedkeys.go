@@ -56,7 +56,8 @@ func (s *Service) AddKey(
 	r := c.Begin(action)
 	r.Context, r.Resource, r.Algorithm = spec.Context, spec.Name, spec.Algorithm
 	var info KeyInfo
-	err := s.base.Change(ctx, c, &r, action, func() (command.Command, error) {
+	cost := keyring.CostOf(algs.Canonical(spec.Algorithm), spec.Protection)
+	err := s.base.ChangeKey(ctx, c, &r, action, cost, func() (command.Command, error) {
 		o, err := s.NewNamedKey(c.Subject.Tenant, spec)
 		if err != nil {
 			return nil, err
@@ -168,8 +169,14 @@ func (s *Service) AddKeyVersion(
 ) (KeyInfo, error) {
 	r := c.Begin(action)
 	r.Resource = name
+
+	cost := usecase.ExpensiveKey
+	if o, err := s.NamedKey(c.Tenant(), name); err == nil {
+		cost = keyring.CostOf(o.Algorithm, o.Protection)
+	}
+
 	var v *keys.Version
-	err := s.base.Change(ctx, c, &r, action, func() (command.Command, error) {
+	err := s.base.ChangeKey(ctx, c, &r, action, cost, func() (command.Command, error) {
 		o, err := s.NamedKey(c.Subject.Tenant, name)
 		if err != nil {
 			return nil, err

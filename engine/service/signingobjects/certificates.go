@@ -77,7 +77,7 @@ func (s *Service) StoreCertificate(
 		}
 		return cmd, cmp.Or(checkLabel("", l), w.checkUnclaimed(contextName, l, keys.Sum(parsed.PublicKey)))
 	}
-	w, err := s.change(ctx, c, &r, write{rbac.StoreCertificate, inContext(contextName), build})
+	w, err := s.change(ctx, c, &r, write{action: rbac.StoreCertificate, locate: inContext(contextName), build: build})
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (s *Service) StoreCertificateChain(ctx context.Context, c *usecase.Call, na
 		}
 		return k.Context, nil
 	}
-	w, err := s.change(ctx, c, &r, write{rbac.StoreCertificateChain, locate, func(w *viewer) (command.Command, error) {
+	w, err := s.change(ctx, c, &r, write{action: rbac.StoreCertificateChain, locate: locate, build: func(w *viewer) (command.Command, error) {
 		chain, err := certfile.ParseOutlines([]byte(text), maxChain, keys.MaxCertificateBytes)
 		if err != nil {
 			return nil, fault.BadField("pem", err.Error())

@@ -37,8 +37,9 @@ type Deps struct {
 
 // Service implements the package's operations. It is safe for concurrent use.
 type Service struct {
-	base *usecase.Base
-	deps Deps
+	base   *usecase.Base
+	deps   Deps
+	claims claims
 }
 
 // New returns a Service.
@@ -81,6 +82,8 @@ type write struct {
 	locate func(*viewer) (string, error)
 	// build runs after authorization. For an application it may return no command.
 	build func(*viewer) (command.Command, error)
+	// cost applies only to the creation of a key.
+	cost usecase.KeyCost
 }
 
 func inContext(name string) func(*viewer) (string, error) {
@@ -106,7 +109,7 @@ func (s *Service) change(ctx context.Context, c *usecase.Call, r *audit.Record, 
 			return build()
 		})
 	}
-	end, err := s.base.PaceCreation(ctx, c, in.action)
+	end, err := s.base.PaceCreation(ctx, c, in.action, in.cost)
 	if err != nil {
 		return w, s.base.Finish(c, r, err)
 	}

@@ -112,3 +112,37 @@ func TestFollowerFindsANewLabel(t *testing.T) {
 	}
 	t.Error("the search missed a committed write")
 }
+
+func TestLabelIsClaimedDuringCreation(t *testing.T) {
+	n, _ := testbed.NewAdoptionNode(t)
+	creator := func(name string) func() error {
+		app, err := n.Engine.Applications.CreateApplication(t.Context(), n.Call(), applications.ApplicationSpec{
+			Name: name, SigningGrants: []entity.SigningGrant{{Context: "signing", MaxKeys: 1}},
+		})
+		n.Check(err)
+
+		spec := signingobjects.KeySpec{
+			Context: "signing", Algorithm: "Ed25519", Protection: keys.Host, Nonce: make([]byte, 16),
+			Private: keys.ObjectLabel{Label: "web"},
+		}
+		return func() error {
+			_, err := n.Engine.SigningObjects.CreateSigningKey(t.Context(), testbed.CallOf(testbed.Subject(app)), spec)
+			return err
+		}
+	}
+	first, second := creator("first"), creator("second")
+
+	lost := fault.New(fault.Unavailable, "test", "the write was lost")
+	n.State.OnPropose(func(context.Context) error {
+		n.State.OnPropose(nil)
+		if err := second(); !errors.Is(err, fault.Conflict) {
+			t.Errorf("during another application's creation: got %v, want a conflict", err)
+		}
+		return lost
+	})
+	if err := first(); !errors.Is(err, lost) {
+		t.Fatalf("got %v, want %v", err, lost)
+	}
+
+	n.Check(second()) // the failed creation has released the label
+}

@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -50,15 +51,20 @@ func labelTaken(key string) error {
 // versionSuffix matches the end of a label that keys.DisplayedLabel has derived.
 var versionSuffix = regexp.MustCompile(`\.v[0-9]+$`)
 
-// checkUnclaimed keeps an application from giving an object the label or ID of another creator's key, because clients
-// would take it for that key or its certificate. keySum is that of a certificate, which may share them with its own key.
-func (w *viewer) checkUnclaimed(contextName string, l keys.ObjectLabel, keySum string) error {
+// sharesWith returns a function that reports whether clients could mistake l for another label and ID.
+func sharesWith(l keys.ObjectLabel) func(keys.ObjectLabel) bool {
 	plain := versionSuffix.ReplaceAllString(l.Label, "")
-	shares := func(o keys.ObjectLabel) bool {
+	return func(o keys.ObjectLabel) bool {
 		namesVersion := plain != l.Label && plain == keys.LabelStem(o.Label)
 		sameLabel := l.Label == o.Label || namesVersion
 		return o.Label != "" && sameLabel || len(l.ID) > 0 && bytes.Equal(l.ID, o.ID)
 	}
+}
+
+// checkUnclaimed keeps an application from giving an object the label or ID of another creator's key, because clients
+// would take it for that key or its certificate. keySum is that of a certificate, which may share them with its own key.
+func (w *viewer) checkUnclaimed(contextName string, l keys.ObjectLabel, keySum string) error {
+	shares := sharesWith(l)
 	holds := func(v *keys.Version) bool { return keys.Sum(v.Public) == keySum }
 	for v := range w.tenant.VersionsInContext(contextName) {
 		if v.KeyName == "" || !shares(v.ObjectLabel(keys.PrivateKeyObject)) && !shares(v.ObjectLabel(keys.PublicKeyObject)) {
@@ -100,8 +106,11 @@ func (s *Service) createKey(ctx context.Context, c *usecase.Call, in *KeySpec) (
 	r := c.Begin(rbac.CreateSigningKey)
 	r.Context, r.Algorithm = in.Context, in.Algorithm
 	var name string
-	generated, creation := false, s.deps.HSMKeys.BeginCreation(c)
-	w, err := s.change(ctx, c, &r, write{rbac.CreateSigningKey, inContext(in.Context), func(w *viewer) (command.Command, error) {
+	wasAbsent := false
+	creation := s.deps.HSMKeys.BeginCreation(c)
+	defer s.claims.release(in)
+
+	build := func(w *viewer) (command.Command, error) {
 		if err := in.check(); err != nil {
 			return nil, err
 		}
@@ -111,6 +120,13 @@ func (s *Service) createKey(ctx context.Context, c *usecase.Call, in *KeySpec) (
 			_, err := w.createdPair(name, in)
 			return nil, err
 		}
+		wasAbsent = true
+
+		if err := s.claims.add(in, w.app, name); err != nil {
+			return nil, err
+		}
+		w.tenant = s.base.Store.View().Tenant(c.Tenant()) // includes the keys whose claims have just ended
+
 		k, v, err := s.newKey(w, name, in)
 		if err != nil {
 			return nil, err
@@ -124,12 +140,15 @@ func (s *Service) createKey(ctx context.Context, c *usecase.Call, in *KeySpec) (
 		if err := creation.Generate(ctx, k, v); err != nil {
 			return nil, err
 		}
-		r.KeyID, generated = v.ID, true
+		r.KeyID = v.ID
 		return command.CreateKey{NamedKey: *k, Version: *v}, nil
-	}})
+	}
+
+	cost := keyring.CostOf(algs.Canonical(in.Algorithm), in.Protection)
+	w, err := s.change(ctx, c, &r, write{action: rbac.CreateSigningKey, locate: inContext(in.Context), build: build, cost: cost})
 	warnings := creation.Finish(ctx, err)
 	if err != nil {
-		return pair, generated && fault.Of(err) == fault.Conflict && w.tenant.NamedKey(name) != nil, err
+		return pair, wasAbsent && fault.Of(err) == fault.Conflict && w.tenant.NamedKey(name) != nil, err
 	}
 	pair, err = w.createdPair(name, in)
 	pair.Warnings = warnings
@@ -183,7 +202,7 @@ func (s *Service) changeObject(
 		name, _ = o.owner()
 		return name, nil
 	}
-	return s.change(ctx, c, &r, write{action, locate, func(w *viewer) (command.Command, error) {
+	return s.change(ctx, c, &r, write{action: action, locate: locate, build: func(w *viewer) (command.Command, error) {
 		if o.Version != nil {
 			r.KeyID, r.Algorithm = o.Version.ID, string(o.Version.Algorithm)
 		}

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/keyref"
+	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -35,9 +36,23 @@ type transitWrite struct {
 func (s *Service) changeTransitKey(
 	ctx context.Context, c *usecase.Call, action rbac.Action, name string, build func(*transitWrite) (command.Command, error),
 ) (KeyInfo, error) {
+	cost := usecase.CheapKey
+	tenant := s.store.View().Tenant(c.Tenant())
+	if k := keyref.FindTransitKey(tenant, name).NamedKey; k != nil {
+		cost = keyring.CostOf(k.Algorithm, k.Protection)
+	}
+
+	return s.writeTransitKey(ctx, c, action, name, cost, build)
+}
+
+// writeTransitKey is like changeTransitKey for a key that need not exist, so the caller supplies its cost.
+func (s *Service) writeTransitKey(
+	ctx context.Context, c *usecase.Call, action rbac.Action, name string, cost usecase.KeyCost,
+	build func(*transitWrite) (command.Command, error),
+) (KeyInfo, error) {
 	r := c.Begin(action)
 	r.Context, r.Resource = name, name
-	end, err := s.base.PaceCreation(ctx, c, action)
+	end, err := s.base.PaceCreation(ctx, c, action, cost)
 	if err != nil {
 		return KeyInfo{}, s.base.Finish(c, &r, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/keyref"
+	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -33,7 +34,8 @@ var errTransitNameReserved = fault.New(fault.Conflict, opTransitKey, "a key with
 // a concurrent request has just created, it returns that key unchanged. A deleted key is set aside.
 func (s *Service) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (KeyInfo, error) {
 	var built command.Command // reused after a conflict, because generating an RSA key takes seconds
-	return s.changeTransitKey(ctx, c, rbac.CreateTransitKey, spec.Name, func(w *transitWrite) (command.Command, error) {
+	cost := keyring.CostOf(spec.Type.Algorithm(), keys.Host)
+	return s.writeTransitKey(ctx, c, rbac.CreateTransitKey, spec.Name, cost, func(w *transitWrite) (command.Command, error) {
 		switch {
 		case w.key.Context != nil && !w.key.Context.TransitDeleted():
 			return nil, nil

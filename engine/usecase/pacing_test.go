@@ -9,9 +9,10 @@ import (
 )
 
 func TestKeyCreationsArePacedPerTenant(t *testing.T) {
-	b := &Base{work: workQueues{keyCreations: NewKeyedLock()}}
+	b := &Base{work: workQueues{keyCreations: map[KeyCost]*KeyedLock{CheapKey: NewKeyedLock()}}}
 	pace := func(ctx context.Context, tenant, id string) (func(), error) {
-		return b.PaceCreation(ctx, &Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, Tenant: tenant, ID: id}}, rbac.KMIPCreate)
+		c := &Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, Tenant: tenant, ID: id}}
+		return b.PaceCreation(ctx, c, rbac.KMIPCreate, CheapKey)
 	}
 	end, err := pace(t.Context(), "one", "app_a")
 	if err != nil {
@@ -23,7 +24,7 @@ func TestKeyCreationsArePacedPerTenant(t *testing.T) {
 		t.Errorf("another caller of the tenant: %v", err)
 	}
 	admin := &Call{Subject: &rbac.Subject{Kind: rbac.KindUser, Tenant: "one", ID: "user_a", Privileged: true}}
-	if _, err := b.PaceCreation(t.Context(), admin, rbac.RotateKey); err != nil {
+	if _, err := b.PaceCreation(t.Context(), admin, rbac.RotateKey, CheapKey); err != nil {
 		t.Errorf("an administrator of the tenant: %v", err)
 	}
 	if _, err := pace(t.Context(), "two", "app_c"); err != nil {
