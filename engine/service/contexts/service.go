@@ -41,6 +41,7 @@ type Service struct {
 	hsm       HSM
 	fips      *fipsgate.Gate
 	keyring   Keyring
+	salts     saltBatches
 }
 
 // New returns a Service.
