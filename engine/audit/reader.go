@@ -54,7 +54,7 @@ func (r *Reader) Next(ctx context.Context, limit int) (Run, error) {
 			return Run{}, err
 		}
 		if r.file == nil {
-			if err := r.seek(); err != nil {
+			if err := r.seek(ctx); err != nil {
 				return Run{}, err
 			}
 			if r.next > durable { // the log restarted after a gap
@@ -71,7 +71,7 @@ func (r *Reader) Next(ctx context.Context, limit int) (Run, error) {
 			r.next = run.Last + 1
 			return run, nil
 		}
-		if err := r.nextSegment(); err != nil {
+		if err := r.nextSegment(ctx); err != nil {
 			return Run{}, err
 		}
 	}
@@ -88,7 +88,13 @@ func (r *Reader) Close() error {
 }
 
 // seek opens the segment that contains the next record, or the oldest segment if that record was removed.
-func (r *Reader) seek() error {
+func (r *Reader) seek(ctx context.Context) error {
+	if refs := r.log.segments.snapshot(); len(refs) == 0 || r.next < refs[0].first {
+		if err := r.relist(ctx); err != nil {
+			return err
+		}
+	}
+
 	for {
 		refs := r.log.segments.snapshot()
 		if len(refs) == 0 {
@@ -103,9 +109,9 @@ func (r *Reader) seek() error {
 }
 
 // nextSegment advances to the following segment.
-func (r *Reader) nextSegment() error {
-	if _, listed := r.log.segments.find(r.next); !listed { // check the disk before skipping records
-		if _, err := r.log.segments.refresh(r.next); err != nil {
+func (r *Reader) nextSegment(ctx context.Context) error {
+	if _, listed := r.log.segments.find(r.next); !listed {
+		if err := r.relist(ctx); err != nil {
 			return err
 		}
 	}
@@ -124,6 +130,11 @@ func (r *Reader) nextSegment() error {
 			return err
 		}
 	}
+}
+
+// relist checks the disk before the reader skips records, because an operator may have put their segment back.
+func (r *Reader) relist(ctx context.Context) error {
+	return r.log.segments.reconcile(context.WithoutCancel(ctx)) // cancellation only ends the wait for records
 }
 
 // openListed opens a segment. If the file is gone, it corrects the segment list, and the caller must choose again.

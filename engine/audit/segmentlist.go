@@ -102,9 +102,14 @@ func (s *segmentList) refresh(first uint64) (changed bool, err error) {
 		return false, err
 	case !listed:
 		return false, nil
-	case i == 0:
+	}
+
+	if _, err := os.Stat(s.dir); err != nil { // a missing directory must not pass for an empty log
+		return false, err
+	}
+	if i == 0 {
 		s.refs = s.refs[1:]
-	default:
+	} else {
 		s.unshare()
 		s.refs = slices.Delete(s.refs, i, i+1)
 	}

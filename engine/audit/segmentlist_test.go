@@ -65,6 +65,40 @@ func TestSegmentsMovedByAnOperator(t *testing.T) {
 	expect("decompressed", records)
 }
 
+func TestReaderDoesNotSkipReturnedSegment(t *testing.T) {
+	const records = 150
+	x := newIndexedLog(t, records, nil)
+	aside := filepath.Join(t.TempDir(), "segment")
+
+	for _, moved := range x.segments.snapshot()[:2] {
+		check(t, os.Rename(moved.path, aside))
+		check(t, x.segments.reconcile(t.Context()))
+		check(t, os.Rename(aside, moved.path))
+
+		from := moved.first + 1
+		if _, read := readRecords(t, x.ReadFrom(from), from, records); read != records-moved.first {
+			t.Errorf("%s: read %d records, want %d", moved.name(), read, records-moved.first)
+		}
+	}
+}
+
+func TestMissingDirectoryIsNotAnEmptyLog(t *testing.T) {
+	dir, aside := t.TempDir(), filepath.Join(t.TempDir(), "audit")
+	check(t, os.WriteFile(filepath.Join(dir, segmentName(1)), nil, 0o600))
+	list := &segmentList{dir: dir}
+	check(t, list.reconcile(t.Context()))
+
+	check(t, os.Rename(dir, aside))
+	if refs, err := list.current(); err == nil {
+		t.Errorf("got %v, want an error", refs)
+	}
+
+	check(t, os.Rename(aside, dir))
+	if refs, err := list.current(); err != nil || len(refs) != 1 {
+		t.Errorf("got %v, %v, want the segment", refs, err)
+	}
+}
+
 // Retention does not sign for the loss of a segment that is back on disk but not yet in the list.
 func TestReturnedSegmentIsNotRecordedAsMissing(t *testing.T) {
 	l := mustOpen(t, smallConfig(t))
