@@ -31,7 +31,7 @@ type storeConn struct {
 	fail   context.CancelCauseFunc
 
 	pool   chan *storeSession // idle sessions for signing and decryption
-	search *storeSession      // for searches and attributes
+	search *storeSession      // the pooled session that also serves searches and attributes
 	finder chan struct{}      // holds an element while crypto11's session is idle
 
 	pairs sync.Map // *storePair by the URI that found it

@@ -21,14 +21,11 @@ type storeSession struct {
 	open   bool
 }
 
-// fillPool creates the pool, whose sessions are opened on first use. If the HSM has no session to spare, one of them is
-// the search session.
+// fillPool creates the pool from the search session and others that are opened on first use. A separate search session
+// could exceed a limit that the HSM does not report, or that the store shares with other applications.
 func (c *storeConn) fillPool(size int) {
 	c.pool = make(chan *storeSession, size)
-	limit, known := sessionLimit(c.token)
-	if known && limit <= size+storeExtraSessions {
-		c.pool <- c.search
-	}
+	c.pool <- c.search
 
 	for len(c.pool) < size {
 		c.pool <- &storeSession{}

@@ -149,7 +149,7 @@ func TestModuleWantsLargerBuffers(t *testing.T) {
 	}
 }
 
-// With three sessions, a store's searches and signatures must share one.
+// A store opens two sessions more than its setting, even if the HSM reports no limit.
 func TestStoreStaysWithinSessionLimit(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -158,7 +158,7 @@ func TestStoreStaysWithinSessionLimit(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "calls")
 	c := SoftHSM(t)
 	openRaw(t, c).foreignPair("ca", "1", curveP256)
-	c.Module = Shim(t, c.Module, LogsCalls(log), ReportsSessionLimit(limit))
+	c.Module = Shim(t, c.Module, LogsCalls(log))
 	c.Sessions = 1
 	store := openStore(t, c, nil)
 	key := findStored(t, store, "ca")

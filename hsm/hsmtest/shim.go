@@ -63,9 +63,6 @@ func WantsBuffer(size uint, ends bool) Rule {
 	return Rule(fmt.Sprintf("b %x 0", size))
 }
 
-// ReportsSessionLimit sets the session limits in CK_TOKEN_INFO, without enforcing them.
-func ReportsSessionLimit(sessions uint) Rule { return Rule(fmt.Sprintf("z %x", sessions)) }
-
 // Delays makes every PKCS#11 call take d longer. Calls still run in parallel.
 func Delays(d time.Duration) Rule { return Rule(fmt.Sprintf("w %x", d.Microseconds())) }
 

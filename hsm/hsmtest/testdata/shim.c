@@ -19,7 +19,6 @@
 //	w microseconds                       every call takes this much longer; calls still run in parallel
 //	c FILE                               the name of each called function is appended to FILE
 //	b bytes ends                         output buffers must have this size; ends: a smaller one ends the operation
-//	z sessions                           the session limit in CK_TOKEN_INFO
 //	q                                    calls run one at a time
 //	h FILE                               C_GenerateKeyPair waits while FILE exists, and creates FILE.waiting when it does
 //	v FUNCTION attribute value           keys from this function report this value of a boolean attribute
@@ -276,10 +275,6 @@ static CK_RV call(word f, word *x) {
 	}
 	if (result == CKR_OK && *maker && f == N_C_GetInfo) memcpy(((CK_INFO *)x[0])->manufacturerID, maker, 32);
 	if (result == CKR_OK && *maker && f == N_C_GetTokenInfo) memcpy(((CK_TOKEN_INFO *)x[1])->manufacturerID, maker, 32);
-	EACH(r, 'z') if (result == CKR_OK && f == N_C_GetTokenInfo) {
-		CK_TOKEN_INFO *info = (CK_TOKEN_INFO *)x[1];
-		info->ulMaxSessionCount = info->ulMaxRwSessionCount = r->n[0];
-	}
 	EACH(r, 'p') if (result == CKR_OK && f == N_C_GetTokenInfo) {
 		CK_TOKEN_INFO *info = (CK_TOKEN_INFO *)x[1];
 		info->flags = (info->flags | r->n[0]) & ~r->n[1];
