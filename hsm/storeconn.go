@@ -32,7 +32,7 @@ type storeConn struct {
 
 	pool   chan *storeSession // idle sessions for signing and decryption
 	search *storeSession      // the pooled session that also serves searches and attributes
-	finder chan struct{}      // holds an element while crypto11's session is idle
+	finder chan struct{}      // holds an element while crypto11's session is in use
 
 	pairs sync.Map // *storePair by the URI that found it
 }
@@ -54,7 +54,6 @@ func connectStore(ctx context.Context, c *Config) (*storeConn, error) {
 	conn.search = &storeSession{handle: opened.sessions[0], open: true}
 	conn.fillPool(m.sessions)
 	conn.finder = make(chan struct{}, 1)
-	conn.finder <- struct{}{}
 	return conn, nil
 }
 

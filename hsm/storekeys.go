@@ -221,11 +221,9 @@ func (c *storeConn) findPublic(ctx context.Context, pair *storePair, name p11uri
 			return cmp.Or(err, noPublicKey)
 		}
 	}
-	var matches int
-	err := withPooled(ctx, c.finder, c.limit, func(struct{}) (err error) {
-		matches, pair.Public, err = c.helper.FindKeyPair(name.ID, []byte(name.Label))
-		return err
-	})
+
+	matches, public, err := c.findKeyPair(ctx, name.ID, []byte(name.Label))
+	pair.Public = public
 	switch {
 	case classOf(err) != classNone, errors.Is(err, fault.HSMUnavailable):
 		return err

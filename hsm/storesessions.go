@@ -3,7 +3,6 @@ package hsm
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/miekg/pkcs11"
 
@@ -32,35 +31,43 @@ func (c *storeConn) fillPool(size int) {
 	}
 }
 
-// withSession runs f when a pooled session is free. f must not use the search session.
+// withSession runs f when a pooled session is free. f must not use the search session. Calls queue here and not in the
+// helper process, where the wait would count toward the call timeout.
 func (c *storeConn) withSession(ctx context.Context, f func(pkcs11.SessionHandle) error) error {
-	return withPooled(ctx, c.pool, c.limit, func(s *storeSession) error {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-
-		if !s.open {
-			handle, err := c.helper.OpenSession(c.slot, sessionFlags)
-			if err != nil {
-				return err
-			}
-			s.handle, s.open = handle, true
-		}
-		return f(s.handle)
-	})
-}
-
-// withPooled lends an element of pool to f. Calls queue here and not in the helper process, where the wait would count
-// toward the call timeout.
-func withPooled[T any](ctx context.Context, pool chan T, wait time.Duration, f func(T) error) error {
-	ctx, cancel := context.WithTimeout(ctx, wait)
+	ctx, cancel := context.WithTimeout(ctx, c.limit)
 	defer cancel()
 
+	var s *storeSession
 	select {
-	case element := <-pool:
-		defer func() { pool <- element }()
-		return f(element)
+	case s = <-c.pool:
+		defer func() { c.pool <- s }()
 	case <-ctx.Done():
 		return fault.Wrap(fault.HSMUnavailable, "hsm.Store",
 			"the store has no free session; retry later, or raise its sessions setting", ctx.Err())
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if !s.open {
+		handle, err := c.helper.OpenSession(c.slot, sessionFlags)
+		if err != nil {
+			return err
+		}
+		s.handle, s.open = handle, true
+	}
+	return f(s.handle)
+}
+
+// findKeyPair looks up a key pair in crypto11's only session. The call timeout does not limit the wait for that session,
+// because a listing queues many lookups.
+func (c *storeConn) findKeyPair(ctx context.Context, id, label []byte) (matches int, public []byte, err error) {
+	select {
+	case c.finder <- struct{}{}:
+		defer func() { <-c.finder }()
+		return c.helper.FindKeyPair(id, label)
+	case <-ctx.Done():
+		return 0, nil, fault.Wrap(fault.HSMUnavailable, "hsm.Store",
+			"the store is busy with other key lookups; retry later", ctx.Err())
 	}
 }
