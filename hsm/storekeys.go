@@ -85,13 +85,13 @@ func (s *Store) List(ctx context.Context) (list []StoredKey, err error) {
 	return list, nil
 }
 
-// describeAll describes private keys concurrently. It leaves half of the sessions to other calls.
+// describeAll describes private keys with two workers, because a lookup uses the search session and then crypto11's.
 func (c *storeConn) describeAll(ctx context.Context, objects []pkcs11.ObjectHandle) (list []StoredKey, _ error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	var mu sync.Mutex
 	var workers sync.WaitGroup
-	for part := range slices.Chunk(objects, len(objects)/max(1, cap(c.pool)/2)+1) {
+	for part := range slices.Chunk(objects, len(objects)/2+1) {
 		workers.Go(func() {
 			for _, object := range part {
 				if ctx.Err() != nil {

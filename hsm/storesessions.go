@@ -60,7 +60,7 @@ func (c *storeConn) withSession(ctx context.Context, f func(pkcs11.SessionHandle
 }
 
 // findKeyPair looks up a key pair in crypto11's only session. The call timeout does not limit the wait for that session,
-// because a listing queues many lookups.
+// because every key is looked up again after a reconnection.
 func (c *storeConn) findKeyPair(ctx context.Context, id, label []byte) (matches int, public []byte, err error) {
 	select {
 	case c.finder <- struct{}{}:
