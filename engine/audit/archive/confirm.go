@@ -120,9 +120,6 @@ func (c *confirmation) rewrite(ctx context.Context, sequence uint64) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 
-	if c.newest.logID == c.id {
-		c.lastPart = max(c.lastPart, c.newest.part)
-	}
 	if err := c.list(ctx); err != nil { // Sync may have filled the gap
 		return err
 	}

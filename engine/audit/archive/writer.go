@@ -28,9 +28,8 @@ type Writer struct {
 	// Rewrote, if set, is called with each range of records that Confirm uploads again.
 	Rewrote func(first, last uint64)
 
-	writing sync.Mutex // serializes uploads, so that parts never overlap, and guards source and newest
+	writing sync.Mutex // serializes uploads, so that parts never overlap, and guards source
 	source  source     // from the latest call of Sync
-	newest  position   // the last part that was found, or whose upload was attempted
 
 	end       atomic.Pointer[position] // nil until Sync has read the archive, and after a failure
 	archived  atomic.Uint64            // the last record of end, which a failure does not reset
@@ -65,7 +64,6 @@ func (w *Writer) Backlog() uint64 {
 
 // setEnd records the end of the archive. The caller must hold w.writing.
 func (w *Writer) setEnd(end *position) {
-	w.newest = *end
 	w.end.Store(end)
 	w.archived.Store(end.last)
 }
@@ -151,7 +149,6 @@ func (w *Writer) sync(
 			return errBacklog
 		}
 
-		w.newest = *next
 		if err := w.upload(ctx, next, data); err != nil {
 			return err
 		}
@@ -181,17 +178,6 @@ func (w *Writer) resume(ctx context.Context, id logID) (*position, error) {
 		}
 	}
 	w.end.Store(nil)
-
-	// An old log has many directories, so a retry looks in the last one before it lists them all.
-	if w.newest.logID == id {
-		parts, _, err := id.listParts(ctx, w.Store, partDir(w.newest.part))
-		if err != nil {
-			return nil, err
-		}
-		if len(parts) > 0 {
-			return w.compare(ctx, id, parts[len(parts)-1])
-		}
-	}
 
 	entries, err := w.Store.List(ctx, id.dir())
 	if err != nil {

@@ -21,7 +21,7 @@ func (l *listRecorder) List(ctx context.Context, dir string) ([]string, error) {
 }
 
 // The log's directory gains an entry for each million records.
-func TestLogDirectoryIsListedOnlyAtStart(t *testing.T) {
+func TestLogDirectoryIsListedOnlyToFindTheEnd(t *testing.T) {
 	s := newSite(t)
 	check(t, s.add(4))
 	store := &listRecorder{Store: s.store}
@@ -32,6 +32,12 @@ func TestLogDirectoryIsListedOnlyAtStart(t *testing.T) {
 		t.Errorf("got %v and a backlog of %d, want an error and 3", err, s.Backlog())
 	}
 	s.store.failure = nil
+	check(t, s.add(1))
+	if !slices.Contains(store.listed, testLog.dir()) {
+		t.Errorf("listed %q after a failure, want the log's directory too, because the end may be anywhere", store.listed)
+	}
+
+	store.listed = nil
 	check(t, s.add(1))
 	check(t, s.Confirm(t.Context(), audit.Span{First: 1, Last: 6}))
 
