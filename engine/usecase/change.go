@@ -143,6 +143,23 @@ func (b *Base) CommitRecorded(ctx context.Context, c *Call, r *audit.Record, cmd
 	return b.Finish(c, r, b.Commit(ctx, c, cmd))
 }
 
+// CommitAs is like CommitRecorded for an administrative command that is not yet guarded. Use it if the command creates
+// key versions, so that concurrent writes cannot exceed their quota.
+func (b *Base) CommitAs(ctx context.Context, c *Call, r *audit.Record, user *entity.User, cmd command.Command) error {
+	guarded, err := b.GuardCommand(c.Subject, user, cmd)
+	if err != nil {
+		return b.Finish(c, r, err)
+	}
+
+	r.Administrative = true
+	if err := b.RecordStart(c, r); err != nil {
+		return err
+	}
+
+	err = b.commitVersions(ctx, c, guarded, addedVersions(cmd))
+	return b.Finish(c, r, err)
+}
+
 // ChangeResource is like Change, but creates the audit record itself, with the given resource name.
 func (b *Base) ChangeResource(
 	ctx context.Context, c *Call, action rbac.Action, resource string, build func() (command.Command, error),

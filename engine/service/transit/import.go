@@ -74,9 +74,6 @@ func (s *Service) ImportKey(ctx context.Context, c *usecase.Call, in *Import) (I
 		return ImportResult{}, s.base.Finish(c, &r, err)
 	}
 	res, cmd, err := s.planTransitImport(ctx, c.Tenant(), in)
-	if err == nil && cmd != nil && !in.DryRun {
-		cmd, err = s.base.GuardCommand(c.Subject, user, cmd)
-	}
 	switch {
 	case err != nil:
 		err = s.base.Finish(c, &r, err)
@@ -84,8 +81,7 @@ func (s *Service) ImportKey(ctx context.Context, c *usecase.Call, in *Import) (I
 		err = s.base.RecheckUser(c, action) // unwrapping many keys can outlast the read lease
 		err = s.base.Finish(c, &r, err)
 	default:
-		r.Administrative = true
-		err = s.base.CommitRecorded(ctx, c, &r, cmd)
+		err = s.base.CommitAs(ctx, c, &r, user, cmd)
 	}
 	if err != nil {
 		return ImportResult{}, err
