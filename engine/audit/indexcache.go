@@ -28,6 +28,7 @@ type indexCache struct {
 // cachedIndex is the cached result of verifying an index.
 type cachedIndex struct {
 	root    Hash
+	last    Hash        // hash of the segment's last line
 	segment fs.FileInfo // segment metadata at verification time
 	from    int64       // earliest and latest timestamp, in Unix seconds
 	to      int64
@@ -43,17 +44,20 @@ func (x *indexCache) trust(key crypto.PublicKey) {
 	}
 }
 
-// times returns the time range of a segment, which is known if it has a verified index.
-func (x *indexCache) times(first uint64) indexedTimes {
+// verified returns the cached result for a segment, and whether it has a verified index.
+func (x *indexCache) verified(first uint64) (cachedIndex, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
 	k := x.known[first]
-	return indexedTimes{known: k.segment != nil, from: k.from, to: k.to}
+	return k, k.segment != nil
 }
 
 // has reports whether a segment has a verified index.
-func (x *indexCache) has(first uint64) bool { return x.times(first).known }
+func (x *indexCache) has(first uint64) bool {
+	_, ok := x.verified(first)
+	return ok
+}
 
 // invalidate discards the cached verification result for a segment's index, so that the index is verified again on its
 // next use. The error argument gives the reason and may be nil. If it is a damagedError, the index is rebuilt instead,
@@ -117,7 +121,7 @@ func (x *indexCache) openFile(ref segmentRef) (*indexFile, error) {
 		return nil, err
 	}
 	from, to := timeRange(file.blocks)
-	x.store(ref.first, cachedIndex{root: root, segment: segment, from: from, to: to, began: file.began})
+	x.store(ref.first, cachedIndex{root: root, last: file.last, segment: segment, from: from, to: to, began: file.began})
 	return file, nil
 }
 

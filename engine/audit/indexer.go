@@ -133,7 +133,7 @@ func (x *indexer) survey(ctx context.Context, closed []segmentRef) error {
 	log := x.worker.Log
 	for _, ref := range slices.Backward(closed) {
 		_, pending := x.pending[ref.first]
-		verified := ref.times.known && log.indexes.has(ref.first)
+		verified := ref.times.known() && log.indexes.has(ref.first)
 		if pending || verified {
 			continue
 		}
@@ -146,9 +146,25 @@ func (x *indexer) survey(ctx context.Context, closed []segmentRef) error {
 		} else {
 			x.pending[ref.first] = pendingIndex{since: x.worker.Now()}
 		}
-		log.segments.setTimes(ref.first, log.indexes.times(ref.first))
+		log.segments.setTimes(ref.first, x.finalTimes(ref.first))
 	}
 	return nil
+}
+
+// finalTimes returns the time range of an indexed segment, provided that the next segment continues its hash chain.
+// Otherwise an operator may yet replace it with a complete copy, so searches must keep checking the file.
+func (x *indexer) finalTimes(first uint64) indexedTimes {
+	cached, indexed := x.worker.Log.indexes.verified(first)
+	next, closed := x.worker.Log.segments.after(first)
+	if !indexed || !closed {
+		return indexedTimes{}
+	}
+
+	header, err := readHeader(next)
+	if err != nil || header == nil || header.prev != cached.last {
+		return indexedTimes{} // the next survey tries again
+	}
+	return indexedTimes{from: cached.from, to: cached.to, next: next.first}
 }
 
 // indexPending works on x.pending, newest first, for about passDuration. It reports whether any segment was due.
@@ -179,7 +195,7 @@ func (x *indexer) attempt(ctx context.Context, first uint64, now time.Time) (err
 
 	switch {
 	case err == nil:
-		log.segments.setTimes(first, log.indexes.times(first))
+		log.segments.setTimes(first, x.finalTimes(first))
 		delete(x.pending, first)
 		delete(x.retryAt, first)
 		x.errorLogged = false

@@ -35,13 +35,6 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef) (
 	if ref.first < from.next {
 		return k.finishRemoval(ctx, ref)
 	}
-	if ref.first > from.next { // check the disk before signing for missing records
-		returned, err := k.Log.segments.refresh(from.next)
-		if returned || err != nil {
-			k.relistAt = time.Time{}
-			return false, err
-		}
-	}
 	if k.Retention == 0 {
 		return false, nil
 	}
@@ -75,6 +68,14 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef) (
 		k.recheckAt, k.removalErr = now.Add(recheckDelay), nil
 		return false, nil
 	}
+	if ref.first > from.next { // check the disk before signing for missing records
+		err := k.Log.segments.reconcile(ctx)
+		oldest, _ := k.Log.segments.after(0)
+		if err != nil || oldest.first != ref.first {
+			return false, err
+		}
+	}
+
 	next := *k.statement
 	next.Removed = removal
 	if err := k.signAndStore(next, func() error { return k.recordRemoval(ref, removal, Started) }); err != nil {

@@ -195,7 +195,7 @@ func (k *RetentionWorker) runOnce(ctx context.Context) error {
 // pass removes or compresses segments for about passDuration, and reports whether it should be called again.
 func (k *RetentionWorker) pass(ctx context.Context) (progress bool, err error) {
 	listErr := k.relist(ctx)
-	refs, err := k.Log.segments.current()
+	refs, err := k.Log.segments.trimmed()
 	if err != nil {
 		return false, err
 	}
@@ -365,6 +365,7 @@ func (k *RetentionWorker) signAndStore(next Statement, record func() error) erro
 		}
 	}
 	k.statement, k.signed = &next, signed
+	k.Log.segments.removed.Store(next.firstPos().next - 1)
 	return nil
 }
 

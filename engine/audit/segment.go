@@ -51,15 +51,17 @@ type segmentRef struct {
 	times indexedTimes
 }
 
-// indexedTimes is the time range of a segment according to its verified index.
+// indexedTimes is the time range of a complete segment according to its verified index. The zero value means unknown.
 type indexedTimes struct {
-	known    bool
-	from, to int64 // in Unix seconds
+	from, to int64  // in Unix seconds
+	next     uint64 // first record of the segment that continues the hash chain
 }
+
+func (t indexedTimes) known() bool { return t.next > 0 }
 
 // outside reports whether the segment is known to have no record in [from, to). A zero time means no bound.
 func (t indexedTimes) outside(from, to time.Time) bool {
-	return t.known && !overlaps(t.from, t.to, from, to)
+	return t.known() && !overlaps(t.from, t.to, from, to)
 }
 
 func (s segmentRef) name() string { return filepath.Base(s.path) }

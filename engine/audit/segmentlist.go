@@ -16,8 +16,9 @@ import (
 // Operators can still move files: a caller that misses one calls refresh, and the retention worker calls reconcile.
 // Verify and Print never use the list.
 type segmentList struct {
-	dir   string
-	added atomic.Uint64 // number of insertions
+	dir     string
+	added   atomic.Uint64 // number of insertions
+	removed atomic.Uint64 // last record that retention is known to have removed
 
 	mu     sync.Mutex
 	refs   []segmentRef // oldest first
@@ -38,8 +39,35 @@ func (s *segmentList) snapshot() []segmentRef {
 	return slices.Clip(s.refs)
 }
 
-// current is like snapshot, but first checks where the log starts, because callers report that without opening a file.
+// current is like trimmed, but lists the directory if a segment may be missing, because an operator may have put it back.
 func (s *segmentList) current() ([]segmentRef, error) {
+	refs, err := s.trimmed()
+	if err != nil || s.gapless(refs) {
+		return refs, err
+	}
+
+	if err := s.reconcile(context.Background()); err != nil {
+		return nil, err
+	}
+	return s.snapshot(), nil
+}
+
+// gapless reports whether refs is known to hold every segment that retention has not removed.
+func (s *segmentList) gapless(refs []segmentRef) bool {
+	if len(refs) == 0 || refs[0].first > s.removed.Load()+1 {
+		return false
+	}
+
+	for i := range len(refs) - 1 {
+		if refs[i].times.next != refs[i+1].first {
+			return false
+		}
+	}
+	return true
+}
+
+// trimmed is like snapshot, but first checks where the log starts, because callers report that without opening a file.
+func (s *segmentList) trimmed() ([]segmentRef, error) {
 	for {
 		refs := s.snapshot()
 		if len(refs) == 0 {
@@ -60,6 +88,18 @@ func (s *segmentList) find(first uint64) (segmentRef, bool) {
 
 	i, found := position(s.refs, first)
 	if !found {
+		return segmentRef{}, false
+	}
+	return s.refs[i], true
+}
+
+// after returns the segment that follows the one with the given first record.
+func (s *segmentList) after(first uint64) (segmentRef, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	i, _ := position(s.refs, first+1)
+	if i == len(s.refs) {
 		return segmentRef{}, false
 	}
 	return s.refs[i], true

@@ -52,7 +52,6 @@ func TestSegmentsMovedByAnOperator(t *testing.T) {
 	}
 
 	check(t, os.Rename(aside, moved.path))
-	check(t, x.segments.reconcile(t.Context()))
 	expect("moved back", records)
 
 	file, size, err := moved.open()
@@ -63,6 +62,54 @@ func TestSegmentsMovedByAnOperator(t *testing.T) {
 	check(t, os.WriteFile(filepath.Join(x.cfg.Dir, segmentName(moved.first)), text, 0o600))
 	check(t, os.Remove(moved.path))
 	expect("decompressed", records)
+}
+
+func TestSearchFindsRecordsOfRepairedSegment(t *testing.T) {
+	x := &indexedLog{Log: mustOpen(t, smallConfig(t))}
+	appendHours(t, x.Log, 5*24)
+	refs := x.segments.snapshot()
+	good, err := os.ReadFile(refs[1].path)
+	check(t, err)
+
+	rewrite(t, refs[1], func(lines [][]byte) [][]byte { return lines[:3] })
+	check(t, os.Chtimes(refs[1].path, testStart, testStart)) // file times are coarse
+	x.keeper = workerAt(t, x.Log, newKey(t), 5, nil)
+	x.index(t)
+	check(t, os.WriteFile(refs[1].path, good, 0o600))
+
+	last := refs[2].first - 1
+	at := testStart.Add(time.Duration(last-1) * time.Hour)
+	if got := x.find(t, Query{From: at, To: at.Add(time.Minute), Limit: 10}); !slices.Equal(got, []uint64{last}) {
+		t.Errorf("got %v, want record %d", got, last)
+	}
+}
+
+func TestReturnedSegmentIsVisibleImmediately(t *testing.T) {
+	x := &indexedLog{Log: mustOpen(t, smallConfig(t))}
+	appendHours(t, x.Log, 12*24)
+	x.keeper = workerAt(t, x.Log, newKey(t), 13, nil)
+	check(t, x.keeper.runOnce(t.Context()))
+	refs := x.segments.snapshot()
+	aside := filepath.Join(t.TempDir(), "segment")
+
+	for _, moved := range refs[:2] {
+		check(t, os.Rename(moved.path, aside))
+		check(t, x.segments.reconcile(t.Context()))
+		x.index(t)
+		check(t, os.Rename(aside, moved.path))
+
+		if first, err := x.Oldest(); err != nil || first != refs[0].first {
+			t.Errorf("%s: got %d, %v, want %d as the oldest record", moved.name(), first, err, refs[0].first)
+		}
+		if got := x.find(t, Query{Limit: 1000}); !slices.Contains(got, moved.first) {
+			t.Errorf("%s was not searched", moved.name())
+		}
+	}
+
+	x.index(t)
+	if !x.segments.gapless(x.segments.snapshot()) {
+		t.Error("searches of the complete log still list the directory")
+	}
 }
 
 func TestReaderDoesNotSkipReturnedSegment(t *testing.T) {
@@ -117,6 +164,26 @@ func TestReturnedSegmentIsNotRecordedAsMissing(t *testing.T) {
 	check(t, k.runOnce(t.Context()))
 	if r := k.statement.Removed; r == nil || r.Missing > 0 {
 		t.Errorf("got %+v, want a removal without missing records", r)
+	}
+}
+
+func TestOnlyLostSegmentIsRecordedAsMissing(t *testing.T) {
+	l := mustOpen(t, smallConfig(t))
+	appendHours(t, l, 7*24)
+	refs := l.segments.snapshot()
+	aside := filepath.Join(t.TempDir(), "segment")
+
+	check(t, os.Remove(refs[0].path))
+	check(t, os.Rename(refs[1].path, aside))
+	check(t, l.segments.reconcile(t.Context()))
+	check(t, os.Rename(aside, refs[1].path))
+
+	k := workerAt(t, l, newKey(t), 20, nil)
+	k.relistAt = time.Now().Add(day)
+	check(t, k.runOnce(t.Context()))
+	check(t, k.runOnce(t.Context()))
+	if r := k.statement.Removed; r == nil || r.Missing != refs[1].first-1 {
+		t.Errorf("got %+v, want only the first segment's records missing", r)
 	}
 }
 
