@@ -30,6 +30,15 @@ func (l *Log) Backlog() Backlog {
 	return l.backlog
 }
 
+// Activity counts the steps of the background tasks. Even an idle task takes a step about every minute, so a constant
+// count means that the task hangs and that its backlog is out of date.
+type Activity struct{ Index, Retention uint64 }
+
+// Activity returns the current counts. It performs no disk I/O.
+func (l *Log) Activity() Activity {
+	return Activity{Index: l.indexSteps.Load(), Retention: l.retentionSteps.Load()}
+}
+
 // add counts refs[0], which became due at the given time. refs[1] must be the following segment.
 func (p *Pending) add(refs []segmentRef, due time.Time) {
 	if p.Segments == 0 || due.Before(p.Since) {

@@ -63,6 +63,7 @@ func (x *indexer) run(ctx context.Context) {
 // errors, because a missing index only slows down searches.
 func (x *indexer) next(ctx context.Context) (more bool) {
 	more, err := x.round(ctx)
+	x.worker.Log.indexSteps.Add(1)
 	if err != nil && ctx.Err() == nil && !x.errorLogged {
 		x.worker.log.Warn("failed to build audit index; will retry", "dir", x.worker.dir, "error", err)
 		x.errorLogged = true
@@ -147,6 +148,7 @@ func (x *indexer) survey(ctx context.Context, closed []segmentRef) error {
 			x.pending[ref.first] = pendingIndex{since: x.worker.Now()}
 		}
 		log.segments.setTimes(ref.first, x.finalTimes(ref.first))
+		log.indexSteps.Add(1) // the first survey of a long log takes minutes
 	}
 	return nil
 }

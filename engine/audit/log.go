@@ -156,6 +156,8 @@ type Log struct {
 	backlogMu sync.Mutex
 	backlog   Backlog
 
+	indexSteps, retentionSteps atomic.Uint64 // see Activity
+
 	tallier  tallier
 	tallyDue chan struct{} // signaled after every tallyRecords records
 

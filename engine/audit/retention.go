@@ -186,6 +186,7 @@ func (k *RetentionWorker) runOnce(ctx context.Context) error {
 		}
 
 		k.measureBacklog(ctx)
+		k.Log.retentionSteps.Add(1)
 		if !progress || ctx.Err() != nil {
 			return err
 		}

@@ -252,6 +252,17 @@ func TestBacklogCountsUnfinishedWork(t *testing.T) {
 	}
 }
 
+func TestIdleTasksShowActivity(t *testing.T) {
+	x := newIndexedLog(t, 1, nil)
+	before := x.Activity()
+
+	check(t, x.keeper.runOnce(t.Context()))
+	x.keeper.indexer.next(t.Context())
+	if got := x.Activity(); got.Index == before.Index || got.Retention == before.Retention {
+		t.Errorf("got %+v, want more than %+v", got, before)
+	}
+}
+
 func TestTaskStopsPausingWhenTheLogOutrunsIt(t *testing.T) {
 	l := mustOpen(t, smallConfig(t))
 	p := &workerAt(t, l, newKey(t), 0, nil).pacer

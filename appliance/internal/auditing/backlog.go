@@ -29,6 +29,8 @@ const (
 	// immediately, so the work is reported only after overdueChecks consecutive checks.
 	maxMaintenanceLag = 10 * time.Minute
 	overdueChecks     = 5
+	// Work also counts as overdue once its task has taken no step for more than inactiveChecks checks.
+	inactiveChecks = 10
 )
 
 // Backlogs returns the number of records that await each kind of work.
@@ -81,8 +83,10 @@ func (s *Signer) lastCosigned() uint64 {
 // Maintenance tracks whether indexing, compression and retention keep up. Its zero value reports nothing. It is safe for
 // concurrent use.
 type Maintenance struct {
-	mu      sync.Mutex
-	overdue map[string]int // consecutive checks with an overdue segment, by kind of work
+	mu       sync.Mutex
+	overdue  map[string]int    // consecutive checks with an overdue segment, by kind of work
+	inactive map[string]int    // consecutive checks without a step
+	steps    map[string]uint64 // at the last check
 }
 
 // Watch checks the log's backlog until ctx is canceled.
@@ -95,9 +99,26 @@ func (m *Maintenance) Watch(ctx context.Context, log *audit.Log) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			m.observeActivity(log.Activity())
 			m.observe(log.Backlog(), host.Now())
 		}
 	}
+}
+
+// observeActivity detects a hung task, which cannot measure its own backlog.
+func (m *Maintenance) observeActivity(a audit.Activity) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	steps := map[string]uint64{workIndexing: a.Index, workCompression: a.Retention, workRetention: a.Retention}
+	inactive := map[string]int{}
+	for work, count := range steps {
+		if count == m.steps[work] {
+			inactive[work] = m.inactive[work] + 1
+		}
+	}
+	m.steps = steps
+	m.inactive = inactive
 }
 
 func (m *Maintenance) observe(backlog audit.Backlog, now time.Time) {
@@ -106,7 +127,8 @@ func (m *Maintenance) observe(backlog audit.Backlog, now time.Time) {
 
 	overdue := map[string]int{}
 	for work, pending := range pendingByWork(backlog) {
-		if pending.Segments > 0 && now.Sub(pending.Since) > maxMaintenanceLag {
+		late := pending.Segments > 0 && now.Sub(pending.Since) > maxMaintenanceLag
+		if late || m.inactive[work] > inactiveChecks {
 			overdue[work] = m.overdue[work] + 1
 		}
 	}

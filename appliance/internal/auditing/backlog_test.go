@@ -99,3 +99,27 @@ func TestMaintenanceMayCatchUpAfterDowntime(t *testing.T) {
 		t.Errorf("got %q after one check, want no finding", p.Detail)
 	}
 }
+
+func TestHungMaintenanceIsReported(t *testing.T) {
+	var m Maintenance
+	var total audit.Activity
+	for _, phase := range []struct {
+		steps audit.Activity // per check
+		want  string
+	}{
+		{audit.Activity{Retention: 1}, "indexing"},
+		{audit.Activity{Index: 1}, "compression retention"},
+		{audit.Activity{Index: 1, Retention: 1}, ""},
+	} {
+		for range inactiveChecks + overdueChecks {
+			total.Index += phase.steps.Index
+			total.Retention += phase.steps.Retention
+			m.observeActivity(total)
+			m.observe(audit.Backlog{}, time.Now())
+		}
+
+		if got := strings.Join(m.behind(), " "); got != phase.want {
+			t.Errorf("steps %+v: got %q, want %q", phase.steps, got, phase.want)
+		}
+	}
+}
