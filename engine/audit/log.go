@@ -450,6 +450,9 @@ func (l *Log) Status() Status {
 	return s
 }
 
+// SequenceAtOpen returns the sequence number of the last record that was written before the log was opened.
+func (l *Log) SequenceAtOpen() uint64 { return l.seqAtOpen }
+
 // Close rejects new records, waits until the queued records are durable, and closes the files. Later calls return the
 // result of the first.
 func (l *Log) Close() error {

@@ -32,7 +32,7 @@ type Writer struct {
 	source  source     // from the latest call of Sync
 
 	end       atomic.Pointer[position] // nil until Sync has read the archive, and after a failure
-	archived  atomic.Uint64            // the last record of end, which a failure does not reset
+	next      atomic.Uint64            // the first record to archive; 0 if unknown, but not reset by a failure
 	partBytes int                      // for tests; 0 means the default
 }
 
@@ -56,16 +56,18 @@ func (p *position) covers(s audit.Span) bool {
 // Uploaded reports whether the archive extends to the end of a segment. Only Confirm shows that it still has the records.
 func (w *Writer) Uploaded(s audit.Span) bool { return w.end.Load().covers(s) }
 
-// Backlog returns the number of records after the last one that is known to be archived. It performs no I/O.
+// Backlog returns the number of records that await archiving. Until the end of the archive is known, it counts the
+// records since the log was opened. It performs no I/O.
 func (w *Writer) Backlog() uint64 {
+	next := cmp.Or(w.next.Load(), w.Log.SequenceAtOpen()+1)
 	durable := w.Log.Status().Durable
-	return durable - min(w.archived.Load(), durable)
+	return durable - min(next-1, durable)
 }
 
 // setEnd records the end of the archive. The caller must hold w.writing.
 func (w *Writer) setEnd(end *position) {
 	w.end.Store(end)
-	w.archived.Store(end.last)
+	w.next.Store(end.last + 1)
 }
 
 // Sync archives the records up to one of the notary's checkpoints.

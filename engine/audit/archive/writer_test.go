@@ -68,3 +68,19 @@ func TestLargePartsHoldEveryRecord(t *testing.T) {
 		t.Errorf("got %d parts, want several", len(s.store.files))
 	}
 }
+
+func TestBacklogAfterStartOmitsEarlierRecords(t *testing.T) {
+	dir := t.TempDir()
+	for start := range 2 {
+		log, err := audit.Open(audit.Config{Dir: dir, Node: testLog.node, SegmentBytes: 640 << 10})
+		check(t, err)
+		_, err = log.Append(&audit.Record{Time: hour(1), Action: "crypto.encrypt", Result: audit.Success})
+		check(t, err)
+
+		w := &Writer{Log: log}
+		if got := w.Backlog(); got != 1 {
+			t.Errorf("start %d: got a backlog of %d, want 1", start, got)
+		}
+		check(t, log.Close())
+	}
+}
