@@ -7,6 +7,9 @@ import (
 	"cryptoserve/engine/clock"
 )
 
+// MaxLag is how long a segment may be due for background work before it is overdue.
+const MaxLag = 10 * time.Minute
+
 // Pending is the work that one background task has yet to do. The zero value means none.
 type Pending struct {
 	Segments int

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sort"
 	"time"
+
+	"cryptoserve/engine/clock"
 )
 
 const (
@@ -63,6 +65,7 @@ func (k *RetentionWorker) forecast(refs []segmentRef) error {
 	}
 	if k.Lag != nil {
 		o.lag = k.Lag()
+		o.lag.Compression = o.lag.Compression && k.compressionLags(refs)
 	}
 
 	keep := k.Retention
@@ -85,6 +88,30 @@ func (k *RetentionWorker) forecast(refs []segmentRef) error {
 	return nil
 }
 
+// compressionLags reports whether compression as a whole is overdue. It ignores the segments that compression has moved
+// past, and a single failure after them.
+func (k *RetentionWorker) compressionLags(refs []segmentRef) bool {
+	next := len(refs)
+	for next > 0 && !refs[next-1].compressed {
+		next--
+	}
+	if next < len(refs) && k.failedToCompress(refs[next]) {
+		next++
+	}
+	if next >= len(refs)-protectedSegments {
+		return false
+	}
+
+	now := k.Now()
+	end, err := k.endTime(refs[next+1:], clock.Exact(now))
+	return err != nil || now.Sub(end) > k.CompressAfter+MaxLag
+}
+
+func (k *RetentionWorker) failedToCompress(ref segmentRef) bool {
+	_, failed := k.compressFailures[ref.first]
+	return failed
+}
+
 func (k *RetentionWorker) measureDisk(refs []segmentRef) (o diskUsage, err error) {
 	if o.free, _, err = k.space(k.dir); errors.Is(err, errors.ErrUnsupported) {
 		return o, nil
@@ -93,7 +120,7 @@ func (k *RetentionWorker) measureDisk(refs []segmentRef) (o diskUsage, err error
 	}
 	for i, ref := range refs {
 		switch {
-		case ref.compressed:
+		case ref.compressed, k.failedToCompress(ref): // neither will shrink
 			o.compressed += ref.size
 		case i < len(refs)-protectedSegments:
 			o.plain += ref.size

@@ -70,3 +70,37 @@ func TestForecast(t *testing.T) {
 		t.Errorf("%d days, logged %s", days, &out)
 	}
 }
+
+func TestForecastIgnoresOneIncompressibleSegment(t *testing.T) {
+	for failures, wantShorter := range map[int]bool{1: false, 2: true} {
+		l := mustOpen(t, smallConfig(t))
+		appendHours(t, l, 10*24)
+		attempts := 0
+		k := workerAt(t, l, newKey(t), 10, func(c *RetentionConfig) {
+			c.Retention = 0
+			c.space = func(string) (int64, int64, error) { return 1 << 20, 1 << 20, nil }
+			c.beforeStep = func(step string) error {
+				if step != "pack" || attempts == failures {
+					return nil
+				}
+				attempts++
+				return errCrash
+			}
+		})
+
+		for range 2 {
+			t.Log(k.runOnce(t.Context())) // each run ends at its first failure
+		}
+		if l.Backlog().Compress.Segments == 0 {
+			t.Errorf("%d failures: no backlog is reported", failures)
+		}
+
+		check(t, k.forecast(l.segments.snapshot()))
+		usual := l.Status().DaysLeft
+		k.Lag = func() Lag { return Lag{Compression: true} }
+		check(t, k.forecast(l.segments.snapshot()))
+		if days := l.Status().DaysLeft; (days < usual) != wantShorter {
+			t.Errorf("%d failures: got %d days with the finding and %d without", failures, days, usual)
+		}
+	}
+}

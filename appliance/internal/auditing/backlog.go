@@ -25,10 +25,9 @@ const (
 
 const (
 	maintenanceCheckInterval = time.Minute
-	// A segment is overdue maxMaintenanceLag after it became due. Downtime or a shorter period makes segments overdue
+	// A segment is overdue audit.MaxLag after it became due. Downtime or a shorter period makes segments overdue
 	// immediately, so the work is reported only after overdueChecks consecutive checks.
-	maxMaintenanceLag = 10 * time.Minute
-	overdueChecks     = 5
+	overdueChecks = 5
 	// Work also counts as overdue once its task has taken no step for more than inactiveChecks checks.
 	inactiveChecks = 10
 )
@@ -127,7 +126,7 @@ func (m *Maintenance) observe(backlog audit.Backlog, now time.Time) {
 
 	overdue := map[string]int{}
 	for work, pending := range pendingByWork(backlog) {
-		late := pending.Segments > 0 && now.Sub(pending.Since) > maxMaintenanceLag
+		late := pending.Segments > 0 && now.Sub(pending.Since) > audit.MaxLag
 		if late || m.inactive[work] > inactiveChecks {
 			overdue[work] = m.overdue[work] + 1
 		}
