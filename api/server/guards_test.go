@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -308,12 +309,13 @@ func TestGuardMatrixIsComplete(t *testing.T) {
 // checkCreationLimit blocks the permitted creations in their commits. One more request must then run out of time.
 func (c cell) checkCreationLimit(limit int, rsa bool) {
 	release := make(chan struct{})
-	entered := make(chan struct{}, limit+2)
-	s := newSiteWith(c.t, 10*time.Second)
+	entered := make(chan struct{}, limit)
+	var commits atomic.Int64
+	s := newSite(c.t)
+	impatient := s.withKeyTimeout(10 * time.Second) // only for the request that generates no key
 	s.State.OnPropose(func(context.Context) error {
-		permitted := len(entered) < limit
-		entered <- struct{}{}
-		if permitted {
+		if commits.Add(1) <= int64(limit) {
+			entered <- struct{}{}
 			<-release
 		}
 		return nil
@@ -323,12 +325,19 @@ func (c cell) checkCreationLimit(limit int, rsa bool) {
 	for i := range limit {
 		go func() { results <- c.create(s, s.owner, "key-"+strconv.Itoa(i), rsa) }()
 	}
-	waitFor(c.t, "the commits", func() bool { return len(entered) == limit })
+	for range limit {
+		select {
+		case <-entered:
+		case err := <-results:
+			close(release)
+			c.t.Fatalf("a permitted creation ended before its commit: %v", err)
+		}
+	}
 
 	if rsa {
 		s.allows(c.create(s, s.owner, "cheap", false))
 	}
-	s.rejects(c.create(s, s.owner, "last", rsa), "too many keys concurrently")
+	s.rejects(c.create(impatient, impatient.owner, "last", rsa), "too many keys concurrently")
 
 	close(release)
 	for range limit {

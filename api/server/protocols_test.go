@@ -247,13 +247,28 @@ func (v inflatedView) VersionCount(tenant string) int { return v.View.VersionCou
 
 func newSite(tb testing.TB, options ...func(*engine.Config)) *site {
 	tb.Helper()
-	return newSiteWith(tb, time.Hour, options...) // RSA key generation takes unpredictable time
-}
-
-func newSiteWith(tb testing.TB, keyTimeout time.Duration, options ...func(*engine.Config)) *site {
-	tb.Helper()
 	s := &site{sealing: make(chan struct{})}
 	s.fixture = newUnstartedFixture(tb, append(options, func(c *engine.Config) { c.Store = siteState{c.Store, s} })...)
+	s.serveProtocols(time.Hour) // RSA key generation takes unpredictable time
+
+	ctx := tb.Context()
+	s.owner = s.newTenantCaller(enginetest.TenantID, "owner")
+	s.owner.session = sessionToken(alice)
+	_, err := s.Engine.Transit.CreateKey(ctx, callOf(s.owner.app), transit.KeySpec{Name: "transit"})
+	s.Check(err)
+	native, err := s.Engine.Encryption.Encrypt(ctx, callOf(s.owner.app), &encryption.EncryptRequest{Context: "shared", Plaintext: []byte("text")})
+	s.Check(err)
+	transitKey, err := s.Engine.Transit.Encrypt(ctx, callOf(s.owner.app), &transit.Request{Key: "transit", Data: []byte("text")})
+	s.Check(err)
+	object, err := s.Engine.KMIP.CreateObject(ctx, callOf(s.owner.kmipApp), enginetest.KMIPKey())
+	s.Check(err)
+	s.ciphertext, s.transitCiphertext, s.object = b64(string(native.Ciphertext)), string(transitKey.Data), object.ID
+	return s
+}
+
+// serveProtocols starts the server for every protocol.
+func (s *site) serveProtocols(keyTimeout time.Duration) {
+	s.tb.Helper()
 	s.listen(func(c *server.Config) {
 		c.Vault, c.KMIP = &server.VaultConfig{TransitMounts: []string{"transit"}}, &server.KMIPConfig{TLS: server.KMIPTLSConfig(c.TLS.GetCertificate)}
 		c.Sealing, c.Standby = s.sealing, s.standby.Load
@@ -265,27 +280,23 @@ func newSiteWith(tb testing.TB, keyTimeout time.Duration, options ...func(*engin
 			return nil
 		}
 	})
-	transport := s.transport(tb, false)
+	transport := s.transport(s.tb, false)
 	transport.MaxIdleConnsPerHost = 64
 	s.client = &http.Client{Transport: transport}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	s.Check(err)
 	s.kmipAddress = l.Addr().String()
 	go func() { _ = s.server.ServeKMIP(l) }()
+}
 
-	ctx := tb.Context()
-	s.owner = s.newTenantCaller(enginetest.TenantID, "owner")
-	s.owner.session = sessionToken(alice)
-	_, err = s.Engine.Transit.CreateKey(ctx, callOf(s.owner.app), transit.KeySpec{Name: "transit"})
-	s.Check(err)
-	native, err := s.Engine.Encryption.Encrypt(ctx, callOf(s.owner.app), &encryption.EncryptRequest{Context: "shared", Plaintext: []byte("text")})
-	s.Check(err)
-	transitKey, err := s.Engine.Transit.Encrypt(ctx, callOf(s.owner.app), &transit.Request{Key: "transit", Data: []byte("text")})
-	s.Check(err)
-	object, err := s.Engine.KMIP.CreateObject(ctx, callOf(s.owner.kmipApp), enginetest.KMIPKey())
-	s.Check(err)
-	s.ciphertext, s.transitCiphertext, s.object = b64(string(native.Ciphertext)), string(transitKey.Data), object.ID
-	return s
+// withKeyTimeout starts a second server for the same engine and owner.
+func (s *site) withKeyTimeout(timeout time.Duration) *site {
+	s.tb.Helper()
+	second := &site{fixture: new(*s.fixture), sealing: s.sealing, owner: new(*s.owner)}
+	second.config.TLS = s.config.TLS.Clone()
+	second.owner.idle = make(chan net.Conn, cap(s.owner.idle))
+	second.serveProtocols(timeout)
+	return second
 }
 
 func callOf(app *entity.Application) *usecase.Call {
