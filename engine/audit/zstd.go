@@ -165,7 +165,8 @@ func (u *zstdReader) Close() error {
 
 // compress writes a segment, up to the given size, to w as one Zstandard frame.
 func compress(w io.Writer, from io.ReaderAt, size int64) error {
-	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(compressWindow), zstd.WithLowerEncoderMem(true),
+	// The low-memory mode would save about 1 MiB, but it moves the whole window for every block.
+	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(compressWindow),
 		zstd.WithEncoderLevel(compressLevel))
 	if err != nil {
 		return err
