@@ -116,7 +116,7 @@ func (l *Log) continueAt(s *scan, file segmentFile) error {
 		l.cfg.Log.Warn("discarded torn write at end of audit log",
 			"file", s.ref.path, "offset", s.end, "bytes", s.torn, "sequence", s.at.next)
 	}
-	l.seg = &segment{file: file, size: s.size}
+	l.seg = &segment{file: file, size: s.size, first: s.ref.first}
 	l.writing, l.off = l.seg, s.end
 	l.seq, l.durable, l.head = s.at.next-1, s.at.next-1, hexOf(s.at.prev)
 	if s.end == 0 {
@@ -198,12 +198,12 @@ func (l *Log) create() error {
 	if err != nil {
 		return fmt.Errorf("failed to allocate the first segment (%d bytes); free up space in %s: %w", l.cfg.SegmentBytes, l.cfg.Dir, err)
 	}
-	l.seg = &segment{file: file, size: l.cfg.SegmentBytes}
+	l.seg = &segment{file: file, size: l.cfg.SegmentBytes, first: l.seq + 1}
 	l.writing, l.head = l.seg, hexOf([HashBytes]byte{})
 	if err := l.cfg.storage.rename(spare, filepath.Join(l.cfg.Dir, segmentName(l.seq+1))); err != nil {
 		return errors.Join(err, file.Close())
 	}
-	l.segments.add(l.seq+1, l.seg.size)
+	l.segments.add(l.seg, 0)
 	if err := l.writeHeader(); err != nil {
 		return errors.Join(err, file.Close())
 	}

@@ -49,6 +49,10 @@ type segmentRef struct {
 	// Only a segmentList sets these fields. They are zero until the retention worker has seen the segment.
 	size  int64 // of the file at path
 	times indexedTimes
+
+	// previous is the first record of the segment that the log closed to start this one. It is zero unless that
+	// happened since the log was opened.
+	previous uint64
 }
 
 // indexedTimes is the time range of a complete segment according to its verified index. The zero value means unknown.
@@ -91,7 +95,6 @@ func listSegments(dir string) ([]segmentRef, error) {
 type segment struct {
 	file segmentFile
 	size int64
-	// first is the sequence number that goes into the file name when the spare is renamed to become the active segment.
-	// It is 0 if the file already had its final name when it was opened.
+	// first is the sequence number in the file name. It is 0 until the spare becomes the active segment.
 	first uint64
 }

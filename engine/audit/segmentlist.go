@@ -59,7 +59,8 @@ func (s *segmentList) gapless(refs []segmentRef) bool {
 	}
 
 	for i := range len(refs) - 1 {
-		if refs[i].times.next != refs[i+1].first {
+		adjacent := refs[i].times.next == refs[i+1].first || refs[i].first == refs[i+1].previous
+		if !adjacent {
 			return false
 		}
 	}
@@ -105,12 +106,12 @@ func (s *segmentList) after(first uint64) (segmentRef, bool) {
 	return s.refs[i], true
 }
 
-// add lists a segment that the log has just created.
-func (s *segmentList) add(first uint64, size int64) {
+// add lists a segment that the log has just created. See segmentRef for previous.
+func (s *segmentList) add(seg *segment, previous uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.put(segmentRef{path: filepath.Join(s.dir, segmentName(first)), first: first, size: size})
+	s.put(segmentRef{path: filepath.Join(s.dir, segmentName(seg.first)), first: seg.first, size: seg.size, previous: previous})
 }
 
 // setTimes stores the time range of a segment, if it is still listed.
@@ -136,6 +137,7 @@ func (s *segmentList) refresh(first uint64) (changed bool, err error) {
 	case err == nil:
 		if listed {
 			ref.times = s.refs[i].times
+			ref.previous = s.refs[i].previous
 		}
 		return s.put(ref), nil
 	case !errors.Is(err, fs.ErrNotExist):

@@ -22,7 +22,10 @@ func TestSegmentListMatchesDirectory(t *testing.T) {
 
 	onDisk := &segmentList{dir: l.cfg.Dir}
 	check(t, onDisk.reconcile(t.Context()))
-	got := l.segments.snapshot()
+	got := slices.Clone(l.segments.snapshot())
+	for i := range got {
+		got[i].previous = 0 // not stored on disk
+	}
 	if !slices.Equal(got, onDisk.refs) || got[0].first == 1 || !got[0].compressed {
 		t.Errorf("got %v, want %v, with removed and compressed segments", got, onDisk.refs)
 	}
@@ -109,6 +112,20 @@ func TestReturnedSegmentIsVisibleImmediately(t *testing.T) {
 	x.index(t)
 	if !x.segments.gapless(x.segments.snapshot()) {
 		t.Error("searches of the complete log still list the directory")
+	}
+}
+
+func TestUnindexedSegmentsNeedNoListing(t *testing.T) {
+	l := mustOpen(t, smallConfig(t))
+	appendHours(t, l, 12*24)
+	check(t, workerAt(t, l, newKey(t), 13, nil).runOnce(t.Context()))
+
+	refs := l.segments.snapshot()
+	if !l.segments.gapless(refs) {
+		t.Error("searches list the directory until the new segments are indexed")
+	}
+	if l.segments.gapless(slices.Delete(slices.Clone(refs), 1, 2)) {
+		t.Error("a missing segment was not noticed")
 	}
 }
 

@@ -161,7 +161,7 @@ func (l *Log) activateSegment(seg *segment) error {
 	if err := l.cfg.storage.rename(filepath.Join(l.cfg.Dir, spareName), path); err != nil {
 		return err
 	}
-	l.segments.add(seg.first, seg.size)
+	l.segments.add(seg, l.writing.first)
 	old := l.writing
 	l.writing = seg
 	signal(l.wantSpare)
