@@ -37,7 +37,7 @@ func (l *Log) ReadFrom(sequence uint64) *Reader { return &Reader{log: l, next: m
 
 // Oldest returns the first sequence number that the log still holds.
 func (l *Log) Oldest() (uint64, error) {
-	refs, err := l.segments.current()
+	refs, err := l.segments.relistUnless(l.segments.hasOldest)
 	if err != nil || len(refs) == 0 {
 		return 0, errors.Join(err, errors.New("audit: the log has no segments"))
 	}

@@ -40,9 +40,12 @@ func (s *segmentList) snapshot() []segmentRef {
 }
 
 // current is like trimmed, but lists the directory if a segment may be missing, because an operator may have put it back.
-func (s *segmentList) current() ([]segmentRef, error) {
+func (s *segmentList) current() ([]segmentRef, error) { return s.relistUnless(s.gapless) }
+
+// relistUnless is like trimmed, but lists the directory if sufficient rejects the result.
+func (s *segmentList) relistUnless(sufficient func([]segmentRef) bool) ([]segmentRef, error) {
 	refs, err := s.trimmed()
-	if err != nil || s.gapless(refs) {
+	if err != nil || sufficient(refs) {
 		return refs, err
 	}
 
@@ -52,9 +55,14 @@ func (s *segmentList) current() ([]segmentRef, error) {
 	return s.snapshot(), nil
 }
 
+// hasOldest reports whether refs is known to hold the oldest segment that retention has not removed.
+func (s *segmentList) hasOldest(refs []segmentRef) bool {
+	return len(refs) > 0 && refs[0].first <= s.removed.Load()+1
+}
+
 // gapless reports whether refs is known to hold every segment that retention has not removed.
 func (s *segmentList) gapless(refs []segmentRef) bool {
-	if len(refs) == 0 || refs[0].first > s.removed.Load()+1 {
+	if !s.hasOldest(refs) {
 		return false
 	}
 
