@@ -253,7 +253,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.commitSolo(testContext(t), encoded, false); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, command.ErrUnknown) {
+		if _, err := n.commitSolo(testContext(t), nil, encoded); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, command.ErrUnknown) {
 			t.Fatalf("got %v, want LedgerUnavailable and command.ErrUnknown", err)
 		}
 		select {

@@ -67,7 +67,7 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 	}
 	var outcome command.Outcome
 	if n.solo.Load() {
-		outcome, err = n.commitSolo(ctx, encoded, state.RevokesPermissions(c))
+		outcome, err = n.commitSolo(ctx, c, encoded)
 	} else {
 		outcome, err = n.replicate(ctx, encoded, state.RevokesPermissions(c))
 	}
@@ -101,10 +101,9 @@ func (n *Node) stoppedErr() error {
 
 // commitSolo encrypts and commits a command in a single-node cluster. It does not retry if the outcome is unknown.
 //
-// The "fenced" argument is true if the command revokes a permission. A second node may have been added during the
-// commit and may still serve from the older state. In that case, commitSolo waits until that node has applied the
-// command or lost its lease.
-func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
+// A second node may have been added during the commit and may still serve from the older state. If the command revokes
+// a permission, commitSolo then waits until that node has applied the command or lost its lease.
+func (n *Node) commitSolo(ctx context.Context, c command.Command, encoded []byte) (command.Outcome, error) {
 	if err := errors.Join(context.Cause(ctx), n.stoppedErr()); err != nil {
 		return command.Outcome{}, unavailable(err)
 	}
@@ -120,7 +119,7 @@ func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (com
 	if err != nil {
 		return command.Outcome{}, n.raftError(err)
 	}
-	if !fenced || outcome.Refused != 0 || n.solo.Load() {
+	if outcome.Refused != 0 || n.solo.Load() || !state.RevokesPermissions(c) {
 		return outcome, nil // still the only node, so there is no peer to wait for
 	}
 	ctx, cancel := withDefaultTimeout(ctx)
