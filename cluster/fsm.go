@@ -128,7 +128,7 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 	if err != nil {
 		return command.Outcome{}, storage.Damaged(what, err.Error())
 	}
-	c, err := command.Decode(encoded)
+	c, inside, err := command.DecodeUnwrapped(encoded)
 	if errors.Is(err, command.ErrUnknown) {
 		return command.Outcome{}, fmt.Errorf("%s cannot be applied: %w", what, err)
 	}
@@ -141,10 +141,6 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 			e.permissionChanges++ // the only rejection that revokes something
 		}
 		return outcome, nil
-	}
-	inside, ok := state.Innermost(c)
-	if !ok {
-		return outcome, nil // unreachable: Decode validated it
 	}
 	if t, ok := inside.(command.Tick); ok {
 		f.applyTick(txn, l.Index, t)

@@ -47,28 +47,53 @@ func Encode(c Command) ([]byte, error) {
 // ErrMalformed for any other invalid input.
 func Decode(data []byte) (Command, error) { return decodeNested(nil, data) }
 
+// DecodeUnwrapped is like Decode, but also returns the command without its Once, Guarded and GuardedApplication layers.
+func DecodeUnwrapped(data []byte) (c, unwrapped Command, err error) { return decodeLayers(nil, data) }
+
 // decodeNested decodes a command. The "outer" argument is the command that contains it, or nil for a top-level command.
 func decodeNested(outer Command, data []byte) (Command, error) {
+	c, _, err := decodeLayers(outer, data)
+	return c, err
+}
+
+func decodeLayers(outer Command, data []byte) (c, unwrapped Command, err error) {
 	var e envelope
 	if err := Unmarshal(data, &e); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if e.Version != Version || e.Type == 0 || e.Type >= uint64(len(kinds)) || kinds[e.Type].since > latestVersion {
-		return nil, fmt.Errorf("%w of version %d and type %d: this node supports version %d and types 1 to %d, up "+
+		return nil, nil, fmt.Errorf("%w of version %d and type %d: this node supports version %d and types 1 to %d, up "+
 			"to cluster protocol version %d; upgrade the node", ErrUnknown, e.Version, e.Type, Version, len(kinds)-1, latestVersion)
 	}
 	k := kinds[e.Type]
 	if outer != nil && k.level >= nestingLevel(outer) {
-		return nil, fmt.Errorf("%w: command type %d cannot be nested in type %d", ErrMalformed, e.Type, kindNumbers[reflect.TypeOf(outer)])
+		return nil, nil, fmt.Errorf("%w: command type %d cannot be nested in type %d", ErrMalformed, e.Type, kindNumbers[reflect.TypeOf(outer)])
 	}
-	c, err := k.decode(e.Body)
-	if n, ok := c.(wrapper); ok && err == nil {
-		_, err = n.Inner()
+
+	c, err = k.decode(e.Body)
+	if err == nil {
+		unwrapped, err = decodeContents(c)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("type %d: %w", e.Type, err)
+		return nil, nil, fmt.Errorf("type %d: %w", e.Type, err)
 	}
-	return c, nil
+	return c, unwrapped, nil
+}
+
+// decodeContents validates the commands that c contains, and unwraps c as DecodeUnwrapped describes.
+func decodeContents(c Command) (unwrapped Command, err error) {
+	unwrapped = c
+	switch outer := c.(type) {
+	case Once:
+		_, unwrapped, err = decodeLayers(c, outer.Command)
+	case Guarded:
+		_, unwrapped, err = decodeLayers(c, outer.Command)
+	case GuardedApplication:
+		_, unwrapped, err = decodeLayers(c, outer.Command)
+	case wrapper:
+		_, err = outer.Inner()
+	}
+	return unwrapped, err
 }
 
 // wrapper is a command that contains another command. Decode also decodes the inner command. A node that does not know
