@@ -109,6 +109,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		return responses
 	}
+	state.FlushCounts(txn)
 	txn.Commit()
 	f.publish(e)
 	return responses
@@ -135,6 +136,8 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 	if err != nil {
 		return command.Outcome{}, storage.Damaged(what, err.Error())
 	}
+
+	state.DeferCounts(txn, inside)
 	outcome := f.tracer.apply(txn, l.Index, l.Data, c)
 	if outcome.Refused != 0 {
 		if outcome.Cause == state.CauseReuse {

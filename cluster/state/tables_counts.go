@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -12,12 +13,13 @@ import (
 type recordCount struct {
 	table, tenant, creator string
 	n                      int
-	// batch is set only in the record without a table, which exists while batchCounts is in effect.
-	batch *countBatch
 }
 
-// countBatch holds the amounts that are not yet added to the counts, by table, tenant and creator.
-type countBatch map[[3]string]int
+// countBatch holds the counts that a batch has read or changed, by table, tenant and creator.
+type countBatch map[[3]string]batchedCount
+
+// batchedCount is a stored count and the amount that is not yet added to it.
+type batchedCount struct{ stored, pending int }
 
 const (
 	tableRecordCounts = "tallies"
@@ -89,20 +91,39 @@ func addToCounts(txn *memdb.Txn, table, tenant, creator string, by int) {
 
 // add changes one count: when the batch is flushed, or immediately if b is nil.
 func (b countBatch) add(txn *memdb.Txn, table, tenant, creator string, by int) {
+	key := [3]string{table, tenant, creator}
+	count := b.load(txn, key)
+	count.pending += by
+
 	if b != nil {
-		b[[3]string{table, tenant, creator}] += by
+		b[key] = count
 	} else {
-		storeCount(txn, table, tenant, creator, by)
+		storeCount(txn, key, count)
 	}
 }
 
-func storeCount(txn *memdb.Txn, table, tenant, creator string, by int) {
-	if by == 0 {
+// load returns a count. Unless b is nil, it reads the table only once for each key.
+func (b countBatch) load(txn *memdb.Txn, key [3]string) batchedCount {
+	count, loaded := b[key]
+	if loaded {
+		return count
+	}
+
+	if t := first[recordCount](txn, tableRecordCounts, indexID, key[0], key[1], key[2]); t != nil {
+		count.stored = t.n
+	}
+	if b != nil {
+		b[key] = count
+	}
+	return count
+}
+
+func storeCount(txn *memdb.Txn, key [3]string, count batchedCount) {
+	if count.pending == 0 {
 		return
 	}
 
-	n := countRecords(txn, table, tenant, creator) + by
-	next := &recordCount{table: table, tenant: tenant, creator: creator, n: n}
+	next := &recordCount{table: key[0], tenant: key[1], creator: key[2], n: count.stored + count.pending}
 	if next.n == 0 {
 		remove(txn, tableRecordCounts, next)
 	} else {
@@ -111,36 +132,44 @@ func storeCount(txn *memdb.Txn, table, tenant, creator string, by int) {
 }
 
 func countRecords(txn *memdb.Txn, table, tenant, creator string) int {
-	if t := first[recordCount](txn, tableRecordCounts, indexID, table, tenant, creator); t != nil {
-		return t.n
-	}
-	return 0
+	count := openCountBatch(txn).load(txn, [3]string{table, tenant, creator})
+	return count.stored + count.pending
 }
 
-// batchCounts collects the changes of the counts in a map, which speeds up loading many records. Call flush before
-// reading a count or committing txn. If batches are nested, the outermost one stores the totals.
+// batchCounts collects the changes of the counts in a map, which speeds up writing many records. Only countRecords sees
+// them, so call flush before reading a count in another way or committing txn. If batches are nested, the outermost one
+// stores the totals.
 func batchCounts(txn *memdb.Txn) (flush func()) {
 	if openCountBatch(txn) != nil {
 		return func() {}
 	}
 
-	open := &recordCount{batch: &countBatch{}}
-	insert(txn, tableRecordCounts, open)
+	txn.Scratch = countBatch{}
+	return func() { FlushCounts(txn) }
+}
 
-	return func() {
-		remove(txn, tableRecordCounts, open)
-		for key, by := range *open.batch { // the order does not affect the result
-			storeCount(txn, key[0], key[1], key[2], by)
-		}
+// DeferCounts lets consecutive secret writes and transit key creations store each record count once, with the same
+// results. A caller that uses it must pass every command of txn, unwrapped, before applying that command, and must call
+// FlushCounts before committing.
+func DeferCounts(txn *memdb.Txn, next command.Command) {
+	switch next.(type) {
+	case command.PutSecret, command.CreateTransitKey: // their rules read counts only through countRecords
+		batchCounts(txn)
+	default:
+		FlushCounts(txn)
 	}
 }
 
-var countBatchKey = []any{"", "", ""}
+// FlushCounts stores the deferred record counts, if there are any.
+func FlushCounts(txn *memdb.Txn) {
+	for key, count := range openCountBatch(txn) { // the order does not affect the result
+		storeCount(txn, key, count)
+	}
+	txn.Scratch = nil
+}
 
 // openCountBatch returns the batch in effect, or nil.
 func openCountBatch(txn *memdb.Txn) countBatch {
-	if open := first[recordCount](txn, tableRecordCounts, indexID, countBatchKey...); open != nil {
-		return *open.batch
-	}
-	return nil
+	batch, _ := txn.Scratch.(countBatch)
+	return batch
 }

@@ -19,6 +19,9 @@ type Txn struct {
 	// owned marks the trees that nothing else refers to, which a write may modify in place.
 	owned   []bool
 	changes Changes // nil unless they are tracked
+
+	// Scratch holds the writer's own data. It is neither committed nor included in a snapshot.
+	Scratch any
 }
 
 // Txn starts a transaction. One that writes excludes other writers until Commit or Abort.
