@@ -7,6 +7,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"hash"
+	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -27,6 +29,7 @@ type Keys struct {
 	cluster string
 	seal    *seal.Key
 	mac     []byte
+	hmacs   sync.Pool // of hash.Hash, keyed with mac
 	outer   outerKeys
 }
 
@@ -59,11 +62,19 @@ func (k *Keys) OpenCommand(data []byte) ([]byte, error) {
 	return k.seal.Open(nil, k.associatedData("cryptoserve/log/1"), data)
 }
 
-// computeMAC returns HMAC-SHA256(key, associatedData(purpose) || data).
-func (k *Keys) computeMAC(purpose string, data []byte) []byte {
-	h := hmac.New(sha256.New, k.mac)
+// computeMAC returns HMAC-SHA256(key, associatedData(purpose) || data), where data is the concatenation of the parts.
+func (k *Keys) computeMAC(purpose string, parts ...[]byte) []byte {
+	h, ok := k.hmacs.Get().(hash.Hash)
+	if !ok {
+		h = hmac.New(sha256.New, k.mac)
+	}
+	defer k.hmacs.Put(h)
+
+	h.Reset()
 	h.Write(k.associatedData(purpose))
-	h.Write(data)
+	for _, part := range parts {
+		h.Write(part)
+	}
 	return h.Sum(nil)
 }
 
@@ -87,10 +98,10 @@ func (k *Keys) entryMAC(l *raft.Log) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to encode the timestamp of log entry %d: %w", l.Index, err)
 	}
-	data := make([]byte, 0, 17+2+len(at)+len(l.Data))
+	data := make([]byte, 0, 17+2+len(at))
 	data = binary.BigEndian.AppendUint64(data, l.Index)
 	data = binary.BigEndian.AppendUint64(data, l.Term)
 	data = append(data, byte(l.Type))
 	data = lp.Append(data, at)
-	return k.computeMAC("entry", append(data, l.Data...)), nil
+	return k.computeMAC("entry", data, l.Data), nil
 }

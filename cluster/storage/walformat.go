@@ -81,9 +81,9 @@ func (k *Keys) sealGroup(id []byte, at int64, entries []byte) []byte {
 }
 
 func (k *Keys) groupMAC(id []byte, at int64, entries []byte) []byte {
-	data := make([]byte, 0, len(id)+8+len(entries))
+	data := make([]byte, 0, len(id)+8)
 	data = binary.BigEndian.AppendUint64(append(data, id...), uint64(at)) //nolint:gosec // a file offset is not negative
-	return k.computeMAC("tail", append(data, entries...))
+	return k.computeMAC("tail", data, entries)
 }
 
 // openGroup verifies the WAL group at file offset at and returns its encoded entries. It returns false if no valid
