@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync"
 
 	"github.com/fxamacker/cbor/v2"
 )
@@ -130,8 +131,8 @@ func nestingLevel(c Command) int {
 
 var encoding, decoding = modes()
 
-func modes() (cbor.EncMode, cbor.DecMode) {
-	enc, err := cbor.CoreDetEncOptions().EncMode()
+func modes() (cbor.UserBufferEncMode, cbor.DecMode) {
+	enc, err := cbor.CoreDetEncOptions().UserBufferEncMode()
 	if err != nil {
 		panic(fmt.Sprintf("command: invalid encoder options: %v", err)) // constant options
 	}
@@ -152,6 +153,9 @@ func modes() (cbor.EncMode, cbor.DecMode) {
 // values have equal encodings, so the result can be hashed and compared.
 func Marshal(v any) ([]byte, error) { return encoding.Marshal(v) }
 
+// comparisonBuffers holds the buffers in which Unmarshal encodes a value again.
+var comparisonBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
 // Unmarshal decodes the output of Marshal into v, which must point to a zero value. It returns ErrMalformed for an
 // unknown or missing field, a duplicate key, a tag, an indefinite length, trailing bytes or any other non-canonical
 // encoding.
@@ -159,11 +163,15 @@ func Unmarshal(data []byte, v any) error {
 	if err := decoding.Unmarshal(data, v); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	again, err := encoding.Marshal(v)
-	if err != nil {
+
+	again := comparisonBuffers.Get().(*bytes.Buffer)
+	defer comparisonBuffers.Put(again)
+	again.Reset()
+
+	if err := encoding.MarshalToBuffer(v, again); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	if !bytes.Equal(again, data) {
+	if !bytes.Equal(again.Bytes(), data) {
 		return fmt.Errorf("%w: encoding is not deterministic CBOR", ErrMalformed)
 	}
 	return nil
