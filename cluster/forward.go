@@ -57,7 +57,7 @@ func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (comm
 	if err != nil {
 		return command.Outcome{}, unavailable(err)
 	}
-	defer n.fsm.tracer.watch(ctx, data, wrapped)()
+	defer n.fsm.tracer.watch(ctx, data)()
 	index, outcome, err := n.submitWithRetry(ctx, data, fenced)
 	if err != nil {
 		return command.Outcome{}, err

@@ -125,7 +125,7 @@ type effects struct {
 // applyEntry decrypts, decodes and applies one entry. On error, the state is unchanged.
 func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outcome, error) {
 	what := fmt.Sprintf("log entry %d", l.Index)
-	encoded, err := f.tracer.open(f.keys, l.Data)
+	encoded, err := f.keys.OpenCommand(l.Data)
 	if err != nil {
 		return command.Outcome{}, storage.Damaged(what, err.Error())
 	}

@@ -114,7 +114,7 @@ func (n *Node) commitSolo(ctx context.Context, c command.Command, encoded []byte
 	if err != nil {
 		return command.Outcome{}, unavailable(err)
 	}
-	defer n.fsm.tracer.watch(ctx, data, encoded)()
+	defer n.fsm.tracer.watch(ctx, data)()
 	index, outcome, err := n.raftApply(ctx, data)
 	if err != nil {
 		return command.Outcome{}, n.raftError(err)

@@ -6,7 +6,6 @@ import (
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/state/memdb"
-	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
 )
 
@@ -14,17 +13,12 @@ import (
 // recognizes a proposal by its log entry, which is unique because its encryption is randomized.
 type tracer struct {
 	mu      sync.Mutex
-	waiting map[string]watchedEntry // by the data of the log entry
-}
-
-type watchedEntry struct {
-	trace   *command.Trace
-	encoded []byte // the plaintext of the log entry
+	waiting map[string]*command.Trace // by the data of the log entry
 }
 
 // watch fills in the trace of ctx, if it has one, when the entry is applied. After stop returns, the trace no longer
-// changes. data must be the encryption of encoded.
-func (t *tracer) watch(ctx context.Context, data, encoded []byte) (stop func()) {
+// changes.
+func (t *tracer) watch(ctx context.Context, data []byte) (stop func()) {
 	trace := command.TraceOf(ctx)
 	if trace == nil {
 		return func() {}
@@ -33,26 +27,14 @@ func (t *tracer) watch(ctx context.Context, data, encoded []byte) (stop func()) 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.waiting == nil {
-		t.waiting = map[string]watchedEntry{}
+		t.waiting = map[string]*command.Trace{}
 	}
-	t.waiting[key] = watchedEntry{trace: trace, encoded: encoded}
+	t.waiting[key] = trace
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		delete(t.waiting, key)
 	}
-}
-
-// open returns the plaintext of a log entry. It decrypts the entry unless a proposer waits for exactly these bytes.
-func (t *tracer) open(keys *storage.Keys, data []byte) ([]byte, error) {
-	t.mu.Lock()
-	entry, watched := t.waiting[string(data)]
-	t.mu.Unlock()
-
-	if watched {
-		return entry.encoded, nil
-	}
-	return keys.OpenCommand(data)
 }
 
 // apply applies the command of a log entry, and traces it if a proposer waits for it.
@@ -67,7 +49,7 @@ func (t *tracer) apply(txn *memdb.Txn, index uint64, data []byte, c command.Comm
 	outcome := state.ApplyTraced(txn, index, c, &applied)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if trace := t.waiting[string(data)].trace; trace != nil {
+	if trace := t.waiting[string(data)]; trace != nil {
 		*trace = applied
 		delete(t.waiting, string(data)) // a retry may put a duplicate in the log, which changes nothing
 	}
