@@ -242,6 +242,25 @@ func TestOpenRefuses(t *testing.T) {
 	mustClose(t, mustOpen(t, good)) // the failed attempts left the directory intact
 }
 
+func TestUndecodableCommandIsNotProposed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := mustOpen(t, testConfig(t, t.TempDir()))
+		defer mustClose(t, n)
+
+		create := statetest.NewCluster()
+		create.Cluster.CommandVersion = command.LatestVersion()
+		mustPropose(t, n, create)
+
+		invalidUTF8 := statetest.NewTenant("ten-\xff")
+		for _, c := range []command.Command{invalidUTF8, statetest.ByOwner(invalidUTF8)} {
+			if _, err := n.Propose(testContext(t), c); !errors.Is(err, fault.Malformed) {
+				t.Fatalf("%T: got %v, want Malformed", c, err)
+			}
+		}
+		mustPropose(t, n, statetest.NewTenant("ten-a"))
+	})
+}
+
 func TestUnknownCommandStopsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
@@ -253,7 +272,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.commitSolo(testContext(t), nil, encoded); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, command.ErrUnknown) {
+		if _, err := n.commitSolo(testContext(t), encoded, false); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, command.ErrUnknown) {
 			t.Fatalf("got %v, want LedgerUnavailable and command.ErrUnknown", err)
 		}
 		select {

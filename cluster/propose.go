@@ -65,11 +65,19 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 	if n.cfg.MemoryFull != nil && n.cfg.MemoryFull() && growsState(c) {
 		return memoryRejection, memoryRejection.Err(opPropose)
 	}
+
+	// Decoding is stricter than encoding, and a log entry that cannot be decoded would stop every node permanently.
+	_, inside, err := command.DecodeUnwrapped(encoded)
+	if err != nil {
+		return command.Outcome{}, fault.Wrap(fault.Malformed, opPropose, "", err)
+	}
+	fenced := state.RevokesPermissions(inside)
+
 	var outcome command.Outcome
 	if n.solo.Load() {
-		outcome, err = n.commitSolo(ctx, c, encoded)
+		outcome, err = n.commitSolo(ctx, encoded, fenced)
 	} else {
-		outcome, err = n.replicate(ctx, encoded, state.RevokesPermissions(c))
+		outcome, err = n.replicate(ctx, encoded, fenced)
 	}
 	if err != nil {
 		return command.Outcome{}, err
@@ -101,9 +109,10 @@ func (n *Node) stoppedErr() error {
 
 // commitSolo encrypts and commits a command in a single-node cluster. It does not retry if the outcome is unknown.
 //
-// A second node may have been added during the commit and may still serve from the older state. If the command revokes
-// a permission, commitSolo then waits until that node has applied the command or lost its lease.
-func (n *Node) commitSolo(ctx context.Context, c command.Command, encoded []byte) (command.Outcome, error) {
+// The "fenced" argument is true if the command revokes a permission. A second node may have been added during the
+// commit and may still serve from the older state. In that case, commitSolo waits until that node has applied the
+// command or lost its lease.
+func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
 	if err := errors.Join(context.Cause(ctx), n.stoppedErr()); err != nil {
 		return command.Outcome{}, unavailable(err)
 	}
@@ -119,7 +128,7 @@ func (n *Node) commitSolo(ctx context.Context, c command.Command, encoded []byte
 	if err != nil {
 		return command.Outcome{}, n.raftError(err)
 	}
-	if outcome.Refused != 0 || n.solo.Load() || !state.RevokesPermissions(c) {
+	if !fenced || outcome.Refused != 0 || n.solo.Load() {
 		return outcome, nil // still the only node, so there is no peer to wait for
 	}
 	ctx, cancel := withDefaultTimeout(ctx)
