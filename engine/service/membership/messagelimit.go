@@ -15,8 +15,8 @@ const (
 	CodeConvergentKeyOverused = "convergent-key-overused"
 )
 
-const messageLimitAdvice = "Run 'cryptoserve cluster status' for the keys. Have their clients send key_version in lookups, " +
-	"then run 'cryptoserve context rotate NAME' as an administrator of the tenant, and migrate the stored values."
+const messageLimitAdvice = "Run 'cryptoserve cluster status' for the keys. Have their clients send key_version in lookups. " +
+	"An admin of the tenant can then run 'cryptoserve context rotate NAME' and migrate the stored values."
 
 const acceptOveruseAdvice = " If the keys will never encrypt 2^32 distinct values, you can accept this finding instead."
 
