@@ -175,12 +175,26 @@ func TestOAEPTrialIsRepeatedAfterAnOutage(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	r := newToken(t)
-	r.faults.Set("C_DecryptInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
-	if err := r.Supports(algs.RSAOAEP2048); !errors.Is(err, fault.HSMUnavailable) {
-		t.Errorf("Supports: got %v, want HSMUnavailable", err)
+	kind, err := kindOf("test", algs.RSAOAEP2048)
+	if err != nil {
+		t.Fatal(err)
 	}
+
+	// Supports stops waiting for a slow trial, so wait for each trial directly.
+	r.faults.Set("C_DecryptInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
+	interrupted := r.startTrial("test", kind)
+	<-interrupted.done
+	if !errors.Is(interrupted.err, fault.HSMUnavailable) {
+		t.Errorf("first trial: got %v, want HSMUnavailable", interrupted.err)
+	}
+
 	r.run(t)
 	r.waitUp(t)
+	if !r.trialPending(kind) {
+		t.Error("the interrupted trial was cached")
+	}
+
+	<-r.startTrial("test", kind).done
 	if err := r.Supports(algs.RSAOAEP2048); !errors.Is(err, fault.AlgorithmDisallowed) {
 		t.Errorf("Supports: got %v, want AlgorithmDisallowed", err)
 	}

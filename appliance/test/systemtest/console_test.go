@@ -144,10 +144,9 @@ func TestConsoleLifeActs(t *testing.T) {
 const hostile = `<script>alert(1)</script>'"&{{.}}=cmd()`
 
 // TestConsoleEveryPage follows every console link as each role. No link may lead to a page that the role cannot access,
-// and user input must always be escaped.
+// and user input must always be escaped. It does not run in parallel, because password hashing times out on a busy host.
 func TestConsoleEveryPage(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	owner := d.as("owner.token")
 	postCreated[wire.Context](owner, "/api/v1/contexts", wire.CreateContextRequest{Name: "hostile", Description: hostile})
