@@ -91,49 +91,27 @@ func (a *Adapter) listKeys(r *Request) error {
 	return respondNames(r, list, 0)
 }
 
-// keyDescription describes a transit key, apart from its versions.
-type keyDescription struct {
-	PlaintextBackup   bool   `json:"allow_plaintext_backup"`
-	AutoRotatePeriod  int64  `json:"auto_rotate_period"`
-	Convergent        *bool  `json:"convergent_encryption,omitempty"`
-	ConvergentVersion int    `json:"convergent_encryption_version,omitempty"`
-	DeletionAllowed   bool   `json:"deletion_allowed"`
-	Derived           bool   `json:"derived"`
-	Exportable        bool   `json:"exportable"`
-	Imported          bool   `json:"imported_key"`
-	KDF               string `json:"kdf,omitempty"`
-	KeySize           int64  `json:"key_size,omitempty"`
-	Latest            uint32 `json:"latest_version"`
-	MinAvailable      uint32 `json:"min_available_version"`
-	MinDecryption     uint32 `json:"min_decryption_version"`
-	MinEncryption     uint32 `json:"min_encryption_version"`
-	Name              string `json:"name"`
-	Decrypts          bool   `json:"supports_decryption"`
-	Derives           bool   `json:"supports_derivation"`
-	Encrypts          bool   `json:"supports_encryption"`
-	Signs             bool   `json:"supports_signing"`
-	Type              string `json:"type"`
-}
-
 func (r *Request) respondKey(info transit.KeyInfo, err error) error {
 	if err != nil {
 		return err
 	}
 	p := info.Properties()
-	data := keyDescription{
-		Name: info.Name(), Type: info.Type, Latest: info.Latest(),
-		MinDecryption: info.Minimum(), MinEncryption: info.MinEncryption(), MinAvailable: info.Available,
-		Derived: p.Derived, Imported: info.Imported, KeySize: int64(p.KeyBytes),
-		DeletionAllowed: p.DeletionAllowed, AutoRotatePeriod: int64(info.RotationPeriod() / time.Second),
-		Encrypts: info.Encrypts, Decrypts: info.Encrypts, Signs: info.Signs,
-		Derives: p.Type.Symmetric() || p.Type == entity.TransitEd25519,
+	data := map[string]any{
+		"name": info.Name(), "type": info.Type, "latest_version": info.Latest(),
+		"min_decryption_version": info.Minimum(), "min_encryption_version": info.MinEncryption(), "min_available_version": info.Available,
+		"derived": p.Derived, "exportable": false, "allow_plaintext_backup": false, "imported_key": info.Imported,
+		"deletion_allowed": p.DeletionAllowed, "auto_rotate_period": int64(info.RotationPeriod() / time.Second),
+		"supports_encryption": info.Encrypts, "supports_decryption": info.Encrypts, "supports_signing": info.Signs,
+		"supports_derivation": p.Type.Symmetric() || p.Type == entity.TransitEd25519,
 	}
 	if p.Derived {
-		data.KDF = "hkdf_sha256"
-		data.Convergent = new(p.Convergent)
+		data["kdf"], data["convergent_encryption"] = "hkdf_sha256", p.Convergent
 	}
 	if p.Convergent {
-		data.ConvergentVersion = -1 // the value that Vault reports for a new key
+		data["convergent_encryption_version"] = -1 // the value that Vault reports for a new key
+	}
+	if p.KeyBytes != 0 {
+		data["key_size"] = p.KeyBytes
 	}
 	r.Warn(info.Warnings...)
 	return r.respondVersions(data, "keys", func(yield func(uint32, any) bool) {
