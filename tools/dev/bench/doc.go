@@ -23,6 +23,7 @@
 //
 //   - steady repeats the comparison with Vault, including all background work on the node's audit log.
 //   - soak loads a node that has an archive and a sink, and prints its rate, backlogs and resource use each minute.
+//     Short turns of the baseline server, during which the node is suspended, measure the host's speed.
 //   - costs measures hybrid contexts, ciphertext overhead, audit disk use and, with strace, a disk with 10 ms syncs.
 //
 // The benchmarks in hsm and engine/format/envelope measure those packages in isolation. The final table compares each

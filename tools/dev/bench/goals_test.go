@@ -39,6 +39,7 @@ var goals = []goal{
 	{"steady-state encryption", "steady/single/native", "of-vault", 4, 2, false},
 	{"  transit", "steady/single/transit", "of-vault", 4, 2, false},
 	{"soak, last minutes to first: throughput", "soak/last-of-first", "op/s", 0.95, 0.7, false},
+	{"  relative to the control", "soak/last-of-first", "of-control", 0.95, 0.7, false},
 	{"  memory", "soak/last-of-first", "memory-MB", 1.05, 1.5, true},
 	{"  descriptors", "soak/last-of-first", "descriptors", 1.05, 1.5, true},
 	{"KMIP Get: throughput", "kmip/get", "of-native", 0.7, 0.4, false},

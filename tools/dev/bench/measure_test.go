@@ -314,7 +314,8 @@ func newBench(b *testing.B, o *options) *bench {
 		}
 	})
 	s := &bench{options: o, whole: b, dir: dir, daemons: map[string]*server{}, beside: map[string]*server{}}
-	if o.only[partSingle] || o.only[partLarge] || o.only[partStream] || o.only[partSDK] {
+	needsBaseline := o.only[partSingle] || o.only[partLarge] || o.only[partStream] || o.only[partSDK] || o.only[partSoak]
+	if needsBaseline {
 		self, err := os.Executable()
 		if err != nil {
 			b.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -29,24 +30,31 @@ const (
 	soakWindow = 5
 	// soakSamples is the number of samples per minute. Backlogs rise and fall within a minute, so one is not enough.
 	soakSamples = 12
-	soakDiskMB  = 20_000
+	// soakControlPercent is the length of the control's turn relative to the node's. It is too short to expire a lease.
+	soakControlPercent = 7
+	soakDiskMB         = 20_000
 )
 
 // soakColumns are the units of a minute's line. The six backlogs are in records.
 var soakColumns = []string{
 	"op/s", "cpu-us/op", "p99-ms", "unindexed", "uncompressed", "undeleted", "unarchived", "unforwarded", "unsigned",
-	"memory-MB", "descriptors", "disk-MB",
+	"memory-MB", "descriptors", "disk-MB", "control-op/s",
 }
 
 // soakRun is a node with an archive and a sink.
 type soakRun struct {
 	*scaleNode
 
+	load      *load
+	control   *load               // the same requests to the baseline server
 	forwarded atomic.Int64        // the last sequence number that the sink received
 	written   map[time.Time]int64 // the log's last sequence number at each sample
 }
 
 // soak encrypts at the full rate on a node with an archive and a sink, and compares the end of the run with its start.
+//
+// The baseline server is the control for the host's speed. The node is suspended during the control's turns, so it can
+// neither catch up nor slow the control down. Those turns do not count toward the node's minutes.
 func (s *bench) soak(b *testing.B) {
 	r := &soakRun{written: map[time.Time]int64{}}
 	r.scaleNode = s.upkeepNode(b, object{"keep": soakKeep.String(), "archive": "local", "sinks": []object{r.startSink(b)}})
@@ -57,10 +65,13 @@ func (s *bench) soak(b *testing.B) {
 	}
 	fmt.Println()
 
-	l := keepConnected(b, encryptLoad(b, r.asDemo(b), goalSize), s.connections)
+	r.load = keepConnected(b, encryptLoad(b, r.asDemo(b), goalSize), s.connections)
+	r.control = keepConnected(b, encryptLoad(b, s.bare, goalSize), s.connections)
+	defer func() { _ = r.Cmd.Process.Signal(syscall.SIGCONT) }() // a suspended node cannot shut down
+
 	var minutes []metrics
 	for minute := 1 - soakWarmUp; minute <= s.minutes; minute++ {
-		m := s.soakMinute(b, r, l)
+		m := s.soakMinute(b, r)
 		minutes = append(minutes, m)
 
 		fmt.Printf("%6d", minute)
@@ -80,6 +91,7 @@ func (s *bench) soak(b *testing.B) {
 			growth[unit] = last[unit] / value
 		}
 	}
+	growth["of-control"] = growth["op/s"] / growth["control-op/s"]
 
 	show(b, "all", meanMetrics(minutes[soakWarmUp:]))
 	show(b, "first", first)
@@ -87,33 +99,51 @@ func (s *bench) soak(b *testing.B) {
 	show(b, "last-of-first", growth)
 }
 
-// soakMinute runs the load for a minute, and samples the node meanwhile.
-func (s *bench) soakMinute(b *testing.B, r *soakRun, l *load) metrics {
-	length := time.Minute
+// soakMinute loads the node for a minute, in turns that alternate with the control's.
+func (s *bench) soakMinute(b *testing.B, r *soakRun) metrics {
+	turn := time.Minute / soakSamples
 	if s.short {
-		length = time.Second
+		turn = time.Second / soakSamples
 	}
 
-	var one slice
+	var node, control slice
+	var samples []metrics
+	for range soakSamples {
+		nodeTurn, sample := s.soakTurn(b, r, turn)
+		node.extend(nodeTurn)
+		samples = append(samples, sample)
+
+		controlTurn, err := r.control.run(b.Context(), s.connections, turn*soakControlPercent/100)
+		fatalIf(b, err)
+		control.extend(controlTurn)
+	}
+
+	m := meanMetrics(samples)
+	maps.Copy(m, baseMetrics([]slice{node}))
+	m["control-op/s"] = control.perSecond()
+	return m
+}
+
+// soakTurn resumes the node, samples it under load and suspends it. The node is charged for all the time that it runs.
+func (s *bench) soakTurn(b *testing.B, r *soakRun, length time.Duration) (one slice, sample metrics) {
+	began := time.Now()
+	fatalIf(b, r.Cmd.Process.Signal(syscall.SIGCONT))
+
 	var err error
 	var running sync.WaitGroup
-	running.Go(func() { one, err = l.run(b.Context(), s.connections, length) })
+	running.Go(func() { one, err = r.load.run(b.Context(), s.connections, length) })
 
-	var samples []metrics
-	began := time.Now()
-	for i := range time.Duration(soakSamples) {
-		time.Sleep(time.Until(began.Add(i * length / soakSamples)))
-		samples = append(samples, r.sample(b))
-	}
+	time.Sleep(length / 4) // lets the queues refill
+	sample = r.sample(b)
 
 	running.Wait()
 	if err != nil {
 		b.Fatalf("%v\n%s", err, r.log)
 	}
 
-	m := meanMetrics(samples)
-	maps.Copy(m, baseMetrics([]slice{one}))
-	return m
+	fatalIf(b, r.Cmd.Process.Signal(syscall.SIGSTOP))
+	one.elapsed = time.Since(began)
+	return one, sample
 }
 
 func meanMetrics(all []metrics) metrics {
