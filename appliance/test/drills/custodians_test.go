@@ -50,8 +50,13 @@ func allHSMsLost(s *site) *outcome {
 	}
 	s.stdin = func() string { return paper(2) + paper(5) + paper(1) }
 	s.must(os.RemoveAll(filepath.Join(fresh.dir, "token"))) // then it is made
-	for _, seconds := range []string{"0.1", "1", "4"} {
-		_ = s.tryRun("timeout -s 9 " + seconds + " " + runbookCommands(s.t, "all-hsms-lost")[0]) // whatever it has come to
+	for _, function := range []string{
+		"C_InitPIN",         // the token has no user PIN
+		"C_GenerateKeyPair", // the token is empty
+		"C_UnwrapKey",       // it has the node and join key pairs
+		"C_WrapKey",         // it has unverified cluster keys
+	} {
+		s.killAtHSMCall(fresh, function, "recover", "--config", fresh.config(), s.placeholders["BACKUP"])
 	}
 	s.target = fresh
 	s.followRunbook("all-hsms-lost", fresh)

@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"cryptoserve/appliance/test/programs"
+	"cryptoserve/hsm/hsmtest"
+	"cryptoserve/softhsm"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -78,6 +82,10 @@ func (s *site) interruptRotation(m *host) {
 // interruptJoin interrupts the join of a host.
 func (s *site) interruptJoin(m *host) {
 	s.t.Helper()
+	store, err := softhsm.Open(filepath.Join(m.dir, "token"))
+	s.must(err)
+	s.must(store.Sync()) // a token from softhsm2-util has no copy of the file that its first login rewrites
+
 	s.mustRun("cryptoserve cluster invite")
 	join := []string{"join", "--config", m.config(), s.placeholders["CODE"]}
 	progress, node := filepath.Join(m.dir, "data", "join.json"), filepath.Join(m.dir, "data", "node.json")
@@ -178,9 +186,34 @@ func (s *site) interruptRestore(m *host, backup string) {
 func (s *site) killWhen(m *host, there func() bool, args ...string) {
 	s.t.Helper()
 	s.launch(m, args...)
+	s.awaitAndKill(m, there)
+}
+
+// killAtHSMCall starts a process and kills it while it is blocked before its first call of a SoftHSM2 function.
+func (s *site) killAtHSMCall(m *host, function string, args ...string) {
+	s.t.Helper()
+	module, err := softhsm.Library()
+	s.must(err)
+	calls := filepath.Join(s.t.TempDir(), "calls")
+	shim := hsmtest.Shim(s.t, module, hsmtest.LogsCalls(calls), hsmtest.Returns(function, hsmtest.Hang, 0, 0))
+
+	cmd := exec.Command(filepath.Join(bin, "cryptoserved"), args...)
+	cmd.Env = append(os.Environ(), softhsm.LibraryEnv+"="+shim)
+	cmd.Stdin = strings.NewReader(s.stdin())
+	cmd.Stdout, cmd.Stderr = &m.log, &m.log
+	m.running, err = programs.Start(cmd)
+	s.must(err)
+	s.t.Cleanup(func() { s.kill(m) })
+
+	s.awaitAndKill(m, func() bool { return fileContains(calls, function+"\n") })
+}
+
+// awaitAndKill kills the host's process when it reaches a step.
+func (s *site) awaitAndKill(m *host, there func() bool) {
+	s.t.Helper()
 	for end := time.Now().Add(stepTimeout); !there(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			s.t.Fatalf("%v does not come so far:\n%s", args, &m.log)
+			s.t.Fatalf("%v does not come so far:\n%s", m.running.Cmd.Args, &m.log)
 		}
 	}
 	s.kill(m)
