@@ -205,6 +205,10 @@ func (n *node) openForRestore(ctx context.Context) error {
 	if err := n.openHSM(ctx, sensitive.Bytes{}); err != nil {
 		return err
 	}
+	if err := n.hsm.DiscardUnfinishedNodeKey(ctx); err != nil {
+		return fmt.Errorf("HSM: %w", err)
+	}
+
 	err := n.hsm.Load(ctx)
 	if errors.Is(err, hsm.ErrNotProvisioned) && n.cfg.InDrill() { // a production node may need the default label
 		n.identity.NodeLabel = hsm.LabelDrillNode

@@ -108,6 +108,10 @@ func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error
 	if err := t.clearJoin(op, s); err != nil {
 		return keys, err
 	}
+	if err := t.discardUnfinishedNodeKey(op, s); err != nil {
+		return keys, err
+	}
+
 	made := []string{LabelJoin}
 	defer func() {
 		if err != nil {

@@ -48,6 +48,19 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 			"also holds the join key pair "+LabelJoin+
 			"; nothing was changed. Delete that key pair with the vendor utility")
 	}
+
+	pair, err := t.findLabel(all[0], LabelJoin)
+	if err != nil {
+		return err
+	}
+	if len(pair) == 1 { // completeJoin was interrupted, so the keys cannot be unwrapped again
+		keys, err := t.findMatchingKeys(op, all[0], transfer.KeyCheckValues)
+		if err != nil {
+			return err
+		}
+		return t.completeJoin(op, all[0], keys)
+	}
+
 	if err := t.deleteReceived(op, all[0]); err != nil {
 		return err
 	}
@@ -73,11 +86,16 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	if err != nil {
 		return err
 	}
+	return t.completeJoin(op, all[0], keys)
+}
+
+// completeJoin deletes the cs-join key pair and loads the verified keys.
+func (t *Token) completeJoin(op string, s *session, keys *keySet) error {
 	// Deleting the cs-join key pair marks the join as complete, so the received keys must be on disk first.
 	if err := t.syncFiles(op); err != nil {
 		return err
 	}
-	if err := t.deleteLabels(op, all[0], LabelJoin); err != nil {
+	if err := t.deleteLabels(op, s, LabelJoin); err != nil {
 		return err
 	}
 	t.keys.Store(keys)
@@ -181,6 +199,10 @@ func (t *Token) adoptKeys(op string, all []*session, want KCVs) (err error) {
 	if keys := t.keys.Load(); keys != nil {
 		return checkKeysMatch(op, keys, want)
 	}
+	if err := t.discardUnfinishedNodeKey(op, s); err != nil {
+		return err
+	}
+
 	_, missing, joining, err := t.inventory(s)
 	if err != nil {
 		return err

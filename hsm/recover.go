@@ -13,6 +13,10 @@ type RecoveryKeyFunc func() (*rsa.PrivateKey, error)
 // Recover stores the custodians' copy of a generation in the HSM and loads it. Generation 1 comes first, and also
 // creates a node key if there is none. The plaintext keys pass through this process's memory.
 func (t *Token) Recover(ctx context.Context, generation uint32, wrapped Transfer, recoveryKey RecoveryKeyFunc) error {
+	if err := t.DiscardUnfinishedNodeKey(ctx); err != nil {
+		return fmt.Errorf("HSM: %w", err)
+	}
+
 	switch transfers := t.module.profile.SupportsTransfer(); {
 	case transfers && generation == 1:
 		return t.receiveFirst(ctx, &wrapped, recoveryKey)

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/hsmops"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/material/custodian"
 	"cryptoserve/engine/record/command"
 )
@@ -89,7 +90,7 @@ func Recover(
 	}
 	recoveryKey = device.AfterTrial(ctx, c, recoveryKey)
 	if err := device.RecoverKeys(ctx, c, recoveryKey); err != nil {
-		return err
+		return suggestNewToken(&cfg.HSM, err)
 	}
 	file, err := os.Open(from) // #nosec G304 -- operator-supplied path
 	if err != nil {
@@ -101,6 +102,19 @@ func Recover(
 		return err
 	}
 	return reportRecovery(out, m.Cluster, from, &migration)
+}
+
+// suggestNewToken adds a fix to an error from SoftHSM2. A killed process can leave a secret key without key material,
+// which cannot be distinguished safely from a key that is only failing.
+func suggestNewToken(cfg *config.HSMConfig, err error) error {
+	f, ok := errors.AsType[*fault.Error](err)
+	fromHSM := ok && strings.HasPrefix(f.Op, "hsm.")
+	if cfg.External() || !fromHSM {
+		return err
+	}
+
+	return fmt.Errorf("%w; if an interrupted recovery created this PKCS#11 token, move %s elsewhere and repeat this "+
+		"command", err, cfg.SoftHSMDir)
 }
 
 // ErrKeysLeftBehind means that the HSM could not import some of the keys that a backup contains.
