@@ -334,7 +334,7 @@ func (n *node) openEngine() error {
 	workloads := &auth.WorkloadConfig{Directory: n.engine.Authn, FIPS: mode, Log: n.log.With("part", "auth")}
 	workloads.Discovery = n.config().WorkloadIdentity.Open()
 	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{
-		Directory: n.engine.Authn, Now: host.Now, Workloads: workloads, Drill: n.cfg.InDrill(),
+		Directory: n.engine.Authn, Now: host.Now, Revived: n.clock.Revived, Workloads: workloads, Drill: n.cfg.InDrill(),
 	})
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"io/fs"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cryptoserve/engine/sys/atomicfile"
@@ -116,6 +117,7 @@ type state struct {
 	Version   int           `json:"version"`
 	Reference time.Time     `json:"reference"`
 	Credit    time.Duration `json:"credit_ns"`
+	History   history       `json:"history"`
 }
 
 const stateVersion = 1
@@ -125,6 +127,8 @@ const stateVersion = 1
 type Guard struct {
 	config Config
 	saving sync.Mutex // serializes writes to the file without blocking Read
+	// horizon plus the monotonic clock, in milliseconds, bounds history.Passed. It spares valid credentials the lock.
+	horizon atomic.Int64
 
 	mu    sync.Mutex
 	state state
@@ -152,6 +156,7 @@ func Open(c Config) (*Guard, error) {
 		s, err = state{Version: stateVersion, Reference: Unknown}, fmt.Errorf("read %s: %w", c.File, err)
 	}
 	g := &Guard{config: c, state: s, seen: c.Monotonic()}
+	g.advance()
 	return g, errors.Join(err, g.Save())
 }
 
@@ -186,6 +191,9 @@ func (g *Guard) advance() Reading {
 	g.seen = running
 	s.Reference = s.Reference.Add(elapsed)
 	s.Credit = min(s.Credit+elapsed/creditRatio, maxCredit)
+	s.observe(wall, elapsed)
+	g.horizon.Store(max(s.History.Passed, s.History.Wall) - running.Milliseconds())
+
 	if gap := wall.Sub(s.Reference); gap.Abs() <= MaxGap {
 		step := min(max(gap, -s.Credit), s.Credit)
 		s.Reference, s.Credit = s.Reference.Add(step), s.Credit-step.Abs()
@@ -198,6 +206,7 @@ func (g *Guard) advance() Reading {
 func (g *Guard) Confirm(r Reading) error {
 	g.mu.Lock()
 	g.state.Reference, g.state.Credit = r.Wall.Round(0), maxCredit
+	g.state.History.Passed = min(g.state.History.Passed, r.Wall.UnixMilli())
 	g.seen = g.config.Monotonic()
 	g.mu.Unlock()
 	return g.Save()
@@ -226,6 +235,9 @@ func (g *Guard) Adopt(peer Reading) {
 		g.state.Reference = peer.Earliest().Round(0)
 	case own.Agrees(peer) && own.Wall.Sub(peer.Reference).Abs() < own.Gap().Abs():
 		g.state.Reference = peer.Reference.Round(0)
+		if own.Reference.Sub(peer.Reference) > maxCredit+MaxSkew { // more than the peer gains by following the same jump
+			g.state.History.Passed = min(g.state.History.Passed, peer.Reference.UnixMilli())
+		}
 	}
 }
 

@@ -202,9 +202,10 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 
 // accessRevocation returns the revocation record for an access token, or an error if the token is invalid. It accepts
 // the tokens of a disabled application, because enabling the application would make them valid again.
+// It also accepts expired tokens, because the clock may be ahead.
 func (i *Issuer) accessRevocation(token string) (*entity.RevokedToken, error) {
 	c, _, err := i.access.parse(token, i.authority.Application, accessKey)
-	if err != nil {
+	if err != nil && !errors.Is(err, errPastExp) {
 		return nil, unauthenticated(err)
 	}
 	return &entity.RevokedToken{

@@ -37,6 +37,8 @@ const DefaultCacheEntries = 10_000
 type VerifierConfig struct {
 	Directory Directory        // required
 	Now       func() time.Time // nil means time.Now
+	// Revived is clock.Guard.Revived. If it is nil, Now is trusted.
+	Revived func(issuedAt, expiresAt int64) bool
 	// CacheEntries limits the number of cached tokens. Zero means DefaultCacheEntries.
 	CacheEntries int
 	// Workloads enables the tokens of trusted issuers. If it is nil, they are rejected.
@@ -49,6 +51,7 @@ type VerifierConfig struct {
 type Verifier struct {
 	directory Directory
 	now       func() time.Time
+	revived   func(issuedAt, expiresAt int64) bool
 	access    profile
 	workloads *workloadVerifier // nil if disabled
 	// verified caches subjects by the SHA-256 of their access token. Only valid tokens are added, so forged ones cannot
@@ -68,6 +71,9 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
+	if c.Revived == nil {
+		c.Revived = func(_, _ int64) bool { return false }
+	}
 	if c.CacheEntries == 0 {
 		c.CacheEntries = DefaultCacheEntries
 	}
@@ -83,6 +89,7 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 	v := &Verifier{
 		directory: c.Directory,
 		now:       c.Now,
+		revived:   c.Revived,
 		access:    newAccessProfile(c.Now, c.Drill),
 		verified:  verified,
 		certified: certified,
@@ -141,6 +148,22 @@ func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 	if hash, ok := hashCode(OpaquePrefix, token); ok {
 		return v.directory.OpaqueSubject(hash)
 	}
+
+	s, err := v.verifyJWT(token)
+	if err == nil && v.tokenRevived(s) {
+		return nil, expired(s, errPastExp)
+	}
+	return s, err
+}
+
+// tokenRevived reports whether a JWT expired before the clock was set back. A workload's token without an issue time
+// cannot be told from a new one.
+func (v *Verifier) tokenRevived(s *rbac.Subject) bool {
+	return s.IssuedAt != 0 && v.revived(s.IssuedAt*1000, s.Expires.UnixMilli())
+}
+
+// verifyJWT verifies an access token or a workload's token by the system clock, and caches the result.
+func (v *Verifier) verifyJWT(token string) (*rbac.Subject, error) {
 	if len(token) > MaxTokenBytes {
 		return nil, unauthenticated(errMalformed)
 	}

@@ -147,7 +147,12 @@ func (v *Verifier) VerifyWorkload(token, role string) (*Workload, error) {
 	if t == nil || v.workloads == nil {
 		return nil, workloadError(errInvalidToken)
 	}
-	return v.workloads.verify(t, role)
+
+	w, err := v.workloads.verify(t, role)
+	if err == nil && v.tokenRevived(w.Subject) {
+		return nil, denyWorkload(errTokenExpired, w.Issuer, w.Subject.Workload.Subject)
+	}
+	return w, err
 }
 
 // needsRecheck reports whether a cached subject belongs to a workload token that must be verified again.

@@ -121,9 +121,11 @@ func (s *Service) checkRefreshable(r *audit.Record, familyID string) error {
 	// Do not issue a token while this node's clock is far behind, because the token could expire as soon as the clock
 	// is corrected, or could revive an expired family permanently.
 	now := s.base.Clock()
-	issuedLater := entity.FutureDated(family.ExpiresAt-entity.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli())
+	issuedAt := family.ExpiresAt - entity.RefreshLifetime.Milliseconds()
+	issuedLater := entity.FutureDated(issuedAt, now.Wall.UnixMilli())
 	mayBeExpired := family.ExpiresAt <= now.Latest().UnixMilli()
-	if now.Gap() < -clock.MaxGap && (issuedLater || mayBeExpired) {
+	doubtful := now.Gap() < -clock.MaxGap && (issuedLater || mayBeExpired)
+	if doubtful || s.base.Guard.Revived(issuedAt, family.ExpiresAt) {
 		return fault.New(fault.Unavailable, "engine.refresh",
 			"this node's clock appears to be behind; ask an operator to correct it, or to run "+
 				"'cryptoserve cluster confirm-clock' if the time "+
@@ -136,7 +138,7 @@ func (s *Service) checkRefreshable(r *audit.Record, familyID string) error {
 // two are identified by their SHA-256 hashes. The zero value represents an unknown token.
 type Revocation struct {
 	Tenant, Family  string               // from a verified refresh token
-	Access          *entity.RevokedToken // a verified access token
+	Access          *entity.RevokedToken // a verified access token, which may have expired
 	Session, Opaque [32]byte
 }
 
@@ -159,7 +161,7 @@ func (s *Service) RevokeToken(ctx context.Context, c *usecase.Call, what Revocat
 		}
 		return s.base.CommitRecorded(ctx, c, &r, command.RevokeRefresh{Tenant: what.Tenant, Family: what.Family})
 	}
-	if t := what.Access; t != nil {
+	if t := what.Access; t != nil && s.mayBeValid(t) {
 		r.Resource, r.Tenant, r.Subject, r.Kind = t.Application, t.Tenant, t.Application, rbac.KindApplication.String()
 		return s.base.CommitRecorded(ctx, c, &r, s.accessRevocation(*t))
 	}
@@ -317,10 +319,17 @@ func (s *Service) RevokeTokens(ctx context.Context, c *usecase.Call, id string) 
 // includes tokens that were just issued by a node whose clock is slightly ahead of this node's.
 func RevocationCutoff(now clock.Reading) int64 { return now.Latest().Add(TokenLeeway).UnixMilli() }
 
+// mayBeValid reports whether an access token is unexpired, or could be once a fast system clock is corrected.
+func (s *Service) mayBeValid(t *entity.RevokedToken) bool {
+	now := s.base.Clock()
+	return t.ExpiresAt > now.Wall.UnixMilli() || now.Gap() > clock.MaxSkew
+}
+
 // accessRevocation returns the command that revokes one access token.
 func (s *Service) accessRevocation(t entity.RevokedToken) command.RevokeAccess {
 	now := s.base.Clock()
-	cmd := command.RevokeAccess{Token: t, At: now.Wall.UnixMilli()}
+	at := min(now.Wall.UnixMilli(), t.ExpiresAt-1) // the state ignores a token that has expired by then
+	cmd := command.RevokeAccess{Token: t, At: at}
 	if s.store.View().Cluster().Since7() {
 		cmd.Earliest = now.Earliest().UnixMilli()
 	}

@@ -61,8 +61,17 @@ func (s *Service) OpaqueSubject(hash [32]byte) (*rbac.Subject, error) {
 
 // unexpired reports whether a token and all of its ancestors are unexpired.
 func (s *Service) unexpired(view usecase.View, t *entity.OpaqueToken) bool {
-	now := s.now().UnixMilli()
-	return t.ValidAt(now) && (t.Child == nil || t.AncestorsValidAt(view.Tenant(t.Tenant), now))
+	valid := func(t *entity.OpaqueToken) bool {
+		return !t.Expires() || s.base.Unexpired(max(t.CreatedAt, t.RenewedAt), t.ExpiresAt)
+	}
+
+	for _, id := range t.Ancestors() {
+		ancestor := view.Tenant(t.Tenant).OpaqueToken(t.Application, id)
+		if ancestor == nil || !valid(ancestor) {
+			return false
+		}
+	}
+	return valid(t)
 }
 
 // SecretIDSubject is like OpaqueSubject for an AppRole secret ID. The subject must be used only for TokenLogin.

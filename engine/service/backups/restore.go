@@ -324,7 +324,16 @@ func (s *Service) requireRestoreApproval(
 	p := nodes.DualControl(view, run.At)
 	in.by = u
 	in.approvedBy = in.approvers(view, run.Backup, run.At)
-	if u == nil || p.Satisfied(nil, u) || len(in.requesters(view, p, run.Backup)) > 0 {
+	if u == nil || p.Satisfied(nil, u) {
+		return nil
+	}
+
+	for _, r := range RestoreRequests(view, run.At) {
+		if r.Backup == run.Backup && s.base.Guard.Revived(r.At, r.At+RequestLifetime) {
+			return usecase.ErrRequestRevived
+		}
+	}
+	if len(in.requesters(view, p, run.Backup)) > 0 {
 		return nil
 	}
 

@@ -184,6 +184,10 @@ func (s *Service) approveCertificate(
 	view, now := s.store.View(), s.now().UnixMilli() // a rejection must not fall between the next two reads
 	p, open := nodes.DualControl(view, now), certificateConsents(view, id, now)
 	consent := command.SetConsent{Request: nodes.CertificateRequestID(id, call.Digest), By: user.ID, At: p.At}
+	if err := s.base.CheckConsents(p, consent.Request); err != nil {
+		return err
+	}
+
 	commit := func() error {
 		cmd, err := s.base.GuardCommand(c.Subject, user, consent)
 		if err != nil {

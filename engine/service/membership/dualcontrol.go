@@ -53,6 +53,9 @@ func (s *Service) ChangeDualControl(
 		if err := s.checkVerified(c, view, p, change, by, request); err != nil {
 			return nil, err
 		}
+		if err := s.base.CheckConsents(p, change.ID()); err != nil {
+			return nil, err
+		}
 		if !p.SatisfiedFor(change.ID(), nil, by) {
 			r.Cause = "asked"
 			waiting = nodes.SecondApproverError(p, by, "changing dual control", by.Name+" has requested it, and "+

@@ -115,6 +115,10 @@ func (s *Service) ApproveClusterSettings(
 		if p.request = s.openSettingsRequest(view); p.request == nil || p.request.ID != id {
 			return errNoSettingsRequest
 		}
+		if s.base.Guard.Revived(p.request.Settings.ChangedAt, p.request.ExpiresAt) {
+			return usecase.ErrRequestRevived
+		}
+
 		p.requester = view.User(p.request.Settings.ChangedBy)
 		if rule := nodes.DualControl(view, s.now().UnixMilli()); !rule.SatisfiedFor(id, p.requester, approver) {
 			if !o.DryRun {
