@@ -22,10 +22,15 @@ const (
 
 // SinkFindings returns findings for the audit sinks that are behind or have permanently missed records.
 func SinkFindings(sinks []sink.Status, now time.Time) (list []*nodes.Problem) {
+	olderThan := func(at time.Time, limit time.Duration) bool { return !at.IsZero() && now.Sub(at) > limit }
+
 	for i := range sinks {
 		s := &sinks[i]
-		silent := !s.Failing.IsZero() && now.Sub(s.Failing) > maxSinkOutage
-		if silent || !s.Oldest.IsZero() && now.Sub(s.Oldest) > maxSinkLag {
+
+		// A restart resets Failing, but the oldest undelivered record still shows the length of the outage.
+		overdue := olderThan(s.Failing, maxSinkOutage) || olderThan(s.Oldest, maxSinkOutage)
+		outage := overdue && !s.Failing.IsZero()
+		if outage || olderThan(s.Oldest, maxSinkLag) {
 			t := &nodes.Problem{
 				Code:   "audit-sink-behind",
 				Detail: fmt.Sprintf("The audit sink %s is %d records behind", s.Name, s.Waiting),
@@ -35,7 +40,7 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*nodes.Problem) {
 			if !s.Oldest.IsZero() {
 				t.Detail += ", the oldest from " + formatMinute(s.Oldest)
 			}
-			if silent {
+			if outage {
 				t.Detail += "; delivery has been failing since " + formatMinute(s.Failing)
 			}
 			t.Detail += "."
