@@ -104,3 +104,38 @@ func TestForecastIgnoresOneIncompressibleSegment(t *testing.T) {
 		}
 	}
 }
+
+// wantDailyGrowth checks the growth of a log from appendHours, which writes 24 records of about 580 bytes a day.
+func wantDailyGrowth(t *testing.T, l *Log, age time.Duration) {
+	t.Helper()
+	k := workerAt(t, l, newKey(t), 0, func(c *RetentionConfig) {
+		c.Now = func() time.Time { return testStart.Add(age) }
+	})
+	refs, err := l.segments.current()
+	check(t, err)
+
+	usage, err := k.measureDisk(refs)
+	check(t, err)
+	if usage.daily < 24*450 || usage.daily > 24*800 {
+		t.Errorf("got %d bytes a day, want about %d", usage.daily, 24*580)
+	}
+}
+
+func TestForecastOnTheFirstDay(t *testing.T) {
+	l := mustOpen(t, smallConfig(t))
+	appendHours(t, l, 6)
+	wantDailyGrowth(t, l, 6*time.Hour)
+}
+
+func TestForecastAfterRestart(t *testing.T) {
+	cfg := smallConfig(t)
+	l := mustOpen(t, cfg)
+	appendHours(t, l, 3*24)
+	mustClose(t, l)
+
+	l = mustOpen(t, cfg)
+	short := &Record{Time: testStart.Add(3 * day), Action: "node.start", Result: Success}
+	_, err := l.Append(short)
+	check(t, err)
+	wantDailyGrowth(t, l, 3*day)
+}
