@@ -15,6 +15,8 @@ const (
 	// observed ratios are 7 to 8.
 	compressionRatio = 6
 	oneDay           = 24 * time.Hour
+	// minGrowthPeriod keeps the burst of records from initial setup from counting as a lasting rate.
+	minGrowthPeriod = time.Hour
 )
 
 // warnAtDaysLeft lists the thresholds, in days until the disk is full, at which a warning is logged.
@@ -139,7 +141,7 @@ func (k *RetentionWorker) measureDisk(refs []segmentRef) (o diskUsage, err error
 }
 
 // dailyGrowth returns the average number of bytes written per day over the given trailing window. If the log is newer
-// than the window, the average covers the log's whole lifetime.
+// than the window, the average covers the log's whole lifetime, or minGrowthPeriod if that is longer.
 func (k *RetentionWorker) dailyGrowth(refs []segmentRef, window time.Duration) (int64, error) {
 	now := k.Now()
 	var failed error
@@ -148,23 +150,38 @@ func (k *RetentionWorker) dailyGrowth(refs []segmentRef, window time.Duration) (
 		failed = errors.Join(failed, err)
 		return at.After(now.Add(-window))
 	})
-	from := refs[max(0, i-1)]
+	recent := refs[max(0, i-1):]
+	from := recent[0]
 	since, err := k.startTime(from)
 	if err = errors.Join(failed, err); err != nil {
 		return 0, err
 	}
-	last, length := k.Log.lineLength()
-	return int64(float64(last-min(from.first, last)+1) * length / max(1, now.Sub(since).Hours()/24)), nil
+
+	last, length := k.Log.lineLength(recent)
+	records := last - min(from.first, last) + 1
+	days := max(now.Sub(since), minGrowthPeriod).Hours() / 24
+	return int64(float64(records) * length / days), nil
 }
 
-// lineLength returns the sequence number of the last record and the average length in bytes of the records appended
-// since the log was opened.
-func (l *Log) lineLength() (last uint64, length float64) {
-	const usual = 600
+// lineLength returns the sequence number of the last record, and the average bytes per record in the active segment and
+// the closed, uncompressed segments among refs.
+func (l *Log) lineLength(refs []segmentRef) (last uint64, length float64) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.seq == l.seqAtOpen {
-		return l.seq, usual
+	last = l.seq
+	size := l.off
+	records := last + 1 - l.seg.first
+	l.mu.Unlock()
+
+	for i, ref := range refs[:len(refs)-1] {
+		if !ref.compressed && ref.size > 0 {
+			size += ref.size
+			records += refs[i+1].first - ref.first
+		}
 	}
-	return l.seq, float64(l.bytesAppended) / float64(l.seq-l.seqAtOpen)
+
+	if records == 0 {
+		const usual = 600
+		return last, usual
+	}
+	return last, float64(size) / float64(records)
 }
