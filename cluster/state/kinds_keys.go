@@ -72,7 +72,7 @@ func versionKind() recordKind[keys.Version] {
 			order:      func(a, b *keys.Version) int { return cmp.Compare(a.ID, b.ID) },
 			candidates: versionsDueBy,
 		},
-		// The engine enforces the quota (usecase.Base.CheckVersionQuota). maxVersions limits the versions of each key.
+		// checkVersionQuota enforces the quota. maxVersions limits the versions of each key.
 		quota: &quota{count: countVersion},
 	}
 }

@@ -52,6 +52,11 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 		return rejection(fault.Conflict, "access was recovered for this user less than a week ago, and everybody is to see it: disable them instead")
 	}
 
+	privileged := user.Has(entity.Admin) || user.Has(entity.Owner) || user.Has(entity.Operator)
+	if out := checkVersionQuota(txn, g.Tenant, privileged, inside); out.Refused != 0 {
+		return out
+	}
+
 	if end, ok := inside.(command.EndSession); ok {
 		revokePendingOfSession(txn, g, end)
 	}

@@ -27,6 +27,10 @@ func applyForApplication(txn *memdb.Txn, g command.GuardedApplication) command.O
 	}
 
 	inside, err := g.Inner()
+	if out := checkVersionQuota(txn, g.Tenant, false, inside); out.Refused != 0 {
+		return out
+	}
+
 	if target, ok := signingTargetOf(txn, inside); ok {
 		return applySigningWrite(txn, app, target, inside)
 	}

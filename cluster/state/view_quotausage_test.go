@@ -46,7 +46,7 @@ func TestEveryQuotaIsASetting(t *testing.T) {
 			var out command.Outcome
 			switch txn := db.Txn(false); {
 			case q.Resource == entity.QuotaKeyVersions, q.Resource == entity.QuotaLoginTokens:
-				continue // the state machine rejects neither
+				continue // the state machine rejects neither at this protocol version
 			case q.Resource == entity.QuotaCertificates:
 				setRoles(db, entity.Admin) // others cannot use the last tenth
 				out = checkCertificateQuota(db.Txn(false), command.StoreCertificates{Tenant: "ten-a", By: user}, 1, nil)

@@ -82,7 +82,7 @@ func (b *Base) buildForApplication(c *Call, w *ApplicationWrite) (command.Comman
 	if err := b.CheckImplicit(implicitNames(tenant, cmd)...); err != nil {
 		return nil, err
 	}
-	w.versions = addedVersions(cmd)
+	w.versions = command.AddedVersions(cmd)
 	if err := b.CheckVersionQuota(c.Subject, w.versions); err != nil {
 		return nil, err
 	}

@@ -66,7 +66,7 @@ func (b *Base) change(
 			return nil, err
 		}
 		rotates = isRotation(cmd)
-		versions = addedVersions(cmd)
+		versions = command.AddedVersions(cmd)
 		return b.GuardCommand(c.Subject, user, cmd)
 	}
 	cmd, err := buildGuarded()
@@ -121,7 +121,7 @@ func (b *Base) GuardCommand(s *rbac.Subject, user *entity.User, cmd command.Comm
 	if user == nil {
 		return cmd, nil
 	}
-	if err := b.CheckVersionQuota(s, addedVersions(cmd)); err != nil {
+	if err := b.CheckVersionQuota(s, command.AddedVersions(cmd)); err != nil {
 		return nil, err
 	}
 	encoded, err := command.Encode(cmd)
@@ -156,7 +156,7 @@ func (b *Base) CommitAs(ctx context.Context, c *Call, r *audit.Record, user *ent
 		return err
 	}
 
-	err = b.commitVersions(ctx, c, guarded, addedVersions(cmd))
+	err = b.commitVersions(ctx, c, guarded, command.AddedVersions(cmd))
 	return b.Finish(c, r, err)
 }
 

@@ -13,8 +13,8 @@ import (
 // this check; call it directly only to fail before expensive work. Only administrators and operators may use the last
 // tenth, so that they can always replace a compromised key.
 //
-// The state machine cannot enforce this quota, because it must accept the appliance's own rotations, which keep a key
-// below its message limit. commitVersions enforces it among one node's concurrent creations and rotations.
+// From cluster protocol version 7 on, the state machine checks the quota again at apply time. Before that, commitVersions
+// enforces it only among one node's concurrent creations and rotations.
 func (b *Base) CheckVersionQuota(s *rbac.Subject, n int) error {
 	return b.checkVersionQuota(s, n, nil)
 }
@@ -47,24 +47,4 @@ func (b *Base) checkVersionQuota(s *rbac.Subject, n int, pending map[string]int)
 		}
 	}
 	return nil
-}
-
-// addedVersions returns the number of key versions that a command creates.
-func addedVersions(cmd command.Command) int {
-	switch cmd := cmd.(type) {
-	case command.CreateContext, command.RotateContext, command.CreateKey, command.RotateKey:
-		return 1
-	case command.ChangeContext:
-		if cmd.Version != nil {
-			return 1
-		}
-	case command.CreateTransitKey:
-		if cmd.ContextVersion != nil {
-			return len(cmd.Versions) + 1
-		}
-		return len(cmd.Versions)
-	case command.AddTransitVersions:
-		return len(cmd.Versions)
-	}
-	return 0
 }

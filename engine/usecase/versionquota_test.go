@@ -25,7 +25,7 @@ func TestEveryNewVersionCounts(t *testing.T) {
 				want += 3
 			}
 		}
-		if got := addedVersions(cmd.Interface().(command.Command)); got != want {
+		if got := command.AddedVersions(cmd.Interface().(command.Command)); got != want {
 			t.Errorf("%s adds %d versions, but %d count", kind, want, got)
 		}
 		found += want

@@ -914,6 +914,12 @@ var rejectionMessages = []struct{ frozen, message string }{
 		"the %s has reached its quota of %s certificates; delete unused ones, or ask an operator to raise the " +
 			"cluster setting quotas.certificates_per_%[1]s",
 	},
+	{
+		"the %s has reached its quota of %d key versions",
+		"the %s has reached its quota of %s key versions; destroyed versions count until their context is deleted, so " +
+			"destroy unused keys and delete their contexts, or ask an operator to raise the cluster setting " +
+			"quotas.key_versions_per_%[1]s",
+	},
 	{"the binding does not exist", "binding not found; see 'cryptoserve app bindings APPLICATION'"},
 	{"the binding is not valid", "the binding needs a new ID, a subject and at most 16 claims"},
 	{"the binding already exists", "the application already has this binding; see 'cryptoserve app bindings APPLICATION'"},
