@@ -35,12 +35,8 @@ func TestTestsDoNotRecompileTheEngine(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	exceptions := map[string]string{
-		"engine/material/keyuse":    "its tests fill the private queue of version searches",
-		"engine/service/backups":    "its tests would otherwise need 21 site restores",
-		"engine/service/contexts":   "its tests hold an HSM call while others wait for their salts",
 		"engine/service/encryption": "its tests count decoy decapsulations, which no caller can observe",
 		"engine/service/periodic":   "its tests interrupt a round after a given task",
-		"engine/service/transit":    "its tests would otherwise need 8,000 rotations",
 	}
 	const format = `{{if eq .Name "engine"}}{{.ForTest}}{{end}}`
 	out, err := exec.Command("go", "list", "-test", "-deps", "-f", format, module+"/engine/...").Output()

@@ -2,9 +2,11 @@ package keyuse_test
 
 import (
 	"context"
+	"reflect"
 	"slices"
 	"testing"
 
+	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
@@ -144,6 +146,13 @@ func TestSearchOrder(t *testing.T) {
 	}
 }
 
+// fillSearchQueue replaces the private queue for version searches with one that has no free slot.
+func fillSearchQueue(w *testbed.Fixture) {
+	field := reflect.ValueOf(testbed.KeyUse(w.Engine)).Elem().FieldByName("searches")
+	full := quota.NewQueue(quota.VersionSearches().WithCapacity(0), 0, 1)
+	reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(full))
+}
+
 func TestInterruptedSearchHasNoVerdict(t *testing.T) {
 	t.Parallel()
 	w := testbed.New(t)
@@ -165,7 +174,7 @@ func TestInterruptedSearchHasNoVerdict(t *testing.T) {
 	wantVerdict(t, w, old, true)
 
 	// Only older versions need a place in the queue.
-	testbed.KeyUse(w.Engine).FillSearchQueue()
+	fillSearchQueue(w)
 	wantVerdict(t, w, recent, true)
 	wantVerdict(t, w, jws, true)
 

@@ -59,7 +59,7 @@ func originOf(view usecase.View, m *backupfile.Manifest) entity.HoldNote {
 // rebuiltFrom reports whether a related cluster, which wrote the manifest, descends from a site restore of this one.
 func rebuiltFrom(view usecase.View, m *backupfile.Manifest) bool {
 	cluster := view.Cluster()
-	source, found := nextRestore(cluster.RestoredFrom, m.RestoredFrom)
+	source, found := entity.NextRestore(cluster.RestoredFrom, m.RestoredFrom)
 	if !found {
 		return false
 	}
@@ -67,21 +67,4 @@ func rebuiltFrom(view usecase.View, m *backupfile.Manifest) bool {
 	past := view.Past()
 	original := cluster.TimesForced == 0 && len(past.Restored) == 0 // even if it has no record of that backup
 	return original || slices.Contains(past.Created, source)
-}
-
-// nextRestore returns the backup with which another cluster's RestoredFrom continues this cluster's. Positions in the two
-// lists are not comparable, because each keeps only its last maxAncestors entries.
-func nextRestore(own, other []string) (backup string, found bool) {
-	if len(own) > 0 {
-		shared := slices.Index(other, own[len(own)-1])
-		if shared < 0 {
-			return "", false
-		}
-		other = other[shared+1:]
-	}
-
-	if len(other) == 0 {
-		return "", false
-	}
-	return other[0], true
 }

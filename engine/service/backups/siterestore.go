@@ -14,10 +14,6 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxAncestors limits the length of entity.Cluster.RestoredFrom, which lists the backups from which this cluster and
-// its predecessors were rebuilt.
-const maxAncestors = 16
-
 // SiteBackup is a verified backup from which a lost cluster can be rebuilt.
 type SiteBackup struct {
 	Manifest backupfile.Manifest
@@ -63,7 +59,8 @@ func (s *Service) ReadSiteBackup(ctx context.Context, id string, dest *BackupTar
 // cluster.
 func (s *Service) RestoreSite(ctx context.Context, c *usecase.Call, site *SiteBackup, cluster entity.Cluster) error {
 	ancestors := append(slices.Clone(site.Cluster.RestoredFrom), site.Manifest.ID)
-	cluster.RestoredFrom, cluster.MountedTargets = ancestors[max(0, len(ancestors)-maxAncestors):], site.Cluster.MountedTargets
+	cluster.RestoredFrom = ancestors[max(0, len(ancestors)-entity.MaxAncestors):]
+	cluster.MountedTargets = site.Cluster.MountedTargets
 	if review := site.Cluster.BackupReview; review != nil {
 		cluster.BackupReview = &entity.BackupReview{Revision: 1, Held: review.Held, Settled: review.Settled}
 	}

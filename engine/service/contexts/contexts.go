@@ -149,7 +149,7 @@ func (s *Service) NewVersion(ctx context.Context, c *entity.Context, number uint
 	}
 	v.TransitFormat = c.Format == entity.FormatTransit
 	if c.Derivation == entity.Salted {
-		salt, err := s.salts.draw(ctx, s.hsm.Random)
+		salt, err := s.salts.Draw(ctx, s.hsm.Random)
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/internal/fipsgate"
+	"cryptoserve/engine/internal/saltbatch"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -41,7 +42,7 @@ type Service struct {
 	hsm       HSM
 	fips      *fipsgate.Gate
 	keyring   Keyring
-	salts     saltBatches
+	salts     saltbatch.Batches
 }
 
 // New returns a Service.

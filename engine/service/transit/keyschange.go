@@ -19,11 +19,6 @@ import (
 
 const opTransitKey = "engine.transit-key"
 
-// maxApplicationRotations is the version number up to which an application can rotate a key, counted from the numbers
-// that a recovery has reserved. Together with its key quota, it bounds the state that an application can create. It
-// allows a daily rotation for 27 years.
-const maxApplicationRotations = 10_000
-
 // transitWrite is the input for building the command of an application's write to a transit key.
 type transitWrite struct {
 	app    *entity.Application
@@ -149,8 +144,8 @@ func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (
 	info, err := s.changeTransitKey(ctx, c, rbac.RotateTransitKey, name, func(w *transitWrite) (command.Command, error) {
 		k := w.key
 		switch {
-		case k.Latest() >= k.Reserved()+maxApplicationRotations:
-			return nil, fault.New(fault.Conflict, opTransitKey, "the key has "+strconv.Itoa(maxApplicationRotations)+
+		case k.Latest() >= k.Reserved()+keyref.MaxApplicationRotations:
+			return nil, fault.New(fault.Conflict, opTransitKey, "the key has "+strconv.Itoa(keyref.MaxApplicationRotations)+
 				" versions, the most that an application can create; use another key, or ask an administrator to rotate it")
 		case k.NamedKey == nil:
 			v, err := s.contexts.NextVersion(ctx, k.Context)
@@ -174,19 +169,8 @@ func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (
 		return KeyInfo{}, err
 	}
 
-	info.Warnings = append(info.Warnings, rotationCapWarnings(info.TransitKey)...)
+	info.Warnings = append(info.Warnings, info.RotationCapWarnings()...)
 	return info, nil
-}
-
-// rotationCapWarnings announces maxApplicationRotations to the application, which is the only caller that it limits.
-func rotationCapWarnings(k keyref.TransitKey) []string {
-	const warnAt = maxApplicationRotations * entity.QuotaWarningPercent / 100
-	if k.Latest() < k.Reserved()+warnAt {
-		return nil
-	}
-
-	return []string{fmt.Sprintf("an application can rotate this key only up to version %d; set auto_rotate_period, "+
-		"or move to another key", k.Reserved()+maxApplicationRotations)}
 }
 
 var errTransitApproval = fault.New(fault.Forbidden, opTransitKey, "the tenant requires approval to destroy keys, and an "+

@@ -1,4 +1,4 @@
-package backups
+package entity
 
 import (
 	"strconv"
@@ -8,7 +8,7 @@ import (
 func TestNextRestore(t *testing.T) {
 	t.Parallel()
 	after := func(restores int) (ids []string) {
-		for i := max(0, restores-maxAncestors); i < restores; i++ {
+		for i := max(0, restores-MaxAncestors); i < restores; i++ {
 			ids = append(ids, strconv.Itoa(i+1))
 		}
 		return ids
@@ -26,7 +26,7 @@ func TestNextRestore(t *testing.T) {
 		"sibling":               {after(20), after(20), ""},
 		"another branch":        {after(2), []string{"1", "a", "b"}, ""},
 	} {
-		got, found := nextRestore(tt.own, tt.other)
+		got, found := NextRestore(tt.own, tt.other)
 		if got != tt.want || found != (tt.want != "") {
 			t.Errorf("%s: got %q, %v, want %q", name, got, found, tt.want)
 		}

@@ -1,4 +1,4 @@
-package transit
+package keyref_test
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ func TestRotationCapIsAnnounced(t *testing.T) {
 		warnings           int
 	}{{7999, 0, 0}, {8000, 0, 1}, {9000, 50_000, 0}, {57_999, 50_000, 0}, {58_000, 50_000, 1}} {
 		key := keyref.TransitKey{Context: &entity.Context{Versions: c.versions, Reserved: c.reserved}}
-		if got := rotationCapWarnings(key); len(got) != c.warnings {
+		if got := key.RotationCapWarnings(); len(got) != c.warnings {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

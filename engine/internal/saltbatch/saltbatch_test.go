@@ -1,4 +1,4 @@
-package contexts
+package saltbatch
 
 import (
 	"context"
@@ -23,11 +23,11 @@ func TestConcurrentSaltsShareHSMCalls(t *testing.T) {
 			return out, nil
 		}
 
-		var batches saltBatches
+		var batches Batches
 		salts := make(chan []byte, requests)
 		for range requests {
 			go func() {
-				salt, err := batches.draw(t.Context(), random)
+				salt, err := batches.Draw(t.Context(), random)
 				if err != nil || len(salt) != keys.SaltBytes {
 					t.Errorf("got %d bytes and the error %v, want a salt", len(salt), err)
 				}

@@ -1,4 +1,5 @@
-package contexts
+// Package saltbatch draws the salts of new key versions from the HSM in batches.
+package saltbatch
 
 import (
 	"bytes"
@@ -11,9 +12,9 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// saltBatches lets a caller's concurrent requests draw their salts with one HSM call. Callers share no batch, so that
+// Batches lets a caller's concurrent requests draw their salts with one HSM call. Callers share no batch, so that
 // none waits for another's turn at the HSM. Its zero value is ready to use.
-type saltBatches struct {
+type Batches struct {
 	mu       sync.Mutex
 	byCaller map[quota.Caller]*saltBatch
 }
@@ -25,8 +26,8 @@ type saltBatch struct {
 	unused   []byte
 }
 
-// draw returns a new salt from random.
-func (s *saltBatches) draw(ctx context.Context, random func(context.Context, int) ([]byte, error)) ([]byte, error) {
+// Draw returns a new salt from random.
+func (s *Batches) Draw(ctx context.Context, random func(context.Context, int) ([]byte, error)) ([]byte, error) {
 	caller := *quota.CallerOf(ctx)
 	batch := s.join(caller)
 
@@ -55,7 +56,7 @@ func (s *saltBatches) draw(ctx context.Context, random func(context.Context, int
 	return salt, nil
 }
 
-func (s *saltBatches) join(caller quota.Caller) *saltBatch {
+func (s *Batches) join(caller quota.Caller) *saltBatch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -72,7 +73,7 @@ func (s *saltBatches) join(caller quota.Caller) *saltBatch {
 	return batch
 }
 
-func (s *saltBatches) leave(caller quota.Caller, batch *saltBatch) {
+func (s *Batches) leave(caller quota.Caller, batch *saltBatch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
