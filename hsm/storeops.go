@@ -253,7 +253,8 @@ func (c *storeConn) checkOAEP(session pkcs11.SessionHandle, o *oaep, pair *store
 		return err
 	}
 	label := []byte("cryptoserve/kcv")
-	accepted, rejected := c.roundTrip(session, o, pair, label, label), c.roundTrip(session, o, pair, nil, label)
+	accepted := c.roundTrip(session, o, pair, label, label)
+	rejected := c.roundTrip(session, o, pair, nil, label)
 	switch {
 	case storeLost(accepted):
 		return accepted

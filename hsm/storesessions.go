@@ -54,7 +54,8 @@ func (c *storeConn) withSession(ctx context.Context, f func(pkcs11.SessionHandle
 		if err != nil {
 			return err
 		}
-		s.handle, s.open = handle, true
+		s.handle = handle
+		s.open = true
 	}
 	return f(s.handle)
 }

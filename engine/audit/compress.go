@@ -129,8 +129,10 @@ type syncingWriter struct {
 func (s *syncingWriter) Write(b []byte) (int, error) {
 	n, err := s.file.Write(b)
 	s.written += int64(n)
-	if s.pending += int64(n); err == nil && s.pending >= 1<<20 {
-		s.pending, err = 0, s.file.datasync()
+	s.pending += int64(n)
+	if err == nil && s.pending >= 1<<20 {
+		s.pending = 0
+		err = s.file.datasync()
 	}
 	return n, err
 }

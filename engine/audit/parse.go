@@ -106,7 +106,8 @@ type parser struct {
 func (p *parser) parse(b []byte) (*line, parseStatus) {
 	*p = parser{}
 	p.cursor.b = b
-	c, l := &p.cursor, &p.line
+	c := &p.cursor
+	l := &p.line
 	if len(b) > maxLine {
 		return l, lineInvalid
 	}
@@ -302,7 +303,8 @@ func (c *cursor) hash(into *[HashBytes]byte) {
 	var seen byte
 	digits := (*[hashHex]byte)(rest)
 	for i := range sum {
-		high, low := hexValues[digits[2*i]], hexValues[digits[2*i+1]]
+		high := hexValues[digits[2*i]]
+		low := hexValues[digits[2*i+1]]
 		sum[i] = high<<4 | low
 		seen |= high | low
 	}

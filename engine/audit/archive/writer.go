@@ -267,7 +267,8 @@ func (w *Writer) read(ctx context.Context, at *position, limit uint64) (lines []
 			lines = slices.Grow(lines, size+audit.LinesBytes-len(lines))
 		}
 		if run.Last < limit && len(lines)+len(run.Text) < size {
-			lines, at.last = append(lines, run.Text...), run.Last
+			lines = append(lines, run.Text...)
+			at.last = run.Last
 			continue
 		}
 

@@ -252,6 +252,7 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 	s.mu.Lock()
 	again := s.attempts > 0
 	s.mu.Unlock()
+
 	for {
 		if len(s.batch) == 0 {
 			s.noteIdle()
@@ -264,12 +265,14 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 				return err
 			}
 		}
+
 		records := s.batch[:min(len(s.batch), s.batchLimit)]
 		n, err := s.sendRecords(ctx, to, records)
 		if n > 0 {
 			s.noteDelivered(&records[n-1])
 			s.batch = s.batch[n:]
 		}
+
 		if err != nil {
 			s.size.noteFailure(time.Now())
 			response, rejected := errors.AsType[rejectedError](err)
@@ -282,7 +285,9 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 			}
 			return err
 		}
-		again, s.batchLimit = false, min(2*s.batchLimit, batchBytes)
+
+		again = false
+		s.batchLimit = min(2*s.batchLimit, batchBytes)
 		if len(s.batch) == 0 && !s.backlog {
 			pause(ctx, batchDelay)
 		}
@@ -350,7 +355,10 @@ func (s *Sink) rewind() {
 	if s.reader != nil {
 		_ = s.reader.Close() // opened read-only
 	}
-	s.reader, s.batch, s.backlog = nil, nil, false
+	s.reader = nil
+	s.batch = nil
+	s.backlog = false
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.read, s.sent, s.unacked = s.cursor.Taken, s.cursor.Taken.Sequence, nil

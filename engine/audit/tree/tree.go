@@ -214,7 +214,8 @@ func (t *Tree) Grow(ctx context.Context) (Head, error) {
 		if err != nil {
 			return Head{}, err
 		}
-		t.grown, t.dirty = head, true
+		t.grown = head
+		t.dirty = true
 	}
 
 	if t.dirty && time.Since(t.saved) > saveInterval {
