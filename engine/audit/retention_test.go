@@ -457,3 +457,27 @@ func TestRetentionWorkerStops(t *testing.T) {
 	k.Run(ctx)
 	verified(t, cfg.Dir, l.Status().Sequence)
 }
+
+func TestBackdatedRecordsAreKeptForTheFullPeriod(t *testing.T) {
+	l, key := mustOpen(t, smallConfig(t)), newKey(t)
+	appendHours(t, l, 2*24)
+	for range 5 * 24 {
+		r := sample()
+		r.Time = testStart.Add(-730 * day)
+		_, err := l.Append(r)
+		check(t, err)
+	}
+	appendHours(t, l, 6*24)
+
+	k := workerAt(t, l, key, 13, nil)
+	check(t, k.runOnce(t.Context()))
+	if r := k.statement.Removed; r != nil && r.Sequence > 3*24 {
+		t.Fatalf("removed %d records, want at most those of the first three days", r.Sequence)
+	}
+
+	k = workerAt(t, l, key, 20, nil)
+	check(t, k.runOnce(t.Context()))
+	if r := k.statement.Removed; r == nil || r.Sequence < 7*24 {
+		t.Errorf("removed %+v, want all backdated records", r)
+	}
+}

@@ -172,3 +172,18 @@ func TestPruneFollowsHistory(t *testing.T) {
 	other.Manifest.CreatedAt = today // it must not displace the last ancestor
 	check(old.Name)
 }
+
+func TestBackdatedBackupsAreNotPrunedEarly(t *testing.T) {
+	var list []Stored
+	for i, age := range []time.Duration{8, 7, 6, 5005, 5004, 3, 2, 1, 0} {
+		list = append(list, stored(today.Add(-age*day), uint64(i)))
+	}
+
+	keep := Retention{Newest: 1, Daily: 3}
+	if got := Prune(cluster, list[:6], keep, today); !slices.Equal(got, []string{list[0].Name}) {
+		t.Errorf("on the day of the correction: deletes %v, want only the first backup", got)
+	}
+	if got := Prune(cluster, list, keep, today); len(got) != 6 {
+		t.Errorf("three days later: deletes %v, want all but three", got)
+	}
+}

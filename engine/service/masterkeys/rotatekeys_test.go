@@ -79,3 +79,25 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 		})
 	}
 }
+
+func TestPostdatedMasterKeyRotatesKeysOnce(t *testing.T) {
+	t.Parallel()
+	w := testbed.NewClusterFixture(t, func(cfg *engine.Config) { cfg.Nodes.MasterKeys = &testbed.HSMMasterKeys{} })
+	w.RotatesMasterKeys()
+	name := w.NewKey(algs.HMACSHA256, keys.Host)
+	_, err := w.Engine.MasterKeys.RotateMasterKey(t.Context(), w.Operator, masterkeys.RotationSpec{RotateKeys: true})
+	w.Check(err)
+	for range 2 { // generated, then activated
+		w.SkipAhead(time.Hour)
+		w.Engine.MasterKeys.ReconcileMasterKeys(t.Context())
+	}
+
+	for _, step := range []time.Duration{-2 * time.Hour, 3 * time.Hour} {
+		w.SkipAhead(step)
+		w.MustRunTasks()
+		w.MustRunTasks()
+		if got := w.Store.View().Tenant(w.Tenant).NamedKey(name).Versions; got != 2 {
+			t.Fatalf("after a step of %v: got %d versions, want 2", step, got)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package membership_test
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"testing"
 	"time"
 
@@ -103,8 +104,6 @@ func TestInvariant21NoClockExtendsAnOverlap(t *testing.T) {
 		"downtime before": {before: 20 * time.Hour, uptime: time.Hour},
 		"downtime during": {after: 20 * time.Hour},
 		"set back":        {after: farBehind, uptime: time.Hour},
-		"started behind":  {before: farBehind, after: -farBehind, uptime: time.Hour},
-		"started ahead":   {before: testbed.Year, after: -testbed.Year},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDeparture(t)
@@ -173,16 +172,65 @@ func TestInvariant21RevocationsSurviveAWrongClock(t *testing.T) {
 	}
 }
 
-func TestOverlapRejectsAClockThatIsFarAhead(t *testing.T) {
+func TestOverlapRequiresATrustedClock(t *testing.T) {
+	t.Parallel()
+	for _, offset := range []time.Duration{farBehind, 2 * testbed.Day, farAhead} {
+		d := newDeparture(t)
+		d.jump(offset)
+		if err := d.handOver(); fault.Of(err) != fault.Conflict {
+			t.Errorf("offset %v: got %v, want a conflict", offset, err)
+		}
+
+		d.Check(d.confirm())
+		d.Check(d.handOver())
+	}
+}
+
+func TestOverlapSparesReplacementsAfterTheClockIsSetBack(t *testing.T) {
 	t.Parallel()
 	d := newDeparture(t)
-	d.jump(farAhead)
-	if err := d.handOver(); fault.Of(err) != fault.Conflict {
-		t.Errorf("got %v, want a conflict", err)
+	old := d.addKey()
+	d.jump(3 * time.Hour)
+	d.Check(d.handOver())
+	d.jump(-3 * time.Hour)
+
+	spec := applications.ClientKeySpec{PublicKey: ed25519.NewKeyFromSeed(make([]byte, 32)).Public().(ed25519.PublicKey)}
+	_, err := d.Engine.Applications.AddClientKey(t.Context(), d.Owner(), d.app.ID, spec)
+	d.Check(err)
+	d.Check(d.Engine.Authn.StartRefresh(t.Context(), d.Owner(), entity.RefreshFamily{
+		ID: "fam_new", Tenant: d.Tenant, Application: d.app.ID, Hash: [32]byte{1},
+		CreatedAt: d.Now().UnixMilli(), ExpiresAt: d.Now().Add(entity.RefreshLifetime).UnixMilli(),
+	}))
+
+	token := authn.OpaqueTokenSpec{Name: "new", Hash: [32]byte{2}, TTLSeconds: 3600}
+	if _, err := d.Engine.Authn.IssueOpaqueToken(t.Context(), d.Owner(), d.app.ID, token); fault.Of(err) != fault.Conflict {
+		t.Errorf("opaque token: got %v, want a conflict", err)
 	}
 
-	d.Check(d.confirm())
-	d.Check(d.handOver())
+	d.pass(5 * time.Hour)
+	d.MustRunTasks()
+	app := d.Engine.Authn.Application(d.app.ID)
+	if app.ClientKey(old) != nil || app.ClientKey(entity.ClientKeyID(spec.PublicKey)) == nil {
+		t.Errorf("got the client keys %v, want only the replacement", app.ClientKeys)
+	}
+	if d.Store.View().RefreshFamily("fam_new") == nil {
+		t.Error("the new refresh token was revoked")
+	}
+}
+
+func TestPostdatedVersionGetsAFullPeriod(t *testing.T) {
+	t.Parallel()
+	g := newMonthlyRotation(t)
+	g.pass(25 * testbed.Day)
+	g.jump(testbed.Year)
+	g.Rotate("user-pii")
+	g.jump(-testbed.Year)
+	g.expectVersions(2)
+
+	g.pass(29 * testbed.Day)
+	g.expectVersions(2)
+	g.pass(2 * testbed.Day)
+	g.expectVersions(3)
 }
 
 func TestSlowClockRevivesNoLongLivedCredential(t *testing.T) {
