@@ -75,8 +75,32 @@ func retained(latestFirst []Stored, keep Retention, now time.Time) map[string]bo
 	keepLatest(kept, past, keep.Newest)
 	keepLatest(kept, byTime(past), keep.Newest) // after a disk rollback, newer backups can have lower Raft indexes
 	keepByDate(kept, past, keep)
+	for _, group := range backdated(kept, past) {
+		keepPeriods(kept, group, keep)
+	}
 	keepByDate(kept, future, keep) // these dates may be right and this node's clock wrong
 	return kept
+}
+
+// backdated returns the backups that follow a kept backup in the Raft log but have an earlier date, grouped by the name
+// of that backup. Their real age is unknown, but less than its age, so they are counted separately until it expires.
+func backdated(kept map[string]bool, latestFirst []Stored) map[string][]Stored {
+	groups := map[string][]Stored{}
+	var reached time.Time
+	var predecessor string
+	for _, s := range slices.Backward(latestFirst) {
+		switch at := s.Manifest.CreatedAt; {
+		case FutureDated(reached, at):
+			groups[predecessor] = append(groups[predecessor], s)
+		case kept[s.Name]:
+			reached, predecessor = at, s.Name
+		}
+	}
+
+	for _, group := range groups {
+		slices.Reverse(group) // latest first, which breaks ties between equal dates
+	}
+	return groups
 }
 
 func byTime(list []Stored) []Stored {
@@ -98,10 +122,16 @@ func keepLatest(kept map[string]bool, latestFirst []Stored, n int) {
 	}
 }
 
-// keepByDate applies the daily, weekly and monthly rules to the regular backups.
+// keepByDate is like keepPeriods, but always keeps the regular backup with the latest date.
 func keepByDate(kept map[string]bool, list []Stored, keep Retention) {
+	keep.Daily = max(keep.Daily, 1)
+	keepPeriods(kept, list, keep)
+}
+
+// keepPeriods applies the daily, weekly and monthly rules to the regular backups.
+func keepPeriods(kept map[string]bool, list []Stored, keep Retention) {
 	list = slices.DeleteFunc(byTime(list), func(s Stored) bool { return s.Manifest.Triggered })
-	keepNewestOf(kept, list, max(keep.Daily, 1), periodKey(func(t time.Time) string { return t.Format(time.DateOnly) }))
+	keepNewestOf(kept, list, keep.Daily, periodKey(func(t time.Time) string { return t.Format(time.DateOnly) }))
 	keepNewestOf(kept, list, keep.Weekly, periodKey(func(t time.Time) string {
 		year, week := t.ISOWeek()
 		return fmt.Sprint(year, "-", week)

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -118,6 +119,8 @@ type state struct {
 	Reference time.Time     `json:"reference"`
 	Credit    time.Duration `json:"credit_ns"`
 	History   history       `json:"history"`
+	// Noticed maps postdated timestamps to the time when each was first seen, both in Unix seconds. See Guard.Redate.
+	Noticed map[int64]int64 `json:"noticed,omitempty"`
 }
 
 const stateVersion = 1
@@ -250,8 +253,9 @@ func (g *Guard) Save() error {
 	g.saving.Lock()
 	defer g.saving.Unlock()
 	g.mu.Lock()
-	g.advance()
+	g.dropPassedDates(g.advance())
 	s := g.state
+	s.Noticed = maps.Clone(s.Noticed)
 	g.mu.Unlock()
 	raw, err := json.Marshal(s)
 	if err != nil {

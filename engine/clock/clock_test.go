@@ -209,3 +209,16 @@ func TestFutureDatedBackupDoesNotAdvanceTheReference(t *testing.T) {
 	h.restart(0)
 	h.expect(false, 0)
 }
+
+func TestRedateSurvivesARestart(t *testing.T) {
+	h := newHost(t)
+	noticed := h.actual
+	postdated := noticed.Add(365 * day)
+	for range 2 {
+		if got := h.Redate(postdated); !got.Equal(noticed) {
+			t.Errorf("got %v, want %v", got, noticed)
+		}
+		h.run(20 * day)
+		h.restart(time.Minute)
+	}
+}

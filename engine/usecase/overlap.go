@@ -48,3 +48,12 @@ func tokenPredatesOverlap(tenant TenantView, app *entity.Application, id string)
 		return t.CreatedAt <= app.Overlap.Since
 	}
 }
+
+// ReplacementDate returns the creation time to store for an application's new credential, in Unix milliseconds. It is
+// later than now if the clock was set back past the start of an overlap, because the credential would count as old.
+func ReplacementDate(app *entity.Application, now int64) int64 {
+	if app.Overlap != nil && now < app.Overlap.Since {
+		return app.Overlap.Since + 1
+	}
+	return now
+}

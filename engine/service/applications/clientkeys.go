@@ -58,9 +58,10 @@ func (s *Service) NewClientKey(user *entity.User, spec *ClientKeySpec) *entity.C
 }
 
 // AddClientKeyTo adds a client key to an application record that is not stored, and names the key in an audit record.
-// It does nothing if k is nil.
+// It corrects the key's date with usecase.ReplacementDate, and does nothing if k is nil.
 func AddClientKeyTo(app *entity.Application, k *entity.ClientKey, r *audit.Record) {
 	if k != nil {
+		k.CreatedAt = usecase.ReplacementDate(app, k.CreatedAt)
 		app.AddClientKey(*k)
 		r.KeyID = k.ID
 	}

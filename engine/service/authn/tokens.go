@@ -38,12 +38,18 @@ func (s *Service) StartRefresh(ctx context.Context, c *usecase.Call, family enti
 		if family.Tenant != c.Subject.Tenant {
 			return nil, usecase.ErrForbidden
 		}
-		if _, err := s.applications.ApplicationFor(c.Subject, user, action, family.Application); err != nil {
+		app, err := s.applications.ApplicationFor(c.Subject, user, action, family.Application)
+		if err != nil {
 			return nil, err
 		}
 		if len(s.liveFamilies(family.Tenant, family.Application)) >= maxFamilies {
 			return nil, fault.New(fault.Conflict, "engine.tokens",
 				"the application has too many refresh tokens; revoke its tokens or wait for some to expire")
+		}
+
+		// A family that expires before an overlap starts keeps its date, because correcting the clock ends it anyway.
+		if at := usecase.ReplacementDate(app, family.CreatedAt); at < family.ExpiresAt {
+			family.CreatedAt = at
 		}
 		family.IssuedBy = s.applications.IssuerID(user)
 		return command.CreateRefresh{Family: family}, nil

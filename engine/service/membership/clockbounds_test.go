@@ -263,3 +263,19 @@ func TestSlowClockRevivesNoLongLivedCredential(t *testing.T) {
 		t.Errorf("the expired refresh token: got %v, want an error about the clock", err)
 	}
 }
+
+func TestOverlapUnderAConfirmedFastClockEndsWithTheCorrection(t *testing.T) {
+	t.Parallel()
+	d := newDeparture(t)
+	key := d.addKey()
+	d.jump(testbed.Year)
+	d.Check(d.confirm())
+	d.Check(d.handOver())
+
+	d.jump(-testbed.Year)
+	d.Check(d.confirm())
+	d.MustRunTasks()
+	if d.Engine.Authn.Application(d.app.ID).ClientKey(key) != nil {
+		t.Error("the old key stays valid for another year")
+	}
+}

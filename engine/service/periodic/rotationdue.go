@@ -120,24 +120,14 @@ func (k *rotationCheck) dueByAge(active *keys.Version, period time.Duration) boo
 }
 
 // creationTime returns the time from which a version's age counts. For a version that a fast clock has postdated, that
-// is the creation of its latest correctly dated predecessor, or else of its tenant, so that it is never rotated late. The
-// result is 0 if those are postdated too.
+// is when this node first noticed the date, so that the version is neither rotated early nor left until that date.
 func (k *rotationCheck) creationTime(v *keys.Version) int64 {
-	plausible := func(at int64) bool { return !k.round.clock.Postdated(time.UnixMilli(at)) }
-	if plausible(v.CreatedAt) {
+	created := time.UnixMilli(v.CreatedAt)
+	guard := k.round.service.base.Guard
+	if guard == nil || !k.round.clock.Postdated(created) {
 		return v.CreatedAt
 	}
-
-	for earlier := range k.tenant.VersionsBelow(v.Context, v.KeyName, v.Number) {
-		if plausible(earlier.CreatedAt) {
-			return earlier.CreatedAt
-		}
-	}
-
-	if at := k.tenant.Record().CreatedAt; plausible(at) {
-		return at
-	}
-	return 0
+	return guard.Redate(created).UnixMilli()
 }
 
 // rotateDue queues the rotations that are due in a tenant. If there are none, it returns a horizon. While the records are
@@ -246,6 +236,12 @@ func createdUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint3
 	if len(v.Sealed) == 0 {
 		return v.MasterKey()
 	}
+
+	origin := cmp.Or(v.Origin, v.MasterKey())
+	if !v.Stamps.Born.IsZero() { // created in cluster protocol version 5 or later, so no dates are needed
+		return origin
+	}
+
 	// Origin holds a key's original master key generation, but is not set if the key was re-encrypted before cluster
 	// protocol version 4. Therefore also look up which master key was active when the key was created.
 	//
@@ -258,7 +254,7 @@ func createdUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint3
 			byTime, own = m.Generation, m.Tenant != ""
 		}
 	}
-	return min(byTime, cmp.Or(v.Origin, v.MasterKey()))
+	return min(byTime, origin)
 }
 
 // dueByCount reports whether a key version has protected at least the given number of messages. If that number is 0, it
