@@ -359,7 +359,7 @@ func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	verified(t, cfg.Dir, l.Status().Sequence)
 }
 
-// A late record keeps its segment only until that record expires.
+// A late record keeps its segment until the first segment that starts after its date is as old as the period.
 func TestLateRecordKeepsItsSegment(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
@@ -368,7 +368,8 @@ func TestLateRecordKeepsItsSegment(t *testing.T) {
 	_, err := l.Append(late)
 	check(t, err)
 	appendHours(t, l, 5*24)
-	due := late.Time.Add(10 * day)
+	third := l.segments.snapshot()[2]
+	due := testStart.Add(time.Duration(third.first-1)*time.Hour + 10*day)
 	now := due.Add(-time.Minute)
 	k := workerAt(t, l, newKey(t), 0, func(c *RetentionConfig) { c.Now = func() time.Time { return now } })
 	check(t, k.runOnce(t.Context()))

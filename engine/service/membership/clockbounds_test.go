@@ -3,9 +3,11 @@ package membership_test
 import (
 	"bytes"
 	"crypto/ed25519"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"cryptoserve/engine"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -19,9 +21,9 @@ import (
 
 const farBehind, farAhead = -17 * testbed.Year, 33 * testbed.Year
 
-func newMonthlyRotation(t *testing.T) *clockFixture {
+func newMonthlyRotation(t *testing.T, options ...testbed.Option) *clockFixture {
 	t.Helper()
-	g := newClockFixture(t)
+	g := newClockFixture(t, options...)
 	g.EditContext("user-pii", func(c *entity.Context) { c.RotationDays = 30 })
 	return g
 }
@@ -216,6 +218,34 @@ func TestOverlapSparesReplacementsAfterTheClockIsSetBack(t *testing.T) {
 	if d.Store.View().RefreshFamily("fam_new") == nil {
 		t.Error("the new refresh token was revoked")
 	}
+}
+
+// electableStore is the store of a follower until it is elected.
+type electableStore struct {
+	usecase.Store
+
+	elected atomic.Bool
+}
+
+func (s *electableStore) Leads() bool { return s.elected.Load() }
+
+func TestFailoverDoesNotPostponeAPostdatedVersion(t *testing.T) {
+	t.Parallel()
+	store := &electableStore{}
+	g := newMonthlyRotation(t, func(c *engine.Config) {
+		store.Store = c.Store
+		c.Store = store
+	})
+	g.jump(testbed.Year)
+	g.Rotate("user-pii")
+	g.jump(-testbed.Year)
+	g.expectVersions(2)
+
+	g.pass(29 * testbed.Day)
+	store.elected.Store(true)
+	g.expectVersions(2)
+	g.pass(2 * testbed.Day)
+	g.expectVersions(3)
 }
 
 func TestPostdatedVersionGetsAFullPeriod(t *testing.T) {
