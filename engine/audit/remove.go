@@ -61,18 +61,19 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef) (
 		return false, err
 	}
 
-	written := removal.To
-	if removal.To.Sub(end) > clock.MaxSkew { // the clock was set back, so the records may be newer than their dates
-		written, err = k.caughtUpAt(refs[1:], removal.To, reading)
-		if err != nil {
-			k.recheckAt, k.removalErr = now.Add(recheckDelay), err
-			return false, err
-		}
-		span.To = written
+	written, err := k.writtenBy(refs, removal.To, end, reading)
+	if err != nil {
+		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
+		return false, err
 	}
-	if now.Sub(written) <= k.Retention { // some of the segment's records have not expired yet
-		k.recheckAt, k.removalErr = written.Add(k.Retention), nil
+	if age := now.Sub(written); age <= k.Retention { // some of the segment's records have not expired yet
+		wait := k.Retention - max(age, 0) // a longer wait would be ignored above
+		k.recheckAt, k.removalErr = now.Add(wait), nil
 		return false, nil
+	}
+
+	if written.After(span.To) {
+		span.To = written
 	}
 	if k.Needed(span, k.diskNearlyFull()) { // check again; time has passed and span may have grown
 		k.recheckAt, k.removalErr = now.Add(recheckDelay), nil
@@ -106,19 +107,6 @@ func (k *RetentionWorker) endTime(later []segmentRef, now clock.Reading) (at tim
 		}
 	}
 	return at, err
-}
-
-// caughtUpAt returns the start time of the first segment that is dated neither before reached nor in the future, or the
-// current time if there is none.
-func (k *RetentionWorker) caughtUpAt(later []segmentRef, reached time.Time, now clock.Reading) (time.Time, error) {
-	for _, ref := range later {
-		at, err := k.startTime(ref)
-		plausible := !at.Before(reached) && !now.Future(at)
-		if err != nil || plausible {
-			return at, err
-		}
-	}
-	return now.Earliest(), nil
 }
 
 // prepareRemoval verifies the oldest segment and returns the Removal to put in the signed retention statement. It fails

@@ -113,6 +113,8 @@ type RetentionWorker struct {
 	held             bool                 // the oldest segment has expired but is still needed
 	chainErr         error                // set if the log contradicts the signed statement
 	compressFailures map[uint64]time.Time // time of each segment's last failed compression
+	caughtUp         uint64               // first sequence number of the segment that caughtUpAt last found
+	backdated        backdatedSegments
 	lastLogged       string
 	warningLevel     int // number of warnAtDaysLeft thresholds crossed
 	indexer          indexer
@@ -201,7 +203,7 @@ func (k *RetentionWorker) pass(ctx context.Context) (progress bool, err error) {
 		return false, err
 	}
 
-	err = errors.Join(listErr, k.forecast(refs), k.updateStatement(refs))
+	err = errors.Join(listErr, k.noteSlowClock(refs), k.forecast(refs), k.updateStatement(refs))
 	err = errors.Join(err, k.chainErr) // keep a log that contradicts its statement as evidence
 	if len(refs) <= protectedSegments {
 		return false, err

@@ -39,6 +39,8 @@ type taskState struct {
 	tenants  map[string]*tenantScan
 	revision any
 	purgedAt time.Time
+	// noticedAt is the time of the last scan by noticePostdated.
+	noticedAt time.Time
 	// spent, if not nil, replaces the time budget.
 	spent func() bool
 
@@ -79,6 +81,7 @@ func (s *Service) RunTasks(ctx context.Context) error {
 	} else {
 		s.tasks.latest.Store(nil)
 		s.tasks.unfinished.Store(false)
+		s.noticePostdated()
 	}
 	s.backups.RunBackupSchedule(s.now(), s.store.Leads()) // a rotation may have taken minutes
 	return errors.Join(append(errs, s.purgeDisk(ctx), s.imports.DropLegacyObjects(ctx), s.hsmKeys.DeleteHSMKeys(ctx))...)
