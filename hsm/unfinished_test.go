@@ -2,6 +2,7 @@ package hsm
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"testing"
 
@@ -107,4 +108,41 @@ func TestUnfinishedJoinKeyDeletionIsResumed(t *testing.T) {
 
 		r.mustReceive(t)
 	}
+}
+
+// Without a login, a search finds only the public key of a complete pair.
+func TestUnfinishedNodeKeyIsNotAssumedAfterLostLogin(t *testing.T) {
+	t.Parallel()
+	r := provisionedFixture(t).open(t)
+	withSession(t, r, func(s *session) {
+		if err := r.module.Logout(s.handle); err != nil {
+			t.Fatal(err)
+		}
+	})
+
+	if err := r.DiscardUnfinishedNodeKey(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	r.closeNow(t)
+	r.load(t)
+}
+
+func TestUnfinishedJoinKeepsKeysAfterFailedSync(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	r := openJoiner(t)
+	r.Token.cfg.AfterLogin = func() error {
+		if r.keys.Load() != nil { // cs-join is already deleted
+			return os.ErrPermission
+		}
+		return nil
+	}
+
+	if err := r.ReceiveKeys(t.Context(), transferTemplate.transfer); !errors.Is(err, os.ErrPermission) {
+		t.Fatalf("got %v, want a failed sync", err)
+	}
+
+	r.closeNow(t)
+	r.open(t).mustReceive(t)
 }

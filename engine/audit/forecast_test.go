@@ -105,7 +105,7 @@ func TestForecastIgnoresOneIncompressibleSegment(t *testing.T) {
 	}
 }
 
-// wantDailyGrowth checks the growth of a log from appendHours, which writes 24 records of about 580 bytes a day.
+// wantDailyGrowth checks that a log of the given age grows by 24 records of about 580 bytes a day.
 func wantDailyGrowth(t *testing.T, l *Log, age time.Duration) {
 	t.Helper()
 	k := workerAt(t, l, newKey(t), 0, func(c *RetentionConfig) {
@@ -121,10 +121,17 @@ func wantDailyGrowth(t *testing.T, l *Log, age time.Duration) {
 	}
 }
 
-func TestForecastOnTheFirstDay(t *testing.T) {
+func TestForecastDoesNotExtrapolateFirstBurst(t *testing.T) {
 	l := mustOpen(t, smallConfig(t))
-	appendHours(t, l, 6)
-	wantDailyGrowth(t, l, 6*time.Hour)
+	for range 24 {
+		r := sample()
+		r.Time = testStart
+		_, err := l.Append(r)
+		check(t, err)
+	}
+
+	wantDailyGrowth(t, l, time.Minute)
+	wantDailyGrowth(t, l, 2*time.Hour)
 }
 
 func TestForecastAfterRestart(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// TestEveryNewVersionCounts fails for a command with key versions that addedVersions does not count.
+// TestEveryNewVersionCounts fails for a command with key versions that AddedVersions does not count.
 func TestEveryNewVersionCounts(t *testing.T) {
 	found := 0
 	for _, kind := range command.Kinds() {
