@@ -108,7 +108,7 @@ func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error
 	if err := t.clearJoin(op, s); err != nil {
 		return keys, err
 	}
-	if err := t.discardUnfinishedNodeKey(op, s); err != nil {
+	if err := t.discardUnfinishedNodeKey(op, all); err != nil {
 		return keys, err
 	}
 

@@ -16,9 +16,9 @@ import (
 // key pair and loads the keys. It is safe to retry, even after a crash: if the keys were already received, it only
 // loads them.
 //
-// On failure, it deletes the unwrapped keys and keeps cs-join for another attempt. If a key is not wrapped for this
-// HSM, it returns fault.Malformed for the request field "transfer". If a check value differs, it returns fault.Conflict
-// wrapping ErrOtherMaster.
+// On failure, it deletes the unwrapped keys and keeps cs-join for another attempt. Verified keys stay if cs-join is
+// already partly deleted. If a key is not wrapped for this HSM, it returns fault.Malformed for the request field
+// "transfer". If a check value differs, it returns fault.Conflict wrapping ErrOtherMaster.
 func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 	const op = "hsm.ReceiveKeys"
 	return t.doExclusive(ctx, op, func(all []*session) error {
@@ -67,8 +67,13 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	if err := t.deleteTrustedTestKeys(all[0]); err != nil {
 		return err
 	}
+
+	verified := false
 	defer func() {
-		if err != nil {
+		if err == nil {
+			return
+		}
+		if !verified || t.holdsJoinPair(all[0]) {
 			err = errors.Join(err, t.deleteReceived(op, all[0]))
 		}
 	}()
@@ -86,7 +91,15 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	if err != nil {
 		return err
 	}
+
+	verified = true
 	return t.completeJoin(op, all[0], keys)
+}
+
+// holdsJoinPair reports whether both cs-join keys are known to exist, so that a transfer can be unwrapped again.
+func (t *Token) holdsJoinPair(s *session) bool {
+	pair, err := t.findLabel(s, LabelJoin)
+	return err == nil && len(pair) == 2
 }
 
 // completeJoin deletes the cs-join key pair and loads the verified keys.
@@ -199,7 +212,7 @@ func (t *Token) adoptKeys(op string, all []*session, want KCVs) (err error) {
 	if keys := t.keys.Load(); keys != nil {
 		return checkKeysMatch(op, keys, want)
 	}
-	if err := t.discardUnfinishedNodeKey(op, s); err != nil {
+	if err := t.discardUnfinishedNodeKey(op, all); err != nil {
 		return err
 	}
 

@@ -14,30 +14,59 @@ import (
 // incomplete pair means that the HSM is damaged.
 func (t *Token) DiscardUnfinishedNodeKey(ctx context.Context) error {
 	const op = "hsm.DiscardUnfinishedNodeKey"
-	return t.doExclusive(ctx, op, func(all []*session) error { return t.discardUnfinishedNodeKey(op, all[0]) })
+	return t.doExclusive(ctx, op, func(all []*session) error { return t.discardUnfinishedNodeKey(op, all) })
 }
 
-func (t *Token) discardUnfinishedNodeKey(op string, s *session) error {
+func (t *Token) discardUnfinishedNodeKey(op string, all []*session) error {
 	if t.cfg.ReadOnly || t.keys.Load() != nil {
 		return nil
 	}
 
-	label := t.cfg.NodeLabel
-	found, err := t.findLabel(s, label)
+	s := all[0]
+	if found, err := t.findUnfinishedNodeKey(op, s); err != nil || len(found) == 0 {
+		return err
+	}
+
+	// A lost login or a stale cache hides the private key of a complete pair, so confirm on a new connection.
+	if err := t.reconnect(all); err != nil {
+		return err
+	}
+	found, err := t.findUnfinishedNodeKey(op, s)
 	if err != nil || len(found) == 0 {
 		return err
 	}
 
+	label := t.cfg.NodeLabel
+	if err := t.rejectForeign(op, s, label); err != nil {
+		return err
+	}
+
+	t.cfg.Log.Warn("deleting an unfinished node key pair", "token", t.cfg.TokenLabel, "label", label)
+	for _, h := range found { // another search by label could return an object that was not examined
+		if err := t.module.DestroyObject(s.handle, h); err != nil {
+			return notDeletedError(op, label, err)
+		}
+	}
+	return nil
+}
+
+// findUnfinishedNodeKey returns the objects with the node key's label, unless one may hold private key material.
+func (t *Token) findUnfinishedNodeKey(op string, s *session) ([]pkcs11.ObjectHandle, error) {
+	label := t.cfg.NodeLabel
+	found, err := t.findLabel(s, label)
+	if err != nil {
+		return nil, err
+	}
+
 	if !slices.ContainsFunc(found, func(h pkcs11.ObjectHandle) bool { return t.mayHoldSecret(s, h) }) {
-		t.cfg.Log.Warn("deleting an unfinished node key pair", "token", t.cfg.TokenLabel, "label", label)
-		return t.deleteLabels(op, s, label)
+		return found, nil
 	}
 
 	if len(found) == 1 {
-		return fault.New(fault.Conflict, op, "the key pair "+label+" in the HSM is incomplete and was left untouched; "+
+		return nil, fault.New(fault.Conflict, op, "the key pair "+label+" in the HSM is incomplete and was left untouched; "+
 			"if no node uses it, delete it with the vendor utility and retry")
 	}
-	return nil
+	return nil, nil
 }
 
 // mayHoldSecret reports true unless h is known to be a public key, or an EC private key without key material.
