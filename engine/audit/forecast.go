@@ -15,8 +15,8 @@ const (
 	// observed ratios are 7 to 8.
 	compressionRatio = 6
 	oneDay           = 24 * time.Hour
-	// minGrowthPeriod keeps the burst of records from initial setup from counting as a lasting rate.
-	minGrowthPeriod = time.Hour
+	// minGrowthPeriod keeps a load test or an import on a new node from counting as a lasting rate.
+	minGrowthPeriod = oneDay
 )
 
 // warnAtDaysLeft lists the thresholds, in days until the disk is full, at which a warning is logged.
