@@ -92,18 +92,22 @@ func (s *site) interruptJoin(m *host) {
 	for _, step := range []string{`"code"`, `"asked"`, `"request"`} {
 		s.killWhen(m, func() bool { return fileContains(progress, step) }, join...)
 	}
+
 	s.launch(m, join...)
-	s.approve(m)
-	shown := s.placeholders["FINGERPRINT"]
-	s.kill(m)
-	s.launch(m, join...)
-	if again := s.awaitLine(m, "fingerprint "); again != shown {
-		s.t.Errorf("the fingerprint was %s and is %s", shown, again)
+	s.placeholders["JOIN"] = s.awaitLine(m, "join ")
+	shown := s.awaitLine(m, "fingerprint ")
+	s.placeholders["FINGERPRINT"] = shown
+	s.kill(m) // after the approval, the join could finish before it is killed
+	s.mustRun("cryptoserve cluster approve JOIN FINGERPRINT")
+
+	s.killAtHSMCall(m, "C_WrapKey", join...) // the HSM has unverified cluster keys
+	if !strings.Contains(m.log.String(), "fingerprint "+shown) {
+		s.t.Errorf("the resumed join does not show the fingerprint %s:\n%s", shown, &m.log)
 	}
-	s.kill(m)
-	s.killWhen(m, func() bool { return fileContains(progress, `"complete"`) }, join...)
+
 	left, err := os.ReadFile(progress)
 	s.must(err)
+	s.killWhen(m, func() bool { return fileContains(progress, `"complete"`) || fileContains(node, "{") }, join...)
 	s.killWhen(m, func() bool { return fileContains(node, "{") }, join...)
 	s.must(os.WriteFile(progress, left, 0o600)) // as if it had been cut before its last step
 	s.launch(m, join...)
@@ -165,12 +169,16 @@ func (s *site) interruptRestore(m *host, backup string) {
 	data := filepath.Join(m.dir, "data")
 	unfinished := filepath.Join(data, "node.json.unfinished")
 	restore := []string{"restore", "--config", m.config(), backup}
+	finished := func() bool { return fileContains(filepath.Join(data, "node.json"), "{") } // a kill can come late
 	for _, step := range []string{unfinished, filepath.Join(data, "raft", "raft.db"), filepath.Join(data, "force-new.credential")} {
-		s.killWhen(m, func() bool { return fileContains(step, "") }, restore...)
+		s.killWhen(m, func() bool { return fileContains(step, "") || finished() }, restore...)
 	}
-	s.launch(m, restore...)
-	s.awaitLine(m, "restored")
-	s.awaitExit(m)
+	if !finished() {
+		s.launch(m, restore...)
+		s.awaitLine(m, "restored")
+		s.awaitExit(m)
+	}
+
 	made, err := os.ReadFile(filepath.Join(data, "node.json"))
 	s.must(err)
 	s.must(os.WriteFile(unfinished, made, 0o600)) // as if it had been cut before its last step
@@ -199,7 +207,9 @@ func (s *site) killAtHSMCall(m *host, function string, args ...string) {
 
 	cmd := exec.Command(filepath.Join(bin, "cryptoserved"), args...)
 	cmd.Env = append(os.Environ(), softhsm.LibraryEnv+"="+shim)
-	cmd.Stdin = strings.NewReader(s.stdin())
+	if s.stdin != nil {
+		cmd.Stdin = strings.NewReader(s.stdin())
+	}
 	cmd.Stdout, cmd.Stderr = &m.log, &m.log
 	m.running, err = programs.Start(cmd)
 	s.must(err)
