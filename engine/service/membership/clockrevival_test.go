@@ -28,6 +28,36 @@ func TestClockSetBackRevivesNoSession(t *testing.T) {
 	}
 }
 
+func TestRepeatedHoursReviveNoToken(t *testing.T) {
+	t.Parallel()
+	d := newDeparture(t)
+	issue := func(name string) (works func() bool) {
+		spec := authn.OpaqueTokenSpec{Name: name, Hash: [32]byte{name[0]}, TTLSeconds: 3600}
+		_, err := d.Engine.Authn.IssueOpaqueToken(t.Context(), d.Owner(), d.app.ID, spec)
+		d.Check(err)
+		return func() bool {
+			_, err := d.Engine.Authn.OpaqueSubject(spec.Hash)
+			return err == nil
+		}
+	}
+
+	d.pass(2 * time.Hour)
+	oldWorks := issue("old")
+	d.pass(8 * time.Hour)
+	d.jump(-10 * time.Hour)
+	for range 8 {
+		if oldWorks() {
+			t.Fatal("the expired token works again")
+		}
+		d.pass(30 * time.Minute)
+	}
+
+	d.Check(d.confirm())
+	if newWorks := issue("new"); !newWorks() {
+		t.Error("a new token is rejected after the clock was confirmed")
+	}
+}
+
 func TestFastClockRevokesATokenThatSeemsExpired(t *testing.T) {
 	t.Parallel()
 	d := newDeparture(t)
