@@ -70,6 +70,10 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 		}
 	}
 	n.runDuties(ctx)
+
+	if err := n.engine.Users.PurgeSessions(ctx); n.isNewFailure("expired sessions", err) {
+		n.log.Warn("failed to delete expired sessions; retrying", "error", err)
+	}
 }
 
 func (n *node) runDuties(ctx context.Context) {

@@ -63,14 +63,17 @@ type credentialWorld struct {
 // newCredentialWorld starts a server with all protocols, and adds eve, ivy and uma.
 func newCredentialWorld(t *testing.T, recovered, federated bool) *credentialWorld {
 	w := &credentialWorld{fixture: newUnstartedFixture(t), serial: 10}
-	verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: w.Engine.Authn, Now: w.Clock.Now, Workloads: &auth.WorkloadConfig{
+	workloads := &auth.WorkloadConfig{
 		Directory: w.Engine.Authn, Log: slog.New(slog.DiscardHandler), Discovery: map[string]auth.FetchKeys{
 			discoveredIssuer: func(context.Context) ([]byte, error) {
 				keys, err := strconv.Unquote(quotedJWKS(1))
 				return []byte(keys), err
 			},
 		},
-	}})
+	}
+	verifier, err := auth.NewVerifier(auth.VerifierConfig{
+		Directory: w.Engine.Authn, Now: w.Clock.Now, Revived: w.Guard.Revived, Workloads: workloads,
+	})
 	w.Check(err)
 	w.listen(func(c *server.Config) {
 		c.Auth, c.Vault, c.TLS = verifier, &server.VaultConfig{}, server.TLSConfig(false, true, c.TLS.GetCertificate)

@@ -277,6 +277,38 @@ func TestCredentialMatrix(t *testing.T) {
 	}
 }
 
+func TestClockSetBackRevivesNoCredentialKind(t *testing.T) {
+	t.Parallel()
+	exempt := []*credential.Kind{
+		// These rows include a credential that need not expire.
+		credential.Password, credential.Passkey, credential.ProviderAccount,
+		credential.OpaqueToken, credential.SecretID, credential.ChildToken,
+		// These rows bypass the engine.
+		credential.Invitation, credential.JoinCode, credential.Join,
+		// The tests in engine/service/membership cover these.
+		credential.Session, credential.ServiceCredential, credential.RefreshToken,
+	}
+
+	w := newCredentialWorld(t, false, false)
+	for i := range credentialRows {
+		if row := &credentialRows[i]; !slices.Contains(exempt, row.kind) {
+			w.cells = append(w.cells, &credentialCell{held: row.issue(w, eve, eve), row: row, origin: own})
+		}
+	}
+
+	const century = 100 * 365 * 24 * time.Hour
+	for _, step := range []time.Duration{century, -century} {
+		w.Clock.Advance(step)
+		w.Guard.Read()
+	}
+
+	for _, c := range w.cells {
+		if c.works() {
+			t.Errorf("%s work again", c)
+		}
+	}
+}
+
 func (c *credentialCell) String() string {
 	return c.row.kind.Name + " (" + strings.TrimSpace(string(c.origin)+" "+c.row.how) + ")"
 }

@@ -118,7 +118,10 @@ type state struct {
 	Version   int           `json:"version"`
 	Reference time.Time     `json:"reference"`
 	Credit    time.Duration `json:"credit_ns"`
-	History   history       `json:"history"`
+	// Wall is the last reading of the system clock.
+	Wall time.Time `json:"wall"`
+	// HighWater is the latest time that both the system clock and the reference time have reached.
+	HighWater time.Time `json:"high_water"`
 	// Noticed maps postdated timestamps to the time when each was first seen, both in Unix seconds. See Guard.Redate.
 	Noticed map[int64]int64 `json:"noticed,omitempty"`
 }
@@ -130,7 +133,7 @@ const stateVersion = 1
 type Guard struct {
 	config Config
 	saving sync.Mutex // serializes writes to the file without blocking Read
-	// horizon plus the monotonic clock, in milliseconds, bounds history.Passed. It spares valid credentials the lock.
+	// horizon plus the monotonic clock, in milliseconds, bounds state.HighWater. It spares valid credentials the lock.
 	horizon atomic.Int64
 
 	mu    sync.Mutex
@@ -158,6 +161,10 @@ func Open(c Config) (*Guard, error) {
 	case err != nil:
 		s, err = state{Version: stateVersion, Reference: Unknown}, fmt.Errorf("read %s: %w", c.File, err)
 	}
+	if s.HighWater.IsZero() {
+		s.HighWater = Reading{Wall: c.Wall().Round(0), Reference: s.Reference}.Earliest()
+	}
+
 	g := &Guard{config: c, state: s, seen: c.Monotonic()}
 	g.advance()
 	return g, errors.Join(err, g.Save())
@@ -195,7 +202,7 @@ func (g *Guard) advance() Reading {
 	s.Reference = s.Reference.Add(elapsed)
 	s.Credit = min(s.Credit+elapsed/creditRatio, maxCredit)
 	s.observe(wall, elapsed)
-	g.horizon.Store(max(s.History.Passed, s.History.Wall) - running.Milliseconds())
+	g.horizon.Store(max(s.HighWater.UnixMilli(), wall.UnixMilli()) - running.Milliseconds())
 
 	if gap := wall.Sub(s.Reference); gap.Abs() <= MaxGap {
 		step := min(max(gap, -s.Credit), s.Credit)
@@ -209,7 +216,7 @@ func (g *Guard) advance() Reading {
 func (g *Guard) Confirm(r Reading) error {
 	g.mu.Lock()
 	g.state.Reference, g.state.Credit = r.Wall.Round(0), maxCredit
-	g.state.History.Passed = min(g.state.History.Passed, r.Wall.UnixMilli())
+	g.state.lowerHighWater()
 	g.seen = g.config.Monotonic()
 	g.mu.Unlock()
 	return g.Save()
@@ -239,7 +246,7 @@ func (g *Guard) Adopt(peer Reading) {
 	case own.Agrees(peer) && own.Wall.Sub(peer.Reference).Abs() < own.Gap().Abs():
 		g.state.Reference = peer.Reference.Round(0)
 		if own.Reference.Sub(peer.Reference) > maxCredit+MaxSkew { // more than the peer gains by following the same jump
-			g.state.History.Passed = min(g.state.History.Passed, peer.Reference.UnixMilli())
+			g.state.lowerHighWater()
 		}
 	}
 }

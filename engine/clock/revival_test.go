@@ -12,7 +12,7 @@ func (h *host) issue(lifetime time.Duration) func(revived bool) {
 	at := h.actual.Add(h.offset)
 	return func(want bool) {
 		h.t.Helper()
-		if got := h.Revived(at.UnixMilli(), at.Add(lifetime).UnixMilli()); got != want {
+		if got := h.Revived(at.Add(lifetime).UnixMilli()); got != want {
 			h.t.Errorf("with an offset of %v: revived is %v, want %v", h.offset, got, want)
 		}
 	}
@@ -29,26 +29,38 @@ func TestSetbackRejectsOnlyExpiredCredentials(t *testing.T) {
 			if whileDown {
 				h.restart(0)
 			}
-			fresh := h.issue(2 * time.Minute)
 			h.run(5 * time.Second)
 
 			for range 2 {
 				expired(true)
 				valid(false)
-				fresh(false)
 				h.restart(time.Minute)
 			}
 		}
 	}
 }
 
+func TestRepeatedDayRevivesNoCredential(t *testing.T) {
+	h := newHost(t)
+	h.run(5 * time.Hour)
+	credential := h.issue(time.Hour)
+	h.run(19 * time.Hour)
+
+	h.offset = -day
+	for range 24 {
+		credential(true)
+		h.run(time.Hour)
+	}
+}
+
 func TestBrieflyFastClockEndsNoCredential(t *testing.T) {
 	for _, step := range []time.Duration{time.Second, time.Hour, year} {
 		h := newHost(t)
-		valid := h.issue(5 * time.Minute)
+		valid := h.issue(61 * time.Minute)
 		h.offset = step
-		h.run(time.Minute)
-		h.run(time.Minute)
+		for range 60 {
+			h.run(time.Minute)
+		}
 
 		h.offset = 0
 		valid(false)

@@ -59,6 +59,7 @@ type Node struct {
 	State     *State
 	Audit     *AuditLog
 	Clock     *Clock
+	Guard     *clock.Guard
 	Peers     *Peers
 	Stores    *Stores
 	BackupDir string // directory of the backup target "local"
@@ -90,10 +91,10 @@ func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
 	n.Peers = &Peers{state: n.State, clock: n.Clock, masterKCV: vault.MasterKCV()}
 	target, err := backupfile.NewDirectory(n.BackupDir)
 	n.Check(err)
-	guard, err := clock.Open(clock.Config{Wall: n.Clock.Now, Monotonic: n.Clock.uptime})
+	n.Guard, err = clock.Open(clock.Config{Wall: n.Clock.Now, Monotonic: n.Clock.uptime})
 	n.Check(err)
 	config := engine.Config{
-		HSM: vault, Store: n.State, AuditLog: n.Audit, Now: n.Clock.Now, Clock: guard, RelyingParty: RelyingParty,
+		HSM: vault, Store: n.State, AuditLog: n.Audit, Now: n.Clock.Now, Clock: n.Guard, RelyingParty: RelyingParty,
 		MinTimeout: Timeout,
 		Keyring:    keyring.Config{Grace: time.Minute},
 		Nodes:      nodes.Config{ID: NodeID},

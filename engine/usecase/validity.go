@@ -6,31 +6,21 @@ import (
 )
 
 // ErrRequestRevived rejects the approval of a request that the replicated state would take for open.
-var ErrRequestRevived = fault.New(fault.Conflict, "engine.clock", "the request expired before this node's clock was "+
-	"set back; correct the clock, or reject the request and submit it again")
+var ErrRequestRevived = fault.New(fault.Conflict, "engine.clock", "this node's clock was set back, so the request may have "+
+	"expired; ask an operator to correct or confirm the clock")
 
 // Unexpired reports whether a credential is within its lifetime, and not only because the system clock was set back.
 // Both times are in Unix milliseconds.
 func (b *Base) Unexpired(createdAt, expiresAt int64) bool {
-	return entity.ValidAt(createdAt, expiresAt, b.Now().UnixMilli()) && !b.Guard.Revived(createdAt, expiresAt)
+	return entity.ValidAt(createdAt, expiresAt, b.Now().UnixMilli()) && !b.Guard.Revived(expiresAt)
 }
 
 // CheckConsents fails if a consent to the request is open only because the system clock was set back.
 func (b *Base) CheckConsents(p entity.DualControl, request string) error {
 	for _, c := range p.Cluster.Consents {
-		if c.Request == request && c.Open(p.At) && b.Guard.Revived(c.At, c.Expiry()) {
+		if c.Request == request && c.Open(p.At) && b.Guard.Revived(c.Expiry()) {
 			return ErrRequestRevived
 		}
 	}
 	return nil
-}
-
-// timedOut reports whether a login session has been idle for too long.
-func (b *Base) timedOut(s *entity.Session) bool {
-	if s.IsCredential() {
-		return false
-	}
-
-	timeout := s.LastSeen() + SessionIdle.Milliseconds()
-	return timeout <= b.Now().UnixMilli() || b.Guard.Revived(s.LastSeen(), timeout)
 }

@@ -33,8 +33,9 @@ func TestClockSetBackRevivesNoCachedCredential(t *testing.T) {
 	_, err = f.verifier.Certificate(certificate)
 	wantUnauthenticated(t, err, errExpired)
 
+	f.clock.at = start.Add(uptime)
 	if _, err := f.verifier.Verify(f.accessToken(t, shop)); err != nil {
-		t.Errorf("a new token: %v", err)
+		t.Errorf("a new token after the correction: %v", err)
 	}
 }
 

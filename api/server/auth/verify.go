@@ -38,7 +38,7 @@ type VerifierConfig struct {
 	Directory Directory        // required
 	Now       func() time.Time // nil means time.Now
 	// Revived is clock.Guard.Revived. If it is nil, Now is trusted.
-	Revived func(issuedAt, expiresAt int64) bool
+	Revived func(expiresAt int64) bool
 	// CacheEntries limits the number of cached tokens. Zero means DefaultCacheEntries.
 	CacheEntries int
 	// Workloads enables the tokens of trusted issuers. If it is nil, they are rejected.
@@ -51,7 +51,7 @@ type VerifierConfig struct {
 type Verifier struct {
 	directory Directory
 	now       func() time.Time
-	revived   func(issuedAt, expiresAt int64) bool
+	revived   func(expiresAt int64) bool
 	access    profile
 	workloads *workloadVerifier // nil if disabled
 	// verified caches subjects by the SHA-256 of their access token. Only valid tokens are added, so forged ones cannot
@@ -72,7 +72,7 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 		c.Now = time.Now
 	}
 	if c.Revived == nil {
-		c.Revived = func(_, _ int64) bool { return false }
+		c.Revived = func(int64) bool { return false }
 	}
 	if c.CacheEntries == 0 {
 		c.CacheEntries = DefaultCacheEntries
@@ -150,17 +150,14 @@ func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 	}
 
 	s, err := v.verifyJWT(token)
-	if err == nil && v.tokenRevived(s) {
-		return nil, expired(s, errPastExp)
+	if err == nil && v.revived(s.Expires.UnixMilli()) {
+		return nil, expired(s, errClockSetBack)
 	}
 	return s, err
 }
 
-// tokenRevived reports whether a JWT expired before the clock was set back. A workload's token without an issue time
-// cannot be told from a new one.
-func (v *Verifier) tokenRevived(s *rbac.Subject) bool {
-	return s.IssuedAt != 0 && v.revived(s.IssuedAt*1000, s.Expires.UnixMilli())
-}
+var errClockSetBack = explained(errExpired, errTokenExpired, "this node's clock was set back, so the token may have "+
+	"expired; ask an operator to correct or confirm the clock")
 
 // verifyJWT verifies an access token or a workload's token by the system clock, and caches the result.
 func (v *Verifier) verifyJWT(token string) (*rbac.Subject, error) {

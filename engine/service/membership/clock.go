@@ -42,7 +42,7 @@ func (s *Service) SyncClock(ctx context.Context) (disagree []string) {
 }
 
 // ConfirmClock marks this node's system clock as trusted after a jump. Other nodes whose clocks agree adopt the
-// confirmation through SyncClock. If the clock is already trusted, nothing changes.
+// confirmation through SyncClock. If the clock is already trusted and was not set back, nothing changes.
 //
 // After a forward jump, scheduled deletions are postponed by the size of the jump. Otherwise, a deletion that was
 // scheduled while the clock was behind would lose part of its waiting period.
@@ -67,7 +67,7 @@ func (s *Service) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 			return fault.New(fault.Conflict, opClock, fmt.Sprintf(
 				"the clocks of %s and %s differ by more than %v; synchronize the clocks of all nodes first",
 				s.nodes.ID, disagree[0], clock.MaxSkew))
-		case now.Trusted():
+		case now.Trusted() && s.base.Guard.Setback() <= clock.MaxSkew:
 			return nil
 		}
 		if err := s.postponeDeletions(ctx, c, user, now); err != nil {

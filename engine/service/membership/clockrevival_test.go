@@ -17,12 +17,19 @@ func TestClockSetBackRevivesNoSession(t *testing.T) {
 			g := newClockFixture(t)
 			old := g.NewUserSubject(g.Tenant, "before", entity.Operator)
 			g.pass(step + time.Minute)
+			current := g.NewUserSubject(g.Tenant, "current", entity.Operator)
+			g.Check(g.Engine.Users.PurgeSessions(t.Context()))
+			if g.Engine.Authn.SessionSubject(current.Session) == nil {
+				t.Error("a valid session was deleted")
+			}
+
 			g.jump(-step)
 			if g.Engine.Authn.SessionSubject(old.Session) != nil {
 				t.Error("the session works again")
 			}
 
 			operator := g.NewUserSubject(g.Tenant, "after", entity.Operator)
+			g.Check(g.Engine.Users.PurgeSessions(t.Context()))
 			g.Check(g.Engine.Membership.ConfirmClock(t.Context(), testbed.CallOf(operator)))
 		})
 	}
