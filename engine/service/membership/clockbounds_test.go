@@ -106,6 +106,9 @@ func TestInvariant21NoClockExtendsAnOverlap(t *testing.T) {
 		"downtime before": {before: 20 * time.Hour, uptime: time.Hour},
 		"downtime during": {after: 20 * time.Hour},
 		"set back":        {after: farBehind, uptime: time.Hour},
+		"three days down": {before: 3 * testbed.Day, uptime: time.Hour},
+		"started behind":  {before: farBehind, after: -farBehind, uptime: time.Hour},
+		"started ahead":   {before: testbed.Year, after: -testbed.Year},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDeparture(t)
@@ -174,27 +177,38 @@ func TestInvariant21RevocationsSurviveAWrongClock(t *testing.T) {
 	}
 }
 
-func TestOverlapRequiresATrustedClock(t *testing.T) {
+func TestOverlapRejectsAClockThatIsFarAhead(t *testing.T) {
 	t.Parallel()
-	for _, offset := range []time.Duration{farBehind, 2 * testbed.Day, farAhead} {
-		d := newDeparture(t)
-		d.jump(offset)
-		if err := d.handOver(); fault.Of(err) != fault.Conflict {
-			t.Errorf("offset %v: got %v, want a conflict", offset, err)
-		}
-
-		d.Check(d.confirm())
-		d.Check(d.handOver())
+	d := newDeparture(t)
+	d.jump(farAhead)
+	if err := d.handOver(); fault.Of(err) != fault.Conflict {
+		t.Errorf("got %v, want a conflict", err)
 	}
+
+	d.Check(d.confirm())
+	d.Check(d.handOver())
 }
 
 func TestOverlapSparesReplacementsAfterTheClockIsSetBack(t *testing.T) {
 	t.Parallel()
+	for name, c := range map[string]struct{ before, after time.Duration }{
+		"hours ahead":                 {before: 3 * time.Hour},
+		"days ahead":                  {before: 3 * testbed.Day},
+		"replaced while a year ahead": {after: testbed.Year},
+	} {
+		t.Run(name, func(t *testing.T) { checkReplacementsSurvive(t, c.before, c.after) })
+	}
+}
+
+// checkReplacementsSurvive starts an overlap under a fast clock, which is set back before and after the replacement.
+func checkReplacementsSurvive(t *testing.T, before, after time.Duration) {
+	t.Helper()
 	d := newDeparture(t)
 	old := d.addKey()
-	d.jump(3 * time.Hour)
+	d.jump(before + after)
 	d.Check(d.handOver())
-	d.jump(-3 * time.Hour)
+	d.pass(time.Minute)
+	d.jump(-before)
 
 	spec := applications.ClientKeySpec{PublicKey: ed25519.NewKeyFromSeed(make([]byte, 32)).Public().(ed25519.PublicKey)}
 	_, err := d.Engine.Applications.AddClientKey(t.Context(), d.Owner(), d.app.ID, spec)
@@ -204,6 +218,7 @@ func TestOverlapSparesReplacementsAfterTheClockIsSetBack(t *testing.T) {
 		CreatedAt: d.Now().UnixMilli(), ExpiresAt: d.Now().Add(entity.RefreshLifetime).UnixMilli(),
 	}))
 
+	d.jump(-after)
 	token := authn.OpaqueTokenSpec{Name: "new", Hash: [32]byte{2}, TTLSeconds: 3600}
 	if _, err := d.Engine.Authn.IssueOpaqueToken(t.Context(), d.Owner(), d.app.ID, token); fault.Of(err) != fault.Conflict {
 		t.Errorf("opaque token: got %v, want a conflict", err)
@@ -215,7 +230,7 @@ func TestOverlapSparesReplacementsAfterTheClockIsSetBack(t *testing.T) {
 	if app.ClientKey(old) != nil || app.ClientKey(entity.ClientKeyID(spec.PublicKey)) == nil {
 		t.Errorf("got the client keys %v, want only the replacement", app.ClientKeys)
 	}
-	if d.Store.View().RefreshFamily("fam_new") == nil {
+	if family := d.Store.View().RefreshFamily("fam_new"); family == nil || family.Revoked {
 		t.Error("the new refresh token was revoked")
 	}
 }
