@@ -38,12 +38,12 @@ func (in *UserIncident) checkOverlap(cluster *entity.Cluster) error {
 // so it is rejected if a credential that a fast clock has dated would outlive it.
 func (s *Service) startOverlap(view usecase.View, u *entity.User, cmd *command.ContainUser, length time.Duration) error {
 	now := s.base.Clock()
-	if !now.Trusted() { // after a correction, the dates would not separate old credentials from new ones
-		return fault.New(fault.Conflict, "engine.incident", "an overlap cannot start while this node's clock is not trusted; "+
-			"ask an operator to correct or confirm the clock, or revoke without an overlap")
+	since := now.Timestamp()                    // Latest stays ahead after a fast clock is corrected, so replacements would predate it
+	if now.Latest().Sub(since) > clock.MaxGap { // after a correction, the replacements would count as old too
+		return fault.New(fault.Conflict, "engine.incident", "this node's clock appears to be years ahead; ask an operator "+
+			"to correct or confirm it, or respond without an overlap")
 	}
 
-	since := now.Wall // Latest stays ahead after a fast clock is corrected
 	cmd.OverlapSince = since.UnixMilli()
 	cmd.OverlapUntil = now.Latest().Add(length).UnixMilli()
 
