@@ -99,10 +99,6 @@ func (n *node) watchClock(ctx context.Context) {
 // clockFinding returns the finding for an untrusted clock, or nil.
 func (n *node) clockFinding() *nodes.Problem {
 	r := n.clock.Read()
-	if by := n.clock.Setback(); by > clock.MaxSkew {
-		return health.ClockSetBack(r, by)
-	}
-
 	// A member that was down or has just joined must compare its time with the other nodes before it reports a clock
 	// problem.
 	if r.Trusted() || n.identity.Joined && !n.clockSynced.Load() {

@@ -71,8 +71,8 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 	}
 	n.runDuties(ctx)
 
-	if err := n.engine.Users.PurgeSessions(ctx); n.isNewFailure("expired sessions", err) {
-		n.log.Warn("failed to delete expired sessions; retrying", "error", err)
+	if err := n.engine.Users.PurgeExpired(ctx); n.isNewFailure("expired credentials", err) {
+		n.log.Warn("failed to delete expired sessions or invitations; retrying", "error", err)
 	}
 }
 

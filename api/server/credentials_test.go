@@ -297,7 +297,7 @@ func TestClockSetBackRevivesNoCredentialKind(t *testing.T) {
 	}
 
 	const century = 100 * 365 * 24 * time.Hour
-	for _, step := range []time.Duration{century, -century} {
+	for _, step := range []time.Duration{century, 30*time.Second - century} {
 		w.Clock.Advance(step)
 		w.Guard.Read()
 	}

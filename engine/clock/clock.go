@@ -122,6 +122,8 @@ type state struct {
 	Wall time.Time `json:"wall"`
 	// HighWater is the latest time that both the system clock and the reference time have reached.
 	HighWater time.Time `json:"high_water"`
+	// SetBackTo is the earliest reading of the system clock since it last fell behind HighWater.
+	SetBackTo time.Time `json:"set_back_to"`
 	// Noticed maps postdated timestamps to the time when each was first seen, both in Unix seconds. See Guard.Redate.
 	Noticed map[int64]int64 `json:"noticed,omitempty"`
 }

@@ -2,12 +2,17 @@ package clock
 
 import "time"
 
-// jitter is the largest difference between two times that does not indicate a step of the system clock.
-const jitter = time.Second
+const (
+	// jitter is the largest difference between two times that does not indicate a step of the system clock.
+	jitter = time.Second
+	// detectionDelay is how long a step can go unnoticed. A running node reads its Guard more often than this.
+	detectionDelay = 10 * time.Second
+)
 
-// observe advances the high-water time. It must run before the reference time follows the new reading.
+// observe advances the high-water time and records a setback. It must run before the reference time follows the new reading.
 func (s *state) observe(wall time.Time, elapsed time.Duration) {
-	reached := Reading{Wall: s.Wall.Add(elapsed), Reference: s.Reference}.Earliest()
+	expected := s.Wall.Add(elapsed)
+	reached := Reading{Wall: expected, Reference: s.Reference}.Earliest()
 	s.Wall = wall
 
 	// While the reference time is being adjusted, it may be following a fast clock, so only uptime counts.
@@ -16,7 +21,16 @@ func (s *state) observe(wall time.Time, elapsed time.Duration) {
 		gain = min(gain, elapsed)
 	}
 	s.HighWater = s.HighWater.Add(gain)
+
+	resumed := wall.Add(-min(elapsed, detectionDelay))
+	fellBehind := s.behind(wall) && !s.behind(expected)
+	if fellBehind || resumed.Before(s.SetBackTo) {
+		s.SetBackTo = resumed.Truncate(time.Second) // tokens are dated in whole seconds
+	}
 }
+
+// behind reports whether a reading of the system clock precedes the high-water time.
+func (s *state) behind(wall time.Time) bool { return s.HighWater.Sub(wall) > jitter }
 
 // lowerHighWater ensures that the high-water time is not later than the reference time.
 func (s *state) lowerHighWater() {
@@ -34,13 +48,18 @@ func (g *Guard) Setback() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	wall := g.advance().Wall
-	return max(g.state.HighWater.Sub(wall), 0)
+	if !g.state.behind(wall) {
+		return 0
+	}
+	return g.state.HighWater.Sub(wall)
 }
 
-// Revived reports whether an expiry, in Unix milliseconds, had passed before the system clock was set back. That includes
-// the expiry of a new credential, which cannot be told from an old one. The caller must also check the expiry against
-// the system clock. A nil Guard reports false.
-func (g *Guard) Revived(expiresAt int64) bool {
+// Revived reports whether a credential had already expired before the system clock was set back. Both times are in Unix
+// milliseconds. The caller must also check the expiry against the system clock. A nil Guard reports false.
+//
+// A credential that is dated between the setback and now may be new, so it is never reported. That keeps the node
+// serving, whichever time is right.
+func (g *Guard) Revived(issuedAt, expiresAt int64) bool {
 	if g == nil || expiresAt > g.horizon.Load()+g.config.Monotonic().Milliseconds() {
 		return false
 	}
@@ -48,5 +67,8 @@ func (g *Guard) Revived(expiresAt int64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	wall := g.advance().Wall
-	return g.state.HighWater.Sub(wall) > jitter && expiresAt <= g.state.HighWater.UnixMilli()
+
+	expiredBefore := g.state.behind(wall) && expiresAt <= g.state.HighWater.UnixMilli()
+	mayBeNew := g.state.SetBackTo.UnixMilli() <= issuedAt && issuedAt <= wall.Add(MaxSkew).UnixMilli()
+	return expiredBefore && !mayBeNew
 }

@@ -12,7 +12,7 @@ func (h *host) issue(lifetime time.Duration) func(revived bool) {
 	at := h.actual.Add(h.offset)
 	return func(want bool) {
 		h.t.Helper()
-		if got := h.Revived(at.Add(lifetime).UnixMilli()); got != want {
+		if got := h.Revived(at.UnixMilli(), at.Add(lifetime).UnixMilli()); got != want {
 			h.t.Errorf("with an offset of %v: revived is %v, want %v", h.offset, got, want)
 		}
 	}
@@ -29,28 +29,30 @@ func TestSetbackRejectsOnlyExpiredCredentials(t *testing.T) {
 			if whileDown {
 				h.restart(0)
 			}
+			fresh := h.issue(2 * time.Minute)
 			h.run(5 * time.Second)
 
 			for range 2 {
 				expired(true)
 				valid(false)
+				fresh(false)
 				h.restart(time.Minute)
 			}
 		}
 	}
 }
 
-func TestRepeatedDayRevivesNoCredential(t *testing.T) {
+func TestNewCredentialSurvivesDowntimeAndAnotherStep(t *testing.T) {
 	h := newHost(t)
-	h.run(5 * time.Hour)
-	credential := h.issue(time.Hour)
-	h.run(19 * time.Hour)
+	h.offset = -8 * time.Hour
+	fresh := h.issue(time.Hour)
+	h.run(time.Second)
 
-	h.offset = -day
-	for range 24 {
-		credential(true)
-		h.run(time.Hour)
-	}
+	h.restart(30 * time.Minute)
+	fresh(false)
+
+	h.offset -= 2 * time.Minute
+	fresh(false)
 }
 
 func TestBrieflyFastClockEndsNoCredential(t *testing.T) {

@@ -211,15 +211,13 @@ func unrevokedApplication(view View, tenant TenantView, s *rbac.Subject) (*entit
 // SessionUser returns the subject's user, or ErrNotAuthenticated if the session, user or tenant is no longer valid.
 func (b *Base) SessionUser(view View, s *rbac.Subject) (*entity.User, error) {
 	session := view.Session(s.Session)
-	now := b.Now().UnixMilli()
 	if session == nil || session.User != s.ID || session.Tenant != s.Tenant ||
-		!entity.ValidAt(session.CreatedAt, session.ExpiresAt, now) ||
-		!session.IsCredential() && session.LastSeen()+SessionIdle.Milliseconds() <= now {
+		!b.Unexpired(session.CreatedAt, session.ExpiresAt) || b.timedOut(session) {
 		return nil, ErrNotAuthenticated
 	}
 
 	// A slow clock must not extend a service credential. Logins are exempt, so that an operator can confirm the clock.
-	if session.IsCredential() && (session.ExpiresAt <= b.Clock().Timestamp().UnixMilli() || b.Guard.Revived(session.ExpiresAt)) {
+	if session.IsCredential() && session.ExpiresAt <= b.Clock().Timestamp().UnixMilli() {
 		return nil, ErrNotAuthenticated
 	}
 

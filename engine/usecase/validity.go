@@ -1,26 +1,55 @@
 package usecase
 
 import (
+	"time"
+
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 )
 
 // ErrRequestRevived rejects the approval of a request that the replicated state would take for open.
-var ErrRequestRevived = fault.New(fault.Conflict, "engine.clock", "this node's clock was set back, so the request may have "+
-	"expired; ask an operator to correct or confirm the clock")
+var ErrRequestRevived = fault.New(fault.Conflict, "engine.clock", "the request expired before this node's clock was "+
+	"set back; correct the clock, or reject the request and submit it again")
 
 // Unexpired reports whether a credential is within its lifetime, and not only because the system clock was set back.
 // Both times are in Unix milliseconds.
 func (b *Base) Unexpired(createdAt, expiresAt int64) bool {
-	return entity.ValidAt(createdAt, expiresAt, b.Now().UnixMilli()) && !b.Guard.Revived(expiresAt)
+	return entity.ValidAt(createdAt, expiresAt, b.Now().UnixMilli()) && !b.revived(createdAt, expiresAt)
+}
+
+// maxStepLag is how much earlier than this node's clock another node's may have been set back.
+const maxStepLag = 10 * time.Minute
+
+// revived is like Guard.Revived, but spares what a node whose clock was set back first may have issued.
+func (b *Base) revived(createdAt, expiresAt int64) bool {
+	if !b.Guard.Revived(createdAt, expiresAt) {
+		return false
+	}
+
+	now := b.Now().UnixMilli()
+	standalone := len(b.Store.View().Members()) <= 1
+	if standalone || createdAt > now {
+		return true
+	}
+	return b.Guard.Revived(min(createdAt+maxStepLag.Milliseconds(), now), expiresAt)
 }
 
 // CheckConsents fails if a consent to the request is open only because the system clock was set back.
 func (b *Base) CheckConsents(p entity.DualControl, request string) error {
 	for _, c := range p.Cluster.Consents {
-		if c.Request == request && c.Open(p.At) && b.Guard.Revived(c.Expiry()) {
+		if c.Request == request && c.Open(p.At) && b.Guard.Revived(c.At, c.Expiry()) {
 			return ErrRequestRevived
 		}
 	}
 	return nil
+}
+
+// timedOut reports whether a login session has been idle for too long.
+func (b *Base) timedOut(s *entity.Session) bool {
+	if s.IsCredential() {
+		return false
+	}
+
+	timeout := s.LastSeen() + SessionIdle.Milliseconds()
+	return timeout <= b.Now().UnixMilli() || b.revived(s.LastSeen(), timeout)
 }

@@ -22,7 +22,7 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, er
 	switch {
 	case now.Before(certificate.NotBefore):
 		return nil, invalidCertificate(app, errNotYetValid, "is not valid yet; check the clocks")
-	case now.After(certificate.NotAfter), v.revived(certificate.NotAfter.UnixMilli()):
+	case now.After(certificate.NotAfter), v.revived(certificate.NotBefore.UnixMilli(), certificate.NotAfter.UnixMilli()):
 		return nil, invalidCertificate(app, errExpired, "has expired; renew it")
 	case !certfile.AllowsUsage(certificate, x509.ExtKeyUsageClientAuth):
 		return nil, invalidCertificate(app, errCertificateUsage, "has the wrong extended key usage; add clientAuth")

@@ -32,6 +32,8 @@ func (c *clock) now() time.Time { return c.at }
 
 // fakeDirectory is a small Authority and Directory: real keys and real rules, in memory.
 type fakeDirectory struct {
+	setBack bool
+
 	now        func() time.Time
 	mu         sync.Mutex
 	apps       map[string]*entity.Application
@@ -158,6 +160,8 @@ func (r *fakeDirectory) RotateRefresh(_ context.Context, _ *usecase.Call, c auth
 }
 
 const shop, blog = "app_shop_0000000000000001", "app_blog_0000000000000002"
+
+func (r *fakeDirectory) ClockSetBack() bool { return r.setBack }
 
 // fixture is a Verifier and an Issuer over one set of records and one clock.
 type fixture struct {

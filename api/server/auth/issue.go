@@ -28,6 +28,8 @@ type Authority interface {
 	Application(id string) *entity.Application
 	// AccessSigner decrypts the application's Ed25519 signing key and returns it with its key ID.
 	AccessSigner(ctx context.Context, applicationID string) (key crypto.Signer, keyID string, err error)
+	// ClockSetBack reports whether this node's system clock is repeating a period.
+	ClockSetBack() bool
 	// RefreshKey derives the 32-byte MAC key for refresh tokens. The caller must destroy it.
 	RefreshKey(ctx context.Context) (sensitive.Bytes, error)
 	// StartRefresh records a new refresh token family: a refresh token and all tokens that later replace it.
@@ -113,6 +115,7 @@ func (i *Issuer) issueAccess(ctx context.Context, app *entity.Application, famil
 	}
 	c.Name, c.Team, c.Environment = app.Name, app.Team, app.Environment
 	c.Contexts, c.Family = contextNames(app), family
+	c.AfterSetback = i.authority.ClockSetBack()
 	t := jwt.NewWithClaims(jwt.SigningMethodEdDSA, c)
 	t.Header["kid"] = keyID
 	token, err = t.SignedString(signer)

@@ -33,9 +33,38 @@ func TestClockSetBackRevivesNoCachedCredential(t *testing.T) {
 	_, err = f.verifier.Certificate(certificate)
 	wantUnauthenticated(t, err, errExpired)
 
-	f.clock.at = start.Add(uptime)
+	f.setBack = true
 	if _, err := f.verifier.Verify(f.accessToken(t, shop)); err != nil {
-		t.Errorf("a new token after the correction: %v", err)
+		t.Errorf("a new token: %v", err)
+	}
+}
+
+func TestRepeatedPeriodAcceptsOnlyMarkedOrSelfSignedTokens(t *testing.T) {
+	f := newFixture(t)
+	f.Application(shop).SealedKey = []byte{1}
+	f.Application(blog).SealedKey = nil
+	old := f.accessToken(t, shop)
+
+	f.clock.at = start.Add(8 * time.Hour)
+	g, err := guard.Open(guard.Config{Wall: f.clock.now, Monotonic: func() time.Duration { return 0 }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.verifier.revived = g.Revived
+
+	f.clock.at = start
+	_, err = f.verifier.Verify(old)
+	wantUnauthenticated(t, err, errExpired)
+	if _, err := f.verifier.Verify(f.accessToken(t, blog)); err != nil {
+		t.Errorf("a token that the application signed: %v", err)
+	}
+
+	f.setBack = true
+	f.clock.at = start.Add(-20 * time.Minute)
+	marked := f.accessToken(t, shop)
+	f.clock.at = start
+	if _, err := f.verifier.Verify(marked); err != nil {
+		t.Errorf("a token from a node whose clock was set back first: %v", err)
 	}
 }
 

@@ -65,6 +65,8 @@ type claims struct {
 
 	// Family identifies the refresh token family. It is empty for an access token issued without a refresh token.
 	Family string `json:"fam,omitzero"`
+	// AfterSetback distinguishes a new access token from an expired one with the same dates, after the clock was set back.
+	AfterSetback bool `json:"after_setback,omitzero"`
 
 	keyID     string // from the header
 	malformed bool   // a claim has the wrong type or range, so only Subject is reliable

@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
+	"math"
 	"strings"
 	"time"
 
@@ -38,7 +39,7 @@ type VerifierConfig struct {
 	Directory Directory        // required
 	Now       func() time.Time // nil means time.Now
 	// Revived is clock.Guard.Revived. If it is nil, Now is trusted.
-	Revived func(expiresAt int64) bool
+	Revived func(issuedAt, expiresAt int64) bool
 	// CacheEntries limits the number of cached tokens. Zero means DefaultCacheEntries.
 	CacheEntries int
 	// Workloads enables the tokens of trusted issuers. If it is nil, they are rejected.
@@ -51,7 +52,7 @@ type VerifierConfig struct {
 type Verifier struct {
 	directory Directory
 	now       func() time.Time
-	revived   func(expiresAt int64) bool
+	revived   func(issuedAt, expiresAt int64) bool
 	access    profile
 	workloads *workloadVerifier // nil if disabled
 	// verified caches subjects by the SHA-256 of their access token. Only valid tokens are added, so forged ones cannot
@@ -72,7 +73,7 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 		c.Now = time.Now
 	}
 	if c.Revived == nil {
-		c.Revived = func(int64) bool { return false }
+		c.Revived = func(_, _ int64) bool { return false }
 	}
 	if c.CacheEntries == 0 {
 		c.CacheEntries = DefaultCacheEntries
@@ -150,14 +151,33 @@ func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 	}
 
 	s, err := v.verifyJWT(token)
-	if err == nil && v.revived(s.Expires.UnixMilli()) {
-		return nil, expired(s, errClockSetBack)
+	if err == nil && v.tokenRevived(s) {
+		return nil, expired(s, errPastExp)
 	}
 	return s, err
 }
 
-var errClockSetBack = explained(errExpired, errTokenExpired, "this node's clock was set back, so the token may have "+
-	"expired; ask an operator to correct or confirm the clock")
+// tokenRevived reports whether a JWT expired before the clock was set back. The appliance marks its own new tokens.
+// Others are judged by their issue time, and count as new if they have none.
+func (v *Verifier) tokenRevived(s *rbac.Subject) bool {
+	expiry := s.Expires.UnixMilli()
+	if s.AfterSetback || !v.revived(math.MinInt64, expiry) {
+		return false
+	}
+	if v.signedByAppliance(s) {
+		return true
+	}
+	return s.IssuedAt != 0 && v.revived(s.IssuedAt*1000, expiry)
+}
+
+func (v *Verifier) signedByAppliance(s *rbac.Subject) bool {
+	if s.Workload != nil || s.ByClientKey {
+		return false
+	}
+
+	app := v.directory.Application(s.ID)
+	return app != nil && !app.RequiresOwnKey()
+}
 
 // verifyJWT verifies an access token or a workload's token by the system clock, and caches the result.
 func (v *Verifier) verifyJWT(token string) (*rbac.Subject, error) {
@@ -207,6 +227,7 @@ func (v *Verifier) verifyJWT(token string) (*rbac.Subject, error) {
 		ByClientKey:     c.keyID != app.KeyID,
 		Creator:         app.CreatedBy,
 		IssuedAt:        int64(c.IssuedAt),
+		AfterSetback:    c.AfterSetback,
 		AllowedContexts: c.Contexts,
 		Expires:         c.ExpiresAt.time(),
 		Token:           hash,

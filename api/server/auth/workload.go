@@ -149,7 +149,7 @@ func (v *Verifier) VerifyWorkload(token, role string) (*Workload, error) {
 	}
 
 	w, err := v.workloads.verify(t, role)
-	if err == nil && v.revived(w.Subject.Expires.UnixMilli()) {
+	if err == nil && v.tokenRevived(w.Subject) {
 		return nil, denyWorkload(errTokenExpired, w.Issuer, w.Subject.Workload.Subject)
 	}
 	return w, err

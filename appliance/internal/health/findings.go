@@ -183,18 +183,6 @@ func UntrustedClock(r clock.Reading) *nodes.Problem {
 	}
 }
 
-// ClockSetBack is like UntrustedClock, for a system clock that is behind the clock guard's high-water time.
-func ClockSetBack(r clock.Reading, by time.Duration) *nodes.Problem {
-	p := UntrustedClock(r)
-	if r.Trusted() {
-		p.Detail = "The clock reads " + formatMinute(r.Wall) + "."
-	}
-
-	p.Detail += " Because the clock was set back, credentials and requests that expire before " +
-		formatMinute(r.Wall.Add(by)) + " are rejected, even new ones. Users can still log in to the console."
-	return p
-}
-
 // DescribeBacklog returns a sentence to append to the status summary, or "" if no background work is pending. The
 // summary needs no login, so it gives only totals.
 func DescribeBacklog(backlog []nodes.Backlog) string {

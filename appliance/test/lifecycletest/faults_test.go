@@ -91,22 +91,11 @@ func jumpClock(w *world) {
 			w.startAll()
 		}
 	}
-
-	rotate := rotateContext
-	var rotated *keyContext
-	if offset < 0 { // new access tokens are rejected, so encrypt after the correction
-		c := w.enabledContext()
-		rotate = func(w *world) {
-			w.requestRotation(c)
-			rotated = c
-		}
-	}
-
 	jump(offset)
 	w.awaitRound()
 	if len(nodes) == len(w.members) { // leave records with wrong timestamps
 		clear(w.appTokens)
-		pick(w, []func(*world){backUp, rotate, rotateClusterMasterKey})(w)
+		pick(w, []func(*world){backUp, rotateContext, rotateClusterMasterKey})(w)
 	}
 	jump(0)
 	clear(w.appTokens)
@@ -114,9 +103,6 @@ func jumpClock(w *world) {
 		n.http.CloseIdleConnections() // clients must accept the certificate that the node has now
 	}
 	w.startAll()
-	if rotated != nil {
-		w.encrypt(rotated)
-	}
 }
 
 // setClock sets the offset of a node's wall clock. It writes in place, because a running daemon has mapped the file.

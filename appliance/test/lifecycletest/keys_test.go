@@ -162,15 +162,11 @@ func (w *world) createContext(id contextID) {
 }
 
 func (w *world) rotateContext(c *keyContext) {
-	w.requestRotation(c)
-	w.encrypt(c)
-}
-
-func (w *world) requestRotation(c *keyContext) {
 	w.note("rotate %v", c)
 	w.admin(c.tenant, "rotate "+c.String(), func(api *client.Client) error {
 		return retryConflict(errOf(api.Rotate(w.ctx, c.name))) // an automatic rotation may be first
 	})
+	w.encrypt(c)
 }
 
 func (w *world) setDisabled(c *keyContext, disabled bool) {

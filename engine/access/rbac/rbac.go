@@ -62,6 +62,8 @@ type Subject struct {
 	// connection.
 	IssuedAt      int64
 	ByCertificate bool
+	// AfterSetback is set if the access token was issued while its node's clock was repeating a period.
+	AfterSetback bool
 	// Token is the SHA-256 hash of the access token. Family is the ID of the refresh token family (a chain of rotated
 	// refresh tokens) through which it was issued. Revoking either one invalidates the access token.
 	Token  [32]byte

@@ -131,7 +131,7 @@ func (s *Service) checkRefreshable(r *audit.Record, familyID string) error {
 	issuedLater := entity.FutureDated(issuedAt, now.Wall.UnixMilli())
 	mayBeExpired := family.ExpiresAt <= now.Latest().UnixMilli()
 	doubtful := now.Gap() < -clock.MaxGap && (issuedLater || mayBeExpired)
-	if doubtful || s.base.Guard.Revived(family.ExpiresAt) {
+	if doubtful || s.base.Guard.Revived(issuedAt, family.ExpiresAt) {
 		return fault.New(fault.Unavailable, "engine.refresh",
 			"this node's clock appears to be behind; ask an operator to correct it, or to run "+
 				"'cryptoserve cluster confirm-clock' if the time "+
@@ -324,6 +324,9 @@ func (s *Service) RevokeTokens(ctx context.Context, c *usecase.Call, id string) 
 // RevocationCutoff returns the issue time, in Unix milliseconds, up to which a revocation covers access tokens. It
 // includes tokens that were just issued by a node whose clock is slightly ahead of this node's.
 func RevocationCutoff(now clock.Reading) int64 { return now.Latest().Add(TokenLeeway).UnixMilli() }
+
+// ClockSetBack reports whether this node's system clock is repeating a period.
+func (s *Service) ClockSetBack() bool { return s.base.Guard.Setback() > 0 }
 
 // mayBeValid reports whether an access token is unexpired, or could be once a fast system clock is corrected.
 func (s *Service) mayBeValid(t *entity.RevokedToken) bool {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/usecase"
@@ -18,7 +19,7 @@ func TestClockSetBackRevivesNoSession(t *testing.T) {
 			old := g.NewUserSubject(g.Tenant, "before", entity.Operator)
 			g.pass(step + time.Minute)
 			current := g.NewUserSubject(g.Tenant, "current", entity.Operator)
-			g.Check(g.Engine.Users.PurgeSessions(t.Context()))
+			g.Check(g.Engine.Users.PurgeExpired(t.Context()))
 			if g.Engine.Authn.SessionSubject(current.Session) == nil {
 				t.Error("a valid session was deleted")
 			}
@@ -29,7 +30,7 @@ func TestClockSetBackRevivesNoSession(t *testing.T) {
 			}
 
 			operator := g.NewUserSubject(g.Tenant, "after", entity.Operator)
-			g.Check(g.Engine.Users.PurgeSessions(t.Context()))
+			g.Check(g.Engine.Users.PurgeExpired(t.Context()))
 			g.Check(g.Engine.Membership.ConfirmClock(t.Context(), testbed.CallOf(operator)))
 		})
 	}
@@ -51,17 +52,42 @@ func TestRepeatedHoursReviveNoToken(t *testing.T) {
 	d.pass(2 * time.Hour)
 	oldWorks := issue("old")
 	d.pass(8 * time.Hour)
+	d.Check(d.Engine.Authn.PurgeOpaqueTokens(t.Context()))
+	if d.Engine.Authn.ClockSetBack() {
+		t.Error("a setback is reported before the step")
+	}
+
 	d.jump(-10 * time.Hour)
+	if !d.Engine.Authn.ClockSetBack() {
+		t.Error("the setback is not reported")
+	}
+	if newWorks := issue("new"); !newWorks() {
+		t.Error("a new token is rejected")
+	}
+
 	for range 8 {
 		if oldWorks() {
 			t.Fatal("the expired token works again")
 		}
 		d.pass(30 * time.Minute)
 	}
+}
 
-	d.Check(d.confirm())
-	if newWorks := issue("new"); !newWorks() {
-		t.Error("a new token is rejected after the clock was confirmed")
+func TestExpiredInvitationIsDeleted(t *testing.T) {
+	t.Parallel()
+	g := newClockFixture(t)
+	invitation := entity.Invitation{
+		ID: "invitation_1", Tenant: g.Tenant, Hash: [32]byte{1}, Roles: []entity.Role{entity.Developer},
+		CreatedBy: g.Owner().Subject.ID, CreatedAt: g.Now().UnixMilli(), ExpiresAt: g.Now().Add(time.Hour).UnixMilli(),
+	}
+	g.Propose(command.CreateInvitation{Invitation: invitation})
+
+	for _, want := range []bool{true, false} {
+		g.pass(40 * time.Minute)
+		g.Check(g.Engine.Users.PurgeExpired(t.Context()))
+		if stored := g.Store.View().Invitation(invitation.Hash) != nil; stored != want {
+			t.Errorf("stored is %v, want %v", stored, want)
+		}
 	}
 }
 

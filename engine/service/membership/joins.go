@@ -134,7 +134,7 @@ func (s *Service) badJoinCode(c *usecase.Call) error {
 func (s *Service) findJoin(view usecase.View, hash [32]byte) *entity.Join {
 	now := s.now().UnixMilli()
 	for _, j := range view.Joins() {
-		if j.Hash == hash && j.ExpiresAt > now && !s.base.Guard.Revived(j.ExpiresAt) {
+		if j.Hash == hash && j.ExpiresAt > now && !s.base.Guard.Revived(j.CreatedAt, j.ExpiresAt) {
 			return j
 		}
 	}
@@ -344,7 +344,7 @@ func (s *Service) decidedJoin(id string, err error) (JoinInfo, error) {
 func (s *Service) waitingJoin(id string) (*entity.Join, error) {
 	j := s.store.View().Join(id)
 	switch {
-	case j == nil || j.ExpiresAt <= s.now().UnixMilli() || s.base.Guard.Revived(j.ExpiresAt):
+	case j == nil || j.ExpiresAt <= s.now().UnixMilli() || s.base.Guard.Revived(j.CreatedAt, j.ExpiresAt):
 		return nil, errNoJoin
 	case j.State != entity.JoinWaiting:
 		return nil, fault.New(fault.Conflict, "engine.join", "the join request was already decided; its state is "+j.State.String())

@@ -30,9 +30,8 @@ func (s *Service) RecoverAccess(
 	ctx context.Context, c *usecase.Call, tenant string, roles []entity.Role, hash [32]byte,
 ) (*entity.Invitation, error) {
 	now := s.now()
-	lifetime := recoveryLifetime + s.base.Guard.Setback() // the new operator may be needed to confirm the clock
 	i := &entity.Invitation{
-		ID: "invitation_" + usecase.RandomID(), Hash: hash, Roles: roles, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(lifetime).UnixMilli(),
+		ID: "invitation_" + usecase.RandomID(), Hash: hash, Roles: roles, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(recoveryLifetime).UnixMilli(),
 	}
 	r := c.Begin(rbac.RecoverAccess)
 	r.Resource = i.ID

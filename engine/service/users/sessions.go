@@ -181,29 +181,6 @@ func sessionExpired(s *entity.Session, now int64) bool {
 	return s.ExpiresAt <= now || !s.IsCredential() && s.LastSeen()+usecase.SessionIdle.Milliseconds() <= now
 }
 
-// maxPurgedSessions limits the writes of one call of PurgeSessions.
-const maxPurgedSessions = 100
-
-// PurgeSessions deletes expired and idle logins, so that setting the clock back cannot revive them. It does nothing
-// unless this node is the leader.
-func (s *Service) PurgeSessions(ctx context.Context) error {
-	if !s.store.Leads() {
-		return nil
-	}
-
-	now := s.base.Clock().Earliest().UnixMilli()
-	expired := slices.DeleteFunc(s.store.View().Sessions(), func(stored *entity.Session) bool {
-		return stored.IsCredential() || !sessionExpired(stored, now)
-	})
-
-	for _, stored := range expired[:min(len(expired), maxPurgedSessions)] {
-		if _, err := s.store.Propose(ctx, command.EndSession{Hash: stored.Hash}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // EndSession revokes one of the calling user's sessions.
 func (s *Service) EndSession(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rbac.EndSession)
