@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -258,6 +259,30 @@ func TestWithoutConsentAProviderStillDemotes(t *testing.T) {
 		if roles := f.State.View().User("user_" + name).Roles; !slices.Equal(roles, []entity.Role{c.want}) {
 			t.Errorf("%s: got the roles %v, want only %s", name, roles, c.want)
 		}
+	}
+}
+
+func TestDemotionWithoutASessionRevokesJoinCodes(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.expectSettings(alice, acmeProvider(""), http.StatusOK, 1)
+	operator := entity.User{
+		ID: "user_sam", Tenant: f.addAcme(), Name: "sam", Roles: []entity.Role{entity.Operator},
+		Status: entity.Enabled, CreatedAt: enginetest.Start, Issuer: "ldap:side", Subject: "sam",
+	}
+	code := entity.JoinInvitation{
+		ID: "invitation_sam", Hash: sha256.Sum256([]byte("code")), CreatedBy: operator.ID,
+		CreatedAt: enginetest.Start, ExpiresAt: enginetest.Start + entity.MaxJoinInvitationLifetime.Milliseconds(),
+	}
+	f.Apply(command.CreateUser{User: operator}, command.CreateJoinInvitation{Invitation: code})
+
+	demoted := users.DirectoryUser{Subject: "sam", Name: "sam", Roles: []entity.Role{entity.Developer}}
+	f.Check(f.Engine.Users.CheckDirectory(t.Context(), &users.DirectoryProvider{
+		Name: "side", Tenant: "acme", Directory: &testbed.FakeDirectory{User: demoted},
+		Rules: users.ProviderRules{ManagesRoles: true, ApplianceRoles: true},
+	}))
+	if f.State.View().JoinInvitation(code.Hash) != nil {
+		t.Error("the former operator's join code is still valid")
 	}
 }
 
