@@ -79,12 +79,16 @@ func (s *Service) IssueOpaqueToken(
 		if !s.store.View().Cluster().Since4() {
 			return nil, errTokensNeedVersion4
 		}
-		now, notAfter := s.now().UnixMilli(), int64(entity.NoExpiry)
-		if at := usecase.ReplacementDate(app, now); at != now { // a token with that date would not be valid yet
+
+		wall := s.now().UnixMilli()
+		now := usecase.ReplacementDate(app, wall)
+		if now-wall > TokenLeeway.Milliseconds() { // more than the ordinary skew between nodes
 			return nil, fault.New(fault.Conflict, "engine.tokens", "this node's clock is earlier than the start of the "+
 				"application's overlap, which would revoke the new token; correct the clock, or retry after "+
-				time.UnixMilli(at).UTC().Format(time.RFC3339))
+				time.UnixMilli(now).UTC().Format(time.RFC3339))
 		}
+
+		notAfter := int64(entity.NoExpiry)
 		if spec.LifetimeSeconds != 0 {
 			notAfter = now + int64(spec.LifetimeSeconds)*1000
 		}
