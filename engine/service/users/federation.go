@@ -242,7 +242,7 @@ func (s *Service) mapRoles(
 	if tenant := view.Tenant(u.Tenant).Record(); tenant != nil && !admitsProvider(view, tenant, principal) {
 		if roles = remainingRoles(u, roles); len(roles) == 0 {
 			// A user needs a role, so the stored ones stay. Only an owner could log in again.
-			if len(view.Tenant(u.Tenant).Sessions(u.ID)) > 0 {
+			if len(view.Tenant(u.Tenant).Sessions(u.ID)) > 0 || usersWithPendingGrants(view)[u.ID] {
 				s.endSessions(ctx, c, u)
 			}
 			return u, nil

@@ -42,6 +42,8 @@ type Service struct {
 	// missingSince maps a tenant and the issuer of its directory users to when this node, as the leader, first found no
 	// provider for them.
 	missingSince sync.Map
+	// nextLoginScan is when PurgeExpired must next look for expired logins, in Unix milliseconds.
+	nextLoginScan atomic.Int64
 }
 
 // New returns a Service.
