@@ -81,7 +81,6 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 }
 
 func TestPostdatedMasterKeyRotatesKeysOnce(t *testing.T) {
-	t.Parallel()
 	w := testbed.NewClusterFixture(t, func(cfg *engine.Config) { cfg.Nodes.MasterKeys = &testbed.HSMMasterKeys{} })
 	w.RotatesMasterKeys()
 	name := w.NewKey(algs.HMACSHA256, keys.Host)
