@@ -282,7 +282,7 @@ func TestClockSetBackRevivesNoCredentialKind(t *testing.T) {
 	exempt := []*credential.Kind{
 		// These rows include a credential that need not expire.
 		credential.Password, credential.Passkey, credential.ProviderAccount,
-		credential.OpaqueToken, credential.SecretID, credential.ChildToken,
+		credential.OpaqueToken, credential.SecretID, credential.ChildToken, credential.SigningKey,
 		// These rows bypass the engine.
 		credential.Invitation, credential.JoinCode, credential.Join,
 		// The tests in engine/service/membership cover these.

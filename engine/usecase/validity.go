@@ -1,8 +1,6 @@
 package usecase
 
 import (
-	"time"
-
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 )
@@ -14,24 +12,7 @@ var ErrRequestRevived = fault.New(fault.Conflict, "engine.clock", "the request e
 // Unexpired reports whether a credential is within its lifetime, and not only because the system clock was set back.
 // Both times are in Unix milliseconds.
 func (b *Base) Unexpired(createdAt, expiresAt int64) bool {
-	return entity.ValidAt(createdAt, expiresAt, b.Now().UnixMilli()) && !b.revived(createdAt, expiresAt)
-}
-
-// maxStepLag is how much earlier than this node's clock another node's may have been set back.
-const maxStepLag = 10 * time.Minute
-
-// revived is like Guard.Revived, but spares what a node whose clock was set back first may have issued.
-func (b *Base) revived(createdAt, expiresAt int64) bool {
-	if !b.Guard.Revived(createdAt, expiresAt) {
-		return false
-	}
-
-	now := b.Now().UnixMilli()
-	standalone := len(b.Store.View().Members()) <= 1
-	if standalone || createdAt > now {
-		return true
-	}
-	return b.Guard.Revived(min(createdAt+maxStepLag.Milliseconds(), now), expiresAt)
+	return entity.ValidAt(createdAt, expiresAt, b.Now().UnixMilli()) && !b.Guard.Revived(createdAt, expiresAt)
 }
 
 // CheckConsents fails if a consent to the request is open only because the system clock was set back.
@@ -51,5 +32,5 @@ func (b *Base) timedOut(s *entity.Session) bool {
 	}
 
 	timeout := s.LastSeen() + SessionIdle.Milliseconds()
-	return timeout <= b.Now().UnixMilli() || b.revived(s.LastSeen(), timeout)
+	return timeout <= b.Now().UnixMilli() || b.Guard.Revived(s.LastSeen(), timeout)
 }
