@@ -1,7 +1,7 @@
 // Declarations that the library's files share; see ../DESIGN.md.
 //
-// One lock guards all state. Every entry point takes it with ENTER. Only call_run releases it in between, so a pointer
-// to a session or an object is invalid after a call to the helper.
+// One lock guards all state. Every entry point takes it with ENTER. Only call_run and C_GenerateRandom release it in
+// between, so a pointer to a session or an object is invalid after a call to the helper.
 #pragma once
 
 #include <stdlib.h>

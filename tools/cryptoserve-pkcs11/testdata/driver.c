@@ -115,12 +115,15 @@ static void arguments(void) {
 		p->C_GetAttributeValue(session, key, NULL, 1), p->C_SetAttributeValue(session, key, NULL, 1),
 		p->C_FindObjectsInit(session, NULL, 1), p->C_FindObjects(session, NULL, 1, &n),
 		p->C_SignInit(session, NULL, key), p->C_GenerateKeyPair(session, NULL, NULL, 0, NULL, 0, &n, &n),
+		p->C_GenerateRandom(session, NULL, 1), p->C_SeedRandom(session, NULL, 1),
 	};
 	for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
 		WANT(codes[i], CKR_ARGUMENTS_BAD);
 	WANT(p->C_FindObjectsInit(session, &(CK_ATTRIBUTE){CKA_ID, NULL, 4}, 1), CKR_ATTRIBUTE_VALUE_INVALID);
 	WANT(p->C_FindObjectsInit(session, &(CK_ATTRIBUTE){CKA_ID, out, ~0UL}, 1), CKR_ATTRIBUTE_VALUE_INVALID);
 	WANT(p->C_SignInit(session, &(CK_MECHANISM){CKM_ECDSA, NULL, 8}, key), CKR_MECHANISM_PARAM_INVALID);
+	OK(p->C_GenerateRandom(session, NULL, 0));
+	OK(p->C_GenerateRandom(session, out, sizeof out));
 
 	CK_ULONG one[1];
 	WANT(p->C_GetSlotList(0, one, &n), CKR_BUFFER_TOO_SMALL);
