@@ -27,6 +27,7 @@ const (
 	opCreate
 	opSet
 	opDestroy
+	opFindPublic
 )
 
 // helper holds what the channels share.
@@ -110,6 +111,7 @@ type request struct {
 var operations = map[uint64]func(*request, context.Context) ([]byte, error){
 	opLogin: (*request).login, opFind: (*request).find, opDigest: (*request).digest, opSign: (*request).sign,
 	opGenerate: (*request).generate, opCreate: (*request).create, opSet: (*request).set, opDestroy: (*request).destroy,
+	opFindPublic: (*request).findPublic,
 }
 
 func (h *helper) handle(d *decoder) ([]byte, error) {

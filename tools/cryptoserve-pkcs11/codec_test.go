@@ -39,6 +39,7 @@ func FuzzChannel(f *testing.F) {
 		begin(opGenerate).number(ckmECKeyPairGen).text("nonce").template(key).template(key),
 		begin(opCreate).template(template{ulongs(ckaClass, ckoCertificate), {ckaValue, certificate("test").Raw}}),
 		begin(opSet).text("o").template(key).template(sampleObject.attributes), begin(opDestroy).text("o"),
+		begin(opFindPublic).template(key),
 	} {
 		f.Add([]byte(seed))
 	}

@@ -45,12 +45,14 @@ type config struct {
 	Timeout       time.Duration `yaml:"timeout"`
 	KeygenTimeout time.Duration `yaml:"keygen_timeout"`
 	LogFile       string        `yaml:"log_file"`
+	TokenFile     string        `yaml:"token_file"`
 }
 
 // settings is the resolved configuration. The library keeps it, so that a later helper reads no file.
 type settings struct {
 	config
-	Roots []byte // PEM; nil selects the system roots
+	Roots   []byte // PEM; nil selects the system roots
+	Listing listingToken
 }
 
 // sources holds the host's working directory, the default file and the host's environment variables.
@@ -130,6 +132,8 @@ func (from sources) resolve(ctx context.Context) (*settings, error) {
 	if _, err := client.New(s.clientConfig()); err != nil {
 		return nil, fmt.Errorf("%w; check servers in %s, or CRYPTOSERVE_SERVER", err, path)
 	}
+
+	s.Listing = readListingToken(ctx, s.TokenFile)
 	return s, nil
 }
 
@@ -156,6 +160,7 @@ func (c *config) read(ctx context.Context, path string) error {
 	}
 	c.CA = absolute(filepath.Dir(path), c.CA)
 	c.LogFile = absolute(filepath.Dir(path), c.LogFile)
+	c.TokenFile = absolute(filepath.Dir(path), c.TokenFile)
 	return nil
 }
 

@@ -46,6 +46,11 @@ func (r *request) find(ctx context.Context) ([]byte, error) {
 	if err := r.args.end(); err != nil {
 		return nil, err
 	}
+	return r.search(ctx, wanted)
+}
+
+// search returns the objects that have all the wanted attributes.
+func (r *request) search(ctx context.Context, wanted template) ([]byte, error) {
 	filter, possible := wanted.filter()
 	if !possible {
 		return nil, nil

@@ -118,7 +118,7 @@ func (r *request) create(ctx context.Context) ([]byte, error) {
 	if err := t.requireToken(); err != nil {
 		return nil, err
 	}
-	// CKA_PRIVATE makes no difference, because every object needs a login.
+	// Consumers set CKA_PRIVATE by default. The certificate reports that it is public.
 	if err := t.check(certificate, ckrAttributeValueInvalid, ckaPrivate); err != nil {
 		return nil, err
 	}

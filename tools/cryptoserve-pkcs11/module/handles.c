@@ -72,7 +72,7 @@ static struct table_entry *find(CK_OBJECT_HANDLE handle) {
 
 CK_RV handle_get(CK_SLOT_ID slot, CK_OBJECT_HANDLE handle, struct table_entry **out) {
 	*out = find(handle);
-	if (*out && (*out)->slot == slot && logged_in(slot))
+	if (*out && (*out)->slot == slot) // a logout invalidates the handles of private keys
 		return CKR_OK;
 	if (handle != CK_INVALID_HANDLE)
 		report(CKR_OK, "the object handle %lu is invalid or stale; log in and search again", handle);

@@ -75,7 +75,9 @@ void log_write(const char *function, const char *message);
 
 // channel.c
 
-enum operation { OP_CONFIGURE = 1, OP_LOGIN, OP_FIND, OP_DIGEST, OP_SIGN, OP_GENERATE, OP_CREATE, OP_SET, OP_DESTROY };
+enum operation {
+	OP_CONFIGURE = 1, OP_LOGIN, OP_FIND, OP_DIGEST, OP_SIGN, OP_GENERATE, OP_CREATE, OP_SET, OP_DESTROY, OP_FIND_PUBLIC,
+};
 
 struct call {
 	enum operation operation;

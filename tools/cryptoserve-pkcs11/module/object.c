@@ -24,11 +24,17 @@ CK_RV C_FindObjectsInit(CK_SESSION_HANDLE handle, CK_ATTRIBUTE_PTR template, CK_
 	ENTER_SESSION(handle);
 	if (session->search.active)
 		return CKR_OPERATION_ACTIVE;
+
 	CALL(call);
-	session_call_begin(&call, OP_FIND, session);
+	session_call_begin(&call, logged_in(session->slot) ? OP_FIND : OP_FIND_PUBLIC, session);
 	TRY(put_template(&call.request, template, count));
-	if (logged_in(session->slot))
+	if (call.operation == OP_FIND) {
 		TRY(session_call_run(&call, &session));
+	} else { // the result is independent of another thread's login or logout
+		TRY(call_run(&call));
+		TRY(session_get(handle, &session));
+	}
+
 	CLEANUP(buffer_free) struct buffer found = {0};
 	while (call.result.size) {
 		CK_OBJECT_HANDLE object;

@@ -9,6 +9,9 @@ ca: ca.pem
 # Each context is one PKCS#11 token.
 contexts: [signing]
 
+# An application token that lists public keys and certificates before login, for OpenVPN and strongSwan. Protect the
+# file like a PIN, with mode 0600 or 0640.
+#token_file: pkcs11.pin
 # The protection of keys that applications generate: hsm or host.
 #protection: hsm
 # The limit for one call, including retries, and the additional time for key generation.
