@@ -154,6 +154,7 @@ func (f *fake) generate(_ *http.Request, in wire.CreateSigningKeyRequest) any {
 	curves := map[string]elliptic.Curve{"P256": elliptic.P256(), "P384": elliptic.P384(), "P521": elliptic.P521()}
 	switch family, size, _ := strings.Cut(in.Algorithm, "-"); {
 	case family == "RSA":
+		size = size[strings.LastIndex(size, "-")+1:] // after the padding, if any
 		key = testkeys.RSA(must(strconv.Atoi(size)), 0)
 	case family == "ECDSA":
 		key = must(ecdsa.GenerateKey(curves[size], rand.Reader))

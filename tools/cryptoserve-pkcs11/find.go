@@ -64,7 +64,7 @@ func (r *request) search(ctx context.Context, wanted template) ([]byte, error) {
 	}
 	// With an ID, the appliance also matches the label from before a rotation, by which libp11 reloads a key.
 	if filter.Label != "" {
-		wanted = slices.DeleteFunc(wanted, func(a attribute) bool { return a.kind == ckaLabel })
+		wanted = wanted.without(ckaLabel)
 	}
 	var out encoder
 	for i := range listed {

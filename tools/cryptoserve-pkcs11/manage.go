@@ -8,13 +8,6 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// advisoryKeyFlags may have either value in the templates of a new key pair, because consumers set them by default.
-// The objects report the actual values. CKA_TOKEN is required for the private key only.
-var advisoryKeyFlags = []uint64{
-	ckaToken, ckaPrivate, ckaEncrypt, ckaDecrypt, ckaWrap, ckaUnwrap, ckaDerive, ckaSignRecover, ckaVerify,
-	ckaVerifyRecover,
-}
-
 var (
 	createCodes = statusCodes{
 		http.StatusBadRequest: ckrAttributeValueInvalid, http.StatusRequestEntityTooLarge: ckrAttributeValueInvalid,
@@ -30,7 +23,11 @@ func (r *request) generate(ctx context.Context) ([]byte, error) {
 	if err := r.args.end(); err != nil {
 		return nil, err
 	}
-	a, err := requestedAlgorithm(generator, public)
+	if err := private.requireSigning(); err != nil {
+		return nil, err
+	}
+
+	a, err := requestedAlgorithm(generator, public, private)
 	if err != nil {
 		return nil, err
 	}
@@ -58,36 +55,6 @@ func (r *request) generate(ctx context.Context) ([]byte, error) {
 		return nil, failf(code, "%w; if the HSM lacks Ed25519, set 'protection: host' in the configuration file", err)
 	}
 	return nil, err
-}
-
-func requestedAlgorithm(generator uint64, public template) (*algorithm, error) {
-	kind, code := uint64(ckaECParams), uint64(ckrCurveNotSupported)
-	if generator == ckmRSAKeyPairGen {
-		kind, code = ckaModulusBits, ckrKeySizeRange
-	}
-	value, found := public.get(kind)
-	if !found {
-		return nil, failf(ckrTemplateIncomplete, "the public key's template needs CKA_MODULUS_BITS or CKA_EC_PARAMS")
-	}
-	for i, a := range algorithms {
-		if a.generator == generator && (template{a.size}).has(attribute{kind, value}) {
-			return &algorithms[i], nil
-		}
-	}
-	return nil, failf(code, "the key must be RSA-2048, RSA-3072, RSA-4096, P-256, P-384, P-521 or Ed25519")
-}
-
-// keyLabel checks the template of a new key, and returns its label and ID.
-func keyLabel(t template, class string, a *algorithm) (*wire.ObjectLabel, error) {
-	label, id, err := t.label()
-	if err != nil {
-		return nil, err
-	}
-	key := keyAttributes(&wire.SigningObject{Class: class, Modifiable: true}, a)
-	if a.keyType == ckkRSA {
-		key = append(key, attribute{ckaPublicExponent, []byte{1, 0, 1}})
-	}
-	return &wire.ObjectLabel{Label: label, ID: id}, t.check(key, ckrAttributeValueInvalid, advisoryKeyFlags...)
 }
 
 func (r *request) create(ctx context.Context) ([]byte, error) {
@@ -139,7 +106,11 @@ func (r *request) set(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := t.check(current, ckrAttributeReadOnly); err != nil {
+
+	if !current.has(ulongs(ckaClass, ckoCertificate)) {
+		t = t.without(unstoredKeyAttributes...)
+	}
+	if err := t.check(current, ckrAttributeReadOnly, ckaWrapWithTrusted); err != nil {
 		return nil, err
 	}
 	var in wire.LabelSigningObjectRequest

@@ -122,7 +122,7 @@ func keyAttributes(w *wire.SigningObject, a *algorithm) template {
 	}
 	return append(t, flag(ckaSign, true), flag(ckaSignRecover, false), flag(ckaDecrypt, false), flag(ckaUnwrap, false),
 		flag(ckaSensitive, true), flag(ckaAlwaysSensitive, !w.Imported), flag(ckaExtractable, false),
-		flag(ckaNeverExtractable, !w.Imported), flag(ckaAlwaysAuthenticate, false), flag(ckaWrapWithTrusted, false),
+		flag(ckaNeverExtractable, !w.Imported), flag(ckaAlwaysAuthenticate, false), flag(ckaWrapWithTrusted, true),
 		attribute{ckaUnwrapTemplate, nil})
 }
 

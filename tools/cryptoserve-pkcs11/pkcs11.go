@@ -64,6 +64,7 @@ const (
 	ckaWrapWithTrusted     = 0x210
 	ckaWrapTemplate        = 0x40000211
 	ckaUnwrapTemplate      = 0x40000212
+	ckaDeriveTemplate      = 0x40000213
 	ckaAllowedMechanisms   = 0x40000600
 )
 

@@ -12,6 +12,9 @@ import (
 // maxLabelBytes limits CKA_LABEL and CKA_ID.
 const maxLabelBytes = 255
 
+// ulongBytes is the size of a CK_ULONG.
+const ulongBytes = bits.UintSize / 8
+
 // attribute is a CK_ATTRIBUTE. Its value has the host's byte order and word size.
 type attribute struct {
 	kind  uint64
@@ -47,6 +50,11 @@ func (t template) get(kind uint64) (value []byte, found bool) {
 	return nil, false
 }
 
+// without returns a copy of t that lacks the given attributes.
+func (t template) without(kinds ...uint64) template {
+	return slices.DeleteFunc(slices.Clone(t), func(a attribute) bool { return slices.Contains(kinds, a.kind) })
+}
+
 // has reports whether t has the attribute, in any of the encodings that consumers use.
 func (t template) has(a attribute) bool {
 	value, found := t.get(a.kind)
@@ -58,10 +66,36 @@ func (t template) has(a attribute) bool {
 		return bytes.Equal(bytes.TrimLeft(value, "\x00"), bytes.TrimLeft(a.value, "\x00"))
 	case ckaECParams:
 		return bytes.Equal(value, ed25519OID) && string(a.value) == ed25519CurveName
+	case ckaAllowedMechanisms:
+		return sameMechanisms(value, a.value)
 	case ckaSerialNumber: // Java omits the DER header
 		var serial asn1.RawValue
 		_, err := asn1.Unmarshal(value, &serial)
 		return err == nil && bytes.Equal(serial.Bytes, a.value)
+	}
+	return false
+}
+
+// sameMechanisms compares two lists of mechanisms, ignoring their order and those that the module does not implement.
+func sameMechanisms(a, b []byte) bool {
+	if len(a)%ulongBytes != 0 || len(b)%ulongBytes != 0 {
+		return false
+	}
+
+	for _, m := range mechanisms {
+		if listsMechanism(a, m.kind) != listsMechanism(b, m.kind) {
+			return false
+		}
+	}
+	return true
+}
+
+func listsMechanism(list []byte, kind uint64) bool {
+	wanted := ulongs(ckaAllowedMechanisms, kind).value
+	for element := range slices.Chunk(list, ulongBytes) {
+		if bytes.Equal(element, wanted) {
+			return true
+		}
 	}
 	return false
 }
@@ -94,6 +128,9 @@ func (t template) check(object template, code uint64, advisory ...uint64) error 
 			return failf(ckrAttributeTypeInvalid, "attribute %#x is not supported for this object", a.kind)
 		case code != ckrAttributeReadOnly && (a.kind == ckaClass || a.kind == ckaKeyType):
 			return failf(ckrTemplateInconsistent, "the class or key type does not match the object")
+		case a.kind == ckaModifiable, a.kind == ckaDestroyable:
+			return failf(code, "CKA_MODIFIABLE and CKA_DESTROYABLE follow the application's grant; omit them, and "+
+				"revoke its --manage-signing grant to protect its objects")
 		default:
 			return failf(code, "attribute %#x cannot have the requested value", a.kind)
 		}
