@@ -10673,6 +10673,8 @@ components:
         key_id: { $ref: "#/components/schemas/KeyID" }
         created_at: { type: string, format: date-time }
         created_by: { type: string, description: "The ID of the application that created the key under a signing grant, if any." }
+        label: { type: string, description: "The PKCS#11 label of a key that an application created." }
+        deleted: { type: boolean, description: "Whether that application has deleted the key, which then cannot sign, whatever its status." }
         fips:
           type: object
           description: The FIPS status of the algorithm and, separately, of its implementation.
@@ -10708,7 +10710,7 @@ components:
                   How the key is stored. A sealed key is encrypted in software and a wrapped key by the HSM; backups
                   contain both. A resident key was generated in an HSM that cannot wrap keys, and an adopted key by
                   another application; both exist only in the HSM. Absent for a derived or destroyed key.
-              certified: { type: boolean, description: "Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a rotation." }
+              certified: { type: boolean, description: "Whether the version signs after a rotation: it got a certificate while it was active or is an application's own key, and is not withdrawn." }
               certificates: { type: array, items: { $ref: "#/components/schemas/KeyCertificate" }, description: "The 16 most recently stored certificates, newest first." }
         warnings:
           type: array
@@ -13687,7 +13689,7 @@ components:
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
-        certified: { type: boolean, description: "Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a rotation." }
+        certified: { type: boolean, description: "Whether the version signs after a rotation: it got a certificate while it was active or is an application's own key, and is not withdrawn." }
     DestroyResponse:
       type: object
       additionalProperties: false
@@ -13720,7 +13722,7 @@ components:
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
-        certified: { type: boolean, description: "Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a rotation." }
+        certified: { type: boolean, description: "Whether the version signs after a rotation: it got a certificate while it was active or is an application's own key, and is not withdrawn." }
         warnings: { $ref: "#/components/schemas/Warnings" }
     VersionsResponse:
       type: object
@@ -14966,6 +14968,11 @@ components:
           description: Names the first 1,000 key versions that keep signing after a rotation until they are withdrawn.
           items: { type: string }
         certified_count: { type: integer, minimum: 0, description: The number of all such versions. }
+        stopping_versions:
+          type: array
+          description: Names the first 1,000 key versions that will stop signing, in the response to a rotation with rotate_keys.
+          items: { type: string }
+        stopping_count: { type: integer, minimum: 0, description: The number of all versions that will stop signing. }
     MasterKey:
       type: object
       description: One generation of the master key and the wrapping keys.

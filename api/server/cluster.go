@@ -377,6 +377,9 @@ func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) e
 func wireMasterKeys(k *masterkeys.MasterKeys) wire.MasterKeys {
 	out := wire.MasterKeys{Active: k.Active, Generations: make([]wire.MasterKey, 0, len(k.List)), NextStep: k.NextStep}
 	out.CertifiedVersions, out.CertifiedCount = k.Certified[:min(len(k.Certified), 1000)], len(k.Certified)
+	out.StoppingVersions = k.Stopping[:min(len(k.Stopping), 1000)]
+	out.StoppingCount = len(k.Stopping)
+
 	for _, m := range k.List {
 		one := wire.MasterKey{
 			Generation: m.Generation, KCV: hex.EncodeToString(m.Check), BeganAt: formatUnixMilli(m.BeganAt),

@@ -83,10 +83,26 @@ func wireKey(info namedkeys.KeyInfo) wire.Key {
 		out.Versions = append(out.Versions, wire.KeyVersion{
 			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported || o.Adopted,
 			CreatedAt: formatUnixMilli(v.CreatedAt), PublicKey: v.Public, Storage: v.Storage(), Adopted: wireAdopted(v),
-			Certified: v.KeepsSigning(), Certificates: wireKeyCertificates(info.Certificates[v.ID]),
+			Certified: o.CountsAsCertified(v, info.Versions), Certificates: wireKeyCertificates(info.Certificates[v.ID]),
 		})
 	}
+
+	if o.CreatedBy != "" {
+		out.Label, out.Deleted = describeGeneratedKey(o, info.Versions)
+	}
 	return out
+}
+
+// describeGeneratedKey returns the label of an application's key, and whether the application has deleted the key. The
+// versions are sorted newest first.
+func describeGeneratedKey(o *keys.NamedKey, versions []*keys.Version) (label string, deleted bool) {
+	for _, v := range versions {
+		if v.ID == o.ActiveKey || o.HasObjects(v) { // the oldest one decides
+			label = v.ObjectLabel(keys.PrivateKeyObject).Label
+			deleted = v.Deleted
+		}
+	}
+	return label, deleted
 }
 
 // keyFIPS reports the FIPS status of a key's algorithm and implementation. For an HSM-protected key it never reports a

@@ -132,6 +132,6 @@ func wireVersion(info keyversions.VersionInfo) wire.Version {
 		DestroyedAt: formatOptionalTime(v.DestroyedAt), Reason: v.Reason, Protected: u.Protected,
 		Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
 		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable, Storage: info.Record.Storage(),
-		Certified: v.KeepsSigning(),
+		Certified: info.Certified,
 	}
 }

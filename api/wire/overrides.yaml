@@ -142,7 +142,7 @@ fields:
   BatchMACResponse: {version: uint32}
   MACResponse: {version: uint32}
   KDFCost: {memory_kib: name=MemoryKiB}
-  Key: {rotation_days: omitzero}
+  Key: {rotation_days: omitzero, deleted: omitzero}
   KeyVersion: {version: uint32, certified: omitzero}
   SignRequest: {version: omitzero}
   SigningGrant: {max_keys: omitzero}
@@ -221,7 +221,7 @@ fields:
   ApproveClusterSettingsRequest: {dry_run: omitzero, confirm: omitzero}
   SwitchoverRequest: {ignore_settings: omitzero}
   WaiveStandbysRequest: {generation: uint32}
-  MasterKeys: {active: uint32, certified_count: omitzero}
+  MasterKeys: {active: uint32, certified_count: omitzero, stopping_count: omitzero}
   MasterKey: {generation: uint32}
   Settings: {allowed_providers: omitzero, forbid_transit_format: "*bool", resident_key_limit: omitzero, passkey_roles: omitzero, revision: uint32}
   Rate: {per_second: uint32, burst: uint32}

@@ -797,6 +797,10 @@ type Key struct {
 	CreatedAt string `json:"created_at"`
 	// The ID of the application that created the key under a signing grant, if any.
 	CreatedBy string `json:"created_by,omitempty"`
+	// The PKCS#11 label of a key that an application created.
+	Label string `json:"label,omitempty"`
+	// Whether that application has deleted the key, which then cannot sign, whatever its status.
+	Deleted bool `json:"deleted,omitzero"`
 	// The FIPS status of the algorithm and, separately, of its implementation.
 	FIPS KeyFIPS `json:"fips"`
 	// The versions, newest first.
@@ -839,8 +843,8 @@ type KeyVersion struct {
 	// A resident key was generated in an HSM that cannot wrap keys, and an adopted key by another application; both
 	// exist only in the HSM. Absent for a derived or destroyed key. One of: sealed, wrapped, resident, adopted.
 	Storage string `json:"storage,omitempty"`
-	// Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a
-	// rotation.
+	// Whether the version signs after a rotation: it got a certificate while it was active or is an application's own
+	// key, and is not withdrawn.
 	Certified bool `json:"certified,omitzero"`
 	// The 16 most recently stored certificates, newest first.
 	Certificates []KeyCertificate `json:"certificates,omitempty"`
@@ -3692,8 +3696,8 @@ type Version struct {
 	Storage string `json:"storage,omitempty"`
 	// Whether destruction makes the key unrecoverable, even with the master key.
 	Shreddable bool `json:"shreddable"`
-	// Whether the version got a certificate while it was active and is not withdrawn, so that it signs after a
-	// rotation.
+	// Whether the version signs after a rotation: it got a certificate while it was active or is an application's own
+	// key, and is not withdrawn.
 	Certified bool `json:"certified,omitzero"`
 }
 
@@ -4919,6 +4923,10 @@ type MasterKeys struct {
 	CertifiedVersions []string `json:"certified_versions,omitempty"`
 	// The number of all such versions.
 	CertifiedCount int `json:"certified_count,omitzero"`
+	// Names the first 1,000 key versions that will stop signing, in the response to a rotation with rotate_keys.
+	StoppingVersions []string `json:"stopping_versions,omitempty"`
+	// The number of all versions that will stop signing.
+	StoppingCount int `json:"stopping_count,omitzero"`
 }
 
 // MasterKey is used in MasterKeys.Generations.

@@ -313,11 +313,11 @@ var clusterOperations = []*operation{
 			if err != nil {
 				return outcome{}, err
 			}
-			_, err = v.api.RotateMasterKey(v.ctx, wire.RotateMasterKeyRequest{
+			started, err := v.api.RotateMasterKey(v.ctx, wire.RotateMasterKeyRequest{
 				Tenant: f.text("tenant"), RotateKeys: f.checked("keys"),
 				Generation: uint32(generation), // #nosec G115 -- number checks the range
 			})
-			return outcome{}, err
+			return outcome{sections: rotatedVersionSections(&started)}, err
 		},
 	},
 	{

@@ -89,15 +89,37 @@ func contextCertificatesPage(v *request) (*page, error) {
 	}, nil
 }
 
-// certifiedVersionsSection lists the key versions that a bulk rotation does not stop.
-func certifiedVersionsSection(m *wire.MasterKeys) section {
+func versionNamesTable(names []string, total int) *table {
 	t := &table{Columns: []string{"Key version"}}
-	for _, name := range m.CertifiedVersions {
+	for _, name := range names {
 		t.Rows = append(t.Rows, []cell{mono(name)})
 	}
-	if len(t.Rows) < m.CertifiedCount {
-		t.Note = "Showing " + countCell(len(t.Rows)).Text + " of " + plural(m.CertifiedCount, "key version") + "."
+
+	if len(t.Rows) < total {
+		t.Note = "Showing " + countCell(len(t.Rows)).Text + " of " + plural(total, "key version") + "."
 	}
+	return t
+}
+
+// rotatedVersionSections reports on a bulk rotation that stops key versions. No other page can list those afterward.
+func rotatedVersionSections(m *wire.MasterKeys) []section {
+	if m.StoppingCount == 0 {
+		return nil
+	}
+
+	sections := []section{{
+		Title: "Key versions that stop signing", Table: versionNamesTable(m.StoppingVersions, m.StoppingCount),
+		Text: []string{"PKCS#11 and native API clients must use the new versions, which have new public keys."},
+	}}
+	if m.CertifiedCount > 0 {
+		sections = append(sections, certifiedVersionsSection(m))
+	}
+	return sections
+}
+
+// certifiedVersionsSection lists the key versions that a bulk rotation does not stop.
+func certifiedVersionsSection(m *wire.MasterKeys) section {
+	t := versionNamesTable(m.CertifiedVersions, m.CertifiedCount)
 	return section{Title: "Certified key versions", Table: t, Text: []string{
 		"These versions keep signing after a rotation. After a compromise, their tenant's administrators must withdraw them.",
 	}}

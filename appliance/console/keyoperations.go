@@ -49,7 +49,10 @@ var keyOperations = []*operation{
 		name: "key-rotation", permission: rbac.SetKeyRotation, label: "Edit rotation schedule", title: "Edit the rotation schedule of {}", returnURL: keyURL, button: "Save",
 		command: "cryptoserve key rotation {} DAYS", notice: "The rotation schedule was saved.",
 		fields: func(*request, string) ([]field, error) {
-			return []field{{Name: "days", Label: "Rotation period (days)", Kind: numberField, Required: true, Help: "0 disables automatic rotation."}}, nil
+			return []field{{
+				Name: "days", Label: "Rotation period (days)", Kind: numberField, Required: true,
+				Help: "0 disables automatic rotation. A replaced version stops signing unless it is certified.",
+			}}, nil
 		},
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			days, err := f.number("days")

@@ -21,6 +21,13 @@ func formatProtection(p string) string {
 	return "Host (key wrapped by the HSM)"
 }
 
+func keyStatusCell(k *wire.Key) cell {
+	if k.Deleted {
+		return stateCell("deleted")
+	}
+	return stateCell(k.Status)
+}
+
 func keyPage(v *request) (*page, error) {
 	k, err := v.api.Key(v.ctx, v.pathValue("name"))
 	if err != nil {
@@ -37,7 +44,7 @@ func keyPage(v *request) (*page, error) {
 	p := &page{
 		Title: k.Name, Parent: &link{Text: "Named keys", URL: pageURL("keys")}, Lead: k.Description, Buttons: v.buttons(k.Name, operations...),
 		Sections: []section{{Facts: []fact{
-			{"Status", stateCell(k.Status)}, {"Context", linkCell(k.Context, "contexts", k.Context)}, {"Purpose", text(k.Purpose)}, {"Algorithm", text(k.Algorithm)},
+			{"Status", keyStatusCell(&k)}, {"Context", linkCell(k.Context, "contexts", k.Context)}, {"Purpose", text(k.Purpose)}, {"Algorithm", text(k.Algorithm)},
 			{"Protection", text(formatProtection(k.Protection))}, {"FIPS-approved algorithm", text(k.FIPS.ApprovedAlgorithm)}, {"Created", timeCell(k.CreatedAt)},
 		}}},
 	}

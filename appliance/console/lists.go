@@ -36,8 +36,10 @@ func keysPage(v *request) (*page, error) {
 			"decryption. Encrypting with a context does not require one.",
 	}
 	err := fillTable(v, t, v.api.AllKeys, func(k *wire.Key) []cell {
+		name := linkCell(k.Name, "keys", k.Name)
+		name.Note = k.Label
 		return []cell{
-			linkCell(k.Name, "keys", k.Name), linkCell(k.Context, "contexts", k.Context), text(k.Purpose), text(k.Algorithm), text(formatProtection(k.Protection)), stateCell(k.Status),
+			name, linkCell(k.Context, "contexts", k.Context), text(k.Purpose), text(k.Algorithm), text(formatProtection(k.Protection)), keyStatusCell(k),
 		}
 	})
 	f := v.nameFilter("keys", v.textFilter("context", "Context"), v.statusFilter())

@@ -45,4 +45,4 @@ func certificateRecovery() recovery[keys.Certificate] {
 	}
 }
 
-func certifiedKey(v *keys.Version) []string { return keyIf(v.KeepsSigning(), v.Tenant) }
+func certifiedKey(v *keys.Version) []string { return keyIf(v.MayCountAsCertified(), v.Tenant) }

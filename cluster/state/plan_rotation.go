@@ -163,7 +163,8 @@ func (p *planner) retiring(v, then *keys.Version) write {
 		p.deactivate(&next)
 		if then != nil && then.DeactivatedAt != 0 {
 			next.DeactivatedAt = then.DeactivatedAt // see keys.Version.Superseded
-			next.Certified = v.Certified
+			certifiedByRotation := then.Certified && v.AwaitsCertification(p.result.Tenant(v.Tenant))
+			next.Certified = v.Certified || certifiedByRotation
 		}
 	}
 

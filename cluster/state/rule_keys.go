@@ -114,7 +114,12 @@ func rotateKey(txn *memdb.Txn, c command.RotateKey) command.Outcome {
 		return out
 	}
 
-	v.InheritLabels(versionOf(txn, o.Tenant, o.ActiveKey))
+	previous := versionOf(txn, o.Tenant, o.ActiveKey)
+	if since7(txn) && previous.AwaitsCertification((&View{txn: txn}).Tenant(o.Tenant)) {
+		replace(txn, tableVersions, previous, func(n *keys.Version) { n.Certified = true })
+	}
+
+	v.InheritLabels(previous)
 	deactivate(txn, o.ActiveKey, v.CreatedAt)
 	replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) {
 		n.ActiveKey = v.ID

@@ -112,3 +112,66 @@ func TestUndoKeepsGrantsForAReusedName(t *testing.T) {
 		t.Errorf("after the undo, the application is %+v", got)
 	}
 }
+
+func rotateCreated(key int) command.Command {
+	id := statetest.KeyID(statetest.Orchard, key)
+	return command.RotateKey{Version: statetest.NewNamedKeyVersion("ten-a", statetest.Orchard, "p11-a", 2, id)}
+}
+
+func TestRotationCertifiesAnApplicationsKey(t *testing.T) {
+	type commands = []command.Command
+	for name, c := range map[string]struct {
+		version uint32
+		before  commands
+		want    bool
+	}{
+		"active":      {7, nil, true},
+		"suspended":   {7, commands{createdBecomes(keys.Suspended)}, true},
+		"deactivated": {7, commands{createdBecomes(keys.Deactivated)}, false},
+		"withdrawn":   {7, commands{withdrawal}, false},
+		"version 6":   {6, nil, false},
+	} {
+		_, db := signingSites(t)
+		edit(db, func(txn *memdb.Txn) { setProtocolVersion(txn, c.version) })
+		mustApply(t, db, c.before...)
+		mustApply(t, db, rotateCreated(901))
+
+		if got := tenantA(db).Version(createdVersion).CertifiedIn(tenantA(db)); got != c.want {
+			t.Errorf("%s: certified is %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestRestoreRevivesNoReplacedApplicationKey(t *testing.T) {
+	here, there := signingSites(t)
+	mustApply(t, here, rotateCreated(901)) // as release 1.4.0 did
+	for _, db := range []*memdb.MemDB{here, there} {
+		edit(db, func(txn *memdb.Txn) { setProtocolVersion(txn, 7) })
+	}
+
+	active := takeBackup(t, there)
+	mustApply(t, there, rotateCreated(902))
+	here = restoredDB(t, active, here)
+	here = restoredDB(t, takeBackup(t, there), here)
+
+	if tenantA(here).Version(createdVersion).CertifiedIn(tenantA(here)) {
+		t.Error("the deactivated version signs again")
+	}
+}
+
+func TestLostRotationReturnsWithItsCertification(t *testing.T) {
+	for version, want := range map[uint32]bool{6: false, 7: true} {
+		here, there := signingSites(t)
+		edit(here, func(txn *memdb.Txn) { setProtocolVersion(txn, 7) })
+		edit(there, func(txn *memdb.Txn) { setProtocolVersion(txn, version) })
+		mustApply(t, there, rotateCreated(901))
+
+		public := keys.ObjectRef{Class: keys.PublicKeyObject, ID: createdVersion}
+		mustApply(t, here, command.DeleteSigningObject{Tenant: "ten-a", Object: public}) // the records diverge
+
+		v := tenantA(restoredDB(t, takeBackup(t, there), here)).Version(createdVersion)
+		if v.State != keys.Deactivated || v.KeepsSigning() != want {
+			t.Errorf("protocol version %d: %s, signs: %t; want deactivated, %t", version, v.State, v.KeepsSigning(), want)
+		}
+	}
+}

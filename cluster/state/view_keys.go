@@ -239,7 +239,8 @@ func (t *TenantView) CertificatesFor(context, keySum string) []*keys.Certificate
 
 // CertifiedVersions returns the key versions of all tenants that keep signing after a rotation.
 func (v *View) CertifiedVersions() []*keys.Version {
-	return all[keys.Version](v.txn, tableVersions, indexCertified+"_prefix")
+	candidates := all[keys.Version](v.txn, tableVersions, indexCertified+"_prefix")
+	return slices.DeleteFunc(candidates, func(c *keys.Version) bool { return !c.CertifiedIn(v.Tenant(c.Tenant)) })
 }
 
 // ImportDeleted reports whether an imported secret, or an imported transit key if store is empty, had a name and was

@@ -7,6 +7,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 // Operators and auditors manage the appliance for all tenants, but the names of a tenant's users, applications,
@@ -52,14 +53,23 @@ func WithholdIDNames(text string) string {
 
 // CertifiedVersions names the key versions that keep signing after a rotation, for the caller of a bulk rotation. The
 // tenant is an ID or a name, or empty for all tenants.
-func (b *Base) CertifiedVersions(c *Call, tenant string) (names []string) {
-	view, visible := b.Store.View(), b.NameFilter(c)
+func (b *Base) CertifiedVersions(c *Call, tenant string) []string {
+	view := b.Store.View()
+	return b.versionNames(c, view, tenant, view.CertifiedVersions())
+}
+
+func (b *Base) versionNames(c *Call, view View, tenant string, versions []*keys.Version) (names []string) {
+	visible := b.NameFilter(c)
 	only := FindTenant(view, tenant)
-	for _, v := range view.CertifiedVersions() {
+	for _, v := range versions {
 		switch {
 		case tenant != "" && (only == nil || only.ID != v.Tenant):
 		case visible(v.Tenant):
-			names = append(names, fmt.Sprintf("%s v%d (%s)", v.KeyName, v.Number, v.ID))
+			name := fmt.Sprintf("%s v%d (%s)", v.KeyName, v.Number, v.ID)
+			if v.Objects != nil && v.Objects.Private.Label != "" {
+				name += fmt.Sprintf(" labeled %q", v.Objects.Private.Label)
+			}
+			names = append(names, name)
 		default:
 			names = append(names, WithholdIDNames(v.ID)+" in tenant "+view.Tenant(v.Tenant).Record().Name)
 		}

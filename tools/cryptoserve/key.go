@@ -16,9 +16,7 @@ func (a *app) keyCommand() *cobra.Command {
 		a.keyCreateCommand(),
 		configureList(a, &cobra.Command{
 			Use: "list", Short: "List named keys", Long: `List the named keys that you have access to, sorted by name.`, Example: "  cryptoserve key list --output json",
-		}, true, (*client.Client).AllKeys, []any{"NAME", "CONTEXT", "PURPOSE", "ALGORITHM", "PROTECTION", "STATUS", "VERSIONS", "DESCRIPTION"}, func(k wire.Key) []any {
-			return []any{k.Name, k.Context, k.Purpose, k.Algorithm, k.Protection, k.Status, len(k.Versions), k.Description}
-		}),
+		}, true, (*client.Client).AllKeys, []any{"NAME", "CONTEXT", "PURPOSE", "ALGORITHM", "PROTECTION", "STATUS", "VERSIONS", "DESCRIPTION"}, keyRow),
 		&cobra.Command{
 			Use: "show NAME", Short: "Show a key and its versions", Long: `Show a named key and its versions, newest first.`, Example: "  cryptoserve key show invoices",
 			RunE: printResultOfArg(a, (*client.Client).Key, keyView),
@@ -76,13 +74,36 @@ func (a *app) printNewVersion(k wire.Key, err error) error {
 				"can run 'cryptoserve key withdraw %s --reason TEXT'", v.Version, stripControlChars(v.KeyID))
 		}
 	}
+
+	if k.Purpose == "sign" && len(k.Versions) > 1 && !k.Versions[1].Certified {
+		a.note("version %d is not certified and stops signing for PKCS#11 and native API clients", k.Versions[1].Version)
+	}
 	return a.print(k, keyView(k))
+}
+
+func keyRow(k wire.Key) []any {
+	return []any{k.Name, k.Context, k.Purpose, k.Algorithm, k.Protection, namedKeyStatus(k), len(k.Versions), keyDescription(k)}
+}
+
+func namedKeyStatus(k wire.Key) string {
+	if k.Deleted {
+		return "deleted"
+	}
+	return k.Status
+}
+
+// keyDescription identifies an application's key, whose name is generated, by its label.
+func keyDescription(k wire.Key) string {
+	if k.Description == "" && k.Label != "" {
+		return "PKCS#11 label: " + k.Label
+	}
+	return k.Description
 }
 
 func keyView(k wire.Key) table {
 	view := table{
-		{"name", k.Name}, {"context", k.Context}, {"description", k.Description}, {"purpose", k.Purpose}, {"algorithm", k.Algorithm},
-		{"protection", k.Protection}, {"status", k.Status}, {"key id", k.KeyID}, {"created", k.CreatedAt},
+		{"name", k.Name}, {"context", k.Context}, {"description", keyDescription(k)}, {"purpose", k.Purpose}, {"algorithm", k.Algorithm},
+		{"protection", k.Protection}, {"status", namedKeyStatus(k)}, {"key id", k.KeyID}, {"created", k.CreatedAt},
 		{"approved algorithm", k.FIPS.ApprovedAlgorithm}, {"runs in", k.FIPS.RunsIn}, {"validated module", k.FIPS.ValidatedModule},
 	}
 	for _, v := range k.Versions {

@@ -32,8 +32,9 @@ decrypted.
 
 With --rotate-keys, every context and named key is rotated afterward, so that the old
 master key cannot decrypt new data. That also changes HMACs, convergent ciphertexts and the
-public keys of signing keys, such as an SSH CA's. Certified key versions keep signing until
-they are withdrawn; the command lists them.
+public keys of signing keys. Certified key versions, including those that applications
+generated, keep signing until they are withdrawn. The command lists them, and the versions
+that stop signing.
 
 --tenant creates or rotates a dedicated master key, which protects only that tenant's new
 keys. Each master key is rotated separately: after losing a node, run the command for the
@@ -59,6 +60,11 @@ might belong to the original cluster, so it is used only if you pass its number 
 				a.note("%d certified key version(s) will keep signing until they are withdrawn: %s", keys.CertifiedCount,
 					cellText(keys.CertifiedVersions))
 			}
+			if keys.StoppingCount > 0 {
+				a.note("%d key version(s) will stop signing for PKCS#11 and native API clients: %s", keys.StoppingCount,
+					cellText(keys.StoppingVersions))
+			}
+
 			keys, err = a.awaitMasterKey(cmd.Context(), keys, wait)
 			if err != nil {
 				return err
@@ -66,6 +72,9 @@ might belong to the original cluster, so it is used only if you pass its number 
 			if req.Tenant != "" { // later responses cover all tenants
 				keys.CertifiedVersions, keys.CertifiedCount = started.CertifiedVersions, started.CertifiedCount
 			}
+			keys.StoppingVersions = started.StoppingVersions
+			keys.StoppingCount = started.StoppingCount
+
 			return a.print(keys, masterKeysView(keys))
 		},
 	}

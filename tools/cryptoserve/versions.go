@@ -48,7 +48,7 @@ applications with a grant for compromised versions can use it to decrypt or veri
 		{
 			Use: "rotation NAME DAYS", Short: "Set a key's automatic rotation period",
 			Long: `Rotate a named key automatically when it is DAYS days old; 0 disables automatic rotation.
-Older versions can still verify and decrypt.`,
+Older versions can still verify and decrypt. They stop signing unless they are certified.`,
 			Example: "  cryptoserve key rotation invoices 90",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				days, err := strconv.Atoi(args[1])

@@ -217,18 +217,29 @@ func restartEffects(f *Facts, m *entity.Member) []Effect {
 func planRotateMasterKey(f *Facts, tenant string) (*Plan, error) {
 	effects := []Effect{effect("Every node keeps serving. New key versions use the new master key once all nodes have " +
 		"it. The previous master key is kept for existing data.")}
-	var names []string
-	if f.CertifiedVersions != nil {
-		names = f.CertifiedVersions(tenant)
+	kept := versionListEffects(f.CertifiedVersions, tenant,
+		"Even if their keys are rotated too, certified versions keep signing until an administrator withdraws them.")
+	stopped := versionListEffects(f.StoppingVersions, tenant,
+		"If their keys are rotated too, versions that are not certified stop signing for PKCS#11 and native API clients.")
+
+	return newPlan("the master key", slices.Concat(effects, kept, stopped)...), nil
+}
+
+// versionListEffects applies a sentence to the key versions that a function, which may be nil, names in a tenant.
+func versionListEffects(list func(tenant string) []string, tenant, sentence string) []Effect {
+	if list == nil {
+		return nil
 	}
-	if total := len(names); total > 0 {
-		const most = 100
-		if total > most {
-			names = append(names[:most], "and others")
-		}
-		effects = append(effects, effect("Even if their keys are rotated too, certified versions keep signing until an "+
-			"administrator withdraws them. This applies to %s: %s.", plural(total, "version", "versions"),
-			strings.Join(names, ", ")))
+
+	names := list(tenant)
+	total := len(names)
+	if total == 0 {
+		return nil
 	}
-	return newPlan("the master key", effects...), nil
+
+	const most = 100
+	if total > most {
+		names = append(names[:most], "and others")
+	}
+	return []Effect{effect("%s This applies to %s: %s.", sentence, plural(total, "version", "versions"), strings.Join(names, ", "))}
 }

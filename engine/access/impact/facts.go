@@ -45,6 +45,8 @@ type Facts struct {
 	FindAdoption func(tenant, store, uri string) (*Adoption, error)
 	// CertifiedVersions names the certified key versions of a tenant, or of all tenants for "". It may be nil.
 	CertifiedVersions func(tenant string) []string
+	// StoppingVersions names the versions that stop signing if their keys are rotated with a master key. It may be nil.
+	StoppingVersions func(tenant string) []string
 	// AwaitsKeyChoice reports whether a backup is held only for an open key choice. It may be nil.
 	AwaitsKeyChoice func(backup string) bool
 

@@ -33,8 +33,7 @@ var keyOperations = []Operation{
 		}
 		return append([]Effect{effect("New operations use a new key version. Applications that store the public key " +
 			"need the new one. Older versions can still verify and decrypt existing data.")},
-			certifiedEffects("keeps signing when a request selects it, until it is withdrawn",
-				f.Tenant.NamedKeyVersions(k.Name)...)...)
+			f.signingEffects(k)...)
 	})},
 	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		return append([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
@@ -106,14 +105,26 @@ func onVersion(effects func(*Facts, *keys.Version) []Effect) func(*Facts, string
 			return nil, notFound("key version")
 		}
 		return newPlan(v.ID, slices.Concat(f.usageEffects(v),
-			certifiedEffects("may still sign for clients that use its certificate", v), effects(f, v))...), nil
+			f.certifiedEffects("may still sign for clients that select it", v), effects(f, v))...), nil
 	}
 }
 
+// signingEffects lists the versions that keep signing after a key's rotation, and the one that stops.
+func (f *Facts) signingEffects(k *keys.NamedKey) []Effect {
+	versions := f.Tenant.NamedKeyVersions(k.Name)
+	list := f.certifiedEffects("keeps signing when a request selects it, until it is withdrawn", versions...)
+
+	active := f.Tenant.Version(k.ActiveKey)
+	if k.Purpose == keys.PurposeSign && active != nil && !active.CertifiedIn(f.Tenant) {
+		list = append(list, effect("Version %d is not certified, and stops signing for PKCS#11 and native API clients.", active.Number))
+	}
+	return list
+}
+
 // certifiedEffects says something about each certified version.
-func certifiedEffects(text string, versions ...*keys.Version) (list []Effect) {
+func (f *Facts) certifiedEffects(text string, versions ...*keys.Version) (list []Effect) {
 	for _, v := range versions {
-		if v.KeepsSigning() {
+		if v.CertifiedIn(f.Tenant) {
 			list = append(list, effect("Version %d is certified, and %s.", v.Number, text))
 		}
 	}
@@ -181,7 +192,7 @@ func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
 				"The last decryption or verification with version %d was %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
 		}
 	}
-	return append(list, certifiedEffects("stops signing if it is below the minimum", versions...)...)
+	return append(list, f.certifiedEffects("stops signing if it is below the minimum", versions...)...)
 }
 
 // namesakeEffects warns that a minimum version does not block the namesakes of a named key or, for nil, of a context.

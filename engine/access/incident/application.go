@@ -72,7 +72,7 @@ func patternGrantItems(tenant Tenant, a *entity.Application) []Item {
 	}
 	return slices.Concat(
 		listItem("search the audit log for signing keys and certificates created, labeled or deleted in these contexts, "+
-			"and withdraw the key versions that the attacker certified", signing, ""),
+			"and withdraw the key versions that the attacker generated or certified", signing, ""),
 		listItem("search the audit log for keys created, rotated, configured or deleted under these prefixes",
 			namesWhere(pointers(a.PrefixGrants), func(g *entity.PrefixGrant) bool { return g.Manage }, prefix), ""),
 		listItem("search the audit log for secrets read at these paths, and replace them", read, ""),

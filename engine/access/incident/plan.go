@@ -57,6 +57,8 @@ func (p *Plan) Digest() string {
 
 // Tenant is the part of a tenant's state that plans read.
 type Tenant interface {
+	keys.KeyIndex
+
 	Record() *entity.Tenant
 	Context(name string) *entity.Context
 	ContextsGrantedTo(a *entity.Application, s entity.Span) iter.Seq[*entity.Context]

@@ -144,6 +144,7 @@ func approvalItems(tenants []Tenant, u *entity.User, now int64) []Item {
 // versions do not record who changed them. Only the audit log shows who was responsible.
 func adminFollowUps(tenant Tenant, u *entity.User) []Item {
 	id := func(v *keys.Version) string { return v.ID }
+	certified := func(v *keys.Version) bool { return v.CertifiedIn(tenant) }
 	versions := tenant.Versions()
 	due := namesWhere(versions, func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)
 	imported := namesWhere(versions, func(v *keys.Version) bool { return v.Imported && v.State == keys.Active }, id)
@@ -166,7 +167,7 @@ func adminFollowUps(tenant Tenant, u *entity.User) []Item {
 		listItem("recover these KMIP objects if this user destroyed them", objects, "cryptoserve kmip object recover ID"),
 		listItem("rotate these imported keys if this user imported them", imported, "cryptoserve key rotate KEY"),
 		listItem("withdraw these certified key versions if this user imported or certified them, because they keep signing "+
-			"after a rotation", namesWhere(versions, (*keys.Version).KeepsSigning, id), ""),
+			"after a rotation", namesWhere(versions, certified, id), ""),
 		listItem("have the clients replace these KMIP objects, which this user imported", importedObjects, ""),
 		textItem("review the audit log for the user's recent changes to users, roles, grants and policies", ""),
 	)

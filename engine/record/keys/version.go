@@ -85,8 +85,8 @@ type Version struct {
 	// Shadowed means that a restore brought the version back after its number was used again. It still decrypts and
 	// verifies, but the number refers to the other version.
 	Shadowed bool `cbor:"40,keyasint,omitempty" since:"5"`
-	// Certified means that a certificate was stored for the version while it was active. Withdrawn ends the effect of
-	// that, and is never cleared. See KeepsSigning.
+	// Certified means that a certificate was stored for the version while it was active, or that it was an
+	// application's own key. Withdrawn ends the effect of that, and is never cleared. See NamedKey.CountsAsCertified.
 	Certified bool `cbor:"26,keyasint,omitempty" since:"6"`
 	Withdrawn bool `cbor:"27,keyasint,omitempty" since:"6"`
 	// Deleted means that the version was active until the key's creator deleted it.

@@ -139,6 +139,7 @@ func (s *Service) computePlan(
 		Nodes: func() []entity.NodeStatus { return s.nodes.NodeStates(ctx) }, Unflushed: s.keyring.UnflushedUsage,
 		AwaitsKeyChoice:   s.backups.AwaitsKeyChoice,
 		CertifiedVersions: func(tenant string) []string { return s.base.CertifiedVersions(c, tenant) },
+		StoppingVersions:  func(tenant string) []string { return s.base.StoppingVersions(c, tenant) },
 		NamesakeWarning: func(in *entity.Context, k *keys.NamedKey) string {
 			return keyref.TransitKey{Context: in, NamedKey: k}.NamesakeWarning(tenant)
 		},

@@ -23,6 +23,8 @@ type MasterKeys struct {
 	NextStep string
 	// Certified names the key versions that keep signing after a rotation of their keys.
 	Certified []string
+	// Stopping names those that stop signing. Only a rotation with RotateKeys sets it.
+	Stopping []string
 }
 
 // MasterKeyInfo describes one master key generation.

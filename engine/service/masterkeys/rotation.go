@@ -35,6 +35,7 @@ const maxSkipped = 1000
 // returns an error without starting it.
 func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
 	r := c.Begin(rbac.RotateMasterKey)
+	var stopping []string
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*entity.User) (command.Command, error) {
 		view := s.store.View()
 		switch {
@@ -60,6 +61,10 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 		}
 		r.Resource = masterResource(begin.Generation, begin.Tenant)
 		c.Affect(begin.Tenant)
+
+		if in.RotateKeys {
+			stopping = s.base.StoppingVersions(c, begin.Tenant)
+		}
 		return begin, s.nodes.RegisterStandalone(ctx)
 	})
 	if err != nil {
@@ -67,6 +72,7 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 	}
 	out := s.masterKeys(ctx)
 	out.Certified = s.base.CertifiedVersions(c, in.Tenant)
+	out.Stopping = stopping
 	return out, nil
 }
 

@@ -196,7 +196,7 @@ func (s *Service) AddKeyVersion(
 			return nil, err
 		}
 		r.Context, r.KeyID, r.Algorithm = o.Context, v.ID, string(v.Algorithm)
-		return command.RotateKey{Version: *v, Import: used}, nil
+		return command.RotateKey{Version: *v, Import: used}, s.certifyBeforeVersion7(ctx, c, r, o)
 	})
 	if err != nil {
 		return KeyInfo{}, err

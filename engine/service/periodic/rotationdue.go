@@ -1,7 +1,6 @@
 package periodic
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -20,7 +19,7 @@ import (
 // in Unix milliseconds.
 type rotationHorizon struct {
 	from, until int64             // the period in which no key becomes due by age
-	activation  int64             // the next activation time of a master key; see createdUnder
+	activation  int64             // the next activation time of a master key; see usecase.ReplacedWithMasterKey
 	newest      int64             // creation time of the newest version that is rotated by age
 	counted     []*entity.Context // rotated by usage
 }
@@ -215,46 +214,8 @@ func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active
 		return nil
 	}
 	return func(active *keys.Version) bool {
-		if active == nil || active.Imported || active.HSMOnly() || !active.Allows(keys.Protect, false) {
-			return false
-		}
-		under := createdUnder(list, active, now)
-		if under == current {
-			return false
-		}
-		own := slices.ContainsFunc(list, func(m *entity.MasterKey) bool { return m.Generation == under && m.Tenant != "" })
-		return slices.ContainsFunc(list, func(m *entity.MasterKey) bool {
-			return m.ActiveAt != 0 && m.RotateKeys && m.Generation > under && (m.Tenant == tenant || m.Tenant == "" && !own)
-		})
+		return usecase.ReplacedWithMasterKey(list, current, active, now)
 	}
-}
-
-// createdUnder returns the generation of the master key under which a key version was created. Re-encrypting the stored
-// key under a newer master key does not change the result, because an attacker who had the earlier master key may
-// already have decrypted the stored key.
-func createdUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint32 {
-	if len(v.Sealed) == 0 {
-		return v.MasterKey()
-	}
-
-	origin := cmp.Or(v.Origin, v.MasterKey())
-	if !v.Stamps.Born.IsZero() { // created in cluster protocol version 5 or later, so no dates are needed
-		return origin
-	}
-
-	// Origin holds a key's original master key generation, but is not set if the key was re-encrypted before cluster
-	// protocol version 4. Therefore also look up which master key was active when the key was created.
-	//
-	// If a master key's activation time is in the future, treat it as already active when the key was created.
-	// Otherwise every new key version would appear to predate that master key.
-	byTime, own := uint32(1), false
-	for _, m := range masters {
-		activeThen := m.ActiveAt != 0 && (m.ActiveAt <= v.CreatedAt || m.ActiveAt > now)
-		if activeThen && (m.Tenant == v.Tenant || m.Tenant == "" && !own) {
-			byTime, own = m.Generation, m.Tenant != ""
-		}
-	}
-	return min(byTime, origin)
 }
 
 // dueByCount reports whether a key version has protected at least the given number of messages. If that number is 0, it

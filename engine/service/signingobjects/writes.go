@@ -169,6 +169,7 @@ func (s *Service) newKey(w *viewer, name string, in *KeySpec) (*keys.NamedKey, *
 	v := s.deps.NamedKeys.NewNamedKeyVersion(k, 1)
 	k.CreatedBy, k.ActiveKey, k.Versions = w.app.ID, v.ID, 1
 	v.Objects = &keys.VersionObjects{Private: in.Private, Public: in.Public}
+	v.Certified = true // its clients know it by its ID or public key, which no later version has
 	return k, v, cmp.Or(s.base.Store.View().RoomForSigningKey(w.app, k), s.base.CheckVersionQuota(w.subject, 1),
 		w.checkUnclaimed(in.Context, in.Private, ""), w.checkUnclaimed(in.Context, in.Public, ""))
 }
@@ -181,9 +182,11 @@ func (w *viewer) createdPair(name string, in *KeySpec) (KeyPair, error) {
 		k.Algorithm != algs.Canonical(in.Algorithm) || k.Protection != in.Protection {
 		return KeyPair{}, errNonceUsed
 	}
+
+	oldest := listed[len(listed)-1]
 	return KeyPair{
-		Private: w.keyObject(k, listed[0], keys.PrivateKeyObject, listed),
-		Public:  w.keyObject(k, listed[0], keys.PublicKeyObject, listed),
+		Private: w.keyObject(k, oldest, keys.PrivateKeyObject, listed),
+		Public:  w.keyObject(k, oldest, keys.PublicKeyObject, listed),
 	}, nil
 }
 
@@ -242,10 +245,17 @@ func (s *Service) LabelSigningObject(
 	return s.displayed(o), nil
 }
 
-// findToDelete is like find, but also returns the public key of a deleted private key. Clients delete that next.
+// findToDelete is like find, but also returns the objects that went with a deleted private key: its public key and its
+// unused successor. Clients delete those next.
 func (w *viewer) findToDelete(ref keys.ObjectRef) (*Object, error) {
 	v := w.tenant.Version(ref.ID)
-	if ref.Class == keys.PublicKeyObject && v != nil && v.DestroyAt != 0 && v.Objects != nil && w.sees(v.Context) {
+	scheduled := v != nil && v.DestroyAt != 0 && v.Objects != nil
+	if !scheduled || !w.sees(v.Context) {
+		return w.find(ref)
+	}
+
+	isSuccessor := v.Deleted && v.Number > 1 && !v.Certified
+	if ref.Class == keys.PublicKeyObject || ref.Class == keys.PrivateKeyObject && isSuccessor {
 		return w.keyObject(w.tenant.NamedKey(v.KeyName), v, ref.Class, nil), nil
 	}
 	return w.find(ref)
@@ -256,6 +266,16 @@ var errNeedsApproval = fault.New(fault.Forbidden, op, "the tenant requires appro
 
 // DeleteSigningObject removes a certificate, hides a public key, or schedules the destruction of a private key.
 func (s *Service) DeleteSigningObject(ctx context.Context, c *usecase.Call, object string) error {
+	// The successor goes first, so that a retry can complete an interrupted deletion.
+	if successor := s.unusedSuccessor(ctx, c, keys.ParseObjectRef(object)); successor != "" {
+		if err := s.deleteObject(ctx, c, successor); err != nil {
+			return err
+		}
+	}
+	return s.deleteObject(ctx, c, object)
+}
+
+func (s *Service) deleteObject(ctx context.Context, c *usecase.Call, object string) error {
 	var evicted string
 	build := func(w *viewer, o *Object) (command.Command, error) {
 		settings := w.tenant.Record().EffectiveSettings()

@@ -517,6 +517,8 @@ class Key(TypedDict):
     key_id: str
     created_at: str
     created_by: NotRequired[str]
+    label: NotRequired[str]
+    deleted: NotRequired[bool]
     fips: KeyFips
     versions: list[KeyVersions]
     warnings: NotRequired[list[str]]
@@ -3146,6 +3148,8 @@ class MasterKeys(TypedDict):
     next_step: NotRequired[str]
     certified_versions: NotRequired[list[str]]
     certified_count: NotRequired[int]
+    stopping_versions: NotRequired[list[str]]
+    stopping_count: NotRequired[int]
 
 
 class MasterKey(TypedDict):

@@ -1,0 +1,93 @@
+package usecase
+
+import (
+	"cmp"
+	"slices"
+
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+)
+
+// ReplacedWithMasterKey reports whether one of the master keys requires the rotation of an active version, which may be
+// nil. "current" is the generation that the version's tenant uses.
+func ReplacedWithMasterKey(masters []*entity.MasterKey, current uint32, active *keys.Version, now int64) bool {
+	if !followsMasterKey(active) {
+		return false
+	}
+
+	under := createdUnder(masters, active, now)
+	replaces := func(m *entity.MasterKey) bool {
+		return m.ActiveAt != 0 && m.RotateKeys && m.Generation > under && inScope(masters, m.Tenant, active, under)
+	}
+	return under != current && slices.ContainsFunc(masters, replaces)
+}
+
+func followsMasterKey(active *keys.Version) bool {
+	return active != nil && !active.Imported && !active.HSMOnly() && active.Allows(keys.Protect, false)
+}
+
+// inScope reports whether a new master key of a tenant, or of the cluster for "", replaces the generation under which a
+// version was created.
+func inScope(masters []*entity.MasterKey, tenant string, v *keys.Version, under uint32) bool {
+	if tenant != "" {
+		return tenant == v.Tenant
+	}
+	return !slices.ContainsFunc(masters, func(m *entity.MasterKey) bool { return m.Generation == under && m.Tenant != "" })
+}
+
+// createdUnder returns the generation of the master key under which a key version was created. Re-encrypting the stored
+// key under a newer master key does not change the result, because an attacker who had the earlier master key may
+// already have decrypted the stored key.
+func createdUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint32 {
+	if len(v.Sealed) == 0 {
+		return v.MasterKey()
+	}
+
+	origin := cmp.Or(v.Origin, v.MasterKey())
+	if !v.Stamps.Born.IsZero() { // created in cluster protocol version 5 or later, so no dates are needed
+		return origin
+	}
+
+	// Origin holds a key's original master key generation, but is not set if the key was re-encrypted before cluster
+	// protocol version 4. Therefore also look up which master key was active when the key was created.
+	//
+	// If a master key's activation time is in the future, treat it as already active when the key was created.
+	// Otherwise every new key version would appear to predate that master key.
+	byTime, own := uint32(1), false
+	for _, m := range masters {
+		activeThen := m.ActiveAt != 0 && (m.ActiveAt <= v.CreatedAt || m.ActiveAt > now)
+		if activeThen && (m.Tenant == v.Tenant || m.Tenant == "" && !own) {
+			byTime, own = m.Generation, m.Tenant != ""
+		}
+	}
+	return min(byTime, origin)
+}
+
+// StoppingVersions names the key versions that stop signing if a master key is rotated together with its keys. The
+// tenant is an ID or a name, or empty for the cluster's master key.
+func (b *Base) StoppingVersions(c *Call, tenant string) []string {
+	view := b.Store.View()
+	if found := FindTenant(view, tenant); tenant != "" && found != nil {
+		tenant = found.ID
+	}
+
+	masters := view.MasterKeys()
+	now := b.Now().UnixMilli()
+	var stopping []*keys.Version
+	for _, t := range view.Tenants() {
+		records := view.Tenant(t.ID)
+		for k := range records.NamedKeysIn(entity.Span{}) {
+			if k.Purpose != keys.PurposeSign {
+				continue
+			}
+
+			v := records.Version(k.ActiveKey)
+			rotates := followsMasterKey(v) && inScope(masters, tenant, v, createdUnder(masters, v, now))
+			if rotates && !v.CertifiedIn(records) {
+				stopping = append(stopping, v)
+			}
+		}
+	}
+
+	return b.versionNames(c, view, tenant, stopping)
+}
