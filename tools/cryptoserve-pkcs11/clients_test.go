@@ -33,7 +33,7 @@ func TestClientRecipes(t *testing.T) {
 	h := newHost(t, startNode(t, built("cryptoserved")))
 	h.certifiedKey("www", "ECDSA-P256", "serverAuth")
 	h.certifiedKey("release", "RSA-2048", "codeSigning")
-	h.shell(h.block("key create", "www", "ssh-ca"))
+	h.shell(h.block("--label ssh-ca"))
 
 	_, handshake := h.startNginx()
 	noError(t, handshake(tls.VersionTLS12))
@@ -47,6 +47,8 @@ jarsigner -J-Duser.language=en -verify -strict -keystore trust.p12 -storepass ch
 	// ssh-keygen -L verifies the signature.
 	h.shell("ssh-keygen -q -t ed25519 -N '' -f alice\n" + h.block("ssh-keygen") + `
 read -r _ fingerprint _ < <(ssh-keygen -l -f ssh-ca.pub)
+cryptoserve key rotate "$(cryptoserve key list | awk '/label: ssh-ca/ {print $1}')"
+` + h.block("ssh-keygen") + `
 ssh-keygen -L -f alice-cert.pub | grep -F "Signing CA: ECDSA $fingerprint"`)
 
 	h.shell(`cp "$(go env GOROOT)/src/debug/pe/testdata/gcc-amd64-mingw-exec" setup.exe
@@ -172,6 +174,9 @@ func TestClientRotation(t *testing.T) {
 	for range 20 { // reaches the other worker too, which now searches for the key by its former label
 		noError(t, handshake(tls.VersionTLS13))
 	}
+
+	// A restart would load the former certificate, and check that the key matches it.
+	h.shell(`OPENSSL_CONF=$PWD/etc/nginx/openssl.cnf /usr/sbin/nginx -t -p "$PWD" -c nginx.conf -e stderr -g 'error_log stderr;'`)
 
 	h.shell("cryptoserve key withdraw " + oldVersion + " --reason replaced --yes")
 	wantCode(t, k.signECDSA(oldKey), pkcs11.CKR_KEY_HANDLE_INVALID)
