@@ -33,7 +33,7 @@ static void entry_free(void *entry) {
 
 static struct table_entry *insert(CK_SLOT_ID slot, struct span encoded) {
 	if (count == capacity) {
-		struct table_entry **grown = reallocarray(entries, 2 * capacity + 16, sizeof *entries);
+		struct table_entry **grown = realloc(entries, (2 * capacity + 16) * sizeof *entries);
 		if (!grown)
 			return NULL;
 		entries = grown;
