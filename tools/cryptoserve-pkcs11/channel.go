@@ -2,6 +2,8 @@ package main
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -9,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,73 +31,150 @@ const (
 	opFindPublic
 )
 
-// helper holds what the channels share.
+// helper holds what the channels share. Only start sets its fields.
 type helper struct {
-	once     sync.Once
-	settings settings
-	client   *client.Client
-	err      error       // why there is no client
-	inUse    atomic.Bool // a greeting had settings
-
-	learned atomic.Pointer[string] // the cluster's addresses, separated by commas
-	warning atomic.Pointer[string] // for the next response
+	settings      settings
+	configuration []byte // the result of opConfigure; nil if the settings came from a greeting
+	cluster       *cluster
+	err           error // why there is no cluster
 }
 
-// serveChannel reads the greeting, and then responds to requests until the channel closes.
-func (h *helper) serveChannel(conn io.ReadWriter) {
-	in := bufio.NewReader(conn)
-	greeting, err := readFrame(in)
+// greeting is a channel's first message.
+type greeting struct {
+	settings []byte
+	learned  string
+	err      error // the response to every request
+}
+
+func readGreeting(in io.Reader) (g greeting, _ error) {
+	frame, err := readFrame(in)
+	if err != nil {
+		return g, err
+	}
+
+	d := &decoder{rest: frame}
+	if d.number() != protocolVersion {
+		g.err = errors.New("the library and its helper process have different versions; restart the application")
+		return g, nil
+	}
+
+	g.settings = d.bytes()
+	g.learned = d.text()
+	g.err = d.end()
+	return g, nil
+}
+
+// start takes the settings from the first channel's greeting, or else from its first request. It then serves that
+// channel from the beginning, like any other. It returns only I/O errors, and leaves the others to the responses.
+func (h *helper) start(first io.ReadWriteCloser) error {
+	var consumed bytes.Buffer
+	in := io.TeeReader(first, &consumed)
+
+	g, err := readGreeting(in)
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case g.err != nil:
+		h.err = g.err
+	case len(g.settings) > 0:
+		h.err = h.adopt(g.settings, g.learned)
+	default:
+		frame, err := readFrame(in)
+		if err != nil {
+			return err
+		}
+		h.err = h.configure(&decoder{rest: frame})
+	}
+
+	go h.serveAndClose(io.MultiReader(&consumed, first), first)
+	return nil
+}
+
+func (h *helper) configure(d *decoder) (err error) {
+	if op, _, _ := d.header(); op != opConfigure {
+		return errMalformed
+	}
+
+	h.configuration, err = configure(d)
+	if err != nil {
+		return err
+	}
+
+	result := decoder{rest: h.configuration}
+	return h.adopt(result.bytes(), "")
+}
+
+func (h *helper) adopt(encoded []byte, learned string) error {
+	err := json.Unmarshal(encoded, &h.settings)
+	if err != nil || len(h.settings.Contexts) == 0 {
+		return err
+	}
+
+	h.cluster, err = newCluster(h.settings, learned)
+	return err
+}
+
+func (h *helper) serveAndClose(in io.Reader, out io.WriteCloser) {
+	h.serveChannel(bufio.NewReader(in), out)
+	_ = out.Close()
+}
+
+// serveChannel responds to requests until the channel closes. It ignores the greeting's settings.
+func (h *helper) serveChannel(in io.Reader, out io.Writer) {
+	g, err := readGreeting(in)
 	if err != nil {
 		return
 	}
-	reported, greetErr := h.greet(&decoder{rest: greeting})
+
+	reported := g.learned
+	var warning atomic.Pointer[string]
 	for {
 		frame, err := readFrame(in)
 		if err != nil {
 			return
 		}
+
 		var result []byte
-		if err = greetErr; err == nil {
-			result, err = h.handle(&decoder{rest: frame})
+		if err = cmp.Or(g.err, h.err); err == nil {
+			result, err = h.handle(&decoder{rest: frame}, &warning)
 		}
 		clear(frame) // it holds the PIN
-		var message, learned string
 		if err != nil {
-			result, message = nil, strings.ReplaceAll(err.Error(), "\n", "; ")
-		} else if warning := h.warning.Swap(nil); warning != nil {
-			message = "warning: " + *warning
+			result = nil
 		}
-		if latest := h.learned.Load(); latest != nil && *latest != reported {
-			learned, reported = *latest, *latest
+
+		var learned string
+		warnings := []*string{warning.Swap(nil)}
+		if h.cluster != nil {
+			warnings = append(warnings, h.cluster.warning.Swap(nil))
+			if latest := *h.cluster.learned.Load(); latest != reported {
+				learned = latest
+				reported = latest
+			}
 		}
-		response := encoder{}.number(returnCode(err)).text(message).text(learned).bytes(result)
-		if _, err := conn.Write(encoder{}.bytes(response)); err != nil {
+
+		response := encoder{}.number(returnCode(err)).text(logMessage(err, warnings)).text(learned).bytes(result)
+		if _, err := out.Write(encoder{}.bytes(response)); err != nil {
 			return
 		}
 	}
 }
 
-// greet creates the client from the first greeting that has settings. It returns the addresses that the library knows.
-func (h *helper) greet(d *decoder) (learned string, _ error) {
-	if d.number() != protocolVersion {
-		return "", errors.New("the library and its helper process have different versions; restart the application")
+// logMessage joins an error and warnings, any of which may be nil, in one line.
+func logMessage(err error, warnings []*string) string {
+	var parts []string
+	if err != nil {
+		parts = append(parts, err.Error())
 	}
-	encoded, learned := d.bytes(), d.text()
-	if err := d.end(); err != nil || len(encoded) == 0 {
-		return learned, err
-	}
-	h.inUse.Store(true)
-	h.once.Do(func() {
-		if h.err = json.Unmarshal(encoded, &h.settings); h.err != nil {
-			return
+	for _, warning := range warnings {
+		if warning != nil {
+			parts = append(parts, "warning: "+*warning)
 		}
-		cfg := h.settings.clientConfig()
-		cfg.Learned = strings.FieldsFunc(learned, func(r rune) bool { return r == ',' })
-		cfg.OnDiscovery = func(a client.Addresses) { h.learned.Store(new(strings.Join(a.Servers, ","))) }
-		cfg.OnWarning = func(warning string) { h.warning.Store(&warning) }
-		h.client, h.err = client.New(cfg)
-	})
-	return learned, h.err
+	}
+
+	return strings.ReplaceAll(strings.Join(parts, "; "), "\n", "; ")
 }
 
 // request is one operation on a token.
@@ -105,7 +183,8 @@ type request struct {
 	args    *decoder
 	api     *client.Client // presents the PIN
 	context string
-	warning *atomic.Pointer[string] // the helper's
+	warning *atomic.Pointer[string] // for this request's response
+	pin     string
 }
 
 var operations = map[uint64]func(*request, context.Context) ([]byte, error){
@@ -114,14 +193,15 @@ var operations = map[uint64]func(*request, context.Context) ([]byte, error){
 	opFindPublic: (*request).findPublic,
 }
 
-func (h *helper) handle(d *decoder) ([]byte, error) {
-	op, slot, pin := d.number(), d.number(), d.text()
-	// The host may have dropped its privileges since it started the helper, which must not read files for it.
-	if op == opConfigure && !h.inUse.Load() {
-		return configure(d)
+func (h *helper) handle(d *decoder, warning *atomic.Pointer[string]) ([]byte, error) {
+	op, slot, pin := d.header()
+	// Threads may initialize the library concurrently. They all get the first result, whatever files they name.
+	if op == opConfigure && h.configuration != nil {
+		return h.configuration, nil
 	}
+
 	run := operations[op]
-	if run == nil || h.client == nil || slot >= uint64(len(h.settings.Contexts)) {
+	if run == nil || slot >= uint64(len(h.settings.Contexts)) {
 		return nil, errMalformed
 	}
 	timeout := h.settings.Timeout
@@ -130,11 +210,13 @@ func (h *helper) handle(d *decoder) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+
+	api := h.cluster.current(ctx)
 	// If a firewall has dropped this request's connection, it has probably dropped the idle ones too.
-	slow := time.AfterFunc(h.settings.attemptTimeout()/2, h.client.CloseIdleConnections)
+	slow := time.AfterFunc(h.settings.attemptTimeout()/2, api.CloseIdleConnections)
 	defer slow.Stop()
 	pin = strings.TrimRight(pin, "\r\n") // some consumers pass the whole content of a PIN file
-	r := &request{&h.settings, d, h.client.WithToken(client.StaticToken(pin)), h.settings.Contexts[slot], &h.warning}
+	r := &request{&h.settings, d, api.WithToken(client.StaticToken(pin)), h.settings.Contexts[slot], warning, pin}
 	result, err := run(r, ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no response from %s in time: %w", strings.Join(h.settings.Servers, ","), err)

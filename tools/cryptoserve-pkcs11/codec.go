@@ -59,6 +59,9 @@ func (d *decoder) number() uint64 { return d.integer(8) }
 func (d *decoder) bytes() []byte  { return d.take(d.integer(4)) }
 func (d *decoder) text() string   { return string(d.bytes()) }
 
+// header reads what precedes the arguments of a request.
+func (d *decoder) header() (op, slot uint64, pin string) { return d.number(), d.number(), d.text() }
+
 // nested reads a byte string that holds a message of its own.
 func (d *decoder) nested(read func(*decoder)) {
 	inner := decoder{rest: d.bytes()}

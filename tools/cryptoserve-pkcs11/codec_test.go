@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
-	"io"
 	"net/http"
 	"testing"
 	"time"
@@ -45,20 +44,15 @@ func FuzzChannel(f *testing.F) {
 	}
 	h := &helper{
 		settings: settings{config: config{Contexts: []string{"general"}, Timeout: time.Minute}},
-		client: must(client.New(client.Config{
+		cluster: &cluster{client: must(client.New(client.Config{
 			Server: "https://node", Transport: offline{}, Retry: client.Retry{Attempts: 1},
-		})),
+		}))},
 	}
+	h.cluster.learned.Store(new(""))
 	greeting := encoder{}.number(protocolVersion).text("").text("")
 	f.Fuzz(func(t *testing.T, request []byte) {
-		if (&decoder{rest: request}).number() == opConfigure {
-			return // it would read the files that the input names
-		}
 		var out bytes.Buffer
-		h.serveChannel(struct {
-			io.Reader
-			io.Writer
-		}{bytes.NewReader(encoder{}.bytes(greeting).bytes(request)), &out})
+		h.serveChannel(bytes.NewReader(encoder{}.bytes(greeting).bytes(request)), &out)
 		d := &decoder{rest: out.Bytes()}
 		d.nested(func(d *decoder) { _, _, _, _ = d.number(), d.bytes(), d.bytes(), d.bytes() })
 		noError(t, d.end())

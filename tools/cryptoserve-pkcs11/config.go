@@ -48,7 +48,7 @@ type config struct {
 	TokenFile     string        `yaml:"token_file"`
 }
 
-// settings is the resolved configuration. The library keeps it, so that a later helper reads no file.
+// settings is the resolved configuration. The library keeps it, so that a later helper needs no file.
 type settings struct {
 	config
 	Roots   []byte // PEM; nil selects the system roots

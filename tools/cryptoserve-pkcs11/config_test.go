@@ -1,25 +1,12 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
-
-func TestHelperInUseReadsNoConfiguration(t *testing.T) {
-	h := new(helper)
-	request := encoder{}.number(opConfigure).number(0).text("").text(t.TempDir()).text("missing")
-	request = request.text("").text("").text("").text("")
-	must(h.handle(&decoder{rest: request}))
-	const resolved = `{"Servers": ["https://node"]}`
-	must(h.greet(&decoder{rest: encoder{}.number(protocolVersion).text(resolved).text("")}))
-	if _, err := h.handle(&decoder{rest: request}); !errors.Is(err, errMalformed) {
-		t.Errorf("got %v, want a rejection", err)
-	}
-}
 
 func TestConfiguration(t *testing.T) {
 	const valid = "servers: [https://file]\ncontexts: [a, b]\n"

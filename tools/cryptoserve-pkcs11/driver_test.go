@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,22 +11,32 @@ import (
 
 var sanitizers = []string{"-O0", "-g", "-U_FORTIFY_SOURCE", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"}
 
-// sanitizedLibrary also builds the driver.
-var sanitizedLibrary = sync.OnceValues(func() (string, error) {
-	library, err := buildLibrary("sanitized.so", sanitizers...)
-	if err != nil {
-		return "", err
-	}
+// buildHost compiles testdata/NAME.c.
+func buildHost(name string, flags ...string) error {
 	headers, err := run("go", "list", "-m", "-f", "{{.Dir}}", "github.com/miekg/pkcs11")
 	if err != nil {
-		return "", err
+		return err
 	}
+
 	// Without PIE, AddressSanitizer also starts on kernels that randomize more address bits than it expects.
 	_, err = run("gcc", append([]string{
 		"-Wall", "-Wextra", "-Werror", "-D_GNU_SOURCE", "-no-pie", "-isystem", strings.TrimSpace(headers), "-Imodule",
-		"-o", filepath.Join(buildDir, "driver"), "testdata/driver.c", "module/codec.c",
-	}, sanitizers...)...)
-	return library, err
+		"-o", filepath.Join(buildDir, name), "testdata/" + name + ".c", "testdata/host.c",
+	}, flags...)...)
+	return err
+}
+
+func (s *site) runHost(name, scenario string) {
+	s.t.Helper()
+	_, err := run(filepath.Join(buildDir, name), scenario, s.path(libraryName), s.path(helperName), testPIN)
+	noError(s.t, err)
+}
+
+// sanitizedLibrary also builds the hosts that load it.
+var sanitizedLibrary = sync.OnceValues(func() (string, error) {
+	library, err := buildLibrary("sanitized.so", sanitizers...)
+	driverErr := buildHost("driver", append([]string{"module/codec.c"}, sanitizers...)...)
+	return library, errors.Join(err, driverErr, buildHost("workers", sanitizers...))
 })
 
 // TestDriver runs the scenarios of testdata/driver.c with AddressSanitizer and UBSan.
@@ -41,8 +52,7 @@ func TestDriver(t *testing.T) {
 	} {
 		t.Run(scenario, func(t *testing.T) {
 			s := newSite(t, sanitizedLibrary, c.config)
-			_, err := run(filepath.Join(buildDir, "driver"), scenario, s.path(libraryName), s.path(helperName), testPIN)
-			noError(t, err)
+			s.runHost("driver", scenario)
 			s.wantLog(c.log)
 		})
 	}

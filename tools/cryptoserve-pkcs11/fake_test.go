@@ -73,6 +73,7 @@ func (f *fake) startNode(t *testing.T) *httptest.Server {
 	route(f, mux, "PUT /api/v1/signing-objects/{object}", f.label)
 	route(f, mux, "DELETE /api/v1/signing-objects/{object}", f.remove)
 	route(f, mux, "POST /api/v1/crypto/sign", f.sign)
+	route(f, mux, "POST /api/v1/auth/verify", f.verifyToken)
 	node := httptest.NewUnstartedServer(mux)
 	node.Config.ErrorLog = log.New(io.Discard, "", 0)
 	node.StartTLS()
@@ -111,6 +112,10 @@ func route[T any](f *fake, mux *http.ServeMux, pattern string, handle func(*http
 		}
 		_ = json.NewEncoder(w).Encode(out)
 	})
+}
+
+func (f *fake) verifyToken(*http.Request, wire.TokenVerifyRequest) any {
+	return wire.TokenVerifyResponse{Valid: true, Contexts: []string{"general"}, ExpiresAt: "9999-12-31T00:00:00Z"}
 }
 
 func (f *fake) list(r *http.Request, _ struct{}) any {

@@ -21,7 +21,7 @@ func (r *request) login(ctx context.Context) ([]byte, error) {
 	if err := r.args.end(); err != nil {
 		return nil, err
 	}
-	err := r.probe(ctx)
+	err := r.verifyPIN(ctx)
 	if errors.Is(err, client.ErrNoToken) {
 		return nil, failf(ckrPINIncorrect, "the PIN has characters that no token has; use an application token")
 	}

@@ -52,7 +52,7 @@ func run(program string, args ...string) (string, error) {
 }
 
 func buildLibrary(name string, flags ...string) (string, error) {
-	for _, file := range append(must(filepath.Glob("module/*")), "testdata/driver.c") {
+	for _, file := range append(must(filepath.Glob("module/*")), must(filepath.Glob("testdata/*.[ch]"))...) {
 		must(os.ReadFile(file)) // makes a change invalidate the cached test result
 	}
 	path := filepath.Join(buildDir, name)

@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -37,7 +36,7 @@ func main() {
 	}
 }
 
-// threads returns the helper's GOMAXPROCS. It mostly waits, and a host may have one helper per worker.
+// threads returns the helper's GOMAXPROCS. It mostly waits, and leaves the other cores to the host.
 func threads() int { return max(1, runtime.GOMAXPROCS(0)/4) }
 
 // launch starts the helper and does not wait for it, so that the helper is no child of the host.
@@ -54,7 +53,7 @@ func launch() error {
 	return err
 }
 
-// serve returns when the library closes the control socket.
+// serve returns when the host's last process closes the control socket.
 func serve() error {
 	// Keep PINs out of core dumps and away from debuggers.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
@@ -63,37 +62,6 @@ func serve() error {
 	// Idle threads and collections of a small heap would take a quarter of the helper's CPU time.
 	runtime.GOMAXPROCS(threads())
 	debug.SetGCPercent(300)
-	h := new(helper)
-	rights := make([]byte, unix.CmsgSpace(4))
-	for {
-		n, size, _, _, err := unix.Recvmsg(controlFD, make([]byte, 1), rights, unix.MSG_CMSG_CLOEXEC)
-		if err == unix.EINTR { //nolint:errorlint // a system call returns a bare errno
-			continue
-		}
-		if err != nil || n == 0 {
-			return err
-		}
-		conn, err := receivedConn(rights[:size])
-		if err != nil {
-			return err
-		}
-		go func() {
-			h.serveChannel(conn)
-			_ = conn.Close()
-		}()
-	}
-}
 
-func receivedConn(rights []byte) (net.Conn, error) {
-	messages, err := unix.ParseSocketControlMessage(rights)
-	if err != nil || len(messages) != 1 {
-		return nil, errMalformed
-	}
-	fds, err := unix.ParseUnixRights(&messages[0])
-	if err != nil || len(fds) != 1 {
-		return nil, errMalformed
-	}
-	file := os.NewFile(uintptr(fds[0]), "channel") // #nosec G115 -- descriptors are not negative
-	defer func() { _ = file.Close() }()            // FileConn duplicates it
-	return net.FileConn(file)
+	return serveControl(controlFD)
 }

@@ -71,6 +71,7 @@ func TestFakeAgreesWithNode(t *testing.T) {
 		noError(t, err)
 		n := startNode(t, daemon, "--vault")
 		s.configure(n.url, []byte(n.file("ca.pem")), "timeout: "+patience.String())
+		t.Run("logins", func(t *testing.T) { checkLogins(t, s.dir, n) })
 		useEveryRoute(t, s, n.file("vault.token"))
 	})
 }

@@ -34,7 +34,9 @@ static void after_fork_in_child(void) {
 	if (!forking)
 		return;
 	forking = 0;
-	helper_forget_after_fork();
+	channels_forget_after_fork();
+	if (!library.config.slots) // another thread was still configuring the helper
+		helper_release();
 	library.forked = true;
 	unlock();
 }
@@ -77,11 +79,12 @@ CK_RV output_size(const void *out, CK_ULONG *size, CK_ULONG needed) {
 	return CKR_OK;
 }
 
+// finalize keeps the helper, because the next C_Initialize may run in a process that cannot start one.
 static void finalize(void) {
 	for (CK_SLOT_ID slot = 0; slot < library.config.slots; slot++)
 		session_close_all(slot);
 	handle_free_all();
-	helper_release();
+	channels_close();
 	library.initialized = false;
 	library.finalizations++;
 }
@@ -96,8 +99,9 @@ __attribute__((constructor)) static void load(void) {
 __attribute__((destructor)) static void unload(void) {
 	if (pthread_mutex_trylock(&mutex))
 		return;
-	if (helper_unload()) {
+	if (channels_unload()) {
 		finalize();
+		helper_release();
 		library.config.slots = 0;
 		buffer_free(&library.encoded);
 	}

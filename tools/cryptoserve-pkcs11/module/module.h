@@ -2,10 +2,15 @@
 //
 // One lock guards all state. Every entry point takes it with ENTER. Only call_run and C_GenerateRandom release it in
 // between, so a pointer to a session or an object is invalid after a call to the helper.
+//
+// Never free memory that libc has allocated, as strdup and reallocarray do. Under RTLD_DEEPBIND, the library calls
+// libc's allocator, while libc calls the host's.
 #pragma once
 
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/types.h>
 #include <unistd.h>
 
 #pragma GCC visibility push(default) // exports the C_ functions
@@ -90,10 +95,37 @@ void call_begin(struct call *call, enum operation operation, CK_SLOT_ID slot, st
 CK_RV call_run(struct call *call);
 void call_free(struct call *call);
 CK_RV invalid_response(void);
+// channels_close also interrupts the calls that are in progress.
+void channels_close(void);
+void channels_forget_after_fork(void);
+// channels_unload returns false if a call is in progress.
+bool channels_unload(void);
+
+// helper.c
+
+// The inode detects that the host has closed the descriptor, whose number may now belong to another file.
+struct endpoint {
+	int fd;
+	ino_t inode;
+};
+bool endpoint_is_open(struct endpoint e);
+void endpoint_close(struct endpoint *e);
+
+struct helper {
+	char path[PATH_MAX];
+	unsigned long generation; // changes with the control socket
+	bool silent;              // the latest call timed out
+};
+extern struct helper helper;
+
 void helper_locate(void);
+// helper_connect opens a channel, and returns 0 or an errno value. If it starts a process, the caller reaps *launcher.
+int helper_connect(struct endpoint *channel, pid_t *launcher);
+void helper_responded(void);
+// helper_set_aside makes helper_connect start a new helper, and return to this one if that fails.
+void helper_set_aside(void);
+// helper_release makes the helper exit, unless another process shares it.
 void helper_release(void);
-void helper_forget_after_fork(void);
-bool helper_unload(void);
 
 // token.c
 

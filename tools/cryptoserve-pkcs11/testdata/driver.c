@@ -1,103 +1,11 @@
 // Calls the library as Go cannot: driver SCENARIO LIBRARY HELPER PIN, or driver mutate FILE.
-#include <dlfcn.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <glob.h>
-#include <pkcs11go.h>
 #include <pthread.h>
-#include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 
 #include "codec.h"
-
-#define WANT(call, code) want(call, code, #call, __LINE__)
-#define OK(call) WANT(call, CKR_OK)
-#define CHECK(condition) WANT(!!(condition), 1)
-
-static CK_FUNCTION_LIST *p;
-static void *loaded;
-static char *library, *helper, *pin;
-static CK_SESSION_HANDLE session;
-static CK_OBJECT_HANDLE public_key, key;
-static CK_MECHANISM ecdsa = {CKM_ECDSA, NULL, 0};
-static CK_BYTE digest[32];
-
-static void want(CK_RV got, CK_RV code, const char *call, int line) {
-	if (got == code)
-		return;
-	dprintf(2, "line %d: %s is 0x%lx, want 0x%lx\n", line, call, got, code);
-	_exit(1);
-}
-
-static void load(void) {
-	CHECK(loaded = dlopen(library, RTLD_NOW));
-	OK(((CK_C_GetFunctionList)dlsym(loaded, "C_GetFunctionList"))(&p));
-}
-
-static CK_SESSION_HANDLE open_session(void) {
-	CK_SESSION_HANDLE s;
-	OK(p->C_OpenSession(0, CKF_SERIAL_SESSION | CKF_RW_SESSION, NULL, NULL, &s));
-	return s;
-}
-
-static void start(void) {
-	OK(p->C_Initialize(&(CK_C_INITIALIZE_ARGS){.flags = CKF_OS_LOCKING_OK}));
-	session = open_session();
-	OK(p->C_Login(session, CKU_USER, (CK_BYTE *)pin, strlen(pin)));
-	CK_ATTRIBUTE curve = {CKA_EC_PARAMS, "\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07", 10}, token = {CKA_TOKEN, "\1", 1};
-	CK_MECHANISM generator = {CKM_EC_KEY_PAIR_GEN, NULL, 0};
-	OK(p->C_GenerateKeyPair(session, &generator, &curve, 1, &token, 1, &public_key, &key));
-}
-
-static CK_RV sign(CK_SESSION_HANDLE s) {
-	CK_BYTE signature[64];
-	CK_RV code = p->C_SignInit(s, &ecdsa, key);
-	return code ? code : p->C_Sign(s, digest, sizeof digest, signature, &(CK_ULONG){sizeof signature});
-}
-
-// find_helper returns a process that the library started from this test's directory, or 0.
-static pid_t find_helper(void) {
-	glob_t files;
-	pid_t pid = 0;
-	OK(glob("/proc/[0-9]*/cmdline", 0, NULL, &files));
-	for (size_t i = 0; i < files.gl_pathc; i++) {
-		char line[4096] = "";
-		int fd = open(files.gl_pathv[i], O_RDONLY);
-		if (read(fd, line, sizeof line - 2) > 0 && !strcmp(line, helper) && !strcmp(line + strlen(line) + 1, "serve"))
-			pid = atoi(files.gl_pathv[i] + strlen("/proc/"));
-		close(fd);
-	}
-	globfree(&files);
-	return pid;
-}
-
-static pid_t signal_helper(int number) {
-	pid_t pid = find_helper();
-	CHECK(pid > 0 && !kill(pid, number));
-	return pid;
-}
-
-static void await_no_helper(void) {
-	while (find_helper())
-		usleep(1000);
-}
-
-static void in_child(void (*body)(void)) {
-	pid_t child = fork();
-	if (!child) {
-		alarm(120);
-		body();
-		_exit(0);
-	}
-	int status;
-	CHECK(waitpid(child, &status, 0) == child && !status);
-}
+#include "host.h"
 
 static void arguments(void) {
 	CK_ULONG n = 0;
@@ -193,6 +101,7 @@ static void threads(void) {
 	OK(p->C_Finalize(NULL));
 	for (int i = 0; i < 8; i++)
 		OK(pthread_join(signers[i], NULL));
+	OK(dlclose(loaded));
 	await_no_helper();
 }
 
@@ -299,7 +208,12 @@ static void forbid_processes(void) {
 
 static void hosts(void) {
 	in_child(break_standard_error);
+	await_no_helper();
 	start();
+	pid_t first = signal_helper(0);
+	in_child(reuse_descriptors); // including the inherited control socket
+	CHECK(!kill(first, SIGKILL)); // each further child has to start a helper
+	await_no_helper();
 	in_child(ignore_children);
 	in_child(handle_children);
 	in_child(close_standard_descriptors);
@@ -413,13 +327,7 @@ int main(int count, char **args) {
 		mutate(args[2]);
 		return 0;
 	}
-	library = args[2];
-	helper = args[3];
-	pin = args[4];
-	load();
-#define SCENARIO(name) \
-	if (!strcmp(args[1], #name)) \
-		return name(), 0;
+	set_up(args);
 	SCENARIO(arguments) SCENARIO(threads) SCENARIO(forks) SCENARIO(hosts) SCENARIO(reload) SCENARIO(hang)
 	SCENARIO(handlers)
 	return 2;

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// noExpiryYear is the year that the API reports for a token that does not expire.
+const noExpiryYear = 9999
+
+// verifyPIN checks the PIN's access to the context, and warns if it will expire. That normally takes one request.
+func (r *request) verifyPIN(ctx context.Context) error {
+	token, err := r.api.VerifyToken(ctx, r.pin)
+	code := returnCode(statusCodes{}.of(err))
+	if code == ckrDeviceError || code == ckrUserNotLoggedIn { // the probe would fail in the same way
+		return err
+	}
+
+	// The response omits a context in which the application only manages keys.
+	if !slices.Contains(token.Contexts, r.context) {
+		if err := r.probe(ctx); err != nil {
+			return err
+		}
+	}
+
+	expiry, err := time.Parse(time.RFC3339, token.ExpiresAt)
+	if err == nil && expiry.Year() < noExpiryYear {
+		r.warning.Store(new(fmt.Sprintf("the PIN is a token that expires at %s, and the module does not renew it; "+
+			"replace it before then, or use a token that was created without --ttl and --expires-in", token.ExpiresAt)))
+	}
+	return nil
+}
