@@ -12490,6 +12490,7 @@ components:
       properties:
         name: { type: string, maxLength: 128, description: A note on where the token is used. }
         approle: { type: boolean, description: Issues a secret ID for AppRole logins instead of a token. }
+        short: { type: boolean, description: "Issues a token of 30 characters, for use as a PKCS#11 PIN. Requires cluster protocol version 7, and cannot be combined with approle." }
         ttl_seconds: { type: integer, minimum: 0, maximum: 315360000, description: The token expires unless it is renewed within this time. 0 or absent means that it needs no renewal. }
         lifetime_seconds: { type: integer, minimum: 0, maximum: 315360000, description: The token expires after this time even if it is renewed. 0 or absent means no limit. }
     RevokeOpaqueTokenRequest:

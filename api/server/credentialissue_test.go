@@ -458,8 +458,16 @@ func (w *credentialWorld) vaultToken(token string) func() bool {
 }
 
 func (w *credentialWorld) opaqueToken(by, owner string) held {
+	return w.issuedToken(by, owner, "{}")
+}
+
+func (w *credentialWorld) shortToken(by, owner string) held {
+	return w.issuedToken(by, owner, `{"short":true}`)
+}
+
+func (w *credentialWorld) issuedToken(by, owner, body string) held {
 	h := w.newApplication(owner, true)
-	w.as(by, thisApplication+"/opaque-tokens {}")
+	w.as(by, thisApplication+"/opaque-tokens "+body)
 	h.works, h.label = w.vaultToken(w.vars[".token"]), w.vars[".id"]
 	h.login = w.createChild(w.vars[".token"])
 	h.revoke = w.later(thisApplication + `/opaque-tokens/revoke {"token_id":"<.id>"}`)

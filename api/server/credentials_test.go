@@ -85,6 +85,7 @@ var credentialRows = []credentialRow{
 	{credential.Certificate, "rotation", (*credentialWorld).certificate, withApplicationKey},
 	{credential.Certificate, "KMIP, renewed by another user", (*credentialWorld).kmipCertificate, withApplicationKey},
 	{credential.OpaqueToken, "", (*credentialWorld).opaqueToken, withApplication},
+	{credential.OpaqueToken, "short", (*credentialWorld).shortToken, withApplication},
 	{credential.SecretID, "", (*credentialWorld).secretID, withApplication},
 	{credential.Binding, "", (*credentialWorld).binding, withApplication &^ appRotate},
 	{credential.AppRoleLogin, "", loggedIn((*credentialWorld).secretID), withApplication},

@@ -45,16 +45,21 @@ func (s *Server) listOpaqueTokens(x *exchange) error {
 
 func (s *Server) issueOpaqueToken(x *exchange, in *wire.IssueOpaqueTokenRequest) error {
 	spec := authn.OpaqueTokenSpec{
-		Name: in.Name, SecretID: in.AppRole, TTLSeconds: in.TTLSeconds, LifetimeSeconds: in.LifetimeSeconds,
+		Name: in.Name, SecretID: in.AppRole, Short: in.Short, TTLSeconds: in.TTLSeconds, LifetimeSeconds: in.LifetimeSeconds,
 	}
 	application := x.params.ByName("application")
 	var out wire.IssuedOpaqueToken
-	if spec.SecretID {
+
+	switch {
+	case spec.SecretID:
 		out.RoleID = application
 		out.SecretID, spec.Hash = auth.NewSecretID()
-	} else {
+	case spec.Short:
+		out.Token, spec.Hash = auth.NewShortToken()
+	default:
 		out.Token, spec.Hash = auth.NewOpaqueToken()
 	}
+
 	t, err := s.config.Engine.Authn.IssueOpaqueToken(x.r.Context(), &x.call, application, spec)
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ const (
 var opaqueTokenOperations = map[string]operation{
 	"listOpaqueTokens": {setup: []string{issueOpaqueToken}, request: "GET " + opaqueTokensPath},
 	"issueOpaqueToken": {
-		request: issueOpaqueToken, extraFields: `"approle":true`, random: []string{"token", "secret_id"},
+		request: issueOpaqueToken, extraFields: `"approle":true,"short":true`, random: []string{"token", "secret_id"},
 		then: []string{"POST " + opaqueTokensPath + ` {"approle":true}`},
 	},
 	"revokeOpaqueToken": {setup: []string{issueOpaqueToken}, request: revokeOpaque, then: []string{"GET " + opaqueTokensPath}},
@@ -45,6 +45,25 @@ func TestOpaqueTokenRevocation(t *testing.T) {
 		if status, _ := f.encryptAs(token); status != http.StatusUnauthorized {
 			t.Errorf("%s: status %d after the revocation", name, status)
 		}
+	}
+}
+
+func TestShortToken(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.mustRun("POST " + opaqueTokensPath + ` {"short":true}`)
+	token := f.vars[".token"]
+	if status, _ := f.encryptAs(token); status != http.StatusOK || len(token) != 30 {
+		t.Fatalf("got status %d with %d characters, want 200 with 30", status, len(token))
+	}
+
+	f.mustRun(`POST /api/v1/auth/revoke {"token":"<.token>"}`)
+	if status, _ := f.encryptAs(token); status != http.StatusUnauthorized {
+		t.Errorf("got status %d after the revocation, want 401", status)
+	}
+
+	if a := f.run("POST " + opaqueTokensPath + ` {"short":true,"approle":true}`); a.StatusCode != http.StatusBadRequest {
+		t.Errorf("got %s for a short secret ID, want 400", a.Status)
 	}
 }
 

@@ -175,7 +175,7 @@ fields:
   User: {passkeys: omitzero, service: omitzero, departed: omitzero}
   CreateUserRequest: {service: omitzero}
   IssueCredentialRequest: {lifetime_seconds: omitzero}
-  IssueOpaqueTokenRequest: {approle: name=AppRole, ttl_seconds: name=TTLSeconds omitzero, lifetime_seconds: omitzero}
+  IssueOpaqueTokenRequest: {approle: name=AppRole, short: omitzero, ttl_seconds: name=TTLSeconds omitzero, lifetime_seconds: omitzero}
   OpaqueToken: {ttl_seconds: name=TTLSeconds omitzero}
   BeginPasskeySignInRequest: {confirm: omitzero}
   Derived: {rotation_days: uint32}

@@ -2617,6 +2617,9 @@ type IssueOpaqueTokenRequest struct {
 	Name string `json:"name,omitempty"`
 	// Issues a secret ID for AppRole logins instead of a token.
 	AppRole bool `json:"approle,omitempty"`
+	// Issues a token of 30 characters, for use as a PKCS#11 PIN. Requires cluster protocol version 7, and cannot be
+	// combined with approle.
+	Short bool `json:"short,omitzero"`
 	// The token expires unless it is renewed within this time. 0 or absent means that it needs no renewal.
 	TTLSeconds int `json:"ttl_seconds,omitzero"`
 	// The token expires after this time even if it is renewed. 0 or absent means no limit.

@@ -38,9 +38,17 @@ type secretPattern struct {
 	hint   string
 }
 
-// minRandomLength is the shortest random part of a usable credential. The appliance's own have at least 43 characters,
-// so a shorter part lacks more than 64 bits.
+// minRandomLength is the shortest random part of a usable credential. The appliance's own, except short tokens, have at
+// least 43 characters, so a shorter part lacks more than 64 bits.
 const minRandomLength = 32
+
+// shortTokenPrefix starts a short opaque token.
+const shortTokenPrefix = "cs_pin_" // #nosec G101 -- a prefix
+
+// isShortToken tells a short token, which always has an uppercase letter, from a name such as docs_pin_verification.
+func isShortToken(s string) bool {
+	return strings.ContainsFunc(s[len(shortTokenPrefix):], unicode.IsUpper)
+}
 
 // prefixed returns the format of a credential that consists of a prefix and random base64url.
 func prefixed(name, prefix string) secretPattern {
@@ -72,6 +80,11 @@ var secretPatterns = []secretPattern{
 	prefixed("invitation code", "csj1_"),
 	prefixed("device code", "cs_device_"),
 	prefixed("token", "cs_token_"),
+	{
+		name: "token", hint: shortTokenPrefix, confirm: isShortToken, usable: isShortToken,
+		// With fewer than 12 of its 23 characters, the random part lacks more than 64 bits.
+		pattern: regexp.MustCompile(`(?i:` + shortTokenPrefix + `)[A-Za-z0-9_-]{12,}`),
+	},
 	prefixed("secret ID", "cs_secretid_"),
 	// A JWS or JWE (RFC 7515, RFC 7516) starts with eyJ, the base64 encoding of the start of a JSON object.
 	{name: "token", hint: "eyj", usable: isSignedToken, pattern: regexp.MustCompile(`eyJ[A-Za-z0-9_-]{10,}(?:\.[A-Za-z0-9_-]*)*`)},
@@ -99,7 +112,8 @@ func Text(s string) string {
 // Credentials redacts only usable credentials in an exact format: tokens, codes, JWTs and private keys. It is for names,
 // which stay readable even if they look like a password or like random text.
 func Credentials(s string) string {
-	if len(s) <= minRandomLength || !strings.ContainsFunc(s, unicode.IsUpper) {
+	tooShort := len(s) <= minRandomLength && !strings.Contains(s, shortTokenPrefix)
+	if tooShort || !strings.ContainsFunc(s, unicode.IsUpper) {
 		return s
 	}
 	lower := strings.ToLower(s)

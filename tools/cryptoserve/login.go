@@ -204,7 +204,10 @@ func isApplication(to connection) bool {
 		}
 		token = client.StaticToken(to.app.AccessToken)
 	}
-	return !to.saved && (strings.Count(string(token), ".") == 2 || strings.HasPrefix(string(token), "cs_token_"))
+
+	isJWT := strings.Count(string(token), ".") == 2
+	isOpaque := strings.HasPrefix(string(token), "cs_token_") || isShortToken(string(token))
+	return !to.saved && (isJWT || isOpaque)
 }
 
 func currentUserView(me wire.WhoAmIResponse) table {

@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -58,6 +60,27 @@ func opaqueTokensView(list []wire.OpaqueToken) table {
 	return view
 }
 
+func isShortToken(token string) bool { return strings.HasPrefix(token, "cs_pin_") }
+
+// issueOpaqueToken never falls back from a short token to a long one, which PKCS#11 libraries would silently truncate.
+func issueOpaqueToken(
+	ctx context.Context, c *client.Client, application string, req wire.IssueOpaqueTokenRequest,
+) (wire.IssuedOpaqueToken, error) {
+	const unsupported = "the server does not support --short; omit the flag, or upgrade the cluster to release 1.5.0"
+
+	issued, err := c.IssueOpaqueToken(ctx, application, req)
+	switch {
+	case rejectsField(err, "short"):
+		return issued, fmt.Errorf("%s: %w", unsupported, err)
+	case err != nil:
+		return issued, err
+	case req.Short && !isShortToken(issued.Token):
+		return wire.IssuedOpaqueToken{}, fmt.Errorf("%s; revoke %s, which it issued instead", unsupported,
+			stripControlChars(issued.ID))
+	}
+	return issued, nil
+}
+
 func (a *app) opaqueTokenCreateCommand() *cobra.Command {
 	var req wire.IssueOpaqueTokenRequest
 	var ttl, lifetime time.Duration
@@ -67,19 +90,25 @@ func (a *app) opaqueTokenCreateCommand() *cobra.Command {
 		Long: `Issue a token for VAULT_TOKEN and print it. It is shown only once, and has the application's
 current grants. Without --ttl or --expires-in, it is valid until it is revoked.
 
+With --short, the token has 30 characters. Use it as the PIN of the PKCS#11 module,
+because some libraries truncate longer PINs.
+
 With --approle, issue a secret ID instead. The role ID is the application's ID.`,
 		Example: `  cryptoserve app token create mariadb --name db1 -o vault.token
+  cryptoserve app token create signer --short -o pkcs11.pin
   cryptoserve app token create shop --approle --expires-in 90d -o secret-id`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch flags := cmd.Flags(); {
 			case flags.Changed("ttl") && ttl < time.Second, flags.Changed("expires-in") && lifetime < time.Second:
 				return commandUsageError(cmd, "--ttl and --expires-in must be at least 1s")
+			case req.AppRole && req.Short:
+				return commandUsageError(cmd, "a secret ID has no short format; omit --short or --approle")
 			case req.AppRole && ttl != 0:
 				return commandUsageError(cmd, "a secret ID cannot be renewed; use --expires-in instead of --ttl")
 			}
 			req.TTLSeconds, req.LifetimeSeconds = int(ttl/time.Second), int(lifetime/time.Second)
 			issue := func(c *client.Client, ctx context.Context, id string) (wire.IssuedOpaqueToken, error) {
-				return c.IssueOpaqueToken(ctx, id, req)
+				return issueOpaqueToken(ctx, c, id, req)
 			}
 			return callAndWrite(cmd.Context(), a, &o, withArg(byID(applicationID, issue), args[0]),
 				func(t wire.IssuedOpaqueToken) ([]byte, []string) {
@@ -95,6 +124,7 @@ With --approle, issue a secret ID instead. The role ID is the application's ID.`
 	flags := cmd.Flags()
 	flags.StringVar(&req.Name, "name", "", "`text` that says where the token is used")
 	flags.BoolVar(&req.AppRole, "approle", false, "issue an AppRole secret ID instead of a token")
+	flags.BoolVar(&req.Short, "short", false, "issue a token that is short enough for a PKCS#11 PIN")
 	flags.DurationVar(&ttl, "ttl", 0, "expire unless the client renews the token within this time")
 	flags.DurationVar(&lifetime, "expires-in", 0, "expire after this time even if renewed, such as 90d")
 	o.registerOut(cmd)

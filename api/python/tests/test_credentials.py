@@ -262,3 +262,8 @@ def test_wrong_ca_names_its_source(node: Node, tmp_path: Path, monkeypatch: pyte
     monkeypatch.setenv("CRYPTOSERVE_CA", str(ca))
     with pytest.raises(CertificateError, match=f"{node.url}.*{ca}"):
         works(CryptoServe("shop", token_file=file))
+
+
+@pytest.mark.parametrize("token", ["cs_token_" + "A" * 43, "cs_pin_" + "A" * 23])
+def test_token_given_as_a_path_is_not_quoted(token: str) -> None:
+    assert token not in files.describe(Path(token))

@@ -176,7 +176,7 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 		what.Session, _ = HashSession(token)
 		return i.authority.RevokeToken(ctx, call, what)
 	}
-	for _, prefix := range []string{OpaquePrefix, SecretIDPrefix} {
+	for _, prefix := range []string{OpaquePrefix, ShortPrefix, SecretIDPrefix} {
 		if hash, ok := hashCode(prefix, token); ok {
 			return i.authority.RevokeToken(ctx, call, authn.Revocation{Opaque: hash})
 		}

@@ -146,7 +146,7 @@ func (v *Verifier) SecretID(secretID string) (*rbac.Subject, error) {
 // ID, against the application's current record on every operation. A workload's token is also verified again every
 // minute, and whenever the records may have changed.
 func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
-	if hash, ok := hashCode(OpaquePrefix, token); ok {
+	if hash, ok := HashOpaqueToken(token); ok {
 		return v.directory.OpaqueSubject(hash)
 	}
 

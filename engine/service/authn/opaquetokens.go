@@ -24,11 +24,15 @@ const expiredTokenRetention = time.Hour
 
 var errTokensNeedVersion4 = fault.NeedsVersion("engine.token", "opaque tokens require", 4)
 
+// A node of an earlier release would store a short token's hash, but reject the token as malformed.
+var errShortTokensNeedVersion7 = fault.NeedsVersion("engine.token", "short tokens require", 7, "issue a regular token")
+
 // OpaqueTokenSpec describes a token or secret ID that a user issues.
 type OpaqueTokenSpec struct {
 	Hash     [32]byte // SHA-256 hash of the token
 	Name     string
 	SecretID bool // issue the secret ID of an AppRole login instead of a token
+	Short    bool // the token has the short format
 	// TTLSeconds is the time until the token expires unless it is renewed; 0 means that renewal is not needed.
 	// LifetimeSeconds is the time until it expires regardless; 0 means unlimited.
 	TTLSeconds, LifetimeSeconds int
@@ -43,6 +47,8 @@ func (s *OpaqueTokenSpec) check() error {
 		return fault.BadField("lifetime_seconds", "must be between 1 second and 3650 days")
 	case s.SecretID && s.TTLSeconds != 0:
 		return fault.BadField("ttl_seconds", "does not apply to a secret ID, which cannot be renewed; set a lifetime")
+	case s.SecretID && s.Short:
+		return fault.BadField("short", "does not apply to a secret ID")
 	case s.LifetimeSeconds != 0 && s.TTLSeconds > s.LifetimeSeconds:
 		return fault.BadField("ttl_seconds", "must not exceed the lifetime")
 	}
@@ -78,6 +84,9 @@ func (s *Service) IssueOpaqueToken(
 		}
 		if !s.store.View().Cluster().Since4() {
 			return nil, errTokensNeedVersion4
+		}
+		if spec.Short && !s.store.View().Cluster().Since7() {
+			return nil, errShortTokensNeedVersion7
 		}
 
 		wall := s.now().UnixMilli()

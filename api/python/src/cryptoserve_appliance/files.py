@@ -130,7 +130,7 @@ def bare_token(text: str) -> str:
 def describe(path: Path) -> str:
     """Returns a path for use in a message, unless it looks like a token that was passed as a path by mistake."""
     text = str(path)
-    is_token = re.match(r"eyJ[\w-]+\.|cs_(session|token)_", text)
+    is_token = re.match(r"eyJ[\w-]+\.|cs_(session|token|pin)_", text)
     return "(a token was given instead of a path)" if is_token else text
 
 

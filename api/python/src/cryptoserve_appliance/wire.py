@@ -1585,6 +1585,7 @@ class OpaqueTokensResponse(TypedDict):
 class IssueOpaqueTokenRequest(TypedDict):
     name: NotRequired[str]
     approle: NotRequired[bool]
+    short: NotRequired[bool]
     ttl_seconds: NotRequired[int]
     lifetime_seconds: NotRequired[int]
 
