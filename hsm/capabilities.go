@@ -2,7 +2,6 @@ package hsm
 
 import (
 	"errors"
-	"os/exec"
 	"strings"
 
 	"cryptoserve/engine/crypto/algs"
@@ -71,11 +70,10 @@ func (e untestedError) Error() string { return string(e) }
 
 // resultOf classifies the outcome of a procedure. A full HSM or a timeout says nothing about the feature.
 func resultOf(err error) Result {
-	_, crashed := errors.AsType[*exec.ExitError](err)
 	switch _, untested := errors.AsType[untestedError](err); {
 	case err == nil:
 		return Verified
-	case untested, outOfResources(err), errors.Is(err, ErrFull), helperLost(err) && !crashed:
+	case untested, outOfResources(err), errors.Is(err, ErrFull), helperLost(err) && !moduleCrashed(err):
 		return NotTested
 	default:
 		return Unsupported

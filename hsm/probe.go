@@ -182,7 +182,9 @@ func (x *probeRun) tryOnce(ctx context.Context, p procedure, profile *Profile) e
 	}
 	r := &rehearsal{probe: x, profile: profile, first: newSandbox(x.cfg, profile), second: newSandbox(x.cfg, profile)}
 	err := p.run(r, ctx)
-	x.aborted = errors.Join(r.second.remove(ctx), r.first.remove(ctx))
+	cleanup := errors.Join(r.second.remove(ctx), r.first.remove(ctx))
+
+	x.aborted = x.noteCrash(p.feature, err, cleanup)
 	if errors.Is(err, ErrPIN) {
 		x.aborted = errors.Join(err, x.aborted)
 	} else if ctx.Err() != nil {

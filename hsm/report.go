@@ -45,6 +45,7 @@ type Report struct {
 
 	profile *Profile
 	listed  []uint // the mechanism list
+	crash   string // the module's first crash, with advice
 }
 
 // Kind describes the HSM's support for one algorithm.
@@ -244,6 +245,9 @@ func (r *Report) writeVerdict(b *strings.Builder) {
 	}
 	say := func(format string, a ...any) { _, _ = fmt.Fprintf(b, format+"\n", a...) } // Builder writes cannot fail
 	say("")
+	if r.crash != "" {
+		say("crash: %s", r.crash)
+	}
 	for _, f := range r.Refused {
 		say("rejected: %s: %s; changed %s", f.Feature, f.Failure, f.Setting)
 	}
