@@ -1,7 +1,7 @@
 package sdk
 
 import (
-	"crypto/tls"
+	"context"
 	"errors"
 	"net/http"
 	"strings"
@@ -79,6 +79,11 @@ func (e *hintError) Error() string {
 
 func (e *hintError) Unwrap() error { return e.error }
 
+var settingNames = client.SettingNames{
+	Server: "the server address", CA: "CRYPTOSERVE_CA (or 'cryptoserve login --ca FILE')",
+	Timeout: "Config.Client.Timeout and the context's deadline",
+}
+
 // withHint appends a suggested fix to err, unless err already has one.
 func withHint(err error) error {
 	if err == nil {
@@ -101,15 +106,12 @@ func withHint(err error) error {
 		return &hintError{err, "the response did not come from CryptoServe; check HTTPS_PROXY and any proxy in " +
 			"front of the server"}
 	}
-	if connect, ok := errors.AsType[*client.ConnectError](err); ok {
-		if _, bad := errors.AsType[*tls.CertificateVerificationError](err); bad {
-			return &hintError{err, "set the appliance CA with CRYPTOSERVE_CA or 'cryptoserve login --ca FILE', " +
-				"and use a hostname listed in the server certificate"}
-		}
-		if strings.Contains(connect.Err.Error(), "proxyconnect") {
-			return &hintError{err, "check HTTPS_PROXY, or add the server to NO_PROXY"}
-		}
-		return &hintError{err, "check that the server is running and reachable at this address"}
+
+	if err == context.DeadlineExceeded { //nolint:errorlint // callers may compare the unwrapped error
+		return err
+	}
+	if advice := client.ConnectionAdvice(err, settingNames); advice != "" {
+		return &hintError{err, advice}
 	}
 	return err
 }

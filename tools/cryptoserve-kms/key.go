@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -82,10 +81,7 @@ func (k *remoteKey) decrypt(ctx context.Context, e encrypted) ([]byte, error) {
 
 // explain adds the operation and, where the appliance cannot know it, the fix.
 func (k *remoteKey) explain(operation string, err error) error {
-	var (
-		hint        string
-		certificate *tls.CertificateVerificationError
-	)
+	var hint string
 	switch {
 	case err == nil:
 		return nil
@@ -95,19 +91,13 @@ func (k *remoteKey) explain(operation string, err error) error {
 		hint = "; the context must exist, and the application needs its encrypt and decrypt grants"
 	case errors.Is(err, client.ErrDecryptFailed), errors.Is(err, client.ErrKeyState):
 		hint = "; check the key versions with 'cryptoserve key versions --context " + k.context + "'"
-	case hasTemporaryCertificate(err):
-		hint = "; the node presents a temporary certificate, so it is sealed or not set up; run 'cryptoserve status' on its host"
-	case errors.As(err, &certificate):
-		hint = "; set ca to the appliance's CA, and use hostnames that the nodes' certificates list"
+	default:
+		names := client.SettingNames{Server: "servers", CA: "ca", Timeout: "node_timeout"}
+		if advice := client.ConnectionAdvice(err, names); advice != "" {
+			hint = "; " + advice
+		}
 	}
 	return fmt.Errorf("%s in context %s: %w%s", operation, k.context, err, hint)
-}
-
-// hasTemporaryCertificate reports whether a connection failed because the peer claims to be a sealed or new node.
-func hasTemporaryCertificate(err error) bool {
-	failed, ok := errors.AsType[*tls.CertificateVerificationError](err)
-	return ok && len(failed.UnverifiedCertificates) == 1 &&
-		failed.UnverifiedCertificates[0].Subject.CommonName == wire.TemporaryCertificateName
 }
 
 // isRejection reports whether the appliance has decided against a request, as opposed to being unavailable.

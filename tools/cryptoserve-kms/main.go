@@ -169,7 +169,7 @@ func exitCode(err error) int {
 		case http.StatusConflict:
 			return exitConflict
 		}
-	case hasTemporaryCertificate(err):
+	case client.TemporaryCertificate(err) != nil:
 		return exitNotReady
 	case errors.As(err, &certificate): // retrying cannot fix it
 	case errors.As(err, &connect), errors.Is(err, context.DeadlineExceeded):

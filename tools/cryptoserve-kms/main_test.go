@@ -69,11 +69,12 @@ func TestCommandLine(t *testing.T) {
 	expect(exitNotReady, "sealed", "check", "--ca", ca, "--server", untrustedServer(t, wire.TemporaryCertificateName))
 	unlisted := untrustedServer(t, "other")
 	expect(exitError, "set ca", "check", "--ca", ca, "--server", unlisted)
+	expect(exitError, "check the clocks", "check", "--ca", ca, "--server", unlisted)
 	expect(exitError, "system roots", "check", "--server", unlisted)
 	expect(exitOK, "only if the file lists one of the servers", "--help")
 }
 
-// untrustedServer returns the URL of a server with a self-signed certificate.
+// untrustedServer returns the URL of a server with an expired, self-signed certificate.
 func untrustedServer(t *testing.T, name string) string {
 	t.Helper()
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))

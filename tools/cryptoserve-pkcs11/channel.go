@@ -5,10 +5,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"strings"
 	"sync/atomic"
@@ -218,12 +216,5 @@ func (h *helper) handle(d *decoder, warning *atomic.Pointer[string]) ([]byte, er
 	pin = strings.TrimRight(pin, "\r\n") // some consumers pass the whole content of a PIN file
 	r := &request{&h.settings, d, api.WithToken(client.StaticToken(pin)), h.settings.Contexts[slot], warning, pin}
 	result, err := run(r, ctx)
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("no response from %s in time: %w", strings.Join(h.settings.Servers, ","), err)
-	}
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		err = fmt.Errorf("%w; set 'ca' or CRYPTOSERVE_CA to the appliance's CA, and use a hostname that is listed in "+
-			"the node's certificate", err)
-	}
-	return result, err
+	return result, r.explain(err)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"cryptoserve/api/client"
 )
@@ -29,6 +30,23 @@ func returnCode(err error) uint64 {
 		return f.code
 	}
 	return ckrGeneralError
+}
+
+var settingNames = client.SettingNames{
+	Server: "'servers' or CRYPTOSERVE_SERVER", CA: "'ca' or CRYPTOSERVE_CA", Timeout: "'timeout'",
+}
+
+// explain adds the cause and the fix to a connection failure. It returns other errors, and nil, unchanged.
+func (s *settings) explain(err error) error {
+	advice := client.ConnectionAdvice(err, settingNames)
+	if advice == "" {
+		return err
+	}
+
+	if _, namesServer := errors.AsType[*client.ConnectError](err); !namesServer {
+		err = fmt.Errorf("no response from %s in time: %w", strings.Join(s.Servers, ","), err)
+	}
+	return fmt.Errorf("%w; %s", err, advice)
 }
 
 // statusCodes maps HTTP statuses to an operation's return codes.

@@ -137,8 +137,6 @@ func hintFor(err error) string {
 	var hint *hintError
 	var usage *usageError
 	var problem *client.Error
-	var connect *client.ConnectError
-	var certificate *tls.CertificateVerificationError
 	var file *userfile.Error
 	var format *credentials.FormatError
 	switch {
@@ -161,25 +159,12 @@ func hintFor(err error) string {
 	case errors.Is(err, client.ErrCut):
 		return "retry; if the transfer is interrupted again, check the node's log and whether the input is " +
 			"corrupt or truncated"
-	case temporaryCertificate(err) != nil:
-		return "the node presents a temporary certificate, so it is sealed or not set up; run 'cryptoserve status' " +
-			"on its host"
-	case errors.As(err, &certificate) && strings.Contains(err.Error(), "has expired or is not yet valid"): // x509 reports an expired CA only in the message
-		return "check the clocks on this host and the node; if both are correct, the certificate in --ca has " +
-			"expired or was issued with an incorrect clock. To get the current CA, have an operator run 'cryptoserved cluster ca " +
-			"--config FILE' on the node's host"
-	case errors.As(err, &certificate):
-		return "set the node's CA with --ca, and use a hostname in --server that is listed in the node's certificate"
-	case errors.As(err, &connect):
-		return "check --server, the network and that the node is running"
 	case errors.Is(err, client.ErrAnswer):
 		return "check that --server points to a CryptoServe node"
 	case errors.Is(err, client.ErrNoToken):
 		return "run 'cryptoserve login', or provide an access token with --token-file or CRYPTOSERVE_TOKEN_FILE"
-	case errors.Is(err, context.DeadlineExceeded):
-		return "check the node with 'cryptoserve status', or increase --timeout"
 	default:
-		return ""
+		return client.ConnectionAdvice(err, client.SettingNames{Server: "--server", CA: "--ca", Timeout: "--timeout"})
 	}
 }
 

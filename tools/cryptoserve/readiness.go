@@ -42,7 +42,7 @@ func (a *app) awaitReady(ctx context.Context) error {
 			return nil
 		case errors.Is(err, errNotReady):
 			why = err
-		case ctx.Err() == nil && !local && exitCode(err) != exitNotReady && temporaryCertificate(err) == nil:
+		case ctx.Err() == nil && !local && exitCode(err) != exitNotReady && client.TemporaryCertificate(err) == nil:
 			return err
 		}
 		select {
@@ -83,17 +83,6 @@ func (a *app) checkReady(ctx context.Context, to connection) error {
 	return err
 }
 
-// temporaryCertificate returns the certificate that failed verification in err, if it claims to be the temporary
-// certificate of a sealed or unprovisioned node. Anyone can make that claim.
-func temporaryCertificate(err error) *x509.Certificate {
-	failed, ok := errors.AsType[*tls.CertificateVerificationError](err)
-	if !ok || len(failed.UnverifiedCertificates) != 1 ||
-		failed.UnverifiedCertificates[0].Subject.CommonName != wire.TemporaryCertificateName {
-		return nil
-	}
-	return failed.UnverifiedCertificates[0]
-}
-
 // unverifiedNextSteps has the next step for each state in which a node presents a temporary certificate.
 var unverifiedNextSteps = map[string]string{
 	wire.StateSealed:        "Run 'cryptoserve unseal' on the node's host.",
@@ -103,7 +92,7 @@ var unverifiedNextSteps = map[string]string{
 // unverifiedState diagnoses a request that failed because the node presented a temporary certificate. The peer is not
 // authenticated, so the request carries no credential, and the response only selects one of unverifiedNextSteps.
 func (a *app) unverifiedState(ctx context.Context, to connection, failure error) (wire.State, bool) {
-	certificate := temporaryCertificate(failure)
+	certificate := client.TemporaryCertificate(failure)
 	if certificate == nil {
 		return wire.State{}, false
 	}

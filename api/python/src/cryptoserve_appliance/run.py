@@ -14,7 +14,7 @@ from typing import Any, AsyncIterator, Callable, Dict, Iterator, Optional, Tuple
 
 import httpx
 
-from . import nodes
+from . import advice, nodes
 from .errors import CertificateError, ConnectionFailed, CredentialFileError, StreamCutError
 from .files import Name, Place
 from .protocol import Answer, Delegate, Exchange, Pause, Probe, Search, Steps, Turn
@@ -145,17 +145,19 @@ class _Runner:
 
     def _failure(self, error: Exception, node: str) -> ConnectionFailed:
         """Converts a transport error to ConnectionFailed or CertificateError."""
-        cause: Optional[BaseException] = error
-        while cause is not None:
+        for cause in advice.causes(error):
             if isinstance(cause, ssl.SSLCertVerificationError):
                 text = f"cannot verify the certificate of {node} with {self._ca_source}: {cause.verify_message}"
-                return CertificateError(text, sent=False)
-            cause = cause.__cause__ or cause.__context__
-        text, timed_out = str(error) or type(error).__name__, isinstance(error, httpx.TimeoutException)
-        if isinstance(error, NOT_SENT):
-            return ConnectionFailed(f"cannot reach {node}: {text}", sent=False, timed_out=timed_out)
-        text = f"the connection to {node} failed before the response was complete: {text}"
-        return ConnectionFailed(text, sent=True, timed_out=timed_out)
+                return CertificateError(text, sent=False, hint=advice.for_certificate(cause, self._tls))
+
+        sent = not isinstance(error, NOT_SENT)
+        what = f"the connection to {node} failed before the response was complete" if sent else f"cannot reach {node}"
+        return ConnectionFailed(
+            f"{what}: {str(error) or type(error).__name__}",
+            sent=sent,
+            hint=advice.for_network(error, node, sent),
+            timed_out=isinstance(error, httpx.TimeoutException),
+        )
 
 
 class Blocking(_Runner):
@@ -384,7 +386,8 @@ async def _first(sending: asyncio.Future[Any], probe: asyncio.Future[Any]) -> No
 
 
 def _unresponsive(node: str) -> ConnectionFailed:
-    return ConnectionFailed(f"{node} responded neither to a request nor to a liveness probe", sent=True, timed_out=True)
+    text = f"{node} responded neither to a request nor to a liveness probe"
+    return ConnectionFailed(text, sent=True, hint=advice.TIMEOUT, timed_out=True)
 
 
 def _cut(error: Exception) -> StreamCutError:

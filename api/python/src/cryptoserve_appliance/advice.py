@@ -1,0 +1,96 @@
+"""The causes of connection failures, and their fixes. Keep in sync with api/client/advice.go."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+import time
+from typing import Iterator, Optional
+from urllib.parse import urlsplit
+from urllib.request import getproxies, proxy_bypass
+
+import httpx
+
+from .errors import CertificateError, ConnectionFailed
+
+# OpenSSL's X509_V_ERR codes.
+NOT_YET_VALID = 9
+EXPIRED = 10
+SELF_SIGNED = 18
+INVALID_CHAIN = (25, 26, 47, 48)  # path length, purpose and name constraints
+WRONG_NAME = (62, 64)  # hostname and IP address
+# Depending on its version, OpenSSL reports one of these if the peer does not use TLS.
+NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG")
+
+TIMEOUT = (
+    "the request timed out; check the address and any firewall, check the node with 'cryptoserve status', "
+    "or increase the timeout"
+)
+PROXY = "the connection through the proxy failed; check HTTPS_PROXY, or add the server to NO_PROXY"
+VALIDITY = (
+    "check the clocks on this host and the node; if both are correct, the certificate must be replaced. To get the "
+    "current CA, have an operator run 'cryptoserved cluster ca --config FILE' on the node's host, "
+    "and set CRYPTOSERVE_CA to the result"
+)
+
+
+def causes(error: Optional[BaseException]) -> Iterator[BaseException]:
+    """Yields an error and its causes, outermost first."""
+    while error is not None:
+        yield error
+        yield from getattr(error, "exceptions", ())  # anyio groups the errors of a host's addresses
+        error = error.__cause__ or error.__context__
+
+
+def for_certificate(error: ssl.SSLCertVerificationError, trusted: ssl.SSLContext) -> str:
+    """Explains why the server's certificate was rejected."""
+    if error.verify_code in (NOT_YET_VALID, EXPIRED):
+        name = "the CA certificate" if _has_only_invalid_cas(trusted) else "the node's certificate or an issuer"
+        problem = "has expired" if error.verify_code == EXPIRED else "is not valid yet"
+        return f"{name} {problem} by this host's clock; {VALIDITY}"
+    if error.verify_code in WRONG_NAME:
+        return "the node's certificate is for other names; use one of them in the server address"
+    if error.verify_code in INVALID_CHAIN:
+        return "the node's certificate chain is not valid for this TLS server; have an operator replace it"
+    if error.verify_code == SELF_SIGNED:  # the ssl module does not reveal a rejected certificate's name
+        return (
+            "a node presents such a temporary certificate while it is sealed or not set up; "
+            f"run 'cryptoserve status' on its host; for any other server, {CertificateError.hint}"
+        )
+    return f"the node's certificate is not from a trusted CA; {CertificateError.hint}"
+
+
+def _has_only_invalid_cas(trusted: ssl.SSLContext) -> bool:
+    now = time.time()
+    valid = [
+        ssl.cert_time_to_seconds(str(ca["notBefore"])) <= now <= ssl.cert_time_to_seconds(str(ca["notAfter"]))
+        for ca in trusted.get_ca_certs()
+    ]
+    return bool(valid) and not any(valid)
+
+
+def for_network(error: Exception, node: str, sent: bool) -> str:
+    """Explains any other failure of a connection to the base URL ``node``."""
+    if isinstance(error, httpx.TimeoutException):
+        return TIMEOUT
+    if isinstance(error, httpx.ProxyError):
+        return PROXY
+
+    for cause in causes(error):
+        if isinstance(cause, (socket.gaierror, ConnectionRefusedError)) and _uses_proxy(node):
+            return PROXY
+        if isinstance(cause, socket.gaierror):
+            return "the hostname cannot be resolved; check the address and this host's DNS settings"
+        if isinstance(cause, ConnectionRefusedError):
+            return f"nothing accepts connections on that port; {ConnectionFailed.hint}"
+        if isinstance(cause, ssl.SSLError) and getattr(cause, "reason", "") in NOT_TLS:
+            return "the port serves plain HTTP or another protocol instead of TLS; use the node's API port"
+
+    if sent:
+        return "the connection was interrupted; check the node's log, and any proxy in front of it"
+    return ConnectionFailed.hint
+
+
+def _uses_proxy(node: str) -> bool:
+    proxies = getproxies()
+    return ("https" in proxies or "all" in proxies) and not proxy_bypass(urlsplit(node).netloc)
