@@ -54,9 +54,9 @@ func Status(c *wire.KeyCertificate, now time.Time) string {
 	return Valid
 }
 
-// Chain returns the certification path in a file as PEM, leaf first, and the certificates that it leaves out. The text
+// Chain returns the leaf in a file and its issuers as PEM, and describes the certificates that it skips. The text
 // never contains anything else from the file. parse is one of the parsers of package certfile.
-func Chain(data []byte, parse func([]byte) ([]*x509.Certificate, error)) (text string, unused []*x509.Certificate, _ error) {
+func Chain(data []byte, parse func([]byte) ([]*x509.Certificate, error)) (text string, skipped []string, _ error) {
 	certificates, err := parse(data)
 	if err != nil {
 		if text = irregularChain(data); text != "" {
@@ -64,8 +64,8 @@ func Chain(data []byte, parse func([]byte) ([]*x509.Certificate, error)) (text s
 		}
 		return "", nil, err
 	}
-	chain, err := certfile.Build(certificates, nil, time.Now())
-	return string(certfile.EncodePEM(chain.Path...)), chain.Unused, err
+	kept, skipped, err := certfile.Bundle(certificates, time.Now())
+	return string(certfile.EncodePEM(kept...)), skipped, err
 }
 
 // irregularChain reads certificates that crypto/x509 rejects: one in DER, or an ordered chain in PEM. It returns "" for

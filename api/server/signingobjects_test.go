@@ -288,7 +288,7 @@ func TestCertificateChains(t *testing.T) {
 	chain := f.chainFor("invoices", 1)
 	f.expectAs(f.token, store(chain), http.StatusForbidden, "signing grant")
 	f.expectResponse(store(pemInJSON("CERTIFICATE", rootCertificate())), http.StatusBadRequest, "another public key")
-	f.expectResponse(store(chain+chain), http.StatusBadRequest, "not issued by the next")
+	f.expectResponse(store(chain+chain), http.StatusBadRequest, "certificate 3 issued none")
 	secret := []byte("a secret that must not be repeated")
 	if a := f.run(store(chain + pemInJSON("PRIVATE KEY", secret))); a.StatusCode != http.StatusBadRequest ||
 		bytes.Contains(a.body, []byte(b64(string(secret))[:16])) {

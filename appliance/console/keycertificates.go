@@ -186,12 +186,12 @@ func storeCertificate(v *request, name string, f formValues) (outcome, error) {
 		f.Del("pem") // so that the rejected form does not repeat it
 		return outcome{}, &fieldError{"pem", "must not contain a private key"}
 	}
-	chain, unused, err := keycert.Chain([]byte(f.text("pem")), certfile.PublicCertificates)
+	chain, skipped, err := keycert.Chain([]byte(f.text("pem")), certfile.PublicCertificates)
 	switch {
 	case err != nil:
 		return outcome{}, &fieldError{"pem", "is not valid: " + err.Error()}
-	case len(unused) > 0:
-		return outcome{}, &fieldError{"pem", "does not lead to " + certfile.Describe(unused[0]) + "; remove it or add the missing issuer"}
+	case len(skipped) > 0:
+		return outcome{}, &fieldError{"pem", "contains " + skipped[0] + "; remove it, or add any missing issuer"}
 	}
 	_, err = v.api.StoreCertificateChain(v.ctx, name, wire.StoreCertificateChainRequest{PEM: chain})
 	return outcome{}, err

@@ -79,12 +79,12 @@ it keeps signing for clients that select it, until you run 'key withdraw'.`,
 				return err
 			}
 			defer clear(data)
-			text, unused, err := keycert.Chain(data, parse)
+			text, skipped, err := keycert.Chain(data, parse)
 			if err != nil {
 				return fmt.Errorf("failed to read the certificate from %s: %w", args[1], err)
 			}
-			for _, c := range unused {
-				a.note("warning: skipped %s, which is not part of the chain", certfile.Describe(c))
+			for _, description := range skipped {
+				a.note("warning: skipped %s", description)
 			}
 			req := wire.StoreCertificateChainRequest{PEM: text}
 			return callAndPrint(cmd.Context(), a, withArgs((*client.Client).StoreCertificateChain, args[0], req), keyView)

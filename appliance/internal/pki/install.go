@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
@@ -65,11 +66,11 @@ func (i Installer) Check(certificates []*x509.Certificate, key crypto.Signer, ro
 	if len(missing) == len(names) {
 		return c, fmt.Errorf("it is not valid for any of the node's names (%s)", strings.Join(missing, ", "))
 	}
-	c.addWarnings(chain, roots != nil, missing)
+	c.addWarnings(chain, roots != nil, missing, now)
 	return c, nil
 }
 
-func (c *Candidate) addWarnings(chain certfile.Chain, verified bool, missing []string) {
+func (c *Candidate) addWarnings(chain certfile.Chain, verified bool, missing []string, now time.Time) {
 	warn := func(text string) { c.Warnings = append(c.Warnings, text) }
 	if c.key != nil {
 		warn("the private key is stored in the data directory, not in the HSM")
@@ -83,7 +84,7 @@ func (c *Candidate) addWarnings(chain certfile.Chain, verified bool, missing []s
 	}
 	for _, unused := range chain.Unused {
 		if !slices.Contains(c.certificates, unused) {
-			warn("ignored " + certfile.Describe(unused) + ", which is not part of the chain")
+			warn("ignored " + certfile.DescribeUnused(unused, c.certificates, now))
 		}
 	}
 	if len(missing) > 0 {

@@ -17,11 +17,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-const (
-	maxChain = 8
-	// issuerIDBytes is the length of the ID of a stored issuer, which is that of a typical key identifier.
-	issuerIDBytes = 20
-)
+// issuerIDBytes is the length of the ID of a stored issuer, which is that of a typical key identifier.
+const issuerIDBytes = 20
 
 func (s *Service) newCertificate(c certfile.Outline, l keys.ObjectLabel) keys.Certificate {
 	return keys.Certificate{
@@ -120,7 +117,7 @@ func (s *Service) StoreCertificateChain(ctx context.Context, c *usecase.Call, na
 		return k.Context, nil
 	}
 	w, err := s.change(ctx, c, &r, write{action: rbac.StoreCertificateChain, locate: locate, build: func(w *viewer) (command.Command, error) {
-		chain, err := certfile.ParseOutlines([]byte(text), maxChain, keys.MaxCertificateBytes)
+		chain, err := certfile.ParseOutlines([]byte(text), certfile.MaxBundle, keys.MaxCertificateBytes)
 		if err != nil {
 			return nil, fault.BadField("pem", err.Error())
 		}

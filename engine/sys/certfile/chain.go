@@ -36,7 +36,14 @@ type Chain struct {
 // Build orders certificates into the path of the leaf for key. If key is nil, the leaf is the only certificate that
 // issued none of the others. Where there are several versions of a certificate, Build prefers one that is valid at now.
 func Build(certificates []*x509.Certificate, key crypto.PublicKey, now time.Time) (Chain, error) {
-	leaves, err := findLeaves(certificates, key)
+	return build(certificates, key, now, issued)
+}
+
+// linkTest reports whether parent is an issuer of child.
+type linkTest func(parent, child *x509.Certificate) bool
+
+func build(certificates []*x509.Certificate, key crypto.PublicKey, now time.Time, linked linkTest) (Chain, error) {
+	leaves, err := findLeaves(certificates, key, linked)
 	if err != nil {
 		return Chain{}, err
 	}
@@ -44,15 +51,15 @@ func Build(certificates []*x509.Certificate, key crypto.PublicKey, now time.Time
 	for next := preferred(leaves, now); next != nil; {
 		child := next
 		c.Path, c.Unused = append(c.Path, child), slices.DeleteFunc(c.Unused, child.Equal)
-		if issued(child, child) {
+		if linked(child, child) {
 			break
 		}
-		next = preferred(filter(c.Unused, func(parent *x509.Certificate) bool { return issued(parent, child) }), now)
+		next = preferred(filter(c.Unused, func(parent *x509.Certificate) bool { return linked(parent, child) }), now)
 	}
 	return c, nil
 }
 
-func findLeaves(certificates []*x509.Certificate, key crypto.PublicKey) ([]*x509.Certificate, error) {
+func findLeaves(certificates []*x509.Certificate, key crypto.PublicKey, linked linkTest) ([]*x509.Certificate, error) {
 	if key != nil {
 		leaves := filter(certificates, func(c *x509.Certificate) bool {
 			public, ok := c.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
@@ -65,7 +72,7 @@ func findLeaves(certificates []*x509.Certificate, key crypto.PublicKey) ([]*x509
 	}
 	leaves := filter(certificates, func(c *x509.Certificate) bool {
 		return !slices.ContainsFunc(certificates, func(other *x509.Certificate) bool {
-			return other != c && issued(c, other)
+			return other != c && linked(c, other)
 		})
 	})
 	if len(leaves) > 1 {
@@ -94,7 +101,7 @@ func preferred(candidates []*x509.Certificate, now time.Time) *x509.Certificate 
 
 func byExpiry(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 
-// issued reports whether parent signed child. Verify checks whether it was allowed to.
+// issued reports whether parent signed child in a way that Go clients accept. Verify checks whether it was allowed to.
 func issued(parent, child *x509.Certificate) bool {
 	if !bytes.Equal(parent.RawSubject, child.RawIssuer) {
 		return false
@@ -122,10 +129,14 @@ func (c Chain) FirstToExpire() *x509.Certificate { return slices.MinFunc(c.Path,
 // Alternatives returns the unused certificates that are valid at now and continue the path toward another root, such as
 // a cross-signed version of its root. A peer that trusts only that other root needs them.
 func (c Chain) Alternatives(now time.Time) []*x509.Certificate {
+	return c.alternatives(now, issued)
+}
+
+func (c Chain) alternatives(now time.Time, linked linkTest) []*x509.Certificate {
 	reached := slices.Clone(c.Path)
 	for i := 0; i < len(reached); i++ {
 		for _, parent := range c.Unused {
-			if !slices.ContainsFunc(reached, parent.Equal) && CheckValidity(parent, now) == nil && issued(parent, reached[i]) {
+			if !slices.ContainsFunc(reached, parent.Equal) && CheckValidity(parent, now) == nil && linked(parent, reached[i]) {
 				reached = append(reached, parent)
 			}
 		}
@@ -165,20 +176,30 @@ func (c Chain) Verify(usage x509.ExtKeyUsage, roots *x509.CertPool, now time.Tim
 	if roots == nil {
 		if err := c.checkComplete(); err != nil {
 			if _, notPublic := c.Leaf().Verify(options); notPublic != nil { // the system roots may complete it
-				return err
+				return c.explainGap(err)
 			}
 		}
 		options.Roots = Pool([]*x509.Certificate{c.Top()})
 	}
 	_, err := c.Leaf().Verify(options)
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown && roots != nil {
-		return fmt.Errorf("%w: it does not lead to a trusted CA; add the certificate of %q to the chain or to the CA "+
-			"file", ErrMissingIssuer, Name(c.Top().RawIssuer))
+		return c.explainGap(fmt.Errorf("%w: it does not lead to a trusted CA; add the certificate of %q to the chain "+
+			"or to the CA file", ErrMissingIssuer, Name(c.Top().RawIssuer)))
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w; ask the CA for a certificate that its constraints allow", ErrPath, err)
 	}
 	return nil
+}
+
+// explainGap replaces the error for a missing issuer if adding the issuer would not help.
+func (c Chain) explainGap(missing error) error {
+	top := c.Top()
+	if top.SignatureAlgorithm != x509.UnknownSignatureAlgorithm || signed(top, top) {
+		return missing
+	}
+	return fmt.Errorf("%w: Go clients do not support the signature algorithm of %s; reissue it with RSA or ECDSA and "+
+		"SHA-256, SHA-384 or SHA-512, and for PSS with a salt as long as the digest", ErrPath, Describe(top))
 }
 
 // checkLink checks one certificate of the path, with more specific errors than x509.Certificate.Verify returns.

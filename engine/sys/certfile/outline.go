@@ -2,14 +2,12 @@ package certfile
 
 import (
 	"bytes"
-	"crypto/fips140"
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -52,8 +50,8 @@ func ParseOutline(der []byte) (Outline, error) {
 	}, nil
 }
 
-// ParseOutlines parses a chain in PEM, in which each certificate is issued by the next. Its errors complete a sentence
-// about the input, and quote nothing from it.
+// ParseOutlines parses a leaf in PEM and its issuers, each of which follows a certificate that it issued. Its errors
+// complete a sentence about the input, and quote nothing from it.
 func ParseOutlines(text []byte, maxCertificates, maxBytes int) (chain []Outline, _ error) {
 	blocks := bytes.Count(text, []byte("-----BEGIN")) // pem.Decode skips malformed ones
 	if blocks == 0 || blocks > maxCertificates {
@@ -68,29 +66,22 @@ func ParseOutlines(text []byte, maxCertificates, maxBytes int) (chain []Outline,
 		if err != nil || len(c.DER) > maxBytes {
 			return nil, fmt.Errorf("block %d must be an X.509 certificate of at most %d bytes", i+1, maxBytes)
 		}
-		if i > 0 && !c.issued(chain[i-1]) {
-			return nil, fmt.Errorf("certificate %d was not issued by the next one; list each issuer after its subject", i)
+		if i > 0 && !slices.ContainsFunc(chain, c.issued) {
+			return nil, fmt.Errorf("certificate %d issued none of those before it; list each issuer after its subject", i+1)
 		}
 		chain = append(chain, c)
 	}
 	return chain, nil
 }
 
-// maxLinkKeyBytes limits the work of checking a signature. It allows RSA keys of 8192 bits.
-const maxLinkKeyBytes = 1100
-
-// issued compares the names, and checks the signature if crypto/x509 can. It detects mistakes, and establishes no trust.
+// issued is like signed, but compares only the names if crypto/x509 cannot parse both certificates.
 func (o Outline) issued(child Outline) bool {
-	if !bytes.Equal(o.Subject, child.Issuer) && !strings.EqualFold(Name(o.Subject), Name(child.Issuer)) {
-		return false
-	}
 	issuer, issuerErr := x509.ParseCertificate(o.DER)
 	c, err := x509.ParseCertificate(child.DER)
-	if issuerErr != nil || err != nil || len(o.PublicKey) > maxLinkKeyBytes {
-		return true
+	if issuerErr != nil || err != nil {
+		return sameName(o.Subject, child.Issuer)
 	}
-	fips140.WithoutEnforcement(func() { err = issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) })
-	return err == nil || errors.Is(err, x509.ErrUnsupportedAlgorithm) || errors.As(err, new(x509.InsecureAlgorithmError))
+	return signed(issuer, c)
 }
 
 // Names returns the subject alternative names, or nothing if crypto/x509 cannot parse the certificate.
