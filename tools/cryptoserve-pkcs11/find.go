@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
@@ -67,6 +68,9 @@ func (r *request) search(ctx context.Context, wanted template) ([]byte, error) {
 	if filter.Label != "" {
 		wanted = wanted.without(ckaLabel)
 	}
+
+	orderCertificates(listed, time.Now())
+
 	var out encoder
 	for i := range listed {
 		o, err := newObject(&listed[i]) // a newer appliance may have objects that this module cannot use
