@@ -55,25 +55,19 @@ func TestGeneratedKeySignsUntilWithdrawn(t *testing.T) {
 	f.mustRun("POST <generated>/rotate", signWithVersion(key, 3)) // it took over the label
 }
 
-func TestGeneratedKeyIsDeletedWithItsUnusedSuccessor(t *testing.T) {
+// The successor's public key may be published before its first signature.
+func TestGeneratedKeyIsDeletedWithoutItsSuccessor(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	key := f.generateSigningKey().Key
 
-	f.mustRun("POST <generated>/rotate", "DELETE <private>")
+	f.mustRun("POST <generated>/rotate", "DELETE <private>", signWithVersion(key, 2))
+	f.expectObjects("label=web", "pri:web pub:web")
+	f.expectResponse("GET <generated>", http.StatusOK, `"certified":true`)
+
+	f.mustRun("DELETE /api/v1/signing-objects/" + f.tenant().NamedKey(key).ActiveKey + ".private")
 	f.expectObjects("label=web", "")
 	f.expectResponse("GET <generated>", http.StatusOK, `"label":"web"`, `"deleted":true`)
-
-	successor := "/api/v1/signing-objects/" + f.tenant().NamedKey(key).ActiveKey + ".private"
-	f.mustRun("DELETE "+successor, "POST <first>/cancel-destroy", signWithVersion(key, 1))
-}
-
-func TestGeneratedKeyLeavesASuccessorThatHasSigned(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	sign := signWithVersion(f.generateSigningKey().Key, 2)
-
-	f.mustRun("POST <generated>/rotate", sign, "DELETE <private>", sign)
 }
 
 func TestGeneratedKeyOfAnEarlierReleaseSurvivesRotation(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/hsmkeys"
 	"cryptoserve/engine/service/keyops"
 	"cryptoserve/engine/service/keyversions"
@@ -24,7 +23,6 @@ const op = "engine.signing"
 // Keyring is the part of keyring.Service that the service uses.
 type Keyring interface {
 	EvictKey(id string)
-	Usage(tenant usecase.TenantView, keyID string) keys.Usage
 }
 
 // Deps holds the parts of the engine that the service uses. All are required.

@@ -245,17 +245,11 @@ func (s *Service) LabelSigningObject(
 	return s.displayed(o), nil
 }
 
-// findToDelete is like find, but also returns the objects that went with a deleted private key: its public key and its
-// unused successor. Clients delete those next.
+// findToDelete is like find, but also returns the public key of a deleted private key. Clients delete that next.
 func (w *viewer) findToDelete(ref keys.ObjectRef) (*Object, error) {
 	v := w.tenant.Version(ref.ID)
 	scheduled := v != nil && v.DestroyAt != 0 && v.Objects != nil
-	if !scheduled || !w.sees(v.Context) {
-		return w.find(ref)
-	}
-
-	isSuccessor := v.Deleted && v.Number > 1 && !v.Certified
-	if ref.Class == keys.PublicKeyObject || ref.Class == keys.PrivateKeyObject && isSuccessor {
+	if ref.Class == keys.PublicKeyObject && scheduled && w.sees(v.Context) {
 		return w.keyObject(w.tenant.NamedKey(v.KeyName), v, ref.Class, nil), nil
 	}
 	return w.find(ref)
@@ -266,16 +260,6 @@ var errNeedsApproval = fault.New(fault.Forbidden, op, "the tenant requires appro
 
 // DeleteSigningObject removes a certificate, hides a public key, or schedules the destruction of a private key.
 func (s *Service) DeleteSigningObject(ctx context.Context, c *usecase.Call, object string) error {
-	// The successor goes first, so that a retry can complete an interrupted deletion.
-	if successor := s.unusedSuccessor(ctx, c, keys.ParseObjectRef(object)); successor != "" {
-		if err := s.deleteObject(ctx, c, successor); err != nil {
-			return err
-		}
-	}
-	return s.deleteObject(ctx, c, object)
-}
-
-func (s *Service) deleteObject(ctx context.Context, c *usecase.Call, object string) error {
 	var evicted string
 	build := func(w *viewer, o *Object) (command.Command, error) {
 		settings := w.tenant.Record().EffectiveSettings()
