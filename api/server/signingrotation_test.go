@@ -52,7 +52,12 @@ func TestGeneratedKeySignsUntilWithdrawn(t *testing.T) {
 	f.mustRun("POST <first>/withdraw")
 	f.expectResponse(signWithVersion(key, 1), http.StatusConflict, "withdrawn")
 	f.expectObjects("id=01", "")
-	f.mustRun("POST <generated>/rotate", signWithVersion(key, 3)) // it took over the label
+	if left := f.State.View().CertifiedVersions(); len(left) != 0 {
+		t.Errorf("the withdrawal certified %s", left[0].ID)
+	}
+
+	f.mustRun(signWithVersion(key, 3), "POST <generated>/rotate")
+	f.expectResponse(signWithVersion(key, 3), http.StatusConflict, "replaced")
 }
 
 // The successor's public key may be published before its first signature.

@@ -53,11 +53,15 @@ func createdUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint3
 	//
 	// If a master key's activation time is in the future, treat it as already active when the key was created.
 	// Otherwise every new key version would appear to predate that master key.
-	byTime, own := uint32(1), false
+	byTime := uint32(1)
+	own := false
 	for _, m := range masters {
 		activeThen := m.ActiveAt != 0 && (m.ActiveAt <= v.CreatedAt || m.ActiveAt > now)
-		if activeThen && (m.Tenant == v.Tenant || m.Tenant == "" && !own) {
-			byTime, own = m.Generation, m.Tenant != ""
+		sharedApplies := m.Tenant == "" && !own
+		applies := m.Tenant == v.Tenant || sharedApplies
+		if activeThen && applies {
+			byTime = m.Generation
+			own = m.Tenant != ""
 		}
 	}
 	return min(byTime, origin)

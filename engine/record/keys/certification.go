@@ -11,7 +11,8 @@ type KeyIndex interface {
 // MayCountAsCertified is the part of CountsAsCertified that depends only on the version's own record.
 func (v *Version) MayCountAsCertified() bool {
 	inUse := v.State == Active || v.State == Suspended
-	return v.KeepsSigning() || v.Objects != nil && inUse && !v.Withdrawn
+	servesApplication := v.Objects != nil && inUse && !v.Withdrawn
+	return v.KeepsSigning() || servesApplication
 }
 
 // CountsAsCertified reports whether v, one of the key's versions, signs after a rotation. Besides the certified
@@ -22,8 +23,10 @@ func (o *NamedKey) CountsAsCertified(v *Version, versions []*Version) bool {
 		return v.KeepsSigning()
 	}
 
-	alsoListed := func(other *Version) bool { return other.ID != v.ID && o.HasObjects(other) }
-	return v.MayCountAsCertified() && !slices.ContainsFunc(versions, alsoListed)
+	// A withdrawal must not pass the certification on, because the same incident may have exposed the successor.
+	listedOrWithdrawn := func(other *Version) bool { return other.Withdrawn || o.HasObjects(other) }
+	preempts := func(other *Version) bool { return other.ID != v.ID && listedOrWithdrawn(other) }
+	return v.MayCountAsCertified() && !slices.ContainsFunc(versions, preempts)
 }
 
 // CertifiedIn is NamedKey.CountsAsCertified for a caller that has only the version.
