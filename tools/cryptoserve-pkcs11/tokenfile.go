@@ -83,7 +83,7 @@ func (r *request) findPublic(ctx context.Context) ([]byte, error) {
 
 	r.api = r.api.WithToken(client.StaticToken(r.Listing.Token))
 	found, err := r.search(ctx, append(wanted, flag(ckaPrivate, false)))
-	if isDenial(err) {
+	if isDenial(err) || errors.Is(err, client.ErrNoToken) {
 		r.warnOfListing(fmt.Sprintf("the token is invalid, or has no grant for the context %q: %v", r.context, err))
 		return nil, nil
 	}

@@ -84,6 +84,7 @@ func TestUnusableTokenFileAllowsLogin(t *testing.T) {
 		"world-readable": {"token", testPIN, 0o644, "mode 0644"},
 		"group-writable": {"token", testPIN, 0o660, "mode 0660"},
 		"empty":          {"token", "", 0o600, "empty"},
+		"JSON":           {"token", `{"a":1}`, 0o600, "the token is invalid"},
 		"revoked":        {"token", testPIN + "x", 0o600, "the token is invalid"},
 	} {
 		t.Run(name, func(t *testing.T) {
