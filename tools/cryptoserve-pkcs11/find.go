@@ -28,9 +28,9 @@ func (r *request) login(ctx context.Context) ([]byte, error) {
 	}
 	// The node's own message is about an HTTP header.
 	if problem, ok := errors.AsType[*client.Error](err); ok && problem.Status == http.StatusUnauthorized {
-		return nil, failf(ckrPINIncorrect, "the PIN is not a valid application token, or the application is disabled; "+
-			"use the token from 'cryptoserve app token create APPLICATION', with --short if the program truncates "+
-			"long PINs (request %s)", problem.RequestID)
+		return nil, failf(ckrPINIncorrect, "the PIN is not a valid application token, has expired or was revoked, "+
+			"or the application is disabled; use a token from 'cryptoserve app token create APPLICATION', "+
+			"with --short if the program truncates long PINs (request %s)", problem.RequestID)
 	}
 	return nil, statusCodes{http.StatusForbidden: ckrPINIncorrect, http.StatusNotFound: ckrPINIncorrect}.of(err)
 }

@@ -294,7 +294,7 @@ func TestRevocationAndOutage(t *testing.T) {
 		wantCode(t, k.Login(k.session, pkcs11.CKU_USER, pin), pkcs11.CKR_PIN_INCORRECT)
 	}
 	s.wantLog("req_fake")
-	s.wantLog("the PIN is not a valid application token")
+	s.wantLog("the PIN is not a valid application token, has expired or was revoked")
 	noError(t, k.Login(k.session, pkcs11.CKU_USER, testPIN))
 	_, key := k.ecKey()
 	for status, want := range map[int]pkcs11.Error{
