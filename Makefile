@@ -283,8 +283,8 @@ test-clients-java: deps ## Run the manual's Java and Node.js programs; installs 
 
 PKCS11TEST := $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags clients ./tools/cryptoserve-pkcs11
 
-test-clients-pkcs11: deps opensc build ## Test the PKCS#11 module with nginx, jarsigner, OpenSSH and osslsigncode, which it installs; needs root
-	@tools/package/deps.sh nginx openssl osslsigncode jarsigner:default-jdk-headless ssh-keygen:openssh-client \
+test-clients-pkcs11: deps opensc build ## Test the PKCS#11 module with the programs in its manual page, which it installs or unpacks; needs root
+	@tools/package/deps.sh mmdebstrap nginx openssl osslsigncode jarsigner:default-jdk-headless ssh-keygen:openssh-client \
 		"/usr/lib/$$(gcc -print-multiarch)/engines-3/pkcs11.so:libengine-pkcs11-openssl"
 	$(INMEMORY) $(PKCS11TEST) -run '^TestClient'
 

@@ -81,21 +81,17 @@ func startCluster(t *testing.T) []*node {
 	return nodes
 }
 
-// TestClientFailover configures only the leader's address, so that the module uses it and must learn the others.
-func TestClientFailover(t *testing.T) {
-	nodes := startCluster(t)
-	h := newHost(t, nodes[0])
-	h.certifiedKey("www", "ECDSA-P256", "serverAuth")
-	nginx, handshake := h.startNginx()
-
+// streamHandshakes runs four clients until stop is called. Every handshake must succeed, and continues waits for 200 more.
+func streamHandshakes(t *testing.T, server *programs.Process, handshake func(uint16) error) (continues, stop func()) {
 	var stream sync.WaitGroup
 	var finished atomic.Int64
 	var stopped atomic.Bool
-	stop := func() {
+	stop = sync.OnceFunc(func() {
 		stopped.Store(true)
 		stream.Wait()
-	}
-	defer stop()
+		t.Logf("%d handshakes", finished.Load())
+	})
+
 	for _, version := range slices.Repeat([]uint16{tls.VersionTLS12, tls.VersionTLS13}, 2) {
 		stream.Go(func() {
 			for ; !stopped.Load(); finished.Add(1) {
@@ -108,10 +104,23 @@ func TestClientFailover(t *testing.T) {
 			}
 		})
 	}
-	continues := func() {
+
+	continues = func() {
 		target := finished.Load() + 200
-		noError(t, nginx.Await(patience, func() bool { return finished.Load() > target }))
+		noError(t, server.Await(patience, func() bool { return finished.Load() > target }))
 	}
+	return continues, stop
+}
+
+// TestClientFailover configures only the leader's address, so that the module uses it and must learn the others.
+func TestClientFailover(t *testing.T) {
+	nodes := startCluster(t)
+	h := newHost(t, nodes[0])
+	h.certifiedKey("www", "ECDSA-P256", "serverAuth")
+	nginx, handshake := h.startNginx()
+
+	continues, stop := streamHandshakes(t, nginx, handshake)
+	defer stop()
 	for range 3 {
 		continues()
 		if h.killHelpers() == 0 {
@@ -124,7 +133,6 @@ func TestClientFailover(t *testing.T) {
 	h.killHelpers() // the next ones know the other nodes only from the library
 	continues()
 	stop()
-	t.Logf("%d handshakes", finished.Load())
 
 	h.server = nodes[1].url
 	h.shell(`token=$(cryptoserve app token list signer | grep -om 1 'token_[0-9a-f]*')

@@ -120,6 +120,12 @@ http {
 			h.t.Logf("log of nginx:\n%s", nginx.Output)
 		}
 	})
+	return nginx, h.tlsClient(nginx, address)
+}
+
+// tlsClient waits until a server listens, and returns a full handshake that verifies the certificate of www.
+func (h *host) tlsClient(server *programs.Process, address string) func(version uint16) error {
+	h.t.Helper()
 	issuer := string(must(os.ReadFile(h.path("issuer.pem"))))
 	handshake := func(version uint16) error {
 		config := trusting(issuer)
@@ -131,6 +137,6 @@ http {
 		return err
 	}
 	listens := func() bool { return !errors.Is(handshake(tls.VersionTLS13), syscall.ECONNREFUSED) }
-	noError(h.t, nginx.Await(patience, listens))
-	return nginx, handshake
+	noError(h.t, server.Await(patience, listens))
+	return handshake
 }
