@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -45,7 +46,7 @@ func TestAdviceForCertificates(t *testing.T) {
 	past, future := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	issue := func(c template, issuer string) template {
-		der, err := x509.CreateCertificate(nil, c, &x509.Certificate{Subject: pkix.Name{CommonName: issuer}}, key.Public(), key)
+		der, err := x509.CreateCertificate(rand.Reader, c, &x509.Certificate{Subject: pkix.Name{CommonName: issuer}}, key.Public(), key)
 		if err == nil {
 			c, err = x509.ParseCertificate(der)
 		}
