@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"slices"
@@ -22,7 +23,7 @@ func TestRenewedIssuerIsFoundFirst(t *testing.T) {
 		c := &x509.Certificate{
 			Subject: pkix.Name{CommonName: "ca"}, NotBefore: now.AddDate(0, 0, firstDay), NotAfter: now.AddDate(0, 0, lastDay),
 		}
-		der := must(x509.CreateCertificate(nil, c, c, key.Public(), key))
+		der := must(x509.CreateCertificate(rand.Reader, c, c, key.Public(), key))
 		for range copies {
 			s.locked(func() { s.add(wire.SigningObject{Class: classCertificate, Label: label, Certificate: der}) })
 		}
