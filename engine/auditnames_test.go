@@ -99,7 +99,7 @@ func TestAuditLogNamesExistingSecrets(t *testing.T) {
 	for _, path := range []string{
 		"prod/K8s-Us3ast1a/db", "tenants/01HZX3K9Q7m2Rv8T/db", "ci/token=abcd", "eyJhbGciOiJIUzI1NiJ9", "cs_token_abcdefgh",
 		"Team A/a path of very many words/Pa55w0rd!x", "büro/schlüssel", "surveyJanuary2026.prod.v1",
-		"cs_device_registry_production_eu_central_1",
+		"cs_device_registry_production_eu_central_1", "prod/signing/PKCS_PIN_PRODUCTION_EU",
 	} {
 		ref, name := secrets.Ref{Store: "kv", Path: path}, "kv/"+path
 		s.names(name, true, func() error { return errorOf(s.Engine.Secrets.WriteSecret(ctx, s.app, ref, []byte("{}"), nil)) })

@@ -81,7 +81,8 @@ var secretPatterns = []secretPattern{
 	prefixed("device code", "cs_device_"),
 	prefixed("token", "cs_token_"),
 	{
-		name: "token", hint: shortTokenPrefix, confirm: isShortToken, usable: isShortToken,
+		name: "token", hint: shortTokenPrefix, confirm: isShortToken,
+		usable: func(s string) bool { return strings.HasPrefix(s, shortTokenPrefix) && isShortToken(s) },
 		// With fewer than 12 of its 23 characters, the random part lacks more than 64 bits.
 		pattern: regexp.MustCompile(`(?i:` + shortTokenPrefix + `)[A-Za-z0-9_-]{12,}`),
 	},
