@@ -11,7 +11,7 @@ import (
 
 var sanitizers = []string{"-O0", "-g", "-U_FORTIFY_SOURCE", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"}
 
-// buildHost compiles testdata/NAME.c.
+// buildHost compiles the named C file in testdata.
 func buildHost(name string, flags ...string) error {
 	headers, err := run("go", "list", "-m", "-f", "{{.Dir}}", "github.com/miekg/pkcs11")
 	if err != nil {
