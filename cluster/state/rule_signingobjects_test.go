@@ -113,9 +113,10 @@ func TestUndoKeepsGrantsForAReusedName(t *testing.T) {
 	}
 }
 
-func rotateCreated(key int) command.Command {
+func rotateCreated(db *memdb.MemDB, key int) command.Command {
 	id := statetest.KeyID(statetest.Orchard, key)
-	return command.RotateKey{Version: statetest.NewNamedKeyVersion("ten-a", statetest.Orchard, "p11-a", 2, id)}
+	number := tenantA(db).NamedKey("p11-a").NextVersion()
+	return command.RotateKey{Version: statetest.NewNamedKeyVersion("ten-a", statetest.Orchard, "p11-a", number, id)}
 }
 
 func TestRotationCertifiesAnApplicationsKey(t *testing.T) {
@@ -134,7 +135,7 @@ func TestRotationCertifiesAnApplicationsKey(t *testing.T) {
 		_, db := signingSites(t)
 		edit(db, func(txn *memdb.Txn) { setProtocolVersion(txn, c.version) })
 		mustApply(t, db, c.before...)
-		mustApply(t, db, rotateCreated(901))
+		mustApply(t, db, rotateCreated(db, 901))
 
 		if got := tenantA(db).Version(createdVersion).CertifiedIn(tenantA(db)); got != c.want {
 			t.Errorf("%s: certified is %t, want %t", name, got, c.want)
@@ -144,13 +145,13 @@ func TestRotationCertifiesAnApplicationsKey(t *testing.T) {
 
 func TestRestoreRevivesNoReplacedApplicationKey(t *testing.T) {
 	here, there := signingSites(t)
-	mustApply(t, here, rotateCreated(901)) // as release 1.4.0 did
+	mustApply(t, here, rotateCreated(here, 901)) // as release 1.4.0 did
 	for _, db := range []*memdb.MemDB{here, there} {
 		edit(db, func(txn *memdb.Txn) { setProtocolVersion(txn, 7) })
 	}
 
 	active := takeBackup(t, there)
-	mustApply(t, there, rotateCreated(902))
+	mustApply(t, there, rotateCreated(there, 902))
 	here = restoredDB(t, active, here)
 	here = restoredDB(t, takeBackup(t, there), here)
 
@@ -164,7 +165,7 @@ func TestLostRotationReturnsWithItsCertification(t *testing.T) {
 		here, there := signingSites(t)
 		edit(here, func(txn *memdb.Txn) { setProtocolVersion(txn, 7) })
 		edit(there, func(txn *memdb.Txn) { setProtocolVersion(txn, version) })
-		mustApply(t, there, rotateCreated(901))
+		mustApply(t, there, rotateCreated(there, 901))
 
 		public := keys.ObjectRef{Class: keys.PublicKeyObject, ID: createdVersion}
 		mustApply(t, here, command.DeleteSigningObject{Tenant: "ten-a", Object: public}) // the records diverge
