@@ -40,7 +40,7 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 		excluded string
 	}{
 		{Context{}, []any{wire.Context{}, wire.CreateContextRequest{}, wire.ChangeContextRequest{}}, versions + "transit"}, // as transit_keys
-		{Key{}, []any{wire.Key{}, wire.CreateKeyRequest{}}, versions + "fips"},                                             // follows from the algorithm
+		{Key{}, []any{wire.Key{}, wire.CreateKeyRequest{}}, versions + "fips label deleted"},                               // derived by the server
 		{Policy{}, []any{wire.Policy{}, wire.CreatePolicyRequest{}}, ""},
 		{Issuer{}, []any{wire.Issuer{}, wire.CreateIssuerRequest{}, wire.SetIssuerKeysRequest{}}, "keys"}, // as jwks
 		{struct{}{}, []any{wire.IssuerKey{}}, "type public_key algorithm"},                                // as a JWK
