@@ -14,7 +14,7 @@ import (
 // forAuthentication lists the methods with which api/server/auth, and no other package, identifies a caller and signs
 // its tokens.
 var forAuthentication = strings.Fields(`
-	Authn.AccessSigner Authn.Application Authn.ApplicationByCertificate Authn.OpaqueSubject Authn.RefreshKey
+	Authn.AccessSigner Authn.Application Authn.ApplicationByCertificate Authn.ClockSetBack Authn.OpaqueSubject Authn.RefreshKey
 	Authn.RetryCredential Authn.SecretIDSubject Authn.SessionSubject Authn.WorkloadEpoch Authn.WorkloadRecords
 `)
 
