@@ -57,18 +57,18 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef) (
 	}
 	removal, err := k.prepareRemoval(ctx, ref, from, &span, reading)
 	if err != nil {
-		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
+		k.postponeRemoval(now.Add(recheckDelay), err)
 		return false, err
 	}
 
 	written, err := k.writtenBy(refs, removal.To, end, reading)
 	if err != nil {
-		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
+		k.postponeRemoval(now.Add(recheckDelay), err)
 		return false, err
 	}
 	if age := now.Sub(written); age <= k.Retention { // some of the segment's records have not expired yet
 		wait := k.Retention - max(age, 0) // a longer wait would be ignored above
-		k.recheckAt, k.removalErr = now.Add(wait), nil
+		k.postponeRemoval(now.Add(wait), nil)
 		return false, nil
 	}
 
@@ -76,7 +76,7 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef) (
 		span.To = written
 	}
 	if k.Needed(span, k.diskNearlyFull()) { // check again; time has passed and span may have grown
-		k.recheckAt, k.removalErr = now.Add(recheckDelay), nil
+		k.postponeRemoval(now.Add(recheckDelay), nil)
 		return false, nil
 	}
 	if ref.first > from.next { // check the disk before signing for missing records
@@ -91,7 +91,7 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef) (
 	next.Removed = removal
 	if err := k.signAndStore(next, func() error { return k.recordRemoval(ref, removal, Started) }); err != nil {
 		// Back off, because each attempt writes an audit record and a full disk has little room for them.
-		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
+		k.postponeRemoval(now.Add(recheckDelay), err)
 		return false, err
 	}
 	err = k.removeSegment(ref, removal)
@@ -261,4 +261,10 @@ func (l *Log) awaitDurable(ctx context.Context, sequence uint64) (uint64, error)
 		l.changed.Wait()
 	}
 	return l.durable, nil
+}
+
+// postponeRemoval makes removeOldest return cause, which may be nil, instead of reading the segment again before until.
+func (k *RetentionWorker) postponeRemoval(until time.Time, cause error) {
+	k.recheckAt = until
+	k.removalErr = cause
 }

@@ -105,7 +105,8 @@ func (r *Request) respondKey(info transit.KeyInfo, err error) error {
 		"supports_derivation": p.Type.Symmetric() || p.Type == entity.TransitEd25519,
 	}
 	if p.Derived {
-		data["kdf"], data["convergent_encryption"] = "hkdf_sha256", p.Convergent
+		data["kdf"] = "hkdf_sha256"
+		data["convergent_encryption"] = p.Convergent
 	}
 	if p.Convergent {
 		data["convergent_encryption_version"] = -1 // the value that Vault reports for a new key
