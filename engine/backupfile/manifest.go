@@ -105,6 +105,10 @@ type Manifest struct {
 	// Drill marks the backup of a recovery drill. Releases before 1.4.0 reject a manifest with this field.
 	Drill bool `json:"drill,omitempty"`
 
+	// ReferenceTime is the node's reference time, if its system clock was over a day behind that. It replaces CreatedAt
+	// for retention only. Releases before cluster protocol version 7 reject a manifest with this field.
+	ReferenceTime time.Time `json:"reference_time,omitzero"`
+
 	// Bytes and SHA256 are the size and hash of the file without its trailer. They are set once the file has been
 	// completely written or read.
 	Bytes  int64 `json:"-"`

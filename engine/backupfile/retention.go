@@ -30,6 +30,14 @@ type Stored struct {
 	Settled bool
 }
 
+// date returns the time from which retention counts the backup's age.
+func (s Stored) date() time.Time {
+	if s.Manifest.ReferenceTime.After(s.Manifest.CreatedAt) {
+		return s.Manifest.ReferenceTime
+	}
+	return s.Manifest.CreatedAt
+}
+
 // Prune returns the names of the backups that may be deleted, oldest first. It considers only valid backups that the
 // given cluster created and that are ancestors or settled, because any other may be the only copy of its data.
 // Regardless of the policy, it keeps the latest ancestor by timestamp and the latest by Raft position. The two differ
@@ -64,7 +72,7 @@ func Prune(cluster string, list []Stored, keep Retention, now time.Time) []strin
 func retained(latestFirst []Stored, keep Retention, now time.Time) map[string]bool {
 	var past, future []Stored
 	for _, s := range latestFirst {
-		if FutureDated(s.Manifest.CreatedAt, now) {
+		if FutureDated(s.date(), now) {
 			future = append(future, s)
 		} else {
 			past = append(past, s)
@@ -89,11 +97,12 @@ func backdated(kept map[string]bool, latestFirst []Stored) map[string][]Stored {
 	var reached time.Time
 	var predecessor string
 	for _, s := range slices.Backward(latestFirst) {
-		switch at := s.Manifest.CreatedAt; {
+		switch at := s.date(); {
 		case FutureDated(reached, at):
 			groups[predecessor] = append(groups[predecessor], s)
 		case kept[s.Name]:
-			reached, predecessor = at, s.Name
+			reached = at
+			predecessor = s.Name
 		}
 	}
 
@@ -105,7 +114,7 @@ func backdated(kept map[string]bool, latestFirst []Stored) map[string][]Stored {
 
 func byTime(list []Stored) []Stored {
 	return slices.SortedStableFunc(slices.Values(list), func(a, b Stored) int {
-		return b.Manifest.CreatedAt.Compare(a.Manifest.CreatedAt)
+		return b.date().Compare(a.date())
 	})
 }
 
@@ -140,7 +149,7 @@ func keepPeriods(kept map[string]bool, list []Stored, keep Retention) {
 }
 
 func periodKey(period func(time.Time) string) func(Stored) string {
-	return func(s Stored) string { return period(s.Manifest.CreatedAt) }
+	return func(s Stored) string { return period(s.date()) }
 }
 
 // keepNewestOf keeps the newest backup from each of the n most recent periods.

@@ -1,6 +1,7 @@
 package backupfile
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 	"testing"
@@ -185,5 +186,49 @@ func TestBackdatedBackupsAreNotPrunedEarly(t *testing.T) {
 	}
 	if got := Prune(cluster, list, keep, today); len(got) != 6 {
 		t.Errorf("three days later: deletes %v, want all but three", got)
+	}
+}
+
+// setBack returns the backup as another node reads it if the writer's system clock was behind by lag.
+func setBack(t *testing.T, s Stored, lag time.Duration) Stored {
+	t.Helper()
+	written := *s.Manifest
+	written.Format = Format
+	written.KeyCheck = make(Hex, checkBytes)
+	written.ReferenceTime = written.CreatedAt
+	written.CreatedAt = written.CreatedAt.Add(-lag)
+	head, err := written.encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	read, err := ReadManifest(bytes.NewReader(head))
+	if err != nil {
+		t.Fatal(err)
+	}
+	read.Authentic = true
+	s.Manifest = &read
+	return s
+}
+
+func TestSlowClockDoesNotChangeRetention(t *testing.T) {
+	const days, firstSlow, lastSlow = 60, 20, 58
+	for _, lag := range []time.Duration{2 * day, 10 * day, 5000 * day} {
+		var correct []Stored
+		for n := range uint64(days) {
+			age := time.Duration(days-1-n) * day
+			correct = append(correct, stored(today.Add(-age), n+1))
+		}
+		slow := slices.Clone(correct)
+		for i := firstSlow; i <= lastSlow; i++ {
+			slow[i] = setBack(t, slow[i], lag)
+		}
+
+		for _, keep := range []Retention{{Daily: 45}, {Weekly: 4}, {Newest: 2, Monthly: 3}} {
+			want := Prune(cluster, correct, keep, today)
+			if got := Prune(cluster, slow, keep, today); !slices.Equal(got, want) {
+				t.Errorf("%v behind, %+v: deletes %v, want %v", lag, keep, got, want)
+			}
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/command"
@@ -194,6 +195,9 @@ func (s *Service) writeBackup(ctx context.Context, dest *BackupTarget, run *enti
 		TimesForced: cluster.TimesForced,
 	}
 	m.Drill = s.inDrill()
+	if cluster.Since7() {
+		m.ReferenceTime = referenceIfSlow(s.base.Clock())
+	}
 	if !cluster.Since4() { // the previous release must be able to restore this backup after a rollback
 		m.Program = backupfile.PortableVersion(m.Program)
 	}
@@ -222,6 +226,14 @@ func (s *Service) writeBackup(ctx context.Context, dest *BackupTarget, run *enti
 		s.checker.written.Store(&writtenBackup{backupfile.FileName(id), m.FileBytes(), state.KeyInventory()})
 	}
 	return m, err
+}
+
+// referenceIfSlow returns the reference time if the system clock is over a day behind it, and otherwise the zero time.
+func referenceIfSlow(reading clock.Reading) time.Time {
+	if reading.Gap() >= -clock.MaxGap {
+		return time.Time{}
+	}
+	return reading.Latest().UTC().Truncate(time.Millisecond)
 }
 
 // ReadBackup streams an encrypted backup file for off-site storage. It calls begin with the file size to obtain the
