@@ -66,12 +66,25 @@ func (n *node) syncClock(ctx context.Context) {
 	}
 }
 
+// recordExpired has the clock guard record which stored credentials had expired, if the clock was set back.
+func (n *node) recordExpired(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // a node without a quorum retries at the next check
+	defer cancel()
+
+	catchUp := func() bool { return n.cluster.Barrier(ctx) == nil }
+	if err := n.clock.RecordExpired(catchUp); err != nil {
+		n.logClockFile(err)
+	}
+}
+
 // watchClock periodically saves the clock guard's state and synchronizes the guard with the other nodes, until ctx is
 // canceled. It logs when the system clock becomes untrusted or trusted again.
 func (n *node) watchClock(ctx context.Context) {
 	tick := time.NewTicker(clockInterval)
 	defer tick.Stop()
 	for trusted, saved := true, time.Now(); ; {
+		n.recordExpired(ctx)
+
 		due := time.Since(saved) >= periodicInterval
 		if due || !trusted {
 			n.syncClock(ctx)

@@ -94,7 +94,7 @@ func New(c Config) (*Engine, error) {
 	}
 	observer := &inventory.Observer{AuditLog: c.AuditLog}
 	base := usecase.New(c.Store, observer, c.Log, c.Now, c.RelyingParty)
-	base.Guard = c.Clock
+	base.SetGuard(c.Clock)
 	base.MinTimeout = c.MinTimeout
 	fips := &fipsgate.Gate{Policy: algs.Policy{Mode: c.FIPS, ValidatedOnly: c.ValidatedOnly, Enforced: fips140.Enforced()}}
 	e := &Engine{Admission: usecase.NewAdmission(base), Nodes: nodes.New(base, c.Nodes), Audit: auditquery.New(base, c.Audit)}

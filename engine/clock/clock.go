@@ -126,6 +126,12 @@ type state struct {
 	SetBackTo time.Time `json:"set_back_to"`
 	// Noticed maps postdated timestamps to the time when each was first seen, both in Unix seconds. See Guard.Redate.
 	Noticed map[int64]int64 `json:"noticed,omitempty"`
+	// ScanUntil is the time reached before a setback, in Unix milliseconds. It is 0 unless a scan is due.
+	ScanUntil int64 `json:"scan_until,omitempty"`
+	// Expired holds the sorted digests of the stored lifetimes that ended before a setback. It is never modified in place.
+	Expired []uint64 `json:"expired,omitempty"`
+
+	steps int // the number of setbacks that this process has noticed
 }
 
 const stateVersion = 1
@@ -137,6 +143,10 @@ type Guard struct {
 	saving sync.Mutex // serializes writes to the file without blocking Read
 	// horizon plus the monotonic clock, in milliseconds, bounds state.HighWater. It spares valid credentials the lock.
 	horizon atomic.Int64
+
+	scanning sync.Mutex // guards the next two fields, and is acquired before mu
+	sources  []*source
+	scanned  int // state.steps at the last scan
 
 	mu    sync.Mutex
 	state state

@@ -27,6 +27,19 @@ func (s *state) observe(wall time.Time, elapsed time.Duration) {
 	if fellBehind || resumed.Before(s.SetBackTo) {
 		s.SetBackTo = resumed.Truncate(time.Second) // tokens are dated in whole seconds
 	}
+
+	switch {
+	case !s.behind(wall):
+		s.ScanUntil, s.Expired = 0, nil
+	case fellBehind || expected.Sub(wall) > jitter:
+		s.ScanUntil = max(s.ScanUntil, min(expected.UnixMilli(), s.HighWater.UnixMilli()))
+		s.steps++
+	}
+}
+
+// mayHaveReached reports, without locking, whether the high-water time can have reached t, in Unix milliseconds.
+func (g *Guard) mayHaveReached(t int64) bool {
+	return g != nil && t <= g.horizon.Load()+g.config.Monotonic().Milliseconds()
 }
 
 // behind reports whether a reading of the system clock precedes the high-water time.
@@ -58,9 +71,9 @@ func (g *Guard) Setback() time.Duration {
 // milliseconds. The caller must also check the expiry against the system clock. A nil Guard reports false.
 //
 // A credential that is dated between the setback and now may be new, so it is never reported. That keeps the node
-// serving, whichever time is right.
+// serving, whichever time is right. For a stored credential, use StoredRevived.
 func (g *Guard) Revived(issuedAt, expiresAt int64) bool {
-	if g == nil || expiresAt > g.horizon.Load()+g.config.Monotonic().Milliseconds() {
+	if !g.mayHaveReached(expiresAt) {
 		return false
 	}
 

@@ -212,7 +212,7 @@ func unrevokedApplication(view View, tenant TenantView, s *rbac.Subject) (*entit
 func (b *Base) SessionUser(view View, s *rbac.Subject) (*entity.User, error) {
 	session := view.Session(s.Session)
 	if session == nil || session.User != s.ID || session.Tenant != s.Tenant ||
-		!b.Unexpired(session.CreatedAt, session.ExpiresAt) || b.timedOut(session) {
+		!b.Unexpired(SessionValidity(session)) || b.timedOut(session) {
 		return nil, ErrNotAuthenticated
 	}
 

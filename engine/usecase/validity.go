@@ -10,15 +10,17 @@ var ErrRequestRevived = fault.New(fault.Conflict, "engine.clock", "the request e
 	"set back; correct the clock, or reject the request and submit it again")
 
 // Unexpired reports whether a credential is within its lifetime, and not only because the system clock was set back.
-// Both times are in Unix milliseconds.
-func (b *Base) Unexpired(createdAt, expiresAt int64) bool {
-	return entity.ValidAt(createdAt, expiresAt, b.Now().UnixMilli()) && !b.Guard.Revived(createdAt, expiresAt)
+func (b *Base) Unexpired(v Validity) bool {
+	return entity.ValidAt(v.lifetime.Start, v.lifetime.End, b.Now().UnixMilli()) && !b.Revived(v)
 }
+
+// Revived reports whether a stored credential or request had expired before the system clock was set back.
+func (b *Base) Revived(v Validity) bool { return b.Guard.StoredRevived(v.lifetime) }
 
 // CheckConsents fails if a consent to the request is open only because the system clock was set back.
 func (b *Base) CheckConsents(p entity.DualControl, request string) error {
 	for _, c := range p.Cluster.Consents {
-		if c.Request == request && c.Open(p.At) && b.Guard.Revived(c.At, c.Expiry()) {
+		if c.Request == request && c.Open(p.At) && b.Revived(consentValidity(c)) {
 			return ErrRequestRevived
 		}
 	}
@@ -31,6 +33,6 @@ func (b *Base) timedOut(s *entity.Session) bool {
 		return false
 	}
 
-	timeout := s.LastSeen() + SessionIdle.Milliseconds()
-	return timeout <= b.Now().UnixMilli() || b.Guard.Revived(s.LastSeen(), timeout)
+	idle := idleValidity(s)
+	return idle.lifetime.End <= b.Now().UnixMilli() || b.Revived(idle)
 }

@@ -131,7 +131,7 @@ func (s *Service) checkRefreshable(r *audit.Record, familyID string) error {
 	issuedLater := entity.FutureDated(issuedAt, now.Wall.UnixMilli())
 	mayBeExpired := family.ExpiresAt <= now.Latest().UnixMilli()
 	doubtful := now.Gap() < -clock.MaxGap && (issuedLater || mayBeExpired)
-	if doubtful || s.base.Guard.Revived(issuedAt, family.ExpiresAt) {
+	if doubtful || s.base.Revived(usecase.RefreshValidity(family)) {
 		return fault.New(fault.Unavailable, "engine.refresh",
 			"this node's clock appears to be behind; ask an operator to correct it, or to run "+
 				"'cryptoserve cluster confirm-clock' if the time "+

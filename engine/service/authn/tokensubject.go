@@ -62,7 +62,7 @@ func (s *Service) OpaqueSubject(hash [32]byte) (*rbac.Subject, error) {
 // unexpired reports whether a token and all of its ancestors are unexpired.
 func (s *Service) unexpired(view usecase.View, t *entity.OpaqueToken) bool {
 	valid := func(t *entity.OpaqueToken) bool {
-		return !t.Expires() || s.base.Unexpired(max(t.CreatedAt, t.RenewedAt), t.ExpiresAt)
+		return !t.Expires() || s.base.Unexpired(usecase.TokenValidity(t))
 	}
 
 	for _, id := range t.Ancestors() {

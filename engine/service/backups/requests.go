@@ -3,7 +3,6 @@ package backups
 import (
 	"context"
 	"slices"
-	"time"
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -11,7 +10,7 @@ import (
 )
 
 // RequestLifetime is how long a restore or a dismissal waits for a second approver, in milliseconds.
-const RequestLifetime = int64(24 * time.Hour / time.Millisecond)
+const RequestLifetime = usecase.BackupRequestLifetime
 
 // RestoreRequests returns the runs that await a second approver, oldest first.
 func RestoreRequests(view usecase.View, now int64) (open []*entity.BackupRun) {

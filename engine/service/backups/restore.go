@@ -329,7 +329,7 @@ func (s *Service) requireRestoreApproval(
 	}
 
 	for _, r := range RestoreRequests(view, run.At) {
-		if r.Backup == run.Backup && s.base.Guard.Revived(r.At, r.At+RequestLifetime) {
+		if r.Backup == run.Backup && s.base.Revived(usecase.RestoreValidity(r)) {
 			return usecase.ErrRequestRevived
 		}
 	}

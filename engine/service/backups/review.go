@@ -44,6 +44,7 @@ func (s *Service) loadLocalReview() {
 		review = entity.BackupReview{}
 	}
 	s.local.current.Store(&review)
+	s.base.TrackLocalReview(s.local.current.Load)
 }
 
 // review returns the current review, which must not be modified.

@@ -190,7 +190,7 @@ func (s *Service) dismiss(review *entity.BackupReview, id string, user *entity.U
 	view, now := s.store.View(), s.now().UnixMilli()
 	p := nodes.DualControl(view, now)
 	review.Requests = slices.DeleteFunc(review.Requests, func(r entity.DismissalRequest) bool {
-		return r.At < now-RequestLifetime || s.base.Guard.Revived(r.At, r.At+RequestLifetime)
+		return r.At < now-RequestLifetime || s.base.Revived(usecase.DismissalValidity(r))
 	})
 	approves := func(r entity.DismissalRequest) bool { return r.ID == id && p.Satisfied(view.User(r.By), user) }
 	if user != nil && !p.Satisfied(nil, user) && !slices.ContainsFunc(review.Requests, approves) {

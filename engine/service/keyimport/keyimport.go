@@ -89,7 +89,7 @@ func (s *Service) DropImport(ctx context.Context, c *usecase.Call, id string) er
 // PendingImport returns an import that has not expired.
 func (s *Service) PendingImport(tenant usecase.TenantView, id string) (*keys.Import, error) {
 	pair := tenant.Import(id)
-	if pair == nil || pair.ExpiresAt < s.now().UnixMilli() || s.base.Guard.Revived(pair.CreatedAt, pair.ExpiresAt) {
+	if pair == nil || pair.ExpiresAt < s.now().UnixMilli() || s.base.Revived(usecase.ImportValidity(pair)) {
 		return nil, fault.New(fault.NotFound, "engine.import",
 			"import not found, already used or expired; start a new import")
 	}

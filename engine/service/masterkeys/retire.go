@@ -60,7 +60,7 @@ func (s *Service) RetireMasterKey(
 		view, at := s.store.View(), s.now().UnixMilli()
 		var asked *entity.User
 		if id := m.RetireRequester(at, in.Abandon); id != "" {
-			if s.base.Guard.Revived(m.RetireAskedAt, m.RetireAskedAt+entity.RetireRequestLifetime) {
+			if s.base.Revived(usecase.RetireValidity(m)) {
 				return nil, usecase.ErrRequestRevived
 			}
 			asked = view.User(id)

@@ -52,7 +52,6 @@ func TestRepeatedHoursReviveNoToken(t *testing.T) {
 	d.pass(2 * time.Hour)
 	oldWorks := issue("old")
 	d.pass(8 * time.Hour)
-	d.Check(d.Engine.Authn.PurgeOpaqueTokens(t.Context()))
 	if d.Engine.Authn.ClockSetBack() {
 		t.Error("a setback is reported before the step")
 	}

@@ -87,7 +87,7 @@ func (s *Service) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequ
 	}
 	i := view.JoinInvitation(in.Join.Hash)
 	now := s.now()
-	if i == nil || !s.base.Unexpired(i.CreatedAt, i.ExpiresAt) {
+	if i == nil || !s.base.Unexpired(usecase.JoinCodeValidity(i)) {
 		return nil, s.base.FinishCoalesced(c, &r, s.badJoinCode(c))
 	}
 	r.Resource = i.ID
@@ -134,7 +134,7 @@ func (s *Service) badJoinCode(c *usecase.Call) error {
 func (s *Service) findJoin(view usecase.View, hash [32]byte) *entity.Join {
 	now := s.now().UnixMilli()
 	for _, j := range view.Joins() {
-		if j.Hash == hash && j.ExpiresAt > now && !s.base.Guard.Revived(j.CreatedAt, j.ExpiresAt) {
+		if j.Hash == hash && j.ExpiresAt > now && !s.base.Revived(usecase.JoinValidity(j)) {
 			return j
 		}
 	}
@@ -344,7 +344,7 @@ func (s *Service) decidedJoin(id string, err error) (JoinInfo, error) {
 func (s *Service) waitingJoin(id string) (*entity.Join, error) {
 	j := s.store.View().Join(id)
 	switch {
-	case j == nil || j.ExpiresAt <= s.now().UnixMilli() || s.base.Guard.Revived(j.CreatedAt, j.ExpiresAt):
+	case j == nil || j.ExpiresAt <= s.now().UnixMilli() || s.base.Revived(usecase.JoinValidity(j)):
 		return nil, errNoJoin
 	case j.State != entity.JoinWaiting:
 		return nil, fault.New(fault.Conflict, "engine.join", "the join request was already decided; its state is "+j.State.String())

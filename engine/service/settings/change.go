@@ -115,7 +115,7 @@ func (s *Service) ApproveClusterSettings(
 		if p.request = s.openSettingsRequest(view); p.request == nil || p.request.ID != id {
 			return errNoSettingsRequest
 		}
-		if s.base.Guard.Revived(p.request.Settings.ChangedAt, p.request.ExpiresAt) {
+		if s.base.Revived(usecase.SettingsValidity(p.request)) {
 			return usecase.ErrRequestRevived
 		}
 

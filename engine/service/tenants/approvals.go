@@ -101,7 +101,7 @@ func (s *Service) DecideApproval(ctx context.Context, c *usecase.Call, id string
 				"request; ask another administrator")
 		}
 		if approve && found.State == entity.ApprovalPending {
-			if s.base.Guard.Revived(found.CreatedAt, found.ExpiresAt) {
+			if s.base.Revived(usecase.ApprovalValidity(found)) {
 				return nil, usecase.ErrRequestRevived
 			}
 			if err := requireOtherApprover(s.store.View(), found, user); err != nil {

@@ -126,7 +126,7 @@ func (s *Service) pendingDevice(
 		d = s.store.View().DeviceByUserCode(code)
 	}
 	if d == nil || d.State != entity.DevicePending ||
-		!s.base.Unexpired(d.CreatedAt, d.ExpiresAt) {
+		!s.base.Unexpired(usecase.DeviceValidity(d)) {
 		s.base.AttemptFailed(principal)
 		return nil, fault.New(fault.NotFound, "engine.device", "no pending device login has this code")
 	}
@@ -227,7 +227,7 @@ func (s *Service) deviceSessionExpiry(d *entity.Device) int64 {
 // checkRedeemable checks whether a device login can be exchanged for a session. A request with an unknown or expired
 // device code counts against the rate limit of the caller's address.
 func (s *Service) checkRedeemable(c *usecase.Call, d *entity.Device) error {
-	if d == nil || !s.base.Unexpired(d.CreatedAt, d.ExpiresAt) {
+	if d == nil || !s.base.Unexpired(usecase.DeviceValidity(d)) {
 		if err := s.base.ChargeAnonymous(c); err != nil {
 			return err
 		}

@@ -92,7 +92,7 @@ func (s *Service) DropInvitation(ctx context.Context, c *usecase.Call, id string
 // regain the role.
 func (s *Service) invitation(view usecase.View, hash [32]byte) (*entity.Invitation, error) {
 	i := view.Invitation(hash)
-	if i == nil || !s.base.Unexpired(i.CreatedAt, i.ExpiresAt) {
+	if i == nil || !s.base.Unexpired(usecase.InvitationValidity(i)) {
 		return nil, errNoInvitation
 	}
 	tenant := view.Tenant(i.Tenant)
