@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -25,10 +26,29 @@ func (r *request) verifyPIN(ctx context.Context) error {
 		}
 	}
 
-	expiry, err := time.Parse(time.RFC3339, token.ExpiresAt)
-	if err == nil && expiry.Year() < noExpiryYear {
-		r.warning.Store(new(fmt.Sprintf("the PIN is a token that expires at %s, and the module does not renew it; "+
-			"replace it before then, or use a token that was created without --ttl and --expires-in", token.ExpiresAt)))
-	}
+	r.warnOfExpiry("the PIN is", token.ExpiresAt)
 	return nil
+}
+
+// listingVerified is set once the expiry of the token in token_file is known.
+var listingVerified atomic.Bool
+
+// checkListingExpiry warns once if the token in token_file will expire. After a failure, the next search tries again.
+func (r *request) checkListingExpiry(ctx context.Context) {
+	if listingVerified.Load() {
+		return
+	}
+
+	token, err := r.api.VerifyToken(ctx, r.Listing.Token)
+	if err == nil && !listingVerified.Swap(true) {
+		r.warnOfExpiry("token_file holds", token.ExpiresAt)
+	}
+}
+
+func (r *request) warnOfExpiry(subject, expiresAt string) {
+	expiry, err := time.Parse(time.RFC3339, expiresAt)
+	if err == nil && expiry.Year() < noExpiryYear {
+		r.warning.Store(new(fmt.Sprintf("%s a token that expires at %s, and the module does not renew it; "+
+			"replace it before then, or use a token that was created without --ttl and --expires-in", subject, expiresAt)))
+	}
 }

@@ -40,6 +40,7 @@ type fake struct {
 	nodes    []string
 	requests int
 	pin      string
+	expiry   string // of the PIN; empty for none
 	// before runs first in each request, without the lock. It returns a status to fail with, or 0.
 	before func(*http.Request) int
 }
@@ -115,7 +116,7 @@ func route[T any](f *fake, mux *http.ServeMux, pattern string, handle func(*http
 }
 
 func (f *fake) verifyToken(*http.Request, wire.TokenVerifyRequest) any {
-	return wire.TokenVerifyResponse{Valid: true, Contexts: []string{"general"}, ExpiresAt: "9999-12-31T00:00:00Z"}
+	return wire.TokenVerifyResponse{Valid: true, Contexts: []string{"general"}, ExpiresAt: cmp.Or(f.expiry, "9999-12-31T00:00:00Z")}
 }
 
 func (f *fake) list(r *http.Request, _ struct{}) any {

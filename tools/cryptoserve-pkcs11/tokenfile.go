@@ -84,10 +84,15 @@ func (r *request) findPublic(ctx context.Context) ([]byte, error) {
 	r.api = r.api.WithToken(client.StaticToken(r.Listing.Token))
 	found, err := r.search(ctx, append(wanted, flag(ckaPrivate, false)))
 	if isDenial(err) || errors.Is(err, client.ErrNoToken) {
-		r.warnOfListing(fmt.Sprintf("the token is invalid, or has no grant for the context %q: %v", r.context, err))
+		// The node's own message is about an HTTP header.
+		r.warnOfListing(fmt.Sprintf("the token is invalid, has expired or was revoked, or has no grant for the context %q; "+
+			"replace it and restart the program", r.context))
 		return nil, nil
 	}
 
+	if err == nil {
+		r.checkListingExpiry(ctx)
+	}
 	if len(found) > 0 {
 		listingFailed.Store(false)
 	}

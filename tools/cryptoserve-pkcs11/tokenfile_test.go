@@ -109,3 +109,19 @@ func TestUnusableTokenFileAllowsLogin(t *testing.T) {
 		})
 	}
 }
+
+func TestTokenFileWarnsOnceOfExpiry(t *testing.T) {
+	const expiry = "2100-01-01T00:00:00Z"
+	s := newSite(t, releaseLibrary, "token_file: token")
+	s.write("token", testPIN)
+	s.locked(func() { s.expiry = expiry })
+
+	k := s.open()
+	k.wantFound(nil)
+	k.wantFound(nil)
+
+	log := must(os.ReadFile(s.path("log")))
+	if n := bytes.Count(log, []byte("token_file holds a token that expires at "+expiry)); n != 1 {
+		t.Errorf("got %d warnings, want one:\n%s", n, log)
+	}
+}
