@@ -10715,7 +10715,7 @@ components:
         warnings:
           type: array
           items: { type: string }
-          description: Warnings about the new version, in responses to requests that create one.
+          description: Warnings about a version that the request created, and about versions that stop signing.
         rotation_days:
           type: integer
           minimum: 1

@@ -104,3 +104,29 @@ func TestGeneratedKeyOfAnEarlierReleaseSurvivesRotation(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppingTheActiveVersionNamesTheOlderOnes(t *testing.T) {
+	t.Parallel()
+	for _, change := range []string{"suspend", "deactivate", "compromise"} {
+		f := newFixture(t)
+		key := f.generateSigningKey().Key
+		f.mustRun("POST <generated>/rotate")
+		active := f.tenant().NamedKey(key).ActiveKey
+
+		effects, _ := f.planOf(t, "key."+change, active)
+		if !strings.Contains(effects, "Version 1 is certified, and also stops signing") {
+			t.Errorf("%s: got %q, want version 1 to stop", change, effects)
+		}
+
+		f.mustRun("POST /api/v1/key-versions/" + active + "/" + change + ` {"reason":"test"}`)
+		f.expectResponse(signWithVersion(key, 1), http.StatusConflict)
+		f.expectResponse("GET <generated>", http.StatusOK, "version 1 of "+key+" cannot sign")
+
+		effects, _ = f.planOf(t, "cluster.master-key-rotate", "")
+		if resumable := change == "suspend"; strings.Contains(effects, key+" v2") != resumable {
+			t.Errorf("%s: got %q, want version 2 listed only if it can be resumed", change, effects)
+		}
+
+		f.mustRun("POST <generated>/rotate", signWithVersion(key, 1))
+	}
+}

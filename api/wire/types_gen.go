@@ -805,7 +805,7 @@ type Key struct {
 	FIPS KeyFIPS `json:"fips"`
 	// The versions, newest first.
 	Versions []KeyVersion `json:"versions"`
-	// Warnings about the new version, in responses to requests that create one.
+	// Warnings about a version that the request created, and about versions that stop signing.
 	Warnings []string `json:"warnings,omitempty"`
 	// The key age in days that triggers rotation. Absent if the key does not rotate automatically.
 	RotationDays int `json:"rotation_days,omitzero"`

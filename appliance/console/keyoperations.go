@@ -51,7 +51,8 @@ var keyOperations = []*operation{
 		fields: func(*request, string) ([]field, error) {
 			return []field{{
 				Name: "days", Label: "Rotation period (days)", Kind: numberField, Required: true,
-				Help: "0 disables automatic rotation. A replaced version stops signing unless it is certified.",
+				Help: "0 disables automatic rotation. A replaced version stops signing unless it is certified. " +
+					"An application's PKCS#11 key is rotated only while its active version is certified or withdrawn.",
 			}}, nil
 		},
 		run: func(v *request, name string, f formValues) (outcome, error) {

@@ -55,6 +55,10 @@ func keyPage(v *request) (*page, error) {
 				"them, and key custodians cannot recover them."},
 		}
 	}
+	for _, warning := range k.Warnings {
+		p.Sections[0].Alerts = append(p.Sections[0].Alerts, alert{Level: "warn", Lines: []string{"Note that " + warning + "."}})
+	}
+
 	answers, err := keyProfileSections(v, &k)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 // ReplacedWithMasterKey reports whether one of the master keys requires the rotation of an active version, which may be
 // nil. "current" is the generation that the version's tenant uses.
 func ReplacedWithMasterKey(masters []*entity.MasterKey, current uint32, active *keys.Version, now int64) bool {
-	if !followsMasterKey(active) {
+	if !followsMasterKey(active) || !active.Allows(keys.Protect, false) {
 		return false
 	}
 
@@ -22,8 +22,12 @@ func ReplacedWithMasterKey(masters []*entity.MasterKey, current uint32, active *
 	return under != current && slices.ContainsFunc(masters, replaces)
 }
 
+// followsMasterKey includes a suspended version, which is rotated as soon as it is resumed.
 func followsMasterKey(active *keys.Version) bool {
-	return active != nil && !active.Imported && !active.HSMOnly() && active.Allows(keys.Protect, false)
+	if active == nil || active.Imported || active.HSMOnly() {
+		return false
+	}
+	return active.State == keys.Suspended || active.Allows(keys.Protect, false)
 }
 
 // inScope reports whether a new master key of a tenant, or of the cluster for "", replaces the generation under which a

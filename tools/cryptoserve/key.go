@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -19,7 +20,11 @@ func (a *app) keyCommand() *cobra.Command {
 		}, true, (*client.Client).AllKeys, []any{"NAME", "CONTEXT", "PURPOSE", "ALGORITHM", "PROTECTION", "STATUS", "VERSIONS", "DESCRIPTION"}, keyRow),
 		&cobra.Command{
 			Use: "show NAME", Short: "Show a key and its versions", Long: `Show a named key and its versions, newest first.`, Example: "  cryptoserve key show invoices",
-			RunE: printResultOfArg(a, (*client.Client).Key, keyView),
+			RunE: printResultOfArg(a, func(c *client.Client, ctx context.Context, name string) (wire.Key, error) {
+				k, err := c.Key(ctx, name)
+				a.warn(k.Warnings)
+				return k, err
+			}, keyView),
 		},
 		&cobra.Command{
 			Use: "rotate NAME", Short: "Rotate a named key",

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"fmt"
@@ -135,8 +136,29 @@ func certificateRows(list []wire.KeyCertificate) (rows table) {
 	return rows
 }
 
+// labeledVersion is a key version with the PKCS#11 label of its key, if an application generated that.
+type labeledVersion struct {
+	wire.Version
+	KeyLabel string `json:"key_label,omitempty"`
+}
+
+// labeledVersionsView adds the label as the last column, because scripts read the others by position.
+func labeledVersionsView(list []labeledVersion) table {
+	versions := make([]wire.Version, len(list))
+	for i := range list {
+		versions[i] = list[i].Version
+	}
+
+	view := versionsView(versions)
+	view[0] = append(view[0], "KEY LABEL")
+	for i := range list {
+		view[i+1] = append(view[i+1], cmp.Or(list[i].KeyLabel, "-"))
+	}
+	return view
+}
+
 // certifiedVersions returns the certified versions of all keys, or only of a key or of a context's keys.
-func certifiedVersions(c *client.Client, ctx context.Context, contextName, key string) (_ []wire.Version, err error) {
+func certifiedVersions(c *client.Client, ctx context.Context, contextName, key string) (_ []labeledVersion, err error) {
 	// A misspelled name must not look like a key without certified versions.
 	if key != "" {
 		_, err = c.Key(ctx, key)
@@ -146,7 +168,7 @@ func certifiedVersions(c *client.Client, ctx context.Context, contextName, key s
 	if err != nil {
 		return nil, err
 	}
-	list := []wire.Version{}
+	list := []labeledVersion{}
 	for k, err := range c.AllKeys(ctx, &client.Page{Prefix: key}) {
 		if err != nil {
 			return nil, err
@@ -159,7 +181,11 @@ func certifiedVersions(c *client.Client, ctx context.Context, contextName, key s
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, slices.DeleteFunc(versions, func(v wire.Version) bool { return !v.Certified })...)
+		for _, v := range versions {
+			if v.Certified {
+				list = append(list, labeledVersion{v, k.Label})
+			}
+		}
 	}
 	return list, nil
 }

@@ -31,7 +31,7 @@ other version has become active in the meantime.`, (*client.Client).ResumeVersio
 		a.changeVersionCommand("deactivate", "key.deactivate", "Deactivate a key version",
 			`Stop using a key version for encryption and signing. It can still decrypt and verify. If
 it was the active version, rotate the key next; until then, the key cannot protect new
-data.`,
+data, and its older certified versions cannot sign.`,
 			(*client.Client).DeactivateVersion),
 		a.changeVersionCommand("withdraw", "key.withdraw", "Stop a certified key version from signing",
 			`Permanently stop a certified key version from signing after its rotation. It can still
@@ -48,19 +48,43 @@ applications with a grant for compromised versions can use it to decrypt or veri
 		{
 			Use: "rotation NAME DAYS", Short: "Set a key's automatic rotation period",
 			Long: `Rotate a named key automatically when it is DAYS days old; 0 disables automatic rotation.
-Older versions can still verify and decrypt. They stop signing unless they are certified.`,
+Older versions can still verify and decrypt. They stop signing unless they are certified.
+A key that an application generated is rotated only while its active version is certified
+or withdrawn.`,
 			Example: "  cryptoserve key rotation invoices 90",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				days, err := strconv.Atoi(args[1])
 				if err != nil || days < 0 {
 					return commandUsageError(cmd, "DAYS must be a number of days, or 0")
 				}
-				return callAndPrint(cmd.Context(), a, withArgs((*client.Client).SetKeyRotation, args[0], days), func(r wire.KeyRotation) table {
+				return callAndPrint(cmd.Context(), a, withArgs(a.setKeyRotation, args[0], days), func(r wire.KeyRotation) table {
 					return table{{"rotation period (days)", cmp.Or(strings.TrimPrefix(strconv.Itoa(r.Days), "0"), "never")}}
 				})
 			},
 		},
 	}
+}
+
+// setKeyRotation sets a key's rotation period, and warns if its rotations may have to wait.
+func (a *app) setKeyRotation(c *client.Client, ctx context.Context, name string, days int) (wire.KeyRotation, error) {
+	k, _ := c.Key(ctx, name) // only for the warning
+	generated := k.CreatedBy != ""
+
+	rotation, err := c.SetKeyRotation(ctx, name, days)
+	if err == nil && generated && days > 0 {
+		a.note("warning: an application generated this key, so scheduled rotations wait while its active version is " +
+			"neither certified nor withdrawn")
+	}
+	return rotation, err
+}
+
+// warnOfKey prints the warnings of a named key, because a change to one version can affect the others.
+func (a *app) warnOfKey(ctx context.Context, name string) {
+	k, err := call(ctx, a, withArg((*client.Client).Key, name))
+	if err != nil && !isMissing(err) { // a version can outlive its key
+		a.note("warning: could not check the key's other versions: %s", stripControlChars(err.Error()))
+	}
+	a.warn(k.Warnings)
 }
 
 // showVersion prints a key version, and reads its certificates from its key.
@@ -97,7 +121,7 @@ of one key, or of the named keys in one context.`,
   cryptoserve key versions --key invoices --output json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if certified {
-				return callAndPrint(cmd.Context(), a, withArgs(certifiedVersions, contextName, key), versionsView)
+				return callAndPrint(cmd.Context(), a, withArgs(certifiedVersions, contextName, key), labeledVersionsView)
 			}
 			if (contextName == "") == (key == "") {
 				return commandUsageError(cmd, "one of --context NAME and --key NAME is required")
@@ -177,6 +201,9 @@ func (a *app) changeVersionCommand(
 			}
 			if name == "withdraw" && v.Active {
 				a.note("warning: this is the active version, which keeps signing until you rotate the key")
+			}
+			if v.Key != "" {
+				a.warnOfKey(cmd.Context(), v.Key)
 			}
 			return a.print(v, versionView(v))
 		},

@@ -44,11 +44,12 @@ var keyOperations = []Operation{
 		return append(f.minimumVersionEffects(f.Tenant.NamedKeyVersions(k.Name)), f.namesakeEffects(k.Context, k)...)
 	})},
 	{Action: rbac.SuspendVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
-		return append([]Effect{effect("The version cannot be used until it is resumed. No data is lost.")}, f.versionMessageKeyEffects(v)...)
+		return slices.Concat([]Effect{effect("The version cannot be used until it is resumed. No data is lost.")},
+			f.versionMessageKeyEffects(v), f.olderSignerEffects(v))
 	})},
 	{Action: rbac.DeactivateVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return slices.Concat([]Effect{effect("The version stops protecting new data. It can still decrypt or " +
-			"verify existing data.")}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
+			"verify existing data.")}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v), f.olderSignerEffects(v))
 	})},
 	{Action: rbac.WithdrawVersion, plan: onVersion(func(*Facts, *keys.Version) []Effect {
 		return []Effect{effect("The version signs only while it is the active version, whatever certificates it has. " +
@@ -60,7 +61,7 @@ var keyOperations = []Operation{
 			effect("Only applications that are allowed to use compromised versions can still decrypt or verify "+
 				"data with this version: %s. This cannot be undone.",
 				countAndList(exempt, "application", "applications")),
-		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
+		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v), f.olderSignerEffects(v))
 	})},
 	{Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		if v.Adopted() { // no data is lost, because the key pair can be adopted again
@@ -119,6 +120,17 @@ func (f *Facts) signingEffects(k *keys.NamedKey) []Effect {
 		list = append(list, effect("Version %d is not certified, and stops signing for PKCS#11 and native API clients.", active.Number))
 	}
 	return list
+}
+
+// olderSignerEffects lists the versions that stop signing together with v, if it is a named key's active version.
+func (f *Facts) olderSignerEffects(v *keys.Version) []Effect {
+	k := f.Tenant.NamedKey(v.KeyName)
+	if k == nil || k.ActiveKey != v.ID {
+		return nil
+	}
+
+	older := k.OlderSigners(f.Tenant.NamedKeyVersions(k.Name))
+	return f.certifiedEffects("also stops signing until the key has a usable active version", older...)
 }
 
 // certifiedEffects says something about each certified version.

@@ -26,7 +26,7 @@ func (n SigningVersion) Version(p *Plan) (*keys.Version, error) {
 		return nil, fault.New(fault.KeyState, "engine.sign", fmt.Sprintf("version %d was withdrawn; use a newer one", n))
 	case !p.NamedKey.HasObjects(v):
 		return nil, fault.New(fault.KeyState, "engine.sign", fmt.Sprintf("version %d was replaced; omit the version", n))
-	case p.Active.Deleted && p.Active.State != keys.Compromised: // its creator deleted only that private key
+	case !p.Active.StopsOlderVersions():
 		return v, nil
 	}
 	return v, RequireActive(p.Active) // stopping the active version stops the key, as in the Vault-compatible API

@@ -43,3 +43,26 @@ func (v *Version) AwaitsCertification(index KeyIndex) bool {
 	o := index.NamedKey(v.KeyName)
 	return o != nil && o.CountsAsCertified(v, index.NamedKeyVersions(o.Name))
 }
+
+// HoldsSchedule reports whether scheduled rotations must wait, because they would end a version of an application's key
+// that no administrator has withdrawn. Its public key may be published even if it has never signed. Certifying it
+// instead would move the key's label, and could preserve a version that an incident exposed. v may be nil.
+func (v *Version) HoldsSchedule(index KeyIndex) bool {
+	return v != nil && v.MayCountAsCertified() && !v.CertifiedIn(index)
+}
+
+// StopsOlderVersions reports whether the state of v, a key's active version, keeps its certified versions from signing.
+func (v *Version) StopsOlderVersions() bool {
+	onlyDeleted := v.Deleted && v.State != Compromised // its creator deleted only that private key
+	return !onlyDeleted && !v.Allows(Protect, false)
+}
+
+// OlderSigners returns those of the key's versions that a request can select besides the active one.
+func (o *NamedKey) OlderSigners(versions []*Version) (older []*Version) {
+	for _, v := range versions {
+		if v.ID != o.ActiveKey && v.State == Deactivated && o.HasObjects(v) {
+			older = append(older, v)
+		}
+	}
+	return older
+}

@@ -2,6 +2,7 @@ package namedkeys
 
 import (
 	"context"
+	"fmt"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -32,4 +33,25 @@ func (s *Service) certifyBeforeVersion7(ctx context.Context, c *usecase.Call, r 
 
 	certify := command.StoreCertificates{Tenant: o.Tenant, Context: o.Context, By: c.Subject.ID, Certify: []string{active.ID}}
 	return s.base.Commit(ctx, c, certify)
+}
+
+// signingWarnings describes how a key's active version affects its rotations and its older versions.
+func signingWarnings(tenant usecase.TenantView, o *keys.NamedKey, versions []*keys.Version) (warnings []string) {
+	if o == nil || o.Purpose != keys.PurposeSign {
+		return nil
+	}
+
+	active := tenant.Version(o.ActiveKey)
+	if active.HoldsSchedule(tenant) {
+		warnings = append(warnings, fmt.Sprintf("version %d of %s is not certified, so a requested rotation stops it; "+
+			"scheduled rotations wait until it is certified or withdrawn", active.Number, o.Name))
+	}
+
+	if active != nil && active.StopsOlderVersions() {
+		for _, v := range o.OlderSigners(versions) {
+			warnings = append(warnings, fmt.Sprintf("certified version %d of %s cannot sign while version %d is %s; "+
+				"it signs again after a rotation, unless you withdraw it", v.Number, o.Name, active.Number, active.State))
+		}
+	}
+	return warnings
 }

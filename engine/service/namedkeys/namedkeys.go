@@ -34,7 +34,7 @@ type KeyInfo struct {
 	Versions []*keys.Version
 	// Certificates holds the newest stored certificates of each version that has any, by version ID.
 	Certificates map[string][]*keys.Certificate
-	// Warnings is set only by operations that create a version.
+	// Warnings are about a version that the operation created, and about versions that stop signing.
 	Warnings []string
 }
 
@@ -255,6 +255,8 @@ func (s *Service) Info(tenant usecase.TenantView, name string) KeyInfo {
 			info.Certificates[v.ID] = list[:min(len(list), maxCertificates)]
 		}
 	}
+
+	info.Warnings = signingWarnings(tenant, info.Record, info.Versions)
 	return info
 }
 

@@ -93,7 +93,9 @@ func (k *rotationCheck) keyDue(o *keys.NamedKey) bool {
 	if !scheduled && k.replaced == nil {
 		return false
 	}
+
 	active := k.tenant.Version(o.ActiveKey)
+	scheduled = scheduled && !active.HoldsSchedule(k.tenant)
 	if c := k.tenant.Context(o.Context); scheduled && c != nil && c.Status == entity.Enabled &&
 		k.dueByAge(active, keyref.TransitKey{Context: c, NamedKey: o}.RotationPeriod()) && !active.Adopted() {
 		return true
