@@ -123,7 +123,7 @@ func (s *Service) rotateByCount(ctx context.Context, v *keys.Version) {
 	call := s.admission.ApplianceCall("rotation-by-count", v.Tenant)
 	var err error
 	if v.KeyName != "" {
-		_, err = s.namedKeys.RotateFrom(ctx, call, v.KeyName, v.ID)
+		_, err = s.namedKeys.RotateFrom(ctx, call, v.KeyName, v.ID, nil)
 	} else {
 		_, err = s.contexts.RotateFrom(ctx, call, v.Context, v.ID)
 	}

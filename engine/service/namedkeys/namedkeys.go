@@ -146,18 +146,27 @@ func (s *Service) NewNamedKeyVersion(o *keys.NamedKey, number uint32) *keys.Vers
 
 // RotateKey creates a new active version of a named key. Older versions can still process existing data.
 func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (KeyInfo, error) {
-	return s.RotateFrom(ctx, c, name, "")
+	return s.RotateFrom(ctx, c, name, "", nil)
 }
 
+var errNoLongerDue = fault.New(fault.Conflict, "engine.rotate", "the key is no longer due for rotation")
+
 // RotateFrom rotates a named key. If the "from" argument is not empty, it must be the ID of the active version, or the
-// rotation fails.
-func (s *Service) RotateFrom(ctx context.Context, c *usecase.Call, name, from string) (KeyInfo, error) {
+// rotation fails. If stillDue is not nil, it must return true after the key generation, which can take minutes.
+func (s *Service) RotateFrom(ctx context.Context, c *usecase.Call, name, from string, stillDue func() bool) (KeyInfo, error) {
 	creation := s.hsmKeys.BeginCreation(c)
 	info, err := s.AddKeyVersion(ctx, c, rbac.RotateKey, name, func(o *keys.NamedKey, v *keys.Version) (string, error) {
 		if from != "" && o.ActiveKey != from {
 			return "", contexts.ErrAlreadyRotated
 		}
-		return "", creation.Generate(ctx, o, v)
+		if err := creation.Generate(ctx, o, v); err != nil {
+			return "", err
+		}
+
+		if stillDue != nil && !stillDue() {
+			return "", errNoLongerDue
+		}
+		return "", nil
 	})
 	info.Warnings = append(info.Warnings, creation.Finish(ctx, err)...)
 	return info, err

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/service/signingobjects"
 )
 
@@ -123,5 +125,33 @@ func TestScheduleEndsNoVersionOfAGeneratedKey(t *testing.T) {
 				t.Errorf("got the warnings %q, want one about the schedule", info.Warnings)
 			}
 		})
+	}
+}
+
+func TestWaitingRotationIsInTheBacklog(t *testing.T) {
+	t.Parallel()
+	k := newGeneratedKey(t)
+	k.step("rotate")
+	k.MustRunTasks()
+	k.WantBacklog(false)
+
+	for range 2 { // the second round reuses the scan
+		k.step("due")
+		k.WantBacklog(false, nodes.Backlog{Type: "rotation", Pending: 1})
+	}
+
+	k.step("withdraw:2")
+	k.MustRunTasks()
+	k.WantBacklog(false)
+}
+
+func TestRotationThatIsNoLongerDueAddsNoVersion(t *testing.T) {
+	t.Parallel()
+	k := newGeneratedKey(t)
+
+	_, err := k.Engine.NamedKeys.RotateFrom(t.Context(), k.Owner(), k.name, "", func() bool { return false })
+	versions := k.Store.View().Tenant(k.Tenant).NamedKey(k.name).Versions
+	if fault.Of(err) != fault.Conflict || versions != 1 {
+		t.Errorf("got %v and %d versions, want a conflict and one version", err, versions)
 	}
 }

@@ -103,6 +103,7 @@ func (s *Service) Backlog() []nodes.Backlog {
 func (s *Service) runTasks(ctx context.Context, now time.Time) []error {
 	state, view := &s.tasks, s.store.View()
 	r := &taskRound{service: s, now: now, clock: s.base.Clock(), spent: state.spent, retryAt: map[string]time.Time{}}
+	r.held = map[string]bool{}
 	revision, scans := usecase.KeyRevision(view), map[string]*tenantScan{}
 	for _, t := range view.Tenants() {
 		scan := state.tenants[t.ID]

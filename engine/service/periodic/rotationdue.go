@@ -22,6 +22,7 @@ type rotationHorizon struct {
 	activation  int64             // the next activation time of a master key; see usecase.ReplacedWithMasterKey
 	newest      int64             // creation time of the newest version that is rotated by age
 	counted     []*entity.Context // rotated by usage
+	held        []*keys.Version   // due by age, but see keys.Version.HoldsSchedule
 }
 
 // holds reports whether the time alone has made no key due since the horizon was computed. h may be nil.
@@ -95,12 +96,34 @@ func (k *rotationCheck) keyDue(o *keys.NamedKey) bool {
 	}
 
 	active := k.tenant.Version(o.ActiveKey)
-	scheduled = scheduled && !active.HoldsSchedule(k.tenant)
-	if c := k.tenant.Context(o.Context); scheduled && c != nil && c.Status == entity.Enabled &&
-		k.dueByAge(active, keyref.TransitKey{Context: c, NamedKey: o}.RotationPeriod()) && !active.Adopted() {
+	if k.replaced != nil && k.replaced(active) {
 		return true
 	}
-	return k.replaced != nil && k.replaced(active)
+
+	c := k.tenant.Context(o.Context)
+	if !scheduled || c == nil || c.Status != entity.Enabled {
+		return false
+	}
+
+	due := k.dueByAge(active, keyref.TransitKey{Context: c, NamedKey: o}.RotationPeriod()) && !active.Adopted()
+	if due && active.HoldsSchedule(k.tenant) {
+		k.horizon.held = append(k.horizon.held, active)
+		return false
+	}
+	return due
+}
+
+// reportHeld adds waiting rotations to the backlog, and logs those that did not wait in the previous round. They are not
+// failed tasks, whose retry delay would also postpone a rotation after an incident.
+func (r *taskRound) reportHeld(versions []*keys.Version) {
+	previous := r.service.tasks.latest.Load()
+	for _, v := range versions {
+		r.held[v.ID] = true
+		if previous == nil || !previous.held[v.ID] {
+			r.service.log.Warn("a scheduled rotation waits until the key's active version is certified or withdrawn",
+				"tenant", v.Tenant, "key", v.KeyName, "version", v.Number)
+		}
+	}
 }
 
 // dueByAge reports whether a key version has reached the given age. If the period is 0, it returns false.
@@ -139,6 +162,7 @@ func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant str
 		return nil
 	}
 	if last.holds(r.clock) && !slices.ContainsFunc(last.counted, k.contextDue) {
+		r.reportHeld(last.held)
 		return last
 	}
 	var fast, slow []any
@@ -156,6 +180,8 @@ func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant str
 			fast = append(fast, o)
 		}
 	}
+
+	r.reportHeld(k.horizon.held)
 	if len(fast)+len(slow) == 0 {
 		return new(k.horizon) // a copy, which does not keep the view in memory
 	}
@@ -180,9 +206,13 @@ func (r *taskRound) rotation(ctx context.Context, tenant string, record any) tas
 			return err
 		}
 	case *keys.NamedKey:
+		stillDue := func() bool {
+			k := r.newRotationCheck(e.store.View(), tenant)
+			return k != nil && k.keyDue(k.tenant.NamedKey(key.Name))
+		}
 		name, rotate = "key "+key.Name, func(k *rotationCheck) (err error) {
 			if k.keyDue(k.tenant.NamedKey(key.Name)) {
-				_, err = e.namedKeys.RotateFrom(ctx, e.base.PeriodicCall(tenant), key.Name, key.ActiveKey)
+				_, err = e.namedKeys.RotateFrom(ctx, e.base.PeriodicCall(tenant), key.Name, key.ActiveKey, stillDue)
 			}
 			return err
 		}

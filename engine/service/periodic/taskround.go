@@ -76,7 +76,8 @@ type taskRound struct {
 	service *Service
 	now     time.Time
 	clock   clock.Reading
-	spent   func() bool // reports whether the budget is used up
+	spent   func() bool     // reports whether the budget is used up
+	held    map[string]bool // IDs of the versions whose rotations wait; read-only after the scan
 
 	mu      sync.Mutex // protects the remaining fields, the queues and the engine's taskState while workers run
 	queues  []*taskQueue
@@ -245,5 +246,6 @@ func (r *taskRound) backlog() (list []nodes.Backlog) {
 		list[row[q.kind]].Pending += q.pending
 		list[row[q.kind]].Delayed += q.delayed
 	}
+	list[row[rotateTasks]].Pending += len(r.held)
 	return slices.DeleteFunc(list, func(b nodes.Backlog) bool { return b.Pending == 0 })
 }
