@@ -157,6 +157,9 @@ func labeledVersionsView(list []labeledVersion) table {
 	return view
 }
 
+// mayBeCertified includes deactivated versions, because a key's summary does not mark those that await destruction.
+func mayBeCertified(v wire.KeyVersion) bool { return v.Certified || v.State == "deactivated" }
+
 // certifiedVersions returns the certified versions of all keys, or only of a key or of a context's keys.
 func certifiedVersions(c *client.Client, ctx context.Context, contextName, key string) (_ []labeledVersion, err error) {
 	// A misspelled name must not look like a key without certified versions.
@@ -173,10 +176,12 @@ func certifiedVersions(c *client.Client, ctx context.Context, contextName, key s
 		if err != nil {
 			return nil, err
 		}
-		if key != "" && k.Name != key || contextName != "" && k.Context != contextName ||
-			!slices.ContainsFunc(k.Versions, func(v wire.KeyVersion) bool { return v.Certified }) {
+
+		selected := (key == "" || k.Name == key) && (contextName == "" || k.Context == contextName)
+		if !selected || k.Purpose != "sign" || !slices.ContainsFunc(k.Versions, mayBeCertified) {
 			continue
 		}
+
 		versions, err := c.KeyVersions(ctx, k.Name)
 		if err != nil {
 			return nil, err

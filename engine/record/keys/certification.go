@@ -44,6 +44,14 @@ func (v *Version) AwaitsCertification(index KeyIndex) bool {
 	return o != nil && o.CountsAsCertified(v, index.NamedKeyVersions(o.Name))
 }
 
+// MayResumeSigning reports whether v awaits destruction, but could count as certified if that were canceled. The
+// withdrawal after an incident must include it.
+func (v *Version) MayResumeSigning() bool {
+	cancelable := v.DestroyAt != 0 && v.State == Deactivated
+	servedClients := v.Certified || v.Deleted && v.Objects != nil
+	return cancelable && servedClients && !v.Withdrawn
+}
+
 // HoldsSchedule reports whether scheduled rotations must wait, because they would end a version of an application's key
 // that no administrator has withdrawn. Its public key may be published even if it has never signed. Certifying it
 // instead would move the key's label, and could preserve a version that an incident exposed. v may be nil.

@@ -21,7 +21,7 @@ type VersionInfo struct {
 	Active bool
 	// Shreddable reports whether destroying the version makes its key unrecoverable, even with the master key.
 	Shreddable bool
-	// Certified reports whether the version signs after a rotation.
+	// Certified reports whether the version signs after a rotation, or would if its destruction were canceled.
 	Certified bool
 	// Usage holds the cluster-wide counts from the replicated state, plus the counts that this node has not committed
 	// yet.
@@ -35,7 +35,7 @@ func (s *Service) versionInfo(tenant usecase.TenantView, v *keys.Version) Versio
 	if v.KeyName != "" {
 		o := tenant.NamedKey(v.KeyName)
 		info.Active, info.Shreddable = o != nil && o.ActiveKey == v.ID, !v.Adopted()
-		info.Certified = v.CertifiedIn(tenant)
+		info.Certified = v.CertifiedIn(tenant) || v.MayResumeSigning()
 		return info
 	}
 	if c := tenant.Context(v.Context); c != nil {
