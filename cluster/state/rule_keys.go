@@ -110,12 +110,17 @@ func rotateKey(txn *memdb.Txn, c command.RotateKey) command.Outcome {
 	if out := checkNewNamedKeyVersion(txn, o, &v, o.NextVersion()); out.Refused != 0 {
 		return out
 	}
+
+	previous := versionOf(txn, o.Tenant, o.ActiveKey)
+	tenant := (&View{txn: txn}).Tenant(o.Tenant)
+	if c.ExpectCertified && previous.HoldsSchedule(tenant) {
+		return rejection(fault.Conflict, "the active version is no longer certified")
+	}
 	if out := consumeImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
 		return out
 	}
 
-	previous := versionOf(txn, o.Tenant, o.ActiveKey)
-	if since7(txn) && previous.AwaitsCertification((&View{txn: txn}).Tenant(o.Tenant)) {
+	if since7(txn) && previous.AwaitsCertification(tenant) {
 		replace(txn, tableVersions, previous, func(n *keys.Version) { n.Certified = true })
 	}
 

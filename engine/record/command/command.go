@@ -111,6 +111,8 @@ func (c CreateKey) Impact() Impact {
 type RotateKey struct {
 	Version keys.Version `cbor:"1,keyasint"`
 	Import  string       `cbor:"2,keyasint,omitempty"`
+	// ExpectCertified rejects the command if the active version has lost its certification without being withdrawn.
+	ExpectCertified bool `cbor:"3,keyasint,omitempty" since:"7"`
 }
 
 // Approval implements Approvable.

@@ -461,6 +461,9 @@ var fullPatterns = entity.PatternGrants{
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
 var extendedExamples = map[string]Command{
+	"RotateKey-certified": RotateKey{
+		Version: keys.Version{ID: "key_user-pii_00112233445566bb"}, Import: "import_0123456789abcdef", ExpectCertified: true,
+	},
 	"RevokeAccess-earliest": RevokeAccess{At: 1760000000046, Earliest: 1760000000045, Token: entity.RevokedToken{
 		Token: [32]byte(fill(32, 60)), Tenant: tenantID, Application: applicationID, ExpiresAt: 1760003600046,
 	}},

@@ -199,13 +199,19 @@ func (s *Service) AddKeyVersion(
 		if err := s.base.CheckVersionQuota(c.Subject, 1); err != nil {
 			return nil, err
 		}
+
+		view := s.store.View()
+		tenant := view.Tenant(o.Tenant)
+		expectCertified := view.Cluster().Since7() && tenant.Version(o.ActiveKey).AwaitsCertification(tenant)
+
 		v = s.NewNamedKeyVersion(o, o.NextVersion())
 		used, err := fill(o, v)
 		if err != nil {
 			return nil, err
 		}
 		r.Context, r.KeyID, r.Algorithm = o.Context, v.ID, string(v.Algorithm)
-		return command.RotateKey{Version: *v, Import: used}, s.certifyBeforeVersion7(ctx, c, r, o)
+		rotation := command.RotateKey{Version: *v, Import: used, ExpectCertified: expectCertified}
+		return rotation, s.certifyBeforeVersion7(ctx, c, r, o)
 	})
 	if err != nil {
 		return KeyInfo{}, err

@@ -155,3 +155,25 @@ func TestRotationThatIsNoLongerDueAddsNoVersion(t *testing.T) {
 		t.Errorf("got %v and %d versions, want a conflict and one version", err, versions)
 	}
 }
+
+func TestRotationRejectsAVersionThatJustLostItsCertification(t *testing.T) {
+	t.Parallel()
+	k := newGeneratedKey(t)
+	k.step("rotate")
+	k.step("delete:1")
+
+	canceled := false
+	cancelAfterLastCheck := func() bool {
+		if canceled { // the rotation is retried after a conflict
+			return false
+		}
+
+		k.step("cancel:1")
+		canceled = true
+		return true
+	}
+	_, err := k.Engine.NamedKeys.RotateFrom(t.Context(), k.Owner(), k.name, "", cancelAfterLastCheck)
+	if fault.Of(err) != fault.Conflict {
+		t.Errorf("got %v, want a conflict", err)
+	}
+}
