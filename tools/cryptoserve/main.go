@@ -90,6 +90,7 @@ type app struct {
 	credentialFrom            atomic.Pointer[string]           // see credentialSource; nil if no credential was selected
 
 	setupFile answerFile // --file of init and join
+	retrier   *retrier   // set by a long command whose requests are safe to repeat; see callWithTimeout
 
 	scrubbed atomic.Bool // scrubHome has run
 	warned   sync.Map    // warnings that were already printed

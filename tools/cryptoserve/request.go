@@ -58,11 +58,23 @@ func printDone(words string) func(struct{}) table {
 	return func(struct{}) table { return table{{words}} }
 }
 
-// callWithTimeout sends a request with the --timeout deadline.
+// callWithTimeout sends a request with the --timeout deadline. If the command has a retrier, each attempt gets one.
 func callWithTimeout[T any](ctx context.Context, a *app, c *client.Client, request func(*client.Client, context.Context) (T, error)) (T, error) {
-	ctx, cancel := deadline.WithTimeout(ctx, a.timeout)
-	defer cancel()
-	return request(c, ctx)
+	attempt := func() (T, error) {
+		ctx, cancel := deadline.WithTimeout(ctx, a.timeout)
+		defer cancel()
+		return request(c, ctx)
+	}
+	if a.retrier == nil {
+		return attempt()
+	}
+
+	var response T
+	err := a.retrier.callAppliance(ctx, func() (err error) {
+		response, err = attempt()
+		return err
+	})
+	return response, err
 }
 
 // call connects to the server and sends one request.

@@ -72,12 +72,13 @@ type migration struct {
 }
 
 func (m *migration) run(ctx context.Context, paths, renames []string) error {
+	ctx, m.stop = context.WithCancelCause(ctx)
+	defer m.stop(nil)
+
 	mounts, err := m.prepare(ctx, paths, renames)
 	if err != nil {
 		return err
 	}
-	ctx, m.stop = context.WithCancelCause(ctx)
-	defer m.stop(nil)
 	m.progress = time.Now()
 	if len(paths) == 0 {
 		namespaces, _ := m.source.list(ctx, "sys/namespaces") // most servers have none, or deny this
@@ -116,6 +117,9 @@ func (m *migration) prepare(ctx context.Context, paths, renames []string) (mount
 	if m.client, err = m.app.client(); err != nil {
 		return nil, err
 	}
+	if err := m.source.watchToken(ctx); err != nil {
+		return nil, err
+	}
 	if mounts, err = m.source.mounts(ctx, paths); err != nil {
 		return nil, err
 	}
@@ -134,6 +138,7 @@ func (m *migration) prepare(ctx context.Context, paths, renames []string) (mount
 		}
 		m.stores[store.Name] = store
 	}
+	m.app.retrier = m.app.newRetrier("the appliance")
 	return mounts, nil
 }
 

@@ -57,6 +57,7 @@ func serveVaultSource(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Defer(server.Close)
 	ts.Setenv("VAULT_ADDR", server.URL)
 	ts.Setenv("VAULT_TOKEN", sourceToken)
+	ts.Setenv("VAULT_MAX_RETRIES", "0")
 }
 
 // The current version of kv/db is deleted, and version 2 expires.
@@ -98,6 +99,7 @@ func newMigrationBench(t *testing.T, source http.Handler) *migrationBench {
 	b.env = map[string]string{
 		"CRYPTOSERVE_HOME": dir, "CRYPTOSERVE_SERVER": to.URL, "CRYPTOSERVE_CA": bundle, "CRYPTOSERVE_TOKEN": goodToken,
 		"VAULT_ADDR": from.URL, "VAULT_CACERT": bundle, "VAULT_TOKEN": sourceToken, "VAULT_NAMESPACE": "team",
+		"VAULT_MAX_RETRIES": "0",
 	}
 	return b
 }

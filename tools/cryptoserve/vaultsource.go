@@ -3,169 +3,173 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
+	"sync/atomic"
+
+	"golang.org/x/time/rate"
 )
 
-// vaultSource reads from a Vault or OpenBao server. It sends only GET requests, and shares no setting or credential
-// with the appliance's client.
+// briefRetries applies where a failure is probably permanent: before the source's first successful response, and to
+// an internal error for one path. These retries take about as long as the two of Vault's client.
+const briefRetries = 4
+
+// vaultSource reads from a Vault or OpenBao server. Its only write is the renewal of its token, and it shares no setting
+// or credential with the appliance's client.
 type vaultSource struct {
-	address *url.URL
-	header  http.Header
-	client  *http.Client
-	timeout time.Duration
+	address     *url.URL
+	header      http.Header
+	client      *http.Client
+	prefix      string // of the environment variables
+	noRedirects bool
+	maxRetries  int
+	limiter     *rate.Limiter
+	retrier     *retrier
+	token       sourceLease
+	// probePath is the first path that the token could read. Reading it again shows whether a failure concerns one path
+	// or all, even if the token may not look itself up.
+	probePath atomic.Pointer[string]
 }
 
 // sourceError is a response of the source that concerns only the requested path.
 type sourceError struct {
-	status int
-	text   string
+	status  int
+	text    string
+	missing bool // the secrets engine has nothing at the path
 }
 
 func (e *sourceError) Error() string { return e.text }
 
 func missingAtSource(err error) bool {
 	e, ok := errors.AsType[*sourceError](err)
-	return ok && e.status == http.StatusNotFound
+	return ok && e.missing
 }
 
-// openVaultSource uses either the VAULT_ or the BAO_ variables. A mix could send one server's token to another.
-func (a *app) openVaultSource() (*vaultSource, error) {
-	prefix, vault, bao := "VAULT_", a.getenv("VAULT_ADDR"), a.getenv("BAO_ADDR")
-	if vault == "" && bao != "" {
-		prefix = "BAO_"
-	} else if bao != "" && bao != vault {
-		return nil, usagef("VAULT_ADDR and BAO_ADDR name different servers; unset one")
+// sourceStatus returns the status of a sourceError, and 0 for any other error.
+func sourceStatus(err error) int {
+	if e, ok := errors.AsType[*sourceError](err); ok {
+		return e.status
 	}
-	env := func(name string) string { return strings.TrimSpace(a.getenv(prefix + name)) }
-	address, err := url.Parse(strings.TrimRight(env("ADDR"), "/"))
-	if err != nil || address.Host == "" || address.Scheme != "https" && address.Scheme != "http" {
-		return nil, usagef("set %sADDR to the URL of the source, such as https://vault.example.org:8200", prefix)
-	}
-	token := env("TOKEN")
-	if home := a.home(); token == "" && home != "" {
-		saved, _ := readFile("token", filepath.Join(home, ".vault-token"), tokenFileBytes) // a proxy may need no token
-		token = strings.TrimSpace(string(saved))
-	}
-	header := http.Header{"X-Vault-Request": {"true"}}
-	for name, value := range map[string]string{"X-Vault-Token": token, "X-Vault-Namespace": env("NAMESPACE")} {
-		if value != "" {
-			header.Set(name, value)
-		}
-	}
-	config, err := a.sourceTLS(prefix, env)
-	if err != nil {
-		return nil, err
-	}
-	return &vaultSource{address: address, header: header, timeout: a.timeout, client: &http.Client{
-		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, MaxIdleConnsPerHost: migrationWorkers + 1,
-		},
-		// net/http would pass the token on to any host.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}, nil
+	return 0
 }
 
-func (a *app) sourceTLS(prefix string, env func(string) string) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: env("TLS_SERVER_NAME")}
-	var files []string
-	if env("CACERT") != "" {
-		files, config.RootCAs = []string{env("CACERT")}, x509.NewCertPool()
-	} else if env("CAPATH") != "" {
-		files, _ = filepath.Glob(filepath.Join(env("CAPATH"), "[^.]*")) // with no file, no server is trusted
-		config.RootCAs = x509.NewCertPool()
-	}
-	for _, name := range files {
-		data, err := readFile("CA", name, caFileBytes)
-		if err == nil {
-			data, err = a.parseCA(data)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%sCACERT or %[1]sCAPATH: %w", prefix, err)
-		}
-		config.RootCAs.AppendCertsFromPEM(data)
-	}
-	if env("CLIENT_CERT") != "" || env("CLIENT_KEY") != "" {
-		pair, err := tls.LoadX509KeyPair(env("CLIENT_CERT"), env("CLIENT_KEY"))
-		if err != nil {
-			return nil, fmt.Errorf("%sCLIENT_CERT and %[1]sCLIENT_KEY: %w", prefix, withoutPath(err))
-		}
-		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
-	}
-	return config, nil
-}
-
-// list returns the entries of a directory.
+// list returns the entries of a directory. They are complete only if the error is nil.
 func (s *vaultSource) list(ctx context.Context, path string) ([]string, error) {
-	var data struct{ Keys []string }
-	err := s.get(ctx, path, "list=true", &data)
-	if missingAtSource(err) { // Vault has no empty directories
-		return nil, nil
+	names, err := s.listPages(ctx, path, "list=true")
+	if len(names) > 0 || sourceStatus(err) != http.StatusForbidden {
+		return names, err
 	}
-	return data.Keys, err
+
+	// An OpenBao policy can require a page size.
+	names, retryErr := s.listPages(ctx, path, "list=true&limit=max")
+	stopsRun := retryErr != nil && sourceStatus(retryErr) == 0
+	if len(names) > 0 || stopsRun {
+		return names, retryErr
+	}
+	return nil, err
 }
 
-// get decodes the member "data" of a response. It waits while the source limits the rate or catches up.
-func (s *vaultSource) get(ctx context.Context, path, query string, data any) error {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
-	status, body, err := s.send(ctx, path, query)
-	for wait := 50 * time.Millisecond; status == http.StatusTooManyRequests || status == http.StatusPreconditionFailed; {
-		time.Sleep(wait)
-		wait = min(2*wait, time.Second)
-		status, body, err = s.send(ctx, path, query)
-	}
-	defer clear(body)
-	if err != nil {
-		return &hintError{
-			err:  fmt.Errorf("read from the source: %w", err),
-			hint: "check VAULT_ADDR, VAULT_CACERT and VAULT_CLIENT_CERT, then repeat the command",
+// listPages reads pages until one has nothing new. OpenBao does not mark a truncated list, and Vault ignores "after".
+func (s *vaultSource) listPages(ctx context.Context, path, query string) ([]string, error) {
+	var names []string
+	seen := map[string]bool{}
+	after := ""
+
+	for {
+		var page struct{ Keys []string }
+		err := s.get(ctx, path, query+after, &page)
+		if err != nil && !missingAtSource(err) { // an empty page has status 404
+			return names, err
 		}
+
+		known := len(names)
+		for _, name := range page.Keys {
+			if !seen[name] {
+				seen[name] = true
+				names = append(names, name)
+			}
+		}
+		if len(names) == known {
+			return names, nil
+		}
+		after = "&after=" + url.QueryEscape(names[len(names)-1])
 	}
-	var response struct {
-		Data   json.RawMessage
-		Errors []string
-	}
-	invalid := json.Unmarshal(body, &response) // its errors may quote a value
-	defer clear(response.Data)
-	reason := cmp.Or(strings.Join(strings.Fields(strings.Join(response.Errors, "; ")), " "), http.StatusText(status))
-	text := stripControlChars(fmt.Sprintf("the source returned status %d for %s: %.300s", status, path, reason))
-	switch {
-	case status == http.StatusTemporaryRedirect || status > http.StatusInternalServerError:
-		return &hintError{err: errors.New(text), hint: "set VAULT_ADDR to the active node, then repeat the command"}
-	case status != http.StatusOK:
-		return &sourceError{status, text}
-	case invalid != nil || json.Unmarshal(response.Data, data) != nil:
-		return &sourceError{status, "the source's response is invalid or larger than 64 MiB"}
-	}
-	return nil
 }
 
-func (s *vaultSource) send(ctx context.Context, path, query string) (status int, body []byte, err error) {
-	target := *s.address
-	target.Path, target.RawQuery = target.Path+"/v1/"+path, query
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
-	if err != nil {
-		return 0, nil, err
+// get decodes the member "data" of a response, and waits out temporary failures. Any error but a sourceError affects
+// the whole run.
+func (s *vaultSource) get(ctx context.Context, path, query string, data any) error {
+	err := s.getWithRetries(ctx, path, query, data)
+	if err == nil {
+		s.probePath.CompareAndSwap(nil, &path)
+		return nil
 	}
-	request.Header = s.header.Clone()
-	response, err := s.client.Do(request)
-	if err != nil {
-		return 0, nil, err
+
+	probePath := s.probePath.Load()
+	if probePath == nil || !deniedAtSource(err) {
+		return err
 	}
-	defer func() { _ = response.Body.Close() }()
-	body, err = io.ReadAll(io.LimitReader(response.Body, transitBackupBytes))
-	return response.StatusCode, body, err
+
+	probeErr := s.getWithRetries(ctx, *probePath, "", new(struct{}))
+	switch {
+	case deniedAtSource(probeErr):
+		return s.tokenRejected()
+	case probeErr != nil && sourceStatus(probeErr) == 0:
+		return probeErr
+	default:
+		return err
+	}
+}
+
+func deniedAtSource(err error) bool {
+	status := sourceStatus(err)
+	return status == http.StatusForbidden || status == http.StatusUnauthorized
+}
+
+func (s *vaultSource) getWithRetries(ctx context.Context, path, query string, data any) error {
+	probePath := s.probePath.Load()
+	brief := briefRetries
+	if s.maxRetries != unlimitedRetries {
+		brief = s.maxRetries
+	}
+	retries := s.maxRetries
+	if probePath == nil {
+		retries = brief
+	}
+
+	internalErrors := 0
+	return s.retrier.do(ctx, retries, func() error {
+		status, err := s.getOnce(ctx, path, query, data)
+		if status != http.StatusInternalServerError || probePath == nil {
+			return err
+		}
+
+		// Vault returns this status for a storage outage, but also for one unreadable entry.
+		internalErrors++
+		if internalErrors <= brief {
+			return err
+		}
+		if _, probeErr := s.getOnce(ctx, *probePath, "", new(struct{})); probeErr != nil {
+			return err
+		}
+		return &sourceError{status: status, text: err.Error()}
+	})
+}
+
+func (s *vaultSource) getOnce(ctx context.Context, path, query string, data any) (status int, err error) {
+	s.token.awaitRenewal()
+	if err := s.limiter.Wait(ctx); err != nil {
+		return 0, err
+	}
+	return s.exchange(ctx, sourceRequest{method: http.MethodGet, path: path, query: query}, data)
+}
+
+// withHint adds a hint, in which it gives the environment variables the prefix that is in use.
+func (s *vaultSource) withHint(err error, hint string) error {
+	return &hintError{err: err, hint: strings.ReplaceAll(hint, "VAULT_", s.prefix)}
 }
 
 // sourceMount is a secrets engine of the source.
@@ -187,7 +191,7 @@ func (s *vaultSource) mounts(ctx context.Context, paths []string) (list []source
 		var m sourceMount
 		path = strings.Trim(path, "/")
 		if err := s.get(ctx, "sys/internal/ui/mounts/"+path, "", &m); err != nil {
-			return nil, withSourceHint(err, "check the name of the mount, VAULT_TOKEN and VAULT_NAMESPACE")
+			return nil, s.withPathHint(err, "check the name of the mount, VAULT_TOKEN and VAULT_NAMESPACE")
 		}
 		var ok bool
 		if m.only, ok = strings.CutPrefix(path+"/", m.Path); !ok || m.Path == "" {
@@ -200,7 +204,7 @@ func (s *vaultSource) mounts(ctx context.Context, paths []string) (list []source
 	}
 	var all map[string]sourceMount
 	if err := s.get(ctx, "sys/mounts", "", &all); err != nil {
-		return nil, withSourceHint(err, "check VAULT_TOKEN; if it cannot read sys/mounts, name the mounts")
+		return nil, s.withPathHint(err, "check VAULT_TOKEN; if it cannot read sys/mounts, name the mounts")
 	}
 	for path, m := range all {
 		builtIn := []string{"system", "identity", "cubbyhole", "agent_registry"}
@@ -212,9 +216,10 @@ func (s *vaultSource) mounts(ctx context.Context, paths []string) (list []source
 	return list, nil
 }
 
-func withSourceHint(err error, hint string) error {
+// withPathHint adds a hint to a sourceError. Other errors have their own.
+func (s *vaultSource) withPathHint(err error, hint string) error {
 	if _, ok := errors.AsType[*sourceError](err); ok {
-		return &hintError{err: err, hint: hint}
+		return s.withHint(err, hint)
 	}
 	return err
 }
