@@ -351,6 +351,9 @@ bench-short: bin/bench ## Smoke-test the benchmark
 bench-transit: bin/bench ## Compare transit with the native API, and with the Vault binary VAULT if set
 	bin/bench --dir .cache --only transit --vault '$(VAULT)' $(BENCHFLAGS)
 
+bench-migration: deps build ## Compare a migration's update with its first copy; needs vault in PATH
+	$(CLIENTTEST) -run '^$$' -bench Cutover -benchtime 1x . -args -programs '$(abspath bin)' $(BENCHFLAGS)
+
 bench-kmip: bin/bench ## Compare KMIP Get with the native API, and measure Locate and 500 simultaneous clients
 	bin/bench --dir .cache --only kmip $(BENCHFLAGS)
 

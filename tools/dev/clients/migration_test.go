@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"math"
 	"net/http"
 	"net/http/httptest"
@@ -24,7 +25,7 @@ import (
 
 // vaultAPI calls Vault or the appliance.
 type vaultAPI struct {
-	t              *testing.T
+	t              testing.TB
 	client         *http.Client
 	address, token string
 }
@@ -43,6 +44,8 @@ func (v vaultAPI) call(method, path, body string, out any) int {
 		decoder.UseNumber()
 		check(v.t, decoder.Decode(&struct{ Data any }{out}))
 	}
+	_, err = io.Copy(io.Discard, response.Body) // so that the connection is reused
+	check(v.t, err)
 	return response.StatusCode
 }
 
@@ -82,10 +85,10 @@ const (
 	migratedSecrets = 40
 )
 
-// startSourceVault starts a Vault whose secrets have three versions each, and returns a ciphertext for each key.
-func startSourceVault(t *testing.T, dir string) (v vaultAPI, ciphertexts map[string]any) {
+// startVault starts a Vault with the empty mounts PREFIX-kv1, PREFIX-kv2 and transit.
+func startVault(t testing.TB, dir, prefix string) vaultAPI {
 	address := twoFreeAddresses(t)[0]
-	v = vaultAPI{t, http.DefaultClient, "http://" + address, "root"}
+	v := vaultAPI{t, http.DefaultClient, "http://" + address, "root"}
 	succeeds := func(path string) func() error {
 		return func() error {
 			_, err := execute(dir, "curl", "--silent", "--fail", "-H", "X-Vault-Token: root", v.address+"/v1/"+path)
@@ -95,12 +98,18 @@ func startSourceVault(t *testing.T, dir string) (v vaultAPI, ciphertexts map[str
 	serve(t, dir, succeeds("secret/config"), "vault", "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root",
 		"-dev-listen-address="+address)
 	v.call(http.MethodDelete, "sys/mounts/secret", "", nil)
-	v.post("sys/mounts/old-kv2", `{"type":"kv-v2"}`)
-	v.post("sys/mounts/old-kv1", `{"type":"kv"}`)
+	v.post("sys/mounts/"+prefix+"-kv2", `{"type":"kv-v2"}`)
+	v.post("sys/mounts/"+prefix+"-kv1", `{"type":"kv"}`)
 	v.post("sys/mounts/transit", `{"type":"transit"}`)
-	for succeeds("old-kv2/config")() != nil { // a new mount first upgrades its storage
+	for succeeds(prefix+"-kv2/config")() != nil { // a new mount first upgrades its storage
 		time.Sleep(50 * time.Millisecond)
 	}
+	return v
+}
+
+// startSourceVault starts a Vault whose secrets have three versions each, and returns a ciphertext for each key.
+func startSourceVault(t *testing.T, dir string) (v vaultAPI, ciphertexts map[string]any) {
+	v = startVault(t, dir, "old")
 	v.post("old-kv2/config", `{"max_versions":2}`)
 	v.post("old-kv1/a%20dir/what%3F", `{"n":12345678901234567890,"ttl":"1h"}`)
 	v.post("old-kv2/data/large", `{"data":{"v":"`+strings.Repeat("x", 100_000)+`"}}`)

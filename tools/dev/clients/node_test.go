@@ -150,14 +150,14 @@ func execute(dir, program string, args ...string) (string, error) {
 	return string(out), nil
 }
 
-func run(t *testing.T, dir, program string, args ...string) string {
+func run(t testing.TB, dir, program string, args ...string) string {
 	t.Helper()
 	out, err := execute(dir, program, args...)
 	check(t, err)
 	return out
 }
 
-func shell(t *testing.T, dir, script string) string {
+func shell(t testing.TB, dir, script string) string {
 	t.Helper()
 	return run(t, dir, "bash", "-euo", "pipefail", "-c", script)
 }
@@ -172,7 +172,7 @@ func post(t *testing.T, path string, body any) string {
 }
 
 // serve starts a server in dir and waits until ready succeeds. It returns a function that stops the server.
-func serve(t *testing.T, dir string, ready func() error, program string, args ...string) (stop func()) {
+func serve(t testing.TB, dir string, ready func() error, program string, args ...string) (stop func()) {
 	t.Helper()
 	var log strings.Builder
 	cmd := exec.Command(program, args...)
@@ -193,7 +193,7 @@ func serve(t *testing.T, dir string, ready func() error, program string, args ..
 	return stop
 }
 
-func twoFreeAddresses(t *testing.T) [2]string {
+func twoFreeAddresses(t testing.TB) [2]string {
 	t.Helper()
 	var addresses [2]string
 	for i := range addresses {
@@ -205,19 +205,19 @@ func twoFreeAddresses(t *testing.T) [2]string {
 	return addresses
 }
 
-func write(t *testing.T, dir, name, text string) {
+func write(t testing.TB, dir, name, text string) {
 	t.Helper()
 	check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 }
 
-func read(t *testing.T, dir, name string) string {
+func read(t testing.TB, dir, name string) string {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(dir, name))
 	check(t, err)
 	return string(data)
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
