@@ -3381,7 +3381,9 @@ paths:
       description: >-
         Creates the secret or continues its import, one version at a time and in any order. Versions keep their numbers
         and times, and one that was not imported reads as destroyed. An existing version is compared and never changed.
-        A different value, or one that was deleted or destroyed here, is a conflict. Without `path`, the request sets
+        A different value, or one that was deleted or destroyed here, is a conflict. With `update`, a copy that only
+        imports have written takes a different value under a new number instead; send the current version first. Its
+        labels follow too, and no version is pruned. Without `path`, the request sets
         the store's settings, if the store has neither settings nor secrets. Requires cluster protocol version 6.
       tags: [secrets]
       x-roles: [admin, owner]
@@ -10022,6 +10024,9 @@ components:
         convergent: { type: boolean, description: Whether equal plaintexts have equal ciphertexts. }
         deletion_allowed: { type: boolean, description: Whether an application with the manage permission may delete the key. }
         deleted: { type: boolean, description: Whether the key was deleted. Its versions are destroyed or scheduled for destruction. }
+        imported: { type: boolean, description: "Whether the key is a copy from another server. Only users see this and the source, and only in a list." }
+        source: { type: string, description: "The server and mount that the import recorded, if any." }
+        source_name: { type: string, description: The name in that mount. }
     AlgorithmPolicy:
       type: object
       description: The algorithms that a request may choose instead of the context's algorithm.
@@ -10873,7 +10878,7 @@ components:
       type: object
       description: The settings of a transit key and some or all of its versions.
       additionalProperties: false
-      required: [name, type, versions]
+      required: [name, type]
       properties:
         name: { $ref: "#/components/schemas/ContextName" }
         type:
@@ -10890,15 +10895,31 @@ components:
           minimum: 0
           description: >-
             If the request adds versions, the key's minimum version is raised to this number, but not above its newest
-            version.
+            version. With `source`, that applies only to the first copy.
         versions:
           type: array
-          description: Versions with consecutive numbers, oldest first.
+          description: >-
+            Versions with consecutive numbers, oldest first. Only a dry run may omit them, and then runs the checks that
+            need no key material.
           minItems: 1
           maxItems: 50
           items: { $ref: "#/components/schemas/TransitImportVersion" }
         dry_run: { type: boolean, description: Check the request and report the result without changing anything. }
         keep_deleted: { type: boolean, description: Fail with a conflict if a key with this name was deleted. }
+        min_encryption_version:
+          type: integer
+          format: uint32
+          minimum: 0
+          description: The oldest version that may encrypt, sign or compute an HMAC. An existing key takes it only with `update`.
+        source:
+          type: string
+          maxLength: 1024
+          description: >-
+            Identifies the server and mount that the item comes from. From cluster protocol version 7 on, a new copy
+            records it. It must not contain a credential.
+        source_name: { type: string, maxLength: 1024, description: The item's name in that mount. The default is its name here. }
+        update: { type: boolean, description: "Let an existing copy follow its recorded source. Requires `source` and cluster protocol version 7." }
+        adopt: { type: boolean, description: "Record the source on a copy that has none. Requires `update`." }
     TransitImportVersion:
       type: object
       description: One version of a transit key. Each key is wrapped as described in createImport.
@@ -10936,6 +10957,24 @@ components:
         warning:
           type: string
           description: Present if the import raises that minimum, and a second key that a restore kept for the name still decrypts.
+        min_encryption_version: { type: integer, format: uint32, description: The key's minimum version for encryption after the import. }
+        latest_version: { type: integer, format: uint32, description: The key's newest version after the import. }
+        changed: { type: boolean, description: The import created or changed the key. }
+        updated: { type: boolean, description: The import changed an existing key. }
+        conflict:
+          $ref: "#/components/schemas/ImportConflict"
+          description: Present if nothing was imported. Without `source`, the request fails with status 409 instead.
+        metadata_conflict:
+          $ref: "#/components/schemas/ImportConflict"
+          description: Present if the request has `source`, and the key keeps a different `min_encryption_version`.
+    ImportConflict:
+      type: object
+      description: The reason why a copy does not follow its source.
+      additionalProperties: false
+      required: [reason, detail]
+      properties:
+        reason: { type: string, x-extensible-enum: [needs-update, no-source, other-source, changed-here] }
+        detail: { type: string }
     LegacyImportRequest:
       type: object
       description: >-
@@ -12127,6 +12166,11 @@ components:
         current_version: { type: integer, format: uint32, minimum: 0 }
         updated_at: { type: string, format: date-time }
         removed: { type: boolean, description: The whole secret is scheduled for destruction. }
+        imported: { type: boolean, description: "An import created the secret. Only users see this and the following fields, which only such a secret has." }
+        source: { type: string, description: "The server and mount that the import recorded, if any." }
+        source_name: { type: string, description: The name in that mount. }
+        written_here: { type: boolean, description: An application wrote the current version. }
+        deleted: { type: boolean, description: The secret has no readable current version. }
     SecretsResponse:
       type: object
       additionalProperties: false
@@ -12207,6 +12251,15 @@ components:
         version: { $ref: "#/components/schemas/SecretImportVersion" }
         dry_run: { type: boolean, description: Report the result without changing anything. The store need not exist. }
         recreate: { type: boolean, description: Import a secret again that was destroyed together with its store. }
+        source:
+          type: string
+          maxLength: 1024
+          description: >-
+            Identifies the server and mount that the item comes from. From cluster protocol version 7 on, a new copy
+            records it. It must not contain a credential.
+        source_name: { type: string, maxLength: 1024, description: The item's name in that mount. The default is its name here. }
+        update: { type: boolean, description: "Let an existing copy follow its recorded source. Requires `source` and cluster protocol version 7." }
+        adopt: { type: boolean, description: "Record the source on a copy that has none. Requires `update`." }
     SecretImportVersion:
       type: object
       description: A version that is readable at its source.
@@ -12229,6 +12282,21 @@ components:
           type: array
           description: The existing metadata that differs from the request, and was kept.
           items: { type: string, maxLength: 1024 }
+        updated: { type: boolean, description: "The import changed the current version, labels or source of an existing secret." }
+        version_offset:
+          type: integer
+          format: uint32
+          description: In a KV version 2 store, a version's number here is its number at the source plus this offset.
+        replaced_version:
+          type: integer
+          format: uint32
+          description: The version that keeps the previous value, if the import gives the source's value a new number.
+        conflict:
+          $ref: "#/components/schemas/ImportConflict"
+          description: Present if nothing was imported. Without `source`, the request fails with status 409 instead.
+        metadata_conflict:
+          $ref: "#/components/schemas/ImportConflict"
+          description: Present if the request has `source`, and the secret keeps different labels.
     SecretVersionsRequest:
       type: object
       additionalProperties: false

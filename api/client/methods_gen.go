@@ -921,8 +921,10 @@ func (c *Client) CancelSecretDestruction(ctx context.Context, store string, req 
 //
 // Creates the secret or continues its import, one version at a time and in any order. Versions keep their numbers
 // and times, and one that was not imported reads as destroyed. An existing version is compared and never changed. A
-// different value, or one that was deleted or destroyed here, is a conflict. Without path, the request sets the
-// store's settings, if the store has neither settings nor secrets. Requires cluster protocol version 6.
+// different value, or one that was deleted or destroyed here, is a conflict. With update, a copy that only imports
+// have written takes a different value under a new number instead; send the current version first. Its labels
+// follow too, and no version is pruned. Without path, the request sets the store's settings, if the store has
+// neither settings nor secrets. Requires cluster protocol version 6.
 //
 // It calls POST /api/v1/secret-stores/{store}/import.
 func (c *Client) ImportSecret(ctx context.Context, store string, req wire.SecretImportRequest) (wire.SecretImportResponse, error) {

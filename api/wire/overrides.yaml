@@ -99,10 +99,11 @@ fields:
   SecretMetadata: {require_cas: name=RequireCAS, max_versions: omitzero}
   LabelSigningObjectRequest: {label: "*string omitzero", id: "*[]byte omitzero"}
   SigningObject: {version: uint32 omitzero, imported: omitzero, modifiable: omitzero}
-  SecretImportRequest: {require_cas: name=RequireCAS}
+  SecretImportRequest: {require_cas: name=RequireCAS, update: omitzero, adopt: omitzero}
+  SecretImportResponse: {updated: omitzero, version_offset: omitzero, replaced_version: omitzero}
   SecretVersion: {pruned: omitzero}
   SetupHost: {hsm: name=HSM}
-  SecretEntry: {current_version: omitzero, removed: omitzero}
+  SecretEntry: {current_version: omitzero, removed: omitzero, imported: omitzero, written_here: omitzero, deleted: omitzero}
   CreateSecretStoreRequest: {kv_version: "*int omitzero name=KVVersion"}
   SecretStore: {kv_version: "omitzero name=KVVersion", objects: omitzero}
   KMIPObject: {bits: omitzero, erased: omitzero, sensitive: omitzero, not_extractable: omitzero}
@@ -148,6 +149,9 @@ fields:
   SigningGrant: {max_keys: omitzero}
   CertificateRequestResponse: {version: uint32}
   PublicKeyResponse: {version: uint32}
+  TransitProperties: {imported: omitzero}
+  TransitImportRequest: {min_encryption_version: omitzero, update: omitzero, adopt: omitzero}
+  TransitImportResponse: {min_encryption_version: omitzero, latest_version: omitzero, changed: omitzero, updated: omitzero}
   TransitImportVersion: {wrapped_hmac_key: name=WrappedHMACKey}
   LegacyImportRequest: {master: uint32}
   LegacyVersion: {version: uint32}

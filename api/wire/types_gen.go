@@ -196,6 +196,12 @@ type TransitProperties struct {
 	DeletionAllowed bool `json:"deletion_allowed"`
 	// Whether the key was deleted. Its versions are destroyed or scheduled for destruction.
 	Deleted bool `json:"deleted"`
+	// Whether the key is a copy from another server. Only users see this and the source, and only in a list.
+	Imported bool `json:"imported,omitzero"`
+	// The server and mount that the import recorded, if any.
+	Source string `json:"source,omitempty"`
+	// The name in that mount.
+	SourceName string `json:"source_name,omitempty"`
 }
 
 // CreateContextRequest is the request body of POST /api/v1/contexts.
@@ -1043,14 +1049,26 @@ type TransitImportRequest struct {
 	// Applications may delete the key. Ignored if the key exists.
 	DeletionAllowed bool `json:"deletion_allowed,omitempty"`
 	// If the request adds versions, the key's minimum version is raised to this number, but not above its newest
-	// version.
+	// version. With source, that applies only to the first copy.
 	MinDecryptionVersion uint32 `json:"min_decryption_version,omitempty"`
-	// Versions with consecutive numbers, oldest first.
-	Versions []TransitImportVersion `json:"versions"`
+	// Versions with consecutive numbers, oldest first. Only a dry run may omit them, and then runs the checks that need
+	// no key material.
+	Versions []TransitImportVersion `json:"versions,omitempty"`
 	// Check the request and report the result without changing anything.
 	DryRun bool `json:"dry_run,omitempty"`
 	// Fail with a conflict if a key with this name was deleted.
 	KeepDeleted bool `json:"keep_deleted,omitempty"`
+	// The oldest version that may encrypt, sign or compute an HMAC. An existing key takes it only with update.
+	MinEncryptionVersion uint32 `json:"min_encryption_version,omitzero"`
+	// Identifies the server and mount that the item comes from. From cluster protocol version 7 on, a new copy records
+	// it. It must not contain a credential.
+	Source string `json:"source,omitempty"`
+	// The item's name in that mount. The default is its name here.
+	SourceName string `json:"source_name,omitempty"`
+	// Let an existing copy follow its recorded source. Requires source and cluster protocol version 7.
+	Update bool `json:"update,omitzero"`
+	// Record the source on a copy that has none. Requires update.
+	Adopt bool `json:"adopt,omitzero"`
 }
 
 // TransitImportVersion is used in TransitImportRequest.Versions.
@@ -1083,6 +1101,27 @@ type TransitImportResponse struct {
 	MinDecryptionVersion uint32 `json:"min_decryption_version"`
 	// Present if the import raises that minimum, and a second key that a restore kept for the name still decrypts.
 	Warning string `json:"warning,omitempty"`
+	// The key's minimum version for encryption after the import.
+	MinEncryptionVersion uint32 `json:"min_encryption_version,omitzero"`
+	// The key's newest version after the import.
+	LatestVersion uint32 `json:"latest_version,omitzero"`
+	// The import created or changed the key.
+	Changed bool `json:"changed,omitzero"`
+	// The import changed an existing key.
+	Updated bool `json:"updated,omitzero"`
+	// Present if nothing was imported. Without source, the request fails with status 409 instead.
+	Conflict *ImportConflict `json:"conflict,omitempty"`
+	// Present if the request has source, and the key keeps a different min_encryption_version.
+	MetadataConflict *ImportConflict `json:"metadata_conflict,omitempty"`
+}
+
+// ImportConflict is used in TransitImportResponse.Conflict.
+//
+// The reason why a copy does not follow its source.
+type ImportConflict struct {
+	// One of: needs-update, no-source, other-source, changed-here.
+	Reason string `json:"reason"`
+	Detail string `json:"detail"`
 }
 
 // LegacyImportRequest is the request body of POST /api/v1/legacy-imports.
@@ -2186,6 +2225,16 @@ type SecretEntry struct {
 	UpdatedAt string `json:"updated_at,omitempty"`
 	// The whole secret is scheduled for destruction.
 	Removed bool `json:"removed,omitzero"`
+	// An import created the secret. Only users see this and the following fields, which only such a secret has.
+	Imported bool `json:"imported,omitzero"`
+	// The server and mount that the import recorded, if any.
+	Source string `json:"source,omitempty"`
+	// The name in that mount.
+	SourceName string `json:"source_name,omitempty"`
+	// An application wrote the current version.
+	WrittenHere bool `json:"written_here,omitzero"`
+	// The secret has no readable current version.
+	Deleted bool `json:"deleted,omitzero"`
 }
 
 // SecretsResponse is the response of GET /api/v1/secret-stores/{store}/secrets.
@@ -2285,6 +2334,15 @@ type SecretImportRequest struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// Import a secret again that was destroyed together with its store.
 	Recreate bool `json:"recreate,omitempty"`
+	// Identifies the server and mount that the item comes from. From cluster protocol version 7 on, a new copy records
+	// it. It must not contain a credential.
+	Source string `json:"source,omitempty"`
+	// The item's name in that mount. The default is its name here.
+	SourceName string `json:"source_name,omitempty"`
+	// Let an existing copy follow its recorded source. Requires source and cluster protocol version 7.
+	Update bool `json:"update,omitzero"`
+	// Record the source on a copy that has none. Requires update.
+	Adopt bool `json:"adopt,omitzero"`
 }
 
 // SecretImportVersion is used in SecretImportRequest.Version.
@@ -2307,6 +2365,16 @@ type SecretImportResponse struct {
 	Changed bool `json:"changed"`
 	// The existing metadata that differs from the request, and was kept.
 	Differences []string `json:"differences,omitempty"`
+	// The import changed the current version, labels or source of an existing secret.
+	Updated bool `json:"updated,omitzero"`
+	// In a KV version 2 store, a version's number here is its number at the source plus this offset.
+	VersionOffset uint32 `json:"version_offset,omitzero"`
+	// The version that keeps the previous value, if the import gives the source's value a new number.
+	ReplacedVersion uint32 `json:"replaced_version,omitzero"`
+	// Present if nothing was imported. Without source, the request fails with status 409 instead.
+	Conflict *ImportConflict `json:"conflict,omitempty"`
+	// Present if the request has source, and the secret keeps different labels.
+	MetadataConflict *ImportConflict `json:"metadata_conflict,omitempty"`
 }
 
 // SecretVersionsRequest is the request body of POST /api/v1/secret-stores/{store}/delete, and is used by other

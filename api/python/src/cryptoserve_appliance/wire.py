@@ -78,6 +78,9 @@ class TransitProperties(TypedDict):
     convergent: bool
     deletion_allowed: bool
     deleted: bool
+    imported: NotRequired[bool]
+    source: NotRequired[str]
+    source_name: NotRequired[str]
 
 
 class AlgorithmPolicy(TypedDict):
@@ -630,9 +633,14 @@ class TransitImportRequest(TypedDict):
     convergent_encryption: NotRequired[bool]
     deletion_allowed: NotRequired[bool]
     min_decryption_version: NotRequired[int]
-    versions: list[TransitImportVersion]
+    versions: NotRequired[list[TransitImportVersion]]
     dry_run: NotRequired[bool]
     keep_deleted: NotRequired[bool]
+    min_encryption_version: NotRequired[int]
+    source: NotRequired[str]
+    source_name: NotRequired[str]
+    update: NotRequired[bool]
+    adopt: NotRequired[bool]
 
 
 class TransitImportVersion(TypedDict):
@@ -649,6 +657,17 @@ class TransitImportResponse(TypedDict):
     skipped: list[int]
     min_decryption_version: int
     warning: NotRequired[str]
+    min_encryption_version: NotRequired[int]
+    latest_version: NotRequired[int]
+    changed: NotRequired[bool]
+    updated: NotRequired[bool]
+    conflict: NotRequired[ImportConflict]
+    metadata_conflict: NotRequired[ImportConflict]
+
+
+class ImportConflict(TypedDict):
+    reason: str
+    detail: str
 
 
 class LegacyImportRequestKeys(TypedDict):
@@ -1331,6 +1350,11 @@ class SecretEntry(TypedDict):
     current_version: NotRequired[int]
     updated_at: NotRequired[str]
     removed: NotRequired[bool]
+    imported: NotRequired[bool]
+    source: NotRequired[str]
+    source_name: NotRequired[str]
+    written_here: NotRequired[bool]
+    deleted: NotRequired[bool]
 
 
 class SecretsResponse(TypedDict):
@@ -1389,6 +1413,10 @@ class SecretImportRequest(TypedDict):
     version: NotRequired[SecretImportVersion]
     dry_run: NotRequired[bool]
     recreate: NotRequired[bool]
+    source: NotRequired[str]
+    source_name: NotRequired[str]
+    update: NotRequired[bool]
+    adopt: NotRequired[bool]
 
 
 class SecretImportVersion(TypedDict):
@@ -1401,6 +1429,11 @@ class SecretImportVersion(TypedDict):
 class SecretImportResponse(TypedDict):
     changed: bool
     differences: NotRequired[list[str]]
+    updated: NotRequired[bool]
+    version_offset: NotRequired[int]
+    replaced_version: NotRequired[int]
+    conflict: NotRequired[ImportConflict]
+    metadata_conflict: NotRequired[ImportConflict]
 
 
 class SecretVersionsRequest(TypedDict):
