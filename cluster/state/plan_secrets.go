@@ -223,6 +223,9 @@ func (p *planner) mergeSecret(current, backup *entity.Secret, o order) {
 	}
 
 	next = *p.withNumbersOf(&next, backup)
+	if next.Versions > current.Versions && backup.Origin != nil {
+		next.Origin = backup.Origin // it says how the current version is numbered at the source
+	}
 	if o.lostChanges() {
 		next.RemovedThrough = p.removedThrough(&next, backup)
 		next.RequireCAS = next.RequireCAS || backup.RequireCAS

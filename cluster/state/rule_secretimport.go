@@ -1,6 +1,8 @@
 package state
 
 import (
+	"maps"
+
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -30,6 +32,14 @@ func importSecret(txn *memdb.Txn, c command.ImportSecret) command.Outcome {
 	if !next.ImportedFrom(c.CreatedAt) || c.Replaces != next.Versions || raisesToSpent {
 		return secretChanged
 	}
+
+	if c.Origin != nil {
+		if old != nil && changedSinceComparison(txn, old, c) {
+			return secretChanged
+		}
+		next.Origin = new(*c.Origin)
+		next.Labels = c.Labels
+	}
 	next.Versions = max(next.Versions, c.Current)
 
 	var growth secretUsage
@@ -43,13 +53,26 @@ func importSecret(txn *memdb.Txn, c command.ImportSecret) command.Outcome {
 		return out
 	}
 
-	if old == nil || raises {
+	if old == nil || raises || updatesMetadata(old, c) {
 		saveSecret(txn, old, next)
 	}
 	if c.Version != nil {
 		put(txn, tableSecretVersions, new(*c.Version))
 	}
 	return accepted
+}
+
+// changedSinceComparison reports whether a write has overtaken an import. Deleting a version does not stamp its secret.
+func changedSinceComparison(txn *memdb.Txn, s *entity.Secret, c command.ImportSecret) bool {
+	supersedesDeletion := c.Current > s.Versions && s.NewestDeleted(secretVersionOf(txn, s.SecretRef, s.Versions))
+	return supersedesDeletion || c.Seen != s.Stamps.Last()
+}
+
+func updatesMetadata(s *entity.Secret, c command.ImportSecret) bool {
+	if c.Origin == nil {
+		return false
+	}
+	return s.Origin == nil || *s.Origin != *c.Origin || !maps.Equal(s.Labels, c.Labels)
 }
 
 func checkImportedVersion(txn *memdb.Txn, s *entity.Secret, c command.ImportSecret) command.Outcome {

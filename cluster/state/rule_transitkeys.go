@@ -191,6 +191,9 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 		return out
 	}
 
+	if c.Update != nil {
+		return updateImportedKey(txn, ctx, c)
+	}
 	if len(c.Versions) == 0 {
 		return transitKeyInvalid
 	}

@@ -461,6 +461,8 @@ var fullPatterns = entity.PatternGrants{
 
 // extendedExamples are commands whose records had fewer fields when their type's example was written.
 var extendedExamples = map[string]Command{
+	"ImportSecret-update":       fullSecretUpdate(),
+	"AddTransitVersions-update": fullTransitUpdate(),
 	"RotateKey-certified": RotateKey{
 		Version: keys.Version{ID: "key_user-pii_00112233445566bb"}, Import: "import_0123456789abcdef", ExpectCertified: true,
 	},

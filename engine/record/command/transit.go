@@ -5,6 +5,7 @@ import (
 
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // CreateTransitKey creates a transit key: a context and, unless the key type is symmetric, a named key with the
@@ -27,6 +28,16 @@ type AddTransitVersions struct {
 	Name     string         `cbor:"2,keyasint"`
 	Versions []keys.Version `cbor:"3,keyasint"`
 	Minimum  uint32         `cbor:"4,keyasint,omitempty"`
+	// Update, if set, is applied together with the versions, which may then be empty.
+	Update *TransitUpdate `cbor:"5,keyasint,omitempty" since:"7"`
+}
+
+// TransitUpdate replaces the settings that an imported transit key takes from its source.
+type TransitUpdate struct {
+	// Seen must be the stamp of the context's latest change.
+	Seen          stamp.Stamp       `cbor:"1,keyasint,omitzero"`
+	MinEncryption uint32            `cbor:"2,keyasint,omitempty"`
+	Origin        *entity.KeyOrigin `cbor:"3,keyasint,omitempty"`
 }
 
 // ConfigureTransitKey changes the settings that are not nil. The KeyName field selects a named key in the context; if it

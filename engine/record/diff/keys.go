@@ -44,6 +44,9 @@ func keyContext(c *entity.Context) *object {
 		o.flag("deletion_allowed", t.DeletionAllowed)
 		o.mark("recreated", t.Recreated)
 		o.mark("deleted", t.Deleted)
+		if t.Origin != nil {
+			describeSource(o, t.Origin.Source)
+		}
 	}
 	if c.Layers != nil {
 		classification(o, c.Layers)

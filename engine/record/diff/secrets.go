@@ -23,6 +23,11 @@ func describeSecrets(record any) *object {
 		o := newObject("secret", r.Tenant, r.Name(), "")
 		o.mark("removed", r.Removed)
 		o.mark("imported", r.Imported)
+		if r.Origin != nil {
+			describeSource(o, r.Origin.Source)
+			o.time("source_created_at", r.Origin.CreatedAt)
+			set(o, "version_offset", r.Origin.Offset)
+		}
 		describeSecretSettings(o, r.RequireCAS, r.Retention)
 		// Clients copy arbitrary annotations into labels, so the log shows only that they changed.
 		var labels []byte
@@ -43,6 +48,11 @@ func describeSecrets(record any) *object {
 	default:
 		return describeCluster(record)
 	}
+}
+
+func describeSource(o *object, s entity.ImportSource) {
+	o.note("source", s.Mount)
+	o.note("source_name", s.Name)
 }
 
 func describeSecretSettings(o *object, requireCAS bool, r entity.SecretRetention) {

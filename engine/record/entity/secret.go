@@ -106,6 +106,8 @@ type Secret struct {
 	// that it had already left that path when a restore added it. Both serve only to select its audit records.
 	ReturnedAt    int64 `cbor:"57,keyasint,omitempty" since:"6"`
 	RestoredAside bool  `cbor:"58,keyasint,omitempty" since:"6"`
+	// Origin is set if an import has recorded the secret's source.
+	Origin *SecretOrigin `cbor:"59,keyasint,omitempty" since:"7"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

@@ -84,6 +84,8 @@ type TransitKey struct {
 	// CreatedBy is the ID of the application that created the key, and against whose key quota it counts. It is empty
 	// for an imported key.
 	CreatedBy string `cbor:"20,keyasint,omitempty"`
+	// Origin is set if an import has recorded the key's source.
+	Origin *KeyOrigin `cbor:"21,keyasint,omitempty" since:"7"`
 }
 
 // Validate returns an error for the first invalid field.
