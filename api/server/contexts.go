@@ -38,6 +38,11 @@ func wireContext(info contexts.ContextInfo) wire.Context {
 		out.Transit = &wire.TransitProperties{
 			Type: string(t.Type), Derived: t.Derived, Convergent: t.Convergent, DeletionAllowed: t.DeletionAllowed, Deleted: t.Deleted,
 		}
+		if source := info.Source; source != nil {
+			out.Transit.Imported = true
+			out.Transit.Source = source.Mount
+			out.Transit.SourceName = source.Name
+		}
 	}
 	if v := info.Version; v != nil {
 		out.KeyID, out.Version = v.ID, v.Number

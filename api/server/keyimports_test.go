@@ -49,6 +49,7 @@ var importOperations = map[string]operation{
 		prepare: func(f *fixture) { f.vars["wrapped"] = b64(string(f.AddHostImport()(make([]byte, 32)))) },
 		request: importTransit + `"derived":true,"convergent_encryption":true,"deletion_allowed":true,` +
 			`"min_decryption_version":4,"dry_run":false,"keep_deleted":true,` +
+			`"min_encryption_version":4,"source":"vault/transit","source_name":"orders","update":true,"adopt":true,` +
 			`"versions":[{"version":3,"created_at":"2020-01-02T03:04:05Z",` +
 			`"wrapped_key":"<wrapped>","wrapped_hmac_key":"<wrapped>"},{"version":4,"wrapped_key":"<wrapped>"}]}`,
 		significant: []string{"min_decryption_version"},

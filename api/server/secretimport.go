@@ -12,6 +12,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/secrets"
+	"cryptoserve/engine/usecase"
 )
 
 func (s *Server) importSecret(x *exchange, in *wire.SecretImportRequest) error {
@@ -22,6 +23,9 @@ func (s *Server) importSecret(x *exchange, in *wire.SecretImportRequest) error {
 	request := secrets.Import{
 		Ref: x.secretRef(in.Path), RequireCAS: in.RequireCAS, Current: in.CurrentVersion, DryRun: in.DryRun,
 		Recreate: in.Recreate, Labels: map[string]string{},
+		Migration: usecase.Migration{
+			Source: importSource(in.Source, in.SourceName, in.Path), Update: in.Update, Adopt: in.Adopt,
+		},
 		Retention: entity.SecretRetention{
 			MaxVersions: in.MaxVersions, MaxVersionsSet: in.MaxVersions != 0, DeleteAfter: lifetime.Milliseconds(),
 		},
@@ -39,10 +43,16 @@ func (s *Server) importSecret(x *exchange, in *wire.SecretImportRequest) error {
 		}
 	}
 	res, err := s.config.Engine.Secrets.ImportSecret(x.r.Context(), &x.call, &request)
+	if conflict := wireImportConflict(err); conflict != nil && in.Source != "" {
+		return x.respond(wire.SecretImportResponse{Conflict: conflict})
+	}
 	if err != nil {
 		return err
 	}
-	return x.respond(wire.SecretImportResponse{Changed: res.Changed, Differences: res.Differences})
+	return x.respond(wire.SecretImportResponse{
+		Changed: res.Changed, Differences: res.Differences, Updated: res.Updated, VersionOffset: res.Offset,
+		ReplacedVersion: res.Replaced, MetadataConflict: wireImportConflict(res.MetadataConflict),
+	})
 }
 
 func parseImportVersion(in *wire.SecretImportVersion) (*secrets.ImportVersion, error) {

@@ -96,6 +96,8 @@ func (s *Server) listSecrets(x *exchange) error {
 	return respondPage(x, &p, "secrets", list, func(e secrets.Entry) wire.SecretEntry {
 		return wire.SecretEntry{
 			Path: dir + e.Name, CurrentVersion: e.Current, UpdatedAt: formatOptionalTime(e.UpdatedAt), Removed: e.Removed,
+			Imported: e.Copy.Imported, Source: e.Copy.Source.Mount, SourceName: e.Copy.Source.Name,
+			WrittenHere: e.Copy.WrittenHere, Deleted: e.Copy.Unreadable,
 		}
 	})
 }

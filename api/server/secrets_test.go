@@ -54,9 +54,15 @@ var secretOperations = map[string]operation{
 		},
 	},
 	"importSecret": {
-		setup: []string{createStore}, then: []string{showSecret},
+		setup: []string{createStore},
+		then: []string{
+			"POST " + shopStore + `/import {"path":"db/main","source":"vault/kv","source_name":"main",` +
+				`"created_at":"2021-01-02T03:04:05Z","current_version":1}`,
+			"GET " + shopStore + "/secrets?prefix=db/", showSecret,
+		},
 		request: "POST " + shopStore + `/import {"path":"db/main","labels":[{"name":"team","value":"web"}],` +
 			`"require_cas":true,"max_versions":5,"delete_version_after":"24h","created_at":"2020-01-02T03:04:05Z",` +
+			`"source":"vault/kv","source_name":"main","update":true,"adopt":true,` +
 			`"current_version":3,"dry_run":false,"version":{"version":2,"created_at":"2020-02-02T03:04:05Z",` +
 			`"expires_at":"2099-01-02T03:04:05Z","value":"eyJhIjoiYiJ9"}}`,
 	},

@@ -19,6 +19,8 @@ import (
 type ContextInfo struct {
 	Record  *entity.Context
 	Version *keys.Version
+	// Source is set for an imported transit key, and only in a user's list. It is zero if none was recorded.
+	Source *entity.ImportSource
 }
 
 // ListedContext is a context in a list.
@@ -63,8 +65,25 @@ func (s *Service) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Li
 		}
 		return c.Name
 	}), func(c *entity.Context) ContextInfo {
-		return ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey)}
+		info := ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey)}
+		if subject.Kind != rbac.KindApplication {
+			info.Source = importSource(c)
+		}
+		return info
 	}), nil
+}
+
+func importSource(c *entity.Context) *entity.ImportSource {
+	switch t := c.Transit; {
+	case t == nil, c.FormerName != "":
+		return nil
+	case t.Origin != nil:
+		return &t.Origin.Source
+	case t.CreatedBy == "" && !t.Deleted: // erasing a key clears its creator
+		return &entity.ImportSource{}
+	default:
+		return nil
+	}
 }
 
 // RotateResult holds the new active key version and the ID of the previous version, which can still decrypt.

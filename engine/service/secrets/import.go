@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 // settings of the store. Times are in Unix milliseconds.
 type Import struct {
 	Ref
+	usecase.Migration
 	Labels     map[string]string
 	RequireCAS bool
 	Retention  entity.SecretRetention
@@ -45,24 +45,36 @@ type ImportResult struct {
 	Changed bool
 	// Differences describes the existing metadata that differs from the import's, and was kept.
 	Differences []string
+	// Updated means that the current version, the labels or the origin of an existing secret changed.
+	Updated bool
+	// Offset is the difference between the version numbers here and at the source.
+	Offset uint32
+	// Replaced is the version that keeps the previous value, if this import gives the source's value a new number.
+	Replaced uint32
+	// MetadataConflict says why different labels were kept. An import without a source has that in Differences.
+	MetadataConflict error
 }
 
 func importConflict(detail string) error { return fault.New(fault.Conflict, op, detail) }
+
+func changedHereConflict(detail string) error {
+	return fault.Wrap(fault.Conflict, op, detail, usecase.CauseChangedHere)
+}
 
 var (
 	errImportVersion = fault.NeedsVersion(op, "importing secrets requires", 6)
 	errOtherSecret   = importConflict("another secret has this path; import it under another one")
 	errOtherValue    = importConflict("a different value exists here; import the secret under another path")
-	errDeletedHere   = importConflict("it was deleted or destroyed here, and stays so")
+	errDeletedHere   = changedHereConflict("it was deleted or destroyed here, and stays so")
 	errStoreDeleted  = importConflict("it was destroyed here together with its store; --recreate copies it again")
 	errNumberSpent   = importConflict("the version was destroyed here, or a recovery has set its number aside")
-	errChangedHere   = importConflict("the secret was written or deleted here, so it takes no newer versions")
+	errChangedHere   = changedHereConflict("the secret was written or deleted here, so it takes no newer versions")
 	errMayBeErased   = importConflict("the secret may have been destroyed here, because the store no longer has a " +
 		"record of every destroyed secret; import it into another store")
 )
 
 // ImportSecret stores a version under its original number and times, or compares it with the stored one. It never
-// changes an existing version or setting.
+// changes an existing version or setting. An update stores a different value under a new number.
 //
 // The comparison confirms a guessed value, so it is only for the roles that can grant themselves read access.
 func (s *Service) ImportSecret(ctx context.Context, c *usecase.Call, in *Import) (ImportResult, error) {
@@ -82,7 +94,11 @@ func (s *Service) ImportSecret(ctx context.Context, c *usecase.Call, in *Import)
 	if err != nil {
 		return ImportResult{}, s.base.Finish(c, &r, err)
 	}
-	cmd, differences, err := s.planImport(ctx, c, in)
+	cmd, res, err := s.planImport(ctx, c, in)
+	if imported, ok := cmd.(command.ImportSecret); ok && imported.Version != nil {
+		r.KeyID = auditVersion(imported.Version.Number) // an update may have renumbered it
+	}
+
 	writes := err == nil && cmd != nil && !in.DryRun
 	if writes {
 		cmd, err = s.base.GuardCommand(c.Subject, user, cmd)
@@ -95,59 +111,96 @@ func (s *Service) ImportSecret(ctx context.Context, c *usecase.Call, in *Import)
 	if err != nil {
 		return ImportResult{}, err
 	}
-	return ImportResult{Changed: cmd != nil, Differences: differences}, nil
+
+	res.Changed = cmd != nil
+	return res, nil
 }
 
-// planImport returns the command of an import, or nil if nothing changes, and the differences that remain.
-func (s *Service) planImport(ctx context.Context, c *usecase.Call, in *Import) (command.Command, []string, error) {
+// planImport returns the command of an import, or nil if nothing changes, and its outcome.
+func (s *Service) planImport(ctx context.Context, c *usecase.Call, in *Import) (command.Command, ImportResult, error) {
 	view := s.base.Store.View()
 	if !view.Cluster().Since6() {
-		return nil, nil, errImportVersion
+		return nil, ImportResult{}, errImportVersion
 	}
+
 	tenant := view.Tenant(c.Tenant())
 	store, err := findStore(tenant, in.Store)
 	if in.DryRun && errors.Is(err, ErrNoStore) { // the migration will create it
 		store, err = &entity.SecretStore{Name: in.Store}, nil
 	}
 	if err == nil {
-		err = s.validateImport(store, in)
+		err = cmp.Or(s.validateImport(store, in), in.Check(view.Cluster()))
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, ImportResult{}, err
 	}
+
 	if in.Path == "" {
 		cmd, differences := planStoreImport(tenant, store, in)
-		return cmd, differences, nil
+		return cmd, ImportResult{Differences: differences}, nil
 	}
+
 	now := s.base.Now().UnixMilli()
-	cmd := command.ImportSecret{
-		Secret: in.in(c), CreatedAt: cmp.Or(in.CreatedAt, now), Labels: in.Labels, RequireCAS: in.RequireCAS,
-		Retention: in.Retention, Current: in.Current, By: c.Subject.ID, At: now,
+	var plan importPlan
+	switch record := tenant.Secret(in.Store, in.Path); {
+	case record != nil:
+		plan, err = s.planExisting(ctx, newComparison(tenant, record, in))
+	case store.MayHaveErased(in.CreatedAt):
+		err = errMayBeErased
+	case !in.Recreate && tenant.ImportDeleted(in.Store, in.Path):
+		err = errStoreDeleted
+	default:
+		plan = planFirstCopy(view.Cluster(), in, now)
 	}
-	add, differences := in.Version, []string(nil)
-	if record := tenant.Secret(in.Store, in.Path); record != nil {
-		if add, differences, err = s.compareImport(ctx, tenant, record, in); err != nil {
-			return nil, nil, err
-		}
-		if cmd.Replaces = record.Versions; add == nil && in.Current <= record.Versions {
-			return nil, differences, nil
-		}
-	} else if store.MayHaveErased(in.CreatedAt) {
-		return nil, nil, errMayBeErased
-	} else if !in.Recreate && tenant.ImportDeleted(in.Store, in.Path) {
-		return nil, nil, errStoreDeleted
+	if err != nil || plan.cmd == nil {
+		return nil, plan.ImportResult, err
 	}
-	if add != nil {
-		if err := CheckSize(s.base, len(add.Value)); err != nil {
-			return nil, nil, err
-		}
-		cmd.Version = &entity.SecretVersion{
-			SecretRef: cmd.Secret, Number: add.Number, CreatedAt: cmp.Or(add.CreatedAt, now), CreatedBy: cmd.By,
-			ExpiresAt: add.ExpiresAt,
-		}
-		err = s.config.Encrypt(ctx, cmd.Version, add.Value)
+
+	cmd := *plan.cmd
+	cmd.Secret = in.in(c)
+	cmd.By = c.Subject.ID
+	cmd.At = now
+	if plan.add != 0 {
+		err = s.encryptImported(ctx, &cmd, in.Version, plan.add)
 	}
-	return cmd, differences, err
+	return cmd, plan.ImportResult, err
+}
+
+// importPlan is what an import does to one secret.
+type importPlan struct {
+	ImportResult
+	cmd *command.ImportSecret // nil if nothing changes; planImport completes it
+	add uint32                // the number under which the request's version is stored, or 0
+}
+
+func planFirstCopy(cluster *entity.Cluster, in *Import, now int64) importPlan {
+	plan := importPlan{cmd: &command.ImportSecret{
+		CreatedAt: cmp.Or(in.CreatedAt, now), Labels: in.Labels, RequireCAS: in.RequireCAS, Retention: in.Retention,
+		Current: in.Current,
+	}}
+	if in.Version != nil {
+		plan.add = in.Version.Number
+	}
+
+	if in.HasSource() && cluster.Since7() {
+		plan.cmd.Origin = &entity.SecretOrigin{
+			Source: in.Source, CreatedAt: plan.cmd.CreatedAt, Labels: entity.LabelDigest(in.Labels),
+		}
+	}
+	return plan
+}
+
+// encryptImported adds a version to a command, under the given number.
+func (s *Service) encryptImported(ctx context.Context, cmd *command.ImportSecret, v *ImportVersion, number uint32) error {
+	if err := CheckSize(s.base, len(v.Value)); err != nil {
+		return err
+	}
+
+	cmd.Version = &entity.SecretVersion{
+		SecretRef: cmd.Secret, Number: number, CreatedAt: cmp.Or(v.CreatedAt, cmd.At), CreatedBy: cmd.By,
+		ExpiresAt: v.ExpiresAt,
+	}
+	return s.config.Encrypt(ctx, cmd.Version, v.Value)
 }
 
 func (s *Service) validateImport(store *entity.SecretStore, in *Import) error {
@@ -191,69 +244,4 @@ func planStoreImport(tenant usecase.TenantView, store *entity.SecretStore, in *I
 func settingsDiffer(requireCAS bool, r entity.SecretRetention) string {
 	return fmt.Sprintf("the settings here differ: cas_required=%t max_versions=%d delete_version_after=%s",
 		requireCAS, r.MaxVersions, r.Lifetime())
-}
-
-// compareImport compares an import with an existing secret, and returns its version if that must be added.
-func (s *Service) compareImport(
-	ctx context.Context, tenant usecase.TenantView, record *entity.Secret, in *Import,
-) (add *ImportVersion, differences []string, err error) {
-	if record.Removed {
-		return nil, nil, errDeletedHere
-	}
-	store := tenant.SecretStore(in.Store)
-	current := tenant.SecretVersion(in.Store, in.Path, record.Versions)
-	var stored *entity.SecretVersion
-	if store.Unversioned {
-		stored = current
-	} else if differences = metadataDifferences(store, record, in); in.Version != nil {
-		stored = tenant.SecretVersion(in.Store, in.Path, in.Version.Number)
-	}
-	if stored == nil {
-		add = in.Version
-	} else if err := s.compareValue(ctx, stored, in.Version); err != nil {
-		return nil, nil, err
-	} else if stored.ExpiresAt != in.Version.ExpiresAt {
-		differences = append(differences, fmt.Sprintf("the expiry of version %d differs here", stored.Number))
-	}
-	// Only applications write values, so a user's version is an imported one.
-	untouched := current == nil && !record.Erasures.Contains(record.Versions) ||
-		current != nil && current.DeletedAt == 0 && current.DestroyAt == 0 && tenant.User(current.CreatedBy) != nil
-	switch raises := in.Current > record.Versions; {
-	case (stored == nil || raises) && !record.ImportedFrom(in.CreatedAt):
-		return nil, nil, errOtherSecret
-	case raises && !untouched:
-		return nil, nil, errChangedHere
-	case add != nil && record.Spent(add.Number), raises && record.Spent(in.Current):
-		return nil, nil, errNumberSpent
-	}
-	return add, differences, nil
-}
-
-func (s *Service) compareValue(ctx context.Context, stored *entity.SecretVersion, v *ImportVersion) error {
-	if stored.DeletedAt != 0 || stored.DestroyAt != 0 {
-		return errDeletedHere
-	}
-	value, err := s.config.Decrypt(ctx, stored)
-	if err != nil {
-		return err
-	}
-	defer value.Destroy()
-	if !v.Equals(value.Reveal()) {
-		return errOtherValue
-	}
-	return nil
-}
-
-func metadataDifferences(store *entity.SecretStore, record *entity.Secret, in *Import) (list []string) {
-	if !maps.Equal(record.Labels, in.Labels) {
-		list = append(list, "the labels (custom_metadata) differ here")
-	}
-	limits := store.RetentionOf(&entity.Secret{Retention: in.Retention})
-	if record.RequireCAS != in.RequireCAS || !store.RetentionOf(record).SameLimits(limits) {
-		list = append(list, settingsDiffer(record.RequireCAS, record.Retention))
-	}
-	if record.Versions > in.Current {
-		list = append(list, fmt.Sprintf("the current version here is the newer version %d", record.Versions))
-	}
-	return list
 }

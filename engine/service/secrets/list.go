@@ -18,6 +18,15 @@ type Entry struct {
 	UpdatedAt int64
 	Removed   bool
 	Deleted   bool // the current version is soft-deleted or has expired
+	Copy      Copy
+}
+
+// Copy describes an imported secret to a user. It is zero for an application, and for any other secret.
+type Copy struct {
+	Imported bool
+	Source   entity.ImportSource
+	// WrittenHere and Unreadable refer to the current version.
+	WrittenHere, Unreadable bool
 }
 
 // ListSecrets lists a directory of a store by name; dir is empty for the top level. An application sees only the
@@ -71,12 +80,29 @@ func (s *Service) entries(a access, c *usecase.Call, dir Ref, r usecase.Range, r
 				}
 				e := Entry{Name: name, Current: record.Current(), UpdatedAt: record.UpdatedAt, Removed: record.Removed}
 				e.Deleted = s.versionOf(e.Current, a.SecretVersion(dir.Store, record.Path, e.Current)).DeletedAt != 0
+				e.Copy = s.copyOf(a, record)
 				if !yield(name, e) {
 					return
 				}
 			}
 		}
 	}
+}
+
+func (s *Service) copyOf(a access, record *entity.Secret) Copy {
+	setAside := record.FirstPath != ""
+	if a.app != nil || !record.Imported || setAside {
+		return Copy{}
+	}
+
+	current := a.SecretVersion(record.Store, record.Path, record.Current())
+	out := Copy{
+		Imported: true, WrittenHere: writtenHere(a, current), Unreadable: !s.versionOf(record.Current(), current).Readable(),
+	}
+	if record.Origin != nil {
+		out.Source = record.Origin.Source
+	}
+	return out
 }
 
 // spanIn selects the paths in a directory that have the prefix and sort after the given entry.

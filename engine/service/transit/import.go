@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/record/command"
@@ -21,6 +22,7 @@ const MaxImportVersions = 50
 
 // Import holds the settings of a transit key from Vault or OpenBao, and some or all of its versions.
 type Import struct {
+	usecase.Migration
 	// Import is the ID of a pending import with host protection. It is not consumed, because generating a key pair for
 	// each request would dominate the time that a migration takes.
 	Import              string
@@ -28,8 +30,9 @@ type Import struct {
 	Type                entity.TransitType
 	Derived, Convergent bool
 	DeletionAllowed     bool   // ignored if the key exists
-	Minimum             uint32 // takes effect only if the request adds the newest version
-	// Versions have consecutive numbers, oldest first.
+	Minimum             uint32 // takes effect only if the request adds the newest version; see minimumFor
+	MinEncryption       uint32
+	// Versions have consecutive numbers, oldest first. A dry run may have none.
 	Versions []ImportVersion
 	DryRun   bool
 	// KeepDeleted makes the name of a deleted key a conflict.
@@ -53,6 +56,11 @@ type ImportResult struct {
 	Skipped []uint32
 	Minimum uint32 // the key's minimum version after the import
 	Warning string // set if the import raises that minimum, and a namesake still decrypts
+	// Latest and MinEncryption describe the key after the import.
+	Latest, MinEncryption uint32
+	Changed               bool
+	// MetadataConflict says why a different MinEncryption was kept. It is nil for an import without a source.
+	MetadataConflict error
 }
 
 // ImportKey creates a transit key from imported versions, or adds the versions that an existing key lacks. It
@@ -86,6 +94,8 @@ func (s *Service) ImportKey(ctx context.Context, c *usecase.Call, in *Import) (I
 	if err != nil {
 		return ImportResult{}, err
 	}
+
+	res.Changed = cmd != nil
 	return res, nil
 }
 
@@ -101,7 +111,8 @@ func (in *Import) validate() error {
 	if in.Type.Algorithm() == "" {
 		return fault.BadField("type", fmt.Sprintf("must be one of %v", entity.TransitTypes()))
 	}
-	if len(in.Versions) == 0 || len(in.Versions) > MaxImportVersions {
+	lacksVersions := len(in.Versions) == 0 && !in.DryRun
+	if lacksVersions || len(in.Versions) > MaxImportVersions {
 		return fault.BadField("versions", fmt.Sprintf("must have 1 to %d items", MaxImportVersions))
 	}
 	for i, v := range in.Versions {
@@ -117,6 +128,9 @@ func (s *Service) planTransitImport(
 	ctx context.Context, tenantID string, in *Import,
 ) (ImportResult, command.Command, error) {
 	if err := in.validate(); err != nil {
+		return ImportResult{}, nil, err
+	}
+	if err := in.Check(s.store.View().Cluster()); err != nil {
 		return ImportResult{}, nil, err
 	}
 	if in.KeepDeleted && !s.store.View().Cluster().Since6() { // earlier versions forget a deleted import
@@ -135,6 +149,10 @@ func (s *Service) planTransitImport(
 	if err := s.checkTransitTarget(tenantID, key, in); err != nil {
 		return ImportResult{}, nil, err
 	}
+	if len(in.Versions) == 0 {
+		return ImportResult{Created: key.Context == nil}, nil, s.checkWithoutVersions(tenant, key)
+	}
+
 	versions, err := s.unwrapTransitVersions(ctx, tenant, in)
 	defer zeroizeVersions(versions)
 	if err != nil {
@@ -163,12 +181,10 @@ func (s *Service) planTransitCreation(
 		return res, nil, err
 	}
 	active := &cmd.Versions[len(cmd.Versions)-1]
-	if in.Minimum > active.Number && s.store.View().Cluster().Since6() {
-		// The rest of the import will make these versions unusable, so they must not protect anything meanwhile.
-		cmd.Context.Transit.MinEncryption = in.Minimum
-	}
+	in.configureFirstCopy(s.store.View().Cluster(), cmd.Context.Transit, active.Number)
 	res = ImportResult{
 		Created: true, Added: versionNumbers(versions), Minimum: max(min(in.Minimum, active.Number), versions[0].number),
+		Latest: active.Number, MinEncryption: cmd.Context.Transit.MinEncryption,
 	}
 	if o := cmd.NamedKey; o != nil {
 		o.ActiveKey, o.Versions, o.MinimumVersion = active.ID, active.Number, res.Minimum
@@ -207,9 +223,20 @@ func (s *Service) checkTransitTarget(tenantID string, key keyref.TransitKey, in 
 	return nil
 }
 
-func (s *Service) planTransitUpdate(
+// checkWithoutVersions returns an error if the import would fail whatever its key material is.
+func (s *Service) checkWithoutVersions(tenant usecase.TenantView, key keyref.TransitKey) error {
+	if key.Context != nil && !transitKeyInfo(tenant, key).Imported {
+		return importConflictf("a key that was generated on the appliance has this name; import the key under " +
+			"another name, or into another tenant")
+	}
+	return s.fips.Check(algs.KeyWrap, algs.Protect)
+}
+
+// planMissingVersions compares an import with an existing key. The command is nil if the key lacks no version.
+func (s *Service) planMissingVersions(
 	ctx context.Context, tenant usecase.TenantView, key keyref.TransitKey, in *Import, versions []plainVersion,
-) (res ImportResult, _ command.Command, _ error) {
+) (res ImportResult, _ *command.AddTransitVersions, _ error) {
+	res.Latest = key.Latest()
 	res.Minimum = key.Minimum()
 	var missing []plainVersion
 	oldest := transitKeyInfo(tenant, key).Oldest
@@ -235,12 +262,16 @@ func (s *Service) planTransitUpdate(
 		return res, nil, importConflictf("the import has no version in common with the existing key, so it may be a "+
 			"different key; import a backup that still contains version %d", key.NewestBelow(tenant, missing[0].number))
 	}
+	if err := in.MayAdd(originOf(key).Source); err != nil {
+		return res, nil, err
+	}
+
 	sealed, err := s.sealTransitVersions(ctx, key, missing)
 	if err != nil {
 		return res, nil, err
 	}
 	last := &sealed[len(sealed)-1]
-	minimum := min(in.Minimum, last.Number)
+	minimum := min(in.minimumFor(key), last.Number)
 	if last.Number <= key.Latest() { // the import only fills a gap, so the active version stays
 		last.State, last.DeactivatedAt, minimum = keys.Deactivated, s.now().UnixMilli(), 0
 	}
@@ -249,5 +280,8 @@ func (s *Service) planTransitUpdate(
 	}
 
 	res.Added, res.Minimum = versionNumbers(missing), max(res.Minimum, minimum)
-	return res, command.AddTransitVersions{Tenant: key.Context.Tenant, Name: in.Name, Versions: sealed, Minimum: minimum}, nil
+	res.Latest = max(res.Latest, last.Number)
+	return res, &command.AddTransitVersions{
+		Tenant: key.Context.Tenant, Name: in.Name, Versions: sealed, Minimum: minimum,
+	}, nil
 }

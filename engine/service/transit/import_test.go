@@ -161,7 +161,7 @@ func TestTransitImportRejectsBadInput(t *testing.T) {
 	for want, edit := range map[string]func(*transit.Import){
 		"must be 1 to 128":         func(in *transit.Import) { in.Name = "a/b" },
 		"must be one of":           func(in *transit.Import) { in.Type = "des" },
-		"1 to 50 items":            func(in *transit.Import) { in.Versions = nil },
+		"1 to 50 items":            func(in *transit.Import) { in.Versions = make([]transit.ImportVersion, 51) },
 		"consecutive":              func(in *transit.Import) { in.Versions[1].Number = 3 },
 		"requires key derivation":  func(in *transit.Import) { in.Convergent = true },
 		"must have 16 bytes":       func(in *transit.Import) { in.Type = entity.TransitAES128 },

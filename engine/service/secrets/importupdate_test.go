@@ -1,0 +1,248 @@
+package secrets_test
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/secrets"
+	"cryptoserve/engine/usecase"
+)
+
+var source = entity.ImportSource{Mount: "https://vault.example/kv", Name: db.Path}
+
+// updateOf is like importOf for an update. The source has re-created the secret the given number of times.
+func updateOf(recreations int64, current, number uint32, value string) *secrets.Import {
+	in := importOf(current, number, value)
+	in.CreatedAt += recreations
+	in.Migration = usecase.Migration{Source: source, Update: true}
+	return in
+}
+
+// migrate runs an import, and checks that a dry run predicts it and that repeating it changes nothing.
+func (f *fixture) migrate(in *secrets.Import) secrets.ImportResult {
+	f.t.Helper()
+	run := func(dryRun bool) secrets.ImportResult {
+		in.DryRun = dryRun
+		res, err := f.Engine.Secrets.ImportSecret(f.t.Context(), owner(), in)
+		f.Check(err)
+		return res
+	}
+
+	predicted := run(true)
+	res := run(false)
+	if !reflect.DeepEqual(predicted, res) {
+		f.t.Errorf("got %+v, want the dry run's %+v", res, predicted)
+	}
+	if again := run(false); again.Changed || again.Offset != res.Offset {
+		f.t.Errorf("the repetition returned %+v, want no change and the offset %d", again, res.Offset)
+	}
+	return res
+}
+
+func TestUpdateRenumbersARecreatedSecret(t *testing.T) {
+	f := newFixture(t)
+	first := updateOf(0, 2, 2, "old")
+	first.Retention.MaxVersions = 1
+	f.migrate(first)
+
+	f.fails(errorOf(f.Engine.Secrets.ImportSecret(t.Context(), owner(), updateOf(1, 2, 1, "one"))), fault.Conflict)
+	f.imports(updateOf(1, 0, 0, ""), fault.Conflict)
+	f.reads(0, "old")
+
+	if res := f.migrate(updateOf(1, 2, 2, "two")); !res.Updated || res.Offset != 2 || res.Replaced != 2 {
+		t.Errorf("got %+v, want an update that replaces version 2, with the offset 2", res)
+	}
+	f.migrate(updateOf(1, 2, 1, "one"))
+	f.migrate(updateOf(1, 3, 0, "")) // written and deleted at the source
+	f.reads(0, secrets.ErrUnreadable)
+	f.migrate(updateOf(1, 3, 3, "undeleted"))
+	f.migrate(updateOf(2, 1, 1, "again"))
+
+	for number, want := range map[uint32]string{0: "again", 2: "old", 3: "one", 4: "two", 5: "undeleted", 6: "again"} {
+		f.reads(number, want)
+	}
+}
+
+func TestUpdateKeepsAnUnversionedValueRecoverable(t *testing.T) {
+	f := newFixture(t)
+	f.Check(f.Engine.Secrets.DeleteSecretStore(t.Context(), owner(), db.Store))
+	f.Check(errorOf(f.Engine.Secrets.CreateUnversionedStore(t.Context(), owner(), db.Store)))
+	f.app = f.application("flat", entity.SecretGrant{Store: db.Store, Path: "*", Read: true, Write: true})
+
+	for _, value := range []string{"old", "newer", "newest"} {
+		in := updateOf(0, 1, 1, value)
+		in.CreatedAt = 0
+		f.migrate(in)
+		f.reads(0, value)
+	}
+
+	f.reads(1, secrets.ErrNoSecret)
+	if at := f.stored()[0].DestroyAt; at != 0 {
+		t.Errorf("the old value is erased at %d, want no destruction", at)
+	}
+	f.Check(f.Engine.Secrets.CancelSecretDestruction(t.Context(), owner(), db, []uint32{1}))
+	f.reads(1, "old")
+
+	f.write(db, "mine")
+	f.imports(updateOf(0, 1, 1, "theirs"), usecase.CauseChangedHere)
+	f.reads(0, "mine")
+}
+
+func TestUpdateNeedsTheRecordedSource(t *testing.T) {
+	f := newFixture(t)
+	f.imports(importOf(1, 1, "old"), true)
+
+	in := updateOf(1, 1, 1, "new")
+	f.imports(in, usecase.CauseNoSource)
+	in.Update = false
+	f.imports(in, usecase.CauseNeedsUpdate)
+	in.Adopt = true
+	f.imports(in, fault.Malformed)
+	in.Update = true
+	f.fails(errorOf(f.Engine.Secrets.ImportSecret(t.Context(), f.app, in)), fault.Forbidden)
+	f.reads(0, "old")
+	f.migrate(in)
+
+	for _, other := range []entity.ImportSource{{Mount: "other", Name: source.Name}, {Mount: source.Mount, Name: "other"}} {
+		for _, foreign := range []*secrets.Import{updateOf(2, 1, 1, "foreign"), updateOf(1, 2, 2, "foreign")} {
+			foreign.Source = other
+			foreign.Adopt = true
+			f.imports(foreign, usecase.CauseOtherSource)
+		}
+	}
+	f.reads(0, "new")
+}
+
+func TestUpdateLeavesLocalChangesAlone(t *testing.T) {
+	ctx := t.Context()
+	for name, change := range map[string]func(*fixture){
+		"written":   func(f *fixture) { f.write(db, "mine") },
+		"deleted":   func(f *fixture) { f.Check(f.Engine.Secrets.DeleteSecretVersions(ctx, f.app, db, nil)) },
+		"destroyed": func(f *fixture) { f.Check(f.destroy(f.app, secrets.Destruction{Versions: []uint32{1}})) },
+		"removed":   func(f *fixture) { f.Check(f.destroy(f.app, secrets.Destruction{All: true})) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.migrate(updateOf(0, 1, 1, "old"))
+
+			racing := updateOf(1, 1, 1, "new")
+			racing.Version.Equals = func([]byte) bool {
+				change(f) // between the comparison and the commit
+				return false
+			}
+			f.fails(errorOf(f.Engine.Secrets.ImportSecret(ctx, owner(), racing)), fault.Conflict)
+
+			f.imports(updateOf(1, 1, 1, "new"), usecase.CauseChangedHere)
+			f.imports(updateOf(0, 3, 3, "new"), usecase.CauseChangedHere)
+		})
+	}
+}
+
+func TestUpdateAfterARollbackOnEitherSide(t *testing.T) {
+	f := newFixture(t)
+	f.migrate(updateOf(0, 2, 2, "two"))
+	f.migrate(updateOf(0, 2, 1, "one"))
+	f.migrate(updateOf(0, 1, 1, "one"))
+	f.reads(0, "one")
+
+	f.Apply(command.StartHistory{History: 99, At: enginetest.Start})
+	res := f.migrate(updateOf(0, 2, 2, "recovered"))
+	f.reads(0, "recovered")
+	if res.Offset <= 3 {
+		t.Errorf("the offset is %d, want one above the reserved numbers", res.Offset)
+	}
+
+	f.Check(f.Engine.Secrets.DeleteSecretVersions(t.Context(), f.app, db, []uint32{1, 3}))
+	f.imports(updateOf(0, 1, 1, "one"), usecase.CauseChangedHere)
+	f.migrate(updateOf(0, 3, 3, "three"))
+	f.reads(0, "three")
+}
+
+func TestLabelsFollowUntilTheyAreEdited(t *testing.T) {
+	f := newFixture(t)
+	in := updateOf(0, 1, 1, "one")
+	relabel := func(team, want string, conflict error) {
+		t.Helper()
+		in.Labels = map[string]string{"team": team}
+		res := f.migrate(in)
+		meta, err := f.Engine.Secrets.SecretMetadata(t.Context(), owner(), db)
+		f.Check(err)
+		if meta.Labels["team"] != want || !errors.Is(res.MetadataConflict, conflict) {
+			t.Errorf("got %v and %v, want %s and %v", meta.Labels, res.MetadataConflict, want, conflict)
+		}
+	}
+
+	relabel("a", "a", nil)
+	in.Update = false
+	relabel("b", "a", usecase.CauseNeedsUpdate)
+	in.Update = true
+	relabel("b", "b", nil)
+
+	racing := updateOf(0, 1, 1, "one")
+	racing.Version.Equals = func([]byte) bool {
+		mine := secrets.MetadataChange{Labels: map[string]string{"team": "mine"}}
+		f.Check(f.Engine.Secrets.SetSecretMetadata(t.Context(), f.app, db, mine))
+		return true
+	}
+	f.fails(errorOf(f.Engine.Secrets.ImportSecret(t.Context(), owner(), racing)), fault.Conflict)
+
+	in = updateOf(1, 1, 1, "recreated")
+	relabel("c", "mine", usecase.CauseChangedHere)
+	f.reads(0, "recreated")
+}
+
+func (f *fixture) listsCopy(c *usecase.Call, want secrets.Copy) {
+	f.t.Helper()
+	list, err := f.Engine.Secrets.ListSecretTree(f.t.Context(), c, db.Store, "", usecase.Range{})
+	f.Check(err)
+
+	var got []secrets.Copy
+	for _, entry := range list {
+		got = append(got, entry.Copy)
+	}
+	if len(got) != 1 || got[0] != want {
+		f.t.Errorf("got %+v, want only %+v", got, want)
+	}
+}
+
+func TestOnlyUsersSeeTheSource(t *testing.T) {
+	f := newFixture(t)
+	f.migrate(updateOf(0, 1, 0, ""))
+	f.listsCopy(owner(), secrets.Copy{Imported: true, Source: source, Unreadable: true})
+
+	f.write(db, "mine")
+	f.listsCopy(owner(), secrets.Copy{Imported: true, Source: source, WrittenHere: true})
+	f.listsCopy(f.app, secrets.Copy{})
+}
+
+// version6Store shows the cluster as not yet finalized at version 7.
+type version6Store struct{ usecase.Store }
+
+func (s version6Store) View() usecase.View { return version6View{s.Store.View()} }
+
+type version6View struct{ usecase.View }
+
+func (v version6View) Cluster() *entity.Cluster {
+	cluster := v.View.Cluster()
+	if cluster != nil {
+		cluster = new(*cluster)
+		cluster.CommandVersion = 6
+	}
+	return cluster
+}
+
+func TestUpdateNeedsVersion7(t *testing.T) {
+	f := newFixture(t, func(c *engine.Config) { c.Store = version6Store{c.Store} })
+	in := updateOf(0, 1, 1, "one")
+	f.imports(in, fault.Conflict)
+
+	in.Update = false
+	f.migrate(in)
+	f.listsCopy(owner(), secrets.Copy{Imported: true})
+}
