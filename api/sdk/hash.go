@@ -33,6 +33,7 @@ var errNotLinked = errors.New(`sdk: BLAKE2b is not linked; add import _ "golang.
 
 var macs = map[algs.Name]algs.Name{
 	algs.HMACSHA256: algs.SHA256, algs.HMACSHA384: algs.SHA384, algs.HMACSHA512: algs.SHA512, algs.HMACSHA3_256: algs.SHA3_256,
+	algs.HMACSHA3_384: algs.SHA3_384, algs.HMACSHA3_512: algs.SHA3_512,
 }
 
 // NewHash returns a hash that is computed locally. The algorithm is case-insensitive: "sha256", "sha384", "sha512",

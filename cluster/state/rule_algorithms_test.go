@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 func TestShortAESKeysNeedVersion6(t *testing.T) {
@@ -34,5 +35,16 @@ func TestNarrowedPolicyListsOnlyAlgorithmsOfTheProtocolVersion(t *testing.T) {
 		if !slices.Equal(c.Allowed, want) {
 			t.Errorf("version %d: got %v, want %v", version, c.Allowed, want)
 		}
+	}
+}
+
+func TestLongSHA3MACsNeedVersion7(t *testing.T) {
+	for name, bits := range map[algs.Name]uint16{algs.HMACSHA3_384: 384, algs.HMACSHA3_512: 512} {
+		c := statetest.NewKey("ten-a", "hsm", "sha3", statetest.KeyID("hsm", 101))
+		c.NamedKey.Algorithm, c.NamedKey.Purpose = name, keys.PurposeMAC
+		c.Version.Algorithm, c.Version.Bits, c.Version.Public = name, bits, nil
+
+		requireRefused(t, hsmWorld(t, 6), c, fault.Malformed)
+		mustApply(t, hsmWorld(t, 7), c)
 	}
 }

@@ -30,6 +30,12 @@ func validContext(txn *memdb.Txn, c *entity.Context) bool {
 	return !tooNew && c.Validate() == nil
 }
 
+// unknownBeforeVersion7 reports whether the cluster may have nodes that reject an algorithm as unknown.
+func unknownBeforeVersion7(txn *memdb.Txn, name algs.Name) bool {
+	row, _ := algs.Lookup(name)
+	return row.Since >= 7 && !since7(txn)
+}
+
 // validPolicy also rejects the texts and context names that the cluster's protocol version does not allow.
 func validPolicy(txn *memdb.Txn, p *entity.Policy) bool {
 	if p.Validate() != nil || !validKey(p.Tenant) || tooLongBeforeVersion3(txn, p.Description, p.Message) {
@@ -273,7 +279,7 @@ func checkNewVersion(txn *memdb.Txn, ctx *entity.Context, v *keys.Version, numbe
 func checkNewActiveVersion(
 	txn *memdb.Txn, v *keys.Version, tenant, context, keyName string, algorithm algs.Name, number uint32,
 ) command.Outcome {
-	if err := v.Validate(); err != nil {
+	if v.Validate() != nil || unknownBeforeVersion7(txn, v.Algorithm) {
 		return rejection(fault.Malformed, "the key version is not valid")
 	}
 

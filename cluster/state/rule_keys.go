@@ -17,7 +17,7 @@ func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
 
 	valid := o.Validate() == nil && !tooLongBeforeVersion3(txn, o.Description) &&
 		(since4(txn) || entity.ValidPlainName(o.Name))
-	if !valid {
+	if !valid || unknownBeforeVersion7(txn, o.Algorithm) {
 		return rejection(fault.Malformed, "the key is not valid")
 	}
 	if out := checkNewNamedKeyVersion(txn, &o, &v, 1); out.Refused != 0 {

@@ -54,6 +54,8 @@ const (
 	HMACSHA384   Name = "HMAC-SHA384"
 	HMACSHA512   Name = "HMAC-SHA512"
 	HMACSHA3_256 Name = "HMAC-SHA3-256" //nolint:staticcheck // underscores separate the numbers in the standard name
+	HMACSHA3_384 Name = "HMAC-SHA3-384" //nolint:staticcheck // underscores separate the numbers in the standard name
+	HMACSHA3_512 Name = "HMAC-SHA3-512" //nolint:staticcheck // underscores separate the numbers in the standard name
 	AES128CMAC   Name = "AES-128-CMAC"
 	AES256CMAC   Name = "AES-256-CMAC"
 	KMAC128      Name = "KMAC128"

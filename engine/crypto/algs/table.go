@@ -22,8 +22,8 @@ type Row struct {
 	ReadOnly bool
 	// MaxPlaintext is the longest message in bytes; 0 means that only memory limits it.
 	MaxPlaintext uint64
-	// Since is the cluster protocol version from which an AEAD may be used, or 0. Older nodes cannot decrypt its
-	// ciphertexts. Neither can the readers for which format 3 exists, so it has only format 4.
+	// Since is the cluster protocol version from which the algorithm may be used, or 0. Older nodes do not implement
+	// it. Neither do the readers for which format 3 exists, so such an AEAD has only format 4.
 	Since uint32
 }
 
@@ -80,6 +80,8 @@ var rows = []Row{
 	{Name: HMACSHA384, Class: ClassMAC, KeyBits: 384, SecurityBits: 256, QuantumSafe: true, Source: "FIPS 198-1", Approval: Approved, Runs: RunsModule},
 	{Name: HMACSHA512, Class: ClassMAC, KeyBits: 512, SecurityBits: 256, QuantumSafe: true, Source: "FIPS 198-1", Approval: Approved, Runs: RunsModule},
 	{Name: HMACSHA3_256, Class: ClassMAC, KeyBits: 256, SecurityBits: 256, QuantumSafe: true, Source: "FIPS 198-1, FIPS 202", Approval: Approved, Runs: RunsModule},
+	{Name: HMACSHA3_384, Class: ClassMAC, KeyBits: 384, SecurityBits: 256, QuantumSafe: true, Source: "FIPS 198-1, FIPS 202", Approval: Approved, Runs: RunsModule, Since: 7},
+	{Name: HMACSHA3_512, Class: ClassMAC, KeyBits: 512, SecurityBits: 256, QuantumSafe: true, Source: "FIPS 198-1, FIPS 202", Approval: Approved, Runs: RunsModule, Since: 7},
 	{Name: AES128CMAC, Class: ClassMAC, KeyBits: 128, SecurityBits: 128, Source: "SP 800-38B", Approval: Approved, Runs: RunsLibrary},
 	{Name: AES256CMAC, Class: ClassMAC, KeyBits: 256, SecurityBits: 128, Source: "SP 800-38B", Approval: Approved, Runs: RunsLibrary},
 	{Name: KMAC128, Class: ClassMAC, KeyBits: 256, SecurityBits: 128, Source: "SP 800-185", Approval: Approved, Runs: RunsComposed},

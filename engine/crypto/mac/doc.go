@@ -1,6 +1,7 @@
 // Package mac computes the message authentication codes in the algorithm table.
 //
-//	HMAC-SHA256, -SHA384, -SHA512, -SHA3-256    key 32, 48, 64, 32 bytes    tag 32, 48, 64, 32 bytes, truncatable to 16
+//	HMAC-SHA256, -SHA384, -SHA512               key 32, 48, 64 bytes        tag 32, 48, 64 bytes, truncatable to 16
+//	HMAC-SHA3-256, -SHA3-384, -SHA3-512         key 32, 48, 64 bytes        tag 32, 48, 64 bytes, truncatable to 16
 //	                                            FIPS 198-1 (truncation: SP 800-107r1 section 5.3.3), crypto/hmac
 //	AES-128-CMAC, AES-256-CMAC                  key 16, 32 bytes            tag 16 bytes
 //	                                            SP 800-38B, RFC 4493, tink-go and crypto/aes

@@ -54,6 +54,8 @@ var algorithms = map[algs.Name]algorithm{
 	algs.HMACSHA384:   {tagBytes: 48, maxBytes: 48, allowsLongerKey: true, start: startHMAC(sha512.New384)},
 	algs.HMACSHA512:   {tagBytes: 64, maxBytes: 64, allowsLongerKey: true, start: startHMAC(sha512.New)},
 	algs.HMACSHA3_256: {tagBytes: 32, maxBytes: 32, allowsLongerKey: true, start: startHMAC(newSHA3)},
+	algs.HMACSHA3_384: {tagBytes: 48, maxBytes: 48, allowsLongerKey: true, start: startHMAC(hmacHashes[algs.SHA3_384])},
+	algs.HMACSHA3_512: {tagBytes: 64, maxBytes: 64, allowsLongerKey: true, start: startHMAC(hmacHashes[algs.SHA3_512])},
 	algs.AES128CMAC:   {tagBytes: 16, maxBytes: 16, start: startCMAC},
 	algs.AES256CMAC:   {tagBytes: 16, maxBytes: 16, start: startCMAC},
 	algs.KMAC128:      {tagBytes: 32, maxBytes: MaxTagBytes, custom: true, allowsLongerKey: true, start: startKMAC(sha3.NewCSHAKE128)},

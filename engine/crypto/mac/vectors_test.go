@@ -69,6 +69,8 @@ func TestVectorsWycheproof(t *testing.T) {
 		{algs.HMACSHA384, "hmac_sha384_test.json"},
 		{algs.HMACSHA512, "hmac_sha512_test.json"},
 		{algs.HMACSHA3_256, "hmac_sha3_256_test.json"},
+		{algs.HMACSHA3_384, "hmac_sha3_384_test.json"},
+		{algs.HMACSHA3_512, "hmac_sha3_512_test.json"},
 		{algs.KMAC128, "kmac128_no_customization_test.json"},
 		{algs.KMAC256, "kmac256_no_customization_test.json"},
 	} {

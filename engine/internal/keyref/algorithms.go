@@ -24,7 +24,7 @@ const (
 var HMACNames = map[algs.Name]algs.Name{
 	algs.SHA1: hmacSHA1, algs.SHA224: hmacSHA224, algs.SHA3_224: hmacSHA3With224,
 	algs.SHA256: algs.HMACSHA256, algs.SHA384: algs.HMACSHA384, algs.SHA512: algs.HMACSHA512,
-	algs.SHA3_256: algs.HMACSHA3_256, algs.SHA3_384: "HMAC-SHA3-384", algs.SHA3_512: "HMAC-SHA3-512",
+	algs.SHA3_256: algs.HMACSHA3_256, algs.SHA3_384: algs.HMACSHA3_384, algs.SHA3_512: algs.HMACSHA3_512,
 }
 
 // TransitHMACRow describes one of HMACNames with a transit key. The key has 256 bits or more whatever the hash.

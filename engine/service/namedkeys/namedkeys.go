@@ -110,6 +110,9 @@ func (s *Service) NewNamedKey(tenantID string, spec KeySpec) (*keys.NamedKey, er
 	if err := o.Validate(); err != nil {
 		return nil, fault.New(fault.Malformed, "engine.key", err.Error())
 	}
+	if row.Class == algs.ClassMAC && row.Since > s.store.View().Cluster().ProtocolVersion() {
+		return nil, fault.NeedsVersion("engine.version", string(row.Name)+" keys require", row.Since)
+	}
 	if !s.store.View().Cluster().Since4() {
 		if !entity.ValidPlainName(o.Name) {
 			return nil, fault.NeedsVersion("engine.version",

@@ -73,6 +73,7 @@ var nativeTransitTypes = map[algs.Name]entity.TransitType{
 	algs.RSAPSS3072: entity.TransitRSA3072, algs.RSAPKCS13072: entity.TransitRSA3072, algs.RSAOAEP3072: entity.TransitRSA3072,
 	algs.RSAPSS4096: entity.TransitRSA4096, algs.RSAPKCS14096: entity.TransitRSA4096, algs.RSAOAEP4096: entity.TransitRSA4096,
 	algs.HMACSHA384: entity.TransitHMAC, algs.HMACSHA512: entity.TransitHMAC, algs.HMACSHA3_256: entity.TransitHMAC,
+	algs.HMACSHA3_384: entity.TransitHMAC, algs.HMACSHA3_512: entity.TransitHMAC,
 }
 
 func transitTypeOf(k keyref.TransitKey) string {

@@ -50,7 +50,7 @@ HASHES: Dict[str, Callable[..., Any]] = {
     "blake2b256": functools.partial(hashlib.blake2b, digest_size=32),
     "blake2b512": hashlib.blake2b,
 }
-MACS = {"hmac" + name: HASHES[name] for name in ("sha256", "sha384", "sha512", "sha3256")}
+MACS = {"hmac" + name: HASHES[name] for name in ("sha256", "sha384", "sha512", "sha3256", "sha3384", "sha3512")}
 
 
 class Usage(str, Enum):
@@ -428,7 +428,7 @@ def digest(data: bytes, algorithm: str = "sha256") -> str:
 
 
 def mac(data: bytes, key: bytes, algorithm: str = "hmac-sha256") -> str:
-    """Computes a hex MAC locally: hmac-sha256, hmac-sha384, hmac-sha512 or hmac-sha3-256."""
+    """Computes a hex MAC locally: hmac-sha256, hmac-sha384, hmac-sha512, or hmac-sha3-256, -384 or -512."""
     new = _named(algorithm, MACS, "hmac-sha256, hmac-sha512")
     return hmac.new(octets(key, "key"), octets(data, "data"), new).hexdigest()
 
