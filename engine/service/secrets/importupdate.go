@@ -100,7 +100,8 @@ func (c *comparison) needsNewNumbers(compared error) bool {
 	rolledBack := current < c.record.Versions
 	reserved := current > c.record.Versions && c.record.Spent(current)
 	taken := errors.Is(compared, errOtherValue) || errors.Is(compared, errNumberSpent)
-	return recreated || rolledBack || reserved || taken && c.in.ofCurrent()
+	currentTaken := taken && c.in.ofCurrent()
+	return recreated || rolledBack || reserved || currentTaken
 }
 
 // renumber plans an update that moves the source's versions above every number that may have named a value here.
