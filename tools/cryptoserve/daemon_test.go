@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -25,9 +26,12 @@ func TestDaemon(t *testing.T) { runDaemon(t, "daemon") }
 // TestDaemonRestore uses a separate node because a forced restore disables the applications of other scripts.
 func TestDaemonRestore(t *testing.T) { runDaemon(t, "daemonrestore") }
 
+// TestDaemonMigration uses a separate node because a migration examines the whole tenant, and needs the Vault API.
+func TestDaemonMigration(t *testing.T) { runDaemon(t, "daemonmigrate") }
+
 // generatesRSAKeys matches the working directories of the scripts that make the node generate RSA keys. On a small host,
 // the node generates one at a time, and other slow requests could run out of time behind them. These scripts run alone.
-var generatesRSAKeys = regexp.MustCompile(`script-(foreign|legacy|objects|vault|vaultmigrate)$`)
+var generatesRSAKeys = regexp.MustCompile(`script-(foreign|legacy|objects|vault)$`)
 
 func runDaemon(t *testing.T, scripts string) {
 	server, dir := startDaemon(t)
@@ -50,6 +54,7 @@ func runDaemon(t *testing.T, scripts string) {
 			env.Setenv("CRYPTOSERVE_SERVER", server)
 			env.Setenv("CRYPTOSERVE_CA", filepath.Join(dir, "ca.pem"))
 			env.Setenv("CRYPTOSERVE_TOKEN_FILE", filepath.Join(dir, "app.token"))
+			env.Values[scriptSourceKey{}] = new(atomic.Value)
 			env.Setenv("RUNBOOKS", runbooks)
 			env.Setenv("OWNER", filepath.Join(dir, "owner.token"))
 			env.Setenv("APPLICATION", filepath.Join(dir, "app.token"))

@@ -31,7 +31,8 @@ func (a *app) vaultImportCommand() *cobra.Command {
 		Use: "import FILE...", Short: "Import transit keys from their backups",
 		Long: `Import transit keys from Vault or OpenBao. Each FILE ("-" for standard input) holds one
 backup: the output of 'vault read transit/backup/NAME' in any format. Keys keep their
-names and version numbers, so existing ciphertexts, signatures and HMACs stay valid.
+names and version numbers, so existing ciphertexts, signatures and HMACs stay valid,
+except for RSA ciphertexts with pkcs1v15 padding and convergent ones with associated data.
 
 Keys are wrapped locally before they are sent. All files are checked, locally and by the
 server, before any key is imported.
@@ -75,6 +76,10 @@ type vaultImportKey struct {
 type backupFile struct {
 	name string
 	key  *transitbackup.Key
+
+	// Only a migration sets these: the mount and name that the key is copied from, and whether its name is in use here.
+	source, sourceName string
+	exists             bool
 }
 
 func (f backupFile) wrap(err error) error {
@@ -95,7 +100,7 @@ func (a *app) importVault(ctx context.Context, names []string, dryRun bool) erro
 	if err != nil {
 		return err
 	}
-	upload := transitUpload{app: a, client: c}
+	upload := transitUpload{app: a, client: c, fields: new(importFields)}
 	if err := upload.open(ctx); err != nil {
 		return err
 	}
@@ -150,7 +155,7 @@ func (a *app) readBackups(ctx context.Context, names []string) ([]backupFile, er
 			rejected = append(rejected, fmt.Errorf("%s: %w", name, err))
 			continue
 		}
-		files = append(files, backupFile{name, key})
+		files = append(files, backupFile{name: name, key: key})
 		if other, ok := sources[key.Name]; ok {
 			rejected = append(rejected, &hintError{
 				err:  fmt.Errorf("%s and %s both contain a key named %s", other, name, stripControlChars(key.Name)),
@@ -205,13 +210,23 @@ func vaultImportWarnings(backup *transitbackup.Key, key *vaultImportKey) []strin
 		list = append(list, fmt.Sprintf("min_decryption_version is %d in the backup but stays %d on the appliance",
 			backup.MinDecryptionVersion, key.MinDecryptionVersion))
 	}
+	return append(list, keyDifferences(backup, key)...)
+}
+
+// keyDifferences returns the warnings that an import and a migration share.
+func keyDifferences(backup *transitbackup.Key, key *vaultImportKey) (list []string) {
 	if key.Warning != "" {
 		list = append(list, stripControlChars(key.Warning))
 	}
-	if backup.MinEncryptionVersion > backup.MinDecryptionVersion {
-		list = append(list, fmt.Sprintf("min_encryption_version (%d) is not imported; only the newest version encrypts "+
-			"and signs, but older ones can still compute HMACs and convergent ciphertexts", backup.MinEncryptionVersion))
+
+	// A minimum for encryption has no effect below the one for decryption.
+	floor := backup.MinDecryptionVersion
+	differs := max(backup.MinEncryptionVersion, floor) != max(key.MinEncryptionVersion, floor)
+	if differs && key.MetadataConflict == nil {
+		list = append(list, fmt.Sprintf("min_encryption_version (%d) is not imported, so clients can select other versions "+
+			"here; set it through the Vault-compatible API", backup.MinEncryptionVersion))
 	}
+
 	if len(key.Skipped) > 0 {
 		list = append(list, "skipped versions that were destroyed on the appliance or precede its first version: "+
 			versionRanges(key.Skipped))

@@ -32,7 +32,7 @@ func writeTransitBackup(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	text, err := json.Marshal(object{"archived_keys": object{"keys": entries}, "policy": object{
 		"name": args[1], "type": 0, "min_available_version": first, "min_decryption_version": minimum,
-		"latest_version": latest, "auto_rotate_period": 720 * time.Hour,
+		"min_encryption_version": latest, "latest_version": latest, "auto_rotate_period": 720 * time.Hour,
 	}})
 	ts.Check(err)
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), base64.StdEncoding.AppendEncode(nil, text), 0o600))

@@ -20,7 +20,7 @@ const migrationWorkers = 8
 var errMigrationIncomplete = errors.New("some items are not carried over; see the report")
 
 func (a *app) vaultMigrateCommand() *cobra.Command {
-	var dryRun, recreate bool
+	var dryRun, recreate, update, yes bool
 	var renames []string
 	cmd := &cobra.Command{
 		Use: "migrate [MOUNT...]", Short: "Copy KV secrets and transit keys from a server",
@@ -29,28 +29,43 @@ each copy. Version numbers, metadata and expiry times are kept. MOUNT may also b
 directory, or TRANSIT/KEY. The default is every mount. Missing secret stores are created,
 which requires the owner role.
 
-The source is set by VAULT_ADDR, VAULT_TOKEN (or ~/.vault-token), VAULT_NAMESPACE,
-VAULT_CACERT, VAULT_CAPATH, VAULT_TLS_SERVER_NAME, VAULT_CLIENT_CERT and VAULT_CLIENT_KEY,
-or by their BAO_ equivalents. It is only read, and nothing is written to disk.
+The source is set by VAULT_ADDR, VAULT_TOKEN (or the token helper, or ~/.vault-token),
+VAULT_NAMESPACE, VAULT_CACERT, VAULT_CACERT_BYTES, VAULT_CAPATH, VAULT_TLS_SERVER_NAME,
+VAULT_CLIENT_CERT, VAULT_CLIENT_KEY, VAULT_CLIENT_TIMEOUT, VAULT_MAX_RETRIES,
+VAULT_RATE_LIMIT, VAULT_HEADERS, VAULT_PROXY_ADDR and VAULT_DISABLE_REDIRECTS, or by their
+BAO_ equivalents. Apart from token renewal, it is only read. Nothing is written to disk.
 
-Repeat the command to resume it, or to add newer versions. It never overwrites a value, and
-what was deleted here stays deleted. The report lists everything that is not carried over,
-and the exit code is then 6. --timeout applies to each request.
+Repeat the command to resume it, or to add newer versions. Without --update, it overwrites
+nothing. With --update, a copy follows the server and mount that it came from: a changed
+value gets a new version number, and the old value stays recoverable. The command asks
+before it updates copies that have no recorded source. It never replaces key material,
+deletes anything, or changes what was written or deleted here.
+
+The report starts with what blocks the cutover; --output json lists every entry. The exit
+code is 6 if anything is not carried over. --timeout applies to each request.
 
 --rename gives a KV mount another store, or an item another name within its mount. A final
 * on both sides renames a prefix. The first matching rule applies.`,
 		Example: `  cryptoserve vault migrate --dry-run
+  cryptoserve vault migrate --update
   cryptoserve vault migrate secret/shop transit --output json
   cryptoserve vault migrate --rename kv=legacy --rename 'transit-eu/*=transit-eu/eu-*'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m := &migration{app: a, recreate: recreate, stores: map[string]wire.SecretStore{}}
-			m.report = migrationReport{DryRun: dryRun, NewStores: []string{}, Problems: []migrationProblem{}}
+			m := &migration{
+				app: a, recreate: recreate, update: update, adopt: update && yes,
+				stores: map[string]wire.SecretStore{}, listed: map[string]destination{},
+			}
+			m.report = migrationReport{
+				DryRun: dryRun, NewStores: []string{}, Problems: []migrationProblem{}, Notes: []migrationProblem{},
+			}
 			return m.run(cmd.Context(), args, renames)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check everything and print the report without copying")
 	cmd.Flags().BoolVar(&recreate, "recreate", false, "copy deleted keys, and the secrets of deleted stores, again")
 	cmd.Flags().StringArrayVar(&renames, "rename", nil, "`from=to` as MOUNT=STORE or MOUNT/NAME=MOUNT/NEW (repeatable)")
+	cmd.Flags().BoolVar(&update, "update", false, "apply changes at the source to earlier copies")
+	cmd.Flags().BoolVar(&yes, "yes", false, "also update copies that have no recorded source, without asking")
 	return cmd
 }
 
@@ -63,8 +78,16 @@ type migration struct {
 	renames []renameRule
 	stores  map[string]wire.SecretStore
 	stop    context.CancelCauseFunc
+	stopped func() error // not nil after stop
 	// recreate copies items again that were deleted here.
 	recreate bool
+	// update lets copies follow their recorded source. adopt extends that to copies that have none.
+	update, adopt bool
+	fields        importFields
+
+	listed   map[string]destination    // the selected items of the source, by MOUNT/NAME
+	unlisted []string                  // the mounts and directories that could not be listed completely
+	local    map[destination]localItem // the items here, before the run
 
 	mu       sync.Mutex // guards the fields below
 	report   migrationReport
@@ -74,19 +97,31 @@ type migration struct {
 func (m *migration) run(ctx context.Context, paths, renames []string) error {
 	ctx, m.stop = context.WithCancelCause(ctx)
 	defer m.stop(nil)
+	m.stopped = ctx.Err
 
 	mounts, err := m.prepare(ctx, paths, renames)
 	if err != nil {
 		return err
 	}
 	m.progress = time.Now()
-	if len(paths) == 0 {
-		namespaces, _ := m.source.list(ctx, "sys/namespaces") // most servers have none, or deny this
+
+	wholeServer := len(paths) == 0
+	if wholeServer {
+		namespaces, err := m.source.list(ctx, "sys/namespaces")
+		_, denied := errors.AsType[*sourceError](err) // most servers have none, or deny this
+		if err != nil && !denied {
+			m.stop(err)
+		}
 		for _, name := range namespaces {
 			m.add(migrationProblem{Source: name, Problem: "is a namespace", Fix: "migrate it with VAULT_NAMESPACE"})
 		}
 	}
+
 	items := m.listItems(ctx, mounts)
+	if err := m.inspectAppliance(ctx, mounts, wholeServer); err != nil {
+		m.stop(err)
+	}
+
 	for i, mount := range mounts {
 		switch {
 		case ctx.Err() != nil:
@@ -106,6 +141,9 @@ func (m *migration) run(ctx context.Context, paths, renames []string) error {
 			m.add(migrationProblem{Source: rule.from, Problem: "this --rename matches nothing"})
 		}
 	}
+
+	m.reportLocalOnly(ctx, mounts, wholeServer)
+	m.reportUnreachable(ctx, mounts, items)
 	return m.printReport(context.Cause(ctx))
 }
 
@@ -156,13 +194,30 @@ func (r renameRule) fits(m sourceMount) bool {
 		strings.HasSuffix(r.from, "*") == strings.HasSuffix(r.to, "*")
 }
 
+// apply returns a name after the rule, and whether the rule matches it.
+func (r renameRule) apply(name string) (string, bool) {
+	prefix, wildcard := strings.CutSuffix(r.from, "*")
+	rest, ok := strings.CutPrefix(name, prefix)
+	return strings.TrimSuffix(r.to, "*") + rest, ok && (wildcard || rest == "")
+}
+
 // rename applies the first matching rule to the name of a mount, or to MOUNT/NAME.
 func (m *migration) rename(name string) string {
 	for i, rule := range m.renames {
-		prefix, wildcard := strings.CutSuffix(rule.from, "*")
-		if rest, ok := strings.CutPrefix(name, prefix); ok && (wildcard || rest == "") {
+		if renamed, ok := rule.apply(name); ok {
 			m.renames[i].used = true
-			return strings.TrimSuffix(rule.to, "*") + rest
+			return renamed
+		}
+	}
+	return name
+}
+
+// undoRename returns a MOUNT/NAME that a rule would rename to the given one, or else the given one.
+func (m *migration) undoRename(name string) string {
+	for _, rule := range m.renames {
+		inverse := renameRule{from: rule.to, to: rule.from}
+		if original, ok := inverse.apply(name); ok {
+			return original
 		}
 	}
 	return name

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -43,7 +44,11 @@ func fakeSource(text string) http.HandlerFunc {
 	}
 }
 
+// scriptSourceKey is the key of a script's *atomic.Value that holds its current fakeSource.
+type scriptSourceKey struct{}
+
 // serveVaultSource implements `vault-source FILE...`, which starts a fakeSource. FILE.backup is a key's backup.
+// Later calls change its responses, and keep its address.
 func serveVaultSource(ts *testscript.TestScript, _ bool, args []string) {
 	var text strings.Builder
 	for _, name := range args {
@@ -53,7 +58,14 @@ func serveVaultSource(ts *testscript.TestScript, _ bool, args []string) {
 			text.WriteString(ts.ReadFile(name))
 		}
 	}
-	server := httptest.NewServer(fakeSource(text.String()))
+
+	current := ts.Value(scriptSourceKey{}).(*atomic.Value)
+	if current.Swap(fakeSource(text.String())) != nil {
+		return
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		current.Load().(http.HandlerFunc)(w, r)
+	}))
 	ts.Defer(server.Close)
 	ts.Setenv("VAULT_ADDR", server.URL)
 	ts.Setenv("VAULT_TOKEN", sourceToken)
@@ -76,6 +88,7 @@ type migrationBench struct {
 	mu      sync.Mutex
 	written []string
 	loses   bool // the node forgets what it has accepted
+	old     bool // the node rejects the fields that release 1.4.0 does not know
 }
 
 func newMigrationBench(t *testing.T, source http.Handler) *migrationBench {
@@ -87,8 +100,13 @@ func newMigrationBench(t *testing.T, source http.Handler) *migrationBench {
 		if strings.Contains(headers, sourceToken) || strings.Contains(headers, "X-Vault") {
 			t.Errorf("the node received the source's headers")
 		}
+		response := b.respond(r)
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = io.WriteString(w, b.respond(r))
+		if response == unknownSourceField {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusBadRequest)
+		}
+		_, _ = io.WriteString(w, response)
 	}))
 	t.Cleanup(to.Close)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: from.Certificate().Raw})
@@ -104,11 +122,17 @@ func newMigrationBench(t *testing.T, source http.Handler) *migrationBench {
 	return b
 }
 
+const unknownSourceField = `{"status":400,"code":"malformed-request","errors":[{"field":"source","detail":"is not recognized"}]}`
+
 func (b *migrationBench) respond(r *http.Request) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var in wire.SecretImportRequest
-	if json.NewDecoder(r.Body).Decode(&in) != nil || in.Path == "" {
+	err := json.NewDecoder(r.Body).Decode(&in)
+	if b.old && in.Source != "" {
+		return unknownSourceField
+	}
+	if err != nil || in.Path == "" {
 		return `{"stores":[{"name":"kv","kv_version":2}]}`
 	}
 	write := fmt.Sprint("current ", in.CurrentVersion)

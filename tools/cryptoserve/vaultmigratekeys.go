@@ -3,9 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"strings"
 
 	"cryptoserve/api/interview"
 	"cryptoserve/engine/format/transitbackup"
+	"cryptoserve/engine/record/entity"
 )
 
 // copyKeys copies the keys of a transit mount, one at a time because the server limits concurrent key imports.
@@ -20,57 +23,159 @@ func (m *migration) copyKeys(ctx context.Context, mount sourceMount, keys []sour
 	}
 }
 
+// sourceKey is the response of transit/keys/NAME.
+type sourceKey struct {
+	transitbackup.Description
+	Exportable  bool
+	AllowBackup bool  `json:"allow_plaintext_backup"`
+	Rotation    int64 `json:"auto_rotate_period"`
+	Imported    bool  `json:"imported_key"`
+	Signs       bool  `json:"supports_signing"`
+}
+
 func (m *migration) copyKey(ctx context.Context, item *migrationItem, mount sourceMount, name, target string) error {
-	var data struct {
-		Exportable  bool
-		AllowBackup bool  `json:"allow_plaintext_backup"`
-		Rotation    int64 `json:"auto_rotate_period"`
-		Backup      string
+	var described sourceKey
+	err := m.source.get(ctx, mount.Path+"keys/"+name, "", &described)
+	if missingAtSource(err) { // an argument can name a key that has been removed
+		delete(m.listed, item.source)
 	}
-	if err := m.source.get(ctx, mount.Path+"keys/"+name, "", &data); err != nil {
+	if err != nil {
 		return err
 	}
+
 	configure := "vault write " + interview.ShellQuote(mount.Path+"keys/"+name+"/config")
-	if data.Rotation > 0 {
-		item.problem("the key still rotates at the source, and its auto_rotate_period is not copied",
+	if described.Rotation > 0 {
+		item.report(kindRotation, "the key still rotates at the source, and its auto_rotate_period is not copied",
 			configure+" auto_rotate_period=0")
 	}
-	if !data.Exportable || !data.AllowBackup {
-		item.problem("the key lacks an export flag; once set, the flags cannot be cleared",
-			configure+" exportable=true allow_plaintext_backup=true")
-		return nil
+	if strings.HasPrefix(described.Type, "rsa-") {
+		item.report(kindKeyBehavior, "ciphertexts with pkcs1v15 padding cannot be decrypted here",
+			"rewrap any such ciphertexts with OAEP at the source")
+	} else if described.Convergent {
+		item.report(kindKeyBehavior, "convergent ciphertexts with associated_data cannot be decrypted here",
+			"encrypt any such data again without it")
 	}
+
+	f := backupFile{source: m.sourceID(mount), sourceName: name}
+	_, f.exists = m.local[destination{name: target}]
+	if !described.Exportable || !described.AllowBackup {
+		f.key = &transitbackup.Key{Name: target, Type: described.Type, Derived: described.Derived, Convergent: described.Convergent}
+		return m.adviseExport(ctx, item, f, &described, configure)
+	}
+
+	var data struct{ Backup string }
 	if err := m.source.get(ctx, mount.Path+"backup/"+name, "", &data); err != nil {
 		return err
 	}
-	key, err := transitbackup.Parse([]byte(data.Backup))
-	if err != nil {
+	if f.key, err = transitbackup.Parse([]byte(data.Backup)); err != nil {
 		return err
 	}
-	defer key.Zeroize()
-	key.Name, key.AutoRotatePeriod = target, 0 // reported above
-	return m.importKey(ctx, item, backupFile{key: key})
+	defer f.key.Zeroize()
+
+	f.key.Name = target
+	return m.importKey(ctx, item, f)
+}
+
+// adviseExport names the export flags, which cannot be cleared, only if nothing shows that the import would fail.
+func (m *migration) adviseExport(ctx context.Context, item *migrationItem, f backupFile, key *sourceKey, configure string) error {
+	if err := key.Check(); err != nil {
+		return err
+	}
+	if !entity.ValidContextName(f.key.Name) {
+		item.problem("the name "+entity.NameRule, "choose another name with --rename")
+		return nil
+	}
+	if f.exists { // a key that has never been exported cannot be its original
+		item.problem("a different key has this name here, and is never replaced", "choose another name with --rename")
+		return nil
+	}
+
+	if err := m.openUpload(ctx); err != nil {
+		return err
+	}
+	_, err := m.upload.send(ctx, f, nil, true)
+	unchecked := m.fields.unsupported.Load() && concernsOneItem(err) // release 1.4.0 requires the key material
+	if err != nil && !unchecked {
+		return err
+	}
+
+	text := "the key lacks an export flag; once set, the flags cannot be cleared"
+	if unchecked {
+		text += "; this server cannot check beforehand whether it accepts the key"
+	}
+	if key.Imported && key.Signs {
+		text += "; do not set them if only a public key was imported at the source"
+	}
+	item.report(kindNotExportable, text, configure+" exportable=true allow_plaintext_backup=true")
+	return nil
+}
+
+func (m *migration) openUpload(ctx context.Context) error {
+	if m.upload != nil {
+		return nil
+	}
+
+	upload := &transitUpload{
+		app: m.app, client: m.client, fields: &m.fields, keepDeleted: !m.recreate, update: m.update, adopt: m.adopt,
+	}
+	if err := upload.open(ctx); err != nil {
+		return err
+	}
+	m.upload = upload
+	return nil
 }
 
 func (m *migration) importKey(ctx context.Context, item *migrationItem, f backupFile) error {
-	if m.upload == nil {
-		upload := &transitUpload{app: m.app, client: m.client, keepDeleted: !m.recreate}
-		if err := upload.open(ctx); err != nil {
-			return err
-		}
-		m.upload = upload
+	if err := m.openUpload(ctx); err != nil {
+		return err
 	}
 	result, err := m.upload.submit(ctx, f, m.report.DryRun)
+	item.record(result.Changed, f.exists)
 	if err != nil {
 		return err
 	}
-	if item.changed = len(result.Added) > 0; item.changed && !m.report.DryRun {
-		if result, err = m.upload.check(ctx, f); err != nil || len(result.Added) > 0 {
+
+	if result.Changed && !m.report.DryRun {
+		result, err = m.upload.check(ctx, f)
+		if err != nil || result.Changed {
 			return cmp.Or(err, errNotVerified)
 		}
 	}
-	for _, warning := range vaultImportWarnings(f.key, &result) {
-		item.problem(warning, "")
-	}
+
+	m.reportKeyDifferences(item, f, result)
 	return nil
+}
+
+func (m *migration) reportKeyDifferences(item *migrationItem, f backupFile, result vaultImportKey) {
+	key := f.key
+	here := m.local[destination{name: key.Name}]
+
+	if key.MinDecryptionVersion != result.MinDecryptionVersion {
+		item.report(kindMinDecryption, fmt.Sprintf("min_decryption_version is %d at the source but stays %d here",
+			key.MinDecryptionVersion, result.MinDecryptionVersion), minimumCommand(key))
+	}
+	item.ok(conflictError(result.MetadataConflict))
+	for _, difference := range keyDifferences(key, &result) {
+		item.report(kindDiffers, difference, "")
+	}
+
+	if result.LatestVersion > key.Versions[len(key.Versions)-1].Number {
+		item.report(kindDiffers, fmt.Sprintf("the key was rotated here, and the source lacks its version %d",
+			result.LatestVersion), "")
+	}
+	if here.disabled {
+		item.report(kindDiffers, "the key is disabled here", fmt.Sprintf("cryptoserve context enable %s", key.Name))
+	}
+	if f.exists && here.deletionAllowed != key.DeletionAllowed {
+		item.report(kindKeyBehavior, fmt.Sprintf("deletion_allowed stays %t here", here.deletionAllowed), "")
+	}
+}
+
+// minimumCommand returns the command that applies a key's min_decryption_version. A symmetric encryption key is a
+// context here, and any other is a named key.
+func minimumCommand(key *transitbackup.Key) string {
+	if entity.TransitType(key.Type).Symmetric() {
+		return fmt.Sprintf("cryptoserve context minimum-version %s %d", key.Name, key.MinDecryptionVersion)
+	}
+	return fmt.Sprintf("cryptoserve key minimum-version %s %d", key.Name, key.MinDecryptionVersion)
 }

@@ -77,6 +77,9 @@ func (m *migration) copyStore(ctx context.Context, mount sourceMount, secrets []
 	}
 	if item.failed {
 		s.lifetime = max(config.lifetime(), 0)
+	} else if s.versioned && config.MaxVersions == 0 {
+		item.report(kindVersionLimit, "without max_versions, the source keeps 10 versions of a secret, but the store keeps all",
+			"to keep the limit, after the cutover: vault write "+interview.ShellQuote(mount.Path+"config")+" max_versions=10")
 	}
 	s.copySecrets(ctx, secrets)
 }
@@ -155,6 +158,7 @@ func (s *storeCopy) copyVersions(ctx context.Context, item *migrationItem, path,
 	if own := meta.lifetime(); s.lifetime > 0 && (own <= 0 || own > s.lifetime) {
 		meta.DeleteAfter = s.lifetime.String()
 	}
+	oldest := slices.Min(append(slices.Collect(maps.Keys(meta.Versions)), meta.Current))
 	maps.DeleteFunc(meta.Versions, func(_ uint32, v struct{ Destroyed bool }) bool { return v.Destroyed })
 	numbers := slices.Compact(append(slices.Sorted(maps.Keys(meta.Versions)), meta.Current))
 	request := meta.request(item, target)
@@ -173,19 +177,25 @@ func (s *storeCopy) copyVersions(ctx context.Context, item *migrationItem, path,
 		}
 		if !item.ok(err, n) && n == meta.Current || ctx.Err() != nil {
 			if item.failed = true; len(numbers) > 1 {
-				item.problem("the older versions are not copied or compared", "")
+				item.report(kindOlderVersions, "the older versions are not copied or compared", "")
 			}
 			return
 		}
 	}
+
+	if item.offset > 0 {
+		item.report(kindRenumbered, fmt.Sprintf("renumbered: the source's version %d is version %d here, and the numbers "+
+			"up to %d keep their earlier values", meta.Current, meta.Current+item.offset, item.offset),
+			fmt.Sprintf("add %d in clients that request a version by its number", item.offset))
+	}
 	if slices.Sort(deleted); len(deleted) > 0 {
 		undelete := fmt.Sprintf("vault kv undelete -mount=%s -versions=%s %s", interview.ShellQuote(s.mount.name()),
 			commaSeparated(deleted), interview.ShellQuote(path))
-		item.problem("deleted or expired at the source, so only the number is kept",
+		item.report(kindDeletedVersion, "deleted or expired at the source, so only the number is kept",
 			"to keep the value: "+undelete, deleted...)
 	}
 	if len(meta.Versions) < int(meta.Current) {
-		s.reportStale(ctx, item, target, &meta)
+		s.reportStale(ctx, item, target, &meta, oldest)
 	}
 }
 
@@ -210,42 +220,87 @@ func (s *storeCopy) send(ctx context.Context, item *migrationItem, request wire.
 	if request.Version != nil {
 		defer clear(request.Version.Value)
 	}
-	post := func(dryRun bool) (wire.SecretImportResponse, error) {
-		request.DryRun, request.Recreate = dryRun, s.recreate
-		return callWithTimeout(ctx, s.app, s.client, withArgs((*client.Client).ImportSecret, s.store, request))
+
+	request.Recreate = s.recreate
+	request.Update = s.update
+	request.Adopt = s.adopt
+	request.Source = s.sourceID(s.mount)
+	request.SourceName = stripControlChars(strings.TrimPrefix(item.source, s.mount.Path)) // --rename can fix such a path
+
+	result, err := s.post(ctx, request, s.report.DryRun)
+	if err != nil {
+		return err
 	}
-	result, err := post(s.report.DryRun)
-	item.changed = item.changed || result.Changed
-	if err == nil && result.Changed && !s.report.DryRun {
-		if result, err = post(true); result.Changed {
-			err = cmp.Or(err, errNotVerified)
+
+	to := destination{s.store, request.Path}
+	_, existed := s.local[to]
+	item.record(result.Changed, existed)
+	item.offset = max(item.offset, result.VersionOffset)
+	if result.ReplacedVersion != 0 && !s.versioned {
+		item.report(kindReplaced, fmt.Sprintf("the value has changed; version %d here keeps the old one", result.ReplacedVersion),
+			fmt.Sprintf("to recover it: cryptoserve secret cancel-destroy %s --versions %d",
+				interview.ShellQuote(to.String()), result.ReplacedVersion))
+	}
+
+	if result.Changed && !s.report.DryRun {
+		result, err = s.post(ctx, request, true)
+		if err != nil || result.Changed {
+			return cmp.Or(err, errNotVerified)
 		}
 	}
+
+	item.ok(conflictError(result.MetadataConflict))
 	for _, difference := range result.Differences {
-		if !slices.Contains(item.differences, difference) {
-			item.differences = append(item.differences, difference)
-			item.problem(difference, "")
-		}
+		item.differs(kindDiffers, difference, "")
 	}
-	return err
+	return nil
 }
 
-// reportStale reports the versions that the source has deleted since an earlier run. meta lists the readable ones.
-func (s *storeCopy) reportStale(ctx context.Context, item *migrationItem, target string, meta *kvMetadata) {
+func (s *storeCopy) post(
+	ctx context.Context, request wire.SecretImportRequest, dryRun bool,
+) (result wire.SecretImportResponse, err error) {
+	request.DryRun = dryRun
+	err = s.fields.send(func(supported bool) (err error) {
+		if !supported {
+			request.Source = ""
+			request.SourceName = ""
+		}
+		result, err = callWithTimeout(ctx, s.app, s.client, withArgs((*client.Client).ImportSecret, s.store, request))
+		return err
+	})
+	return result, cmp.Or(err, conflictError(result.Conflict))
+}
+
+// reportStale reports the versions that the source has deleted since an earlier run. meta lists the readable ones, and
+// the source's version limit has pruned those below oldest.
+func (s *storeCopy) reportStale(ctx context.Context, item *migrationItem, target string, meta *kvMetadata, oldest uint32) {
 	here, err := callWithTimeout(ctx, s.app, s.client, withArgs((*client.Client).SecretMetadata, s.store, target))
 	if s.report.DryRun && errors.Is(err, client.ErrNotFound) || !item.ok(err) {
 		return
 	}
-	var stale []uint32
+
+	kind := kindPrunedVersion
+	var stale, numbersHere []uint32
 	for _, v := range here.Versions {
-		if v.State == "active" && v.Version <= meta.Current && !hasKey(meta.Versions, v.Version) {
-			stale = append(stale, v.Version)
+		if v.State != "active" || v.Version <= item.offset {
+			continue
+		}
+		n := v.Version - item.offset
+		if n > meta.Current || hasKey(meta.Versions, n) {
+			continue
+		}
+
+		stale = append(stale, n)
+		numbersHere = append(numbersHere, v.Version)
+		if n >= oldest {
+			kind = kindStaleVersion
 		}
 	}
+
 	if len(stale) > 0 {
 		fix := fmt.Sprintf("unless it was written here, an administrator can run 'cryptoserve secret delete %s "+
-			"--versions %s'", interview.ShellQuote(s.store+"/"+target), commaSeparated(stale))
-		item.problem("readable here, but no longer at the source", fix, stale...)
+			"--versions %s'", interview.ShellQuote(s.store+"/"+target), commaSeparated(numbersHere))
+		item.report(kind, "readable here, but no longer at the source", fix, stale...)
 	}
 }
 

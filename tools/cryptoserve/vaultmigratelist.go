@@ -9,10 +9,21 @@ import (
 // sourceItem is a secret or key, by its name within the source's mount and its name here.
 type sourceItem struct{ name, target string }
 
+// destination is the name of an item here. The store is empty for a key.
+type destination struct{ store, name string }
+
+func (d destination) isKey() bool { return d.store == "" }
+
+func (d destination) String() string {
+	if d.isKey() {
+		return d.name
+	}
+	return d.store + "/" + d.name
+}
+
 // listItems returns the items of each mount. It reports and leaves out all items that would get the same name, because
 // the clients of one would otherwise receive the other.
 func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sourceItem {
-	type destination struct{ store, name string }
 	items := make([][]sourceItem, len(mounts))
 	stores := make([]string, len(mounts)) // empty for keys, which share their names across mounts
 	sources := map[destination][]string{}
@@ -33,6 +44,7 @@ func (m *migration) listItems(ctx context.Context, mounts []sourceMount) [][]sou
 		for _, name := range names {
 			source := mount.Path + name
 			to := destination{stores[i], strings.TrimPrefix(m.rename(source), mount.Path)}
+			m.listed[source] = to
 			if !slices.Contains(sources[to], source) { // the arguments may overlap
 				sources[to] = append(sources[to], source)
 				items[i] = append(items[i], sourceItem{name, to.name})
@@ -86,7 +98,10 @@ func (m *migration) listKeys(ctx context.Context, mount sourceMount) []string {
 		return []string{strings.TrimSuffix(mount.only, "/")}
 	}
 	names, err := m.source.list(ctx, mount.Path+"keys")
-	(&migrationItem{m: m, source: mount.Path}).ok(err)
+	item := &migrationItem{m: m, source: mount.Path}
+	if !item.ok(err) {
+		m.unlisted = append(m.unlisted, item.source)
+	}
 	return names
 }
 
@@ -98,7 +113,9 @@ func (m *migration) listSecrets(ctx context.Context, mount sourceMount, dir stri
 		path = mount.Path + "metadata/" + dir
 	}
 	names, err := m.source.list(ctx, path)
-	if item.ok(err) && len(names) == 0 && dir != "" && dir == mount.only {
+	if !item.ok(err) {
+		m.unlisted = append(m.unlisted, item.source)
+	} else if len(names) == 0 && dir != "" && dir == mount.only {
 		item.problem("the source has no such directory", "")
 	}
 	for _, name := range names {

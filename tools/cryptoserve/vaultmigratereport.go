@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,31 +16,82 @@ import (
 // migrationReport is the output of 'vault migrate'.
 type migrationReport struct {
 	DryRun bool `json:"dry_run"`
-	// Complete means that every selected item was examined and has no problem.
+	// Complete means that both sides were compared, and that there is no problem.
 	Complete bool `json:"complete"`
+	// Changed means that the run wrote something, or that a dry run found something to write.
+	Changed bool `json:"changed"`
 	// Stopped is the error that ended the run before every item was examined.
 	Stopped   string             `json:"stopped,omitempty"`
 	Secrets   migrationCounts    `json:"secrets"`
 	Keys      migrationCounts    `json:"keys"`
 	NewStores []string           `json:"new_stores"`
 	Problems  []migrationProblem `json:"problems"`
+	// Notes do not affect Complete or the exit code.
+	Notes []migrationProblem `json:"notes"`
 }
 
 // migrationCounts counts each item once. An incomplete item has a problem, and may have been copied in part.
 type migrationCounts struct {
 	Copied     int `json:"copied"`
+	Updated    int `json:"updated"` // the part of Copied that existed before
 	Unchanged  int `json:"unchanged"`
 	Incomplete int `json:"incomplete"`
 }
 
 func (c migrationCounts) total() int { return c.Copied + c.Unchanged + c.Incomplete }
 
-// migrationProblem is something that is not carried over.
+// problemKind classifies the entries of a report. The values are part of the JSON output.
+type problemKind string
+
+// Problems that block the cutover.
+const (
+	kindNotCopied     problemKind = "not-copied"
+	kindNotExportable problemKind = "not-exportable"
+	kindNeedsUpdate   problemKind = "needs-update"
+	kindNoSource      problemKind = "no-source"
+	kindDiffers       problemKind = "differs"
+	kindRemoved       problemKind = "removed"
+	kindStaleVersion  problemKind = "stale-version"
+	kindMinDecryption problemKind = "min-decryption"
+	kindRotation      problemKind = "rotation"
+	kindUnreachable   problemKind = "unreachable-mount"
+)
+
+// Other problems, and notes.
+const (
+	kindRenumbered     problemKind = "renumbered"
+	kindDeletedVersion problemKind = "deleted-version"
+	kindPrunedVersion  problemKind = "pruned-version"
+	kindOlderVersions  problemKind = "older-versions"
+	kindReplaced       problemKind = "replaced"
+	kindOnlyHere       problemKind = "only-here"
+	kindVersionLimit   problemKind = "version-limit"
+	kindKeyBehavior    problemKind = "key-behavior"
+)
+
+// minorKinds holds the kinds that do not block the cutover.
+var minorKinds = map[problemKind]struct{ note, summarized bool }{
+	kindRenumbered:     {},
+	kindDeletedVersion: {summarized: true},
+	kindPrunedVersion:  {summarized: true},
+	kindOlderVersions:  {summarized: true},
+	kindReplaced:       {note: true, summarized: true},
+	kindOnlyHere:       {note: true, summarized: true},
+	kindVersionLimit:   {note: true, summarized: true},
+	kindKeyBehavior:    {note: true, summarized: true},
+}
+
+// summaryExamples is the number of entries that the text shows of a summarized kind.
+const summaryExamples = 5
+
+// migrationProblem is something that is not carried over, or a note.
 type migrationProblem struct {
-	Source   string   `json:"source"`
-	Versions []uint32 `json:"versions,omitempty"`
-	Problem  string   `json:"problem"`
-	Fix      string   `json:"fix,omitempty"`
+	Source   string      `json:"source"`
+	Versions []uint32    `json:"versions,omitempty"`
+	Problem  string      `json:"problem"`
+	Fix      string      `json:"fix,omitempty"`
+	Kind     problemKind `json:"kind"`
+	Blocking bool        `json:"blocking"`
 }
 
 // migrationItem collects the outcome for one secret, key or mount.
@@ -47,22 +99,57 @@ type migrationItem struct {
 	m       *migration
 	source  string
 	changed bool
+	updated bool
 	failed  bool
 
+	// offset is added to the source's version numbers to get the numbers here.
+	offset      uint32
 	differences []string // already reported; the server repeats them for each version
 }
 
+// problem reports something that is not copied.
 func (i *migrationItem) problem(text, fix string, versions ...uint32) {
-	i.failed = true
+	i.report(kindNotCopied, text, fix, versions...)
+}
+
+func (i *migrationItem) report(kind problemKind, text, fix string, versions ...uint32) {
+	if !minorKinds[kind].note {
+		i.failed = true
+	}
 	versions = slices.DeleteFunc(versions, func(n uint32) bool { return n == 0 }) // a secret without versions
-	i.m.add(migrationProblem{Source: i.source, Versions: versions, Problem: text, Fix: fix})
+	i.m.add(migrationProblem{Source: i.source, Versions: versions, Problem: text, Fix: fix, Kind: kind})
+}
+
+// differs reports a difference once.
+func (i *migrationItem) differs(kind problemKind, text, fix string) {
+	if !slices.Contains(i.differences, text) {
+		i.differences = append(i.differences, text)
+		i.report(kind, text, fix)
+	}
+}
+
+// record notes what an import has changed. existed means that it changed an earlier copy.
+func (i *migrationItem) record(changed, existed bool) {
+	if !changed {
+		return
+	}
+	i.changed = true
+	i.updated = existed
+
+	i.m.mu.Lock()
+	defer i.m.mu.Unlock()
+	i.m.report.Changed = true
 }
 
 // ok reports whether err is nil. It records an error that concerns only the item, and stops the run for any other.
 func (i *migrationItem) ok(err error, versions ...uint32) bool {
 	_, atSource := errors.AsType[*sourceError](err)
+	conflict, conflicts := errors.AsType[*importConflict](err)
 	switch backup, unsupported := errors.AsType[*userfile.Error](err); {
 	case err == nil:
+	case conflicts:
+		kind, fix := conflict.advice()
+		i.differs(kind, conflict.Detail, fix)
 	case unsupported:
 		i.problem(backup.Problem, backup.Hint)
 	case atSource || concernsOneItem(err) || errors.Is(err, errNotVerified):
@@ -84,6 +171,9 @@ func (i *migrationItem) count(counts *migrationCounts) {
 	switch {
 	case i.failed:
 		counts.Incomplete++
+	case i.updated:
+		counts.Copied++
+		counts.Updated++
 	case i.changed:
 		counts.Copied++
 	default:
@@ -97,15 +187,38 @@ func (i *migrationItem) count(counts *migrationCounts) {
 }
 
 func (m *migration) add(p migrationProblem) {
+	p.Kind = cmp.Or(p.Kind, kindNotCopied)
+	class, minor := minorKinds[p.Kind]
+	p.Blocking = !minor
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.report.Problems = append(m.report.Problems, p)
+	if class.note {
+		m.report.Notes = append(m.report.Notes, p)
+	} else if m.stopped() == nil { // later problems only follow from the stop
+		m.report.Problems = append(m.report.Problems, p)
+	}
+}
+
+// compareProblems puts blocking problems first, and then sorts by source.
+func compareProblems(a, b migrationProblem) int {
+	switch {
+	case a.Blocking == b.Blocking:
+		return cmp.Compare(a.Source, b.Source)
+	case a.Blocking:
+		return -1
+	default:
+		return 1
+	}
 }
 
 // printReport prints the report and returns the command's error. stopped is nil if every item was examined.
 func (m *migration) printReport(stopped error) error {
 	r := &m.report
-	slices.SortStableFunc(r.Problems, func(a, b migrationProblem) int { return cmp.Compare(a.Source, b.Source) })
+	slices.SortStableFunc(r.Problems, compareProblems)
+	slices.SortStableFunc(r.Notes, compareProblems)
+	r.Changed = r.Changed || len(r.NewStores) > 0
+
 	var result error
 	if stopped != nil {
 		r.Stopped = stopped.Error()
@@ -117,16 +230,48 @@ func (m *migration) printReport(stopped error) error {
 	return cmp.Or(m.app.show(&streamSink{out: m.app.stdout}, r, r.write), result)
 }
 
-func (r *migrationReport) write(w io.Writer) error {
-	var lines []string
-	for _, p := range r.Problems {
+// reportSection returns the lines for a list of entries, or none if it is empty.
+func reportSection(title string, entries []migrationProblem) []string {
+	if len(entries) == 0 {
+		return nil
+	}
+
+	lines := []string{fmt.Sprintf("%s (%d):", title, len(entries))}
+	counts := map[problemKind]int{}
+	omitted := map[problemKind]int{}
+	for _, p := range entries {
+		counts[p.Kind]++
+		if minorKinds[p.Kind].summarized && counts[p.Kind] > summaryExamples {
+			omitted[p.Kind]++
+			continue
+		}
+
 		if len(p.Versions) > 0 {
 			p.Source += " version " + versionRanges(p.Versions)
 		}
-		if lines = append(lines, p.Source+": "+p.Problem); p.Fix != "" {
+		lines = append(lines, p.Source+": "+p.Problem)
+		if p.Fix != "" {
 			lines = append(lines, "  next: "+p.Fix)
 		}
 	}
+
+	for _, kind := range slices.Sorted(maps.Keys(omitted)) {
+		lines = append(lines, fmt.Sprintf("and %d more of the kind %s; --output json lists them", omitted[kind], kind))
+	}
+	return append(lines, "")
+}
+
+func (r *migrationReport) write(w io.Writer) error {
+	blocking := slices.IndexFunc(r.Problems, func(p migrationProblem) bool { return !p.Blocking })
+	if blocking < 0 {
+		blocking = len(r.Problems)
+	}
+	lines := slices.Concat(
+		reportSection("Resolve before the cutover", r.Problems[:blocking]),
+		reportSection("Differences in version history", r.Problems[blocking:]),
+		reportSection("Notes", r.Notes),
+	)
+
 	copied, created := "copied and verified", "stores created: "
 	if r.DryRun {
 		copied, created = "would be copied", "stores to create, as an owner: "
@@ -134,6 +279,10 @@ func (r *migrationReport) write(w io.Writer) error {
 	if len(r.NewStores) > 0 {
 		lines = append(lines, created+strings.Join(r.NewStores, ", "))
 	}
+	if r.Secrets.Updated+r.Keys.Updated > 0 {
+		lines = append(lines, fmt.Sprintf("updates of earlier copies: %d secrets, %d keys", r.Secrets.Updated, r.Keys.Updated))
+	}
+
 	summary := func(c migrationCounts) string {
 		return fmt.Sprintf("%d %s, %d unchanged, %d incomplete", c.Copied, copied, c.Unchanged, c.Incomplete)
 	}

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"cryptoserve/api/client"
@@ -19,6 +21,27 @@ const (
 	importPairRenewal = 30 * time.Minute
 )
 
+// importFields remembers whether the server rejects the request fields that release 1.5.0 added to imports.
+type importFields struct{ unsupported atomic.Bool }
+
+// send sends a request, and repeats it without those fields if the server does not know them.
+func (f *importFields) send(request func(supported bool) error) error {
+	if !f.unsupported.Load() {
+		if err := request(true); !rejectsUnknownField(err) {
+			return err
+		}
+		f.unsupported.Store(true)
+	}
+	return request(false)
+}
+
+// rejectsUnknownField reports whether a node does not know a field of the request. Release 1.4.0 distinguishes that
+// from an invalid value only by this text.
+func rejectsUnknownField(err error) bool {
+	problem, ok := errors.AsType[*client.Error](err)
+	return ok && len(problem.Fields) > 0 && problem.Fields[0].Detail == "is not recognized"
+}
+
 // transitUpload sends transit keys to the server, all wrapped under one import key pair.
 type transitUpload struct {
 	app      *app
@@ -26,7 +49,9 @@ type transitUpload struct {
 	pair     wire.ImportResponse
 	openedAt time.Time
 	// keepDeleted rejects a key whose name belongs to a deleted one.
-	keepDeleted bool
+	keepDeleted   bool
+	update, adopt bool // as in migration
+	fields        *importFields
 }
 
 func (u *transitUpload) open(ctx context.Context) (err error) {
@@ -56,11 +81,12 @@ func (u *transitUpload) submit(ctx context.Context, f backupFile, dryRun bool) (
 	key := vaultImportKey{File: f.name, Name: f.key.Name, Type: f.key.Type}
 	key.Added, key.Unchanged, key.Skipped = []uint32{}, []uint32{}, []uint32{}
 	for part := range overlappingParts(f.key.Versions) {
-		res, err := u.send(ctx, f.key, part, dryRun)
+		res, err := u.send(ctx, f, part, dryRun)
 		if err != nil {
 			return key, err
 		}
-		key.Created, key.MinDecryptionVersion = res.Created, res.MinDecryptionVersion
+
+		key.merge(&res)
 		key.Unchanged = slices.Compact(append(key.Unchanged, res.Unchanged...))
 		key.Skipped = slices.Compact(append(key.Skipped, res.Skipped...))
 		if len(res.Added) == 0 || !dryRun {
@@ -73,10 +99,37 @@ func (u *transitUpload) submit(ctx context.Context, f backupFile, dryRun bool) (
 				key.Added = append(key.Added, v.Number)
 			}
 		}
-		key.MinDecryptionVersion = max(key.MinDecryptionVersion, f.key.MinDecryptionVersion)
+		u.predictSettings(f, &key)
 		break
 	}
 	return key, nil
+}
+
+// merge adds the response for one part of a key, except for its lists of versions.
+func (k *vaultImportKey) merge(res *wire.TransitImportResponse) {
+	k.Created = k.Created || res.Created
+	k.Changed = k.Changed || res.Changed || len(res.Added) > 0 // release 1.4.0 reports only the versions
+	k.Updated = k.Changed && !k.Created
+	k.Warning = cmp.Or(k.Warning, res.Warning)
+	k.MetadataConflict = res.MetadataConflict
+
+	k.MinDecryptionVersion = res.MinDecryptionVersion
+	k.MinEncryptionVersion = res.MinEncryptionVersion
+	k.LatestVersion = res.LatestVersion
+}
+
+// predictSettings completes the result of a dry run for the parts that the server has not seen.
+func (u *transitUpload) predictSettings(f backupFile, key *vaultImportKey) {
+	key.LatestVersion = max(key.LatestVersion, key.Added[len(key.Added)-1])
+	if !f.exists {
+		key.MinDecryptionVersion = max(key.MinDecryptionVersion, f.key.MinDecryptionVersion)
+	}
+
+	updates := u.update && key.MetadataConflict == nil
+	follows := key.Created || updates
+	if follows && !u.fields.unsupported.Load() {
+		key.MinEncryptionVersion = f.key.MinEncryptionVersion
+	}
 }
 
 // apply imports the versions that check found to be new.
@@ -85,11 +138,11 @@ func (u *transitUpload) apply(ctx context.Context, f backupFile, key *vaultImpor
 		if part[len(part)-1].Number < key.Added[0] {
 			continue
 		}
-		res, err := u.send(ctx, f.key, part, false)
+		res, err := u.send(ctx, f, part, false)
 		if err != nil {
 			return err
 		}
-		key.MinDecryptionVersion = res.MinDecryptionVersion
+		key.merge(&res)
 	}
 	return nil
 }
@@ -107,7 +160,7 @@ func overlappingParts(versions []transitbackup.Version) iter.Seq[[]transitbackup
 }
 
 func (u *transitUpload) send(
-	ctx context.Context, k *transitbackup.Key, part []transitbackup.Version, dryRun bool,
+	ctx context.Context, f backupFile, part []transitbackup.Version, dryRun bool,
 ) (res wire.TransitImportResponse, err error) {
 	if time.Since(u.openedAt) > importPairRenewal {
 		u.close(ctx)
@@ -115,10 +168,13 @@ func (u *transitUpload) send(
 			return res, err
 		}
 	}
+
+	k := f.key
 	request := wire.TransitImportRequest{
 		Name: k.Name, Type: k.Type, Derived: k.Derived, ConvergentEncryption: k.Convergent,
 		DeletionAllowed: k.DeletionAllowed, MinDecryptionVersion: k.MinDecryptionVersion, DryRun: dryRun,
-		KeepDeleted: u.keepDeleted,
+		KeepDeleted: u.keepDeleted, MinEncryptionVersion: k.MinEncryptionVersion,
+		Source: f.source, SourceName: f.sourceName, Update: u.update, Adopt: u.adopt,
 	}
 	for _, v := range part {
 		wrapped := wire.TransitImportVersion{Version: v.Number}
@@ -133,5 +189,18 @@ func (u *transitUpload) send(
 		}
 		request.Versions = append(request.Versions, wrapped)
 	}
-	return callWithTimeout(ctx, u.app, u.client, withArgs((*client.Client).ImportTransitKey, u.pair.ImportID, request))
+
+	err = u.fields.send(func(supported bool) (err error) {
+		if !supported {
+			request.Source = ""
+			request.SourceName = ""
+			request.MinEncryptionVersion = 0
+		}
+		if !supported && f.exists { // release 1.4.0 would raise the minimum
+			request.MinDecryptionVersion = 0
+		}
+		res, err = callWithTimeout(ctx, u.app, u.client, withArgs((*client.Client).ImportTransitKey, u.pair.ImportID, request))
+		return err
+	})
+	return res, cmp.Or(err, conflictError(res.Conflict))
 }

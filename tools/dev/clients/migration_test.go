@@ -220,6 +220,7 @@ func TestMigrationFromVault(t *testing.T) {
 	for _, p := range report.Problems {
 		got = append(got, p.Source)
 	}
+	slices.Sort(got) // the report puts blocking problems first
 	want := []string{"old-kv2/large", "transit/old-locked", "transit/old-locked"}
 	for i := 1; i < migratedSecrets; i += 3 { // they have a deleted version
 		want = append(want, fmt.Sprint("old-kv2/app/", i))

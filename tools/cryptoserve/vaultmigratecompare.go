@@ -1,0 +1,269 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/interview"
+	"cryptoserve/api/wire"
+)
+
+// localItem is a secret or transit key on the appliance. Release 1.4.0 does not report where one came from.
+type localItem struct {
+	imported           bool
+	source, sourceName string // as recorded by the migration that copied it
+	writtenHere        bool   // an application wrote the current version
+	disabled           bool   // of a key
+	deletionAllowed    bool   // of a key
+}
+
+func (l localItem) lacksSource() bool { return l.imported && l.source == "" }
+
+// inspectAppliance lists the items that may be copies from the given mounts, and decides which of them may be updated.
+func (m *migration) inspectAppliance(ctx context.Context, mounts []sourceMount, wholeServer bool) error {
+	if m.update {
+		if err := m.checkUpdateSupport(ctx); err != nil {
+			return err
+		}
+	}
+
+	// A mount that the source has removed may have its copies in any store.
+	selected := func(store string) bool {
+		return wholeServer || slices.ContainsFunc(mounts, func(mount sourceMount) bool { return m.copiesTo(mount, store) })
+	}
+	m.local = map[destination]localItem{}
+	if selected("") {
+		if err := m.listLocalKeys(ctx); err != nil {
+			return err
+		}
+	}
+	for name, store := range m.stores {
+		if store.KVVersion == 0 || !selected(name) {
+			continue
+		}
+		if err := m.listLocalSecrets(ctx, name); err != nil {
+			return err
+		}
+	}
+
+	return m.askToAdopt(ctx)
+}
+
+// copiesTo reports whether a mount is copied to a store, or to the keys if store is empty.
+func (m *migration) copiesTo(mount sourceMount, store string) bool {
+	if store == "" {
+		return mount.Type == "transit"
+	}
+	return mount.isKV() && m.rename(mount.name()) == store
+}
+
+func (m *migration) listLocalKeys(ctx context.Context) error {
+	return visitPages(ctx, m, client.Page{}, m.client.AllContexts, func(c wire.Context) {
+		key := c.Transit
+		if key == nil || key.Deleted {
+			return
+		}
+		m.local[destination{name: c.Name}] = localItem{
+			imported: key.Imported, source: key.Source, sourceName: key.SourceName,
+			disabled: c.Status == "disabled", deletionAllowed: key.DeletionAllowed,
+		}
+	})
+}
+
+func (m *migration) listLocalSecrets(ctx context.Context, store string) error {
+	list := func(ctx context.Context, p *client.Page) iter.Seq2[wire.SecretEntry, error] {
+		return m.client.AllSecrets(ctx, store, p)
+	}
+	add := func(e wire.SecretEntry) {
+		onlyValueDeleted := e.Deleted && m.stores[store].KVVersion == 1
+		if e.Removed || onlyValueDeleted || strings.HasSuffix(e.Path, "/") {
+			return
+		}
+		m.local[destination{store, e.Path}] = localItem{
+			imported: e.Imported, source: e.Source, sourceName: e.SourceName, writtenHere: e.WrittenHere,
+		}
+	}
+
+	if err := visitPages(ctx, m, client.Page{}, list, add); err != nil {
+		return err
+	}
+	// A search covers all directories, which would otherwise take one request each.
+	return visitPages(ctx, m, client.Page{Contains: "/"}, list, add)
+}
+
+// visitPages visits every item of a list. Timeouts and retries apply to each page.
+func visitPages[T any](
+	ctx context.Context, m *migration, page client.Page, list func(context.Context, *client.Page) iter.Seq2[T, error], visit func(T),
+) error {
+	page.Limit = 500
+	next := func(_ *client.Client, ctx context.Context) (more bool, _ error) {
+		for item, err := range list(ctx, &page) {
+			if err != nil {
+				return false, err
+			}
+			visit(item)
+		}
+		return page.After != "", nil
+	}
+
+	for {
+		if more, err := callWithTimeout(ctx, m.app, m.client, next); err != nil || !more {
+			return err
+		}
+	}
+}
+
+// reportLocalOnly reports the items here that no item of the source was compared with.
+func (m *migration) reportLocalOnly(ctx context.Context, mounts []sourceMount, wholeServer bool) {
+	compared := map[destination]bool{}
+	for _, to := range m.listed {
+		compared[to] = true
+	}
+
+	for at, here := range m.local {
+		if ctx.Err() != nil {
+			return
+		}
+		if compared[at] || here.disabled {
+			continue
+		}
+
+		path, fromThisServer := m.recordedMount(here.source)
+		if !fromThisServer {
+			m.reportUnattributed(ctx, mounts, at)
+			continue
+		}
+
+		item := &migrationItem{m: m, source: path + here.sourceName}
+		mounted := func(mount sourceMount) bool { return mount.Path == path }
+		i := slices.IndexFunc(mounts, func(mount sourceMount) bool { return mounted(mount) && m.covers(mount, item.source) })
+		if i >= 0 {
+			m.checkRemoval(ctx, item, mounts[i], at)
+		} else if wholeServer && !slices.ContainsFunc(mounts, mounted) {
+			m.reportRemoved(item, at)
+		}
+	}
+}
+
+// covers reports whether MOUNT/NAME is beneath the selected part of a mount, in a completely listed directory.
+func (m *migration) covers(mount sourceMount, source string) bool {
+	contains := func(dir string) bool { return strings.HasPrefix(source, dir) }
+	selectedKey := !mount.isKV() && source+"/" == mount.Path+mount.only
+	selected := selectedKey || contains(mount.Path+mount.only)
+	return selected && !slices.ContainsFunc(m.unlisted, contains)
+}
+
+// reportUnattributed reports an item that is not recorded as a copy from this server, if a listed path maps to it.
+func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount, at destination) {
+	for _, mount := range mounts {
+		item := &migrationItem{m: m, source: m.undoRename(mount.Path + at.name)}
+		if !m.copiesTo(mount, at.store) || !m.covers(mount, item.source) {
+			continue
+		}
+
+		// An imported key may also come from the backup file of any server.
+		here := m.local[at]
+		switch {
+		case here.lacksSource() && !at.isKey():
+			m.checkRemoval(ctx, item, mount, at)
+		case here.source != "":
+			item.report(kindOnlyHere, "exists only here, as a copy from "+here.source, "")
+		case here.imported || m.fields.unsupported.Load():
+			item.report(kindOnlyHere, "exists only here", "if the source has removed it: "+removalCommand(at))
+		default:
+			item.report(kindOnlyHere, "exists only here", "")
+		}
+		return
+	}
+}
+
+// checkRemoval reports a copy that was not compared. It asks the source first, because a policy can filter its lists.
+func (m *migration) checkRemoval(ctx context.Context, item *migrationItem, mount sourceMount, at destination) {
+	if _, listed := m.listed[item.source]; listed {
+		item.report(kindOnlyHere, "its earlier copy "+at.String()+" is not compared", "repeat that copy's --rename")
+		return
+	}
+
+	dir := mount.Path
+	if at.isKey() {
+		dir += "keys/"
+	} else if mount.Options.Version == "2" {
+		dir += "metadata/"
+	}
+
+	err := m.source.get(ctx, dir+strings.TrimPrefix(item.source, mount.Path), "", &struct{}{})
+	if missingAtSource(err) {
+		m.reportRemoved(item, at)
+	} else if item.ok(err) {
+		item.problem("exists at the source, which did not list it", "allow the token to list it, and repeat the command")
+	}
+}
+
+func (m *migration) reportRemoved(item *migrationItem, at destination) {
+	switch here := m.local[at]; {
+	case here.writtenHere:
+		item.report(kindOnlyHere, "removed at the source, but written here since the copy", "")
+	case here.lacksSource():
+		item.report(kindRemoved, "imported here, but not at this source", "if it came from there: "+removalCommand(at))
+	case at.isKey():
+		item.report(kindRemoved, "removed at the source, but still usable here; disable it, and destroy its versions "+
+			"when no data needs them", removalCommand(at))
+	default:
+		item.report(kindRemoved, "removed at the source, but still stored here", removalCommand(at))
+	}
+}
+
+func removalCommand(at destination) string {
+	name := interview.ShellQuote(at.String())
+	if at.isKey() {
+		return fmt.Sprintf("cryptoserve context disable %s", name)
+	}
+	return fmt.Sprintf("cryptoserve secret destroy %s --all --reason removed-at-source", name)
+}
+
+// reportUnreachable reports the mounts whose items the node does not serve to Vault clients.
+func (m *migration) reportUnreachable(ctx context.Context, mounts []sourceMount, items [][]sourceItem) {
+	used := map[string]sourceMount{}
+	for i, mount := range mounts {
+		if len(items[i]) > 0 {
+			used[mount.name()] = mount
+		}
+	}
+	if len(used) == 0 || ctx.Err() != nil {
+		return
+	}
+
+	served, err := callWithTimeout(ctx, m.app, m.client, (*client.Client).TransitMounts)
+	needed := slices.Clone(served)
+	for name, mount := range used {
+		if !mount.isKV() && !slices.Contains(served, name) {
+			needed = append(needed, name)
+		}
+	}
+	slices.Sort(needed)
+
+	for name, mount := range used {
+		item := &migrationItem{m: m, source: mount.Path}
+		hides := func(transit string) bool { return strings.HasPrefix(m.rename(name)+"/", transit+"/") }
+		switch {
+		case errors.Is(err, client.ErrNotFound):
+			item.report(kindUnreachable, "clients cannot reach it, because the Vault-compatible API is disabled",
+				"ask an operator to run 'cryptoserve cluster settings set vault.enabled=true', then repeat the command "+
+					"to check vault.transit_mounts")
+		case err != nil:
+			item.report(kindUnreachable, "cannot check whether clients reach it: "+err.Error(), "")
+		case mount.isKV() && slices.ContainsFunc(served, hides):
+			item.report(kindUnreachable, "clients cannot reach it, because a path in vault.transit_mounts hides its store",
+				"choose another store with --rename")
+		case !mount.isKV() && !slices.Contains(served, name):
+			setting := interview.ShellQuote("vault.transit_mounts=[" + strings.Join(needed, ",") + "]")
+			item.report(kindUnreachable, "clients cannot reach it, because vault.transit_mounts lacks its path",
+				fmt.Sprintf("as an operator: cryptoserve cluster settings set %s", setting))
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+)
+
+// sourceID returns the source that is recorded with the copies from a mount. The server compares it exactly, so its
+// format must never change.
+func (m *migration) sourceID(mount sourceMount) string {
+	return m.sourcePrefix() + escapePath(mount.name())
+}
+
+// sourcePrefix returns the part of sourceID that names the server and the namespace.
+func (m *migration) sourcePrefix() string {
+	address := m.source.address
+	defaultPort := map[string]string{"http": ":80", "https": ":443"}[address.Scheme]
+	host := strings.TrimSuffix(strings.ToLower(address.Host), defaultPort)
+	server := url.URL{Scheme: address.Scheme, Host: host, Path: address.Path}
+
+	prefix := server.String()
+	namespace := strings.Trim(m.source.header.Get("X-Vault-Namespace"), "/")
+	if namespace != "" && namespace != "root" {
+		prefix += " namespace " + escapePath(namespace)
+	}
+	return prefix + " mount "
+}
+
+// recordedMount returns the mount of a recorded source, with a final slash, if it is on this run's server.
+func (m *migration) recordedMount(source string) (string, bool) {
+	escaped, ok := strings.CutPrefix(source, m.sourcePrefix())
+	name, err := url.PathUnescape(escaped)
+	return name + "/", ok && err == nil
+}
+
+func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath() }
+
+// checkUpdateSupport returns an error if the cluster cannot update copies yet.
+func (m *migration) checkUpdateSupport(ctx context.Context) error {
+	// A dry run without a path needs no store, and reads no secret.
+	const name = "migration-check"
+	probe := wire.SecretImportRequest{DryRun: true, Update: true, Source: name}
+	_, err := callWithTimeout(ctx, m.app, m.client, withArgs((*client.Client).ImportSecret, name, probe))
+	if rejectsUnknownField(err) {
+		return errors.New("--update requires release 1.5.0 on every node; upgrade the appliance, or omit the flag")
+	}
+	return err
+}
+
+// askToAdopt asks whether the copies without a recorded source came from this run's mounts. If it cannot ask, the
+// report lists those that differ.
+func (m *migration) askToAdopt(ctx context.Context) error {
+	canAsk := isTerminal(m.app.stdin) && !m.report.DryRun
+	if !m.update || m.adopt || !canAsk {
+		return nil
+	}
+
+	var copies []string
+	for source, to := range m.listed {
+		if here := m.local[to]; here.lacksSource() && !here.writtenHere {
+			copies = append(copies, fmt.Sprintf("%s from %s", to, source))
+		}
+	}
+	if len(copies) == 0 {
+		return nil
+	}
+
+	slices.Sort(copies)
+	m.app.note("%d earlier copies have no recorded source. Confirm only if they came from %s, which then updates them:",
+		len(copies), strings.TrimSuffix(m.sourcePrefix(), " mount "))
+	for _, line := range copies {
+		m.app.note("  %s", stripControlChars(line))
+	}
+
+	err := m.app.promptForWord(ctx, "yes")
+	m.adopt = err == nil
+	return err
+}
+
+// importConflict is a difference between a copy and its source that the server has left in place.
+type importConflict wire.ImportConflict
+
+func (c *importConflict) Error() string { return c.Detail }
+
+// advice returns the kind of the conflict's report entry, and its fix.
+func (c *importConflict) advice() (problemKind, string) {
+	switch c.Reason {
+	case wire.ImportNeedsUpdate:
+		return kindNeedsUpdate, "repeat the command with --update"
+	case wire.ImportNoSource:
+		return kindNoSource, "if the copy came from this source, repeat the command with --update --yes"
+	case wire.ImportOtherSource:
+		return kindDiffers, "use the recorded address and mount, or choose another name with --rename"
+	default:
+		return kindDiffers, "keep what is here, or copy the source under another name with --rename"
+	}
+}
+
+// conflictError returns nil if a response has no conflict.
+func conflictError(c *wire.ImportConflict) error {
+	if c == nil {
+		return nil
+	}
+	return (*importConflict)(c)
+}
