@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
-	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 )
 
@@ -219,7 +218,7 @@ func (m *migration) reportRemoved(item *migrationItem, at destination) {
 }
 
 func removalCommand(at destination) string {
-	name := interview.ShellQuote(at.String())
+	name := reportArgument(at.String())
 	if at.isKey() {
 		return fmt.Sprintf("cryptoserve context disable %s", name)
 	}
@@ -261,7 +260,7 @@ func (m *migration) reportUnreachable(ctx context.Context, mounts []sourceMount,
 			item.report(kindUnreachable, "clients cannot reach it, because a path in vault.transit_mounts hides its store",
 				"choose another store with --rename")
 		case !mount.isKV() && !slices.Contains(served, name):
-			setting := interview.ShellQuote("vault.transit_mounts=[" + strings.Join(needed, ",") + "]")
+			setting := reportArgument("vault.transit_mounts=[" + strings.Join(needed, ",") + "]")
 			item.report(kindUnreachable, "clients cannot reach it, because vault.transit_mounts lacks its path",
 				fmt.Sprintf("as an operator: cryptoserve cluster settings set %s", setting))
 		}

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"cryptoserve/api/client"
-	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
 )
@@ -79,7 +79,7 @@ func (m *migration) copyStore(ctx context.Context, mount sourceMount, secrets []
 		s.lifetime = max(config.lifetime(), 0)
 	} else if s.versioned && config.MaxVersions == 0 {
 		item.report(kindVersionLimit, "without max_versions, the source keeps 10 versions of a secret, but the store keeps all",
-			"to keep the limit, after the cutover: vault write "+interview.ShellQuote(mount.Path+"config")+" max_versions=10")
+			"to keep the limit, after the cutover: vault write "+reportArgument(mount.Path+"config")+" max_versions=10")
 	}
 	s.copySecrets(ctx, secrets)
 }
@@ -90,7 +90,7 @@ func (s *storeCopy) createStore(ctx context.Context, item *migrationItem) bool {
 	if s.versioned {
 		version, create = 2, (*client.Client).CreateSecretStore
 	}
-	rename := "choose another store with --rename " + interview.ShellQuote(s.mount.name()+"=NAME")
+	rename := "choose another store with --rename " + reportArgument(s.mount.name()+"=NAME")
 	for name, other := range s.stores {
 		if name == s.store && other.KVVersion == version {
 			return true
@@ -189,8 +189,8 @@ func (s *storeCopy) copyVersions(ctx context.Context, item *migrationItem, path,
 			fmt.Sprintf("add %d in clients that request a version by its number", item.offset))
 	}
 	if slices.Sort(deleted); len(deleted) > 0 {
-		undelete := fmt.Sprintf("vault kv undelete -mount=%s -versions=%s %s", interview.ShellQuote(s.mount.name()),
-			commaSeparated(deleted), interview.ShellQuote(path))
+		undelete := fmt.Sprintf("vault kv undelete -mount=%s -versions=%s %s", reportArgument(s.mount.name()),
+			commaSeparated(deleted), reportArgument(path))
 		item.report(kindDeletedVersion, "deleted or expired at the source, so only the number is kept",
 			"to keep the value: "+undelete, deleted...)
 	}
@@ -225,7 +225,10 @@ func (s *storeCopy) send(ctx context.Context, item *migrationItem, request wire.
 	request.Update = s.update
 	request.Adopt = s.adopt
 	request.Source = s.sourceID(s.mount)
-	request.SourceName = stripControlChars(strings.TrimPrefix(item.source, s.mount.Path)) // --rename can fix such a path
+	request.SourceName = strings.TrimPrefix(item.source, s.mount.Path)
+	if strings.ContainsFunc(request.SourceName, unicode.IsControl) { // --rename lets such a path migrate
+		request.SourceName = escapePath(request.SourceName)
+	}
 
 	result, err := s.post(ctx, request, s.report.DryRun)
 	if err != nil {
@@ -239,7 +242,7 @@ func (s *storeCopy) send(ctx context.Context, item *migrationItem, request wire.
 	if result.ReplacedVersion != 0 && !s.versioned {
 		item.report(kindReplaced, fmt.Sprintf("the value has changed; version %d here keeps the old one", result.ReplacedVersion),
 			fmt.Sprintf("to recover it: cryptoserve secret cancel-destroy %s --versions %d",
-				interview.ShellQuote(to.String()), result.ReplacedVersion))
+				reportArgument(to.String()), result.ReplacedVersion))
 	}
 
 	if result.Changed && !s.report.DryRun {
@@ -299,7 +302,7 @@ func (s *storeCopy) reportStale(ctx context.Context, item *migrationItem, target
 
 	if len(stale) > 0 {
 		fix := fmt.Sprintf("unless it was written here, an administrator can run 'cryptoserve secret delete %s "+
-			"--versions %s'", interview.ShellQuote(s.store+"/"+target), commaSeparated(numbersHere))
+			"--versions %s'", reportArgument(s.store+"/"+target), commaSeparated(numbersHere))
 		item.report(kind, "readable here, but no longer at the source", fix, stale...)
 	}
 }

@@ -53,3 +53,12 @@ func TestMigrationReportStartsWithBlockers(t *testing.T) {
 	b.run(t, exitIncomplete, "-versions=1 a4\nand 2 more of the kind deleted-version")
 	b.run(t, exitIncomplete, `"kv/a6"`, "--output", "json")
 }
+
+func TestMigrationCommandsNameTheExactSecret(t *testing.T) {
+	for path, argument := range map[string]string{"a b*": `'kv/a b*'`, "d\u200bb's": `$'kv/d\u200bb\'s'`} {
+		want := "cryptoserve secret destroy " + argument + " --all --reason removed-at-source"
+		if got := stripControlChars(removalCommand(destination{"kv", path})); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
