@@ -464,7 +464,7 @@ var extendedExamples = map[string]Command{
 	"ImportSecret-update":       fullSecretUpdate(),
 	"AddTransitVersions-update": fullTransitUpdate(),
 	"RotateKey-certified": RotateKey{
-		Version: keys.Version{ID: "key_user-pii_00112233445566bb"}, Import: "import_0123456789abcdef", ExpectCertified: true,
+		Version: fullTransitVersion, Import: "import_0123456789abcdef", ExpectCertified: true,
 	},
 	"RevokeAccess-earliest": RevokeAccess{At: 1760000000046, Earliest: 1760000000045, Token: entity.RevokedToken{
 		Token: [32]byte(fill(32, 60)), Tenant: tenantID, Application: applicationID, ExpiresAt: 1760003600046,
