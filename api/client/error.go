@@ -86,6 +86,11 @@ func (e *Error) Error() string {
 		b.WriteString(strings.ToLower(http.StatusText(e.Status)))
 	}
 	for i, f := range e.Fields {
+		repeatsDetail := len(e.Fields) == 1 && strings.HasSuffix(e.Detail, f.Field+" "+f.Detail)
+		if repeatsDetail {
+			break
+		}
+
 		sep := "; "
 		if i == 0 {
 			sep = ": "

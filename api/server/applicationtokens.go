@@ -2,10 +2,8 @@ package server
 
 import (
 	"bytes"
-	"crypto/ed25519"
 	"crypto/sha256"
 	"crypto/x509"
-	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"net/http"
@@ -32,10 +30,9 @@ func (x *exchange) parseApplicationKey(in *wire.ApplicationKey) (applications.Ap
 		}
 	}
 	if in.PublicKey != "" {
-		public, ok := parseEd25519Key(in.PublicKey)
-		if !ok {
-			return key, codec.InvalidField("public_key",
-				"must be an Ed25519 public key, as PEM (PUBLIC KEY) or as 32 bytes in base64")
+		public, err := certfile.Ed25519PublicKey(in.PublicKey)
+		if err != nil {
+			return key, codec.InvalidField("public_key", err.Error())
 		}
 		key.PublicKey = public
 	}
@@ -65,7 +62,8 @@ func parseKeyProofs(text string) (proofs []applications.KeyProof, problem string
 		}
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil || !strings.HasSuffix(block.Type, "CERTIFICATE REQUEST") {
-			return nil, "must be a PEM certificate request (CERTIFICATE REQUEST)"
+			return nil, "must be a PEM certificate request (CERTIFICATE REQUEST)" +
+				certfile.StrictHint([]byte(text), certfile.RequestContent)
 		}
 		request, err := x509.ParseCertificateRequest(block.Bytes)
 		if err != nil {
@@ -79,29 +77,11 @@ func parseKeyProofs(text string) (proofs []applications.KeyProof, problem string
 	return proofs, ""
 }
 
-// parseEd25519Key parses a PEM SubjectPublicKeyInfo (RFC 8410) or a 32-byte key in standard base64 (RFC 8032).
-func parseEd25519Key(text string) (ed25519.PublicKey, bool) {
-	if !strings.HasPrefix(text, "-----") {
-		raw, err := base64.StdEncoding.Strict().DecodeString(text)
-		return raw, err == nil && len(raw) == ed25519.PublicKeySize
-	}
-	block, rest := pem.Decode([]byte(text))
-	if block == nil || block.Type != "PUBLIC KEY" || len(strings.TrimSpace(string(rest))) != 0 {
-		return nil, false
-	}
-	parsed, err := x509.ParsePKIXPublicKey(block.Bytes)
-	if err != nil {
-		return nil, false
-	}
-	public, ok := parsed.(ed25519.PublicKey)
-	return public, ok
-}
-
 // parseClientCertificate returns the leaf of a certificate or chain. If it is unacceptable, problem describes why.
 func parseClientCertificate(text string) (certificate *x509.Certificate, problem string) {
 	certificates, err := certfile.PublicCertificates([]byte(text))
 	if errors.Is(err, certfile.ErrNoCertificate) {
-		return nil, "must be a single PEM certificate or chain"
+		return nil, "must be a single PEM certificate or chain" + certfile.Hint([]byte(text), certfile.CertificateContent)
 	}
 	if err != nil {
 		return nil, "is not a valid certificate: " + err.Error()

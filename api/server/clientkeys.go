@@ -7,6 +7,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/sys/certfile"
 )
 
 // parseClientKey parses the client key of a request. It returns nil if the request has none.
@@ -17,10 +18,9 @@ func parseClientKey(in *wire.NewClientKey) (*applications.ClientKeySpec, error) 
 	if in.PublicKey == "" { // the decoder treats all members of an optional object as optional
 		return nil, codec.InvalidField("client_key.public_key", "is required")
 	}
-	public, ok := parseEd25519Key(in.PublicKey)
-	if !ok {
-		return nil, codec.InvalidField("client_key.public_key",
-			"must be an Ed25519 public key, as PEM (PUBLIC KEY) or as 32 bytes in base64")
+	public, err := certfile.Ed25519PublicKey(in.PublicKey)
+	if err != nil {
+		return nil, codec.InvalidField("client_key.public_key", err.Error())
 	}
 	return &applications.ClientKeySpec{PublicKey: public, Name: in.Name}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/sys/certfile"
 )
 
 const (
@@ -44,7 +45,7 @@ func (s *Server) parseKeySource(
 		return source, nil, nil
 	}
 	if source.Static, warnings, err = jwks.Parse([]byte(document)); err != nil {
-		return source, nil, codec.InvalidField("jwks", err.Error())
+		return source, nil, codec.InvalidField("jwks", err.Error()+certfile.Hint([]byte(document), certfile.JWKSContent))
 	}
 	return source, warnings, nil
 }

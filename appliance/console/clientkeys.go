@@ -5,6 +5,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/sys/certfile"
 )
 
 // credentialFileSection shows how to create a credential file whose private key never reaches the node.
@@ -44,11 +45,17 @@ var addClientKeyOperation = &operation{
 	fields: func(*request, string) ([]field, error) {
 		return []field{
 			{Name: "public_key", Label: "Public key", Kind: textareaField, Required: true, Help: "An Ed25519 " +
-				"public key, as PEM or as 32 bytes in base64. Do not paste the private key."},
+				"public key, as PEM, in OpenSSH format or as 32 bytes in base64. Do not paste the private key."},
 			clientKeyNameField,
 		}, nil
 	},
 	run: func(v *request, id string, f formValues) (outcome, error) {
+		if pasted := []byte(f.Get("public_key")); certfile.HasPrivateKey(pasted) {
+			f.Del("public_key") // so that the rejected form does not repeat it
+			hint := certfile.Hint(pasted, certfile.PublicKeyContent)
+			return outcome{}, &fieldError{"public_key", "must not contain a private key" + hint}
+		}
+
 		_, err := v.api.AddClientKey(v.ctx, id, wire.AddClientKeyRequest{
 			ClientKey: wire.NewClientKey{PublicKey: strings.TrimSpace(f.text("public_key")), Name: f.text("name")},
 		})

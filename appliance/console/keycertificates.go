@@ -182,7 +182,7 @@ var certificateOperations = []*operation{
 }
 
 func storeCertificate(v *request, name string, f formValues) (outcome, error) {
-	if strings.Contains(f.Get("pem"), "PRIVATE KEY") {
+	if certfile.HasPrivateKey([]byte(f.Get("pem"))) {
 		f.Del("pem") // so that the rejected form does not repeat it
 		return outcome{}, &fieldError{"pem", "must not contain a private key"}
 	}

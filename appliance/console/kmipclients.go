@@ -188,7 +188,7 @@ const maxValidityDays = 36500
 // kmipCredential reads the fields of kmipCredentialFields. If generate is set, it also returns a new private key in PEM.
 func kmipCredential(f formValues, generate bool) (k wire.RenewKMIPClientRequest, key []byte, err error) {
 	for _, name := range []string{"csr", "client_certificate", "proof"} {
-		if strings.Contains(f.Get(name), "PRIVATE KEY") {
+		if certfile.HasPrivateKey([]byte(f.Get(name))) {
 			f.Del(name) // do not show it again in the form
 			err = errors.Join(err, &fieldError{name, "must not contain a private key"})
 		}

@@ -170,7 +170,7 @@ func installNodeCertificate(v *request, id string, f formValues) (outcome, error
 	var secret error
 	for _, name := range []string{"root", "chain"} {
 		_, err := certfile.PublicCertificates([]byte(f.Get(name)))
-		if errors.Is(err, certfile.ErrNotPublic) || strings.Contains(f.Get(name), "PRIVATE KEY") {
+		if errors.Is(err, certfile.ErrNotPublic) || certfile.HasPrivateKey([]byte(f.Get(name))) {
 			f.Del(name) // so that the form does not show it again
 			secret = &fieldError{name, "must not contain a private key"}
 		}

@@ -86,10 +86,10 @@ func (o InstallOptions) read() (certificates []*x509.Certificate, key crypto.Sig
 			return nil, nil, err
 		}
 		file, err := certfile.Parse(data, password)
-		clear(data)
 		if err == nil && len(file.Certificates) == 0 && file.Key == nil {
-			err = certfile.ErrNoCertificate
+			err = certfile.Explain(certfile.ErrNoCertificate, data, certfile.CertificateContent)
 		}
+		clear(data)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", path, err)
 		}

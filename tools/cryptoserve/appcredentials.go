@@ -420,10 +420,30 @@ func readPublicPEM(what, name, label string) (string, error) {
 			blocks = append(blocks, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
 		}
 	}
-	if blocks == nil {
-		return "", fmt.Errorf("failed to read the %s from %s: no %s PEM block found", what, name, label)
+	if blocks != nil {
+		return string(blocks), nil
 	}
-	return string(blocks), nil
+
+	converted, err := convertToPEM(text, label)
+	if err != nil {
+		return "", fmt.Errorf("failed to read the %s from %s: %w", what, name, err)
+	}
+	return converted, nil
+}
+
+// convertToPEM reads a file that has no PEM block with the label.
+func convertToPEM(data []byte, label string) (string, error) {
+	switch label {
+	case "PUBLIC KEY":
+		return certfile.PublicKeyPEM(data)
+	case "CERTIFICATE REQUEST":
+		request, err := certfile.Request(data)
+		if err != nil {
+			return "", err
+		}
+		return string(certfile.EncodeRequest(request.Raw)), nil
+	}
+	return "", fmt.Errorf("no %s PEM block found", label)
 }
 
 // prove returns the public key or certificate to register for an application, given by name or ID. If the private key

@@ -2,7 +2,10 @@ package main
 
 import (
 	"crypto"
+	"crypto/tls"
+	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"cryptoserve/engine/sys/certfile"
@@ -75,4 +78,18 @@ func readServerCertificate(certFile, keyFile string) (certfile.Chain, crypto.Sig
 	}
 	chain, err := readChain(certFile, key.Public(), nil)
 	return chain, key, err
+}
+
+// readKeyPair is like tls.LoadX509KeyPair, and also reads the other formats of package certfile.
+func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	if _, unreadable := errors.AsType[*fs.PathError](err); err == nil || unreadable {
+		return pair, err
+	}
+
+	chain, key, err := readServerCertificate(certFile, keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return *chain.TLS(key, time.Now()), nil
 }

@@ -114,8 +114,9 @@ the JSON output reports them:
 				return err
 			}
 			defer clear(req.Secret)
-			if _, isPassword := algs.Of(algs.Canonical(req.Algorithm), algs.ClassPassword); isPassword {
-				encoding = cmp.Or(encoding, "raw") // a password is text
+			if _, isPassword := algs.Of(algs.Canonical(req.Algorithm), algs.ClassPassword); isPassword && encoding == "" {
+				a.warnOfContainer(req.Secret, encoding)
+				encoding = "raw" // a password is text
 			}
 			secret, err := a.rawKey(req.Secret, encoding)
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -153,9 +154,7 @@ the peer's public key as PEM, or as base64 of the curve's standard encoding.`,
 				return err
 			}
 			req.Key = args[0]
-			if peer = userfile.PEM(peer); bytes.Contains(peer, []byte("-----BEGIN ")) {
-				req.PeerPublicKeyPEM = string(peer)
-			} else if req.PeerPublicKey, err = decodeText(peer); err != nil {
+			if err := setPeerKey(&req, peer); err != nil {
 				return err
 			}
 			return callAndWrite(cmd.Context(), a, &o, withArg((*client.Client).Agree, req), func(r wire.AgreeResponse) ([]byte, []string) {
@@ -169,6 +168,19 @@ the peer's public key as PEM, or as base64 of the curve's standard encoding.`,
 	salt.register(cmd, &req.Salt, "salt", "salt", "")
 	info.register(cmd, &req.Info, "info", "info", "")
 	return cmd
+}
+
+// setPeerKey puts the public key from a file into req. A private key is never sent.
+func setPeerKey(req *wire.AgreeRequest, data []byte) (err error) {
+	switch text := userfile.PEM(data); {
+	case certfile.Detect(data) != nil, certfile.HasPrivateKey(data):
+		req.PeerPublicKeyPEM, err = certfile.PublicKeyPEM(data)
+	case bytes.Contains(text, []byte("-----BEGIN ")):
+		req.PeerPublicKeyPEM = string(text)
+	default:
+		req.PeerPublicKey, err = decodeText(text)
+	}
+	return err
 }
 
 func (a *app) datakeyCommand() *cobra.Command {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"encoding/pem"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -75,6 +77,10 @@ func (e keyEncoding) decode(data []byte) ([]byte, error) {
 // rawKey returns the secret key in data, in a new slice. Without an encoding, that is data itself, whatever it looks
 // like: decoding it would change the MACs and derived keys of existing scripts.
 func (a *app) rawKey(data []byte, e keyEncoding) ([]byte, error) {
+	if a.warnOfContainer(data, e) {
+		return e.decode(data)
+	}
+
 	text, _ := userfile.Text(data) // nil for binary data
 	switch guess, format := guessEncoding(data), userfile.FormatWarning(data); {
 	case e != "":
@@ -85,4 +91,24 @@ func (a *app) rawKey(data []byte, e keyEncoding) ([]byte, error) {
 		a.note("warning: the key file is text that %s, and its exact bytes are used; add --encoding raw to confirm", format)
 	}
 	return e.decode(data)
+}
+
+// warnOfContainer warns if a file that is used as a raw key is a key or certificate container, and reports whether it
+// did. The encodings raw and pem confirm that this is intended.
+func (a *app) warnOfContainer(data []byte, e keyEncoding) bool {
+	if e == "raw" || e == "pem" {
+		return false
+	}
+
+	decoded, _ := cmp.Or(e, guessEncoding(data)).decode(data) // the caller reports an error
+	defer clear(decoded)
+
+	format := cmp.Or(certfile.Detect(data), certfile.Detect(decoded))
+	if format == nil {
+		return false
+	}
+
+	a.note("warning: the key file is %s, not a raw key, and no key is extracted from it; check the file and the "+
+		"algorithm, or use --encoding raw to confirm that its exact bytes are the key", format.Name)
+	return true
 }

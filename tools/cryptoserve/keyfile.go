@@ -34,6 +34,7 @@ func (o *keyFileOption) read(a *app, cmd *cobra.Command, name, algorithm string)
 	case len(data) == 0:
 		err = errors.New("file is empty")
 	case secret && o.passwordFile != "":
+		a.warnOfContainer(data, o.encoding)
 		return nil, commandUsageError(cmd, "--password-file applies only to private keys")
 	case secret:
 		key, err = o.secretKey(a, data)
@@ -55,8 +56,12 @@ func (o *keyFileOption) secretKey(a *app, data []byte) ([]byte, error) {
 	}
 	// Released versions decode this one kind of block, and reject the others.
 	if block, _ := pem.Decode(userfile.PEM(data)); block == nil || block.Type != "PRIVATE KEY" {
+		content := "PEM text"
+		if format := certfile.Detect(data); format != nil {
+			content = format.Name
+		}
 		return nil, &hintError{
-			err:  errors.New("the file is PEM text, but a secret key is raw bytes"),
+			err:  fmt.Errorf("the file is %s, but a secret key is raw bytes", content),
 			hint: "check --algorithm; add --encoding pem to decode the file, or --encoding raw to use its text",
 		}
 	}
@@ -79,6 +84,10 @@ func (o *keyFileOption) privateKey(ctx context.Context, a *app, data []byte) (ke
 	key, err = certfile.PKCS8(data, password)
 	if errors.Is(err, certfile.ErrKeyPassword) {
 		err = &hintError{err: err, hint: "enter the key's password on a terminal, or supply it with --password-file"}
+	}
+	if err == nil && certfile.HasCertificates(data) {
+		a.note("the file's certificates are not imported; for a signing key, store them with " +
+			"'cryptoserve key certificate store KEY FILE'")
 	}
 	return key, err
 }

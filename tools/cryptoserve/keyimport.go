@@ -21,6 +21,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/sys/certfile"
 )
 
 func (a *app) keyImportCommand() *cobra.Command {
@@ -32,8 +33,8 @@ func (a *app) keyImportCommand() *cobra.Command {
 		Long: `Import a key from FILE ("-" for standard input). If NAME already exists, the key becomes
 its next version.
 
-A private key can be PKCS#8, PKCS#1 or SEC 1, in PEM or DER, or in a PKCS#12 file. If it is
-encrypted, the password is read from the terminal or from --password-file.
+A private key can be PKCS#8, PKCS#1 or SEC 1, in PEM or DER, or in a PKCS#12 or OpenSSH
+file. If it is encrypted, the password is read from the terminal or from --password-file.
 
 A MAC or AES key is the exact bytes of FILE. To decode text, add --encoding.
 
@@ -95,6 +96,11 @@ func sendKey(
 	}
 	if err != nil {
 		_ = c.DropImport(ctx, pair.ImportID) // best effort: the key pair expires anyway
+
+		// The node never sees a key that its HSM unwraps, so it cannot name the format.
+		if hint := certfile.Hint(key, certfile.PrivateKeyContent); hint != "" && spec.Protection == protectionHSM {
+			err = fmt.Errorf("%w%s", err, hint)
+		}
 		return wire.Key{}, err
 	}
 	return imported, nil

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/certfile"
 )
 
 // kmipMaterialBytes is the server's size limit for the body of an import.
@@ -19,7 +22,7 @@ func (a *app) kmipObjectImportCommand() *cobra.Command {
 		Use: "import ID FILE --store STORE", Short: "Import a key from another KMIP server under its ID",
 		Long: `Import a key from FILE ("-" for standard input), so that clients find it under the ID that
 it had on another server. The type is symmetric-key, secret-data, private-key or public-key.
-FILE contains the raw bytes, or a private or public key in DER. Text needs --encoding.
+FILE contains the raw bytes, or a private or public key. Other text needs --encoding.
 
 The import fails if an object of the tenant has the ID, or had it and was destroyed.`,
 		Example: `  cryptoserve kmip object import 17 key.bin --store db-1 --algorithm AES --bits 256
@@ -27,17 +30,31 @@ The import fails if an object of the tenant has the ID, or had it and was destro
 		RunE: func(cmd *cobra.Command, args []string) error {
 			data, err := a.read(cmd.Context(), args[1], kmipMaterialBytes)
 			defer clear(data)
-			if guess := guessEncoding(data); guess != "" && encoding == "" { // a wrong key cannot be replaced
+
+			want, asymmetric := kmipKeyContent[in.Type]
+			convertible := asymmetric && !in.Opaque && certfile.Detect(data) != nil
+			if !asymmetric {
+				a.warnOfContainer(data, encoding)
+			}
+
+			switch guess := guessEncoding(data); {
+			case err != nil:
+			case convertible:
+				in.Material, err = kmipKey(data, cmp.Or(encoding, guess), want)
+			case guess != "" && encoding == "": // a wrong key cannot be replaced
 				return commandUsageError(cmd, "the key file looks like %[1]s text; add --encoding %[1]s to decode "+
 					"it, or --encoding raw to use its exact bytes", guess)
-			}
-			if err == nil {
+			default:
 				in.Material, err = encoding.decode(data)
 			}
 			if err != nil {
 				return fmt.Errorf("failed to read the key from %s: %w", inputName(args[1]), err)
 			}
 			defer clear(in.Material)
+
+			if convertible && certfile.HasCertificates(data) {
+				a.note("the file's certificates are not imported")
+			}
 			return callAndPrint(cmd.Context(), a, withArgs((*client.Client).ImportKMIPObject, args[0], in), kmipObjectView)
 		},
 	}
@@ -52,4 +69,28 @@ The import fails if an object of the tenant has the ID, or had it and was destro
 	encoding.register(cmd)
 	markRequired(cmd, "store")
 	return cmd
+}
+
+// kmipKeyContent lists the object types whose material is an encoded key.
+var kmipKeyContent = map[string]certfile.Content{
+	"private-key": certfile.PrivateKeyContent, "public-key": certfile.PublicKeyContent,
+}
+
+// kmipKey returns the key in a file as DER. It keeps a standard encoding, which clients see as the key format type.
+func kmipKey(data []byte, encoding keyEncoding, want certfile.Content) ([]byte, error) {
+	der, err := encoding.decode(data)
+	if _, badFlag := errors.AsType[*usageError](err); badFlag || certfile.IsPlainKey(der, want) {
+		return der, err
+	}
+	clear(der)
+
+	if want == certfile.PublicKeyContent {
+		return certfile.PublicKey(data)
+	}
+
+	der, err = certfile.PKCS8(data, nil)
+	if errors.Is(err, certfile.ErrKeyPassword) {
+		return nil, certfile.EncryptedKeyError(data)
+	}
+	return der, err
 }

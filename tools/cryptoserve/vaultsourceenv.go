@@ -180,7 +180,7 @@ func (a *app) sourceTLS(prefix string, env func(string) string) (*tls.Config, er
 		config.RootCAs.AppendCertsFromPEM(data)
 	}
 	if env("CLIENT_CERT") != "" || env("CLIENT_KEY") != "" {
-		pair, err := tls.LoadX509KeyPair(env("CLIENT_CERT"), env("CLIENT_KEY"))
+		pair, err := readKeyPair(env("CLIENT_CERT"), env("CLIENT_KEY"))
 		if err != nil {
 			return nil, fmt.Errorf("%sCLIENT_CERT and %[1]sCLIENT_KEY: %w", prefix, withoutPath(err))
 		}

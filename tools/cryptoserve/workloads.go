@@ -13,6 +13,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -85,7 +86,8 @@ func (o *issuerKeysOption) read(cmd *cobra.Command) (wire.SetIssuerKeysRequest, 
 	defer clear(text)
 	var set struct{ Keys []struct{ D, K any } } // the members of private and symmetric keys (RFC 7518 section 6)
 	if json.Unmarshal(text, &set) != nil || len(set.Keys) == 0 {
-		return keys, fmt.Errorf(`%s is not a JWK Set; supply a JSON object with a "keys" array`, o.file)
+		return keys, fmt.Errorf(`%s is not a JWK Set; supply a JSON object with a "keys" array%s`, o.file,
+			certfile.Hint(text, certfile.JWKSContent))
 	}
 	if err := userfile.JSON(text, new(json.RawMessage)); err != nil { // a duplicate member could hide a private key
 		return keys, fmt.Errorf("read %s: %w", o.file, err)

@@ -3,12 +3,8 @@ package manifest
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
-	"crypto/x509"
 	"encoding/base64"
-	"encoding/pem"
 	"slices"
-	"strings"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -16,6 +12,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/certfile"
 )
 
 func (p *planner) planApplications() {
@@ -157,11 +154,12 @@ func (p *planner) planClientKeys(path string, id *string, label string, declared
 	count, seen := len(current), map[string]bool{}
 	for i, k := range declared {
 		at := item(path, i)
-		k.PublicKey = canonicalPublicKey(k.PublicKey)
+		public, err := certfile.Ed25519PublicKey(k.PublicKey)
+		k.PublicKey = base64.StdEncoding.EncodeToString(public)
 		existing := slices.IndexFunc(current, func(c wire.NewClientKey) bool { return c.PublicKey == k.PublicKey })
 		switch {
-		case k.PublicKey == "":
-			p.reject(at+".public_key", "must be an Ed25519 public key, as PEM (PUBLIC KEY) or as 32 bytes in base64")
+		case err != nil:
+			p.reject(at+".public_key", "%v", err)
 		case seen[k.PublicKey]:
 			p.reject(at+".public_key", "is listed twice; remove the duplicate")
 		case existing >= 0:
@@ -183,18 +181,4 @@ func (p *planner) planClientKeys(path string, id *string, label string, declared
 		}
 		seen[k.PublicKey] = true
 	}
-}
-
-// canonicalPublicKey returns an Ed25519 public key in base64, or "" if the text is not such a key.
-func canonicalPublicKey(text string) string {
-	raw, err := base64.StdEncoding.Strict().DecodeString(strings.TrimSpace(text))
-	if block, rest := pem.Decode([]byte(text)); block != nil && strings.TrimSpace(string(rest)) == "" {
-		var parsed any
-		parsed, err = x509.ParsePKIXPublicKey(block.Bytes)
-		raw, _ = parsed.(ed25519.PublicKey)
-	}
-	if err != nil || len(raw) != ed25519.PublicKeySize {
-		return ""
-	}
-	return base64.StdEncoding.EncodeToString(raw)
 }

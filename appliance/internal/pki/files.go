@@ -109,7 +109,8 @@ func (f Files) load(nodeKey crypto.Signer, usage x509.ExtKeyUsage) (*keyPair, er
 	password := PasswordFile(f.Password)
 	file, damage := certfile.Parse(data, password)
 	if len(file.Certificates) == 0 {
-		return nil, wrapPath(f.Certificate, cmp.Or(damage, certfile.ErrNoCertificate))
+		missing := certfile.Explain(certfile.ErrNoCertificate, data, certfile.CertificateContent)
+		return nil, wrapPath(f.Certificate, cmp.Or(damage, missing))
 	}
 	key, now := nodeKey, host.Now()
 	if f.Key != "" || file.Key != nil {

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/namedkeys"
+	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
 )
 
@@ -169,23 +169,33 @@ func (s *Service) checkHashRestriction(v *keys.Version) error {
 // importOnHost parses an unwrapped key and stores it, encrypted, in v. key is PKCS#8 for a private key and raw bytes
 // for a secret key.
 func (s *Service) importOnHost(ctx context.Context, row algs.Row, v *keys.Version, key sensitive.Bytes) error {
-	var public, private []byte
-	var err error
-	switch row.Class {
-	case algs.ClassMAC:
+	if row.Class == algs.ClassMAC {
 		if least, most := mac.KeyLengths(row.Name); key.Len() < least || key.Len() > most {
 			return fault.BadField("wrapped_key",
 				fmt.Sprintf("contains a %d-byte key, but %s requires %d to %d bytes", key.Len(), row.Name, least, most))
 		}
 		return s.keyring.SealKeyPair(ctx, v, nil, key.Reveal())
-	case algs.ClassSignature:
-		if public, private, err = signature.ImportPKCS8(row.Name, key.Reveal()); err == nil {
-			v.Hash, err = signature.OnlyHash(key.Reveal())
+	}
+
+	der := certfile.UncompressPoint(key.Reveal())
+	defer clear(der)
+
+	importPKCS8 := kem.ImportPKCS8
+	if row.Class == algs.ClassSignature {
+		importPKCS8 = signature.ImportPKCS8
+	}
+	public, private, err := importPKCS8(row.Name, der)
+	if err != nil {
+		if hint := certfile.StrictHint(der, certfile.PrivateKeyContent); hint != "" {
+			return fault.BadField("private_key", "is not a supported DER-encoded PKCS#8 private key"+hint)
 		}
-	default:
-		public, private, err = kem.ImportPKCS8(row.Name, key.Reveal())
+		return err
 	}
 	defer clear(private)
+
+	if row.Class == algs.ClassSignature {
+		v.Hash, err = signature.OnlyHash(der)
+	}
 	if err == nil {
 		err = s.checkHashRestriction(v)
 	}
@@ -270,12 +280,11 @@ func (s *Service) importIntoHSM(
 	}
 	var public []byte
 	if in.Public != "" {
-		block, rest := pem.Decode([]byte(in.Public))
-		if block == nil || block.Type != "PUBLIC KEY" || len(rest) != 0 {
-			return fault.BadField("public_key", "must be a single PEM block of type PUBLIC KEY")
+		spki, err := certfile.PublicKey([]byte(in.Public))
+		if err != nil {
+			return fault.BadField("public_key", "is not valid: "+err.Error())
 		}
-		var err error
-		if public, v.Hash, err = signature.PlainRSA(block.Bytes); err == nil {
+		if public, v.Hash, err = signature.PlainRSA(spki); err == nil {
 			err = s.checkHashRestriction(v)
 		}
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
 )
 
@@ -127,12 +128,20 @@ func (in *AgreeRequest) peer(row algs.Row) ([]byte, error) {
 	case len(in.Peer) != 0 && in.PeerPEM != "":
 		return nil, fault.BadField("peer_public_key", "must not be combined with peer_public_key_pem")
 	case in.PeerPEM != "":
-		var err error
-		if peer, err = keyenc.ParsePEM(row.Name, []byte(in.PeerPEM)); err != nil {
+		text, err := certfile.PublicKeyPEM([]byte(in.PeerPEM))
+		if err != nil {
+			return nil, fault.BadField("peer_public_key_pem", "must be a valid public key for "+string(row.Name)+
+				certfile.Hint([]byte(in.PeerPEM), certfile.PublicKeyContent))
+		}
+		if peer, err = keyenc.ParsePEM(row.Name, []byte(text)); err != nil {
 			return nil, fault.BadField("peer_public_key_pem", "must be a valid public key for "+string(row.Name))
 		}
 	}
 	if err := kem.CheckPublic(row.Name, peer); err != nil {
+		if f := certfile.Detect(peer); f != nil {
+			return nil, fault.BadField("peer_public_key", "must be a raw public key, but is "+f.Name+
+				"; send a public key file as peer_public_key_pem")
+		}
 		return nil, fault.BadField("peer_public_key", "must be a valid public key for "+string(row.Name))
 	}
 	return peer, nil

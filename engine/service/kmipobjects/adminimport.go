@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
 )
 
@@ -122,7 +123,12 @@ func (in *Import) setType(o *newObject) error {
 		o.Format = formatOpaque
 	} else if o.Type == entity.ObjectPrivateKey || o.Type == entity.ObjectPublicKey {
 		if _, o.Format = detectKey(o.Type, in.Material); o.Format == 0 {
-			return fault.BadField("material", "is not an unencrypted "+in.Type+" in DER encoding")
+			want := certfile.PublicKeyContent
+			if o.Type == entity.ObjectPrivateKey {
+				want = certfile.PrivateKeyContent
+			}
+			return fault.BadField("material", "is not an unencrypted "+in.Type+" in DER encoding"+
+				certfile.StrictHint(in.Material, want))
 		}
 	}
 	return nil

@@ -425,7 +425,7 @@ func TestImportECKeyIntoHSM(t *testing.T) {
 	asPEM := func(spki []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: spki}))
 	}
-	for name, bad := range map[string]string{"another key's": asPEM(foreign), "no PEM": "x", "other PEM": strings.ReplaceAll(asPEM(public), "PUBLIC", "SECRET")} {
+	for name, bad := range map[string]string{"another key's": asPEM(foreign), "no PEM": "x", "a private key": asPEM(der)} {
 		if _, err := w.Engine.Imports.ImportKey(ctx, w.Owner(), spec, keyimport.ImportRequest{Import: pair.ID, Wrapped: wrapped, Public: bad}); !errors.Is(err, fault.Malformed) {
 			t.Errorf("%s: got %v, want Malformed", name, err)
 		}

@@ -119,7 +119,7 @@ func (s *Service) StoreCertificateChain(ctx context.Context, c *usecase.Call, na
 	w, err := s.change(ctx, c, &r, write{action: rbac.StoreCertificateChain, locate: locate, build: func(w *viewer) (command.Command, error) {
 		chain, err := certfile.ParseOutlines([]byte(text), certfile.MaxBundle, keys.MaxCertificateBytes)
 		if err != nil {
-			return nil, fault.BadField("pem", err.Error())
+			return nil, fault.BadField("pem", err.Error()+certfile.StrictHint([]byte(text), certfile.CertificateContent))
 		}
 		versions := w.tenant.NamedKeyVersions(name)
 		i := slices.IndexFunc(versions, func(v *keys.Version) bool {

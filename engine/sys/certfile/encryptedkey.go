@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"hash"
 	"regexp"
+	"slices"
 
 	"golang.org/x/crypto/scrypt"
 	"software.sslmate.com/src/go-pkcs12"
@@ -26,7 +27,10 @@ import (
 var ErrKeyPassword = errors.New("the private key is encrypted, and the password is missing or incorrect")
 
 var errKeyCipher = errors.New("the private key is damaged or its encryption is not supported; convert it with " +
-	"'openssl pkcs8 -topk8 -v2 aes256 -in FILE -out KEY.pem'")
+	"'openssl pkcs8 -topk8 -v2 aes256 -in FILE -out KEY.pem " + legacyProviders + "'")
+
+var errSecretKeystore = errors.New("the file is a Java keystore (PKCS#12) with secret keys and no private key; keytool " +
+	"cannot export them, so write the result of KeyStore.getKey(...).getEncoded() to a file")
 
 // decryptKey returns the key that decrypt yields, as PKCS#8. These formats have no integrity check, so a result that is
 // not a key means that the password is wrong.
@@ -40,10 +44,15 @@ func decryptKey(password Password, decrypt func(password string) ([]byte, error)
 		if err != nil {
 			return err
 		}
-		if key, err = plainPKCS8(der); err != nil {
-			return pkcs12.ErrIncorrectPassword
+
+		key, err = plainPKCS8(der)
+		switch {
+		case err == nil:
+			return nil
+		case detectBinary(der) != nil:
+			return Explain(errors.New("the decrypted private key cannot be used"), der, PrivateKeyContent)
 		}
-		return nil
+		return pkcs12.ErrIncorrectPassword
 	})
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
 		return nil, ErrKeyPassword
@@ -156,6 +165,9 @@ func decryptPKCS12(der []byte, password string) ([]byte, error) {
 	if len(keys) == 1 && keys[0].Algorithm.Algorithm.String() == idPBES2 {
 		return keys[0].decrypt(password)
 	}
+	if len(keys) == 0 && slices.ContainsFunc(safeBags(der), bag.holdsSecret) {
+		return nil, errSecretKeystore
+	}
 	return nil, fmt.Errorf("the file %w as PKCS#12: %w; %s", ErrMalformed, err, convertPKCS12)
 }
 
@@ -174,8 +186,23 @@ func (b bag) children() (list []bag) {
 	return list
 }
 
-// shroudedKeys returns the encrypted keys of a PKCS#12 file.
-func shroudedKeys(der []byte) (keys []encryptedKey) {
+// The types of a bag (RFC 7292 sections 4.1 and 4.2).
+const (
+	idEncryptedData  = "1.2.840.113549.1.7.6"
+	idShroudedKeyBag = "1.2.840.113549.1.12.10.1.2"
+	idCertificateBag = "1.2.840.113549.1.12.10.1.3"
+	idSecretBag      = "1.2.840.113549.1.12.10.1.5" // #nosec G101 -- an object identifier
+)
+
+// holdsCertificates needs no password: OpenSSL, Java and Windows put only certificates into an encrypted ContentInfo.
+func (b bag) holdsCertificates() bool {
+	return b.Type.String() == idCertificateBag || b.Type.String() == idEncryptedData
+}
+
+func (b bag) holdsSecret() bool { return b.Type.String() == idSecretBag }
+
+// safeBags returns each ContentInfo of a PKCS#12 file, and each SafeBag in the unencrypted ones.
+func safeBags(der []byte) (bags []bag) {
 	var pfx struct {
 		Version int
 		Safes   bag
@@ -183,12 +210,20 @@ func shroudedKeys(der []byte) (keys []encryptedKey) {
 	if !unmarshal(der, &pfx) {
 		return nil
 	}
+
 	for _, safe := range pfx.Safes.children() {
-		for _, b := range safe.children() {
-			var key encryptedKey
-			if b.Type.String() == "1.2.840.113549.1.12.10.1.2" && unmarshal(b.Value.Bytes, &key) {
-				keys = append(keys, key)
-			}
+		bags = append(bags, safe)
+		bags = append(bags, safe.children()...)
+	}
+	return bags
+}
+
+// shroudedKeys returns the encrypted keys of a PKCS#12 file.
+func shroudedKeys(der []byte) (keys []encryptedKey) {
+	for _, b := range safeBags(der) {
+		var key encryptedKey
+		if b.Type.String() == idShroudedKeyBag && unmarshal(b.Value.Bytes, &key) {
+			keys = append(keys, key)
 		}
 	}
 	return keys

@@ -17,22 +17,22 @@ import (
 
 	"github.com/smallstep/pkcs7"
 	"software.sslmate.com/src/go-pkcs12"
-
-	"cryptoserve/engine/sys/userfile"
 )
 
 // Errors that callers can test for with errors.Is.
 var (
 	ErrNoCertificate = errors.New("the file contains no PEM certificate, and no certificate in DER, PKCS#7 or PKCS#12")
 	ErrNoKey         = errors.New("the file contains no RSA, ECDSA or Ed25519 private key")
-	ErrEncryptedKey  = errors.New("the private key is encrypted; decrypt it with 'openssl pkey -in FILE -out KEY.pem'")
+	ErrEncryptedKey  = errors.New("the private key is encrypted")
 	ErrPassword      = errors.New("the PKCS#12 password is missing or incorrect")
 	ErrMalformed     = errors.New("cannot be parsed")
 	ErrNotPublic     = errors.New("private keys and PKCS#12 files are not accepted here")
 )
 
+var errKeyAlgorithm = fmt.Errorf("%w: it is not an RSA, ECDSA or Ed25519 key in PKCS#8, PKCS#1 or SEC 1", ErrMalformed)
+
 const convertPKCS12 = "convert the file to PEM with 'openssl pkcs12 -in FILE -nodes -out FILE.pem' " +
-	"(add -nokeys if only the certificates are needed)"
+	"(add -nokeys if only the certificates are needed, and -legacy for an old file)"
 
 // Password returns the password of an encrypted file. It is called only if the empty password does not open the file.
 type Password func() (string, error)
@@ -57,7 +57,7 @@ func Parse(data []byte, password Password) (File, error) {
 func Certificates(data []byte, password Password) ([]*x509.Certificate, error) {
 	f, err := Parse(data, password)
 	if err == nil && len(f.Certificates) == 0 {
-		err = ErrNoCertificate
+		err = Explain(ErrNoCertificate, data, CertificateContent)
 	}
 	return f.Certificates, err
 }
@@ -70,9 +70,9 @@ func PublicCertificates(data []byte) ([]*x509.Certificate, error) {
 	case err != nil:
 		return nil, err
 	case p.Key != nil || p.encryptedKey:
-		return nil, ErrNotPublic
+		return nil, fmt.Errorf("%w%s", ErrNotPublic, Hint(data, CertificateContent))
 	case len(p.Certificates) == 0:
-		return nil, ErrNoCertificate
+		return nil, Explain(ErrNoCertificate, data, CertificateContent)
 	}
 	return p.Certificates, nil
 }
@@ -92,9 +92,20 @@ func Key(data []byte, password Password) (crypto.Signer, error) {
 		defer clear(der)
 		return Key(der, nil)
 	case f.encryptedKey:
-		return nil, ErrEncryptedKey
+		return nil, EncryptedKeyError(data)
 	}
-	return nil, ErrNoKey
+	return nil, Explain(ErrNoKey, data, PrivateKeyContent)
+}
+
+// EncryptedKeyError returns ErrEncryptedKey with the command that decrypts data, for a caller that takes no password.
+func EncryptedKeyError(data []byte) error {
+	switch Detect(data) {
+	case formatOpenSSH:
+		return fmt.Errorf(`%w; decrypt a copy of this OpenSSH key with 'ssh-keygen -p -N "" -f COPY'`, ErrEncryptedKey)
+	case formatPKCS12:
+		return fmt.Errorf("%w; %s", ErrEncryptedKey, convertPKCS12)
+	}
+	return fmt.Errorf("%w; decrypt it with 'openssl pkey -in FILE -out KEY.pem'", ErrEncryptedKey)
 }
 
 // EncodePEM returns certificates in PEM.
@@ -122,30 +133,28 @@ var boundary = regexp.MustCompile(`-----(BEGIN|END) ([A-Z0-9 #]+)-----`)
 var readLabel = regexp.MustCompile(`(CERTIFICATE|CERTIFICATE CHAIN|PRIVATE KEY|CMS)$|PKCS ?#?(7|12)`)
 
 func (p *parser) parse(data []byte) error {
-	if len(data) > 1 && data[0] == 0x30 && data[1] >= 0x80 { // a long ASN.1 SEQUENCE, which is not valid UTF-8
+	if isBinary(data) {
 		return subject("the binary content", p.parseDER(data))
 	}
-	if bytes.HasPrefix(data, []byte{0xfe, 0xed, 0xfe, 0xed}) {
-		return fmt.Errorf("a Java keystore %w; convert it with 'keytool -importkeystore -deststoretype PKCS12'",
-			ErrMalformed)
-	}
-	text, err := userfile.Text(data)
-	if err != nil { // comments between the blocks may be in a legacy code page
-		text = data
-	}
+
+	text := asText(data)
 	if !boundary.Match(text) {
-		if p.Key = parseKey(data); p.Key != nil { // an elliptic curve key is a short SEQUENCE
-			return nil
-		}
-		if der, err := decodeBase64(text); err == nil && len(der) > 1 && der[0] == 0x30 && der[1] >= 0x80 {
+		if der, err := decodeBase64(text); err == nil && isBinary(der) {
 			defer clear(der)
 			return subject("the base64 content", p.parseDER(der))
 		}
 		return nil
 	}
+
 	return eachBlock(text, func(label string) bool {
 		return readLabel.MatchString(label) || p.wantRequests && strings.HasSuffix(label, "REQUEST")
 	}, p.parseBlock)
+}
+
+// isBinary reports whether data is a binary container, which may be damaged.
+func isBinary(data []byte) bool {
+	longSequence := len(data) > 1 && data[0] == sequenceTag && data[1] >= 0x80 // not valid UTF-8
+	return longSequence || detectBinary(data) != nil
 }
 
 // eachBlock visits the PEM blocks with a wanted label. The error names every damaged or rejected block.
@@ -204,8 +213,8 @@ func (p *parser) parseBlock(label string, body []byte) error {
 	case label == "TRUSTED CERTIFICATE":
 		// Ignoring the trust settings that follow the certificate could trust a CA that they reject.
 		return fmt.Errorf("%w: it has OpenSSL trust settings; remove them with 'openssl x509 -in FILE'", ErrMalformed)
-	case strings.HasSuffix(label, "PRIVATE KEY") && parseKey(der) == nil:
-		return fmt.Errorf("%w: it is not an RSA, ECDSA or Ed25519 key in PKCS#8, PKCS#1 or SEC 1", ErrMalformed)
+	case strings.HasSuffix(label, "PRIVATE KEY") && !detectBinary(der).has(PrivateKeyContent):
+		return errKeyAlgorithm
 	}
 	return p.parseDER(der)
 }
@@ -225,7 +234,7 @@ func decodeBase64(text []byte) ([]byte, error) {
 // pkcs12Version is the first element of a PKCS#12 file (RFC 7292 section 4).
 var pkcs12Version = []byte{asn1.TagInteger, 1, 3}
 
-// parseDER detects the format from the first element of the outer SEQUENCE. It does not retain der.
+// parseDER adds the content of a binary container. It does not retain der.
 func (p *parser) parseDER(der []byte) error {
 	if key := parseKey(der); key != nil {
 		if p.Key == nil {
@@ -235,10 +244,21 @@ func (p *parser) parseDER(der []byte) error {
 	}
 	var certificates []*x509.Certificate
 	var err error
-	switch first := firstElement(der); {
-	case bytes.HasPrefix(first, pkcs12Version):
+	switch f := detectBinary(der); {
+	case f == formatPKCS12:
 		return p.parsePKCS12(der)
-	case bytes.HasPrefix(first, []byte{asn1.TagOID}): // content type (RFC 2315 section 7)
+	case f == formatOpenSSH:
+		return p.parseOpenSSH(der)
+	case f == formatEncrypted:
+		p.encryptedKey = true
+		return nil
+	case f != nil && f.convert != "":
+		return fmt.Errorf("%w%s", ErrMalformed, f.hint(f.convert))
+	case f.has(PrivateKeyContent):
+		return errKeyAlgorithm
+	case f.has(PublicKeyContent | otherContent):
+		return fmt.Errorf("%w%s", ErrMalformed, f.hint("check that this is the right file"))
+	case bytes.HasPrefix(firstElement(der), []byte{asn1.TagOID}): // content type (RFC 2315 section 7)
 		var signed *pkcs7.PKCS7
 		if signed, err = pkcs7.Parse(bytes.Clone(der)); err != nil {
 			return fmt.Errorf("%w as PKCS#7: %w; %s", ErrMalformed, err, advice(err))
@@ -248,8 +268,8 @@ func (p *parser) parseDER(der []byte) error {
 		return p.parseRequest(der)
 	default:
 		if certificates, err = x509.ParseCertificates(bytes.Clone(der)); err != nil {
-			if _, notRequest := x509.ParseCertificateRequest(der); notRequest == nil {
-				return fmt.Errorf("%w: it is a signing request; use the certificate issued for it", ErrMalformed)
+			if f == formatRequest {
+				return fmt.Errorf("%w%s", ErrMalformed, f.hint("use the certificate issued for it"))
 			}
 			return fmt.Errorf("%w: %w; %s", ErrMalformed, err, advice(err))
 		}
@@ -284,7 +304,7 @@ func advice(err error) string {
 
 func (p *parser) parsePKCS12(der []byte) error {
 	if p.public {
-		return ErrNotPublic
+		return fmt.Errorf("%w; extract the certificates with 'openssl pkcs12 -in FILE -nokeys'", ErrNotPublic)
 	}
 	err := tryPasswords(p.password, func(attempt string) error {
 		err := p.openPKCS12(der, attempt)

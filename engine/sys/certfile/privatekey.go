@@ -11,17 +11,35 @@ import (
 )
 
 var (
-	errKeyFormat   = errors.New("the file contains no private key in PKCS#8, PKCS#1, SEC 1 or PKCS#12")
+	errKeyFormat   = errors.New("the file contains no private key in PKCS#8, PKCS#1, SEC 1, PKCS#12 or OpenSSH format")
 	errSeveralKeys = errors.New("the file contains several private keys; put each in its own file")
 )
 
-// PKCS8 returns the only private key in PEM or binary data as unencrypted PKCS#8, in a new slice. A key that is already
-// PKCS#8 is not re-encoded, so it can have any algorithm and keeps its restrictions. password may be nil.
+// PKCS8 returns the only private key in data as unencrypted PKCS#8, in a new slice. A key that is already PKCS#8 is
+// changed only by UncompressPoint, so it can have any algorithm and keeps its restrictions. password may be nil.
 func PKCS8(data []byte, password Password) ([]byte, error) {
+	der, err := onlyKey(data, password)
+	defer clear(der)
+
+	switch {
+	case errors.Is(err, errKeyFormat):
+		return nil, Explain(err, data, PrivateKeyContent)
+	case err != nil:
+		return nil, err
+	}
+	return UncompressPoint(der), nil
+}
+
+func onlyKey(data []byte, password Password) ([]byte, error) {
 	text := userfile.PEM(data)
 	if !boundary.Match(text) {
+		if der, err := decodeBase64(asText(data)); err == nil {
+			defer clear(der)
+			return keyFromDER(der, password)
+		}
 		return keyFromDER(data, password)
 	}
+
 	var bodies [][]byte
 	err := eachBlock(text, func(label string) bool {
 		return strings.HasSuffix(label, "PRIVATE KEY") || strings.HasSuffix(label, "12")
@@ -56,7 +74,11 @@ func PKCS8(data []byte, password Password) ([]byte, error) {
 }
 
 func keyFromDER(der []byte, password Password) ([]byte, error) {
-	if bytes.HasPrefix(firstElement(der), pkcs12Version) {
+	switch detectBinary(der) {
+	case formatOpenSSH:
+		key, err := openSSHKey(der, password)
+		return key, subject("the OpenSSH private key", err)
+	case formatPKCS12:
 		return decryptKey(password, func(attempt string) ([]byte, error) { return decryptPKCS12(der, attempt) })
 	}
 	var encrypted encryptedKey

@@ -39,7 +39,7 @@ func Request(data []byte) (*x509.CertificateRequest, error) {
 	case len(p.Certificates) > 0:
 		return nil, errNotRequest
 	}
-	return nil, ErrNoRequest
+	return nil, Explain(ErrNoRequest, data, RequestContent)
 }
 
 // parseRequest adds a signing request. If der is a certificate instead, it adds that.
