@@ -9870,10 +9870,12 @@ components:
       pattern: ^[A-Za-z0-9._-]{1,64}$
     ContextName:
       type: string
+      maxLength: 128
       pattern: ^[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}$
       examples: [user-pii]
     KeyName:
       type: string
+      maxLength: 128
       pattern: ^[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}$
       examples: [invoices]
     ImportID:
@@ -10034,6 +10036,7 @@ components:
       properties:
         enforcement:
           type: string
+          maxLength: 64
           x-extensible-enum: [none, warn, enforce]
           description: How to handle an algorithm that the policy does not list. The default, enforce, rejects it.
         allowed_algorithms:
@@ -10067,7 +10070,7 @@ components:
             The default is derived from the data classification (layers). Without a classification it is AES-256-GCM, or
             a hybrid classical and post-quantum algorithm if quantum safety is required.
         format: { type: integer, enum: [0, 3, 4], description: "The ciphertext format. If 0 or omitted, format 4 is used." }
-        derivation: { type: string, enum: ["", salted, deterministic], description: The default is salted. }
+        derivation: { type: string, maxLength: 64, enum: ["", salted, deterministic], description: The default is salted. }
         algorithm_policy: { $ref: "#/components/schemas/AlgorithmPolicy" }
         layers:
           $ref: "#/components/schemas/Layers"
@@ -10298,7 +10301,7 @@ components:
             The signature encoding: der or raw for ECDSA, or jws for a detached JWS. The default is the algorithm's
             standard encoding.
         signature_context: { $ref: "#/components/schemas/Binary", description: The context string of ML-DSA and SLH-DSA. }
-        padding: { type: string, enum: ["", pss, pkcs1], description: "The RSA padding. The default is the algorithm's own, and PSS if it has both." }
+        padding: { type: string, maxLength: 64, enum: ["", pss, pkcs1], description: "The RSA padding. The default is the algorithm's own, and PSS if it has both." }
         version: { type: integer, format: uint32, minimum: 0, description: "The key version. The default is the active one. An older one signs only if it is certified." }
     SignResponse:
       type: object
@@ -10326,10 +10329,10 @@ components:
         hash: { type: string, maxLength: 64 }
         signature_format: { type: string, maxLength: 64 }
         signature_context: { $ref: "#/components/schemas/Binary" }
-        padding: { type: string, enum: ["", pss, pkcs1], description: "The RSA padding. The default is the algorithm's own, and PSS if it has both." }
+        padding: { type: string, maxLength: 64, enum: ["", pss, pkcs1], description: "The RSA padding. The default is the algorithm's own, and PSS if it has both." }
         version: { type: integer, format: uint32, minimum: 0, description: "The key version. By default, versions are tried newest first." }
         signature: { $ref: "#/components/schemas/Binary" }
-        jws: { type: string, description: "A detached JWS, sent instead of signature when the format is jws." }
+        jws: { type: string, maxLength: 65536, description: "A detached JWS, sent instead of signature when the format is jws." }
         key_id: { $ref: "#/components/schemas/GivenKeyID" }
     VerifyResponse:
       type: object
@@ -10650,12 +10653,14 @@ components:
         algorithm: { type: string, maxLength: 64 }
         purpose:
           type: string
+          maxLength: 64
           enum: ["", sign, mac, kem, agree, encrypt]
           description: The default is the purpose of the algorithm.
         protection: { $ref: "#/components/schemas/ProtectionChoice" }
         description: { type: string, maxLength: 256 }
     ProtectionChoice:
       type: string
+      maxLength: 64
       enum: ["", host, hsm]
       description: >-
         Where the key is used. With hsm, it is used only inside the HSM. With host, the default, it is encrypted
@@ -10862,7 +10867,7 @@ components:
         name: { $ref: "#/components/schemas/KeyName" }
         context: { $ref: "#/components/schemas/ContextName" }
         algorithm: { type: string, maxLength: 64 }
-        purpose: { type: string, enum: ["", sign, mac, kem, agree, encrypt] }
+        purpose: { type: string, maxLength: 64, enum: ["", sign, mac, kem, agree, encrypt] }
         protection: { $ref: "#/components/schemas/ProtectionChoice" }
         description: { type: string, maxLength: 256 }
         wrapped_key:
@@ -10883,6 +10888,7 @@ components:
         name: { $ref: "#/components/schemas/ContextName" }
         type:
           type: string
+          maxLength: 64
           description: The key type, as named in the transit API.
           enum: [aes128-gcm96, aes256-gcm96, chacha20-poly1305, ecdsa-p256, ecdsa-p384, ecdsa-p521, ed25519, hmac,
                  rsa-2048, rsa-3072, rsa-4096]
@@ -10927,7 +10933,7 @@ components:
       required: [version, wrapped_key]
       properties:
         version: { type: integer, format: uint32, minimum: 1, description: The version number. }
-        created_at: { type: string, format: date-time, description: When the version was generated. The default is now. }
+        created_at: { type: string, maxLength: 64, format: date-time, description: When the version was generated. The default is now. }
         wrapped_key:
           $ref: "#/components/schemas/Binary"
           description: The wrapped PKCS#8 private key or raw secret key.
@@ -11303,7 +11309,7 @@ components:
       additionalProperties: false
       required: [action]
       properties:
-        action: { type: string, maxLength: 16, enum: [enable, add, remove, disable] }
+        action: { type: string, maxLength: 64, enum: [enable, add, remove, disable] }
         users:
           type: array
           maxItems: 32
@@ -11438,10 +11444,10 @@ components:
       additionalProperties: false
       required: [name, reason, from]
       properties:
-        name: { type: string, pattern: "^[a-z][a-z0-9-]{0,63}$" }
+        name: { type: string, maxLength: 64, pattern: "^[a-z][a-z0-9-]{0,63}$" }
         reason: { type: string, minLength: 1, maxLength: 512, description: "The reason for the hold, recorded for later review." }
-        from: { type: string, format: date-time, description: "The start of the held time range, inclusive." }
-        to: { type: string, format: date-time, description: "The end of the held time range, exclusive. If omitted, the hold also covers future records." }
+        from: { type: string, maxLength: 64, format: date-time, description: "The start of the held time range, inclusive." }
+        to: { type: string, maxLength: 64, format: date-time, description: "The end of the held time range, exclusive. If omitted, the hold also covers future records." }
     AuditHold:
       type: object
       description: A legal hold, which preserves all audit records in a time range on all nodes, regardless of tenant.
@@ -11688,9 +11694,10 @@ components:
       required: [act]
       properties:
         act: { $ref: "#/components/schemas/ActName" }
-        target: { type: string, maxLength: 2048, description: "The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT, APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use STORE/PATH@VERSIONS, where VERSIONS is latest, all, or numbers separated by commas." }
+        target: { type: string, maxLength: 4096, description: "The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT, APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use STORE/PATH@VERSIONS, where VERSIONS is latest, all, or numbers separated by commas." }
     ActName:
       type: string
+      maxLength: 64
       description: The operation name. It matches the audit action, unless that action covers several operations.
       x-extensible-enum:
         - context.rotate
@@ -11772,6 +11779,7 @@ components:
     # ---- schemas: tenants and applications ----
     TenantName:
       type: string
+      maxLength: 64
       pattern: ^[a-z][a-z0-9-]{0,63}$
     Tenant:
       type: object
@@ -12017,7 +12025,7 @@ components:
       required: [algorithm, nonce]
       properties:
         algorithm: { type: string, maxLength: 64, description: "An RSA, ECDSA or Ed25519 algorithm." }
-        protection: { type: string, enum: ["", host, hsm], description: The default is hsm. }
+        protection: { type: string, maxLength: 64, enum: ["", host, hsm], description: The default is hsm. }
         nonce: { $ref: "#/components/schemas/Binary", description: 16 random bytes. A request that repeats them returns the same key. }
         private_key: { $ref: "#/components/schemas/ObjectLabel" }
         public_key: { $ref: "#/components/schemas/ObjectLabel" }
@@ -12226,7 +12234,7 @@ components:
       properties:
         path: { type: string, minLength: 1, maxLength: 255, description: The secret's path in the store. }
         labels: { type: array, description: Labels to add or replace., items: { $ref: "#/components/schemas/SecretLabel" } }
-        remove_labels: { type: array, description: The names of labels to remove., items: { type: string } }
+        remove_labels: { type: array, description: The names of labels to remove., items: { type: string, maxLength: 8192 } }
         require_cas: { type: boolean, description: "If omitted, the setting is unchanged." }
         max_versions: { type: integer, format: uint32, minimum: 0, maximum: 2147483647, description: "The number of versions that a write keeps, unless the store keeps more. 0 removes the secret's own limit. If omitted, the setting is unchanged." }
     SecretImportRequest:
@@ -12238,9 +12246,10 @@ components:
         labels: { type: array, maxItems: 64, items: { $ref: "#/components/schemas/SecretLabel" } }
         require_cas: { type: boolean }
         max_versions: { type: integer, format: uint32, minimum: 0, maximum: 2147483647 }
-        delete_version_after: { type: string, maxLength: 32, description: "The lifetime of later versions, such as `24h`." }
+        delete_version_after: { type: string, maxLength: 64, description: "The lifetime of later versions, such as `24h`." }
         created_at:
           type: string
+          maxLength: 64
           format: date-time
           description: When the secret was created. Only a request with the same time can continue its import.
         current_version:
@@ -12267,8 +12276,8 @@ components:
       required: [version, value]
       properties:
         version: { type: integer, format: uint32, minimum: 1, description: The version number. }
-        created_at: { type: string, format: date-time, description: When the version was written. The default is now. }
-        expires_at: { type: string, format: date-time, description: When the version is deleted automatically. }
+        created_at: { type: string, maxLength: 64, format: date-time, description: When the version was written. The default is now. }
+        expires_at: { type: string, maxLength: 64, format: date-time, description: When the version is deleted automatically. }
         value:
           $ref: "#/components/schemas/Binary"
           description: The value, which is a JSON object.
@@ -12417,12 +12426,13 @@ components:
         store: { type: string, maxLength: 64, description: The name of an existing KMIP store. }
         type:
           type: string
+          maxLength: 64
           enum: ["", symmetric-key, secret-data, private-key, public-key]
           description: The default is symmetric-key. Secret data gets the type Seed.
         algorithm: { type: string, maxLength: 64, description: "Such as AES, HMAC-SHA256, RSA or EC. Required except for secret data." }
         bits: { type: integer, format: uint32, minimum: 0, description: The cryptographic length. Required for a symmetric key. }
         opaque: { type: boolean, description: "Selects the key format Opaque. Outside FIPS mode, the material then need not match the algorithm." }
-        state: { type: string, enum: ["", active, pre-active, deactivated], description: The default is active. }
+        state: { type: string, maxLength: 64, enum: ["", active, pre-active, deactivated], description: The default is active. }
         names: { type: array, maxItems: 16, items: { type: string, maxLength: 512 }, description: The names by which clients locate the object. }
         material:
           $ref: "#/components/schemas/Binary"
@@ -12476,16 +12486,16 @@ components:
       additionalProperties: false
       required: [name, issuer, audience]
       properties:
-        name: { type: string, pattern: "^[a-z][a-z0-9-]{0,63}$" }
+        name: { type: string, maxLength: 64, pattern: "^[a-z][a-z0-9-]{0,63}$" }
         issuer: { type: string, minLength: 1, maxLength: 512, description: "The tokens' iss claim, or spiffe://TRUST-DOMAIN for JWT-SVIDs without one." }
         audience: { type: string, minLength: 1, maxLength: 512, description: A value that the tokens' aud claim must contain. }
-        jwks: { type: string, description: "The issuer's public keys: the JSON text of a JWK Set or SPIFFE bundle." }
+        jwks: { type: string, maxLength: 65536, description: "The issuer's public keys: the JSON text of a JWK Set or SPIFFE bundle." }
         discovery: { type: boolean, description: "Fetches the keys through OpenID Connect discovery instead. The node's configuration must allow that for the issuer." }
     SetIssuerKeysRequest:
       type: object
       additionalProperties: false
       properties:
-        jwks: { type: string, description: "The issuer's public keys: the JSON text of a JWK Set or SPIFFE bundle." }
+        jwks: { type: string, maxLength: 65536, description: "The issuer's public keys: the JSON text of a JWK Set or SPIFFE bundle." }
         discovery: { type: boolean, description: "Fetches the keys through OpenID Connect discovery instead. The node's configuration must allow that for the issuer." }
     Binding:
       type: object
@@ -13307,7 +13317,7 @@ components:
 
     # ---- schemas: policies and contexts in full ----
 
-    PolicyName: { type: string, pattern: "^[a-z][a-z0-9-]{0,63}$" }
+    PolicyName: { type: string, maxLength: 64, pattern: "^[a-z][a-z0-9-]{0,63}$" }
     Days: { type: integer, minimum: 0, maximum: 36500 }
     Layers:
       type: object
@@ -13539,6 +13549,7 @@ components:
         encryption and decryption). 0 disables message keys.
     Consistency:
       type: string
+      maxLength: 64
       enum: ["", lease, strict]
       description: >-
         How a node checks for revocations before it serves the context. With lease, the default, a node uses its local
@@ -13567,9 +13578,10 @@ components:
         message: { type: string, maxLength: 256, description: A one-line message returned to callers who violate the policy. }
         enforcement:
           type: string
+          maxLength: 64
           enum: [none, warn, enforce]
           description: How to handle an operation that violates the policy.
-        contexts: { type: array, items: { type: string, maxLength: 64 }, description: "The contexts that the policy applies to. If empty or omitted, it applies to all." }
+        contexts: { type: array, items: { type: string, maxLength: 128 }, description: "The contexts that the policy applies to. If empty or omitted, it applies to all." }
         operations:
           type: array
           items: { type: string, maxLength: 64 }
@@ -13588,9 +13600,10 @@ components:
         message: { type: string, maxLength: 256, description: A one-line message returned to callers who violate the policy. }
         enforcement:
           type: string
+          maxLength: 64
           enum: [none, warn, enforce]
           description: How to handle an operation that violates the policy.
-        contexts: { type: array, items: { type: string, maxLength: 64 }, description: "The contexts that the policy applies to. If empty or omitted, it applies to all." }
+        contexts: { type: array, items: { type: string, maxLength: 128 }, description: "The contexts that the policy applies to. If empty or omitted, it applies to all." }
         operations:
           type: array
           items: { type: string, maxLength: 64 }
@@ -13611,7 +13624,7 @@ components:
           type: string
           x-extensible-enum: [none, warn, enforce]
           description: How to handle an operation that violates the policy.
-        contexts: { type: array, items: { type: string, maxLength: 64 }, description: "The contexts that the policy applies to. If empty or omitted, it applies to all." }
+        contexts: { type: array, items: { type: string, maxLength: 128 }, description: "The contexts that the policy applies to. If empty or omitted, it applies to all." }
         operations:
           type: array
           items: { type: string, maxLength: 64 }
@@ -13639,10 +13652,10 @@ components:
       properties:
         name: { type: string, maxLength: 64, description: The name of the saved policy that the draft would replace. }
         expression: { type: string, maxLength: 4096, description: The draft's CEL expression. }
-        contexts: { type: array, items: { type: string }, description: The contexts that the draft applies to. The default is all contexts. }
-        operations: { type: array, items: { type: string }, description: The operations that the draft policy applies to. The default is all operations. }
-        from: { type: string, format: date-time, description: "The start of the time range, inclusive." }
-        to: { type: string, format: date-time, description: "The end of the time range, exclusive." }
+        contexts: { type: array, items: { type: string, maxLength: 128 }, description: The contexts that the draft applies to. The default is all contexts. }
+        operations: { type: array, items: { type: string, maxLength: 64 }, description: The operations that the draft policy applies to. The default is all operations. }
+        from: { type: string, maxLength: 64, format: date-time, description: "The start of the time range, inclusive." }
+        to: { type: string, maxLength: 64, format: date-time, description: "The end of the time range, exclusive." }
         after: { type: string, maxLength: 4096, description: "Pagination cursor, from `next` in the previous response." }
     PolicyReplayResponse:
       type: object
@@ -13836,6 +13849,7 @@ components:
         version: { type: integer, minimum: 0, description: The minimum version number. 0 allows all versions. }
         warning:
           type: string
+          maxLength: 32768
           description: Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies.
     KeyRotation:
       type: object
@@ -14091,7 +14105,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        target: { type: string, maxLength: 64, description: "The backup target. The default is the only configured target, or the schedule's target." }
+        target: { type: string, maxLength: 4096, description: "The backup target. The default is the only configured target, or the schedule's target." }
     ClusterRequests:
       type: object
       additionalProperties: false
@@ -14151,16 +14165,17 @@ components:
       type: object
       additionalProperties: false
       properties:
-        target: { type: string, maxLength: 64, description: "The backup target. By default, all targets are searched." }
+        target: { type: string, maxLength: 4096, description: "The backup target. By default, all targets are searched." }
         force: { type: boolean, description: Also rolls back access to the backup. Implies `ignore_problems`. }
         new_cluster: { type: boolean, description: Confirms that the backup comes from another cluster that no longer exists. }
         ignore_problems: { type: boolean, description: Restores even if records are inconsistent or the HSM lacks a master key. }
         use_backup_keys:
           type: array
-          items: { type: string }
+          items: { type: string, maxLength: 512 }
           description: The `key` of each choice in the plan that is decided for the backup, or `all`.
         detail:
           type: string
+          maxLength: 64
           enum: [brief, changes, all]
           description: >-
             `brief`, the default, limits each list to 100 entries. `changes` lifts that limit in `plan`. With both, `plan`
@@ -14170,17 +14185,18 @@ components:
       additionalProperties: false
       required: [reason]
       properties:
-        target: { type: string, maxLength: 64, description: "The backup target. By default, all targets are searched." }
+        target: { type: string, maxLength: 4096, description: "The backup target. By default, all targets are searched." }
         force: { type: boolean, description: Also rolls back access to the backup. Implies `ignore_problems`. }
         new_cluster: { type: boolean, description: Confirms that the backup comes from another cluster that no longer exists. }
-        reason: { type: string, maxLength: 256 }
+        reason: { type: string, maxLength: 512 }
         ignore_problems: { type: boolean, description: Restores even if records are inconsistent or the HSM lacks a master key. }
         use_backup_keys:
           type: array
-          items: { type: string }
+          items: { type: string, maxLength: 512 }
           description: The `key` of each choice in the plan that is decided for the backup, or `all`.
         detail:
           type: string
+          maxLength: 64
           enum: [brief, changes, all]
           description: >-
             `brief`, the default, limits each list to 100 entries. `changes` lifts that limit in `plan`. With both, `plan`
@@ -14479,7 +14495,7 @@ components:
       additionalProperties: false
       required: [to]
       properties:
-        to: { type: string, maxLength: 16, enum: [previous, cluster-ca] }
+        to: { type: string, maxLength: 64, enum: [previous, cluster-ca] }
     RestartNodeRequest:
       type: object
       additionalProperties: false
@@ -14923,7 +14939,7 @@ components:
             are rotated.
         tenant:
           type: string
-          maxLength: 64
+          maxLength: 128
           description: >-
             The name or ID of a tenant that gets a dedicated master key. If omitted, the cluster's master key is
             rotated.
@@ -15205,6 +15221,7 @@ components:
             the limit is unchanged. Raising it above the default also requires the operator role.
         operator_audit_scope:
           type: string
+          maxLength: 64
           enum: [tenant, appliance]
           description: >-
             What the operator role alone lets a user of this tenant read in the audit log. With `tenant`, the default, that

@@ -125,10 +125,10 @@ func (s *Server) endSession(x *exchange) error {
 	return x.respondEmpty(s.config.Engine.Users.EndSession(x.r.Context(), &x.call, x.params.ByName("session")))
 }
 
-var changePasswordFields = []codec.Field{
-	{Name: "current", Kind: codec.Secret, Required: true, Max: users.PasswordMax},
-	{Name: "new", Kind: codec.Secret, Required: true, Max: users.PasswordMax},
-}
+var changePasswordFields = codec.FieldsOf[wire.ChangePasswordRequest]([]codec.Field{
+	{Name: "current", Kind: codec.Secret, Required: true},
+	{Name: "new", Kind: codec.Secret, Required: true},
+})
 
 // changePassword decodes the passwords into buffers that are zeroized after the request.
 func (s *Server) changePassword(x *exchange) error {
@@ -195,7 +195,9 @@ func setUserDisabled(disabled bool) handler {
 	})
 }
 
-var passwordFields = []codec.Field{{Name: "password", Kind: codec.Secret, Required: true, Max: users.PasswordMax}}
+var passwordFields = codec.FieldsOf[wire.PasswordRequest]([]codec.Field{
+	{Name: "password", Kind: codec.Secret, Required: true},
+})
 
 func (s *Server) resetPassword(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, passwordFields); err != nil {

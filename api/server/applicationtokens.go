@@ -232,9 +232,9 @@ func (s *Server) revokeToken(x *exchange, in *wire.TokenRevokeRequest) error {
 	return x.respondEmpty(s.config.Tokens.Revoke(x.r.Context(), &x.call, in.Token))
 }
 
-var refreshFields = []codec.Field{
-	{Name: "refresh_token", Kind: codec.Text, Required: true, Max: auth.MaxTokenBytes},
-}
+var refreshFields = codec.FieldsOf[wire.RefreshRequest]([]codec.Field{
+	{Name: "refresh_token", Kind: codec.Text, Required: true},
+})
 
 // refreshToken exchanges a refresh token for new tokens. The refresh token is the request's only credential.
 func (s *Server) refreshToken(x *exchange) error {

@@ -60,9 +60,6 @@ func (s *Server) random(x *exchange, in *wire.RandomRequest) error {
 	return nil
 }
 
-// maxPasswordHashBytes is the maximum length of an encoded password hash.
-const maxPasswordHashBytes = 1 << 10
-
 // Indexes into passwordHashFields and passwordVerifyFields. Password requests are decoded with these field tables
 // instead of wire.PasswordHashRequest and wire.PasswordVerifyRequest, which would hold the password in a Go string that
 // cannot be zeroized.
@@ -73,14 +70,14 @@ const (
 )
 
 var (
-	passwordHashFields = []codec.Field{
-		passwordField:          {Name: "password", Kind: codec.Secret, Required: true, Max: kdf.MaxPasswordBytes},
-		passwordAlgorithmField: {Name: "algorithm", Kind: codec.Text, Max: codec.MaxNameLength},
-	}
-	passwordVerifyFields = []codec.Field{
-		passwordField:     {Name: "password", Kind: codec.Secret, Required: true, Max: kdf.MaxPasswordBytes},
-		passwordHashField: {Name: "hash", Kind: codec.Text, Required: true, Max: maxPasswordHashBytes},
-	}
+	passwordHashFields = codec.FieldsOf[wire.PasswordHashRequest]([]codec.Field{
+		passwordField:          {Name: "password", Kind: codec.Secret, Required: true},
+		passwordAlgorithmField: {Name: "algorithm", Kind: codec.Text},
+	})
+	passwordVerifyFields = codec.FieldsOf[wire.PasswordVerifyRequest]([]codec.Field{
+		passwordField:     {Name: "password", Kind: codec.Secret, Required: true},
+		passwordHashField: {Name: "hash", Kind: codec.Text, Required: true},
+	})
 )
 
 func (s *Server) hashPassword(x *exchange) error {

@@ -12,12 +12,7 @@ import (
 	"cryptoserve/engine/service/users"
 )
 
-const (
-	passkeysPath = "/api/v1/passkeys" // #nosec G101 -- a URL path
-
-	maxCeremonyStateBytes         = 2048
-	maxAuthenticatorResponseBytes = 16 << 10
-)
+const passkeysPath = "/api/v1/passkeys" // #nosec G101 -- a URL path
 
 func passkeyRoutes(l Limits) []route {
 	begin := writeRoute(l, http.MethodPost, "/api/v1/auth/passkey/begin", rbac.BeginPasskeyLogin,
@@ -84,10 +79,10 @@ func (s *Server) beginPasskeySignIn(x *exchange, in *wire.BeginPasskeySignInRequ
 	return respondCeremony(x, u, err, (*passkey.RelyingParty).BeginAuthentication)
 }
 
-var passkeyResponseFields = []codec.Field{
-	{Name: "state", Kind: codec.Text, Required: true, Max: maxCeremonyStateBytes},
-	{Name: "answer", Kind: codec.Text, Required: true, Max: maxAuthenticatorResponseBytes},
-}
+var passkeyResponseFields = codec.FieldsOf[wire.PasskeyAnswer]([]codec.Field{
+	{Name: "state", Kind: codec.Text, Required: true},
+	{Name: "answer", Kind: codec.Text, Required: true},
+})
 
 // signInWithPasskey verifies a passkey response and creates a session. If a logged-in user is confirming their identity
 // with the passkey, the new session replaces the current one.
@@ -133,7 +128,7 @@ func wirePasskey(k *entity.Passkey) wire.Passkey {
 	return out
 }
 
-var beginPasskeyFields = []codec.Field{{Name: "password", Kind: codec.Secret, Max: users.PasswordMax}}
+var beginPasskeyFields = codec.FieldsOf[wire.BeginPasskeyRequest]([]codec.Field{{Name: "password", Kind: codec.Secret}})
 
 func (s *Server) beginPasskey(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, beginPasskeyFields); err != nil {
@@ -145,9 +140,9 @@ func (s *Server) beginPasskey(x *exchange) error {
 	})
 }
 
-var addPasskeyFields = append([]codec.Field{
-	{Name: "name", Kind: codec.Text, Required: true, Max: entity.PasskeyNameMax},
-}, passkeyResponseFields...)
+var addPasskeyFields = codec.FieldsOf[wire.AddPasskeyRequest](append([]codec.Field{
+	{Name: "name", Kind: codec.Text, Required: true},
+}, passkeyResponseFields...))
 
 func (s *Server) addPasskey(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, addPasskeyFields); err != nil {

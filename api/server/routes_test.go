@@ -113,7 +113,7 @@ func (m *bodyField) wrong() map[string]string {
 		}
 	case m.name == "pem":
 		list[`"`+strings.Repeat("s3cret", 30_000)+`"`] = "is longer than"
-	case m.is.Kind() == '"' && m.name != "jws" && m.name != "jwks": // only the body size limits these
+	case m.is.Kind() == '"' && m.name != "jws" && m.name != "jwks": // these have higher limits
 		list[`"`+strings.Repeat("s3cret", 10_000)+`"`] = "is longer than"
 	case m.is.Kind() == '[' && m.is[1:].Kind() == '0':
 		list["[null]"], list[`["7"]`] = "must not be null", "must be "

@@ -84,11 +84,11 @@ func (x *exchange) respondSessionWithCookie(token string, info users.SessionInfo
 	return x.respondSession(token, info)
 }
 
-var loginFields = []codec.Field{
-	{Name: "tenant", Kind: codec.Text, Max: codec.MaxNameLength},
-	{Name: "username", Kind: codec.Text, Required: true, Max: entity.UserNameMax},
-	{Name: "password", Kind: codec.Secret, Required: true, Max: users.PasswordMax},
-}
+var loginFields = codec.FieldsOf[wire.LoginRequest]([]codec.Field{
+	{Name: "tenant", Kind: codec.Text},
+	{Name: "username", Kind: codec.Text, Required: true},
+	{Name: "password", Kind: codec.Secret, Required: true},
+})
 
 // login creates a new session, even if the request already has a session cookie. It checks the origin to prevent login
 // CSRF.
@@ -110,15 +110,11 @@ func (s *Server) login(x *exchange) error {
 	return x.respondSessionWithCookie(token, info)
 }
 
-// maxCodeLength is the maximum accepted length of an invitation code or device code. The codes that the node generates
-// are shorter.
-const maxCodeLength = 64
-
-var acceptFields = []codec.Field{
-	{Name: "code", Kind: codec.Text, Required: true, Max: maxCodeLength},
-	{Name: "name", Kind: codec.Text, Required: true, Max: entity.UserNameMax},
-	{Name: "password", Kind: codec.Secret, Required: true, Max: users.PasswordMax},
-}
+var acceptFields = codec.FieldsOf[wire.AcceptInvitationRequest]([]codec.Field{
+	{Name: "code", Kind: codec.Text, Required: true},
+	{Name: "name", Kind: codec.Text, Required: true},
+	{Name: "password", Kind: codec.Secret, Required: true},
+})
 
 func (s *Server) acceptInvitation(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, acceptFields); err != nil {
@@ -258,7 +254,9 @@ func (s *Server) createDevice(x *exchange, in *wire.DeviceRequest) error {
 	})
 }
 
-var deviceTokenFields = []codec.Field{{Name: "device_code", Kind: codec.Text, Required: true, Max: maxCodeLength}}
+var deviceTokenFields = codec.FieldsOf[wire.DeviceTokenRequest]([]codec.Field{
+	{Name: "device_code", Kind: codec.Text, Required: true},
+})
 
 func (s *Server) redeemDevice(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, deviceTokenFields); err != nil {

@@ -50,7 +50,7 @@ components:
       type: object
       required: [key_id, image]
       properties:
-        key_id: { type: string, description: The key }
+        key_id: { type: string, maxLength: 9, description: The key }
         image: { type: string, contentEncoding: base64 }
         size: { type: object, properties: { width: { type: integer, format: uint32 } } }
 `
@@ -106,6 +106,9 @@ func TestMistakesAreReported(t *testing.T) {
 		{documentFiles[0], edited("/paint", "/{part}"), "several parameters"},
 		{documentFiles[0], edited(`schemas/Widget" } }`+"\n        next", `schemas/Gone" } }`+"\n        next"), "Gone does not exist"},
 		{documentFiles[0], edited("application/json: { schema: { type: object } }", "text/plain: {}"), "not a JSON object"},
+		{documentFiles[0], edited("maxLength: 9, ", ""), "Widget.key_id is a string in a request"},
+		{documentFiles[0], edited("integer, format: uint32", "array, items: { type: string }"), "WidgetSize.width is a string"},
+		{documentFiles[0], edited("integer, format: uint32", "object, additionalProperties: { type: string }"), "cannot limit"},
 		{documentFiles[1], "components: {schemas: {Widget: {properties: {a: {}}}}}", "both named Widget"},
 		{typeOverrides, "names: {Gone: Other}", "no schema Gone"},
 		{typeOverrides, "names: {Widget.size: Widget}", "lacks the property width"},

@@ -9,22 +9,17 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
-	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/classify"
-	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/encryption"
-	"cryptoserve/engine/service/users"
 )
 
 // wireField describes a JSON member of a wire type.
 type wireField struct {
-	name     string
-	index    []int // for reflect.Value.FieldByIndex
-	required bool
+	name      string
+	index     []int // for reflect.Value.FieldByIndex
+	required  bool
+	maxLength int // of a string, or of each string in a list
 }
 
 // wireFieldCache maps each wire type (reflect.Type) to its members ([]wireField).
@@ -42,55 +37,14 @@ func wireFieldsOf(t reflect.Type) []wireField {
 			continue
 		}
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-		list = append(list, wireField{name, f.Index, !strings.HasPrefix(options, "omit")})
+		field := wireField{name: name, index: f.Index, required: !strings.HasPrefix(options, "omit")}
+		if holdsText(f.Type) {
+			field.maxLength = declaredLimit(t, name)
+		}
+		list = append(list, field)
 	}
 	wireFieldCache.Store(t, list)
 	return list
-}
-
-// maxLengths maps JSON member names to their maximum string length in Unicode characters, the unit that OpenAPI uses.
-// Unlisted members are limited to MaxNameLength. Zero means that only the body size limit applies.
-var maxLengths = map[string]int{
-	"description":         entity.ApplicationDescriptionMax, // largest limit for this name; the engine checks the others
-	"name":                entity.ApplicationNameMax,        // largest limit for this name
-	"names":               entity.MaxObjectText,
-	"app_name":            entity.ApplicationNameMax,
-	"owner_email":         entity.EmailMax,
-	"access_token":        auth.MaxTokenBytes,
-	"token":               auth.MaxTokenBytes,
-	"client_certificate":  16 << 10,
-	"csr":                 16 << 10,
-	"chain":               24 << 10,
-	"root":                24 << 10,
-	"proof":               32 << 10,
-	"pem":                 128 << 10, // a certificate chain
-	"expression":          entity.ExpressionMax,
-	"message":             entity.MessageMax,
-	"examples":            classify.ExampleMax,
-	"context":             entity.ContextNameMax,
-	"contexts":            entity.ContextNameMax,
-	"key":                 keys.NameMax,
-	"key_id":              128,
-	"reference":           maxReferenceBytes,
-	"tenant":              128,
-	"wrap_info":           256,
-	"reason":              entity.ReasonMax,
-	"email":               entity.EmailMax,
-	"password":            users.PasswordMax,
-	"jws":                 0,
-	"jwks":                0,
-	"issuer":              entity.WorkloadTextMax,
-	"audience":            entity.WorkloadTextMax,
-	"subject":             entity.WorkloadTextMax,
-	"claim":               entity.WorkloadTextMax,
-	"value":               entity.WorkloadTextMax,
-	"public_key":          8 << 10,
-	"peer_public_key_pem": 8 << 10,
-	"fingerprint":         128,
-	"uri":                 2 << 10, // a PKCS#11 URI, which may hold a long percent-encoded ID
-	"label":               256,     // of an HSM object
-	"target":              4 << 10, // the target of a plan may contain a PKCS#11 URI
-	"after":               4 << 10, // an audit log cursor holds a position for each node
 }
 
 // DecodeInto decodes body into the second argument, which must point to a request struct of package wire. It may modify
@@ -100,7 +54,7 @@ func (d *Decoder) DecodeInto(body []byte, to any) error {
 	if err := d.begin(body); err != nil {
 		return err
 	}
-	if err := d.bind(reflect.ValueOf(to).Elem(), "", false); err != nil {
+	if err := d.bind(reflect.ValueOf(to).Elem(), "", 0, false); err != nil {
 		return err
 	}
 	return d.end()
@@ -108,24 +62,24 @@ func (d *Decoder) DecodeInto(body []byte, to any) error {
 
 // bind decodes the value of the named JSON member into v. For an object value, optional == true makes all of the
 // object's members optional.
-func (d *Decoder) bind(v reflect.Value, name string, optional bool) error {
+func (d *Decoder) bind(v reflect.Value, name string, maxLength int, optional bool) error {
 	switch v.Kind() {
 	case reflect.String:
-		return d.bindText(v, name)
+		return d.bindText(v, name, maxLength)
 	case reflect.Bool:
 		return d.bindBool(v, name)
 	case reflect.Int, reflect.Uint32, reflect.Uint64:
 		return d.bindNumber(v, name)
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		return d.bind(v.Elem(), name, true)
+		return d.bind(v.Elem(), name, maxLength, true)
 	case reflect.Struct:
 		return d.bindObject(v, name, optional)
 	case reflect.Map:
 		return d.bindDocument(v, name)
 	case reflect.Slice:
 		if v.Type().Elem().Kind() != reflect.Uint8 {
-			return d.bindList(v, name)
+			return d.bindList(v, name, maxLength)
 		}
 		decoded, err := d.readBytes(name)
 		v.SetBytes(decoded)
@@ -135,18 +89,10 @@ func (d *Decoder) bind(v reflect.Value, name string, optional bool) error {
 	}
 }
 
-func (d *Decoder) bindText(v reflect.Value, name string) error {
-	content, err := d.readString(name)
+func (d *Decoder) bindText(v reflect.Value, name string, maxLength int) error {
+	content, err := d.readText(name, maxLength)
 	if err != nil {
 		return err
-	}
-	list, _, _ := strings.Cut(name, "[") // list items use the list's limit
-	limit, ok := maxLengths[list]
-	if !ok {
-		limit = MaxNameLength
-	}
-	if limit != 0 && utf8.RuneCount(content) > limit {
-		return InvalidField(name, "is longer than "+strconv.Itoa(limit)+" characters")
 	}
 	v.SetString(string(content))
 	return nil
@@ -204,7 +150,7 @@ func (d *Decoder) bindDocument(v reflect.Value, name string) error {
 	return nil
 }
 
-func (d *Decoder) bindList(v reflect.Value, name string) error {
+func (d *Decoder) bindList(v reflect.Value, name string, maxLength int) error {
 	if err := d.expect('[', name, "a list"); err != nil {
 		return err
 	}
@@ -221,7 +167,7 @@ func (d *Decoder) bindList(v reflect.Value, name string) error {
 		}
 		place := name + "[" + strconv.Itoa(v.Len()) + "]"
 		v.Set(reflect.Append(v, reflect.Zero(v.Type().Elem())))
-		if err := d.bind(v.Index(v.Len()-1), place, false); err != nil {
+		if err := d.bind(v.Index(v.Len()-1), place, maxLength, false); err != nil {
 			return err
 		}
 	}
@@ -268,7 +214,7 @@ func (d *Decoder) bindMembers(v reflect.Value, optional bool) error {
 			}
 			continue
 		}
-		if err := d.bind(v.FieldByIndex(shape[i].index), shape[i].name, false); err != nil {
+		if err := d.bind(v.FieldByIndex(shape[i].index), shape[i].name, shape[i].maxLength, false); err != nil {
 			return err
 		}
 		present |= 1 << i

@@ -30,7 +30,7 @@ type Field struct {
 	Name       string
 	Kind       FieldKind
 	Required   bool
-	Max        int     // maximum text length in bytes; only the body size limits byte strings
+	maxLength  int     // in characters, set by FieldsOf; only the body size limits byte strings
 	itemFields []Field // the fields of each batch item
 }
 
@@ -157,12 +157,9 @@ func (d *Decoder) readValue(f *Field, v *Value) (err error) {
 	case Items:
 		return d.readItems(f)
 	default:
-		content, err := d.readString(f.Name)
+		content, err := d.readText(f.Name, f.maxLength)
 		if err != nil {
 			return err
-		}
-		if len(content) > f.Max {
-			return TooLong(f.Name, f.Max)
 		}
 		if f.Kind == Text {
 			v.Text = string(content)

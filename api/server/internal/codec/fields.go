@@ -1,6 +1,6 @@
 package codec
 
-import "cryptoserve/engine/record/entity"
+import "cryptoserve/api/wire"
 
 // Indexes into Decoder.Values after decoding EncryptFields or DecryptFields.
 const (
@@ -11,27 +11,21 @@ const (
 	AlgorithmField
 )
 
-// MaxNameLength is the default maximum length of a text field, such as an algorithm name.
-const MaxNameLength = 64
-
 // EncryptFields describes wire.EncryptRequest.
-var EncryptFields = []Field{
+var EncryptFields = FieldsOf[wire.EncryptRequest]([]Field{
 	DataField:           {Name: "plaintext", Kind: Binary, Required: true},
-	ContextField:        {Name: "context", Kind: Text, Required: true, Max: entity.ContextNameMax},
+	ContextField:        {Name: "context", Kind: Text, Required: true},
 	AssociatedDataField: {Name: "associated_data", Kind: Binary},
-	UsageField:          {Name: "usage", Kind: Text, Max: MaxNameLength},
-	AlgorithmField:      {Name: "algorithm", Kind: Text, Max: MaxNameLength},
-}
+	UsageField:          {Name: "usage", Kind: Text},
+	AlgorithmField:      {Name: "algorithm", Kind: Text},
+})
 
 // DecryptFields describes the fields of wire.DecryptRequest. Rewrap requests have the same fields.
-var DecryptFields = []Field{
+var DecryptFields = FieldsOf[wire.DecryptRequest]([]Field{
 	DataField:           {Name: "ciphertext", Kind: Binary, Required: true},
-	ContextField:        {Name: "context", Kind: Text, Required: true, Max: entity.ContextNameMax},
+	ContextField:        {Name: "context", Kind: Text, Required: true},
 	AssociatedDataField: {Name: "associated_data", Kind: Binary},
-}
-
-// maxReferenceBytes is the maximum length of the caller's reference for a batch item.
-const maxReferenceBytes = 128
+})
 
 // Indexes into the decoded field values of a batch request and of each batch item.
 const (
@@ -46,25 +40,25 @@ const (
 	itemID             = 3
 )
 
-func itemFields(data string) []Field {
-	return []Field{
+func itemFields[T any](data string) []Field {
+	return FieldsOf[T]([]Field{
 		itemData:           {Name: data, Kind: Binary, Required: true},
 		itemAssociatedData: {Name: "associated_data", Kind: Binary},
-		itemReference:      {Name: "reference", Kind: Secret, Max: maxReferenceBytes},
-		itemID:             {Name: "id", Kind: Secret, Max: maxReferenceBytes},
-	}
+		itemReference:      {Name: "reference", Kind: Secret},
+		itemID:             {Name: "id", Kind: Secret},
+	})
 }
 
 // The fields of wire.BatchEncryptRequest and wire.BatchDecryptRequest.
 var (
-	BatchEncryptFields = []Field{
-		batchItems:     {Name: "items", Kind: Items, Required: true, itemFields: itemFields("plaintext")},
-		BatchContext:   {Name: "context", Kind: Text, Required: true, Max: entity.ContextNameMax},
-		BatchUsage:     {Name: "usage", Kind: Text, Max: MaxNameLength},
-		BatchAlgorithm: {Name: "algorithm", Kind: Text, Max: MaxNameLength},
-	}
-	BatchDecryptFields = []Field{
-		batchItems:   {Name: "items", Kind: Items, Required: true, itemFields: itemFields("ciphertext")},
-		BatchContext: {Name: "context", Kind: Text, Required: true, Max: entity.ContextNameMax},
-	}
+	BatchEncryptFields = FieldsOf[wire.BatchEncryptRequest]([]Field{
+		batchItems:     {Name: "items", Kind: Items, Required: true, itemFields: itemFields[wire.BatchEncryptItem]("plaintext")},
+		BatchContext:   {Name: "context", Kind: Text, Required: true},
+		BatchUsage:     {Name: "usage", Kind: Text},
+		BatchAlgorithm: {Name: "algorithm", Kind: Text},
+	})
+	BatchDecryptFields = FieldsOf[wire.BatchDecryptRequest]([]Field{
+		batchItems:   {Name: "items", Kind: Items, Required: true, itemFields: itemFields[wire.BatchDecryptItem]("ciphertext")},
+		BatchContext: {Name: "context", Kind: Text, Required: true},
+	})
 )

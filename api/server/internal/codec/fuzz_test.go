@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 
@@ -42,12 +43,12 @@ func referenceDecode(body []byte) (want wire.EncryptRequest, ok bool) {
 		if s == nil {
 			return ""
 		}
-		ok = ok && len(*s) <= limit
+		ok = ok && utf8.RuneCountInString(*s) <= limit
 		return *s
 	}
 	ok = true
 	want = wire.EncryptRequest{
-		Plaintext: decode(in.Plaintext), Context: str(in.Context, 64), AssociatedData: decode(in.AssociatedData),
+		Plaintext: decode(in.Plaintext), Context: str(in.Context, 128), AssociatedData: decode(in.AssociatedData),
 		Usage: str(in.Usage, 64), Algorithm: str(in.Algorithm, 64),
 	}
 	return want, ok
@@ -120,7 +121,7 @@ func referenceDecodeBatch(body []byte) (want wire.BatchEncryptRequest, ok bool) 
 		if s == nil {
 			return ""
 		}
-		ok = ok && len(*s) <= limit
+		ok = ok && utf8.RuneCountInString(*s) <= limit
 		return *s
 	}
 	decode := func(s *string) []byte {
@@ -128,7 +129,7 @@ func referenceDecodeBatch(body []byte) (want wire.BatchEncryptRequest, ok bool) 
 		ok = ok && err == nil && base64.StdEncoding.EncodeToString(b) == text(s, len(body))
 		return b
 	}
-	want = wire.BatchEncryptRequest{Context: text(in.Context, 64), Usage: text(in.Usage, 64), Algorithm: text(in.Algorithm, 64)}
+	want = wire.BatchEncryptRequest{Context: text(in.Context, 128), Usage: text(in.Usage, 64), Algorithm: text(in.Algorithm, 64)}
 	for _, one := range *in.Items {
 		ok = ok && one.Plaintext != nil && (one.ID == nil || one.Reference == nil)
 		want.Items = append(want.Items, wire.BatchEncryptItem{
@@ -169,14 +170,13 @@ func FuzzBatch(f *testing.F) {
 			if kind := fault.Of(err); kind != fault.Malformed && kind != fault.TooLarge {
 				t.Fatalf("%q: got %v, want fault.Malformed or fault.TooLarge", body, err)
 			}
-			// The wire type decoder has a shorter length limit for references, and does not count items or check for
-			// conflicting members.
+			// The wire type decoder does not check for conflicting members.
 			if wireErr == nil && fault.Of(err) == fault.Malformed && !strings.Contains(fmt.Sprint(problem.Of(err).Errors), "together") {
 				t.Fatalf("%q: %v, and yet into takes it", body, err)
 			}
 			return
 		}
-		if wireErr != nil && !strings.Contains(fmt.Sprint(problem.Of(wireErr).Errors), "is longer than") {
+		if wireErr != nil {
 			t.Fatalf("%q: into says %v", body, wireErr)
 		}
 		v := &d.Values

@@ -99,7 +99,7 @@ func (s *scanner) value(d *Decoder, f *Field, v *Value) (ok bool) {
 	case f.Kind == Binary:
 		v.Bytes, ok = d.decodeBase64(content)
 		return ok
-	case len(content) > f.Max || !isPlain(content):
+	case len(content) > f.maxLength || !isPlain(content):
 		return false
 	case f.Kind == Text:
 		v.Text = string(content)

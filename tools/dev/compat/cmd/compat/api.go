@@ -132,6 +132,9 @@ func (c *comparer) contract(ctx context.Context, before, today string) (differen
 		if d.Level < 3 || d.ID == "response-property-enum-value-added" || d.ID == "response-property-became-not-enum" {
 			continue
 		}
+		if declaresReleasedLimit(d.Text) {
+			continue
+		}
 		differences = append(differences, strings.TrimSpace(fmt.Sprintf("api/openapi.yaml: %s %s: %s", d.Operation, d.Path, d.Text)))
 	}
 	return differences, nil
