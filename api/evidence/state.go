@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/api/grantspec"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/audit"
 )
 
 const (
@@ -60,7 +61,8 @@ func userHolder(u *wire.User) holder {
 func applicationHolder(a *wire.Application) holder {
 	h := holder{applicationKind, a.ID, a.Name, a.CreatedAt, map[string]string{statusField: a.Status}}
 	for _, g := range grantspec.Of(a) {
-		h.Fields[grantsField+"."+g.Name] = strings.Join(g.Permissions(), ",")
+		field, _ := audit.FitField(grantsField + "." + g.Name)
+		h.Fields[field] = strings.Join(g.Permissions(), ",")
 	}
 	return h
 }

@@ -65,6 +65,9 @@ func parseAuditFilter(query url.Values) auditFilter {
 			f.Set(name, value)
 		}
 	}
+	if object := query.Get("object"); strings.HasPrefix(object, "secret:") { // a path can end in a space
+		f.Set("object", object)
+	}
 	// Links from earlier releases use these two parameters.
 	if id := strings.TrimSpace(query.Get("subject_id")); id != "" {
 		f.Set("subject", id)

@@ -1,10 +1,13 @@
 package console
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/grantspec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
@@ -92,9 +95,14 @@ var grantOperation = &operation{
 		}}, nil
 	},
 	run: func(v *request, id string, f formValues) (outcome, error) {
+		name, err := grantName(v, f.Get("context"))
+		if err != nil {
+			return outcome{}, err
+		}
+
 		may := func(permission string) bool { return slices.Contains(f.Values["may"], permission) }
 		g := grantspec.Spec{
-			Name: f.text("context"), Encrypt: may("encrypt"), Decrypt: may("decrypt"), Manage: may("manage"),
+			Name: name, Encrypt: may("encrypt"), Decrypt: may("decrypt"), Manage: may("manage"),
 			Read: may("read"), Write: may("write"),
 		}
 		quota, err := f.number("max_keys")
@@ -109,6 +117,21 @@ var grantOperation = &operation{
 		}
 		return outcome{}, changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Put(list, g) })
 	},
+}
+
+// grantName removes the spaces around a typed name, unless they end the path of an existing secret.
+func grantName(v *request, typed string) (string, error) {
+	exact := strings.TrimLeftFunc(typed, unicode.IsSpace)
+	trimmed := strings.TrimSpace(typed)
+	if exact == trimmed || grantspec.KindOf(exact) != grantspec.Secret {
+		return trimmed, nil
+	}
+
+	_, err := secretMetadata(v, exact)
+	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrMalformed) {
+		return trimmed, nil
+	}
+	return exact, err
 }
 
 var signingGrantOperation = &operation{

@@ -104,7 +104,8 @@ func formatPosition(offset, rows, total int) string {
 
 // page returns the part of the list that the request selects.
 func (l *listing) page(v *request) *client.Page {
-	p := &client.Page{After: v.query("after"), Limit: pageSize, Count: !l.uncounted}
+	after := v.r.URL.Query().Get("after") // not trimmed: a secret's path can start or end with a space
+	p := &client.Page{After: after, Limit: pageSize, Count: !l.uncounted}
 	if l.searchable {
 		p.Contains = v.query("find")
 	}

@@ -359,11 +359,14 @@ func (a *operation) checkSubmission(v *request, target string, current []field, 
 	if err != nil {
 		return nil, err
 	}
-	if a.needsConfirmation(name) && revealControls(submitted.text("confirm")) != revealControls(name) {
+	if a.needsConfirmation(name) && asDisplayed(submitted.text("confirm")) != asDisplayed(name) {
 		return &alert{Level: "warn", Lines: []string{"The confirmation text does not match " + name + ". No changes were made."}}, nil
 	}
 	return nil, nil //nolint:nilnil // the operation may run
 }
+
+// asDisplayed returns a name as a user sees it. Browsers collapse spaces, which a secret's path can have anywhere.
+func asDisplayed(name string) string { return strings.Join(strings.Fields(revealControls(name)), " ") }
 
 // formAlert converts an error to an alert to show above the form, so that the user can correct and resubmit the form.
 // It returns nil if resubmitting would not help, because the user must sign in or the node has failed. The alert

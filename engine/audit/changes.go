@@ -2,10 +2,12 @@ package audit
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // Change is the old and the new value of one field of a stored object. An empty value means that the field was unset.
@@ -82,15 +84,38 @@ func appendChanges(b []byte, changes []Change) []byte {
 }
 
 func appendChange(b []byte, c *Change) []byte {
-	for i, s := range [...]string{c.Object, c.ID, c.Name, c.Field, fitValue(c.Old), fitValue(c.New)} {
+	field, _ := FitField(c.Field)
+	for i, s := range [...]string{c.Object, c.ID, c.Name, field, fitValue(c.Old), fitValue(c.New)} {
 		b = appendString(append(b, changeMembers[i].key...), s, changeMembers[i].limit)
 	}
 	return append(b, '}')
 }
 
+// FitField returns the name of a changed field as the log records it. A name that is too long is shortened and ends in
+// a digest, which keeps it distinct. The digest is empty if the name fits.
+func FitField(name string) (recorded, digest string) {
+	if fits(name, maxString) {
+		return name, ""
+	}
+
+	sum := sha256.Sum256([]byte(name))
+	digest = hex.EncodeToString(sum[:16])
+
+	start := name[:min(len(name), maxString)]
+	for !utf8.ValidString(start) || !fits(start+ellipsis+digest, maxString) {
+		start = start[:len(start)-1]
+	}
+	return start + ellipsis + digest, digest
+}
+
+// fits reports whether s has at most limit bytes after escaping.
+func fits(s string, limit int) bool {
+	return len(s) <= limit/len(`\u0000`) || len(unquoted(appendString(nil, s, 2*limit))) <= limit
+}
+
 // fitValue replaces a value that is too long with its length and hash. A truncated value could pass for a different one.
 func fitValue(s string) string {
-	if len(s) <= maxValue/len(`\u0000`) || len(unquoted(appendString(nil, s, 2*maxValue))) <= maxValue {
+	if fits(s, maxValue) {
 		return s
 	}
 	return fmt.Sprintf("(omitted: %d bytes, SHA-256 %x)", len(s), sha256.Sum256([]byte(s)))

@@ -44,3 +44,26 @@ func TestChangesSurviveTheLog(t *testing.T) {
 		t.Error("accepted a record that does not fit in a line")
 	}
 }
+
+func TestLongFieldNamesStayDistinct(t *testing.T) {
+	seen := map[string]bool{}
+	for _, start := range []string{
+		strings.Repeat("a", maxString-1), strings.Repeat("a", maxString), strings.Repeat("€", 90), strings.Repeat(`"`, 130),
+	} {
+		for _, name := range []string{start + "1", start + "2"} {
+			var logged Change
+			if err := json.Unmarshal(appendChange(nil, &Change{Field: name}), &logged); err != nil {
+				t.Fatal(err)
+			}
+
+			want, digest := FitField(name)
+			if logged.Field != want || seen[want] {
+				t.Errorf("%s is logged as %s, want the unique name %s", name, logged.Field, want)
+			}
+			if (digest == "") != (len(name) == maxString) {
+				t.Errorf("%s has the digest %q, want one only if it does not fit", name, digest)
+			}
+			seen[want] = true
+		}
+	}
+}

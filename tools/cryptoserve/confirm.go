@@ -123,7 +123,7 @@ func (a *app) promptForWord(ctx context.Context, word string) error {
 	}()
 	select {
 	case text := <-line:
-		if strings.TrimSpace(text) == stripControlChars(word) {
+		if strings.TrimSpace(text) == strings.TrimSpace(stripControlChars(word)) { // a secret's path can end in a space
 			return nil
 		}
 		return errNotConfirmed

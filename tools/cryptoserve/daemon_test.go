@@ -96,7 +96,7 @@ func startDaemon(t testing.TB) (server, dir string) {
 }
 
 // startDaemonIn starts a node in dir, which may hold existing data. The node runs until end is called.
-func startDaemonIn(t testing.TB, dir string) (server string, end func()) {
+func startDaemonIn(t testing.TB, dir string, flags ...string) (server string, end func()) {
 	t.Helper()
 	testenv.Slow(t)
 	testenv.Sequential(t) // the daemon is a separate process, built without the race detector
@@ -109,6 +109,7 @@ func startDaemonIn(t testing.TB, dir string) (server string, end func()) {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(binary, "dev", "--dir", dir, "--listen", "127.0.0.1:0")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Stdout = programs.ToLines()
 	daemon := programs.StartUntilCleanup(t, cmd, syscall.SIGTERM)
 	end = func() {

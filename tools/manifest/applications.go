@@ -57,7 +57,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	p.checkText(path, "description", want.Description, current.Description, entity.ApplicationDescriptionMax)
 	p.checkOneOf(path+".status", want.Status, active, disabled)
 	p.checkVaultPaths(path, &want)
-	p.checkPatternGrants(path, &want)
+	p.checkPatternGrants(path, &want, &current)
 	p.checkEnrollment(path, stored.ID != "", &current, &want)
 	from, to := grantspec.Lists{Contexts: current.Grants}.Specs(), grantspec.Lists{Contexts: want.Grants}.Specs()
 	if len(grantChanges(from, to)) > 0 || len(from) != len(to) {

@@ -2,9 +2,12 @@ package manifest
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
+	"strings"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/grantspec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
@@ -143,7 +146,7 @@ func (p *planner) checkVaultPaths(path string, a *Application) {
 }
 
 // checkPatternGrants applies the server's checks to an application's prefix, secret and signing grants.
-func (p *planner) checkPatternGrants(path string, a *Application) {
+func (p *planner) checkPatternGrants(path string, a, current *Application) {
 	var prefixes []entity.PrefixGrant
 	for _, g := range a.PrefixGrants {
 		prefixes = append(prefixes, entity.PrefixGrant{
@@ -162,12 +165,30 @@ func (p *planner) checkPatternGrants(path string, a *Application) {
 		p.checkContextExists(item(path+".signing_grants", i)+".context", g.Context)
 		signing = append(signing, entity.SigningGrant(g))
 	}
+
+	inUse := func(g entity.SecretGrant) bool {
+		return grantspec.Index(current.grants(), g.Pattern()) >= 0 || p.coversSecret(g)
+	}
 	for _, err := range []error{
-		entity.CheckPrefixGrants(prefixes), entity.CheckSecretGrants(secrets), entity.CheckSigningGrants(signing),
-		entity.CheckKMIPGrants(secrets, p.state.isKMIPStore),
+		entity.CheckPrefixGrants(prefixes), entity.CheckSecretGrants(secrets, inUse),
+		entity.CheckSigningGrants(signing), entity.CheckKMIPGrants(secrets, p.state.isKMIPStore),
 	} {
 		if invalid, ok := errors.AsType[*fault.Error](err); ok {
 			p.reject(path+"."+invalid.Fields[0].Name, "%s", invalid.Fields[0].Detail)
 		}
 	}
+}
+
+// readCoverage asks the node whether a grant covers an existing secret.
+func readCoverage(ctx context.Context, c *client.Client, g entity.SecretGrant) (bool, error) {
+	page := &client.Page{Prefix: strings.TrimSuffix(g.Path, "*")}
+	for entry, err := range c.AllSecrets(ctx, g.Store, page) {
+		if err != nil {
+			return false, err
+		}
+		if g.Covers(g.Store, entry.Path) {
+			return true, nil
+		}
+	}
+	return false, nil
 }

@@ -13,6 +13,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/entity"
 )
 
 // ErrDenied means that the caller's roles do not allow a planned change.
@@ -97,12 +98,14 @@ type planner struct {
 	state    *state
 	caller   wire.WhoAmIResponse
 	rejected func(algorithm string) bool // whether the node's FIPS mode forbids an algorithm for new data
-	readErr  error                       // set if rejected could not ask the node
+	readErr  error                       // set if rejected or coversSecret could not ask the node
 	declared map[[2]string]string
 	bindings []boundWorkload   // the bindings that will exist after the run
 	issuers  map[string]Issuer // the issuers that the changes so far create or update
 	changes  []*Change
 	warnings []string
+
+	coversSecret func(entity.SecretGrant) bool // whether a grant covers an existing secret
 
 	missingContexts map[string]string // the remedy for each declared context that the run cannot create
 	missingIssuers  map[string]bool   // likewise for issuers; the run adds those that the server rejects
@@ -150,6 +153,15 @@ func newPlanner(ctx context.Context, c *client.Client, f *File) (*planner, error
 			p.readErr = fmt.Errorf("list algorithms: %w", err)
 		}
 		return slices.ContainsFunc(list, func(a wire.Algorithm) bool { return a.Name == name && !a.Protect })
+	}
+
+	p.coversSecret = func(g entity.SecretGrant) bool {
+		covers, err := read(ctx, func(ctx context.Context) (bool, error) { return readCoverage(ctx, c, g) })
+		if err != nil && !errors.Is(err, client.ErrNotFound) {
+			p.readErr = fmt.Errorf("list secrets: %w", err)
+			return true // report the failed request instead of the grant
+		}
+		return covers
 	}
 	return p, nil
 }

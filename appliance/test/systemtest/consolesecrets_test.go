@@ -13,7 +13,8 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-// TestConsoleSecrets manages a secret whose path needs escaping, using only the links on the pages.
+// TestConsoleSecrets manages a secret using only the links on the pages. Its path has the maximum length, needs
+// escaping and ends in a space.
 func TestConsoleSecrets(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed", "--vault")
@@ -21,8 +22,9 @@ func TestConsoleSecrets(t *testing.T) {
 	transport := d.transport()
 	t.Cleanup(transport.CloseIdleConnections)
 	app.http.Transport = transport // the OpenAPI document does not describe the Vault-compatible API
-	const name = "secret/shop/a@1 ?<b>"
-	data := "/v1/secret/data/shop/" + url.PathEscape("a@1 ?<b>")
+	leaf := "a@1 ?<b>" + strings.Repeat("x", 234) + " "
+	name := "secret/shop/" + leaf
+	data := "/v1/secret/data/shop/" + url.PathEscape(leaf)
 	requestOK[any](app, http.MethodPost, data, `{"data":{"password":"hunter2"}}`)
 
 	// follow returns the first link on a page that contains the given text.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -113,6 +114,9 @@ func application(a *entity.Application) *object {
 	}
 	for _, g := range a.SecretGrants {
 		set(o, "grants."+g.Pattern(), secretPermissions(g))
+		if _, digest := audit.FitField("grants." + g.Pattern()); digest != "" {
+			set(o, "grant_paths."+digest, g.Pattern()) // the log shortens a field's name, but not its value
+		}
 	}
 	for _, g := range a.SigningGrants {
 		set(o, "grants."+g.Pattern(), "manage-signing")

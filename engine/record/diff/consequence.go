@@ -44,7 +44,7 @@ var consequences = []struct {
 var harmless = []string{
 	"created_at", "created_by", "description", "display_name", "email", "examples", "issued_by", "label", "labels",
 	"message", "password_set_by", "reason", "recovered", "recreated", "revocation_message", "rotate_after",
-	"rotation_days", "rotation_seconds", "set_by",
+	"rotation_days", "rotation_seconds", "set_by", "grant_paths",
 }
 
 // Consequence reports whether the changes of one record can make a request fail. In doubt, they can. If it is known

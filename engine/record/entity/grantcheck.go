@@ -45,12 +45,11 @@ func CheckPrefixGrants(grants []PrefixGrant) error {
 	return nil
 }
 
-// maxSecretPattern is the maximum length of a secret grant's STORE/PATH in bytes. The audit log records the grant in a
-// field name, and truncates field names at 256 bytes.
-const maxSecretPattern = 240
-
 // CheckSecretGrants returns an error for the first invalid secret grant. It does not check that the stores exist.
-func CheckSecretGrants(grants []SecretGrant) error {
+//
+// An asterisk inside a path is an ordinary character, as in certs/*.example.com. Users could take it for a wildcard, so
+// the grant is valid only if inUse reports that it covers a secret or that the application already has it.
+func CheckSecretGrants(grants []SecretGrant, inUse func(SecretGrant) bool) error {
 	if len(grants) > MaxPatternGrants {
 		return fault.BadField("secret_grants", fmt.Sprintf("must have at most %d entries", MaxPatternGrants))
 	}
@@ -68,13 +67,13 @@ func CheckSecretGrants(grants []SecretGrant) error {
 		case g.Path == "" || strings.HasSuffix(g.Path, "/"):
 			return fault.BadField(place+".path", "must name a secret; to cover all secrets under a path, append "+
 				"an asterisk")
-		case len(g.Pattern()) > maxSecretPattern:
-			return fault.BadField(place+".path", fmt.Sprintf("must be at most %d bytes, including the store name and a "+
-				"slash; grant a shorter prefix instead", maxSecretPattern))
 		case pathErr != nil:
 			return fault.BadField(place+".path", pathErr.Error())
-		case strings.Contains(path, "*"):
-			return fault.BadField(place+".path", "may contain an asterisk only at the end")
+		case strings.HasSuffix(g.Path, "**"):
+			return fault.BadField(place+".path", "must not end in two asterisks; one also covers subdirectories")
+		case strings.Contains(path, "*") && !inUse(g):
+			return fault.BadField(place+".path", "may contain an asterisk only at the end, unless an existing secret "+
+				"has one in its path")
 		case slices.ContainsFunc(grants[:i], func(o SecretGrant) bool { return o.Store == g.Store && o.Path == g.Path }):
 			return fault.BadField(place+".path", "is granted twice; merge the two entries")
 		case !g.Read && !g.Write:

@@ -34,11 +34,14 @@ func TestInvalidPatternGrants(t *testing.T) {
 			t.Errorf("%+v: field %q, want %q", c.grants[0], got, c.field)
 		}
 	}
+
+	inUse := func(g SecretGrant) bool { return strings.HasPrefix(g.Path, "*.") }
 	for path, valid := range map[string]bool{
 		"*": true, "a": true, "a/*": true, "a/.*": true, "": false, "a/": false, "/a": false, "a//*": false,
-		"a/../*": false, "*/a": false, "a**": false, strings.Repeat("a", 240): false,
+		"a/../*": false, "*/a": false, "a**": false, "*.example.com": true, "*.**": false,
+		strings.Repeat("a", 252): true, strings.Repeat("a", 253): false,
 	} {
-		if got := field(CheckSecretGrants([]SecretGrant{{Store: "kv", Path: path, Read: true}})); (got == "") != valid {
+		if got := field(CheckSecretGrants([]SecretGrant{{Store: "kv", Path: path, Read: true}}, inUse)); (got == "") != valid {
 			t.Errorf("path %q: field %q", path, got)
 		}
 	}

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/vaultpolicy"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
 )
 
 var errPatternsNeedAdmin = fault.New(fault.Forbidden, "engine.application",
@@ -39,7 +41,12 @@ func (s *Service) checkPatternGrants(subject *rbac.Subject, user *entity.User, n
 			return fault.BadField(fmt.Sprintf("secret_grants[%d].store", i), "is not a secret store"+advice)
 		}
 	}
-	if err := cmp.Or(entity.CheckPrefixGrants(next.Prefixes), entity.CheckSecretGrants(next.Secrets),
+
+	inUse := func(g entity.SecretGrant) bool {
+		held := slices.ContainsFunc(before.Secrets, func(h entity.SecretGrant) bool { return h.Pattern() == g.Pattern() })
+		return held || coversSecret(tenant, g)
+	}
+	if err := cmp.Or(entity.CheckPrefixGrants(next.Prefixes), entity.CheckSecretGrants(next.Secrets, inUse),
 		entity.CheckSigningGrants(next.Signing)); err != nil {
 		return err
 	}
@@ -55,6 +62,19 @@ func (s *Service) checkPatternGrants(subject *rbac.Subject, user *entity.User, n
 		}
 	}
 	return entity.CheckKMIPGrants(next.Secrets, func(store string) bool { return tenant.SecretStore(store).KMIP })
+}
+
+// coversSecret reports whether a grant covers an existing secret.
+func coversSecret(tenant usecase.TenantView, g entity.SecretGrant) bool {
+	prefix, isPrefix := strings.CutSuffix(g.Path, "*")
+	if !isPrefix {
+		return tenant.Secret(g.Store, g.Path) != nil
+	}
+
+	for range tenant.SecretsIn(g.Store, entity.Span{Prefix: prefix}) {
+		return true
+	}
+	return false
 }
 
 // GrantWarnings describes the application's grants that look like the paths of a Vault policy. It does not check the
