@@ -503,6 +503,8 @@ var maxLengths = map[reflect.Type]map[string]int{
 		"created_at":           64,
 		"delete_version_after": 64,
 		"path":                 255,
+		"source":               1024,
+		"source_name":          1024,
 	},
 	reflect.TypeFor[wire.SecretImportVersion](): {
 		"created_at": 64,
@@ -557,8 +559,10 @@ var maxLengths = map[reflect.Type]map[string]int{
 		"to": 64,
 	},
 	reflect.TypeFor[wire.TransitImportRequest](): {
-		"name": 128,
-		"type": 64,
+		"name":        128,
+		"source":      1024,
+		"source_name": 1024,
+		"type":        64,
 	},
 	reflect.TypeFor[wire.TransitImportVersion](): {
 		"created_at": 64,
