@@ -60,6 +60,23 @@ func TestGeneratedKeySignsUntilWithdrawn(t *testing.T) {
 	f.expectResponse(signWithVersion(key, 3), http.StatusConflict, "replaced")
 }
 
+// Canceling the destruction would let the version sign again.
+func TestDeletedVersionIsListedUntilWithdrawn(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	key := f.generateSigningKey()
+
+	f.mustRun("DELETE <private>")
+	if listed := f.State.View().CertifiedVersions(); len(listed) != 1 || listed[0].ID != key.KeyID {
+		t.Errorf("got %d versions, want only the deleted one", len(listed))
+	}
+
+	f.mustRun("POST <first>/withdraw")
+	if left := f.State.View().CertifiedVersions(); len(left) != 0 {
+		t.Errorf("%s is still listed", left[0].ID)
+	}
+}
+
 // The successor's public key may be published before its first signature.
 func TestGeneratedKeyIsDeletedWithoutItsSuccessor(t *testing.T) {
 	t.Parallel()

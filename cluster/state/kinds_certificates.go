@@ -45,4 +45,6 @@ func certificateRecovery() recovery[keys.Certificate] {
 	}
 }
 
-func certifiedKey(v *keys.Version) []string { return keyIf(v.MayCountAsCertified(), v.Tenant) }
+func certifiedKey(v *keys.Version) []string {
+	return keyIf(v.MayCountAsCertified() || v.MayResumeSigning(), v.Tenant)
+}

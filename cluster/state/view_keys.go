@@ -237,10 +237,13 @@ func (t *TenantView) CertificatesFor(context, keySum string) []*keys.Certificate
 	return all[keys.Certificate](t.view.txn, tableCertificates, indexPublicKey, t.id, context, keySum)
 }
 
-// CertifiedVersions returns the key versions of all tenants that keep signing after a rotation.
+// CertifiedVersions returns the key versions of all tenants that keep signing after a rotation, or could if their
+// destruction were canceled.
 func (v *View) CertifiedVersions() []*keys.Version {
 	candidates := all[keys.Version](v.txn, tableVersions, indexCertified+"_prefix")
-	return slices.DeleteFunc(candidates, func(c *keys.Version) bool { return !c.CertifiedIn(v.Tenant(c.Tenant)) })
+	return slices.DeleteFunc(candidates, func(c *keys.Version) bool {
+		return !c.CertifiedIn(v.Tenant(c.Tenant)) && !c.MayResumeSigning()
+	})
 }
 
 // ImportDeleted reports whether an imported secret, or an imported transit key if store is empty, had a name and was

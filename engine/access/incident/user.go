@@ -144,7 +144,7 @@ func approvalItems(tenants []Tenant, u *entity.User, now int64) []Item {
 // versions do not record who changed them. Only the audit log shows who was responsible.
 func adminFollowUps(tenant Tenant, u *entity.User) []Item {
 	id := func(v *keys.Version) string { return v.ID }
-	certified := func(v *keys.Version) bool { return v.CertifiedIn(tenant) }
+	certified := func(v *keys.Version) bool { return v.CertifiedIn(tenant) || v.MayResumeSigning() }
 	versions := tenant.Versions()
 	due := namesWhere(versions, func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)
 	imported := namesWhere(versions, func(v *keys.Version) bool { return v.Imported && v.State == keys.Active }, id)
