@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net/http"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"cryptoserve/api/client"
@@ -144,7 +147,7 @@ func (m *migration) reportLocalOnly(ctx context.Context, mounts []sourceMount, w
 		if i >= 0 {
 			m.checkRemoval(ctx, item, mounts[i], at)
 		} else if wholeServer && !slices.ContainsFunc(mounts, mounted) {
-			m.reportRemoved(item, at)
+			m.checkMountRemoval(ctx, item, path, at)
 		}
 	}
 }
@@ -173,7 +176,7 @@ func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount
 		case here.source != "":
 			item.report(kindOnlyHere, "exists only here, as a copy from "+here.source, "")
 		case here.imported || m.fields.unsupported.Load():
-			item.report(kindOnlyHere, "exists only here", "if the source has removed it: "+removalCommand(at))
+			m.checkUnknownOrigin(ctx, item, mount, at)
 		default:
 			item.report(kindOnlyHere, "exists only here", "")
 		}
@@ -188,18 +191,60 @@ func (m *migration) checkRemoval(ctx context.Context, item *migrationItem, mount
 		return
 	}
 
-	dir := mount.Path
-	if at.isKey() {
-		dir += "keys/"
-	} else if mount.Options.Version == "2" {
-		dir += "metadata/"
+	name := strings.TrimPrefix(item.source, mount.Path)
+	err := m.source.findItem(ctx, mount, name)
+	if !missingAtSource(err) {
+		item.reportUnlisted(err)
+		return
 	}
 
-	err := m.source.get(ctx, dir+strings.TrimPrefix(item.source, mount.Path), "", &struct{}{})
-	if missingAtSource(err) {
+	if path, ok := unescapedName(name); ok {
+		item.source = mount.Path + path
+		m.checkRemoval(ctx, item, mount, at)
+		return
+	}
+	m.reportRemoved(item, at)
+}
+
+// checkMountRemoval reports a copy from a mount that the source did not list.
+func (m *migration) checkMountRemoval(ctx context.Context, item *migrationItem, path string, at destination) {
+	mount := sourceMount{Path: path}
+	if at.isKey() {
+		mount.Type = "transit"
+	} else {
+		mount.Options.Version = strconv.Itoa(m.stores[at.store].KVVersion)
+	}
+
+	err := m.source.findItem(ctx, mount, m.local[at].sourceName)
+	switch {
+	case sourceStatus(err) == http.StatusNotFound: // missingAtSource excludes a missing mount
 		m.reportRemoved(item, at)
-	} else if item.ok(err) {
-		item.problem("exists at the source, which did not list it", "allow the token to list it, and repeat the command")
+	case deniedAtSource(err):
+		item.problem("the source no longer lists its mount, but the token cannot confirm the removal",
+			"allow the token to read that mount's path, or name the mounts to copy")
+	default:
+		item.reportUnlisted(err)
+	}
+}
+
+// checkUnknownOrigin reports an item that may or may not be a copy from a mount.
+func (m *migration) checkUnknownOrigin(ctx context.Context, item *migrationItem, mount sourceMount, at destination) {
+	err := m.source.findItem(ctx, mount, strings.TrimPrefix(item.source, mount.Path))
+	_, listed := m.listed[item.source] // and copied under another name
+	switch {
+	case missingAtSource(err):
+		item.report(kindOnlyHere, "exists only here", "if the source has removed it: "+removalCommand(at))
+	case listed, sourceStatus(err) != 0:
+		item.report(kindOnlyHere, at.String()+" exists here, but is not compared with the source", "")
+	default:
+		item.reportUnlisted(err)
+	}
+}
+
+// reportUnlisted reports an item that the source neither listed nor reported as missing. err is findItem's result.
+func (i *migrationItem) reportUnlisted(err error) {
+	if i.ok(err) {
+		i.problem("exists at the source, which did not list it", "allow the token to list it, and repeat the command")
 	}
 }
 
@@ -225,6 +270,9 @@ func removalCommand(at destination) string {
 	return fmt.Sprintf("cryptoserve secret destroy %s --all --reason removed-at-source", name)
 }
 
+// transitMountPath matches the paths that vault.transit_mounts accepts. Vault accepts more.
+var transitMountPath = regexp.MustCompile(`^\w[\w.-]*(/\w[\w.-]*)*$`)
+
 // reportUnreachable reports the mounts whose items the node does not serve to Vault clients.
 func (m *migration) reportUnreachable(ctx context.Context, mounts []sourceMount, items [][]sourceItem) {
 	used := map[string]sourceMount{}
@@ -240,7 +288,8 @@ func (m *migration) reportUnreachable(ctx context.Context, mounts []sourceMount,
 	served, err := callWithTimeout(ctx, m.app, m.client, (*client.Client).TransitMounts)
 	needed := slices.Clone(served)
 	for name, mount := range used {
-		if !mount.isKV() && !slices.Contains(served, name) {
+		unserved := !mount.isKV() && !slices.Contains(served, name)
+		if unserved && transitMountPath.MatchString(name) {
 			needed = append(needed, name)
 		}
 	}
@@ -259,6 +308,9 @@ func (m *migration) reportUnreachable(ctx context.Context, mounts []sourceMount,
 		case mount.isKV() && slices.ContainsFunc(served, hides):
 			item.report(kindUnreachable, "clients cannot reach it, because a path in vault.transit_mounts hides its store",
 				"choose another store with --rename")
+		case !mount.isKV() && !transitMountPath.MatchString(name):
+			item.report(kindUnreachable, "clients cannot reach it, because vault.transit_mounts does not accept its path",
+				"switch its clients to a path in vault.transit_mounts; each one serves every key")
 		case !mount.isKV() && !slices.Contains(served, name):
 			setting := reportArgument("vault.transit_mounts=[" + strings.Join(needed, ",") + "]")
 			item.report(kindUnreachable, "clients cannot reach it, because vault.transit_mounts lacks its path",

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"cryptoserve/api/interview"
 	"cryptoserve/engine/format/transitbackup"
 	"cryptoserve/engine/record/entity"
 )
@@ -43,7 +42,7 @@ func (m *migration) copyKey(ctx context.Context, item *migrationItem, mount sour
 		return err
 	}
 
-	configure := "vault write " + interview.ShellQuote(mount.Path+"keys/"+name+"/config")
+	configure := vaultWriteCommand(mount.Path + "keys/" + name + "/config")
 	if described.Rotation > 0 {
 		item.report(kindRotation, "the key still rotates at the source, and its auto_rotate_period is not copied",
 			configure+" auto_rotate_period=0")

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
@@ -79,7 +78,7 @@ func (m *migration) copyStore(ctx context.Context, mount sourceMount, secrets []
 		s.lifetime = max(config.lifetime(), 0)
 	} else if s.versioned && config.MaxVersions == 0 {
 		item.report(kindVersionLimit, "without max_versions, the source keeps 10 versions of a secret, but the store keeps all",
-			"to keep the limit, after the cutover: vault write "+reportArgument(mount.Path+"config")+" max_versions=10")
+			"to keep the limit, after the cutover: "+vaultWriteCommand(s.store+"/config")+" max_versions=10")
 	}
 	s.copySecrets(ctx, secrets)
 }
@@ -189,10 +188,8 @@ func (s *storeCopy) copyVersions(ctx context.Context, item *migrationItem, path,
 			fmt.Sprintf("add %d in clients that request a version by its number", item.offset))
 	}
 	if slices.Sort(deleted); len(deleted) > 0 {
-		undelete := fmt.Sprintf("vault kv undelete -mount=%s -versions=%s %s", reportArgument(s.mount.name()),
-			commaSeparated(deleted), reportArgument(path))
 		item.report(kindDeletedVersion, "deleted or expired at the source, so only the number is kept",
-			"to keep the value: "+undelete, deleted...)
+			"to keep the value: "+undeleteCommand(s.mount, path, deleted), deleted...)
 	}
 	if len(meta.Versions) < int(meta.Current) {
 		s.reportStale(ctx, item, target, &meta, oldest)
@@ -225,10 +222,7 @@ func (s *storeCopy) send(ctx context.Context, item *migrationItem, request wire.
 	request.Update = s.update
 	request.Adopt = s.adopt
 	request.Source = s.sourceID(s.mount)
-	request.SourceName = strings.TrimPrefix(item.source, s.mount.Path)
-	if strings.ContainsFunc(request.SourceName, unicode.IsControl) { // --rename lets such a path migrate
-		request.SourceName = escapePath(request.SourceName)
-	}
+	request.SourceName = recordedName(strings.TrimPrefix(item.source, s.mount.Path))
 
 	result, err := s.post(ctx, request, s.report.DryRun)
 	if err != nil {
@@ -301,8 +295,8 @@ func (s *storeCopy) reportStale(ctx context.Context, item *migrationItem, target
 	}
 
 	if len(stale) > 0 {
-		fix := fmt.Sprintf("unless it was written here, an administrator can run 'cryptoserve secret delete %s "+
-			"--versions %s'", reportArgument(s.store+"/"+target), commaSeparated(numbersHere))
+		fix := fmt.Sprintf("unless it was written here, as an administrator: cryptoserve secret delete %s --versions %s",
+			reportArgument(s.store+"/"+target), commaSeparated(numbersHere))
 		item.report(kind, "readable here, but no longer at the source", fix, stale...)
 	}
 }

@@ -7,11 +7,9 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"cryptoserve/api/interview"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -230,16 +228,6 @@ func (m *migration) printReport(stopped error) error {
 	}
 	r.Complete = result == nil
 	return cmp.Or(m.app.show(&streamSink{out: m.app.stdout}, r, r.write), result)
-}
-
-// reportArgument quotes an argument of a command in the report. It escapes unprintable characters, because the text
-// omits them, and the command would then name another secret.
-func reportArgument(s string) string {
-	if stripControlChars(s) == s {
-		return interview.ShellQuote(s)
-	}
-	quoted := strconv.Quote(s)
-	return "$'" + strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`) + "'"
 }
 
 // reportSection returns the lines for a list of entries, or none if it is empty.

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"unicode"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
@@ -38,6 +39,20 @@ func (m *migration) recordedMount(source string) (string, bool) {
 	escaped, ok := strings.CutPrefix(source, m.sourcePrefix())
 	name, err := url.PathUnescape(escaped)
 	return name + "/", ok && err == nil
+}
+
+// recordedName returns the name that is recorded for a path of the source.
+func recordedName(path string) string {
+	if strings.ContainsFunc(path, unicode.IsControl) { // --rename lets such a path migrate
+		return escapePath(path)
+	}
+	return path
+}
+
+// unescapedName returns the other path that a recorded name can stand for, if there is one.
+func unescapedName(name string) (string, bool) {
+	path, err := url.PathUnescape(name)
+	return path, err == nil && path != name && recordedName(path) == name
 }
 
 func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath() }

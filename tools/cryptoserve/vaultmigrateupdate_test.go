@@ -3,8 +3,12 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
+	"strings"
 	"testing"
+
+	"cryptoserve/api/wire"
 )
 
 func TestMigrationToAnOlderServer(t *testing.T) {
@@ -55,10 +59,72 @@ func TestMigrationReportStartsWithBlockers(t *testing.T) {
 }
 
 func TestMigrationCommandsNameTheExactSecret(t *testing.T) {
-	for path, argument := range map[string]string{"a b*": `'kv/a b*'`, "d\u200bb's": `$'kv/d\u200bb\'s'`} {
+	for path, argument := range map[string]string{"a b*": `'kv/a b*'`, "d\u200bb's": `$'kv/d\342\200\213b\047s'`} {
 		want := "cryptoserve secret destroy " + argument + " --all --reason removed-at-source"
 		if got := stripControlChars(removalCommand(destination{"kv", path})); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
+}
+
+func TestMigrationUndeletesTheExactSecret(t *testing.T) {
+	for path, want := range map[string]string{
+		"a b": "vault kv undelete -mount=kv -versions=1,2 'a b'",
+		"-a":  "vault write kv/undelete/-a versions=1,2",
+		" a":  "vault write 'kv/undelete/ a' versions=1,2",
+		"a ":  "vault write '/kv/undelete/a /' versions=1,2",
+	} {
+		if got := undeleteCommand(sourceMount{Path: "kv/"}, path, []uint32{1, 2}); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestMigrationLimitsTheRenamedStore(t *testing.T) {
+	b := newMigrationBench(t, fakeSource(oneSecret))
+	b.run(t, exitIncomplete, "vault write legacy/config max_versions=10", "--dry-run", "--rename", "kv=legacy")
+}
+
+func TestMigrationConfirmsEachRemoval(t *testing.T) {
+	const server = "https://source.invalid mount "
+	mounts := []sourceMount{{Path: "kv/", Type: "kv"}, {Path: "transit/", Type: "transit"}}
+
+	for uri, c := range map[string]struct{ store, source, name string }{
+		"kv/a":           {"kv", server + "kv", "a"},
+		"kv/a%09":        {"kv", server + "kv", "a\t"},
+		"kv/a%2509":      {"kv", server + "kv", "a%09"},
+		"old/metadata/a": {"old", server + "old", "a"},
+		"old/keys/a":     {"", server + "old", "a"},
+		"transit/keys/a": {},
+	} {
+		for _, response := range []string{"{}", "403", "404"} {
+			m := &migration{stopped: t.Context().Err, stop: func(err error) { t.Error(err) }}
+			m.stores = map[string]wire.SecretStore{"old": {KVVersion: 2}}
+			m.local = map[destination]localItem{
+				{c.store, "a"}: {imported: true, source: c.source, sourceName: recordedName(c.name)},
+			}
+			m.source = openMemorySource(t, func(r *http.Request, _ http.Header) (int, string) {
+				w := httptest.NewRecorder()
+				fakeSource(uri+" "+response)(w, r)
+				return w.Code, w.Body.String()
+			})
+
+			m.reportLocalOnly(t.Context(), mounts, true)
+
+			entries := len(m.report.Problems) + len(m.report.Notes)
+			advised := strings.Contains(fmt.Sprint(m.report), removalCommand(destination{c.store, "a"}))
+			if entries != 1 || advised != (response == "404") {
+				t.Errorf("%s returns %s: got %+v, want one entry, with a command only for 404", uri, response, m.report)
+			}
+		}
+	}
+}
+
+func TestMigrationAdvisesOnlyValidTransitMounts(t *testing.T) {
+	b := newMigrationBench(t, fakeSource(`sys/mounts {"a,b/":{"type":"transit"},"eu/":{"type":"transit"}}
+		a,b/keys?list=true {"keys":["a"]}
+		eu/keys?list=true {"keys":["b"]}`))
+
+	b.run(t, exitIncomplete, "'vault.transit_mounts=[eu]'")
+	b.run(t, exitIncomplete, "a,b/: clients cannot reach it, because vault.transit_mounts does not accept")
 }

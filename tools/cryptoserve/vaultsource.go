@@ -185,6 +185,17 @@ func (m sourceMount) name() string { return strings.TrimSuffix(m.Path, "/") }
 
 func (m sourceMount) isKV() bool { return m.Type == "kv" || m.Type == "generic" }
 
+// findItem returns nil if a mount has a secret or key.
+func (s *vaultSource) findItem(ctx context.Context, mount sourceMount, name string) error {
+	dir := mount.Path
+	if mount.Type == "transit" {
+		dir += "keys/"
+	} else if mount.Options.Version == "2" {
+		dir += "metadata/"
+	}
+	return s.get(ctx, dir+name, "", new(struct{}))
+}
+
 // mounts returns the mounts that contain the given paths, or else all that hold a user's data.
 func (s *vaultSource) mounts(ctx context.Context, paths []string) (list []sourceMount, err error) {
 	for _, path := range paths {

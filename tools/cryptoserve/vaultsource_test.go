@@ -122,6 +122,8 @@ func TestSourceFailures(t *testing.T) {
 		"no entry":       {status: 404, lasts: long, body: `{"errors":[]}`, want: "missing"},
 		"no mount":       {status: 404, lasts: long, body: `{"errors":["no handler for route"]}`, want: "item:"},
 		"proxy's page":   {status: 404, lasts: long, body: "<html>", want: "item:"},
+		"proxy's JSON":   {status: 404, lasts: long, body: `{"message":"no route"}`, want: "item:"},
+		"deleted entry":  {status: 404, lasts: long, body: `{"data":{"data":null}}`, want: "missing"},
 		"wrapped result": {status: 200, lasts: long, body: `{"data":null}`, want: "item:"},
 		"sealed": {
 			status: 503, lasts: long, body: `{"errors":["Vault is sealed"]}`,

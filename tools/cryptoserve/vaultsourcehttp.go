@@ -134,8 +134,13 @@ func (s *vaultSource) connectionError(err error) error {
 
 // responseError classifies an unsuccessful response. The temporary statuses are those that Vault's client retries.
 func (s *vaultSource) responseError(path string, response *http.Response, body []byte) error {
-	var envelope struct{ Errors []string }
-	fromVault := len(body) == 0 || json.Unmarshal(body, &envelope) == nil
+	var envelope struct {
+		Errors []string
+		Data   json.RawMessage // the metadata of a deleted version
+	}
+	parsed := json.Unmarshal(body, &envelope) == nil
+	hasEnvelope := parsed && (envelope.Errors != nil || envelope.Data != nil)
+	fromVault := len(body) == 0 || hasEnvelope
 
 	status := response.StatusCode
 	words := strings.Fields(strings.Join(envelope.Errors, "; "))

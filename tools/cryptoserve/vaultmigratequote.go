@@ -1,0 +1,49 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"cryptoserve/api/interview"
+)
+
+// reportArgument quotes an argument of a command in the report. It escapes unprintable characters, because the text
+// omits them, and the command would then name another secret.
+func reportArgument(s string) string {
+	if stripControlChars(s) == s {
+		return interview.ShellQuote(s)
+	}
+
+	// Octal escapes work in every locale, and cannot end the quotation in a shell that lacks $'...'.
+	var escaped strings.Builder
+	for _, b := range []byte(s) {
+		printable := b >= ' ' && b <= '~'
+		if printable && b != '\'' && b != '\\' {
+			escaped.WriteByte(b)
+		} else {
+			fmt.Fprintf(&escaped, `\%03o`, b)
+		}
+	}
+	return "$'" + escaped.String() + "'"
+}
+
+// misreadByVault reports whether Vault's CLI would take a path for a flag, or trim it to another path.
+func misreadByVault(path string) bool {
+	return strings.HasPrefix(path, "-") || strings.TrimSpace(path) != path
+}
+
+// vaultWriteCommand returns the start of a command that writes to exactly the given path.
+func vaultWriteCommand(path string) string {
+	if misreadByVault(path) {
+		path = "/" + path + "/" // Vault's CLI trims these instead
+	}
+	return "vault write " + reportArgument(path)
+}
+
+func undeleteCommand(mount sourceMount, path string, versions []uint32) string {
+	numbers := commaSeparated(versions)
+	if misreadByVault(path) {
+		return vaultWriteCommand(mount.Path+"undelete/"+path) + " versions=" + numbers
+	}
+	return fmt.Sprintf("vault kv undelete -mount=%s -versions=%s %s", reportArgument(mount.name()), numbers, reportArgument(path))
+}
