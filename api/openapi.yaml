@@ -13624,7 +13624,7 @@ components:
           type: string
           x-extensible-enum: [none, warn, enforce]
           description: How to handle an operation that violates the policy.
-        contexts: { type: array, items: { type: string, maxLength: 128 }, description: "The contexts that the policy applies to. If empty or omitted, it applies to all." }
+        contexts: { type: array, items: { type: string, maxLength: 64 }, description: "The contexts that the policy applies to. If empty or omitted, it applies to all." }
         operations:
           type: array
           items: { type: string, maxLength: 64 }

@@ -125,7 +125,7 @@ func TestDaemonManagesLongestNames(t *testing.T) {
 	key := strings.Repeat("k", entity.ContextNameMax)
 	n.vault(200, "POST", "transit/keys/"+key, "{}")
 	n.cli(0, "app", "grant", "long", key+"*", "--encrypt")
-	n.cli(0, "policy", "create", "long", "--expression", "true", "--context", key)
+	n.cli(0, "policy", "create", "long", "--expression", `context.name != "`+key+`"`)
 
 	n.checkLiteralAsterisk()
 }

@@ -18,6 +18,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
+// policyContextNameMax is the longest context name that released clients expect in a policy.
+const policyContextNameMax = 64
+
 // PolicySpec describes a policy.
 type PolicySpec struct {
 	Name        string
@@ -179,6 +182,10 @@ func (s *Service) newPolicy(
 	for _, name := range spec.Contexts {
 		if !entity.ValidContextName(name) || tenant.Context(name) == nil && !slices.Contains(before.Contexts, name) {
 			return nil, fault.BadField("contexts", "contains a context that does not exist")
+		}
+		if len(name) > policyContextNameMax {
+			return nil, fault.BadField("contexts", "contains a name of more than 64 characters; "+
+				"omit the list, and compare context.name in the expression instead")
 		}
 	}
 	for _, name := range spec.Operations {

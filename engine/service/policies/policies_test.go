@@ -530,10 +530,13 @@ func TestRulesSeeRows(t *testing.T) {
 	}
 }
 
-func TestPolicySelectsLongestContextName(t *testing.T) {
+func TestPolicyRejectsLongContextName(t *testing.T) {
 	t.Parallel()
-	w, name := testbed.New(t), strings.Repeat("a", entity.ContextNameMax)
+	w, name := testbed.New(t), strings.Repeat("a", 65)
 	w.Check(testbed.ErrorOf(w.Engine.Contexts.CreateContext(t.Context(), w.Owner(), contexts.ContextSpec{Name: name})))
 	spec := policies.PolicySpec{Name: "long", Expression: "true", Enforcement: entity.EnforceNone, Contexts: []string{name}}
-	w.Check(testbed.ErrorOf(w.Engine.Policies.CreatePolicy(t.Context(), w.Owner(), spec)))
+	_, err := w.Engine.Policies.CreatePolicy(t.Context(), w.Owner(), spec)
+	if f, ok := errors.AsType[*fault.Error](err); !ok || len(f.Fields) != 1 || !strings.Contains(f.Fields[0].Detail, "context.name") {
+		t.Errorf("got %v, want advice to use context.name", err)
+	}
 }
