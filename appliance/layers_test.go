@@ -91,6 +91,7 @@ var owners = map[string][]string{
 	"github.com/go-webauthn/webauthn/protocol":       {"api/server/passkey"},
 	"cel.dev/cel-go/cel":                             {"engine/access/rules"},
 	"github.com/yuin/goldmark":                       {"appliance/console/manual"},
+	"golang.org/x/crypto/ssh":                        {"engine/sys/certfile"},
 	"github.com/smallstep/pkcs7":                     {"engine/sys/certfile"},
 	"software.sslmate.com/src/go-pkcs12":             {"engine/sys/certfile"},
 	"github.com/minio/minio-go/v7":                   {"engine/backupfile"},

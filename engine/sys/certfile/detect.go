@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"cryptoserve/engine/sys/userfile"
 )
@@ -72,11 +73,13 @@ func eachContainer(data []byte, visit func(f *Format, der []byte)) {
 		return
 	}
 
-	if found(detectText(text), nil) {
+	if found(detectText(text), nil) || !utf8.Valid(text) {
 		return
 	}
-	if der, err := decodeBase64(text); err == nil {
-		defer clear(der)
+
+	der, err := decodeBase64(text)
+	defer clear(der)
+	if err == nil {
 		found(detectBinary(der), der)
 	}
 }
@@ -153,7 +156,14 @@ const (
 
 const sequenceTag = 0x30
 
+// rawKeyBytes is the size of an X25519 or AES-256 key, which can start with any bytes. Key containers are longer.
+const rawKeyBytes = 32
+
 func detectBinary(data []byte) *Format {
+	if len(data) == rawKeyBytes {
+		return nil
+	}
+
 	for magic, f := range magicNumbers {
 		if bytes.HasPrefix(data, []byte(magic)) {
 			return f
