@@ -108,7 +108,10 @@ func (a *app) warnOfContainer(data []byte, e keyEncoding) bool {
 		return false
 	}
 
-	a.note("warning: the key file is %s, not a raw key, and no key is extracted from it; check the file and the "+
-		"algorithm, or use --encoding raw to confirm that its exact bytes are the key", format.Name)
+	advice := "check the file and the algorithm"
+	if e == "" { // replacing another encoding would change the key
+		advice += ", or use --encoding raw to confirm that its exact bytes are the key"
+	}
+	a.note("warning: the key file is %s, not a raw key, and no key is extracted from it; %s", format.Name, advice)
 	return true
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"unicode"
+
+	"cryptoserve/engine/sys/certfile"
 )
 
 // table is the human-readable form of a response: rows of aligned cells. A single object is shown as label and value
@@ -102,6 +104,9 @@ func (a *app) note(format string, args ...any) {
 // warn prints each distinct server warning once, because the requests of one command repeat them.
 func (a *app) warn(warnings []string) {
 	for _, warning := range warnings {
+		if certfile.IsRawKeyWarning(warning) { // warnOfContainer has warned, or the user has confirmed the key
+			continue
+		}
 		if _, repeated := a.warned.LoadOrStore(warning, true); !repeated {
 			a.note("server warning: %s", stripControlChars(warning))
 		}

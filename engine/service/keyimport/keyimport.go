@@ -108,52 +108,67 @@ type ImportRequest struct {
 // ImportKey imports a wrapped key. If a named key that matches spec already exists, the imported key becomes its new
 // version. Otherwise ImportKey creates a named key.
 func (s *Service) ImportKey(ctx context.Context, c *usecase.Call, spec namedkeys.KeySpec, in ImportRequest) (namedkeys.KeyInfo, error) {
-	fill := func(o *keys.NamedKey, v *keys.Version) (string, error) {
-		return in.Import, s.importMaterial(ctx, o, v, in)
+	var warnings []string
+	fill := func(o *keys.NamedKey, v *keys.Version) (_ string, err error) {
+		warnings, err = s.importMaterial(ctx, o, v, in)
+		return in.Import, err
 	}
+	withWarnings := func(info namedkeys.KeyInfo, err error) (namedkeys.KeyInfo, error) {
+		if err == nil {
+			info.Warnings = append(info.Warnings, warnings...)
+		}
+		return info, err
+	}
+
 	if c.Subject != nil && keys.ValidName(spec.Name) {
 		if o := s.store.View().Tenant(c.Subject.Tenant).NamedKey(spec.Name); o != nil && namedkeys.SpecMatchesKey(o, spec) {
-			return s.namedKeys.AddKeyVersion(ctx, c, rbac.ImportKey, spec.Name, fill)
+			return withWarnings(s.namedKeys.AddKeyVersion(ctx, c, rbac.ImportKey, spec.Name, fill))
 		}
 	}
-	return s.namedKeys.AddKey(ctx, c, rbac.ImportKey, spec, fill)
+	return withWarnings(s.namedKeys.AddKey(ctx, c, rbac.ImportKey, spec, fill))
 }
 
 // importMaterial unwraps the key in an import request and stores it in v.
-func (s *Service) importMaterial(ctx context.Context, o *keys.NamedKey, v *keys.Version, in ImportRequest) error {
+func (s *Service) importMaterial(
+	ctx context.Context, o *keys.NamedKey, v *keys.Version, in ImportRequest,
+) (warnings []string, err error) {
 	row, ok := algs.Lookup(o.Algorithm)
 	if !ok {
-		return fault.New(fault.AlgorithmDisallowed, "engine.key", "this node does not support the key's algorithm")
+		return nil, fault.New(fault.AlgorithmDisallowed, "engine.key", "this node does not support the key's algorithm")
 	}
 	if err := s.fips.Check(fipsgate.ProtectedBy(row, o.Protection), algs.Protect); err != nil {
-		return err
+		return nil, err
 	}
 	pair, err := s.PendingImport(s.store.View().Tenant(o.Tenant), in.Import)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if pair.Protection != o.Protection {
-		return fault.New(fault.Conflict, "engine.import",
+		return nil, fault.New(fault.Conflict, "engine.import",
 			"the key must have the same protection as the import, which was started with protection "+pair.Protection.String())
 	}
 	v.Imported = true
 	if o.Protection == keys.HSM {
-		return s.importIntoHSM(ctx, row, v, pair, in)
+		return nil, s.importIntoHSM(ctx, row, v, pair, in)
 	}
 	if err := s.fips.Check(algs.KeyWrap, algs.Protect); err != nil {
-		return err
+		return nil, err
 	}
 	end, err := s.admission.SlowWork(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer end()
 	key, err := s.unwrapImported(ctx, pair, in.Wrapped)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer key.Destroy()
-	return s.importOnHost(ctx, row, v, key)
+
+	if row.Class == algs.ClassMAC {
+		warnings = certfile.RawKeyWarnings(key.Reveal())
+	}
+	return warnings, s.importOnHost(ctx, row, v, key)
 }
 
 // checkHashRestriction rejects a key that is restricted to one hash function if the cluster may still contain older

@@ -3,6 +3,7 @@ package keyops
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
@@ -12,6 +13,7 @@ import (
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/usecase"
 )
 
@@ -42,7 +44,7 @@ func (s *Service) Hash(ctx context.Context, c *usecase.Call, algorithm string, d
 func (s *Service) DeriveKey(ctx context.Context, c *usecase.Call, algorithm string, params *kdf.Params) (ComputeResult, error) {
 	r := c.Begin(rbac.DeriveKey)
 	r.In = len(params.Secret)
-	return s.compute(ctx, c, &r, rbac.DeriveKey, algorithm, func(row algs.Row) ([]byte, error) {
+	out, err := s.compute(ctx, c, &r, rbac.DeriveKey, algorithm, func(row algs.Row) ([]byte, error) {
 		params.Cost = cmp.Or(params.Cost, kdf.DefaultCost(row.Name))
 		if (s.fips.Policy.Mode == algs.Enabled || s.fips.Policy.Enforced && row.Approval == algs.Approved) && !kdf.Approved(row.Name, params) {
 			if err := kdf.Check(row.Name, params); err != nil {
@@ -54,6 +56,12 @@ func (s *Service) DeriveKey(ctx context.Context, c *usecase.Call, algorithm stri
 		}
 		return kdf.Derive(quota.WithCaller(ctx, c.Caller()), row.Name, params)
 	}, algs.ClassKDF, algs.ClassPassword)
+	if err != nil {
+		return ComputeResult{}, err
+	}
+
+	out.Warnings = append(slices.Clip(out.Warnings), certfile.RawKeyWarnings(params.Secret)...)
+	return out, nil
 }
 
 // compute authorizes, runs and audits an operation that uses no stored key.
