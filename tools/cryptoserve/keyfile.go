@@ -87,7 +87,8 @@ func (o *keyFileOption) privateKey(ctx context.Context, a *app, data []byte) (ke
 	}
 	if err == nil && certfile.HasCertificates(data) {
 		a.note("the file's certificates are not imported; for a signing key, store them with " +
-			"'cryptoserve key certificate store KEY FILE'")
+			"'cryptoserve key certificate store KEY FILE'; if a PKCS#12 file has a password, first extract them with " +
+			"'openssl pkcs12 -in FILE -nokeys'")
 	}
 	return key, err
 }

@@ -187,7 +187,8 @@ func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount
 // checkRemoval reports a copy that was not compared. It asks the source first, because a policy can filter its lists.
 func (m *migration) checkRemoval(ctx context.Context, item *migrationItem, mount sourceMount, at destination) {
 	if _, listed := m.listed[item.source]; listed {
-		item.report(kindOnlyHere, "its earlier copy "+at.String()+" is not compared", "repeat that copy's --rename")
+		item.report(kindOnlyHere, "its earlier copy "+at.String()+" is not compared",
+			"if clients use that copy, repeat the command with the same --rename flags as for that copy, if any")
 		return
 	}
 

@@ -160,7 +160,7 @@ func (m *migration) reportKeyDifferences(item *migrationItem, f backupFile, resu
 
 	if result.LatestVersion > key.Versions[len(key.Versions)-1].Number {
 		item.report(kindDiffers, fmt.Sprintf("the key was rotated here, and the source lacks its version %d",
-			result.LatestVersion), "")
+			result.LatestVersion), "keep it if no client will return to the source, which cannot read that version's output")
 	}
 	if here.disabled {
 		item.report(kindDiffers, "the key is disabled here", fmt.Sprintf("cryptoserve context enable %s", key.Name))

@@ -234,7 +234,8 @@ func (s *storeCopy) send(ctx context.Context, item *migrationItem, request wire.
 	item.record(result.Changed, existed)
 	item.offset = max(item.offset, result.VersionOffset)
 	if result.ReplacedVersion != 0 && !s.versioned {
-		item.report(kindReplaced, fmt.Sprintf("the value has changed; version %d here keeps the old one", result.ReplacedVersion),
+		item.report(kindReplaced, fmt.Sprintf("the value has changed; version %d here keeps the old one until it is erased",
+			result.ReplacedVersion),
 			fmt.Sprintf("to recover it: cryptoserve secret cancel-destroy %s --versions %d",
 				reportArgument(to.String()), result.ReplacedVersion))
 	}
@@ -248,9 +249,25 @@ func (s *storeCopy) send(ctx context.Context, item *migrationItem, request wire.
 
 	item.ok(conflictError(result.MetadataConflict))
 	for _, difference := range result.Differences {
-		item.differs(kindDiffers, difference, "")
+		item.differs(kindDiffers, difference, settingsAdvice(difference, s.store, &request))
 	}
 	return nil
+}
+
+// settingsAdvice returns the fix for a difference in the settings of a store or secret, and nothing for any other.
+func settingsAdvice(difference, store string, source *wire.SecretImportRequest) string {
+	if !strings.HasPrefix(difference, "the settings here differ") {
+		return ""
+	}
+
+	path := store + "/config"
+	if source.Path != "" {
+		path = store + "/metadata/" + source.Path
+	}
+	lifetime := reportArgument(cmp.Or(source.DeleteVersionAfter, "0s"))
+	return fmt.Sprintf("limits can destroy or expire versions; to apply the source's settings, with the appliance's "+
+		"VAULT_* variables: %s cas_required=%t max_versions=%d delete_version_after=%s",
+		vaultWriteCommand(path), source.RequireCAS, source.MaxVersions, lifetime)
 }
 
 func (s *storeCopy) post(

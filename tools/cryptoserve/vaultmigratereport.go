@@ -272,6 +272,12 @@ func (r *migrationReport) write(w io.Writer) error {
 		reportSection("Notes", r.Notes),
 	)
 
+	onlyHistoryDiffers := blocking == 0 && len(r.Problems) > 0
+	finished := r.Stopped == "" && !r.DryRun
+	if onlyHistoryDiffers && finished {
+		lines = append(lines, "none of these entries blocks the cutover")
+	}
+
 	copied, created := "copied and verified", "stores created: "
 	if r.DryRun {
 		copied, created = "would be copied", "stores to create, as an owner: "
