@@ -3,24 +3,32 @@
 package vmtest
 
 import (
-	"crypto/sha256"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
+	"io"
 	"regexp"
-	"strings"
-
-	"cryptoserve/api/client"
-	"cryptoserve/engine/record/entity"
 )
 
 var (
 	setupCode   = regexp.MustCompile(`Setup code: \S+`)
 	setupBanner = regexp.MustCompile(
-		`Console URL: https://[\d.]+:8443/\s+Certificate fingerprint:\s+([0-9a-f ]+)\s+Setup code: (\S+)\s`)
+		`Console URL: https://([\d.]+):8443/\s+Certificate fingerprint:\s+([0-9a-f ]+)\s+Setup code: (\S+)\s`)
 	readyBanner = regexp.MustCompile(`This node is set up`)
+	timeBanner  = regexp.MustCompile(`Time: [\d-]+ [\d:]+ UTC \(NOT synchronized\)`)
+	loginPrompt = regexp.MustCompile(`\S+ login: `)
+	hostMenu    = regexp.MustCompile(`Host menu`)
 	bootMessage = regexp.MustCompile(`Welcome to .*Debian`)
+
+	bootFailure     = regexp.MustCompile(`Kernel panic.*|\(initramfs\)|emergency mode|Failed to start .*`)
+	controlSequence = regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]|[()].)?|[\r\x0e\x0f]`)
 )
+
+func plainText(output string) string { return controlSequence.ReplaceAllString(output, "") }
+
+func (m *machine) consoleTail() string {
+	// Redact first, because the cut could separate a code from its label.
+	text := setupCode.ReplaceAllString(plainText(m.qemu.Output.String()), "[setup code]")
+	return text[max(0, len(text)-4000):]
+}
 
 // awaitConsole waits for new output on the serial console, and returns the submatches.
 func (m *machine) awaitConsole(pattern *regexp.Regexp) (match []string) {
@@ -30,43 +38,26 @@ func (m *machine) awaitConsole(pattern *regexp.Regexp) (match []string) {
 		if match = pattern.FindStringSubmatch(text); match == nil {
 			return fmt.Errorf("the serial console does not show %q", pattern)
 		}
+
 		m.consumed += pattern.FindStringIndex(text)[1]
 		return nil
 	})
 	return match
 }
 
-// setupAccess is what an operator has after reading the console.
-type setupAccess struct {
-	code   string
-	tlsKey string
-	client *client.Client
+// answerConsole waits for a prompt on the serial console, and types there.
+func (m *machine) answerConsole(prompt, keys string) {
+	m.t.Helper()
+	m.awaitConsole(regexp.MustCompile(prompt))
+
+	_, err := io.WriteString(m.serial, keys)
+	m.check(err)
 }
 
-// awaitSetup waits for a code other than previous, and verifies the node's certificate against the console.
-func (m *machine) awaitSetup(previous string) setupAccess {
+// checkNeverShown checks the serial console's output since the machine was powered on.
+func (m *machine) checkNeverShown(pattern *regexp.Regexp) {
 	m.t.Helper()
-	shown := m.awaitConsole(setupBanner)
-	for shown[2] == previous {
-		shown = m.awaitConsole(setupBanner)
+	if pattern.MatchString(m.qemu.Output.String()) {
+		m.t.Errorf("%s: the serial console has shown %q, want it withheld", m.name, pattern)
 	}
-	fingerprint, code := shown[1], shown[2]
-	m.awaitRoot("grep -q " + code + " /dev/vcs1") // the screen
-
-	conn, err := tls.Dial("tcp", m.api, &tls.Config{InsecureSkipVerify: true})
-	m.check(err)
-	defer conn.Close()
-	certificate := conn.ConnectionState().PeerCertificates[0]
-	if got := entity.FormatFingerprint(sha256.Sum256(certificate.Raw)); got != fingerprint {
-		m.t.Fatalf("the certificate's fingerprint is %s, want the console's %s", got, fingerprint)
-	}
-	roots := x509.NewCertPool()
-	roots.AddCert(certificate)
-	c, err := client.New(client.Config{
-		Server: "https://" + strings.Replace(m.api, "127.0.0.1", "localhost", 1),
-		Roots:  roots, Token: client.StaticToken(code), Timeout: patience,
-	})
-	m.check(err)
-	m.t.Cleanup(c.CloseIdleConnections)
-	return setupAccess{code: code, tlsKey: string(certificate.RawSubjectPublicKeyInfo), client: c}
 }

@@ -3,11 +3,13 @@
 package vmtest
 
 import (
-	"flag"
+	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,98 +18,114 @@ import (
 	"cryptoserve/appliance/test/programs"
 )
 
-var image = flag.String("image", "", "absolute path of the qcow2 image")
-
 // patience limits each wait. An emulated boot takes minutes on a busy host.
-const patience = 20 * time.Minute
+const patience = 15 * time.Minute
 
-const userData = `#cloud-config
-ssh_authorized_keys: [%q]
-bootcmd: ["sed -i 's/^#names:.*/names: [%s, localhost]/' /etc/cryptoserve/config.yaml"]
-ntp: {servers: [127.0.0.1]}
-`
+var (
+	// Linux leaves an ISA display in text mode, in which the test can read it.
+	biosAndVirtio = []string{"-machine", "pc", "-device", "isa-vga", "-device", "virtio-blk-pci,drive=root,bootindex=0"}
+	uefiAndSATA   = []string{
+		"-machine", "q35", "-bios", "/usr/share/ovmf/OVMF.fd", "-vga", "std", "-device", "ide-hd,drive=root,bootindex=0",
+	}
+)
 
-const networkConfig = `version: 2
-ethernets:
-  forwarded:
-    match: {macaddress: "52:54:00:00:00:01"}
-    dhcp4: true
-  cluster:
-    match: {macaddress: %q}
-    addresses: [%s/24]
-`
-
-// machine is a running copy of the image.
+// machine is a copy of an image.
 type machine struct {
+	port
 	t        *testing.T
 	dir      string
-	address  string // on the link between the two machines
-	api, ssh string // forwarded loopback addresses
+	hardware []string
 	qemu     *programs.Process
+	serial   io.Writer
 	consumed int // bytes of serial output that awaitConsole has passed
+	pictures int // screenshots so far
 }
 
-// boot starts machine 1 or 2 on a 12 GiB disk. The directory link holds the sockets that connect the two.
-func boot(t *testing.T, number int, link string, hardware ...string) *machine {
-	m := &machine{
-		t: t, dir: t.TempDir(), address: fmt.Sprintf("192.0.2.%d", number),
-		api: programs.FreeAddress(t), ssh: programs.FreeAddress(t),
-	}
-	mac := fmt.Sprintf("52:54:00:00:01:%02d", number)
-	m.host("qemu-img", "create", "-f", "qcow2", "-F", "qcow2", "-b", *image, "disk.qcow2", "12G")
-	m.host("ssh-keygen", "-t", "ed25519", "-N", "", "-f", "key")
-	m.host("mformat", "-C", "-f", "1440", "-v", "CIDATA", "-i", "seed.img", "::")
-	for name, text := range map[string]string{
-		"meta-data":      fmt.Sprintf("instance-id: node-%d\nlocal-hostname: node-%[1]d\n", number),
-		"user-data":      fmt.Sprintf(userData, m.host("cat", "key.pub"), m.address),
-		"network-config": fmt.Sprintf(networkConfig, mac, m.address),
-	} {
-		m.check(os.WriteFile(filepath.Join(m.dir, name), []byte(text), 0o600))
-		m.host("mcopy", "-i", "seed.img", name, "::")
-	}
-	cmd := exec.Command("qemu-system-x86_64", append(hardware,
-		"-accel", "tcg", "-m", "2048", "-nodefaults", "-vga", "std", "-display", "none", "-serial", "stdio",
-		// The guest's clock counts instructions, so that a busy host does not trigger its timeouts.
-		"-icount", "shift=1",
-		"-drive", "if=none,id=root,file=disk.qcow2,cache=unsafe",
-		"-drive", "if=virtio,format=raw,readonly=on,file=seed.img",
-		"-device", "virtio-rng-pci",
-		"-netdev", fmt.Sprintf("user,restrict=on,id=host,hostfwd=tcp:%s-:8443,hostfwd=tcp:%s-:22", m.api, m.ssh),
-		"-device", "virtio-net-pci,netdev=host,romfile=,mac=52:54:00:00:00:01",
-		"-netdev", fmt.Sprintf("dgram,id=link,local.type=unix,local.path=%s/%d,remote.type=unix,remote.path=%[1]s/%[3]d",
-			link, number, 3-number),
-		"-device", "virtio-net-pci,netdev=link,romfile=,mac="+mac)...)
-	cmd.Dir = m.dir
-	m.qemu = programs.StartUntilCleanup(t, cmd, syscall.SIGKILL)
+// newMachine returns a machine that has no disk yet.
+func newMachine(t *testing.T, p port, hardware []string) *machine {
+	m := &machine{port: p, t: t, dir: t.TempDir(), hardware: slices.Clone(hardware)}
+	m.host("ssh-keygen", "-t", "ed25519", "-N", "", "-C", "test", "-f", "key")
 	return m
 }
 
-func (m *machine) check(err error) {
-	m.t.Helper()
-	if err != nil {
-		m.t.Fatalf("%s: %s", m.address, setupCode.ReplaceAllString(err.Error(), "[setup code]"))
-	}
+func (m *machine) powerOn() {
+	cmd := exec.Command("qemu-system-x86_64", m.hardware...)
+	cmd.Dir = m.dir
+	cmd.Args = append(cmd.Args,
+		"-accel", "tcg", "-m", "2048", "-nodefaults", "-display", "none", "-serial", "stdio",
+		// With randomized addresses, QEMU translates each program again whenever it starts.
+		"-smbios", "type=11,value=io.systemd.credential:sysctl.extra=kernel.randomize_va_space=0",
+		"-qmp", "unix:"+monitorSocket+",server=on,wait=off",
+		"-drive", "if=none,id=root,file=disk.qcow2",
+		"-device", "virtio-rng-pci",
+		"-netdev", "stream,id=cable,server=off,addr.type=unix,addr.path="+m.socket,
+		"-device", "virtio-net-pci,netdev=cable,romfile=,mac="+m.mac,
+		"-chardev", "socket,id=agent,server=on,wait=off,path="+agentSocket,
+		"-device", "virtio-serial",
+		"-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0")
+
+	serial, err := cmd.StdinPipe()
+	m.check(err)
+
+	m.serial = serial
+	m.consumed = 0
+	m.qemu = startQEMU(m.t, cmd)
 }
 
-// await retries until attempt succeeds.
+func (m *machine) cutPower() { m.check(m.qemu.Stop(syscall.SIGKILL)) }
+
+func (m *machine) step(text string) {
+	m.t.Helper()
+	m.t.Logf("%s %s: %s", time.Now().Format(time.TimeOnly), m.name, text)
+}
+
+// check ends the test after an error, and shows the end of the serial console's output.
+func (m *machine) check(err error) {
+	m.t.Helper()
+	if err == nil {
+		return
+	}
+
+	report := err.Error()
+	if m.qemu != nil {
+		report += "\nserial console:\n" + m.consoleTail()
+	}
+	m.t.Fatalf("%s: %s", m.name, setupCode.ReplaceAllString(report, "[setup code]"))
+}
+
+// await retries until attempt succeeds, or the machine has failed.
 func (m *machine) await(attempt func() error) {
 	m.t.Helper()
 	deadline := time.Now().Add(patience)
+
 	for err := attempt(); err != nil; err = attempt() {
-		if m.qemu.Exited() || time.Now().After(deadline) {
-			m.check(fmt.Errorf("%w\n%s", err, m.qemu.Output))
+		if failure := bootFailure.FindString(m.qemu.Output.String()); failure != "" {
+			m.check(fmt.Errorf("%w\nafter %s", err, plainText(failure)))
 		}
-		time.Sleep(time.Second)
+		if m.qemu.Exited() || time.Now().After(deadline) {
+			m.check(err)
+		}
+		time.Sleep(500 * time.Millisecond)
 	}
+}
+
+func (m *machine) writeFile(name, text string) string {
+	path := filepath.Join(m.dir, name)
+	m.check(os.WriteFile(path, []byte(text), 0o600))
+	return path
 }
 
 // run runs a program on the test's host and returns its standard output.
 func (m *machine) run(input, program string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	defer cancel()
+
 	var stderr strings.Builder
-	cmd := exec.Command(program, args...)
+	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = m.dir
 	cmd.Stdin = strings.NewReader(input)
 	cmd.Stderr = &stderr
+
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w\n%s%s", cmd, err, out, &stderr)
@@ -124,8 +142,12 @@ func (m *machine) host(program string, args ...string) string {
 
 // tryRoot runs a script as root in the machine. It fails if the SSH host key has changed since the first call.
 func (m *machine) tryRoot(script string) (string, error) {
+	// No command may read the rest of the script as its input.
+	script = "{\n" + script + "\n} </dev/null"
+
 	return m.run(script, "ssh", "-F", "none", "-i", "key", "-o", "IdentityAgent=none", "-o", "BatchMode=yes",
 		"-o", "UserKnownHostsFile=known_hosts", "-o", "StrictHostKeyChecking=accept-new", "-o", "ConnectTimeout=120",
+		"-o", "KexAlgorithms=curve25519-sha256", // the default is slow under emulation
 		"ssh://debian@"+m.ssh, "sudo bash -e")
 }
 
@@ -142,4 +164,14 @@ func (m *machine) awaitRoot(script string) {
 		_, err := m.tryRoot(script)
 		return err
 	})
+}
+
+// expect reports each command of a script that fails, and lets the test continue.
+func (m *machine) expect(script string) {
+	m.t.Helper()
+	const prologue = `set +e; status=0; trap 'echo "failed: $BASH_COMMAND" >&2; status=1' ERR`
+
+	if _, err := m.tryRoot(prologue + "\n" + script + "\nexit $status"); err != nil {
+		m.t.Errorf("%s: %v", m.name, err)
+	}
 }

@@ -1,0 +1,78 @@
+//go:build e2e
+
+package vmtest
+
+import (
+	"testing"
+
+	"cryptoserve/api/wire"
+)
+
+// upgrade runs a script, which must neither open the menu nor change networking, names, mounts or host keys.
+func (m *machine) upgrade(script string) {
+	m.t.Helper()
+	const settings = `sha256sum /etc/{hostname,hosts,fstab,nsswitch.conf} /etc/netplan/* /etc/ssh/ssh_host_*
+		ip -4 -brief address`
+
+	before := m.root(settings)
+	m.root("export DEBIAN_FRONTEND=noninteractive\n" + script)
+	if after := m.root(settings); after != before {
+		m.t.Errorf("after the upgrade, the settings are\n%s\nwant\n%s", after, before)
+	}
+
+	m.awaitRoot("systemctl is-active cryptoserve-banner")
+	m.expect("test ! -e /var/lib/cryptoserve-vm/first-boot")
+}
+
+// upgradeStaticFiles installs a later cryptoserve-vm that changes two settings, one of which the administrator has edited.
+func (m *machine) upgradeStaticFiles() {
+	m.upgrade(`cd /tmp
+		dpkg-deb --raw-extract /srv/cryptoserve/cryptoserve-vm_*.deb next
+		sed -i '/^Version:/s/$/+next/' next/DEBIAN/control
+		echo '# next' | tee -a next/usr/share/cryptoserve-vm/etc/{ssh/sshd_config.d,systemd/system.conf.d}/cryptoserve.conf
+		rm next/DEBIAN/md5sums
+		dpkg-deb -Znone --build next
+
+		echo '# edited' >>/etc/systemd/system.conf.d/cryptoserve.conf
+		apt-get install --yes ./next.deb`)
+
+	m.expect(`test "$(tail -n 1 /etc/ssh/sshd_config.d/cryptoserve.conf)" = '# next'
+		test "$(tail -n 1 /etc/systemd/system.conf.d/cryptoserve.conf)" = '# edited'`)
+}
+
+// testPreviousRelease upgrades a machine from an earlier image as the manual describes for an offline site.
+func testPreviousRelease(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, startNetwork(t, 1)[0], biosAndVirtio)
+	m.attachDisk(*previousImage)
+	m.attachSeed()
+	repository := m.attachRepository()
+
+	m.step("boot the previous release")
+	m.powerOn()
+	access := m.awaitSetup("")
+
+	m.step("set up and encrypt")
+	record := m.setUp(access, wire.FirstRun{Version: 1, Host: &wire.SetupHost{Name: m.address, HSM: "softhsm"}})
+	app := m.encrypt(record)
+
+	m.step("upgrade with apt")
+	m.upgrade(`tar --extract --directory /srv/cryptoserve --file ` + repository + `
+		apt-get update
+		apt-get dist-upgrade --yes
+		apt-get install --yes --no-install-recommends cryptoserve-vm
+		cryptoserve upgrade --interrupt --wait 10m --timeout 10m`)
+	m.awaitConsole(timeBanner)
+
+	m.step("reboot, and decrypt")
+	m.root("systemd-run --on-active=5 --timer-property=AccuracySec=1 systemctl reboot")
+	m.awaitConsole(bootMessage)
+	m.awaitServing()
+	m.checkDecrypts(app, m.address)
+	m.checkMenuLocked()
+
+	m.expect(`systemctl is-system-running --wait || { systemctl --failed; false; }
+		test "$(cryptoserve status --json | jq --raw-output .version)" = '` + imageVersion() + `'
+		test ! -e /usr/local/sbin/cryptoserve-banner.sh`)
+}
