@@ -3,13 +3,30 @@ package appliance
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"io"
+	"net/netip"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
 )
 
 // addressCheckInterval is how often a node resolves its own addresses. DNS may be incomplete when the node starts.
 const addressCheckInterval = 5 * time.Minute
+
+// chooseNamesOffline selects and prints the default names of a node that is created without a setup connection.
+func (n *node) chooseNamesOffline(out io.Writer) (err error) {
+	if n.cfg.InDrill() { // its clients are on this host
+		return nil
+	}
+
+	n.cfg.ChooseDefaultNames(config.Locate(netip.Addr{}))
+	if text := n.cfg.DescribeDefaultNames(); text != "" {
+		_, err = fmt.Fprintln(out, text)
+	}
+	return err
+}
 
 // logConfigProblems logs what 'config check' rejects although the node attempts to start with it.
 func (n *node) logConfigProblems() {

@@ -66,6 +66,9 @@ func joinWith(
 	if _, err := n.cfg.Backup.Open(cfg.DataDir, log); err != nil {
 		return err
 	}
+	if err := n.chooseNamesOffline(out); err != nil {
+		return err
+	}
 	return joiner.Run(ctx, joiner.Config{
 		Node: n.cfg, Settings: settings, Method: entity.JoinMethod(method), Code: code, Program: Version, Out: out,
 		Log: log, Standby: standby,
@@ -173,7 +176,7 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 	if s.confirmed || s.provisioned != nil {
 		return nil, fault.New(fault.Conflict, "setup.join", "initial setup has already created a cluster on this node")
 	}
-	checked, err := s.validator().CheckJoin(ctx, in)
+	checked, err := s.validator(ctx).CheckJoin(ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -214,6 +217,7 @@ func (s *setupServer) openJoined(cfg config.Config, settings json.RawMessage) (e
 	n := &node{cfg: cfg, log: s.node.log}
 	if n.identity, err = cfg.Dir().ReadIdentity(); err == nil {
 		n.identity.Settings = settings
+		n.identity.DefaultNames = cfg.DefaultNames()
 		err = n.open(s.ctx)
 	}
 	if err == nil {

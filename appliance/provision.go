@@ -279,6 +279,7 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 			return err
 		}
 	}
+	id.DefaultNames = n.cfg.DefaultNames()
 	id.Settings, n.identity = settings, id
 	return dir.WriteUnfinished(id)
 }

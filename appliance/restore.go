@@ -50,6 +50,9 @@ func restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 	if err != nil {
 		return err
 	}
+	if err := n.chooseNamesOffline(out); err != nil {
+		return err
+	}
 	n.cfg.Cluster = config.ClusterConfig{} // no cluster port during the restore
 	id, file, err := backupSource(from)
 	if err != nil {
@@ -192,6 +195,7 @@ func (n *node) beginRestore(settings json.RawMessage) error {
 			return err
 		}
 	}
+	id.DefaultNames = n.cfg.DefaultNames()
 	id.Settings, n.identity = settings, id
 	return dir.WriteUnfinished(id)
 }

@@ -7,11 +7,13 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net/netip"
 	"os"
 	"sync"
 	"time"
 
 	"cryptoserve/api/localnode"
+	"cryptoserve/api/server"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
@@ -52,6 +54,9 @@ func (n *node) awaitSetup(ctx context.Context, out io.Writer) (*node, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
+	n.cfg.ChooseDefaultNames(config.Locate(netip.Addr{})) // so that a copy of setup.json works on another host
+
 	setupCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s := &setupServer{cfg: n.cfg, ctx: setupCtx, node: n, done: make(chan struct{})}
@@ -79,14 +84,19 @@ func (n *node) awaitSetup(ctx context.Context, out io.Writer) (*node, error) {
 }
 
 // SetupPlace implements server.Setup.
-func (s *setupServer) SetupPlace(context.Context) (wire.SetupPlace, error) {
+func (s *setupServer) SetupPlace(ctx context.Context) (wire.SetupPlace, error) {
 	written, err := s.cfg.FileSettings()
 	if err != nil {
 		return wire.SetupPlace{}, exposeError(err, s.cfg.DataDir)
 	}
-	name := cmp.Or(config.HostName(), "node-1")
+
+	at := config.Locate(server.SetupAddress(ctx))
+	proposed := s.cfg
+	proposed.ChooseDefaultNames(at)
+
 	return wire.SetupPlace{
-		Host: name, Address: s.cfg.ProposedHost(name), DataDir: s.cfg.DataDir, Said: config.SettingNames(written),
+		Host: cmp.Or(at.Hostname, "node-1"), Address: s.cfg.ProposedHost(at), DataDir: s.cfg.DataDir,
+		Said: config.SettingNames(written), Names: proposed.DefaultNames(), Clock: new(host.ReadClock()),
 	}, nil
 }
 
@@ -94,12 +104,12 @@ func (s *setupServer) SetupPlace(context.Context) (wire.SetupPlace, error) {
 func (s *setupServer) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (wire.FirstRunCheck, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	checked, err := s.validator().CheckFirstRun(ctx, in)
+	checked, err := s.validator(ctx).CheckFirstRun(ctx, in)
 	return wire.FirstRunCheck{Notes: checked.Notes}, err
 }
 
 // FirstRun implements server.Setup.
-func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.FirstRunRecord, error) {
+func (s *setupServer) FirstRun(requestCtx context.Context, in *wire.FirstRun) (wire.FirstRunRecord, error) {
 	request, err := json.Marshal(in)
 	if err != nil {
 		return wire.FirstRunRecord{}, err
@@ -129,7 +139,7 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 	}
 	ctx, cancel := deadline.WithTimeout(s.ctx, setupTimeout) // outlives the request; the client retries
 	defer cancel()
-	checked, err := s.validator().CheckFirstRun(ctx, in)
+	checked, err := s.validator(requestCtx).CheckFirstRun(ctx, in)
 	if err != nil {
 		return wire.FirstRunRecord{}, err
 	}
@@ -223,9 +233,9 @@ func (s *setupServer) handOff() {
 	s.accepting.Wait()
 }
 
-// validator returns the checks for setup input. s.mu must be held.
-func (s *setupServer) validator() *setup.Validator {
-	v := &setup.Validator{Base: &s.cfg, Log: s.node.log}
+// validator returns the checks for the setup request that ctx belongs to. s.mu must be held.
+func (s *setupServer) validator(ctx context.Context) *setup.Validator {
+	v := &setup.Validator{Base: &s.cfg, Location: config.Locate(server.SetupAddress(ctx)), Log: s.node.log}
 	if s.provisioned != nil {
 		v.OpenClusterPort = s.provisioned.cfg.Cluster.Listen
 	}

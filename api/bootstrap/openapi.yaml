@@ -243,6 +243,19 @@ components:
           type: array
           items: { type: string }
           description: The settings present in the node's configuration file, such as hsm.module.
+        names:
+          type: array
+          items: { type: string }
+          description: The default names of the API certificate. Absent if the configuration file determines them.
+        clock: { $ref: "#/components/schemas/HostClock" }
+    HostClock:
+      type: object
+      description: A reading of the node's clock.
+      additionalProperties: false
+      required: [time, synchronized]
+      properties:
+        time: { type: string, format: date-time }
+        synchronized: { type: string, enum: ["yes", "no", unknown] }
     AnswerNotes:
       type: array
       description: Notes about the setup answers.

@@ -82,6 +82,7 @@ func Settings(p wire.SetupPlace) []Question {
 				configSetter("cluster.listen")(in, text)
 			},
 		},
+		namesQuestion(p),
 		{
 			Field: "config.hsm", Name: "HSM",
 			Consequence: "Path of your HSM's PKCS#11 module. The node reads the PIN from /etc/credstore or from " +
@@ -108,6 +109,9 @@ func Settings(p wire.SetupPlace) []Question {
 			},
 		},
 	}, func(q Question) bool {
+		if q.Field == Names && len(p.Names) == 0 {
+			return true
+		}
 		return slices.ContainsFunc(q.configKeys, func(name string) bool { return slices.Contains(p.Said, name) })
 	})
 }

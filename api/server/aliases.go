@@ -1,10 +1,12 @@
 package server
 
 import (
+	"context"
 	"crypto/tls"
 	"log"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 
 	"cryptoserve/api/server/bootstrap"
@@ -40,6 +42,9 @@ func NewProxyProtocol(senders []net.IPNet, log *slog.Logger) *ProxyProtocol {
 
 // NewClosed returns a server for an unprovisioned or sealed node. The server does not listen until Serve is called.
 func NewClosed(config ClosedConfig) (*Closed, error) { return bootstrap.New(config) }
+
+// SetupAddress returns the address of this host that a setup request reached. See bootstrap.LocalAddress.
+func SetupAddress(ctx context.Context) netip.Addr { return bootstrap.LocalAddress(ctx) }
 
 // Readable returns a random 100-bit secret that is easy to read and type: four groups of five letters and digits.
 func Readable() string { return bootstrap.Readable() }

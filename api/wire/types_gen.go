@@ -5196,6 +5196,19 @@ type SetupPlace struct {
 	DataDir string `json:"data_dir"`
 	// The settings present in the node's configuration file, such as hsm.module.
 	Said []string `json:"said"`
+	// The default names of the API certificate. Absent if the configuration file determines them.
+	Names []string   `json:"names,omitempty"`
+	Clock *HostClock `json:"clock,omitempty"`
+}
+
+// HostClock is used in SetupPlace.Clock.
+//
+// A reading of the node's clock.
+type HostClock struct {
+	// An RFC 3339 time.
+	Time string `json:"time"`
+	// One of: yes, no, unknown.
+	Synchronized string `json:"synchronized"`
 }
 
 // FirstRunCheck is the response of POST /api/v1/setup/check.

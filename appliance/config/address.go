@@ -44,6 +44,14 @@ func proxyNetworks(entries []string) ([]net.IPNet, error) {
 func (c *Config) CertificateNames() []string {
 	names := c.usableNames()
 	if len(names) == 0 {
+		names = c.DefaultNames()
+	}
+	return c.withImpliedNames(names)
+}
+
+// withImpliedNames adds the service names and the listen addresses to names, or to localhost if there are none.
+func (c *Config) withImpliedNames(names []string) []string {
+	if len(names) == 0 {
 		names = []string{localhost}
 	}
 	names = c.withServiceName(names)
@@ -68,7 +76,7 @@ func (c *Config) RequestedNames() []string {
 	if names := c.usableNames(); len(names) > 0 {
 		return c.withServiceName(names)
 	}
-	return slices.DeleteFunc(slices.Clone(c.CertificateNames()),
+	return slices.DeleteFunc(c.withImpliedNames(nil),
 		func(name string) bool { return name == localhost || net.ParseIP(name).IsLoopback() })
 }
 

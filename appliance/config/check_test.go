@@ -168,7 +168,7 @@ func TestProposedHost(t *testing.T) {
 		"listen: a.test:1": "a.test", "listen: localhost:1": "node",
 		"listen: 0.0.0.0:1\nnames: [balancer.test, node.test]": "node.test",
 	} {
-		if got := parse(t, text).ProposedHost("node"); got != want {
+		if got := parse(t, text).ProposedHost(Location{Hostname: "node"}); got != want {
 			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
 	}

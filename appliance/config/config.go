@@ -36,7 +36,8 @@ type Config struct {
 	// PROXY protocol header, version 1 or 2. See docs/operate/load-balancers.md.
 	ProxyProtocol []string `yaml:"proxy_protocol,omitempty"`
 	// Names lists the DNS names and IP addresses for the API certificate, without schemes, ports or brackets. The host
-	// part of `listen` is added automatically. Default: `[localhost]`.
+	// part of `listen` is added automatically. With a wildcard `listen`, setup adds to the default; see
+	// docs/operate/addresses.md. Default: `[localhost]`.
 	Names []string `yaml:"names"`
 	// ServiceName is the DNS name or IP address at which clients reach the active site, followed by `:PORT` if that
 	// differs from the port in `listen`. It is added to the API certificate, and new credential files and logins use it.
@@ -82,6 +83,8 @@ type Config struct {
 	flags   []string             // keys set by Override
 	digests map[string][32]byte  // by path; see hashFiles
 	layer   *clusterLayer        // nil without cluster settings
+	// defaultNames is the result of ChooseDefaultNames, from the time when the node was created.
+	defaultNames []string
 	// generated is true if the file starts with generatedHeader.
 	generated bool
 	// tolerated is the reason why the file had to be read as earlier releases did, or nil.

@@ -90,6 +90,7 @@ func resolve(path string, file *yamlfile.Document, generated bool, tolerated err
 		if c.generated, c.tolerated = generated, tolerated; err != nil {
 			return c, err
 		}
+		c.defaultNames = id.DefaultNames
 		c.hashFiles()
 		return *new(c).forStart(), nil
 	} else if errors.Is(err, fs.ErrPermission) {

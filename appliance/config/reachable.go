@@ -94,16 +94,21 @@ func isLocal(name string) bool {
 }
 
 // ProposedHost returns the name that setup proposes as the node's cluster address: the host part of listen, or else the
-// first entry of names that starts with the hostname, or else the hostname. Other entries of names are not used, because
-// they may belong to a load balancer.
-func (c *Config) ProposedHost(hostname string) string {
+// first entry of names that starts with the hostname, or else a routable address, or else the hostname, which peers may
+// be unable to resolve. Other entries of names are not used, because they may belong to a load balancer.
+func (c *Config) ProposedHost(at Location) string {
 	if name := hostOf(c.Listen); !unspecified(name) && !isLocal(name) {
 		return name
 	}
 	for _, name := range c.usableNames() {
-		if strings.HasPrefix(strings.ToLower(name), strings.ToLower(hostname)+".") {
+		if strings.HasPrefix(strings.ToLower(name)+".", strings.ToLower(at.Hostname)+".") && !isLocal(name) {
 			return name
 		}
 	}
-	return hostname
+	for _, address := range []netip.Addr{at.Reached, at.Network} {
+		if address.IsGlobalUnicast() {
+			return address.String()
+		}
+	}
+	return at.Hostname
 }

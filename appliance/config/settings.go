@@ -226,6 +226,9 @@ func (c *Config) implicitDefaults() map[string]any {
 		"fips.mode":            cmp.Or(os.Getenv(fipsVariable), "disabled"),
 	}
 	maps.Copy(values, fixedDefaults)
+	if len(c.defaultNames) > 0 {
+		values["names"] = display("names", reflect.ValueOf(c.defaultNames))
+	}
 	timeout := c.HSM.CallTimeout
 	if profile, err := c.HSM.loadProfile(); err == nil && profile != nil && timeout == 0 {
 		timeout = profile.CallTimeout

@@ -40,11 +40,20 @@ type setupSession struct {
 	created time.Time
 
 	host        wire.SetupPlace
+	dialed      string            // host in the browser's URL; certified only if the operator submits it
 	answers     url.Values        // last submitted form, or nil
 	checked     *checkedAnswers   // nil until the answers pass validation
 	provisioned *provisionedNode  // nil until this session provisions the node
 	join        *wire.JoinCluster // nil unless a join is in progress
 	joinAlert   *alert            // why the last join failed
+}
+
+// clockFacts shows the node's time, on which its certificates will depend.
+func (b *setupSession) clockFacts() []fact {
+	if b.host.Clock == nil {
+		return nil
+	}
+	return []fact{{"Node time", text(b.host.Clock.Describe())}}
 }
 
 // NewSetup returns the setup wizard of an unprovisioned node. fingerprint identifies the node's self-signed certificate
@@ -91,6 +100,7 @@ func (s *setupWizard) withSetupCode(h setupHandler) http.HandlerFunc {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		v.api = s.api.WithToken(client.StaticToken(b.code))
+		b.dialed = (&url.URL{Host: v.r.Host}).Hostname()
 		var err error
 		if b.host, err = v.api.SetupPlace(v.ctx); err == nil {
 			var p *page

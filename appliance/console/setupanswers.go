@@ -64,9 +64,9 @@ func questionsForm(b *setupSession, why *alert) *page {
 		Title: "Set up this node", Lead: "Set up the first node of a new cluster. All settings are validated " +
 			"before any changes are made.", Alert: why,
 		Buttons: []link{{Text: "Join an existing cluster", URL: setupPath + "/join"}},
-		Sections: []section{{Form: &formSpec{
+		Sections: []section{{Facts: b.clockFacts(), Form: &formSpec{
 			URL: setupPath, Button: "Validate settings", GeneratesKey: true,
-			Fields: questionFields(interview.Questions(b.host), b.answers),
+			Fields: questionFields(interview.OfferName(interview.Questions(b.host), b.dialed), b.answers),
 		}}},
 	}
 }
@@ -164,6 +164,7 @@ func reviewForm(b *setupSession, why *alert) *page {
 	for _, q := range interview.Settings(b.host) {
 		facts = append(facts, fact{q.Name, text(cmp.Or(formValues{b.answers}.text(q.Field), q.Default))})
 	}
+	facts = append(facts, b.clockFacts()...)
 	notes := slices.DeleteFunc(slices.Clone(b.checked.notes), func(n wire.AnswerNote) bool { return n.Warning })
 	warnings := slices.DeleteFunc(slices.Clone(b.checked.notes), func(n wire.AnswerNote) bool { return !n.Warning })
 	verdict := "All settings are valid."

@@ -27,12 +27,13 @@ func joinForm(b *setupSession, why *alert) *page {
 	if b.answers != nil {
 		fields = withSubmitted(fields, formValues{b.answers})
 	}
+	questions := interview.OfferName(interview.Settings(b.host), b.dialed)
 	return &page{
 		Title: "Join a cluster", Lead: "Add this node to an existing cluster. It receives the cluster keys after " +
 			"an operator approves the request.", Alert: why,
 		Buttons: []link{{Text: "Create a new cluster", URL: setupPath}},
-		Sections: []section{{Form: &formSpec{
-			URL: setupPath + "/join", Button: "Request to join", Fields: append(fields, questionFields(interview.Settings(b.host), b.answers)...),
+		Sections: []section{{Facts: b.clockFacts(), Form: &formSpec{
+			URL: setupPath + "/join", Button: "Request to join", Fields: append(fields, questionFields(questions, b.answers)...),
 		}}},
 	}
 }

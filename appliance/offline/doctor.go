@@ -76,12 +76,13 @@ func Examine(ctx context.Context, path, version string, out io.Writer) error {
 }
 
 func (d *diagnosis) clock() {
-	switch synchronized, known := host.ClockSynchronized(); {
-	case !known:
-	case synchronized:
-		d.pass("clock", "synchronized, "+host.Now().UTC().Format(time.RFC3339))
+	switch clock := host.ReadClock(); clock.Synchronized {
+	case wire.ClockSynchronized:
+		d.pass("clock", "synchronized, "+clock.Time)
+	case wire.ClockUnsynchronized:
+		d.fail("clock", "not synchronized; it reads "+clock.Time, host.TimeSyncAdvice)
 	default:
-		d.fail("clock", "not synchronized; it reads "+host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
+		d.printf("notice clock: %s", clock.Describe())
 	}
 }
 

@@ -87,7 +87,8 @@ func (a *app) initNode(ctx context.Context, node *newNode, answers, out, outDir 
 			return err
 		}
 	}
-	in, err := a.setupInput(ctx, node.client, answers)
+	node.showClock(ctx)
+	in, err := a.setupInput(ctx, node, answers)
 	if err != nil {
 		return err
 	}
@@ -171,11 +172,17 @@ func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutpu
 }
 
 // setupInput reads the setup answers from file, or prompts for them if file is empty.
-func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wire.FirstRun, error) {
+func (a *app) setupInput(ctx context.Context, node *newNode, file string) (wire.FirstRun, error) {
 	if file != "" {
-		return a.setupFile.read(ctx, file)
+		in, err := a.setupFile.read(ctx, file)
+		if err != nil {
+			return in, err
+		}
+		in.Config, err = node.withDialedName(ctx, in.Host, in.Config)
+		return in, withSetupCodeHint(err)
 	}
-	place, err := c.SetupPlace(ctx)
+
+	place, err := node.client.SetupPlace(ctx)
 	if err != nil {
 		return wire.FirstRun{}, err
 	}
@@ -183,11 +190,12 @@ func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wi
 		if err := readCeremony(&in); err != nil {
 			return wire.FirstRunCheck{}, custodiansProblem(err.Error())
 		}
-		result, err := c.CheckFirstRun(ctx, in)
+		result, err := node.client.CheckFirstRun(ctx, in)
 		a.showSetupWarnings(result.Notes)
 		return result, err
 	}
-	return a.interview(ctx, interview.Questions(place), confirmingCustodians(check))
+	questions := interview.OfferName(interview.Questions(place), node.dialedHost(ctx))
+	return a.interview(ctx, questions, confirmingCustodians(check))
 }
 
 // confirmingCustodians adapts check for app.interview. The first time that the node warns about the choice of

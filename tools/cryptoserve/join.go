@@ -53,11 +53,15 @@ use 'cryptoserve cluster approve'. If the command is interrupted, run it again. 
 			if node.access.State != wire.StateUnprovisioned {
 				return &hintError{err: errors.New("this node is already set up"), hint: "check its state with 'cryptoserve status'"}
 			}
+			node.showClock(cmd.Context())
 			req.Code = args[0]
 			if answers != "" || host.Name != "" {
 				err = a.describeNode(cmd.Context(), &req, answers, host)
 			} else {
-				req.Config, err = a.joinSettings(cmd, node.client, req)
+				req.Config, err = a.joinSettings(cmd, node, req)
+			}
+			if err == nil {
+				req.Config, err = node.withDialedName(cmd.Context(), req.Host, req.Config)
 			}
 			if err != nil {
 				return withJoinHint(err)
@@ -132,12 +136,12 @@ func (a *app) describeNode(ctx context.Context, req *wire.JoinCluster, file stri
 }
 
 // joinSettings prompts for the settings that the new node still needs.
-func (a *app) joinSettings(cmd *cobra.Command, c *client.Client, req wire.JoinCluster) (map[string]any, error) {
-	place, err := c.SetupPlace(cmd.Context())
+func (a *app) joinSettings(cmd *cobra.Command, node *newNode, req wire.JoinCluster) (map[string]any, error) {
+	place, err := node.client.SetupPlace(cmd.Context())
 	if err != nil {
 		return nil, err
 	}
-	questions := interview.Settings(place)
+	questions := interview.OfferName(interview.Settings(place), node.dialedHost(cmd.Context()))
 	if !isTerminal(a.stdin) {
 		questions = slices.DeleteFunc(questions, func(q interview.Question) bool { return q.Optional })
 	}
@@ -150,7 +154,7 @@ func (a *app) joinSettings(cmd *cobra.Command, c *client.Client, req wire.JoinCl
 	}
 	in, err := a.interview(cmd.Context(), questions, func(ctx context.Context, in wire.FirstRun) error {
 		req.Config = in.Config
-		_, err := c.JoinCluster(ctx, req) // validates the settings, then starts the join that awaitJoin polls
+		_, err := node.client.JoinCluster(ctx, req) // validates the settings, then starts the join that awaitJoin polls
 		return err
 	})
 	return in.Config, err
@@ -168,6 +172,10 @@ func (a *app) awaitJoin(ctx context.Context, node *newNode, req wire.JoinCluster
 		_, gone := errors.AsType[*client.ConnectError](err)
 		if gone && node.leftSetup(ctx, told && req.Host != nil) {
 			return nil
+		}
+		if gone && told {
+			return &hintError{err: err, hint: "a node changes its certificate when it joins, which outdates a copy " +
+				"of setup.json; to see whether it has joined, run 'cryptoserve status' on its host"}
 		}
 		if err != nil {
 			return err

@@ -100,7 +100,7 @@ func (a *app) nodeState(ctx context.Context, to connection) (wire.State, error) 
 
 // setupClient returns a client for the node that a setup.json file describes, using the file's setup code as the token.
 // It first tries a direct connection to the node on this host. If that fails, the file may have been copied from
-// another host, so the client uses the URL in the file.
+// another host, so the client uses --server or the URL in the file.
 func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*client.Client, error) {
 	config := client.Config{
 		Server: access.Server, CA: []byte(access.Certificate), UserAgent: "cryptoserve/" + version, Timeout: setupTimeout,
@@ -109,11 +109,8 @@ func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*clien
 	if access.Code != "" {
 		config.Token = client.StaticToken(access.Code)
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.timeout)
-	defer cancel()
-	if conn, err := localnode.Dial(ctx, access); err == nil {
-		_ = conn.Close() // it was only a probe
-		config.Transport = localnode.Transport(access)
+	if route := a.directRoute(ctx, access); route != nil {
+		config.Transport = localnode.Transport(route)
 	}
 	return client.New(config)
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -147,6 +148,9 @@ func New(config Config) (*Server, error) {
 		Handler: handler, TLSConfig: config.TLS, ErrorLog: conn.ServerLog(config.Log),
 		ReadHeaderTimeout: idleTimeout, ReadTimeout: idleTimeout, IdleTimeout: idleTimeout, WriteTimeout: setupTimeout,
 		MaxHeaderBytes: conn.DefaultHeaderBytes, Protocols: new(http.Protocols),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, localAddressKey{}, conn.From(c).Conn.LocalAddr())
+		},
 		ConnState: func(c net.Conn, state http.ConnState) {
 			switch state { //nolint:exhaustive // the listener handles the other cases
 			case http.StateActive:
@@ -158,6 +162,18 @@ func New(config Config) (*Server, error) {
 	}
 	s.http.Protocols.SetHTTP1(true) // HTTP/1 only, so the connection limit also limits requests
 	return s, nil
+}
+
+type localAddressKey struct{}
+
+// LocalAddress returns the address of this host that a request reached, or the zero value. It comes from the socket,
+// so no HTTP or PROXY protocol header can change it.
+func LocalAddress(ctx context.Context) netip.Addr {
+	local, ok := ctx.Value(localAddressKey{}).(*net.TCPAddr)
+	if !ok {
+		return netip.Addr{}
+	}
+	return local.AddrPort().Addr().Unmap()
 }
 
 // withVault serves the Vault-compatible API in front of next, whose ServeMux would redirect paths with double slashes.

@@ -251,6 +251,8 @@ If the command is interrupted, run it again with the same code.
 			if err != nil {
 				return usageError{err}
 			}
+
+			showClock(c)
 			if standby {
 				return appliance.JoinStandby(c.Context(), config, method, args[0], c.OutOrStdout(), log)
 			}
@@ -263,6 +265,9 @@ If the command is interrupted, run it again with the same code.
 	c.Flags().StringVar(&level, "log-level", "warn", "log level: debug, info, warn or error")
 	return c
 }
+
+// showClock prints the time with which a command is about to create a node.
+func showClock(c *cobra.Command) { c.PrintErrln("node time:", host.ReadClock().Describe()) }
 
 func restoreCommand() *cobra.Command {
 	var file string
@@ -293,6 +298,8 @@ again. Then start the node with 'cryptoserved serve' and join the other nodes.`,
 			if err != nil {
 				return err
 			}
+
+			showClock(c)
 			restore := appliance.Restore
 			if drill {
 				restore = appliance.RestoreDrill

@@ -54,6 +54,8 @@ type Identity struct {
 	// Settings holds the settings from initial setup as JSON, with the same keys as the configuration file. Values in
 	// the configuration file take precedence.
 	Settings json.RawMessage `json:"settings,omitempty"`
+	// DefaultNames lists the names that setup chose for the API certificate. They apply unless "names" is set.
+	DefaultNames []string `json:"default_names,omitempty"`
 	// LogMade is set once a joined node has created its Raft log. After that, a missing log means data loss.
 	LogMade bool `json:"log_made,omitempty"`
 }

@@ -3,6 +3,8 @@ package host
 import (
 	"fmt"
 	"time"
+
+	"cryptoserve/api/wire"
 )
 
 // Now is the wall clock of the appliance. Tests replace it.
@@ -20,6 +22,21 @@ func CheckClock(now time.Time) error {
 	return nil
 }
 
+// ReadClock returns this host's time and whether it is synchronized.
+func ReadClock() wire.HostClock {
+	clock := wire.HostClock{Time: Now().UTC().Format(time.RFC3339)}
+
+	switch synchronized, known := clockSynchronized(); {
+	case !known:
+		clock.Synchronized = wire.ClockUnknown
+	case synchronized:
+		clock.Synchronized = wire.ClockSynchronized
+	default:
+		clock.Synchronized = wire.ClockUnsynchronized
+	}
+	return clock
+}
+
 // TimeSyncAdvice tells the operator how to fix an unsynchronized clock.
-const TimeSyncAdvice = "Install and start chrony with your organization's time servers. Certificates, access " +
-	"tokens and audit timestamps depend on the clock."
+const TimeSyncAdvice = "Run chrony or systemd-timesyncd with your organization's time servers. Certificates, " +
+	"access tokens and audit timestamps depend on the clock."

@@ -103,3 +103,24 @@ func isCredential(path string) bool {
 	return filepath.Dir(path) == os.Getenv("CREDENTIALS_DIRECTORY") ||
 		strings.HasPrefix(filepath.Clean(path), "/run/credentials/")
 }
+
+// InPrivateTmp reports whether a path is in one of the directories that PrivateTmp=yes gives a service.
+func InPrivateTmp(path string) (private bool) {
+	table, _ := os.ReadFile("/proc/self/mountinfo") // only Linux has it; see proc_pid_mountinfo(5)
+
+	closest := ""
+	for line := range strings.Lines(string(table)) {
+		fields := strings.Fields(line)
+		if len(fields) < 5 {
+			continue
+		}
+
+		source, mountPoint := fields[3], fields[4]
+		contains := strings.HasPrefix(filepath.Clean(path)+"/", mountPoint+"/")
+		if contains && len(mountPoint) >= len(closest) {
+			closest = mountPoint
+			private = strings.Contains(source, "/systemd-private-")
+		}
+	}
+	return private
+}

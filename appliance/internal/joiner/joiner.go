@@ -128,7 +128,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	}
 	j.identity = &datadir.Identity{
 		Format: datadir.IdentityFormat, ClusterID: code.ClusterID, NodeID: j.journal.NodeID, Joined: true,
-		CreatedAt: time.Now().UTC().Format(time.RFC3339), Settings: c.Settings,
+		CreatedAt: time.Now().UTC().Format(time.RFC3339), Settings: c.Settings, DefaultNames: c.Node.DefaultNames(),
 	}
 	if c.Method != entity.JoinWrap { // the default label cs-node may belong to another node's key
 		j.identity.NodeLabel = hsm.LabelNode + "-" + strings.TrimPrefix(j.journal.NodeID, "node_")

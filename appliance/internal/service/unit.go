@@ -119,12 +119,7 @@ func (u *Unit) properties(name string) []string {
 	list := slices.DeleteFunc(slices.Clone(u.settings), func(setting string) bool {
 		return slices.ContainsFunc(supervision, func(prefix string) bool { return strings.HasPrefix(setting, prefix) })
 	})
-	list = append(list, "Type=exec",
+	return append(list, "Type=exec",
 		"RuntimeDirectoryPreserve=yes", // it holds the socket of a running node
-		"BindReadOnlyPaths=-/run/credentials/"+name+":"+credentialsDir,
-		"ProtectClock=no") // doctor reads the clock's status; setting the clock still needs a capability
-	if u.last("SystemCallFilter") != "" {
-		list = append(list, "SystemCallFilter=adjtimex clock_adjtime")
-	}
-	return list
+		"BindReadOnlyPaths=-/run/credentials/"+name+":"+credentialsDir)
 }

@@ -117,6 +117,43 @@ func (k *checks) fips(c *config.Config) {
 	}
 }
 
+// clock reports a clock that is not known to be synchronized.
+func (k *checks) clock(c wire.HostClock) {
+	switch c.Synchronized {
+	case wire.ClockSynchronized:
+	case wire.ClockUnsynchronized:
+		k.note("clock", "This host's clock is not synchronized; it reads %s. %s", c.Time, host.TimeSyncAdvice)
+	default:
+		k.note("clock", "The node cannot tell whether this host's clock is synchronized; it reads %s. Check that "+
+			"this time is correct.", c.Time)
+	}
+}
+
+// privateTmp reports the paths that are writable in the service's sandbox, but do not survive a restart.
+func (k *checks) privateTmp(c *config.Config) {
+	if host.InPrivateTmp(c.DataDir) { // the whole node is temporary
+		return
+	}
+
+	const detail = "is in a temporary directory that systemd deletes when the service stops; choose another path"
+	for _, p := range []struct{ field, path string }{
+		{"config.hsm.softhsm_dir", c.HSM.SoftHSMDir},
+		{"config.hsm.pin_file", c.HSM.PINFile},
+		{"config.hsm.so_pin_file", c.HSM.SOPINFile},
+		{"config.audit.dir", c.Audit.Dir},
+	} {
+		if host.InPrivateTmp(p.path) {
+			k.problem(p.field, detail)
+		}
+	}
+
+	for _, target := range c.Backup.Targets {
+		if host.InPrivateTmp(target.Directory) {
+			k.warn("config.backup", "The backup target %s %s.", target.Name, detail)
+		}
+	}
+}
+
 // DualControlEnabled is the answer that records the first owners as approvers.
 const DualControlEnabled = "enabled"
 

@@ -99,13 +99,19 @@ func (k *checks) ignored(c *config.Config, given []string) {
 // metrics.
 func prometheusJob(c *config.Config, values clustersettings.Values, hosts []string) *wire.PrometheusJob {
 	listen, _ := values["metrics.listen"].(string)
-	_, port, err := net.SplitHostPort(listen)
+	bound, port, err := net.SplitHostPort(listen)
 	if err != nil {
 		return nil
 	}
 	job := new(wire.PrometheusJob)
 	job.Token, _ = values["metrics.token"].(string)
-	if len(hosts) == 0 {
+
+	local := bound == "localhost" || net.ParseIP(bound).IsLoopback()
+	switch {
+	case len(hosts) > 0:
+	case local && len(c.Names) == 0:
+		hosts = []string{"localhost"}
+	default:
 		hosts = c.CertificateNames()[:1]
 	}
 	for _, name := range hosts {

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
@@ -25,6 +24,8 @@ import (
 type Validator struct {
 	// Base is the configuration that the node was started with. Its API address is in use by the setup server.
 	Base *config.Config
+	// Location determines the default names of the API certificate.
+	Location config.Location
 	// OpenClusterPort is set if an earlier, unconfirmed setup attempt is still listening on its cluster.listen address.
 	// It holds that address, and the validator does not try to listen on it.
 	OpenClusterPort string
@@ -66,10 +67,8 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 	found.dualControl(in.DualControl, len(in.Owners))
 	if err := host.CheckClock(host.Now()); err != nil {
 		found.problem("clock", err.Error())
-	} else if synchronized, known := host.ClockSynchronized(); known && !synchronized {
-		found.note("clock", "This host's clock is not synchronized; it reads %s. %s",
-			host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
 	}
+	found.clock(host.ReadClock())
 	before := len(found.problems)
 	node := v.expand(found, in.Config, in.Host)
 	values := found.clusterValues(node, in)
@@ -82,6 +81,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 		found.settingProblems(err)
 		return Result{}, found.err()
 	}
+	c.ChooseDefaultNames(v.Location)
 	if len(values) > 0 && c.Validate() == nil { // otherwise checkSettings reports the node's own problems
 		layered, err := c.WithCluster(values)
 		if err = cmp.Or(c.CheckCluster(values), err); err != nil {
@@ -137,6 +137,7 @@ func (v *Validator) CheckJoin(ctx context.Context, in *wire.JoinCluster) (Result
 		found.settingProblems(err)
 		return Result{}, found.err()
 	}
+	c.ChooseDefaultNames(v.Location)
 	v.checkSettings(ctx, found, &c, node.input)
 	if c.Cluster.Listen == "" {
 		found.problem("config.cluster.listen", "is required so that the other nodes can reach this node")
@@ -160,7 +161,11 @@ func (v *Validator) checkSettings(ctx context.Context, found *checks, c *config.
 		field, detail := describe(warning)
 		found.note(field, "Setting %s: %s.", warning.Key, detail)
 	}
+	if text := c.DescribeDefaultNames(); text != "" {
+		found.note("config.names", "%s", text)
+	}
 	v.checkAddresses(ctx, found, c)
+	found.privateTmp(c)
 	found.fips(c)
 	v.checkBackups(ctx, found, c)
 }

@@ -159,3 +159,14 @@ func TestSetupWarnsOfIgnoredValuesAndFailedChecks(t *testing.T) {
 		}
 	}
 }
+
+func TestClockIsNeverAssumedToBeSynchronized(t *testing.T) {
+	for status, want := range map[string]int{wire.ClockSynchronized: 0, wire.ClockUnsynchronized: 1, wire.ClockUnknown: 1} {
+		var found checks
+		found.clock(wire.HostClock{Synchronized: status})
+
+		if len(found.notes) != want {
+			t.Errorf("%s: got the notes %v, want %d", status, found.notes, want)
+		}
+	}
+}

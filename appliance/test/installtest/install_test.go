@@ -146,7 +146,7 @@ kill $!; wait
 EOF
 runuser -u ci -- bash /home/ci/job`, "hello from CI")
 
-	m.run(begin + firstRun)
+	m.setUpWithoutNames()
 	m.run(client + "echo kept for good | cryptoserve encrypt --context user-pii >/root/sealed")
 	m.requireOutput(client+quickStartSizes(t)+" | diff /home/ci/sizes - && cat /home/ci/sizes", `"algorithm":"AES-256-GCM"`)
 	m.sandbox()

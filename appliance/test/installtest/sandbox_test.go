@@ -11,6 +11,9 @@ func (m *host) sandbox() {
 test "$(stat -c %U /proc/$pid)" = cryptoserve
 grep 'CapEff:.0000000000000000' /proc/$pid/status
 grep 'CapBnd:.0000000000000000' /proc/$pid/status`)
+	// Without a capability, adjtimex can only read the clock. The other clock calls stay denied.
+	m.run(`allowed=$(systemctl show --property SystemCallFilter --value cryptoserve)
+test "$(echo "$allowed" | grep -owE 'adjtimex|clock_(adj|set)time(64)?|settimeofday')" = adjtimex`)
 	m.run(`cd /usr/share/cryptoserve/dropins; mkdir -p /run/systemd/system/cryptoserve.service.d
 for file in *.conf; do
 	cp $file /run/systemd/system/cryptoserve.service.d

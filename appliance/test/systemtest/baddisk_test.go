@@ -79,7 +79,7 @@ func TestFirstRunOnABadDisk(t *testing.T) {
 	f.awaitState(d, lines, "ready")
 	f.requireSignIn(&record, 0)
 	out, _ := run(t, "doctor", "--config", f.config)
-	if told := slices.ContainsFunc(record.Notes, func(n wire.AnswerNote) bool { return n.Answer == "clock" }); told != strings.Contains(out, "clock: not synchronized") {
+	if told := slices.ContainsFunc(record.Notes, func(n wire.AnswerNote) bool { return n.Answer == "clock" }); told == strings.Contains(out, "clock: synchronized") {
 		t.Errorf("the first run told of a wrong clock: %v; the doctor says\n%s", told, out)
 	}
 	d.stop()

@@ -79,7 +79,7 @@ func (m *threeHosts) join(node int, code string, join, approve []string) {
 	joining, err := programs.Start(m.shell(node, "root", join...))
 	noError(m.t, err)
 	printed := joining.Output
-	waitFor(m.t, "the fingerprint", func() bool { return strings.Contains(printed.String(), "\n") })
+	waitFor(m.t, "the fingerprint", func() bool { return strings.Count(printed.String(), "\n") >= 2 }) // after the time
 	found := regexp.MustCompile(`approve (join_\w+) '([0-9a-f ]+)'`).FindStringSubmatch(printed.String())
 	if found == nil {
 		m.t.Fatalf("join printed\n%s", printed)

@@ -93,7 +93,7 @@ do__run() { # ROOT NAME: the supervisor, in a mount namespace of its own
     SYSTEMD_NSPAWN_API_VFS_WRITABLE=network "$(echo "$lib"/ld-linux*)" \
       --library-path "$lib:$lib/systemd" "$1/usr/local/sbin/systemd-nspawn" --directory="$node/root" \
       --machine="$2" --register=no --keep-unit --link-journal=no --resolv-conf=off --timezone=off \
-      --network-namespace-path="$node/net" --capability=CAP_NET_ADMIN --system-call-filter=bpf \
+      --network-namespace-path="$node/net" --capability=CAP_NET_ADMIN --system-call-filter='bpf adjtimex' \
       --bind="$S/share:/media/share" --console=read-only --kill-signal=SIGRTMIN+3 /bin/sh -c \
       'for c in memory pids cpu cpuacct blkio devices; do mount -o remount,bind,rw /sys/fs/cgroup/$c
        done; exec /lib/systemd/systemd' || code=$?
