@@ -1,0 +1,149 @@
+# shellcheck shell=bash disable=SC2154 # the caller sets here and sources access.sh
+# The menu's pages. A page changes nothing until it has all of its answers.
+
+# shellcheck source=validate.sh
+source "$here/validate.sh"
+# shellcheck source=settings.sh
+source "$here/settings.sh"
+# shellcheck source=dialogs.sh
+source "$here/dialogs.sh"
+
+export LC_ALL=C.UTF-8
+# The default is also cloud-init's.
+account=${SUDO_USER:-debian}
+[[ $account != root ]] || account=debian
+
+# servers FILE: prints the servers that the menu has set.
+servers() { grep -soP '^(DNS|NTP)=\K.+' "$1"; }
+
+# interfaces prints a line for each Ethernet interface that is not part of a bond or bridge.
+interfaces() {
+	ip -json address | jq --raw-output '
+		.[] | select((.ifname | test("^e\\w+$")) and .master == null) |
+		[.ifname, .address, (.addr_info[] | select(.family == "inet") | "\(.local)/\(.prefixlen)")] | join("  ")'
+}
+
+hostname_page() {
+	local name saved='The hostname is set.'
+	local text="Enter this host's name, such as node-1 or node-1.example.com. Each node of a cluster needs its own."
+
+	$logged_in && saved+=" The node sees it after 'sudo systemctl restart cryptoserve'."
+	has_node && text+="\n\nThis does not change the node's certificate or cluster address."
+
+	name=$(ask inputbox 'Set hostname' "$text" "$(hostname)" check_hostname) || return
+	save "$saved" set_hostname "$name"
+}
+
+choose_interface() {
+	local name addresses items=()
+
+	while read -r name addresses; do
+		items+=("$name" "  ${addresses:0:50}")
+	done < <(interfaces)
+
+	if ((${#items[@]} == 0)); then
+		tell 'No interface' 'This machine has no Ethernet interface to configure. Add one in the hypervisor.'
+		return 1
+	fi
+
+	choose 'Network interface' 'Select an interface with the arrow keys.' "${items[@]}"
+}
+
+network_page() {
+	local interface method address='' gateway='' text
+
+	if $logged_in && ! has_password "$account"; then
+		tell 'Password needed' 'A wrong address would lock you out. First set a console password under Administrator.'
+		return
+	fi
+
+	interface=$(choose_interface) || return
+	method=$(choose 'Address method' "How does $interface get its IPv4 address?" \
+		DHCP 'From a DHCP server' Static 'Enter an address and a gateway') || return
+
+	text="Address: from DHCP"
+	if [[ $method == Static ]]; then
+		address=$(ask inputbox 'Static address' \
+			'Enter the IPv4 address and prefix length, such as 192.0.2.10/24.' '' check_address) || return
+		gateway=$(ask inputbox 'Default gateway' \
+			"Enter the router's address, or leave it empty for none. Give only one interface a gateway." \
+			'' check_gateway "$address") || return
+		text="Address: $address\nGateway: ${gateway:-none}"
+	fi
+
+	text+="\n\nThis replaces all settings of $interface, including its name servers, and can interrupt connections."
+	has_node && text+="\n\nThe node's certificate and cluster address do not change. Clients and peers may lose access."
+
+	confirm 'Confirm network' "Interface: $interface\n$text" || return
+	save "The interface $interface is configured." set_network "$interface" "$address" "$gateway"
+}
+
+dns_page() {
+	local list text='Enter IP addresses, separated by spaces.\nLeave it empty to use those from DHCP or cloud-init.'
+
+	list=$(ask inputbox 'DNS servers' "$text" "$(servers "$dns_file")" check_dns_servers) || return
+	save 'The name servers are set.' set_dns_servers "$list"
+}
+
+time_page() {
+	local list text='Enter the names or addresses of NTP servers, separated by spaces.'
+	text+="\nLeave it empty to use those from DHCP or cloud-init, or Debian's pool."
+
+	list=$(ask inputbox 'Time servers' "$text" "$(servers "$time_file")" check_time_servers) || return
+	save 'The time servers are set. The login banner shows whether the clock is synchronized.' set_time_servers "$list"
+}
+
+administrator_page() {
+	local password key
+	local text="Choose a password of at least 12 characters for the user $account. It works only at the console."
+	text+=" The screen uses the US keyboard layout."
+
+	password=$(ask passwordbox 'Console password' "$text" '' check_password) || return
+	ask passwordbox 'Repeat password' 'Enter the password again.' '' check_repeated "$password" >/dev/null || return
+	key=$(ask inputbox 'SSH public key' \
+		'SSH accepts only keys. Enter a public key to add, or leave it empty.' '' check_ssh_key) || return
+
+	text="User: $account\nNew SSH key: $(key_fingerprint "$key" || echo none)"
+	$logged_in || text+="\n\nThis closes the menu and shows the setup code. The menu then needs this user's login."
+
+	confirm 'Confirm administrator' "$text" || return
+	save "The credentials of $account are set." set_administrator "$account" "$password" "$key"
+}
+
+# choose_page DEFAULT
+choose_page() {
+	local addresses dns ntp items
+	local text='Configure this host. Select Administrator last: it closes this menu and shows the setup code.'
+
+	addresses=$(ip -4 -oneline address show scope global | awk '{ print $4 }' | xargs)
+	dns=$(servers "$dns_file") || dns=automatic
+	ntp=$(servers "$time_file") || ntp=automatic
+	mapfile -t items < <(printf '%s\n  %.50s\n' \
+		Hostname "$(hostname)" \
+		Network "${addresses:-no address yet}" \
+		DNS "$dns" \
+		Time "$ntp" \
+		Administrator "Password and SSH key of $account")
+
+	if $logged_in; then
+		text='Select a setting to change.'
+		items+=(Exit '')
+	fi
+	dialog 'Host menu' --nocancel --default-item "$1" --menu -- "$text" 15 $width 6 "${items[@]}"
+}
+
+run_menu() {
+	local page=Hostname
+
+	while may_change && page=$(choose_page "$page"); do
+		case $page in
+		Hostname) hostname_page ;;
+		Network) network_page ;;
+		DNS) dns_page ;;
+		Time) time_page ;;
+		Administrator) administrator_page ;;
+		*) break ;;
+		esac
+	done
+	clear
+}
