@@ -15,6 +15,8 @@ const (
 	ldapPassword = "service-password" // as in ldapServer
 	// maxSetupCommands limits the commands that lead from installed packages to an application that encrypts.
 	maxSetupCommands = 20
+	// drive stands for the removable drive in a mount command. Its files stay visible to the test after umount.
+	drive = "--bind /media/usb"
 )
 
 // procedure runs the code blocks of a section of the manual, and counts what the operators type.
@@ -49,7 +51,7 @@ func (s *site) setUp() {
 	initialize := p.step("cryptoserve init")
 	first.rejectBadSetups(initialize)
 	first.run(initialize)
-	first.run(p.step("scp "))
+	first.run("mount " + drive + " /media/usb\n" + p.step("scp "))
 	for _, user := range owners {
 		home, initial := "/home/"+user+"/", "password-"+user+".txt"
 		s.secrets.add(s.desk, home+initial)
@@ -69,16 +71,25 @@ func (s *site) setUp() {
 	}
 	s.desk.run(p.step("install.sh"))
 	s.alice(p.step("app create shop"))
-	first.run(p.step("shred"))
+	untilEncryption := p.commands
+	first.eraseSecrets(p.step("shred", "DEVICE", drive))
 
-	s.t.Logf("setup took %d commands and %d file", p.commands, p.files)
-	if len(p.unused) > 0 || p.commands > maxSetupCommands || p.files != 1 {
-		s.t.Errorf("%d commands and %d files, and these blocks did not run: %q", p.commands, p.files, p.unused)
+	s.t.Logf("setup took %d commands, %d of them up to the first encryption, and %d file", p.commands, untilEncryption, p.files)
+	if len(p.unused) > 0 || untilEncryption > maxSetupCommands || p.files != 1 {
+		s.t.Errorf("%d commands and %d files, and these blocks did not run: %q", untilEncryption, p.files, p.unused)
 	}
-	if claimed := s.match(`One file and (\d+) commands`, pageText(s.t, setupPage)); claimed != fmt.Sprint(p.commands) {
-		s.t.Errorf("the manual claims %s commands, but has %d", claimed, p.commands)
+	if claimed := s.match(`One file and (\d+) commands`, pageText(s.t, setupPage)); claimed != fmt.Sprint(untilEncryption) {
+		s.t.Errorf("the manual claims %s commands, but has %d", claimed, untilEncryption)
 	}
 	s.checkSetUp()
+}
+
+// eraseSecrets runs the manual's last step. While a share on the drive is damaged, it must keep the originals.
+func (m *host) eraseSecrets(script string) {
+	m.run("truncate --size 0 /media/usb/share-2.txt\nif " + script + "then exit 1; fi")
+	m.run("cp /root/setup/share-2.txt /media/usb/; umount /media/usb")
+
+	m.run(script + "test ! -e /root/setup/share-2.txt")
 }
 
 // provideInfrastructure creates what the manual expects of the site: DNS names, the share, a directory, a Prometheus

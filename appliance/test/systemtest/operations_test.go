@@ -99,7 +99,7 @@ func TestFromNothingToThreeNodes(t *testing.T) {
 	const (
 		describe = iota
 		initialize
-		_ // scp
+		distribute
 		loginAlice
 		loginBob
 		passwd
@@ -149,6 +149,9 @@ func TestFromNothingToThreeNodes(t *testing.T) {
 	m.run(0, "alice", verify[2]...)
 	m.blanks = []string{"/etc/hostname", "record.txt"}
 	m.run(0, "alice", append(blocks[encrypt], "rm app_shop_*.json")...)
+
+	m.blanks = []string{"/media/usb", t.TempDir(), "scp ", ": ", "umount ", ": ", "mount ", ": "} // the drive is a directory
+	m.run(0, "root", blocks[distribute]...)
 	m.run(0, "root", blocks[cleanUp]...)
 	if left := m.run(0, "root", "ls /root/setup"); left != "ca.pem\nprometheus\nrecord.txt\n" {
 		t.Errorf("the setup directory still holds\n%s", left)
