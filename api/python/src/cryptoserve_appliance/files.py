@@ -17,7 +17,7 @@ from .authority import certificates, disclosure
 from .clientkey import ClientKey
 from .errors import CredentialFileError, CryptoServeError
 from .protocol import Pause, Steps
-from .streams import replacing
+from .streams import make_directory, replacing
 
 try:
     import fcntl
@@ -169,7 +169,7 @@ def _members(text: str) -> Dict[str, Any]:
 
 def write(path: Path, members: Mapping[str, Any]) -> None:
     """Atomically replaces a file, with mode 0600."""
-    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    make_directory(path.parent)
     with replacing(path) as file:
         file.write(_encode(members))
 
@@ -182,7 +182,7 @@ def lock_of(path: Path) -> Path:
 def lock(path: Path) -> Steps[Callable[[], None]]:
     """Acquires a lock file and returns the unlock function. Proceeds without locking if that is not possible."""
     try:
-        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        make_directory(path.parent)
         handle = os.open(path, os.O_CREAT | os.O_RDWR, 0o600)
     except OSError:
         return lambda: None
