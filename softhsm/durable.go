@@ -115,7 +115,7 @@ func backUp(object, backup string) error {
 	if old, err := os.ReadFile(backup); err == nil && bytes.Equal(old, raw) {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(backup), 0o700); err != nil {
+	if err := atomicfile.MkdirAll(filepath.Dir(backup), 0o700); err != nil {
 		return err
 	}
 	return replace(backup, raw)

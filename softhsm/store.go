@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // ConfEnv is the environment variable that names the SoftHSM2 configuration file.
@@ -31,7 +33,7 @@ func Create(dir string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(s.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create SoftHSM2 store: %w", err)
 	}
 	if err := os.Mkdir(s.Tokens(), 0o700); err != nil {
@@ -46,7 +48,7 @@ func Create(dir string) (*Store, error) {
 		return nil, fmt.Errorf("create SoftHSM2 store: %w", err)
 	}
 	_, werr := f.WriteString(conf)
-	if err := errors.Join(werr, f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(werr, atomicfile.Close(f)); err != nil {
 		return nil, fmt.Errorf("create SoftHSM2 store: %w", err)
 	}
 	return s, nil

@@ -23,6 +23,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/filelock"
 )
 
@@ -108,7 +109,7 @@ func (s Store) UpdateLearned(token, learned string) error {
 
 // RemoveSession deletes the session file, if there is one.
 func (s Store) RemoveSession() error {
-	if err := os.Remove(s.SessionPath()); !errors.Is(err, fs.ErrNotExist) {
+	if err := atomicfile.Remove(s.SessionPath()); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -132,7 +133,7 @@ func (s Store) FindApp(match func(*App) bool) (found string) {
 
 // LockRegistration creates AppsDir and waits until no other process is registering an application.
 func (s Store) LockRegistration(ctx context.Context) (*filelock.Lock, error) {
-	if err := os.MkdirAll(s.AppsDir(), 0o700); err != nil {
+	if err := atomicfile.MkdirAll(s.AppsDir(), 0o700); err != nil {
 		return nil, err
 	}
 	return filelock.Wait(ctx, filepath.Join(s.AppsDir(), "register.lock"))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 
 	"cryptoserve/api/client"
 )
@@ -24,7 +23,7 @@ type csvTable struct {
 	files  []string
 	rows   int // in the current file
 	total  int // in all files, excluding headers
-	file   *os.File
+	file   *outputFile
 	writer *client.CSV
 }
 

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -68,6 +69,8 @@ func (m *Manifest) exports(name string) bool {
 	}
 	return name == policyName || name == attestationName || strings.HasPrefix(name, tableName)
 }
+
+func (m *Manifest) hasPeriod(e *Export) bool { return m.From.Equal(e.From) && m.To.Equal(e.To) }
 
 // hasLines reports whether the named file is part of an audit log that the manifest lists.
 func (m *Manifest) hasLines(name string) bool {
@@ -150,7 +153,12 @@ func hashTrailer(text []byte) string {
 	return fmt.Sprintf("%s%x\"\n}\n", hashMember, sha256.Sum256(text))
 }
 
+// writeManifest records the export's progress, after making that progress durable.
 func (f exportDir) writeManifest(m *Manifest) error {
+	if err := f.syncDirs(); err != nil {
+		return err
+	}
+
 	m.Version, m.Format = max(m.Version, 1), manifestFormat
 	text, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
@@ -180,17 +188,39 @@ func (f exportDir) write(name string, text []byte) error {
 	return atomicfile.Write(name, text, f.replaceOptions(name))
 }
 
-// replaceOptions returns the options for atomically replacing a file. They disable fsync, which would be slow for the
-// many small files of an export. The temporary name is fixed, so that a resumed export reuses any leftover temporary
-// file.
+// replaceOptions returns the options for atomically replacing a file. The temporary name is fixed, so that a resumed
+// export recognizes a leftover temporary file.
 func (f exportDir) replaceOptions(name string) atomicfile.Options {
-	return atomicfile.Options{Root: f.Root, TempPath: name + tempSuffix, NoSync: true}
+	return atomicfile.Options{Root: f.Root, TempPath: name + tempSuffix}
 }
 
 // create creates an empty file with mode 0600. The restrictive mode is needed because an existing export directory may
 // be readable by other users.
-func (f exportDir) create(name string) (*os.File, error) {
-	return f.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+func (f exportDir) create(name string) (*outputFile, error) {
+	return f.openOutput(name, os.O_CREATE|os.O_TRUNC)
+}
+
+// outputFile is a file that is written in place. It is durable once it is closed.
+type outputFile struct{ *os.File }
+
+func (f *outputFile) Close() error { return atomicfile.Close(f.File) }
+
+func (f exportDir) openOutput(name string, flag int) (*outputFile, error) {
+	file, err := f.OpenFile(name, os.O_WRONLY|flag, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	return &outputFile{file}, nil
+}
+
+// syncDirs makes new directories and removals durable.
+func (f exportDir) syncDirs() error {
+	return fs.WalkDir(f.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || !e.IsDir() {
+			return err
+		}
+		return atomicfile.SyncDir(filepath.Join(f.Name(), name))
+	})
 }
 
 // files returns the slash-separated paths of all files.

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"maps"
 	"net/http"
-	"os"
 	"slices"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/checkpoint"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // Source provides the audit logs. *client.Client implements it.
@@ -37,6 +37,9 @@ type Export struct {
 	Tables   []Table   // additional output formats
 	// Progress, if not nil, is called periodically with a node's exported and total record counts.
 	Progress func(node string, have, of uint64)
+	// Damaged, if not nil, allows an earlier export with a truncated file to be replaced. It receives the name of that
+	// file, and the new path of the earlier export. Report both, because the cause may be tampering.
+	Damaged func(file, movedTo string)
 
 	// For these fields, 0 means the default.
 	partBytes int64 // part file size
@@ -56,11 +59,18 @@ const (
 var ErrFolder = errors.New("cannot use the output directory")
 
 // Write exports the audit logs to dir, creating it if necessary. It resumes an interrupted export and retries nodes
-// whose logs are missing.
+// whose logs are missing. After a successful call, the export survives a power failure.
 func Write(ctx context.Context, from Source, dir string, e Export) (*Manifest, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+
+	if e.Damaged != nil {
+		if err := e.setAsideDamaged(dir); err != nil {
+			return nil, err
+		}
+	}
+
 	f, err := openExportDir(dir)
 	if err != nil {
 		return nil, err
@@ -83,6 +93,10 @@ func (x *exporter) write(ctx context.Context) (*Manifest, error) {
 	if err := x.loadManifest(); err != nil {
 		return nil, err
 	}
+	if err := x.checkUntampered(); err != nil {
+		return nil, err
+	}
+
 	x.manifest.Kept = x.manifest.Complete && len(x.manifest.Missing) == 0
 	var failed []error
 	if !x.manifest.Kept {
@@ -117,6 +131,9 @@ func (x *exporter) write(ctx context.Context) (*Manifest, error) {
 // fetchLogs downloads the trust policy and each node's audit log. The returned slice has one error for each log that
 // could not be downloaded.
 func (x *exporter) fetchLogs(ctx context.Context) (failed []error, err error) {
+	if err := x.removeTemps(); err != nil {
+		return nil, err
+	}
 	if err := x.fetchRanges(ctx); err != nil {
 		return nil, err
 	}
@@ -157,14 +174,15 @@ func (x *exporter) loadManifest() (err error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		files, err := x.dir.files()
-		if err == nil && len(files) > 0 {
+		unused := len(files) == 0 || slices.Equal(files, []string{manifestName + tempSuffix})
+		if err == nil && !unused {
 			err = fmt.Errorf("%w: it contains unrelated files; use an empty or new directory", ErrFolder)
 		}
 		x.manifest = &Manifest{From: x.From, To: x.To}
 		return err
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrFolder, err)
-	case !x.manifest.From.Equal(x.From) || !x.manifest.To.Equal(x.To):
+	case !x.manifest.hasPeriod(&x.Export):
 		return fmt.Errorf("%w: it contains an export of a different period; use another directory, or specify "+
 			"the same period to resume that export", ErrFolder)
 	}
@@ -411,7 +429,7 @@ type lineWriter struct {
 	dir         exportDir
 	partBytes   int64
 	node        string
-	file        *os.File
+	file        *outputFile
 	size        int64
 	first, last uint64 // range of records written
 }
@@ -452,7 +470,7 @@ func (x *exporter) resume(node string) (*lineWriter, error) {
 		}
 		return x.resume(node)
 	}
-	if w.file, err = x.dir.OpenFile(newest, os.O_WRONLY, 0o600); err != nil {
+	if w.file, err = x.dir.openOutput(newest, 0); err != nil {
 		return nil, err
 	}
 	if err = w.file.Truncate(w.size); err == nil {

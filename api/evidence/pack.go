@@ -81,6 +81,11 @@ func (p *packer) pack(ctx context.Context, verified *Report) error {
 	if err != nil {
 		return err
 	}
+
+	if err := p.unlistCSVTable(); err != nil {
+		return err
+	}
+
 	for _, step := range []func(context.Context) error{
 		p.writeUsers, p.writeApplications, p.writeKeys, p.writeCryptoInventory, p.writeApprovals, p.writeDualControl,
 	} {
@@ -108,6 +113,15 @@ func (p *packer) pack(ctx context.Context, verified *Report) error {
 	}
 	if err := p.writeSeal(ctx); err != nil {
 		return fmt.Errorf("seal the evidence pack: %w", err)
+	}
+	return p.dir.writeManifest(p.manifest)
+}
+
+// unlistCSVTable removes an earlier export's CSV table from the manifest. The pack writes that table again, and an
+// interruption must not make it look modified.
+func (p *packer) unlistCSVTable() error {
+	for number := 1; p.manifest.Files[csvName(tableName, number)] != ""; number++ {
+		delete(p.manifest.Files, csvName(tableName, number))
 	}
 	return p.dir.writeManifest(p.manifest)
 }

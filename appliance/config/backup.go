@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // BackupConfig lists the backup targets.
@@ -186,7 +186,7 @@ func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]backups.BackupT
 	for i := range c.Targets {
 		t := &c.Targets[i]
 		if t.Inside(dataDir) { // it may still be a mount point
-			create := func() (bool, error) { return true, os.MkdirAll(t.Directory, 0o700) }
+			create := func() (bool, error) { return true, atomicfile.MkdirAll(t.Directory, 0o700) }
 			if _, err := host.Bounded(t.Directory, create); err != nil {
 				log.Error("failed to create backup directory", "target", t.Name, "error", err)
 			}

@@ -98,7 +98,7 @@ func holdCeremony(needed, shares int, dir string, out io.Writer, complete func(*
 	case used:
 		return fmt.Errorf("%s is not empty; choose a new or empty directory for the shares", dir)
 	case err == nil:
-		err = os.MkdirAll(dir, 0o700)
+		err = atomicfile.MkdirAll(dir, 0o700)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot prepare the directory for the shares: %w", err)

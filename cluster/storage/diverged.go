@@ -81,7 +81,7 @@ func moveAside(dir, fresh, aside string) error {
 		return err
 	}
 	defer func() { _ = lock.Close() }() // the file is empty
-	if err := os.MkdirAll(fresh, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(fresh, 0o700); err != nil {
 		return err
 	}
 	if err := atomicfile.Replace(filepath.Join(fresh, rebuildFile), nil); err != nil {

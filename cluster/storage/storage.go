@@ -13,6 +13,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"cryptoserve/cluster/rollback"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/filelock"
 )
 
@@ -82,7 +83,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	if _, err := os.Stat(path); cfg.MustExist && errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%s contains no replicated state; check the data directory setting", cfg.Dir)
 	}
-	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the Raft directory: %w", err)
 	}
 	s := &Store{shutdown: shutdownMarker{filepath.Join(cfg.Dir, shutdownFile), cfg.Keys}}

@@ -172,7 +172,7 @@ func (d *disk) close() error {
 
 // makeDir creates the log directory and makes its directory entry durable.
 func makeDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	if atomicfile.CheckWritable(filepath.Dir(dir)) != nil {

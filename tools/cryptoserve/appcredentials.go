@@ -19,6 +19,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/certfile"
 	"cryptoserve/engine/sys/userfile"
 )
@@ -56,7 +57,7 @@ func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) 
 		}
 		dir = a.store().AppsDir()
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create directory %s: %w", dir, withoutPath(err))
 	}
 	const others = 0o077 // Windows has ACLs instead, and reports these bits for every directory

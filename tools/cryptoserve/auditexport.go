@@ -81,6 +81,10 @@ func (a *app) exportAudit(
 		shown.add(int64(have - before)) // #nosec G115 -- sequence numbers
 		before = have
 	}
+	e.Damaged = func(file, aside string) {
+		a.note("WARNING: %s in the earlier export is truncated, by a power failure or by tampering; that export is "+
+			"kept in %s, and a new one replaces it", stripControlChars(file), stripControlChars(aside))
+	}
 	m, err := write(cmd.Context(), c, o.out, e)
 	shown.finish()
 	if err != nil && !errors.Is(err, evidence.ErrChanged) { // for ErrChanged, verifyExport below reports the details

@@ -236,7 +236,7 @@ func (a *app) printEvent(kind, text string) {
 
 // cosigner loads the witness key, generating it on the first start.
 func (w *auditWatch) cosigner() (*checkpoint.Cosigner, error) {
-	if err := os.MkdirAll(w.dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(w.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create witness directory: %w", err)
 	}
 	path := filepath.Join(w.dir, "witness-key")
@@ -287,8 +287,8 @@ func (w *auditWatch) newCosigner(path string) (*checkpoint.Cosigner, error) {
 		return nil, fmt.Errorf("save witness key: %w", err)
 	}
 	_, err = f.WriteString(c.Secret() + "\n")
-	if err := errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path))); err != nil {
-		return nil, errors.Join(fmt.Errorf("save witness key: %w", err), os.Remove(path))
+	if err := errors.Join(err, atomicfile.Close(f)); err != nil {
+		return nil, errors.Join(fmt.Errorf("save witness key: %w", err), atomicfile.Remove(path))
 	}
 	return c, nil
 }

@@ -13,6 +13,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -97,7 +98,7 @@ func (a *app) saveSession(to connection, s wire.SessionResponse) error {
 	if dir == "" {
 		return errNoHome
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create directory %s: %w", dir, withoutPath(err))
 	}
 	if err := os.Chmod(dir, 0o700); err != nil { //nolint:gosec // G302: a directory

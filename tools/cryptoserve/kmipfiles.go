@@ -36,7 +36,7 @@ func newKMIPFiles(dir, name string, key, certificate, replace bool) (*kmipFiles,
 	if key {
 		f.Key = base + ".key"
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create directory %s: %w", dir, withoutPath(err))
 	}
 	for _, path := range []string{f.Key, f.Certificate, f.CA} {
@@ -95,7 +95,7 @@ func (f *kmipFiles) abandon(a *app, failure error) {
 		a.note("the request may have taken effect, so %s was kept; if 'cryptoserve kmip clients' shows a new "+
 			"certificate, get it with 'cryptoserve kmip renew CLIENT', and otherwise delete the file", f.Key)
 	default:
-		if err := os.Remove(f.Key); err != nil {
+		if err := atomicfile.Remove(f.Key); err != nil {
 			a.note("failed to remove the unused key %s: %v", f.Key, withoutPath(err))
 		}
 	}

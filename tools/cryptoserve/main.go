@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -19,6 +20,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/appliance/cmd/cmdutil"
 	"cryptoserve/appliance/release"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // version is the version of this build. The Makefile overrides it with the linker to identify the commit.
@@ -108,6 +110,9 @@ func run(ctx context.Context, args []string, getenv func(string) string, stdin i
 	}
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil || exitCode(err) == exitIncomplete {
+		err = cmp.Or(atomicfile.SyncOutput(stdout), err)
+	}
 	if err == nil {
 		return exitOK
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // sink is the destination of a command's result. Output normally becomes visible only on Commit. The exception is a
@@ -194,6 +196,9 @@ func (s *streamSink) flush() error {
 
 func (s *streamSink) Commit() error {
 	err := s.flush()
+	if err == nil {
+		err = atomicfile.SyncOutput(s.out) // init confirms the setup as soon as its record is committed
+	}
 	if s.file != nil {
 		err = errors.Join(err, s.file.Close())
 		s.file = nil

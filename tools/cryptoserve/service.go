@@ -69,7 +69,7 @@ func (g *backupGrant) add(dir string) error {
 	if _, err := os.Stat(path); err == nil {
 		return nil // from an earlier attempt
 	}
-	if err := os.MkdirAll(dropin.Dir, 0o755); err != nil { // #nosec G301 -- systemd's directories are public
+	if err := atomicfile.MkdirAll(dropin.Dir, 0o755); err != nil { // systemd's directories are public
 		return err
 	}
 	if err := atomicfile.Replace(path, []byte(content)); err != nil {
@@ -101,7 +101,7 @@ func (g *backupGrant) handOver(dir string, info fs.FileInfo) {
 
 func (g *backupGrant) undo() (err error) {
 	for _, path := range g.dropIns {
-		err = errors.Join(err, os.Remove(path))
+		err = errors.Join(err, atomicfile.Remove(path))
 	}
 	for dir, mode := range g.modes {
 		err = errors.Join(err, os.Chown(dir, 0, -1), os.Chmod(dir, mode))

@@ -49,7 +49,7 @@ const (
 // openRecordDir checks, before setup starts, that dir can hold the setup record. It writes and then removes a
 // placeholder for every file that the setup request would produce.
 func (a *app) openRecordDir(dir string, in *wire.FirstRun) (*recordDir, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the directory %s: %w", dir, withoutPath(err))
 	}
 	expected := wire.FirstRunRecord{Invitation: "placeholder"}
@@ -146,7 +146,7 @@ func (d *recordDir) create(parts []recordPart) error {
 		if err == nil {
 			d.created = append(d.created, path)
 			_, err = f.WriteString(part.content)
-			err = errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path)))
+			err = errors.Join(err, atomicfile.Close(f))
 		}
 		if err != nil {
 			return fmt.Errorf("write %s: %w", path, withoutPath(err))
@@ -155,9 +155,6 @@ func (d *recordDir) create(parts []recordPart) error {
 	if err := atomicfile.SyncDir(d.dir); err != nil {
 		return fmt.Errorf("sync %s: %w", d.dir, withoutPath(err))
 	}
-	// Also sync the parent, because the directory itself may be new. This is best effort, because the parent may not be
-	// readable.
-	_ = atomicfile.SyncDir(filepath.Join(d.dir, ".."))
 	return nil
 }
 
@@ -175,7 +172,7 @@ func (d *recordDir) Done(r *wire.FirstRunRecord) error {
 	parts := recordParts(r, "")
 	if d.forceNew != "" {
 		parts = append(parts, forceNewPart(""))
-		if err := os.Remove(d.forceNew); err != nil {
+		if err := atomicfile.Remove(d.forceNew); err != nil {
 			d.app.note("delete the node's copy of %s: %v", forceNewFile, err)
 		}
 	}
@@ -195,7 +192,7 @@ func (d *recordDir) Done(r *wire.FirstRunRecord) error {
 
 func (d *recordDir) Discard() {
 	for _, path := range slices.Backward(d.created) {
-		_ = os.Remove(path) // best effort: the next init reports any leftover file
+		_ = atomicfile.Remove(path) // best effort: the next init reports any leftover file
 	}
 	d.created = nil
 }

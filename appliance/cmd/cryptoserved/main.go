@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"os/signal"
@@ -53,6 +54,9 @@ func main() {
 	if err == nil {
 		cmd, err = root.ExecuteContextC(ctx)
 	}
+	if printedResult(cmd, err) {
+		err = cmp.Or(atomicfile.SyncOutput(os.Stdout), err)
+	}
 	if code, ok := errors.AsType[serviceExit](err); ok {
 		os.Exit(int(code))
 	}
@@ -81,6 +85,17 @@ func main() {
 	}
 	printError(cmd, os.Args[1:], err)
 	os.Exit(exitCode(err))
+}
+
+// printedResult reports whether a command that returned err may have printed something that its caller relies on. A node
+// has no result, and must stop even if the disk of its log does not respond.
+func printedResult(cmd *cobra.Command, err error) bool {
+	if cmd.Name() == "serve" || cmd.Name() == "dev" {
+		return false
+	}
+
+	_, ranAsService := errors.AsType[serviceExit](err)
+	return err == nil || ranAsService || exitCode(err) == exitIncomplete
 }
 
 // printError reports the failure of cmd in the output format that args select.

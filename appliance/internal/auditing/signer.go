@@ -143,7 +143,7 @@ func (s *Signer) Run(ctx context.Context) {
 
 func (s *Signer) runNotary(ctx context.Context) error {
 	dir := s.dir.Path(notaryDir)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	memory, cosigner, err := s.notaryKeys(ctx)

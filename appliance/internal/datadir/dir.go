@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/filelock"
 )
 
@@ -59,7 +59,7 @@ func (d Dir) RaftDir() string { return d.Path("raft") }
 
 // Create creates the directory if it does not exist.
 func (d Dir) Create() error {
-	if err := os.MkdirAll(string(d), 0o700); err != nil {
+	if err := atomicfile.MkdirAll(string(d), 0o700); err != nil {
 		return fmt.Errorf("cannot create the data directory: %w", err)
 	}
 	return nil

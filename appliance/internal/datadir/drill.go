@@ -111,7 +111,7 @@ func (d Dir) DiscardDrill() error {
 		return err
 	}
 	err = os.Rename(d.Path(drillDir), d.Path(drillScratch))
-	return errors.Join(err, os.RemoveAll(d.Path(drillScratch)), lock.Close())
+	return errors.Join(err, atomicfile.SyncDir(string(d)), os.RemoveAll(d.Path(drillScratch)), lock.Close())
 }
 
 // copiedToDrill reports whether a drill needs a standby's file. It gets no audit log, because continuing one would

@@ -120,11 +120,11 @@ func (id *Identity) CheckMasterKey(kcv []byte) error {
 // RemoveUnfinished removes UnfinishedFile. A leftover file is dangerous: if the identity file were later lost, the
 // node's data would be mistaken for the remains of an interrupted setup.
 func (d Dir) RemoveUnfinished() error {
-	err := os.Remove(d.Path(UnfinishedFile))
+	err := atomicfile.Remove(d.Path(UnfinishedFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(err, atomicfile.SyncDir(string(d)))
+	return err
 }
 
 // InterruptedSetup returns the identity of an interrupted initial setup, or nil if there is none.

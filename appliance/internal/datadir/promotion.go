@@ -61,7 +61,7 @@ func (d Dir) ReadPromotion() (*Promotion, error) {
 func (d Dir) WriteSupersession(s *Supersession) error {
 	err := d.writeIndented(supersessionFile, s)
 	// A full disk still has room for an empty file, which also keeps the node stopped.
-	if err != nil && s.Stopped && os.WriteFile(d.Path(supersessionFile), nil, 0o600) == nil {
+	if err != nil && s.Stopped && atomicfile.Empty(d.Path(supersessionFile)) == nil {
 		return nil
 	}
 	return err

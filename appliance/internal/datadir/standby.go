@@ -27,7 +27,7 @@ func (d Dir) SetStandby(standby bool) error {
 		}
 		return atomicfile.Replace(d.Path(standbyFile), nil)
 	}
-	if err := os.Remove(d.Path(standbyFile)); !errors.Is(err, fs.ErrNotExist) {
+	if err := atomicfile.Remove(d.Path(standbyFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -43,7 +43,7 @@ func (d Dir) WriteSeal(s Seal) error {
 		err = atomicfile.Replace(d.Path(sealFile), raw)
 	}
 	// A full disk still has room for an empty file, which also keeps the node sealed.
-	if err != nil && os.WriteFile(d.Path(sealFile), nil, 0o600) == nil {
+	if err != nil && atomicfile.Empty(d.Path(sealFile)) == nil {
 		return nil
 	}
 	return err
@@ -66,7 +66,7 @@ func (d Dir) ReadSeal() (s Seal, sealed bool, err error) {
 
 // RemoveSeal records that the node is no longer sealed.
 func (d Dir) RemoveSeal() error {
-	if err := os.Remove(d.Path(sealFile)); !errors.Is(err, fs.ErrNotExist) {
+	if err := atomicfile.Remove(d.Path(sealFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -59,7 +59,7 @@ func (m *Manager) SaveGenerations() error {
 // ForgetGenerations makes the next start scan the HSM for master key generations. Call it if the replicated state
 // cannot be opened, since an earlier release may have added a generation without recording it.
 func (m *Manager) ForgetGenerations() error {
-	err := os.Remove(m.generationsPath())
+	err := atomicfile.Remove(m.generationsPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"cryptoserve/appliance/internal/host"
@@ -144,7 +143,7 @@ func readOrCreatePIN(path string) (sensitive.Bytes, error) {
 	if err == nil && !there {
 		pin := newPIN()
 		defer pin.Destroy()
-		if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
+		if err = atomicfile.MkdirAll(filepath.Dir(path), 0o700); err == nil {
 			err = atomicfile.Create(path, pin.Reveal())
 		}
 	}

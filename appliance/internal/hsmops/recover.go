@@ -6,7 +6,6 @@ import (
 	"crypto/rsa"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 
 	"cryptoserve/appliance/internal/host"
@@ -49,7 +48,7 @@ func (m *Manager) OpenForRecovery(ctx context.Context, c *entity.Custodians, rec
 		if creating {
 			return atomicfile.Replace(mark, nil)
 		}
-		return os.Remove(mark)
+		return atomicfile.Remove(mark)
 	})
 }
 

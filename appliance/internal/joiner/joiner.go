@@ -67,7 +67,7 @@ func Finish(dir datadir.Dir, id *datadir.Identity, code string, out io.Writer) e
 	if err != nil || json.Unmarshal(raw, &p) != nil || p.Code != code || p.NodeID != id.NodeID {
 		return fmt.Errorf("%s already contains a node; choose an empty data directory", dir)
 	}
-	if err := os.Remove(path); err != nil {
+	if err := atomicfile.Remove(path); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "joined %s as %s\n", id.ClusterID, id.NodeID)
@@ -354,7 +354,7 @@ func RunOnce(ctx context.Context, c Config) error {
 	if invitation, err := join.ParseCode(c.Code); err != nil || invitation.ClusterID != id.ClusterID {
 		return fmt.Errorf("this node has already joined %s; restart it", id.ClusterID)
 	}
-	err = os.Remove(c.Node.Dir().Path(datadir.JoinFile))
+	err = atomicfile.Remove(c.Node.Dir().Path(datadir.JoinFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

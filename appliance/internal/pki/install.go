@@ -116,20 +116,20 @@ func (i Installer) Install(c *Candidate) error {
 			return err
 		}
 	}
-	if err := ignoreMissing(os.Remove(i.Dir.Path(datadir.RequestedFile))); err != nil {
+	if err := ignoreMissing(atomicfile.Remove(i.Dir.Path(datadir.RequestedFile))); err != nil {
 		return err
 	}
 	if len(text) > 0 {
 		return atomicfile.Replace(path, text)
 	}
-	return errors.Join(ignoreMissing(os.Remove(path)), atomicfile.SyncDir(string(i.Dir)))
+	return ignoreMissing(atomicfile.Remove(path))
 }
 
 // keepForUndo saves the replaced file, unless it has a private key. That key may have been replaced because it leaked.
 func (i Installer) keepForUndo(old []byte) error {
 	path := i.Dir.Path(datadir.PreviousCertificateFile)
 	if bytes.Contains(old, []byte("PRIVATE KEY-----")) {
-		return ignoreMissing(os.Remove(path))
+		return ignoreMissing(atomicfile.Remove(path))
 	}
 	return atomicfile.Replace(path, old)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"cryptoserve/engine/sys/atomicfile"
@@ -58,6 +59,7 @@ func (c *fileCollector) openFile() error {
 		if atomicfile.Unsupported(err) || errors.Is(err, fs.ErrPermission) {
 			err = nil // on some shares, the mount options determine the mode
 		}
+		err = errors.Join(err, atomicfile.SyncDir(filepath.Dir(c.Path)))
 	}
 	return errors.Join(err, c.endLine())
 }

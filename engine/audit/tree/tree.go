@@ -108,7 +108,7 @@ func newest(dir string) (uint64, error) {
 // begin switches to the tree that starts at the given record and resets its size to zero.
 func (t *Tree) begin(first uint64) error {
 	dir := filepath.Join(t.Dir, fmt.Sprintf("%020d", first))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	rows, err := openRows(dir)

@@ -57,7 +57,7 @@ type Witness struct {
 
 // Open locks the state directory and returns a Witness.
 func Open(c Config) (*Witness, error) {
-	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("witness directory: %w", err)
 	}
 	lock, err := lockDir(c.Dir)

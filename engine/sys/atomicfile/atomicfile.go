@@ -3,6 +3,9 @@
 // Replace and Create write a byte slice. New returns a File for streamed content and for callers that need Options.
 // Errors name the destination rather than the temporary file, whose name differs on every attempt, so a repeated
 // failure always has the same text.
+//
+// MkdirAll, Remove, Empty, Close and SyncOutput make other changes durable. Shipped code changes files only through this
+// package, with the exceptions in guard_test.go.
 package atomicfile
 
 // Replace writes data to a file of mode 0600 that replaces path.

@@ -24,7 +24,7 @@ func SyncDir(dir string) error {
 // SyncOpenDir is SyncDir for an open directory. Some network and FUSE file systems do not implement fsync on
 // directories. That is not an error, because the caller can do nothing more to make the entries durable.
 func SyncOpenDir(dir interface{ Sync() error }) error {
-	if err := dir.Sync(); !Unsupported(err) && !errors.Is(err, syscall.EBADF) {
+	if err := fsync(dir); !Unsupported(err) && !errors.Is(err, syscall.EBADF) {
 		return err
 	}
 	return nil
