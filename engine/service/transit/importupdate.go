@@ -20,9 +20,18 @@ func (in *Import) configureFirstCopy(cluster *entity.Cluster, t *entity.TransitK
 		t.MinEncryption = in.MinEncryption
 	}
 
-	if in.HasSource() && cluster.Since7() {
-		t.Origin = &entity.KeyOrigin{Source: in.Source, MinEncryption: in.MinEncryption}
+	if cluster.Since7() {
+		t.Origin = storedOrigin(entity.KeyOrigin{Source: in.Source, MinEncryption: in.MinEncryption})
 	}
+}
+
+// storedOrigin returns nil if there is nothing to record. A copy without a source keeps its imported minimum, so that
+// an update does not take that for a local change.
+func storedOrigin(origin entity.KeyOrigin) *entity.KeyOrigin {
+	if origin.Source.Mount == "" && origin.MinEncryption == 0 {
+		return nil
+	}
+	return &origin
 }
 
 // incomplete reports whether a key's first copy has not reached the minimum versions of its source yet.
@@ -79,9 +88,7 @@ func (s *Service) planTransitUpdate(
 			cmd = &command.AddTransitVersions{Tenant: key.Context.Tenant, Name: in.Name}
 		}
 		cmd.Update = &command.TransitUpdate{Seen: key.Context.Stamps.Last(), MinEncryption: res.MinEncryption}
-		if origin.Source.Mount != "" {
-			cmd.Update.Origin = &origin
-		}
+		cmd.Update.Origin = storedOrigin(origin)
 	}
 
 	if cmd == nil {
