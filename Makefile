@@ -80,7 +80,7 @@ image: deb ## Build an OCI image of a test node; needs root
 	@$(GOVARS) tools/package/image.sh '$(PACKAGES)'
 
 # After make dist, make deb would drop the other architecture from the index.
-vm: $(if $(wildcard $(PACKAGES)/*_arm64.deb),dist,deb) ## Build the virtual appliance, a qcow2 disk image; needs root
+vm: $(if $(wildcard $(PACKAGES)/*_arm64.deb),dist,deb) ## Build the virtual appliance as qcow2, OVA and VHDX; needs root
 	@tools/package/deps.sh mmdebstrap qemu-img:qemu-utils mcopy:mtools sfdisk:fdisk mke2fs:e2fsprogs
 	@tools/package/vm/build.sh '$(PACKAGES)'
 

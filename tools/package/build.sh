@@ -70,6 +70,7 @@ if [ "$scope" = all ]; then
 	done
 	tools/package/sdks.sh "$repository"
 fi
+tools/package/vm/package.sh "$repository"
 tools/package/repository.sh "$version" "$repository"
 
 # Copy all files before renaming any into place, so that a full disk leaves the existing repository intact. Rename the

@@ -101,8 +101,8 @@ TZ=Asia/Tokyo LANG=C tools/package/build.sh "$VERSION" dist`, again)
 		}
 	}
 	files := nativePackages(t)
-	if len(files) != 9 {
-		t.Fatalf("want five debs and four rpms, got %v", files)
+	if len(files) != 10 {
+		t.Fatalf("want six debs and four rpms, got %v", files)
 	}
 	for _, file := range append(files, filepath.Join(*packages, "Packages"), filepath.Join(*packages, repositoryScript)) {
 		first, err := os.ReadFile(file)

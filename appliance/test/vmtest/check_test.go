@@ -24,6 +24,7 @@ func TestBuildRejectsLeftovers(t *testing.T) {
 		{"var/lib/systemd/random-seed", "x", "secret"},
 		{"var/lib/cryptoserve/setup.json", "x", "secret"},
 		{"etc/machine-id", "x", "machine ID"},
+		{"usr/sbin/hv_fcopy_uio_daemon", "x", "file copy"},
 		{"var/log/dpkg.log", "x", "log"},
 		{"etc/hostname", "builder", "build host"},
 		{"etc/resolv.conf", "x", "build host"},

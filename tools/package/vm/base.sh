@@ -6,9 +6,13 @@ packages=(
 	# The smaller cloud kernel lacks USB and most emulated devices.
 	linux-image-amd64 initramfs-tools zstd grub-cloud-amd64 grub-efi-amd64-signed shim-signed
 	systemd-sysv udev dbus systemd-timesyncd systemd-resolved netplan.io iproute2 nfs-common ca-certificates
-	cloud-init cloud-guest-utils e2fsprogs fdisk open-vm-tools
-	login openssh-server sudo less nano
-	inotify-tools jq softhsm2
+	cloud-init cloud-guest-utils e2fsprogs fdisk open-vm-tools qemu-guest-agent hyperv-daemons
+	login openssh-server sudo less nano cifs-utils nftables curl
+	# Without the sysctl settings, only root could ping.
+	iputils-ping linux-sysctl-defaults
+	# sudo resolves the hostname, which DNS may not know.
+	libnss-myhostname
+	inotify-tools jq whiptail softhsm2
 )
 
 # Without RESUME=none, the initramfs would name the build host's swap device.

@@ -12,7 +12,7 @@ version=
 while read -r candidate; do
 	dpkg --compare-versions "$candidate" le "$version" || version=$candidate
 done < <(sed -n 's/^Filename: .*cryptoserve_\(.*\)-1_amd64.deb$/\1/p' "$dir/Packages")
-image=$dir/cryptoserve-$version-amd64.qcow2
+name=cryptoserve-$version-amd64
 if [ "$(id -u)" != 0 ]; then
 	echo "vm: building the image needs root" >&2
 	exit 1
@@ -29,9 +29,11 @@ echo "vm: installing Debian and cryptoserve $version"
 "$here/base.sh" "$work/tree"
 "$here/configure.sh" "$work/tree" "$version" "$dir"
 "$here/check.sh" "$work/tree"
+
 echo "vm: writing the disk"
 "$here/disk.sh" "$work/tree" "$work/disk.raw"
-qemu-img convert -f raw -O qcow2 "$work/disk.raw" "$work/disk.qcow2"
-mv -fT "$work/disk.qcow2" "$image"
+"$here/convert.sh" "$work/disk.raw" "$version" "$work/$name"
+mv -f -t "$dir" "$work/$name".{qcow2,ova,vhdx}
+
 "$here/../checksums.sh" "$dir"
-echo "vm: $image"
+printf 'vm: %s\n' "$dir/$name".{qcow2,ova,vhdx}

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Fails if a tree holds a secret, an identity or a setting of the build host: tools/package/vm/check.sh TREE
+# Fails if a tree holds a secret, an identity, an unwanted agent or a setting of the build host:
+# tools/package/vm/check.sh TREE
 set -euo pipefail
 
 files=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/files
@@ -24,6 +25,7 @@ findings() {
 	nonempty etc/ssh/ssh_host_* root/.ssh home etc/credstore* var/lib/systemd/{random-seed,credential.secret} \
 		var/lib/{cryptoserve,cloud,softhsm,urandom} | report 'a secret'
 	nonempty etc/{machine-id,hostid} var/lib/dbus/machine-id | report 'a machine ID'
+	nonempty usr/sbin/hv_fcopy* | report "Hyper-V's file copy agent"
 	nonempty var/log | report 'a log'
 	{
 		nonempty etc/{resolv.conf,environment} etc/apt/auth.conf* usr/local/share/ca-certificates

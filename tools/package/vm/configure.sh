@@ -14,9 +14,14 @@ guest() {
 		unshare --net --pid --fork --mount-proc --root="$tree" "$@"
 }
 
+# copy DIR PATH: copies DIR/PATH to PATH in the tree.
+copy() { tar -c -C "$1" --owner=0 --group=0 --mode=u=rwX,go=rX "$2" | tar -x --no-overwrite-dir; }
+
 # mmdebstrap copied or generated these.
 rm -f etc/{hostname,resolv.conf} etc/apt/apt.conf.d/*mmdebstrap etc/dpkg/dpkg.cfg.d/*mmdebstrap
-tar -c -C "$here/files" --owner=0 --group=0 --mode=u=rwX,go=rX . | tar -x --no-overwrite-dir
+copy "$here/files" .
+# If these were missing, the package would assume that an administrator had deleted them.
+copy "$here/static/usr/share/cryptoserve-vm" etc
 chmod 600 etc/netplan/*.yaml
 ln -s ../run/systemd/resolve/stub-resolv.conf etc/resolv.conf
 mkdir -p boot/efi etc/issue.d
@@ -30,9 +35,11 @@ install -D -m 644 -t srv/cryptoserve "$dir"/{InRelease,Packages,Packages.gz} "$d
 install -m 644 "$dir/cryptoserve-archive-keyring.gpg" usr/share/keyrings/
 apt=(apt-get -qq -o Dpkg::Use-Pty=0 -o Dir::Etc::SourceList=sources.list.d/cryptoserve.list -o Dir::Etc::SourceParts=-)
 guest "${apt[@]}" update --error-on=any
-guest "${apt[@]}" install --no-install-recommends {cryptoserve,cryptoserve-archive-keyring}="$version-1" >/dev/null
+guest "${apt[@]}" install --no-install-recommends cryptoserve{,-vm,-archive-keyring}="$version-1" >/dev/null
 sed -i 's/^#listen:/listen:/' etc/cryptoserve/config.yaml
-guest systemctl --quiet enable cryptoserve cryptoserve-banner systemd-networkd
+guest systemctl --quiet enable cryptoserve cryptoserve-banner cryptoserve-grow-disk systemd-networkd
+# This file opens the menu without a login. It is not in the package, so that no upgrade can restore it.
+install -D -m 600 /dev/null var/lib/cryptoserve-vm/first-boot
 # NFSv4 needs no port mapper, and an NFSv3 mount starts it.
 guest systemctl --quiet disable rpcbind.service rpcbind.socket
 
