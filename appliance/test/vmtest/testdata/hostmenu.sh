@@ -158,6 +158,10 @@ test_unreadable_accounts_lock() {
 	is_locked
 }
 
+test_failed_program_does_not_claim() {
+	PATH=/nonexistent fails has_administrator
+}
+
 test_waits_for_cloud_init() {
 	touch "$root/run/cloud-init/enabled"
 	is_locked

@@ -13,12 +13,18 @@ logged_in=false
 # has_administrator succeeds if anyone can log in, or if the accounts cannot be read. An account alone does not count:
 # cloud-init creates one even from a seed that has no credential.
 has_administrator() {
-	local home
+	local accounts entry home
+	# After a power cut, pwconv can leave the placeholder "x", which is not a password.
+	local no_password='^[^:]*:([!*]|x:)'
 	local other_keys='^\s*(TrustedUserCAKeys|AuthorizedKeysCommand|AuthorizedKeysFile)\b'
 
 	[[ -s $root/etc/passwd && -s $root/etc/shadow ]] || return 0
-	# After a power cut, pwconv can leave the placeholder "x", which is not a password.
-	awk -F: '$2 !~ /^([!*]|x$)/ { exit 1 }' "$root/etc/shadow" || return 0
+
+	# Use only builtins: mistaking a killed program for a password would leave the machine without any login.
+	mapfile -t accounts <"$root/etc/shadow" || return 0
+	for entry in "${accounts[@]}"; do
+		[[ $entry =~ $no_password ]] || return 0
+	done
 
 	while IFS=: read -r _ _ _ _ _ home _; do
 		grep -qsE '^\s*[^#[:space:]]' "$root$home"/.ssh/authorized_keys{,2} && return 0
