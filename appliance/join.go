@@ -97,10 +97,15 @@ func (n *node) joinAndOpen(ctx context.Context, code string, out io.Writer) erro
 // joinPollTimeout is how long a JoinCluster call waits for the state of the join to change.
 const joinPollTimeout = 5 * time.Second
 
+// joinReportTimeout is how long a node that has joined waits for a client to poll. The browser polls every 5 seconds.
+const joinReportTimeout = 10 * time.Second
+
 // joinRun tracks a join that was started through the setup API.
 type joinRun struct {
 	code    string
 	standby bool
+	// finishing gives a poll the channel that is closed once the state is JoinJoined. See finish.
+	finishing chan chan struct{}
 
 	mu       sync.Mutex
 	progress wire.JoinProgress
@@ -124,6 +129,31 @@ func (r *joinRun) status() (wire.JoinProgress, <-chan struct{}, error) {
 	return r.progress, r.changed, r.err
 }
 
+// finish hands off to the joined node during the next poll. A client on another host can learn the result only from
+// that poll, because it cannot verify the node's new certificate.
+func (r *joinRun) finish(ctx context.Context, handOff func()) {
+	finished := make(chan struct{})
+	defer close(finished)
+
+	select {
+	case r.finishing <- finished:
+	case <-time.After(joinReportTimeout):
+	case <-ctx.Done():
+	}
+
+	handOff()
+	r.update(wire.JoinJoined, nil)
+}
+
+// completeHandOff releases a waiting call of finish, if there is one, and waits until it has returned.
+func (r *joinRun) completeHandOff() {
+	select {
+	case finished := <-r.finishing:
+		<-finished
+	default:
+	}
+}
+
 // running reports whether the join is in progress or has succeeded. The second result is true if the join has failed
 // and no client has received the error yet.
 func (r *joinRun) running() (running, unreported bool) {
@@ -138,6 +168,8 @@ func (s *setupServer) JoinCluster(ctx context.Context, in *wire.JoinCluster) (wi
 	if err != nil {
 		return wire.JoinProgress{}, err
 	}
+
+	run.completeHandOff()
 	progress, changed, err := run.status()
 	if err == nil && progress.State == wire.JoinAsking {
 		select {
@@ -182,7 +214,7 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 	}
 	run := &joinRun{
 		code: in.Code, standby: in.Standby, progress: wire.JoinProgress{State: wire.JoinAsking},
-		changed: make(chan struct{}),
+		changed: make(chan struct{}), finishing: make(chan chan struct{}),
 	}
 	s.join = run
 	s.joins.Go(func() {
@@ -206,8 +238,7 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 			run.update(wire.JoinAsking, err)
 			return
 		}
-		s.handOff()
-		run.update(wire.JoinJoined, nil)
+		run.finish(s.ctx, s.handOff)
 	})
 	return run, nil
 }

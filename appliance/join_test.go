@@ -46,6 +46,12 @@ func TestJoinedButDidNotOpen(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		go func() { // like a polling client
+			select {
+			case <-run.finishing:
+			case <-t.Context().Done():
+			}
+		}()
 		s.joins.Wait()
 		if next, err := s.findOrStartJoin(t.Context(), in); next != run {
 			t.Errorf("a join begins anew before anybody knows why it failed: %v", err)

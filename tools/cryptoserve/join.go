@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -69,7 +72,7 @@ use 'cryptoserve cluster approve'. If the command is interrupted, run it again. 
 			if err := a.awaitJoin(cmd.Context(), node, req); err != nil {
 				return withJoinHint(a.setupFile.locate(err))
 			}
-			return a.awaitUnsealed(cmd.Context(), node.setup, nil)
+			return node.awaitStarted(cmd.Context())
 		},
 	}
 	cmd.Flags().StringVar(&host.Name, "name", "", "DNS `name` or IP address at which clients and other nodes reach "+
@@ -196,6 +199,21 @@ func (a *app) awaitJoin(ctx context.Context, node *newNode, req wire.JoinCluster
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// awaitStarted waits until a node that has joined is serving. It cannot do so with a copy of setup.json, which never
+// receives the node's new certificate.
+func (n *newNode) awaitStarted(ctx context.Context) error {
+	setup, err := filepath.EvalSymlinks(n.setup)
+	if err != nil {
+		setup = n.setup // the node may be replacing the file
+	}
+
+	if _, err := os.Stat(filepath.Join(filepath.Dir(setup), "node.json")); errors.Is(err, fs.ErrNotExist) {
+		n.app.note("the node has joined and is starting; check it with 'cryptoserve cluster status'")
+		return nil
+	}
+	return n.app.awaitUnsealed(ctx, n.setup, nil)
 }
 
 // withJoinHint omits the advice to log in. The error names the rejected setup code or invitation, and the fix.
