@@ -81,7 +81,7 @@ func (c *Config) CheckNewNode() error {
 
 // unusableValues reports the values that do not work, but that earlier releases started with.
 func (c *Config) unusableValues() []error {
-	list := append(c.nameProblems(), c.Cluster.unusableValues()...)
+	list := slices.Concat(c.nameProblems(), c.Cluster.unusableValues(), c.temporaryPaths())
 	for _, err := range yamlfile.Errors(c.tolerated) { // without the file name, which locate adds
 		if p, ok := errors.AsType[*Problem](err); ok {
 			err = inSetting(p.Key, p.Err)

@@ -217,6 +217,9 @@ func (c *Config) PrepareRecovery() (settings json.RawMessage, err error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
+	if err := c.locate(c.temporaryPaths()...); err != nil {
+		return nil, err
+	}
 	if err := c.CheckOwner(); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -104,7 +105,11 @@ func isCredential(path string) bool {
 		strings.HasPrefix(filepath.Clean(path), "/run/credentials/")
 }
 
-// InPrivateTmp reports whether a path is in one of the directories that PrivateTmp=yes gives a service.
+// privateTmpSource matches the directory systemd-private-BOOTID-UNIT-RANDOM.
+var privateTmpSource = regexp.MustCompile(`/systemd-private-[0-9a-f]+-cryptoserve`)
+
+// InPrivateTmp reports whether a path is in one of the directories that PrivateTmp=yes gives the node's service
+// and its commands. Other services do not count, because a CI runner may start temporary nodes on purpose.
 func InPrivateTmp(path string) (private bool) {
 	table, _ := os.ReadFile("/proc/self/mountinfo") // only Linux has it; see proc_pid_mountinfo(5)
 
@@ -119,7 +124,7 @@ func InPrivateTmp(path string) (private bool) {
 		contains := strings.HasPrefix(filepath.Clean(path)+"/", mountPoint+"/")
 		if contains && len(mountPoint) >= len(closest) {
 			closest = mountPoint
-			private = strings.Contains(source, "/systemd-private-")
+			private = privateTmpSource.MatchString(source)
 		}
 	}
 	return private

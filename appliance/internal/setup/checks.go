@@ -129,31 +129,6 @@ func (k *checks) clock(c wire.HostClock) {
 	}
 }
 
-// privateTmp reports the paths that are writable in the service's sandbox, but do not survive a restart.
-func (k *checks) privateTmp(c *config.Config) {
-	if host.InPrivateTmp(c.DataDir) { // the whole node is temporary
-		return
-	}
-
-	const detail = "is in a temporary directory that systemd deletes when the service stops; choose another path"
-	for _, p := range []struct{ field, path string }{
-		{"config.hsm.softhsm_dir", c.HSM.SoftHSMDir},
-		{"config.hsm.pin_file", c.HSM.PINFile},
-		{"config.hsm.so_pin_file", c.HSM.SOPINFile},
-		{"config.audit.dir", c.Audit.Dir},
-	} {
-		if host.InPrivateTmp(p.path) {
-			k.problem(p.field, detail)
-		}
-	}
-
-	for _, target := range c.Backup.Targets {
-		if host.InPrivateTmp(target.Directory) {
-			k.warn("config.backup", "The backup target %s %s.", target.Name, detail)
-		}
-	}
-}
-
 // DualControlEnabled is the answer that records the first owners as approvers.
 const DualControlEnabled = "enabled"
 

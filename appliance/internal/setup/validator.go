@@ -165,7 +165,6 @@ func (v *Validator) checkSettings(ctx context.Context, found *checks, c *config.
 		found.note("config.names", "%s", text)
 	}
 	v.checkAddresses(ctx, found, c)
-	found.privateTmp(c)
 	found.fips(c)
 	v.checkBackups(ctx, found, c)
 }

@@ -29,6 +29,7 @@ systemctl daemon-reload`)
 
 	m.setupProposals()
 	m.setupChecks()
+	m.rejectTemporaryBackups()
 	m.requireOutput(firstRun, "node time: ")
 
 	m.run("rm " + dropIn + "; systemctl daemon-reload; systemctl restart cryptoserve")
@@ -85,4 +86,14 @@ func (m *host) setupChecks() {
 	if strings.Contains(out, "backup") {
 		m.t.Errorf("want no note about a mounted share, got %s", out)
 	}
+}
+
+// rejectTemporaryBackups checks that the offline commands reject a backup target in the unit's private /tmp.
+func (m *host) rejectTemporaryBackups() {
+	m.t.Helper()
+	const draft = "/root/temporary.yaml"
+	m.run("{ cat " + configFile + "; echo 'backup: {targets: [{name: a, directory: /tmp}]}'; } >" + draft)
+
+	m.requireFailure("cryptoserved config check "+draft, "systemd deletes")
+	m.requireFailure("cryptoserved restore --config "+draft, "systemd deletes")
 }

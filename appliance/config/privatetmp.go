@@ -1,0 +1,31 @@
+package config
+
+import (
+	"fmt"
+
+	"cryptoserve/appliance/internal/host"
+)
+
+// temporaryPaths reports the paths that are writable in the service's sandbox, but do not survive a restart.
+func (c *Config) temporaryPaths() (problems []error) {
+	check := func(key, path string) {
+		if path != "" && host.InPrivateTmp(path) {
+			problems = append(problems, fmt.Errorf("%s: %s is in a temporary directory that systemd deletes when the "+
+				"service stops; choose another path", key, path))
+		}
+	}
+
+	check("data_dir", c.DataDir)
+	check("hsm.softhsm_dir", c.HSM.SoftHSMDir)
+	check("hsm.pin_file", c.HSM.PINFile)
+	check("hsm.so_pin_file", c.HSM.SOPINFile)
+	check("audit.dir", c.Audit.Dir)
+
+	for i := range c.Audit.Sinks {
+		check(fmt.Sprintf("audit.sinks[%d].path", i), c.Audit.Sinks[i].Path)
+	}
+	for i := range c.Backup.Targets {
+		check(fmt.Sprintf("backup.targets[%d].directory", i), c.Backup.Targets[i].Directory)
+	}
+	return problems
+}
