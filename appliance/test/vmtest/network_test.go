@@ -64,7 +64,6 @@ func startNetwork(t *testing.T, machines int) (ports []port) {
 
 // startQEMU starts a process that ends with the test, even if the test times out.
 func startQEMU(t *testing.T, cmd *exec.Cmd) *programs.Process {
-	// Where Linux schedules by session, each machine then gets its own share of a busy host.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return programs.StartUntilCleanup(t, cmd, syscall.SIGKILL)
 }
