@@ -1,17 +1,16 @@
 package atomicfile
 
 import (
+	"go/scanner"
+	"go/token"
 	"io/fs"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"cryptoserve/tools/dev/testenv"
 )
-
-// directChange matches the ways to change a file system without a sync, through package os or an os.Root.
-var directChange = regexp.MustCompile(`\bos\.(Create|CreateTemp|MkdirTemp|CopyFS|Link|Symlink|Truncate|Rename|Remove|OpenRoot)\b|` +
-	`\.(OpenFile|WriteFile|Mkdir|MkdirAll|RemoveAll)\(|\bNoSync\b`)
 
 const (
 	scratch    = "nothing needs these files after a restart"
@@ -19,7 +18,7 @@ const (
 	repeatable = "a change that a power failure undoes is harmless, or is repeated"
 )
 
-// directChanges lists the shipped files that match directChange, with the number of matches and why they are safe.
+// directChanges lists the shipped files that bypass this package, with the number of places and why they are safe.
 var directChanges = map[string]struct {
 	count  int
 	reason string
@@ -94,9 +93,6 @@ func TestShippedCodeWritesDurably(t *testing.T) {
 
 func countDirectChanges(root fs.FS) (map[string]int, error) {
 	skippedDir := regexp.MustCompile(`^(dist|tools/dev|tools/package|engine/sys/atomicfile)$|^\.\w|test(data)?$`)
-	goFile := regexp.MustCompile(`\.go$`)
-	testFile := regexp.MustCompile(`_test\.go$`)
-	harmless := regexp.MustCompile(`(?m)^\s*//.*|\batomicfile\.\w+`)
 
 	counts := map[string]int{}
 	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
@@ -105,13 +101,43 @@ func countDirectChanges(root fs.FS) (map[string]int, error) {
 			return err
 		case entry.IsDir() && skippedDir.MatchString(path):
 			return fs.SkipDir
-		case !goFile.MatchString(path), testFile.MatchString(path):
+		case !strings.HasSuffix(path, ".go"), strings.HasSuffix(path, "_test.go"):
 			return nil
 		}
 
 		source, err := fs.ReadFile(root, path)
-		counts[path] = len(directChange.FindAll(harmless.ReplaceAll(source, nil), -1))
+		counts[path] = countInFile(source)
 		return err
 	})
 	return counts, err
+}
+
+func countInFile(source []byte) (count int) {
+	var s scanner.Scanner
+	s.Init(token.NewFileSet().AddFile("", -1, len(source)), source, nil, 0)
+
+	for qualifier := ""; ; {
+		_, kind, text := s.Scan()
+		switch kind {
+		case token.EOF:
+			return count
+		case token.PERIOD:
+		default:
+			if skipsSync(qualifier, text) {
+				count++
+			}
+			qualifier = text
+		}
+	}
+}
+
+// skipsSync reports whether an identifier changes a file system without a sync, through package os or an os.Root.
+func skipsSync(qualifier, name string) bool {
+	switch name {
+	case "Create", "CreateTemp", "MkdirTemp", "CopyFS", "Link", "Symlink", "Truncate", "Rename", "Remove", "OpenRoot":
+		return qualifier == "os"
+	case "OpenFile", "WriteFile", "Mkdir", "MkdirAll", "RemoveAll", "NoSync":
+		return qualifier != "atomicfile"
+	}
+	return false
 }
