@@ -184,10 +184,11 @@ test-aging: deps ## Take three nodes through twenty years, with the fixed seed o
 	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags lifecycle,aging -run TestInvariant22 ./appliance/test/lifecycletest \
 		-args -seed $(SEED) -daemon '$(abspath $(SEAM_DAEMON))'
 
-# In a mount namespace of its own, even a killed test leaves no mount or loop device behind.
+# In mount and PID namespaces of its own, even a killed test leaves no node, mount or loop device behind.
 test-powercut: deps build ## Cut the power to a node's file system at least 20 times; needs root and a loop device
 	@tools/package/deps.sh mkfs.ext4:e2fsprogs mount
-	$(TEST) -count=1 -v -exec 'unshare --mount' -tags powercut ./appliance/test/powercuttest -args -programs '$(abspath bin)'
+	$(TEST) -count=1 -v -exec 'unshare --mount-proc --pid --kill-child' -tags powercut ./appliance/test/powercuttest \
+		-args -programs '$(abspath bin)'
 
 STEPS ?= 1000000
 

@@ -75,7 +75,7 @@ func (s *site) startClients() (stop func()) {
 
 		running.Go(func() {
 			defer warm()
-			pace := time.Tick(15 * time.Millisecond)
+			pace := time.Tick(40 * time.Millisecond)
 			for count := 1; ; count++ {
 				if err := request(ctx); err != nil {
 					s.acked.whilePowered(func() { s.t.Errorf("a request failed before the cut: %v", err) })
