@@ -100,6 +100,7 @@ type node struct {
 	// Results of the background tasks.
 	clusterStatus atomic.Pointer[membership.ClusterStatus] // nil while unknown
 	fileProblem   atomic.Pointer[nodes.Problem]            // secret files or CA files are unusable
+	tmpProblem    atomic.Pointer[nodes.Problem]            // paths are in the private /tmp
 	reloadFailure atomic.Pointer[nodes.Problem]            // why the last reload failed
 	socket        atomic.Pointer[string]                   // path of the local socket; nil for none
 	clockSynced   atomic.Bool                              // this node's time has been compared with its peers'

@@ -177,7 +177,7 @@ func (n *node) conditions() health.Conditions {
 		Clock:        n.clockFinding(),
 		MasterKey:    n.engine.MasterKeys.MissingMasterKey(),
 		Rotation:     n.engine.MasterKeys.StalledRotation(),
-		Reload:       cmp.Or(n.reloadFailure.Load(), n.fileProblem.Load()),
+		Reload:       cmp.Or(n.tmpProblem.Load(), n.reloadFailure.Load(), n.fileProblem.Load()),
 		AuditLog:     n.signer.TamperFinding(),
 		Unsigned:     n.signer.UnsignedFinding(),
 		Sinks:        health.SinkFindings(n.sinks.Status(), now),

@@ -6,6 +6,14 @@ import (
 	"cryptoserve/appliance/internal/host"
 )
 
+// TemporarySettings returns the keys of the settings whose paths systemd deletes when the service stops.
+func (c *Config) TemporarySettings() (keys []string) {
+	for _, p := range Problems(c.locate(c.temporaryPaths()...)) {
+		keys = append(keys, p.Key)
+	}
+	return keys
+}
+
 // temporaryPaths reports the paths that are writable in the service's sandbox, but do not survive a restart.
 func (c *Config) temporaryPaths() (problems []error) {
 	check := func(key, path string) {
