@@ -19,7 +19,7 @@ import (
 )
 
 // patience limits each wait. An emulated boot takes minutes on a busy host.
-const patience = 15 * time.Minute
+const patience = 20 * time.Minute
 
 var (
 	// Linux leaves an ISA display in text mode, in which the test can read it.
@@ -53,6 +53,8 @@ func (m *machine) powerOn() {
 	cmd.Dir = m.dir
 	cmd.Args = append(cmd.Args,
 		"-accel", "tcg", "-m", "2048", "-nodefaults", "-display", "none", "-serial", "stdio",
+		// The guest's clock counts instructions, so that a busy host does not trigger its timeouts.
+		"-icount", "shift=1",
 		// With randomized addresses, QEMU translates each program again whenever it starts.
 		"-smbios", "type=11,value=io.systemd.credential:sysctl.extra=kernel.randomize_va_space=0",
 		"-qmp", "unix:"+monitorSocket+",server=on,wait=off",

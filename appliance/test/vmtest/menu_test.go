@@ -9,17 +9,24 @@ import (
 
 const consolePassword = "Correct horse 42"
 
-// page waits for a menu page on the screen, takes a screenshot and types the answer.
-func (m *machine) page(title, keys string) {
+// page waits for a menu page on the screen, takes a screenshot and types the answer. The title is a pattern.
+func (m *machine) page(title, keys string) (shown string) {
 	m.t.Helper()
 
-	shown := m.awaitScreen(regexp.MustCompile(`\| (` + title + `|Not saved) \|`))[1]
+	shown = m.awaitScreen(regexp.MustCompile(`\| (` + title + `) \|`))[1]
 	m.screenshot(shown)
-	if shown == "Not saved" && shown != title {
-		m.check(fmt.Errorf("want the page %q, got:\n%s", title, m.screen()))
+	m.press(keys)
+	return shown
+}
+
+// awaitSaved waits for the result of a change, and returns to the menu.
+func (m *machine) awaitSaved() {
+	m.t.Helper()
+	if m.page("Saved|Not saved", "") != "Saved" {
+		m.check(fmt.Errorf("want the change saved, got:\n%s", m.screen()))
 	}
 
-	m.press(keys)
+	m.press("\r")
 }
 
 // configureHost sets the hostname on the serial console, and everything else on the screen.
@@ -39,16 +46,16 @@ func (m *machine) configureHost() {
 	m.page("Static address", m.address+"/24\r")
 	m.page("Default gateway", gateway+"\r")
 	m.page("Confirm network", "\r")
-	m.page("Applying|Saved", "")
-	m.page("Saved", "\r")
+	m.page("Applying|Saved|Not saved", "")
+	m.awaitSaved()
 
 	m.page("Host menu", "d\r")
 	m.page("DNS servers", "192.0.2.53\r")
-	m.page("Saved", "\r")
+	m.awaitSaved()
 
 	m.page("Host menu", "t\r")
 	m.page("Time servers", "127.0.0.1\r")
-	m.page("Saved", "\r")
+	m.awaitSaved()
 }
 
 func (m *machine) createAdministrator() {

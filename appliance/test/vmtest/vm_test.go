@@ -96,6 +96,7 @@ func testNewMachines(t *testing.T) {
 	first.checkMenuSettings()
 
 	second.step("join the first node, and decrypt")
+	second.root("date --set=@" + first.root("date +%s")) // the emulated clocks have drifted apart
 	second.join(secondAccess, first, record.Invitation)
 	second.checkDecrypts(app, second.address, second.name)
 }
