@@ -59,7 +59,7 @@ network_page() {
 
 	interface=$(choose_interface) || return
 	method=$(choose 'Address method' "How does $interface get its IPv4 address?" \
-		DHCP 'From a DHCP server' Static 'Enter an address and a gateway') || return
+		DHCP '  From a DHCP server' Static '  Enter an address and a gateway') || return
 
 	text="Address: from DHCP"
 	if [[ $method == Static ]]; then
