@@ -60,7 +60,7 @@ func (m *machine) powerOn() {
 		"-qmp", "unix:"+monitorSocket+",server=on,wait=off",
 		"-drive", "if=none,id=root,file=disk.qcow2",
 		"-device", "virtio-rng-pci",
-		"-netdev", "stream,id=cable,server=off,addr.type=unix,addr.path="+m.socket,
+		"-netdev", m.cable,
 		"-device", "virtio-net-pci,netdev=cable,romfile=,mac="+m.mac,
 		"-chardev", "socket,id=agent,server=on,wait=off,path="+agentSocket,
 		"-device", "virtio-serial",

@@ -4,9 +4,7 @@ package vmtest
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -20,45 +18,32 @@ const gateway = "192.0.2.2"
 type port struct {
 	name, mac string
 	address   string // outside the DHCP range, so that only a static address makes the machine reachable
-	socket    string
+	cable     string // the -netdev argument that connects to the switch
 	api, ssh  string // loopback addresses that are forwarded to address
 }
 
-// startNetwork starts an Ethernet hub with a DHCP server. It is a process of its own, so that it outlives a power cut.
+// startNetwork starts a switch and a DHCP server. They run outside the machines, so that they outlive a power cut.
 func startNetwork(t *testing.T, machines int) (ports []port) {
-	dir := t.TempDir()
+	cable := "stream,id=cable,server=off,addr.type=unix,addr.path=" + startSwitch(t)
 	host := "user,id=host,restrict=on,ipv6=off,net=192.0.2.0/24,host=" + gateway
-	cmd := exec.Command("qemu-system-x86_64", "-machine", "none", "-nodefaults", "-display", "none")
 
 	for number := 1; number <= machines; number++ {
 		p := port{
 			name:    fmt.Sprintf("node-%d.example.com", number),
 			mac:     fmt.Sprintf("52:54:00:00:00:%02d", number),
 			address: fmt.Sprintf("192.0.2.%d", 100+number),
-			socket:  filepath.Join(dir, fmt.Sprint(number)),
+			cable:   cable,
 			api:     programs.FreeAddress(t),
 			ssh:     programs.FreeAddress(t),
 		}
 		ports = append(ports, p)
 
 		host += fmt.Sprintf(",hostfwd=tcp:%s-%s:8443,hostfwd=tcp:%s-%[2]s:22", p.api, p.address, p.ssh)
-		cmd.Args = append(cmd.Args,
-			"-netdev", fmt.Sprintf("stream,id=cable%d,server=on,addr.type=unix,addr.path=%s", number, p.socket),
-			"-netdev", fmt.Sprintf("hubport,id=port%d,hubid=0,netdev=cable%[1]d", number))
 	}
 
-	cmd.Args = append(cmd.Args, "-netdev", host, "-netdev", "hubport,id=uplink,hubid=0,netdev=host")
-	hub := startQEMU(t, cmd)
-
-	for _, p := range ports {
-		listening := func() bool {
-			_, err := os.Stat(p.socket)
-			return err == nil
-		}
-		if err := hub.Await(patience, listening); err != nil {
-			t.Fatal(err)
-		}
-	}
+	startQEMU(t, exec.Command("qemu-system-x86_64", "-machine", "none", "-nodefaults", "-display", "none",
+		"-netdev", host, "-netdev", "hubport,id=outside,hubid=0,netdev=host",
+		"-netdev", cable, "-netdev", "hubport,id=inside,hubid=0,netdev=cable"))
 	return ports
 }
 
