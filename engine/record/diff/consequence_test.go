@@ -82,7 +82,7 @@ process_start_at prohibited_regions protect_stop_at protection protection_lifeti
 require_cas require_quantum_safe required required_role resident_key_limit resource retention_maximum_days retention_minimum_days
 revocation_code revoked_by_admin search_required self_service sensitive sensitivity service subcategory subject
 subject_rate team to transit_format transit_type ttl type unversioned usage_context usage_mask user
-fingerprint key_version object_id object_label public_hidden`
+fingerprint key_version object_id object_label public_hidden source source_created_at source_name version_offset`
 
 func TestEveryFieldHasAConsequence(t *testing.T) {
 	classified := slices.Concat(harmless, strings.Fields(doubtful))
