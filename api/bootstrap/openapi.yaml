@@ -255,7 +255,7 @@ components:
       required: [time, synchronized]
       properties:
         time: { type: string, format: date-time }
-        synchronized: { type: string, enum: ["yes", "no", unknown] }
+        synchronized: { type: string, x-extensible-enum: ["yes", "no", unknown] }
     AnswerNotes:
       type: array
       description: Notes about the setup answers.
