@@ -36,7 +36,7 @@ func (f *fixture) migrate(in *secrets.Import) secrets.ImportResult {
 
 	predicted := run(true)
 	res := run(false)
-	if !reflect.DeepEqual(predicted, res) {
+	if !reflect.DeepEqual(predicted, res) { //nolint:govet // the conflicts must match in every field
 		f.t.Errorf("got %+v, want the dry run's %+v", res, predicted)
 	}
 	if again := run(false); again.Changed || again.Offset != res.Offset {

@@ -45,7 +45,8 @@ func (m migration) leaves(in *transit.Import, decryption, encryption uint32, con
 
 	predicted := run(true)
 	res := run(false)
-	if !reflect.DeepEqual(predicted, res) || !errors.Is(res.MetadataConflict, conflict) {
+	asPredicted := reflect.DeepEqual(predicted, res) //nolint:govet // the conflicts must match in every field
+	if !asPredicted || !errors.Is(res.MetadataConflict, conflict) {
 		m.T.Errorf("got %+v, want the dry run's %+v and the conflict %v", res, predicted, conflict)
 	}
 	if run(false).Changed {

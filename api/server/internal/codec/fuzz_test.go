@@ -191,7 +191,7 @@ func FuzzBatch(f *testing.F) {
 				t.Fatalf("%q: item %d was read as %+v, %q", body, i, got, d.References[i])
 			}
 		}
-		if wireErr == nil && !reflect.DeepEqual(normalizeBatch(wired), normalizeBatch(want)) {
+		if !reflect.DeepEqual(normalizeBatch(wired), normalizeBatch(want)) {
 			t.Fatalf("%q: into read %+v, want %+v", body, wired, want)
 		}
 	})
