@@ -897,6 +897,7 @@ var rejectionMessages = []struct{ frozen, message string }{
 			"or ask an operator to raise the cluster setting quotas.kmip_%[3]s_per_%[1]s",
 	},
 	{"the signing object does not exist", "signing object not found"},
+	{"the active version is no longer certified", "the key's certificate was deleted concurrently; retry"},
 	{"the signing object is not valid", "the certificate, label or ID is invalid or too long"},
 	{"the signing grants are not valid", "a signing grant names an invalid context, or the same context as another"},
 	{"the signing key of this request was erased", "the nonce was used for a key that was deleted; use a new nonce"},
