@@ -39,8 +39,10 @@ func (g *Guard) Track(snapshot func() iter.Seq[Lifetime], unchanged bool) {
 	added := &source{snapshot: snapshot}
 	g.sources = append(g.sources, added)
 
-	first, s := snapshot(), g.current()
-	if s.ScanUntil == 0 || unchanged && s.steps > 0 {
+	first := snapshot()
+	s := g.current()
+	predatesSetback := unchanged && s.steps > 0
+	if s.ScanUntil == 0 || predatesSetback {
 		added.before = first
 	}
 	g.scan()

@@ -153,6 +153,7 @@ func (a *app) sourceClient(env sourceEnv) (*http.Client, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}, nil
 }
+
 func (a *app) sourceTLS(prefix string, env func(string) string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: env("TLS_SERVER_NAME")}
 	var files []string

@@ -48,7 +48,8 @@ func (v *Version) AwaitsCertification(index KeyIndex) bool {
 // withdrawal after an incident must include it.
 func (v *Version) MayResumeSigning() bool {
 	cancelable := v.DestroyAt != 0 && v.State == Deactivated
-	servedClients := v.Certified || v.Deleted && v.Objects != nil
+	deletedWithObjects := v.Deleted && v.Objects != nil
+	servedClients := v.Certified || deletedWithObjects
 	return cancelable && servedClients && !v.Withdrawn
 }
 
