@@ -162,6 +162,11 @@ test_failed_program_does_not_claim() {
 	PATH=/nonexistent fails has_administrator
 }
 
+test_failed_program_does_not_hide_a_key() {
+	echo 'ssh-ed25519 AAAA' >"$root/home/debian/.ssh/authorized_keys"
+	PATH=/nonexistent succeeds has_administrator
+}
+
 test_waits_for_cloud_init() {
 	touch "$root/run/cloud-init/enabled"
 	is_locked

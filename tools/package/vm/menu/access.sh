@@ -10,27 +10,43 @@ lock=$root/run/cryptoserve-menu.lock
 # Only menu.sh, which needs sudo, sets this to true.
 logged_in=false
 
+# has_line PATTERN FILE... succeeds if any line, in lower case, matches. It skips missing files.
+has_line() {
+	local file lines line
+
+	for file in "${@:2}"; do
+		[[ -f $file ]] || continue
+
+		mapfile -t lines <"$file" || return 0
+		for line in "${lines[@]}"; do
+			[[ ${line,,} =~ $1 ]] && return 0
+		done
+	done
+
+	return 1
+}
+
 # has_administrator succeeds if anyone can log in, or if the accounts cannot be read. An account alone does not count:
 # cloud-init creates one even from a seed that has no credential.
 has_administrator() {
 	local accounts entry home
 	# After a power cut, pwconv can leave the placeholder "x", which is not a password.
 	local no_password='^[^:]*:([!*]|x:)'
-	local other_keys='^\s*(TrustedUserCAKeys|AuthorizedKeysCommand|AuthorizedKeysFile)\b'
+	local other_keys='^\s*(trustedusercakeys|authorizedkeyscommand|authorizedkeysfile)\b'
 
 	[[ -s $root/etc/passwd && -s $root/etc/shadow ]] || return 0
 
-	# Use only builtins: mistaking a killed program for a password would leave the machine without any login.
+	# Use only builtins: the status of a killed program would either open the menu or lock everyone out.
 	mapfile -t accounts <"$root/etc/shadow" || return 0
 	for entry in "${accounts[@]}"; do
 		[[ $entry =~ $no_password ]] || return 0
 	done
 
 	while IFS=: read -r _ _ _ _ _ home _; do
-		grep -qsE '^\s*[^#[:space:]]' "$root$home"/.ssh/authorized_keys{,2} && return 0
+		has_line '^\s*[^#[:space:]]' "$root$home"/.ssh/authorized_keys{,2} && return 0
 	done <"$root/etc/passwd"
 
-	grep -qsriE "$other_keys" "$root"/etc/ssh/sshd_config{,.d}
+	has_line "$other_keys" "$root"/etc/ssh/sshd_config{,.d/*}
 }
 
 # has_password ACCOUNT
