@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -9,18 +10,22 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
 )
 
 const (
-	valueDiffers = "a different value exists here"
-	labelsDiffer = "the labels (custom_metadata) differ here"
+	valueDiffers  = "a different value exists here"
+	labelsDiffer  = "the labels (custom_metadata) differ here"
+	copyElsewhere = "write the source's value here, or copy the secret to another path with --rename, which also " +
+		"copies versions that were deleted here"
 )
 
 var (
 	errCurrentFirst = importConflict("the secret has changed at the source; import its current version first")
 	errNoValue      = importConflict("the secret no longer has a value at the source; write one there, or delete it here")
-	errWouldRevive  = changedHereConflict("the versions need new numbers, which would revive one that was deleted " +
-		"here; import the secret under another path")
+	errRolledBack   = importConflict("the source was rolled back, so this copy cannot follow it; " + copyElsewhere)
+	errRecovered    = importConflict("a recovery here has set version numbers aside, so this copy cannot follow its " +
+		"source; " + copyElsewhere)
 )
 
 // planExisting plans the import of a secret whose path is in use.
@@ -37,7 +42,7 @@ func (s *Service) planExisting(ctx context.Context, c *comparison) (importPlan, 
 	switch {
 	case err != nil && !errors.Is(err, fault.Conflict), !c.needsNewNumbers(err):
 	case denied == nil:
-		current = c.record.NextVersion() - 1 + c.in.Current
+		current = c.record.Versions + c.in.Current
 		plan, err = c.renumber()
 	case c.changedHere():
 		if conflict, ok := errors.AsType[*fault.Error](err); ok {
@@ -45,6 +50,9 @@ func (s *Service) planExisting(ctx context.Context, c *comparison) (importPlan, 
 		}
 	case err != nil, current < c.record.Versions:
 		err = denied
+		if !errors.Is(denied, usecase.CauseOtherSource) { // do not advise an update that would fail
+			err = cmp.Or(c.mayRenumber(), denied)
+		}
 	}
 	if err != nil {
 		return importPlan{}, err
@@ -104,11 +112,27 @@ func (c *comparison) needsNewNumbers(compared error) bool {
 	return recreated || rolledBack || reserved || currentTaken
 }
 
-// renumber plans an update that moves the source's versions above every number that may have named a value here.
-func (c *comparison) renumber() (importPlan, error) {
-	offset := c.record.NextVersion() - 1
-	copiesAgain := !c.store.Unversioned && c.in.CreatedAt <= c.origin.CreatedAt
+// mayRenumber returns a conflict if a version of the source may already have had a number here. Deleting it under one
+// number would leave it readable under the other.
+func (c *comparison) mayRenumber() error {
+	recreated := c.in.CreatedAt > c.origin.CreatedAt
 
+	switch {
+	case c.record.Reserved != 0: // the lost writes may have copied anything, even a re-created secret
+		return errRecovered
+	case !c.store.Unversioned && !recreated:
+		return errRolledBack
+	}
+	return nil
+}
+
+// renumber plans an update that numbers a re-created secret, or a new KV version 1 value, after the versions here.
+func (c *comparison) renumber() (importPlan, error) {
+	if err := c.mayRenumber(); err != nil {
+		return importPlan{}, err
+	}
+
+	offset := c.record.Versions
 	switch {
 	case !c.in.ofCurrent() && !c.in.DryRun: // a dry run has not stored the current version that preceded this one
 		return importPlan{}, errCurrentFirst
@@ -116,8 +140,6 @@ func (c *comparison) renumber() (importPlan, error) {
 		return importPlan{}, errNoValue
 	case offset > math.MaxInt32-c.in.Current:
 		return importPlan{}, errNumberSpent
-	case copiesAgain && c.hasDeletions():
-		return importPlan{}, errWouldRevive
 	}
 
 	if !c.store.Unversioned {
@@ -130,16 +152,6 @@ func (c *comparison) renumber() (importPlan, error) {
 		plan.add = offset + c.in.Version.Number
 	}
 	return plan, nil
-}
-
-// hasDeletions reports whether any version was deleted or destroyed here.
-func (c *comparison) hasDeletions() bool {
-	for v := range c.tenant.SecretVersionsOf(c.in.Store, c.in.Path) {
-		if v.DeletedAt != 0 || v.DestroyAt != 0 {
-			return true
-		}
-	}
-	return len(c.record.Erasures) > 0
 }
 
 // followLabels returns the secret's labels after the import, and notes in the result if they are not the source's.

@@ -3,6 +3,7 @@ package secrets_test
 import (
 	"errors"
 	"reflect"
+	"strings"
 	"testing"
 
 	"cryptoserve/engine"
@@ -144,24 +145,66 @@ func TestUpdateLeavesLocalChangesAlone(t *testing.T) {
 	}
 }
 
-func TestUpdateAfterARollbackOnEitherSide(t *testing.T) {
-	f := newFixture(t)
-	f.migrate(updateOf(0, 2, 2, "two"))
-	f.migrate(updateOf(0, 2, 1, "one"))
-	f.migrate(updateOf(0, 1, 1, "one"))
-	f.reads(0, "one")
-
-	f.Apply(command.StartHistory{History: 99, At: enginetest.Start})
-	res := f.migrate(updateOf(0, 2, 2, "recovered"))
-	f.reads(0, "recovered")
-	if res.Offset <= 3 {
-		t.Errorf("the offset is %d, want one above the reserved numbers", res.Offset)
+// blocks checks that an import changes nothing and names the cause, with or without Update, and that the advised import
+// under a new path succeeds.
+func (f *fixture) blocks(in *secrets.Import, cause, newPath string) {
+	f.t.Helper()
+	before := f.stored()
+	for _, in.Update = range []bool{false, true} {
+		for _, in.DryRun = range []bool{true, false} {
+			_, err := f.Engine.Secrets.ImportSecret(f.t.Context(), owner(), in)
+			if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), cause) {
+				f.t.Errorf("%s, update %t: got %v, want a conflict with %q", newPath, in.Update, err, cause)
+			}
+		}
+	}
+	if after := f.stored(); !reflect.DeepEqual(before, after) {
+		f.t.Errorf("%s: got %d versions, want the same %d as before", newPath, len(after), len(before))
 	}
 
-	f.Check(f.Engine.Secrets.DeleteSecretVersions(t.Context(), f.app, db, []uint32{1, 3}))
-	f.imports(updateOf(0, 1, 1, "one"), usecase.CauseChangedHere)
-	f.migrate(updateOf(0, 3, 3, "three"))
-	f.reads(0, "three")
+	in.Path = newPath
+	f.imports(in, true)
+}
+
+func TestUpdateRejectsARolledBackSource(t *testing.T) {
+	f := newFixture(t)
+	f.migrate(updateOf(0, 1, 1, "first"))
+	f.migrate(updateOf(1, 2, 2, "two"))
+	f.migrate(updateOf(1, 2, 1, "one"))
+
+	f.blocks(updateOf(1, 1, 1, "one"), "rolled back", "earlier-version")
+	f.blocks(updateOf(1, 1, 0, ""), "rolled back", "deleted-version")
+	f.blocks(updateOf(1, 2, 2, "other"), "rolled back", "written-again")
+	f.blocks(updateOf(0, 1, 1, "first"), "rolled back", "earlier-secret")
+	f.reads(0, "two")
+
+	f.migrate(updateOf(2, 1, 1, "recreated"))
+	f.reads(0, "recreated")
+}
+
+func TestUpdateAddsNoVersionAfterARecovery(t *testing.T) {
+	f := newFixture(t)
+	f.migrate(updateOf(0, 2, 2, "two"))
+	f.Apply(command.StartHistory{History: 99, At: enginetest.Start})
+	f.imports(updateOf(0, 2, 2, "two"), false)
+
+	// Version 1 was never copied, and its number is reserved, so its deletion leaves no record.
+	f.Check(f.Engine.Secrets.DeleteSecretVersions(t.Context(), f.app, db, []uint32{1}))
+	f.blocks(updateOf(0, 3, 3, "three"), "recovery", "newer-version")
+	f.blocks(updateOf(0, 3, 1, "one"), "recovery", "deleted-version")
+	f.blocks(updateOf(1, 1, 1, "recreated"), "recovery", "recreated")
+	f.reads(0, "two")
+}
+
+func TestUpdateKeepsAnUnversionedValueAfterARecovery(t *testing.T) {
+	f := newFixture(t)
+	f.Check(f.Engine.Secrets.DeleteSecretStore(t.Context(), owner(), db.Store))
+	f.Check(errorOf(f.Engine.Secrets.CreateUnversionedStore(t.Context(), owner(), db.Store)))
+	f.migrate(updateOf(0, 1, 1, "old"))
+
+	f.Apply(command.StartHistory{History: 99, At: enginetest.Start})
+	f.imports(updateOf(0, 1, 1, "old"), false)
+	f.blocks(updateOf(0, 1, 1, "new"), "recovery", "changed")
 }
 
 func TestLabelsFollowUntilTheyAreEdited(t *testing.T) {
