@@ -1,7 +1,9 @@
 package console
 
 import (
+	"net/http"
 	"slices"
+	"strings"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/console/manual"
@@ -14,6 +16,7 @@ func (v *request) outageDetails() *alert {
 	if err != nil || state.State != wire.StateFailed {
 		return &alert{Level: "bad", Lines: []string{"Try again in a moment."}}
 	}
+	v.showsOutage = true
 	return describeOutage(&state)
 }
 
@@ -48,5 +51,25 @@ func (v *request) outageAlert() *alert {
 	if err != nil || state.State != wire.StateFailed {
 		return nil
 	}
+	v.showsOutage = true
 	return describeOutage(&state)
+}
+
+// watchMode tells console.js how to keep a page truthful while it stays open. It is empty for a page that shows nothing
+// about the node. Only the response to a GET request can be loaded again.
+func (v *request) watchMode(status int) string {
+	path := v.r.URL.Path
+	repeatable := v.r.Method == http.MethodGet
+	showsHealth := path == pageURL() || path == pageURL("tokens") || strings.HasPrefix(path, pageURL("nodes"))
+
+	switch {
+	case v.showsOutage && repeatable:
+		return "outage"
+	case v.showsOutage, v.user == nil:
+		return ""
+	case showsHealth && repeatable && status == http.StatusOK:
+		return "health"
+	default:
+		return "content"
+	}
 }

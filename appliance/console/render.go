@@ -96,6 +96,7 @@ type layoutData struct {
 	User, Tenant string // empty when signed out
 	Menu         []menuGroup
 	Tabs         []menuLink
+	Watch        string // see watchMode
 	Theme        string
 	CurrentURL   string // return URL for the theme switcher
 	Search       string
@@ -121,6 +122,7 @@ func (c *Console) render(v *request, status int, p *page) {
 		f.User, f.Tenant = v.user.User.Name, v.user.Tenant
 		f.Menu, f.Tabs = v.navigation(p)
 	}
+	f.Watch = v.watchMode(status)
 	out := buffers.Get().(*bytes.Buffer)
 	defer func() {
 		clear(out.Bytes()) // the page may contain a secret

@@ -34,6 +34,8 @@ type request struct {
 	masterKeys func() (wire.MasterKeys, error)
 	// freeSlot stops counting the request against the limit on concurrent pages. buildPage sets it.
 	freeSlot func()
+	// showsOutage is set if the page reports that the node is sealed or has failed.
+	showsOutage bool
 }
 
 type requestKey struct{}

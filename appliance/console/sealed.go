@@ -25,7 +25,9 @@ func NewSealed(api http.Handler, reason wire.Reason, drill bool, log *slog.Logge
 	c.mux.HandleFunc("POST "+basePath+"/theme", c.public(setTheme))
 	c.mux.HandleFunc("POST "+unsealPath, c.public(func(v *request) (*page, error) { return unseal(v, reason) }))
 	c.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		c.render(c.newRequest(w, r), http.StatusServiceUnavailable, sealedPage(reason, nil))
+		v := c.newRequest(w, r)
+		v.showsOutage = true
+		c.render(v, http.StatusServiceUnavailable, sealedPage(reason, nil))
 	})
 	return c, nil
 }

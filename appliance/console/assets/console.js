@@ -137,22 +137,154 @@ function enhance(root) {
   copyButtons(root);
 }
 
-// The dashboard refreshes while it is visible. If a refresh fails, the page is dimmed to show that its data is stale.
-const refreshEvery = 15000;
-async function refresh() {
+async function mainOf(response) {
+  const text = await response.text();
+  return new DOMParser().parseFromString(policy ? policy.createHTML(text) : text, "text/html").querySelector("main");
+}
+
+function element(tag, properties, ...children) {
+  const created = Object.assign(document.createElement(tag), properties);
+  created.append(...children);
+  return created;
+}
+
+// replaceContent shows a newer copy of the page, and keeps its open folds and the keyboard focus.
+function replaceContent(main, next) {
+  const controls = () => [...main.querySelectorAll("a, button, summary, [tabindex]")];
+  const focused = controls().find((control) => control === document.activeElement);
+  const open = [...main.querySelectorAll("details[open] > summary")].map((summary) => summary.textContent);
+
+  enhance(next);
+  main.replaceChildren(...next.childNodes);
+
+  for (const summary of main.querySelectorAll("summary")) summary.parentElement.open ||= open.includes(summary.textContent);
+  if (focused) controls().find((control) => control.isEqualNode(focused))?.focus({ preventScroll: true });
+}
+
+// A script cannot tell a rejected certificate from a stopped node, and only a reload lets the user accept a certificate.
+const reloadAdvice = "If this lasts, reload the page: a sealed or busy node serves another certificate, which your browser may reject.";
+
+// lossNotice reports below the page's title that the node was lost, followed by the node's outage page if it has one.
+function lossNotice(main, consequence) {
+  const headline = element("p");
+  const advice = element("p", { className: "next" }, `${consequence} This page reconnects automatically. ${reloadAdvice}`);
+  const banner = element("div", { id: "connection", className: "alert bad", role: "alert" }, headline, advice);
+  const outage = element("div", { id: "outage" });
+  let shown;
+
+  return {
+    show(lastContact) {
+      if (banner.isConnected) return;
+
+      const time = lastContact.toLocaleString(undefined, { ...timeOptions, second: "2-digit" });
+      headline.textContent = `This node is unavailable. Last contact: ${time}.`;
+      main.querySelector(".title").after(banner, outage);
+    },
+    hide() {
+      banner.remove();
+      outage.remove();
+    },
+    // The title and the runbook links identify the cause. While it stays the same, so does a partly filled unseal form.
+    explain(page) {
+      const title = page?.querySelector("h1").textContent;
+      const cause = page && [title, ...page.querySelectorAll(".alert a")].join();
+      if (cause === shown) return;
+
+      shown = cause;
+      outage.replaceChildren();
+      if (!page) return;
+
+      outage.append(element("h2", {}, title), ...page.querySelectorAll(":scope > .title ~ *"));
+      enhance(outage);
+    },
+  };
+}
+
+// watchNode probes the node while the page is visible. The readiness probe is not audited and does not extend the
+// session. The modes come from watchMode in outage.go:
+//   health:  the page refreshes itself, and hides its content during an outage.
+//   content: the page keeps its content, which may be a half-filled form or a one-time secret.
+//   outage:  the page reports an outage, and reloads when that ends or changes.
+// A loss shows after at most probeEvery + lossAfter, even if requests hang. An election is too short to show.
+const probeEvery = 3000, lossAfter = 8000, refreshEvery = 15000, pageTimeout = 30000;
+function watchNode(mode) {
   const main = document.querySelector("main");
-  if (document.hidden || location.pathname !== "/console/" || main.contains(document.activeElement) && document.activeElement !== document.body) return;
-  try {
-    const answer = await fetch(location.href, { headers: { Accept: "text/html" }, redirect: "error" });
-    if (!answer.ok) throw new Error(String(answer.status));
-    const text = await answer.text();
-    const next = new DOMParser().parseFromString(policy ? policy.createHTML(text) : text, "text/html").querySelector("main");
-    enhance(next);
-    main.replaceChildren(...next.childNodes);
-    document.documentElement.classList.remove("stale");
-  } catch {
-    document.documentElement.classList.add("stale");
-  }
+  const health = mode === "health";
+  const notice = lossNotice(main, health ? "The current status is unknown." : "The content below may be out of date.");
+  let lastContact = new Date(), deadline, lost = false, outdated = false, submitted = false, firstReadiness;
+
+  // loadPage reports whether the console works, which it can on a node that is not ready for applications.
+  const loadPage = async () => {
+    const options = { headers: { Accept: "text/html" }, redirect: "manual", signal: AbortSignal.timeout(pageTimeout) };
+    const response = await fetch(health ? location.href : "/console/", options);
+    if (response.type === "opaqueredirect" || response.status === 403) { // the session or the permission is gone
+      if (health) location.reload();
+      return true;
+    }
+
+    const next = await mainOf(response);
+    notice.explain(response.ok ? undefined : next);
+    if (response.ok && health) replaceContent(main, next);
+    return response.ok;
+  };
+
+  const followOutage = (ready, readiness) => {
+    firstReadiness ??= readiness;
+    if (location.pathname === "/console/sign-in" && main.querySelector("[name=username]")) { // keep what the user has typed
+      if (ready) main.querySelector(".alert.bad:not(#connection, output)")?.remove();
+    } else if (!submitted && (ready || readiness !== firstReadiness)) {
+      location.reload();
+    }
+  };
+
+  const confirmContact = async () => {
+    const response = await fetch("/health/ready", { signal: AbortSignal.timeout(lossAfter) });
+    const readiness = await response.text();
+    if (mode === "outage") {
+      followOutage(response.ok, readiness);
+      return true;
+    }
+    return (response.ok && !outdated) || loadPage();
+  };
+
+  const probe = async () => {
+    deadline ??= setTimeout(() => {
+      lost = true;
+      outdated = health;
+      notice.show(lastContact);
+    }, lossAfter);
+
+    const confirmed = await confirmContact().catch(() => notice.explain(undefined));
+    if (!confirmed) {
+      outdated = health;
+      if (lost) notice.show(lastContact); // a late response may have replaced the notice
+      return;
+    }
+
+    clearTimeout(deadline);
+    deadline = undefined;
+    lost = outdated = false;
+    lastContact = new Date();
+    notice.hide();
+    notice.explain(undefined);
+  };
+
+  const keepProbing = async () => {
+    if (!document.hidden) await probe();
+    setTimeout(keepProbing, probeEvery);
+  };
+
+  // A refresh can be slow while another node is unreachable, so only its failure casts doubt on this node.
+  const refresh = async () => {
+    if (!health || outdated || document.hidden) return;
+    const loaded = await loadPage().catch(() => false);
+    outdated ||= !loaded;
+  };
+
+  main.addEventListener("submit", () => { submitted = true; });
+  document.addEventListener("visibilitychange", refresh);
+  setInterval(refresh, refreshEvery);
+  setTimeout(keepProbing, probeEvery);
 }
 
 // A procedure's page reloads its content while main has data-live. Once the user has submitted a step, the following
@@ -175,8 +307,7 @@ function followProcedure() {
   const load = async (url, options) => {
     const response = await fetch(url, { ...options, signal: AbortSignal.timeout(options ? 120000 : 20000) });
     if (response.status >= 500 || response.status === 429) throw new Error(String(response.status));
-    const text = await response.text();
-    const next = new DOMParser().parseFromString(policy ? policy.createHTML(text) : text, "text/html").querySelector("main");
+    const next = await mainOf(response);
     const path = new URL(response.url).pathname;
     if (path === location.pathname && response.ok) {
       if (options) lastStep = Date.now();
@@ -219,7 +350,7 @@ function followProcedure() {
       form ??= running && !clicked && main.querySelector("form[data-step]");
       if (form) await submit(form);
     } catch {
-      if (!status.classList.contains("bad")) report("This node is unavailable, probably because it is restarting. Retrying.", "warn");
+      if (!status.classList.contains("bad")) report("This node is unavailable, probably because it is restarting. Retrying. " + reloadAdvice, "warn");
     }
     busy = false;
     if (main.dataset.live) timer = setTimeout(tick, running ? 2000 : 5000);
@@ -276,4 +407,4 @@ function key(event) {
 
 enhance(document);
 document.addEventListener("keydown", key);
-setInterval(refresh, refreshEvery);
+if (document.documentElement.dataset.watch) watchNode(document.documentElement.dataset.watch);

@@ -45,6 +45,12 @@ type fleet struct {
 // newFleet starts three voters and a standby. An empty program means the current build.
 func newFleet(t *testing.T, program string) *fleet {
 	t.Helper()
+	return startFleet(t, program, [][]string{nil, nil, {"--standby"}})
+}
+
+// startFleet starts one node, and joins another for each list of flags.
+func startFleet(t *testing.T, program string, joins [][]string) *fleet {
+	t.Helper()
 	f := &fleet{site: emptySite(t), root: t, program: program}
 	if program == "" {
 		f.program = filepath.Join(f.bin, "cryptoserved")
@@ -59,13 +65,13 @@ func newFleet(t *testing.T, program string) *fleet {
 	f.stop(first, syscall.SIGTERM)
 	f.serve(first)
 	f.awaitLine(first, "ready ")
-	for _, flags := range [][]string{nil, nil, {"--standby"}} {
+	for _, flags := range joins {
 		code := f.submatch(`(csj1_[\w-]+)`, f.cli("cluster", "invite"))
 		h, request, fingerprint := f.requestJoin(code, flags...)
 		f.cli("cluster", "approve", request, fingerprint)
 		f.finishJoin(h)
 	}
-	f.awaitHealthy(4)
+	f.awaitHealthy(len(f.hosts))
 	return f
 }
 
