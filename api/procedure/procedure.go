@@ -44,8 +44,8 @@ func (r Rollout) First(state State) *Step {
 	return nil
 }
 
-// Members returns the active members by ID. It adds the responding node if that has no cluster port and therefore no
-// member record.
+// Members returns the active members by ID. Up to release 1.4, a standalone node may list none, and then stands for
+// itself.
 func Members(s *wire.Cluster) map[string]*wire.ClusterMember {
 	members := map[string]*wire.ClusterMember{}
 	for i := range s.Members {
@@ -64,8 +64,13 @@ func Members(s *wire.Cluster) map[string]*wire.ClusterMember {
 
 func nameOf(m *wire.ClusterMember) string { return cmp.Or(m.Name, m.ID) }
 
-func unreachable(name string) string {
-	return name + " is unreachable; check its host, and run 'cryptoserve unseal' there if it is sealed"
+// unreachable describes a member that does not respond. It advises unsealing only if the member is known to be sealed.
+func unreachable(s *wire.Cluster, m *wire.ClusterMember) string {
+	sealed := func(n wire.NodeHealth) bool { return n.ID == m.ID && n.State == wire.StateSealed }
+	if s.Health != nil && slices.ContainsFunc(s.Health.Nodes, sealed) {
+		return nameOf(m) + " is unreachable because it is sealed; run 'cryptoserve unseal' on its host"
+	}
+	return nameOf(m) + " is unreachable, which is normal during a restart; if this lasts, check its host"
 }
 
 // stateOf returns Done if done is set, and otherwise the given state.

@@ -63,6 +63,21 @@ func TestRestart(t *testing.T) {
 	}
 }
 
+func TestOnlyASealedNodeNeedsUnsealing(t *testing.T) {
+	for state, want := range map[string]bool{wire.HealthUnknown: false, wire.StateSealed: true} {
+		c := cluster()
+		c.Members[follower].Now.Reachable = false
+		c.Health = &wire.HealthReport{Nodes: []wire.NodeHealth{{ID: "b", State: state}}}
+
+		restart := procedure.Restart{Targets: []procedure.Target{{ID: "b"}}}
+		for _, got := range []string{restart.Progress(c).Blocker, procedure.Upgrade{}.Progress(c).Blocker} {
+			if got == "" || strings.Contains(got, "unseal") != want {
+				t.Errorf("state %s: got the blocker %q", state, got)
+			}
+		}
+	}
+}
+
 func TestSelectRestart(t *testing.T) {
 	c := cluster()
 	c.Members[standby].Process, c.Members[standby].Token = nil, nil

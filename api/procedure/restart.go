@@ -50,7 +50,7 @@ func SelectRestart(s *wire.Cluster, ids []string) (r Restart, blocker string, _ 
 		case all && m.Standby:
 			r.Skipped = append(r.Skipped, nameOf(m))
 		default:
-			return Restart{}, unreachable(nameOf(m)), nil
+			return Restart{}, unreachable(s, m), nil
 		}
 	}
 	return r, "", nil
@@ -65,7 +65,7 @@ func (r *Restart) Progress(s *wire.Cluster) (p Rollout) {
 		case m == nil:
 			step.Detail = t.Name + " is no longer a member"
 		case m.Process == nil || !m.Now.Reachable:
-			step.Detail = unreachable(t.Name)
+			step.Detail = unreachable(s, m)
 		case m.Process.ID == t.Process && t.ID == r.Current:
 			step.Detail = t.Name + " has not stopped yet"
 		case m.Process.ID == t.Process:

@@ -10,22 +10,12 @@ import (
 type Upgrade struct {
 	Only      string   // ID of the node to upgrade, or "" for all nodes
 	Restarted []string // IDs of the nodes that this upgrade has restarted
-
-	// A node without a member record reports no versions in the cluster status. Target is the version that it has
-	// agreed to restart into, and Running the version that it runs. Each is "" if unknown.
-	Target, Running string
 }
 
 // Progress returns a step for each node. A node that is still outdated after its restart has Failed, which stops the
 // upgrade.
 func (u Upgrade) Progress(s *wire.Cluster) Rollout {
 	p := Rollout{Blocker: restartBlocker(s, u.Only)}
-	if len(s.Members) == 0 {
-		p.Steps = []Step{u.standaloneStep(s.Node)}
-		if p.Steps[0].State == Waiting {
-			p.Blocker = p.Steps[0].Detail
-		}
-	}
 	next := nextOutdatedNode(s, u.Only)
 	for i := range s.Members {
 		m := &s.Members[i]
@@ -55,23 +45,6 @@ func (u Upgrade) Progress(s *wire.Cluster) Rollout {
 	return p
 }
 
-// standaloneStep returns the step of a node without a member record. Restarted must list it only once its process has
-// changed.
-func (u Upgrade) standaloneStep(id string) Step {
-	step := Step{ID: id, Name: "the node"}
-	switch {
-	case u.Target == "":
-		step.State = Ready
-	case u.Running == u.Target:
-		step.State, step.Detail = Done, "runs the installed version, "+u.Running
-	case u.Running == "" || len(u.Restarted) == 0:
-		step.State, step.Detail = Waiting, "the node does not run version "+u.Target+" yet"
-	default:
-		step.State, step.Detail = Failed, "restarted with version "+u.Running+" instead of "+u.Target
-	}
-	return step
-}
-
 // restartBlocker returns the reason why no node can safely restart now, or "" if a restart is safe. The "only"
 // parameter is the ID of the node to upgrade, or empty for all nodes. Each node to be upgraded must report its
 // installed version; other nodes need not.
@@ -82,7 +55,7 @@ func restartBlocker(s *wire.Cluster, only string) string {
 		switch n := m.Now; {
 		case n == nil, m.Standby && only != m.ID: // the cluster does not depend on a standby
 		case !n.Reachable:
-			return unreachable(name)
+			return unreachable(s, m)
 		case !n.Healthy:
 			return name + " is unhealthy: " + n.Reason
 		case m.Standby:

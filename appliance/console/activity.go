@@ -2,6 +2,7 @@ package console
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -45,6 +46,35 @@ var activitySeries = []series{
 	{"Error rate", unitRate, func(m *wire.Minute) float64 { return float64(m.Refused) / 60 }},
 	{"p99 request latency", unitLatency, func(m *wire.Minute) float64 { return float64(m.WithinUS) / 1000 }},
 	{"p99 HSM latency", unitLatency, func(m *wire.Minute) float64 { return float64(m.TokenWithinUS) / 1000 }},
+}
+
+// clusterActivitySection charts the cluster's activity and states what is missing from it, so that a gap is not taken
+// for an idle period. Each node counts in memory.
+func clusterActivitySection(c *wire.Cluster, now time.Time) section {
+	s := activitySection(c.Activity, now)
+	s.Alerts = missingReportAlerts(c)
+
+	var uptimes []time.Duration
+	for _, m := range activeMembers(c) {
+		if m.Process != nil {
+			uptimes = append(uptimes, time.Duration(m.Process.UptimeSeconds)*time.Second)
+		}
+	}
+	if len(uptimes) == 0 {
+		return s
+	}
+
+	if slices.Min(uptimes) < chartMinutes*time.Minute {
+		s.Text = []string{"A node started within this hour. Its operations are counted from then on."}
+	}
+
+	sinceLastMinute := now.Sub(now.Truncate(time.Minute))
+	if slices.Max(uptimes) < sinceLastMinute {
+		for i := range s.Charts {
+			s.Charts[i].Latest = "no data"
+		}
+	}
+	return s
 }
 
 // activitySection charts each series for the hour that ends at now.

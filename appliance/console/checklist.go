@@ -58,7 +58,8 @@ func (v *request) monitoringStep(c *wire.Cluster) []checklistItem {
 	if c == nil || !v.can(rbac.ChangeClusterSettings) {
 		return nil
 	}
-	nodes, scraped := monitoredNodes(c), 0
+	nodes := activeMembers(c)
+	scraped := 0
 	for _, m := range nodes {
 		if m.Process != nil && m.Process.Scraped {
 			scraped++

@@ -12,7 +12,8 @@ import (
 
 func TestChecklist(t *testing.T) {
 	const none, one = `{"applications":[]}`, `{"applications":[{"name":"shop"}]}`
-	daily, scraped := &wire.BackupSchedule{EveryMinutes: 1440}, &wire.Cluster{Process: &wire.NodeProcess{Scraped: true}}
+	daily, scraped := &wire.BackupSchedule{EveryMinutes: 1440}, healthyCluster()
+	scraped.Members[0].Process = &wire.NodeProcess{Scraped: true}
 	for name, tt := range map[string]struct {
 		backups            *wire.Backups
 		cluster            *wire.Cluster

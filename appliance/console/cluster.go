@@ -26,10 +26,7 @@ func activeMembers(c *wire.Cluster) []*wire.ClusterMember {
 // membersTable lists the active cluster members. The Lag column is the number of Raft log entries that a node has not
 // applied yet.
 func membersTable(c *wire.Cluster) *table {
-	t := &table{
-		Columns: []string{"Name", "Status", "Role", "Lag", "Log write latency", "Clock skew", "Version"},
-		Empty:   "This is a standalone node.",
-	}
+	t := &table{Columns: []string{"Name", "Status", "Role", "Lag", "Log write latency", "Clock skew", "Version"}}
 	members, newest := activeMembers(c), uint64(0)
 	for _, m := range members {
 		newest = max(newest, m.Now.LastIndex)
@@ -37,7 +34,7 @@ func membersTable(c *wire.Cluster) *table {
 	for _, m := range members {
 		row := []cell{
 			linkCell(m.Name, "nodes", m.ID), memberHealth(c, m), text(memberRole(m)),
-			text("–"), text("–"), text("–"), text(m.Program),
+			text("–"), text("–"), text("–"), programCell(m),
 		}
 		if m.Now.Reachable {
 			row[3] = text(formatLag(newest - min(newest, m.Now.Applied)))
@@ -56,6 +53,14 @@ func membersTable(c *wire.Cluster) *table {
 		t.Rows = append(t.Rows, row)
 	}
 	return t
+}
+
+// programCell shows a member's version. An unreachable member may run another one by now.
+func programCell(m *wire.ClusterMember) cell {
+	if m.Now != nil && !m.Now.Reachable {
+		return cell{Text: m.Program, Note: "last reported"}
+	}
+	return text(m.Program)
 }
 
 func formatLag(entries uint64) string {
@@ -128,10 +133,14 @@ func memberRole(m *wire.ClusterMember) string {
 // neither the node nor a fix.
 func memberAlert(c *wire.Cluster, m *wire.ClusterMember) *alert {
 	if nodeHealth(c, m.ID).State == wire.StateSealed {
-		return &alert{
+		sealed := &alert{
 			Level: "warn", Lines: []string{m.Name + " is sealed."},
 			Next: "Open the console at its own address, or run 'cryptoserve unseal' on its host.",
 		}
+		if m.API != "" {
+			sealed.Buttons = []link{{Text: "Unseal " + m.Name, URL: "https://" + m.API + pageURL()}}
+		}
+		return sealed
 	}
 	if m.Now.Reachable {
 		return &alert{Level: "warn", Lines: []string{m.Name + ": " + m.Now.Reason}}
@@ -260,7 +269,7 @@ func nodePage(v *request) (*page, error) {
 		p := &page{Title: m.Name, Parent: &link{Text: "Nodes", URL: pageURL("nodes")}}
 		facts := []fact{
 			{"ID", mono(m.ID)}, {"Membership", stateCell(m.Status)}, {"Cluster address", text(m.Address)}, {"API address", text(m.API)},
-			{"Version", text(m.Program)}, {"Joined", timeCell(m.JoinedAt)}, {"Key fingerprint", mono(formatFingerprint(m.KeyFingerprint))},
+			{"Version", programCell(m)}, {"Joined", timeCell(m.JoinedAt)}, {"Key fingerprint", mono(formatFingerprint(m.KeyFingerprint))},
 		}
 		if m.Now != nil {
 			p.Buttons = v.buttons(m.ID, nodeActions(&c, m)...)
@@ -339,7 +348,7 @@ func certificatesPage(v *request) (*page, error) {
 			"An operator must renew corporate certificates and rotate a separate API CA.",
 		Buttons: v.buttons("", "rotate-ca"),
 		Sections: []section{
-			{Table: certificatesTable(&c, "")},
+			{Alerts: missingReportAlerts(&c), Table: certificatesTable(&c, "")},
 			certificateStepsSection(v, &c),
 			{Title: "CA certificate for clients", Code: &code{Label: "ca.pem", Text: strings.TrimSpace(c.CACertificate)}},
 		},

@@ -11,7 +11,6 @@ import (
 	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/command"
 )
 
 func nodesURL(string) string { return pageURL("nodes") }
@@ -286,7 +285,7 @@ var clusterOperations = []*operation{
 					newest = m.CommandVersion
 				}
 			}
-			_, err = v.api.FinaliseVersion(v.ctx, cmp.Or(newest, command.LatestVersion())) // no members: only this node
+			_, err = v.api.FinaliseVersion(v.ctx, newest)
 			return outcome{}, err
 		},
 	},

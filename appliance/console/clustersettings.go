@@ -190,7 +190,7 @@ var clusterSettingsOperations = []*operation{
 	},
 	{
 		name: "adopt-cluster-settings", permission: rbac.AdoptClusterSettings, label: "Adopt its settings",
-		button: "Adopt settings", title: "Adopt the settings of {}", targetName: settingsNodeName,
+		button: "Adopt settings", title: "Adopt the settings of {}", targetName: nodeName,
 		command: "cryptoserve cluster settings adopt {}", returnURL: clusterSettingsURL, notice: "Cluster settings",
 		plan: func(*request, string) ([]string, error) {
 			return []string{
@@ -224,17 +224,6 @@ var clusterSettingsOperations = []*operation{
 			return outcome{}, v.api.RejectClusterSettings(v.ctx, wire.RejectClusterSettingsRequest{Request: id})
 		},
 	},
-}
-
-// settingsNodeName is like nodeName, but also finds a standalone node, which has no member record.
-func settingsNodeName(v *request, id string) (string, error) {
-	s, err := v.api.ClusterSettings(v.ctx)
-	for _, n := range s.Nodes {
-		if n.ID == id {
-			return n.Name, nil
-		}
-	}
-	return "", cmp.Or(err, error(errNotFound))
 }
 
 func pendingSettingsLines(v *request, id string) ([]string, error) {

@@ -196,11 +196,3 @@ func TestOnlyApplicableActionsAreOffered(t *testing.T) {
 	check("single node", nodeActions(c, &c.Members[0]), "seal-node")
 	check("after a recovery", clusterActions(c), "invite-node", "contain-recovery", "seal-all", "shutdown")
 }
-
-// A node without a cluster port is a voter but has no member record.
-func TestHealthTileOfStandaloneNode(t *testing.T) {
-	got := healthTile(&wire.Overview{State: "operational"}, &wire.Cluster{Voters: 1, Healthy: 1, Majority: 1})
-	if got.Level != "good" || got.Detail != "1 of 1 node healthy" {
-		t.Errorf("got %+v, want one healthy node", got)
-	}
-}

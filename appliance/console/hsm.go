@@ -16,11 +16,7 @@ func hsmPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{
-		Columns: hsmColumns,
-		Empty: "HSM status is unavailable because this node has no cluster listener. Run 'cryptoserved hsm " +
-			"probe --config FILE' on its host.",
-	}
+	t := &table{Columns: hsmColumns}
 	p := &page{Title: "HSMs", Lead: "Each node's HSM holds the master key and that node's own key pair. Latencies " +
 		"cover the last hour.", Sections: []section{{Table: t}}}
 	for _, m := range activeMembers(&c) {

@@ -1,15 +1,5 @@
 package console
 
-import "cryptoserve/api/wire"
-
-// monitoredNodes returns the active members. A node without a cluster port has no member record and stands for itself.
-func monitoredNodes(c *wire.Cluster) []*wire.ClusterMember {
-	if members := activeMembers(c); len(members) > 0 {
-		return members
-	}
-	return []*wire.ClusterMember{{Name: "This node", Process: c.Process}}
-}
-
 // monitoringPage shows which nodes have been scraped, and how to connect Prometheus.
 func monitoringPage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
@@ -17,7 +7,7 @@ func monitoringPage(v *request) (*page, error) {
 		return nil, err
 	}
 	t := &table{Columns: []string{"Node", "Metrics since startup"}}
-	for _, m := range monitoredNodes(&c) {
+	for _, m := range activeMembers(&c) {
 		state := cell{Text: "not scraped", State: "warn"}
 		if m.Process == nil {
 			state = stateCell("unknown")

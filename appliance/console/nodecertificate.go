@@ -58,15 +58,10 @@ func certificateButtons(v *request, p *wire.CertificateProcedure) (buttons []lin
 
 // certificateStepsSection shows the step of every node.
 func certificateStepsSection(v *request, c *wire.Cluster) section {
-	members := activeMembers(c)
-	if len(members) == 0 { // a node without a cluster port has no member record
-		members = []*wire.ClusterMember{{ID: c.Node}}
-	}
 	t := &table{Columns: []string{"Node", "Step", "Next step", ""}}
-	for _, m := range members {
+	for _, m := range activeMembers(c) {
 		p := certificateProcedure(v, m)
 		name := nodeCell(m.Name, m.ID)
-		name.Text = cmp.Or(name.Text, "This node")
 		t.Rows = append(t.Rows, []cell{name, stepCell(&p), text(sentence(p.NextStep)), {Buttons: certificateButtons(v, &p)}})
 	}
 	return section{Title: "Corporate certificates", Table: t}
@@ -91,25 +86,16 @@ func nodeCertificateSection(v *request, m *wire.ClusterMember) section {
 
 func certificatesURL(string) string { return pageURL("certificates") }
 
-func certificateNodeName(v *request, id string) (string, error) {
-	name, err := nodeName(v, id)
-	if errors.Is(err, errNotFound) { // it may be a node without a cluster port
-		_, err = v.api.CertificateProcedure(v.ctx, id)
-		return "this node", err
-	}
-	return name, err
-}
-
 const certificateInstalled = "The certificate was installed. The node serves it within seconds."
 
 var nodeCertificateOperations = []*operation{
 	{
 		name: "request-node-certificate", permission: rbac.RequestNodeCertificate, label: "Create request",
-		title: "Create a certificate request for {}", targetName: certificateNodeName, returnURL: certificatesURL,
+		title: "Create a certificate request for {}", targetName: nodeName, returnURL: certificatesURL,
 		plan:    explanation("The request has the names in the node's configuration file. Its private key stays in the HSM."),
 		command: "cryptoserve cluster certificate request {}", notice: "Submit this request to your CA",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
-			name, _ := nodeName(v, id) // a node without a cluster port has none
+			name, _ := nodeName(v, id) // the ID can also name the file
 			r, err := v.api.RequestNodeCertificate(v.ctx, id)
 			return outcome{sections: []section{{
 				Text: []string{"Ask for a TLS server certificate. Make clients trust your CA before you install it."},
@@ -119,7 +105,7 @@ var nodeCertificateOperations = []*operation{
 	},
 	{
 		name: "install-node-certificate", permission: rbac.InstallNodeCertificate, label: "Install certificate",
-		title: "Install a certificate on {}", button: "Check or install", targetName: certificateNodeName,
+		title: "Install a certificate on {}", button: "Check or install", targetName: nodeName,
 		plan: explanation("Clients that do not trust the certificate's root CA can no longer connect to the node, so " +
 			"update them first. That includes this browser. Under dual control, a second operator must approve."),
 		command: "cryptoserve cluster certificate check {} node.pem --root company-ca.pem\n# then, to install it\n" +
@@ -128,7 +114,7 @@ var nodeCertificateOperations = []*operation{
 	},
 	{
 		name: "undo-node-certificate", permission: rbac.UndoNodeCertificate, label: "Undo",
-		title: "Return {} to an earlier certificate", button: "Replace certificate", targetName: certificateNodeName,
+		title: "Return {} to an earlier certificate", button: "Replace certificate", targetName: nodeName,
 		plan:    explanation("Clients must trust the CA that you return to. Under dual control, a second operator must approve."),
 		command: "cryptoserve cluster certificate undo {}", notice: certificateInstalled,
 		fields: undoFields, returnURL: certificatesURL,

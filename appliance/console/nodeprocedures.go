@@ -62,7 +62,12 @@ func replacePage(v *request) (*page, error) {
 
 // replaceChoice includes the removed nodes, so that a replacement can be resumed.
 func replaceChoice(c *wire.Cluster) *table {
-	t := &table{Columns: []string{"Node", "Status", "Removed", ""}, Empty: "This is a standalone node."}
+	t := &table{Columns: []string{"Node", "Status", "Removed", ""}}
+	if len(c.Members) == 1 {
+		t.Empty = "The cluster's only node cannot be replaced. Add another node first."
+		return t
+	}
+
 	for i := range c.Members {
 		m := &c.Members[i]
 		status, open := stateCell(m.Status), link{Text: "Show progress"}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"cryptoserve/api/wire"
@@ -13,21 +14,56 @@ var unknownCell = stateCell("unknown")
 
 // nodeStatusSections shows what an active member reports about itself.
 func nodeStatusSections(v *request, c *wire.Cluster, m *wire.ClusterMember) []section {
-	return slices.Concat(nodeFindingsSections(v, nodeHealth(c, m.ID)), []section{
+	return slices.Concat(nodeFindingsSections(v, c, m.ID), []section{
 		resourcesSection(m.Process), nodeHSMSection(m), {Title: "Certificates", Table: certificatesTable(c, m.ID)},
 		nodeCertificateSection(v, m),
 	})
 }
 
-func nodeFindingsSections(v *request, health wire.NodeHealth) []section {
-	if list := findingsSections(v, health.Findings, nil); list != nil {
-		return list
+// nodeFindingsSections lists a node's findings, and then the cluster's problems. Those can concern the node too, as a
+// slow disk or a skewed clock does.
+func nodeFindingsSections(v *request, c *wire.Cluster, id string) []section {
+	health := nodeHealth(c, id)
+	list := findingsSections(v, slices.Concat(health.Findings, clusterProblems(c)), nil)
+	if list == nil {
+		list = []section{{Title: "Warnings", Text: []string{"The node reports no findings."}}}
 	}
-	line := "The node reports no findings."
-	if health.State == "" || health.State == wire.HealthUnknown {
-		line = "Unknown: the node did not report its findings."
+
+	reported := health.State != "" && health.State != wire.HealthUnknown
+	if !reported && len(health.Findings) == 0 {
+		list[0].Text = []string{"Unknown: the node did not report its findings."}
 	}
-	return []section{{Title: "Warnings", Text: []string{line}}}
+	return list
+}
+
+// clusterProblems returns the cluster-wide findings that are more urgent than a notice, labeled as the cluster's.
+func clusterProblems(c *wire.Cluster) (list []wire.Reason) {
+	if c.Health == nil {
+		return nil
+	}
+
+	for _, r := range c.Health.Findings {
+		if r.Urgency != "notice" {
+			r.Detail = "Cluster: " + r.Detail
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+// missingReportAlerts names the members that are missing from a section that combines the nodes' reports.
+func missingReportAlerts(c *wire.Cluster) []alert {
+	var names []string
+	for _, m := range activeMembers(c) {
+		if m.Token == nil { // every report has the HSM's status
+			names = append(names, m.Name)
+		}
+	}
+
+	if len(names) == 0 {
+		return nil
+	}
+	return []alert{{Level: "warn", Lines: []string{"Incomplete: " + strings.Join(names, ", ") + " did not report."}}}
 }
 
 func resourcesSection(p *wire.NodeProcess) section {

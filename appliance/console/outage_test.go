@@ -37,6 +37,9 @@ func TestPagesNameTheRecoveryStepWithoutQuorum(t *testing.T) {
 		if !strings.Contains(text, "“failed”") || !strings.Contains(text, "start or unseal") || strings.Contains(text, "temporary") {
 			t.Errorf("%s: want the state and the next step: %s", request, text)
 		}
+		if reloads := strings.Contains(text, `data-watch="outage"`); reloads != (method == http.MethodGet) {
+			t.Errorf("%s: only the response to a GET request must recover automatically: %s", request, text)
+		}
 		if strings.Contains(text, "node-2") {
 			t.Errorf("%s: the page names another node: %s", request, text)
 		}
@@ -59,4 +62,34 @@ func TestUnreportedStatusIsUnknown(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestChartsStateTheirGaps(t *testing.T) {
+	c := healthyCluster()
+	c.Members[0].Process = &wire.NodeProcess{UptimeSeconds: 7200}
+	s := clusterActivitySection(c, testNow)
+	if len(s.Alerts)+len(s.Text) > 0 || s.Charts[0].Latest != "0 requests/s" {
+		t.Errorf("an idle cluster: got %+v, want a rate of 0 without a caveat", s)
+	}
+
+	disconnect(c, 1)
+	c.Members[0].Process.UptimeSeconds = 10
+	s = clusterActivitySection(c, testNow)
+	if len(s.Alerts) != 1 || len(s.Text) != 1 || s.Charts[0].Latest != "no data" {
+		t.Errorf("a missing and a restarted node: got %+v, want both caveats and no rate", s)
+	}
+}
+
+func TestNodePageAgreesWithTheDashboard(t *testing.T) {
+	s := newProcedureSite(t)
+	s.cluster.Members[2].Now = &wire.MemberState{Reason: "connection refused"}
+	s.cluster.Health = &wire.HealthReport{
+		Findings: []wire.Reason{{Code: "slow-disk", Detail: "node-2 took 70ms.", Urgency: "ticket"}},
+		Nodes:    []wire.NodeHealth{{ID: "node-2", State: wire.StateOperational}, {ID: "node-1", State: wire.StateSealed}},
+	}
+
+	if text := s.open("/console/nodes/node-2", nil, "node-2 took 70ms"); strings.Contains(text, "no findings") {
+		t.Errorf("the page of a slow node reports no findings: %s", text)
+	}
+	s.open("/console/nodes/node-1", nil, `href="https://node-1:8443/console/">Unseal node-1`)
 }

@@ -147,7 +147,7 @@ func overviewPage(v *request) (*page, error) {
 	p.Sections = append(p.Sections, expiringSections(&o)...)
 	if cluster != nil {
 		p.Sections = append(p.Sections, backlogSections(cluster.Backlog)...)
-		p.Sections = append(p.Sections, activitySection(cluster.Activity, now), section{Title: "Nodes", Table: membersTable(cluster)})
+		p.Sections = append(p.Sections, clusterActivitySection(cluster, now), section{Title: "Nodes", Table: membersTable(cluster)})
 	}
 	if v.can(rbac.SearchAudit) {
 		p.Sections = append(p.Sections, missedChangesSection(v)...)

@@ -295,12 +295,17 @@ func TestLostWritesAreRuledOutOnlyAfterAFullCheck(t *testing.T) {
 
 func TestUpgradeOfAStandaloneNodeWaitsForItsVersion(t *testing.T) {
 	s := newProcedureSite(t)
-	s.cluster.Members, s.cluster.Process = nil, &wire.NodeProcess{ID: "old"}
-	s.responses["upgrade"], s.responses["state"] = wire.UpgradedNode{From: "1.0", To: "1.1"}, wire.State{Version: "1.0"}
-	live := s.find(s.submit(s.open("/console/procedures/upgrade", nil, "Start upgrade"), "Waiting: "), liveURL)
-	s.cluster.Process.ID = "new"
-	s.open(live, nil, "restarted with version 1.0 instead of 1.1")
-	s.responses["state"] = wire.State{Version: "1.1"}
+	s.cluster.Members = s.cluster.Members[:1]
+	m := &s.cluster.Members[0]
+	m.Installed = "1.1"
+	form := s.open("/console/procedures/upgrade", nil, "Start upgrade")
+
+	live := s.find(s.submit(form, "restarted with version 1.0 instead of 1.1"), liveURL)
+	m.Now.Healthy = false
+	s.open(live, nil, "Waiting: ")
+
+	m.Now.Healthy = true
+	m.Program = "1.1"
 	s.open(live, nil, "Every node runs its installed version")
 }
 

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -22,7 +21,6 @@ const (
 	processParameter = "process" // NODE:PROCESS, for each process to replace
 	currentParameter = "current" // the node that has acknowledged its restart
 	nextParameter    = "next"    // the node that a step restarts
-	versionParameter = "version" // the version into which a node without a member record restarts
 )
 
 // recentRestartPeriod is how far back the page looks for an unfinished rolling restart.
@@ -33,15 +31,14 @@ const notFinalized = "The new cluster protocol version is not finalized, so its 
 
 var (
 	restartStep = rolloutStep("restart", rbac.RestartNode, "cryptoserve cluster restart {}", restartProgress,
-		func(v *request, id string, interrupt bool) (string, error) {
+		func(v *request, id string, interrupt bool) error {
 			_, err := v.api.RestartNode(v.ctx, wire.RestartNodeRequest{Node: id, Interrupt: interrupt})
-			return "", err
+			return err
 		})
-	upgradeStep = rolloutStep("upgrade", rbac.UpgradeNode, "cryptoserve upgrade --all",
-		func(c *wire.Cluster, q url.Values) procedure.Rollout { return upgradeProgress(c, q, "") },
-		func(v *request, id string, interrupt bool) (string, error) {
-			done, err := v.api.UpgradeNode(v.ctx, wire.UpgradeNodeRequest{Node: id, Interrupt: interrupt})
-			return done.To, err
+	upgradeStep = rolloutStep("upgrade", rbac.UpgradeNode, "cryptoserve upgrade --all", upgradeProgress,
+		func(v *request, id string, interrupt bool) error {
+			_, err := v.api.UpgradeNode(v.ctx, wire.UpgradeNodeRequest{Node: id, Interrupt: interrupt})
+			return err
 		})
 )
 
@@ -50,7 +47,7 @@ func rolloutParameters(query string) (q url.Values, next string) {
 	q, _ = url.ParseQuery(query) // malformed pairs are dropped
 	next = q.Get(nextParameter)
 	maps.DeleteFunc(q, func(name string, _ []string) bool {
-		return name != processParameter && name != currentParameter && name != versionParameter && name != "interrupt"
+		return name != processParameter && name != currentParameter && name != "interrupt"
 	})
 	return q, next
 }
@@ -59,7 +56,7 @@ func rolloutParameters(query string) (q url.Values, next string) {
 // so neither a repeated form nor a second operator restarts a node twice.
 func rolloutStep(
 	path string, action rbac.Action, command string, progress func(*wire.Cluster, url.Values) procedure.Rollout,
-	restart func(v *request, id string, interrupt bool) (version string, err error),
+	restart func(v *request, id string, interrupt bool) error,
 ) *operation {
 	retry := func(why string) (outcome, error) {
 		return outcome{preview: &alert{Level: "warn", Lines: []string{sentence(why)}}}, nil
@@ -84,19 +81,15 @@ func rolloutStep(
 		},
 		run: func(v *request, target string, f formValues) (outcome, error) {
 			q, next := rolloutParameters(target)
-			var version string
 			c, err := v.api.Cluster(v.ctx)
 			if err == nil {
 				if step := progress(&c, q).First(procedure.Ready); step == nil || step.ID != next {
 					return retry("the procedure has moved on, so no node was restarted")
 				}
-				version, err = restart(v, next, f.checked("interrupt"))
+				err = restart(v, next, f.checked("interrupt"))
 			}
 			if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusServiceUnavailable {
 				return retry(e.Detail)
-			}
-			if len(c.Members) == 0 && version != "" {
-				q.Set(versionParameter, version)
 			}
 			q.Set(currentParameter, next)
 			q.Set("interrupt", checkboxValue(f.checked("interrupt")))
@@ -120,7 +113,7 @@ func rolloutTargets(c *wire.Cluster, q url.Values) (targets []procedure.Target) 
 	for _, pair := range q[processParameter] {
 		id, process, _ := strings.Cut(pair, ":")
 		if m := members[id]; m != nil { // the procedure continues without a removed node
-			targets = append(targets, procedure.Target{ID: id, Name: cmp.Or(m.Name, "this node"), Process: process})
+			targets = append(targets, procedure.Target{ID: id, Name: m.Name, Process: process})
 		}
 	}
 	return targets
@@ -131,12 +124,9 @@ func restartProgress(c *wire.Cluster, q url.Values) procedure.Rollout {
 	return r.Progress(c)
 }
 
-// upgradeProgress takes the version that a node without a member record runs, or "" if that is unknown.
-func upgradeProgress(c *wire.Cluster, q url.Values, running string) procedure.Rollout {
-	u, members := procedure.Upgrade{Target: q.Get(versionParameter), Running: running}, procedure.Members(c)
-	if len(c.Members) > 0 {
-		u.Restarted = slices.Clone(q[currentParameter])
-	}
+func upgradeProgress(c *wire.Cluster, q url.Values) procedure.Rollout {
+	u := procedure.Upgrade{Restarted: slices.Clone(q[currentParameter])}
+	members := procedure.Members(c)
 	for _, t := range rolloutTargets(c, q) { // the response to a restart may have been lost
 		if now := members[t.ID].Process; now != nil && now.ID != t.Process {
 			u.Restarted = append(u.Restarted, t.ID)
@@ -230,15 +220,15 @@ func restartChoice(v *request, p *page, c *wire.Cluster) []section {
 	var names []string
 	byName := func(a, b *wire.ClusterMember) int { return compareNames(a.Name, b.Name) }
 	for _, m := range slices.SortedFunc(maps.Values(procedure.Members(c)), byName) {
-		name, usual := cmp.Or(m.Name, "This node"), m.Now.Reachable || !m.Standby
+		usual := m.Now.Reachable || !m.Standby
 		t.Rows = append(t.Rows, []cell{
-			{Text: name, Note: m.Now.Reason}, text(memberRole(m)), preciseTimeCell(restarted[m.ID]),
+			{Text: m.Name, Note: m.Now.Reason}, text(memberRole(m)), preciseTimeCell(restarted[m.ID]),
 		})
 		selected := slices.Contains(chosen, m.ID) || len(chosen) == 0 && usual
-		nodes.Choices = append(nodes.Choices, choice{Value: m.ID, Label: name, Selected: selected})
+		nodes.Choices = append(nodes.Choices, choice{Value: m.ID, Label: m.Name, Selected: selected})
 		if usual && procedure.MissedRestart(m, restarted) {
 			rest.Add("node", m.ID)
-			names = append(names, name)
+			names = append(names, m.Name)
 		}
 	}
 	status := section{Title: "Nodes", Table: t}
@@ -281,15 +271,8 @@ func upgradePage(v *request) (*page, error) {
 	}
 	p, back := v.procedurePage("upgrade"), procedureURL("upgrade", nil)
 	q, _ := rolloutParameters(v.r.URL.RawQuery)
-	var state wire.State
-	if q.Has(versionParameter) {
-		state, _ = v.api.State(v.ctx) // the step waits while the version is unknown
-	}
-	progress := upgradeProgress(&c, q, state.Version)
+	progress := upgradeProgress(&c, q)
 	if next := progress.First(procedure.Ready); next != nil {
-		if len(c.Members) == 0 {
-			q.Del(processParameter) // an earlier process would count as this step's restart
-		}
 		now := procedure.Members(&c)[next.ID].Process
 		if now != nil && !slices.Contains(q[processParameter], next.ID+":"+now.ID) {
 			q.Add(processParameter, next.ID+":"+now.ID)
@@ -303,7 +286,7 @@ func upgradePage(v *request) (*page, error) {
 		return nil, err
 	}
 	finalize := stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Pending})
-	switch idle := progress.First(procedure.Ready) == nil || len(c.Members) == 0; {
+	switch idle := progress.First(procedure.Ready) == nil; {
 	case c.Upgrade != "" && canFinalize(&c) && idle && progress.Blocker == "":
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Ready, Detail: notFinalized},
 			v.stepButtons(back, "", "finalise")...)
@@ -326,7 +309,7 @@ func upgradePage(v *request) (*page, error) {
 
 // noKnownUpgrade reports whether each member that reports an installed version runs it. A sealed node reports none.
 func noKnownUpgrade(c *wire.Cluster) bool {
-	return len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m wire.ClusterMember) bool {
+	return !slices.ContainsFunc(c.Members, func(m wire.ClusterMember) bool {
 		return m.Now != nil && m.Installed != "" && m.Installed != m.Program
 	})
 }

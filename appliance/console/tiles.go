@@ -51,9 +51,6 @@ func healthTile(o *wire.Overview, c *wire.Cluster) tile {
 		}
 	}
 	total := len(members)
-	if total == 0 { // a node without a cluster port has no member record
-		total, healthy = c.Voters, c.Healthy
-	}
 	detail := fmt.Sprintf("%d of %s healthy", healthy, plural(total, "node"))
 	switch {
 	case c.Healthy < c.Majority:

@@ -89,7 +89,7 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 		why := progress.Blocker
 		switch {
 		case err != nil || why != "":
-		case len(s.Members) == 0: // a node without a cluster port may have no member record to show its versions
+		case len(s.Members) == 0: // a standalone node of release 1.4 or earlier, which reports no versions
 			var done wire.UpgradedNode
 			done, err = restart(only)
 			switch {

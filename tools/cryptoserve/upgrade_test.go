@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// A node without a cluster port lists no members until it needs a member record.
+// Up to release 1.4, a standalone node lists no members until it needs a member record.
 func TestUpgradeOfANodeWithoutAMemberRecord(t *testing.T) {
 	for name, tt := range map[string]struct {
 		before, after string // the running version before and after a restart; "new" is installed
