@@ -78,7 +78,10 @@ func RunUnattended(ctx context.Context, plan unattended.Plan, out io.Writer, log
 		return errors.New("cannot both join a cluster and adopt a PKCS#11 token: a joining node receives its keys " +
 			"from the cluster")
 	}
-	n := &node{cfg: plan.Config, log: log, dev: true, adoptHSM: plan.AdoptToken, wrapPeerLog: plan.PeerLog}
+	n := &node{
+		cfg: plan.Config, log: log, dev: true, adoptHSM: plan.AdoptToken, wrapPeerLog: plan.PeerLog,
+		portOffset: plan.PortOffset,
+	}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.lock(); err != nil {
 		return err

@@ -46,6 +46,7 @@ type node struct {
 
 	dev         bool                            // development mode; see RunUnattended
 	adoptHSM    bool                            // initial setup uses the keys that the HSM already has
+	portOffset  int                             // see unattended.Plan
 	wrapPeerLog func(*slog.Logger) *slog.Logger // may be nil
 
 	setupCustodians *entity.Custodians // the key ceremony chosen for initial setup, or nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -37,6 +38,8 @@ type portChange struct {
 
 // preparePort binds a port's new address. Unless the node is serving, it only checks that it can.
 func (n *node) preparePort(p *port, c portChange) (commit, abort func(), err error) {
+	c.address = offsetPort(c.address, n.portOffset)
+
 	var listeners []net.Listener
 	moved := c.address != p.configured
 	if moved && c.preferred != "" {
@@ -72,6 +75,20 @@ func (n *node) preparePort(p *port, c portChange) (commit, abort func(), err err
 		}
 		p.configured, p.listeners, p.stop = c.address, listeners, c.serve(listeners)
 	}, abort, nil
+}
+
+// offsetPort adds an offset to the port of an address, if that is a fixed number.
+func offsetPort(address string, offset int) string {
+	name, service, err := net.SplitHostPort(address)
+	if err != nil || offset == 0 {
+		return address
+	}
+
+	number, err := strconv.Atoi(service)
+	if err != nil || number == 0 {
+		return address
+	}
+	return net.JoinHostPort(name, strconv.Itoa(number+offset))
 }
 
 // bind opens the sockets of an address. If the port's own sockets are in the way, as in a move from 127.0.0.1:5696 to

@@ -2,7 +2,7 @@
 # Runs a three-node development cluster on this host: tools/cluster.sh DIR
 #
 # Each node has its own SoftHSM2 token in DIR/<n>. The first run creates the cluster, then joins and approves nodes 2
-# and 3. Later runs restart the same nodes. Ctrl-C stops them.
+# and 3. Later runs restart the same nodes. Ctrl-C stops them. Creating DIR/<n>.start starts a stopped node again.
 #
 #   CLUSTER_PORT  the first of six ports on 127.0.0.1 (default 8451: API at 8451 to 8453, cluster at 8454 to 8456)
 #   CLUSTER_CONFIG  a file with the initial settings of all nodes
@@ -13,7 +13,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 dir=${1:-.cluster}
 bin=${CRYPTOSERVE_BIN:-bin}
 first=${CLUSTER_PORT:-8451}
-declare -A pids=()
+declare -A pids=() # by node number, and "exec" for CLUSTER_EXEC
 
 cleanup() {
 	status=$?
@@ -35,12 +35,16 @@ launch() {
 	local n=$1
 	shift
 	: >"$dir/$n.out"
-	"$bin"/cryptoserved dev --dir "$dir/$n" --listen "$(api "$n")" --cluster "$(port "$n")" --name "node-$n" --log-level info \
+	rm -f "$dir/$n.start"
+	CRYPTOSERVE_DEV_PORT_OFFSET=$((10 * (n - 1))) \
+		"$bin"/cryptoserved dev --dir "$dir/$n" --listen "$(api "$n")" --cluster "$(port "$n")" --name "node-$n" --log-level info \
 		${CLUSTER_CONFIG:+--config "$CLUSTER_CONFIG"} "$@" \
 		>"$dir/$n.out" 2>>"$dir/$n.log" &
 	pids[$n]=$!
 	echo "${pids[$n]}" >"$dir/$n.pid"
 }
+
+running() { kill -0 "${pids[$1]}" 2>/dev/null; }
 
 # await N TEXT: waits until node N prints a line that starts with TEXT, and prints the rest of that line.
 await() {
@@ -49,7 +53,7 @@ await() {
 			echo "${line#"$2"}"
 			return
 		fi
-		if ! kill -0 "${pids[$1]}" 2>/dev/null; then
+		if ! running "$1"; then
 			echo "cluster: node $1 exited; its log is $dir/$1.log:" >&2
 			tail -n 5 "$dir/$1.log" >&2
 			return 1
@@ -58,6 +62,18 @@ await() {
 	done
 	echo "cluster: node $1 did not print '$2' within a minute; its log is $dir/$1.log" >&2
 	return 1
+}
+
+# supervise starts the stopped nodes that were requested, and pauses. As children of this script, they stop with it.
+supervise() {
+	for n in 1 2 3; do
+		if [ -e "$dir/$n.start" ] && ! running "$n"; then
+			launch "$n"
+		fi
+	done
+
+	sleep 0.5 &
+	wait $! || true # unlike sleep, wait lets a trap run immediately
 }
 
 mkdir -p "$dir"
@@ -94,7 +110,7 @@ fi
 
 # A node that has just joined is a non-voter until it catches up.
 for _ in $(seq 100); do
-	operator cluster status | grep -q 'catching up' || break
+	[[ $(operator cluster status --output json) != *'"can_fail": 1'* ]] || break
 	sleep 0.2
 done
 operator cluster status
@@ -108,16 +124,22 @@ Three nodes running. Press Ctrl-C to stop them. Logs are in $dir/<n>.log and pro
 
 To use the CLI, run in another terminal:
 
-  export CRYPTOSERVE_CA=$dir/1/ca.pem
-  echo hello | bin/cryptoserve encrypt --server https://$(api 1) --token-file $dir/1/app.json --context user-pii > hello.enc
-  bin/cryptoserve decrypt --server https://$(api 3) --token-file $dir/1/app.json --context user-pii < hello.enc
-  bin/cryptoserve cluster status --server https://$(api 2) --token-file $dir/1/owner.token
-  kill -9 \$(cat $dir/1.pid)    # the other nodes keep serving; rerun make cluster to restart it
+  export CRYPTOSERVE_SERVER=https://$(api 1) CRYPTOSERVE_CA=$dir/1/ca.pem CRYPTOSERVE_TOKEN_FILE=$dir/1/owner.token
+  echo hello | bin/cryptoserve encrypt --token-file $dir/1/app.json --context user-pii > $dir/hello.enc
+  bin/cryptoserve decrypt --server https://$(api 3) --token-file $dir/1/app.json --context user-pii < $dir/hello.enc
+  kill -9 \$(cat $dir/1.pid)    # the other nodes keep serving
+  bin/cryptoserve cluster status --server https://$(api 2)
+  touch $dir/1.start            # starts node 1 again
+
+If you set metrics.listen or kmip.listen, nodes 2 and 3 add 10 and 20 to the port.
 
 EOF
+# The loops discard the message with which the shell reports a killed node.
 if [ -n "${CLUSTER_EXEC:-}" ]; then
-	status=0
-	CLUSTER_DIR=$dir CLUSTER_FIRST=$first bash -c "$CLUSTER_EXEC" || status=$?
-	exit "$status"
+	CLUSTER_DIR=$dir CLUSTER_FIRST=$first bash -c "$CLUSTER_EXEC" <&0 &
+	pids[exec]=$!
+	while running exec; do supervise; done 2>/dev/null
+	wait "${pids[exec]}"
+else
+	while running 1 || running 2 || running 3; do supervise; done 2>/dev/null
 fi
-wait

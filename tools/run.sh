@@ -73,7 +73,7 @@ must() {
 }
 
 mkfifo "$work/out"
-bin/cryptoserved dev --dir "$dir" --listen "$address" >"$work/out" &
+bin/cryptoserved dev --dir "$dir" --listen "$address" --vault >"$work/out" &
 pid=$!
 exec 3<"$work/out"
 
@@ -137,9 +137,13 @@ cat <<EOF
 
 To use the CLI, run in another terminal:
 
-  export CRYPTOSERVE_SERVER=$url CRYPTOSERVE_CA=$dir/ca.pem CRYPTOSERVE_TOKEN_FILE=$dir/app.json
+  export CRYPTOSERVE_SERVER=$url CRYPTOSERVE_CA=$dir/ca.pem CRYPTOSERVE_TOKEN_FILE=$dir/owner.token
   bin/cryptoserve status
-  echo hello | bin/cryptoserve encrypt --context $context
+  echo hello | bin/cryptoserve encrypt --context $context --token-file $dir/app.json
+
+For Vault clients:
+
+  export VAULT_ADDR=$url VAULT_CACERT=$dir/ca.pem VAULT_TOKEN=\$(cat $dir/vault.token)
 
 EOF
 status=0

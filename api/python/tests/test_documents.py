@@ -12,9 +12,8 @@ from cryptoserve_appliance import Client, calls
 from .conftest import ROOT
 
 
-@pytest.mark.parametrize(
-    "page", ["README.md", "appliance/docs/develop/python-sdk.md", "appliance/docs/develop/columns.md"]
-)
+# The README's example runs as the development node's own application, so the quick start test covers it.
+@pytest.mark.parametrize("page", ["appliance/docs/develop/python-sdk.md", "appliance/docs/develop/columns.md"])
 def test_examples(page: str, signed_in: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The examples on a page run in order and share state."""
     monkeypatch.chdir(tmp_path)

@@ -86,7 +86,9 @@ func (m *Manager) OpenServer(c ServerConfig) error {
 		currentIssuer: m.apiIssuer, nodeKey: m.hsm.NodeSigner(), nodeID: m.identity.NodeID, names: c.Names,
 		hsmDown: m.hsm.DownSince, log: m.log.With("part", "certificates"), onChange: func() {},
 		hsmBusy: m.hsm.Busy, hsmReserve: m.hsm.Reserve, handshakes: newHandshakeSlots(m.hsm.Sessions() / 2),
+		path: m.dir.Path(nodeCertificateFile),
 	}
+	s.previous.Store(readNodeCertificate(s.path))
 	if err := s.issue(host.Now()); err != nil {
 		return err
 	}

@@ -45,6 +45,11 @@ type ServerCertificates struct {
 	external      *externalCertificate // nil for none
 	onChange      func()               // called when the external certificate or the issuing CA may have changed
 
+	path string // of nodeCertificateFile
+	// previous is the node certificate of the previous run, or nil. It remains a candidate until the first renewal,
+	// because a starting node learns its service name and a rotated CA only after its first issuance.
+	previous atomic.Pointer[x509.Certificate]
+
 	mu      sync.Mutex // serializes issuance
 	node    atomic.Pointer[tls.Certificate]
 	standby atomic.Pointer[tls.Certificate]
@@ -59,6 +64,7 @@ func (c *ServerCertificates) prepareNames(names []string, now time.Time) (commit
 		return func() {}, nil
 	}
 	next := &ServerCertificates{currentIssuer: c.currentIssuer, nodeKey: c.nodeKey, nodeID: c.nodeID, names: names}
+	next.previous.Store(c.previous.Load())
 	if err := next.issue(now); err != nil {
 		return nil, err
 	}
@@ -71,11 +77,11 @@ func (c *ServerCertificates) prepareNames(names []string, now time.Time) (commit
 	}, nil
 }
 
-// issue replaces the node certificate and the standby certificate.
+// issue replaces the standby certificate, and issues or reuses the node certificate.
 func (c *ServerCertificates) issue(now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	node, err := c.issueLeaf(c.nodeKey, now, nodeLifetime)
+	node, err := c.nodeCertificate(now)
 	if err != nil {
 		return fmt.Errorf("node certificate: %w", err)
 	}
@@ -182,8 +188,13 @@ func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 		// Reissue after a CA rotation.
 		replaced := !bytes.Equal(leaf.AuthorityKeyId, c.currentIssuer().certificate.SubjectKeyId)
 		// Also reissue certificates that are not yet valid because they were issued while the clock was ahead.
-		if now.Before(until.Add(-standbyLifetime/2)) && !now.Before(leaf.NotBefore) && !replaced {
+		due := !now.Before(until.Add(-standbyLifetime/2)) || now.Before(leaf.NotBefore)
+		if !due && !replaced {
 			continue
+		}
+
+		if due {
+			c.previous.Store(nil)
 		}
 		err := c.issue(now)
 		switch {
@@ -226,9 +237,13 @@ func EncodePEM(c *x509.Certificate) string {
 }
 
 // OnChange calls notify now, and again whenever the result of TrustPEM may have changed. It must be called before Run.
+// From then on, the node certificate is also saved for the next run.
 func (c *ServerCertificates) OnChange(notify func()) {
-	c.onChange = notify
-	notify()
+	c.onChange = func() {
+		notify()
+		c.saveNodeCertificate()
+	}
+	c.onChange()
 }
 
 // External returns the certificate from an external CA, or nil if there is none.

@@ -26,12 +26,19 @@ const cspWatcher = `document.addEventListener("securitypolicyviolation", (v) => 
   (window.refused ??= []).push(v.violatedDirective + " " + v.blockedURI + " " + v.sourceFile + ":" + v.lineNumber);
 });`
 
-// startChromium starts the browser program, and ends it with the test.
+// startChromium starts a browser that ignores certificate errors.
 func startChromium(t *testing.T) context.Context {
+	t.Helper()
+	return startChromiumWith(t, chromedp.IgnoreCertErrors)
+}
+
+// startChromiumWith starts a browser with additional options, and stops it when the test ends.
+func startChromiumWith(t *testing.T, extra ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
-		chromedp.Flag("host-resolver-rules", "MAP "+siteName+" 127.0.0.1"), chromedp.IgnoreCertErrors, chromedp.UserDataDir(t.TempDir()))
+		chromedp.Flag("host-resolver-rules", "MAP "+siteName+" 127.0.0.1"), chromedp.UserDataDir(t.TempDir()))
+	options = append(options, extra...)
 	if os.Geteuid() == 0 { // Chromium does not start as root otherwise
 		options = append(options, chromedp.NoSandbox)
 	}

@@ -35,20 +35,24 @@ func TestQuickStart(t *testing.T) {
 		return code
 	}
 	sh, python := blocks("sh"), blocks("python")
-	if len(sh) != 3 || len(python) != 1 {
-		t.Fatalf("the README has %d shell and %d Python blocks, want 3 and 1", len(sh), len(python))
+	if len(sh) != 4 || len(python) != 1 {
+		t.Fatalf("the README has %d shell and %d Python blocks, want 4 and 1", len(sh), len(python))
 	}
 
 	if out := shell(t, clone, sh[0]); !strings.Contains(out, `{"plaintext":"aGVsbG8="`) {
 		t.Errorf("curl did not round-trip the plaintext:\n%s", out)
 	}
 
+	if out := shell(t, clone, sh[1]); !strings.Contains(out, `"vault:v1:`) {
+		t.Errorf("the Vault-compatible API returned no ciphertext:\n%s", out)
+	}
+
 	must(t, os.WriteFile(filepath.Join(clone, ".dev/hello.py"), []byte(python[0]), 0o600))
-	if out := shell(t, clone, sh[1]); !strings.HasSuffix(out, "b'hello'\n") {
+	if out := shell(t, clone, sh[2]); !strings.HasSuffix(out, "b'hello'\n") {
 		t.Errorf("the Python example printed:\n%s", out)
 	}
 
-	if out := shell(t, clone, sh[2]); !regexp.MustCompile(`(?s)VERIFIED.*TAMPERED.*caught`).MatchString(out) {
+	if out := shell(t, clone, sh[3]); !regexp.MustCompile(`(?s)VERIFIED.*TAMPERED.*caught`).MatchString(out) {
 		t.Errorf("the audit example must verify the export and then detect the change:\n%s", out)
 	}
 
