@@ -10161,6 +10161,7 @@ components:
       properties:
         code: { $ref: "#/components/schemas/ErrorCode" }
         detail: { type: string }
+        next_step: { type: string, description: "The part of detail that suggests a fix, if any." }
     BatchDecryptRequest:
       type: object
       additionalProperties: false
@@ -11661,6 +11662,7 @@ components:
         title: { type: string }
         status: { type: integer, minimum: 400, maximum: 599 }
         detail: { type: string }
+        next_step: { type: string, description: "The part of detail that suggests a fix, if any." }
         instance: { type: string, format: uri }
         code: { $ref: "#/components/schemas/ErrorCode" }
         plan: { $ref: "#/components/schemas/IncidentPlan", description: "The current effects of an incident response, if they have changed since the caller previewed them." }
@@ -14132,6 +14134,7 @@ components:
         abandon: { type: boolean, description: Whether a retirement keeps the master key in the HSMs. }
         node: { type: string, description: The ID of the node whose certificate is to change. }
         digest: { type: string, description: The digest of the certificate chain to install. }
+        resource_name: { type: string, description: "The resource with user names in place of IDs, for display. Set only for the kind approvers." }
     RequestedRestore:
       type: object
       description: >-

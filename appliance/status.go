@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
@@ -38,6 +39,13 @@ func (n *node) canFail() *int {
 func (n *node) state() wire.State {
 	report := health.Evaluate(n.hsm.Status(), n.cfg.HSM.GracePeriod(), n.audit.Status(), n.cluster.Status(),
 		n.conditions(), time.Now())
+
+	if n.cfg.File() == config.ServiceFile { // findings are public, so they name no other path
+		for i, r := range report.Reasons {
+			report.Reasons[i].NextStep = config.FillHints(r.NextStep, config.ServiceFile)
+		}
+	}
+
 	return wire.State{
 		State: report.State, Reasons: report.Reasons, Version: Version, Node: n.identity.NodeID,
 		Cluster: n.identity.ClusterID, AuditDaysLeft: n.audit.Status().DaysLeft, CanFail: n.canFail(),

@@ -231,7 +231,7 @@ func (n *Node) storageConfig() storage.Config {
 func (n *Node) failOnLogConflict(err error) {
 	n.fail(fmt.Errorf("%w. This node has stopped serving and keeps its state, which may contain key versions that "+
 		"no other node has. Before you remove it, copy its data directory and PKCS#11 token to an isolated "+
-		"host, run 'cryptoserved cluster force-new --config FILE --credential FILE' there, and decrypt the data that "+
+		"host, run 'cryptoserved cluster force-new --config CONFIG --credential FILE' there, and decrypt the data that "+
 		"depends on those key "+
 		"versions", err))
 }

@@ -27,9 +27,10 @@ func ItemError(failure *wire.ItemError) error {
 		return nil
 	}
 	return &Error{
-		Status: orDefault(itemStatus[failure.Code], http.StatusBadRequest),
-		Code:   sanitize(failure.Code),
-		Detail: sanitize(failure.Detail),
+		Status:   orDefault(itemStatus[failure.Code], http.StatusBadRequest),
+		Code:     sanitize(failure.Code),
+		Detail:   sanitize(failure.Detail),
+		NextStep: sanitize(failure.NextStep),
 	}
 }
 

@@ -45,6 +45,8 @@ type Error struct {
 	RequestID string // identifies the request in the server and audit logs
 	Retryable bool   // the same request may succeed later
 	Fields    []wire.ProblemField
+	// NextStep is the part of Detail that suggests a fix, if any. Nodes before release 1.5.0 do not set it.
+	NextStep string
 	// Reason states why a signed credential was rejected, such as "wrong-audience". It is otherwise empty.
 	Reason string
 	// RetryAfter is the delay that the server requested before a retry, or 0.
@@ -147,6 +149,7 @@ func parseProblem(status int, header http.Header, body []byte, now time.Time) *E
 	}
 	e.Code, e.Title, e.Detail, e.State = sanitize(p.Code), sanitize(p.Title), sanitize(p.Detail), sanitize(p.State)
 	e.Retryable, e.Plan, e.ActPlan, e.Reason = p.Retryable, p.Plan, p.ActPlan, sanitize(p.Reason)
+	e.NextStep = sanitize(p.NextStep)
 	if p.RequestID != "" {
 		e.RequestID = sanitize(p.RequestID)
 	}

@@ -70,7 +70,7 @@ type hintError struct {
 func (e *hintError) Error() string {
 	text := e.error.Error()
 	if apiErr, ok := errors.AsType[*client.Error](e.error); ok && apiErr.Reason != "" {
-		if _, advice, _ := strings.Cut(apiErr.Detail, "; "); strings.Contains(advice, "APPLICATION") {
+		if advice := nodeAdvice(apiErr); strings.Contains(advice, "APPLICATION") {
 			text = strings.Replace(text, "; "+advice, "", 1)
 		}
 	}
@@ -82,6 +82,16 @@ func (e *hintError) Unwrap() error { return e.error }
 var settingNames = client.SettingNames{
 	Server: "the server address", CA: "CRYPTOSERVE_CA (or 'cryptoserve login --ca FILE')",
 	Timeout: "Config.Client.Timeout and the context's deadline",
+}
+
+// nodeAdvice returns the fix that the node suggests, or "".
+func nodeAdvice(e *client.Error) string {
+	if e.NextStep != "" {
+		return e.NextStep
+	}
+
+	_, advice, _ := strings.Cut(e.Detail, "; ") // the wording of releases before 1.5.0
+	return advice
 }
 
 // withHint appends a suggested fix to err, unless err already has one.
@@ -96,8 +106,8 @@ func withHint(err error) error {
 		if apiErr.Reason != "" {
 			return err // the detail already names the fix
 		}
-		// A node's advice follows a semicolon. After a 401 response, only the SDK knows how to replace its credential.
-		if strings.Contains(apiErr.Detail, "; ") && apiErr.Status != http.StatusUnauthorized {
+		// After a 401 response, only the SDK knows how to replace its credential.
+		if nodeAdvice(apiErr) != "" && apiErr.Status != http.StatusUnauthorized {
 			return err
 		}
 		if kind := apiErr.Kind(); kind != nil {

@@ -47,3 +47,10 @@ func TestExactHintReplacesGeneralAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestNextStepReplacesGeneralAdvice(t *testing.T) {
+	err := withHint(&Error{Status: 403, Code: ErrForbidden.Code(), Detail: "Denied. Ask for a role.", NextStep: "Ask for a role."})
+	if strings.Contains(err.Error(), ErrForbidden.Advice()) {
+		t.Errorf("got %v, want only the node's advice", err)
+	}
+}

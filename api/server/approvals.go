@@ -85,7 +85,7 @@ func (s *Server) listClusterRequests(x *exchange) error {
 		next := wire.ClusterRequest{
 			ID: r.ID, Kind: r.Kind, Act: r.Act, Resource: r.Resource, Details: append([]string{}, r.Details...),
 			Requester: r.Requester, CreatedAt: formatUnixMilli(r.CreatedAt), ExpiresAt: formatUnixMilli(r.ExpiresAt),
-			Abandon: r.Abandon, Node: r.Node, Digest: r.Digest,
+			Abandon: r.Abandon, Node: r.Node, Digest: r.Digest, ResourceName: r.ResourceName,
 		}
 		if o := r.Restore; o != nil {
 			next.Restore = &wire.RequestedRestore{

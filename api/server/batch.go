@@ -170,7 +170,12 @@ func (f *itemErrorCache) append(out []byte, err error) []byte {
 		p := problem.Of(err)
 		f.err, f.text = e, append(f.text[:0], `"error":{"code":`...)
 		f.text = append(codec.AppendQuoted(f.text, p.Code), `,"detail":`...)
-		f.text = append(codec.AppendQuoted(f.text, p.Detail), "}}"...)
+		f.text = codec.AppendQuoted(f.text, p.Detail)
+		if p.NextStep != "" {
+			f.text = append(f.text, `,"next_step":`...)
+			f.text = codec.AppendQuoted(f.text, p.NextStep)
+		}
+		f.text = append(f.text, "}}"...)
 	}
 	return append(codec.Extend(out, itemOverhead+len(f.text)), f.text...)
 }

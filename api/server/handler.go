@@ -155,6 +155,7 @@ func (x *exchange) respondError(err error) {
 		if x.route.access != accessPublic && len(x.r.CookiesNamed(sessionCookie)) == 0 && p.Reason == "" {
 			p.Detail += "; send a valid access or session token in the header 'Authorization: Bearer TOKEN'"
 		}
+		p.NextStep = problem.NextStep(p.Detail)
 	}
 	body, err := json.Marshal(p)
 	if err != nil {

@@ -97,7 +97,7 @@ func (s *Server) macBatch(x *exchange, in *wire.BatchMACRequest) error {
 		results[i] = wire.BatchMACResult{Reference: in.Items[i].Reference, MAC: res.Items[i].Data}
 		if err := res.Items[i].Err; err != nil {
 			p := problem.Of(err)
-			results[i].Error = &wire.ItemError{Code: p.Code, Detail: p.Detail}
+			results[i].Error = &wire.ItemError{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep}
 		}
 	}
 	failed := res.Failed()

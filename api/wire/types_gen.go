@@ -323,6 +323,8 @@ type ItemError struct {
 	// slow-down, expired, access-denied.
 	Code   string `json:"code"`
 	Detail string `json:"detail"`
+	// The part of detail that suggests a fix, if any.
+	NextStep string `json:"next_step,omitempty"`
 }
 
 // BatchDecryptRequest is the request body of POST /api/v1/crypto/batch/decrypt and the request body of POST
@@ -1752,6 +1754,8 @@ type Problem struct {
 	// ambiguous-binding, issuer-unreachable, role-required, wrong-tenant, invalid-lifetime, invalid-certificate,
 	// revoked, application-disabled, tenant-disabled.
 	Reason string `json:"reason,omitempty"`
+	// The part of detail that suggests a fix, if any.
+	NextStep string `json:"next_step,omitempty"`
 	// The current effects of an incident response, if they have changed since the caller previewed them.
 	Plan *IncidentPlan `json:"plan,omitempty"`
 	// The current effects of a destructive operation, if they have changed since the caller previewed them.
@@ -4224,6 +4228,8 @@ type ClusterRequest struct {
 	Node string `json:"node,omitempty"`
 	// The digest of the certificate chain to install.
 	Digest string `json:"digest,omitempty"`
+	// The resource with user names in place of IDs, for display. Set only for the kind approvers.
+	ResourceName string `json:"resource_name,omitempty"`
 }
 
 // RequestedRestore is used in ClusterRequest.Restore.

@@ -71,7 +71,7 @@ func (c *BackupConfig) problems() []error {
 	for i := range c.Targets {
 		t := &c.Targets[i]
 		bad := func(format string, args ...any) {
-			problems = append(problems, fmt.Errorf("backup.targets[%d]%s", i, fmt.Sprintf(format, args...)))
+			problems = append(problems, fmt.Errorf("backup.targets[%d]%w", i, fmt.Errorf(format, args...)))
 		}
 		if !targetName.MatchString(t.Name) {
 			bad(".name: %q must be 1 to 63 characters from a-z, 0-9 and -", t.Name)
@@ -87,10 +87,10 @@ func (c *BackupConfig) problems() []error {
 			bad(".directory: %q is not an absolute path", t.Directory)
 		case t.S3 != nil:
 			if _, err := backupfile.NewS3(t.S3.targetConfig(nil)); err != nil {
-				bad(".s3: %v", err)
+				bad(".s3: %w", err)
 			}
 			if t.S3.SecretKey == "" && !filepath.IsAbs(t.S3.SecretKeyFile) {
-				bad(".s3.secret_key_file: %q is not an absolute path", t.S3.SecretKeyFile)
+				bad(".s3.secret_key_file: %w", requiredFile(fmt.Sprintf("%q is not an absolute path", t.S3.SecretKeyFile)))
 			}
 			if t.S3.CAFile != "" && !filepath.IsAbs(t.S3.CAFile) {
 				bad(".s3.ca_file: %q is not an absolute path", t.S3.CAFile)

@@ -85,7 +85,8 @@ func (c *SignInConfig) directoryProblems(index int) []error {
 		bad("tenant: must name the tenant of the directory's users, such as default")
 	}
 	if p.BindPasswordFile+p.BindPassword == "" {
-		bad("bind_password_file: must name the file that holds the service account's password")
+		missing := requiredFile("must name the file that holds the service account's password")
+		list = append(list, inSetting("bind_password_file", missing))
 	}
 	for i := range c.Providers {
 		switch other := &c.Providers[i]; {

@@ -30,16 +30,37 @@ func (c *Config) newProblem(own *Config) error {
 	return nil
 }
 
+// entryError is an error about one setting of an entry, from the package that validates the entry as a whole.
+type entryError interface {
+	error
+	Setting() string
+}
+
+// fileSettingError is a problem with a setting that names a file. It has a second text for the cluster settings, which
+// hold the file's content instead.
+type fileSettingError struct{ forFile, forContent string }
+
+func (e fileSettingError) Error() string { return e.forFile }
+
+// requiredFile returns the error for a setting that has neither a file nor its content.
+func requiredFile(detail string) error { return fileSettingError{detail, "is required"} }
+
 // badField describes a problem with a cluster setting. It names the content field where the problem names a file.
 func badField(p *Problem) error {
-	key, isFile := strings.CutSuffix(p.Key, "_file")
-	if _, isContent := contentOf(key); !isFile || !isContent {
-		return fault.BadField(cmp.Or(p.Key, "settings"), p.Err.Error())
+	key := cmp.Or(p.Key, "settings")
+	if e, ok := errors.AsType[entryError](p.Err); ok {
+		key += "." + e.Setting()
 	}
-	if detail := p.Err.Error(); !strings.Contains(detail, "the file") && !strings.Contains(detail, "path") {
-		return fault.BadField(key, strings.ReplaceAll(detail, "_file", ""))
+
+	contentKey := strings.TrimSuffix(key, "_file")
+	if _, ok := contentOf(contentKey); ok {
+		key = contentKey
 	}
-	return fault.BadField(key, "is required")
+
+	if e, ok := errors.AsType[fileSettingError](p.Err); ok {
+		return fault.BadField(key, e.forContent)
+	}
+	return fault.BadField(key, p.Err.Error())
 }
 
 // moduleProblem reports FIPS settings with which this binary would not start.

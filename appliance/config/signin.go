@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/users"
+	"cryptoserve/engine/sys/yamlfile"
 )
 
 // SignInConfig configures single sign-on and passkeys.
@@ -116,7 +117,7 @@ func (c *SignInConfig) problems() []error {
 		if p.isDirectory() {
 			problems = append(problems, c.directoryProblems(i)...)
 		} else if p.ClientSecretFile+p.ClientSecret == "" {
-			bad("%s.client_secret_file: must name the file that holds the client secret", place)
+			bad("%s.client_secret_file: %w", place, requiredFile("must name the file that holds the client secret"))
 		}
 		var mapped []string
 		for _, roles := range p.RoleMapping {
@@ -131,8 +132,8 @@ func (c *SignInConfig) problems() []error {
 	stand := sensitive.New([]byte("stands for the login state's key")) // placeholder of key length, 32 bytes
 	defer stand.Destroy()
 	if _, err := c.build(stand, func(*ProviderConfig) *credentials { return new(credentials) }); err != nil {
-		for line := range strings.SplitSeq(err.Error(), "\n") {
-			bad("%s", strings.TrimPrefix(line, "signin: "))
+		for _, problem := range yamlfile.Errors(err) {
+			bad("%w", detailError{problem, strings.TrimPrefix(problem.Error(), "signin: ")})
 		}
 	}
 	return list

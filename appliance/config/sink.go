@@ -167,7 +167,7 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 			}
 		}
 		if (c.CertificateFile+c.Certificate == "") != (c.KeyFile+c.Key == "") {
-			bad("certificate_file: must be set together with key_file")
+			bad("certificate_file: %w", fileSettingError{"must be set together with key_file", "must be set together with key"})
 		}
 	}
 	return problems

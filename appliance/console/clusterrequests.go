@@ -54,18 +54,15 @@ func clusterRequest(v *request, id string) (wire.ClusterRequest, error) {
 	return wire.ClusterRequest{}, cmp.Or(err, error(errNotFound))
 }
 
-// unverifiedChain starts a node's warning about a certificate chain without a root.
-const unverifiedChain = "the chain was not verified up to a root CA"
-
 func clusterRequestLines(v *request, id string) ([]string, error) {
 	r, err := clusterRequest(v, id)
 	lines := []string{r.Act + ", requested by " + r.Requester + ":"}
 	for _, detail := range r.Details {
-		if strings.HasPrefix(detail, unverifiedChain) { // its advice is for the requester's form
-			detail = "this page does not verify the chain up to a root CA; to do so, check your copy with " +
-				"“Check a copy” on the Certificates page"
-		}
 		lines = append(lines, sentence(detail))
+	}
+
+	if r.Kind == "certificate" && r.Digest != wire.ClusterCADigest {
+		lines = append(lines, "To verify the chain up to your root CA, use “Check a copy” on the Certificates page.")
 	}
 	return lines, err
 }

@@ -15,7 +15,7 @@ import (
 func certificateAPI(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = io.WriteString(w, `{"members":[{"id":"node_1","name":"one"}],"digest":"abc123","requests":[{"id":"r",`+
-		`"kind":"certificate","requester":"ann","details":["`+unverifiedChain+`; specify the root CA"]}]}`)
+		`"kind":"certificate","requester":"ann","details":["replaces the certificate"]}]}`)
 }
 
 func TestCertificateCheckPage(t *testing.T) {
@@ -50,7 +50,7 @@ func TestOnlyAnotherOperatorIsOfferedApproval(t *testing.T) {
 		if got := strings.Count(renderedHTML(v, p), "do/approve-certificate"); err != nil || got != want {
 			t.Errorf("%s: got %d buttons, %v, want %d", name, got, err, want)
 		}
-		if lines, err := clusterRequestLines(v, "r"); err != nil || !strings.Contains(lines[1], "Check a copy") {
+		if lines, err := clusterRequestLines(v, "r"); err != nil || !strings.Contains(lines[len(lines)-1], "Check a copy") {
 			t.Errorf("got %q, %v, want advice for an approver", lines, err)
 		}
 	}

@@ -263,22 +263,13 @@ func (e *settingsEditor) key(f *settingsform.Field) string {
 	return fmt.Sprintf("%s[%d].%s", e.list, e.index, f.Name)
 }
 
-// rejectedField returns the field that a problem is about, or nil. For a problem with a whole entry or section, that is
-// the field that its text mentions first.
-func (e *settingsEditor) rejectedField(problem wire.ProblemField) (mentioned *settingsform.Field) {
-	detail := " " + strings.NewReplacer("_", " ", "'", " ").Replace(strings.ToLower(problem.Detail))
-	first, length := len(detail), 0
+// rejectedField returns the field that a problem is about, or nil if it concerns a whole entry or section.
+func (e *settingsEditor) rejectedField(problem wire.ProblemField) *settingsform.Field {
 	for _, f := range e.fields {
 		rest, within := strings.CutPrefix(problem.Field, e.key(f))
 		if within && (rest == "" || rest == "_file" || rest[0] == '[' || rest[0] == '.') {
 			return f
 		}
-		name, inSection := strings.CutPrefix(e.key(f), problem.Field+".")
-		words := " " + strings.TrimSuffix(strings.ReplaceAll(name, "_", " "), "s")
-		at := strings.Index(detail, words)
-		if inSection && at >= 0 && (at < first || at == first && len(words) > length) {
-			mentioned, first, length = f, at, len(words)
-		}
 	}
-	return mentioned
+	return nil
 }

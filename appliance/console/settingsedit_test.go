@@ -341,9 +341,9 @@ func TestAProblemWithAnEntryMarksItsField(t *testing.T) {
 	problems := map[string]wire.ProblemField{
 		"default_roles": {Field: "list[0].default_roles"},
 		"bind_password": {Field: "list[0].bind_password_file"},
-		"tenant":        {Field: "list[0]", Detail: "the tenant is missing"},
-		"tenant_id":     {Field: "list[0]", Detail: "a tenant ID is allowed only with the azure preset"},
-		"s3.bucket":     {Field: "list[0].s3", Detail: "invalid bucket name"},
+		"tenant":        {Field: "list[0].tenant"},
+		"tenant_id":     {Field: "list[0].tenant_id"},
+		"s3.bucket":     {Field: "list[0].s3.bucket"},
 	}
 	e := &settingsEditor{list: "list"}
 	for name := range problems {
@@ -356,7 +356,7 @@ func TestAProblemWithAnEntryMarksItsField(t *testing.T) {
 			t.Errorf("%+v: got %+v, want %s", problem, f, name)
 		}
 	}
-	if f := e.rejectedField(wire.ProblemField{Field: "list[1]", Detail: "the tenant is missing"}); f != nil {
+	if f := e.rejectedField(wire.ProblemField{Field: "list[1].tenant"}); f != nil {
 		t.Errorf("a problem with another entry marks %s", f.Name)
 	}
 }

@@ -32,7 +32,7 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 // quorum of the current shares from in, and adds the master keys in the given backup to the new ceremony description,
 // wrapped under the new recovery key. Those keys pass through this process's memory, so the host must be offline.
 func RenewCustodians(ctx context.Context, needed, shares int, dir, backup string, in io.Reader, out io.Writer) error {
-	if err := rejectNodeHost(serviceConfigFile, out); err != nil {
+	if err := rejectNodeHost(config.ServiceFile, out); err != nil {
 		return err
 	}
 	m, err := ceremony.ReadManifest(backup)
@@ -61,9 +61,6 @@ func RenewCustodians(ctx context.Context, needed, shares int, dir, backup string
 		return custodian.Rewrap(ctx, previous, key, next)
 	})
 }
-
-// serviceConfigFile is the configuration file of the packaged systemd service.
-const serviceConfigFile = "/etc/cryptoserve/config.yaml"
 
 // rejectNodeHost fails if the default data directory, or the one in configFile, contains a node. It prints a warning
 // for a directory that it cannot read, which an installed package also creates on a host without a node.

@@ -69,21 +69,32 @@ var (
 	prefixPattern = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9._=+-]*/)*$`)
 )
 
+// settingError is a problem with one setting of an S3 target.
+type settingError struct {
+	key string
+	error
+}
+
+// Setting returns the setting's key in the node's configuration, such as access_key.
+func (e settingError) Setting() string { return e.key }
+
+func (e settingError) Unwrap() error { return e.error }
+
 // validate checks the configuration and returns the endpoint's host and whether it uses TLS.
 func (c S3Config) validate() (host string, tls bool, err error) {
 	u, err := url.Parse(c.Endpoint)
 	switch {
 	case err != nil || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return "", false, errors.New("the endpoint must have the form https://host:port")
+		return "", false, settingError{"endpoint", errors.New("the endpoint must have the form https://host:port")}
 	case u.Scheme != "https" && (u.Scheme != "http" || !loopback(u.Hostname())):
-		return "", false, errors.New("the endpoint must start with https:// so that the server is authenticated")
+		return "", false, settingError{"endpoint", errors.New("the endpoint must start with https:// so that the server is authenticated")}
 	case !bucketPattern.MatchString(c.Bucket):
-		return "", false, fmt.Errorf("invalid bucket name %q", c.Bucket)
+		return "", false, settingError{"bucket", fmt.Errorf("invalid bucket name %q", c.Bucket)}
 	case !prefixPattern.MatchString(c.Prefix):
-		return "", false, fmt.Errorf("prefix %q must be empty or consist of segments that each end in a slash, "+
-			"such as site-1/backups/", c.Prefix)
+		return "", false, settingError{"prefix", fmt.Errorf("prefix %q must be empty or consist of segments that each end in a slash, "+
+			"such as site-1/backups/", c.Prefix)}
 	case c.AccessKey == "" || c.SecretKey.Len() == 0:
-		return "", false, errors.New("the access key or the secret key is missing")
+		return "", false, settingError{"access_key", errors.New("the access key or the secret key is missing")}
 	}
 	return u.Host, u.Scheme == "https", nil
 }

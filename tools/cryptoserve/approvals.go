@@ -22,9 +22,8 @@ func (a *app) approvalCommand() *cobra.Command {
 requests that await a second operator, such as settings changes, joins and restores. Those
 come last, have the state "waiting", and are omitted with --limit.`,
 		Example: "  cryptoserve approval list",
-	}, false, allApprovals, []any{"ID", "OPERATION", "RESOURCE", "STATE", "APPROVED", "REQUESTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
-		resource := readableResource(p.ID, p.Resource, p.Details)
-		return []any{p.ID, p.Act, resource, p.State, approvalCountText(p), cmp.Or(names[p.Requester], p.Requester), p.ExpiresAt, p.Reason}
+	}, false, a.allApprovals, []any{"ID", "OPERATION", "RESOURCE", "STATE", "APPROVED", "REQUESTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
+		return []any{p.ID, p.Act, p.Resource, p.State, approvalCountText(p), cmp.Or(names[p.Requester], p.Requester), p.ExpiresAt, p.Reason}
 	})
 	view := func(p wire.Approval) table { return approvalView(p, names) }
 	commands := []*cobra.Command{

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -130,95 +128,6 @@ HSMs until nothing depends on them and you use 'cryptoserve cluster retire-maste
 		a.deleteOrphanCommand(),
 		a.rotateCACommand(),
 	})
-}
-
-func (a *app) clusterStatusCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "status", Short: "Show cluster health and fault tolerance",
-		Long: `Show the cluster as seen by the queried node: the leader, each node's health and remaining
-lease time, how many nodes can fail, and which operators can act alone.
-
-The exit code is 4 if too few nodes are available to commit writes.`,
-		Example: "  cryptoserve cluster status",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := call(cmd.Context(), a, (*client.Client).Cluster)
-			if err != nil {
-				return err
-			}
-			view := table{
-				{"fault tolerance", s.FaultTolerance}, {"cluster", s.ID}, {"leader", cmp.Or(s.Leader, "none")}, {"queried node", s.Node},
-				{"cluster protocol", fmt.Sprintf("version %d", s.CommandVersion)}, {"master key", "check value " + s.MasterKCV},
-				{"cluster CA", "SHA-256 " + s.CAFingerprint},
-			}.addIfSet("backups", s.Backups).addIfSet("HSM redundancy", s.Tokens).addIfSet("upgrade", s.Upgrade).
-				addIfSet("upgrade warning", s.UpgradeWarning)
-			view = append(view, dualControlView(s.DualControl)...).addReasons("notice", s.Notices)
-			if report := s.Health; report != nil {
-				others := *report // the notices above also name the affected tenants
-				others.Findings = slices.DeleteFunc(slices.Clone(report.Findings), func(f wire.Reason) bool {
-					return slices.ContainsFunc(s.Notices, func(n wire.Reason) bool { return n.Code == f.Code })
-				})
-				view = view.addIfSet("health", report.Summary).addHealth("finding", &others)
-			}
-			err = a.print(s, slices.Concat(drillView(s.Drill), view, table{nil}, membersView(s, false), table{nil},
-				certificatesView(s), nodeHSMsView(s), standbysView(s), backlogView(s.Backlog)))
-			if err == nil && s.CanFail < 0 {
-				err = &hintError{err: fmt.Errorf("%w: too few nodes are healthy", errNotReady), hint: "start or repair the unavailable nodes"}
-			}
-			return err
-		},
-	}
-}
-
-// backlogView lists the pending background work.
-func backlogView(backlog []wire.Backlog) table {
-	if len(backlog) == 0 {
-		return nil
-	}
-	view := table{nil, {"BACKGROUND WORK", "DONE", "PENDING", "AWAITING RETRY"}}
-	for _, b := range backlog {
-		view = append(view, []any{b.Type, b.Done, b.Pending, b.Delayed})
-	}
-	return view
-}
-
-// certificatesView lists the certificate expiry times of each node.
-func certificatesView(s wire.Cluster) table {
-	view := table{{"ID", "CLUSTER CA EXPIRY", "PREVIOUS CA EXPIRY", "API CA EXPIRY", "PEER CERT EXPIRY", "API CERT EXPIRY", "KMIP CERT EXPIRY"}}
-	for _, m := range s.Members {
-		until := map[string]string{}
-		for _, c := range s.Certificates {
-			if c.Node == m.ID {
-				until[c.Use] = c.NotAfter
-			}
-		}
-		if len(until) > 0 {
-			view = append(view, []any{m.ID, until["cluster-ca"], until["former-cluster-ca"], until["api-ca"], until["cluster"], until["api"], until["kmip"]})
-		}
-	}
-	return view
-}
-
-// nodeHSMsView lists the HSM status of each node.
-func nodeHSMsView(s wire.Cluster) table {
-	view := table{nil, {"ID", "HSM", "REACHABLE", "KEYS", "SESSIONS BUSY", "P50", "P99", "UNSUPPORTED ALGORITHMS"}}
-	for i := range s.Members {
-		t := s.Members[i].Token
-		if t == nil {
-			continue
-		}
-		answers := "yes"
-		if !t.Answers {
-			answers = "no"
-		}
-		view = append(view, []any{
-			s.Members[i].ID, t.Profile, answers, t.Keys, fmt.Sprintf("%d of %d", t.Busy, t.Sessions),
-			fmt.Sprintf("%g ms", float64(t.MedianUS)/1000), fmt.Sprintf("%g ms", float64(t.WithinUS)/1000), strings.Join(t.Lacks, " "),
-		})
-	}
-	if len(view) == 2 {
-		return nil
-	}
-	return view
 }
 
 // membersView lists the nodes. Removed nodes are included only if the "all" parameter is true.

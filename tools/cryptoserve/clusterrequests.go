@@ -40,7 +40,7 @@ func asApproval(r *wire.ClusterRequest) wire.Approval {
 }
 
 // allApprovals lists the tenant's requests and then the cluster's, as far as the caller may.
-func allApprovals(c *client.Client, ctx context.Context, page *client.Page) iter.Seq2[wire.Approval, error] {
+func (a *app) allApprovals(c *client.Client, ctx context.Context, page *client.Page) iter.Seq2[wire.Approval, error] {
 	return func(yield func(wire.Approval, error) bool) {
 		var cluster wire.ClusterRequests
 		caller, err := c.WhoAmI(ctx)
@@ -63,7 +63,11 @@ func allApprovals(c *client.Client, ctx context.Context, page *client.Page) iter
 			}
 		}
 		for i := range cluster.Requests {
-			if !yield(asApproval(&cluster.Requests[i]), nil) {
+			r := &cluster.Requests[i]
+			if a.output == outputTable {
+				r.Resource = readableResource(r)
+			}
+			if !yield(asApproval(r), nil) {
 				return
 			}
 		}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -77,21 +78,23 @@ func (a *app) confirmNominees(cmd *cobra.Command) error {
 	return a.promptForWord(cmd.Context(), action)
 }
 
-// namedApprover matches the detail that has an approver's name and ID.
+// namedApprover matches the detail in which release 1.4.0 gives an approver's name and ID. It sends no resource name.
 var namedApprover = regexp.MustCompile(`^(?:adds|removes) the approver (.+) \((\S+)\)$`)
 
 // readableResource returns a request's resource for display. In a change of the approvers, names replace the user IDs.
-func readableResource(id, resource string, details []string) string {
-	if !strings.HasPrefix(id, "approvers_") {
-		return resource
+func readableResource(r *wire.ClusterRequest) string {
+	if r.ResourceName != "" || r.Kind != "approvers" {
+		return cmp.Or(r.ResourceName, r.Resource)
 	}
+
 	names := map[string]string{}
-	for _, detail := range details {
+	for _, detail := range r.Details {
 		if m := namedApprover.FindStringSubmatch(detail); m != nil {
 			names[m[2]] = m[1]
 		}
 	}
-	words := strings.Fields(resource)
+
+	words := strings.Fields(r.Resource)
 	for i, word := range words {
 		words[i] = cmp.Or(names[word], word)
 	}
@@ -107,11 +110,21 @@ func (a *app) changeDualControl(cmd *cobra.Command, change wire.DualControlChang
 		func(d wire.DualControl) table { return dualControlView(&d) })
 }
 
-// dualControlView shows who can act alone. d is nil if the node runs an older version.
-func dualControlView(d *wire.DualControl) table {
+// addDualControl ends a status with one line about dual control, or with all of its details. d is nil if it is unknown.
+func (t table) addDualControl(d *wire.DualControl, verbose bool) table {
 	if d == nil {
-		return nil
+		return t
 	}
+
+	rows := dualControlView(d)
+	if !verbose {
+		rows = rows[:1]
+	}
+	return slices.Concat(t, table{nil}, rows)
+}
+
+// dualControlView shows a summary, and then who can act alone.
+func dualControlView(d *wire.DualControl) table {
 	view := table{{"dual control", d.Summary}, {"dual control mode", d.Mode}}
 	view = view.addIfSet("approvers", strings.Join(d.Approvers, ", "))
 	view = view.addIfSet("can act alone", cmp.Or(strings.Join(d.CanActAlone, ", "), "nobody"))

@@ -1,10 +1,21 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"cryptoserve/api/wire"
+)
 
 func TestReadableResourceNamesApprovers(t *testing.T) {
-	details := []string{"adds the approver carol (user_1)", "adds the approver user_2"}
-	if got := readableResource("approvers_1", "add user_1 user_2", details); got != "add carol user_2" {
-		t.Errorf("got %q, want the visible name and the other ID", got)
+	for server, r := range map[string]*wire.ClusterRequest{
+		"current": {ResourceName: "add carol user_2"},
+		"1.4.0":   {Details: []string{"adds the approver carol (user_1)", "adds the approver user_2"}},
+	} {
+		r.Kind = "approvers"
+		r.Resource = "add user_1 user_2"
+
+		if got := readableResource(r); got != "add carol user_2" {
+			t.Errorf("%s: got %q, want the visible name and the other ID", server, got)
+		}
 	}
 }

@@ -18,10 +18,12 @@ import (
 func TestStatusListsPendingDecisionsAndExpiries(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		writeResponse(w, 200, "application/json", map[string]any{
-			"/health/ready": wire.Health{Status: "ok"},
-			"/health/state": wire.State{State: wire.StateOperational},
+			"/health/ready":   wire.Health{Status: "ok"},
+			"/health/state":   wire.State{State: wire.StateOperational},
+			"/api/v1/session": wire.WhoAmIResponse{Actions: []string{"cluster.read"}},
+			"/api/v1/cluster": wire.Cluster{DualControl: &wire.DualControl{Summary: "in force"}},
 			"/api/v1/overview": wire.Overview{
-				Health: &wire.HealthReport{Summary: "all nodes"}, Waiting: []wire.Waiting{{ID: "approval_1"}},
+				Health: &wire.HealthReport{Status: wire.HealthHealthy, Summary: "all nodes"}, Waiting: []wire.Waiting{{ID: "approval_1"}},
 				Expiring: []wire.ExpiringItem{{Name: "token_1", ExpiresAt: "2030-01-02T00:00:00Z", State: "due"}}, ExpiringOmitted: 4,
 			},
 		}[r.URL.Path])
@@ -32,7 +34,7 @@ func TestStatusListsPendingDecisionsAndExpiries(t *testing.T) {
 		"CRYPTOSERVE_HOME": home, "CRYPTOSERVE_SERVER": server.URL, "CRYPTOSERVE_CA": filepath.Join(home, "ca.pem"),
 		"CRYPTOSERVE_SETUP": filepath.Join(home, "setup.json"),
 	}
-	session, err := json.Marshal(credentials.Session{Server: server.URL, Token: goodToken})
+	session, err := json.Marshal(credentials.Session{Server: server.URL, Token: sessionTokenPrefix + goodToken})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,6 +54,9 @@ func TestStatusListsPendingDecisionsAndExpiries(t *testing.T) {
 		text := out.String()
 		if code != 0 || !strings.Contains(text, "approval_1") || strings.Contains(text, "all nodes") != wantReport {
 			t.Errorf("%s: exit code %d: %s", line, code, text)
+		}
+		if strings.Contains(text, "dual control  in force") != wantReport {
+			t.Errorf("%s: got %s, want dual control only with the health report", line, text)
 		}
 		for _, want := range []string{"2030-01-02", "(due): token_1", "4 more"} {
 			if !strings.Contains(text, want) {

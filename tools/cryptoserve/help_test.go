@@ -100,3 +100,15 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 		}
 	}
 }
+
+func TestCommonCommandsExist(t *testing.T) {
+	root := new(app).root()
+	_, list, _ := strings.Cut(root.Long, "Common commands:\n\n")
+
+	for line := range strings.SplitSeq(list, "\n") {
+		name, _, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if subcommand(root, name) == nil {
+			t.Errorf("the help lists %q, which is not a command", name)
+		}
+	}
+}

@@ -141,13 +141,19 @@ func (a *app) checkAnswers(ctx context.Context, node *newNode, in *wire.FirstRun
 	})
 }
 
-// showSetupWarnings prints the ignored settings and the checks that did not pass.
+// showSetupWarnings prints the ignored settings and the checks that did not pass. It prints each only once.
 func (a *app) showSetupWarnings(notes []wire.AnswerNote) {
 	for _, n := range notes {
-		if n.Warning {
+		if n.Warning && a.isNewNote(n) {
 			a.note("WARNING: %s", stripControlChars(n.Detail))
 		}
 	}
+}
+
+// isNewNote reports whether a setup note has yet to be printed, and marks it as printed.
+func (a *app) isNewNote(n wire.AnswerNote) bool {
+	_, printed := a.warned.LoadOrStore(n, true)
+	return !printed
 }
 
 func withSetupCodeHint(err error) error {

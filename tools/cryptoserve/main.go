@@ -35,30 +35,18 @@ func main() {
 
 const rootHelp = `Encrypt and sign data, manage keys and operate a CryptoServe Appliance.
 
-Connection settings come from flags, then from these environment variables:
+Common commands:
 
-  --server       CRYPTOSERVE_SERVER
-  --ca           CRYPTOSERVE_CA
-  --token-file   CRYPTOSERVE_TOKEN_FILE, or the access token itself in CRYPTOSERVE_TOKEN
-
-A token file holds a bare token, or the credential that 'cryptoserve app create --save'
-writes. The latter also provides the servers and the CA, unless they are set as above.
-
-Remaining settings come from the last 'cryptoserve login', which is saved in
-~/.cryptoserve or CRYPTOSERVE_HOME. If there is no saved login and you run as root or the
-service account, the command connects to the node on this host. If that node's
-configuration file is not /etc/cryptoserve/config.yaml, set CRYPTOSERVE_SETUP to the path
-of its setup.json.
-
-Exit codes:
-
-  0  success
-  1  error
-  2  usage error
-  3  access denied
-  4  node sealed, not ready or unreachable
-  5  conflict
-  6  incomplete audit evidence, check or migration`
+  login    Log in to an appliance
+  status   Check its health
+  encrypt  Encrypt data
+  decrypt  Decrypt data
+  sign     Sign data
+  key      Create and rotate keys
+  secret   Store and read secrets
+  app      Give an application access
+  cluster  Manage nodes and settings
+  backup   Create and restore backups`
 
 const rootExample = `  export CRYPTOSERVE_SERVER=https://127.0.0.1:8443
   export CRYPTOSERVE_CA=.dev/ca.pem CRYPTOSERVE_TOKEN_FILE=.dev/app.json
@@ -184,6 +172,7 @@ func (a *app) root() *cobra.Command {
 			a.applyCommand(), a.exportCommand(),
 		}},
 		{"Cluster operations", []*cobra.Command{a.initCommand(), a.joinCommand(), a.sealCommand(), a.unsealCommand(), a.upgradeCommand(), a.clusterCommand(), a.backupCommand()}},
+		{"Help topics", helpTopics()},
 	} {
 		root.AddGroup(&cobra.Group{ID: part.title, Title: part.title + ":"})
 		for _, cmd := range part.commands {

@@ -184,7 +184,9 @@ func (d *recordDir) Done(r *wire.FirstRunRecord) error {
 		return err
 	}
 	for _, n := range r.Notes {
-		d.app.note("%s: %s", stripControlChars(n.Answer), stripControlChars(n.Detail))
+		if d.app.isNewNote(n) {
+			d.app.note("%s: %s", stripControlChars(n.Answer), stripControlChars(n.Detail))
+		}
 	}
 	d.app.note("give each password and share to its holder only, then delete those files from this host")
 	return nil

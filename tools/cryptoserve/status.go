@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) statusCommand() *cobra.Command {
-	var wait bool
+	var wait, verbose bool
 	cmd := a.localFlag(&cobra.Command{
 		Use: "status", Short: "Show a node's status",
 		Long: `Show a node's state, the reasons for it and the recommended next steps. No login is
@@ -55,6 +55,7 @@ node, before you restart the next one.`,
 			view := append(drillView(state.Drill).addIfSet("summary", d.summary(state)),
 				table{{"state", state.State}, {"node", state.Node}, {"cluster", state.Cluster}, {"version", state.Version}}...)
 			switch days := state.AuditDaysLeft; {
+			case days >= 3650 && !verbose:
 			case days >= 3650:
 				view = append(view, []any{"audit disk", "10 years or more of free space"})
 			case days > 0:
@@ -65,6 +66,8 @@ node, before you restart the next one.`,
 			for _, w := range d.waiting {
 				view = append(view, []any{"pending decision", w.Kind + " " + w.ID + ": " + w.What + ", due " + w.Due}, []any{"next step", w.NextStep})
 			}
+			view = view.addDualControl(a.readDualControl(cmd.Context(), d), verbose)
+
 			if err := a.print(d, view); err != nil || serves(state) {
 				return cmp.Or(err, notReady)
 			}
@@ -74,8 +77,44 @@ node, before you restart the next one.`,
 			}
 		},
 	})
+	cmd.Flags().BoolVar(&verbose, "verbose", false, "show all details")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait up to --timeout until the node is ready")
 	return cmd
+}
+
+// sessionTokenPrefix distinguishes a user's token from an application's.
+const sessionTokenPrefix = "cs_session_" // #nosec G101 -- not a credential
+
+// hasSession reports whether the credential is a user's session token.
+func (c *connection) hasSession() bool {
+	if c.app != nil {
+		return strings.HasPrefix(c.app.AccessToken, sessionTokenPrefix)
+	}
+
+	token, _ := c.token.(client.StaticToken)
+	return strings.HasPrefix(string(token), sessionTokenPrefix)
+}
+
+// readDualControl returns the state of dual control for the text output of a healthy cluster, and otherwise nil. It makes
+// no request that the caller's role forbids, because the denial would be audited.
+func (a *app) readDualControl(ctx context.Context, d *diagnosis) *wire.DualControl {
+	healthy := d.Health != nil && d.Health.Status == wire.HealthHealthy
+	if !healthy || a.output == outputJSON {
+		return nil
+	}
+
+	user, err := a.connection(true)
+	if err != nil || !user.hasSession() {
+		return nil
+	}
+
+	caller, err := callBriefly(ctx, a, user, (*client.Client).WhoAmI)
+	if err != nil || !slices.Contains(caller.Actions, "cluster.read") {
+		return nil
+	}
+
+	cluster, _ := callBriefly(ctx, a, user, (*client.Client).Cluster) // the exit code depends only on the state
+	return cluster.DualControl
 }
 
 // drillView returns the first row of a drill's status.

@@ -225,6 +225,7 @@ func (s *Server) handler(handle func(*Server, http.ResponseWriter, *http.Request
 			if e, ok := errors.AsType[*fault.Error](err); ok && !errors.Is(e, errSetupCode) {
 				p.Detail = e.Detail // the cluster has rejected an invitation
 			}
+			p.NextStep = problem.NextStep(p.Detail)
 			h["Www-Authenticate"] = problem.Challenge
 		}
 		p.RequestID, p.Instance, p.State = id, problem.InstancePrefix+id, s.config.State.State

@@ -165,7 +165,9 @@ func (h *handler) complete(ctx context.Context, call *usecase.Call, in *complete
 func (h *handler) writeError(w http.ResponseWriter, r *http.Request, call *usecase.Call, err error) {
 	p := server.ProblemOf(err)
 	if p.Status == http.StatusUnauthorized {
-		p.Title, p.Detail = "Invalid invitation code", "the invitation code is unknown, used, revoked or expired; request a new one"
+		p.Title = "Invalid invitation code"
+		p.NextStep = "request a new one"
+		p.Detail = "the invitation code is unknown, used, revoked or expired; " + p.NextStep
 	}
 	p.RequestID, p.Instance = call.RequestID, "urn:cryptoserve:request:"+call.RequestID
 	if wait := fault.RetryAfterOf(err); wait > 0 {

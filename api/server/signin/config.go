@@ -130,45 +130,47 @@ var (
 // problems found and contains no secrets.
 func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 	var problems []error
-	bad := func(format string, args ...any) {
-		problems = append(problems, fmt.Errorf("signin: provider %q: "+format, append([]any{p.Name}, args...)...))
+	report := func(err error) {
+		problems = append(problems, fmt.Errorf("signin: provider %q: %w", p.Name, err))
 	}
+	bad := func(key, format string, args ...any) { report(settingError{key, fmt.Errorf(format, args...)}) }
+
 	if !namePattern.MatchString(p.Name) {
-		bad("the name must have at most 32 lowercase letters, digits and hyphens")
+		bad("name", "the name must have at most 32 lowercase letters, digits and hyphens")
 	}
 	if p.ClientID == "" {
-		bad("the client ID is missing")
+		bad("client_id", "the client ID is missing")
 	}
 	if p.ClientSecret.Len() == 0 {
-		bad("the client secret is missing")
+		bad("client_secret", "the client secret is missing")
 	}
 	if p.Tenant == "" {
-		bad("the tenant is missing")
+		bad("tenant", "the tenant is missing")
 	}
 	if p.Preset != GitHub && (len(p.GitHubOrganizations) > 0 || p.GitHubEndpoints != GitHubEndpoints{}) {
-		bad("GitHub settings are allowed only with the github preset")
+		bad("organisations", "GitHub settings are allowed only with the github preset")
 	}
 	if p.Preset != Azure && p.TenantID != "" {
-		bad("a tenant ID is allowed only with the azure preset")
+		bad("tenant_id", "a tenant ID is allowed only with the azure preset")
 	}
 	if err := p.applyPreset(loopback); err != nil {
-		bad("%w", err)
+		report(err)
 	}
 	p.AllowedDomains = asciiLowerAll(p.AllowedDomains)
 	for _, d := range p.AllowedDomains {
 		if !domainPattern.MatchString(d) {
-			bad("the allowed domain %q is not a domain name", d)
+			bad("allowed_domains", "the allowed domain %q is not a domain name", d)
 		}
 	}
 	for _, s := range p.Scopes {
 		if !scopePattern.MatchString(s) {
-			bad("the scope %q is invalid", s)
+			bad("scopes", "the scope %q is invalid", s)
 		}
 	}
 	mapping := make(map[string][]string, len(p.RoleMapping))
 	for group, roles := range p.RoleMapping {
 		if group == "" || len(roles) == 0 || slices.Contains(roles, "") {
-			bad("the role mapping has an empty group or role")
+			bad("role_mapping", "the role mapping has an empty group or role")
 		}
 		if p.Preset == GitHub {
 			group = asciiLower(group)
@@ -176,10 +178,10 @@ func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 		mapping[group] = append(mapping[group], roles...)
 	}
 	if slices.Contains(p.DefaultRoles, "") {
-		bad("a default role is empty")
+		bad("default_roles", "a default role is empty")
 	}
 	if len(mapping) > 0 && p.Preset != GitHub && p.GroupsClaim == "" {
-		bad("a role mapping requires a groups claim")
+		bad("groups_claim", "a role mapping requires a groups claim")
 	}
 	p.RoleMapping, p.DefaultRoles, p.Scopes = mapping, slices.Clone(p.DefaultRoles), slices.Clone(p.Scopes)
 	return p, errors.Join(problems...)
@@ -199,7 +201,7 @@ func (p *ProviderConfig) applyPreset(loopback bool) error {
 	case Azure:
 		display = "Microsoft"
 		if !guidPattern.MatchString(p.TenantID) || p.TenantID == azureConsumerTenant {
-			return errors.New("the azure preset requires an organization's tenant ID as a lowercase GUID")
+			return settingError{"tenant_id", errors.New("the azure preset requires an organization's tenant ID as a lowercase GUID")}
 		}
 		err = p.setFixedIssuer(azureHost+p.TenantID+"/v2.0", loopback)
 	case Okta, OIDC:
@@ -207,12 +209,12 @@ func (p *ProviderConfig) applyPreset(loopback bool) error {
 			display = "Okta"
 		}
 		if err = checkURL(p.Issuer, loopback); err != nil {
-			err = fmt.Errorf("the issuer %w", err)
+			err = settingError{"issuer", fmt.Errorf("the issuer %w", err)}
 		} else if strings.ContainsAny(p.Issuer, "{}%") || azureMultiTenantIssuer.MatchString(p.Issuer) {
-			err = errors.New("the issuer must be a fixed, single-tenant URL")
+			err = settingError{"issuer", errors.New("the issuer must be a fixed, single-tenant URL")}
 		}
 	default:
-		return errors.New("the preset must be github, google, azure, okta, oidc, ldap or active-directory")
+		return settingError{"preset", errors.New("the preset must be github, google, azure, okta, oidc, ldap or active-directory")}
 	}
 	if p.DisplayName == "" {
 		p.DisplayName = display
@@ -229,13 +231,13 @@ func (p *ProviderConfig) setFixedIssuer(issuer string, loopback bool) error {
 	case loopback && isLoopback(p.Issuer):
 		return checkURL(p.Issuer, true)
 	default:
-		return errors.New("this preset has a fixed issuer, which cannot be overridden")
+		return settingError{"issuer", errors.New("this preset has a fixed issuer, which cannot be overridden")}
 	}
 }
 
 func (p *ProviderConfig) applyGitHubPreset(loopback bool) error {
 	if p.GroupsClaim != "" {
-		return errors.New("the github preset does not support a groups claim; it uses organizations as groups")
+		return settingError{"groups_claim", errors.New("the github preset does not support a groups claim; it uses organizations as groups")}
 	}
 	api, err := p.resolveGitHubServer(loopback)
 	if err != nil {
@@ -243,7 +245,7 @@ func (p *ProviderConfig) applyGitHubPreset(loopback bool) error {
 	}
 	p.GitHubOrganizations = asciiLowerAll(p.GitHubOrganizations)
 	if slices.Contains(p.GitHubOrganizations, "") {
-		return errors.New("a GitHub organization name is empty")
+		return settingError{"organisations", errors.New("a GitHub organization name is empty")}
 	}
 	e := &p.GitHubEndpoints
 	if *e == (GitHubEndpoints{}) {
@@ -271,12 +273,12 @@ func (p *ProviderConfig) applyGitHubPreset(loopback bool) error {
 func (p *ProviderConfig) resolveGitHubServer(loopback bool) (api string, err error) {
 	p.Issuer = strings.TrimSuffix(cmp.Or(p.Issuer, githubIssuer), "/")
 	if err := checkURL(p.Issuer, loopback); err != nil {
-		return "", fmt.Errorf("the issuer %w", err)
+		return "", settingError{"issuer", fmt.Errorf("the issuer %w", err)}
 	}
 	u, err := url.Parse(p.Issuer)
 	switch {
 	case err != nil || u.Path != "":
-		return "", errors.New("the issuer of a GitHub Enterprise server must have the form https://HOST")
+		return "", settingError{"issuer", errors.New("the issuer of a GitHub Enterprise server must have the form https://HOST")}
 	case u.Host == "github.com" || strings.HasSuffix(u.Host, ".ghe.com"):
 		return "https://api." + u.Host, nil
 	default:
@@ -340,3 +342,14 @@ func asciiLowerAll(list []string) []string {
 	}
 	return out
 }
+
+// settingError is a problem with one setting of a provider.
+type settingError struct {
+	key string
+	error
+}
+
+// Setting returns the setting's key in the node's configuration, such as client_id.
+func (e settingError) Setting() string { return e.key }
+
+func (e settingError) Unwrap() error { return e.error }

@@ -40,7 +40,12 @@ Exit codes:
 		SilenceErrors: true,
 		PersistentPreRunE: func(c *cobra.Command, args []string) error {
 			cmdutil.WarnRepeatedFlags(c)
-			return runAsService(c, args)
+			if err := runAsService(c, args); err != nil {
+				return err
+			}
+
+			fillHints(c, args)
+			return nil
 		},
 	}
 	root.SetOut(out)
@@ -294,7 +299,7 @@ again. Then start the node with 'cryptoserved serve' and join the other nodes.`,
 			if err != nil {
 				return err
 			}
-			log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
+			log, err := recoveryLog(c, &config)
 			if err != nil {
 				return err
 			}
@@ -333,7 +338,7 @@ continue as the old cluster.`,
 		if credential == "" {
 			return usageError{errors.New("--credential FILE is required")}
 		}
-		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
+		log, err := recoveryLog(c, &config)
 		if err != nil {
 			return err
 		}
@@ -378,7 +383,7 @@ Below cluster protocol version 3, this command also finalizes that version irrev
 		Example: `  cryptoserved recover-access --config /etc/cryptoserve/config.yaml
   cryptoserved recover-access --config /etc/cryptoserve/config.yaml --tenant payments --role owner`,
 	}, func(c *cobra.Command, config config.Config) error {
-		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
+		log, err := recoveryLog(c, &config)
 		if err != nil {
 			return err
 		}

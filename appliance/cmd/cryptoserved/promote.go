@@ -8,7 +8,6 @@ import (
 
 	"cryptoserve/appliance"
 	"cryptoserve/appliance/config"
-	"cryptoserve/appliance/internal/host"
 )
 
 func promoteCommand() *cobra.Command {
@@ -40,7 +39,7 @@ running. See runbooks/drill.md in the manual.`,
 		if err != nil || len(clients) > 0 && !drill {
 			return usageError{errors.New("--drill-client requires --drill, and an IP address or a CIDR range")}
 		}
-		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
+		log, err := recoveryLog(c, &config)
 		if err != nil {
 			return err
 		}
@@ -71,7 +70,7 @@ The reinstated cluster lacks the new cluster's keys and revocations, so keep cli
 from one of the two. A later promotion stops the node again.`,
 		Example: "  cryptoserved cluster reinstate --config /etc/cryptoserve/config.yaml",
 	}, func(c *cobra.Command, config config.Config) error {
-		log, err := host.NewLog(c.ErrOrStderr(), config.Log.Level)
+		log, err := recoveryLog(c, &config)
 		if err != nil {
 			return err
 		}

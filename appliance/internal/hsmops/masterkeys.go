@@ -72,7 +72,7 @@ func (k MasterKeys) RequestMasterKey(ctx context.Context, generation uint32) (in
 		return in, fault.Wrap(fault.Unavailable, "appliance.master-key",
 			fmt.Sprintf("the HSM has no %s, and its PKCS#11 module cannot import existing keys from other HSMs; use "+
 				"the vendor's tool to copy the keys of generation %d from a node that has them, or, if the cluster has "+
-				"custodians and the generation is active, run 'cryptoserved recover --config FILE BACKUP' into this HSM from an offline host",
+				"custodians and the generation is active, run 'cryptoserved recover --config CONFIG BACKUP' into this HSM from an offline host",
 				hsm.LabelOf(hsm.LabelMaster, generation), generation), err)
 	}
 	if err != nil {

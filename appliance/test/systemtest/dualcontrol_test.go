@@ -95,7 +95,7 @@ func TestSetupRecordsApprovers(t *testing.T) {
 	d, _ := f.serve("unprovisioned")
 	record := f.init()
 	f.requireSignIn(&record, 0)
-	if out, _ := f.run("", "cluster", "status"); !regexp.MustCompile(`approvers +alice, bob\n`).MatchString(out) {
+	if out, _ := f.run("", "cluster", "status", "--verbose"); !regexp.MustCompile(`approvers +alice, bob\n`).MatchString(out) {
 		t.Errorf("the owners are not approvers:\n%s", out)
 	}
 	d.stop()

@@ -192,7 +192,7 @@ func TestFirstRun(t *testing.T) {
 	if out, code := f.run("", "init", "--file", f.answers, "--setup", d.dir+"/setup.json"); code != 0 || !strings.Contains(out, "already set up") {
 		t.Errorf("init once more ended with %d:\n%s", code, out)
 	}
-	if out, code := f.run("", "cluster", "status"); code != 0 || !strings.Contains(out, record.Cluster) {
+	if out, code := f.run("", "cluster", "status", "--verbose"); code != 0 || !strings.Contains(out, record.Cluster) {
 		t.Errorf("cluster status: got exit code %d, want 0 and cluster %s in the output: %s", code, record.Cluster, out)
 	}
 	if out, code := f.run("", "backup", "schedule", "--output", "json"); code != 0 || !strings.Contains(out, `"every_minutes": 60`) {

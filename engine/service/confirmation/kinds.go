@@ -249,7 +249,8 @@ func (s *Service) openApproverChanges(view usecase.View, reader *entity.User, no
 		}
 		list = append(list, Request{
 			ID: id, Act: string(rbac.ChangeDualControl), Resource: resource, by: c.By,
-			Details: s.approverDetails(view, reader, c.Change), CreatedAt: c.At, ExpiresAt: c.Expiry(),
+			ResourceName: s.withUserNames(view, reader, resource),
+			Details:      s.approverDetails(view, reader, c.Change), CreatedAt: c.At, ExpiresAt: c.Expiry(),
 			drop: func(ctx context.Context, by *entity.User) error {
 				_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
 				return err
@@ -257,6 +258,17 @@ func (s *Service) openApproverChanges(view usecase.View, reader *entity.User, no
 		})
 	}
 	return list
+}
+
+// withUserNames replaces the user IDs in a resource with the names that the reader may see.
+func (s *Service) withUserNames(view usecase.View, reader *entity.User, resource string) string {
+	words := strings.Fields(resource)
+	for i, word := range words {
+		if u := view.User(word); u != nil && s.base.NamesVisible(reader, u.Tenant) {
+			words[i] = u.Name
+		}
+	}
+	return strings.Join(words, " ")
 }
 
 func (s *Service) approverDetails(view usecase.View, reader *entity.User, c *entity.ApproverChange) (lines []string) {

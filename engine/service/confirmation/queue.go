@@ -27,6 +27,8 @@ type Request struct {
 	Abandon bool
 	// Node and Digest are what the approver of a certificate must repeat.
 	Node, Digest string
+	// ResourceName is the Resource of a change of the approvers, with the names that the reader may see in place of IDs.
+	ResourceName string
 
 	by         string   // the requester's ID
 	approvedBy []string // user IDs

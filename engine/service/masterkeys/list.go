@@ -191,6 +191,8 @@ func (m *MasterKeyInfo) nextStep() string {
 			lostAdvice(m.Generation, m.Protects, m.TenantName)
 	case len(waiting) > 0 && len(failures) > 0:
 		return "The new master key has not reached the HSM of " + strings.Join(waiting, ", ") + " yet. " + strings.Join(failures, ". ")
+	case len(waiting) > 0 && len(m.Nodes) == 1:
+		return "The new master key is being activated. Check again shortly."
 	case len(waiting) > 0:
 		return "The new master key is being transferred to " + strings.Join(waiting, ", ") + ". Check again shortly."
 	case pending:

@@ -154,6 +154,7 @@ class BatchEncryptResponse(TypedDict):
 class ItemError(TypedDict):
     code: str
     detail: str
+    next_step: NotRequired[str]
 
 
 class BatchDecryptRequestItems(TypedDict):
@@ -1070,6 +1071,7 @@ class Problem(TypedDict):
     title: str
     status: int
     detail: NotRequired[str]
+    next_step: NotRequired[str]
     instance: NotRequired[str]
     code: str
     plan: NotRequired[IncidentPlan]
@@ -2632,6 +2634,7 @@ class ClusterRequest(TypedDict):
     abandon: NotRequired[bool]
     node: NotRequired[str]
     digest: NotRequired[str]
+    resource_name: NotRequired[str]
 
 
 class RequestedRestore(TypedDict):

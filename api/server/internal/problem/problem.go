@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"cryptoserve/api/server/auth"
@@ -133,7 +134,15 @@ func Of(err error) wire.Problem {
 	if w, ok := errors.AsType[*usecase.CredentialError](err); ok {
 		p.Detail, p.Reason = w.Message, string(w.Reason)
 	}
+	p.NextStep = NextStep(p.Detail)
 	return p
+}
+
+// NextStep returns the fix that an error's detail suggests, or "". This release writes details as "problem; fix". Clients
+// get the fix as a field, so that they do not depend on that wording.
+func NextStep(detail string) string {
+	_, fix, _ := strings.Cut(detail, "; ")
+	return fix
 }
 
 // DeviceLoginError maps the errors of an incomplete device login to their error codes (RFC 8628 section 3.5). It

@@ -31,6 +31,7 @@ wording of 'title' and 'detail' can change between releases.
 | 'code', 'type' | The error code, and the same code as a URI with the prefix '` + typePrefix + `' |
 | 'status' | The HTTP status |
 | 'title', 'detail' | A summary of the error code and, if available, a description of this occurrence |
+| 'next_step' | The part of 'detail' that suggests a fix, if any |
 | 'errors' | The invalid request fields, if any, each with 'field' and 'detail' |
 | 'retryable' | Whether the same request may succeed later without changes |
 | 'request_id', 'instance' | The request ID, which also appears in the audit record, and the same ID as a URI |

@@ -1,0 +1,15 @@
+package problem
+
+import (
+	"testing"
+
+	"cryptoserve/engine/fault"
+)
+
+func TestNextStepComesFromThePublicDetail(t *testing.T) {
+	for kind, want := range map[fault.Kind]string{fault.Forbidden: "ask for a role", fault.DecryptFailed: ""} {
+		if got := Of(fault.New(kind, "test", "denied; ask for a role")).NextStep; got != want {
+			t.Errorf("%s: got %q, want %q", kind, got, want)
+		}
+	}
+}
