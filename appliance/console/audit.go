@@ -21,7 +21,13 @@ func auditPage(v *request) (*page, error) {
 	q := f.query(now)
 	q.After = v.query("after")
 	search := func(q wire.AuditQuery) (wire.AuditResponse, error) { return v.api.SearchAudit(v.ctx, q) }
-	found, hidden, err := searchAuditPage(search, q, v.user.User.ID, f.hidesReads())
+
+	selection := auditView{viewer: v.user.User.ID, pair: f.pairs(), hideHousekeeping: f.hidesHousekeeping()}
+	if q.After != "" {
+		selection.carried = decodeOutcomes(v.query("ended"))
+	}
+
+	found, rows, err := selection.searchPage(search, q)
 	if err != nil {
 		if why := v.formAlert(err); why != nil && keepsForm(err) != 0 {
 			v.console.render(v, keepsForm(err), &page{Title: "Audit log", Alert: why, Sections: []section{{Form: f.form(v)}}})
@@ -34,17 +40,23 @@ func auditPage(v *request) (*page, error) {
 		return nil, err
 	}
 	t := &table{Columns: []string{"Time", "Subject", "Action", "Resource", "Result", "Source address"}, Empty: "No matching records."}
-	for i := range found.Records {
+	for _, i := range rows.shown {
 		r := &found.Records[i]
 		row := auditRow(v, names, r)
 		row[slices.Index(t.Columns, "Action")].URL = f.with("category", "").url("action", r.Action)
-		t.Rows = append(t.Rows, append(row, resultCell(r), text(r.Source)))
+
+		result := resultCell(r)
+		if selection.pair && r.Result == resultStarted {
+			result.State, result.Note = "warn", "No outcome in this search"
+		}
+		t.Rows = append(t.Rows, append(row, result, text(r.Source)))
 	}
 	if found.Next != "" {
-		t.NextURL, t.Empty = f.url("after", found.Next), "No matching records on this page."
+		t.NextURL = f.with("ended", rows.open.encode()).url("after", found.Next)
+		t.Empty = "No matching records on this page."
 	}
-	if hidden > 0 {
-		t.Note = plural(hidden, "routine read") + " hidden (your own successful list and read requests)."
+	if rows.housekeeping > 0 {
+		t.Note = plural(rows.housekeeping, "housekeeping action") + " hidden, such as usage counts and your own reads."
 	}
 	results := section{Table: t, Alerts: incompleteAlerts(v, &found)}
 	if found.SearchedTo != "" {
@@ -53,7 +65,7 @@ func auditPage(v *request) (*page, error) {
 		}})
 	}
 	return &page{
-		Title: "Audit log", Lead: "Records from all nodes, newest first. Searches are also audited.",
+		Title: "Audit log", Lead: "Actions on all nodes, newest first. Searches are also audited.",
 		Sections: []section{{Form: f.form(v)}, results, evidenceSection(v, now)},
 	}, nil
 }
@@ -89,7 +101,7 @@ func resourceOf(r *wire.AuditRecord) string {
 
 // linkable reports whether a record's objects may have existed afterward, in a tenant that the user may browse.
 func linkable(v *request, r *wire.AuditRecord) bool {
-	return (r.Result == "success" || r.Result == "started") && rbac.Action(r.Action).Event() != rbac.EventDelete &&
+	return (r.Result == "success" || r.Result == resultStarted) && rbac.Action(r.Action).Event() != rbac.EventDelete &&
 		r.Tenant == v.user.TenantID && v.can(rbac.ListContexts)
 }
 

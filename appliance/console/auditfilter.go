@@ -108,9 +108,14 @@ func timeParameter(text string) string {
 	return text
 }
 
-// hidesReads reports whether the page omits routine reads, which are the user's own successful read requests (see
-// isRoutineRead). A search for a specific subject, action or record never omits them.
-func (f auditFilter) hidesReads() bool {
+// pairs reports whether the page shows one row per action. A search for starts, a request or a receipt shows every record.
+func (f auditFilter) pairs() bool {
+	return f.Get("result") != resultStarted && !f.Has("request_id") && !f.Has("receipt")
+}
+
+// hidesHousekeeping reports whether the page omits housekeeping (see isHousekeeping). A search for a specific subject,
+// action or record never does.
+func (f auditFilter) hidesHousekeeping() bool {
 	return !slices.ContainsFunc([]string{
 		"reads", "subject", "action", "category", "request_id", "receipt", "missed",
 	}, f.Has)
@@ -139,7 +144,7 @@ func (f auditFilter) form(v *request) *formSpec {
 	for _, r := range auditRanges {
 		ranges = append(ranges, choice{Value: r.value, Label: r.label, Selected: r.value == f.Get("range")})
 	}
-	results := append([]choice{{Label: "All"}}, choices(nil, "success", "denied", "failed", "started")...)
+	results := append([]choice{{Label: "All"}}, choices(nil, "success", "denied", "failed", resultStarted)...)
 	form := &formSpec{Get: true, Button: "Apply filters", Fields: []field{
 		{Name: "range", Label: "Time range", Kind: selectField, Choices: ranges},
 		f.selector("category", "Category", auditCategories),
@@ -147,7 +152,7 @@ func (f auditFilter) form(v *request) *formSpec {
 		v.picker(field{Name: "context", Label: "Context", Value: f.Get("context")}, pickContext),
 		v.picker(field{Name: "key_id", Label: "Key or other resource", Value: f.Get("key_id")}, pickKey),
 		f.selector("result", "Result", results),
-		{Name: "reads", Label: "Show my routine reads", Kind: checkboxField, Value: f.Get("reads")},
+		{Name: "reads", Label: "Show housekeeping", Kind: checkboxField, Value: f.Get("reads")},
 	}}
 	for _, advanced := range advancedAuditFields {
 		advanced.Value = f.Get(advanced.Name)
@@ -183,42 +188,4 @@ func isRoutineRead(r *wire.AuditRecord, viewer string) bool {
 		return slices.Contains([]string{"", "missed", "changes", "category=use", "usage"}, lastTerm)
 	}
 	return action.Event() == rbac.EventRead && action != rbac.ReadBackup && action != rbac.AttestAudit // those two export data
-}
-
-// auditScanLimit is the maximum number of audit records fetched to fill one page when the viewer's own read requests
-// are hidden.
-const auditScanLimit = 500
-
-// searchAuditPage returns about pageSize audit records. If hideReads is set, it omits the viewer's own read requests
-// and returns their count in hidden.
-//
-// The API cannot exclude actions, so this function fetches extra records and filters them. The API's cursor points past
-// the last record fetched, so truncating the result would make the next page skip records. If more than one page
-// remains after filtering, the function therefore repeats the search with a smaller limit.
-func searchAuditPage(
-	search func(wire.AuditQuery) (wire.AuditResponse, error), q wire.AuditQuery, viewer string, hideReads bool,
-) (found wire.AuditResponse, hidden int, err error) {
-	if !hideReads {
-		q.Limit = pageSize
-		found, err = search(q)
-		return found, 0, err
-	}
-	q.Limit = auditScanLimit
-	if found, err = search(q); err != nil {
-		return found, 0, err
-	}
-	visible := 0
-	for i := range found.Records {
-		if isRoutineRead(&found.Records[i], viewer) {
-			continue
-		}
-		if visible++; visible > pageSize {
-			q.Limit = i
-			found, err = search(q)
-			break
-		}
-	}
-	total := len(found.Records)
-	found.Records = slices.DeleteFunc(found.Records, func(r wire.AuditRecord) bool { return isRoutineRead(&r, viewer) })
-	return found, total - len(found.Records), err
 }

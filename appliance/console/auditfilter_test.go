@@ -1,10 +1,8 @@
 package console
 
 import (
-	"cmp"
 	"net/url"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -15,7 +13,7 @@ import (
 // routine reads that is longer than one scan.
 func TestAuditPagingWithHiddenReads(t *testing.T) {
 	var log []wire.AuditRecord
-	var want, got []uint64
+	var want []uint64
 	for i := range uint64(2000) {
 		r := wire.AuditRecord{Sequence: i, Subject: "user_1", Action: "context.list", Result: "success"}
 		if i%3 == 0 && (i < 400 || i > 1700) {
@@ -23,29 +21,7 @@ func TestAuditPagingWithHiddenReads(t *testing.T) {
 		}
 		log = append(log, r)
 	}
-	search := func(q wire.AuditQuery) (found wire.AuditResponse, _ error) {
-		from, err := strconv.Atoi(cmp.Or(q.After, "0"))
-		to := min(from+q.Limit, len(log))
-		found.Records = slices.Clone(log[from:to])
-		if to < len(log) {
-			found.Next = strconv.Itoa(to)
-		}
-		return found, err
-	}
-	totalHidden := 0
-	for q := (wire.AuditQuery{}); ; {
-		found, hidden, err := searchAuditPage(search, q, "user_1", true)
-		if err != nil || len(found.Records) > pageSize {
-			t.Fatalf("%d records, error %v", len(found.Records), err)
-		}
-		totalHidden += hidden
-		for i := range found.Records {
-			got = append(got, found.Records[i].Sequence)
-		}
-		if q.After = found.Next; q.After == "" {
-			break
-		}
-	}
+	got, totalHidden := pageThrough(t, auditView{viewer: "user_1", hideHousekeeping: true}, log, len(log))
 	if !slices.Equal(got, want) || totalHidden != len(log)-len(want) {
 		t.Errorf("got %v and %d hidden, want %v", got, totalHidden, want)
 	}
