@@ -293,7 +293,9 @@ func (n *node) openEngine() error {
 			CacheIdle: n.cfg.Keys.Idle,
 		},
 		Compliance: compliance.Config{Nodes: fipsNodes{n.peers, n}},
-		Settings:   settings.Config{Nodes: n.settingsNodes},
+		Settings: settings.Config{
+			Nodes: n.settingsNodes, InEffect: func(key string) string { return n.config().InEffect(key) },
+		},
 		Membership: membership.Config{
 			Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,
 			Certificate:  n.certificateOf,

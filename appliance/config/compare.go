@@ -89,6 +89,24 @@ func (c *Config) FromSetup() map[string]string {
 	return described
 }
 
+// InEffect describes the value of a replicated key. It returns "" for an empty value, a list of entries, a secret and
+// any other key.
+func (c *Config) InEffect(key string) string {
+	simple := slices.ContainsFunc(clustersettings.Keys, func(k clustersettings.Key) bool { return k.Name == key && !k.List })
+	if !simple || key == keyMetricsToken {
+		return ""
+	}
+
+	text := describeValue(display(key, c.field(key)))
+	if slices.Contains(comparedValues, key) { // these can have implicit defaults
+		text = c.Visible()[key]
+	}
+	if text == describeValue("") {
+		return ""
+	}
+	return text
+}
+
 // describeValue formats a value, and a list regardless of its order.
 func describeValue(value any) string {
 	list, isList := value.([]any)

@@ -117,6 +117,18 @@ func TestFromSetup(t *testing.T) {
 	}
 }
 
+func TestInEffect(t *testing.T) {
+	c := nodeWith(t, "proxies: [10.0.0.2]", "audit: {keep: 400d}")
+	for key, want := range map[string]string{
+		"audit.keep": "400d", "proxies": "10.0.0.2", "vault.enabled": "false",
+		"kmip.listen": "", "metrics.token": "", "audit.sinks[a].url": "",
+	} {
+		if got := c.InEffect(key); got != want {
+			t.Errorf("%s: got %q, want %q", key, got, want)
+		}
+	}
+}
+
 func TestPrecedence(t *testing.T) {
 	own := nodeWith(t, "vault: {enabled: false}\naudit: {sinks: [{name: siem, kind: relp, address: 'own:1'}]}",
 		`{"proxies": ["10.0.0.1"], "backup": {"targets": [{"name": "local", "directory": "/b"}]}}`)

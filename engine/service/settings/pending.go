@@ -61,7 +61,17 @@ func (s *Service) PendingChange(view usecase.View) (*entity.SettingsRequest, []s
 	}
 	lines := pending.Effects
 	for _, c := range pending.Changes {
-		lines = append(lines, "changes "+c.Field+" from "+cmp.Or(c.Before, "not set")+" to "+cmp.Or(c.After, "not set"))
+		lines = append(lines, "changes "+c.Field+" from "+s.previousValue(c)+" to "+cmp.Or(c.After, "not set"))
 	}
 	return r, lines
+}
+
+// previousValue describes what a change replaces. A key that the cluster settings lack can still have a value.
+func (s *Service) previousValue(c clustersettings.FieldChange) string {
+	if c.Before == "" && s.config.InEffect != nil {
+		if value := s.config.InEffect(c.Field); value != "" {
+			return value + " (on this node)"
+		}
+	}
+	return cmp.Or(c.Before, "not set")
 }

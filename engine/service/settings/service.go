@@ -17,6 +17,9 @@ import (
 type Config struct {
 	// Nodes is required for changes to the cluster settings.
 	Nodes SettingsNodes
+	// InEffect describes the value that this node uses for a key, or returns "". If it is nil, approvers see only the
+	// values in the cluster settings.
+	InEffect func(key string) string
 }
 
 // Deps holds the parts of the engine that the service uses. All are required.
