@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -254,7 +255,11 @@ func (n *node) newAPIServer() (*server.Server, error) {
 		cfg.LogFiles = n.signer.File
 	}
 	cfg.Pages = func(api http.Handler) (http.Handler, error) {
-		return console.New(api, n.cfg.InDrill(), n.cfg.Dir().Path(".evidence.tmp"), n.log.With("part", "console"))
+		site := console.Site{
+			Cluster:     func() string { return cmp.Or(n.config().ServiceName, n.identity.ClusterID) },
+			Development: n.dev, Drill: n.cfg.InDrill(),
+		}
+		return console.New(api, site, n.cfg.Dir().Path(".evidence.tmp"), n.log.With("part", "console"))
 	}
 	return server.New(cfg)
 }

@@ -274,20 +274,30 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Keep == 0 { // a saved schedule keeps at least one backup
+
+	scheduled := s.Keep > 0 // a saved schedule keeps at least one backup
+	if !scheduled {
 		s.EveryMinutes, s.Keep = defaultBackupHours*minutesPerHour, defaultBackupsKept
 	}
 	number := func(name, label string, value uint32, help string) field {
 		return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(int(value)), Help: help}
 	}
+	kept := func(name, label string, value uint32, help string) field {
+		f := number(name, label, value, help)
+		if scheduled {
+			f.Retained = f.Value
+		}
+		return f
+	}
+
 	return []field{
 		number("hours", "Backup interval (hours)", s.EveryMinutes/minutesPerHour, "0 disables scheduled backups."),
 		target,
 		number("rehearse", "Restore rehearsal interval (hours)", s.RehearseMinutes/minutesPerHour, "A rehearsal tests whether the "+
 			"latest backup can be restored. 0 disables rehearsals."),
-		number("keep", "Latest backups to keep", s.Keep, "Must be at least 1."),
-		number("days", "Daily backups to keep", s.Days, ""),
-		number("weeks", "Weekly backups to keep", s.Weeks, ""), number("months", "Monthly backups to keep", s.Months, ""),
+		kept("keep", "Latest backups to keep", s.Keep, "Must be at least 1."),
+		kept("days", "Daily backups to keep", s.Days, ""),
+		kept("weeks", "Weekly backups to keep", s.Weeks, ""), kept("months", "Monthly backups to keep", s.Months, ""),
 	}, nil
 }
 

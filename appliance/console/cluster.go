@@ -157,10 +157,7 @@ func dualControlSection(d *wire.DualControl) section {
 		{"Status", text(d.Summary)}, {"Mode", text(d.Mode)}, {"Approvers", listCell(d.Approvers, "none recorded")},
 		{"Can act alone", listCell(d.CanActAlone, "nobody")},
 	}
-	for _, route := range d.EmergencyRoutes {
-		facts = append(facts, fact{"Emergency route", text(route)})
-	}
-	return section{Title: "Dual control", Facts: facts}
+	return section{Title: "Dual control", Facts: facts, Fold: &fold{Summary: "Emergency routes", Lines: d.EmergencyRoutes}}
 }
 
 func nodesPage(v *request) (*page, error) {

@@ -32,7 +32,7 @@ func clusterSettingsPage(v *request) (*page, error) {
 		p.Sections = append(p.Sections, section{Alerts: alerts})
 	}
 	if r := s.Request; r != nil {
-		showSetupValues(&s, r.Changes)
+		showEffectiveValues(&s, r.Changes)
 		p.Sections = append(p.Sections, section{
 			Title: "Change awaiting approval",
 			Facts: []fact{
@@ -45,12 +45,9 @@ func clusterSettingsPage(v *request) (*page, error) {
 	}
 	p.Sections = append(p.Sections, settingsGroupsSection(&s))
 	p.Sections = append(p.Sections, disabledFeatureSections(v)...)
-	values := &table{Columns: []string{"Setting", "Value"}}
+	values := &table{Columns: []string{"Setting", "Value in effect"}}
 	for _, k := range s.Keys {
-		value := text(cmp.Or(setupNote(&s, k.Name), "not set"))
-		if brief := clustersettings.Values(s.Values).Brief(k.Name); brief != "" {
-			value = mono(brief)
-		}
+		value := text(effectiveValue(&s, k.Name).String())
 		for _, a := range s.Authors {
 			if entry, ok := strings.CutPrefix(a.Setting, k.Name); ok && (entry == "" || entry[0] == '[') {
 				value.Note = strings.TrimSpace(value.Note + " " + entry + " Set by " + strings.Join(a.Users, ", ") + ".")
@@ -173,7 +170,7 @@ var clusterSettingsOperations = []*operation{
 	{
 		name: "change-cluster-settings", permission: rbac.ChangeClusterSettings, label: "Edit as YAML", button: "Save",
 		title: "Edit the cluster settings", command: applySettingsCommand,
-		returnURL: clusterSettingsURL, notice: "Cluster settings", run: changeClusterSettings,
+		returnURL: clusterSettingsURL, notice: "Cluster settings", run: changeClusterSettings, deletes: editedSettingsDelete,
 		fields: func(v *request, target string) ([]field, error) {
 			s, err := v.api.ClusterSettings(v.ctx)
 			if err != nil {
@@ -210,10 +207,18 @@ var clusterSettingsOperations = []*operation{
 		name: "approve-cluster-settings", permission: rbac.ApproveClusterSettings, label: "Approve",
 		title: "Approve the change of the cluster settings", command: "cryptoserve cluster settings approve {}",
 		returnURL: clusterSettingsURL, notice: "Cluster settings", plan: pendingSettingsLines, fields: settingsOptionFields,
+		deletes: pendingSettingsDelete,
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			return settingsOutcome(v.api.ApproveClusterSettings(v.ctx, wire.ApproveClusterSettingsRequest{
+			s, err := v.api.ClusterSettings(v.ctx)
+			if err != nil {
+				return outcome{}, err
+			}
+
+			result, err := v.api.ApproveClusterSettings(v.ctx, wire.ApproveClusterSettingsRequest{
 				Request: id, DryRun: f.checked(previewField), Confirm: f.checked(warningsField),
-			}))
+			})
+			showEffectiveValues(&s, result.Changes)
+			return settingsOutcome(result, err)
 		},
 	},
 	{
@@ -232,7 +237,7 @@ func pendingSettingsLines(v *request, id string) ([]string, error) {
 		return nil, cmp.Or(err, error(errNotFound))
 	}
 	r := s.Request
-	showSetupValues(&s, r.Changes)
+	showEffectiveValues(&s, r.Changes)
 	return slices.Concat([]string{"Requested by " + r.RequestedBy + ":"}, r.Effects, settingChangeLines(r.Changes)), nil
 }
 
@@ -260,7 +265,7 @@ func changeClusterSettings(v *request, _ string, f formValues) (outcome, error) 
 	replaces := v.replacementAlert(&s, values)
 	change.DryRun = change.DryRun || replaces != nil && !change.Confirm
 	result, err := v.api.ChangeClusterSettings(v.ctx, change)
-	showSetupValues(&s, result.Changes)
+	showEffectiveValues(&s, result.Changes)
 	out, err := settingsOutcome(result, err)
 	if apiErr, ok := errors.AsType[*client.Error](err); ok && len(apiErr.Fields) > 0 {
 		why := v.errorAlert(apiErr)
@@ -312,6 +317,10 @@ func settingsResult(c *wire.ClusterSettingsChange) alert {
 	}
 	if c.Outcome == "planned" {
 		result.Level = "notice"
+	}
+	if c.Outcome == "planned" && slices.ContainsFunc(c.Changes, deletesData) {
+		result.Level = "bad"
+		result.Lines = slices.Insert(result.Lines, 0, deletionWarning)
 	}
 	for _, line := range c.FailedChecks() {
 		result.Level, result.Lines = "bad", append(result.Lines, sentence("check failed: "+line))

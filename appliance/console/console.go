@@ -48,7 +48,7 @@ type Console struct {
 	transport localTransport // for API requests that do not use the api client
 	log       *slog.Logger
 	assets    *assets
-	drill     bool // the node runs a recovery drill
+	site      Site
 	scratch   string
 	packs     *quota.Pool
 	mux       *http.ServeMux
@@ -82,9 +82,17 @@ func newConsole(api http.Handler, timeout time.Duration, log *slog.Logger) (*Con
 	return c, err
 }
 
-// New returns a console that sends its API requests to the handler api. If drill is set, every page says so. The
-// console owns the directory scratch, in which it assembles evidence packs.
-func New(api http.Handler, drill bool, scratch string, log *slog.Logger) (*Console, error) {
+// Site describes the installation, so that users can tell it from others.
+type Site struct {
+	// Cluster returns the name that signed-in users see in the header. If it is nil, the header has none.
+	Cluster func() string
+	// Development and Drill mark the pages of a development node and of a recovery drill.
+	Development, Drill bool
+}
+
+// New returns a console that sends its API requests to the handler api. The console owns the directory scratch, in
+// which it assembles evidence packs.
+func New(api http.Handler, site Site, scratch string, log *slog.Logger) (*Console, error) {
 	c, err := newConsole(api, 0, log)
 	if err != nil {
 		return nil, err
@@ -106,7 +114,7 @@ func New(api http.Handler, drill bool, scratch string, log *slog.Logger) (*Conso
 		return nil, err
 	}
 	c.packs = quota.NewPool(packSlots)
-	c.drill, c.scratch = drill, scratch
+	c.site, c.scratch = site, scratch
 	c.removePacks(scratch) // after a crash
 	c.mux = c.routes()
 	return c, nil

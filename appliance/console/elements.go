@@ -49,6 +49,7 @@ func elementsPage(v *request) (*page, error) {
 				{Name: "one", Label: "Select", Kind: selectField, Choices: all}, {Name: "some", Label: "Checkbox group", Kind: multiSelectField, Choices: all},
 				{Name: "check", Label: "Checkbox", Kind: checkboxField}, v.pickers(field{Name: "picked", Label: "Picker"}, pickContext),
 			}}},
+			{Title: "Fold", Fold: &fold{Summary: "Details", Lines: []string{"A detail that few users need."}}},
 			{Title: "Code block", Code: &code{Label: "CLI", Text: "cryptoserve context rotate invoices"}},
 		},
 	}, nil

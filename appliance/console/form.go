@@ -65,6 +65,7 @@ type field struct {
 	Advanced          bool       // in the form of an operation, shown under "More options"
 	Autocomplete      string     // HTML autocomplete attribute
 	Picker            pickerSpec // set by request.picker
+	Retained          string     // the stored value of a number whose reduction deletes data
 	Invalid           bool       // the alert above the form says why
 }
 

@@ -2,12 +2,13 @@ package console
 
 import (
 	"strconv"
+	"strings"
 
 	"cryptoserve/api/wire"
 )
 
 var hsmColumns = []string{
-	"Node", "Status", "Profile", "Key support", "Sessions in use", "p50 latency", "p99 latency", "Unsupported algorithms",
+	"Node", "Status", "Profile", "Key support", "Sessions in use", "p50 latency", "p99 latency",
 }
 
 // hsmPage shows the availability, load, latency and unsupported algorithms of each node's HSM.
@@ -18,7 +19,7 @@ func hsmPage(v *request) (*page, error) {
 	}
 	t := &table{Columns: hsmColumns}
 	p := &page{Title: "HSMs", Lead: "Each node's HSM holds the master key and that node's own key pair. Latencies " +
-		"cover the last hour.", Sections: []section{{Table: t}}}
+		"cover the last hour.", Sections: []section{{Table: t, Fold: unsupportedAlgorithms(activeMembers(&c)...)}}}
 	for _, m := range activeMembers(&c) {
 		if m.Token == nil {
 			t.Rows = append(t.Rows, []cell{linkCell(m.Name, "nodes", m.ID), stateCell("unknown")})
@@ -30,6 +31,16 @@ func hsmPage(v *request) (*page, error) {
 		p.Sections = append(p.Sections, section{Title: "Backup decryption", Text: []string{sentence(c.Tokens)}})
 	}
 	return p, nil
+}
+
+func unsupportedAlgorithms(members ...*wire.ClusterMember) *fold {
+	f := &fold{Summary: "Unsupported algorithms"}
+	for _, m := range members {
+		if m.Token != nil && len(m.Token.Lacks) > 0 {
+			f.Lines = append(f.Lines, m.Name+": "+strings.Join(m.Token.Lacks, ", "))
+		}
+	}
+	return f
 }
 
 func hsmRow(m *wire.ClusterMember) []cell {
@@ -45,6 +56,6 @@ func hsmRow(m *wire.ClusterMember) []cell {
 	}
 	return []cell{
 		linkCell(m.Name, "nodes", m.ID), now, text(m.Token.Profile), text(m.Token.Keys), text(strconv.Itoa(m.Token.Busy) + " of " + strconv.Itoa(m.Token.Sessions)),
-		took(m.Token.MedianUS), took(m.Token.WithinUS), listCell(m.Token.Lacks, "none"),
+		took(m.Token.MedianUS), took(m.Token.WithinUS),
 	}
 }

@@ -53,6 +53,6 @@ func (c *Console) manualFile(name, theme string) ([]byte, error) {
 		return nil, err
 	}
 	var out bytes.Buffer
-	err = c.assets.layout.Execute(&out, layoutData{page: p, Theme: theme, CurrentURL: manual.URL(name), Drill: c.drill})
+	err = c.assets.layout.Execute(&out, layoutData{page: p, Theme: theme, CurrentURL: manual.URL(name), Site: c.site})
 	return out.Bytes(), err
 }

@@ -16,7 +16,7 @@ import (
 // visitWith returns a request by a user with the given permissions to a console that calls api.
 func visitWith(t *testing.T, api http.HandlerFunc, path string, actions ...rbac.Action) *request {
 	t.Helper()
-	c, err := New(api, false, t.TempDir(), slog.New(slog.DiscardHandler))
+	c, err := New(api, Site{}, t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

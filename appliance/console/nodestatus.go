@@ -90,7 +90,7 @@ func nodeHSMSection(m *wire.ClusterMember) section {
 	if m.Token == nil {
 		return section{Title: "HSM", Facts: []fact{{"Status", unknownCell}}}
 	}
-	s := section{Title: "HSM"}
+	s := section{Title: "HSM", Fold: unsupportedAlgorithms(m)}
 	for i, value := range hsmRow(m)[1:] {
 		s.Facts = append(s.Facts, fact{hsmColumns[i+1], value})
 	}

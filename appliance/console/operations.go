@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -32,6 +33,10 @@ type operation struct {
 	// uses this name to compute the operation's plan (the list of its effects). planName is empty if the operation
 	// needs no confirmation.
 	planName string
+	// routine keeps the links to a destructive operation plain, and out of the menu of rare actions.
+	routine bool
+	// deletes, if set, reports whether the operation would delete data. The input is nil before the form is submitted.
+	deletes func(v *request, input *formValues) bool
 	// button is the text of the submit button. It defaults to label.
 	button string
 	// command is the equivalent CLI command. {} is replaced by the target's identifier, never by its display name,
@@ -114,7 +119,8 @@ func (v *request) buttons(target string, names ...string) []link {
 	for _, a := range offered {
 		if v.can(a.permission) {
 			primary := target == "" && len(links) == 0 && a.level() == rbac.NoConfirm
-			links = append(links, link{Text: a.label, URL: a.url(target), Primary: primary, Danger: a.destructive()})
+			danger := a.destructive() && !a.routine
+			links = append(links, link{Text: a.label, URL: a.url(target), Primary: primary, Danger: danger})
 		}
 	}
 	return links
@@ -174,6 +180,10 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	f.AdvancedOpen = submitted != nil // an error may refer to one of its fields
 	if why == nil && a.warning != nil {
 		p.Alert = a.warning(v)
+	}
+	if a.deletes != nil && a.deletes(v, submitted) {
+		f.Danger = true
+		p.Alert = cmp.Or(p.Alert, &alert{Level: "bad", Lines: []string{deletionWarning}})
 	}
 	p.Sections = append(p.Sections, section{Form: f})
 	if command := a.commandLine(target); command != "" {

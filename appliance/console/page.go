@@ -51,10 +51,17 @@ type section struct {
 	Charts   []chart
 	Filter   *filter
 	Table    *table
+	Fold     *fold
 	Form     *formSpec
 	Settings *settingsForm
 	Code     *code
 	Buttons  []link
+}
+
+// fold holds details that appear on request.
+type fold struct {
+	Summary string
+	Lines   []string
 }
 
 // fact is a labeled value in a property list.
@@ -76,6 +83,25 @@ type link struct {
 	Text, URL string
 	Primary   bool // the page's main action
 	Danger    bool
+}
+
+// actionMenu is a row of buttons, followed by a menu of destructive actions.
+type actionMenu struct{ Buttons, Folded []link }
+
+// newActionMenu moves the destructive actions among links into a menu, if there are at least minimum of them.
+func newActionMenu(minimum int, links []link) (m actionMenu) {
+	for _, l := range links {
+		if l.Danger {
+			m.Folded = append(m.Folded, l)
+		} else {
+			m.Buttons = append(m.Buttons, l)
+		}
+	}
+
+	if len(m.Folded) < minimum {
+		return actionMenu{Buttons: links}
+	}
+	return m
 }
 
 // cell is a value in a table or property list. The fields that are set determine how it is rendered.

@@ -30,7 +30,7 @@ func TestEveryObjectPageHasAProfile(t *testing.T) {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 		_, _ = io.WriteString(w, `{"id":"a","name":"a","context":"a","store":"a","path":"a"}`)
-	}), false, t.TempDir(), slog.New(slog.DiscardHandler))
+	}), Site{}, t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,9 @@ func newAssets() (*assets, error) {
 		a.files[e.Name()] = asset{contentType: contentTypes[path.Ext(e.Name())], plain: body, gzipped: small.Bytes()}
 		a.urls[e.Name()] = basePath + "/assets/" + e.Name() + "?" + hex.EncodeToString(hash[:6])
 	}
-	a.layout, err = template.New("page").Funcs(template.FuncMap{"asset": func(name string) string { return a.urls[name] }}).Parse(tableHTML + settingsHTML + pageHTML)
+
+	functions := template.FuncMap{"asset": func(name string) string { return a.urls[name] }, "menu": newActionMenu}
+	a.layout, err = template.New("page").Funcs(functions).Parse(tableHTML + settingsHTML + pageHTML)
 	return a, err
 }
 
@@ -94,6 +96,7 @@ type layoutData struct {
 	*page
 
 	User, Tenant string // empty when signed out
+	Cluster      string // empty when signed out
 	Menu         []menuGroup
 	Tabs         []menuLink
 	Watch        string // see watchMode
@@ -101,7 +104,7 @@ type layoutData struct {
 	CurrentURL   string // return URL for the theme switcher
 	Search       string
 	Notice       string // success message of the preceding operation
-	Drill        bool
+	Site         Site
 }
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
@@ -116,11 +119,14 @@ func (c *Console) render(v *request, status int, p *page) {
 	}
 	f := layoutData{
 		page: p, Theme: themeOf(v.r), CurrentURL: v.r.URL.RequestURI(), Search: v.query("q"), Notice: noticeOf(v),
-		Drill: c.drill,
+		Site: c.site,
 	}
 	if v.user != nil {
 		f.User, f.Tenant = v.user.User.Name, v.user.Tenant
 		f.Menu, f.Tabs = v.navigation(p)
+		if c.site.Cluster != nil {
+			f.Cluster = c.site.Cluster()
+		}
 	}
 	f.Watch = v.watchMode(status)
 	out := buffers.Get().(*bytes.Buffer)

@@ -19,7 +19,7 @@ func NewSealed(api http.Handler, reason wire.Reason, drill bool, log *slog.Logge
 	if err != nil {
 		return nil, err
 	}
-	c.drill = drill
+	c.site.Drill = drill
 	c.mux = http.NewServeMux()
 	c.mux.Handle("GET "+basePath+"/assets/{file}", c.assets)
 	c.mux.HandleFunc("POST "+basePath+"/theme", c.public(setTheme))

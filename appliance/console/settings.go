@@ -111,7 +111,7 @@ var settingsOperations = []*operation{{
 		}
 		return append(fields, scope, transit, reasonField(false)), nil
 	},
-	run: changeSettings,
+	run: changeSettings, routine: true,
 }}
 
 // Names of the form fields that are not numbers.

@@ -17,10 +17,11 @@ import (
 
 // Names of a settings form's own inputs. The prefixes precede the name of a secret.
 const (
-	testedField = "tested"
-	saveButton  = "save"
-	heldPrefix  = "held:"
-	clearPrefix = "clear:"
+	testedField  = "tested"
+	deletesField = "deletes"
+	saveButton   = "save"
+	heldPrefix   = "held:"
+	clearPrefix  = "clear:"
 )
 
 // settingsEditor is one request for the form of a group of cluster settings, or of an entry in one of its lists.
@@ -39,6 +40,7 @@ type settingsEditor struct {
 	invalid map[string]string // field name -> problem
 	held    map[string]string // field name -> new secret, encrypted
 	tested  string            // digest of the change that the page previews
+	deletes bool              // that change deletes data
 	warned  bool              // that change may have warnings
 
 	newSecret bool // a secret was typed, so no test has used it
@@ -144,16 +146,18 @@ func submitSettings(v *request) (*page, error) {
 	if err != nil {
 		if !change.DryRun {
 			e.tested, e.warned = tested, true
+			e.deletes = e.input.checked(deletesField)
 		}
 		return e.rejectedPage(err)
 	}
-	showSetupValues(&e.settings, result.Changes)
+	showEffectiveValues(&e.settings, result.Changes)
 	if !change.DryRun {
 		done := section{Alerts: []alert{settingsResult(&result)}, Table: settingChangesTable(result.Changes)}
 		done.Buttons = []link{{Text: "Continue", URL: settingsGroupURL(e.group), Primary: true}}
 		return &page{Title: e.group.Title, Sections: []section{done}}, nil
 	}
 	e.tested, e.warned = tested, len(result.Warnings) > 0 || replaces != nil
+	e.deletes = slices.ContainsFunc(result.Changes, deletesData)
 	e.input.Del(warningsField) // the warnings may be new
 	sections := previewSections(&result)
 	if replaces != nil {

@@ -320,23 +320,6 @@ func TestARetypedSecretIsTestedBeforeItIsSaved(t *testing.T) {
 	b.save().expectStored(`"metrics.token":"hunter2"`, `"metrics.token":"hunter4"`)
 }
 
-func TestSettingsShowValuesFromInitialSetup(t *testing.T) {
-	b := newSettingsBrowser(t)
-	fips := []wire.SettingFromSetup{{Key: "fips.mode", Value: "enabled"}}
-	b.nodes = []wire.NodeSettings{{Name: "one", FromSetup: fips}, {Name: "two"}, {Name: "three", FromSetup: fips}}
-	b.send(http.MethodGet, settingURL("fips.mode"), nil)
-	if want := "From initial setup: enabled on one, three."; !strings.Contains(b.body, want) {
-		t.Errorf("the form lacks %q: %s", want, b.body)
-	}
-}
-
-func TestDifferencesShowValuesFromInitialSetup(t *testing.T) {
-	b := newSettingsBrowser(t, rbac.ChangeClusterSettings)
-	delete(b.values, "audit.keep")
-	b.nodes = []wire.NodeSettings{{Name: "one", FromSetup: []wire.SettingFromSetup{{Key: "audit.keep", Value: "400d"}}}}
-	b.send(http.MethodGet, settingURL("audit.keep"), nil).submit("audit.keep", "500d").expect("400d on one<")
-}
-
 func TestAProblemWithAnEntryMarksItsField(t *testing.T) {
 	problems := map[string]wire.ProblemField{
 		"default_roles": {Field: "list[0].default_roles"},

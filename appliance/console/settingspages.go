@@ -21,6 +21,9 @@ type settingsForm struct {
 	URL, CancelURL string
 	Plan, Tested   string // see settingsEditor.storedDigest and settingsEditor.tested
 	Fields         []settingField
+	Advanced       []settingField // folded, unless AdvancedOpen is set
+	AdvancedOpen   bool
+	Deletes        bool // the tested change deletes data
 	ReadOnly       bool
 	Remove         bool
 	Warnings       *field // the checkbox that accepts them
@@ -30,6 +33,7 @@ type settingsForm struct {
 type settingField struct {
 	field
 	Key, Status, Error, ManualURL string
+	Effective, Placeholder        string
 	Held                          string // see holdSecret
 	Clear                         *field // the checkbox that removes a secret
 }
@@ -86,30 +90,65 @@ func (e *settingsEditor) page(why *alert, sections ...section) *page {
 		}
 	}
 	if e.list == "" {
-		p.Lead = "A setting that is not set keeps its value from initial setup, or else has its default."
+		p.Lead = "An empty field uses its value from initial setup, or else its default."
 	}
 	form := &settingsForm{
 		URL: e.v.r.URL.RequestURI(), CancelURL: p.Parent.URL, Plan: e.storedDigest(), Tested: e.tested,
-		ReadOnly: !e.v.can(rbac.ChangeClusterSettings), Remove: e.remove,
+		ReadOnly: !e.v.can(rbac.ChangeClusterSettings), Remove: e.remove, Deletes: e.deletes,
 	}
 	if e.warned {
 		form.Warnings = e.checkbox(warningsField, "Proceed despite warnings")
 	}
-	for _, f := range e.fields {
-		if e.shows(f) {
-			form.Fields = append(form.Fields, e.field(f))
-		}
-	}
+	e.addFields(form)
 	for _, f := range e.group.Settings() {
 		if f.Type == settingsform.Entries && e.list == "" && len(e.v.r.PostForm) == 0 {
 			p.Sections = append(p.Sections, e.listSection(f))
 		}
 	}
-	if len(form.Fields) > 0 || e.remove {
+	if len(form.Fields)+len(form.Advanced) > 0 || e.remove {
 		p.Sections = append(p.Sections, section{Settings: form})
 	}
 	p.Sections = append(p.Sections, section{Code: &code{Label: "Equivalent CLI command", Text: applySettingsCommand}})
 	return p
+}
+
+// addFields puts the required fields first, and folds the advanced ones unless one of them has a value or a problem.
+func (e *settingsEditor) addFields(form *settingsForm) {
+	variant := ""
+	if selector := settingsform.Selector(e.list); selector != nil {
+		variant = e.text(selector)
+	}
+
+	byRank := map[settingsform.Rank][]settingField{}
+	for _, f := range e.fields {
+		if !e.shows(f) {
+			continue
+		}
+
+		input, rank := e.field(f), f.Rank(variant)
+		input.Required = rank == settingsform.Required
+		byRank[rank] = append(byRank[rank], input)
+
+		inUse := f.Get(e.stored) != nil || input.Value != "" || input.Held != "" || input.Error != ""
+		if inUse && rank == settingsform.Advanced {
+			form.AdvancedOpen = true
+		}
+	}
+
+	form.Fields = slices.Concat(byRank[settingsform.Required], byRank[settingsform.Common])
+	form.Advanced = byRank[settingsform.Advanced]
+}
+
+// inherited returns the value that applies while a field is empty, or the zero value if that is not known.
+func (e *settingsEditor) inherited(f *settingsform.Field) settingValue {
+	switch {
+	case f.List != "":
+		return settingValue{f.Default, "default"}
+	case f.Get(e.stored) == nil:
+		return effectiveValue(&e.settings, f.Name)
+	default:
+		return settingValue{}
+	}
 }
 
 func (e *settingsEditor) heading() (title string, parent *link) {
@@ -157,6 +196,13 @@ func (e *settingsEditor) field(f *settingsform.Field) settingField {
 		field: field{Name: f.Name, Label: f.Label(), Kind: textField, Help: f.Help + settingFormats[f.Type]},
 		Key:   f.Key(), Status: e.status(f), Error: sentence(e.invalid[f.Name]), Held: e.held[f.Name],
 	}
+
+	inherited := e.inherited(f)
+	out.Effective = effectiveValue(&e.settings, f.Key()).String()
+	if !f.Secret {
+		out.Placeholder = inherited.text
+	}
+
 	if f.Manual != "" {
 		out.ManualURL = manual.URL(f.Manual)
 	}
@@ -174,8 +220,8 @@ func (e *settingsEditor) field(f *settingsform.Field) settingField {
 		}
 		out.Choices = choices([]string{out.Value}, values...)
 		out.Choices[0].Label = "Not set"
-		if setupNote(&e.settings, f.Key()) != "" {
-			out.Choices[0].Label = "As in initial setup"
+		if inherited.text != "" {
+			out.Choices[0].Label = inherited.String()
 		}
 	case f.PEM, f.Type == settingsform.Strings, f.Type == settingsform.Mapping, strings.Contains(out.Value, "\n"):
 		out.Kind = textareaField
@@ -189,12 +235,10 @@ func (e *settingsEditor) status(f *settingsform.Field) string {
 	switch stored := settingsform.Text(f.Get(e.stored)); {
 	case e.held[f.Name] != "":
 		notes = append(notes, "Leave this empty to use the secret that you entered.")
-	case e.list != "" && e.entry == "": // a new entry has no stored values
 	case stored == "":
-		notes = append(notes, cmp.Or(setupNote(&e.settings, f.Key()), "Not set."))
 	case f.Secret:
 		notes = append(notes, "Leave this empty to keep the stored secret.")
-	case !f.PEM:
+	case !f.PEM && f.List != "": // a setting shows its effective value instead
 		notes = append(notes, "Current: "+strings.ReplaceAll(stored, "\n", "; ")+".")
 	}
 	for _, q := range e.settings.Quotas {
@@ -223,13 +267,6 @@ func setupNote(s *wire.ClusterSettings, key string) string {
 		notes = append(notes, "From initial setup: "+value+" on "+strings.Join(nodes[value], ", ")+".")
 	}
 	return strings.Join(notes, " ")
-}
-
-// showSetupValues fills in the previous value of each setting that the nodes have from initial setup.
-func showSetupValues(s *wire.ClusterSettings, changes []wire.SettingChange) {
-	for i, c := range changes {
-		changes[i].Before = cmp.Or(c.Before, strings.TrimSuffix(setupNote(s, c.Field), "."))
-	}
 }
 
 func (e *settingsEditor) overrides(key string) (note string) {

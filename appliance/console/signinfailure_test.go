@@ -10,7 +10,7 @@ import (
 
 // The page must also work while the API fails.
 func TestSignInPageShowsOnlyFixedReasons(t *testing.T) {
-	c, err := New(http.NotFoundHandler(), false, t.TempDir(), slog.New(slog.DiscardHandler))
+	c, err := New(http.NotFoundHandler(), Site{}, t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

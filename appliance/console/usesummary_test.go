@@ -16,7 +16,7 @@ import (
 
 func consoleOver(t *testing.T, api http.HandlerFunc) *Console {
 	t.Helper()
-	c, err := New(api, false, t.TempDir(), slog.New(slog.DiscardHandler))
+	c, err := New(api, Site{}, t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -129,7 +129,49 @@ async function suggest(input) {
   input.parentElement.querySelector(".matches").textContent = found.note;
 }
 
+// retentionFields warns, and turns the form's button red, while a field keeps less data than its stored value does.
+function retentionFields(root) {
+  const lowered = (input) => Number(input.value) < Number(input.dataset.retained);
+  for (const input of root.querySelectorAll("input[data-retained]")) {
+    const warning = input.parentElement.appendChild(element("output", { className: "alert bad" }));
+    const update = () => {
+      const deletes = [...input.form.querySelectorAll("[data-retained]")].some(lowered);
+      warning.textContent = lowered(input) ? "A lower number can delete the older ones permanently." : "";
+      input.form.querySelector(".buttons button").classList.toggle("danger", deletes);
+    };
+
+    input.addEventListener("input", update);
+    update();
+  }
+}
+
+// An action menu closes on Escape, or on a click elsewhere.
+function closeMenus(event) {
+  for (const menu of document.querySelectorAll("details.more[open]")) {
+    const inside = menu.contains(event.target);
+    const dismissed = event.type === "click" ? !inside : event.key === "Escape";
+    if (!dismissed) continue;
+
+    menu.open = false;
+    if (inside) menu.querySelector("summary").focus();
+  }
+}
+document.addEventListener("click", closeMenus);
+document.addEventListener("keydown", closeMenus);
+
+// Some browsers do not open a fold for a link to a setting within it.
+function revealTarget() {
+  const target = document.getElementById(location.hash.slice(1));
+  const fold = target?.closest("details:not([open])");
+  if (!fold) return;
+
+  fold.open = true;
+  target.scrollIntoView();
+}
+revealTarget();
+
 function enhance(root) {
+  retentionFields(root);
   pickers(root);
   passkeyForms(root);
   keygenForms(root);

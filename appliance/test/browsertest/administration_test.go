@@ -115,9 +115,9 @@ func (b *browser) path() string { return b.each("html", "location.pathname + loc
 // clickScript finds and clicks a link or button in one step, because a procedure's page replaces its elements. It
 // searches only in the first element that matches scope and contains the text "within".
 func clickScript(scope, within, text string) chromedp.Action[chromedp.Void] {
-	return chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`[...[...document.querySelectorAll(%q)]
+	return chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`%s([...[...document.querySelectorAll(%q)]
   .find((e) => e.textContent.includes(%q)).querySelectorAll("a, button")]
-  .find((e) => e.textContent.trim() === %q).click()`, scope, within, text))
+  .find((e) => e.textContent.trim() === %q)).click()`, openMenuOf, scope, within, text))
 }
 
 // press clicks a button that does not load another page.

@@ -122,9 +122,14 @@ func (b *browser) open(path string) {
 	b.requireNoCSPViolation()
 }
 
-// click clicks the link or button with a text.
+// openMenuOf is a JavaScript function that opens the menu or fold around an element, and returns the element.
+const openMenuOf = `((e) => (e.closest("details:not([open])")?.querySelector("summary").click(), e))`
+
+// click clicks the link or button with a text, after opening its menu.
 func (b *browser) click(text string) {
 	b.t.Helper()
+	b.do("open the menu of "+text, chromedp.Evaluate[chromedp.Void](fmt.Sprintf(
+		`[...document.querySelectorAll("details a")].filter((e) => e.textContent.trim() === %q).forEach(%s)`, text, openMenuOf)))
 	b.navigate("press "+text, chromedp.Click(fmt.Sprintf(`//*[self::a or self::button][normalize-space()=%q]`, text)))
 }
 

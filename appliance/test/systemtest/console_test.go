@@ -300,7 +300,7 @@ func (b *browser) editClusterSettings(owner *caller) {
 		stored                  bool
 	}{
 		{"limits:\r\n  stream: 300", "", "line 2: limits.stream: is not a cluster setting", false},
-		{"limits.streams: 300", "yes", "limits.streams: not set → 300", false},
+		{"limits.streams: 300", "yes", "256 (default) → 300", false},
 		{"limits.streams: 300", "", "Applied as revision", true},
 		{"", "", "Applied as revision", false},
 	} {
@@ -405,6 +405,10 @@ func TestConsoleAuditFilters(t *testing.T) {
 	}
 	if _, text := b.open("/console/audit", nil); !regexp.MustCompile(`data-seconds>[\d-]+ \d\d:\d\d:\d\d UTC<`).MatchString(text) {
 		t.Errorf("times lack seconds or a time zone: %s", text)
+	}
+	_, starts := b.open("/console/audit?action=context.create&result=started", nil)
+	if !strings.Contains(starts, ">started</span>") {
+		t.Errorf("a search for starts shows none: %s", starts)
 	}
 	if resp, text := b.open("/console/audit?from=yesterday", nil); resp.StatusCode != http.StatusBadRequest || !strings.Contains(text, `value="yesterday"`) {
 		t.Errorf("invalid time: %s, want status 400 and the form: %s", resp.Status, text)
