@@ -14690,6 +14690,10 @@ components:
           type: array
           items: { $ref: "#/components/schemas/SettingFromSetup" }
           description: "The settings that still have their value from the node's initial setup."
+        from_file:
+          type: array
+          items: { $ref: "#/components/schemas/SettingFromSetup" }
+          description: "The values in effect for the keys in the node's own configuration. Older nodes omit them."
         pending:
           type: array
           items: { type: string }

@@ -220,7 +220,7 @@ func (n *node) publishSettings(next appliedSettings, wanted *config.Config) {
 	next.wanted, next.at, next.belowFIPS = wanted, time.Now(), n.cfg.BelowFIPS(next.file, next.record)
 	next.report = clustersettings.Report{
 		Revision: next.record.CurrentRevision(), Visible: n.config().Visible(), Overridden: wanted.Overridden(),
-		FromSetup: wanted.FromSetup(), Pending: n.cfg.Pending(wanted),
+		FromSetup: wanted.FromSetup(), FromFile: wanted.FromFile(), Pending: n.cfg.Pending(wanted),
 	}
 	for _, section := range slices.Sorted(maps.Keys(next.rejected)) {
 		next.report.Rejected = append(next.report.Rejected, describeRejection(next.rejected[section]))

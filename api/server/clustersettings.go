@@ -62,9 +62,8 @@ func (s *Server) getClusterSettings(x *exchange) error {
 		if r := n.Report; r != nil {
 			node.Revision = wireRevision(r.Revision)
 			node.Overridden, node.Pending, node.Rejected = r.Overridden, r.Pending, r.Rejected
-			for _, key := range slices.Sorted(maps.Keys(r.FromSetup)) {
-				node.FromSetup = append(node.FromSetup, wire.SettingFromSetup{Key: key, Value: r.FromSetup[key]})
-			}
+			node.FromSetup = wireNodeValues(r.FromSetup)
+			node.FromFile = wireNodeValues(r.FromFile)
 		}
 		out.Nodes = append(out.Nodes, node)
 	}
@@ -83,6 +82,13 @@ func (s *Server) getClusterSettings(x *exchange) error {
 		}
 	}
 	return x.respond(out)
+}
+
+func wireNodeValues(values map[string]string) (list []wire.SettingFromSetup) {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		list = append(list, wire.SettingFromSetup{Key: key, Value: values[key]})
+	}
+	return list
 }
 
 func (s *Server) changeClusterSettings(x *exchange, in *wire.ChangeClusterSettingsRequest) error {

@@ -4705,6 +4705,8 @@ type NodeSettings struct {
 	Overridden []string `json:"overridden,omitempty"`
 	// The settings that still have their value from the node's initial setup.
 	FromSetup []SettingFromSetup `json:"from_setup,omitempty"`
+	// The values in effect for the keys in the node's own configuration. Older nodes omit them.
+	FromFile []SettingFromSetup `json:"from_file,omitempty"`
 	// The keys that take effect when the node restarts.
 	Pending []string `json:"pending,omitempty"`
 	// The settings that the node cannot use, each with the cause.

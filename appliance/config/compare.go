@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -12,6 +13,9 @@ import (
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/sys/yamlfile"
 )
+
+// tokenFileText stands for the metrics token in a report.
+const tokenFileText = "a token file"
 
 // comparedValues lists the keys that affect clients through their value.
 var comparedValues = []string{
@@ -70,7 +74,7 @@ func (c *Config) FromSetup() map[string]string {
 		case own.overrides(k.Name), k.List && own.inFile(k.Name), c.fromCluster(k.Name):
 		case k.Name == keyMetricsToken:
 			if c.Metrics.TokenFile != "" {
-				described[k.Name] = "a token file"
+				described[k.Name] = tokenFileText
 			}
 		case k.List:
 			var names []any
@@ -83,8 +87,34 @@ func (c *Config) FromSetup() map[string]string {
 				described[k.Name] = describeValue(names)
 			}
 		case !v.IsZero() && (v.Kind() != reflect.Slice || v.Len() > 0):
-			described[k.Name] = describeValue(display(k.Name, own.field(k.Name)))
+			described[k.Name] = describeValue(display(k.Name, v))
 		}
+	}
+	return described
+}
+
+// FromFile describes the replicated keys that the node's file or environment sets or adds to. It gives only the names
+// of a list's entries, including those from the cluster, and no secret.
+func (c *Config) FromFile() map[string]string {
+	own, described := c.Own(), map[string]string{}
+	for _, k := range clustersettings.Keys {
+		addsEntries := k.List && own.inFile(k.Name) && own.field(k.Name).Len() > 0
+		if !addsEntries && !own.overrides(k.Name) {
+			continue
+		}
+
+		text := c.InEffect(k.Name)
+		switch {
+		case k.List:
+			var names []string
+			for _, name := range clustersettings.EntryNames(plain(c.field(k.Name))) {
+				names = append(names, redact("", name))
+			}
+			text = strings.Join(names, ", ")
+		case k.Name == keyMetricsToken && c.Metrics.TokenFile != "":
+			text = tokenFileText
+		}
+		described[k.Name] = cmp.Or(text, "none")
 	}
 	return described
 }
@@ -99,7 +129,7 @@ func (c *Config) InEffect(key string) string {
 
 	text := describeValue(display(key, c.field(key)))
 	if slices.Contains(comparedValues, key) { // these can have implicit defaults
-		text = c.Visible()[key]
+		text = cmp.Or(c.Visible()[key], text)
 	}
 	if text == describeValue("") {
 		return ""

@@ -117,6 +117,25 @@ func TestFromSetup(t *testing.T) {
 	}
 }
 
+func TestFromSetupFollowsAShorterRetention(t *testing.T) {
+	c := with(t, nodeWith(t, "", "audit: {keep: 400d, searchable: 90d}"), "audit: {keep: 30d}")
+	if got := c.FromSetup()["audit.searchable"]; got != "30d" {
+		t.Errorf("got %q, want 30d", got)
+	}
+}
+
+func TestFromFile(t *testing.T) {
+	const file = "vault: {enabled: false}\nproxies: []\n" +
+		"audit: {keep: 30d, sinks: [{name: own, kind: relp, address: 'own:1'}]}"
+	const shared = "vault: {enabled: true}\naudit: {sinks: [{name: siem, kind: relp, address: 'siem:1'}]}"
+	c := with(t, nodeWith(t, file, "service_name: a.example.com"), shared)
+
+	want := map[string]string{"vault.enabled": "false", "proxies": "none", "audit.keep": "30d", "audit.sinks": "own, siem"}
+	if got := c.FromFile(); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestInEffect(t *testing.T) {
 	c := nodeWith(t, "proxies: [10.0.0.2]", "audit: {keep: 400d}")
 	for key, want := range map[string]string{

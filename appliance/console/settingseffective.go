@@ -23,10 +23,18 @@ func (v settingValue) String() string {
 // configuredValue follows the precedence of the node's file, the cluster settings, initial setup and the default.
 func configuredValue(s *wire.ClusterSettings, n *wire.NodeSettings, f *settingsform.Field) settingValue {
 	stored := clustersettings.Values(s.Values).Brief(f.Name)
-	setup := slices.IndexFunc(n.FromSetup, func(v wire.SettingFromSetup) bool { return v.Key == f.Name })
+	isField := func(v wire.SettingFromSetup) bool { return v.Key == f.Name }
+	setup := slices.IndexFunc(n.FromSetup, isField)
+	own := slices.IndexFunc(n.FromFile, isField)
+	overridden := slices.Contains(n.Overridden, f.Name)
+	merged := stored != "" && !overridden
 
 	switch {
-	case slices.Contains(n.Overridden, f.Name):
+	case own >= 0 && merged:
+		return settingValue{n.FromFile[own].Value, "cluster setting and node configuration"}
+	case own >= 0:
+		return settingValue{n.FromFile[own].Value, "node configuration"}
+	case overridden: // an older version does not report the value
 		return settingValue{source: "the value in the node's file"}
 	case stored != "" && setup >= 0: // a directory target stays beside the cluster's targets
 		return settingValue{stored + ", " + n.FromSetup[setup].Value, "cluster setting and initial setup"}

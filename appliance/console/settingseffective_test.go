@@ -24,6 +24,15 @@ func TestSettingsShowEffectiveValues(t *testing.T) {
 	b.open("fips").expect("enabled (initial setup) on one; not reported on two", "file on three", "restart on four")
 }
 
+func TestAnOverriddenSettingShowsItsValue(t *testing.T) {
+	b := newSettingsBrowser(t)
+	b.nodes = []wire.NodeSettings{{
+		Name: "one", Reported: true, Revision: 7, Overridden: []string{"audit.keep"},
+		FromFile: []wire.SettingFromSetup{{Key: "audit.keep", Value: "30d"}},
+	}}
+	b.open("audit").expect("<strong>30d (node configuration)<")
+}
+
 func TestShorterRetentionLooksDangerous(t *testing.T) {
 	const red = `class="strong danger" name="save"`
 	b := newSettingsBrowser(t, rbac.ChangeClusterSettings)

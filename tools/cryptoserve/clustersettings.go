@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -237,8 +239,10 @@ func writeTables(w io.Writer, tables ...table) error {
 func clusterSettingsView(s *wire.ClusterSettings) []table {
 	head := table{{"revision", s.Revision}}.addIfSet("changed", s.ChangedAt).addIfSet("changed by", s.ChangedBy)
 	values := table{{"KEY", "VALUE", "DESCRIPTION"}}
+	var own table
 	for _, k := range s.Keys {
 		values = append(values, []any{k.Name, cmp.Or(clustersettings.Values(s.Values).Brief(k.Name), "-"), k.Summary})
+		own = own.addIfSet("local "+k.Name, localValues(s, k.Name))
 	}
 	nodes := table{{"NODE", "REVISION", "OVERRIDDEN BY ITS FILE", "AWAITS RESTART"}}
 	list := func(keys []string) string { return cmp.Or(strings.Join(keys, ", "), "-") }
@@ -265,13 +269,37 @@ func clusterSettingsView(s *wire.ClusterSettings) []table {
 	for _, a := range s.Authors {
 		authors = append(authors, []any{"set by " + strings.Join(a.Users, ", "), a.Setting})
 	}
-	tables := []table{head, values, authors, quotasView(s.Quotas), nodes, problems}
+	tables := []table{head, values, own, authors, quotasView(s.Quotas), nodes, problems}
 	if r := s.Request; r != nil {
 		request := table{{"pending request", r.ID}, {"requested by", r.RequestedBy}, {"expires", r.ExpiresAt}}
 		request = request.addAll("effect", r.Effects)
-		tables = append(tables, append(request, approvalStep(r.ID, r.Approvers)...), settingChangesView(r.Changes))
+
+		changes := slices.Clone(r.Changes)
+		for i, c := range changes {
+			changes[i].Before = cmp.Or(c.Before, localValues(s, c.Field))
+		}
+		tables = append(tables, append(request, approvalStep(r.ID, r.Approvers)...), settingChangesView(changes))
 	}
 	return tables
+}
+
+// localValues describes the values that nodes have for a key from their files or from initial setup, or returns "".
+func localValues(s *wire.ClusterSettings, key string) string {
+	nodes := map[string][]string{} // by value
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		for _, setting := range slices.Concat(n.FromFile, n.FromSetup) {
+			if setting.Key == key {
+				nodes[setting.Value] = append(nodes[setting.Value], n.Name)
+			}
+		}
+	}
+
+	var parts []string
+	for _, value := range slices.Sorted(maps.Keys(nodes)) {
+		parts = append(parts, value+" on "+strings.Join(nodes[value], ", "))
+	}
+	return strings.Join(parts, "; ")
 }
 
 func quotasView(quotas []wire.RecordQuota) table {

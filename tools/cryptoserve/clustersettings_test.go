@@ -10,6 +10,7 @@ func init() { //nolint:gochecknoinits // each file adds its own answers
 			`{"name":"kmip.listen","summary":"KMIP"}],"quotas":[{"name":"quotas.keys_per_tenant","limit":10,` +
 			`"default":100000,"used":8,"nearly_full":true,"tenant":"shop"}],"nodes":[` +
 			`{"id":"node_1","name":"host-1","reachable":true,"reported":true,"revision":4,"overridden":["vault.enabled"],` +
+			`"from_file":[{"key":"kmip.listen","value":":5696"}],"from_setup":[{"key":"fips.mode","value":"enabled"}],` +
 			`"pending":["fips.mode"],"rejected":["kmip.listen: port in use"]},{"id":"node_2","name":"host-2"}],` +
 			`"differences":[{"key":"vault.enabled","nodes":[{"node":"host-1","value":"false"},` +
 			`{"node":"host-3","value":"true"}]}],` +

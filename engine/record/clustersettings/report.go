@@ -17,6 +17,8 @@ type Report struct {
 	Overridden []string
 	// FromSetup describes the replicated keys that still have their value from the node's initial setup.
 	FromSetup map[string]string
+	// FromFile describes the replicated keys that the node's file or environment sets or adds to. Older versions omit it.
+	FromFile map[string]string
 	// Pending lists the keys whose new values take effect when the node restarts.
 	Pending []string
 	// Rejected lists the cluster settings that the node cannot use, each as "key: cause".

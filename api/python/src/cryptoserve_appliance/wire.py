@@ -2998,6 +2998,7 @@ class NodeSettings(TypedDict):
     revision: int
     overridden: NotRequired[list[str]]
     from_setup: NotRequired[list[SettingFromSetup]]
+    from_file: NotRequired[list[SettingFromSetup]]
     pending: NotRequired[list[str]]
     rejected: NotRequired[list[str]]
 
