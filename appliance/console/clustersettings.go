@@ -196,11 +196,18 @@ var clusterSettingsOperations = []*operation{
 				"A node's file still takes precedence. Remove the adopted keys from each node's file, and reload the node.",
 			}, nil
 		},
-		fields: settingsOptionFields,
+		fields: settingsOptionFields, deletes: adoptedSettingsDelete,
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			return settingsOutcome(v.api.AdoptClusterSettings(v.ctx, wire.AdoptClusterSettingsRequest{
+			s, err := v.api.ClusterSettings(v.ctx)
+			if err != nil {
+				return outcome{}, err
+			}
+
+			result, err := v.api.AdoptClusterSettings(v.ctx, wire.AdoptClusterSettingsRequest{
 				Node: id, DryRun: f.checked(previewField), Confirm: f.checked(warningsField),
-			}))
+			})
+			showEffectiveValues(&s, result.Changes)
+			return settingsOutcome(result, err)
 		},
 	},
 	{

@@ -36,7 +36,7 @@ type operation struct {
 	// routine keeps the links to a destructive operation plain, and out of the menu of rare actions.
 	routine bool
 	// deletes, if set, reports whether the operation would delete data. The input is nil before the form is submitted.
-	deletes func(v *request, input *formValues) bool
+	deletes func(v *request, target string, input *formValues) bool
 	// button is the text of the submit button. It defaults to label.
 	button string
 	// command is the equivalent CLI command. {} is replaced by the target's identifier, never by its display name,
@@ -181,7 +181,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	if why == nil && a.warning != nil {
 		p.Alert = a.warning(v)
 	}
-	if a.deletes != nil && a.deletes(v, submitted) {
+	if a.deletes != nil && a.deletes(v, target, submitted) {
 		f.Danger = true
 		p.Alert = cmp.Or(p.Alert, &alert{Level: "bad", Lines: []string{deletionWarning}})
 	}

@@ -31,13 +31,19 @@ func retentionPeriod(value string) time.Duration {
 }
 
 // pendingSettingsDelete implements operation.deletes for the change that awaits approval.
-func pendingSettingsDelete(v *request, _ *formValues) bool {
+func pendingSettingsDelete(v *request, _ string, _ *formValues) bool {
 	s, err := v.api.ClusterSettings(v.ctx)
 	return err == nil && s.Request != nil && slices.ContainsFunc(s.Request.Changes, deletesData)
 }
 
+// adoptedSettingsDelete implements operation.deletes for adopting a node's settings.
+func adoptedSettingsDelete(v *request, node string, _ *formValues) bool {
+	plan, err := v.api.AdoptClusterSettings(v.ctx, wire.AdoptClusterSettingsRequest{Node: node, DryRun: true})
+	return err == nil && slices.ContainsFunc(plan.Changes, deletesData)
+}
+
 // editedSettingsDelete implements operation.deletes for the YAML form.
-func editedSettingsDelete(v *request, input *formValues) bool {
+func editedSettingsDelete(v *request, _ string, input *formValues) bool {
 	if input == nil {
 		return false
 	}

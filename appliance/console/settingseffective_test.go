@@ -51,6 +51,24 @@ func TestShorterRetentionLooksDangerous(t *testing.T) {
 	b.save().expect(red) // the warning was not accepted
 }
 
+func TestAdoptingAShorterRetentionLooksDangerous(t *testing.T) {
+	b := newSettingsBrowser(t, rbac.AdoptClusterSettings)
+	adopt := *operationsByName["adopt-cluster-settings"]
+	adopt.targetName = nil // the test's API lists no members
+
+	for period, want := range map[string]bool{`"12m"`: true, `"500d"`: false} {
+		b.own = map[string][]wire.SettingChange{"one": {{Field: "audit.keep", Before: `"400d"`, After: period}}}
+		p, err := adopt.page(b.v, "one", nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := strings.Contains(renderedHTML(b.v, p), `class="strong danger"`); got != want {
+			t.Errorf("from 400d to %s: red button = %t, want %t", period, got, want)
+		}
+	}
+}
+
 func TestRequiredSettingsComeFirst(t *testing.T) {
 	b := newSettingsBrowser(t, rbac.ChangeClusterSettings).open("logins?list=sign_in.providers&entry=corp")
 	var places []int
