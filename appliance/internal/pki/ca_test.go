@@ -70,8 +70,8 @@ func TestAuthorityRenewsItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkChain(t, renewed, old, host.Now())
-	checkChain(t, first, m.Server().node.Load().Leaf, host.Now())
-	checkChain(t, renewed, m.Server().node.Load().Leaf, host.Now())
+	checkChain(t, first, m.Server().standby.Load().Leaf, host.Now())
+	checkChain(t, renewed, m.Server().standby.Load().Leaf, host.Now())
 	if !bytes.Equal(m.CABytes(), renewed.Raw) {
 		t.Error("who joins is told of the former certificate")
 	}

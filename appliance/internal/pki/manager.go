@@ -88,7 +88,7 @@ func (m *Manager) OpenServer(c ServerConfig) error {
 		hsmBusy: m.hsm.Busy, hsmReserve: m.hsm.Reserve, handshakes: newHandshakeSlots(m.hsm.Sessions() / 2),
 		path: m.dir.Path(nodeCertificateFile),
 	}
-	s.previous.Store(readNodeCertificate(s.path))
+	s.previous = readNodeCertificate(s.path)
 	if err := s.issue(host.Now()); err != nil {
 		return err
 	}

@@ -23,7 +23,8 @@ import (
 )
 
 const (
-	nodeLifetime    = 30 * 24 * time.Hour
+	nodeLifetime    = 90 * 24 * time.Hour
+	nodeRenewal     = 30 * 24 * time.Hour // before expiry; any later would trigger common expiry alerts
 	standbyLifetime = 48 * time.Hour
 	backdate        = 5 * time.Minute // for clients whose clocks are behind
 )
@@ -46,9 +47,9 @@ type ServerCertificates struct {
 	onChange      func()               // called when the external certificate or the issuing CA may have changed
 
 	path string // of nodeCertificateFile
-	// previous is the node certificate of the previous run, or nil. It remains a candidate until the first renewal,
-	// because a starting node learns its service name and a rotated CA only after its first issuance.
-	previous atomic.Pointer[x509.Certificate]
+	// previous is the node certificate of the previous run, or nil. It remains a candidate for reuse, because a starting
+	// node learns its service name and a rotated CA only after its first issuance.
+	previous *x509.Certificate
 
 	mu      sync.Mutex // serializes issuance
 	node    atomic.Pointer[tls.Certificate]
@@ -63,8 +64,10 @@ func (c *ServerCertificates) prepareNames(names []string, now time.Time) (commit
 	if same {
 		return func() {}, nil
 	}
-	next := &ServerCertificates{currentIssuer: c.currentIssuer, nodeKey: c.nodeKey, nodeID: c.nodeID, names: names}
-	next.previous.Store(c.previous.Load())
+
+	next := &ServerCertificates{
+		currentIssuer: c.currentIssuer, nodeKey: c.nodeKey, nodeID: c.nodeID, names: names, previous: c.previous,
+	}
 	if err := next.issue(now); err != nil {
 		return nil, err
 	}
@@ -168,8 +171,14 @@ func (c *ServerCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Ce
 	return standby, nil
 }
 
-// Run renews both the node certificate and the standby certificate once half of the standby certificate's lifetime has
-// passed. It checks at the given interval until ctx is canceled. Consecutive failures are logged once.
+// isDue reports whether a certificate expires within the margin, or is not yet valid because it was issued while the
+// clock was ahead.
+func isDue(leaf *x509.Certificate, now time.Time, margin time.Duration) bool {
+	return now.Before(leaf.NotBefore) || leaf.NotAfter.Sub(now) <= margin
+}
+
+// Run renews the standby certificate halfway through its lifetime, and the node certificate when nodeRenewal remains.
+// It checks at the given interval until ctx is canceled. Consecutive failures are logged once.
 func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -187,15 +196,11 @@ func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 		now, until := host.Now(), leaf.NotAfter
 		// Reissue after a CA rotation.
 		replaced := !bytes.Equal(leaf.AuthorityKeyId, c.currentIssuer().certificate.SubjectKeyId)
-		// Also reissue certificates that are not yet valid because they were issued while the clock was ahead.
-		due := !now.Before(until.Add(-standbyLifetime/2)) || now.Before(leaf.NotBefore)
+		due := isDue(leaf, now, standbyLifetime/2) || isDue(c.node.Load().Leaf, now, nodeRenewal)
 		if !due && !replaced {
 			continue
 		}
 
-		if due {
-			c.previous.Store(nil)
-		}
 		err := c.issue(now)
 		switch {
 		case err != nil && !failed:

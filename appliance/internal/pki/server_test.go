@@ -131,7 +131,7 @@ func TestCertificateOfAHandshake(t *testing.T) {
 	}
 }
 
-func TestCertificatesAreRenewedAtHalfOfTheShorterLife(t *testing.T) {
+func TestStandbyCertificateIsRenewedDaily(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newCertificates(t)
 		r.renew(t)
@@ -141,8 +141,8 @@ func TestCertificatesAreRenewedAtHalfOfTheShorterLife(t *testing.T) {
 			t.Error("renewed before half of the life is over")
 		}
 		advance(2 * time.Minute)
-		if r.node.Load() == node || r.standby.Load() == standby {
-			t.Fatal("not renewed when half of the life is over")
+		if r.node.Load() != node || r.standby.Load() == standby {
+			t.Fatal("want a new standby certificate and the same node certificate after one day")
 		}
 		if key := standby.PrivateKey.(*ecdsa.PrivateKey); key.Equal(r.standby.Load().PrivateKey) {
 			t.Error("the standby keeps its key")
@@ -217,13 +217,13 @@ func TestCertificatesThatCannotBeRenewed(t *testing.T) {
 			}
 			r.ca.broken.Store(false)
 			advance(time.Minute)
-			if r.node.Load() == node || r.standby.Load() == standby {
+			if r.standby.Load() == standby {
 				t.Fatal("not renewed when the token was back")
 			}
 			if n := strings.Count(r.lines.String(), "after earlier failure"); n != streak {
 				t.Errorf("%d lines after %d recoveries:\n%s", n, streak, &r.lines)
 			}
-			node, standby = r.node.Load(), r.standby.Load()
+			standby = r.standby.Load()
 		}
 	})
 }

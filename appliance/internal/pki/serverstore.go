@@ -45,24 +45,26 @@ func (c *ServerCertificates) saveNodeCertificate() {
 	}
 }
 
-// nodeCertificate returns the certificate of the previous run if it is reusable, or else a new one.
+// nodeCertificate returns the current certificate or that of the previous run if one is reusable, or else a new one.
 func (c *ServerCertificates) nodeCertificate(now time.Time) (*tls.Certificate, error) {
-	leaf := c.previous.Load()
-	if leaf == nil || !isRecent(leaf, now) || !c.matches(leaf) {
-		return c.issueLeaf(c.nodeKey, now, nodeLifetime)
+	if current := c.node.Load(); current != nil && c.isReusable(current.Leaf, now) {
+		return current, nil
 	}
-	return &tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: c.nodeKey, Leaf: leaf}, nil
+
+	if leaf := c.previous; leaf != nil && c.isReusable(leaf, now) {
+		return &tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: c.nodeKey, Leaf: leaf}, nil
+	}
+
+	return c.issueLeaf(c.nodeKey, now, nodeLifetime)
 }
 
-// isRecent reports whether a node certificate is in the first half of its lifetime. Its validity then includes that of a
-// new standby certificate, which alone determines when Run renews both.
-func isRecent(leaf *x509.Certificate, now time.Time) bool {
-	issued := leaf.NotBefore.Add(backdate)
-	return !now.Before(issued) && leaf.NotAfter.Sub(now) > nodeLifetime/2
-}
+// isReusable reports whether a certificate is not due for renewal, and the current CA has issued it for this node's ID,
+// key and names.
+func (c *ServerCertificates) isReusable(leaf *x509.Certificate, now time.Time) bool {
+	if isDue(leaf, now, nodeRenewal) {
+		return false
+	}
 
-// matches reports whether the current CA has issued a certificate for this node's ID, key and names.
-func (c *ServerCertificates) matches(leaf *x509.Certificate) bool {
 	key, err := x509.MarshalPKIXPublicKey(c.nodeKey.Public())
 	if err != nil {
 		return false

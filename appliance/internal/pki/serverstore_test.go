@@ -19,8 +19,8 @@ func TestNodeCertificateIsReusedOnlyIfItFits(t *testing.T) {
 		change  func(*serverFixture)
 		reused  bool
 	}{
-		"unchanged":      {elapsed: 14 * 24 * time.Hour, reused: true},
-		"near expiry":    {elapsed: nodeLifetime - time.Hour},
+		"unchanged":      {elapsed: nodeLifetime - nodeRenewal - time.Hour, reused: true},
+		"due":            {elapsed: nodeLifetime - nodeRenewal},
 		"expired":        {elapsed: nodeLifetime + time.Hour},
 		"clock set back": {elapsed: -time.Hour},
 		"other key":      {change: func(r *serverFixture) { r.nodeKey = other.nodeKey }},
@@ -30,8 +30,8 @@ func TestNodeCertificateIsReusedOnlyIfItFits(t *testing.T) {
 		"address added":  {change: func(r *serverFixture) { r.names = append(r.names, "192.0.2.8") }},
 	} {
 		r := newCertificates(t)
-		previous := r.node.Load().Leaf
-		r.previous.Store(previous)
+		previous := r.node.Swap(nil).Leaf
+		r.previous = previous
 		if c.change != nil {
 			c.change(r)
 		}
@@ -45,18 +45,35 @@ func TestNodeCertificateIsReusedOnlyIfItFits(t *testing.T) {
 	}
 }
 
-func TestReusedNodeCertificateIsRenewed(t *testing.T) {
+func TestNodeCertificateIsRenewedOnlyWhenDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newCertificates(t)
-		previous := r.node.Load().Leaf
-		r.previous.Store(previous)
+		r.previous = r.node.Load().Leaf
+
+		const untilDue = 36 * time.Hour // between two renewals of the standby certificate
+		advance(nodeLifetime - nodeRenewal - untilDue)
 		r.renew(t)
 
-		advance(standbyLifetime/2 + time.Minute)
-		if r.node.Load().Leaf.Equal(previous) {
-			t.Error("the daily renewal kept the certificate of the previous run")
+		advance(untilDue - time.Minute)
+		if !r.node.Load().Leaf.Equal(r.previous) {
+			t.Error("the certificate was renewed before it was due")
+		}
+
+		advance(2 * time.Minute)
+		if r.node.Load().Leaf.Equal(r.previous) {
+			t.Error("the certificate was not renewed when it was due")
 		}
 	})
+}
+
+func TestNodeCertificateOfAFastClockIsReplaced(t *testing.T) {
+	r := newCertificates(t)
+	for _, now := range []time.Time{time.Now().AddDate(1, 0, 0), time.Now()} {
+		if err := r.issue(now); err != nil {
+			t.Fatal(err)
+		}
+		checkChain(t, r.currentIssuer().certificate, r.node.Load().Leaf, now)
+	}
 }
 
 // restartServer opens the certificates as a node does whose cluster settings add a name.
