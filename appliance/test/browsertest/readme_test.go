@@ -39,14 +39,17 @@ type newcomer struct {
 }
 
 // TestREADME performs the README's demonstrations twice, with a browser that verifies certificates. Only the ports and
-// the home directory differ. It omits the make targets that benchmark, test or package the product.
+// the home directory differ. The make targets that benchmark, test or package the product are only looked up.
 func TestREADME(t *testing.T) {
 	n := newNewcomer(t)
+	n.findTargets()
+
 	for round := range 2 {
 		cluster := n.startTarget("cluster")
 		n.openConsole(round == 0)
 		n.takeTour()
 		n.restartCluster()
+		n.openProcedures()
 		n.runTableCommands()
 		n.enablePorts()
 		n.requireHealthy()
@@ -60,6 +63,8 @@ func TestREADME(t *testing.T) {
 		n.requireHealthy()
 		n.must(node.Stop(syscall.SIGINT))
 	}
+
+	n.build()
 }
 
 func newNewcomer(t *testing.T) *newcomer {
@@ -79,6 +84,24 @@ func newNewcomer(t *testing.T) *newcomer {
 
 	n.b = newBrowser(t, startChromiumWith(t), "")
 	return n
+}
+
+// findTargets requires that 'make help' lists every target that the README names.
+func (n *newcomer) findTargets() {
+	help := n.shell("make help")
+	for target := range strings.FieldsSeq(n.quoted(`\bmake ([a-z0-9-]+)`)) {
+		if !strings.Contains(help, "make "+target+" ") {
+			n.t.Errorf("'make help' does not list the target %s", target)
+		}
+	}
+}
+
+// build builds the optimized server, which may take longer than stepTimeout.
+func (n *newcomer) build() {
+	out, err := exec.CommandContext(n.t.Context(), "make", "-C", n.dir, "build").CombinedOutput()
+	if err != nil {
+		n.t.Fatalf("make build: %v\n%s", err, out)
+	}
 }
 
 // startTarget starts a make target, and waits until it has printed its credentials.
@@ -170,12 +193,9 @@ func (n *newcomer) requireHealthy() {
 		n.must(json.Unmarshal([]byte(n.shell("bin/cryptoserve cluster status --json")), &status))
 
 		for _, f := range status.Health.Findings {
-			if f.Code != "slow-disk" { // true of a busy test host
-				n.t.Log(f.Detail)
-				return false
-			}
+			n.t.Log(f.Detail)
 		}
-		return true
+		return len(status.Health.Findings) == 0
 	})
 
 	n.b.reopenUntil("/console/", "HSM status")
@@ -207,6 +227,15 @@ func (n *newcomer) restartCluster() {
 	n.b.choose("Run checks")
 	n.b.press("Start restart")
 	n.b.awaitText("The rolling restart is complete.")
+}
+
+// openProcedures opens the procedures that cannot finish without another release or host.
+func (n *newcomer) openProcedures() {
+	for _, title := range []string{"Upgrade", "Replace a node"} {
+		n.b.openProcedure(title)
+		n.b.requireTitle(title)
+		n.b.forbidText("Unknown")
+	}
 }
 
 func (n *newcomer) runTableCommands() {
