@@ -22,7 +22,7 @@ func (n *node) prepareKMIP(next *config.Config) (commit, abort func(), err error
 		n.pki.KMIP().Configure(next.KMIPEndpoint(listeners))
 		n.kmipBound.Store(new(next.BoundKMIPAddress(listeners)))
 	}
-	return n.preparePort(&n.kmipPort, portChange{
+	return n.preparePort(next, &n.kmipPort, portChange{
 		key: "kmip.listen", address: next.KMIP.Listen, preferred: n.previousKMIPAddress(next),
 		switched: func() {
 			server.SetKMIP(n.kmipConfig(next))

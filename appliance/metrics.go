@@ -35,7 +35,7 @@ func (n *node) prepareMetrics(next *config.Config) (commit, abort func(), err er
 	if next.Metrics.HasToken() {
 		c.Token = next.Metrics.ReadToken
 	}
-	return n.preparePort(&n.metricsPort, portChange{
+	return n.preparePort(next, &n.metricsPort, portChange{
 		key: "metrics.listen", address: next.Metrics.Listen, serve: n.serveMetrics,
 		switched: func() {
 			if next.Metrics.Listen != "" {

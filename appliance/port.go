@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/host"
 )
@@ -37,8 +38,10 @@ type portChange struct {
 }
 
 // preparePort binds a port's new address. Unless the node is serving, it only checks that it can.
-func (n *node) preparePort(p *port, c portChange) (commit, abort func(), err error) {
-	c.address = offsetPort(c.address, n.portOffset)
+func (n *node) preparePort(next *config.Config, p *port, c portChange) (commit, abort func(), err error) {
+	if next.ClusterValues()[c.key] == c.address { // an address from the node's own file or flags is used as it is
+		c.address = offsetPort(c.address, n.portOffset)
+	}
 
 	var listeners []net.Listener
 	moved := c.address != p.configured

@@ -134,6 +134,7 @@ for n in "${others[@]}"; do
 	loops+=($!)
 done
 sleep 1
+rm -f "$dir/$old.start" # a leftover request would restart the node too early
 killed=$old
 kill -9 "$(cat "$dir/$old.pid")"
 begin=$(millis)

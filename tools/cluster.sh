@@ -30,14 +30,14 @@ api() { echo "127.0.0.1:$((first + $1 - 1))"; }
 port() { echo "127.0.0.1:$((first + $1 + 2))"; }
 operator() { "$bin"/cryptoserve "$@" --server "https://$(api 1)" --ca "$dir/1/ca.pem" --token-file "$dir/1/owner.token"; }
 
-# launch N [FLAG...]: starts node N; its output goes to DIR/N.out, its log to DIR/N.log.
+# launch N [FLAG...]: starts node N; its output goes to DIR/N.out, its log to DIR/N.log. The name determines the node's
+# metrics and KMIP ports; see portOffset in appliance/devnode.
 launch() {
 	local n=$1
 	shift
 	: >"$dir/$n.out"
 	rm -f "$dir/$n.start"
-	CRYPTOSERVE_DEV_PORT_OFFSET=$((10 * (n - 1))) \
-		"$bin"/cryptoserved dev --dir "$dir/$n" --listen "$(api "$n")" --cluster "$(port "$n")" --name "node-$n" --log-level info \
+	"$bin"/cryptoserved dev --dir "$dir/$n" --listen "$(api "$n")" --cluster "$(port "$n")" --name "node-$n" --log-level info \
 		${CLUSTER_CONFIG:+--config "$CLUSTER_CONFIG"} "$@" \
 		>"$dir/$n.out" 2>>"$dir/$n.log" &
 	pids[$n]=$!
@@ -131,7 +131,7 @@ To use the CLI, run in another terminal:
   bin/cryptoserve cluster status --server https://$(api 2)
   touch $dir/1.start            # starts node 1 again
 
-If you set metrics.listen or kmip.listen, nodes 2 and 3 add 10 and 20 to the port.
+Nodes 2 and 3 add 10 and 20 to the ports in the cluster settings metrics.listen and kmip.listen.
 
 EOF
 # The loops discard the message with which the shell reports a killed node.

@@ -10,7 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
+	"strings"
 	"time"
 
 	"cryptoserve/appliance/config"
@@ -54,23 +54,23 @@ const (
 	auditSegmentBytes = 16 << 20
 )
 
-// portOffsetVariable is set by tools/cluster.sh. Its nodes share a host, so they cannot all bind the port that a cluster
-// setting names.
-const portOffsetVariable = "CRYPTOSERVE_DEV_PORT_OFFSET"
-
 // Plan returns the plan of a development node. The first start provisions the node and writes config.yaml, which later
 // starts read. Every start writes the credential files.
 func (o Options) Plan() (unattended.Plan, error) {
-	offset, err := strconv.Atoi(cmp.Or(os.Getenv(portOffsetVariable), "0"))
-	if err != nil {
-		return unattended.Plan{}, fmt.Errorf("%s must be a number: %w", portOffsetVariable, err)
-	}
-
 	cfg, err := o.initialConfig()
 	return unattended.Plan{
 		Config: cfg, Load: func() (config.Config, error) { return o.load(cfg) }, Join: o.Join, AdoptToken: o.AdoptToken,
-		Owner: ownerName, Populate: populate, Ready: o.writeFiles, PeerLog: peerLog, PortOffset: offset,
+		Owner: ownerName, Populate: populate, Ready: o.writeFiles, PeerLog: peerLog, PortOffset: o.portOffset(),
 	}, err
+}
+
+// portOffset separates the nodes of tools/cluster.sh. They share a loopback address, so they cannot all bind the port
+// that a cluster setting names.
+func (o Options) portOffset() int {
+	if !strings.HasPrefix(o.Cluster, "127.0.0.1:") {
+		return 0
+	}
+	return map[string]int{"node-2": 10, "node-3": 20}[o.Name]
 }
 
 // load reads the configuration file of a provisioned directory. If the file is missing, load recreates it from the

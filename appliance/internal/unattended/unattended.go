@@ -25,7 +25,7 @@ type Plan struct {
 	Join       string                        // an invitation code; if empty, the first start creates a cluster
 	AdoptToken bool                          // a new cluster uses the keys of the existing PKCS#11 token
 	Owner      string                        // the first user of a new cluster, who gets no credential
-	PortOffset int                           // added to the ports in metrics.listen and kmip.listen
+	PortOffset int                           // added to the ports in the cluster settings
 
 	// Populate adds records to a new cluster. The call function acts as the appliance in the initial tenant.
 	Populate func(ctx context.Context, e *engine.Engine, call func() *usecase.Call) error
