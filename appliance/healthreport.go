@@ -96,11 +96,8 @@ func (n *node) healthReport() wire.HealthReport {
 	n.refreshPeers()
 	state := n.state()
 	own := wire.NodeHealth{
-		ID: n.identity.NodeID, Name: n.identity.NodeID, State: state.State,
+		ID: n.identity.NodeID, Name: n.engine.Nodes.Name(n.identity.NodeID), State: state.State,
 		Findings: finding.Reasons(n.raisedFindings(&state)),
-	}
-	if m := n.cluster.View().Member(own.ID); m != nil {
-		own.Name = m.Name
 	}
 	all := append([]wire.NodeHealth{own}, n.polledPeers()...)
 	report := finding.Report(all, n.acceptedFindings(), n.describeHealthy())

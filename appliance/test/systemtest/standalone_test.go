@@ -30,4 +30,17 @@ func TestStandaloneNodeIsAClusterOfOne(t *testing.T) {
 	} {
 		b.expectOnPage(path, want, true)
 	}
+
+	owner := d.as("owner.token")
+	plan := requestOK[wire.ActPlan](owner, http.MethodPost, "/api/v1/plan", wire.ActRequest{Act: "node.seal"})
+	sealed := requestOK[wire.SealResponse](owner, http.MethodPost, "/api/v1/cluster/seal", wire.SealRequest{})
+	for report, got := range map[string]string{
+		"health report": c.Health.Nodes[0].Name,
+		"plan":          plan.Name,
+		"seal result":   sealed.Nodes[0].Name,
+	} {
+		if want := c.Members[0].Name; got != want {
+			t.Errorf("the %s names the node %q, want %q", report, got, want)
+		}
+	}
 }

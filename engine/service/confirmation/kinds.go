@@ -299,7 +299,7 @@ func (s *Service) openCertificateChanges(view usecase.View, _ *entity.User, now 
 			list[i].approvedBy, list[i].ExpiresAt = append(list[i].approvedBy, c.By), c.Expiry()
 			continue
 		}
-		name := nodes.MemberName(view.Member(c.Node), c.Node)
+		name := s.nodes.Name(c.Node)
 		list = append(list, Request{
 			ID: c.Request, Act: string(rbac.InstallNodeCertificate), Resource: name, Node: c.Node, Digest: c.Digest,
 			Details:   []string{"replaces the API certificate of " + name + " with " + c.Digest},

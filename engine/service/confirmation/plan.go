@@ -126,7 +126,7 @@ func (s *Service) computePlan(
 	view := s.store.View()
 	tenant := view.Tenant(c.Subject.Tenant)
 	f := &impact.Facts{
-		Now: s.now(), Tenant: tenant, Cluster: view, Credentials: credential.In(view), Node: s.nodes.ID,
+		Now: s.now(), Tenant: tenant, Cluster: s.nodes.Reported(view), Credentials: credential.In(view), Node: s.nodes.ID,
 		NeedsSecondOperator: s.nodes.NeedsSecondApprover(user), DualControlWithout: s.nodes.DualControlWithout,
 		RulesWithout:    func(u *entity.User) string { return tenants.WarnOfDeparture(view, u, s.now().UnixMilli()) },
 		RulesAfterReset: func(u *entity.User) string { return tenants.WarnOfReset(view, u, user, s.now().UnixMilli()) },

@@ -229,10 +229,8 @@ func AskMembers[R any](
 		}
 		calls.Go(func() { r.Response, r.Err = remote(m.ID) })
 	}
-	list[0].Name, list[0].Response = e.nodes.ID, local()
-	if m := view.Member(e.nodes.ID); m != nil {
-		list[0].Name = m.Name
-	}
+	list[0].Name = e.nodes.Name(e.nodes.ID)
+	list[0].Response = local()
 	calls.Wait()
 	return list
 }

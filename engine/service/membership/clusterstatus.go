@@ -77,7 +77,7 @@ func (s *Service) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterS
 		if s.nodes.Info != nil {
 			waits.Go(func() { facts = s.nodes.Info(ctx) })
 		}
-		status, err := s.statusOf(ctx, s.reportedMembers)
+		status, err := s.statusOf(ctx, s.nodes.Reported(s.store.View()))
 		waits.Wait()
 		if err != nil {
 			return nil, err
@@ -122,30 +122,15 @@ func (s *Service) LocalClusterStatus(ctx context.Context) *ClusterStatus {
 	return status
 }
 
-// reportedMembers returns the members that users see. A standalone node stores a member record only once an operation
-// needs it, and until then reports the record that it would store.
-func (s *Service) reportedMembers(view usecase.View) []*entity.Member {
-	stored := view.Members()
-	if len(stored) > 0 || s.nodes.Standalone == nil {
-		return stored
-	}
-
-	self := s.nodes.Standalone()
-	self.Status = entity.MemberActive
-	self.JoinedAt = s.nodes.ClusterRecord().CreatedAt
-	return []*entity.Member{&self}
-}
-
 // clusterStatus lists only the stored members, because commands can refer to no others.
 func (s *Service) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
-	return s.statusOf(ctx, usecase.View.Members)
+	return s.statusOf(ctx, s.store.View())
 }
 
-func (s *Service) statusOf(ctx context.Context, members func(usecase.View) []*entity.Member) (*ClusterStatus, error) {
+func (s *Service) statusOf(ctx context.Context, view usecase.View) (*ClusterStatus, error) {
 	if s.nodes.Raft == nil {
 		return nil, nodes.ErrClusterUnavailable
 	}
-	view := s.store.View()
 	record := s.nodes.ClusterRecord()
 	if record == nil {
 		return nil, fault.New(fault.Unavailable, "engine.cluster",
@@ -154,7 +139,7 @@ func (s *Service) statusOf(ctx context.Context, members func(usecase.View) []*en
 	status := &ClusterStatus{Record: record, Trusted: s.trustedCAs(), Node: s.nodes.ID}
 	now := s.nodes.Raft.Nodes(ctx)
 	leads := -1
-	for _, m := range members(view) {
+	for _, m := range view.Members() {
 		info := MemberInfo{Record: m}
 		i := slices.IndexFunc(now, func(n entity.NodeStatus) bool { return n.ID == m.ID })
 		if i >= 0 && m.Status == entity.MemberActive {

@@ -261,7 +261,7 @@ func (s *Service) TransferLeadership(ctx context.Context, c *usecase.Call, to st
 
 // nodeChanged adds a change of a node that is not a write to the replicated state to the call's audit record.
 func (s *Service) nodeChanged(c *usecase.Call, id, field, old, next string) {
-	name := nodes.MemberName(s.store.View().Member(id), id)
+	name := s.nodes.Name(id)
 	c.Changed(audit.Change{Object: "node", ID: id, Name: name, Field: field, Old: old, New: next})
 }
 

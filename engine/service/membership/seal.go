@@ -64,7 +64,7 @@ func (s *Service) nodesToSeal(id string, all bool) ([]SealedNode, error) {
 		}
 	}
 	if len(members) == 0 && (id == "" || id == s.nodes.ID) { // a standalone node may have no member record
-		members = append(members, SealedNode{ID: s.nodes.ID})
+		members = append(members, SealedNode{ID: s.nodes.ID, Name: s.nodes.Name(s.nodes.ID)})
 	}
 	if len(members) == 0 {
 		return nil, nodes.ErrNoMember

@@ -44,7 +44,7 @@ func (s *Service) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]Stopp
 	}
 	err = s.base.AuditOnPeers(c, &r, rbac.ShutdownCluster, func() error {
 		for i, err := range s.config.Shutdown(ctx, ids, user.ID) {
-			members = append(members, StoppedNode{ID: ids[i], Name: nodes.MemberName(view.Member(ids[i]), ids[i])})
+			members = append(members, StoppedNode{ID: ids[i], Name: s.nodes.Name(ids[i])})
 			if err != nil {
 				members[i].Reason = err.Error()
 			} else {

@@ -100,10 +100,7 @@ func (s *Service) settingsMembers() (members []NodeSettings) {
 		}
 	}
 	if len(members) == 0 {
-		members = []NodeSettings{{ID: s.nodes.ID, Name: s.nodes.ID}}
-		if s.nodes.Standalone != nil {
-			members[0].Name = cmp.Or(s.nodes.Standalone().Name, s.nodes.ID)
-		}
+		members = []NodeSettings{{ID: s.nodes.ID, Name: s.nodes.Name(s.nodes.ID)}}
 	}
 	slices.SortStableFunc(members, func(a, b NodeSettings) int { return strings.Compare(a.Name, b.Name) })
 	return members
