@@ -16,6 +16,7 @@ import (
 var forAuthentication = strings.Fields(`
 	Authn.AccessSigner Authn.Application Authn.ApplicationByCertificate Authn.ClockSetBack Authn.OpaqueSubject Authn.RefreshKey
 	Authn.RetryCredential Authn.SecretIDSubject Authn.SessionSubject Authn.WorkloadEpoch Authn.WorkloadRecords
+	Authn.IdleSessionSubject
 `)
 
 // notUseCases lists the other methods that handlers may use. They take no usecase.Call.

@@ -260,6 +260,9 @@ func (x *exchange) releaseAnonymousSlot() {
 	}
 }
 
+// backgroundHeader marks a request that the console makes without a user's action.
+const backgroundHeader = "Console-Background"
+
 // verifyCredential implements applicant.
 func (x *exchange) verifyCredential() (*rbac.Subject, error) {
 	values := x.r.Header["Authorization"]
@@ -282,6 +285,10 @@ func (x *exchange) verifyCredential() (*rbac.Subject, error) {
 		// Treat a repeated Authorization header like a missing one, because a proxy and this node could pick different
 		// values.
 		return x.server.config.Auth.Authenticate("")
+	}
+
+	if len(x.r.Header[backgroundHeader]) > 0 {
+		return x.server.config.Auth.AuthenticateIdle(values[0])
 	}
 	return x.server.config.Auth.Authenticate(values[0])
 }

@@ -38,6 +38,8 @@ type Authenticator interface {
 	// Authenticate takes the value of an Authorization header; Verify takes a bare access token.
 	Authenticate(authorization string) (*rbac.Subject, error)
 	Verify(token string) (*rbac.Subject, error)
+	// AuthenticateIdle is like Authenticate, but does not postpone a session's idle timeout.
+	AuthenticateIdle(authorization string) (*rbac.Subject, error)
 	// Certificate takes a client certificate for which the TLS handshake has verified possession of the private key.
 	Certificate(certificate *x509.Certificate) (*rbac.Subject, error)
 	// SecretID and VerifyWorkload verify the credentials of logins to the Vault-compatible API.

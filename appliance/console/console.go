@@ -278,7 +278,7 @@ func (c *Console) renderError(v *request, err error) {
 		if v.r.Method == http.MethodGet && v.r.URL.Path != basePath+"/" {
 			next = "?next=" + url.QueryEscape(v.r.URL.RequestURI())
 		}
-		http.Redirect(v.w, v.r, signInPath+next, http.StatusSeeOther)
+		c.redirectSignedOut(v, signInPath+next)
 	case apiErr != nil:
 		v.w.Header().Set("X-Request-Id", apiErr.RequestID)
 		c.renderAlert(v, apiErr.Status, v.errorAlert(apiErr))

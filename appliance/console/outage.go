@@ -55,8 +55,25 @@ func (v *request) outageAlert() *alert {
 	return describeOutage(&state)
 }
 
-// watchMode tells console.js how to keep a page truthful while it stays open. It is empty for a page that shows nothing
-// about the node. Only the response to a GET request can be loaded again.
+// backgroundHeader marks the page requests of console.js and their API calls, which leave the session idle.
+const backgroundHeader = "Console-Background"
+
+func (v *request) inBackground() bool { return v.r.Header.Get(backgroundHeader) != "" }
+
+// redirectSignedOut sends a browser without a session to the sign-in page. A page that watches its node gets the node's
+// outage instead, if there is one.
+func (c *Console) redirectSignedOut(v *request, to string) {
+	if v.inBackground() {
+		if outage := v.outageAlert(); outage != nil {
+			c.renderAlert(v, http.StatusServiceUnavailable, outage)
+			return
+		}
+	}
+	http.Redirect(v.w, v.r, to, http.StatusSeeOther)
+}
+
+// watchMode tells console.js how to keep a page truthful while it stays open. Only the response to a GET request can be
+// loaded again, so the mode is empty for a form's result that already reports an outage.
 func (v *request) watchMode(status int) string {
 	path := v.r.URL.Path
 	repeatable := v.r.Method == http.MethodGet
@@ -65,7 +82,7 @@ func (v *request) watchMode(status int) string {
 	switch {
 	case v.showsOutage && repeatable:
 		return "outage"
-	case v.showsOutage, v.user == nil:
+	case v.showsOutage, path == unsealPath:
 		return ""
 	case showsHealth && repeatable && status == http.StatusOK:
 		return "health"

@@ -93,3 +93,32 @@ func TestNodePageAgreesWithTheDashboard(t *testing.T) {
 	}
 	s.open("/console/nodes/node-1", nil, `href="https://node-1:8443/console/">Unseal node-1`)
 }
+
+func TestSignedOutPagesWatchTheNode(t *testing.T) {
+	s := newProcedureSite(t)
+	s.open(signInPath, nil, `data-watch="content"`)
+
+	v := visitWith(t, withoutQuorum, pageURL())
+	v.r.Header = http.Header{backgroundHeader: {"1"}}
+	w := httptest.NewRecorder()
+	v.console.ServeHTTP(w, v.r)
+	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "cannot reach a quorum") {
+		t.Errorf("got status %d, want the outage page: %s", w.Code, w.Body)
+	}
+}
+
+func TestBackgroundRequestsMarkTheirAPICalls(t *testing.T) {
+	for _, want := range []string{"", "1"} {
+		got := "no call"
+		v := visitWith(t, func(w http.ResponseWriter, r *http.Request) {
+			got = r.Header.Get("Console-Background")
+			withoutQuorum(w, r)
+		}, pageURL("nodes"))
+		v.r.Header.Set(backgroundHeader, want)
+
+		v.console.ServeHTTP(httptest.NewRecorder(), v.r)
+		if got != want {
+			t.Errorf("the API got the header %q, want %q", got, want)
+		}
+	}
+}

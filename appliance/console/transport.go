@@ -31,6 +31,10 @@ func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	if agent := v.r.UserAgent(); agent != "" {
 		in.Header.Set("User-Agent", agent)
 	}
+	if v.inBackground() {
+		in.Header.Set(backgroundHeader, "1")
+	}
+
 	out := &responseBuffer{header: http.Header{}, status: http.StatusOK, browser: v.w}
 	defer func() {
 		if p := recover(); p == http.ErrAbortHandler { //nolint:errorlint // a panic value is compared as net/http does

@@ -105,6 +105,8 @@ func (r *fakeDirectory) RetryCredential(_ context.Context, _ *usecase.Call, refu
 
 func (r *fakeDirectory) SessionSubject(hash [32]byte) *rbac.Subject { return r.sessions[hash] }
 
+func (r *fakeDirectory) IdleSessionSubject(hash [32]byte) *rbac.Subject { return r.sessions[hash] }
+
 func (r *fakeDirectory) ApplicationByCertificate(hash [32]byte) *entity.Application {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,6 +26,8 @@ type Directory interface {
 	// SessionSubject returns a session's subject, or nil if the session is unknown or has ended, or its user is
 	// disabled.
 	SessionSubject(hash [32]byte) *rbac.Subject
+	// IdleSessionSubject is like SessionSubject, but does not postpone the session's idle timeout.
+	IdleSessionSubject(hash [32]byte) *rbac.Subject
 	// OpaqueSubject and SecretIDSubject return the subject of a valid opaque token or AppRole secret ID.
 	OpaqueSubject(hash [32]byte) (*rbac.Subject, error)
 	SecretIDSubject(hash [32]byte) (*rbac.Subject, error)
@@ -104,23 +106,34 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 // Authenticate returns the subject for an Authorization header value, which consists of "Bearer" (case-insensitive),
 // spaces, and a token (RFC 6750 section 2.1). Errors have kind fault.Unauthenticated.
 func (v *Verifier) Authenticate(authorization string) (*rbac.Subject, error) {
+	return v.authenticate(authorization, Directory.SessionSubject)
+}
+
+// AuthenticateIdle is like Authenticate, but does not postpone a session's idle timeout.
+func (v *Verifier) AuthenticateIdle(authorization string) (*rbac.Subject, error) {
+	return v.authenticate(authorization, Directory.IdleSessionSubject)
+}
+
+type sessionLookup func(Directory, [32]byte) *rbac.Subject
+
+func (v *Verifier) authenticate(authorization string, lookup sessionLookup) (*rbac.Subject, error) {
 	const scheme = "Bearer "
 	if len(authorization) <= len(scheme) || !strings.EqualFold(authorization[:len(scheme)], scheme) {
 		return nil, unauthenticated(errMissing)
 	}
 	token := strings.TrimLeft(authorization[len(scheme):], " ")
 	if strings.HasPrefix(token, SessionPrefix) {
-		return v.session(token)
+		return v.session(token, lookup)
 	}
 	return v.Verify(token)
 }
 
-func (v *Verifier) session(token string) (*rbac.Subject, error) {
+func (v *Verifier) session(token string, lookup sessionLookup) (*rbac.Subject, error) {
 	hash, ok := HashSession(token)
 	if !ok {
 		return nil, unauthenticated(errMalformed)
 	}
-	s := v.directory.SessionSubject(hash)
+	s := lookup(v.directory, hash)
 	if s == nil {
 		return nil, unauthenticated(errNoSession)
 	}

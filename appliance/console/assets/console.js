@@ -253,11 +253,14 @@ function watchNode(mode) {
   const main = document.querySelector("main");
   const health = mode === "health";
   const notice = lossNotice(main, health ? "The current status is unknown." : "The content below may be out of date.");
-  let lastContact = new Date(), deadline, lost = false, outdated = false, submitted = false, firstReadiness;
+  let lastContact = new Date(), deadline, lost = false, outdated = false, submitted = false, leaving = false, firstReadiness;
 
   // loadPage reports whether the console works, which it can on a node that is not ready for applications.
-  const loadPage = async () => {
-    const options = { headers: { Accept: "text/html" }, redirect: "manual", signal: AbortSignal.timeout(pageTimeout) };
+  const loadPage = async (extendSession = false) => {
+    const headers = { Accept: "text/html" };
+    if (!extendSession) headers["Console-Background"] = "1";
+
+    const options = { headers, redirect: "manual", signal: AbortSignal.timeout(pageTimeout) };
     const response = await fetch(health ? location.href : "/console/", options);
     if (response.type === "opaqueredirect" || response.status === 403) { // the session or the permission is gone
       if (health) location.reload();
@@ -273,7 +276,9 @@ function watchNode(mode) {
   const followOutage = (ready, readiness) => {
     firstReadiness ??= readiness;
     if (location.pathname === "/console/sign-in" && main.querySelector("[name=username]")) { // keep what the user has typed
-      if (ready) main.querySelector(".alert.bad:not(#connection, output)")?.remove();
+      if (!ready) return;
+      main.querySelector(".alert.bad:not(#connection, output)")?.remove();
+      mode = "content"; // so that the next outage shows too
     } else if (!submitted && (ready || readiness !== firstReadiness)) {
       location.reload();
     }
@@ -312,18 +317,25 @@ function watchNode(mode) {
   };
 
   const keepProbing = async () => {
-    if (!document.hidden) await probe();
+    if (!document.hidden && !leaving) await probe();
     setTimeout(keepProbing, probeEvery);
   };
 
   // A refresh can be slow while another node is unreachable, so only its failure casts doubt on this node.
   const refresh = async () => {
     if (!health || outdated || document.hidden) return;
-    const loaded = await loadPage().catch(() => false);
+
+    // A dashboard with no control in focus may be a wall display, which stays signed in.
+    const wallDisplay = location.pathname === "/console/" && !main.contains(document.activeElement);
+    const loaded = await loadPage(wallDisplay).catch(() => false);
     outdated ||= !loaded;
   };
 
-  main.addEventListener("submit", () => { submitted = true; });
+  // The wizard's last step replaces the server while the browser waits, which is not a loss.
+  main.addEventListener("submit", () => {
+    submitted = true;
+    leaving = location.pathname.startsWith("/console/setup");
+  });
   document.addEventListener("visibilitychange", refresh);
   setInterval(refresh, refreshEvery);
   setTimeout(keepProbing, probeEvery);

@@ -22,8 +22,8 @@ const fastTimers = `{
   window.setTimeout = (action, delay) => wait(action, delay / 4);
 }; undefined`
 
-// TestOpenPagesShowOutages leaves a dashboard and a form open, and never reloads them. With two voters, stopping the
-// other one is a quorum loss.
+// TestOpenPagesShowOutages leaves a dashboard, a form and the sign-in page open, and never reloads them. With two
+// voters, stopping the other one is a quorum loss.
 func TestOpenPagesShowOutages(t *testing.T) {
 	f := startFleet(t, "", [][]string{nil})
 	own, other := f.hosts[0], f.hosts[1]
@@ -31,10 +31,13 @@ func TestOpenPagesShowOutages(t *testing.T) {
 	dashboard := openAsOwner(f, newBrowser(t, chromium, own.url()), "/console/", healthyDashboard)
 	form := openAsOwner(f, newBrowser(t, chromium, own.url()), "/console/do/create-context/", "cryptoserve context create")
 	form.fillIn("name", "half-typed")
+	signIn := newBrowser(t, chromium, own.url())
+	signIn.open("/console/sign-in")
+	signIn.do("speed up the timers", chromedp.Evaluate[chromedp.Void](fastTimers))
 
 	awaitOutage := func(cause string) {
 		t.Helper()
-		for _, b := range []*browser{dashboard, form} {
+		for _, b := range []*browser{dashboard, form, signIn} {
 			b.waitFor("the notice and "+cause, func() bool {
 				page := b.pageText()
 				noticed := strings.Contains(page, lossNotice) && strings.Contains(page, cause)
@@ -46,6 +49,7 @@ func TestOpenPagesShowOutages(t *testing.T) {
 		t.Helper()
 		dashboard.awaitText(healthyDashboard)
 		form.waitFor("the notice to clear", func() bool { return !form.shows(lossNotice) })
+		signIn.waitFor("the notice to clear", func() bool { return !signIn.shows(lossNotice) })
 	}
 
 	t.Log("the node is sealed")

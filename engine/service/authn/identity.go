@@ -29,6 +29,15 @@ func (s *Service) ApplicationByCertificate(hash [32]byte) *entity.Application {
 // SessionSubject returns the subject for the SHA-256 hash of a session token. It returns nil if the session is unknown
 // or expired, or its user or tenant is disabled.
 func (s *Service) SessionSubject(hash [32]byte) *rbac.Subject {
+	return s.sessionSubject(hash, true)
+}
+
+// IdleSessionSubject is like SessionSubject, but does not postpone the session's idle timeout.
+func (s *Service) IdleSessionSubject(hash [32]byte) *rbac.Subject {
+	return s.sessionSubject(hash, false)
+}
+
+func (s *Service) sessionSubject(hash [32]byte, active bool) *rbac.Subject {
 	view := s.store.View()
 	session := view.Session(hash)
 	if session == nil {
@@ -45,7 +54,10 @@ func (s *Service) SessionSubject(hash [32]byte) *rbac.Subject {
 	if u.Service {
 		subject.Service, subject.Credential = true, users.SessionID(hash)
 	}
-	s.users.Touch(session)
+
+	if active || session.IsCredential() { // a service user's credential must never look unused
+		s.users.Touch(session)
+	}
 	return subject
 }
 
