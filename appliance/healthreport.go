@@ -26,7 +26,7 @@ func (n *node) healthForPeer(ctx context.Context) (wire.NodeHealth, error) {
 	// The findings come from cached results, except for the free space of the data directory.
 	return stall.Get(ctx, stall.For(n.cfg.DataDir), func() (wire.NodeHealth, error) {
 		state := n.state()
-		return wire.NodeHealth{State: state.State, Findings: finding.Reasons(n.localFindings(&state))}, nil
+		return wire.NodeHealth{State: state.State, Findings: n.fillHints(finding.Reasons(n.localFindings(&state)))}, nil
 	})
 }
 
@@ -97,7 +97,7 @@ func (n *node) healthReport() wire.HealthReport {
 	state := n.state()
 	own := wire.NodeHealth{
 		ID: n.identity.NodeID, Name: n.engine.Nodes.Name(n.identity.NodeID), State: state.State,
-		Findings: finding.Reasons(n.raisedFindings(&state)),
+		Findings: n.fillHints(finding.Reasons(n.raisedFindings(&state))),
 	}
 	all := append([]wire.NodeHealth{own}, n.polledPeers()...)
 	report := finding.Report(all, n.acceptedFindings(), n.describeHealthy())

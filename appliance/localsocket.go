@@ -38,8 +38,11 @@ func (n *node) serveLocal() (stop func()) {
 func (n *node) serveLocalIn(dir string) (stop func()) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /resume", n.serveResume)
-	mux.HandleFunc("GET /state",
-		func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, n.state()) })
+	mux.HandleFunc("GET /state", func(w http.ResponseWriter, _ *http.Request) {
+		state := n.state()
+		state.Reasons = n.fillHints(state.Reasons)
+		writeJSON(w, http.StatusOK, state)
+	})
 	mux.HandleFunc("POST /upgrade", func(w http.ResponseWriter, r *http.Request) {
 		var in wire.UpgradeNodeRequest
 		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSocketRequest)).Decode(&in)

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
@@ -40,14 +39,8 @@ func (n *node) state() wire.State {
 	report := health.Evaluate(n.hsm.Status(), n.cfg.HSM.GracePeriod(), n.audit.Status(), n.cluster.Status(),
 		n.conditions(), time.Now())
 
-	if n.cfg.File() == config.ServiceFile { // findings are public, so they name no other path
-		for i, r := range report.Reasons {
-			report.Reasons[i].NextStep = config.FillHints(r.NextStep, config.ServiceFile)
-		}
-	}
-
 	return wire.State{
-		State: report.State, Reasons: report.Reasons, Version: Version, Node: n.identity.NodeID,
+		State: report.State, Reasons: n.fillPublicHints(report.Reasons), Version: Version, Node: n.identity.NodeID,
 		Cluster: n.identity.ClusterID, AuditDaysLeft: n.audit.Status().DaysLeft, CanFail: n.canFail(),
 		Drill: n.cfg.InDrill(),
 	}
@@ -342,7 +335,7 @@ func (n *node) health() wire.State {
 	n.refreshStatus()
 	state := n.state()
 	list := n.findings(&state)
-	state.Reasons = finding.Reasons(list)
+	state.Reasons = n.fillPublicHints(finding.Reasons(list))
 	state.Summary = n.annotate(finding.Summary(list, n.describeHealthy()))
 	return state
 }

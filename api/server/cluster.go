@@ -119,6 +119,9 @@ func (s *Server) getCluster(x *exchange) error {
 			}
 			n.Detail += " Affected " + kind + ": " + strings.Join(n.Names, ", ") + "."
 		}
+		if s.config.FillHint != nil {
+			n.NextStep = s.config.FillHint(n.NextStep)
+		}
 		resp.Notices = append(resp.Notices, wire.Reason{Code: n.Code, Detail: n.Detail, NextStep: n.NextStep})
 	}
 	for _, b := range status.Backlog {

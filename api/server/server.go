@@ -121,6 +121,8 @@ type Config struct {
 	// HealthReport returns the findings of all nodes, for authenticated callers. It does not check the backup targets,
 	// so call it after Health or ClusterStatus. It may be nil.
 	HealthReport func() wire.HealthReport
+	// FillHint replaces the placeholders for the node's paths in a next step of the cluster status. It may be nil.
+	FillHint func(string) string
 	// Ready returns nil if the node can serve requests, or the reason that it cannot. It must be fast and make no
 	// remote calls.
 	Ready func() error

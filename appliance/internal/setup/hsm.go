@@ -15,6 +15,8 @@ import (
 // hsm probes an external HSM, or notes that a SoftHSM2 token will be created. If custodians is true, it also checks
 // that the HSM can wrap its keys for custodian recovery.
 func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
+	defer k.fillHints(c.File())
+
 	if !c.HSM.External() {
 		if _, err := softhsm.Library(); err != nil && c.HSM.Module == "" {
 			k.problem("config.hsm.module", err.Error())
@@ -54,6 +56,13 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	default:
 		k.note("config.hsm", "%s, PKCS#11 token %s: %s.", report.Library, report.Label, level)
 		k.custodians(ctx, c, cfg, &report, custodians)
+	}
+}
+
+// fillHints names the configuration file in the commands that the problems suggest.
+func (k *checks) fillHints(file string) {
+	for i := range k.problems {
+		k.problems[i].Detail = config.FillHints(k.problems[i].Detail, file)
 	}
 }
 
