@@ -13934,6 +13934,7 @@ components:
           items: { $ref: "#/components/schemas/Reason" }
         backups: { type: string, description: "The status of scheduled backups, with any recommended operator action." }
         tokens: { type: string, description: "A description of which HSMs can decrypt the backups, with any recommended operator action." }
+        hsm_warning: { type: string, description: "The value of tokens, if losing one HSM could make the backups unrecoverable. Absent on a development node." }
         ca_certificate: { type: string, description: "The PEM certificate of the cluster CA, for clients to trust." }
         members:
           type: array

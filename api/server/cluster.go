@@ -103,7 +103,7 @@ func (s *Server) getCluster(x *exchange) error {
 		CAFingerprint: hex.EncodeToString(ca[:]), Node: status.Node, Leader: status.Leader,
 		Voters: status.Quorum.Voters, Healthy: status.Quorum.Healthy, Majority: status.Quorum.Majority,
 		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups,
-		Tokens: status.HSMRedundancy, CACertificate: certificatesPEM(status.Trusted),
+		Tokens: status.HSMRedundancy, HSMWarning: status.HSMWarning, CACertificate: certificatesPEM(status.Trusted),
 		Members: make([]wire.ClusterMember, 0, len(status.Members)), Process: wireProcess(status.Process),
 		Drill: s.config.State().Drill, Health: s.healthReport(), DualControl: new(wireDualControl(status.DualControl)),
 	}

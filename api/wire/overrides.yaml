@@ -194,7 +194,7 @@ fields:
   Version: {version: uint32, protected: uint64, processed: uint64, certified: omitzero}
   DestroyRequest: {wait_days: "*int"}
   MinimumVersion: {version: uint32}
-  Cluster: {command_version: uint32}
+  Cluster: {command_version: uint32, hsm_warning: name=HSMWarning}
   ClusterMember: {standby: omitzero, command_version: uint32}
   MemberState: {
     applied: uint64, last_index: uint64, term: uint64, lease_ms: int64, skew_ms: int64, log_write_us: int64,

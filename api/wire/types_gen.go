@@ -3866,6 +3866,8 @@ type Cluster struct {
 	Backups string `json:"backups,omitempty"`
 	// A description of which HSMs can decrypt the backups, with any recommended operator action.
 	Tokens string `json:"tokens,omitempty"`
+	// The value of tokens, if losing one HSM could make the backups unrecoverable. Absent on a development node.
+	HSMWarning string `json:"hsm_warning,omitempty"`
 	// The PEM certificate of the cluster CA, for clients to trust.
 	CACertificate string          `json:"ca_certificate,omitempty"`
 	Members       []ClusterMember `json:"members"`

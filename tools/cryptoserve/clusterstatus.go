@@ -61,6 +61,8 @@ func clusterStatusView(s wire.Cluster, verbose bool) table {
 	}
 	if verbose {
 		view = append(view, clusterDetailsView(s)...)
+	} else {
+		view = view.addIfSet("HSM redundancy", s.HSMWarning)
 	}
 
 	view = slices.Concat(view, clusterFindingsView(s), table{nil}, membersView(s, false))

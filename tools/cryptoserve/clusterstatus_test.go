@@ -33,9 +33,10 @@ func TestHealthyClusterStatusIsBrief(t *testing.T) {
 		t.Errorf("verbose: got the rows %q, want the emergency route", got)
 	}
 
+	s.HSMWarning = "one HSM"
 	s.Notices = []wire.Reason{{Code: "a"}}
 	s.Health.Nodes[0].Findings = []wire.Reason{{Code: "b"}}
-	if got, want := labels(false), "health, notice, member, finding, ID, node_1, dual control"; got != want {
+	if got, want := labels(false), "health, HSM redundancy, notice, member, finding, ID, node_1, dual control"; got != want {
 		t.Errorf("with findings: got the rows %q, want %q", got, want)
 	}
 }

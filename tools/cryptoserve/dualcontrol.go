@@ -116,11 +116,15 @@ func (t table) addDualControl(d *wire.DualControl, verbose bool) table {
 		return t
 	}
 
-	rows := dualControlView(d)
-	if !verbose {
-		rows = rows[:1]
+	if verbose {
+		return slices.Concat(t, table{nil}, dualControlView(d))
 	}
-	return slices.Concat(t, table{nil}, rows)
+
+	line := d.Summary
+	if len(d.Approvers) > 0 {
+		line += " (approvers: " + strings.Join(d.Approvers, ", ") + ")"
+	}
+	return append(t, nil, []any{"dual control", line})
 }
 
 // dualControlView shows a summary, and then who can act alone.

@@ -229,7 +229,7 @@ func isCustodianNote(n wire.AnswerNote) bool { return n.Answer == interview.Cust
 // showCustodianNotes prints the node's warnings about the choice of custodians.
 func (a *app) showCustodianNotes(notes []wire.AnswerNote) {
 	for _, n := range notes {
-		if isCustodianNote(n) {
+		if isCustodianNote(n) && a.isNewNote(n) {
 			a.note("%s", stripControlChars(n.Detail))
 		}
 	}

@@ -66,7 +66,7 @@ node, before you restart the next one.`,
 			for _, w := range d.waiting {
 				view = append(view, []any{"pending decision", w.Kind + " " + w.ID + ": " + w.What + ", due " + w.Due}, []any{"next step", w.NextStep})
 			}
-			view = view.addDualControl(a.readDualControl(cmd.Context(), d), verbose)
+			view = view.addDualControl(a.readDualControl(cmd.Context(), d, verbose), verbose)
 
 			if err := a.print(d, view); err != nil || serves(state) {
 				return cmp.Or(err, notReady)
@@ -95,11 +95,11 @@ func (c *connection) hasSession() bool {
 	return strings.HasPrefix(string(token), sessionTokenPrefix)
 }
 
-// readDualControl returns the state of dual control for the text output of a healthy cluster, and otherwise nil. It makes
-// no request that the caller's role forbids, because the denial would be audited.
-func (a *app) readDualControl(ctx context.Context, d *diagnosis) *wire.DualControl {
-	healthy := d.Health != nil && d.Health.Status == wire.HealthHealthy
-	if !healthy || a.output == outputJSON {
+// readDualControl returns the state of dual control for the text output of a healthy or verbose status, and otherwise nil.
+// It makes no request that the caller's role forbids, because the denial would be audited.
+func (a *app) readDualControl(ctx context.Context, d *diagnosis, verbose bool) *wire.DualControl {
+	wanted := d.Health != nil && (verbose || d.Health.Status == wire.HealthHealthy)
+	if !wanted || a.output == outputJSON {
 		return nil
 	}
 

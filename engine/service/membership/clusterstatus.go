@@ -51,6 +51,7 @@ type ClusterStatus struct {
 	Notices       []nodes.Notice
 	Backups       string // summary of the scheduled backups
 	HSMRedundancy string // summary of which HSMs can decrypt the backups
+	HSMWarning    string // HSMRedundancy, if a production cluster depends on one HSM
 	DualControl   *DualControlStatus
 	// Activity holds the per-minute request statistics of the reachable nodes for the last hour, oldest first.
 	Activity []nodes.MinuteActivity
@@ -92,7 +93,13 @@ func (s *Service) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterS
 		if s.nodes.Info == nil {
 			return status, nil
 		}
-		status.HSMRedundancy, _ = s.nodes.RedundancyOf(facts)
+
+		redundancy, safe := s.nodes.RedundancyOf(facts)
+		status.HSMRedundancy = redundancy
+		if !safe && !s.notices.dev {
+			status.HSMWarning = redundancy
+		}
+
 		status.Activity, status.Backlog = nodes.MergeActivity(facts), nodes.LeaderBacklog(facts, status.Leader)
 		if i := slices.IndexFunc(facts, func(n nodes.NodeInfo) bool { return n.ID == status.Node }); i >= 0 {
 			status.Process = facts[i].Process

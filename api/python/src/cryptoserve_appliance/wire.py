@@ -2508,6 +2508,7 @@ class Cluster(TypedDict):
     notices: NotRequired[list[Reason]]
     backups: NotRequired[str]
     tokens: NotRequired[str]
+    hsm_warning: NotRequired[str]
     ca_certificate: NotRequired[str]
     members: list[ClusterMember]
     certificates: NotRequired[list[ClusterCertificates]]
