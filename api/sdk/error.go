@@ -66,11 +66,13 @@ type hintError struct {
 	hint string
 }
 
-// Error leaves out a node's advice that has a placeholder for the application, because the hint has the exact command.
+// Error leaves out a node's advice about a revoked credential or a disabled application, because the hint has the
+// exact command.
 func (e *hintError) Error() string {
 	text := e.error.Error()
-	if apiErr, ok := errors.AsType[*client.Error](e.error); ok && apiErr.Reason != "" {
-		if advice := nodeAdvice(apiErr); strings.Contains(advice, "APPLICATION") {
+	if apiErr, ok := errors.AsType[*client.Error](e.error); ok {
+		superseded := apiErr.Reason == "revoked" || apiErr.Reason == "application-disabled"
+		if advice := nodeAdvice(apiErr); superseded && advice != "" {
 			text = strings.Replace(text, "; "+advice, "", 1)
 		}
 	}

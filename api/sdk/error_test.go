@@ -37,11 +37,12 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 }
 
 func TestExactHintReplacesGeneralAdvice(t *testing.T) {
-	for detail, want := range map[string]string{
-		"it is disabled; run 'cryptoserve app enable APPLICATION'": "it is disabled (HTTP 401): hint",
-		"it is not valid yet; check the clocks":                    "it is not valid yet; check the clocks (HTTP 401): hint",
+	for reason, want := range map[string]string{
+		"application-disabled": "problem (HTTP 401): hint",
+		"revoked":              "problem (HTTP 401): hint",
+		"tenant-disabled":      "problem; fix (HTTP 401): hint",
 	} {
-		err := &hintError{&Error{Status: 401, Reason: "some-reason", Detail: detail}, "hint"}
+		err := &hintError{&Error{Status: 401, Reason: reason, Detail: "problem; fix"}, "hint"}
 		if got := err.Error(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

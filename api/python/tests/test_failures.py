@@ -20,6 +20,7 @@ from cryptoserve_appliance import (
     DecryptionError,
     StreamCutError,
     calls,
+    errors,
     files,
     tokens,
     wire,
@@ -216,3 +217,10 @@ mr3QAm3pyvENDyJYLXjp6PSvsgIgImWVvjY2b+nTn0n0DWsPdA1ydSirRpW4Xrh8
 RXUcMpU=
 -----END CERTIFICATE-----
 """
+
+
+def test_next_step() -> None:
+    """The node's next step replaces the SDK's advice, however the detail is worded."""
+    item = {"code": "forbidden", "detail": "Denied. Ask for a role."}
+    assert "app grant" in str(errors.item_problem(item, {}))
+    assert "app grant" not in str(errors.item_problem({**item, "next_step": "Ask for a role."}, {}))

@@ -229,7 +229,7 @@ func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) 
 	}
 	if len(list.UnreadableNodes) > 0 {
 		return conflict("cannot list the backups on other nodes to check whether they need this master key: "+
-			"%s; repair or remove those nodes", strings.Join(list.UnreadableNodes, "; "))
+			"%s; repair or remove those nodes", strings.Join(list.UnreadableNodes, ", and "))
 	}
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""

@@ -117,8 +117,8 @@ func (s *Service) CheckSwitchover(ctx context.Context, to []string, ignoreSettin
 		}
 	}
 	if len(problems) > 0 {
-		return fault.New(fault.Conflict, opSwitchover, "cannot switch over: "+strings.Join(problems, "; ")+
-			". Fix this and repeat the switchover")
+		return fault.New(fault.Conflict, opSwitchover, "cannot switch over: "+strings.Join(problems, ", and ")+
+			"; fix this and repeat the switchover")
 	}
 	if ignoreSettings {
 		return nil

@@ -128,7 +128,7 @@ func restartError(status *ClusterStatus, id string) error {
 		}
 	}
 	return fault.New(fault.Unavailable, opUpgrade,
-		"restarting this node now would cause quorum loss: "+strings.Join(unhealthy, "; "))
+		"restarting this node now would cause quorum loss: "+strings.Join(unhealthy, ", and "))
 }
 
 // ReasonRestarting is the NodeStatus.Reason of a node that has announced its restart. Peers match this text.

@@ -26,7 +26,7 @@ func TestMayRestart(t *testing.T) {
 		"without a vote":          {[]string{"node_2", "+node_1", "node_3"}, 0, ""},
 		"of three, one is away":   {[]string{"!node_1", "node_2", "-node_3"}, fault.Unavailable, "quorum loss: host-3 is unreachable"},
 		"of three, one does too":  {[]string{"!node_1", "!node_2", "node_3"}, fault.Unavailable, "quorum loss: host-2 is unhealthy: its disk is full"},
-		"of three, both are away": {[]string{"!node_1", "-node_2", "-node_3"}, fault.Unavailable, "host-2 is unreachable; host-3"},
+		"of three, both are away": {[]string{"!node_1", "-node_2", "-node_3"}, fault.Unavailable, "host-2 is unreachable, and host-3"},
 		"of two":                  {[]string{"!node_1", "node_2"}, fault.Conflict, "--interrupt"},
 		"the only one":            {[]string{"!node_1"}, fault.Conflict, "--interrupt"},
 	} {

@@ -205,6 +205,6 @@ func (s *Service) CheckSettingsForSwitchover(facts []nodes.NodeInfo, to []string
 		return nil
 	}
 	return fault.New(fault.Conflict, "engine.switchover", "cannot switch over, because clients could fail: "+
-		strings.Join(problems, "; ")+". Align the nodes (see 'cryptoserve cluster settings show'), or accept this "+
+		strings.Join(problems, ", and ")+"; align the nodes (see 'cryptoserve cluster settings show'), or accept this "+
 		"with --ignore-settings")
 }

@@ -322,7 +322,7 @@ def problem(
         reason = clean(document.get("reason"))
         if reason and kind is AuthenticationError:
             kind = TokenExpiredError if reason == "token-expired" else CredentialRejectedError
-        error = _advised(kind, text, clean(document.get("detail")), names or {})
+        error = _advised(kind, text, document, names or {})
         error.status_code = status
         error.retryable, error.reason = document.get("retryable") is True, reason
     else:
@@ -335,17 +335,21 @@ def problem(
 def item_problem(error: Mapping[str, object], names: Mapping[str, str]) -> CryptoServeError:
     """Converts the error of one batch item to an exception. It has no status code, because the request succeeded."""
     kind = CryptoServeError.by_code.get(str(error.get("code")), CryptoServeError)
-    detail = clean(error.get("detail"))
-    return _advised(kind, detail, detail, names)
+    return _advised(kind, clean(error.get("detail")), error, names)
 
 
-def _advised(kind: Type[CryptoServeError], text: str, detail: str, names: Mapping[str, str]) -> CryptoServeError:
-    """Returns an error that has either the node's advice, which follows a semicolon in its detail, or the SDK's."""
+def _advised(
+    kind: Type[CryptoServeError], text: str, document: Mapping[str, object], names: Mapping[str, str]
+) -> CryptoServeError:
+    """Returns an error that has either the node's advice or the SDK's."""
     hint = kind.hint
     for word, name in names.items():
         hint = hint.replace(word, name or word)
     error = kind(text, hint=hint)
-    if "; " in detail and not isinstance(error, AuthenticationError):  # only the SDK knows its kind of credential
+
+    # Nodes before release 1.5.0 send no next_step. Their advice follows a semicolon.
+    has_advice = bool(document.get("next_step")) or "; " in clean(document.get("detail"))
+    if has_advice and not isinstance(error, AuthenticationError):  # only the SDK knows its kind of credential
         error.args = (text,)
     return error
 

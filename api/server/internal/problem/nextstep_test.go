@@ -13,3 +13,13 @@ func TestNextStepComesFromThePublicDetail(t *testing.T) {
 		}
 	}
 }
+
+func TestNextStepSkipsQuotesAndLists(t *testing.T) {
+	for detail, want := range map[string]string{
+		`no key "a; b"`: "", `no key "a\"; b"; create it`: "create it", `no key "a; b`: "", "they differ (a; b); align them": "align them",
+	} {
+		if got := NextStep(detail); got != want {
+			t.Errorf("%s: got %q, want %q", detail, got, want)
+		}
+	}
+}

@@ -141,8 +141,28 @@ func Of(err error) wire.Problem {
 // NextStep returns the fix that an error's detail suggests, or "". This release writes details as "problem; fix". Clients
 // get the fix as a field, so that they do not depend on that wording.
 func NextStep(detail string) string {
-	_, fix, _ := strings.Cut(detail, "; ")
-	return fix
+	depth := 0 // within parentheses, a semicolon separates list items
+	for rest := detail; rest != ""; {
+		if fix, found := strings.CutPrefix(rest, "; "); found && depth <= 0 {
+			return fix
+		}
+
+		skip := 1
+		switch rest[0] {
+		case '(':
+			depth++
+		case ')':
+			depth--
+		case '"': // the caller's input is never advice
+			quoted, err := strconv.QuotedPrefix(rest)
+			if err != nil {
+				return ""
+			}
+			skip = len(quoted)
+		}
+		rest = rest[skip:]
+	}
+	return ""
 }
 
 // DeviceLoginError maps the errors of an incomplete device login to their error codes (RFC 8628 section 3.5). It
