@@ -272,7 +272,7 @@ func (n *node) raisedFindings(state *wire.State) []finding.Finding {
 	// cluster findings, whose advice to start nodes or force a new cluster would be misleading.
 	misleading := n.cluster.Status().Blocked != nil || n.isolatedStandby() || n.peers.Superseded()
 	if status := n.knownCluster(); status != nil && !misleading {
-		list = append(list, finding.CheckCluster(status)...)
+		list = append(list, finding.CheckCluster(status, n.dev)...)
 	}
 	finding.Sort(list)
 	return list

@@ -53,10 +53,18 @@ const (
 	maxSkew            = time.Second
 	slowWriteThreshold = 50 * time.Millisecond // a quarter of the election timeout
 	minFreeBytes       = 2 << 30
+
+	// Development nodes share a disk with each other and with builds, so only a delay that causes a leader change counts.
+	developmentSlowWriteThreshold = time.Second
 )
 
 // CheckCluster returns the quorum, clock skew, slow disk, standby and FIPS mode findings. They include node names.
-func CheckCluster(s *membership.ClusterStatus) (list []Finding) {
+func CheckCluster(s *membership.ClusterStatus, development bool) (list []Finding) {
+	slowWrite := slowWriteThreshold
+	if development {
+		slowWrite = developmentSlowWriteThreshold
+	}
+
 	list = checkTolerance(s)
 	var slow, skewed []string
 	for i := range s.Members {
@@ -67,7 +75,7 @@ func CheckCluster(s *membership.ClusterStatus) (list []Finding) {
 		if skew := time.Duration(m.Status.Skew) * time.Millisecond; skew.Abs() > maxSkew {
 			skewed = append(skewed, fmt.Sprintf("%s by %v", m.Record.Name, skew))
 		}
-		if took := time.Duration(m.Status.LogWrite) * time.Microsecond; took > slowWriteThreshold && !m.Record.Standby {
+		if took := time.Duration(m.Status.LogWrite) * time.Microsecond; took > slowWrite && !m.Record.Standby {
 			slow = append(slow, fmt.Sprintf("%s took %v", m.Record.Name, took.Round(time.Millisecond)))
 		}
 	}

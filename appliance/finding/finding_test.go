@@ -39,6 +39,19 @@ func TestCheckExportable(t *testing.T) {
 	}
 }
 
+func TestSlowDiskOfADevelopmentNode(t *testing.T) {
+	for microseconds, want := range map[int64]int{150_000: 0, 1_500_000: 1} {
+		member := membership.MemberInfo{
+			Record: &entity.Member{}, Status: &entity.NodeStatus{Reachable: true, LogWrite: microseconds},
+		}
+
+		list := CheckCluster(&membership.ClusterStatus{Members: []membership.MemberInfo{member}}, true)
+		if len(list) != want {
+			t.Errorf("a write of %d µs: got %v, want %d findings", microseconds, list, want)
+		}
+	}
+}
+
 func TestCheckCluster(t *testing.T) {
 	cluster := func(voters, healthy int, edit func(*entity.NodeStatus)) *membership.ClusterStatus {
 		s := &membership.ClusterStatus{
@@ -67,7 +80,7 @@ func TestCheckCluster(t *testing.T) {
 		{"a node that does not answer", cluster(3, 3, func(n *entity.NodeStatus) { n.Reachable, n.LogWrite = false, 70_000 }), ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			list := CheckCluster(tt.s)
+			list := CheckCluster(tt.s, false)
 			if tt.want == "" {
 				if len(list) > 0 {
 					t.Errorf("found %v", list)

@@ -28,7 +28,7 @@ func TestStandbyFindings(t *testing.T) {
 		for _, f := range CheckCluster(&membership.ClusterStatus{Members: []membership.MemberInfo{
 			{Record: &entity.Member{Standby: true}, Status: &c.status, MissingGenerations: c.generations},
 			{Record: &entity.Member{Standby: true, Status: entity.MemberRemoved}},
-		}}) {
+		}}, false) {
 			codes = append(codes, f.Code)
 		}
 		if !slices.Equal(codes, c.want) {
