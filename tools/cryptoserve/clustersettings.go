@@ -191,6 +191,10 @@ func (a *app) settingsChangeCommand(
 }
 
 func (a *app) sendSettings(ctx context.Context, request settingsRequest, o settingsOptions) error {
+	if a.output != outputJSON {
+		request = withPreviousValues(request)
+	}
+
 	change, err := call(ctx, a, withArg(request, o))
 	if errors.Is(err, client.ErrConflict) && !o.confirm && !o.dryRun {
 		change, err = a.confirmSettings(ctx, request, err)
@@ -201,6 +205,23 @@ func (a *app) sendSettings(ctx context.Context, request settingsRequest, o setti
 	return a.show(&streamSink{out: a.stdout}, change, func(w io.Writer) error {
 		return writeTables(w, settingsChangeView(&change)...)
 	})
+}
+
+// withPreviousValues adds the nodes' own values to the outcome of request. It reads them first, because a node stops
+// reporting a value from initial setup once a cluster setting replaces it.
+func withPreviousValues(request settingsRequest) settingsRequest {
+	return func(c *client.Client, ctx context.Context, o settingsOptions) (wire.ClusterSettingsChange, error) {
+		previous, readErr := c.ClusterSettings(ctx)
+		if readErr != nil && ctx.Err() != nil {
+			return wire.ClusterSettingsChange{}, readErr
+		}
+
+		change, err := request(c, ctx, o)
+		if readErr == nil { // the values are only displayed, so a change does not depend on them
+			change.Changes = withLocalValues(&previous, change.Changes)
+		}
+		return change, err
+	}
 }
 
 // confirmSettings repeats a request that failed with a conflict, if it has warnings and the user accepts them.
@@ -274,13 +295,19 @@ func clusterSettingsView(s *wire.ClusterSettings) []table {
 		request := table{{"pending request", r.ID}, {"requested by", r.RequestedBy}, {"expires", r.ExpiresAt}}
 		request = request.addAll("effect", r.Effects)
 
-		changes := slices.Clone(r.Changes)
-		for i, c := range changes {
-			changes[i].Before = cmp.Or(c.Before, localValues(s, c.Field))
-		}
+		changes := withLocalValues(s, r.Changes)
 		tables = append(tables, append(request, approvalStep(r.ID, r.Approvers)...), settingChangesView(changes))
 	}
 	return tables
+}
+
+// withLocalValues returns a copy of changes in which a key that the cluster did not set has the nodes' previous values.
+func withLocalValues(s *wire.ClusterSettings, changes []wire.SettingChange) []wire.SettingChange {
+	changes = slices.Clone(changes)
+	for i, c := range changes {
+		changes[i].Before = cmp.Or(c.Before, localValues(s, c.Field))
+	}
+	return changes
 }
 
 // localValues describes the values that nodes have for a key from their files or from initial setup, or returns "".
