@@ -57,7 +57,8 @@ func (a *Activity) Sample(now time.Time) []nodes.MinuteActivity {
 func sumCryptoTraffic(traffic []server.Traffic, work hsm.Work) (m nodes.MinuteActivity) {
 	for i := range traffic {
 		t := &traffic[i]
-		if !strings.Contains(t.Route, server.CryptoPath) {
+		cryptographic := t.Operation != "" || strings.Contains(t.Route, server.CryptoPath) // a stream has no Operation
+		if !cryptographic {
 			continue
 		}
 		m.Answered += t.Answered
