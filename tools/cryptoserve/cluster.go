@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -136,11 +138,23 @@ func membersView(s wire.Cluster, all bool) table {
 	if len(s.Members) == 0 { // a standalone node has no member record
 		return append(view, []any{s.Node, "", "standalone", "", "", "", s.CommandVersion, "", ""})
 	}
+
+	members := slices.Clone(s.Members)
+	slices.SortStableFunc(members, func(a, b wire.ClusterMember) int { return cmp.Compare(a.Name, b.Name) })
+
 	var removed table
-	for _, m := range s.Members {
+	for _, m := range members {
 		switch n := m.Now; {
 		case n != nil:
-			view = append(view, []any{m.ID, m.Name, memberState(n, m.Standby), m.Address, leaseText(n.LeaseMS), n.Applied, m.CommandVersion, versionText(&m), n.Reason})
+			var lease, applied any = "-", "-"
+			if n.Reachable {
+				lease, applied = leaseText(n.LeaseMS), n.Applied
+			}
+
+			view = append(view, []any{
+				m.ID, m.Name, memberState(n, m.Standby), cmp.Or(m.Address, "-"), lease, applied, m.CommandVersion,
+				versionText(&m), n.Reason,
+			})
 		case all:
 			view = append(view, []any{m.ID, m.Name, m.Status, m.Address, "", "", "", "", "removed at " + m.RemovedAt})
 			if m.StillKnows != "" {

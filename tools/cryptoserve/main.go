@@ -43,7 +43,7 @@ Common commands:
   decrypt  Decrypt data
   sign     Sign data
   key      Create and rotate keys
-  secret   Store and read secrets
+  secret   Manage secret stores
   app      Give an application access
   cluster  Manage nodes and settings
   backup   Create and restore backups`

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -28,9 +29,8 @@ func readSetup(ctx context.Context, name string) (access wire.SetupAccess, err e
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return access, &hintError{
-			err: fmt.Errorf("no local node found: %s does not exist", name),
-			hint: "start a node with 'cryptoserved serve --config FILE', or set --setup to the setup.json in its " +
-				"data directory",
+			err:  fmt.Errorf("no local node found: %s does not exist", name),
+			hint: startHint(ctx, name, daemonConfig) + ", or set --setup to the setup.json in its data directory",
 		}
 	case errors.Is(err, fs.ErrPermission):
 		return access, &hintError{
@@ -43,6 +43,15 @@ func readSetup(ctx context.Context, name string) (access wire.SetupAccess, err e
 		return access, &hintError{err: fmt.Errorf("%s is not a valid setup.json", name), hint: "restart the node to regenerate the file"}
 	}
 	return access, nil
+}
+
+// startHint explains how to start the node that writes the file setup. Only the package's configuration is known.
+func startHint(ctx context.Context, setup, packagedConfig string) string {
+	_, err := os.Stat(packagedConfig)
+	if err == nil && setup == setupPathOf(ctx, packagedConfig) {
+		return "start the node with 'systemctl start cryptoserve'"
+	}
+	return "start a node with 'cryptoserved serve --config FILE'"
 }
 
 // answerFile is the YAML file with the answers for 'init' or 'join'.
