@@ -14,6 +14,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 )
 
 func auditPage(v *request) (*page, error) {
@@ -81,7 +82,19 @@ func keepsForm(err error) int {
 
 // auditRow returns the table row of an audit record, with a link to it.
 func auditRow(v *request, names map[string]string, r *wire.AuditRecord) []cell {
-	return []cell{recordTimeCell(r), subjectCell(v, names, r.Subject), text(r.Action), resourceCell(v, names, r)}
+	return []cell{recordTimeCell(r), actorCell(v, names, r), text(r.Action), resourceCell(v, names, r)}
+}
+
+// actorCell shows the subject of an audit record, which is missing before authentication and in local actions.
+func actorCell(v *request, names map[string]string, r *wire.AuditRecord) cell {
+	switch {
+	case r.Subject != "":
+		return subjectCell(v, names, r.Subject)
+	case r.Kind == rbac.KindAppliance.String():
+		return text(r.Kind)
+	default:
+		return text("none")
+	}
 }
 
 // recordTimeCell shows the time of an audit record, linked to the record.
@@ -178,6 +191,9 @@ func resultCell(r *wire.AuditRecord) cell {
 	if r.Code != "" {
 		return cell{Text: r.Result + ": " + r.Code, State: level}
 	}
+	if r.Result == "success" && audit.MeansNoEffect(r.Cause) {
+		return cell{Text: r.Result + ": " + r.Cause, State: "quiet"}
+	}
 	return cell{Text: r.Result, State: level}
 }
 
@@ -201,7 +217,7 @@ func recordPage(v *request) (*page, error) {
 	}
 	r := &found.Records[0]
 	facts := []fact{
-		{"Time", preciseTimeCell(r.Time)}, {"Subject", subjectCell(v, names, r.Subject)}, {"Subject type", text(r.Kind)}, {"Source address", text(r.Source)}, {"Action", text(r.Action)}, {"Result", resultCell(r)},
+		{"Time", preciseTimeCell(r.Time)}, {"Subject", actorCell(v, names, r)}, {"Subject type", text(r.Kind)}, {"Source address", text(r.Source)}, {"Action", text(r.Action)}, {"Result", resultCell(r)},
 	}
 	facts = append(facts, objectFacts(v, names, r)...)
 	for _, f := range []struct{ name, value string }{
@@ -231,9 +247,9 @@ func recordPage(v *request) (*page, error) {
 	}, nil
 }
 
-// evidenceSection shows how to export an evidence pack, using the last full quarter as the example period.
+// evidenceSection shows how to export an evidence pack, for the last full quarter and the time since.
 func evidenceSection(v *request, now time.Time) section {
-	from, to := lastQuarter(now)
+	from := startOfLastQuarter(now)
 	keys := link{Text: "Download verification keys", URL: pageURL("audit", "policy")}
 	return section{
 		Title: "Export for auditors",
@@ -242,7 +258,7 @@ func evidenceSection(v *request, now time.Time) section {
 				"has tables of users, keys, changes and denied requests. Auditors can verify it offline. " +
 				"Download the verification keys now and store them outside the appliance.",
 		},
-		Code:    &code{Label: "Evidence pack", Text: fmt.Sprintf("cryptoserve audit report --from %s --to %s --out evidence", from.Format(time.DateOnly), to.Format(time.DateOnly))},
+		Code:    &code{Label: "Evidence pack", Text: fmt.Sprintf("cryptoserve audit report --from %s --out evidence", from.Format(time.DateOnly))},
 		Buttons: append([]link{keys}, secondary(v.buttons("", "download-evidence"))...),
 	}
 }

@@ -44,6 +44,10 @@ func markOf(r *wire.AuditRecord) actionMark {
 	}
 }
 
+func (m actionMark) arrivedWith(other actionMark) bool {
+	return max(m.arrivalUS-other.arrivalUS, other.arrivalUS-m.arrivalUS) <= arrivalToleranceUS
+}
+
 // openOutcomes holds the outcomes whose start has not been seen yet, newest first.
 type openOutcomes []actionMark
 
@@ -56,7 +60,7 @@ func (o *openOutcomes) take(r *wire.AuditRecord) bool {
 
 	for i, end := range slices.Backward(*o) {
 		sameResource := end.resource == start.resource
-		sameArrival := max(end.arrivalUS-start.arrivalUS, start.arrivalUS-end.arrivalUS) <= arrivalToleranceUS
+		sameArrival := end.arrivedWith(start)
 
 		matches := sameResource && !start.timed
 		if end.timed {

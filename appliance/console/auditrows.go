@@ -24,6 +24,23 @@ func isHousekeeping(r *wire.AuditRecord, viewer string) bool {
 	return slices.Contains(housekeepingActions, rbac.Action(r.Action)) || isRoutineRead(r, viewer)
 }
 
+// precedesUpsert reports whether r is the first attempt of a transit encryption that then created its missing key.
+func precedesUpsert(r *wire.AuditRecord, newer []wire.AuditRecord) bool {
+	if r.Code != "not-found" {
+		return false
+	}
+
+	for i := range newer {
+		n := &newer[i]
+		created := rbac.Action(n.Action) == rbac.CreateTransitKey && n.Result == "success" && n.Context == r.Context
+		sameRequest := n.Node == r.Node && n.Subject == r.Subject && n.RequestID == r.RequestID
+		if created && sameRequest && markOf(n).arrivedWith(markOf(r)) {
+			return true
+		}
+	}
+	return false
+}
+
 // auditView decides which audit records get a row.
 type auditView struct {
 	viewer           string // a user ID
@@ -60,7 +77,7 @@ func (a auditView) rows(records []wire.AuditRecord) auditRows {
 
 		switch {
 		case folded:
-		case a.hideHousekeeping && isHousekeeping(r, a.viewer):
+		case a.hideHousekeeping && (isHousekeeping(r, a.viewer) || precedesUpsert(r, records[:i])):
 			rows.housekeeping++
 		default:
 			rows.shown = append(rows.shown, i)

@@ -96,3 +96,20 @@ func TestFurtherValuesAreFoldedOnlyIntoAVisibleRow(t *testing.T) {
 		t.Errorf("got the records %v, want %v", rows.shown, want)
 	}
 }
+
+func TestAnUpsertShowsNoDenial(t *testing.T) {
+	rows := auditView{viewer: "user_1", hideHousekeeping: true}.rows([]wire.AuditRecord{
+		{Time: "2031-01-01T00:00:03Z", LatencyUS: 1e6, Action: "transit.create", Result: "success"},
+		{Time: "2031-01-01T00:00:02Z", Action: "crypto.encrypt", Result: "denied", Code: "not-found"},
+		{Time: "2031-01-01T00:00:01Z", Action: "crypto.encrypt", Result: "denied", Code: "not-found"},
+	})
+	if !slices.Equal(rows.shown, []int{0, 2}) {
+		t.Errorf("got rows %v, want the creation and the earlier request's denial", rows.shown)
+	}
+}
+
+func TestADryRunIsMarked(t *testing.T) {
+	if got := resultCell(&wire.AuditRecord{Result: "success", Cause: "dry-run"}).Text; got != "success: dry-run" {
+		t.Errorf("got %q, want the cause after the result", got)
+	}
+}

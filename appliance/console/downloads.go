@@ -62,9 +62,9 @@ func supportBundleFile(v *request) (*page, error) {
 	return &page{File: &file{Name: "support-bundle.json", Type: "application/json", Body: body}}, err
 }
 
-func lastQuarter(now time.Time) (from, to time.Time) {
-	to = time.Date(now.Year(), now.Month()-(now.Month()-1)%3, 1, 0, 0, 0, 0, time.UTC)
-	return to.AddDate(0, -3, 0), to
+func startOfLastQuarter(now time.Time) time.Time {
+	current := time.Date(now.Year(), now.Month()-(now.Month()-1)%3, 1, 0, 0, 0, 0, time.UTC)
+	return current.AddDate(0, -3, 0)
 }
 
 // secondary removes the emphasis from buttons.
@@ -82,14 +82,14 @@ var evidencePackOperation = &operation{
 		"it with 'cryptoserve audit verify DIR --policy audit.policy'. For more than 64 MiB of records, use the CLI."),
 	returnURL: func(string) string { return pageURL("audit") },
 	fields: func(*request, string) ([]field, error) {
-		from, to := lastQuarter(time.Now().UTC())
+		from := startOfLastQuarter(time.Now().UTC())
 		return []field{
 			{
 				Name: "from", Label: "From", Kind: textField, Required: true, Value: from.Format(time.DateOnly),
-				Help: "A date in UTC, inclusive. The default period is the last complete quarter.",
+				Help: "A date in UTC, inclusive. The default is the start of the last complete quarter.",
 			},
 			{
-				Name: "to", Label: "To", Kind: textField, Value: to.Format(time.DateOnly),
+				Name: "to", Label: "To", Kind: textField,
 				Help: "Exclusive: the pack ends before this day. Leave it empty to include today.",
 			},
 		}, nil

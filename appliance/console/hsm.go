@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/console/manual"
 )
 
 var hsmColumns = []string{
@@ -28,7 +29,10 @@ func hsmPage(v *request) (*page, error) {
 		t.Rows = append(t.Rows, hsmRow(m))
 	}
 	if c.Tokens != "" {
-		p.Sections = append(p.Sections, section{Title: "Backup decryption", Text: []string{sentence(c.Tokens)}})
+		p.Sections = append(p.Sections, section{
+			Title: "Backup decryption", Text: []string{sentence(c.Tokens)},
+			Buttons: []link{{Text: "Read about backups", URL: manual.URL("operate/backups.md")}},
+		})
 	}
 	return p, nil
 }
