@@ -69,6 +69,9 @@ func TestManualPages(t *testing.T) {
 			strings.Contains(article, `alt=""`) {
 			t.Errorf("%s has raw HTML or an image without a description", name)
 		}
+		if strings.Contains(article, "```") {
+			t.Errorf("%s has a code fence that is shown as text; check its indentation", name)
+		}
 		level, ids := byte('1'), map[string]bool{"main": true}
 		for _, m := range headings.FindAllStringSubmatch(article, -1) {
 			if m[1][0] > level+1 || ids[m[2]] {
@@ -148,13 +151,15 @@ func TestManualNeedsNoSessionOrAPI(t *testing.T) {
 
 func TestManualMarkup(t *testing.T) {
 	const source = "# Title\n\n## A `b.c`, d\n\n## A b.c, d\n\n<script>x</script>\n\n| N |\n|--:|\n| 1 |\n\n" +
-		"[the *ADR*](../internals/x.md#y) [index](README.md#z) [bad](javascript:x)\n"
+		"[the *ADR*](../internals/x.md#y) [index](README.md#z) [bad](javascript:x)\n\n" +
+		"1. Run:\n\n   ```sh\n   a <pre>\n     b\n   ```\n\n2. Check.\n"
 	got, err := manual.Render(fstest.MapFS{"a/README.md": {Data: []byte(source)}}, "a/README.md")
 	if err != nil || regexp.MustCompile(`<script|style=|javascript:|Title`).MatchString(string(got)) {
 		t.Errorf("got %s, %v", got, err)
 	}
 	for _, want := range []string{
 		`id="a-bc-d"`, `id="a-bc-d-1"`, `<td data-label="N">`, `href="/console/manual/a/#z"`,
+		`<pre tabindex="0"><code class="language-sh">` + "a &lt;pre&gt;\n  b\n</code></pre>\n</li>\n<li>",
 		"<p>the <em>ADR</em> (/usr/share/doc/cryptoserve/manual/internals/x.md",
 	} {
 		if !strings.Contains(string(got), want) {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+	"strings"
 	"sync"
 
 	"cryptoserve/appliance/console/manual"
@@ -20,6 +21,11 @@ var manualTypes = map[string]string{".md": "text/html; charset=utf-8", ".png": "
 
 // serveManual serves a file of the manual. It calls no API and needs no session, so it works in every node state.
 func (c *Console) serveManual(w http.ResponseWriter, r *http.Request) {
+	if wanted := strings.TrimSpace(r.FormValue("q")); wanted != "" {
+		c.serveManualSearch(w, r, wanted)
+		return
+	}
+
 	name, theme := manual.File(r.URL.Path), themeOf(r)
 	load, cached := c.manualFiles.Load([2]string{name, theme})
 	if !cached {
@@ -45,14 +51,38 @@ func (c *Console) manualFile(name, theme string) ([]byte, error) {
 	if err != nil || path.Ext(name) != ".md" {
 		return source, err
 	}
-	p := &page{Title: manual.Title(source), Wide: true, Buttons: []link{
-		{Text: "Contents", URL: manual.Path}, {Text: "Runbooks", URL: manual.URL("runbooks/README.md")},
-		{Text: "Open the console", URL: basePath + "/"},
-	}}
-	if p.Article, err = manual.Render(Manual, name); err != nil {
+
+	article, err := manual.Render(Manual, name)
+	if err != nil {
 		return nil, err
 	}
+
 	var out bytes.Buffer
-	err = c.assets.layout.Execute(&out, layoutData{page: p, Theme: theme, CurrentURL: manual.URL(name), Site: c.site})
+	err = c.assets.layout.Execute(&out, layoutData{
+		page:   &page{Title: manual.Title(source), Article: article},
+		Manual: navigateManual(name, source), Theme: theme, CurrentURL: manual.URL(name), Site: c.site,
+	})
 	return out.Bytes(), err
+}
+
+// serveManualSearch serves the manual's part of the console's search, for readers who cannot sign in during an outage.
+func (c *Console) serveManualSearch(w http.ResponseWriter, r *http.Request, wanted string) {
+	matches := searchManual(manualIndex(), wanted)
+	results := searchResults("Results", matches, len(matches), "")
+	if len(results) == 0 {
+		results = []section{{Table: &table{Empty: "No results."}}}
+	}
+
+	var out bytes.Buffer
+	err := c.assets.layout.Execute(&out, layoutData{
+		page:   &page{Title: "Search the manual", Sections: results},
+		Manual: navigateManual("", nil), Search: wanted, Theme: themeOf(r), CurrentURL: r.URL.RequestURI(), Site: c.site,
+	})
+	if err != nil {
+		c.renderError(c.newRequest(w, r), err)
+		return
+	}
+
+	w.Header().Set("Content-Type", manualTypes[".md"])
+	_, _ = out.WriteTo(w) // the client may have disconnected
 }

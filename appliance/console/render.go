@@ -99,7 +99,8 @@ type layoutData struct {
 	Cluster      string // empty when signed out
 	Menu         []menuGroup
 	Tabs         []menuLink
-	Watch        string // see watchMode
+	Manual       *manualNavigation // nil outside the manual
+	Watch        string            // see watchMode
 	Theme        string
 	CurrentURL   string // return URL for the theme switcher
 	Search       string

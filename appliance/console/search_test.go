@@ -28,7 +28,7 @@ func TestSearchFindsTasks(t *testing.T) {
 		if !strings.Contains(renderedHTML(v, &page{Sections: pageSearchSections(v, query)}), `"Name"><a href="/console/`+want+`"`) {
 			t.Errorf("%q does not find %s", query, want)
 		}
-		for _, c := range searchManual(query) {
+		for _, c := range searchManual(manualIndex(), query) {
 			check(query, c.URL)
 		}
 	}

@@ -9,39 +9,95 @@ import (
 	"cryptoserve/appliance/console/manual"
 )
 
-// indexedPage is a page of the manual, prepared for searching.
-type indexedPage struct {
-	name, title string
-	body        string // in lowercase
-	headings    []manual.Heading
+// maxSearchWords bounds the work of a search, which needs no session. A longer query must match as a phrase.
+const maxSearchWords = 8
+
+// The ranks of a match, best first.
+const (
+	matchInTitle = iota
+	matchInHeading
+	matchOfPhrase
+	matchOfWords
+	noManualMatch
+)
+
+// indexedSection is a section of the manual, prepared for searching.
+type indexedSection struct {
+	result               cell
+	title, heading, body string // see searchableText; only a page's introduction has a title
 }
 
-var manualIndex = sync.OnceValue(func() (pages []indexedPage) {
+var manualIndex = sync.OnceValue(func() (pages [][]indexedSection) {
 	names, _ := fs.Glob(Manual, "*/*.md") // the pattern is valid
 	for _, name := range names {
 		source, _ := fs.ReadFile(Manual, name) // embedded
-		pages = append(pages, indexedPage{name, manual.Title(source), strings.ToLower(string(source)), manual.Headings(source)})
+		pages = append(pages, indexManualPage(name, source))
 	}
 	return pages
 })
 
-// searchManual returns one link per matching page. Matches in titles come first, then those in headings.
-func searchManual(wanted string) []cell {
-	wanted = strings.ToLower(wanted)
-	matches := func(s string) bool { return strings.Contains(strings.ToLower(s), wanted) }
-	var titles, headings, bodies []cell
-	for _, p := range manualIndex() {
-		c := cell{Text: p.title, URL: manual.URL(p.name), Note: p.name}
-		switch i := slices.IndexFunc(p.headings, func(h manual.Heading) bool { return matches(h.Text) }); {
-		case matches(p.title), matches(p.name):
-			titles = append(titles, c)
-		case i >= 0:
-			c.Text += ": " + p.headings[i].Text
-			c.URL += "#" + p.headings[i].Anchor
-			headings = append(headings, c)
-		case strings.Contains(p.body, wanted):
-			bodies = append(bodies, c)
+func indexManualPage(name string, source []byte) (sections []indexedSection) {
+	title := manual.Title(source)
+
+	for i, s := range manual.Sections(source) {
+		indexed := indexedSection{
+			result:  cell{Text: title, URL: manual.URL(name), Note: name},
+			heading: searchableText(s.Heading),
+			body:    searchableText(title + " " + s.Source),
+		}
+		if i == 0 {
+			indexed.title = searchableText(title + " " + name)
+		} else {
+			indexed.result.Text += ": " + s.Heading
+			indexed.result.URL += "#" + s.Anchor
+		}
+		sections = append(sections, indexed)
+	}
+	return sections
+}
+
+// searchableText returns s in lowercase and on one line, so that a phrase matches across a line break.
+func searchableText(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), " ") }
+
+func (s *indexedSection) rank(phrase string, words []string) int {
+	switch {
+	case containsWords(s.title, words):
+		return matchInTitle
+	case containsWords(s.heading, words):
+		return matchInHeading
+	case strings.Contains(s.body, phrase):
+		return matchOfPhrase
+	case containsWords(s.body, words):
+		return matchOfWords
+	default:
+		return noManualMatch
+	}
+}
+
+func containsWords(s string, words []string) bool {
+	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(s, word) })
+}
+
+// searchManual returns a link to the best section of each matching page, in the order of their ranks.
+func searchManual(pages [][]indexedSection, wanted string) []cell {
+	phrase := searchableText(wanted)
+	words := strings.Fields(phrase)
+	if len(words) > maxSearchWords {
+		words = []string{phrase}
+	}
+
+	var ranked [noManualMatch][]cell
+	for _, sections := range pages {
+		best, bestRank := 0, noManualMatch
+		for i := range sections {
+			if rank := sections[i].rank(phrase, words); rank < bestRank {
+				best, bestRank = i, rank
+			}
+		}
+
+		if bestRank < noManualMatch {
+			ranked[bestRank] = append(ranked[bestRank], sections[best].result)
 		}
 	}
-	return slices.Concat(titles, headings, bodies)
+	return slices.Concat(ranked[:]...)
 }

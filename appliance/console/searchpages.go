@@ -20,7 +20,7 @@ func pageSearchSections(v *request, wanted string) (sections []section) {
 		{"Pages", cellsContaining(v.openablePages(), wanted)},
 		{"Operations", cellsContaining(v.openableOperations(), wanted)},
 		{"Settings", cellsContaining(v.openableSettings(), wanted)},
-		{"Manual", searchManual(wanted)},
+		{"Manual", searchManual(manualIndex(), wanted)},
 	} {
 		matches := kind.matches
 		switch v.query("kind") {

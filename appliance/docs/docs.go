@@ -4,7 +4,7 @@ package docs
 
 import "embed"
 
-// Files holds the pages and their images.
+// Files holds the pages and their images. The console derives its navigation from the index, README.md.
 //
 //go:embed README.md develop images operate reference runbooks security start
 var Files embed.FS

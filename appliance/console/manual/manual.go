@@ -51,23 +51,10 @@ func Title(source []byte) string {
 	return strings.ReplaceAll(strings.TrimPrefix(string(line), "# "), "`", "")
 }
 
-// Heading is the heading of a section.
-type Heading struct{ Text, Anchor string }
-
-// Headings returns the headings of a page without its title.
-func Headings(source []byte) (headings []Heading) {
-	_, source, _ = bytes.Cut(source, []byte("\n"))
-	p := &page{source: source, anchors: map[string]int{}}
-	for n := goldmark.DefaultParser().Parse(text.NewReader(source)).FirstChild(); n != nil; n = n.NextSibling() {
-		if n.Kind() == ast.KindHeading {
-			headings = append(headings, Heading{p.text(n), p.anchor(p.text(n))})
-		}
-	}
-	return headings
-}
-
-// markup adapts goldmark's output to the console's tables. Text cannot match, because its angle brackets are escaped.
+// markup adapts goldmark's tables and code blocks to the console. Both scroll sideways, so the keyboard must be able to
+// focus them. Text cannot match, because its angle brackets are escaped.
 var markup = strings.NewReplacer(
+	"<pre>", `<pre tabindex="0">`,
 	"<table>", `<div class="scroll" tabindex="0" role="group" aria-label="Table"><table>`,
 	"</table>", "</table></div>", "<th></th>", "<td></td>", "<th>", `<th scope="col">`,
 )

@@ -74,6 +74,7 @@ func TestPages(t *testing.T) {
 	becomeUser(s, b, "olga", "owner,operator,auditor")
 	checkNavigation(b)
 	checkPicker(b)
+	checkManualCode(b, string(axe))
 	// No tab leads to the key stores, because the site has none.
 	queue, seen := []string{"/console/", "/console/key-stores", "/console/search?q=in", "/device", "/console/elements"}, map[string]bool{}
 	for len(queue) > 0 {
@@ -115,6 +116,19 @@ func checkNavigation(b *browser) {
 	b.saveScreenshot("menu-phone-light.png")
 	b.openTab("HSMs", "Master keys")
 	b.requireTitle("Master keys")
+	b.setScreen(desk, "light")
+}
+
+// checkManualCode checks that the manual's long commands scroll on a phone instead of wrapping.
+func checkManualCode(b *browser, axe string) {
+	b.t.Helper()
+	capturePage(b, axe, "manual-code", "/console/manual/develop/ci")
+
+	b.setScreen(phone, "light")
+	scrolls := b.each(".manual pre", "e.scrollWidth > e.clientWidth")
+	if !slices.Contains(scrolls, "true") {
+		b.t.Error("no code block of the manual scrolls on a phone")
+	}
 	b.setScreen(desk, "light")
 }
 

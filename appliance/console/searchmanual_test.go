@@ -1,0 +1,50 @@
+package console
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+
+	"cryptoserve/appliance/console/manual"
+)
+
+func TestManualSearchRanksSections(t *testing.T) {
+	pages := [][]indexedSection{
+		indexManualPage("apart.md", []byte("# A\n\n## One\n\nfull\n\n## Two\n\ndisk\n")),
+		indexManualPage("words.md", []byte("# B\n\n## One\n\n```sh\n# the disk is full\n```\n")),
+		indexManualPage("phrase.md", []byte("# C\n\ndisk, full\n\n## One\n\nA full\ndisk.\n")),
+		indexManualPage("heading.md", []byte("# D\n\nfull disk\n\n## Disk full\n")),
+		indexManualPage("title.md", []byte("# Full disks\n\n## Full disk\n")),
+	}
+
+	for query, want := range map[string]string{
+		"Full  disk": "title heading#disk-full phrase#one words#one",
+		"apart":      "apart",
+		"empty disk": "",
+
+		strings.Repeat("disk ", maxSearchWords+1): "",
+	} {
+		var got []string
+		for _, result := range searchManual(pages, query) {
+			got = append(got, strings.TrimPrefix(result.URL, manual.Path))
+		}
+
+		if strings.Join(got, " ") != want {
+			t.Errorf("%q finds %q, want %q", query, got, want)
+		}
+	}
+}
+
+func TestManualSearchNeedsNoSessionOrAPI(t *testing.T) {
+	c := manualConsole(t)
+
+	for query, want := range map[string]string{
+		"hc-vault-transit": `href="/console/manual/develop/vault#sops"`,
+		`"><unknown>`:      "No results.",
+	} {
+		body := getAnonymously(c, manual.Path+"?q="+url.QueryEscape(query)).Body.String()
+		if !strings.Contains(body, want) || strings.Contains(body, "<unknown>") {
+			t.Errorf("%q: want %s and an escaped query in %s", query, want, body)
+		}
+	}
+}
