@@ -100,7 +100,6 @@ func TestLinksToTheManual(t *testing.T) {
 	}
 	for command, guide := range commandGuides {
 		check(command, manual.URL(guide))
-		check(command, manual.URL("reference/cli.md#cryptoserve-"+strings.ReplaceAll(command, " ", "-")))
 	}
 	for _, g := range settingsform.Groups {
 		check(g.Name, manual.URL(g.Manual))
@@ -124,6 +123,17 @@ func TestLinksToTheManual(t *testing.T) {
 	}
 	if len(rows) < 70 || notices != len(noticeGuides) {
 		t.Errorf("found %d findings, and %d of the %d in noticeGuides", len(rows), notices, len(noticeGuides))
+	}
+}
+
+func TestLinkedCommandsExist(t *testing.T) {
+	source, _ := fs.ReadFile(Manual, commandIndex)
+	index := strings.ReplaceAll(string(source), "`: ", " ")
+
+	for command := range commandGuides {
+		if !strings.Contains(index, "- `cryptoserve "+command+" ") {
+			t.Errorf("commandGuides has the unknown command %q", command)
+		}
 	}
 }
 

@@ -10,7 +10,10 @@ import (
 	"cryptoserve/appliance/console/manual"
 )
 
-const findingsReference = "reference/findings.md"
+const (
+	findingsReference = "reference/findings.md"
+	commandIndex      = "reference/cli.md"
+)
 
 // runbooks maps each finding that has an alert to its runbook, as the generated reference does.
 var runbooks = sync.OnceValue(func() map[string]string {
@@ -50,10 +53,16 @@ func findingHelp(code string) link {
 
 // commandGuides holds the sections that explain a CLI command and its subcommands.
 var commandGuides = map[string]string{
+	"app":                       "develop/credentials.md",
+	"app bind":                  "develop/workload-identity.md",
 	"app client-key":            "develop/credentials.md#rotate-a-key",
 	"app grant":                 "operate/access.md#grants",
+	"app revoke":                "security/revocation.md",
+	"app revoke-grant":          "operate/access.md#grants",
 	"app token":                 "develop/credentials.md#opaque-tokens",
+	"app unbind":                "develop/workload-identity.md",
 	"approval":                  "operate/access.md#approval-queue",
+	"audit":                     "security/audit.md",
 	"backup":                    "operate/backups.md#create-and-schedule-backups",
 	"backup dismiss":            "runbooks/lost-writes.md#dismiss-a-backup",
 	"backup rehearse":           "operate/backups.md#restore",
@@ -61,27 +70,40 @@ var commandGuides = map[string]string{
 	"cluster accept-finding":    "operate/monitoring.md#accept-a-finding",
 	"cluster certificate":       "operate/tls.md#use-a-corporate-ca",
 	"cluster confirm-clock":     "operate/operations.md#clock-errors",
+	"cluster invite":            "start/setup.md",
 	"cluster remove":            "runbooks/failed-node.md",
 	"cluster restart":           "operate/operations.md#restart-nodes",
 	"cluster retire-master-key": "operate/key-rotation.md#the-master-key",
+	"cluster rotate-ca":         "operate/ca.md",
 	"cluster rotate-master-key": "operate/key-rotation.md#the-master-key",
 	"cluster settings":          "operate/settings.md#change-a-cluster-setting",
 	"cluster shutdown":          "runbooks/planned-shutdown.md",
 	"cluster switchover":        "runbooks/standby.md#planned-switchover",
+	"context":                   "develop/contexts.md",
 	"fips check":                "runbooks/enable-fips.md",
 	"incident":                  "runbooks/incidents.md",
+	"invitation":                "operate/access.md",
 	"issuer":                    "develop/workload-identity.md",
+	"key":                       "security/keys.md",
+	"key rotate":                "operate/key-rotation.md",
+	"kmip":                      "operate/kmip.md",
 	"kmip enroll":               "operate/kmip.md#enroll-a-client",
 	"kmip renew":                "operate/kmip.md#renew-certificates",
+	"legacy":                    "develop/migration.md",
 	"policy":                    "develop/contexts.md#policies",
 	"seal":                      "operate/operations.md#seal-and-unseal",
+	"secret":                    "operate/secrets.md",
+	"session":                   "security/revocation.md",
+	"settings":                  "operate/access.md",
+	"unseal":                    "operate/operations.md#seal-and-unseal",
 	"upgrade":                   "operate/upgrades.md",
+	"user":                      "operate/access.md",
 }
 
 // commandName matches the start of a command line, up to its first argument or flag.
 var commandName = regexp.MustCompile(`^cryptoserved?(?: [a-z][a-z0-9-]*)+`)
 
-// commandHelp returns the URL of the guide for a command line, or else of the command's reference.
+// commandHelp returns the URL of the guide for a command line, or else of the index of commands.
 func commandHelp(command string) string {
 	words := strings.Fields(commandName.FindString(command))
 	if len(words) == 0 {
@@ -92,7 +114,7 @@ func commandHelp(command string) string {
 			return manual.URL(guide)
 		}
 	}
-	return manual.URL("reference/cli.md#" + strings.Join(words, "-"))
+	return manual.URL(commandIndex)
 }
 
 func (a *operation) manualURL() string {

@@ -46,7 +46,7 @@ func CheckReference(t *testing.T, page string, root *cobra.Command) {
 		t.Fatalf("%s has no section between %q and %q", page, begin, end)
 	}
 	var want strings.Builder
-	writeCommand(&want, root)
+	writeProgram(&want, root)
 	if got == want.String() {
 		return
 	}
@@ -84,28 +84,55 @@ var (
 	codeSpan = regexp.MustCompile(`'(?:cryptoserved?|app|encrypt|set) [^']+'|\B--[a-z][a-z0-9-]*`)
 )
 
-// writeCommand writes the reference entries for cmd and its visible subcommands.
-func writeCommand(b *strings.Builder, cmd *cobra.Command) {
-	level := min(strings.Count(cmd.CommandPath(), " ")+2, 4)
-	fmt.Fprintf(b, "\n%s %s\n\n", strings.Repeat("#", level), cmd.CommandPath())
-	if !cmd.HasSubCommands() {
-		fmt.Fprintf(b, "`%s %s`: ", cmd.Parent().CommandPath(), cmd.Use)
+// topicsGroup is the ID of the group whose commands only print their help.
+const topicsGroup = "Help topics"
+
+// writeProgram writes a program's description and global flags, and an index of its commands in the groups of --help.
+func writeProgram(b *strings.Builder, root *cobra.Command) {
+	fmt.Fprintf(b, "\n## %s\n", root.Name())
+	writeHelp(b, root)
+	writeFlags(b, "Flag", root.LocalNonPersistentFlags())
+	writeFlags(b, "Global flag", root.PersistentFlags())
+
+	groups := map[string][]*cobra.Command{}
+	for _, cmd := range root.Commands() {
+		groups[cmd.GroupID] = append(groups[cmd.GroupID], cmd)
 	}
-	fmt.Fprintf(b, "%s.\n", cmd.Short)
-	if cmd.Long != "" && cmd.Long != cmd.Short+"." {
-		for paragraph := range strings.SplitSeq(cmd.Long, "\n\n") {
-			if strings.HasPrefix(paragraph, "  ") {
-				fmt.Fprintf(b, "\n```text\n%s\n```\n", paragraph)
-			} else {
-				fmt.Fprintf(b, "\n%s\n", markdown(paragraph))
-			}
+
+	ungrouped := &cobra.Group{Title: "Commands"}
+	for _, group := range append(slices.Clone(root.Groups()), ungrouped) {
+		entries := indexEntries(groups[group.ID], "")
+		if entries != "" && group.ID != topicsGroup {
+			fmt.Fprintf(b, "\n### %s\n\n%s", strings.TrimSuffix(group.Title, ":"), entries)
 		}
 	}
-	writeFlags(b, "Flag", cmd.LocalNonPersistentFlags())
-	writeFlags(b, "Global flag", cmd.PersistentFlags())
-	for _, sub := range cmd.Commands() {
-		if !sub.Hidden {
-			writeCommand(b, sub)
+
+	for _, topic := range groups[topicsGroup] {
+		fmt.Fprintf(b, "\n### %s\n", topic.CommandPath())
+		writeHelp(b, topic)
+	}
+}
+
+// indexEntries returns a two-level list with the usage line and summary of each visible command and subcommand.
+func indexEntries(commands []*cobra.Command, indent string) string {
+	var b strings.Builder
+	for _, cmd := range commands {
+		if cmd.Hidden {
+			continue
+		}
+
+		fmt.Fprintf(&b, "%s- `%s %s`: %s.\n", indent, cmd.Parent().CommandPath(), cmd.Use, cmd.Short)
+		b.WriteString(indexEntries(cmd.Commands(), "  "))
+	}
+	return b.String()
+}
+
+func writeHelp(b *strings.Builder, cmd *cobra.Command) {
+	for paragraph := range strings.SplitSeq(cmd.Long, "\n\n") {
+		if strings.HasPrefix(paragraph, "  ") {
+			fmt.Fprintf(b, "\n```text\n%s\n```\n", paragraph)
+		} else {
+			fmt.Fprintf(b, "\n%s\n", markdown(paragraph))
 		}
 	}
 }

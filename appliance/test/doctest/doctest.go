@@ -140,16 +140,27 @@ func checkCount(cmd *cobra.Command, args []string) error {
 	}
 }
 
+// addHelp adds the help of cmd and its subcommands to files, because the source does not show its computed parts.
+func addHelp(files map[string]string, cmd *cobra.Command) {
+	files[cmd.CommandPath()+" --help"] = cmd.Long + "\n" + cmd.Flags().FlagUsages()
+	for _, sub := range cmd.Commands() {
+		addHelp(files, sub)
+	}
+}
+
 // CheckCommands fails the test if a page, a message or the API description quotes a subcommand or flag that the
 // program does not have, or if a message tells the user to run an incomplete command. root is the repository's
 // directory.
 func CheckCommands(t *testing.T, root string, program *cobra.Command) {
 	t.Helper()
+	files := Files(t, root, ".md", ".go", ".yaml", ".yml", ".py", ".html")
+	addHelp(files, program)
+
 	program.InitDefaultHelpCmd()
 	program.InitDefaultCompletionCmd()
 	program.InitDefaultVersionFlag()
 	checked := 0
-	for name, text := range Files(t, root, ".md", ".go", ".yaml", ".yml", ".py", ".html") {
+	for name, text := range files {
 		if !strings.Contains(text, program.Name()+" ") {
 			continue
 		}
