@@ -41,7 +41,6 @@ func TestLibraryHvac(t *testing.T) {
 }
 
 func TestLibrarySOPS(t *testing.T) {
-	containsRecipe(t, "SOPS")
 	ctx, dataKey := t.Context(), []byte(card+card)
 	key, err := sops.NewMasterKeyFromURI(os.Getenv("VAULT_ADDR") + "/v1/transit/keys/shop-sops")
 	check(t, err)

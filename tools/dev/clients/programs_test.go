@@ -100,6 +100,20 @@ func TestCosign(t *testing.T) {
 	}
 }
 
+func TestSOPS(t *testing.T) {
+	const secrets = "password: " + password + "\n"
+	dir := t.TempDir()
+	write(t, dir, "secrets.yaml", secrets)
+
+	equal(t, shell(t, dir, recipe(t, "SOPS", "sh")), secrets)
+	if strings.Contains(read(t, dir, "secrets.enc.yaml"), password) {
+		t.Error("the encrypted file contains plaintext")
+	}
+
+	post(t, "transit/keys/shop-sops/rotate", nil)
+	equal(t, run(t, dir, "sops", "--decrypt", "secrets.enc.yaml"), secrets)
+}
+
 func TestOpenTofu(t *testing.T) {
 	dir := t.TempDir()
 	post(t, "transit/keys/shop-state", nil)
