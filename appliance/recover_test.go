@@ -48,6 +48,7 @@ func TestCustodianRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	shares := ceremony.ShareSheets(held, secrets)
+	oldNodeKey := old.hsm.NodeSigner().Public()
 	file := backUpAndClose(t, old)
 
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
@@ -83,9 +84,17 @@ func TestCustodianRecovery(t *testing.T) {
 		t.Fatalf("the HSM lost its keys: %v", err)
 	}
 
-	if err := Restore(t.Context(), cfg, file, io.Discard, log); err != nil {
+	var out strings.Builder
+	if err := Restore(t.Context(), cfg, file, &out, log); err != nil {
 		t.Fatal(err)
 	}
+	if text := out.String(); strings.Contains(text, "still uses this partition") || !strings.Contains(text, "power-cycle") {
+		t.Errorf("want advice to power-cycle, and no warning that the new HSM is shared:\n%s", text)
+	}
+	if cfg.Dir().IsRecoveredHSM(oldNodeKey) {
+		t.Error("the old cluster's HSM counts as new too")
+	}
+
 	if cfg, err = config.Load(path); err != nil {
 		t.Fatal(err)
 	}

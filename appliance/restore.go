@@ -104,22 +104,36 @@ func restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 		return reportDrill(out, &cfg, fmt.Sprintf("restored %s (age %s): %d records from %s",
 			s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID))
 	}
-	if err := n.warnSharedPartition(out, s.Cluster.ID); err != nil {
-		return err
+
+	recovered := n.cfg.Dir().IsRecoveredHSM(n.hsm.NodeSigner().Public())
+	if !recovered {
+		if err := n.warnSharedPartition(out, s.Cluster.ID); err != nil {
+			return err
+		}
 	}
-	_, err = fmt.Fprintf(out, "restored %s (age %s): %d records from %s into the new cluster %s\n%s"+
-		startAdvice+"\nthen log in "+
-		"with an account from the backup and join the other nodes\nclient keys, opaque tokens and workload bindings "+
-		"in the backup still work; for an application that has only refresh tokens, have an administrator run: "+
-		"cryptoserve app client-key "+
-		"add APPLICATION --out-dir DIR\n",
+
+	_, err = fmt.Fprintf(out, "restored %s (age %s): %d records from %s into the new cluster %s\n%s%s",
 		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID,
-		recoveryEffects(s.Cluster, n.cluster.View().Cluster().ProtocolVersion()))
-	if err == nil && len(s.Report.MissingMasterKeys) > 0 {
-		_, err = fmt.Fprintln(out, "WARNING: the restore is incomplete: the HSM lacks the master keys listed "+
-			"above. Do not start the node. Restore again with a newer HSM copy, or see runbooks/site-loss.md in the manual")
-	}
+		recoveryEffects(s.Cluster, n.cluster.View().Cluster().ProtocolVersion()), restoreAdvice(&s.Report, recovered))
 	return err
+}
+
+// restoreAdvice returns the steps that follow a site restore. If recovered is set, the HSM received its keys from the
+// custodians on this host.
+func restoreAdvice(r *backups.StateReport, recovered bool) string {
+	if len(r.MissingMasterKeys) > 0 {
+		return "WARNING: the restore is incomplete: the HSM lacks the master keys listed above. Do not start the node. " +
+			"Restore again with a newer HSM copy, or see runbooks/site-loss.md in the manual\n"
+	}
+
+	advice := startAdvice + "\nthen log in with an account from the backup and join the other nodes\n" +
+		"client keys, opaque tokens and workload bindings in the backup still work; for an application that has only " +
+		"refresh tokens, have an administrator run: cryptoserve app client-key add APPLICATION --out-dir DIR\n"
+	if recovered {
+		return "power-cycle this host before you reconnect it, because the keys passed through its memory\n" + advice
+	}
+
+	return advice
 }
 
 // writeProblems lists the master keys that are missing from the HSM, the keys that the backup does not contain, and the
@@ -295,8 +309,8 @@ func (n *node) restoreSite(ctx context.Context, s *backups.SiteBackup) error {
 	return n.cfg.Dir().RemoveUnfinished()
 }
 
-// warnSharedPartition warns that a restored cluster has the same master keys as the original cluster. The warning is
-// unconditional, because no HSM interface shows whether another cluster uses the same HSM partition.
+// warnSharedPartition warns that a restored cluster has the same master keys as the original cluster. The warning also
+// applies to a copy, because no HSM interface shows whether another cluster uses the same HSM partition.
 func (n *node) warnSharedPartition(out io.Writer, original string) error {
 	_, err := fmt.Fprintf(out, "warning: this cluster uses the master keys of %s in the HSM partition %q\n"+
 		"  If that cluster still uses this partition, retiring a shared key there also deletes it here.\n"+

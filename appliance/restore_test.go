@@ -54,6 +54,9 @@ func TestRestoreCreatesNewCluster(t *testing.T) {
 	if !bytes.Contains(out.Bytes(), []byte(id)) || !bytes.Contains(out.Bytes(), []byte(recoveryEffects(record, NewestCommand()))) {
 		t.Errorf("it says %q", &out)
 	}
+	if !strings.Contains(out.String(), "still uses this partition") {
+		t.Errorf("want a warning that the original HSM may be shared:\n%s", &out)
+	}
 	cfg.Cluster = config.ClusterConfig{}
 	n := &node{cfg: cfg, log: log}
 	defer func() {
@@ -113,5 +116,14 @@ func TestRestoreWithoutNodeKey(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
+	}
+}
+
+func TestIncompleteRestoreAdvisesNoStart(t *testing.T) {
+	report := backups.StateReport{MissingMasterKeys: []string{"generation 2 is missing"}}
+
+	advice := restoreAdvice(&report, false)
+	if strings.Contains(advice, startAdvice) || !strings.Contains(advice, "Do not start") {
+		t.Errorf("got %q, want only the advice not to start the node", advice)
 	}
 }

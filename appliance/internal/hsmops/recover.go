@@ -79,7 +79,7 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *entity.Custodians, recover
 			}
 		}
 	}
-	if err := m.token.Recover(ctx, 1, ToTransfer(c.Wrapped(1)), recoveryKey); err != nil {
+	if err := m.recoverFirst(ctx, c, recoveryKey); err != nil {
 		return err
 	}
 	for i := range c.Keys {
@@ -103,6 +103,21 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *entity.Custodians, recover
 		}
 	}
 	return m.Sync()
+}
+
+// recoverFirst recovers generation 1. If the HSM lacked it, the original cluster cannot be using this HSM, which is
+// noted for the restore that follows.
+func (m *Manager) recoverFirst(ctx context.Context, c *entity.Custodians, recoveryKey RecoveryKeyFunc) error {
+	lacked := false
+	err := m.token.Recover(ctx, 1, ToTransfer(c.Wrapped(1)), func() (*rsa.PrivateKey, error) {
+		lacked = true
+		return recoveryKey()
+	})
+	if err != nil || !lacked {
+		return err
+	}
+
+	return m.dir.NoteRecoveredHSM(m.token.NodeSigner().Public())
 }
 
 // AfterTrial returns a RecoveryKeyFunc that first tests whether an HSM without key transfer can import the backup's
