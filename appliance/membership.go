@@ -107,7 +107,7 @@ func (n *node) servePeers() {
 	n.auditLogs = n.peers.ServeAuditLog(n.audit)
 	n.signer = auditing.NewSigner(auditing.SignerConfig{
 		Identity: n.identity, Dir: n.cfg.Dir(), Audit: n.audit, HSM: n.hsm, Cluster: n.openedCluster.Load,
-		Peers: n.peers, Witnesses: n.cfg.Audit.Witnesses, Log: n.peerLog(),
+		Peers: n.peers, Witnesses: n.cfg.Audit.Witnesses, Log: n.peerLog(), Drill: n.cfg.InDrill(),
 	})
 	n.archive.ServeHeartbeats(n.signer)
 	peers.MethodSeal.Handle(n.peers, n.handleSeal)

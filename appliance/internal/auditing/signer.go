@@ -44,6 +44,9 @@ type SignerConfig struct {
 	Peers     *peers.Service
 	Witnesses []config.WitnessConfig // external witnesses; the other members always cosign too
 	Log       *slog.Logger
+	// Drill means that the node runs a recovery drill. A drill starts a new log, but a state that was copied from a
+	// standby holds the checkpoint of the standby's log under the same origin, so the two must not be compared.
+	Drill bool
 }
 
 // Signer signs checkpoints of the local audit log and cosigns the checkpoints of the other members. It also provides
@@ -57,6 +60,7 @@ type Signer struct {
 	peers             *peers.Service
 	external          []config.WitnessConfig
 	log               *slog.Logger
+	drill             bool
 
 	notary      atomic.Pointer[notary.Notary] // nil until signing has started
 	unsigned    atomic.Pointer[nodes.Problem] // the latest result of Watch
@@ -69,7 +73,7 @@ type Signer struct {
 func NewSigner(c SignerConfig) *Signer {
 	s := &Signer{
 		clusterID: c.Identity.ClusterID, nodeID: c.Identity.NodeID, dir: c.Dir, audit: c.Audit, hsm: c.HSM,
-		cluster: c.Cluster, peers: c.Peers, external: c.Witnesses, log: c.Log,
+		cluster: c.Cluster, peers: c.Peers, external: c.Witnesses, log: c.Log, drill: c.Drill,
 		fetchErrors: rate.Sometimes{First: 1, Interval: time.Minute},
 	}
 	peers.MethodCosign.Handle(c.Peers, s.handleCosign)
@@ -260,5 +264,9 @@ func (s *Signer) recordCheckpoint(ctx context.Context, signed *notary.Signed) er
 		Node: s.nodeID, Origin: signed.Origin, Keys: signed.Keys, Witness: signed.Witness, Size: signed.N,
 		Root: signed.Hash, Checkpoint: signed.Text, At: signed.At.UnixMilli(),
 	}})
+	if s.drill && errors.Is(err, fault.Conflict) {
+		return nil // the node's own witness still detects a change to the drill's log
+	}
+
 	return err
 }

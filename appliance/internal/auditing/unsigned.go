@@ -76,6 +76,10 @@ func signedUpTo(l *entity.AuditLog) uint64 {
 // because a compromised node would not report its own log. The "current" callback reports whether the replicated state
 // is up to date.
 func (s *Signer) Watch(ctx context.Context, logs *peers.AuditLogs, current func() bool) {
+	if s.drill { // see SignerConfig.Drill
+		return
+	}
+
 	tick := time.NewTicker(compareInterval)
 	defer tick.Stop()
 	seen := stallTracker{}

@@ -102,6 +102,24 @@ func (s *site) practiceSiteRestore(m *host) {
 	s.follow(s.endOfDrill(m)[:2], m)
 }
 
+// drillWithAuditHistory runs a drill on a stopped standby that has served clients. The drill's new audit log is shorter
+// than the standby's, which must not be reported as tampering.
+func (s *site) drillWithAuditHistory(standby *host) {
+	s.t.Helper()
+	production := s.target
+	s.follow(runbookCommands(s.t, "drill"), standby)
+	s.target = standby
+
+	s.exportEvidence("drill-evidence", true) // waits for a checkpoint
+	s.awaitFinding("DRILL", true)
+	if strings.Contains(s.output, "audit-log-changed") {
+		s.t.Errorf("the drill reports its new audit log as changed:\n%s", s.output)
+	}
+
+	s.follow(s.endOfDrill(standby)[:2], standby)
+	s.target = production
+}
+
 // endOfDrill returns the runbook's commands that end the drill on a host.
 func (s *site) endOfDrill(m *host) []string {
 	commands := sectionCommands(s.t, "drill", "End the drill")

@@ -39,6 +39,7 @@ func standbySite(s *site) *outcome {
 	s.stop(standby)
 	s.placeholders["FILE"] = standby.config()
 	s.placeholders["CREDENTIAL"] = filepath.Join(primary.dir, "force-new.credential")
+	s.drillWithAuditHistory(standby)
 	promotion := sectionCommands(s.t, "standby", "Emergency promotion")
 	s.mustFail(promotion[1], "is reachable")
 
