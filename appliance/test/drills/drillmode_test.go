@@ -133,7 +133,7 @@ func (s *site) endOfDrill(m *host) []string {
 func (s *site) checkDrill(m *host) {
 	s.t.Helper()
 	s.target = m
-	s.follow(sectionCommands(s.t, "drill", "Check the drill"), m)
+	s.follow(sectionCommands(s.t, "drill", "Check the result"), m)
 	page := fmt.Sprintf("curl -sL --noproxy '*' --cacert %s/ca.pem https://%s/console/", s.hosts[0].dir, m.api)
 	pack := fmt.Sprintf("cryptoserve audit report --from 2020-01-01 --out %[1]s/pack; cat %[1]s/pack/report.html", m.dir)
 	for _, c := range []struct{ command, want string }{

@@ -34,7 +34,7 @@ func siteLoss(s *site) *outcome {
 	s.mustRun(fmt.Sprintf("rm -r %[2]s/token && cp -r %[1]s/token* %[2]s && mkdir %[3]s && cp %[1]s/ca.pem %[3]s", safe, fresh.dir, first.dir))
 	s.placeholders["BACKUP"] = filepath.Join(safe, "b.csbackup")
 	s.target = fresh
-	s.followRunbook("site-loss", fresh)
+	s.follow(sectionCommands(s.t, "site-loss", "Restore the backup"), fresh)
 	s.signInAgain("rescuer")
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)

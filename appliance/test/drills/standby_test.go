@@ -20,9 +20,10 @@ func standbySite(s *site) *outcome {
 	s.prepare(standby)
 	join := sectionCommands(s.t, "standby", "Failback")
 	s.follow(join, standby)
-	s.followRunbook("standby", primary)
 
-	switchover := sectionCommands(s.t, "standby", "Planned switchover")
+	planned := sectionCommands(s.t, "standby", "Planned switchover")
+	s.mustRun(planned[0])
+	switchover := planned[1:]
 	s.switchOver(switchover, standby)
 	s.follow(switchover, standby) // repeating it must not swap the roles again
 	s.awaitHealthyVoters(1)
