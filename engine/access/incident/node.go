@@ -41,7 +41,16 @@ func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) 
 		textItem("first, revoke the node's HSM access and change the HSM PIN; until then, the compromised node "+
 			"can impersonate any node that shares its HSM", ""),
 		listItem("verify that every remaining node is yours, because the attacker could have added nodes", others, "cryptoserve incident node NODE-ID"),
+		textItem("if you have custodians, compare the recovery key's fingerprint with their shares before you rotate, "+
+			"because that key receives the new master key; see runbooks/removed-node.md", ""),
+		textItem("rotate the master key, which the node's HSM holds, along with all contexts and named keys",
+			"cryptoserve cluster rotate-master-key --rotate-keys"),
+		listItem("also rotate the master keys of these tenants", owners, "cryptoserve cluster rotate-master-key --tenant TENANT --rotate-keys"),
+		textItem("wait until the new master keys are active, because the node's HSM can decrypt any key or secret "+
+			"that is stored before then", "cryptoserve cluster master-key"),
 		textItem("have every user who logged in through the node change their password, and log in again yourself", "cryptoserve passwd"),
+		textItem("have every user who logged in through the node replace their passkeys, because a recorded login can "+
+			"be replayed", "cryptoserve user remove-passkeys USER"),
 		textItem("have each tenant's administrators send new invitations and issue new service user "+
 			"credentials", "cryptoserve user credential create USER"),
 		textItem("replace the secrets in the node's configuration: backup target credentials and identity "+
@@ -53,9 +62,6 @@ func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) 
 			"cryptoserve app rotate APP-ID --out-dir DIR"),
 		textItem("have each tenant's administrators revoke the opaque tokens and secret IDs of keyless applications, "+
 			"which 'cryptoserve app rotate' cannot rotate", "cryptoserve app token list APP-ID"),
-		textItem("rotate the master key, which the node's HSM holds, along with all contexts and named keys",
-			"cryptoserve cluster rotate-master-key --rotate-keys"),
-		listItem("also rotate the master keys of these tenants", owners, "cryptoserve cluster rotate-master-key --tenant TENANT --rotate-keys"),
 		certified,
 		textItem("rotate the cluster CA, because the node could issue certificates that clients trust", "cryptoserve cluster rotate-ca"),
 		textItem("have each tenant's administrators review new users, applications and approval requests, because the "+
@@ -64,6 +70,12 @@ func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) 
 			"cryptoserve approval list"),
 		textItem("have each tenant's administrators review trusted issuers, their keys and workload bindings, "+
 			"which the node could have added and which 'cryptoserve app rotate' keeps", "cryptoserve issuer list"),
+		textItem("have each tenant's administrators replace stored secrets, KMIP keys, and imported and resident "+
+			"keys, which the rotation does not change", ""),
+		textItem("have applications rewrap their data, because the node's HSM can still decrypt the ciphertexts of "+
+			"earlier key versions", ""),
+		textItem("renew your off-site HSM copy, create and rehearse a backup, and only then delete the earlier "+
+			"backups, which the node's HSM can decrypt", "cryptoserve backup create"),
 		textItem("preserve the node's disk and audit log as evidence, and add a replacement node", "cryptoserve cluster invite"),
 	)
 	return p
