@@ -47,6 +47,11 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 				return
 			}
 			step, cancel := deadline.WithTimeout(ctx, rotationStepTimeout)
+			if n.hsmOps.Generation("") != rekeyed {
+				// Release 1.4.0 reported the disk as re-encrypted without these keys, so the next call may delete their
+				// master key.
+				_ = n.signer.ResealKeys(step) // rekeyStorage retries and reports a failure
+			}
 			n.engine.MasterKeys.ReconcileMasterKeys(step)
 			if !time.Now().Before(retryAt) { // report on every tick, in case the HSM lost and regained the master key
 				err := errors.Join(n.hsmOps.SaveGenerations(), n.engine.MasterKeys.ReportDiskSealed(step, rekeyed))
@@ -77,6 +82,7 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 }
 
 // rekeyStorage re-encrypts the node's stored state under a master key generation and reports completion to the cluster.
+// That report allows earlier generations to be retired, so every file that depends on one must be re-encrypted here.
 func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 	ctx, cancel := deadline.WithTimeout(ctx, rotationStepTimeout)
 	defer cancel()
@@ -98,6 +104,9 @@ func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 		return err
 	}
 	if err := n.cluster.Cover(ctx, generation, key); err != nil {
+		return err
+	}
+	if err := n.signer.ResealKeys(ctx); err != nil {
 		return err
 	}
 	return n.engine.MasterKeys.ReportDiskSealed(ctx, generation)

@@ -2,14 +2,9 @@ package auditing
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -56,6 +51,7 @@ type Signer struct {
 	dir               datadir.Dir
 	audit             *audit.Log
 	hsm               *hsm.Token
+	keys              *keyFile
 	cluster           func() *cluster.Node
 	peers             *peers.Service
 	external          []config.WitnessConfig
@@ -75,6 +71,10 @@ func NewSigner(c SignerConfig) *Signer {
 		clusterID: c.Identity.ClusterID, nodeID: c.Identity.NodeID, dir: c.Dir, audit: c.Audit, hsm: c.HSM,
 		cluster: c.Cluster, peers: c.Peers, external: c.Witnesses, log: c.Log, drill: c.Drill,
 		fetchErrors: rate.Sometimes{First: 1, Interval: time.Minute},
+		keys: &keyFile{
+			path: filepath.Join(c.Dir.Path(notaryDir), notaryKeysFile), hsm: c.HSM,
+			owner: derive.Owner{KeyID: c.Identity.NodeID, Algorithm: "Ed25519"},
+		},
 	}
 	peers.MethodCosign.Handle(c.Peers, s.handleCosign)
 	peers.MethodProve.Handle(c.Peers, s.handleProve)
@@ -96,35 +96,8 @@ const (
 	recordTimeout = 5 * time.Second
 )
 
-// notaryKeys loads the node's two Ed25519 keys, generating them on first use. The first key signs this node's audit
-// checkpoints, and the second cosigns those of other nodes.
-func (s *Signer) notaryKeys(ctx context.Context) (memory, cosigner ed25519.PrivateKey, err error) {
-	path := filepath.Join(s.dir.Path(notaryDir), notaryKeysFile)
-	of := derive.Owner{KeyID: s.nodeID, Algorithm: "Ed25519"}
-	sealed, err := os.ReadFile(path) // #nosec G304 -- in the data directory
-	if errors.Is(err, fs.ErrNotExist) {
-		seeds := make([]byte, 2*ed25519.SeedSize)
-		rand.Read(seeds)
-		defer clear(seeds)
-		if sealed, err = derive.Seal(ctx, s.hsm, of, seeds); err == nil {
-			err = atomicfile.Replace(path, sealed)
-		}
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	seeds, err := derive.Unseal(ctx, s.hsm, of, sealed)
-	if err != nil {
-		return nil, nil, fmt.Errorf("cannot decrypt %s; if you delete this file, the node generates new keys, which must "+
-			"be registered with external witnesses: %w", path, err)
-	}
-	defer seeds.Destroy()
-	b := seeds.Reveal()
-	if len(b) != 2*ed25519.SeedSize {
-		return nil, nil, fmt.Errorf("%s does not contain the two expected keys", path)
-	}
-	return ed25519.NewKeyFromSeed(b[:ed25519.SeedSize]), ed25519.NewKeyFromSeed(b[ed25519.SeedSize:]), nil
-}
+// ResealKeys re-encrypts the node's Ed25519 keys if they depend on a master key that could be retired.
+func (s *Signer) ResealKeys(ctx context.Context) error { return s.keys.reseal(ctx) }
 
 // Run signs the audit log and collects cosignatures until ctx is canceled.
 func (s *Signer) Run(ctx context.Context) {
@@ -150,7 +123,7 @@ func (s *Signer) runNotary(ctx context.Context) error {
 	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	memory, cosigner, err := s.notaryKeys(ctx)
+	memory, cosigner, err := s.keys.load(ctx)
 	if err != nil {
 		return err
 	}
