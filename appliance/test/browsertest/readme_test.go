@@ -39,7 +39,7 @@ type newcomer struct {
 }
 
 // TestREADME performs the README's demonstrations twice, with a browser that verifies certificates. Only the ports and
-// the home directory differ. The make targets that benchmark, test or package the product are only looked up.
+// the home directory differ. 'make test' is only looked up.
 func TestREADME(t *testing.T) {
 	n := newNewcomer(t)
 	n.findTargets()
@@ -50,7 +50,7 @@ func TestREADME(t *testing.T) {
 		n.takeTour()
 		n.restartCluster()
 		n.openProcedures()
-		n.runTableCommands()
+		n.runInlineCommands()
 		n.enablePorts()
 		n.requireHealthy()
 		n.sealAndUnseal()
@@ -59,7 +59,7 @@ func TestREADME(t *testing.T) {
 		node := n.startTarget("run")
 		n.openConsole(round == 0)
 		n.runQuickStart()
-		n.runTableCommands()
+		n.runInlineCommands()
 		n.requireHealthy()
 		n.must(node.Stop(syscall.SIGINT))
 	}
@@ -238,7 +238,7 @@ func (n *newcomer) openProcedures() {
 	}
 }
 
-func (n *newcomer) runTableCommands() {
+func (n *newcomer) runInlineCommands() {
 	n.requireOutput(n.quoted("`(bin/cryptoserve [^`]+)`"), `(?s)ML-KEM.*default +tenant_`)
 }
 

@@ -28,7 +28,7 @@ func freePorts(t testing.TB) int {
 	return port
 }
 
-// TestClusterTour runs the script from docs/start/tutorial.md on three nodes with separate HSMs. It covers decryption
+// TestClusterTour runs the script from the README on three nodes with separate HSMs. It covers decryption
 // on another node, leader failover without failed encryptions, and revocation while a node is paused.
 func TestClusterTour(t *testing.T) {
 	testenv.Slow(t)
