@@ -5,10 +5,9 @@ version: 1
 # This host. On the other hosts, these are the flags --name, --hsm and --backup-dir of 'cryptoserve join'.
 host:
   name: node-1.example.com              # the name at which clients and other nodes reach it
-  # softhsm creates a SoftHSM2 token. It is stored in files, so anyone who copies the disk has the keys. For an HSM, give
-  # its PKCS#11 module. The token must be initialized and empty; test it with 'cryptoserved hsm probe --config FILE'.
-  #   hsm: /opt/vendor/lib/libpkcs11.so
-  hsm: softhsm
+  # The HSM's PKCS#11 module. The token must be initialized and empty; test it with 'cryptoserved hsm probe --config FILE'.
+  # For a trial, write softhsm instead. SoftHSM2 stores its keys in files, so anyone who copies the disk has them.
+  hsm: /usr/safenet/lunaclient/lib/libCryptoki2_64.so
   # A mounted share. Without it, backups stay in the data directory.
   #   backup_dir: /mnt/backups
 
