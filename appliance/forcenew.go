@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/access/rbac"
@@ -38,10 +39,19 @@ func ForceNew(ctx context.Context, cfg config.Config, credentialFile string, out
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\n%sWrites that had "+
-		"not reached this node are lost. Destroy the data directories of the removed nodes before they start again.\n",
-		recovered.Index, strings.Join(recovered.Removed, ", "), effects)
+	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\n%s%s",
+		recovered.Index, strings.Join(recovered.Removed, ", "), effects, forceNewAdvice(cfg.Dir()))
 	return err
+}
+
+// forceNewAdvice returns the next steps after force-new. A node cannot tell whether it is the survivor of a lost cluster
+// or an isolated copy from a running one, so the advice covers both.
+func forceNewAdvice(dir datadir.Dir) string {
+	return "Writes that had not reached this node are lost.\n" +
+		"If this node replaces the cluster, move the removed nodes' data directories aside before those nodes start " +
+		"again. Keep the directories until you have recovered the lost writes.\n" +
+		"If this is an isolated copy and the cluster is still in use, leave its nodes unchanged, and delete " +
+		dir.Path(datadir.PromotionFile) + " before you start the copy. Otherwise the copy stops every node that it reaches.\n"
 }
 
 // forcedVersion is the cluster protocol version that a promotion and force-new need, and so finalize.

@@ -331,8 +331,9 @@ Writes that had not reached this node are lost, including new keys, grants and
 revocations. Data encrypted under a lost key version cannot be decrypted. Writes that were
 never acknowledged may take effect.
 
-Destroy the data directories of the other nodes before they can restart, or they will
-continue as the old cluster.`,
+If this node replaces the cluster, move the other nodes' data directories aside before
+those nodes can restart, or they will continue as the old cluster. To read data from an
+isolated copy of a node instead, see runbooks/failed-node.md in the manual.`,
 		Example: "  cryptoserved cluster force-new --config /etc/cryptoserve/config.yaml --credential /media/usb/force-new.credential",
 	}, func(c *cobra.Command, config config.Config) error {
 		if credential == "" {

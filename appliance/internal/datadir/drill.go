@@ -118,7 +118,7 @@ func (d Dir) DiscardDrill() error {
 // fork it, and no earlier promotion, which it would present to other nodes.
 func copiedToDrill(name string) bool {
 	switch name {
-	case promotionFile, PreviousClusterFile, AccessFile:
+	case PromotionFile, PreviousClusterFile, AccessFile:
 		return false
 	case standbyFile, CertificateFile, RequestFile:
 		return true

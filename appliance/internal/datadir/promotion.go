@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// promotionFile holds the Promotion with which this node last forced a new cluster.
-	promotionFile = "promotion.json"
+	// PromotionFile holds the Promotion with which this node last forced a new cluster.
+	PromotionFile = "promotion.json"
 	// supersessionFile holds the Supersession.
 	supersessionFile = "superseded.json"
 	// credentialHashFile caches the SHA-256 of the force-new credential from the replicated state, which a node that
@@ -39,11 +39,11 @@ type Supersession struct {
 }
 
 // WritePromotion records that this node is about to force a new cluster.
-func (d Dir) WritePromotion(p *Promotion) error { return d.writeIndented(promotionFile, p) }
+func (d Dir) WritePromotion(p *Promotion) error { return d.writeIndented(PromotionFile, p) }
 
 // ReadPromotion returns this node's latest promotion, or nil if none is recorded.
 func (d Dir) ReadPromotion() (*Promotion, error) {
-	raw, err := os.ReadFile(d.Path(promotionFile))
+	raw, err := os.ReadFile(d.Path(PromotionFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -166,10 +166,26 @@ func quorumLoss(s *site) *outcome {
 	o.symptom = s.awaitRejection()
 	s.stop(left)
 	s.placeholders["CREDENTIAL"] = credential
-	s.followRunbook("quorum-loss", left)
+	commands := runbookCommands(s.t, "quorum-loss")
+	s.follow(commands[:2], left)
+	s.checkForceNewAdvice()
+	s.follow(commands[2:], left)
 	s.awaitHealthy()
 	o.recoveryTime = time.Since(o.began)
 	return o
+}
+
+// checkForceNewAdvice checks that the output of force-new is also safe to follow on an isolated copy of a node.
+func (s *site) checkForceNewAdvice() {
+	s.t.Helper()
+	advice := regexp.MustCompile(`If this node replaces the cluster, .*\nIf this is an isolated copy.* delete (.*promotion\.json) `)
+	found := advice.FindStringSubmatch(s.output)
+	if found == nil {
+		s.t.Fatalf("force-new does not distinguish a survivor from a copy:\n%s", s.output)
+	}
+
+	_, err := os.Stat(found[1])
+	s.must(err)
 }
 
 // lockedOut recovers access after the last operator has lost their only session.
