@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cryptoserve/appliance/test/doctest"
 )
 
 // unpackaged rewrites commands for the installed package into their equivalents for a node that a drill runs itself.
@@ -20,41 +22,41 @@ var unpackaged = strings.NewReplacer("/etc/cryptoserve/config.yaml", "FILE",
 	"systemctl start cryptoserve", "cryptoserved serve --config FILE",
 	"systemctl enable --now cryptoserve", "cryptoserved serve --config FILE")
 
-// runbookCommands returns the lines of the block that a page of docs/runbooks begins with, without comments.
+// runbookCommands returns the commands of the main procedure of a page in docs/runbooks, without comments.
 func runbookCommands(t *testing.T, page string) []string {
 	t.Helper()
 	return sectionCommands(t, page, "")
 }
 
-// sectionCommands is like runbookCommands, but for the section with the given heading. An empty heading selects the top
-// of the page.
+// sectionCommands is like runbookCommands, but for the first procedure after the given heading. An empty heading
+// selects "Steps", or the top of a page that has no such section.
 func sectionCommands(t *testing.T, page, heading string) []string {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join("../../docs/runbooks", page+".md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := string(raw)
+
+	text := doctest.WithSoftHSM(string(raw))
 	if heading != "" {
-		_, text, _ = strings.Cut(text, "\n## "+heading+"\n")
+		_, text, _ = strings.Cut(text, "## "+heading+"\n")
+	} else if _, steps, ok := strings.Cut(text, "\n## Steps\n"); ok {
+		text = steps
 	}
+	procedures := doctest.Procedures(text)
+	if len(procedures) == 0 {
+		t.Fatalf("%s has no commands under %q", page, heading)
+	}
+
 	var list []string
-	for line := range strings.Lines(text) {
-		code, indented := strings.CutPrefix(strings.TrimRight(line, "\n"), "    ")
+	for line := range strings.Lines(procedures[0]) {
 		switch {
-		case strings.HasPrefix(line, "    #"): // who runs the commands
-		case strings.HasPrefix(line, "    mv /var/lib/cryptoserve/"): // prepare configures a new data directory instead
-		case indented:
-			code, _, _ = strings.Cut(code, "  #")
+		case strings.HasPrefix(line, "#"): // who runs the commands
+		case strings.HasPrefix(line, "mv /var/lib/cryptoserve/"): // prepare configures a new data directory instead
+		default:
+			code, _, _ := strings.Cut(line, "  #")
 			list = append(list, strings.Split(unpackaged.Replace(strings.TrimSpace(code)), "\n")...)
-		case len(list) > 0:
-			return list
-		case strings.TrimSpace(line) != "" && !strings.HasPrefix(line, "#"):
-			t.Fatalf("%s does not begin with what to type: %s", page, line)
 		}
-	}
-	if len(list) == 0 {
-		t.Fatalf("%s has no commands", page)
 	}
 	return list
 }

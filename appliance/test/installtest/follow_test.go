@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cryptoserve/appliance/test/doctest"
 )
 
 // scenario is one step in the life of a site.
@@ -36,9 +38,6 @@ func runScenarios(t *testing.T, scenarios []scenario) {
 	}
 }
 
-// actorPrefix starts the comment that says who runs the commands below it.
-const actorPrefix = "# As "
-
 // TestEveryRunbookIsFollowed requires each runbook to have a scenario, and commands that fit the package.
 func TestEveryRunbookIsFollowed(t *testing.T) {
 	files, err := os.ReadDir("../../docs/runbooks")
@@ -61,7 +60,7 @@ func TestEveryRunbookIsFollowed(t *testing.T) {
 			}
 		}
 		for _, block := range codeBlocks(t, page, "") {
-			if !strings.HasPrefix(block, actorPrefix) {
+			if !strings.HasPrefix(block, doctest.ActorPrefix) {
 				t.Errorf("%s does not say who runs:\n%s", page, block)
 			}
 		}
@@ -72,8 +71,8 @@ func TestEveryRunbookIsFollowed(t *testing.T) {
 func (s *site) turns(page, text string, placeholders ...string) (turns []string) {
 	s.t.Helper()
 	s.followed = append(s.followed, page)
-	for _, turn := range strings.Split(s.block(runbook(page), text, placeholders...), actorPrefix)[1:] {
-		turns = append(turns, actorPrefix+turn)
+	for _, turn := range strings.Split(s.block(runbook(page), text, placeholders...), doctest.ActorPrefix)[1:] {
+		turns = append(turns, doctest.ActorPrefix+turn)
 	}
 	return turns
 }
@@ -96,7 +95,7 @@ func (s *site) follow(m *host, page, text string, placeholders ...string) (out s
 // take runs a turn as the user that its comment names.
 func (s *site) take(m *host, turn string) string {
 	s.t.Helper()
-	actor, commands, _ := strings.Cut(strings.TrimPrefix(turn, actorPrefix), "\n")
+	actor, commands, _ := strings.Cut(strings.TrimPrefix(turn, doctest.ActorPrefix), "\n")
 	switch {
 	case strings.HasPrefix(actor, "root on "):
 		return m.run("cd; " + commands)

@@ -7,20 +7,22 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/appliance/test/doctest"
 )
 
-// pageText returns a page of the manual.
+// pageText returns a page of the manual, with SoftHSM2 in place of its example HSM.
 func pageText(t *testing.T, page string) string {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join("../../docs", page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(content)
+	return doctest.WithSoftHSM(string(content))
 }
 
-// codeBlocks returns the indented and fenced code blocks of a page of the manual. With a heading, it returns only those
-// of that section.
+// codeBlocks returns the code blocks of a page of the manual, except for text blocks, which usually show output. With a
+// heading, it returns only those of that section. In a runbook, the commands under one heading count as one block.
 func codeBlocks(t *testing.T, page, heading string) []string {
 	t.Helper()
 	text := pageText(t, page)
@@ -28,25 +30,15 @@ func codeBlocks(t *testing.T, page, heading string) []string {
 		_, text, _ = strings.Cut(text, "\n## "+heading+"\n")
 		text, _, _ = strings.Cut(text, "\n## ")
 	}
+	if strings.HasPrefix(page, "runbooks/") {
+		return doctest.Procedures(text)
+	}
+
 	var blocks []string
-	var fenceIndent string
-	fenced, indented := false, false
-	for line := range strings.Lines(text) {
-		before, _, isFence := strings.Cut(line, "```")
-		code, isIndented := strings.CutPrefix(line, "    ")
-		switch {
-		case isFence:
-			if fenced, fenceIndent = !fenced, before; fenced {
-				blocks = append(blocks, "")
-			}
-		case fenced:
-			blocks[len(blocks)-1] += strings.TrimPrefix(line, fenceIndent)
-		case isIndented && indented:
-			blocks[len(blocks)-1] += code
-		case isIndented:
-			blocks = append(blocks, code)
+	for _, block := range doctest.Blocks(text) {
+		if block.Language != "text" {
+			blocks = append(blocks, block.Code)
 		}
-		indented = isIndented
 	}
 	return blocks
 }
@@ -64,7 +56,14 @@ func manual(t *testing.T, heading string) string {
 // block returns the first code block of a page that contains text. Pairs of strings replace its placeholders.
 func (l *lab) block(page, text string, placeholders ...string) string {
 	l.t.Helper()
-	for _, block := range codeBlocks(l.t, page, "") {
+	blocks := codeBlocks(l.t, page, "")
+	for _, block := range doctest.Blocks(pageText(l.t, page)) {
+		if block.Language == "text" { // it may be a configuration file, but must not hide a command
+			blocks = append(blocks, block.Code)
+		}
+	}
+
+	for _, block := range blocks {
 		if strings.Contains(block, text) {
 			return strings.NewReplacer(placeholders...).Replace(block)
 		}
