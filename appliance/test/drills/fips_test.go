@@ -38,7 +38,7 @@ func enableFIPS(s *site) *outcome {
 	load := s.startLoad(hybrid, "general")
 	o := &outcome{began: time.Now(), served: true, symptom: "fips check: blocked"}
 
-	s.followRunbook(page, nil)
+	s.follow(section("Before you begin"), nil)
 	s.follow(section("1. Set the mode to preferred"), nil)
 	s.awaitHealthy()
 	logIn()
