@@ -68,7 +68,20 @@ func formatBudget(b *wire.GrantBudget) string {
 	if b == nil {
 		return "tenant default"
 	}
-	return groupDigits(strconv.FormatUint(b.Records, 10)) + " records, " + sizeCell(int64(min(b.Bytes, 1<<62))).Text + " per " + plural(int(b.Seconds), "second")
+
+	records := groupDigits(strconv.FormatUint(b.Records, 10)) + " records"
+	size := sizeCell(int64(min(b.Bytes, 1<<62))).Text
+	window := " per " + plural(int(b.Seconds), "second")
+	switch { // a limit of zero is not enforced
+	case b.Records == 0 && b.Bytes == 0:
+		return "no limit"
+	case b.Bytes == 0:
+		return records + window
+	case b.Records == 0:
+		return size + window
+	default:
+		return records + ", " + size + window
+	}
 }
 
 var grantOperation = &operation{

@@ -30,7 +30,7 @@ func settingsPage(v *request) (*page, error) {
 func tenantSettingFacts(s *wire.Settings) []fact {
 	budget := "no limit"
 	if b := s.DecryptBudget; b != nil {
-		budget = groupDigits(strconv.Itoa(int(b.Records))) + " records, " + sizeCell(int64(b.Bytes)).Text + " per " + plural(int(b.Seconds), "second")
+		budget = formatBudget(&wire.GrantBudget{Records: uint64(b.Records), Bytes: uint64(b.Bytes), Seconds: b.Seconds})
 	}
 	return []fact{
 		{"Rate limit per source address", text(formatRate(s.AddressRate))}, {"Rate limit per application or user", text(formatRate(s.SubjectRate))}, {"Rate limit per context", text(formatRate(s.ContextRate))},

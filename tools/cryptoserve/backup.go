@@ -139,9 +139,18 @@ func backupRunsView(list []wire.BackupRun) table {
 		if r.Scheduled {
 			by = "scheduled"
 		}
-		view = append(view, []any{r.At, r.Kind, r.State, by, r.Target, r.Backup, r.Node, fmt.Sprintf("%d ms", r.TookMS), r.Reason})
+		view = append(view, []any{r.At, r.Kind, runState(&r), by, r.Target, r.Backup, r.Node, fmt.Sprintf("%d ms", r.TookMS), r.Reason})
 	}
 	return view
+}
+
+// runState distinguishes the first approver's request for a restore from a failure. The API reports both as failed, so
+// only the reason differs.
+func runState(r *wire.BackupRun) string {
+	if strings.HasPrefix(r.Reason, "restoring a backup requires a second approver:") {
+		return "requested"
+	}
+	return r.State
 }
 
 func (a *app) backupRehearseCommand() *cobra.Command {
@@ -366,7 +375,8 @@ If no node is left to send the request to, use 'cryptoserved restore' instead.`,
 func (a *app) printRestored(report wire.BackupReport) error {
 	a.warnUnusableKeys(report.ExcludedKeys)
 	if report.SkippedFound > 0 {
-		a.note("warning: %d records or restrictions could not be restored; keep the backup", report.SkippedFound)
+		// SkippedFound counts the plan's entries, not records, and some entries describe a record that was restored.
+		a.note("warning: the result differs from the backup; review the report and keep the backup")
 	}
 	a.note("restore complete")
 	return a.printBackupReport(report)

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"io"
+	"strings"
 	"testing"
 
 	"cryptoserve/api/wire"
@@ -12,5 +14,32 @@ func TestBackupListShowsRehearsalFailureAsProblem(t *testing.T) {
 	row := backupsView([]wire.Backup{{ID: "b", RehearsalFailed: "the backup is damaged"}})[1]
 	if rehearsed, problem := row[len(row)-2], row[len(row)-1]; rehearsed != "failed" || problem != "the backup is damaged" {
 		t.Errorf("REHEARSED is %q and PROBLEM is %q", rehearsed, problem)
+	}
+}
+
+func TestBackupRunsShowRestoreRequest(t *testing.T) {
+	t.Parallel()
+	for reason, want := range map[string]string{
+		"restoring a backup requires a second approver: alice has requested it":        "requested",
+		"restoring a backup requires a second approver, but the other one was revoked": "failed",
+		"the backup is damaged": "failed",
+	} {
+		row := backupRunsView([]wire.BackupRun{{Kind: "restore", State: "failed", Reason: reason}})[1]
+		if state := row[2]; state != want {
+			t.Errorf("%s: STATE is %q, want %q", reason, state, want)
+		}
+	}
+}
+
+func TestRestoreWarningDoesNotCountEntriesAsRecords(t *testing.T) {
+	t.Parallel()
+	var notes strings.Builder
+	a := &app{stdout: io.Discard, stderr: &notes}
+	if err := a.printRestored(wire.BackupReport{SkippedFound: 7}); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := notes.String(); !strings.Contains(got, "keep the backup") || strings.Contains(got, "7") {
+		t.Errorf("got %q, want a warning without a count", got)
 	}
 }

@@ -21,11 +21,25 @@ func grantRows(p *wire.Application) (rows table) {
 			text += fmt.Sprintf(" (creates up to %d keys)", g.MaxKeys)
 		}
 		if b := g.Budget; b != nil {
-			text += fmt.Sprintf(" (%d records, %d bytes in %d s)", b.Records, b.Bytes, b.Seconds)
+			text += " (" + budgetText(b) + ")"
 		}
 		rows = append(rows, []any{"grant", text})
 	}
 	return rows
+}
+
+// budgetText describes a decryption budget. It omits a limit of zero, which is not enforced.
+func budgetText(b *wire.GrantBudget) string {
+	switch {
+	case b.Records == 0 && b.Bytes == 0:
+		return "no decryption limit"
+	case b.Bytes == 0:
+		return fmt.Sprintf("%d records in %d s", b.Records, b.Seconds)
+	case b.Records == 0:
+		return fmt.Sprintf("%d bytes in %d s", b.Bytes, b.Seconds)
+	default:
+		return fmt.Sprintf("%d records, %d bytes in %d s", b.Records, b.Bytes, b.Seconds)
+	}
 }
 
 // changeGrants applies edit to an application's grants. A concurrent update causes a conflict error.
