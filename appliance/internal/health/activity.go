@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +24,10 @@ type Activity struct {
 func (a *Activity) Watch(server *server.Server, hsmWork func() hsm.Work) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.totals = func() nodes.MinuteActivity { return sumCryptoTraffic(server.Traffic(), hsmWork()) }
+	a.totals = func() nodes.MinuteActivity {
+		traffic := append(server.Traffic(), kmipOperations(server.KMIPTraffic())...)
+		return sumCryptoTraffic(traffic, hsmWork())
+	}
 	a.sampled = a.totals()
 }
 
@@ -51,6 +55,12 @@ func (a *Activity) Sample(now time.Time) []nodes.MinuteActivity {
 		a.minutes = a.minutes[1:]
 	}
 	return append([]nodes.MinuteActivity(nil), a.minutes...)
+}
+
+// kmipOperations returns the traffic of all supported KMIP operations, because most KMIP clients fetch keys instead of
+// encrypting on the server. Like unmatched HTTP requests, unknown operations and rejected messages are omitted.
+func kmipOperations(traffic server.KMIPTraffic) []server.Traffic {
+	return slices.DeleteFunc(traffic.Operations, func(t server.Traffic) bool { return t.Operation == "other" })
 }
 
 // sumCryptoTraffic totals the cryptographic requests and the HSM calls.

@@ -17,3 +17,16 @@ func TestActivityCountsTransitRequests(t *testing.T) {
 		t.Errorf("got %d requests, want 3", got.Answered)
 	}
 }
+
+func TestActivityCountsKMIPOperations(t *testing.T) {
+	traffic := kmipOperations(server.KMIPTraffic{Operations: []server.Traffic{
+		{Operation: "Encrypt", Answered: 1},
+		{Operation: "Get", Answered: 2, Refused: map[string]uint64{"forbidden": 4}},
+		{Operation: "other", Refused: map[string]uint64{"forbidden": 8}},
+	}})
+
+	got := sumCryptoTraffic(traffic, hsm.Work{})
+	if got.Answered != 3 || got.Refused != 4 {
+		t.Errorf("got %d successes and %d errors, want 3 and 4", got.Answered, got.Refused)
+	}
+}
