@@ -45,6 +45,13 @@ func TestREADME(t *testing.T) {
 	n.findTargets()
 
 	for round := range 2 {
+		node := n.startTarget("run")
+		n.openConsole(round == 0)
+		n.runQuickStart()
+		n.runInlineCommands()
+		n.requireHealthy()
+		n.must(node.Stop(syscall.SIGINT))
+
 		cluster := n.startTarget("cluster")
 		n.openConsole(round == 0)
 		n.takeTour()
@@ -55,13 +62,6 @@ func TestREADME(t *testing.T) {
 		n.requireHealthy()
 		n.sealAndUnseal()
 		n.must(cluster.Stop(syscall.SIGINT))
-
-		node := n.startTarget("run")
-		n.openConsole(round == 0)
-		n.runQuickStart()
-		n.runInlineCommands()
-		n.requireHealthy()
-		n.must(node.Stop(syscall.SIGINT))
 	}
 
 	n.build()
