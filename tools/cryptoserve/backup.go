@@ -139,18 +139,9 @@ func backupRunsView(list []wire.BackupRun) table {
 		if r.Scheduled {
 			by = "scheduled"
 		}
-		view = append(view, []any{r.At, r.Kind, runState(&r), by, r.Target, r.Backup, r.Node, fmt.Sprintf("%d ms", r.TookMS), r.Reason})
+		view = append(view, []any{r.At, r.Kind, r.State, by, r.Target, r.Backup, r.Node, fmt.Sprintf("%d ms", r.TookMS), r.Reason})
 	}
 	return view
-}
-
-// runState distinguishes the first approver's request for a restore from a failure. The API reports both as failed, so
-// only the reason differs.
-func runState(r *wire.BackupRun) string {
-	if strings.HasPrefix(r.Reason, "restoring a backup requires a second approver:") {
-		return "requested"
-	}
-	return r.State
 }
 
 func (a *app) backupRehearseCommand() *cobra.Command {

@@ -17,20 +17,6 @@ func TestBackupListShowsRehearsalFailureAsProblem(t *testing.T) {
 	}
 }
 
-func TestBackupRunsShowRestoreRequest(t *testing.T) {
-	t.Parallel()
-	for reason, want := range map[string]string{
-		"restoring a backup requires a second approver: alice has requested it":        "requested",
-		"restoring a backup requires a second approver, but the other one was revoked": "failed",
-		"the backup is damaged": "failed",
-	} {
-		row := backupRunsView([]wire.BackupRun{{Kind: "restore", State: "failed", Reason: reason}})[1]
-		if state := row[2]; state != want {
-			t.Errorf("%s: STATE is %q, want %q", reason, state, want)
-		}
-	}
-}
-
 func TestRestoreWarningDoesNotCountEntriesAsRecords(t *testing.T) {
 	t.Parallel()
 	var notes strings.Builder
