@@ -59,9 +59,11 @@ type Console struct {
 	useSearches memcache.Cache[string, *useSearch]
 	// Semaphores that limit concurrent page requests.
 	userSlots, anonymousSlots chan struct{}
-	document                  atomic.Pointer[openapi.Document] // loaded on first use
-	pagesByUser               sync.Map                         // user ID -> *atomic.Int32 of requests in flight
-	manualFiles               sync.Map                         // file name and theme -> function that returns the body
+	// manualSearchSlot limits anonymous searches to one core. It is separate, so that they cannot keep users from signing in.
+	manualSearchSlot chan struct{}
+	document         atomic.Pointer[openapi.Document] // loaded on first use
+	pagesByUser      sync.Map                         // user ID -> *atomic.Int32 of requests in flight
+	manualFiles      sync.Map                         // file name and theme -> function that returns the body
 }
 
 // newConsole returns a Console without routes. timeout limits each API call; 0 selects the client's default.
@@ -69,6 +71,7 @@ func newConsole(api http.Handler, timeout time.Duration, log *slog.Logger) (*Con
 	c := &Console{
 		transport: localTransport{api}, log: log, origins: http.NewCrossOriginProtection(),
 		userSlots: make(chan struct{}, maxUserPages), anonymousSlots: make(chan struct{}, maxAnonymousPages),
+		manualSearchSlot: make(chan struct{}, 1),
 	}
 	var err error
 	c.api, err = client.New(client.Config{

@@ -17,11 +17,14 @@ import (
 // them, every edit of a page would recompile the node.
 var Manual fs.FS = embed.FS{}
 
+// maxManualQueryBytes bounds the query of a search that needs no session.
+const maxManualQueryBytes = 1024
+
 var manualTypes = map[string]string{".md": "text/html; charset=utf-8", ".png": "image/png"}
 
 // serveManual serves a file of the manual. It calls no API and needs no session, so it works in every node state.
 func (c *Console) serveManual(w http.ResponseWriter, r *http.Request) {
-	if wanted := strings.TrimSpace(r.FormValue("q")); wanted != "" {
+	if wanted := strings.TrimSpace(r.Form.Get("q")); wanted != "" {
 		c.serveManualSearch(w, r, wanted)
 		return
 	}
@@ -67,6 +70,33 @@ func (c *Console) manualFile(name, theme string) ([]byte, error) {
 
 // serveManualSearch serves the manual's part of the console's search, for readers who cannot sign in during an outage.
 func (c *Console) serveManualSearch(w http.ResponseWriter, r *http.Request, wanted string) {
+	if len(wanted) > maxManualQueryBytes {
+		c.renderMessage(c.newRequest(w, r), http.StatusBadRequest, "The search text is too long. Use fewer words.")
+		return
+	}
+
+	body, err := c.manualSearchPage(r, wanted)
+	if r.Context().Err() != nil { // the client has disconnected
+		return
+	}
+	if err != nil {
+		c.renderError(c.newRequest(w, r), err)
+		return
+	}
+
+	w.Header().Set("Content-Type", manualTypes[".md"])
+	_, _ = body.WriteTo(w) // the client may have disconnected
+}
+
+// manualSearchPage returns the page of results. The caller sends it afterward, so a slow browser does not hold the slot.
+func (c *Console) manualSearchPage(r *http.Request, wanted string) (*bytes.Buffer, error) {
+	select {
+	case c.manualSearchSlot <- struct{}{}:
+		defer func() { <-c.manualSearchSlot }()
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+
 	matches := searchManual(manualIndex(), wanted)
 	results := searchResults("Results", matches, len(matches), "")
 	if len(results) == 0 {
@@ -78,11 +108,5 @@ func (c *Console) serveManualSearch(w http.ResponseWriter, r *http.Request, want
 		page:   &page{Title: "Search the manual", Sections: results},
 		Manual: navigateManual("", nil), Search: wanted, Theme: themeOf(r), CurrentURL: r.URL.RequestURI(), Site: c.site,
 	})
-	if err != nil {
-		c.renderError(c.newRequest(w, r), err)
-		return
-	}
-
-	w.Header().Set("Content-Type", manualTypes[".md"])
-	_, _ = out.WriteTo(w) // the client may have disconnected
+	return &out, err
 }

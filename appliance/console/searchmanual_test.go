@@ -1,6 +1,10 @@
 package console
 
 import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -46,5 +50,23 @@ func TestManualSearchNeedsNoSessionOrAPI(t *testing.T) {
 		if !strings.Contains(body, want) || strings.Contains(body, "<unknown>") {
 			t.Errorf("%q: want %s and an escaped query in %s", query, want, body)
 		}
+	}
+}
+
+func TestManualSearchIsBounded(t *testing.T) {
+	c := manualConsole(t)
+
+	long := manual.Path + "?q=" + strings.Repeat("a", maxManualQueryBytes+1)
+	if got := getAnonymously(c, long).Code; got != http.StatusBadRequest {
+		t.Errorf("a long query got status %d, want 400", got)
+	}
+
+	c.manualSearchSlot <- struct{}{}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	r := httptest.NewRequestWithContext(ctx, http.MethodGet, manual.Path, http.NoBody)
+	if _, err := c.manualSearchPage(r, "disk"); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want a second search to wait until it is canceled", err)
 	}
 }
