@@ -96,7 +96,8 @@ func (c *Config) FromSetup() map[string]string {
 // FromFile describes the replicated keys that the node's file or environment sets or adds to. It gives only the names
 // of a list's entries, including those from the cluster, and no secret.
 func (c *Config) FromFile() map[string]string {
-	own, described := c.Own(), map[string]string{}
+	own := c.Own()
+	described := map[string]string{}
 	for _, k := range clustersettings.Keys {
 		addsEntries := k.List && own.inFile(k.Name) && own.field(k.Name).Len() > 0
 		if !addsEntries && !own.overrides(k.Name) {

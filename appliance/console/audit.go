@@ -48,7 +48,8 @@ func auditPage(v *request) (*page, error) {
 
 		result := resultCell(r)
 		if selection.pair && r.Result == resultStarted {
-			result.State, result.Note = "warn", "No outcome in this search"
+			result.State = "warn"
+			result.Note = "No outcome in this search"
 		}
 		t.Rows = append(t.Rows, append(row, result, text(r.Source)))
 	}

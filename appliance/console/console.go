@@ -117,7 +117,8 @@ func New(api http.Handler, site Site, scratch string, log *slog.Logger) (*Consol
 		return nil, err
 	}
 	c.packs = quota.NewPool(packSlots)
-	c.site, c.scratch = site, scratch
+	c.site = site
+	c.scratch = scratch
 	c.removePacks(scratch) // after a crash
 	c.mux = c.routes()
 	return c, nil

@@ -160,6 +160,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	if p.Sections, planDigest, err = a.planSections(v, target); err != nil {
 		return nil, err
 	}
+
 	if a.fields != nil {
 		if f.Fields, err = a.fields(v, target); err != nil {
 			return nil, err
@@ -171,13 +172,16 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 			Name: "confirm", Label: "To confirm, type “" + name + "”", Kind: textField, Required: true,
 		})
 	}
+
 	if submitted != nil {
 		f.Fields = withSubmitted(f.Fields, *submitted)
 		markInvalid(f.Fields, why)
 	}
+
 	f.Advanced = slices.DeleteFunc(slices.Clone(f.Fields), func(f field) bool { return !f.Advanced })
 	f.Fields = slices.DeleteFunc(slices.Clone(f.Fields), func(f field) bool { return f.Advanced })
 	f.AdvancedOpen = submitted != nil // an error may refer to one of its fields
+
 	if why == nil && a.warning != nil {
 		p.Alert = a.warning(v)
 	}
@@ -185,6 +189,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 		f.Danger = true
 		p.Alert = cmp.Or(p.Alert, &alert{Level: "bad", Lines: []string{deletionWarning}})
 	}
+
 	p.Sections = append(p.Sections, section{Form: f})
 	if command := a.commandLine(target); command != "" {
 		if a.flags != nil {

@@ -125,7 +125,8 @@ func (e *settingsEditor) addFields(form *settingsForm) {
 			continue
 		}
 
-		input, rank := e.field(f), f.Rank(variant)
+		input := e.field(f)
+		rank := f.Rank(variant)
 		input.Required = rank == settingsform.Required
 		byRank[rank] = append(byRank[rank], input)
 

@@ -148,7 +148,8 @@ func membersView(s wire.Cluster, all bool) table {
 		case n != nil:
 			var lease, applied any = "-", "-"
 			if n.Reachable {
-				lease, applied = leaseText(n.LeaseMS), n.Applied
+				lease = leaseText(n.LeaseMS)
+				applied = n.Applied
 			}
 
 			view = append(view, []any{
