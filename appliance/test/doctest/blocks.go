@@ -72,10 +72,13 @@ const exampleModule = `/usr/safenet/lunaclient/lib/libCryptoki2_64\.so`
 var (
 	moduleSection = regexp.MustCompile(`hsm: \{module: ` + exampleModule + `[^}\n]*\}`)
 	moduleValue   = regexp.MustCompile(`(hsm"?:? "?)` + exampleModule)
+	joinMethod    = regexp.MustCompile(`(--hsm ` + exampleModule + `.*) --method (?:shared|preloaded)`)
 )
 
-// WithSoftHSM replaces the manual's example HSM with SoftHSM2, so that a test can run a page's commands.
+// WithSoftHSM replaces the manual's example HSM with SoftHSM2, so that a test can run a page's commands. Each host
+// then has its own empty token, so joins use the default method.
 func WithSoftHSM(page string) string {
+	page = joinMethod.ReplaceAllString(page, "${1}")
 	page = moduleSection.ReplaceAllString(page, "hsm: {softhsm_dir: /var/lib/cryptoserve/token}")
 	return moduleValue.ReplaceAllString(page, "${1}softhsm")
 }

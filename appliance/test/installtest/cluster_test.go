@@ -69,7 +69,7 @@ func (s *site) replaceFirstNode() {
 func (s *site) correctUID(m *host) {
 	m.run("usermod --uid 901 cryptoserve")
 	code := invitationCode.FindString(s.alice("cryptoserve cluster invite"))
-	join := s.block(setupPage, "cryptoserve join CODE", "CODE", code, "node-2", m.name, sharedPartitionFlag, "")
+	join := s.block(setupPage, "cryptoserve join CODE", "CODE", code, "node-2", m.name)
 	out := m.run("exec 2>&1; if " + join + "then exit 1; fi")
 	m.run("systemctl stop cryptoserve; " + s.match(`(usermod .*? cryptoserve)`, out))
 }

@@ -92,7 +92,7 @@ func (s *site) failBack() {
 
 func (s *site) joinStandby(m *host) {
 	code := invitationCode.FindString(s.alice("cryptoserve cluster invite"))
-	join := s.line("operate/standby.md", "--standby", " --method preloaded", "", "CODE", code, "dr-1", m.name)
+	join := s.line("operate/standby.md", "--standby", "CODE", code, "dr-1", m.name)
 	s.join(m, join+"\n", s.block(setupPage, "cluster approve"))
 }
 

@@ -19,9 +19,6 @@ const (
 	drive = "--bind /media/usb"
 )
 
-// sharedPartitionFlag is the part of the manual's join command that hosts with their own SoftHSM2 token omit.
-const sharedPartitionFlag = " --method shared"
-
 // procedure runs the code blocks of a section of the manual, and counts what the operators type.
 type procedure struct {
 	*site
@@ -67,7 +64,7 @@ func (s *site) setUp() {
 	codes, printed := invitationCode.FindAllString(invited, -1), s.match(`(cryptoserve join .*\n)`, invited)
 	for i, m := range s.nodes[1:] {
 		join := strings.NewReplacer("NAME", m.fqdn(), "MODULE", "softhsm").Replace(printed)
-		documented := p.step("cryptoserve join CODE", "node-2", m.name, sharedPartitionFlag, "")
+		documented := p.step("cryptoserve join CODE", "node-2", m.name)
 		if join != documented {
 			s.t.Errorf("the invitation leads to %q, but the manual has %q", join, documented)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/appliance/test/doctest"
 	"cryptoserve/appliance/test/programs"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -53,8 +54,7 @@ func (m *threeHosts) shell(node int, user string, block ...string) *exec.Cmd {
 		"keys.example.com:8443", address(0), "keys.example.com", address(0), "ldap.example.com", "127.0.0.1:1",
 		"node-2.example.com", fmt.Sprintf("node-%d.invalid", node+1), "example.com", "invalid",
 		"0.0.0.0:5696\"}", "127.0.0.1:0\"}\n  metrics: {listen: \"127.0.0.1:0\"}", "/root", f.dir, "/mnt/backups", m.share,
-		"/usr/safenet/lunaclient/lib/libCryptoki2_64.so", "softhsm", " --method shared", "", // the page's variant for a trial
-	}, m.blanks...)...).Replace(strings.Join(block, "\n"))
+	}, m.blanks...)...).Replace(doctest.WithSoftHSM(strings.Join(block, "\n")))
 	c := exec.Command("sh", "-ec", script)
 	if c.Dir = f.dir; user != "root" {
 		c.Dir = first.dir + "/setup"
