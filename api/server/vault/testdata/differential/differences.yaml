@@ -6,7 +6,7 @@
 - difference: >-
     Private and symmetric keys cannot be exported: `export`, `byok-export`, `backup`, `exportable`,
     `allow_plaintext_backup`
-  reason: Keys never leave the appliance. Use [backups](../operate/backups.md)
+  reason: Transit keys never leave the appliance. Use [backups](../operate/backups.md)
   excluded: true
   requests:
     keys/exportable: 400 instead of 200
@@ -216,8 +216,8 @@
 
 - difference: >-
     An application cannot lower `min_decryption_version` below an administrator's or an import's minimum, re-create a
-    disabled key, or select a withdrawn or exhausted version. Native keys reject older versions, legacy hashes and other
-    salt lengths
+    disabled key, or select a withdrawn or exhausted version. Keys from `cryptoserve key create` do not encrypt or
+    sign with uncertified older versions, and reject legacy hashes and other salt lengths
   reason: Restrictions on a key hold on every API
 
 - difference: >-
