@@ -52,6 +52,9 @@ type hintError struct {
 func (e *hintError) Error() string { return e.err.Error() }
 func (e *hintError) Unwrap() error { return e.err }
 
+// errTooFewHealthy means that most voters are unhealthy. The node that reports it may still be serving requests.
+var errTooFewHealthy = errors.New("too few nodes are healthy, so requests may fail")
+
 // errNotReady means that the node is reachable but not serving requests.
 var errNotReady = errors.New("the node is not serving requests")
 
@@ -82,7 +85,8 @@ func exitCode(err error) int {
 		return exitError
 	case errors.As(err, &certificate):
 		return exitError // not exitNotReady: retrying cannot fix a certificate error
-	case errors.As(err, &connect), errors.Is(err, errNotReady), errors.Is(err, errUnhealthy), errors.Is(err, context.DeadlineExceeded):
+	case errors.As(err, &connect), errors.Is(err, errNotReady), errors.Is(err, errUnhealthy),
+		errors.Is(err, errTooFewHealthy), errors.Is(err, context.DeadlineExceeded):
 		return exitNotReady
 	case errors.Is(err, client.ErrNoToken):
 		return exitUsage
