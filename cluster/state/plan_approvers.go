@@ -67,6 +67,7 @@ func (p *planner) keepApproverCredentials(current, next, backup *entity.User) {
 	kept.Password = current.Password
 	kept.PasswordBy = current.PasswordBy
 	kept.Rekeyed = current.Rekeyed
+	kept.OwnSince = current.OwnSince
 	kept.Passkeys = slices.DeleteFunc(slices.Clone(next.Passkeys), func(k entity.Passkey) bool {
 		return current.Passkey(k.ID) == nil
 	})
@@ -91,11 +92,11 @@ func (p *planner) isOwnPasswordChange(current, backup *entity.User) bool {
 		return false
 	}
 
-	// A reset shows in Controls even after the next change. A second reset by the same user does not, but nobody can
-	// reset a user who stays an approver.
-	stayedApprover := there.Has(current.ID) && backup.Revision <= current.Revision
+	// A reset shows in Controls even after the next change, but a second reset by the same user does not. Only OwnSince
+	// rules that out, so a password from before protocol version 7 counts as reset again.
+	sawAllResets := backup.OwnSince != nil && p.cluster.sawChange(*backup.OwnSince)
 	return !slices.ContainsFunc(backup.Controls, func(c entity.Control) bool {
-		known := stayedApprover && slices.Contains(current.Controls, c)
+		known := sawAllResets && slices.Contains(current.Controls, c)
 		return !c.Made && !known
 	})
 }

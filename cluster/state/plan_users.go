@@ -131,6 +131,9 @@ func takeUser(p *planner, current, next, backup *entity.User) bool {
 		next.PasswordBy = current.PasswordBy
 		next.Rekeyed = current.Rekeyed
 	}
+	if next.Rekeyed != backup.Rekeyed { // the backup's value describes another password
+		next.OwnSince = nil
+	}
 
 	departs := next.Departed && !current.Departed
 	if departs && checkLastRoleHolder(p.txn, current).Refused != 0 {
@@ -166,12 +169,15 @@ func mergeUser(p *planner, current, backup *entity.User, o order) {
 			next.Password = backup.Password
 			next.PasswordBy = backup.PasswordBy
 			next.Rekeyed = backup.Rekeyed
+			next.OwnSince = backup.OwnSince
 		case rekeyed != diverged || current.Password == backup.Password:
 		case backup.Password == "" && !backup.Rekeyed.IsZero(): // the current one may have been set with the revoked one
 			next.Password = ""
 			next.PasswordBy = ""
 			next.Rekeyed = p.now
+			next.OwnSince = nil
 		default:
+			next.OwnSince = nil // the backup's password may have followed a reset
 			p.note(&p.plan.Skipped, tablesByName[tableUsers], current, "keeps the current password, although the backup "+
 				"has another that may be newer; reset it")
 		}

@@ -211,6 +211,13 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 		return accepted
 	}
 
+	if c.By != "" {
+		next.OwnSince = nil
+	} else if u.OwnSince == nil && since7(txn) {
+		previous := u.Rekeyed
+		next.OwnSince = &previous
+	}
+
 	next.Rekeyed = newStamp(txn)
 	put(txn, tableUsers, &next)
 
@@ -430,7 +437,10 @@ func addUser(txn *memdb.Txn, u *entity.User) command.Outcome {
 		return out
 	}
 
-	u.EndVouching() // a command cannot supply it
+	// A command cannot supply these.
+	u.EndVouching()
+	u.OwnSince = nil
+
 	put(txn, tableUsers, u)
 	return accepted
 }

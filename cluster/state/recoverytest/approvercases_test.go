@@ -19,10 +19,15 @@ type team struct {
 
 func playTeam(t *testing.T, play func(*team)) {
 	t.Helper()
+	playTeamAt(t, newestVersion, play)
+}
+
+func playTeamAt(t *testing.T, version uint32, play func(*team)) {
+	t.Helper()
 	w := newWorld(1, &tally{accepted: map[reflect.Type]int{}})
 	failure := w.report(func() {
 		c := &team{scenario: &scenario{world: w}}
-		c.site = c.start(newestVersion)
+		c.site = c.start(version)
 		for _, name := range []string{"ann", "bob", "cyd"} {
 			c.hire(c.tenant, name)
 		}
@@ -140,6 +145,81 @@ func TestLostRevocationOfApproverWins(t *testing.T) {
 				c.restore(fork, c.snapshot(c.site), true, false)
 				c.wantApprovers(fork, "ann")
 			})
+		})
+	}
+}
+
+// resetAgain has ann reset bob, who is an approver before and afterward and ends with a password of his own.
+func (c *team) resetAgain() {
+	removal := entity.ApproverChange{Remove: []string{"bob"}}
+	for _, by := range []string{"ann", "cyd"} {
+		c.mustSubmit(c.site, command.ChangeApprovers{Change: removal, By: by, At: c.now})
+	}
+	c.wantApprovers(c.site, "ann", "cyd")
+
+	c.setPassword("bob", "ann")
+	c.setPassword("bob", "")
+	c.record(c.site, "ann", "bob")
+	c.record(c.site, "cyd", "bob")
+	c.wantApprovers(c.site, "ann", "bob", "cyd")
+}
+
+func TestLostSecondResetOfApproverWins(t *testing.T) {
+	for name, test := range map[string]struct {
+		version uint32
+		lose    func(c *team, fork *site)
+	}{
+		"newest version": {newestVersion, func(c *team, _ *site) { c.resetAgain() }},
+		"version 6":      {6, func(c *team, _ *site) { c.resetAgain() }},
+		"before an upgrade": {6, func(c *team, fork *site) {
+			c.resetAgain()
+			c.finalize(c.site)
+			c.finalize(fork)
+			c.setPassword("bob", "")
+		}},
+		"both changed": {newestVersion, func(c *team, fork *site) {
+			c.resetAgain()
+			c.mustSubmit(fork, command.SetUserStatus{Tenant: c.tenant, User: "bob", Status: entity.Enabled})
+		}},
+		"through a third site": {newestVersion, func(c *team, _ *site) {
+			third := c.promote(c.site, false)
+			c.resetAgain()
+			c.mustSubmit(third, command.SetPassword{Tenant: c.tenant, User: "bob", Password: "own"})
+			c.merge(third, c.site)
+			c.site = third
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playTeamAt(t, test.version, func(c *team) {
+				c.setPassword("bob", "ann")
+				c.setPassword("bob", "")
+				c.record(c.site, "", "ann", "bob", "cyd")
+				fork := c.promote(c.site, false)
+				test.lose(c, fork)
+
+				c.merge(fork, c.site)
+				c.wantApprovers(fork, "ann", "cyd")
+				if got, want := fork.view().User("bob").Password, c.site.view().User("bob").Password; got != want {
+					c.failf("bob's password is %q, want %q", got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestApproverResetBeforeUpgradeSurvivesOwnLostChanges(t *testing.T) {
+	for _, version := range []uint32{4, 6} {
+		playTeamAt(t, version, func(c *team) {
+			c.setPassword("bob", "ann")
+			c.finalize(c.site)
+			c.record(c.site, "", "ann", "bob")
+			fork := c.promote(c.site, false)
+
+			c.setPassword("bob", "")
+			c.setPassword("bob", "")
+
+			c.merge(fork, c.site)
+			c.wantApprovers(fork, "ann", "bob")
 		})
 	}
 }

@@ -181,11 +181,8 @@ func (r *restoration) allowKeptPassword(u *entity.User, knew knowledge, event in
 		return
 	}
 
-	// A reset leaves no trace if the same user has reset the account before, and its holder has since chosen a
-	// password and been recorded again.
-	isNewReset := func(c entity.Control) bool { return !c.Made && !slices.Contains(u.Controls, c) }
-	untraceable := r.backup.facts.Cluster().Approvers.Has(u.ID) && !slices.ContainsFunc(then.Controls, isNewReset)
-	if r.anyLost(r.accounts.resets[u.ID], knew) && !untraceable {
+	isLost := func(reset int) bool { return r.backup.maybe.has(reset) && !knew.sure.has(reset) }
+	if slices.ContainsFunc(r.accounts.resets[u.ID], isLost) {
 		return
 	}
 

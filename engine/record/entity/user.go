@@ -80,6 +80,9 @@ type User struct {
 	// Rekeyed is the latest change of the password, and Contained the latest incident response for this user.
 	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`
+	// OwnSince is an earlier value of Rekeyed, which may be zero, after which no other user has reset the password. It is
+	// nil if the latest change may have been a reset.
+	OwnSince *stamp.Stamp `cbor:"42,keyasint,omitempty" since:"7"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
