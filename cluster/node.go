@@ -75,7 +75,7 @@ type Node struct {
 	divergedAt  atomic.Uint64 // see DigestStatus.DivergedAt
 	rebuilding  bool          // this is the first start after Rebuild
 
-	appliedBefore uint64 // last log index that the node applied in its previous run
+	appliedBefore uint64 // highest log index that the node applied in its earlier runs
 	lag           lagTracker
 
 	// solo is set while this node is the only member apart from standbys. The node then has an unlimited lease and

@@ -49,6 +49,7 @@ func rollbackScenario(t *testing.T, forgetful bool) (g *testCluster, remembers, 
 			forgot = n
 		}
 	}
+	truncateLog(t, remembers) // its restart then loads a snapshot from before the write
 	gone := away.lastPosition().Index
 	g.crash(away)
 	eventually(t, "the others have gone on for a while", func() bool {

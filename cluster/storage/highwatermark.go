@@ -35,7 +35,7 @@ type highWaterMark struct {
 // These two files each store a log index in the format of highWaterMark, but they are only hints. A missing or damaged
 // file is treated as index 0, and a power failure may leave an older index in it.
 const (
-	// appliedFile holds the last applied index. Entries up to it are committed, so no leader may truncate them.
+	// appliedFile holds the highest applied index. Entries up to it are committed, so no leader may truncate them.
 	appliedFile = "applied"
 	// externalMarkFile holds the last log index and is stored outside the Raft directory. If the log ends before that
 	// index, the directory was rolled back to an older copy.

@@ -34,7 +34,7 @@ type logStore struct {
 	// nil once they are applied.
 	startupCache atomic.Pointer[entryRun]
 
-	applied            atomic.Uint64  // last applied index
+	applied            atomic.Uint64  // highest applied index
 	externalMark       *highWaterMark // last log index, stored outside the directory; may be nil
 	externalMarkAtOpen uint64         // value of externalMark at Open; appends never lower it
 }
@@ -214,13 +214,8 @@ func (s *logStore) DeleteRange(lowest, highest uint64) (err error) {
 	if err != nil {
 		return err
 	}
-	if applied := s.applied.Load(); highest >= last && lowest <= applied {
-		err := fmt.Errorf("%w: the leader tried to truncate the log from entry %d, but this node has applied up "+
-			"to entry %d", ErrLogConflict, lowest, applied)
-		if s.onLogConflict != nil {
-			s.onLogConflict(err)
-		}
-		return err
+	if highest >= last && lowest <= s.applied.Load() {
+		return s.conflict(fmt.Sprintf("tried to truncate the log from entry %d", lowest))
 	}
 	return s.drop(lowest, highest, last)
 }

@@ -32,7 +32,7 @@ type snapshotStore struct {
 	files        *raft.FileSnapshotStore
 	dir          string
 	keys         *Keys
-	beforeCreate func() error // called before each snapshot; may be nil
+	beforeCreate func(index, term uint64) error // called before each snapshot; may be nil
 
 	mu  sync.Mutex
 	err error // last error from Open, which Raft discards
@@ -158,7 +158,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	configurationIndex uint64, trans raft.Transport,
 ) (raft.SnapshotSink, error) {
 	if s.beforeCreate != nil {
-		if err := s.beforeCreate(); err != nil {
+		if err := s.beforeCreate(index, term); err != nil {
 			return nil, err
 		}
 	}

@@ -132,7 +132,12 @@ func Open(cfg Config) (_ *Store, err error) {
 		store: s.scrubber.wrapLog(s.bolt), stable: &stableStore{store: stable, keys: cfg.Keys}, mark: s.mark, keys: cfg.Keys,
 		path: filepath.Join(cfg.Dir, walFile),
 	}
-	s.snaps.beforeCreate = s.wal.flushAndMark
+	s.snaps.beforeCreate = func(index, term uint64) error {
+		if err := s.checkSnapshot(index, term); err != nil {
+			return err
+		}
+		return s.wal.flushAndMark()
+	}
 	walErr := s.wal.replay()
 	var logs raft.LogStore = s.wal
 	if cfg.Wrap != nil {
@@ -159,39 +164,29 @@ func Open(cfg Config) (_ *Store, err error) {
 // openOptionalMarks opens the two index files that serve as hints: appliedFile, which detects a leader that truncates
 // committed entries, and externalMarkFile, which detects a rollback of the directory.
 func (s *Store) openOptionalMarks(cfg Config) error {
-	var applied, reached uint64
-	var err error
-	if s.applied, applied, err = openOptionalMark(cfg.Dir, appliedFile, cfg.Keys); err != nil {
+	end, err := s.LastPosition()
+	if err != nil {
 		return err
 	}
-	s.logs.applied.Store(applied)
+	if err := s.openApplied(cfg, end.Index); err != nil {
+		return err
+	}
 	if cfg.ExternalMarkDir == "" {
 		return nil
 	}
+
+	var reached uint64
 	if s.externalMark, reached, err = openOptionalMark(cfg.ExternalMarkDir, externalMarkFile, cfg.Keys); err != nil {
 		return err
 	}
-	end, err := s.LastPosition()
 	s.rolledBack = end.Index < reached
 	s.logs.externalMark, s.logs.externalMarkAtOpen = s.externalMark, reached
-	return err
+	return nil
 }
 
 // RolledBack reports whether the directory is known to have been rolled back to an older copy. A false result proves
 // nothing, because the evidence in Config.ExternalMarkDir may have been rolled back too.
 func (s *Store) RolledBack() bool { return s.rolledBack }
-
-// Applied returns the last index that SetApplied recorded, in this run or an earlier one.
-func (s *Store) Applied() uint64 { return s.logs.applied.Load() }
-
-// SetApplied records the last applied index. Entries up to it are never truncated from the end of the log.
-func (s *Store) SetApplied(index uint64) {
-	s.logs.applied.Store(index)
-	if cache := s.logs.startupCache.Load(); cache != nil && cache.get(index+1) == nil {
-		s.logs.startupCache.Store(nil)
-	}
-	_ = s.applied.set(index) // best effort; the next call updates it
-}
 
 // LastPosition returns the position of the last entry in the log or the latest snapshot.
 func (s *Store) LastPosition() (rollback.Position, error) {
