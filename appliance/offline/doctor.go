@@ -132,8 +132,8 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 	}
 	state, err := fetchState(ctx, c, id, ca)
 	if err != nil {
-		d.fail("node", "running but not responding: "+err.Error(),
-			"Check the node's log. During startup it waits for its HSM and for the other nodes.")
+		d.fail("node", "has not finished starting, or has stopped responding: "+err.Error(),
+			"Check the node's log. Startup waits for the HSM and the other nodes. 'cryptoserved hsm probe' tests its HSM.")
 		return
 	}
 	d.pass("node", id.NodeID+" is running version "+state.Version)

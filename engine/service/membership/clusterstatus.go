@@ -159,7 +159,7 @@ func (s *Service) statusOf(ctx context.Context, view usecase.View) (*ClusterStat
 		}
 		status.Members = append(status.Members, info)
 	}
-	var unhealthy, nonVoters []string
+	var unhealthy, unreachable, nonVoters []string
 	for i := range now {
 		n := &now[i]
 		if n.Leader && (leads < 0 || n.Term > now[leads].Term) { // a deposed leader may still claim leadership
@@ -177,9 +177,15 @@ func (s *Service) statusOf(ctx context.Context, view usecase.View) (*ClusterStat
 		default:
 			unhealthy = append(unhealthy, name)
 		}
+		if !n.Reachable {
+			unreachable = append(unreachable, name)
+		}
 		status.Quorum.Voters++
 	}
 	status.Quorum.Majority = status.Quorum.Voters/2 + 1
+	if reachable := status.Quorum.Voters - len(unreachable); reachable < status.Quorum.Majority {
+		unhealthy = unreachable // the survivors cannot be healthy until these return
+	}
 	status.FaultTolerance = describeFaultTolerance(status.Quorum, unhealthy)
 	status.Upgrade, status.Backups = s.Upgrade(), s.backups.BackupSummary()
 	if status.Upgrade != nil {
