@@ -125,7 +125,8 @@ func requireConsolePages(t *testing.T, b *browser) {
 		if strings.HasPrefix(kind, "/console/audit/") { // every audit record has its own page
 			kind = "/console/audit/"
 		}
-		if seen[kind] || strings.Contains(path, "/assets/") {
+		manualPage := strings.HasPrefix(kind, "/console/manual/") && kind != "/console/manual/" // may quote the warning
+		if seen[kind] || manualPage || strings.Contains(path, "/assets/") {
 			continue
 		}
 		seen[kind] = true
