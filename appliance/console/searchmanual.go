@@ -86,7 +86,7 @@ func searchManual(pages [][]indexedSection, wanted string) []cell {
 		words = []string{phrase}
 	}
 
-	var ranked [noManualMatch][]cell
+	ranked := map[int][]cell{}
 	for _, sections := range pages {
 		best, bestRank := 0, noManualMatch
 		for i := range sections {
@@ -99,5 +99,10 @@ func searchManual(pages [][]indexedSection, wanted string) []cell {
 			ranked[bestRank] = append(ranked[bestRank], sections[best].result)
 		}
 	}
-	return slices.Concat(ranked[:]...)
+
+	var results []cell
+	for rank := range noManualMatch {
+		results = append(results, ranked[rank]...)
+	}
+	return results
 }
