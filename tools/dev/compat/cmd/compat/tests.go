@@ -23,7 +23,7 @@ type event struct{ Action, Package, Test, Output string }
 
 // tests runs the compatibility tests and returns their reports and failures.
 func tests(ctx context.Context) (lines []compat.Line, failures []string, err error) {
-	args := []string{"-tags", "compat", "-count=1", "-timeout=30m", "-json", "-run", "^TestCompat"}
+	args := []string{"-tags", "compat", "-count=1", "-timeout=1h", "-json", "-run", "^TestCompat"}
 	c := exec.CommandContext(ctx, "tools/dev/gotest.sh", append(args, packages...)...) // #nosec G204 -- constant arguments
 	c.Stderr = os.Stderr
 	out, err := c.StdoutPipe()
