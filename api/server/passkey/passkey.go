@@ -77,7 +77,6 @@ type ceremonyState struct {
 }
 
 func (p *RelyingParty) begin(options any, ceremony ceremonyState) (Ceremony, error) {
-	ceremony.IssuedAt = p.now().UnixMilli()
 	state, err := ticket.Seal(p.key, ticketPurpose, ceremony)
 	if err != nil {
 		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
@@ -138,7 +137,7 @@ func (p *RelyingParty) BeginRegistration(owner users.PasskeyOwner, session [32]b
 	if err != nil {
 		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
 	}
-	ceremony := ceremonyState{Challenge: challenge.String(), User: owner.User.ID, Session: session}
+	ceremony := ceremonyState{Challenge: challenge.String(), User: owner.User.ID, Session: session, IssuedAt: p.now().UnixMilli()}
 	for _, name := range owner.Algorithms {
 		if id := int(coseAlgorithms[name]); !slices.Contains(ceremony.COSE, id) {
 			ceremony.COSE = append(ceremony.COSE, id)
@@ -220,14 +219,12 @@ func algorithmOf(key []byte) (algs.Name, error) {
 
 // BeginAuthentication starts a passkey sign-in for u, or for any user if u is nil.
 func (p *RelyingParty) BeginAuthentication(u *entity.User) (Ceremony, error) {
-	challenge, err := protocol.CreateChallenge()
-	if err != nil {
-		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
-	}
+	issuedAt := p.now().UnixMilli()
+	challenge := newLoginChallenge(issuedAt)
 	options := protocol.PublicKeyCredentialRequestOptions{
 		Challenge: challenge, Timeout: int(Lifetime.Milliseconds()), RelyingPartyID: p.id, UserVerification: protocol.VerificationRequired,
 	}
-	ceremony := ceremonyState{Challenge: challenge.String()}
+	ceremony := ceremonyState{Challenge: challenge.String(), IssuedAt: issuedAt}
 	if u != nil {
 		ceremony.User, options.AllowedCredentials = u.ID, p.descriptors(u)
 	}
@@ -244,14 +241,21 @@ func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*use
 	if len(ceremony.COSE) > 0 {
 		return nil, denied(CauseState)
 	}
+
+	undated, err := ceremony.checkLoginChallenge()
+	if err != nil {
+		return nil, err
+	}
+
 	parsed, err := protocol.ParseCredentialRequestResponseBytes(response)
 	if err != nil {
 		return nil, denied(CauseResponse)
 	}
 	proof := &users.PasskeyProof{
 		User: string(parsed.Response.UserHandle), Credential: parsed.RawID, Challenge: sha256.Sum256([]byte(ceremony.Challenge)), RequiredUser: ceremony.User,
-		Synced: parsed.Response.AuthenticatorData.Flags.HasBackupEligible(),
-		Verify: func(k *entity.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
+		Synced:  parsed.Response.AuthenticatorData.Flags.HasBackupEligible(),
+		Undated: undated,
+		Verify:  func(k *entity.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
 	}
 	if proof.User == "" { // the user handle is optional when the ceremony lists allowed credentials
 		proof.User = ceremony.User

@@ -201,6 +201,9 @@ type PasskeyProof struct {
 	User       string // the user ID stored in the passkey
 	Credential []byte
 	Challenge  [32]byte // SHA-256 hash of the challenge
+	// Undated means that the challenge lacks its issue time, so the response could be of any age. Release 1.4.0 issues
+	// such challenges, and they are accepted until cluster protocol version 7 is finalized.
+	Undated bool
 	// RequiredUser, if set, is the ID of the only user whose passkey is accepted.
 	RequiredUser string
 	// Synced is the response's backup eligibility flag. It is authentic only if Verify succeeds.
@@ -324,10 +327,12 @@ func (s *Service) checkPasskey(u *entity.User, in *PasskeyProof) (*entity.Passke
 		return nil, 0, signInDenied(causeAlgorithm)
 	}
 	counter, err := in.Verify(k)
-	switch { // the state machine repeats the replay and counter checks
+	switch { // the state machine repeats HasSigned and Cloned
 	case err != nil:
 		return nil, 0, signInDenied(fault.CauseOf(err))
 	case k.HasSigned(in.Challenge):
+		return nil, 0, signInDenied(causeReplay)
+	case in.Undated && s.store.View().Cluster().Since7():
 		return nil, 0, signInDenied(causeReplay)
 	case k.Cloned(counter):
 		return nil, 0, signInDenied(causeCounter)
