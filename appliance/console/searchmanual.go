@@ -88,10 +88,12 @@ func searchManual(pages [][]indexedSection, wanted string) []cell {
 
 	ranked := map[int][]cell{}
 	for _, sections := range pages {
-		best, bestRank := 0, noManualMatch
+		best := 0
+		bestRank := noManualMatch
 		for i := range sections {
 			if rank := sections[i].rank(phrase, words); rank < bestRank {
-				best, bestRank = i, rank
+				best = i
+				bestRank = rank
 			}
 		}
 

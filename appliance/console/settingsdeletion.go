@@ -19,7 +19,8 @@ func deletesData(c wire.SettingChange) bool {
 		return false
 	}
 
-	before, after := retentionPeriod(c.Before), retentionPeriod(c.After)
+	before := retentionPeriod(c.Before)
+	after := retentionPeriod(c.After)
 	shorter := after > 0 && (before == 0 || after < before)
 	return shorter || c.After == ""
 }

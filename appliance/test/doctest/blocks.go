@@ -27,7 +27,8 @@ func Blocks(page string) (blocks []Block) {
 		case isFence && inFence:
 			inFence = false
 		case isFence:
-			inFence, fenceIndent = true, indent
+			inFence = true
+			fenceIndent = indent
 			blocks = append(blocks, Block{Section: section, Language: strings.TrimSpace(language)})
 		case inFence:
 			blocks[len(blocks)-1].Code += strings.TrimPrefix(line, fenceIndent)
@@ -46,13 +47,15 @@ func Blocks(page string) (blocks []Block) {
 // Procedures returns a runbook's commands, as one script for each heading that has any. It leaves out output (text
 // blocks), optional commands (bash blocks) and a comment that repeats who runs the commands.
 func Procedures(page string) (scripts []string) {
-	section, actor := -1, ""
+	section := -1
+	actor := ""
 	for _, block := range Blocks(page) {
 		if block.Language != "sh" && block.Language != "" {
 			continue
 		}
 		if block.Section != section {
-			section, actor = block.Section, ""
+			section = block.Section
+			actor = ""
 			scripts = append(scripts, "")
 		}
 
