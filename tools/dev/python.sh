@@ -43,6 +43,18 @@ cmp ../../LICENSE "$(find "$work/wheel" -name LICENSE)"
 $python -m venv --without-pip --system-site-packages "$work/venv"
 "$work/venv/bin/python" -m pip install --quiet --no-index --no-deps "$work"/*.whl
 
+# A quick run divides the modules between the environments. Only those that depend most on a library's version run in both.
+debian_flags=() conda_flags=()
+if [ -n "${TEST_QUICK:-}" ] && command -v micromamba >/dev/null; then
+	for module in tests/test_*.py; do
+		case ${module#tests/test_} in
+		columns.py | fields.py | *_guard.py) ;;
+		alembic_* | column_* | row_* | go_row_keys.py | offline_rows.py) debian_flags+=("--ignore=$module") ;;
+		*) conda_flags+=("--ignore=$module") ;;
+		esac
+	done
+fi
+
 # The tests mostly wait, so run both environments concurrently.
 conda_tests() {
 	if ! command -v micromamba >/dev/null; then
@@ -53,13 +65,11 @@ conda_tests() {
 	micromamba create --quiet --yes --prefix "$work/conda" --override-channels --channel conda-forge \
 		python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx pip pytest pyyaml alembic greenlet psycopg gevent gunicorn
 	"$work/conda/bin/python" -m pip install --quiet --no-index --no-deps --root-user-action ignore "$work"/*.whl
-	# These modules compare the SDK with the Go programs and the API document, which a quick run does only once.
-	[ -z "${TEST_QUICK:-}" ] || set -- --ignore=tests/test_{calls,forms,hints}.py "$@"
 	TMPDIR=$scratch "$work/conda/bin/python" -m pytest -p no:cacheprovider "$@"
 }
-conda_tests "${@:2}" >"$work/conda.log" 2>&1 &
+conda_tests "${conda_flags[@]}" "${@:2}" >"$work/conda.log" 2>&1 &
 status=0
-TMPDIR=$scratch "$work/venv/bin/python" -m pytest -p no:cacheprovider "${@:2}" || status=$?
+TMPDIR=$scratch "$work/venv/bin/python" -m pytest -p no:cacheprovider "${debian_flags[@]}" "${@:2}" || status=$?
 wait $! || status=$?
 cat "$work/conda.log"
 exit "$status"
