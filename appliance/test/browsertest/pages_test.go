@@ -9,9 +9,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // violation is an accessibility violation.
@@ -157,8 +160,12 @@ func capturePage(b *browser, axe, name, path string) {
 // inspectPage is like capturePage, for the page that is open.
 func inspectPage(b *browser, axe, name, path string) {
 	b.t.Helper()
-	b.do("load axe", chromedp.Evaluate[chromedp.Void](axe+";undefined"))
 	act := strings.HasPrefix(name, "do-")
+	themes := axeThemes(b, act)
+	if len(themes) > 0 {
+		b.do("load axe", chromedp.Evaluate[chromedp.Void](axe+";undefined"))
+	}
+
 	for _, colours := range []string{"light", "dark"} {
 		if *pictures != "" {
 			for _, at := range []screen{phone, desk} {
@@ -170,12 +177,15 @@ func inspectPage(b *browser, axe, name, path string) {
 			if act && colours == "light" && at == smallPhone {
 				continue
 			}
+			if colours == "dark" && at == desk { // both themes have the same layout
+				continue
+			}
 			b.setScreen(at, colours)
 			if outside, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]string](fmt.Sprintf(wide, at.width))); err != nil || len(outside) > 0 {
 				b.t.Errorf("%s is wider than a %s: %v %v", path, at.name, err, outside)
 			}
 		}
-		if act && colours == "dark" {
+		if !slices.Contains(themes, colours) {
 			continue
 		}
 		findings, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]violation](fmt.Sprintf(checkAccessibility, axeRules[colours]), chromedp.EvalAwaitPromise))
@@ -187,6 +197,35 @@ func inspectPage(b *browser, axe, name, path string) {
 		}
 	}
 	b.setScreen(desk, "light")
+}
+
+// The kinds of elements that axe has checked on operation pages, and in the dark theme.
+var operationElements, darkElements sync.Map
+
+// axeThemes returns the themes in which axe checks the open page. Operation pages share a template and all pages share
+// their colors, so a quick run checks an operation page or the dark theme only if the page has a new kind of element.
+func axeThemes(b *browser, operation bool) []string {
+	b.t.Helper()
+	themes, checked := []string{"light", "dark"}, &darkElements
+	if operation {
+		themes, checked = []string{"light"}, &operationElements
+	}
+
+	if testenv.Quick() && !recordElements(b, checked) {
+		return themes[:len(themes)-1]
+	}
+	return themes
+}
+
+// recordElements adds the open page's kinds of elements to seen, and reports whether any was new.
+func recordElements(b *browser, seen *sync.Map) (added bool) {
+	b.t.Helper()
+	for _, kind := range b.each("body *", `[e.tagName, e.getAttribute("class"), e.getAttribute("type")]`) {
+		if _, known := seen.LoadOrStore(kind, true); !known {
+			added = true
+		}
+	}
+	return added
 }
 
 // saveScreenshot saves a screenshot if -pictures is set.
