@@ -12,6 +12,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 packages=$("${GO:-go}" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}' ./...)
 if [ -n "${TEST_QUICK:-}" ]; then
 	packages=$(grep -E '^cryptoserve/((cluster|hsm|api/(client|sdk)|engine/(access|audit|material|sys|usecase))[/ ]|api/server )' <<<"$packages")
+	# Nearly all tests of the rules use one goroutine. Those of cluster and api/server use the state concurrently.
+	packages=$(grep -vE '^cryptoserve/cluster/state(/recoverytest)? ' <<<"$packages")
 fi
 while read -r package dir; do
 	if grep -qE '(^|[{;])\s*go \w|\.Go\(|AfterFunc\(|httptest\.New\w*Server|enginetest\.|testbed\.|sync\.(\w*Mutex|Map)|"sync/atomic"' "$dir"/*.go; then
