@@ -65,8 +65,14 @@ func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
 			time.Sleep(time.Millisecond) // leave CPU time for the restarting helper
 		}
 	}()
+
+	kills := 20
+	if testenv.Quick() {
+		kills = 5
+	}
+
 	var outages []time.Duration
-	for range 20 {
+	for range kills {
 		time.Sleep(minBackOff) // an earlier exit would increase the restart backoff
 		h, begin := r.health.Load(), time.Now()
 		r.signal(t, syscall.SIGKILL)

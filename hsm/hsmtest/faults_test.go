@@ -145,13 +145,18 @@ func TestModuleFailsAtEachCall(t *testing.T) {
 		tokens = append(tokens, newFaultyHSM(t, soft, i))
 	}
 	for name, answer := range map[string]uint{"abort": Abort, "hang": Hang} {
+		stride := int64(1)
+		if testenv.Quick() && answer == Hang { // each call still fails once, with Abort
+			stride = 5
+		}
+
 		var next atomic.Int64
 		var calls atomic.Int64 // calls that triggered the fault
 		var workers sync.WaitGroup
 		for _, f := range tokens {
 			workers.Go(func() {
 				for {
-					turn := uint(next.Add(1)) // #nosec G115 -- small
+					turn := uint(next.Add(stride)) // #nosec G115 -- small
 					met, err := f.try(ctx, answer, turn)
 					if err != nil {
 						t.Errorf("%s at call %d: %v", name, turn, err)
@@ -164,7 +169,7 @@ func TestModuleFailsAtEachCall(t *testing.T) {
 			})
 		}
 		workers.Wait()
-		if calls.Load() < 50 {
+		if calls.Load() < 50/stride {
 			t.Errorf("%s: only %d calls", name, calls.Load())
 		}
 		t.Logf("%s: at each of %d calls", name, calls.Load())

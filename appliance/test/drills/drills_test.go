@@ -64,6 +64,10 @@ func TestDrills(t *testing.T) {
 		t.Logf("\n%-18s %8s   %-6s %-12s %s\n%s", "runbook", "recovery", "served", "decrypts", "what the operator saw", &table)
 	})
 	for page, run := range drills {
+		if testenv.Quick() && page == "upgrade-rollback" { // make verify-compat also upgrades a cluster and rolls a node back
+			continue
+		}
+
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			nodes, program := 3, ""

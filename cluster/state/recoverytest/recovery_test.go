@@ -29,6 +29,8 @@ func TestInvariant16RecoveryKeepsItsRules(t *testing.T) {
 		steps = defaultSteps
 		if testenv.Short(t) {
 			steps = stepsPerRun
+		} else if testenv.Quick() {
+			steps = defaultSteps / 4
 		}
 	}
 	total, failures := tally{accepted: map[reflect.Type]int{}}, 0
