@@ -78,6 +78,8 @@ type Node struct {
 	appliedBefore uint64 // highest log index that the node applied in its earlier runs
 	lag           lagTracker
 
+	reviewedWrites writesAt // the latest result of appliedWrites; guarded by fsm.writeMu
+
 	// solo is set while this node is the only member apart from standbys. The node then has an unlimited lease and
 	// appends no lease renewals.
 	solo                atomic.Bool
@@ -215,7 +217,8 @@ func newNode(cfg Config) (*Node, error) {
 func (n *Node) storageConfig() storage.Config {
 	c := storage.Config{
 		Dir: n.cfg.Dir, ExternalMarkDir: n.cfg.Outside, Keys: n.fsm.keys, Log: n.cfg.raftLog(), Closed: n.closed, Wrap: n.cfg.wrapStores,
-		OnLogConflict: n.failOnLogConflict,
+		OnLogConflict:  n.failOnLogConflict,
+		ReviewSnapshot: func() storage.SnapshotReview { return &snapshotReview{node: n} },
 	}
 	if n.cfg.Join || n.rebuilding {
 		return c

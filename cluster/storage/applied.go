@@ -59,6 +59,20 @@ func (s *Store) checkSnapshot(index, term uint64) error {
 	return s.logs.conflict(fmt.Sprintf("sent a snapshot with a different entry %d", index))
 }
 
+// superseded reports whether the latest snapshot holds all applied entries and contradicts the log. Raft keeps a deposed
+// leader's uncommitted entries when it installs a snapshot, so they can precede the applied index without being applied.
+func (s *logStore) superseded() bool {
+	metas, err := s.snaps.List()
+	if err != nil || len(metas) == 0 {
+		return false
+	}
+
+	var own raft.Log
+	latest := metas[0]
+	contradicted := s.GetLog(latest.Index, &own) == nil && own.Term != latest.Term
+	return contradicted && s.applied.Load() <= latest.Index
+}
+
 // conflict reports and returns ErrLogConflict for the given action of the leader.
 func (s *logStore) conflict(action string) error {
 	err := fmt.Errorf("%w: the leader %s, but this node has applied up to entry %d", ErrLogConflict, action, s.applied.Load())

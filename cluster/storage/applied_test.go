@@ -76,3 +76,32 @@ func TestSnapshotMustMatchAppliedEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestTruncationBeforeTheSnapshot(t *testing.T) {
+	for name, c := range map[string]struct {
+		term, applied uint64
+		want          error
+	}{
+		"the snapshot supersedes the log": {9, 4, nil},
+		"the snapshot matches the log":    {1, 4, ErrLogConflict},
+		"later entries are applied":       {9, 5, ErrLogConflict},
+	} {
+		s := mustOpen(t, testConfig(t, t.TempDir()))
+		write(t, s, 6) // in term 1
+
+		_, trans := raft.NewInmemTransport("a")
+		sink, err := s.Snapshots().Create(SnapshotVersion, 4, c.term, raft.Configuration{}, 1, trans)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(sink.(*Sink).WriteState(4, records(1)), sink.Close()); err != nil {
+			t.Fatal(err)
+		}
+		s.SetApplied(c.applied)
+
+		if err := s.Logs().DeleteRange(3, 6); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+		mustClose(t, s)
+	}
+}

@@ -20,6 +20,7 @@ type logStore struct {
 	store raft.LogStore
 	keys  *Keys
 	mark  *highWaterMark
+	snaps *snapshotStore
 	// markErr is the last error from updating the high-water mark, or nil. It is not returned to Raft, because the log
 	// entries themselves are durable.
 	markErr atomic.Pointer[error]
@@ -214,7 +215,8 @@ func (s *logStore) DeleteRange(lowest, highest uint64) (err error) {
 	if err != nil {
 		return err
 	}
-	if highest >= last && lowest <= s.applied.Load() {
+	truncatesApplied := highest >= last && lowest <= s.applied.Load()
+	if truncatesApplied && !s.superseded() {
 		return s.conflict(fmt.Sprintf("tried to truncate the log from entry %d", lowest))
 	}
 	return s.drop(lowest, highest, last)

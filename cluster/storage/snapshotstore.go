@@ -33,9 +33,18 @@ type snapshotStore struct {
 	dir          string
 	keys         *Keys
 	beforeCreate func(index, term uint64) error // called before each snapshot; may be nil
+	review       func() SnapshotReview          // may be nil
 
 	mu  sync.Mutex
 	err error // last error from Open, which Raft discards
+}
+
+// SnapshotReview decides whether a snapshot from the leader may replace this node's state.
+type SnapshotReview interface {
+	// Scan receives each frame's records and returns their number.
+	Scan(encoded []byte) (uint64, error)
+	// Approve is called once the whole snapshot is verified. An error discards the snapshot before it takes effect.
+	Approve(meta *raft.SnapshotMeta) error
 }
 
 // Sink is a raft.SnapshotSink that includes the snapshot's Raft metadata in the authenticated header.
@@ -50,6 +59,8 @@ type Sink struct {
 	local bool         // written by this node, not received
 	ended bool
 	check *streamVerifier
+
+	review func() SnapshotReview // may be nil
 }
 
 // WriteState writes this node's state to the snapshot. applied is the index of the last log entry that the state
@@ -78,7 +89,7 @@ func (s *Sink) fromLeader() bool {
 		return false
 	}
 	if s.check == nil {
-		s.check = newStreamVerifier(s.keys, &s.Meta)
+		s.check = newStreamVerifier(s.keys, &s.Meta, s.review)
 	}
 	return true
 }
@@ -91,7 +102,11 @@ func unusableSnapshot(err error) error {
 func (s *Sink) Close() error {
 	if s.fromLeader() {
 		s.ended = true
-		if err := s.check.finish(); err != nil {
+		err := s.check.finish()
+		if err == nil && s.check.review != nil {
+			err = s.check.review.Approve(&s.Meta)
+		}
+		if err != nil {
 			return errors.Join(unusableSnapshot(err), s.SnapshotSink.Cancel())
 		}
 	}
@@ -117,15 +132,23 @@ func (s *Sink) Cancel() error {
 type streamVerifier struct {
 	pipe   *io.PipeWriter
 	result chan error
+	review SnapshotReview // may be nil
 }
 
-func newStreamVerifier(keys *Keys, meta *raft.SnapshotMeta) *streamVerifier {
+func newStreamVerifier(keys *Keys, meta *raft.SnapshotMeta, review func() SnapshotReview) *streamVerifier {
 	r, w := io.Pipe()
-	c := &streamVerifier{w, make(chan error, 1)}
+	c := &streamVerifier{pipe: w, result: make(chan error, 1)}
+
+	var scan func([]byte) (uint64, error)
+	if review != nil {
+		c.review = review()
+		scan = c.review.Scan
+	}
+
 	go func() {
 		f, err := keys.openVerified(r, meta)
 		if err == nil {
-			err = readRecords(f, nil)
+			err = readRecords(f, scan)
 		}
 		r.CloseWithError(err) // also fails pending writes
 		c.result <- err
@@ -174,7 +197,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
-	return &Sink{SnapshotSink: sink, keys: s.keys, outer: outer, Meta: raft.SnapshotMeta{
+	return &Sink{SnapshotSink: sink, keys: s.keys, outer: outer, review: s.review, Meta: raft.SnapshotMeta{
 		Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}}, nil
 }

@@ -45,6 +45,8 @@ type Config struct {
 	MustExist bool
 	// OnLogConflict is called with ErrLogConflict when a leader's attempt to truncate committed entries is rejected.
 	OnLogConflict func(error)
+	// ReviewSnapshot, if not nil, is called once for each snapshot from a leader.
+	ReviewSnapshot func() SnapshotReview
 	// Closed is closed when the node shuts down. The store then stops retrying a failed write of the Raft term; see
 	// stableStore.
 	Closed <-chan struct{}
@@ -103,7 +105,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the snapshot store: %w", err)
 	}
-	s.snaps = &snapshotStore{files: files, dir: filepath.Join(cfg.Dir, snapshotsDir), keys: cfg.Keys}
+	s.snaps = &snapshotStore{files: files, dir: filepath.Join(cfg.Dir, snapshotsDir), keys: cfg.Keys, review: cfg.ReviewSnapshot}
 	if err := s.snaps.dropUnfinished(); err != nil {
 		return nil, fmt.Errorf("remove unfinished snapshots: %w", err)
 	}
@@ -143,7 +145,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	if cfg.Wrap != nil {
 		logs, stable = cfg.Wrap(logs, stable)
 	}
-	s.logs = &logStore{store: logs, keys: cfg.Keys, mark: s.mark, onLogConflict: cfg.OnLogConflict}
+	s.logs = &logStore{store: logs, keys: cfg.Keys, mark: s.mark, snaps: s.snaps, onLogConflict: cfg.OnLogConflict}
 	s.stable = &stableStore{store: stable, keys: cfg.Keys, closed: cfg.Closed, retry: stableRetry}
 	err = s.verify(reach, marked)
 	if walErr != nil && !errors.Is(err, ErrWrongKey) { // report a wrong storage key instead, since it causes the WAL error
