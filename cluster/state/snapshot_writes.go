@@ -5,7 +5,10 @@ import (
 	"cryptoserve/engine/record/stamp"
 )
 
-// SeenWrites returns the writes that the state has seen. No command removes any. It is empty before protocol version 5.
+// SeenWrites returns the writes that the state has seen. It is empty before protocol version 5.
+//
+// No command may remove any, because followers would then reject the leader's snapshot. Only Backup.CopyInto does,
+// before the node has peers.
 func (v *View) SeenWrites() stamp.Vector {
 	if h := historyOf(v.txn); h != nil {
 		return h.vector()

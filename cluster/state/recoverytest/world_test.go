@@ -229,6 +229,11 @@ func (w *world) apply(s *site, c command.Command) (command.Outcome, memdb.Change
 	out := state.Apply(txn, s.index, decoded)
 	changes := txn.Changes()
 	txn.Commit()
+
+	if !s.view().SeenWrites().Covers(before.SeenWrites()...) {
+		w.failf("%T removed seen writes, so followers would reject the next snapshot", c)
+	}
+
 	if out.Refused == 0 {
 		w.accepted[reflect.TypeOf(c)]++
 		if w.onAccepted != nil {
