@@ -55,6 +55,8 @@ func (m *machine) powerOn() {
 		"-accel", "tcg", "-m", "2048", "-nodefaults", "-display", "none", "-serial", "stdio",
 		// The guest's clock counts instructions, so that a busy host does not trigger its timeouts.
 		"-icount", "shift=1",
+		// QEMU 7.2 can corrupt the flags register in the kernel's allocator, which uses CMPXCHG16B if the CPU has it.
+		"-cpu", "qemu64,-cx16",
 		// With randomized addresses, QEMU translates each program again whenever it starts.
 		"-smbios", "type=11,value=io.systemd.credential:sysctl.extra=kernel.randomize_va_space=0",
 		"-qmp", "unix:"+monitorSocket+",server=on,wait=off",
