@@ -23,7 +23,7 @@ type releasedPackage struct {
 }
 
 var (
-	previousRelease = releasedPackage{"2436b664", "1.4.0", "1.4.0"}
+	previousRelease = releasedPackage{"7c3804ce", "1.5.0", "1.5.0"}
 	// unnumberedRelease is 1.2.0. Its packages owned config.yaml, and its setup took no backup.
 	unnumberedRelease = releasedPackage{"a78d2a43", "a78d2a43", unnumberedVersion}
 )

@@ -120,6 +120,9 @@ func (c *Cluster) Since6() bool { return c.ProtocolVersion() >= 6 }
 // Since7 is like Since4, for cluster protocol version 7.
 func (c *Cluster) Since7() bool { return c.ProtocolVersion() >= 7 }
 
+// Since8 is like Since4, for cluster protocol version 8.
+func (c *Cluster) Since8() bool { return c.ProtocolVersion() >= 8 }
+
 // ParseNodeKey parses a node's public key: an ECDSA P-256 SubjectPublicKeyInfo in DER.
 func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {
 	public, err := x509.ParsePKIXPublicKey(spki)
