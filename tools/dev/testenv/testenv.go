@@ -4,6 +4,7 @@
 //	make test-integration   every test
 //	make test-deferred      only the tests that a run of make test skipped or shortened
 //	make test-race          with the race detector: every test of a concurrent package that does not call Sequential
+//	make verify             every test that calls Convention or Generator
 //
 // A test that needs a privilege or an optional program calls Slow and then Require, so that the short tier passes
 // on any host.
