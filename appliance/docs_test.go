@@ -1,56 +1,31 @@
 package appliance
 
 import (
-	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
-
-	"cryptoserve/tools/dev/testenv"
 )
 
-// TestInvariantsAreDocumented checks that docs/security/assurance.md lists all invariant tests in the source, and that
-// every invariant has a test.
+// TestInvariantsAreDocumented requires a listed test for each invariant. TestReferencesExist checks that it exists.
 func TestInvariantsAreDocumented(t *testing.T) {
-	testenv.Sequential(t)
-	doc, err := os.ReadFile("docs/security/assurance.md")
+	const page = "docs/security/assurance.md"
+	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	documented := regexp.MustCompile("[`.](TestInvariant[0-9]{2}[A-Z]\\w*)`").FindAllStringSubmatch(string(doc), -1)
-	var inDoc, inCode []string
-	for _, m := range documented {
-		inDoc = append(inDoc, m[1])
+
+	_, section, _ := strings.Cut(string(text), "\n## Invariants\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	invariants := regexp.MustCompile(`(?m)^\d+\. `).Split(section, -1)[1:]
+	if len(invariants) < 20 {
+		t.Fatalf("found only %d invariants in %s; the search is broken", len(invariants), page)
 	}
-	declared := regexp.MustCompile(`(?m)^func (TestInvariant[0-9]{2}\w*)\(`)
-	err = filepath.WalkDir("..", func(path string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() || !strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		source, err := os.ReadFile(path)
-		for _, m := range declared.FindAllStringSubmatch(string(source), -1) {
-			inCode = append(inCode, m[1])
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(inCode) < 20 {
-		t.Fatalf("found %d tests of invariants", len(inCode))
-	}
-	for _, name := range inCode {
-		if !slices.Contains(inDoc, name) {
-			t.Errorf("%s is not in docs/security/assurance.md", name)
-		}
-	}
-	for i := 1; i <= 10; i++ {
-		number := string([]byte{'0' + byte(i/10), '0' + byte(i%10)})
-		if !slices.ContainsFunc(inCode, func(n string) bool { return strings.Contains(n, "Invariant"+number) }) {
-			t.Errorf("invariant %d has no test", i)
+
+	testName := regexp.MustCompile("[`.]Test[A-Z]\\w*`")
+	for i, invariant := range invariants {
+		if !testName.MatchString(invariant) {
+			t.Errorf("invariant %d has no test; list one in appliance/%s", i+1, page)
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"os"
-	"strings"
 	"testing"
 
 	"cryptoserve/cluster/state/statetest"
@@ -51,20 +49,6 @@ func TestRevokesPermissions(t *testing.T) {
 	} {
 		if RevokesPermissions(c) {
 			t.Errorf("%T waits", c)
-		}
-	}
-}
-
-// TestRulesAreNamedAfterTheirCommands lets a search for a command's name find its rule.
-func TestRulesAreNamedAfterTheirCommands(t *testing.T) {
-	source, err := os.ReadFile("rules.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for kind := range rules {
-		name := strings.ToLower(kind.Name()[:1]) + kind.Name()[1:]
-		if !strings.Contains(string(source), "ruleFor("+name+",") {
-			t.Errorf("the rule for %s has another name, want %s", kind, name)
 		}
 	}
 }

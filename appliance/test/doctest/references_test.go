@@ -169,7 +169,7 @@ func withoutSymbol(word string) string {
 }
 
 // hasTest reports whether a test exists in a directory that ends with pkg. The manual must give the whole directory,
-// so that its readers can run the test.
+// so that its readers can run the test, unless only one test has the name.
 func (r *repository) hasTest(file, pkg, pattern string) bool {
 	dirs := slices.Clone(r.tests[pattern])
 	if strings.Contains(pattern, "*") {
@@ -180,7 +180,8 @@ func (r *repository) hasTest(file, pkg, pattern string) bool {
 		}
 	}
 	if strings.HasPrefix(file, manual) {
-		return slices.Contains(dirs, pkg)
+		uniqueName := pkg == "" && len(dirs) == 1
+		return uniqueName || slices.Contains(dirs, pkg)
 	}
 	return slices.ContainsFunc(dirs, func(dir string) bool { return pkg == "" || strings.HasSuffix("/"+dir, "/"+pkg) })
 }
@@ -214,7 +215,7 @@ func TestReferencesExist(t *testing.T) {
 		}
 	}
 	if t.Failed() {
-		t.Log("Give the directory of another package's Go file, and of every test in the manual. " +
+		t.Log("Give the directory of another package's Go file, and of a test whose name is not unique. " +
 			"Add a name from outside the repository to foreignPrefixes.")
 	}
 }
@@ -229,7 +230,8 @@ func TestMissingReferencesAreFound(t *testing.T) {
 		{page, "read/write, a.yaml, .go, /tmp/a.sh, ~/a.py, .dev/a.py, https://example.org/a.go, cluster/1/a.sh", ""},
 		{page, "Testing TestPut, TestPut/empty, store.TestPut, core/store.FuzzPut and TestP*", ""},
 		{page, "TestP, core.TestPut, BenchmarkPut, TestInString", "TestP core.TestPut BenchmarkPut TestInString"},
-		{manual + "a.md", "core/store.TestPut, store.TestPut, TestPut", "store.TestPut TestPut"},
+		{manual + "a.md", "core/store.TestPut, store.TestPut, TestPut", "store.TestPut"},
+		{manual + "a.md", "core/store.FuzzPut, FuzzPut, TestGet", "FuzzPut TestGet"},
 		{"CHANGELOG.md", "get.go", ""},
 		{code, "// doc.go, store/put.go and put.go\nvar a = `// get.go` /* TestGet */", "put.go TestGet"},
 		{code, `var hint = "see operate/gone.md"`, "operate/gone.md"},
@@ -237,6 +239,7 @@ func TestMissingReferencesAreFound(t *testing.T) {
 		r := readRepository(t, fstest.MapFS{
 			"core/store/put.go":      {},
 			"core/store/put_test.go": {Data: []byte("func TestPut() {}\nfunc FuzzPut() { _ = `func TestInString(` }")},
+			"core/put_test.go":       {Data: []byte("func FuzzPut() {}")},
 			c.file:                   {Data: []byte(c.text)},
 		})
 		if got := strings.Join(r.missing(c.file), " "); got != c.want {

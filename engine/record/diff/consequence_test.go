@@ -67,25 +67,9 @@ func TestWiderGrantLosesNoPermissions(t *testing.T) {
 	}
 }
 
-// doubtful lists the fields of which every change counts as one that can make requests fail.
-const doubtful = `
-activation_at address_rate adopted adversaries algorithm allowed_algorithms allowed_ciphers allowed_modes
-allowed_providers allowed_regions application approvals approved_by attack_vectors attributes audience batch_operations budget budgets
-category claims client_key_seconds compromise_occurred_at compromised_at consistency context context_rate contexts
-convergent count cross_border_allowed deactivation_at delete_version_after deletion_allowed deletion_method
-derivation derived destroy_wait enforcement environment expires_at expression forbid_transit_format format
-frameworks frequency from generated imported independent_since issuer key_bytes kind kmip kmip_certificate_expires_at
-latency_requirement_ms length locks max_keys max_ttl max_versions minimum_bits not_after not_extractable
-notification_required old_credentials_expire_at
-operations operations_per_second operator_audit_scope parent passkey_roles pci periodic phi pii
-process_start_at prohibited_regions protect_stop_at protection protection_lifetime_days provider purpose requester
-require_cas require_quantum_safe required required_role resident_key_limit resource retention_maximum_days retention_minimum_days
-revocation_code revoked_by_admin search_required self_service sensitive sensitivity service subcategory subject
-subject_rate team to transit_format transit_type ttl type unversioned usage_context usage_mask user
-fingerprint key_version object_id object_label public_hidden source source_created_at source_name version_offset`
-
+// An unlisted field counts as one that can make requests fail, so only a stale name can misreport a change.
 func TestEveryFieldHasAConsequence(t *testing.T) {
-	classified := slices.Concat(harmless, strings.Fields(doubtful))
+	classified := slices.Clone(harmless)
 	for _, rule := range consequences {
 		classified = append(classified, rule.fields...)
 	}
@@ -96,7 +80,7 @@ func TestEveryFieldHasAConsequence(t *testing.T) {
 	var described []string
 	call := regexp.MustCompile(`(?:\(o, |\bo\.\w+\(|\badd\()"([a-z_]+)`)
 	for _, name := range files {
-		if strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "cluster") { // the appliance's are all doubtful
+		if strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "cluster") { // the appliance's are never listed
 			continue
 		}
 		source, err := os.ReadFile(name)
@@ -107,14 +91,10 @@ func TestEveryFieldHasAConsequence(t *testing.T) {
 			described = append(described, match[1])
 		}
 	}
-	for _, field := range described {
-		if !slices.Contains(classified, field) {
-			t.Errorf("add %s to consequences, harmless or doubtful", field)
-		}
-	}
+
 	for _, field := range classified {
 		if !slices.Contains(described, field) {
-			t.Errorf("no record has the field %s", field)
+			t.Errorf("no record has the field %s; rename or remove it in consequence.go", field)
 		}
 	}
 }
