@@ -30,21 +30,28 @@ func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, 
 	if n < 1 || n > MaxExpand {
 		return sensitive.Bytes{}, fault.New(fault.Malformed, op, "length must be between 1 and 8160 bytes")
 	}
-	var out []byte
-	err := t.do(ctx, op, func(s *session) error {
-		keys, err := t.loadedKeys(op)
+
+	var derived []byte
+	err := t.do(ctx, op, func(session *session) error {
+		loaded, err := t.loadedKeys(op)
 		if err != nil {
 			return err
 		}
-		of, err := t.generation(op, keys, generation)
+
+		handles, err := t.generation(op, loaded, generation)
 		if err != nil {
 			return err
 		}
-		out, err = hkdf.Expand(func(message []byte) ([]byte, error) { return t.hmac(s, of.master, message) }, info, n)
+
+		hmacInHSM := func(message []byte) ([]byte, error) {
+			return t.hmac(session, handles.master, message)
+		}
+		derived, err = hkdf.Expand(hmacInHSM, info, n)
 		return err
 	})
 	if err != nil {
 		return sensitive.Bytes{}, err
 	}
-	return sensitive.New(out), nil
+
+	return sensitive.New(derived), nil
 }

@@ -7,6 +7,7 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
 
@@ -26,7 +27,7 @@ type applicant interface {
 // for expensive work.
 //
 // The rate limit precedes authorization, so that it also limits the denials that a subject can cause.
-func (s *Server) admit(ctx context.Context, call *usecase.Call, action rbac.Action, a applicant) (err error) {
+func (s *Server) admit(ctx context.Context, call *usecase.Call, action rbac.Action, request applicant) (err error) {
 	if err := s.checkServing(call); err != nil {
 		return err
 	}
@@ -35,33 +36,67 @@ func (s *Server) admit(ctx context.Context, call *usecase.Call, action rbac.Acti
 			return err
 		}
 	}
-	if call.Subject, err = s.authenticate(ctx, call, a); err != nil {
+
+	if call.Subject, err = s.authenticate(ctx, call, request); err != nil {
 		return err
 	}
 	if err := s.config.Engine.Admission.Admit(call, action); err != nil {
 		return err
 	}
-	if err := a.preauthorize(ctx); err != nil {
+
+	if err := request.preauthorize(ctx); err != nil {
 		return err
 	}
-	return a.reserveRequest()
+	return request.reserveRequest()
 }
 
 // authenticate returns the subject of a request. An unknown credential is looked up a second time, because another node
 // may have just created it.
-func (s *Server) authenticate(ctx context.Context, call *usecase.Call, a applicant) (*rbac.Subject, error) {
-	subject, err := a.verifyCredential()
+func (s *Server) authenticate(ctx context.Context, call *usecase.Call, request applicant) (*rbac.Subject, error) {
+	subject, err := request.verifyCredential()
 	if !auth.IsUnknownCredential(err) {
 		return subject, err
 	}
+
 	if err := s.config.Engine.Admission.RetryCredential(ctx, call, err); err != nil {
 		return nil, err
 	}
-	return a.verifyCredential()
+	return request.verifyCredential()
 }
 
 // workContext returns the context for an admitted request that may queue for the HSM, password hashing or other slow
 // work. The queues charge the request's caller.
 func workContext(ctx context.Context, call *usecase.Call, timeout time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(quota.WithCaller(ctx, call.Caller()), timeout)
+}
+
+// errStandby has the kind that makes clients try another node.
+var errStandby = fault.New(fault.StaleReplica, "api.standby",
+	"this node is a standby and serves no requests; use a node of the primary site")
+
+var errSealed = fault.New(fault.Unavailable, "api.sealed", "this node is sealed; use another node")
+
+func (s *Server) isStandby() bool { return s.config.Standby != nil && s.config.Standby() }
+
+// checkServing returns an error if the node must not start an audited request.
+func (s *Server) checkServing(call *usecase.Call) error {
+	select {
+	case <-s.config.Sealing:
+		return errSealed
+	default:
+	}
+
+	if s.isStandby() {
+		return errStandby
+	}
+	if s.config.Stopped != nil {
+		if err := s.config.Stopped(); err != nil {
+			return err
+		}
+	}
+
+	if call.Recheck != nil {
+		return call.Recheck(false)
+	}
+	return nil
 }

@@ -19,22 +19,25 @@ func (s *Server) encrypt(x *exchange) error {
 	if err := x.decodeFields(codec.EncryptFields); err != nil {
 		return err
 	}
-	v := &x.decoder.Values
-	x.result = codec.Grow(x.result, len(v[codec.DataField].Bytes)+responseOverhead)
+
+	fields := &x.decoder.Values
+	x.result = codec.Grow(x.result, len(fields[codec.DataField].Bytes)+responseOverhead)
 	x.encrypt = encryption.EncryptRequest{
-		Context:        v[codec.ContextField].Text,
-		Plaintext:      v[codec.DataField].Bytes,
-		AssociatedData: v[codec.AssociatedDataField].Bytes,
-		Algorithm:      v[codec.AlgorithmField].Text,
-		Usage:          v[codec.UsageField].Text,
+		Context:        fields[codec.ContextField].Text,
+		Plaintext:      fields[codec.DataField].Bytes,
+		AssociatedData: fields[codec.AssociatedDataField].Bytes,
+		Algorithm:      fields[codec.AlgorithmField].Text,
+		Usage:          fields[codec.UsageField].Text,
 		Dst:            x.result,
 		Input:          x.largeInput(),
 	}
-	res, err := s.config.Engine.Encryption.Encrypt(x.r.Context(), &x.call, &x.encrypt)
+
+	result, err := s.config.Engine.Encryption.Encrypt(x.r.Context(), &x.call, &x.encrypt)
 	if err != nil {
 		return err
 	}
-	x.respondCiphertext(&res)
+
+	x.respondCiphertext(&result)
 	return nil
 }
 
@@ -47,19 +50,20 @@ func (x *exchange) largeInput() encryption.Wiper {
 }
 
 // respondCiphertext writes a wire.EncryptResponse.
-func (x *exchange) respondCiphertext(res *encryption.EncryptResult) {
-	x.result = res.Ciphertext
-	out := codec.Grow(x.out, codec.Base64.EncodedLen(len(res.Ciphertext))+responseOverhead)
+func (x *exchange) respondCiphertext(result *encryption.EncryptResult) {
+	x.result = result.Ciphertext
+
+	out := codec.Grow(x.out, codec.Base64.EncodedLen(len(result.Ciphertext))+responseOverhead)
 	out = append(out, `{"ciphertext":"`...)
-	out = codec.AppendBase64(out, res.Ciphertext)
+	out = codec.AppendBase64(out, result.Ciphertext)
 	out = append(out, `","algorithm":`...)
-	out = codec.AppendQuoted(out, res.Algorithm)
+	out = codec.AppendQuoted(out, result.Algorithm)
 	out = append(out, `,"key_id":`...)
-	out = codec.AppendQuoted(out, res.KeyID)
+	out = codec.AppendQuoted(out, result.KeyID)
 	out = append(out, `,"format":`...)
-	out = strconv.AppendInt(out, int64(res.Format), 10)
+	out = strconv.AppendInt(out, int64(result.Format), 10)
 	out = append(out, `,"warnings":`...)
-	x.out = append(codec.AppendStrings(out, res.Warnings), '}')
+	x.out = append(codec.AppendStrings(out, result.Warnings), '}')
 }
 
 // rewrap re-encrypts a ciphertext under the active key version. It takes a decrypt request and returns an encrypt

@@ -13,46 +13,51 @@ import (
 //
 //   - fault.StaleReplica, if the operation succeeded but the call's read lease has expired.
 //   - fault.AuditUnavailable, if the audit record could not be written.
-func (b *Base) Finish(c *Call, r *audit.Record, err error) error {
+func (b *Base) Finish(call *Call, record *audit.Record, err error) error {
 	if err == nil {
-		err = b.ConfirmLease(c)
+		err = b.ConfirmLease(call)
 	}
-	r.Result, r.Code = auditResult(err)
-	if err != nil && r.Cause == "" {
-		r.Cause = string(fault.CauseOf(err))
+
+	record.Result, record.Code = auditResult(err)
+	if err != nil && record.Cause == "" {
+		record.Cause = string(fault.CauseOf(err))
 	}
-	if aerr := b.Record(c, r); aerr != nil {
-		return aerr
+
+	if auditErr := b.Record(call, record); auditErr != nil {
+		return auditErr
 	}
 	return err
 }
 
 // Record writes an audit record and stores its receipt in the call.
-func (b *Base) Record(c *Call, r *audit.Record) error {
+func (b *Base) Record(call *Call, record *audit.Record) error {
 	// Redaction depends on the outcome, so the operation's next record starts from the original text again.
-	resource, context, keyID := r.Resource, r.Context, r.KeyID
-	defer func() { r.Resource, r.Context, r.KeyID = resource, context, keyID }()
-	b.redactRecord(c, r)
-	if c.UserAgent != "" && b.Since3() { // older releases cannot open an audit log with this field
-		r.UserAgent = b.userAgents.redact(c.UserAgent)
+	resource, context, keyID := record.Resource, record.Context, record.KeyID
+	defer func() { record.Resource, record.Context, record.KeyID = resource, context, keyID }()
+	b.redactRecord(call, record)
+
+	if call.UserAgent != "" && b.Since3() { // older releases cannot open an audit log with this field
+		record.UserAgent = b.userAgents.redact(call.UserAgent)
 	}
-	r.Time = b.Now()
-	if !c.Start.IsZero() {
-		r.Latency = r.Time.Sub(c.Start)
+	record.Time = b.Now()
+	if !call.Start.IsZero() {
+		record.Latency = record.Time.Sub(call.Start)
 	}
-	if c.effects != nil && r.Result != audit.Started {
-		b.attachChanges(c, r)
+	if call.effects != nil && record.Result != audit.Started {
+		b.attachChanges(call, record)
 	}
+
 	var receipt audit.Receipt
-	err := b.copyToAffected(c, r)
+	err := b.copyToAffected(call, record)
 	if err == nil {
-		receipt, err = b.appendCopy(r)
+		receipt, err = b.appendCopy(record)
 	}
 	if err != nil {
 		return fault.Wrap(fault.AuditUnavailable, "engine.audit", "the operation was rejected because its audit "+
 			"record could not be written; retry, or ask an operator to check the audit log", err)
 	}
-	c.Receipt = receipt
+
+	call.Receipt = receipt
 	return nil
 }
 

@@ -58,20 +58,22 @@ func (b *Base) BarrierOnce(ctx context.Context, c *Call) error {
 
 // RetryIfChanged calls the given function. If the function fails with an error that stale state could have caused,
 // RetryIfChanged waits for this node to catch up with the Raft log. If the state has then changed, it calls the
-// function once more. Both attempts share the audit record r, which may be nil, and count once against rate limits.
-func (b *Base) RetryIfChanged(ctx context.Context, c *Call, r *audit.Record, work func() error) error {
+// function once more. Both attempts share the audit record, which may be nil, and count once against rate limits.
+func (b *Base) RetryIfChanged(ctx context.Context, call *Call, record *audit.Record, work func() error) error {
 	err := work()
 	if err == nil {
 		return nil
 	}
-	again, err := b.RecordsChanged(ctx, c, err)
+
+	again, err := b.RecordsChanged(ctx, call, err)
 	if !again {
 		return err
 	}
-	if r != nil {
-		r.Policies, r.Cause = "", ""
+
+	if record != nil {
+		record.Policies, record.Cause = "", ""
 	}
-	c.BeginRetry()
+	call.BeginRetry()
 	return work()
 }
 

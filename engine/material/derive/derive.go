@@ -81,15 +81,15 @@ func CustodianProof(ctx context.Context, t HSM, generation uint32, wrapped ...[]
 // DEK derives the data key of a version. With lp(x) for x prefixed by its length, the HKDF info is
 //
 //	lp("cryptoserve/1/dek") || lp(tenant ID) || lp(context name) || uint32(version) || uint16(bits) || lp(salt)
-func DEK(ctx context.Context, t HSM, v *keys.Version) (sensitive.Bytes, error) {
-	return t.ExpandWith(ctx, v.Generation, dekInfo(v), int(v.Bits)/8)
+func DEK(ctx context.Context, hsm HSM, version *keys.Version) (sensitive.Bytes, error) {
+	return hsm.ExpandWith(ctx, version.Generation, dekInfo(version), int(version.Bits)/8)
 }
 
-func dekInfo(v *keys.Version) []byte {
-	info := Info(purposeDEK, v.Tenant, v.CreatedIn())
-	info = binary.BigEndian.AppendUint32(info, v.Number)
-	info = binary.BigEndian.AppendUint16(info, v.Bits)
-	return lp.Append(info, v.Salt)
+func dekInfo(version *keys.Version) []byte {
+	info := Info(purposeDEK, version.Tenant, version.CreatedIn())
+	info = binary.BigEndian.AppendUint32(info, version.Number)
+	info = binary.BigEndian.AppendUint16(info, version.Bits)
+	return lp.Append(info, version.Salt)
 }
 
 // Owner identifies the record that an encrypted private key belongs to. It is authenticated as associated data, so the

@@ -19,14 +19,14 @@ var ErrNoHMACKey = fault.New(fault.Malformed, "engine.hmac",
 	"this key has no HMAC key; use a key that was created or imported through the Vault-compatible API")
 
 // Material returns the key of a version that is derived or sealed: a data key, a secret key or an encoded private key.
-func Material(ctx context.Context, t HSM, v *keys.Version) (sensitive.Bytes, error) {
+func Material(ctx context.Context, hsm HSM, version *keys.Version) (sensitive.Bytes, error) {
 	switch {
-	case v.Derived():
-		return DEK(ctx, t, v)
-	case v.WithHMACKey:
-		return unsealPart(ctx, t, v, func(both []byte) []byte { return both[keys.HMACKeyBytes:] })
+	case version.Derived():
+		return DEK(ctx, hsm, version)
+	case version.WithHMACKey:
+		return unsealPart(ctx, hsm, version, func(both []byte) []byte { return both[keys.HMACKeyBytes:] })
 	default:
-		return Unseal(ctx, t, OwnerOf(v), v.Sealed)
+		return Unseal(ctx, hsm, OwnerOf(version), version.Sealed)
 	}
 }
 

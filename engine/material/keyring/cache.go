@@ -119,56 +119,61 @@ func (c *keyCache[K]) cached(id string) (*CachedKey[K], error) {
 	if !c.usable() {
 		return nil, errHSMUnavailable
 	}
+
 	found, _ := c.cache.GetIfPresent(id)
-	if h, ok := found.(*CachedKey[K]); ok && h.acquire() {
+	if key, ok := found.(*CachedKey[K]); ok && key.acquire() {
 		c.hits.Add(1)
-		return h, nil
+		return key, nil
 	}
 	return nil, nil
 }
 
 // loadUncached loads a key without caching it. The caller must release it.
 func (c *keyCache[K]) loadUncached(
-	ctx context.Context, of keyOwner, load func(context.Context) (K, error),
+	ctx context.Context, owner keyOwner, load func(context.Context) (K, error),
 ) (*CachedKey[K], error) {
 	if !c.usable() {
 		return nil, errHSMUnavailable
 	}
+
 	c.misses.Add(1)
 	key, err := load(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return newCachedKey(key, of), nil
+	return newCachedKey(key, owner), nil
 }
 
 // get returns a key from the cache, or loads it. The caller must release it.
 func (c *keyCache[K]) get(
-	ctx context.Context, id string, of keyOwner, load func(context.Context) (K, error),
+	ctx context.Context, id string, owner keyOwner, load func(context.Context) (K, error),
 ) (*CachedKey[K], error) {
 	if !c.usable() {
 		return nil, errHSMUnavailable
 	}
+
 	for {
 		missed := false
 		found, err := c.cache.Get(ctx, id, otter.LoaderFunc[string, any](func(ctx context.Context, _ string) (any, error) {
 			missed = true
 			c.misses.Add(1)
+
 			key, err := load(ctx)
 			if err != nil {
 				return nil, err
 			}
-			return newCachedKey(key, of), nil
+			return newCachedKey(key, owner), nil
 		}))
 		if err != nil {
 			return nil, err
 		}
+
 		// The key may have been evicted and zeroized since the lookup. If so, the loop loads it again.
-		if h := found.(*CachedKey[K]); h.acquire() {
+		if key := found.(*CachedKey[K]); key.acquire() {
 			if !missed {
 				c.hits.Add(1)
 			}
-			return h, nil
+			return key, nil
 		}
 	}
 }

@@ -20,9 +20,9 @@ import (
 
 // DEK returns a version's data key. If the key is not cached, DEK derives it or decrypts the stored copy. The caller
 // must release the key.
-func (s *Service) DEK(ctx context.Context, v *keys.Version) (*CachedKey[sensitive.Bytes], error) {
-	return loadKey(ctx, s.deks, v.ID, v, func(ctx context.Context) (sensitive.Bytes, error) {
-		return derive.Material(ctx, s.hsm, v)
+func (s *Service) DEK(ctx context.Context, version *keys.Version) (*CachedKey[sensitive.Bytes], error) {
+	return loadKey(ctx, s.deks, version.ID, version, func(ctx context.Context) (sensitive.Bytes, error) {
+		return derive.Material(ctx, s.hsm, version)
 	})
 }
 
@@ -51,20 +51,22 @@ func (s *Service) DecryptionKey(ctx context.Context, v *keys.Version) (*CachedKe
 	})
 }
 
-// loadKey returns a version's key from cache c, or calls load if the key is not cached. The loaded key is cached only
+// loadKey returns a version's key from the cache, or calls load if the key is not cached. The loaded key is cached only
 // if the version's state allows caching (see MayCache).
 func loadKey[K destroyer](
-	ctx context.Context, c *keyCache[K], id string, v *keys.Version, load func(context.Context) (K, error),
+	ctx context.Context, cache *keyCache[K], id string, version *keys.Version, load func(context.Context) (K, error),
 ) (*CachedKey[K], error) {
-	of := keyOwner{tenant: v.Tenant, keyID: v.ID}
-	if !MayCache(v) {
-		return c.loadUncached(ctx, of, load)
+	owner := keyOwner{tenant: version.Tenant, keyID: version.ID}
+	if !MayCache(version) {
+		return cache.loadUncached(ctx, owner, load)
 	}
-	h, err := c.cached(id)
-	if h != nil || err != nil {
-		return h, err
+
+	key, err := cache.cached(id)
+	if key != nil || err != nil {
+		return key, err
 	}
-	return c.get(ctx, id, of, load)
+
+	return cache.get(ctx, id, owner, load)
 }
 
 // unsealPrivateKey decrypts and parses a version's private key.
@@ -118,10 +120,11 @@ func (s *Service) LegacyDecryptionKey(ctx context.Context, k *keys.LegacyKey) (*
 }
 
 // Reacquire acquires a data key that an earlier call of DEK returned, and reports whether it is still usable.
-func (s *Service) Reacquire(h *CachedKey[sensitive.Bytes]) bool {
-	if h == nil || !s.deks.usable() || !h.acquire() {
+func (s *Service) Reacquire(key *CachedKey[sensitive.Bytes]) bool {
+	if key == nil || !s.deks.usable() || !key.acquire() {
 		return false
 	}
+
 	s.deks.hits.Add(1)
 	return true
 }

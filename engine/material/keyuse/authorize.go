@@ -64,43 +64,48 @@ type planKey struct {
 
 // Authorize checks that an application may use a context's key for an action. Unless the context has strict
 // consistency, it also fails if this node has no valid read lease.
-func (s *Service) Authorize(c *usecase.Call, action rbac.Action, context string) (*Plan, error) {
-	if c.Subject == nil {
+func (s *Service) Authorize(call *usecase.Call, action rbac.Action, context string) (*Plan, error) {
+	if call.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
+
 	lease := s.store.Lease() // the lease covers only state that is read after it
-	p, err := s.PlanFor(c, action, context)
-	return p, s.base.CheckLease(c, lease, p.Strict(), err)
+	plan, err := s.PlanFor(call, action, context)
+	return plan, s.base.CheckLease(call, lease, plan.Strict(), err)
 }
 
-// PlanFor is Authorize for a caller that checks c.Subject and the read lease itself.
-func (s *Service) PlanFor(c *usecase.Call, action rbac.Action, context string) (*Plan, error) {
-	epoch := s.base.EpochFor(c)
-	key := planKey{c.Subject, action, context, ""}
-	if p := s.cachedPlan(key, epoch); p != nil {
-		return p, nil
+// PlanFor is Authorize for a caller that checks call.Subject and the read lease itself.
+func (s *Service) PlanFor(call *usecase.Call, action rbac.Action, context string) (*Plan, error) {
+	epoch := s.base.EpochFor(call)
+	key := planKey{subject: call.Subject, action: action, context: context}
+	if plan := s.cachedPlan(key, epoch); plan != nil {
+		return plan, nil
 	}
-	p, err := s.compilePlan(c.Subject, action, context, epoch)
+
+	plan, err := s.compilePlan(call.Subject, action, context, epoch)
 	if err != nil {
 		return nil, err
 	}
-	p.key = key
-	s.plans.Set(key, p)
-	return p, nil
+
+	plan.key = key
+	s.plans.Set(key, plan)
+	return plan, nil
 }
 
-// cachedPlan returns the cached authorization decision for k. It returns nil if there is none, or if the decision was
+// cachedPlan returns the cached authorization decision for key. It returns nil if there is none, or if the decision was
 // made in a different epoch and so may be out of date.
-func (s *Service) cachedPlan(k planKey, epoch uint64) *Plan {
-	if p := s.hotPlans.get(k, epoch); p != nil {
-		return p
+func (s *Service) cachedPlan(key planKey, epoch uint64) *Plan {
+	if plan := s.hotPlans.get(key, epoch); plan != nil {
+		return plan
 	}
-	if len(k.context) > entity.ContextNameMax || len(k.keyName) > keys.NameMax {
+
+	if len(key.context) > entity.ContextNameMax || len(key.keyName) > keys.NameMax {
 		return nil
 	}
-	if p, ok := s.plans.GetIfPresent(k); ok && p.Epoch == epoch {
-		s.hotPlans.put(p)
-		return p
+
+	if plan, ok := s.plans.GetIfPresent(key); ok && plan.Epoch == epoch {
+		s.hotPlans.put(plan)
+		return plan
 	}
 	return nil
 }
@@ -114,12 +119,14 @@ func (s *Service) compilePlan(subject *rbac.Subject, action rbac.Action, name st
 	if subject.Kind != rbac.KindApplication {
 		return nil, DeniedInContext(subject, action, name)
 	}
+
 	view := s.store.View()
 	tenant := view.Tenant(subject.Tenant)
 	app, err := s.base.CurrentApplication(view, tenant, subject)
 	if err != nil {
 		return nil, err
 	}
+
 	context := tenant.Context(name)
 	if context == nil && rbac.WithinPrefixGrant(subject, app, action, name) {
 		return nil, notFoundInGrant("context", name)
@@ -130,19 +137,27 @@ func (s *Service) compilePlan(subject *rbac.Subject, action rbac.Action, name st
 	if context.Status != entity.Enabled {
 		return nil, fault.New(fault.Forbidden, "engine.authorize", "the context is disabled; ask an administrator to enable it")
 	}
+
 	active := tenant.Version(context.ActiveKey)
 	if active == nil {
 		return nil, fault.New(fault.Internal, "engine.authorize", "the context has no active key version")
 	}
+
 	grant := app.GrantIn(context)
-	p := &Plan{
-		Epoch: epoch, Tenant: tenant, Context: context, Active: active, Counter: s.keyring.CounterOf(active),
-		allowCompromised: grant.Compromised, Budget: usecase.BudgetOf(tenant.Record(), grant),
+	plan := &Plan{
+		Epoch:            epoch,
+		Tenant:           tenant,
+		Context:          context,
+		Active:           active,
+		Counter:          s.keyring.CounterOf(active),
+		allowCompromised: grant.Compromised,
+		Budget:           usecase.BudgetOf(tenant.Record(), grant),
 	}
-	p.DefaultSuite, p.DefaultSuiteErr = s.DefaultSuite(context)
-	p.namesakes = p.TransitKey().Namesakes(p.Tenant)
-	s.attachPolicies(p, app, action, epoch)
-	return p, nil
+	plan.DefaultSuite, plan.DefaultSuiteErr = s.DefaultSuite(context)
+	plan.namesakes = plan.TransitKey().Namesakes(plan.Tenant)
+	s.attachPolicies(plan, app, action, epoch)
+
+	return plan, nil
 }
 
 // authorizeKey is like Authorize for a named key. The application needs a grant for the key's context.
@@ -232,11 +247,13 @@ func deniedWithKey(s *rbac.Subject, action rbac.Action, name string) error {
 }
 
 // DescribeKey adds p's key to the audit record of an action that can use a context's key or a named key.
-func (p *Plan) DescribeKey(action rbac.Action, r *audit.Record) {
-	if r.Context = p.Context.Name; p.NamedKey != nil {
-		r.Resource = cmp.Or(r.Resource, p.NamedKey.Name) // a rewrap records the previous key version instead
+func (p *Plan) DescribeKey(action rbac.Action, record *audit.Record) {
+	record.Context = p.Context.Name
+
+	if p.NamedKey != nil {
+		record.Resource = cmp.Or(record.Resource, p.NamedKey.Name) // a rewrap records the previous key version instead
 		if action == rbac.Encrypt || action == rbac.Decrypt {
-			r.Action = string(p.key.action)
+			record.Action = string(p.key.action)
 		}
 	}
 }

@@ -28,16 +28,17 @@ func (s *Service) attachPolicies(p *Plan, app *entity.Application, action rbac.A
 	}
 }
 
-// CheckPolicies evaluates the policies attached to p for an algorithm and data size, and returns their warnings. It
+// CheckPolicies evaluates the policies of a plan for an algorithm and data size, and returns their warnings. It
 // adds the names of violated policies to the audit record. If an enforced policy is violated, the error is
 // fault.Forbidden.
-func (s *Service) CheckPolicies(p *Plan, class keys.Class, row algs.Row, size int, r *audit.Record) (warnings []string, err error) {
-	c := p.protectPolicies
+func (s *Service) CheckPolicies(plan *Plan, class keys.Class, algorithm algs.Row, size int, record *audit.Record) (warnings []string, err error) {
+	policies := plan.protectPolicies
 	if class == keys.Process {
-		c = p.processPolicies
+		policies = plan.processPolicies
 	}
-	if c == nil {
+
+	if policies == nil {
 		return nil, nil
 	}
-	return c.Check(row, size, s.now, r)
+	return policies.Check(algorithm, size, s.now, record)
 }

@@ -18,42 +18,52 @@ var ErrKeyChanging = fault.New(fault.Unavailable, "engine.encrypt", "the key was
 
 // recheckProtect confirms after encrypting or signing that the subject is still authorized. It reports whether the
 // operation must restart because its key version is no longer active. It skips the check if no write has changed
-// permissions or keys since the authorization decision p was made. Call RenewLease first.
+// permissions or keys since the plan was made. Call RenewLease first.
 func (s *Service) recheckProtect(
-	c *usecase.Call, action rbac.Action, p *Plan, row algs.Row, size int, r *audit.Record,
+	call *usecase.Call, action rbac.Action, plan *Plan, algorithm algs.Row, size int, record *audit.Record,
 ) (bool, error) {
-	if s.store.Epoch() == p.Epoch {
+	if s.store.Epoch() == plan.Epoch {
 		return false, nil
 	}
-	now, err := s.Reauthorize(c, action, p)
+
+	current, err := s.Reauthorize(call, action, plan)
 	if err != nil {
 		return false, err
 	}
-	if _, err := s.CheckPolicies(now, keys.Protect, row, size, r); err != nil {
+	if _, err := s.CheckPolicies(current, keys.Protect, algorithm, size, record); err != nil {
 		return false, err
 	}
-	return now.Active.ID != p.Active.ID || !now.Active.Allows(keys.Protect, false), nil
+
+	return current.Active.ID != plan.Active.ID || !current.Active.Allows(keys.Protect, false), nil
 }
 
 // RecheckEncrypt is like recheckProtect, and also confirms that the request may still use a key version that it selected.
 func (s *Service) RecheckEncrypt(
-	c *usecase.Call, action rbac.Action, p *Plan, row algs.Row, choice VersionSelector, size int, r *audit.Record,
-) (again bool, err error) {
-	again, err = s.recheckProtect(c, action, p, row, size, r)
-	if _, selectable := choice.Requested(); again || err != nil || !selectable || s.store.Epoch() == p.Epoch {
-		return again, err
+	call *usecase.Call, action rbac.Action, plan *Plan, algorithm algs.Row, selector VersionSelector, size int, record *audit.Record,
+) (superseded bool, err error) {
+	superseded, err = s.recheckProtect(call, action, plan, algorithm, size, record)
+	if superseded || err != nil {
+		return superseded, err
 	}
-	now, err := s.Reauthorize(c, action, p)
-	if err == nil {
-		_, err = choice.Version(now)
+
+	_, selectable := selector.Requested()
+	if !selectable || s.store.Epoch() == plan.Epoch {
+		return false, nil
 	}
+
+	current, err := s.Reauthorize(call, action, plan)
+	if err != nil {
+		return false, err
+	}
+
+	_, err = selector.Version(current)
 	return false, err
 }
 
-// Reauthorize repeats the authorization that produced p against the current state.
-func (s *Service) Reauthorize(c *usecase.Call, action rbac.Action, p *Plan) (*Plan, error) {
-	if p.NamedKey != nil {
-		return s.authorizeKey(c, p.key.action, p.NamedKey.Name) // see rbac.Action.OnNamedKey
+// Reauthorize repeats the authorization that produced a plan against the current state.
+func (s *Service) Reauthorize(call *usecase.Call, action rbac.Action, plan *Plan) (*Plan, error) {
+	if plan.NamedKey != nil {
+		return s.authorizeKey(call, plan.key.action, plan.NamedKey.Name) // see rbac.Action.OnNamedKey
 	}
-	return s.Authorize(c, action, p.Context.Name)
+	return s.Authorize(call, action, plan.Context.Name)
 }

@@ -78,20 +78,27 @@ func RequireActive(v *keys.Version) error {
 	return fault.New(fault.KeyState, "engine.encrypt", "the key version cannot protect new data because its state is "+v.State.String())
 }
 
-// DEKFor is like keyring.Service.DEK, but remembers the active version's key in the cached authorization decision p.
-// Later calls that use p then skip the key cache lookup.
-func (s *Service) DEKFor(ctx context.Context, p *Plan, v *keys.Version) (*keyring.CachedKey[sensitive.Bytes], error) {
-	if v != p.Active {
-		return s.keyring.DEK(ctx, v)
+// DEKFor returns a version's data key, which the caller must release. The plan remembers the active version's key, so
+// that later calls skip the lookup in the key cache.
+func (s *Service) DEKFor(ctx context.Context, plan *Plan, version *keys.Version) (*keyring.CachedKey[sensitive.Bytes], error) {
+	if version != plan.Active {
+		return s.keyring.DEK(ctx, version)
 	}
-	if h := p.dek.Load(); s.keyring.Reacquire(h) {
-		return h, nil
+
+	remembered := plan.dek.Load()
+	if s.keyring.Reacquire(remembered) {
+		return remembered, nil
 	}
-	h, err := s.keyring.DEK(ctx, v)
-	if err == nil && keyring.MayCache(v) {
-		p.dek.Store(h)
+
+	key, err := s.keyring.DEK(ctx, version)
+	if err != nil {
+		return nil, err
 	}
-	return h, err
+
+	if keyring.MayCache(version) {
+		plan.dek.Store(key)
+	}
+	return key, nil
 }
 
 // LookupVersion returns the key version with the given number, or the active version for 0, if it may compute MACs or

@@ -143,7 +143,7 @@ func (s *Service) finishRewrap(ctx context.Context, c *usecase.Call, scheme Sche
 	if err := s.recheckDecrypt(c, action, w.decryptPlan, &w.decrypted, len(in.Ciphertext), &w.record); err != nil {
 		return EncryptResult{}, err
 	}
-	again, err := s.keyUse.RecheckEncrypt(c, action, w.encrypted.plan, w.encrypted.row, scheme, len(w.decrypted.Plaintext), &w.record)
+	again, err := s.keyUse.RecheckEncrypt(c, action, w.encrypted.plan, w.encrypted.algorithm, scheme, len(w.decrypted.Plaintext), &w.record)
 	if err != nil {
 		return EncryptResult{}, err
 	}

@@ -18,15 +18,17 @@ import (
 type Scheme interface {
 	keyuse.VersionSelector
 	// Authorize authorizes an action on the key with the given name.
-	Authorize(c *usecase.Call, action rbac.Action, name string) (*keyuse.Plan, error)
+	Authorize(call *usecase.Call, action rbac.Action, name string) (*keyuse.Plan, error)
 	// Suite returns the algorithm to encrypt with.
-	Suite(p *keyuse.Plan, algorithm, usage string) (keyuse.Suite, error)
+	Suite(plan *keyuse.Plan, algorithm, usage string) (keyuse.Suite, error)
 	// Encrypt appends a ciphertext to dst. It returns ErrSuperseded if the key version is no longer active.
-	Encrypt(ctx context.Context, m Encrypter, dst, plaintext, associated []byte) ([]byte, error)
+	Encrypt(ctx context.Context, encrypter Encrypter, dst, plaintext, associated []byte) ([]byte, error)
 	// KeepsInput reports whether the caller needs the plaintext again after an encryption has returned err.
 	KeepsInput(err error) bool
 	// Decrypt checks policies and decrypts. It takes and returns the audit record's list of violated policies.
-	Decrypt(ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, in DecryptRequest, unmet string) (DecryptedFrame, string, error)
+	Decrypt(
+		ctx context.Context, call *usecase.Call, action rbac.Action, plan *keyuse.Plan, in DecryptRequest, unmet string,
+	) (DecryptedFrame, string, error)
 }
 
 // Schemes returns the Scheme for each item of a batch.
@@ -37,24 +39,24 @@ type native struct{ service *Service }
 
 func (n native) forItem(int) Scheme { return n }
 
-func (native) Version(p *keyuse.Plan) (*keys.Version, error) {
-	return keyuse.ActiveVersion{}.Version(p)
+func (native) Version(plan *keyuse.Plan) (*keys.Version, error) {
+	return keyuse.ActiveVersion{}.Version(plan)
 }
 
 func (native) KeepsInput(error) bool { return false }
 
 func (native) Requested() (number uint32, selectable bool) { return 0, false }
 
-func (n native) Authorize(c *usecase.Call, action rbac.Action, name string) (*keyuse.Plan, error) {
-	return n.service.keyUse.Authorize(c, action, name)
+func (n native) Authorize(call *usecase.Call, action rbac.Action, name string) (*keyuse.Plan, error) {
+	return n.service.keyUse.Authorize(call, action, name)
 }
 
-func (n native) Suite(p *keyuse.Plan, algorithm, usage string) (keyuse.Suite, error) {
-	return n.service.keyUse.ChooseSuite(p, algorithm, usage)
+func (n native) Suite(plan *keyuse.Plan, algorithm, usage string) (keyuse.Suite, error) {
+	return n.service.keyUse.ChooseSuite(plan, algorithm, usage)
 }
 
-func (native) Encrypt(ctx context.Context, m Encrypter, dst, plaintext, associated []byte) ([]byte, error) {
-	return m.Encrypt(ctx, dst, plaintext, associated)
+func (native) Encrypt(ctx context.Context, encrypter Encrypter, dst, plaintext, associated []byte) ([]byte, error) {
+	return encrypter.Encrypt(ctx, dst, plaintext, associated)
 }
 
 func (n native) Decrypt(
@@ -66,10 +68,10 @@ func (n native) Decrypt(
 }
 
 // authorizeData authorizes an encryption or decryption, and adds its key to the audit record.
-func authorizeData(scheme Scheme, c *usecase.Call, action rbac.Action, name string, r *audit.Record) (*keyuse.Plan, error) {
-	p, err := scheme.Authorize(c, action, name)
+func authorizeData(scheme Scheme, call *usecase.Call, action rbac.Action, name string, record *audit.Record) (*keyuse.Plan, error) {
+	plan, err := scheme.Authorize(call, action, name)
 	if err == nil {
-		p.DescribeKey(action, r)
+		plan.DescribeKey(action, record)
 	}
-	return p, err
+	return plan, err
 }
