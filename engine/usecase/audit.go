@@ -32,8 +32,14 @@ func (b *Base) Finish(call *Call, record *audit.Record, err error) error {
 // Record writes an audit record and stores its receipt in the call.
 func (b *Base) Record(call *Call, record *audit.Record) error {
 	// Redaction depends on the outcome, so the operation's next record starts from the original text again.
-	resource, context, keyID := record.Resource, record.Context, record.KeyID
-	defer func() { record.Resource, record.Context, record.KeyID = resource, context, keyID }()
+	resource := record.Resource
+	context := record.Context
+	keyID := record.KeyID
+	defer func() {
+		record.Resource = resource
+		record.Context = context
+		record.KeyID = keyID
+	}()
 	b.redactRecord(call, record)
 
 	if call.UserAgent != "" && b.Since3() { // older releases cannot open an audit log with this field

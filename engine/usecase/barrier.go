@@ -71,7 +71,8 @@ func (b *Base) RetryIfChanged(ctx context.Context, call *Call, record *audit.Rec
 	}
 
 	if record != nil {
-		record.Policies, record.Cause = "", ""
+		record.Policies = ""
+		record.Cause = ""
 	}
 	call.BeginRetry()
 	return work()
