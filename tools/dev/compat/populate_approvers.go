@@ -10,9 +10,9 @@ const (
 	clusterRequestsPath = "/api/v1/cluster/requests"
 )
 
-// approvers enables dual control with recorded approvers, revokes one, and leaves a request for each kind of change.
+// approvers enables dual control with recorded approvers, replaces one, and leaves a request for each kind of change.
 func (m *populator) approvers() {
-	for _, name := range []string{"second", "third", "revoked", "nominee"} {
+	for _, name := range []string{"second", "third", "revoked", "successor", "nominee"} {
 		invitation := m.do("owner", http.MethodPost, invitationsPath, object{"roles": []string{"operator"}})
 		m.manifest.Tokens[name] = m.accept(stringAt(invitation, "code"), name)
 	}
@@ -20,13 +20,18 @@ func (m *populator) approvers() {
 	m.do("owner", http.MethodPost, dualControlPath, enable)
 	m.do("owner", http.MethodPost, usersPath+"/"+m.userID("revoked")+"/disable", nil)
 
+	// Two independent users record the successor, and so vouch for that account.
+	succession := object{"action": "add", "users": []string{"successor"}}
+	m.requestApproval(dualControlPath, succession)
+	m.do("second", http.MethodPost, dualControlPath, succession)
+
 	add := object{"action": "add", "users": []string{"nominee"}}
 	m.requestApproval(dualControlPath, add)
 	m.requestApproval(dualControlPath, object{"action": "remove", "users": []string{"third"}})
 	m.requestApproval(dualControlPath, object{"action": "disable"})
 
 	m.record("dual control", "approver added", "second", http.MethodPost, dualControlPath, add,
-		object{"mode": "recorded", "approvers": []string{"nominee", "second", "third"}})
+		object{"mode": "recorded", "approvers": []string{"nominee", "second", "successor", "third"}})
 	m.last().partial = true
 }
 

@@ -105,13 +105,18 @@ func (m *populator) opaqueTokens() {
 	const name = "with-opaque-tokens"
 	path := applicationsPath + "/" + stringAt(m.newApplication(name, object{"keyless": true}), "application", "id") + "/opaque-tokens"
 	m.recordToken("opaque token", stringAt(m.do("owner", http.MethodPost, path, object{"name": "db1", "ttl_seconds": 86400}), "token"), name)
+	short := m.do("owner", http.MethodPost, path, object{"name": "pin", "short": true})
+	m.recordToken("short token", stringAt(short, "token"), name)
+
 	role := pick(m.do("owner", http.MethodPost, path, object{"approle": true}), "role_id", "secret_id")
 	m.recordToken("token from a login", stringAt(m.do("", http.MethodPost, vaultPath+"auth/approle/login", role), "auth", "client_token"), name)
+
 	child := m.do("opaque token", http.MethodPost, vaultPath+"auth/token/create",
 		object{"ttl": "2h", "explicit_max_ttl": "3h", "meta": object{"run": "17"}})
 	m.recordToken("child token", stringAt(child, "auth", "client_token"), name)
 	m.recordOnly("credential", "child token", vaultPath+"auth/token/lookup-self",
 		object{"data": object{"meta": object{"run": "17"}, "explicit_max_ttl": 3 * 3600}})
+
 	m.record("credential", "opaque tokens", "owner", http.MethodGet, path, nil, nil)
 	m.recordVaultLogin("approle", role)
 }

@@ -22,7 +22,7 @@ func (m *populator) deletions() {
 
 // pendingRequests starts a key import, a join and a device login. They expire within minutes, so they are created late.
 func (m *populator) pendingRequests() {
-	m.do("owner", http.MethodPost, "/api/v1/key-imports", object{})
+	m.do("owner", http.MethodPost, keyImportsPath, object{})
 	m.do("owner", http.MethodPost, joinInvitationsPath, object{})
 
 	device := m.do("", http.MethodPost, "/api/v1/auth/device", object{"client": "laptop"})

@@ -43,6 +43,18 @@ func (m *populator) userID(as string) string {
 	return stringAt(m.do(as, http.MethodGet, "/api/v1/session", nil), "user", "id")
 }
 
+// changedPassword creates a user who has replaced the password that an administrator chose.
+func (m *populator) changedPassword() {
+	const name, chosen = "own-password", "another " + password
+	m.do("owner", http.MethodPost, usersPath, object{"name": name, "roles": []string{"viewer"}, "password": password})
+	m.login(name, name, password)
+	m.do(name, http.MethodPut, "/api/v1/account/password", object{"current": password, "new": chosen})
+
+	m.record("user", name+" signs in", "", http.MethodPost, loginPath, object{"username": name, "password": chosen},
+		object{"user": object{"name": name}})
+	m.last().partial = true
+}
+
 // incidents creates the records that incident responses and deletions leave of users and applications.
 func (m *populator) incidents() {
 	m.do("owner", http.MethodPost, usersPath, object{"name": "contained", "roles": []string{"viewer"}, "password": password})
@@ -175,7 +187,7 @@ func (m *populator) lists() {
 	}
 	for kind, path := range map[string]string{
 		"secret": storesPath, "KMIP client": "/api/v1/kmip/clients", "workload identity": "/api/v1/issuers",
-		"key import": "/api/v1/key-imports", "legacy import": "/api/v1/legacy-imports",
+		"key import": keyImportsPath, "legacy import": "/api/v1/legacy-imports",
 		"join": joinsPath, "join invitation": joinInvitationsPath,
 	} {
 		look(kind, "owner", path)
