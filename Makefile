@@ -24,8 +24,9 @@ FIPS140 ?= v1.0.0
 export GO FIPS140
 # With GOGC=400 the go command and the tests need about 10% less CPU time.
 GOVARS = GOGC=400 GOFIPS140=$(FIPS140)
-# deps, run, cluster and test share packages that compile faster but run slower. With OPTIMIZE=1, they share those of the
-# other targets instead. That is the default with TEST_DEFERRED, because the test binaries then run the slow tests too.
+# deps, run, cluster, test, verify and generate share packages that compile faster but run slower. With OPTIMIZE=1, they
+# share those of the other targets instead. That is the default with TEST_DEFERRED, because the test binaries then run
+# the slow tests too.
 export OPTIMIZE ?= $(if $(TEST_DEFERRED),1)
 FASTBUILD := tools/dev/fastbuild.sh
 
@@ -319,20 +320,19 @@ test-clients-installed: deb build client-programs ## Run the Vault clients and P
 test-clients: deps build client-programs test-clients-vault test-clients-java test-clients-kmip test-clients-kms test-clients-pkcs11 test-clients-installed ## Test with all Vault, KMIP, Kubernetes and PKCS#11 clients of the manual, which it installs; needs root and micromamba
 	$(WITHCLIENTS) $(CLIENTTEST) . -args -programs '$(abspath bin)'
 
+verify: deps ## Run the convention tests and lint the changed packages; do this before each commit
+	@$(INMEMORY) $(GOVARS) tools/dev/verify.sh -p $(TESTJOBS) -timeout $(TESTTIMEOUT)
+
 verify-lint: ## Lint all Go modules and shell scripts
-	@tools/package/deps.sh shellcheck
 	@$(GOVARS) tools/dev/lint.sh --timeout $(LINTTIMEOUT)
 
 fmt: ## Format all Go files
 	$(GOVARS) $(GO) run -trimpath -modfile=tools/dev/lint/go.mod github.com/golangci/golangci-lint/v2/cmd/golangci-lint fmt
 
-generate: deps ## Regenerate the API types, the clients and the manual's reference tables
-	$(GO) generate ./api/wire
+generate: deps ## Rewrite the files that follow from the source: API types, clients, reference tables and golden files
+	$(GOVARS) $(FASTBUILD) $(GO) run $(COMPILE) ./tools/dev/apigen api
 	python3 api/python/generate.py
-	$(TEST) -count=1 -short -p 1 ./appliance ./appliance/config ./api/server/internal/problem ./tools/cryptoserve \
-		./appliance/cmd/cryptoserved ./appliance/finding ./api/server/vault -args -update-reference
-	$(TEST) -count=1 -run KeyBoundary ./engine -args -update-reference
-	$(TEST) -count=1 ./appliance/metrics -args -update
+	$(FASTBUILD) $(INMEMORY) $(GOVARS) TEST_GENERATE=1 tools/dev/marked.sh Generator -p $(TESTJOBS)
 
 test-vectors: deps ## Run the published test vectors and print a summary
 	@$(INMEMORY) $(GOVARS) $(GO) run -trimpath ./tools/dev/vectors \

@@ -11,10 +11,11 @@ import (
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // The tests in this file generate tables of the manual from the action table of package rbac. They fail if a table
-// is stale, and rewrite it when run with -update-reference.
+// is stale, and rewrite it in 'make generate'.
 
 // checkGeneratedTable compares the text between the markers "<!-- NAME: begin -->" and "<!-- NAME: end -->" with a
 // table. The first row is the header.
@@ -33,12 +34,12 @@ func checkGeneratedTable(t *testing.T, page, name string, rows [][]string) {
 	switch {
 	case !opened || !closed:
 		t.Fatalf("%s has no markers for the table %q", page, name)
-	case *updateReference:
+	case testenv.Generating():
 		if err := os.WriteFile(page, []byte(before+begin+want.String()+end+after), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	case got != want.String():
-		t.Errorf("the table %q in %s is stale; run with -update-reference. Want:\n%s", name, page, &want)
+		t.Errorf("the table %q in %s is stale; run 'make generate'. Want:\n%s", name, page, &want)
 	}
 }
 
@@ -53,6 +54,7 @@ func codeList[S ~string](names []S) string {
 
 // TestRoleRightsAreDocumented generates the role table of docs/reference/roles.md. Each row lists what a role adds to another.
 func TestRoleRightsAreDocumented(t *testing.T) {
+	testenv.Generator(t)
 	const everyUser = "every user"
 	extends := map[entity.Role]entity.Role{
 		entity.Developer: entity.Viewer, entity.Admin: entity.Developer,
@@ -96,6 +98,7 @@ func TestRoleRightsAreDocumented(t *testing.T) {
 
 // TestConfirmationLevelsAreDocumented generates the table of destructive operations in docs/reference/roles.md.
 func TestConfirmationLevelsAreDocumented(t *testing.T) {
+	testenv.Generator(t)
 	steps := []string{
 		rbac.ConfirmPlan: "Shows the impact",
 		rbac.ConfirmName: "Also requires typing the object's name",
@@ -210,6 +213,7 @@ func auditGroupOf(a rbac.Action) int {
 
 // TestActionsAreDocumented generates the action table of docs/reference/audit-records.md.
 func TestActionsAreDocumented(t *testing.T) {
+	testenv.Generator(t)
 	members := make([][]rbac.Action, len(auditGroups))
 	for _, a := range rbac.All() {
 		i := auditGroupOf(a)

@@ -5,10 +5,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestInvariantsAreDocumented requires a listed test for each invariant. TestReferencesExist checks that it exists.
 func TestInvariantsAreDocumented(t *testing.T) {
+	testenv.Convention(t)
 	const page = "docs/security/assurance.md"
 	text, err := os.ReadFile(page)
 	if err != nil {

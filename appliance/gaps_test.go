@@ -147,6 +147,7 @@ func sourcesOf(t *testing.T, folder string) string {
 
 // TestNoGaps checks that the CLI and the console each support every API operation that is not a listed exception.
 func TestNoGaps(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Sequential(t)
 	document, err := apitest.Load()
 	if err != nil {
@@ -168,17 +169,19 @@ func TestNoGaps(t *testing.T) {
 	for _, op := range document.Operations() {
 		known := uses(commands, op.ID)
 		if _, ok := withoutCommand[op.ID]; known == ok {
-			t.Errorf("%s (%s %s): the command line can do it: %t, its exception: %q", op.ID, op.Method, op.Path, known, withoutCommand[op.ID])
+			t.Errorf("%s (%s %s): needs either a command in tools/cryptoserve (found: %t) or an entry in withoutCommand (%q)",
+				op.ID, op.Method, op.Path, known, withoutCommand[op.ID])
 		}
 		known = uses(pages, op.ID)
 		if _, ok := withoutPage[op.ID]; !slices.Contains(forPrograms, op.Tag) && known == ok {
-			t.Errorf("%s (%s %s): the console can do it: %t, its exception: %q", op.ID, op.Method, op.Path, known, withoutPage[op.ID])
+			t.Errorf("%s (%s %s): needs either a page in appliance/console (found: %t) or an entry in withoutPage (%q)",
+				op.ID, op.Method, op.Path, known, withoutPage[op.ID])
 		}
 		excused[op.ID] = true
 	}
 	for _, id := range slices.Concat(slices.Collect(maps.Keys(withoutCommand)), slices.Collect(maps.Keys(withoutPage))) {
 		if !excused[id] {
-			t.Errorf("there is no operation %s", id)
+			t.Errorf("there is no operation %s; remove its exception", id)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 // TestOnlyTheKMSPluginLinksGRPC also covers imports through libraries, which TestLayers does not follow.
 func TestOnlyTheKMSPluginLinksGRPC(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	for program, want := range map[string]bool{
 		"appliance/cmd/cryptoserved": false, "tools/cryptoserve": false, "tools/cryptoserve-kms": true,

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 const module = "cryptoserve"
@@ -108,11 +110,13 @@ type listed struct {
 }
 
 func TestLayers(t *testing.T) {
+	testenv.Convention(t)
 	all := packages(t)
 	for _, p := range all {
 		for _, imported := range p.Imports {
 			if reason := forbidden(ours(p.ImportPath), imported); reason != "" {
-				t.Errorf("%s must not import %s: %s", p.ImportPath, imported, reason)
+				t.Errorf("%s must not import %s: %s; find the import with: grep -n '%[2]q' %[4]s/*.go",
+					p.ImportPath, imported, reason, ours(p.ImportPath))
 			}
 		}
 	}
@@ -126,6 +130,7 @@ func TestLayers(t *testing.T) {
 }
 
 func TestClientsLinkNoServerCode(t *testing.T) {
+	testenv.Convention(t)
 	for _, chain := range indirectViolations(packages(t), clientRule) {
 		t.Errorf("forbidden chain of imports %s: %s", chain, clientRule.reason)
 	}
@@ -209,6 +214,7 @@ func matches(name, patterns string) (matched bool) {
 // TestRequiredLibraries checks that the daemon is built with every library that the requirements name. An entry in
 // go.mod would not show that, because tests and tools also keep a library there.
 func TestRequiredLibraries(t *testing.T) {
+	testenv.Convention(t)
 	imports := map[string][]string{}
 	for _, p := range packages(t) {
 		imports[p.ImportPath] = p.Imports
@@ -311,6 +317,7 @@ func TestLayerRules(t *testing.T) {
 }
 
 func TestPackageComments(t *testing.T) {
+	testenv.Convention(t)
 	for _, p := range packages(t) {
 		if p.Doc == "" {
 			t.Errorf("package %s has no package comment: say in doc.go what it is for", p.ImportPath)

@@ -1,7 +1,6 @@
 package appliance_test
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"strconv"
@@ -9,14 +8,13 @@ import (
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const (
 	examplesPage   = "docs/reference/examples.md"
 	algorithmsPage = "docs/reference/algorithms.md"
 )
-
-var updateReference = flag.Bool("update-reference", false, "rewrite the generated tables in docs")
 
 func readDocument(t *testing.T, name string) string {
 	t.Helper()
@@ -29,6 +27,7 @@ func readDocument(t *testing.T, name string) string {
 
 // TestReferenceAlgorithms checks that the algorithm table in the manual matches algs.Rows.
 func TestReferenceAlgorithms(t *testing.T) {
+	testenv.Generator(t)
 	const begin, end = "<!-- algorithms: begin -->\n", "<!-- algorithms: end -->"
 	text := readDocument(t, algorithmsPage)
 	before, rest, found := strings.Cut(text, begin)
@@ -37,14 +36,14 @@ func TestReferenceAlgorithms(t *testing.T) {
 		t.Fatalf("%s has no place for the table", algorithmsPage)
 	}
 	want := algorithmsTable()
-	if *updateReference {
+	if testenv.Generating() {
 		if err := os.WriteFile(algorithmsPage, []byte(before+begin+want+end+after), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
 	if table != want {
-		t.Errorf("the table differs from algs.Rows(); run with -update-reference if the rows are right. Want:\n%s", want)
+		t.Errorf("the table differs from algs.Rows(); run 'make generate' if the rows are right. Want:\n%s", want)
 	}
 }
 
@@ -76,6 +75,7 @@ func algorithmsTable() string {
 // TestDependenciesAreDocumented checks that docs/internals/dependencies.md lists every third-party library imported by
 // non-test code.
 func TestDependenciesAreDocumented(t *testing.T) {
+	testenv.Convention(t)
 	listed := map[string]bool{}
 	for row := range strings.Lines(readDocument(t, "docs/internals/dependencies.md")) {
 		if cells := strings.Split(row, "|"); len(cells) > 2 {
@@ -97,7 +97,7 @@ func TestDependenciesAreDocumented(t *testing.T) {
 				n--
 			}
 			if n < 2 {
-				t.Errorf("%s imports %s, and the list of libraries does not have it", ours(p.ImportPath), imported)
+				t.Errorf("%s imports %s; add it to appliance/docs/internals/dependencies.md", ours(p.ImportPath), imported)
 			}
 			seen[strings.Join(parts[:n], "/")] = true
 		}

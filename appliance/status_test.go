@@ -21,6 +21,7 @@ import (
 // TestEveryReasonCodeIsRegistered checks that every status reason and notice code in the source is listed in
 // finding.Kinds. An unlisted code would have no rank, no metric and no alert.
 func TestEveryReasonCodeIsRegistered(t *testing.T) {
+	testenv.Convention(t)
 	found := map[string]bool{}
 	raises := regexp.MustCompile(`(?m)^package finding$|finding\.Finding|nodes\.(Problem|Notice)|wire\.Reason|addCode\(`)
 	codes := regexp.MustCompile(`(?:\bCode(?::| =) +|addCode\([\w.]+, |Finding\{+\s*)"([a-z0-9-]+)"`)
@@ -46,7 +47,7 @@ func TestEveryReasonCodeIsRegistered(t *testing.T) {
 	}
 	for code := range found {
 		if !slices.ContainsFunc(finding.Kinds, func(k finding.Kind) bool { return k.Code == code }) {
-			t.Errorf("%s is not in finding.Kinds: add it at its rank, with an alert if it is no notice", code)
+			t.Errorf("%s is not in appliance/finding/kinds.go: add it at its rank, with an alert if it is no notice", code)
 		}
 	}
 }

@@ -25,6 +25,7 @@ import (
 // TestDerivationsAreDocumented compares the key derivation and domain separation labels in docs/reference/keys.md with
 // those in the code.
 func TestDerivationsAreDocumented(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	label := regexp.MustCompile(`^cryptoserve/(\d+(/[a-z-]+)?|[a-z-]+/\d+|kcv)$`)
@@ -73,6 +74,7 @@ func TestDerivationsAreDocumented(t *testing.T) {
 
 // TestSignInCausesAreDocumented compares the causes in docs/operate/sso.md with the constants in the code.
 func TestSignInCausesAreDocumented(t *testing.T) {
+	testenv.Convention(t)
 	coded := map[string]bool{}
 	for _, f := range slices.Concat(sources(t, "../api/server/signin"), sources(t, "../api/server/passkey"),
 		sources(t, "../engine/service/users"), sources(t, "../engine/service/authn")) {
@@ -100,6 +102,7 @@ func TestSignInCausesAreDocumented(t *testing.T) {
 
 // TestProfilesAreDocumented compares the profiles in docs/operate/hsms.md with those of package hsm.
 func TestProfilesAreDocumented(t *testing.T) {
+	testenv.Convention(t)
 	documented, coded := map[string]bool{}, map[string]bool{}
 	for _, row := range tableRows(t, "docs/operate/hsms.md", "Profiles") {
 		level, _, _ := strings.Cut(row[2], ";")
@@ -196,6 +199,7 @@ func compareSets(t *testing.T, document, what string, documented, coded map[stri
 
 // TestStatesAreDocumented compares the states in docs/operate/operations.md with those of the metrics.
 func TestStatesAreDocumented(t *testing.T) {
+	testenv.Convention(t)
 	documented, coded := map[string]bool{}, map[string]bool{}
 	for _, row := range tableRows(t, "docs/operate/operations.md", "States") {
 		documented[strings.Trim(row[0], "`")] = true

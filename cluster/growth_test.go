@@ -13,9 +13,11 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestEveryCreationIsLimitedByMemoryOrListed(t *testing.T) {
+	testenv.Convention(t)
 	// These keep access and the cluster working, or have small quotas.
 	urgent := strings.Fields(`CreateCluster CreateUser CreateSession CreateRefresh CreateImport CreateInvitation CreateDevice
 		PutPolicy AddMember CreateJoinInvitation AddPasskey AddClientKey CreateIssuer CreateServiceUser AddTransitVersions
@@ -24,7 +26,7 @@ func TestEveryCreationIsLimitedByMemoryOrListed(t *testing.T) {
 	for _, kind := range command.Kinds() {
 		if name := kind.Name(); creates.MatchString(name) &&
 			growsState(reflect.Zero(kind).Interface().(command.Command)) == slices.Contains(urgent, name) {
-			t.Errorf("%s must be either in growsState or listed as urgent", name)
+			t.Errorf("%s must be either in growsState (growth.go) or listed here as urgent", name)
 		}
 	}
 }

@@ -18,11 +18,13 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestUnsafeRaftCallsAreNotUsed checks that the package avoids the Raft APIs that do not guarantee freshness or that
 // lose the membership.
 func TestUnsafeRaftCallsAreNotUsed(t *testing.T) {
+	testenv.Convention(t)
 	closed := map[string]string{
 		"VerifyLeader":           "it counts answers to requests from before the call, and nodes without a vote",
 		"LastContact":            "heartbeats refresh it while the log or the state machine stands still",

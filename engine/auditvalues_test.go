@@ -7,6 +7,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // withoutValues lists the mutating actions that have no old and new values in the API's golden file, and why.
@@ -22,6 +23,7 @@ var withoutValues = map[rbac.Action]string{
 // TestEveryChangeRecordsValues checks that each mutating action in the API's golden file records old and new values. The
 // tests of the remaining actions call testbed.ExpectValues.
 func TestEveryChangeRecordsValues(t *testing.T) {
+	testenv.Convention(t)
 	t.Parallel()
 	golden, err := os.ReadFile("../api/server/testdata/operations.golden")
 	if err != nil {

@@ -201,6 +201,7 @@ func TestInvariant05NothingWithoutALease(t *testing.T) {
 // Every method that responds from local state must be covered by the lease expiry tests. The remaining methods are
 // writes, which the Raft log orders.
 func TestEveryUseCaseIsFenced(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	w, _ := testbed.NewFencedFixture(t)
 	answers := localUseCases(w, t)
@@ -245,7 +246,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 	known := slices.Concat(changes, unfencedMethods, applianceOnly)
 	for _, m := range useCaseMethods(t, w.Engine) {
 		if answers[m.Name] == nil && !slices.Contains(known, m.Name) {
-			t.Errorf("%s is in neither list", m.Name)
+			t.Errorf("%s is not classified; add a read to fence_usecases_test.go, or a write to the list above", m.Name)
 		}
 	}
 }

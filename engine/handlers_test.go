@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // forAuthentication lists the methods with which api/server/auth, and no other package, identifies a caller and signs
@@ -76,6 +77,7 @@ func mayBeUsedByHandlers(name string) bool {
 
 // TestInvariant08HandlersCallOnlyUseCases keeps the API away from the methods that services export for each other.
 func TestInvariant08HandlersCallOnlyUseCases(t *testing.T) {
+	testenv.Convention(t)
 	s := shippedSource(t)
 	methods := serviceMethods(t, s)
 	var all []string
@@ -113,6 +115,7 @@ func TestInvariant08HandlersCallOnlyUseCases(t *testing.T) {
 
 // TestHandlersCannotChooseTheirCaller keeps the API from making up a subject, which would pass every authorization.
 func TestHandlersCannotChooseTheirCaller(t *testing.T) {
+	testenv.Convention(t)
 	s := shippedSource(t)
 	for _, p := range s.packages {
 		if found := impersonations(p); strings.HasPrefix(p.name, "api/") && len(found) > 0 {

@@ -1,16 +1,15 @@
 package engine_test
 
 import (
-	"flag"
 	"fmt"
 	"go/types"
 	"os"
 	"slices"
 	"strings"
 	"testing"
-)
 
-var updateReference = flag.Bool("update-reference", false, "rewrite the table in "+keyMapPage)
+	"cryptoserve/tools/dev/testenv"
+)
 
 const keyMapPage = "../appliance/docs/internals/key-boundary.md"
 
@@ -187,6 +186,7 @@ func accessOf(p *sourcePackage) keyAccess {
 
 // TestKeyBoundary checks which packages can derive or reveal keys, and the manual's table of them.
 func TestKeyBoundary(t *testing.T) {
+	testenv.Generator(t)
 	s := shippedSource(t)
 	declared := map[string]keyAccess{}
 	for _, h := range keyHolders {
@@ -214,6 +214,7 @@ func TestKeyBoundary(t *testing.T) {
 }
 
 func TestKeyBoundaryDetectsAHandle(t *testing.T) {
+	testenv.Convention(t)
 	s := shippedSource(t)
 	if _, err := s.handler("ring := e.Keyring; _ = ring"); err == nil {
 		t.Error("a handler can reach the keyring")
@@ -250,7 +251,7 @@ func checkKeyMap(t *testing.T, linked map[string]bool) {
 		}
 		want += fmt.Sprintf("| `%s` | %s | %s |\n", h.name, h.access, h.reason)
 	}
-	if *updateReference {
+	if testenv.Generating() {
 		if err := os.WriteFile(keyMapPage, []byte(want), 0o600); err != nil {
 			t.Fatal(err)
 		}

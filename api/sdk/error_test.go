@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"cryptoserve/api/client"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestEveryKindHasAnAlias fails when package client gains an error kind that SDK users could not name.
 func TestEveryKindHasAnAlias(t *testing.T) {
+	testenv.Convention(t)
 	source, err := os.ReadFile("error.go")
 	if err != nil {
 		t.Fatal(err)
@@ -19,11 +21,11 @@ func TestEveryKindHasAnAlias(t *testing.T) {
 	aliases := regexp.MustCompile(`(?m)^\t(Err[A-Z]\w+) += client\.(\w+)$`).FindAllStringSubmatch(string(source), -1)
 	for _, alias := range aliases {
 		if alias[1] != alias[2] {
-			t.Errorf("%s is an alias of client.%s", alias[1], alias[2])
+			t.Errorf("error.go: %s is an alias of client.%s", alias[1], alias[2])
 		}
 	}
 	if got, want := len(aliases), len(client.Kinds())+notKinds; got != want {
-		t.Errorf("%d aliases, want %d", got, want)
+		t.Errorf("error.go has %d aliases, want one for each of the %d kinds of package client", got, want)
 	}
 }
 

@@ -94,6 +94,7 @@ func (f *fixture) impactFor(t *testing.T, user string) *wire.ApprovalImpact {
 }
 
 func TestApproverSeesTheImpactOfEveryCommand(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	t.Parallel()
 	for _, kind := range command.Kinds() {

@@ -63,6 +63,7 @@ func eachMember(node any, path []string, visit func(path []string, value any)) {
 }
 
 func TestOpenAPIConventions(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()

@@ -227,6 +227,7 @@ func (c *credentialCell) listedIn(lines []string) bool {
 }
 
 func TestEveryCredentialKindHasARow(t *testing.T) {
+	testenv.Convention(t)
 	t.Parallel()
 	for _, kind := range credential.Kinds {
 		if !slices.ContainsFunc(credentialRows, func(r credentialRow) bool { return r.kind == kind && r.stops != 0 }) {

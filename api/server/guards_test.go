@@ -264,6 +264,7 @@ func TestGuardMatrix(t *testing.T) {
 }
 
 func TestGuardMatrixIsComplete(t *testing.T) {
+	testenv.Convention(t)
 	t.Parallel()
 	served := []string{"REST"}
 	for field := range reflect.TypeFor[server.Config]().Fields() {
@@ -272,7 +273,7 @@ func TestGuardMatrixIsComplete(t *testing.T) {
 		}
 	}
 	if slices.Sort(served); !slices.Equal(served, slices.Sorted(maps.Keys(protocols))) {
-		t.Errorf("the server has the protocols %q; each needs an entry in protocols", served)
+		t.Errorf("the server has the protocols %q; each needs an entry in protocols_test.go", served)
 	}
 	for name, p := range protocols {
 		for field, value := range reflect.ValueOf(p).Fields() {

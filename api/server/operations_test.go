@@ -140,26 +140,29 @@ func (op *operation) setUp(f *fixture) (authenticate func(*http.Request)) {
 }
 
 func TestEachOperationHasARequest(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	all := operations()
 	for _, documented := range loadDocument(t).Operations() {
 		prefix, _, _ := strings.Cut(documented.Path, "{")
 		if !strings.HasPrefix(all[documented.ID].request, documented.Method+" "+prefix) {
-			t.Errorf("%s has no request for %s %s", documented.ID, documented.Method, documented.Path)
+			t.Errorf("%s has no request for %s %s; add one to a table that operations_test.go lists",
+				documented.ID, documented.Method, documented.Path)
 		}
 		delete(all, documented.ID)
 	}
 	for id := range all {
-		t.Errorf("%s is not in the document", id)
+		t.Errorf("%s is not in api/openapi.yaml; remove it from its table", id)
 	}
 }
 
 const goldenFile = "testdata/operations.golden"
 
 // TestOperations calls each operation and compares its response, audit records, peer RPCs and effect with the golden
-// file. To update the file, run: go test ./api/server -run 'TestOperations$' -args -update
+// file, which 'make generate' rewrites.
 func TestOperations(t *testing.T) {
+	testenv.Generator(t)
 	testenv.Slow(t)
 	t.Parallel()
 	text, err := os.ReadFile(goldenFile)
@@ -174,17 +177,17 @@ func TestOperations(t *testing.T) {
 			golden[id] = transcript
 		}
 	}
-	if *update {
+	if testenv.Generating() {
 		t.Cleanup(func() { writeGolden(t, golden) })
 	}
 	forEachOperation(t, func(t *testing.T, id string, op operation) {
 		got := op.transcript(newFixture(t))
 		mu.Lock()
 		defer mu.Unlock()
-		if *update {
+		if testenv.Generating() {
 			golden[id] = got
 		} else if got != golden[id] {
-			t.Errorf("got\n%s\nwant\n%s", got, golden[id])
+			t.Errorf("%s differs; if the change is intended, run 'make generate'. Got\n%s\nwant\n%s", goldenFile, got, golden[id])
 		}
 	})
 }

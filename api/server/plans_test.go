@@ -47,6 +47,7 @@ func TestPlanHeader(t *testing.T) {
 
 // TestDocumentedPlanActions checks that the OpenAPI document lists the operations that support plans.
 func TestDocumentedPlanActions(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
@@ -74,6 +75,6 @@ func TestDocumentedPlanActions(t *testing.T) {
 		}
 	}
 	if !slices.Equal(named, planned) {
-		t.Errorf("the document names %v, the table has %v", named, planned)
+		t.Errorf("api/openapi.yaml names %v, but engine/access/impact has %v", named, planned)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/sys/certfile"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // setEveryString gives each list one entry, and sets each string setting to path if it names a file, and else to text.
@@ -42,6 +43,7 @@ func setEveryString(v reflect.Value, key, path, text string) {
 
 // Every file, PEM content and setting with a suggestive name counts as a certificate unless it is known not to be one.
 func TestEveryCertificateSettingIsListed(t *testing.T) {
+	testenv.Convention(t)
 	suggestive := regexp.MustCompile(`_file|cert|[._](cas?|pem|roots?|chain|bundle|anchors?)(\b|_)`)
 	known := regexp.MustCompile(`\.key(_file)?$|^tls\.(client_certificates|default_certificate)$`)
 

@@ -14,6 +14,7 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/softhsm"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func parse(t *testing.T, text string) *Config {
@@ -220,6 +221,7 @@ backup: {targets: [{name: b}]}
 }
 
 func TestFixedDefaultsMatchReference(t *testing.T) {
+	testenv.Convention(t)
 	page, err := os.ReadFile(referencePage)
 	if err != nil {
 		t.Fatal(err)
@@ -227,7 +229,7 @@ func TestFixedDefaultsMatchReference(t *testing.T) {
 	for key, value := range fixedDefaults {
 		_, row, _ := strings.Cut(string(page), "| `"+key+"` |")
 		if cells := strings.SplitN(row, "|", 3); len(cells) < 3 || !strings.HasPrefix(cells[1], fmt.Sprintf(" `%v`", value)) {
-			t.Errorf("%s: the reference does not give the default %v", key, value)
+			t.Errorf("%s: the reference does not give the default %v; fix the field's comment and run 'make generate'", key, value)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // locatingKeys returns the settings below a type that name a file or a server.
@@ -34,6 +36,7 @@ var locating = regexp.MustCompile(
 	`(^|[._])(file|dir|directory|path|module|urls?|address|endpoint|issuer|listen|host|servers?|archive)$`)
 
 func TestEveryDependencyIsDeclared(t *testing.T) {
+	testenv.Convention(t)
 	own := regexp.MustCompile(`^(data_dir|audit\.dir|hsm\.\w+|(tls|kmip|metrics)\.\w+_file|sign_in\.base_url)$`)
 	page, err := os.ReadFile("../docs/operate/dependencies.md")
 	if err != nil {
@@ -45,13 +48,13 @@ func TestEveryDependencyIsDeclared(t *testing.T) {
 		declared = append(declared, d.Settings...)
 		row := "| " + d.Name + " | " + d.Finding + " |"
 		if !strings.Contains(strings.ReplaceAll(string(page), "`", ""), row) {
-			t.Errorf("the manual lacks %q", row)
+			t.Errorf("appliance/docs/operate/dependencies.md lacks %q", row)
 		}
 	}
 	slices.Sort(keys)
 	slices.Sort(declared)
 	if !slices.Equal(keys, declared) {
-		t.Errorf("Dependencies has the settings\n%v, want\n%v", declared, keys)
+		t.Errorf("dependencies.go has the settings\n%v, want\n%v", declared, keys)
 	}
 }
 

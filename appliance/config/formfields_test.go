@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/appliance/console/settingsform"
 	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const formFieldsFile = "../console/settingsform/fields.json"
@@ -24,6 +25,7 @@ var enumerations = map[string]bool{
 
 // TestFormFields fails unless the console has a current field for every cluster setting.
 func TestFormFields(t *testing.T) {
+	testenv.Generator(t)
 	g := &formFields{reference: reference{t: t, docs: fieldDocs(t)}}
 	defaults := Default()
 	for _, k := range clustersettings.Keys {
@@ -31,7 +33,7 @@ func TestFormFields(t *testing.T) {
 		g.add("", k.Name, reflect.ValueOf(defaults).FieldByIndex(f.Index[:len(f.Index)-1]), f.Name)
 	}
 	want := "[\n" + strings.Join(g.lines, ",\n") + "\n]\n"
-	if *updateReference && !t.Failed() {
+	if testenv.Generating() && !t.Failed() {
 		if err := os.WriteFile(formFieldsFile, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}

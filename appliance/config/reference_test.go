@@ -1,7 +1,6 @@
 package config
 
 import (
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -13,9 +12,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-var updateReference = flag.Bool("update-reference", false, "rewrite docs/reference/configuration.md")
+	"cryptoserve/tools/dev/testenv"
+)
 
 const referencePage = "../docs/reference/configuration.md"
 
@@ -40,6 +39,7 @@ A node reads one YAML file, given with ´--config FILE´. Unknown keys are error
 
 // TestConfigurationReference fails if the reference page is stale or a key has no description.
 func TestConfigurationReference(t *testing.T) {
+	testenv.Generator(t)
 	r := &reference{t: t, docs: fieldDocs(t)}
 	r.WriteString(strings.ReplaceAll(referenceIntro, "´", "`"))
 	defaults := reflect.ValueOf(Default())
@@ -60,7 +60,7 @@ func TestConfigurationReference(t *testing.T) {
 			r.addKey(keyName(section)+".", defaults.FieldByIndex(section.Index), f, reloads(index))
 		}
 	}
-	if *updateReference && !t.Failed() {
+	if testenv.Generating() && !t.Failed() {
 		if err := os.WriteFile(referencePage, []byte(r.String()), 0o644); err != nil { // #nosec G306 -- a page of the manual
 			t.Fatal(err)
 		}

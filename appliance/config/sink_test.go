@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/audit/sink"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestSinkConfig(t *testing.T) {
@@ -55,6 +56,7 @@ func TestSinkConfig(t *testing.T) {
 
 // TestSinkExamples checks that the sinks in the manual are valid, and that the Loki example sends its tenant.
 func TestSinkExamples(t *testing.T) {
+	testenv.Convention(t)
 	page, err := os.ReadFile("../docs/operate/audit-forwarding.md")
 	if err != nil {
 		t.Fatal(err)

@@ -6,12 +6,14 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestEveryApprovableCommandLinksToItsObject(t *testing.T) {
+	testenv.Convention(t)
 	for _, kind := range command.Kinds() {
 		if c, ok := reflect.Zero(kind).Interface().(command.Approvable); ok && affectedObjects[c.Impact().Operation] == nil {
-			t.Errorf("affectedObjects lacks %q, the operation of %s", c.Impact().Operation, kind.Name())
+			t.Errorf("affectedObjects in approvals.go lacks %q, the operation of %s", c.Impact().Operation, kind.Name())
 		}
 	}
 }

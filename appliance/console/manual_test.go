@@ -16,6 +16,7 @@ import (
 	"cryptoserve/appliance/console/manual"
 	"cryptoserve/appliance/console/settingsform"
 	"cryptoserve/appliance/docs"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func init() { Manual = docs.Files }
@@ -51,6 +52,7 @@ func manualChecker(t *testing.T, c *Console) func(from, target string) {
 }
 
 func TestManualPages(t *testing.T) {
+	testenv.Convention(t)
 	c := manualConsole(t)
 	check := manualChecker(t, c)
 	names, _ := fs.Glob(Manual, "*/*.md")

@@ -9,9 +9,11 @@ import (
 	"testing/fstest"
 
 	"cryptoserve/appliance/console/manual"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestManualChaptersFollowTheIndex(t *testing.T) {
+	testenv.Convention(t)
 	files := fstest.MapFS{
 		"README.md": {Data: []byte("# Manual\n\n[x](a/one.md)\n\n## First\n\n[x](b/README.md) [x](b/three.md)\n\n" +
 			"## Second\n\n| Page |\n|---|\n| [x](a/one.md#part) |\n\n## Empty\n\n[x](missing.md) [x](a/image.png)\n")},
@@ -29,6 +31,7 @@ func TestManualChaptersFollowTheIndex(t *testing.T) {
 }
 
 func TestManualNavigationCoversEveryPage(t *testing.T) {
+	testenv.Convention(t)
 	c := manualConsole(t)
 	headings := regexp.MustCompile(`<h\d id="([^"]*)"`)
 	names, _ := fs.Glob(Manual, "*/*.md")

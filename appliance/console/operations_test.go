@@ -8,12 +8,15 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestEveryOperationIsLinked checks that the code of some page names each operation. Many buttons appear only in rare
 // cluster states, so the test reads the source instead of rendering pages. Operations are declared in package-level
 // variables, so a name in a function body is a reference.
 func TestEveryOperationIsLinked(t *testing.T) {
+	testenv.Convention(t)
 	paths, err := filepath.Glob("*.go")
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +43,7 @@ func TestEveryOperationIsLinked(t *testing.T) {
 	}
 	for _, op := range allOperations {
 		if !linked[op.name] && (op.after == "" || !linked[op.after]) {
-			t.Errorf("no page links to operation %q", op.name)
+			t.Errorf("no page links to operation %q; add its button to a page that views.go lists", op.name)
 		}
 	}
 }

@@ -14,10 +14,12 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestEveryObjectPageHasAProfile also checks that the pages survive a failed audit search.
 func TestEveryObjectPageHasAProfile(t *testing.T) {
+	testenv.Convention(t)
 	exempt := []string{
 		"approvals/{id}", "nodes/{id}", "policies/{name}", "usage/{month}", // no grant applies to them
 		"key-stores/{name}", "secret-stores/{name}", "contexts/{name}/certificates", // lists

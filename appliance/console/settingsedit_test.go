@@ -18,6 +18,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 const storedSettings = `{"audit.keep":"400d","audit.sinks":[{"kind":"https","name":"siem","token":"hunter2",` +
@@ -158,6 +159,7 @@ func (b *settingsBrowser) expectStored(replacements ...string) {
 }
 
 func TestEverySettingHasAField(t *testing.T) {
+	testenv.Convention(t)
 	b := newSettingsBrowser(t, rbac.ChangeClusterSettings)
 	found := map[string]bool{}
 	for _, c := range b.v.openableSettings() {

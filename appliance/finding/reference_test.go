@@ -1,15 +1,14 @@
 package finding
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
-)
 
-var updateReference = flag.Bool("update-reference", false, "rewrite the manual's list of findings")
+	"cryptoserve/tools/dev/testenv"
+)
 
 const referenceHead = `# Findings
 
@@ -24,6 +23,7 @@ A finding is a condition that requires operator action: immediately (page), with
 
 // TestReference checks that the manual lists exactly the declared findings.
 func TestReference(t *testing.T) {
+	testenv.Generator(t)
 	const page = "../docs/reference/findings.md"
 	runbook, err := os.ReadFile("../docs/runbooks/alerts.md")
 	if err != nil {
@@ -40,19 +40,19 @@ func TestReference(t *testing.T) {
 		if alert := alerts[k.Code]; alert != "" {
 			code = "[" + code + "](../runbooks/alerts.md#" + alert + ")"
 		} else if k.Urgency != Notice {
-			t.Errorf("%s has no entry in the alert runbook", k.Code)
+			t.Errorf("%s has no entry in appliance/docs/runbooks/alerts.md", k.Code)
 		}
 		if k.Acceptable {
 			k.Meaning += ". Can be [accepted](../operate/monitoring.md#accept-a-finding)"
 		}
 		fmt.Fprintf(&want, "| %s | %s | %s | %s |\n", code, k.Urgency, k.Scope, k.Meaning)
 	}
-	if *updateReference {
+	if testenv.Generating() {
 		if err := os.WriteFile(page, []byte(want.String()), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got, err := os.ReadFile(page); err != nil || string(got) != want.String() {
-		t.Errorf("%s differs from Kinds; run this test with -args -update-reference (%v)", page, err)
+		t.Errorf("%s differs from Kinds; run 'make generate' (%v)", page, err)
 	}
 }

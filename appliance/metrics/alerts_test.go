@@ -30,6 +30,7 @@ func read(t *testing.T, name string) string {
 
 // TestNamesAreExported checks that every metric named in the rules, the dashboard or the manual is exported.
 func TestNamesAreExported(t *testing.T) {
+	testenv.Convention(t)
 	exported := map[string]bool{}
 	for _, m := range table {
 		exported[Prefix+m.Name] = true
@@ -52,6 +53,7 @@ func TestNamesAreExported(t *testing.T) {
 
 // TestAlerts checks that the alerts match the findings that nodes report and the alert runbook.
 func TestAlerts(t *testing.T) {
+	testenv.Convention(t)
 	var rules struct {
 		Groups []struct {
 			Rules []struct {
@@ -76,12 +78,12 @@ func TestAlerts(t *testing.T) {
 			page, heading, _ := strings.Cut(r.Annotations["runbook_url"], "#")
 			i := slices.Index(headings, heading)
 			if page != "appliance/docs/runbooks/alerts.md" || i < 0 || heading != strings.ToLower(r.Alert) {
-				t.Errorf("%s: runbook_url %q leads nowhere", r.Alert, r.Annotations["runbook_url"])
+				t.Errorf("%s: runbook_url %q names no heading of appliance/docs/runbooks/alerts.md", r.Alert, r.Annotations["runbook_url"])
 				continue
 			}
 			headings = slices.Delete(headings, i, i+1)
 			if r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
-				t.Errorf("%s says too little", r.Alert)
+				t.Errorf("%s needs a summary and a description in %s", r.Alert, rulesFile)
 			}
 			if m := regexp.MustCompile(`^cryptoserve_finding\{code="([a-z-]+)"\} == 1$`).FindStringSubmatch(r.Expr); m != nil {
 				raised[m[1]] = r.Labels["severity"]
@@ -97,12 +99,12 @@ func TestAlerts(t *testing.T) {
 			want = ""
 		}
 		if raised[k.Code] != want {
-			t.Errorf("%s has an alert with severity %q, want %q", k.Code, raised[k.Code], want)
+			t.Errorf("%s: %s has an alert with severity %q, want %q", rulesFile, k.Code, raised[k.Code], want)
 		}
 		delete(raised, k.Code)
 	}
 	if len(raised) > 0 {
-		t.Errorf("alerts on what no node finds: %v", raised)
+		t.Errorf("%s has alerts for unknown findings: %v", rulesFile, raised)
 	}
 }
 

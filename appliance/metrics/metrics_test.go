@@ -1,16 +1,16 @@
 package metrics
 
 import (
-	"flag"
 	"os"
 	"strings"
 	"testing"
-)
 
-var update = flag.Bool("update", false, "write the table of docs/reference/metrics.md anew")
+	"cryptoserve/tools/dev/testenv"
+)
 
 // TestPage checks that the table in docs/reference/metrics.md matches the metric definitions.
 func TestPage(t *testing.T) {
+	testenv.Generator(t)
 	const page = "../docs/reference/metrics.md"
 	raw, err := os.ReadFile(page)
 	if err != nil {
@@ -25,13 +25,13 @@ func TestPage(t *testing.T) {
 	if documented += "\n"; documented == markdownTable() {
 		return
 	}
-	if *update {
+	if testenv.Generating() {
 		if err := os.WriteFile(page, []byte(before+markdownTable()+"\n"+after), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
-	t.Errorf("the table differs from the one in table.go; run with -update if that is right. Want:\n%s", markdownTable())
+	t.Errorf("the table differs from the one in table.go; run 'make generate' if that is right. Want:\n%s", markdownTable())
 }
 
 // markdownTable formats the metric definitions as a Markdown table.

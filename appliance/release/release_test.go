@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // read returns a file of the repository.
@@ -36,6 +38,7 @@ func TestPythonVersion(t *testing.T) {
 // TestReleasesAreDocumented checks that the changelog and the compatibility page list the same releases, starting with
 // this one.
 func TestReleasesAreDocumented(t *testing.T) {
+	testenv.Convention(t)
 	var sections, rows []string
 	for _, m := range regexp.MustCompile(`(?m)^## (.*)$`).FindAllStringSubmatch(read(t, "CHANGELOG.md"), -1) {
 		sections = append(sections, m[1])
@@ -45,11 +48,11 @@ func TestReleasesAreDocumented(t *testing.T) {
 		rows = append(rows, m[1]+" ("+m[2]+")")
 		// A commit cannot contain its own hash, so the first row has none.
 		if i > 0 && !regexp.MustCompile("^ `[0-9a-f]{7}` $").MatchString(m[3]) {
-			t.Errorf("the compatibility page lacks the commit of %s", m[1])
+			t.Errorf("appliance/docs/reference/compatibility.md lacks the commit of %s", m[1])
 		}
 	}
 	if len(rows) == 0 || !slices.Equal(sections, rows) {
-		t.Fatalf("the changelog lists %q, but the compatibility page lists %q", sections, rows)
+		t.Fatalf("CHANGELOG.md lists %q, but appliance/docs/reference/compatibility.md lists %q", sections, rows)
 	}
 	const date = `\d{4}-\d\d-\d\d`
 	number, development := strings.CutSuffix(Version, "-dev")
@@ -62,7 +65,7 @@ func TestReleasesAreDocumented(t *testing.T) {
 			want = regexp.QuoteMeta(number) + ` \(` + date + `\)`
 		}
 		if !regexp.MustCompile("^" + want + "$").MatchString(section) {
-			t.Errorf("the version is %s, so the changelog section %q must match %s", Version, section, want)
+			t.Errorf("the version is %s, so the section %q of CHANGELOG.md must match %s", Version, section, want)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func seeded(t testing.TB) *memdb.MemDB {
@@ -167,6 +168,7 @@ func oneOfEachType() []command.Command {
 
 // TestApplyKnowsEveryType checks that apply handles every command type that can be decoded.
 func TestApplyKnowsEveryType(t *testing.T) {
+	testenv.Convention(t)
 	seen := map[reflect.Type]bool{}
 	for _, c := range oneOfEachType() {
 		seen[reflect.TypeOf(c)] = true
@@ -174,7 +176,7 @@ func TestApplyKnowsEveryType(t *testing.T) {
 	}
 	for _, kind := range command.Kinds() {
 		if !seen[kind] {
-			t.Errorf("no %v is applied here", kind)
+			t.Errorf("add a %v to oneOfEachType", kind)
 		}
 	}
 }

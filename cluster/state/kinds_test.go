@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // plainBytes lists the byte fields that hold no sealed or wrapped key, as "Type.Field".
@@ -94,6 +95,7 @@ func underGeneration(generation uint32) []byte {
 // TestEveryTableIsDeclared requires a declaration for each table name in the source and in the schema, except for
 // derived data.
 func TestEveryTableIsDeclared(t *testing.T) {
+	testenv.Convention(t)
 	files, err := filepath.Glob("*.go")
 	if err != nil {
 		t.Fatal(err)
@@ -128,6 +130,7 @@ func TestEveryTableIsDeclared(t *testing.T) {
 // TestEveryOwnerIsDeclared requires that a record with a Tenant field belongs to that tenant, and that tenant deletion
 // can reach it.
 func TestEveryOwnerIsDeclared(t *testing.T) {
+	testenv.Convention(t)
 	for _, table := range tables {
 		record, want := table.newRecord(), ""
 		if f := reflect.ValueOf(record).Elem().FieldByName("Tenant"); f.IsValid() {
@@ -150,6 +153,7 @@ func TestEveryOwnerIsDeclared(t *testing.T) {
 // TestEveryEncryptedFieldIsDeclared requires a decision for each byte field, whatever its name, and that each field
 // under a master key blocks that key's retirement.
 func TestEveryEncryptedFieldIsDeclared(t *testing.T) {
+	testenv.Convention(t)
 	for _, table := range tables {
 		underMaster, underOther := table.declaration.(keyFieldLister).keyFields()
 		missing := slices.Concat(underMaster, underOther)
@@ -178,6 +182,7 @@ func TestEveryEncryptedFieldIsDeclared(t *testing.T) {
 
 // TestEveryDeadlineIsDeclared requires a decision for each field that can hold a time in the future.
 func TestEveryDeadlineIsDeclared(t *testing.T) {
+	testenv.Convention(t)
 	for _, table := range tables {
 		record := table.newRecord()
 		for _, f := range fieldsOf(record) {

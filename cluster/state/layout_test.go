@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // parseSource parses the package without its tests.
@@ -36,6 +38,7 @@ func parseSource(t *testing.T) (*token.FileSet, []*ast.File) {
 }
 
 func TestFileNamesShowWhatIsFrozen(t *testing.T) {
+	testenv.Convention(t)
 	known := regexp.MustCompile(`^((doc|apply|versions|rules)\.go$|(kinds|tables|view)[_.]|(rule|snapshot|plan)_)`)
 
 	positions, files := parseSource(t)
@@ -48,6 +51,7 @@ func TestFileNamesShowWhatIsFrozen(t *testing.T) {
 
 // The planner may change without a protocol version only as long as no command's result depends on it.
 func TestNoRuleCallsThePlanner(t *testing.T) {
+	testenv.Convention(t)
 	positions, files := parseSource(t)
 	inPlanner := func(at token.Pos) bool { return strings.HasPrefix(positions.Position(at).Filename, "plan_") }
 

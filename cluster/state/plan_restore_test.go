@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var appA = statetest.AppID("ten-a")
@@ -264,6 +265,7 @@ func TestRestoreYieldsToConcurrentWrites(t *testing.T) {
 }
 
 func TestRecoveryDeclarationsAreComplete(t *testing.T) {
+	testenv.Convention(t)
 	type plan = restorePlan[keys.Version]
 	validate := func(edit func(*plan)) error {
 		r := versionPlan()

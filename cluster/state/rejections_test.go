@@ -1,7 +1,6 @@
 package state
 
 import (
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -16,9 +15,8 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/dev/testenv"
 )
-
-var addRejections = flag.Bool("add-rejections", false, "add new rejection texts to "+rejectionsFile)
 
 // rejectionsFile pins the rejections that are not released yet. releasedRejectionsFile has the others.
 const rejectionsFile = "testdata/rejections.golden"
@@ -30,33 +28,38 @@ func pinnedRejections(t *testing.T) []string {
 // TestRejectionTextsAreFrozen pins the kind, cause and text of every rejection. Outcomes are stored in the replicated
 // state, so two releases that word one differently compute different state digests.
 func TestRejectionTextsAreFrozen(t *testing.T) {
-	pinned, unreleased := pinnedRejections(t), splitLines(readText(t, rejectionsFile))
+	testenv.Generator(t)
+
+	released := frozenLines(t, releasedRejectionsFile)
 	current := append(rejectionsInSource(t), interpolatedWords()...)
-	for _, line := range pinned {
+	for _, line := range released {
 		if !slices.Contains(current, line) {
-			t.Errorf("a pinned rejection was changed or removed; restore it: %s", line)
+			t.Errorf("a released rejection was changed or removed; restore it in its rule_*.go file: %s", line)
 		}
 	}
-	for _, line := range current {
-		if slices.Contains(pinned, line) {
-			continue
-		}
-		pinned, unreleased = append(pinned, line), append(unreleased, line)
-		if !*addRejections {
-			t.Errorf("a new rejection is not pinned; check that it cannot occur before protocol version %d is "+
-				"finalized, then run this test with -add-rejections: %s", command.LatestVersion(), line)
+
+	var unreleased strings.Builder
+	slices.Sort(current)
+	for _, line := range slices.Compact(current) {
+		if !slices.Contains(released, line) {
+			unreleased.WriteString(line + "\n")
 		}
 	}
-	if *addRejections && len(unreleased) > 0 {
-		slices.Sort(unreleased)
-		if err := os.WriteFile(rejectionsFile, []byte(strings.Join(unreleased, "\n")+"\n"), 0o600); err != nil {
+
+	if testenv.Generating() && !t.Failed() {
+		if err := os.WriteFile(rejectionsFile, []byte(unreleased.String()), 0o600); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if readText(t, rejectionsFile) != unreleased.String() {
+		t.Errorf("%s is stale; check that these rejections cannot occur before protocol version %d is finalized, "+
+			"then run 'make generate':\n%s", rejectionsFile, command.LatestVersion(), &unreleased)
 	}
 }
 
 // TestEveryRejectionHasAMessage checks that a reworded rejection keeps all its values. Any other is shown as it is.
 func TestEveryRejectionHasAMessage(t *testing.T) {
+	testenv.Convention(t)
 	for _, line := range pinnedRejections(t) {
 		if strings.HasPrefix(line, "word for ") {
 			continue

@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // verifiers maps each stored field that can verify a credential to a kind that it verifies.
@@ -42,9 +43,10 @@ var notVerifiers = []string{
 
 // TestEveryCredentialIsDeclared requires a revocation for each kind, and a kind for each field that can verify one.
 func TestEveryCredentialIsDeclared(t *testing.T) {
+	testenv.Convention(t)
 	for _, kind := range credential.Kinds {
 		if _, ok := revocations[kind]; !ok {
-			t.Errorf("%s have no entry in revocations", kind.Name)
+			t.Errorf("%s have no entry in revocations, in rule_credentials.go", kind.Name)
 		}
 	}
 	suspect := regexp.MustCompile(`(Hash|Password|PublicKey|Certificate|Credential|Subject|Secret|Token|Code|PIN)$`)

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func approveFirst(user int) command.DecideApproval {
@@ -133,6 +134,7 @@ func TestChangesPermissionsOfGuarded(t *testing.T) {
 // TestChangesPermissions lists the commands that leave earlier authorization decisions valid. All others must
 // invalidate them.
 func TestChangesPermissions(t *testing.T) {
+	testenv.Convention(t)
 	harmless := map[reflect.Type]bool{}
 	for _, c := range []command.Command{
 		command.LeaseUsage{}, command.CreateRefresh{}, command.RotateRefresh{}, command.CreateSession{}, command.CreateImport{}, command.DropImport{},
@@ -160,7 +162,8 @@ func TestChangesPermissions(t *testing.T) {
 	for _, c := range oneOfEachType() {
 		inside, _ := Innermost(c)
 		if ChangesPermissions(c) == harmless[reflect.TypeOf(inside)] {
-			t.Errorf("ChangesPermissions(%T): got %v, want %v", c, ChangesPermissions(c), !harmless[reflect.TypeOf(inside)])
+			t.Errorf("ChangesPermissions(%T): got %v, want %v; fix its effects in rules.go, or the list above",
+				c, ChangesPermissions(c), !harmless[reflect.TypeOf(inside)])
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // permissionsByTable maps each table to the entries of residualPermissions that its records represent, or explains why
@@ -179,9 +180,10 @@ func sessionCanWrite(db *memdb.MemDB, session [32]byte) bool {
 // TestInvariant04NothingIsLeftBehind checks that each way of revoking a user's access also revokes everything derived
 // from that access, except for items outside its scope.
 func TestInvariant04NothingIsLeftBehind(t *testing.T) {
+	testenv.Convention(t)
 	for _, table := range tables {
 		if permissionsByTable[table.name] == "" {
-			t.Errorf("nobody has decided what ends the rights in table %s", table.name)
+			t.Errorf("state in this file what revokes the permissions in table %s", table.name)
 		}
 	}
 	everything := make([]string, 0, len(residualPermissions))

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/record/command"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var writeSchema = flag.String("write-schema", "", "write the schema of releasedVersion to this `file`, to freeze it")
@@ -24,6 +25,7 @@ var addedTables = map[string]uint32{
 // TestReleasedSchemaIsFrozen requires that the commands and records, less the parts that are declared as newer, are
 // encoded exactly as in each release.
 func TestReleasedSchemaIsFrozen(t *testing.T) {
+	testenv.Convention(t)
 	if *writeSchema != "" {
 		text := strings.Join(slices.Sorted(maps.Keys(describeSchema(t, releasedVersion))), "\n") + "\n"
 		if err := os.WriteFile(*writeSchema, []byte(text), 0o600); err != nil {

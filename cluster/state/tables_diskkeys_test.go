@@ -287,6 +287,7 @@ func TestDiskKeysOnFailedDisk(t *testing.T) {
 // TestLegacyKeysAreReadInOnePlace checks that tableLegacy is not accessed through generic helpers such as first, all
 // and drop, which see only the keys in memory.
 func TestLegacyKeysAreReadInOnePlace(t *testing.T) {
+	testenv.Convention(t)
 	direct := regexp.MustCompile(`\b(first|all|drop|dropAll|dropWhere|recordExists|First|Get|LowerBound)(\[[^]]*\])?\(([\w.]+, )?tableLegacy\b`)
 	files, err := filepath.Glob("*.go")
 	if err != nil || len(files) < 20 {

@@ -10,6 +10,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // setQuota replaces the cluster settings with one quota.
@@ -21,6 +22,7 @@ func setQuota(db *memdb.MemDB, resource string, scope entity.QuotaScope, limit i
 
 // TestEveryQuotaIsASetting doubles each quota, and checks its usage, its warning and the error that names it.
 func TestEveryQuotaIsASetting(t *testing.T) {
+	testenv.Convention(t)
 	base, user := worldAtProtocol(t, 5), statetest.UserID("ten-a", 1)
 	setRoles := func(db *memdb.MemDB, roles ...entity.Role) {
 		edit(db, func(txn *memdb.Txn) {

@@ -33,6 +33,7 @@ var (
 
 // The page's table must give exactly the bounds that the code uses, and the page must classify all background work.
 func TestInvariant21EveryTimedActionDeclaresItsBound(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	t.Parallel()
 	page, err := os.ReadFile(filepath.Join(root, rulePage))

@@ -8,6 +8,7 @@ import (
 )
 
 func TestDocumentedCommandsExist(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	doctest.CheckCommands(t, "../..", (&app{}).root())

@@ -10,10 +10,12 @@ import (
 
 	"cryptoserve/appliance/cmd/cmdtest"
 	"cryptoserve/engine/access/impact"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestEveryCommandIsDocumented keeps the help complete when a command is added.
 func TestEveryCommandIsDocumented(t *testing.T) {
+	testenv.Convention(t)
 	a := &app{}
 	count := 0
 	var check func(cmd *cobra.Command)
@@ -38,6 +40,7 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 }
 
 func TestCLIReference(t *testing.T) {
+	testenv.Generator(t)
 	cmdtest.CheckReference(t, "../../appliance/docs/reference/cli.md", (&app{}).root())
 }
 

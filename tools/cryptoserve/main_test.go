@@ -234,6 +234,7 @@ func TestExitCodes(t *testing.T) {
 
 // TestEveryProblemHasNextStep checks that every error code has a hint.
 func TestEveryProblemHasNextStep(t *testing.T) {
+	testenv.Convention(t)
 	known := map[string]bool{}
 	for _, kind := range fault.Kinds() {
 		known[kind.Code()] = true
@@ -241,7 +242,7 @@ func TestEveryProblemHasNextStep(t *testing.T) {
 			continue // the detail and fields explain the fix
 		}
 		if hintFor(&client.Error{Code: kind.Code()}) == "" {
-			t.Errorf("no next step for %q", kind.Code())
+			t.Errorf("no next step for %q; add one to exit.go", kind.Code())
 		}
 	}
 	if hint := hintFor(&client.Error{Code: "unauthenticated", Reason: "wrong-audience"}); hint != "" {

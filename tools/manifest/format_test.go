@@ -13,6 +13,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // fieldNames returns the names of a struct's fields, including those of embedded structs.
@@ -28,6 +29,7 @@ func fieldNames(t reflect.Type) (names []string) {
 // TestEveryAPIFieldIsExportedOrExcluded fails when the API gains a field that a manifest would silently lose. Nested
 // objects need no entry, because manifests use the API's own types for them.
 func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
+	testenv.Convention(t)
 	const (
 		assigned   = "id key_id created_at created_by updated_at updated_by revision warnings "
 		versions   = "version versions minimum_version " // key versions exist only in one cluster
@@ -59,7 +61,7 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 		for _, object := range c.api {
 			for _, name := range fieldNames(reflect.TypeOf(object)) {
 				if !slices.Contains(known, name) {
-					t.Errorf("field %s of %T is neither in %T nor excluded", name, object, c.exported)
+					t.Errorf("field %s of %T is neither in %T nor excluded; add it to manifest.go, or exclude it above", name, object, c.exported)
 				}
 			}
 		}
@@ -68,6 +70,7 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 
 // TestSampleSetsEveryField keeps the round-trip tests complete.
 func TestSampleSetsEveryField(t *testing.T) {
+	testenv.Convention(t)
 	f, err := Parse(Source{Data: []byte(testdata(t, "full.yaml"))})
 	if err != nil {
 		t.Fatal(err)
@@ -121,6 +124,7 @@ func TestDiscoveryAndPasskeyRoles(t *testing.T) {
 }
 
 func TestManualExamplesApply(t *testing.T) {
+	testenv.Convention(t)
 	page, err := os.ReadFile("../../appliance/docs/operate/declarative.md")
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(page, -1)
 	if err != nil || len(examples) == 0 {

@@ -25,8 +25,7 @@ const (
 )
 
 var (
-	vaultProgram    = flag.String("vault", "", "record the responses of this Vault binary")
-	updateReference = flag.Bool("update-reference", false, "rewrite the manual's table of differences from Vault")
+	vaultProgram = flag.String("vault", "", "record the responses of this Vault binary")
 )
 
 // difference is an entry of differencesFile, which describes the fields.
@@ -142,6 +141,7 @@ func summarize(recorded []observation, differences []difference) string {
 }
 
 func TestReferenceDifferences(t *testing.T) {
+	testenv.Generator(t)
 	const begin, end = "<!-- begin differences -->\n", "<!-- end differences -->\n"
 	differences := readDifferences(t)
 	want := summarize(readRecording(t), differences) + "\n\n| Difference | Reason |\n|---|---|\n"
@@ -155,7 +155,7 @@ func TestReferenceDifferences(t *testing.T) {
 	switch got, after, found := strings.Cut(rest, end); {
 	case !found:
 		t.Fatalf("%s has no section between %q and %q", differencesPage, begin, end)
-	case *updateReference:
+	case testenv.Generating():
 		if err := os.WriteFile(differencesPage, []byte(before+begin+want+end+after), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,6 @@
 package cmdtest
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -14,17 +13,17 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
-var update = flag.Bool("update-reference", false, "regenerate the CLI reference")
-
 // CheckReference fails the test if the given Markdown page has an outdated reference section for the root command. With
-// -update-reference it rewrites the section instead. The page is locked because the tests of cryptoserve and
+// 'make generate' it rewrites the section instead. The page is locked because the tests of cryptoserve and
 // cryptoserved share it and may run concurrently.
 func CheckReference(t *testing.T, page string, root *cobra.Command) {
 	t.Helper()
 	mode := os.O_RDONLY
-	if *update {
+	if testenv.Generating() {
 		mode = os.O_RDWR
 	}
 	f, err := os.OpenFile(page, mode, 0) // #nosec G304 -- path supplied by the test
@@ -50,7 +49,7 @@ func CheckReference(t *testing.T, page string, root *cobra.Command) {
 	if got == want.String() {
 		return
 	}
-	if !*update {
+	if !testenv.Generating() {
 		t.Fatalf("the %s section of %s is stale; run 'make generate'", root.Name(), page)
 	}
 	if err := f.Truncate(0); err != nil {

@@ -7,9 +7,11 @@ import (
 
 	"cryptoserve/appliance/cmd/cmdtest"
 	"cryptoserve/appliance/release"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestCLIReference(t *testing.T) {
+	testenv.Generator(t)
 	cmdtest.CheckReference(t, "../../docs/reference/cli.md", newRootCommand(io.Discard, io.Discard))
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 const (
@@ -46,6 +48,7 @@ func hasAnchor(page, anchor string) bool {
 }
 
 func TestLinks(t *testing.T) {
+	testenv.Convention(t)
 	pages := Files(t, root, ".md")
 	checked := 0
 	for name, page := range pages {
@@ -64,6 +67,7 @@ func TestLinks(t *testing.T) {
 }
 
 func TestEveryPageIsIndexed(t *testing.T) {
+	testenv.Convention(t)
 	pages := Files(t, root, ".md")
 	indexed := map[string]bool{manual + "README.md": true}
 	for name, page := range pages {
@@ -75,12 +79,13 @@ func TestEveryPageIsIndexed(t *testing.T) {
 	}
 	for name := range pages {
 		if strings.HasPrefix(name, manual) && !indexed[name] {
-			t.Errorf("no index links to %s", name)
+			t.Errorf("no index links to %s; add it to appliance/docs/README.md", name)
 		}
 	}
 }
 
 func TestMakeTargetsExist(t *testing.T) {
+	testenv.Convention(t)
 	makefile, err := os.ReadFile(path.Join(root, "Makefile"))
 	if err != nil {
 		t.Fatal(err)

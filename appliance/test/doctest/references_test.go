@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/fstest"
 	"unicode"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // foreignPrefixes begin the names that look like the repository's own, but are not.
@@ -205,6 +207,7 @@ func matches(pattern, name string) bool {
 
 // TestReferencesExist checks the files, directories and tests that pages and Go comments name.
 func TestReferencesExist(t *testing.T) {
+	testenv.Convention(t)
 	r := readRepository(t, os.DirFS(root))
 	if len(r.prose) < 1000 || len(r.tests) < 1000 {
 		t.Fatalf("found only %d files and %d tests; the search is broken", len(r.prose), len(r.tests))
@@ -221,6 +224,7 @@ func TestReferencesExist(t *testing.T) {
 }
 
 func TestMissingReferencesAreFound(t *testing.T) {
+	testenv.Convention(t)
 	const page, code = "core/DESIGN.md", "core/doc.go"
 	for _, c := range []struct{ file, text, want string }{
 		{page, "`put.go`, store/put.go:12, [it](../core/store/put.go#L1), `put*.go` and `*_test.go`.", ""},

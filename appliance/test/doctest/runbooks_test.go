@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestRunbooksHaveStandardSections(t *testing.T) {
+	testenv.Convention(t)
 	want := []string{"## When to use", "## Before you begin", "## Steps", "## Check the result"}
 	sectionHeading := regexp.MustCompile(`(?m)^## .*`)
 	firstStep := regexp.MustCompile(`(?m)^(### )?1\. `)
@@ -35,6 +38,7 @@ func TestRunbooksHaveStandardSections(t *testing.T) {
 
 // The example HSM rejects the default join method. Tests that run the pages with SoftHSM2 cannot notice that.
 func TestExampleJoinsNameAMethod(t *testing.T) {
+	testenv.Convention(t)
 	exampleJoin := regexp.MustCompile(`cryptoserve join .*` + exampleModule + `.*`)
 
 	for name, page := range Files(t, path.Join(root, manual), ".md") {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/test/doctest"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // unpackaged rewrites commands for the installed package into their equivalents for a node that a drill runs itself.
@@ -66,6 +67,7 @@ var placeholder = regexp.MustCompile(`\b[A-Z][A-Z]+\b`)
 
 // TestEveryPageHasADrill checks that the runbook pages and the drills match.
 func TestEveryPageHasADrill(t *testing.T) {
+	testenv.Convention(t)
 	pages, err := filepath.Glob("../../docs/runbooks/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal("there are no pages", err)
@@ -76,7 +78,7 @@ func TestEveryPageHasADrill(t *testing.T) {
 	for _, path := range pages {
 		page := strings.TrimSuffix(filepath.Base(path), ".md")
 		if _, ok := drills[page]; !ok {
-			t.Errorf("nobody tries %s.md", page)
+			t.Errorf("the runbook %s.md has no drill; add one to the table drills", page)
 		}
 		runbookCommands(t, page)
 	}

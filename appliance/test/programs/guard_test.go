@@ -5,9 +5,12 @@ import (
 	"os"
 	"regexp"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestTestsUseTheLauncher(t *testing.T) {
+	testenv.Convention(t)
 	exceptions := map[string]string{
 		"appliance/test/programs/process.go":                  "is the launcher",
 		"appliance/cmd/cmdutil/signal_test.go":                "closes the pipes of a running process",

@@ -51,6 +51,21 @@ var missing = map[string]string{
 	"store": "zz-missing", "hold": "zz-missing", "node": "node_0000000000000000", "sequence": "1", "hash": "0000000000000000000000000000000000000000000000000000000000000000",
 }
 
+func TestEveryPathParameterHasAMissingValue(t *testing.T) {
+	testenv.Convention(t)
+	testenv.Slow(t)
+	document, err := apitest.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, op := range document.Operations() {
+		if !op.Anonymous && filled(op.Path, missing) == "" {
+			t.Errorf("add the parameters of %s to the map missing", op.Path)
+		}
+	}
+}
+
 // TestInvariant08RoutesTimesRolesTimesTenants calls every API operation as each role, each pair of roles, an
 // application and an anonymous caller, both on nonexistent resources and on another tenant's. Access must match the
 // OpenAPI document, which another test compares with the policy table. Another tenant's resources must be

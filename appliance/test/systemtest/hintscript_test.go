@@ -57,6 +57,7 @@ func hintSteps(t *testing.T) (steps []hintStep) {
 }
 
 func TestEveryHintIsInTheScript(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	steps, hints := hintSteps(t), doctest.Hints(t, "../../..")
 	if len(hints) < 300 {

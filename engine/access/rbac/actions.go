@@ -5,8 +5,7 @@ package rbac
 //	define(audit log name, allowed principals, traits, confirmation level, SIEM event)
 //
 // table.go explains the columns. Anything that a row does not allow is denied. GET /api/v1/roles lists actions in row
-// order, so do not reorder rows. After a change, run the tests of this package with -update and those of package
-// appliance with -update-reference.
+// order, so do not reorder rows. After a change, run 'make generate'.
 
 // Operations that use a key.
 var (

@@ -1,7 +1,6 @@
 package rbac
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -11,15 +10,15 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
-
-var update = flag.Bool("update", false, "write the golden file of the roles")
 
 // actions are all actions, and one that is not in the table.
 var actions = append(All(), "unknown")
 
 // TestRoles pins the role/action matrix in a golden file so that permission changes show up in review.
 func TestRoles(t *testing.T) {
+	testenv.Generator(t)
 	var b strings.Builder
 	for _, a := range slices.Compact(slices.Sorted(slices.Values(actions))) {
 		fmt.Fprintf(&b, "%-28s", a)
@@ -37,7 +36,7 @@ func TestRoles(t *testing.T) {
 	}
 	table := regexp.MustCompile(` +\n`).ReplaceAllString(b.String(), "\n")
 	const path = "testdata/roles.golden"
-	if *update {
+	if testenv.Generating() {
 		if err := os.WriteFile(path, []byte(table), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +46,7 @@ func TestRoles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if table != string(want) {
-		t.Errorf("the table is\n%s\nrun the test with -update and look at the difference", table)
+		t.Errorf("%s is stale; run 'make generate' and review the diff", path)
 	}
 	if UserMay(nil, ListContexts) || UserMay([]entity.Role{"unknown"}, ListContexts) {
 		t.Error("a user without a known role may list contexts")
@@ -246,6 +245,7 @@ func TestMayExempt(t *testing.T) {
 
 // Every write action appears in searches for changes unless it is explicitly excluded.
 func TestEveryWriteIsClassified(t *testing.T) {
+	testenv.Convention(t)
 	others := map[Action]bool{"unknown": true}
 	for _, a := range slices.Concat(withTrait(signIn), []Action{
 		EndSession, DecideDevice, Logout, BeginSignIn, BeginPasskeyLogin, CreateDevice, IssueToken, RefreshToken, TokenLogin, RenewToken, CreateChildToken,

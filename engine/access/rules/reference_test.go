@@ -5,10 +5,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestVariablesAreDocumented compares the names and types in the manual's table with the declared variables.
 func TestVariablesAreDocumented(t *testing.T) {
+	testenv.Convention(t)
 	const page = "../../../appliance/docs/reference/classification.md"
 	text, err := os.ReadFile(page)
 	if err != nil {

@@ -5,9 +5,12 @@ import (
 	"testing"
 
 	"cel.dev/cel-go/common/types"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestEveryVariableHasASource(t *testing.T) {
+	testenv.Convention(t)
 	anonymous := sample()
 	anonymous.Identity = Identity{Type: anonymous.Identity.Type}
 	for _, v := range variables {

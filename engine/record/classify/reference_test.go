@@ -7,10 +7,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestFieldsAreDocumented compares the manual's table with the fields of Layers and their enumerated values.
 func TestFieldsAreDocumented(t *testing.T) {
+	testenv.Convention(t)
 	const page = "../../../appliance/docs/reference/classification.md"
 	text, err := os.ReadFile(page)
 	if err != nil {

@@ -1,11 +1,16 @@
 package clustersettings
 
-import "testing"
+import (
+	"testing"
+
+	"cryptoserve/tools/dev/testenv"
+)
 
 func TestEveryKeyDeclaresItsAccess(t *testing.T) {
+	testenv.Convention(t)
 	for _, k := range Keys {
 		if k.access == 0 || k.access == admitsEntries && !k.List {
-			t.Errorf("%s does not say what a restore does with a lost change", k.Name)
+			t.Errorf("%s does not say what a restore does with a lost change; declare that in keys.go", k.Name)
 		}
 	}
 }

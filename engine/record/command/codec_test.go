@@ -15,6 +15,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testenv"
 )
 
 var update = flag.Bool("update", false, "write the golden files of commands that have none; existing ones never change")
@@ -28,11 +29,12 @@ func goldenPath(t uint64, name string) string {
 // TestGolden pins the encoding of every command. Golden files can be added but never changed, because existing Raft
 // logs use these encodings.
 func TestGolden(t *testing.T) {
+	testenv.Convention(t)
 	for typ := range kinds[1:] {
 		typ := uint64(typ) + 1
 		c := examples[typ]
 		if c == nil || numberOf(c) != typ {
-			t.Errorf("type %d has no example, or the example of another type", typ)
+			t.Errorf("type %d has no example, or the example of another type; edit examples_test.go", typ)
 			continue
 		}
 		t.Run(fmt.Sprintf("%T", c), func(t *testing.T) {
@@ -61,7 +63,7 @@ func checkGolden(t *testing.T, c Command, path string) {
 		err = os.WriteFile(path, text, 0o644)
 	}
 	if err != nil {
-		t.Fatalf("%v; run the test with -update to write it", err)
+		t.Fatalf("%v; run 'tools/dev/fastbuild.sh tools/dev/gotest.sh ./engine/record/command -args -update'", err)
 	}
 	golden, err := hex.DecodeString(strings.TrimSpace(string(text)))
 	if err != nil {
@@ -82,6 +84,7 @@ func checkGolden(t *testing.T, c Command, path string) {
 // TestExamplesAreFull requires a fully populated example of each type, or a field's number could change unnoticed.
 // Examples older than Guarded predate some fields, which extendedExamples covers.
 func TestExamplesAreFull(t *testing.T) {
+	testenv.Convention(t)
 	wide := map[uint64][]Command{}
 	for _, c := range extendedExamples {
 		wide[numberOf(c)] = append(wide[numberOf(c)], c)
@@ -103,7 +106,7 @@ func TestExamplesAreFull(t *testing.T) {
 			}
 		}
 		if len(list) > 0 && len(missing) == len(list) {
-			t.Errorf("no example of type %d is full: %q is empty", typ, missing)
+			t.Errorf("no example of type %d is full: set %q in examples_test.go", typ, missing)
 		}
 	}
 }

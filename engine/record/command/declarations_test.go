@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // notAuthored lists the commands that do not implement Authored, by reason.
@@ -106,6 +107,7 @@ func checkDeclared[I any](t *testing.T, exceptions map[string]string) {
 }
 
 func TestEveryCommandDeclaresItsAuthor(t *testing.T) {
+	testenv.Convention(t)
 	checkDeclared[Authored](t, notAuthored)
 	all := slices.AppendSeq(slices.Clone(examples[1:]), maps.Values(extendedExamples))
 	for _, kind := range Kinds() {
@@ -117,6 +119,7 @@ func TestEveryCommandDeclaresItsAuthor(t *testing.T) {
 }
 
 func TestEveryCommandDeclaresItsApprovalAndImpact(t *testing.T) {
+	testenv.Convention(t)
 	checkDeclared[Approvable](t, notApprovable)
 	for _, c := range examples[1:] {
 		a, ok := c.(Approvable)
@@ -133,6 +136,7 @@ func TestEveryCommandDeclaresItsApprovalAndImpact(t *testing.T) {
 }
 
 func TestEveryCommandDeclaresItsWaitingPeriod(t *testing.T) {
+	testenv.Convention(t)
 	for _, kind := range Kinds() {
 		_, waits := kind.FieldByName("Wait")
 		value := reflect.New(kind).Elem()

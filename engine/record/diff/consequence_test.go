@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/audit"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestConsequence(t *testing.T) {
@@ -69,6 +70,7 @@ func TestWiderGrantLosesNoPermissions(t *testing.T) {
 
 // An unlisted field counts as one that can make requests fail, so only a stale name can misreport a change.
 func TestEveryFieldHasAConsequence(t *testing.T) {
+	testenv.Convention(t)
 	classified := slices.Clone(harmless)
 	for _, rule := range consequences {
 		classified = append(classified, rule.fields...)

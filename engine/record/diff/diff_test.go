@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // fields classifies the fields of each record type that are not recorded with their values. A name also covers the
@@ -113,6 +114,7 @@ func covers(names, path string) bool {
 // TestEveryFieldIsClassified changes each field of each record type, so that a new field fails until it is either
 // recorded or listed above.
 func TestEveryFieldIsClassified(t *testing.T) {
+	testenv.Convention(t)
 	for _, c := range fields {
 		sample := func(vary string, n int) (any, []string) {
 			v := reflect.New(reflect.TypeOf(c.record))
@@ -134,7 +136,8 @@ func TestEveryFieldIsClassified(t *testing.T) {
 					t.Errorf("%T.%s is secret, but the log depends on it: %v", c.record, path, changes)
 				}
 			case recorded == covers(c.ignored+" "+recoveryFields, path):
-				t.Errorf("%T.%s: recorded: %v; listed as ignored: %v", c.record, path, recorded, recorded)
+				t.Errorf("%T.%s: recorded: %v; listed as ignored: %v; either record it (see describe.go) or list it in fields",
+					c.record, path, recorded, recorded)
 			}
 		}
 	}

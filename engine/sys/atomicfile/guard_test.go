@@ -69,6 +69,7 @@ var directChanges = map[string]struct {
 
 // A missing sync shows only after a power failure, so no ordinary test would notice it.
 func TestShippedCodeWritesDurably(t *testing.T) {
+	testenv.Convention(t)
 	testenv.Slow(t)
 	testenv.Sequential(t)
 

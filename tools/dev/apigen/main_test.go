@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestGeneratedFilesAreCurrent(t *testing.T) {
+	testenv.Convention(t)
 	const dir = "../../../api"
 	files, err := generate(dir)
 	if err != nil {
@@ -16,7 +19,7 @@ func TestGeneratedFilesAreCurrent(t *testing.T) {
 	}
 	for name, want := range files {
 		if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("api/%s is stale (read error: %v): run 'go generate ./api/wire'", name, err)
+			t.Errorf("api/%s is stale (read error: %v): run 'make generate'", name, err)
 		}
 	}
 }

@@ -40,6 +40,7 @@ var mayGenerate = map[string]string{
 }
 
 func TestTestsUseFixedKeys(t *testing.T) {
+	testenv.Convention(t)
 	testenv.HeavyUnderRace(t)
 	root, found := os.DirFS("../../.."), map[string]bool{}
 	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {

@@ -8,11 +8,14 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"cryptoserve/tools/dev/testenv"
 )
 
 // TestProblemCodes checks that the code list includes every HTTP-only error. A missing code would be counted under
 // another one.
 func TestProblemCodes(t *testing.T) {
+	testenv.Convention(t)
 	files, err := filepath.Glob("*.go")
 	if err != nil {
 		t.Fatal(err)
@@ -39,7 +42,7 @@ func TestProblemCodes(t *testing.T) {
 	listed := slices.Sorted(slices.Values(httpCodes))
 	slices.Sort(coded)
 	if !slices.Equal(slices.Compact(coded), listed) {
-		t.Errorf("the code has %v, the list %v", coded, listed)
+		t.Errorf("the source has the codes %v; update allCodes, which has %v", coded, listed)
 	}
 	if len(codeIndexes) != len(allCodes) {
 		t.Errorf("a code is in the list twice: %v", allCodes)

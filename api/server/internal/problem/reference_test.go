@@ -2,7 +2,6 @@ package problem
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -12,9 +11,8 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/service/users"
+	"cryptoserve/tools/dev/testenv"
 )
-
-var updateReference = flag.Bool("update-reference", false, "rewrite the error code reference")
 
 const referencePath = "../../../../appliance/docs/reference/errors.md"
 
@@ -188,8 +186,9 @@ func problemsByCode() map[string]wire.Problem {
 }
 
 // TestErrorReference checks that the manual documents exactly the error codes that the API can return. With
-// -update-reference it rewrites the page.
+// 'make generate' it rewrites the page.
 func TestErrorReference(t *testing.T) {
+	testenv.Generator(t)
 	problems := problemsByCode()
 	codes := slices.Clone(Codes())
 	for _, code := range codes {
@@ -222,7 +221,7 @@ func TestErrorReference(t *testing.T) {
 		fmt.Fprintf(&want, "| `%s` | %d | %s | %s | %s |\n", code, p.Status, retryable, text.meaning, text.remedy)
 	}
 
-	if *updateReference {
+	if testenv.Generating() {
 		if err := os.WriteFile(referencePath, []byte(want.String()), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -232,7 +231,7 @@ func TestErrorReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want.String() {
-		t.Errorf("%s is stale; run this test with -update-reference", referencePath)
+		t.Errorf("%s is stale; run 'make generate'", referencePath)
 	}
 }
 
