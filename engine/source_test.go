@@ -27,8 +27,9 @@ type listedPackage struct {
 
 // sourcePackage is a type-checked package of this module.
 type sourcePackage struct {
-	name string // relative to the module
-	info *types.Info
+	name  string // relative to the module
+	info  *types.Info
+	files []*ast.File
 }
 
 // source holds the packages that the shipped programs link.
@@ -97,7 +98,7 @@ func (s *source) check(path string, files ...*ast.File) (*sourcePackage, error) 
 		Uses:  map[*ast.Ident]types.Object{},
 	}
 	_, err := (&types.Config{Importer: s.importer}).Check(path, s.files, files, info)
-	return &sourcePackage{name: strings.TrimPrefix(path, "cryptoserve/"), info: info}, err
+	return &sourcePackage{name: strings.TrimPrefix(path, "cryptoserve/"), info: info, files: files}, err
 }
 
 // handler type-checks the body of a function that has the engine e. It shows that a rule detects a violation.

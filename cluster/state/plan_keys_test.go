@@ -5,9 +5,12 @@ import (
 
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/dev/copytest"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // canDecrypt reports whether v has the key version's context and key material, and allows decryption with it.
@@ -124,4 +127,28 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 	if r := (&Backup{Cluster: "cls_new", view: after}).Report(); r.Found != 0 {
 		t.Errorf("report: got %q, want no problems", r.Problems)
 	}
+}
+
+func TestRollbackOfAContextLosesNoSetting(t *testing.T) {
+	testenv.Convention(t)
+	backup := copytest.Filled[entity.Context](t)
+	backup.Status = entity.Disabled
+	backup.Consistency = entity.Strict
+	backup.Enforcement = entity.EnforceWarn
+	backup.Allowed = []algs.Name{algs.AES256GCM}
+	backup.Algorithm = algs.AES128GCM
+	backup.Format = 3
+	backup.Derivation = entity.Deterministic
+	backup.Transit = nil
+	if err := backup.Validate(); err != nil {
+		t.Fatalf("give the backup a valid value above: %v", err)
+	}
+
+	next := entity.Context{Tenant: "tenant", Name: "cards", Algorithm: algs.AES256GCM, Format: 4, Derivation: entity.Salted}
+	new(planner).restrictContext(&next, &backup, rolledBack)
+
+	copytest.RequireCopied(t, "cluster/state/plan_keys.go", backup, next,
+		"Layers", "RotationDays", "RotateAfter", // restrictContext gives the reasons
+		"Tenant", "Name", "Algorithm", "Format", "Derivation", "ActiveKey", "Versions", "CreatedAt", "MinimumVersion",
+		"Revision", "Transit", "MinimumFloor", "FormerName", "Reserved", "Stamps")
 }

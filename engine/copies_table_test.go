@@ -1,0 +1,233 @@
+package engine_test
+
+// contextParsers are the functions that both context handlers call.
+const contextParsers = " server.parseFormatAndRotation server.parseConsistency server.parseClientKeySeconds " +
+	"server.parseAlgorithmPolicy"
+
+// settingsTypes lists the structs that a record's settings pass through, between a client and the replicated state.
+// TestNoCopyForgetsASetting finds the functions that copy them, so an entry holds only the exceptions.
+var settingsTypes = map[string]settingsType{
+	// Contexts.
+	"entity.Context": {
+		other: "Tenant Name Derivation ActiveKey Versions CreatedAt MinimumVersion MinimumFloor Revision Transit " +
+			"FormerName Reserved Stamps",
+		omits: map[string]string{
+			"contexts.applyContextSpec":                        "Status",                        // it has its own operation
+			"entity.InheritSettings entity.SetAlgorithmPolicy": "Algorithm Format RotationDays", // the new key has its own
+			"state.restrictContext state.mergeContext state.copyRotationPeriod entity.NarrowAlgorithmPolicy": "Layers", // policies read it
+		},
+		notCopies: "transit.newTransitRecords manifest.contextRecord",
+	},
+	"contexts.ContextSpec": {
+		omits: map[string]string{
+			"server.parseContextSpec" + contextParsers: "",
+			"server.updateContext" + contextParsers:    "Name Derivation", // immutable
+		},
+		notCopies: "contexts.DefaultContexts",
+	},
+	"wire.Context": {other: "Warnings"},
+	"wire.CreateContextRequest": {
+		omits: map[string]string{
+			"console.createContext": "Format Derivation AlgorithmPolicy Consistency ClientKeySeconds", // the form uses the defaults
+		},
+	},
+	"wire.ChangeContextRequest": {
+		omits: map[string]string{
+			"console.unchangedContext":         "Algorithm Format", // the server keeps them
+			"cryptoserve.contextChangeCommand": "Algorithm Format",
+		},
+		notCopies: "console.changeContext cryptoserve.register",
+	},
+	"wire.AlgorithmPolicy": {},
+	"manifest.Context":     {notCopies: "manifest.planContext"},
+
+	// Data classification.
+	"classify.Layers":         {},
+	"classify.DataIdentity":   {},
+	"classify.Regulatory":     {notCopies: "classify.Defaults"},
+	"classify.Residency":      {},
+	"classify.Retention":      {},
+	"classify.ThreatModel":    {notCopies: "classify.Defaults classify.threat"},
+	"classify.AccessPatterns": {notCopies: "classify.Defaults"},
+	"wire.Layers":             {notCopies: "console.parseLayers"},
+	"wire.DataIdentity":       {notCopies: "console.parseLayers"},
+	"wire.Regulatory":         {},
+	"wire.DataResidency":      {},
+	"wire.Retention":          {},
+	"wire.ThreatModel":        {},
+	"wire.AccessPatterns":     {},
+
+	// Named keys and transit keys.
+	"keys.NamedKey": {
+		other: "Tenant Name Context Purpose Algorithm Protection ActiveKey Versions CreatedAt CreatedBy MinimumVersion " +
+			"MinimumFloor Adopted FormerName Reserved Stamps",
+		omits: map[string]string{
+			"namedkeys.NewNamedKey": "Disabled RotationDays", // they have their own operations
+			"state.mergeNamedKey":   "Description",           // immutable
+		},
+		notCopies: "state.takeNamedKey",
+	},
+	"namedkeys.KeySpec": {notCopies: "namedkeys.adoptionCommand signingobjects.newKey"},
+	"wire.Key":          {},
+	"wire.CreateKeyRequest": {
+		other: "Name",
+		omits: map[string]string{
+			"console.keyOperations": "Purpose", // the algorithm implies it
+		},
+	},
+	"manifest.Key": {notCopies: "manifest.planKey"},
+	"entity.TransitKey": {
+		other: "Type Derived Convergent KeyBytes Deleted Recreated CreatedBy Origin",
+		omits: map[string]string{
+			"state.restrictContext state.mergeContext state.copyRotationPeriod": "",
+		},
+		notCopies: "state.takeContext state.withTransitSettings",
+	},
+	"transit.KeySpec":             {other: "OnFirstUse", notCopies: "vault.createOnFirstUse transit.spec"},
+	"transit.KeyConfig":           {},
+	"command.ConfigureTransitKey": {},
+	"wire.TransitProperties":      {},
+	"manifest.TransitKey":         {},
+
+	// Policies.
+	"entity.Policy":       {other: "Tenant Name CreatedAt UpdatedAt Stamps", notCopies: "manifest.checkPolicy"},
+	"policies.PolicySpec": {notCopies: "policies.DefaultPolicies policies.replayPolicy"},
+	"wire.Policy":         {other: "CreatedAt UpdatedAt Warnings"},
+	"wire.PolicySpec":     {notCopies: "cryptoserve.register"},
+	"manifest.Policy":     {notCopies: "manifest.planPolicy"},
+
+	// Applications.
+	"entity.Application": {
+		other: "ID Tenant Name Environment Status CreatedAt CreatedBy KeyID PublicKey SealedKey Certificate NotBefore " +
+			"Proved DisabledByAdmin RevokedByAdmin ClientKeys ClientKeysAdded TokensIssued KMIPCertificate KeyIssuedBy " +
+			"CertificateIssuedBy OnlyRestored Rekeyed Contained Overlap Stamps",
+		omits: map[string]string{
+			"applications.ChangeApplication entity.SetPatternGrants": "",
+			"state.changeApplication entity.SetPatternGrants":        "",
+			"state.mergeApplication":                                 "Team", // policies read it
+		},
+		notCopies: "state.withValidReferences impact.planRevokeGrant",
+	},
+	"applications.ApplicationSpec": {
+		notCopies: "devnode.populate devnode.writeVaultToken applications.EnrollKMIPClient applications.buildRegistration",
+	},
+	"applications.ApplicationChange": {},
+	"command.ChangeApplication":      {},
+	"wire.Application":               {other: "Warnings"},
+	"wire.CreateApplicationRequest": {
+		other: "ApplicationKey ClientKey Keyless",
+		omits: map[string]string{
+			"cryptoserve.appCreateCommand cryptoserve.addTo": "",
+		},
+		notCopies: "sdk.requestCredential console.applicationOperations",
+	},
+	"wire.ChangeApplicationRequest": {},
+	"manifest.Application":          {notCopies: "manifest.deferGrants manifest.sortGrants"},
+
+	// Grants.
+	"entity.Grant": {
+		other:     "Context",
+		notCopies: "devnode.populate state.updatedAdminRevocations diff.prefixPermissions applications.buildRegistration",
+	},
+	"entity.PrefixGrant":   {notCopies: "devnode.writeVaultToken"},
+	"entity.SecretGrant":   {},
+	"entity.SigningGrant":  {},
+	"entity.PatternGrants": {notCopies: "state.narrowGrants"},
+	"entity.Budget":        {},
+	"grantspec.Spec": {
+		other: "Name Store",
+		omits: map[string]string{
+			"grantspec.Specs grantspec.SigningSpec": "",
+			"grantspec.Add":                         "ManageSigning", // it is part of the grant's identity
+		},
+		notCopies: "console.grantOperation cryptoserve.addTo cryptoserve.namedGrant cryptoserve.appGrantCommand",
+	},
+	"grantspec.Lists":   {},
+	"wire.Grant":        {notCopies: "console.applicationOperations"},
+	"wire.PrefixGrant":  {},
+	"wire.SecretGrant":  {},
+	"wire.SigningGrant": {},
+	"wire.Budget":       {},
+
+	// Workload identity.
+	"entity.WorkloadIssuer":     {other: "ID Tenant CreatedAt UpdatedBy UpdatedAt KeysRevoked Stamps"},
+	"entity.WorkloadBinding":    {other: "Stamps"},
+	"entity.BindingSpec":        {notCopies: "manifest.checkBinding"},
+	"applications.IssuerSpec":   {},
+	"wire.Issuer":               {other: "Warnings"},
+	"wire.CreateIssuerRequest":  {},
+	"wire.SetIssuerKeysRequest": {},
+	"wire.Binding":              {},
+	"wire.CreateBindingRequest": {},
+	"manifest.Issuer":           {},
+	"manifest.Binding":          {notCopies: "manifest.workloads"},
+
+	// Secrets and KMIP objects.
+	"entity.SecretStore": {
+		other: "Tenant Name ID CreatedAt CreatedBy KMIP Unversioned PrunedThrough MergedIDs Stamps",
+		omits: map[string]string{
+			"state.mergeStore": "Retention", // raiseVersionLimit merges it
+		},
+	},
+	"entity.Secret": {
+		other: "SecretRef Versions CreatedAt CreatedBy UpdatedAt Removed RemovedThrough KMIP Reserved Erasures Locks " +
+			"LocksDueAt FirstPath Erased Imported ReturnedAt RestoredAside Origin Stamps",
+		omits: map[string]string{
+			"state.mergeSecret": "Labels Retention", // taken together from a newer backup
+		},
+	},
+	"entity.SecretRetention": {notCopies: "entity.RetentionOf state.raiseVersionLimit"},
+	"entity.RetentionChange": {},
+	"secrets.Metadata":       {},
+	"secrets.MetadataChange": {
+		other: "Merge Remove MustExist",
+		omits: map[string]string{
+			"vault.setSecretMetadata vault.patchSecretMetadata": "",
+		},
+	},
+	"command.ConfigureSecretStore": {},
+	"command.SetSecretMetadata":    {},
+	"wire.SecretStore":             {},
+	"wire.SecretMetadata":          {},
+	"wire.ChangeSecretMetadataRequest": {
+		omits: map[string]string{
+			"console.changeSecretMetadata": "MaxVersions", // the server keeps it
+		},
+	},
+	"entity.KMIPObject": {
+		other: "Revision ObjectMaterial State CompromisedAt CompromiseOccurredAt RevocationCode RevocationMessage " +
+			"DestroyedAt Erased UsageMask AlwaysSensitive NeverExtractable Fresh",
+		omits: map[string]string{
+			"state.mergeObject state.withRevocationOf": "ProcessStartAt ProtectStopAt Names Links Attributes", // taken together from a newer backup
+		},
+		notCopies: "kmip.remove entity.Clone entity.Lists entity.ListsWithout entity.withListsOf entity.lockRules " +
+			"kmipobjects.object",
+	},
+
+	// Users and tenants.
+	"entity.User": {
+		other: "ID Tenant Name Email DisplayName Issuer Subject Service CreatedAt Revision Password PasswordBy Passkeys " +
+			"Controls Departed VouchedAt Vouched Rekeyed Contained OwnSince Stamps",
+	},
+	"wire.User":                  {},
+	"wire.ChangePasswordRequest": {},
+	"entity.Tenant": {
+		other:     "ID Name CreatedAt FirstUser DefaultPending Stamps",
+		notCopies: "state.disableDeletedTenant state.scheduleTenantDeletion tenants.DeleteTenant",
+	},
+	"entity.Settings": {other: "Revision"},
+	"wire.Settings": {
+		other: "Revision Providers",
+		omits: map[string]string{
+			"manifest.settingsChange": "AllowedProviders", // the server keeps it
+		},
+		notCopies: "server.updateSettings console.changeSettings",
+	},
+	"wire.ChangeSettingsRequest": {},
+	"manifest.Settings":          {notCopies: "manifest.checkPrerequisites"},
+
+	// The cluster.
+	"entity.BackupSchedule":             {other: "Revision", notCopies: "config.DefaultBackupSchedule"},
+	"wire.BackupSchedule":               {other: "Revision"},
+	"wire.ChangeClusterSettingsRequest": {other: "DryRun Confirm"},
+}
