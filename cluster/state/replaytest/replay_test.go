@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,33 +16,47 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
+const recordingPath = "../testdata/replay-v%d.zst"
+
 const advice = `Nodes would diverge during a rolling upgrade. Restore the released behavior, and let the change take effect only at
 the open protocol version; see "Versions" in cluster/DESIGN.md. Do not replace the recording.`
 
 // TestReleasedCommandsKeepTheirResults replays every recording. TestRecordingsAreFrozen in package state checks that none
-// is missing or changed.
+// is missing or changed. A quick run replays only the newest, which also covers the earlier protocol versions.
 func TestReleasedCommandsKeepTheirResults(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 
-	files, err := filepath.Glob("../testdata/replay-v*.zst")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("got no recordings (error: %v), want at least one", err)
+	versions := recordedVersions(t)
+	if testenv.Quick() {
+		versions = []uint32{slices.Max(versions)}
 	}
 
-	for _, file := range files {
-		name := filepath.Base(file)
-		t.Run(name, func(t *testing.T) {
-			var released uint32
-			if _, err := fmt.Sscanf(name, "replay-v%d.zst", &released); err != nil {
-				t.Fatal(err)
-			}
-
+	for _, released := range versions {
+		file := fmt.Sprintf(recordingPath, released)
+		t.Run(filepath.Base(file), func(t *testing.T) {
 			steps := readFile(t, file)
 			replay(t, steps)
 			checkComplete(t, steps, released)
 		})
 	}
+}
+
+// recordedVersions returns the protocol version of each release that has a recording.
+func recordedVersions(t *testing.T) []uint32 {
+	t.Helper()
+	files, err := filepath.Glob("../testdata/replay-v*.zst")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("got no recordings (error: %v), want at least one", err)
+	}
+
+	versions := make([]uint32, len(files))
+	for i, file := range files {
+		if _, err := fmt.Sscanf(file, recordingPath, &versions[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return versions
 }
 
 func readFile(t *testing.T, name string) []Step {
