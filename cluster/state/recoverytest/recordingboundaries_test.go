@@ -46,6 +46,7 @@ var boundaries = []struct {
 	{"disabled approver", 5, retirementByDisabledUser},
 	{"certificate of an application with its own key", 6, writeWithCertificate},
 	{"import that reaches its minimum version", 6, versionAtAwaitedMinimum},
+	{"user's own password change", 7, ownPasswordChange},
 }
 
 // TestVersionBoundaries supplies tools/dev/record-commands.sh with both sides of each boundary.
@@ -298,4 +299,8 @@ func versionAtAwaitedMinimum(g *gen) command.Command {
 	create.Context.Transit.MinEncryption = 2
 	g.prepare(create)
 	return command.AddTransitVersions{Tenant: tenantA, Name: "pear", Versions: []keys.Version{g.contextVersion(&create.Context, 2)}}
+}
+
+func ownPasswordChange(*gen) command.Command {
+	return command.SetPassword{Tenant: tenantA, User: statetest.UserID(tenantA, 1), Password: "$argon2id$new"}
 }
