@@ -22,6 +22,7 @@ var unsetFields = map[string]string{
 	"state.history.Restore":   "set only during a restore, which the recorder cannot interrupt at a chosen point",
 	"state.history.Restoring": "set together with Restore",
 	"state.history.Unstamped": "set only in a cluster that began before version 5",
+	"state.history.Contained": "cleared by the renewal of the history when this test opens the node",
 	"state.history.Upgrade":   "set only in a cluster that began before version 7",
 	"state.history.UpgradeID": "set only after Upgrade",
 	"keys.Version.Shadowed":   "set in the data of v5, whose restore combined two keys with one name",

@@ -15,8 +15,8 @@
 //     their sources.
 //   - recovered.tar.gz, from v5 on: a small node with the fields that only recoveries and outages set. It went through
 //     a site restore, an in-place restore, and a master key rotation without its standby. From v6 on, it also has
-//     recorded approvers, requests that await them, and a backup with unseen writes. From v7 on, two approvers have
-//     vouched for a successor.
+//     recorded approvers, requests that await them, and a backup with unseen writes. From v7 on, it began with a disk
+//     rollback, and two approvers have vouched for a successor.
 //   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes.
 //   - config.yaml: a configuration file that sets every configuration key.
 //   - settings.yaml and setup.yaml, from v5 on: the keys that exist only as cluster settings, and a file for
@@ -53,7 +53,9 @@
 //     of both files in frozenFiles.
 //  4. Add a case to cluster/state/recoverytest/recordingboundaries_test.go for each new version check that no test in
 //     cluster/state reaches. Then run tools/dev/record-commands.sh with the release's commit, enter the digest that it
-//     prints in frozenFiles, and test cluster/state/replaytest.
+//     prints in frozenFiles, and test cluster/state/replaytest. Before you commit the recording, run that test with
+//     -coverpkg=./cluster/state and -coverprofile. If it misses a rejection in a rule that is likely to change, add a
+//     test with a ruleFixture to cluster/state/recoverytest, and record again.
 //  5. Open the next protocol version: raise latestVersion in engine/record/command/kinds.go, and add its Since method to
 //     entity.Cluster.
 package compat

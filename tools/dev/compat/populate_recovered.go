@@ -3,6 +3,7 @@ package compat
 import (
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 // writes to it, and then merges a newer backup of the lost site. It also creates the records that would disturb the
 // tests of the main node, because they expire or need a second approver.
 func (m *populator) populateRecovered(p *providers) {
+	m.rollBackDisk()
+
 	m.encryptTransit("kept", "before the first backup")
 	m.putSecret("kept", "first")
 	m.putSecret("kept", "second")
@@ -28,6 +31,9 @@ func (m *populator) populateRecovered(p *providers) {
 	m.putSecret("replaced", "second")
 	newer := m.backUp()
 
+	m.putSecret("dismissed", "first")
+	dismissed := m.backUp()
+
 	m.putSecret("unseen", "first")
 	ancestor := m.backUp()
 	m.putSecret("unseen", "second")
@@ -35,7 +41,7 @@ func (m *populator) populateRecovered(p *providers) {
 
 	// The newer backups turn up later. Otherwise, the rebuilt site would not reuse their names.
 	target := filepath.Join(m.dir, backupDir)
-	m.moveBackups(target, m.Work, newer, ancestor, unseen)
+	m.moveBackups(target, m.Work, newer, dismissed, ancestor, unseen)
 	m.rebuildSite(older)
 	m.vault(http.MethodPost, transitPath+"keys/kept/rotate", nil)
 	m.encryptTransit("kept", "after the site restore")
@@ -64,6 +70,9 @@ func (m *populator) populateRecovered(p *providers) {
 	m.handedOverApplication()
 	m.allowedProvider()
 	m.userCounters(p)
+
+	m.moveBackups(m.Work, target, dismissed)
+	m.dismissBackup(dismissed)
 
 	m.moveBackups(m.Work, target, ancestor, unseen)
 	m.approvers()
@@ -102,25 +111,61 @@ func (m *populator) moveBackups(from, to string, ids ...string) {
 // rebuildSite replaces the node with one that is restored from a backup. Only the HSMs, the backups, the configuration
 // file and the clients' CA certificate survive.
 func (m *populator) rebuildSite(backup string) {
+	m.whileStopped(func() {
+		lost := filepath.Join(m.Work, "lost")
+		m.check(os.Rename(m.dir, lost))
+		m.check(os.Mkdir(m.dir, 0o700))
+		for _, name := range []string{"token", "token.pin", "token.so-pin", keyStoreDir, backupDir, configFile, "ca.pem"} {
+			m.check(os.Rename(filepath.Join(lost, name), filepath.Join(m.dir, name)))
+		}
+
+		m.check(m.daemon(m.ctx, "restore", "--config", filepath.Join(m.dir, configFile), backup))
+	})
+}
+
+// rollBackDisk reverts the node to an earlier copy. A newer backup reveals that, so the node reserves version numbers.
+func (m *populator) rollBackDisk() {
+	snapshot := filepath.Join(m.Work, "snapshot")
+	m.whileStopped(func() {
+		m.check(exec.CommandContext(m.ctx, "cp", "-a", m.dir, snapshot).Run()) // #nosec G204 -- the recorder's own directories
+	})
+
+	m.putSecret("reverted", "first")
+	newer := m.backUp()
+
+	target := filepath.Join(m.dir, backupDir)
+	m.whileStopped(func() {
+		m.moveBackups(target, filepath.Join(snapshot, backupDir), newer)
+		m.check(os.RemoveAll(m.dir))
+		m.check(os.Rename(snapshot, m.dir))
+	})
+
+	m.dismissBackup(newer)
+	m.moveBackups(target, m.Work, newer)
+}
+
+func (m *populator) dismissBackup(id string) {
+	m.do("owner", http.MethodPost, "/api/v1/backups/"+id+"/dismiss", object{"reason": "of a release"})
+}
+
+// whileStopped stops the node for an action, restarts it, and logs the owner in again.
+func (m *populator) whileStopped(action func()) {
 	owner := stringAt(m.do("owner", http.MethodGet, "/api/v1/session", nil), "user", "name")
 	secret := strings.TrimSpace(m.read(m.dir, "owner.password"))
 	if m.err != nil {
 		return
 	}
-	lost, config := filepath.Join(m.Work, "lost"), filepath.Join(m.dir, configFile)
+
 	m.check(m.node.stop())
-	m.check(os.Rename(m.dir, lost))
-	m.check(os.Mkdir(m.dir, 0o700))
-	for _, name := range []string{"token", "token.pin", "token.so-pin", keyStoreDir, backupDir, configFile, "ca.pem"} {
-		m.check(os.Rename(filepath.Join(lost, name), filepath.Join(m.dir, name)))
-	}
-	m.check(m.daemon(m.ctx, "restore", "--config", config, backup))
-	node, err := m.start(m.ctx, "serve", "--config", config)
+	action()
+
+	node, err := m.start(m.ctx, "serve", "--config", filepath.Join(m.dir, configFile))
 	if err != nil {
 		m.check(err)
 		return
 	}
 	m.node = node
+
 	m.check(node.trust(m.dir))
 	m.login("owner", owner, secret)
 	m.check(os.WriteFile(filepath.Join(m.dir, "owner.token"), []byte(m.manifest.Tokens["owner"]), 0o600))
