@@ -34,7 +34,7 @@ selected() {
 packages() {
 	if [ -z "$only_changed" ]; then
 		echo ./...
-	else
+	elif [ "$1" = . ] || grep -qE "^$1(/|\$)" <<<"$changed_packages"; then # listing a module downloads its dependencies
 		"$go" -C "$1" list -e -find -tags "$tags" -f '{{.Dir}}' ./... | xargs -rd '\n' realpath --relative-to=. |
 			selected | xargs -r realpath --relative-to="$1" | sed 's,^,./,'
 	fi
