@@ -3,18 +3,20 @@
 //
 // The path of an encryption, with each function indented below the one that leads to it:
 //
-//	api/server                 exchange.run                    check the credential and limits, read the body
-//	                             Server.encrypt                decode the body into an EncryptRequest
-//	engine/service/encryption      Service.Encrypt             start the audit record
-//	                                 Service.encryptMessage    authorize, check limits and policies
-//	engine/material/keyuse             Service.DEKFor          reuse the data key of the previous request, or:
-//	engine/material/keyring              Service.DEK           find it in the key cache, or:
-//	engine/material/derive                 DEK                 encode the key version as HKDF info
-//	hsm                                      Token.ExpandWith  compute HKDF-Expand with the master key (C_Sign)
-//	engine/format/envelope             Seal                    encrypt the plaintext on the host
-//	engine/material/keyuse           Service.RecheckEncrypt    notice a concurrent revocation or rotation
-//	engine/usecase                   Base.Finish               confirm the lease, write the audit record
-//	api/server                 exchange.writeResponse          send the response
+//	api/server                 exchange.run                      check the credential and limits, read the body
+//	                             Server.encrypt                  decode the body into an EncryptRequest
+//	engine/service/encryption      Service.EncryptWith           start the audit record
+//	                                 Service.encryptMessage      authorize, check limits and policies
+//	                                   Service.newEncrypter      choose the key version
+//	engine/material/keyuse               Service.DEKFor          reuse the data key of the previous request, or:
+//	engine/material/keyring                Service.DEK           find it in the key cache, or:
+//	engine/material/derive                   DEK                 encode the key version as HKDF info
+//	hsm                                        Token.ExpandWith  compute HKDF-Expand with the master key (C_Sign)
+//	engine/service/encryption          Encrypter.Encrypt         check the size; called through the interface Scheme
+//	engine/format/envelope               Seal                    encrypt the plaintext on the host
+//	engine/material/keyuse           Service.RecheckEncrypt      notice a concurrent revocation or rotation
+//	engine/usecase                   Base.Finish                 confirm the lease, write the audit record
+//	api/server                 exchange.writeResponse            send the response
 //
 // Each step of opening a node depends on the previous ones:
 //

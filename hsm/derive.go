@@ -32,7 +32,7 @@ func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, 
 	}
 
 	var derived []byte
-	err := t.do(ctx, op, func(session *session) error {
+	err := t.do(ctx, op, func(borrowed *session) error {
 		loaded, err := t.loadedKeys(op)
 		if err != nil {
 			return err
@@ -44,7 +44,7 @@ func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, 
 		}
 
 		hmacInHSM := func(message []byte) ([]byte, error) {
-			return t.hmac(session, handles.master, message)
+			return t.hmac(borrowed, handles.master, message)
 		}
 		derived, err = hkdf.Expand(hmacInHSM, info, n)
 		return err

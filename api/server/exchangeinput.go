@@ -25,16 +25,12 @@ func (x *exchange) readBody() error {
 	limit := x.route.bodyBytes
 	length := x.r.ContentLength
 	switch {
-	case !x.acceptsInput():
-		return nil
-	case limit == 0 && length == 0:
+	case !x.acceptsInput(), length == 0:
 		return nil
 	case limit == 0:
 		return codec.Malformed("this route does not accept a request body")
 	case length > limit:
 		return codec.BodyTooLarge(limit)
-	case length == 0:
-		return nil
 	}
 
 	// Vault clients label their JSON with various media types.

@@ -133,16 +133,18 @@ func RateLimitError(what string, retry time.Duration) error {
 
 // ChargeContext counts the given number of operations against a context's rate limit. It returns fault.RateLimited if
 // the limit is exceeded.
-func (b *Base) ChargeContext(c *Call, context string, operations int) error {
-	r := b.ratesOf(c.Subject.Tenant)
-	if r.context == (limit.Rate{}) {
+func (b *Base) ChargeContext(call *Call, context string, operations int) error {
+	rates := b.ratesOf(call.Subject.Tenant)
+	if rates.context == (limit.Rate{}) {
 		return nil
 	}
-	more := deductPaid(&c.prepaid.operations, operations)
-	if retry, ok := b.limits.contexts.Allow(c.Subject.Tenant+" "+context, r.context, more, b.Now()); !ok {
+
+	unpaid := deductPaid(&call.prepaid.operations, operations)
+	if retry, ok := b.limits.contexts.Allow(call.Subject.Tenant+" "+context, rates.context, unpaid, b.Now()); !ok {
 		return RateLimitError("requests in this context", retry)
 	}
-	c.spent.operations += operations
+
+	call.spent.operations += operations
 	return nil
 }
 

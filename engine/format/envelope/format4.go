@@ -67,20 +67,27 @@ const (
 	aeadRoom   = 64
 )
 
-func seal4(dst []byte, p *Params, l *layout4, dek []byte, salt *[SaltBytes]byte, plaintext, associated []byte, seal sealer) ([]byte, error) {
-	okm, err := messageKeys(dek, p.Algorithm, p.Encapsulated, salt, l.keys)
+// seal4 derives a key for this message from dek and salt, and appends header || encapsulated key || AEAD output to dst.
+func seal4(
+	dst []byte, params *Params, layout *layout4, dek []byte, salt *[SaltBytes]byte, plaintext, associated []byte, seal sealer,
+) ([]byte, error) {
+	derived, err := messageKeys(dek, params.Algorithm, params.Encapsulated, salt, layout.keys)
 	if err != nil {
 		return nil, err
 	}
-	defer clear(okm)
-	key, kc := splitCommitment(okm)
-	names := len(p.Context) + len(p.KeyID) + len(p.Algorithm)
-	dst = slices.Grow(dst, headerRoom+names+len(p.Encapsulated)+len(plaintext)+aeadRoom)
-	start := len(dst)
-	dst = appendHeader4(dst, p, salt, kc, false)
-	end := len(dst)
-	dst = append(dst, p.Encapsulated...)
-	return seal(dst, l.body, key, plaintext, concat(dst[start:end], associated))
+	defer clear(derived)
+	key, commitment := splitCommitment(derived)
+
+	nameBytes := len(params.Context) + len(params.KeyID) + len(params.Algorithm)
+	dst = slices.Grow(dst, headerRoom+nameBytes+len(params.Encapsulated)+len(plaintext)+aeadRoom)
+
+	headerStart := len(dst)
+	dst = appendHeader4(dst, params, salt, commitment, false)
+	headerEnd := len(dst)
+	dst = append(dst, params.Encapsulated...)
+
+	authenticated := concat(dst[headerStart:headerEnd], associated)
+	return seal(dst, layout.body, key, plaintext, authenticated)
 }
 
 func appendHeader4(dst []byte, p *Params, salt *[SaltBytes]byte, kc []byte, stream bool) []byte {

@@ -37,40 +37,51 @@ type Params struct {
 //
 // Seal returns fault.TooLarge if plaintext exceeds the algorithm's limit, and fault.Malformed if format 3 does not
 // support the algorithm or cannot authenticate the associated data. Any other error is a programming error.
-func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, error) {
-	switch p.Format {
+func Seal(dst []byte, params Params, dek, plaintext, associated []byte) ([]byte, error) {
+	switch params.Format {
 	case 4:
-		l := layouts4[p.Algorithm]
-		if l == nil {
-			return nil, p.unsupportedError()
-		}
-		if err := p.check(dek, KeyBytes); err != nil {
-			return nil, err
-		}
-		if err := p.checkEncapsulated(l); err != nil {
-			return nil, err
-		}
-		var salt [SaltBytes]byte
-		_, _ = rand.Read(salt[:]) // crypto/rand.Read never returns an error
-		return seal4(dst, &p, l, dek, &salt, plaintext, associated, aead.Seal)
+		return params.sealFormat4(dst, dek, plaintext, associated)
 	case 3:
-		s := format3Scheme(p.Algorithm)
-		if s == nil {
-			if layouts4[p.Algorithm] == nil {
-				return nil, p.unsupportedError()
-			}
-			return nil, &fault.Error{
-				Kind: fault.Malformed, Op: "envelope.seal", Detail: "format 3 does not support this algorithm",
-				Fields: []fault.Field{{Name: "algorithm", Detail: "requires format 4"}},
-			}
-		}
-		if err := p.check(dek, s.dek); err != nil {
-			return nil, err
-		}
-		return seal3(dst, &p, s, dek, plaintext, associated, aead.SealUpstream)
+		return params.sealFormat3(dst, dek, plaintext, associated)
 	default:
+		return nil, params.unsupportedError()
+	}
+}
+
+func (p *Params) sealFormat4(dst, dek, plaintext, associated []byte) ([]byte, error) {
+	layout := layouts4[p.Algorithm]
+	if layout == nil {
 		return nil, p.unsupportedError()
 	}
+
+	if err := p.check(dek, KeyBytes); err != nil {
+		return nil, err
+	}
+	if err := p.checkEncapsulated(layout); err != nil {
+		return nil, err
+	}
+
+	var salt [SaltBytes]byte
+	_, _ = rand.Read(salt[:]) // crypto/rand.Read never returns an error
+	return seal4(dst, p, layout, dek, &salt, plaintext, associated, aead.Seal)
+}
+
+func (p *Params) sealFormat3(dst, dek, plaintext, associated []byte) ([]byte, error) {
+	scheme := format3Scheme(p.Algorithm)
+	if scheme == nil {
+		if layouts4[p.Algorithm] == nil {
+			return nil, p.unsupportedError()
+		}
+		return nil, &fault.Error{
+			Kind: fault.Malformed, Op: "envelope.seal", Detail: "format 3 does not support this algorithm",
+			Fields: []fault.Field{{Name: "algorithm", Detail: "requires format 4"}},
+		}
+	}
+
+	if err := p.check(dek, scheme.dek); err != nil {
+		return nil, err
+	}
+	return seal3(dst, p, scheme, dek, plaintext, associated, aead.SealUpstream)
 }
 
 func (p *Params) unsupportedError() error {

@@ -69,16 +69,17 @@ func allowsOtherAlgorithms(c *entity.Context) bool {
 // context's policy and the FIPS mode. If the request gives only a usage, such as "in_transit", ChooseSuite uses the
 // algorithm that usageSuites lists for it, provided that the algorithm is allowed. Otherwise it uses the context's
 // default.
-func (s *Service) ChooseSuite(p *Plan, algorithm, usage string) (Suite, error) {
+func (s *Service) ChooseSuite(plan *Plan, algorithm, usage string) (Suite, error) {
 	if algorithm != "" {
-		return s.namedSuite(p, algorithm)
+		return s.namedSuite(plan, algorithm)
 	}
+
 	if usage == "" || usage == usageAtRest {
-		return p.DefaultSuite, p.DefaultSuiteErr
+		return plan.DefaultSuite, plan.DefaultSuiteErr
 	}
 	if usage == usageDisk {
-		return Suite{p.DefaultSuite.Row, append(slices.Clone(p.DefaultSuite.Warnings),
-			"usage 'disk' is treated as 'at_rest'; sector-based encryption is not supported")}, p.DefaultSuiteErr
+		return Suite{plan.DefaultSuite.Row, append(slices.Clone(plan.DefaultSuite.Warnings),
+			"usage 'disk' is treated as 'at_rest'; sector-based encryption is not supported")}, plan.DefaultSuiteErr
 	}
 	if !slices.Contains(Usages, usage) {
 		return Suite{}, &fault.Error{
@@ -86,17 +87,20 @@ func (s *Service) ChooseSuite(p *Plan, algorithm, usage string) (Suite, error) {
 			Fields: []fault.Field{{Name: "usage", Detail: "must be at_rest, in_transit, in_use or streaming"}},
 		}
 	}
-	if p.DefaultSuiteErr != nil || !allowsOtherAlgorithms(p.Context) {
-		return p.DefaultSuite, p.DefaultSuiteErr
+
+	if plan.DefaultSuiteErr != nil || !allowsOtherAlgorithms(plan.Context) {
+		return plan.DefaultSuite, plan.DefaultSuiteErr
 	}
+
 	row, _ := algs.Lookup(s.fips.Policy.Choose(usageSuites[usage]))
-	if row.Name == p.DefaultSuite.Row.Name {
-		return p.DefaultSuite, nil
+	if row.Name == plan.DefaultSuite.Row.Name {
+		return plan.DefaultSuite, nil
 	}
-	warning, allowed := rbac.CheckAlgorithm(p.Context, row)
+
+	warning, allowed := rbac.CheckAlgorithm(plan.Context, row)
 	if !allowed || !s.fips.Policy.Allows(row, algs.Protect) {
-		return Suite{p.DefaultSuite.Row, append(slices.Clone(p.DefaultSuite.Warnings),
-			"the context does not allow "+string(row.Name)+" for usage "+usage+"; "+string(p.DefaultSuite.Row.Name)+" was used")}, nil
+		return Suite{plan.DefaultSuite.Row, append(slices.Clone(plan.DefaultSuite.Warnings),
+			"the context does not allow "+string(row.Name)+" for usage "+usage+"; "+string(plan.DefaultSuite.Row.Name)+" was used")}, nil
 	}
 	return Suite{row, nonEmpty(warning, s.fips.Policy.Warning(row))}, nil
 }
