@@ -12,16 +12,16 @@ var settingsTypes = map[string]settingsType{
 		other: "Tenant Name Derivation ActiveKey Versions CreatedAt MinimumVersion MinimumFloor Revision Transit " +
 			"FormerName Reserved Stamps",
 		omits: map[string]string{
-			"contexts.applyContextSpec":                        "Status",                        // it has its own operation
-			"entity.InheritSettings entity.SetAlgorithmPolicy": "Algorithm Format RotationDays", // the new key has its own
-			"state.restrictContext state.mergeContext state.copyRotationPeriod entity.NarrowAlgorithmPolicy": "Layers", // policies read it
+			"contexts.Service.applyContextSpec":                                                                              "Status",                        // it has its own operation
+			"entity.Context.InheritSettings entity.Context.SetAlgorithmPolicy":                                               "Algorithm Format RotationDays", // the new key has its own
+			"state.planner.restrictContext state.mergeContext state.copyRotationPeriod entity.Context.NarrowAlgorithmPolicy": "Layers",                        // policies read it
 		},
-		notCopies: "transit.newTransitRecords manifest.contextRecord",
+		notCopies: "transit.Service.newTransitRecords manifest.planner.contextRecord",
 	},
 	"contexts.ContextSpec": {
 		omits: map[string]string{
-			"server.parseContextSpec" + contextParsers: "",
-			"server.updateContext" + contextParsers:    "Name Derivation", // immutable
+			"server.parseContextSpec" + contextParsers:     "",
+			"server.Server.updateContext" + contextParsers: "Name Derivation", // immutable
 		},
 		notCopies: "contexts.DefaultContexts",
 	},
@@ -33,13 +33,13 @@ var settingsTypes = map[string]settingsType{
 	},
 	"wire.ChangeContextRequest": {
 		omits: map[string]string{
-			"console.unchangedContext":         "Algorithm Format", // the server keeps them
-			"cryptoserve.contextChangeCommand": "Algorithm Format",
+			"console.unchangedContext":             "Algorithm Format", // the server keeps them
+			"cryptoserve.app.contextChangeCommand": "Algorithm Format",
 		},
-		notCopies: "console.changeContext cryptoserve.register",
+		notCopies: "console.changeContext cryptoserve.contextOptions.register",
 	},
 	"wire.AlgorithmPolicy": {},
-	"manifest.Context":     {notCopies: "manifest.planContext"},
+	"manifest.Context":     {notCopies: "manifest.planner.planContext"},
 
 	// Data classification.
 	"classify.Layers":         {},
@@ -62,12 +62,12 @@ var settingsTypes = map[string]settingsType{
 		other: "Tenant Name Context Purpose Algorithm Protection ActiveKey Versions CreatedAt CreatedBy MinimumVersion " +
 			"MinimumFloor Adopted FormerName Reserved Stamps",
 		omits: map[string]string{
-			"namedkeys.NewNamedKey": "Disabled RotationDays", // they have their own operations
-			"state.mergeNamedKey":   "Description",           // immutable
+			"namedkeys.Service.NewNamedKey": "Disabled RotationDays", // they have their own operations
+			"state.mergeNamedKey":           "Description",           // immutable
 		},
 		notCopies: "state.takeNamedKey",
 	},
-	"namedkeys.KeySpec": {notCopies: "namedkeys.adoptionCommand signingobjects.newKey"},
+	"namedkeys.KeySpec": {notCopies: "namedkeys.Service.adoptionCommand signingobjects.Service.newKey"},
 	"wire.Key":          {},
 	"wire.CreateKeyRequest": {
 		other: "Name",
@@ -75,26 +75,26 @@ var settingsTypes = map[string]settingsType{
 			"console.keyOperations": "Purpose", // the algorithm implies it
 		},
 	},
-	"manifest.Key": {notCopies: "manifest.planKey"},
+	"manifest.Key": {notCopies: "manifest.planner.planKey"},
 	"entity.TransitKey": {
 		other: "Type Derived Convergent KeyBytes Deleted Recreated CreatedBy Origin",
 		omits: map[string]string{
-			"state.restrictContext state.mergeContext state.copyRotationPeriod": "",
+			"state.planner.restrictContext state.mergeContext state.copyRotationPeriod": "",
 		},
-		notCopies: "state.takeContext state.withTransitSettings",
+		notCopies: "state.takeContext state.planner.withTransitSettings",
 	},
-	"transit.KeySpec":             {other: "OnFirstUse", notCopies: "vault.createOnFirstUse transit.spec"},
+	"transit.KeySpec":             {other: "OnFirstUse", notCopies: "vault.Adapter.createOnFirstUse transit.Import.spec"},
 	"transit.KeyConfig":           {},
 	"command.ConfigureTransitKey": {},
 	"wire.TransitProperties":      {},
 	"manifest.TransitKey":         {},
 
 	// Policies.
-	"entity.Policy":       {other: "Tenant Name CreatedAt UpdatedAt Stamps", notCopies: "manifest.checkPolicy"},
-	"policies.PolicySpec": {notCopies: "policies.DefaultPolicies policies.replayPolicy"},
+	"entity.Policy":       {other: "Tenant Name CreatedAt UpdatedAt Stamps", notCopies: "manifest.planner.checkPolicy"},
+	"policies.PolicySpec": {notCopies: "policies.DefaultPolicies policies.Service.replayPolicy"},
 	"wire.Policy":         {other: "CreatedAt UpdatedAt Warnings"},
-	"wire.PolicySpec":     {notCopies: "cryptoserve.register"},
-	"manifest.Policy":     {notCopies: "manifest.planPolicy"},
+	"wire.PolicySpec":     {notCopies: "cryptoserve.policyOptions.register"},
+	"manifest.Policy":     {notCopies: "manifest.planner.planPolicy"},
 
 	// Applications.
 	"entity.Application": {
@@ -102,14 +102,14 @@ var settingsTypes = map[string]settingsType{
 			"Proved DisabledByAdmin RevokedByAdmin ClientKeys ClientKeysAdded TokensIssued KMIPCertificate KeyIssuedBy " +
 			"CertificateIssuedBy OnlyRestored Rekeyed Contained Overlap Stamps",
 		omits: map[string]string{
-			"applications.ChangeApplication entity.SetPatternGrants": "",
-			"state.changeApplication entity.SetPatternGrants":        "",
-			"state.mergeApplication":                                 "Team", // policies read it
+			"applications.Service.ChangeApplication entity.Application.SetPatternGrants": "",
+			"state.changeApplication entity.Application.SetPatternGrants":                "",
+			"state.mergeApplication": "Team", // policies read it
 		},
-		notCopies: "state.withValidReferences impact.planRevokeGrant",
+		notCopies: "state.planner.withValidReferences impact.planRevokeGrant",
 	},
 	"applications.ApplicationSpec": {
-		notCopies: "devnode.populate devnode.writeVaultToken applications.EnrollKMIPClient applications.buildRegistration",
+		notCopies: "devnode.populate devnode.writeVaultToken applications.Service.EnrollKMIPClient applications.Service.buildRegistration",
 	},
 	"applications.ApplicationChange": {},
 	"command.ChangeApplication":      {},
@@ -117,30 +117,30 @@ var settingsTypes = map[string]settingsType{
 	"wire.CreateApplicationRequest": {
 		other: "ApplicationKey ClientKey Keyless",
 		omits: map[string]string{
-			"cryptoserve.appCreateCommand cryptoserve.addTo": "",
+			"cryptoserve.app.appCreateCommand cryptoserve.grantsOption.addTo": "",
 		},
-		notCopies: "sdk.requestCredential console.applicationOperations",
+		notCopies: "sdk.Config.requestCredential console.applicationOperations",
 	},
 	"wire.ChangeApplicationRequest": {},
-	"manifest.Application":          {notCopies: "manifest.deferGrants manifest.sortGrants"},
+	"manifest.Application":          {notCopies: "manifest.planner.deferGrants manifest.Application.sortGrants"},
 
 	// Grants.
 	"entity.Grant": {
 		other:     "Context",
-		notCopies: "devnode.populate state.updatedAdminRevocations diff.prefixPermissions applications.buildRegistration",
+		notCopies: "devnode.populate state.updatedAdminRevocations diff.prefixPermissions applications.Service.buildRegistration",
 	},
 	"entity.PrefixGrant":   {notCopies: "devnode.writeVaultToken"},
 	"entity.SecretGrant":   {},
 	"entity.SigningGrant":  {},
-	"entity.PatternGrants": {notCopies: "state.narrowGrants"},
+	"entity.PatternGrants": {notCopies: "state.planner.narrowGrants"},
 	"entity.Budget":        {},
 	"grantspec.Spec": {
 		other: "Name Store",
 		omits: map[string]string{
-			"grantspec.Specs grantspec.SigningSpec": "",
-			"grantspec.Add":                         "ManageSigning", // it is part of the grant's identity
+			"grantspec.Lists.Specs grantspec.SigningSpec": "",
+			"grantspec.Add": "ManageSigning", // it is part of the grant's identity
 		},
-		notCopies: "console.grantOperation cryptoserve.addTo cryptoserve.namedGrant cryptoserve.appGrantCommand",
+		notCopies: "console.grantOperation cryptoserve.grantsOption.addTo cryptoserve.namedGrant cryptoserve.app.appGrantCommand",
 	},
 	"grantspec.Lists":   {},
 	"wire.Grant":        {notCopies: "console.applicationOperations"},
@@ -152,7 +152,7 @@ var settingsTypes = map[string]settingsType{
 	// Workload identity.
 	"entity.WorkloadIssuer":     {other: "ID Tenant CreatedAt UpdatedBy UpdatedAt KeysRevoked Stamps"},
 	"entity.WorkloadBinding":    {other: "Stamps"},
-	"entity.BindingSpec":        {notCopies: "manifest.checkBinding"},
+	"entity.BindingSpec":        {notCopies: "manifest.planner.checkBinding"},
 	"applications.IssuerSpec":   {},
 	"wire.Issuer":               {other: "Warnings"},
 	"wire.CreateIssuerRequest":  {},
@@ -160,7 +160,7 @@ var settingsTypes = map[string]settingsType{
 	"wire.Binding":              {},
 	"wire.CreateBindingRequest": {},
 	"manifest.Issuer":           {},
-	"manifest.Binding":          {notCopies: "manifest.workloads"},
+	"manifest.Binding":          {notCopies: "manifest.Binding.workloads"},
 
 	// Secrets and KMIP objects.
 	"entity.SecretStore": {
@@ -173,16 +173,16 @@ var settingsTypes = map[string]settingsType{
 		other: "SecretRef Versions CreatedAt CreatedBy UpdatedAt Removed RemovedThrough KMIP Reserved Erasures Locks " +
 			"LocksDueAt FirstPath Erased Imported ReturnedAt RestoredAside Origin Stamps",
 		omits: map[string]string{
-			"state.mergeSecret": "Labels Retention", // taken together from a newer backup
+			"state.planner.mergeSecret": "Labels Retention", // taken together from a newer backup
 		},
 	},
-	"entity.SecretRetention": {notCopies: "entity.RetentionOf state.raiseVersionLimit"},
+	"entity.SecretRetention": {notCopies: "entity.SecretStore.RetentionOf state.raiseVersionLimit"},
 	"entity.RetentionChange": {},
 	"secrets.Metadata":       {},
 	"secrets.MetadataChange": {
 		other: "Merge Remove MustExist",
 		omits: map[string]string{
-			"vault.setSecretMetadata vault.patchSecretMetadata": "",
+			"vault.Adapter.setSecretMetadata vault.Adapter.patchSecretMetadata": "",
 		},
 	},
 	"command.ConfigureSecretStore": {},
@@ -198,10 +198,10 @@ var settingsTypes = map[string]settingsType{
 		other: "Revision ObjectMaterial State CompromisedAt CompromiseOccurredAt RevocationCode RevocationMessage " +
 			"DestroyedAt Erased UsageMask AlwaysSensitive NeverExtractable Fresh",
 		omits: map[string]string{
-			"state.mergeObject state.withRevocationOf": "ProcessStartAt ProtectStopAt Names Links Attributes", // taken together from a newer backup
+			"state.planner.mergeObject state.withRevocationOf": "ProcessStartAt ProtectStopAt Names Links Attributes", // taken together from a newer backup
 		},
-		notCopies: "kmip.remove entity.Clone entity.Lists entity.ListsWithout entity.withListsOf entity.lockRules " +
-			"kmipobjects.object",
+		notCopies: "kmip.attribute.remove entity.KMIPObject.Clone entity.ObjectLock.Lists entity.KMIPObject.ListsWithout entity.KMIPObject.withListsOf entity.lockRules " +
+			"kmipobjects.Import.object",
 	},
 
 	// Users and tenants.
@@ -213,21 +213,21 @@ var settingsTypes = map[string]settingsType{
 	"wire.ChangePasswordRequest": {},
 	"entity.Tenant": {
 		other:     "ID Name CreatedAt FirstUser DefaultPending Stamps",
-		notCopies: "state.disableDeletedTenant state.scheduleTenantDeletion tenants.DeleteTenant",
+		notCopies: "state.disableDeletedTenant state.scheduleTenantDeletion tenants.Service.DeleteTenant",
 	},
 	"entity.Settings": {other: "Revision"},
 	"wire.Settings": {
 		other: "Revision Providers",
 		omits: map[string]string{
-			"manifest.settingsChange": "AllowedProviders", // the server keeps it
+			"manifest.planner.settingsChange": "AllowedProviders", // the server keeps it
 		},
-		notCopies: "server.updateSettings console.changeSettings",
+		notCopies: "server.Server.updateSettings console.changeSettings",
 	},
 	"wire.ChangeSettingsRequest": {},
-	"manifest.Settings":          {notCopies: "manifest.checkPrerequisites"},
+	"manifest.Settings":          {notCopies: "manifest.planner.checkPrerequisites"},
 
 	// The cluster.
-	"entity.BackupSchedule":             {other: "Revision", notCopies: "config.DefaultBackupSchedule"},
+	"entity.BackupSchedule":             {other: "Revision", notCopies: "config.Config.DefaultBackupSchedule"},
 	"wire.BackupSchedule":               {other: "Revision"},
 	"wire.ChangeClusterSettingsRequest": {other: "DryRun Confirm"},
 }

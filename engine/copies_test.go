@@ -140,7 +140,7 @@ type assignedStruct struct {
 }
 
 // findAssignments indexes the source by struct type. Types and functions are named as in "entity.Context", with the last
-// element of their directory and without a receiver. A function literal counts toward the declaration that contains it.
+// element of their directory. A function literal counts toward the declaration that contains it.
 func findAssignments(s *source) map[string]*assignedStruct {
 	structs := map[string]*assignedStruct{}
 	for _, p := range s.packages {
@@ -149,7 +149,7 @@ func findAssignments(s *source) map[string]*assignedStruct {
 			finder := assignmentFinder{
 				structs:  structs,
 				info:     p.info,
-				function: path.Base(p.name) + "." + name.Name,
+				function: path.Base(p.name) + "." + receiverPrefix(declaration) + name.Name,
 				position: fmt.Sprintf("%s/%s:%d", p.name, path.Base(at.Filename), at.Line),
 			}
 			for node := range ast.Preorder(declaration) {
@@ -158,6 +158,15 @@ func findAssignments(s *source) map[string]*assignedStruct {
 		}
 	}
 	return structs
+}
+
+// receiverPrefix returns "T." for a method of T or *T, and "" for any other declaration.
+func receiverPrefix(declaration ast.Node) string {
+	method, ok := declaration.(*ast.FuncDecl)
+	if !ok || method.Recv == nil {
+		return ""
+	}
+	return strings.TrimPrefix(types.ExprString(method.Recv.List[0].Type), "*") + "."
 }
 
 // topLevelDeclarations returns the functions, variables and constants of a package.
