@@ -329,9 +329,11 @@ verify-lint: ## Lint all Go modules and shell scripts
 fmt: ## Format all Go files
 	$(GOVARS) $(GO) run -trimpath -modfile=tools/dev/lint/go.mod github.com/golangci/golangci-lint/v2/cmd/golangci-lint fmt
 
-generate: deps ## Rewrite the files that follow from the source: API types, clients, reference tables and golden files
+generate-api: ## Rewrite only the API types and the clients; works while the server does not compile
 	$(GOVARS) $(FASTBUILD) $(GO) run $(COMPILE) ./tools/dev/apigen api
 	python3 api/python/generate.py
+
+generate: generate-api deps ## Rewrite the files that follow from the source: API types, clients, reference tables and golden files
 	$(FASTBUILD) $(INMEMORY) $(GOVARS) TEST_GENERATE=1 tools/dev/marked.sh Generator -p $(TESTJOBS)
 
 test-vectors: deps ## Run the published test vectors and print a summary

@@ -218,7 +218,7 @@ func jsonFields(t reflect.Type, prefix string) map[string]reflect.StructField {
 	fields := map[string]reflect.StructField{}
 	for _, field := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		precondition := strings.HasPrefix(name, "previous_")
+		precondition := strings.HasPrefix(name, "previous_") && strings.HasSuffix(name, "_grants")
 		if name == "" || precondition {
 			continue
 		}

@@ -2,7 +2,7 @@
 // standard base64 with padding (RFC 4648 section 4).
 //
 // The types in types_gen.go are generated from api/openapi.yaml and api/bootstrap/openapi.yaml, together with most
-// methods of package client. After changing either document, run 'go generate ./api/wire'.
+// methods of package client. After changing either document, run 'make generate-api'.
 package wire
 
 //go:generate go run cryptoserve/tools/dev/apigen ..

@@ -6,6 +6,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 failed=()
+skipped=
 
 echo "verify: convention tests"
 tools/dev/fastbuild.sh tools/dev/marked.sh 'Convention|Generator' "$@" | sed -u '/^ok /d' || failed+=("convention tests")
@@ -13,7 +14,7 @@ tools/dev/fastbuild.sh tools/dev/marked.sh 'Convention|Generator' "$@" | sed -u 
 if python3 -c 'import yaml' 2>/dev/null; then
 	python3 api/python/generate.py --check || failed+=("generated Python files ('make generate' rewrites them)")
 else
-	echo "verify: skipping the generated Python files, because python3-yaml is not installed"
+	skipped=", without the generated Python files; install python3-yaml to check them"
 fi
 
 tools/dev/lint.sh --changed || failed+=("lint ('make fmt' fixes formatting)")
@@ -22,4 +23,4 @@ if [ ${#failed[@]} -gt 0 ]; then
 	printf 'verify: FAILED: %s\n' "${failed[@]}" >&2
 	exit 1
 fi
-echo "verify: passed"
+echo "verify: passed$skipped"

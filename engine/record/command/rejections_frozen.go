@@ -1,6 +1,7 @@
 package command
 
-// rejectionMessages maps each rejection text of package cluster/state to the message that callers see.
+// rejectionMessages maps rejection texts of package cluster/state to the messages that callers see. A text without an
+// entry is shown as it is, so a new rejection needs none.
 //
 // The first text of each pair must stay byte for byte as released, because command outcomes are stored in the
 // replicated state and hashed into its digest. The second text can be reworded freely. The values that match the %d and

@@ -1,5 +1,5 @@
 // Command apigen generates the types of package wire, most methods of package client and the request decoder's limits
-// from the OpenAPI documents. Run it with 'go generate ./api/wire'.
+// from the OpenAPI documents. Run it with 'make generate-api'.
 //
 // A new schema or operation needs no configuration. Packages wire and client each have an overrides.yaml file that
 // explains the default mapping to Go and lists the exceptions to it.
