@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -11,6 +12,19 @@ import (
 // maxBatchBytes limits an AppendEntries request with several entries. Raft limits only their number, and would repeat
 // a request forever that a slow link cannot carry within transportTimeout.
 const maxBatchBytes = 1 << 20
+
+// resendInterval is the pause before the leader repeats a failed AppendEntries request.
+const resendInterval = 200 * time.Millisecond
+
+// awaitResend pauses, and reports whether this node should repeat a request that it sent as the leader of term.
+func (n *Node) awaitResend(follower string, term uint64) bool {
+	if !n.sleep(n.ctx, resendInterval) || !n.raftStarted.Load() {
+		return false
+	}
+
+	_, active := n.Address(follower)
+	return active && n.isLeader() && n.raft.CurrentTerm() == term
+}
 
 // trimBatch drops the entries beyond maxBatchBytes from a request. Raft continues after the last one that remains.
 func trimBatch(q *raft.AppendEntriesRequest) {

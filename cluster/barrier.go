@@ -62,7 +62,7 @@ func (r *barrierGroup) run(do func() (uint64, error)) {
 }
 
 // Barrier blocks until this node has applied everything committed before the call. Concurrent callers share one log
-// entry. If ctx has no deadline, the timeout is five seconds.
+// entry. If ctx has no deadline, the timeout is ten seconds.
 func (n *Node) Barrier(ctx context.Context) error {
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()

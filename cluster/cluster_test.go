@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/cluster/clustertest"
+	"cryptoserve/cluster/fence"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -194,8 +195,8 @@ func TestThreeNodes(t *testing.T) {
 			}
 		}
 		out, err = follower.Propose(testContext(t), command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled})
-		if err != nil || out.Fenced == 0 || out.Fenced > fenceLease/2 {
-			t.Fatalf("revocation: got %+v, %v, want a nonzero fence wait of at most %v", out, err, fenceLease/2)
+		if err != nil || out.Fenced == 0 || out.Fenced > fence.ShortLease/2 {
+			t.Fatalf("revocation: got %+v, %v, want a nonzero fence wait of at most %v", out, err, fence.ShortLease/2)
 		}
 		for _, n := range g.nodes {
 			if n.View().Application("app-1").Status != entity.Disabled {
@@ -238,7 +239,7 @@ func TestInvariant04CutOffNode(t *testing.T) {
 			if !cut.Expired(cut.Lease()) {
 				t.Fatalf("%T: the partitioned node still has a lease", revocation)
 			}
-			if took := time.Since(began); took > fenceLease+500*time.Millisecond {
+			if took := time.Since(began); took > fence.ShortLease+500*time.Millisecond {
 				t.Fatalf("%T took %v", revocation, took)
 			}
 			g.net.Heal()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/hashicorp/raft"
 )
 
 // compactTrailingLogs is the number of log entries that Compact keeps. One entry must remain, because the startup check
@@ -70,15 +72,18 @@ func (n *Node) lockSnapshots(ctx context.Context) (release func(), err error) {
 
 // snapshotAndTruncate takes a snapshot and truncates the log. The "trailing" argument is the maximum number of entries
 // to keep before the snapshot. The caller must hold the lock from lockSnapshots.
-func (n *Node) snapshotAndTruncate(ctx context.Context, trailing uint64) (err error) {
-	original := n.raft.ReloadableConfig()
-	short := original
-	short.TrailingLogs = trailing
-	if err := n.raft.ReloadConfig(short); err != nil {
+func (n *Node) snapshotAndTruncate(ctx context.Context, trailing uint64) error {
+	keep := func(entries uint64) error {
+		return n.reloadRaft(func(config *raft.ReloadableConfig) { config.TrailingLogs = entries })
+	}
+
+	original := n.raft.ReloadableConfig().TrailingLogs
+	if err := keep(trailing); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, n.raft.ReloadConfig(original)) }()
-	return n.snapshot(ctx)
+
+	err := n.snapshot(ctx)
+	return errors.Join(err, keep(original))
 }
 
 // snapshot takes a snapshot and compacts the log. If ctx is canceled, the snapshot continues.

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cryptoserve/cluster/fence"
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
@@ -69,7 +70,7 @@ func (g *testCluster) awaitStopped(n *Node) {
 	g.t.Helper()
 	eventually(g.t, "the diverged node stops", func() bool { return n.Status().Digests.DivergedAt != 0 })
 	applied := n.View().Applied()
-	time.Sleep(fenceLease)
+	time.Sleep(fence.ShortLease)
 	s := n.Status()
 	if s.Healthy || s.Leader || s.Applied != applied || n.Lease() != 0 || n.Replicating() || !strings.Contains(s.Reason, "cluster rebuild") {
 		g.t.Fatalf("status %+v, lease %d", s, n.Lease())

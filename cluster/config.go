@@ -14,21 +14,7 @@ import (
 	"cryptoserve/engine/sensitive"
 )
 
-// Raft timing. With these values, writes resume 0.7 s after a leader failure, and a cluster under full load holds no
-// spurious elections. For leadership to be stable, a log write must take less than half of leaderLease.
 const (
-	electionTimeout = 300 * time.Millisecond // also the heartbeat timeout
-	leaderLease     = 200 * time.Millisecond
-	commitTimeout   = 20 * time.Millisecond
-
-	// commitWatchdogTimeout is how long an entry may stay uncommitted on the leader before the leader is considered
-	// unhealthy.
-	commitWatchdogTimeout = time.Second
-	// closeTimeout bounds the wait for Raft in Close, in case the disk hangs.
-	closeTimeout = 10 * time.Second
-	// leadershipTransferTimeout bounds the leadership transfer in Close.
-	leadershipTransferTimeout = 2 * time.Second
-
 	defaultSnapshotThreshold = 8192
 	defaultTrailingLogs      = 10240
 )
@@ -53,9 +39,11 @@ type Config struct {
 	// TrailingLogs is the number of log entries kept after a snapshot (default 10240).
 	SnapshotThreshold uint64
 	TrailingLogs      uint64
-	// ElectionTimeout is the time without a leader before an election starts; the default is 300 ms. A single voter
-	// waits this long at every start. Use lower values only for tests and standalone nodes.
+	// ElectionTimeout is the time without a leader before an election starts; the default is 1.5 s. Use lower values
+	// only for tests and standalone nodes.
 	ElectionTimeout time.Duration
+	// TestTiming shortens the lease and the elections, which speeds up tests. It must be the same on all nodes.
+	TestTiming bool
 
 	// Network connects the node to its peers. If it is nil, the node is a permanent single-node cluster.
 	Network Network
@@ -80,7 +68,8 @@ type Config struct {
 	// Program is the software version, for display.
 	Program string
 	// Unfit reports a problem outside this package, such as an HSM failure, that keeps the node from serving. It
-	// returns the reason, or "" if there is none. Unfit may be nil.
+	// returns the reason, or "" if there is none. Such a node transfers its leadership. Unfit must not wait for a disk,
+	// and may be nil.
 	Unfit func() string
 	// UnusableKeys returns the number of keys in the HSM that a standby cannot use, for its status. It may be nil.
 	UnusableKeys func() int
@@ -107,11 +96,13 @@ func (c Config) raftConfig() *raft.Config {
 	r := raft.DefaultConfig()
 	r.ProtocolVersion = 3
 	r.LocalID = raft.ServerID(c.NodeID)
-	r.HeartbeatTimeout, r.ElectionTimeout = electionTimeout, electionTimeout
-	r.LeaderLeaseTimeout, r.CommitTimeout = leaderLease, commitTimeout
-	if c.ElectionTimeout != 0 {
-		r.HeartbeatTimeout, r.ElectionTimeout, r.LeaderLeaseTimeout = c.ElectionTimeout, c.ElectionTimeout, c.ElectionTimeout
-	}
+
+	election := c.timing().election
+	r.HeartbeatTimeout = election
+	r.ElectionTimeout = election
+	r.LeaderLeaseTimeout = election
+	r.CommitTimeout = commitTimeout
+
 	r.BatchApplyCh, r.MaxAppendEntries = true, raftBatch
 	r.NoLegacyTelemetry = true
 	r.SnapshotThreshold, r.TrailingLogs = defaultSnapshotThreshold, defaultTrailingLogs

@@ -9,19 +9,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cryptoserve/cluster/fence"
 	"cryptoserve/cluster/state"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/sys/deadline"
 )
 
-const (
-	// proposeTimeout bounds a proposal whose context has no deadline. It allows for several failovers.
-	proposeTimeout = 5 * time.Second
-	// forwardTimeout bounds one attempt to forward a request to the leader.
-	forwardTimeout = 2 * time.Second
-	// pollInterval is the delay between checks while waiting for a leader.
-	pollInterval = 10 * time.Millisecond
-)
+// pollInterval is the delay between checks while waiting for a leader.
+const pollInterval = 10 * time.Millisecond
 
 var (
 	errNoLeader  = errors.New("the cluster has no leader")
@@ -73,13 +69,30 @@ func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (comm
 }
 
 // awaitFence blocks until no node serves from a state older than index.
+//
+// That takes at most a lease, which is longer than callers allow for a commit. The wait therefore outlasts ctx's
+// deadline, and does not count against a timeout of package deadline. Canceling ctx earlier, or closing the node, ends it.
 func (n *Node) awaitFence(ctx context.Context, index uint64, outcome command.Outcome) (command.Outcome, error) {
-	waited, err := n.fence.Wait(ctx, index, n.peerIDs(), n.awaitPeerApplied)
+	resume := deadline.Pause(ctx)
+	defer resume()
+
+	waiting, cancel := context.WithCancel(n.ctx)
+	defer cancel()
+
+	stop := context.AfterFunc(ctx, func() {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			cancel()
+		}
+	})
+	defer stop()
+
+	waited, err := n.fence.Wait(waiting, index, n.peerIDs(), n.awaitPeerApplied)
 	if err != nil {
 		return command.Outcome{}, fault.Wrap(fault.LedgerUnavailable, opPropose, fmt.Sprintf("the write was committed, but "+
 			"not every node has confirmed it, and a partitioned node may use the old state for up to %v; it is "+
-			"safe to retry, and a retry waits until that period has passed", fenceLease), err)
+			"safe to retry, and a retry waits until that period has passed", n.fsm.leaseIn(n.View())), err)
 	}
+
 	outcome.Fenced = max(waited, 1)
 	return outcome, nil
 }
@@ -89,7 +102,7 @@ func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFun
 	if _, ok := ctx.Deadline(); ok {
 		return context.WithCancel(ctx)
 	}
-	return context.WithTimeout(ctx, proposeTimeout)
+	return deadline.WithTimeout(ctx, proposeTimeout)
 }
 
 // submitWithRetry retries submit until it succeeds, fails permanently or ctx is canceled.
@@ -307,7 +320,7 @@ func (n *Node) awaitPeerApplied(ctx context.Context, node string, index uint64) 
 }
 
 func (n *Node) serveApplied(ctx context.Context, c indexRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*fenceLease)
+	ctx, cancel := context.WithTimeout(ctx, fence.Lease)
 	defer cancel()
 	return n.fence.WaitApplied(ctx, c.Index)
 }

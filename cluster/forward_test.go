@@ -272,8 +272,8 @@ func TestFenceInterrupted(t *testing.T) {
 		g := newTestCluster(t, 3)
 		cut := g.follower()
 		g.net.Isolate(cut.cfg.NodeID)
-		ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
-		defer cancel()
+		ctx, cancel := context.WithCancel(context.Background())
+		time.AfterFunc(300*time.Millisecond, cancel)
 		disable := command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled}
 		_, err := g.leader().Propose(ctx, disable)
 		if fault.Of(err) != fault.LedgerUnavailable || !strings.Contains(detailOf(err), "the write was committed") {

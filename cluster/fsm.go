@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -33,8 +34,9 @@ type fsm struct {
 	// onApplied, if not nil, receives the applied index after each batch.
 	onApplied func(index uint64)
 
-	fence *fence.Fence
-	node  string // this node's ID
+	fence     *fence.Fence
+	longLease time.Duration // the lease from protocol version 8
+	node      string        // this node's ID
 	// nodeRemoved is set once this node has applied its own removal.
 	nodeRemoved atomic.Bool
 	// self is this node's member record, or nil if the state has none.
@@ -68,7 +70,7 @@ type fsm struct {
 
 func newFSM(node string, clock fence.Clock, keys *storage.Keys) *fsm {
 	f := &fsm{
-		keys: keys, db: state.New(), failures: make(chan error, 1), node: node,
+		keys: keys, db: state.New(), failures: make(chan error, 1), node: node, longLease: fence.Lease,
 		fence: fence.New(fence.Config{Node: node, Clock: clock}), membersChanged: make(chan struct{}, 1),
 	}
 	f.view.Store(state.NewView(f.db, 0))
@@ -170,11 +172,24 @@ func (f *fsm) applyTick(txn *memdb.Txn, index uint64, t command.Tick) {
 		}
 		refreshes = append(refreshes, fence.Refresh{Node: r.Node, Nonce: r.Nonce})
 	}
+
+	if len(refreshes) > 0 {
+		f.fence.SetDuration(f.leaseIn(state.ViewInTxn(txn, index)))
+	}
 	f.fence.Applied(index, refreshes)
+
 	f.ticks.record(index, t)
 	if t.Mark {
 		f.markedViews.add(state.ViewInTxn(txn, index))
 	}
+}
+
+// leaseIn returns the duration of a lease that is granted in the given state.
+func (f *fsm) leaseIn(v *state.View) time.Duration {
+	if v.Cluster().Since8() {
+		return f.longLease
+	}
+	return fence.ShortLease
 }
 
 // publish makes an applied batch visible in three steps. It stores the new view of the state. It then advances the
@@ -183,11 +198,11 @@ func (f *fsm) applyTick(txn *memdb.Txn, index uint64, t command.Tick) {
 func (f *fsm) publish(e effects) {
 	v := state.NewView(f.db, e.applied)
 	f.view.Store(v)
-	if f.onApplied != nil {
-		f.onApplied(e.applied)
-	}
 	if e.permissionChanges > 0 {
 		f.epoch.Add(e.permissionChanges)
+	}
+	if f.onApplied != nil { // may wait for the disk
+		f.onApplied(e.applied)
 	}
 	if e.clusterChanged {
 		f.clusterChanged(v)
@@ -259,7 +274,8 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
-	f.fence.Restored()
+	f.fence.SetDuration(f.leaseIn(state.NewView(db, applied)))
+	f.fence.Restored(applied)
 	f.ticks.reset(applied)
 	f.markedViews.clear()
 	f.snapshotLoads.Add(1)

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cryptoserve/cluster/fence"
 	"cryptoserve/cluster/state/statetest"
 )
 
@@ -26,7 +27,7 @@ func TestHalt(t *testing.T) {
 			if err == nil || halted.Current() || halted.Leads() || !errors.Is(halted.Barrier(testContext(t)), reason) {
 				t.Fatalf("the halted node still works: %v, %+v", err, halted.Status())
 			}
-			time.Sleep(5 * fenceLease) // virtual time
+			time.Sleep(5 * fence.ShortLease) // virtual time
 			for _, status := range halted.Nodes(t.Context()) {
 				if !status.Reachable || status.Lease != 0 {
 					t.Fatalf("node status: got %+v, want reachable without a lease", status)

@@ -56,20 +56,10 @@ func (n *Node) leaderClockLoop() {
 			return
 		}
 
-		n.transferForClock(ctx, successor)
+		n.cfg.raftLog().Error("most voters disagree with this node's clock or reject its certificate; transferring leadership")
+		n.tryTransfer(ctx, successor)
 		n.sleep(ctx, clockTransferPause)
 	})
-}
-
-func (n *Node) transferForClock(ctx context.Context, successor string) {
-	ctx, cancel := context.WithTimeout(ctx, leadershipTransferTimeout)
-	defer cancel()
-
-	log := n.cfg.raftLog()
-	log.Error("most voters disagree with this node's clock or reject its certificate; transferring leadership")
-	if err := n.transferLeadership(ctx, successor); err != nil {
-		log.Warn("failed to transfer leadership", "error", err.Error())
-	}
 }
 
 // voterClocks measures the skew of every voter. That of this node and of a removed member is zero.

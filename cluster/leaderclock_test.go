@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cryptoserve/cluster/fence"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/record/command"
@@ -34,7 +35,7 @@ func requireServing(t *testing.T, nodes ...*Node) {
 	t.Helper()
 	for _, n := range nodes {
 		mustPropose(t, n, command.LeaseUsage{Key: statetest.KeyID("apple", 3), Count: 1})
-		eventually(t, n.cfg.NodeID+" renews its lease", func() bool { return n.LeaseLeft() > fenceLease*3/4 })
+		eventually(t, n.cfg.NodeID+" renews its lease", func() bool { return n.LeaseLeft() > fence.ShortLease*3/4 })
 	}
 
 	term := nodes[0].raft.CurrentTerm()
@@ -45,7 +46,7 @@ func requireServing(t *testing.T, nodes ...*Node) {
 				t.Fatalf("%s: lease %v in term %d, want a lease in term %d", n.cfg.NodeID, n.LeaseLeft(), n.raft.CurrentTerm(), term)
 			}
 		}
-		return time.Since(began) > fenceLease
+		return time.Since(began) > fence.ShortLease
 	})
 }
 
@@ -115,7 +116,7 @@ func TestAllClocksJump(t *testing.T) {
 			jumped := time.Now()
 			eventually(t, "every node holds a lease from after the jump", func() bool {
 				serving := a.Current() && b.Current() && c.Current()
-				return serving && time.Since(jumped) > fenceLease
+				return serving && time.Since(jumped) > fence.ShortLease
 			})
 			requireServing(t, a, b, c)
 		}

@@ -4,13 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"cryptoserve/cluster/fence"
 	"cryptoserve/engine/record/command"
 )
 
-const fenceLease = fence.Lease
+const (
+	// readyLease is the lease time that a starting node must have left, so that it can renew the lease before it expires.
+	readyLease = fence.ShortLease / 2
+	// overdueRenewal is the age of its lease at which a node stops counting as healthy, although it still serves.
+	overdueRenewal = fence.Lease / 3
+	// lastRenewalTimeout bounds a stopping node's wait for the tick that names it last.
+	lastRenewalTimeout = 3 * time.Second
+)
 
 // encodedTick is a Tick command that renews no leases and has no effect on the state. It serves as a barrier: a node
 // that has applied it has also applied every earlier write.
@@ -44,18 +52,72 @@ func (n *Node) refreshLoop() {
 		if n.solo.Load() || leader == "" || n.checkingRollback.Load() || n.fsm.nodeRemoved.Load() || n.fsm.failure() != nil {
 			return
 		}
-		if n.Standby() {
+		if n.Standby() || n.releasing.Load() {
 			return
 		}
-		nonce := n.fence.Refresh()
-		if leader == n.cfg.NodeID {
-			n.refreshes.Add(fence.Refresh{Node: leader, Nonce: nonce})
-			return
-		}
-		ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
-		defer cancel()
-		_ = n.call(ctx, leader, methodRefresh, refreshRequest{nonce}, nil) // on failure, the next iteration sends a new request
+
+		_ = n.requestRenewal(ctx, leader) // on failure, the next iteration sends a new request
 	})
+}
+
+func (n *Node) requestRenewal(ctx context.Context, leader string) error {
+	nonce := n.fence.Refresh()
+	if leader == n.cfg.NodeID {
+		n.refreshes.Add(fence.Refresh{Node: leader, Nonce: nonce})
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
+	defer cancel()
+	return n.call(ctx, leader, methodRefresh, refreshRequest{nonce}, nil)
+}
+
+// releaseLease gives up this node's lease permanently and tells the other members, so that their revocations do not
+// wait for it. A member that misses the announcement, or that runs an older release, waits until the lease has expired.
+func (n *Node) releaseLease() {
+	n.releasing.Store(true)
+	n.awaitLastRenewal()
+	index := n.fence.Release()
+
+	ctx, cancel := context.WithTimeout(n.ctx, rpcTimeout)
+	defer cancel()
+
+	var calls sync.WaitGroup
+	for _, id := range n.peerIDs() {
+		calls.Go(func() { _ = n.call(ctx, id, methodRelease, indexRequest{index}, nil) })
+	}
+	calls.Wait()
+}
+
+// awaitLastRenewal waits until no renewal of this node is under way, because the announcement would not cover its tick.
+func (n *Node) awaitLastRenewal() {
+	leader := n.leader()
+	if leader == "" || !n.fence.Renewing() {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(n.ctx, lastRenewalTimeout)
+	defer cancel()
+
+	// The pending request may have been lost. A new one supersedes it.
+	if n.requestRenewal(ctx, leader) != nil {
+		return
+	}
+
+	for n.fence.Renewing() && n.leader() == leader {
+		if !n.sleep(ctx, pollInterval) {
+			return
+		}
+	}
+}
+
+func (n *Node) serveRelease(ctx context.Context, from string, c indexRequest) error {
+	if err := n.serveApplied(ctx, c); err != nil {
+		return err
+	}
+
+	n.fence.PeerReleased(from, c.Index)
+	return nil
 }
 
 func (n *Node) serveRefresh(from string, c refreshRequest) error {

@@ -21,10 +21,10 @@ const (
 	// A non-voter is promoted after it has stayed within promotionMaxLag entries of the leader for promotionDelay.
 	promotionMaxLag = 500
 	promotionDelay  = time.Second
-	// configChangeTimeout bounds one Raft configuration change. enterSoloTimeout bounds the wait for former members'
-	// leases to expire before a node switches to single-node mode.
+	// configChangeTimeout bounds one Raft configuration change. enterSoloTimeout bounds one wait for former members'
+	// leases to expire, during which no node can join.
 	configChangeTimeout = 5 * time.Second
-	enterSoloTimeout    = 2 * fenceLease
+	enterSoloTimeout    = time.Second
 	// removalGracePeriod is how long a removed node still receives entries over existing connections, so that it learns
 	// of its removal.
 	removalGracePeriod = 500 * time.Millisecond
@@ -173,7 +173,7 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 		if countVoters(servers) <= 1 {
 			return nil
 		}
-		return n.awaitConfigChange(ctx, "transfer leadership", n.raft.LeadershipTransfer())
+		return n.resign(ctx)
 	}
 	if !n.solo.Load() && n.alone() {
 		return n.enterSolo(ctx)
@@ -202,7 +202,7 @@ func (n *Node) demoteStandby(ctx context.Context, v *View, index uint64, servers
 		}
 	}
 	if m := v.Member(n.cfg.NodeID); m != nil && m.Standby {
-		return true, n.awaitConfigChange(ctx, "transfer leadership", n.raft.LeadershipTransfer())
+		return true, n.resign(ctx)
 	}
 	return false, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cryptoserve/cluster/fence"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -266,8 +267,8 @@ func TestReplaceDeadNode(t *testing.T) {
 		g.assertEqualDigests()
 		// Later revocations must not wait for the removed node.
 		out, err := leader.Propose(testContext(t), command.RevokeRefresh{Tenant: "ten-a", Family: "ref-1"})
-		if err != nil || out.Fenced > fenceLease/2 {
-			t.Fatalf("revocation: got %+v, %v, want a fence wait of at most %v", out, err, fenceLease/2)
+		if err != nil || out.Fenced > fence.ShortLease/2 {
+			t.Fatalf("revocation: got %+v, %v, want a fence wait of at most %v", out, err, fence.ShortLease/2)
 		}
 	})
 }
@@ -421,7 +422,7 @@ func TestCloseTransfersLeadership(t *testing.T) {
 		began := time.Now()
 		g.stop(leader)
 		next := g.leader()
-		if took := time.Since(began); took > electionTimeout || next.raft.CurrentTerm() != term+1 {
+		if took := time.Since(began); took > testElectionTimeout || next.raft.CurrentTerm() != term+1 {
 			t.Fatalf("after %v, in term %d after %d", took, next.raft.CurrentTerm(), term)
 		}
 		mustPropose(t, g.other(next), statetest.LeaseOne)

@@ -29,11 +29,8 @@ func memoryTransport(node string) raftTransport {
 	return newRaftTransport(t, node)
 }
 
-// Raft connection settings.
-const (
-	transportTimeout = 2 * time.Second
-	transportPool    = 3 // connections per peer
-)
+// transportPool is the number of idle Raft connections per peer.
+const transportPool = 3
 
 func (n *Node) newTransport() raftTransport {
 	if n.net == nil {
@@ -43,7 +40,12 @@ func (n *Node) newTransport() raftTransport {
 		Stream:  resolver{n.net.Streams(), n.cfg.NodeID, n.Address},
 		MaxPool: transportPool, MaxRPCsInFlight: 1, Timeout: transportTimeout, Logger: n.cfg.raftLog(),
 	}), n.cfg.NodeID).withRPCFilter(n)
-	t.extend, t.mayShareSnapshot = n.extendBatch, n.mayShareSnapshot
+
+	t.extend = n.extendBatch
+	t.mayShareSnapshot = n.mayShareSnapshot
+	t.stalled = n.stalled
+	t.awaitResend = n.awaitResend
+	t.transferring = n.watchdog.transferring
 	return t
 }
 
@@ -58,11 +60,15 @@ type Node struct {
 	fence    *fence.Fence
 	watchdog *watchdog
 
+	raftStarted atomic.Bool // raft is set; Raft's own goroutines start earlier
+	releasing   atomic.Bool // see releaseLease
+
 	guard            rollback.Guard
-	checkingRollback atomic.Bool                     // the startup rollback check is running
-	rolledBack       atomic.Bool                     // the startup check found this node was rolled back
-	learnedMembers   atomic.Pointer[[]entity.Member] // reported by a peer; cleared once this node has a lease
-	addressChanges   sync.Map                        // member ID -> addressChange
+	checkingRollback atomic.Bool                       // the startup rollback check is running
+	observedLogEnd   atomic.Pointer[rollback.Position] // see observeLogEnd
+	rolledBack       atomic.Bool                       // the startup check found this node was rolled back
+	learnedMembers   atomic.Pointer[[]entity.Member]   // reported by a peer; cleared once this node has a lease
+	addressChanges   sync.Map                          // member ID -> addressChange
 
 	rollbackCheckVoters atomic.Pointer[[]string] // voters in the latest round of the rollback check
 	blockage            atomic.Pointer[Blockage] // non-nil if the rollback check blocks any voter
@@ -89,6 +95,7 @@ type Node struct {
 	barrierTerm         uint64 // last term in which awaitTermBarrier succeeded; owned by reconcileLoop
 
 	snapshotLock chan struct{} // semaphore; see lockSnapshots
+	reloadMu     sync.Mutex    // see reloadRaft
 	soloMu       sync.Mutex    // serializes changes to solo
 
 	ctx         context.Context // canceled to stop the background loops
@@ -165,6 +172,10 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.checkSoleVoter(); err != nil {
 		return nil, err
 	}
+	if err := n.campaignIfSoleVoter(); err != nil {
+		return nil, err
+	}
+	n.loops.Go(n.campaignTimeoutLoop)
 	n.loops.Go(n.offloadLoop)
 	if n.cfg.SnapshotThreshold == 0 {
 		n.loops.Go(n.replayLoop)
@@ -183,6 +194,7 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.loops.Go(n.standbyLoop)
 	n.loops.Go(n.compareLoop)
 	n.loops.Go(n.leaderClockLoop)
+	n.loops.Go(n.unfitLeaderLoop)
 	return n, nil
 }
 
@@ -206,9 +218,10 @@ func newNode(cfg Config) (*Node, error) {
 	n.renewal.history = stamp.NewHistory()
 	n.fsm = newFSM(cfg.NodeID, cfg.Clock, keys)
 	n.fsm.closed = n.closed
+	n.fsm.longLease = cfg.timing().lease
 	n.rebuilding = storage.Rebuilding(cfg.Dir)
 	n.fence = n.fsm.fence
-	n.watchdog = newWatchdog(commitWatchdogTimeout, n.isLeader, func() bool { return n.storage.SlowestWrite() > commitWatchdogTimeout/2 }, n.failOnCommitStall)
+	n.watchdog = &watchdog{onStuckTransfer: n.failOnStuckTransfer}
 	return n, nil
 }
 
@@ -251,6 +264,7 @@ func (n *Node) start() (err error) {
 	s := n.storage
 	n.raft, err = raft.NewRaft(n.cfg.raftConfig(), n.fsm, s.Logs(), s.Stable(), s.Snapshots(), n.trans)
 	if err == nil {
+		n.raftStarted.Store(true)
 		return nil
 	}
 	if failure := s.SnapshotFailure(); failure != nil {
@@ -304,8 +318,8 @@ func (n *Node) startSingleNode(ctx context.Context) error {
 	}
 }
 
-// Ready blocks until this node has applied everything committed before the call and its lease has at least half of its
-// duration left. That leaves enough time to renew the lease before it expires. A standby waits for no lease.
+// Ready blocks until this node has applied everything committed before the call and holds a lease that it has time to
+// renew. A standby waits for no lease.
 func (n *Node) Ready(ctx context.Context) error {
 	if n.solo.Load() {
 		return nil
@@ -313,7 +327,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	if _, err := n.awaitBarrier(ctx, n.catchUp); err != nil {
 		return err
 	}
-	for n.fence.Remaining() < fenceLease/2 && !n.Standby() {
+	for n.fence.Remaining() < readyLease && !n.Standby() {
 		if !n.sleep(ctx, pollInterval) {
 			return fmt.Errorf("cluster: this node could not obtain a lease: %w", errors.Join(context.Cause(ctx), n.stoppedErr()))
 		}
@@ -330,14 +344,6 @@ func (n *Node) fail(err error) {
 	n.trans.mute()
 	if first { // notify last, so that receivers of Failed see a stopped node
 		n.fsm.failures <- err
-	}
-}
-
-// failOnCommitStall stops a leader that cannot commit, so that another voter can take over.
-func (n *Node) failOnCommitStall() {
-	if countVoters(n.servers()) > 1 {
-		n.fail(fmt.Errorf("this node was the leader but could not commit an entry within %v, because its Raft log "+
-			"disk is stalled or a leadership transfer did not complete; check the disk and restart the node", commitWatchdogTimeout))
 	}
 }
 
@@ -369,7 +375,7 @@ func (n *Node) Snapshot() error {
 }
 
 // Failed delivers at most one error, the reason why the node stopped: an unknown command, an undecryptable entry,
-// removal from the cluster, or a commit stall as leader. The node then rejects proposals, has no lease and must be
+// removal from the cluster, or a stuck leadership transfer. The node then rejects proposals, has no lease and must be
 // closed. View keeps returning the last applied state. ErrDiverged is not delivered; see Status.Digests.
 func (n *Node) Failed() <-chan error { return n.fsm.failures }
 
@@ -379,15 +385,25 @@ func (n *Node) Close() error {
 	return n.closeErr
 }
 
-// close transfers leadership and then stops Raft, the transport and the stores, in that order, because Raft panics on a
-// closed store.
+// leave gives up this node's lease and its leadership, so that the other nodes wait for neither.
+func (n *Node) leave() {
+	if n.Current() && !n.solo.Load() {
+		n.releaseLease()
+	}
+
+	if n.isLeader() && countVoters(n.servers()) > 1 {
+		_ = n.resign(n.ctx) // on failure, the other nodes hold an election
+	}
+}
+
+// close leaves the cluster's service and then stops Raft, the transport and the stores, in that order, because Raft
+// panics on a closed store.
 func (n *Node) close() error {
 	verified := n.raft != nil && !n.checkingRollback.Load() && n.fsm.failure() == nil
-	if n.raft != nil && n.stoppedErr() == nil && n.isLeader() && countVoters(n.servers()) > 1 {
-		ctx, cancel := context.WithTimeout(context.Background(), leadershipTransferTimeout)
-		_ = n.transferLeadership(ctx, "") // on failure, the other nodes hold an election
-		cancel()
+	if n.raft != nil && n.stoppedErr() == nil {
+		n.leave()
 	}
+
 	close(n.closed)
 	n.stop()
 	n.fence.Revoke()

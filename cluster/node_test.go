@@ -375,7 +375,7 @@ func TestWatchdogHungLog(t *testing.T) {
 			t.Fatalf("Propose: got %v, want LedgerUnavailable and context.DeadlineExceeded", err)
 		}
 		eventually(t, "the watchdog sees it", func() bool { return !n.Status().Healthy })
-		if s := n.Status(); !s.Leader || !strings.Contains(s.Reason, "not committed within 1s") {
+		if s := n.Status(); !s.Leader || !strings.Contains(s.Reason, "the data disk has not completed a write") {
 			t.Fatalf("status %+v", s)
 		}
 		close(release)

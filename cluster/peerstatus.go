@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,16 +10,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
 
-const (
-	// digestTimeout bounds the comparison of digests, in addition to the time that a large state takes to hash.
-	digestTimeout = 10 * time.Second
-	opTransfer    = "cluster.TransferLeadership"
-)
+// digestTimeout bounds the comparison of digests, in addition to the time that a large state takes to hash.
+const digestTimeout = 10 * time.Second
 
 // nodeStatus returns this node's own status.
 func (n *Node) nodeStatus() entity.NodeStatus {
@@ -29,9 +24,7 @@ func (n *Node) nodeStatus() entity.NodeStatus {
 	if !n.solo.Load() {
 		lease = n.fence.Remaining().Milliseconds()
 	}
-	if s.Reason == "" && n.cfg.Unfit != nil {
-		s.Reason = n.cfg.Unfit()
-	}
+	s.Reason = cmp.Or(s.Reason, n.unfitReason())
 	unusable := 0
 	if s.Standby && n.cfg.UnusableKeys != nil {
 		unusable = n.cfg.UnusableKeys()
@@ -170,82 +163,4 @@ func (n *Node) serveDigest(ctx context.Context, c indexRequest) (digestResponse,
 	}
 	digest, err := n.fsm.digestAt(v)
 	return digestResponse{Digest: digest}, err
-}
-
-// TransferLeadership transfers leadership to the voter with the given ID. If the ID is empty, any up-to-date voter may
-// be chosen.
-func (n *Node) TransferLeadership(ctx context.Context, to string) error {
-	ctx, cancel := withDefaultTimeout(ctx)
-	defer cancel()
-	leader := n.leader()
-	for ; leader == ""; leader = n.leader() {
-		if !n.sleep(ctx, pollInterval) {
-			return fault.Wrap(fault.LedgerUnavailable, opTransfer, "the cluster has no leader; retry after the election", errNoLeader)
-		}
-	}
-	switch leader {
-	case to:
-		return nil
-	case n.cfg.NodeID:
-		return n.transferLeadership(ctx, to)
-	}
-	var r leaderResponse
-	if err := n.call(ctx, leader, methodTransfer, transferRequest{to}, &r); err != nil {
-		return fault.Wrap(fault.LedgerUnavailable, opTransfer, "the leader did not respond; retry", err)
-	}
-	switch r.Code {
-	case resultOK:
-		return nil
-	case resultRejected:
-		return fault.New(fault.Conflict, opTransfer, r.Detail)
-	default:
-		return fault.New(fault.LedgerUnavailable, opTransfer, r.Detail)
-	}
-}
-
-func (n *Node) serveTransfer(ctx context.Context, c transferRequest) leaderResponse {
-	err := n.transferLeadership(ctx, c.To)
-	switch {
-	case err == nil:
-		return leaderResponse{Code: resultOK}
-	case errors.Is(err, fault.Conflict):
-		return leaderResponse{Code: resultRejected, Detail: detailOf(err)}
-	default:
-		return leaderResponse{Code: resultIndeterminate, Detail: "leadership transfer failed: " + err.Error()}
-	}
-}
-
-// detailOf returns the caller-visible detail of a fault.Error, or "".
-func detailOf(err error) string {
-	var e *fault.Error
-	if errors.As(err, &e) {
-		return e.Detail
-	}
-	return ""
-}
-
-// transferLeadership transfers leadership from this node, which must be the leader.
-func (n *Node) transferLeadership(ctx context.Context, to string) error {
-	servers := n.servers()
-	switch {
-	case to == n.cfg.NodeID:
-		return nil
-	case countVoters(servers) < 2:
-		return fault.New(fault.Conflict, opTransfer, "leadership cannot be transferred because the cluster has no "+
-			"other voter")
-	case n.isStandby(to):
-		return fault.New(fault.Conflict, opTransfer, "the target node is a standby; choose a voter")
-	case to != "" && !n.isVoter(to):
-		return fault.New(fault.Conflict, opTransfer, "the target node is not a voter; choose a member that has caught up")
-	}
-	var f raft.Future
-	if to == "" {
-		f = n.raft.LeadershipTransfer()
-	} else {
-		f = n.raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to))
-	}
-	if err := n.await(ctx, f); err != nil {
-		return fault.Wrap(fault.LedgerUnavailable, opTransfer, "leadership transfer failed; retry", err)
-	}
-	return nil
 }

@@ -48,9 +48,10 @@ const opPropose = "cluster.Propose"
 //   - NotLeader: no leader accepted the command, and nothing changed.
 //   - LedgerUnavailable: the command may or may not be applied.
 //
-// Any node can propose. The command is applied at most once, however often it is retried before ctx's deadline (five
-// seconds by default). A command that revokes a permission returns only when no node honors that permission;
-// Outcome.Fenced is the time spent waiting. If ctx has a command.Trace, it receives the command's writes.
+// Any node can propose. The command is applied at most once, however often it is retried before ctx's deadline (ten
+// seconds by default). A command that revokes a permission returns only when no node honors that permission, which may
+// be up to a lease after that deadline. Outcome.Fenced is the time spent waiting. If ctx has a command.Trace, it receives
+// the command's writes.
 func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	encoded, err := command.Encode(c)
 	if err != nil {
@@ -131,8 +132,6 @@ func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (com
 	if !fenced || outcome.Refused != 0 || n.solo.Load() {
 		return outcome, nil // still the only node, so there is no peer to wait for
 	}
-	ctx, cancel := withDefaultTimeout(ctx)
-	defer cancel()
 	return n.awaitFence(ctx, index, outcome)
 }
 

@@ -91,33 +91,6 @@ func withHangingLog(id string, hang *atomic.Pointer[string], release <-chan stru
 	}
 }
 
-// TestWatchdogHangingDisk checks that a leader with a hung disk stops, so that another node is elected. Otherwise it
-// would keep sending heartbeats.
-func TestWatchdogHangingDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var hang atomic.Pointer[string]
-		release := make(chan struct{})
-		g := newTestClusterWith(t, 3, func(c *Config) { c.wrapStores = withHangingLog(c.NodeID, &hang, release) })
-		defer close(release)
-		ill := g.leader()
-		hang.Store(&ill.cfg.NodeID)
-		began := time.Now()
-		g.awaitFailureWith(ill, "could not commit")
-		if took := time.Since(began); took > 2*commitWatchdogTimeout {
-			t.Fatalf("it took %v to notice", took)
-		}
-		if !ill.Expired(ill.Lease()) {
-			t.Fatal("it has a lease")
-		}
-		delete(g.nodes, ill.cfg.NodeID)
-		mustPropose(t, g.other(ill), statetest.LeaseOne)
-		if took := time.Since(began); took > 4*time.Second {
-			t.Fatalf("the others wrote after %v", took)
-		}
-		hang.Store(nil)
-	})
-}
-
 // awaitFailureWith waits until the node stops with an error that contains why.
 func (g *testCluster) awaitFailureWith(n *Node, why string) {
 	g.t.Helper()
@@ -130,8 +103,6 @@ func (g *testCluster) awaitFailureWith(n *Node, why string) {
 		g.t.Fatal("it goes on")
 	}
 }
-
-func yes() bool { return true }
 
 // TestLeaderWaitsForALateFollower checks that the leader keeps running when one follower cannot write and the other
 // takes seconds, as after a restart. Otherwise each new leader would stop in turn.
@@ -180,7 +151,7 @@ func TestWatchdogToleratesSlowFollowers(t *testing.T) {
 		for _, n := range g.nodes {
 			g.net.Isolate(n.cfg.NodeID)
 		}
-		time.Sleep(2 * commitWatchdogTimeout)
+		time.Sleep(2 * g.config(1, false).timing().stall)
 		for _, n := range g.nodes {
 			if err := n.stoppedErr(); err != nil {
 				t.Fatal(err)
@@ -195,73 +166,6 @@ func TestWatchdogToleratesSlowFollowers(t *testing.T) {
 		eventually(t, "it is healthy again", func() bool { return one.Status().Healthy })
 		if err := one.stoppedErr(); err != nil || one.Lease() != math.MaxInt64 {
 			t.Fatalf("got stop error %v, lease %v, want a running node with an unlimited lease", err, one.Lease())
-		}
-	})
-}
-
-// TestWatchdogStuckTransfer covers a leadership transfer that never ends, during which Raft rejects every entry.
-func TestWatchdogStuckTransfer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var leads atomic.Bool
-		leads.Store(true)
-		barked := 0
-		w := newWatchdog(time.Second, leads.Load, yes, func() { barked++ })
-		at := func(ms int64) { w.recordTransferRejection(ms * int64(time.Millisecond)) }
-		for ms := int64(10000); ms <= 11000; ms += 100 {
-			at(ms)
-		}
-		if barked != 0 || w.tripped() {
-			t.Fatal("it did not wait")
-		}
-		at(11100)
-		if barked != 1 || !w.tripped() {
-			t.Fatalf("it barked %d times", barked)
-		}
-		w.watch()(nil)
-		if w.tripped() {
-			t.Fatal("it stays tripped after an entry was committed")
-		}
-		for ms := int64(20000); ms <= 20900; ms += 100 { // another transfer
-			at(ms)
-		}
-		w.watch()(errors.New("another error")) // resets the transfer timer
-		for ms := int64(21000); ms <= 21900; ms += 100 {
-			at(ms)
-		}
-		at(30000) // a third transfer, much later
-		leads.Store(false)
-		for ms := int64(30000); ms <= 32000; ms += 100 {
-			at(ms)
-		}
-		if barked != 1 {
-			t.Fatalf("it barked %d times", barked)
-		}
-		n := mustOpen(t, testConfig(t, t.TempDir()))
-		n.watchdog.watch()(raft.ErrLeadershipTransferInProgress)
-		if n.watchdog.transferStartedAt.Load() == 0 {
-			t.Fatal("the watchdog is not told")
-		}
-	})
-}
-
-// TestWatchdogPausedProcess checks that a timer that expired while the process was paused does not stop the node.
-func TestWatchdogPausedProcess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		barked := make(chan struct{}, 1)
-		w := newWatchdog(40*time.Millisecond, yes, yes, func() { barked <- struct{}{} })
-		stop := w.watch()
-		time.Sleep(44 * time.Millisecond) // the first timer expires just before the commit
-		stop(nil)
-		select {
-		case <-barked:
-			t.Fatal("it barked for an entry that was committed")
-		case <-time.After(60 * time.Millisecond):
-		}
-		w.watch()
-		select {
-		case <-barked:
-		case <-testContext(t).Done():
-			t.Fatal("it never barks")
 		}
 	})
 }

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"io"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"cryptoserve/cluster/fence"
 )
 
 // baseTransport is a Raft transport with pre-vote support, which Raft detects by type assertion.
@@ -23,50 +26,96 @@ type baseTransport interface {
 // Pipelined replication can stall permanently after a follower rejects one request (hashicorp/raft#611, #612). Without
 // it, each follower has one request in flight, as with MaxRPCsInFlight 1.
 //
-// The wrapper also mutes a failed node. Raft would keep sending heartbeats while its disk hangs, which prevents an
-// election.
+// The wrapper also mutes a failed or stalled node. Raft would keep sending heartbeats while its disk hangs, which
+// prevents an election.
 type raftTransport struct {
 	baseTransport
-	node  string // this node's ID, also its Raft address
-	muted *atomic.Bool
+	node     string // this node's ID, also its Raft address
+	failed   *atomic.Bool
+	progress *followerProgress
 	*rpcFilter
 	// extend, if not nil, may add entries to a request before it is sent.
 	extend func(raft.ServerID, *raft.AppendEntriesRequest)
 	// mayShareSnapshot, if not nil, returns an error if no snapshot may be sent.
 	mayShareSnapshot func() error
+	// stalled, if not nil, mutes the transport for as long as it returns true.
+	stalled func() bool
+	// awaitResend, if not nil, is Node.awaitResend.
+	awaitResend func(follower string, term uint64) bool
+	// transferring, if not nil, is watchdog.transferring.
+	transferring func() (done func())
 }
 
-var errMuted = errors.New("this node has stopped")
+var errMuted = errors.New("this node has stopped or its disk has stalled")
 
 func newRaftTransport(base baseTransport, node string) raftTransport {
-	return raftTransport{baseTransport: base, node: node, muted: new(atomic.Bool)}
+	return raftTransport{baseTransport: base, node: node, failed: new(atomic.Bool), progress: newFollowerProgress()}
 }
 
-// mute stops outgoing AppendEntries requests, vote requests and snapshots.
-func (t raftTransport) mute() { t.muted.Store(true) }
+// mute permanently stops outgoing AppendEntries requests, vote requests and snapshots.
+func (t raftTransport) mute() { t.failed.Store(true) }
+
+func (t raftTransport) muted() bool {
+	stalled := t.stalled != nil && t.stalled()
+	return stalled || t.failed.Load()
+}
 
 // LocalAddr returns this node's ID.
 func (t raftTransport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.node) }
 
 // AppendEntries sends entries or a heartbeat.
+//
+// It repeats a request with entries for up to a lease. Raft would back off for up to ten seconds, in which the lease of
+// a follower that has returned from a short outage expires.
 func (t raftTransport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) error {
-	if t.muted.Load() {
-		return errMuted
+	send := func() error {
+		if t.muted() {
+			return errMuted
+		}
+		return t.baseTransport.AppendEntries(id, to, q, a)
 	}
+
+	heartbeat := q.PrevLogEntry == 0 && len(q.Entries) == 0
+	if heartbeat {
+		return send()
+	}
+
 	if t.extend != nil {
 		t.extend(id, q)
 	}
 	trimBatch(q)
-	return t.baseTransport.AppendEntries(id, to, q, a)
+
+	began := time.Now()
+	for err := send(); err != nil; err = send() {
+		mayResend := t.awaitResend != nil && time.Since(began) < fence.Lease
+		if !mayResend || !t.awaitResend(string(id), q.Term) {
+			return err
+		}
+	}
+
+	if a.Success {
+		t.progress.accepted(string(id), len(q.Entries))
+	}
+	return nil
+}
+
+// TimeoutNow tells the leader's successor to start an election. Raft rejects entries until it returns, even if the
+// transfer has timed out.
+func (t raftTransport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
+	if t.transferring != nil {
+		done := t.transferring()
+		defer done()
+	}
+	return t.baseTransport.TimeoutNow(id, to, q, a)
 }
 
 // InstallSnapshot sends a snapshot, unless this node has failed or its state is in dispute.
 func (t raftTransport) InstallSnapshot(
 	id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	if t.muted.Load() {
+	if t.muted() {
 		return errMuted
 	}
 	if t.mayShareSnapshot != nil {
@@ -79,7 +128,7 @@ func (t raftTransport) InstallSnapshot(
 
 // RequestVote requests a vote, unless this node has failed or its startup rollback check forbids it to campaign.
 func (t raftTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	if t.muted.Load() {
+	if t.muted() {
 		return errMuted
 	}
 	if ok, newest := t.mayCampaign(q.Term, q.LastLogTerm, q.LastLogIndex); !ok {
@@ -93,7 +142,7 @@ func (t raftTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *r
 func (t raftTransport) RequestPreVote(
 	id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse,
 ) error {
-	if t.muted.Load() {
+	if t.muted() {
 		return errMuted
 	}
 	if ok, newest := t.mayCampaign(q.Term, q.LastLogTerm, q.LastLogIndex); !ok {

@@ -62,11 +62,10 @@ func TestNodeUsesTransportWrapper(t *testing.T) {
 		if n.raft.ReloadableConfig().TrailingLogs != defaultTrailingLogs {
 			t.Fatal("the configuration of Raft is not ours")
 		}
-		cfg := n.cfg.raftConfig()
-		if cfg.HeartbeatTimeout != 300*time.Millisecond || cfg.ElectionTimeout != 300*time.Millisecond || cfg.PreVoteDisabled ||
-			cfg.LeaderLeaseTimeout != 200*time.Millisecond || cfg.CommitTimeout != 20*time.Millisecond || cfg.ProtocolVersion != 3 {
-			t.Fatalf("Raft config: got %+v, want timeouts of 300ms (heartbeat, election), "+
-				"200ms (lease) and 20ms (commit), pre-vote and protocol 3", cfg)
+		cfg := Config{}.raftConfig()
+		if cfg.HeartbeatTimeout != electionTimeout || cfg.ElectionTimeout != electionTimeout || cfg.PreVoteDisabled ||
+			cfg.LeaderLeaseTimeout != electionTimeout || cfg.CommitTimeout != 20*time.Millisecond || cfg.ProtocolVersion != 3 {
+			t.Fatalf("Raft config: got %+v, want our timeouts, pre-vote and protocol 3", cfg)
 		}
 		if _, ok := any(n.trans).(raft.WithPreVote); !ok {
 			t.Fatal("the wrapper hides pre-vote")

@@ -66,7 +66,7 @@ func (g *testCluster) assertServing(nodes ...*Node) {
 func (g *testCluster) assertBlocked(n *Node, want Blockage) {
 	g.t.Helper()
 	eventually(g.t, "the quorum is blocked", func() bool { b := n.Status().Blocked; return b != nil && *b == want })
-	time.Sleep(10 * electionTimeout) // simulated time
+	time.Sleep(10 * testElectionTimeout) // simulated time
 	if n.leader() != "" {
 		g.t.Fatal("a blocked quorum elected a leader")
 	}

@@ -59,7 +59,7 @@ func (n *Node) runRollbackCheck() {
 	var voters []string
 	var newest rollback.Position // end of the newest log seen so far, which supplies the voter list
 	for {
-		if end := n.lastPosition(); voters == nil || newest.Before(end) {
+		if end := n.observeLogEnd(); voters == nil || newest.Before(end) {
 			voters, newest = voterIDs(n.servers()), end
 		}
 		if len(voters) == 0 || wasRolledBack && len(voters) == 1 { // joining, or rolled back to a single-node configuration
@@ -106,7 +106,7 @@ func (n *Node) learnMembers(members []entity.Member) {
 // The node requests no lease while it waits. Peers detect a rollback by counting the node's lease renewals in their
 // logs, and new renewals would distort that count.
 func (n *Node) awaitRollbackCatchUp() bool {
-	for end := time.Now().Add(rollbackRecheckInterval); n.guard.Reason(n.lastPosition()) != ""; {
+	for end := time.Now().Add(rollbackRecheckInterval); n.guard.Reason(n.observeLogEnd()) != ""; {
 		if !n.sleep(n.ctx, rollbackCheckInterval) {
 			return true
 		}
@@ -123,7 +123,16 @@ func (n *Node) votingSuspendedReason() string {
 	if !n.checkingRollback.Load() {
 		return ""
 	}
-	return n.withNames(n.guard.Reason(n.lastPosition()))
+
+	end := cmp.Or(n.observedLogEnd.Load(), new(rollback.Position))
+	return n.withNames(n.guard.Reason(*end))
+}
+
+// observeLogEnd is like lastPosition, and keeps the result for Status, which must not wait for the disk.
+func (n *Node) observeLogEnd() rollback.Position {
+	end := n.lastPosition()
+	n.observedLogEnd.Store(&end)
+	return end
 }
 
 // withNames replaces each known member ID in text with "name (ID)".

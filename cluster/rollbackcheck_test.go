@@ -77,7 +77,7 @@ func TestInvariant06ForgottenWrite(t *testing.T) {
 			why := forgot.Status().Voteless
 			return strings.Contains(why, remembers.cfg.NodeID) && !strings.Contains(why, away.cfg.NodeID)
 		})
-		time.Sleep(10 * electionTimeout) // long enough for an election
+		time.Sleep(10 * testElectionTimeout) // long enough for an election
 		if forgot.leader() != "" || away.leader() != "" || !away.Expired(away.Lease()) {
 			t.Fatal("nodes lead that lack a write")
 		}

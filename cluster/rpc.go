@@ -21,6 +21,7 @@ const (
 	methodPropose     = "propose"
 	methodBarrier     = "place"
 	methodRefresh     = "refresh"
+	methodRelease     = "release"
 	methodApplied     = "applied"
 	methodStatus      = "status"
 	methodDigest      = "digest"
@@ -66,7 +67,7 @@ type refreshRequest struct {
 }
 
 // indexRequest names a log index. A methodApplied call returns once the peer has applied that index. A methodDigest
-// call returns the peer's state digest at that index.
+// call returns the peer's state digest at that index. A methodRelease call gives up the caller's leases up to it.
 type indexRequest struct {
 	Index uint64 `cbor:"1,keyasint"`
 }
@@ -128,6 +129,8 @@ func (n *Node) serve(ctx context.Context, from, method string, request []byte) (
 		response, err = decodeAndHandle(request, func(c barrierRequest) (leaderResponse, error) { return n.serveBarrier(ctx, c), nil })
 	case methodRefresh:
 		response, err = decodeAndHandle(request, func(c refreshRequest) (struct{}, error) { return struct{}{}, n.serveRefresh(from, c) })
+	case methodRelease:
+		response, err = decodeAndHandle(request, func(c indexRequest) (struct{}, error) { return struct{}{}, n.serveRelease(ctx, from, c) })
 	case methodApplied:
 		response, err = decodeAndHandle(request, func(c indexRequest) (struct{}, error) { return struct{}{}, n.serveApplied(ctx, c) })
 	case methodStatus:

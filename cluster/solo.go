@@ -8,21 +8,26 @@ import (
 )
 
 // enterSolo gives this node an unlimited lease once it is the only member apart from standbys, since no other node
-// can commit. It first applies the whole log and waits for former members' leases to expire.
+// can commit. It first applies the whole log and waits for former members' leases to expire. If that takes longer
+// than enterSoloTimeout, it leaves the switch to a later call, and the node serves with a regular lease meanwhile.
 func (n *Node) enterSolo(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, enterSoloTimeout)
+	ctx, cancel := context.WithTimeout(ctx, configChangeTimeout)
 	defer cancel()
+
 	index, err := n.appendBarrier(ctx, false)
 	if err != nil {
 		return fmt.Errorf("switch to single-node mode: %w", err)
 	}
-	if _, err := n.fence.Wait(ctx, index, n.peerIDs(), n.awaitPeerApplied); err != nil {
-		return fmt.Errorf("switch to single-node mode: %w", err)
+
+	waiting, stop := context.WithTimeout(ctx, enterSoloTimeout)
+	defer stop()
+
+	_, err = n.fence.Wait(waiting, index, n.peerIDs(), n.awaitPeerApplied)
+	leasesOver := err == nil
+	stillAlone := n.alone() && n.isLeader() && n.stoppedErr() == nil
+	if leasesOver && stillAlone {
+		n.beginSolo()
 	}
-	if !n.alone() || !n.isLeader() || n.stoppedErr() != nil {
-		return nil
-	}
-	n.beginSolo()
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cryptoserve/cluster/fence"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -49,7 +50,7 @@ func TestStandbyDelaysNothing(t *testing.T) {
 	for _, voters := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			g, standby := newStandbyCluster(t, voters)
-			time.Sleep(2 * fenceLease)
+			time.Sleep(2 * fence.ShortLease)
 			leader := g.leader()
 			if got := countVoters(leader.servers()); got != voters || standby.Lease() != 0 {
 				t.Fatalf("%d voters, want %d; the standby's lease is %d", got, voters, standby.Lease())
@@ -65,10 +66,10 @@ func TestStandbyDelaysNothing(t *testing.T) {
 			}
 
 			g.net.Isolate(standby.cfg.NodeID)
-			leader.fence.Restored() // as after a restart: every peer may have just renewed its lease
+			leader.fence.Restored(leader.View().Applied()) // as after a restart: every peer may have just renewed its lease
 			leader.renewSoloLease()
 			revoke := command.SetApplicationStatus{Tenant: "ten-a", Application: "app-1", Status: entity.Disabled}
-			if out, err := leader.Propose(testContext(t), revoke); err != nil || out.Fenced > fenceLease/4 {
+			if out, err := leader.Propose(testContext(t), revoke); err != nil || out.Fenced > fence.ShortLease/4 {
 				t.Fatalf("revocation: %+v, %v", out, err)
 			}
 			time.Sleep(5 * time.Second)
@@ -107,7 +108,7 @@ func TestStandbyRestart(t *testing.T) {
 			c.Seeds = []entity.Member{member(nodeID(1))}
 		}
 		standby = g.start(standbyNode, false)
-		time.Sleep(2 * fenceLease)
+		time.Sleep(2 * fence.ShortLease)
 		if s := standby.Status(); !s.Standby || s.Healthy || s.Leader || s.Voteless != "" {
 			t.Fatalf("without a primary: %+v", s)
 		}

@@ -22,18 +22,19 @@ type Status struct {
 	// Blocked is set while this node cannot vote and the startup rollback check blocks a quorum of running voters.
 	// Node.Resume unblocks them.
 	Blocked *Blockage
-	// LogWrite is the duration of the slowest recent write to the Raft log. At 50 ms (a quarter of Raft's leader lease)
-	// the disk needs attention, and at 100 ms leadership becomes unstable.
+	// LogWrite is the duration of the slowest recent write to the Raft log.
 	LogWrite time.Duration
-	Digests  DigestStatus
+	// DiskProblem says that this node's data disk is stalled, or so slow that leadership is unstable. It is empty otherwise.
+	DiskProblem string
+	Digests     DigestStatus
 }
 
-// Status returns the node's current status.
+// Status returns the node's current status. It never waits for the disk.
 func (n *Node) Status() Status {
 	s := Status{
 		Leader: n.isLeader(), Voter: n.isVoter(n.cfg.NodeID), Voteless: n.votingSuspendedReason(),
 		Term: n.raft.CurrentTerm(), Applied: n.View().Applied(),
-		LastIndex: n.raft.LastIndex(), LogWrite: n.storage.SlowestWrite(),
+		LastIndex: n.raft.LastIndex(), LogWrite: n.storage.Latency().Slowest, DiskProblem: n.DiskProblem(),
 	}
 	s.Standby, s.PutBack, s.Digests = n.Standby(), n.rolledBack.Load() && !n.rebuilding, n.digestStatus()
 	s.Waits, s.Resumed = n.guard.Waiting(), n.resumed.Load()
@@ -42,7 +43,26 @@ func (n *Node) Status() Status {
 	}
 	s.Reason = n.unhealthyReason(s.Leader)
 	s.Healthy = s.Reason == ""
+
+	if !s.Healthy && s.DiskProblem != "" && n.stoppedErr() == nil {
+		s.Reason = s.DiskProblem + "; " + s.Reason
+	}
 	return s
+}
+
+// DiskProblem returns Status.DiskProblem. It is cheaper than Status.
+func (n *Node) DiskProblem() string {
+	latency := n.storage.Latency()
+	sustained := min(latency.Sustained, latency.Slowest) // a node without a leader stops writing, and Slowest expires
+
+	switch {
+	case n.diskStalled():
+		return fmt.Sprintf("the data disk has not completed a write for %v", latency.Pending.Round(time.Second))
+	case sustained >= electionTimeout/2:
+		return fmt.Sprintf("the data disk takes %v for each write", sustained.Round(100*time.Millisecond))
+	default:
+		return ""
+	}
 }
 
 func (n *Node) unhealthyReason(leads bool) string {
@@ -57,9 +77,12 @@ func (n *Node) unhealthyReason(leads bool) string {
 	if err := n.storage.WriteError(); err != nil {
 		return err.Error()
 	}
-	if n.watchdog.tripped() {
+	if n.diskStalled() {
+		return "this node cannot store entries"
+	}
+	if stall := n.cfg.timing().stall; n.watchdog.oldestPending() >= stall {
 		return fmt.Sprintf("an entry was not committed within %v; a Raft log disk is slow on this or another "+
-			"node, or the other nodes have just started", commitWatchdogTimeout)
+			"node, or the other nodes have just started", stall)
 	}
 	if reason := n.votingSuspendedReason(); reason != "" {
 		return reason
@@ -75,6 +98,9 @@ func (n *Node) unhealthyReason(leads bool) string {
 	}
 	if n.Expired(n.Lease()) {
 		return "this node has no lease because it is lagging behind the leader or cannot reach it"
+	}
+	if n.fence.Age() >= overdueRenewal {
+		return "this node cannot renew its lease because it is lagging behind the leader or cannot reach it"
 	}
 	return ""
 }

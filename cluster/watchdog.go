@@ -1,107 +1,114 @@
 package cluster
 
 import (
+	"container/list"
 	"errors"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"cryptoserve/cluster/fence"
 )
 
-// watchdog detects a leader that cannot commit entries. Raft itself misses two such cases. A leader whose disk hangs
-// keeps sending heartbeats and stays leader (hashicorp/raft#503). A leader whose leadership transfer never completes
-// rejects every entry (hashicorp/raft#696).
+const (
+	// hungCommitTimeout is how long an entry may stay uncommitted, although no local write is pending, before the leader
+	// steps aside. The cause is usually slow followers, on which another leader would depend too.
+	hungCommitTimeout = time.Minute
+
+	// stuckTransferTicks is the number of tick intervals with rejected entries after which a transfer is stuck. Unlike
+	// elapsed time, this count does not grow while the process is paused.
+	stuckTransferTicks = 10
+)
+
+// watchdog detects a leader that cannot commit entries. Raft itself misses two such cases. A leader that hangs keeps
+// sending heartbeats and stays leader (hashicorp/raft#503). A leader whose leadership transfer never completes rejects
+// every entry until it is restarted (hashicorp/raft#696).
 type watchdog struct {
-	timeout  time.Duration
-	isLeader func() bool
-	// localDiskSlow reports whether a stalled commit is caused by this node's disk. If it is not, the followers are
-	// slow and the watchdog waits longer. Restarting this node would not help in that case: while it replays its log,
-	// a new leader would depend on the same slow followers for a quorum.
-	localDiskSlow func() bool
-	// onTrip is called when the watchdog decides that the leader is stuck. It may be nil.
-	onTrip func()
-	stuck  atomic.Bool
-	// transferStartedAt and lastRejectedAt are the first and latest times, in Unix nanoseconds, at which Raft rejected
-	// an entry because of a leadership transfer. A transfer normally takes at most one election timeout.
-	transferStartedAt, lastRejectedAt atomic.Int64
-}
+	onStuckTransfer func()
 
-// followerTimeoutFactor multiplies the watchdog's timeout when the local disk is healthy and the leader is waiting for
-// followers.
-const followerTimeoutFactor = 60
-
-func newWatchdog(limit time.Duration, leads, slow func() bool, onTrip func()) *watchdog {
-	return &watchdog{timeout: limit, isLeader: leads, localDiskSlow: slow, onTrip: onTrip}
-}
-
-func (w *watchdog) trip() {
-	w.stuck.Store(true)
-	if w.onTrip != nil {
-		w.onTrip()
-	}
+	mu        sync.Mutex
+	pending   list.List // of time.Time: when each uncommitted entry was submitted, oldest first
+	transfers int       // steps of leadership transfers that are in progress
+	// rejections counts the tick intervals in which Raft rejected entries for a transfer although none was in progress.
+	rejections  int
+	lastCounted time.Time
 }
 
 // watch starts timing the commit of one log entry. The caller must call the returned function with the result of the
 // commit.
 func (w *watchdog) watch() (stop func(err error)) {
-	var ended atomic.Bool
-	timer := time.AfterFunc(w.timeout, func() {
-		if !w.isLeader() {
-			return
-		}
-		// If the process was paused, this timer may fire before the commit has had a chance to run. Wait a little
-		// longer.
-		time.AfterFunc(w.timeout/4, func() {
-			if !w.isLeader() || ended.Load() {
-				return
-			}
-			if w.localDiskSlow() {
-				w.trip()
-				return
-			}
-			w.stuck.Store(true)
-			time.AfterFunc(followerTimeoutFactor*w.timeout, func() {
-				if w.isLeader() && !ended.Load() {
-					w.trip()
-				}
-			})
-		})
-	})
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	entry := w.pending.PushBack(time.Now())
 	return func(err error) {
-		ended.Store(true)
-		timer.Stop()
-		switch {
-		case err == nil:
-			if w.stuck.Load() {
-				w.stuck.Store(false)
-			}
-			if w.transferStartedAt.Load() != 0 {
-				w.transferStartedAt.Store(0)
-			}
-		case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-			w.recordTransferRejection(time.Now().UnixNano())
-		default:
-			w.transferStartedAt.Store(0)
+		if stuck := w.finish(entry, err); stuck {
+			w.onStuckTransfer()
 		}
 	}
 }
 
-// recordTransferRejection records that Raft rejected an entry because of a leadership transfer, and trips the watchdog
-// if the transfer has outlasted the timeout. The leader submits lease renewals up to ten times per second, so a
-// rejection after a long gap must belong to a new transfer.
-func (w *watchdog) recordTransferRejection(now int64) {
-	last := w.lastRejectedAt.Swap(now)
-	if now-last > int64(w.timeout) {
-		w.transferStartedAt.Store(now)
-		return
+// finish records the result of a commit, and reports whether a leadership transfer is stuck.
+func (w *watchdog) finish(entry *list.Element, err error) (stuck bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.pending.Remove(entry)
+
+	unexplained := errors.Is(err, raft.ErrLeadershipTransferInProgress) && w.transfers == 0
+	if !unexplained {
+		w.rejections = 0
+		return false
 	}
-	if w.transferStartedAt.CompareAndSwap(0, now) {
-		return
+
+	if time.Since(w.lastCounted) >= fence.TickInterval {
+		w.lastCounted = time.Now()
+		w.rejections++
 	}
-	if now-w.transferStartedAt.Load() > int64(w.timeout) && w.isLeader() {
-		w.trip()
-	}
+	return w.rejections >= stuckTransferTicks
 }
 
-// tripped reports whether a log entry has timed out and no entry has been committed since then.
-func (w *watchdog) tripped() bool { return w.stuck.Load() }
+// transferring marks a step of a leadership transfer, which a slow disk or network may delay for any time. The caller
+// must call done when the step has ended.
+func (w *watchdog) transferring() (done func()) {
+	w.addTransfers(1)
+	return func() { w.addTransfers(-1) }
+}
+
+func (w *watchdog) addTransfers(delta int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.transfers += delta
+}
+
+// oldestPending returns how long the oldest uncommitted entry has waited, or 0.
+func (w *watchdog) oldestPending() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	oldest := w.pending.Front()
+	if oldest == nil {
+		return 0
+	}
+	return time.Since(oldest.Value.(time.Time))
+}
+
+// diskStalled reports whether a write to the Raft directory is overdue.
+func (n *Node) diskStalled() bool { return n.storage.Latency().Pending >= n.cfg.timing().stall }
+
+// stalled reports whether this node must step aside. It cannot transfer leadership, because Raft's main goroutine may be
+// in the write. Its transport falls silent instead, so that the other voters elect a leader. When the stall ends, the
+// node learns of that leader and follows it.
+func (n *Node) stalled() bool {
+	return n.diskStalled() || n.watchdog.oldestPending() >= hungCommitTimeout
+}
+
+// failOnStuckTransfer stops the leader, so that another voter can take over.
+func (n *Node) failOnStuckTransfer() {
+	if n.isLeader() && countVoters(n.servers()) > 1 {
+		n.fail(errors.New("this node was the leader but could not commit an entry, because a leadership transfer did " +
+			"not complete; restart the node"))
+	}
+}

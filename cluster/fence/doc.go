@@ -29,6 +29,18 @@
 // A request is therefore authorized as of the moment it read the state. One that read the state before r may still
 // complete after r.
 //
+// # Lease duration
+//
+// L depends on the cluster protocol version at the tick's index j, so N and the coordinator use the same value for that
+// tick. For the ticks in a snapshot, the coordinator uses the value at the snapshot's index, which is at least as long.
+//
+// # Release
+//
+// A node that stops cleanly ends its lease for the rest of its process's life, and then announces its applied index x.
+// The coordinator stops waiting for N if no tick after x names N. Entry x was committed before N's next process created
+// a nonce, so that process's ticks have higher indexes, and a late announcement cannot cancel their leases. A snapshot
+// counts as a tick for every node. A lost announcement only makes the coordinator wait.
+//
 // # Assumptions
 //
 // Each assumption has a test that violates it.
@@ -53,7 +65,7 @@
 //     against the latest reading in Refresh or Applied; it voids all leases and nonces and restarts the deadlines. A
 //     jump smaller than the time since that reading (100 ms while ticks arrive) is undetectable. A virtual machine
 //     whose clock stops while it is paused defeats any lease, so such hosts must use strict consistency.
-//   - L is the same on all nodes, and only a member itself can report its progress.
+//   - Only a member itself can report its progress or release its lease.
 //
 // Every response that confirms a revocation must call Wait, even if the permission was already revoked, because the
 // node that revoked it may still be waiting. sim_test.go runs the protocol on a simulated cluster and checks the

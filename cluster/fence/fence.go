@@ -11,7 +11,9 @@ import (
 const (
 	// Lease is how long a node may serve from local state, measured from when it requested the renewal. It must exceed
 	// the worst-case failover time plus RefreshInterval and TickInterval, or leases would lapse at every failover.
-	Lease = 2 * time.Second
+	Lease = 15 * time.Second
+	// ShortLease replaces Lease before cluster protocol version 8. Nodes of older releases wait no longer for a peer.
+	ShortLease = 2 * time.Second
 	// RefreshInterval is how often a node asks the leader to renew its lease.
 	RefreshInterval = 250 * time.Millisecond
 	// TickInterval is how often the leader appends a tick, the log entry that grants the renewal requests collected
@@ -26,9 +28,9 @@ const (
 // infiniteLease is the lease in a single-node cluster, where no other node can revoke a permission.
 const infiniteLease = math.MaxInt64
 
-// maxOutstanding limits the lease renewal requests that this node has sent but not yet seen in the log. A node normally
-// sends eight requests per lease period.
-const maxOutstanding = 32
+// maxOutstanding limits the lease renewal requests that this node has sent but not yet seen in the log. It covers more
+// than a lease, so that a request is still known however slowly it commits.
+const maxOutstanding = 2 * int(Lease/RefreshInterval)
 
 // Nonce is the random ID of a lease renewal request. The requesting node remembers when it created the nonce, and
 // measures the resulting lease from that time.
@@ -48,18 +50,14 @@ type Config struct {
 	Node string // this node's ID
 	// Clock is BootClock if nil.
 	Clock Clock
-	// Lease is the lease duration and must be the same on all nodes. It defaults to the package constant of the same
-	// name.
-	Lease time.Duration
 }
 
 // Fence tracks this node's lease, and lets the node wait after a revocation until no peer can serve from an older
-// state. It is safe for concurrent use, but only the state machine's goroutine may call Applied, Advance and Restored.
+// state. It is safe for concurrent use, but only the state machine's goroutine may call SetDuration, Applied, Advance
+// and Restored.
 type Fence struct {
-	node           string
-	clock          Clock
-	duration       int64 // lease duration in nanoseconds
-	peerLeaseBound int64 // nanoseconds that a peer's lease can last after this node applies the renewal
+	node  string
+	clock Clock
 
 	// lease is the expiry of this node's lease: infiniteLease in single-node mode, or 0 without a lease.
 	lease atomic.Int64
@@ -67,12 +65,16 @@ type Fence struct {
 	lastReading atomic.Int64
 
 	mu             sync.Mutex
+	duration       int64 // nanoseconds of lease that the next tick grants
+	peerLeaseBound int64 // nanoseconds that a peer's lease can last after this node applies the renewal
 	solo           bool
+	released       bool  // see Release
 	granted        int64 // latest lease expiry granted by a tick that readers can see, or 0
+	requestedAt    int64 // when the latest granted renewal was requested
 	outstanding    []outstandingNonce
-	pending        []grant          // leases from ticks that are applied but not yet visible to readers
-	lastTick       map[string]int64 // per peer, when this node applied its latest lease renewal
-	startedAt      int64            // assumed renewal time of peers missing from lastTick
+	pending        []grant // leases from ticks that are applied but not yet visible to readers
+	peers          map[string]peerLease
+	assumed        peerLease // of the nodes that are missing from peers
 	applied        uint64
 	appliedChanged chan struct{} // closed and replaced when applied grows
 	steppedBack    uint64        // number of backward clock jumps detected
@@ -90,26 +92,35 @@ type grant struct {
 	until int64
 }
 
-// New returns a Fence with no applied entries and no lease. The Fence does not know when the peers' leases were last
-// renewed, so it assumes that all of them were renewed just now.
+// New returns a Fence with no applied entries, no lease and the duration ShortLease. The Fence does not know when the
+// peers' leases were last renewed, so it assumes that all of them were renewed just now.
 func New(config Config) *Fence {
 	if config.Clock == nil {
 		config.Clock = BootClock
 	}
-	if config.Lease <= 0 {
-		config.Lease = Lease
-	}
+
 	f := &Fence{
 		node:           config.Node,
 		clock:          config.Clock,
-		duration:       int64(config.Lease),
-		peerLeaseBound: int64(float64(config.Lease)*(1+2*Drift)) + int64(Slack),
-		lastTick:       map[string]int64{},
+		peers:          map[string]peerLease{},
 		appliedChanged: make(chan struct{}),
 	}
-	f.startedAt = f.clock()
-	f.lastReading.Store(f.startedAt)
+	f.SetDuration(ShortLease)
+	f.restart()
 	return f
+}
+
+// SetDuration sets the length of the leases that the following ticks grant. It must be a function of the replicated
+// state, so that all nodes agree on it for each tick. For a snapshot's state, call it before Restored.
+func (f *Fence) SetDuration(lease time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.duration = int64(lease)
+
+	// The bound never shrinks, so a later renewal cannot hide an earlier, longer one.
+	bound := int64(float64(lease)*(1+2*Drift)) + int64(Slack)
+	f.peerLeaseBound = max(f.peerLeaseBound, bound)
 }
 
 // Refresh starts a lease renewal. It records the current time and returns a new nonce to send to the leader. The lease
@@ -136,20 +147,19 @@ func (f *Fence) Refresh() Nonce {
 func (f *Fence) Applied(index uint64, ticks []Refresh) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	now := f.now()
-	for node, at := range f.lastTick {
-		if at+f.peerLeaseBound <= now {
-			delete(f.lastTick, node) // falls back to f.startedAt, which is older still
-		}
-	}
+	f.forgetExpiredPeers(now)
+
 	for _, t := range ticks {
 		if t.Node != f.node {
-			f.lastTick[t.Node] = now
+			f.peers[t.Node] = peerLease{index: index, until: now + f.peerLeaseBound}
 			continue
 		}
 		for i, n := range f.outstanding {
 			if n.nonce == t.Nonce {
 				f.pending = append(f.pending, grant{index, n.at + f.duration})
+				f.requestedAt = n.at
 				f.outstanding = f.outstanding[i+1:] // older nonces could only grant shorter leases
 				break
 			}
@@ -179,16 +189,17 @@ func (f *Fence) Advance(index uint64) {
 	}
 }
 
-// Restored reports that a snapshot is about to replace the state. Call it before the new state becomes visible to
-// readers, and call Advance with the snapshot's index afterward. It ends this node's lease, including an unlimited one,
+// Restored reports that the snapshot at index is about to replace the state. Call it before the new state becomes
+// visible to readers, and call Advance afterward. It ends this node's lease, including an unlimited one,
 // and voids pending renewal requests. A snapshot does not record lease renewals, so the Fence assumes that every peer's
 // lease has just been renewed.
-func (f *Fence) Restored() {
+func (f *Fence) Restored(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.now()
 	f.solo = false
 	f.applied = 0
+	f.assumed.index = index
 	f.restart()
 }
 
@@ -199,6 +210,25 @@ func (f *Fence) Revoke() {
 	defer f.mu.Unlock()
 	f.solo = false
 	f.dropGrants()
+}
+
+// Release ends this node's lease permanently: no later tick grants one. It returns the index that the node's peers may
+// pass to PeerReleased.
+func (f *Fence) Release() (index uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.released = true
+	f.dropGrants()
+	return f.applied
+}
+
+// Renewing reports whether this node has yet to publish the tick for its latest renewal request.
+func (f *Fence) Renewing() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	return len(f.outstanding) > 0 || len(f.pending) > 0
 }
 
 // SetSolo turns single-node mode, with its unlimited lease, on or off. Turn it on only if all of the following hold:
@@ -252,6 +282,17 @@ func (f *Fence) Remaining() time.Duration {
 	return time.Duration(max(0, lease-f.clock()))
 }
 
+// Age returns how long ago this node requested its lease. It is 0 without a lease, and in single-node mode.
+func (f *Fence) Age() time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.solo || f.granted == 0 {
+		return 0
+	}
+	return time.Duration(f.clock() - f.requestedAt)
+}
+
 // now reads the clock. A backward jump makes earlier readings meaningless. In that case, the method ends this node's
 // lease and assumes that every peer's lease was just renewed. f.mu must be held.
 func (f *Fence) now() int64 {
@@ -259,7 +300,7 @@ func (f *Fence) now() int64 {
 	if now < f.lastReading.Load() {
 		f.steppedBack++
 		f.restart()
-		return f.startedAt
+		return f.lastReading.Load()
 	}
 	f.lastReading.Store(now)
 	return now
@@ -269,10 +310,13 @@ func (f *Fence) now() int64 {
 // just renewed. f.mu must be held.
 func (f *Fence) restart() {
 	f.dropGrants()
-	f.startedAt = f.clock()
-	f.lastReading.Store(f.startedAt)
-	for node := range f.lastTick {
-		f.lastTick[node] = f.startedAt
+
+	now := f.clock()
+	f.lastReading.Store(now)
+
+	f.assumed.until = now + f.peerLeaseBound
+	for node, known := range f.peers {
+		f.peers[node] = peerLease{index: max(known.index, f.assumed.index), until: f.assumed.until}
 	}
 }
 
@@ -285,9 +329,12 @@ func (f *Fence) dropGrants() {
 
 // publish updates f.lease. f.mu must be held.
 func (f *Fence) publish() {
-	if f.solo {
+	switch {
+	case f.released:
+		f.lease.Store(0)
+	case f.solo:
 		f.lease.Store(infiniteLease)
-		return
+	default:
+		f.lease.Store(f.granted)
 	}
-	f.lease.Store(f.granted)
 }

@@ -54,13 +54,13 @@ func TestLeaseStartsAtRefresh(t *testing.T) {
 	f.Applied(5, []Refresh{{"b", Nonce{1}}, {"a", nonce}})
 	f.Advance(5)
 	lease := f.Lease()
-	if lease != noted+int64(Lease) {
-		t.Fatalf("the lease ends %v after the note, want %v", time.Duration(lease-noted), Lease)
+	if lease != noted+int64(ShortLease) {
+		t.Fatalf("the lease ends %v after the note, want %v", time.Duration(lease-noted), ShortLease)
 	}
-	if f.Expired(lease) || f.Remaining() != Lease-700*time.Millisecond {
+	if f.Expired(lease) || f.Remaining() != ShortLease-700*time.Millisecond {
 		t.Errorf("expired %v, remaining %v", f.Expired(lease), f.Remaining())
 	}
-	c.advance(Lease - 700*time.Millisecond - 1)
+	c.advance(ShortLease - 700*time.Millisecond - 1)
 	if f.Expired(lease) {
 		t.Error("expired a nanosecond early")
 	}
@@ -137,7 +137,7 @@ func TestNonces(t *testing.T) {
 	t.Run("older than a lease", func(t *testing.T) {
 		f, c := newTestFence()
 		nonce := f.Refresh()
-		c.advance(Lease)
+		c.advance(ShortLease)
 		f.Applied(1, []Refresh{{"a", nonce}})
 		f.Advance(1)
 		if !f.Expired(f.Lease()) {
@@ -181,7 +181,7 @@ func TestOutstandingIsBounded(t *testing.T) {
 	if f.Lease() <= before {
 		t.Error("the newest note was lost")
 	}
-	c.advance(2 * Lease)
+	c.advance(2 * ShortLease)
 	f.Refresh()
 	if n := len(f.outstanding); n != 1 {
 		t.Errorf("%d notes are kept, one is young enough", n)
@@ -217,7 +217,7 @@ func TestRestored(t *testing.T) {
 	f.Applied(2, []Refresh{{"a", old}, {"b", Nonce{1}}}) // still unpublished when the snapshot arrives
 	underway := f.Refresh()
 	c.advance(time.Second)
-	f.Restored()
+	f.Restored(50)
 	if f.Lease() != 0 || !f.Expired(lease) {
 		t.Error("the lease outlived the state that it was for")
 	}
@@ -262,7 +262,7 @@ func TestAlone(t *testing.T) {
 		t.Error("what ticks have granted did not stay")
 	}
 	f.SetSolo(true)
-	f.Restored()
+	f.Restored(50)
 	if f.Lease() != 0 {
 		t.Error("alone after a snapshot")
 	}
@@ -336,7 +336,7 @@ func TestSharedFence(t *testing.T) {
 	for i := uint64(1); i < 500; i++ {
 		grantLease(f, i)
 		if i%50 == 0 {
-			f.Restored()
+			f.Restored(50)
 			f.SetSolo(i%100 == 0)
 		}
 	}
@@ -353,7 +353,7 @@ func TestLastTickIsBounded(t *testing.T) {
 		f.Applied(uint64(i+1), []Refresh{{fmt.Sprint("n", i), Nonce{1}}})
 		c.advance(100 * time.Millisecond)
 	}
-	if n := len(f.lastTick); n > 25 {
+	if n := len(f.peers); n > 25 {
 		t.Errorf("%d nodes are remembered", n)
 	}
 }
@@ -406,7 +406,8 @@ func BenchmarkLease(b *testing.B) {
 
 func BenchmarkExpired(b *testing.B) {
 	b.Run("lease", func(b *testing.B) {
-		f := New(Config{Node: "a", Lease: time.Hour})
+		f := New(Config{Node: "a"})
+		f.SetDuration(time.Hour)
 		grantLease(f, 1)
 		lease := f.Lease()
 		b.RunParallel(func(pb *testing.PB) {

@@ -90,7 +90,15 @@ func TestSimulation(t *testing.T) {
 	case testenv.Quick():
 		seeds = 300
 	}
-	sum := simulate(rule{}, 0, uint64(seeds))
+
+	t.Run("short lease", func(t *testing.T) { requireSafe(t, rule{}, seeds/2) })
+	t.Run("upgrade", func(t *testing.T) { requireSafe(t, rule{upgrade: true}, seeds/2) })
+}
+
+func requireSafe(t *testing.T, r rule, seeds int) {
+	t.Helper()
+
+	sum := simulate(r, 0, uint64(seeds))
 	if sum.stale > 0 || len(sum.illegal) > 0 || sum.unknown > 0 {
 		t.Fatalf("%d stale uses (first seed %d), histories refused %v, not decided %d", sum.stale, sum.first, sum.illegal, sum.unknown)
 	}
@@ -122,6 +130,9 @@ func TestBrokenRules(t *testing.T) {
 		{name: "nonces survive a restart", keepNonces: true, from: 375},
 		{name: "a node stays alone when others join", alone: true, from: 270},
 		{name: "clocks that differ by a twentieth", drift: 0.05},
+		{name: "the long lease before finalization", upgrade: true, longEarly: true},
+		{name: "short leases in a finalized snapshot", upgrade: true, shortSnapshot: true, from: 720},
+		{name: "a late release cancels a newer lease", upgrade: true, releaseAll: true},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			sum := simulate(r, r.from, 2000)

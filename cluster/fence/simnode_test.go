@@ -77,8 +77,9 @@ func (n *simNode) do(delay int64, step func()) {
 // start starts the process from its snapshot, with a new fence.
 func (n *simNode) start(sameBoot bool) {
 	n.f = New(Config{Node: n.id, Clock: n.clock})
+	n.restore(n.disk)
 	if n.w.rule.forgetStart {
-		n.f.startedAt -= n.f.peerLeaseBound
+		n.f.assumed.until -= n.f.peerLeaseBound
 	}
 	if n.w.rule.keepNonces && sameBoot {
 		n.f.outstanding = slices.Clone(n.notes)
@@ -116,6 +117,9 @@ func (n *simNode) start(sameBoot bool) {
 func (n *simNode) restart() {
 	if n.life%2 == 1 {
 		return
+	}
+	if n.w.rule.upgrade {
+		n.release()
 	}
 	n.life++
 	if n.w.rng.IntN(2) == 0 {
@@ -183,7 +187,7 @@ func (n *simNode) apply() {
 		n.committed = max(n.committed, next.index)
 		n.w.installs++
 		if !rule.forgetRestored {
-			n.f.Restored()
+			n.restore(next)
 		}
 	} else {
 		for range 1 + n.w.rng.IntN(4) {
@@ -193,6 +197,7 @@ func (n *simNode) apply() {
 			e := n.w.log[next.index]
 			next.apply(next.index+1, e)
 			if e.kind == tick {
+				n.f.SetDuration(n.tickLease(next))
 				n.f.Applied(next.index, e.ticks)
 			}
 		}
@@ -362,7 +367,7 @@ func (n *simNode) fence(index uint64, then func()) {
 		sleep := n.f.dropExpired(left)
 		if len(left) == 0 && !over {
 			over = true
-			if w.now-begin > int64(Lease)/4 {
+			if w.now-begin > int64(ShortLease)/4 {
 				w.slow++
 			}
 			n.do(w.step(), then)

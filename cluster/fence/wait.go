@@ -111,22 +111,22 @@ func (f *Fence) peerDeadlines(others []string) map[string]peerDeadline {
 	defer f.mu.Unlock()
 	now := f.now()
 	left := map[string]peerDeadline{}
-	add := func(node string, at int64) {
-		if until := at + f.peerLeaseBound; until > now && node != f.node {
+	add := func(node string) {
+		if until := f.leaseOf(node).until; until > now && node != f.node {
 			left[node] = peerDeadline{until, f.steppedBack}
 		}
 	}
 	for _, node := range others {
-		add(node, f.startedAt)
+		add(node)
 	}
-	for node, at := range f.lastTick {
-		add(node, at) // never earlier than f.startedAt
+	for node := range f.peers {
+		add(node)
 	}
 	return left
 }
 
-// dropExpired removes the peers with expired leases from the given map and returns how long to sleep before checking
-// again.
+// dropExpired removes the peers with expired or released leases from the given map and returns how long to sleep before
+// checking again.
 func (f *Fence) dropExpired(left map[string]peerDeadline) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -135,10 +135,12 @@ func (f *Fence) dropExpired(left map[string]peerDeadline) time.Duration {
 	for node, w := range left {
 		if w.steppedBack != f.steppedBack {
 			// The clock jumped backward, so wait a full lease period from the time the jump was detected.
-			w = peerDeadline{f.startedAt + f.peerLeaseBound, f.steppedBack}
+			w = peerDeadline{f.assumed.until, f.steppedBack}
 			left[node] = w
 		}
-		if w.until <= now {
+
+		released := f.leaseOf(node).until <= now
+		if w.until <= now || released {
 			delete(left, node)
 			continue
 		}

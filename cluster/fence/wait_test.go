@@ -35,7 +35,7 @@ func hang(ctx context.Context, _ string, _ uint64) error {
 }
 
 // fullLeaseWait is the longest wait for a node that has just appeared in a tick.
-const fullLeaseWait = time.Duration(float64(Lease)*(1+2*Drift)) + Slack
+const fullLeaseWait = time.Duration(float64(ShortLease)*(1+2*Drift)) + Slack
 
 func TestWait(t *testing.T) {
 	for _, test := range []struct {
@@ -87,7 +87,7 @@ func TestWaitForUnknownNode(t *testing.T) {
 		if waited, err := f.Wait(t.Context(), 1, []string{"c"}, hang); err != nil || waited < fullLeaseWait-300*time.Millisecond {
 			t.Errorf("waited %v, %v", waited, err)
 		}
-		f.Restored()
+		f.Restored(9)
 		f.Advance(10)
 		if waited, err := f.Wait(t.Context(), 10, []string{"c"}, hang); err != nil || waited < fullLeaseWait {
 			t.Errorf("after a snapshot: waited %v, %v", waited, err)
@@ -131,7 +131,7 @@ func TestWaitAppliesFirst(t *testing.T) {
 		time.Sleep(10 * time.Second) // all earlier leases expire
 		go func() {
 			time.Sleep(time.Second)
-			f.Restored()
+			f.Restored(9)
 			f.Advance(9)
 		}()
 		waited, err := f.Wait(t.Context(), 5, []string{"b"}, hang)
@@ -149,7 +149,7 @@ func TestRestoredDuringWait(t *testing.T) {
 		f.Advance(2)
 		go func() {
 			time.Sleep(time.Second)
-			f.Restored()
+			f.Restored(9)
 			f.Advance(9)
 		}()
 		waited, err := f.Wait(t.Context(), 2, []string{"b"}, hang)
@@ -257,7 +257,7 @@ func TestReached(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
-		f.Restored()
+		f.Restored(9)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := f.WaitApplied(ctx, 5); err == nil {

@@ -67,15 +67,17 @@ const (
 	add
 	promote
 	remove
+	finalize
 )
 
 // state is a node's replicated state. It is a value type, so a copy serves as a snapshot.
 type state struct {
-	index   uint64
-	on      [keys]bool
-	version [keys]uint64
-	known   uint // all current and former members
-	removed uint
+	index     uint64
+	on        [keys]bool
+	version   [keys]uint64
+	known     uint // all current and former members
+	removed   uint
+	finalized bool // ticks grant the long lease
 }
 
 func (s *state) apply(index uint64, e entry) {
@@ -87,6 +89,8 @@ func (s *state) apply(index uint64, e entry) {
 		s.known |= 1 << e.node
 	case remove:
 		s.removed |= 1 << e.node
+	case finalize:
+		s.finalized = true
 	case tick, promote:
 	}
 }
@@ -121,6 +125,9 @@ func (w *world) run(d time.Duration) {
 	w.every(300*time.Millisecond, w.fault)
 	w.every(25*time.Millisecond, func() { w.pick().use(w.rng.IntN(keys)) })
 	w.every(450*time.Millisecond, func() { w.pick().mutate(w.rng.IntN(keys), w.rng.IntN(2) == 0) })
+	if w.rule.upgrade {
+		w.every(d/3, w.finalize)
+	}
 	for len(w.events) > 0 && w.events[0].at <= end {
 		e := w.pop()
 		w.now = max(w.now, e.at)
@@ -261,7 +268,7 @@ func (w *world) commit(leader int) {
 			w.learner, w.voters = w.learner&^bit, w.voters|bit
 		case remove:
 			w.learner, w.voters, w.removed = w.learner&^bit, w.voters&^bit, w.removed|bit
-		case tick, set:
+		case tick, set, finalize:
 		}
 		if index := uint64(len(w.log)); e.done != nil {
 			e.done(index)
@@ -401,6 +408,8 @@ func (e event) before(o event) bool { return e.at < o.at || e.at == o.at && e.se
 type rule struct {
 	name string
 	from uint64 // first seed to try, for rare failures
+	// upgrade breaks nothing. The cluster switches to the long lease, and stopping nodes release theirs.
+	upgrade bool
 
 	lastContact      bool // leases run from the last contact with the leader
 	noWait           bool // mutations return when committed
@@ -416,6 +425,9 @@ type rule struct {
 	forgetStart      bool // a restarted node assumes that its peers' leases have expired
 	keepNonces       bool // nonces survive a restart
 	alone            bool // a node stays in solo mode when others join
+	longEarly        bool // one node takes the long lease before the cluster is finalized
+	shortSnapshot    bool // the ticks in a snapshot are assumed to have granted short leases
+	releaseAll       bool // a release also cancels later leases
 	drift            float64
 }
 

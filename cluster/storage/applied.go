@@ -36,6 +36,8 @@ func (s *Store) SetApplied(index uint64) {
 
 	highest := max(index, s.Applied())
 	s.logs.applied.Store(highest)
+
+	defer s.writes.finish(s.writes.start())
 	_ = s.applied.set(highest) // best effort; the next call updates it
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,10 +24,8 @@ type logStore struct {
 	// entries themselves are durable.
 	markErr atomic.Pointer[error]
 	// lastIndex is the index of the last entry, or 0 if unknown.
-	lastIndex    atomic.Uint64
-	writeLatency latencyWindow
-	// writeStartedAt is the start of the write in progress, in Unix nanoseconds, or 0.
-	writeStartedAt atomic.Int64
+	lastIndex atomic.Uint64
+	writes    *writeTimer
 
 	onLogConflict func(error)
 	// startupCache holds the entries read by the verify method, because Raft reads them twice more at startup. It is
@@ -133,12 +130,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 	if len(logs) == 0 {
 		return nil
 	}
-	began := time.Now()
-	s.writeStartedAt.Store(began.UnixNano())
-	defer func() {
-		s.writeStartedAt.Store(0)
-		s.writeLatency.add(began, time.Since(began))
-	}()
+	defer s.writes.finishSynced(s.writes.start())
+
 	if err := s.closeGap(logs[0].Index); err != nil {
 		return err
 	}
@@ -284,38 +277,4 @@ func (s *logStore) verify(reach, covered uint64) (n int, err error) {
 		return n, Damaged(fmt.Sprintf("log entry %d", reach), fmt.Sprintf("it is missing: the log ends at %d", last))
 	}
 	return n, nil
-}
-
-// latencyWindow tracks the maximum latency of the current and the previous interval.
-type latencyWindow struct {
-	mu                sync.Mutex
-	began             time.Time
-	current, previous time.Duration
-}
-
-// latencyInterval is the length of one interval.
-const latencyInterval = 10 * time.Second
-
-func (s *latencyWindow) add(at time.Time, took time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.rotate(at)
-	s.current = max(s.current, took)
-}
-
-func (s *latencyWindow) rotate(at time.Time) {
-	switch passed := at.Sub(s.began); {
-	case passed >= 2*latencyInterval:
-		s.began, s.current, s.previous = at, 0, 0
-	case passed >= latencyInterval:
-		s.began, s.current, s.previous = at, 0, s.current
-	}
-}
-
-// longest returns the maximum latency of the last 10 to 20 seconds.
-func (s *latencyWindow) longest() time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.rotate(time.Now())
-	return max(s.current, s.previous)
 }

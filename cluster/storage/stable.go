@@ -32,6 +32,7 @@ var (
 type stableStore struct {
 	store    raft.StableStore
 	keys     *Keys
+	writes   *writeTimer
 	closed   <-chan struct{}
 	retry    time.Duration         // delay between attempts; 0 disables retries
 	writeErr atomic.Pointer[error] // error from the last write, or nil
@@ -139,6 +140,8 @@ func (s *stableStore) put(key, value []byte) error {
 
 func (s *stableStore) writeOnce(key, authenticated []byte) (err error) {
 	defer RecoverDamage("the Raft log", &err)
+	defer s.writes.finishSynced(s.writes.start())
+
 	return s.store.Set(key, authenticated)
 }
 

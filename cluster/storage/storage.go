@@ -73,6 +73,8 @@ type Store struct {
 	shutdown shutdownMarker
 
 	hasObsoleteData bool
+
+	writes writeTimer
 }
 
 // Open opens the directory, initializing it if it is empty. It verifies the database structure, every log entry, the
@@ -145,8 +147,8 @@ func Open(cfg Config) (_ *Store, err error) {
 	if cfg.Wrap != nil {
 		logs, stable = cfg.Wrap(logs, stable)
 	}
-	s.logs = &logStore{store: logs, keys: cfg.Keys, mark: s.mark, snaps: s.snaps, onLogConflict: cfg.OnLogConflict}
-	s.stable = &stableStore{store: stable, keys: cfg.Keys, closed: cfg.Closed, retry: stableRetry}
+	s.logs = &logStore{store: logs, keys: cfg.Keys, mark: s.mark, snaps: s.snaps, writes: &s.writes, onLogConflict: cfg.OnLogConflict}
+	s.stable = &stableStore{store: stable, keys: cfg.Keys, writes: &s.writes, closed: cfg.Closed, retry: stableRetry}
 	err = s.verify(reach, marked)
 	if walErr != nil && !errors.Is(err, ErrWrongKey) { // report a wrong storage key instead, since it causes the WAL error
 		return nil, walErr
@@ -279,16 +281,6 @@ func (s *Store) HasObsoleteData() bool { return s.hasObsoleteData }
 // SnapshotFailure returns the error from a failed attempt to open a snapshot, or nil. The store keeps this error
 // because Raft discards it.
 func (s *Store) SnapshotFailure() error { return s.snaps.failure() }
-
-// SlowestWrite returns the duration of the slowest log write in the last 10 to 20 seconds, including a write in
-// progress.
-func (s *Store) SlowestWrite() time.Duration {
-	longest := s.logs.writeLatency.longest()
-	if began := s.logs.writeStartedAt.Load(); began != 0 {
-		longest = max(longest, time.Since(time.Unix(0, began)))
-	}
-	return longest
-}
 
 // WriteError returns an error if the store is currently unable to save the Raft term or the high-water mark (the last
 // log index).

@@ -1,0 +1,50 @@
+package cluster
+
+import (
+	"sync"
+	"time"
+)
+
+// drainRounds is the number of empty AppendEntries requests after which a failed transfer has left nothing behind.
+//
+// Raft queues a transfer with the successor's replication goroutine, in a channel with room for one, and leaves it there
+// if the transfer times out. A second transfer would block on that channel while Raft rejects all writes, and permanently
+// if leadership changes. Before each empty request, the goroutine had at least an even chance to drain the channel.
+const drainRounds = 20
+
+// followerProgress tracks which followers can be the target of a leadership transfer.
+type followerProgress struct {
+	mu         sync.Mutex
+	acceptedAt map[string]time.Time
+	draining   map[string]int // the remaining drainRounds
+}
+
+func newFollowerProgress() *followerProgress {
+	return &followerProgress{acceptedAt: map[string]time.Time{}, draining: map[string]int{}}
+}
+
+// accepted records that a follower accepted an AppendEntries request other than a heartbeat.
+func (p *followerProgress) accepted(follower string, entries int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.acceptedAt[follower] = time.Now()
+	if entries == 0 && p.draining[follower] > 0 {
+		p.draining[follower]--
+	}
+}
+
+func (p *followerProgress) transferFailed(follower string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.draining[follower] = drainRounds
+}
+
+// eligible reports whether a follower has accepted a request since the given time, and has no failed transfer queued.
+func (p *followerProgress) eligible(follower string, since time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return p.draining[follower] == 0 && !p.acceptedAt[follower].Before(since)
+}
