@@ -163,6 +163,9 @@ type Log struct {
 
 	lastWritten time.Time // time of the last record before Open; zero if none
 
+	diskWait  stopwatch // runs during a write or sync
+	spareWait stopwatch // runs while an Append waits for the next segment
+
 	failure error // first write or sync error; appends fail until the log is reopened
 	closing bool
 
@@ -365,6 +368,7 @@ func (l *Log) admit(n int, r *Record) error {
 				return fault.Wrap(fault.AuditUnavailable, "audit.Append", "the audit log has no space left",
 					errors.New(l.spareReason))
 			}
+			l.spareWait.start()
 		}
 		l.changed.Wait()
 	}
@@ -414,6 +418,8 @@ func (l *Log) advance(n int) {
 type Status struct {
 	// Latched reports that a write or sync failed. All appends fail until the node restarts.
 	Latched bool
+	// Stalled is the result of Log.Stalled.
+	Stalled time.Duration
 	// Reason tells the operator why Latched or SpareMissing is set.
 	Reason string
 	// Sequence is the last assigned sequence number. Durable is the last one synced to disk.
@@ -437,7 +443,7 @@ func (l *Log) Status() Status {
 	defer l.mu.Unlock()
 	s := Status{
 		Sequence: l.seq, Durable: l.durable, SpareMissing: l.spareMissing, Reason: l.spareReason, BytesQueued: l.queued,
-		BytesLeft: l.seg.size - l.off, DaysLeft: int(l.daysLeft.Load()),
+		BytesLeft: l.seg.size - l.off, DaysLeft: int(l.daysLeft.Load()), Stalled: l.Stalled(),
 	}
 	if l.spare != nil {
 		s.BytesLeft += l.spare.size

@@ -46,6 +46,8 @@ func (l *Log) maintainSpare(ctx context.Context) {
 func (l *Log) setSpare(seg *segment, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
+	l.spareWait.stop()
 	was := l.spareMissing
 	l.spare, l.spareMissing, l.spareReason = seg, err != nil, ""
 	switch {

@@ -144,6 +144,10 @@ func (l *Log) writeBatch(b *batch) error {
 	if err := l.failed(); err != nil {
 		return err
 	}
+
+	l.diskWait.start()
+	defer l.diskWait.stop()
+
 	if b.seg != l.writing {
 		if err := l.activateSegment(b.seg); err != nil {
 			return err
@@ -176,6 +180,10 @@ func (l *Log) sync(last uint64) error {
 	if err := l.failed(); err != nil {
 		return err
 	}
+
+	l.diskWait.start()
+	defer l.diskWait.stop()
+
 	if err := l.writing.file.datasync(); err != nil {
 		return fmt.Errorf("sync: %w", err)
 	}
