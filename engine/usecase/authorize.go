@@ -137,7 +137,7 @@ func (b *Base) AwaitApplication(ctx context.Context, c *Call) (*entity.Applicati
 		return nil, nil, ErrNotAuthenticated
 	}
 	if c.lease = b.Store.Lease(); b.leaseExpired(c.lease) {
-		ctx, cancel := context.WithTimeout(ctx, b.Timeout(barrierOnceTimeout))
+		ctx, cancel := context.WithTimeout(ctx, b.Timeout(leaselessWait))
 		defer cancel()
 		if err := b.barrier(ctx, c); err != nil {
 			return nil, nil, err

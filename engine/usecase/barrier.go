@@ -41,9 +41,12 @@ func readsRecords(a rbac.Action) bool {
 	return !strings.HasPrefix(string(a), "crypto.") || a == rbac.Rewrap || a == rbac.RewrapBatch
 }
 
-// barrierOnceTimeout is the timeout for the Raft log barrier in BarrierOnce. It is longer than a read lease lasts. A
-// node that cannot complete a barrier in this time has therefore lost its lease and would reject the request anyway.
-const barrierOnceTimeout = 3 * time.Second
+// BarrierOnce gives up after leaselessWait on a node without a read lease, which would reject the request anyway. It
+// then checks the lease every leasePollInterval.
+const (
+	leaselessWait     = 3 * time.Second
+	leasePollInterval = 100 * time.Millisecond
+)
 
 // BarrierOnce waits until this node has applied all committed writes. It returns immediately if c has already waited
 // for such a barrier, or if this is the only node.
@@ -51,9 +54,28 @@ func (b *Base) BarrierOnce(ctx context.Context, c *Call) error {
 	if c.barrierDone || b.SingleNode() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.Timeout(barrierOnceTimeout))
-	defer cancel()
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+
+	watch := time.AfterFunc(b.Timeout(leaselessWait), func() {
+		b.awaitLeaseLoss(ctx)
+		cancel(context.DeadlineExceeded)
+	})
+	defer watch.Stop()
+
 	return b.barrier(ctx, c)
+}
+
+// awaitLeaseLoss returns when this node has no read lease, or ctx is canceled.
+func (b *Base) awaitLeaseLoss(ctx context.Context) {
+	for !b.leaseExpired(b.Store.Lease()) {
+		select {
+		case <-time.After(leasePollInterval):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // RetryIfChanged calls the given function. If the function fails with an error that stale state could have caused,

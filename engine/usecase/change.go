@@ -89,7 +89,7 @@ func (b *Base) change(
 }
 
 // Limits for user-initiated key rotations. A node runs rotations of the same context or named key one at a time. Each
-// waits at most rotationWait for its turn, which leaves time to commit within the 10-second request timeout.
+// waits at most rotationWait for its turn, which leaves time to commit within the request timeout.
 //
 // If a rotation conflicts with a rotation on another node, its command is rebuilt and retried up to maxRebuilds times.
 // With five nodes rotating the same key continuously, 1% of rotations need more attempts than that.

@@ -72,7 +72,7 @@ func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	return nil
 }
 
-// barrierTimeout is the maximum time to wait for a Raft log barrier.
+// barrierTimeout is the maximum time to wait for a Raft log barrier. It outlasts the replacement of a stalled leader.
 const barrierTimeout = 10 * time.Second
 
 // barrier waits until this node has applied everything that was committed before the call. The node's state is then

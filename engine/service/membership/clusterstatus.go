@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -187,6 +186,9 @@ func (s *Service) statusOf(ctx context.Context, view usecase.View) (*ClusterStat
 		unhealthy = unreachable // the survivors cannot be healthy until these return
 	}
 	status.FaultTolerance = describeFaultTolerance(status.Quorum, unhealthy)
+	if slow := slowVoters(view, now); len(slow) > 0 {
+		status.FaultTolerance = blameDisks(status.FaultTolerance, slow, unreachable)
+	}
 	status.Upgrade, status.Backups = s.Upgrade(), s.backups.BackupSummary()
 	if status.Upgrade != nil {
 		status.Upgrade.Warning = s.backups.BackupWarning()
@@ -196,34 +198,6 @@ func (s *Service) statusOf(ctx context.Context, view usecase.View) (*ClusterStat
 		status.FaultTolerance += "; non-voters still catching up: " + strings.Join(nonVoters, ", ")
 	}
 	return status, nil
-}
-
-// describeFaultTolerance describes how many more nodes can fail and what to do about the unhealthy voters.
-// finding.CheckCluster splits the result at the first "; " into a problem and a next step.
-func describeFaultTolerance(q Quorum, unhealthy []string) string {
-	spare, names := q.Spare(), strings.Join(unhealthy, ", ")
-	switch {
-	case q.Voters == 0:
-		return "cluster membership is unknown; retry shortly or query another node"
-	case len(unhealthy) == 0 && q.Voters == 1:
-		return "no fault tolerance: this is a single-node cluster; add two nodes"
-	case len(unhealthy) == 0 && spare == 0:
-		return "no fault tolerance: one node failure stops all requests, including encryption; add a node"
-	case len(unhealthy) == 0:
-		return fmt.Sprintf("%d of %d nodes can fail", spare, q.Voters)
-	case spare < 0:
-		return fmt.Sprintf("%d of %d nodes are healthy, which is below quorum: all requests may fail, including "+
-			"encryption; start or repair %s, and force a new cluster ('cryptoserved cluster force-new') only if a "+
-			"majority is permanently lost",
-			q.Healthy, q.Voters, names)
-	case spare == 0:
-		return fmt.Sprintf("%d of %d nodes are healthy: one more failure stops all requests, including encryption; "+
-			"start, repair or replace %s", q.Healthy, q.Voters, names)
-	default:
-		return fmt.Sprintf("%d of %d nodes are healthy: the cluster tolerates the failure of %d more; start, "+
-			"repair or replace %s",
-			q.Healthy, q.Voters, spare, names)
-	}
 }
 
 // Agreement is the result of comparing the nodes' state digests.

@@ -51,6 +51,14 @@ func TestFaultToleranceInWords(t *testing.T) {
 			t.Errorf("%s: leader %q, %+v: %s", name, s.Leader, s.Quorum, s.FaultTolerance)
 		}
 	}
+
+	c.Raft.Set("!node_1", "!node_2", "!node_3")
+	c.Raft.Statuses[1].LogWrite = 5_000_000
+	tolerance := c.Engine.Membership.LocalClusterStatus(t.Context()).FaultTolerance
+	if !strings.HasPrefix(tolerance, "the data disk is slow or stalled on host-2") || strings.Contains(tolerance, "force-new") {
+		t.Errorf("got %q, want the cause first and no advice to force a new cluster", tolerance)
+	}
+
 	// If two nodes claim leadership, the later term wins. A node that is not known yet is listed as a non-voter.
 	c.Raft.Set("node_1", "node_2")
 	c.Raft.Statuses[1].Leader, c.Raft.Statuses[1].Term = true, 2
