@@ -7,7 +7,7 @@ import (
 	"cryptoserve/api/server/auth"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/fault"
+	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/usecase"
 )
 
@@ -65,38 +65,8 @@ func (s *Server) authenticate(ctx context.Context, call *usecase.Call, request a
 }
 
 // workContext returns the context for an admitted request that may queue for the HSM, password hashing or other slow
-// work. The queues charge the request's caller.
+// work. The queues charge the request's caller. The time in which a revocation waits for another node's lease to expire
+// does not count toward the timeout.
 func workContext(ctx context.Context, call *usecase.Call, timeout time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(quota.WithCaller(ctx, call.Caller()), timeout)
-}
-
-// errStandby has the kind that makes clients try another node.
-var errStandby = fault.New(fault.StaleReplica, "api.standby",
-	"this node is a standby and serves no requests; use a node of the primary site")
-
-var errSealed = fault.New(fault.Unavailable, "api.sealed", "this node is sealed; use another node")
-
-func (s *Server) isStandby() bool { return s.config.Standby != nil && s.config.Standby() }
-
-// checkServing returns an error if the node must not start an audited request.
-func (s *Server) checkServing(call *usecase.Call) error {
-	select {
-	case <-s.config.Sealing:
-		return errSealed
-	default:
-	}
-
-	if s.isStandby() {
-		return errStandby
-	}
-	if s.config.Stopped != nil {
-		if err := s.config.Stopped(); err != nil {
-			return err
-		}
-	}
-
-	if call.Recheck != nil {
-		return call.Recheck(false)
-	}
-	return nil
+	return deadline.WithTimeout(quota.WithCaller(ctx, call.Caller()), timeout)
 }

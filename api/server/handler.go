@@ -121,6 +121,10 @@ func (s *Server) auditRejection(ctx context.Context, call *usecase.Call, action 
 	if call.Receipt.Sequence != 0 || call.AuditCoalesced || fault.Of(err) == fault.AuditUnavailable {
 		return err
 	}
+	if s.auditStall() > 0 {
+		return errAuditStalled
+	}
+
 	// Write the record even if the client has disconnected.
 	return cmp.Or(s.config.Engine.Admission.Reject(context.WithoutCancel(ctx), call, action, resource, err), err)
 }
@@ -132,6 +136,8 @@ func (x *exchange) respondError(err error) {
 	if x.route.audited() {
 		err = s.auditRejection(x.r.Context(), &x.call, x.route.action, x.resource(), err)
 	}
+	err = s.nameCause(err)
+
 	p := problem.Of(err)
 	p.RequestID = x.call.RequestID
 	p.Instance = problem.InstancePrefix + x.call.RequestID
@@ -142,6 +148,10 @@ func (x *exchange) respondError(err error) {
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 		h["Retry-After"] = problem.RetryAfter(err)
 	}
+	if p.Status == http.StatusServiceUnavailable && s.releasesClient(err) {
+		h["Connection"] = connectionClose
+	}
+
 	if x.route.vault {
 		x.out, x.status = vault.AppendError(x.out[:0], x.r, x.route.action, err)
 		return

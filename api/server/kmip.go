@@ -203,9 +203,25 @@ func (m *kmipMessage) Run(ctx context.Context, item kmip.Item, do func(context.C
 	if problem.IsServerError(code) {
 		s.logServerError(s.config.Log.With("request_id", call.RequestID, "kmip_operation", item.Operation), code, err)
 	}
-	// Closing makes the client reconnect, and thereby try another node or present a renewed certificate.
-	m.last = m.last || call.Subject == nil || fault.Of(err).Retryable() && m.port.Ready() != nil
-	return err
+
+	m.last = m.last || m.port.closesAfter(call, err)
+	return s.nameCause(err)
+}
+
+// kmipStallPatience is how long KMIP connections outlive a stalled audit disk. Many clients never reconnect, so a short
+// stall must not cost them their connection. A partitioned node keeps its connections about as long.
+const kmipStallPatience = 15 * time.Second
+
+// closesAfter reports whether a connection closes after a rejection. That makes the client try another node, or present
+// a renewed certificate.
+func (p *kmipPort) closesAfter(call *usecase.Call, err error) bool {
+	if errors.Is(err, errAuditStalled) {
+		return p.server.auditStall() > kmipStallPatience
+	}
+	if call.Subject == nil {
+		return true
+	}
+	return fault.Of(err).Retryable() && p.Ready() != nil
 }
 
 // kmipItem is one batch item of a message. It implements applicant.

@@ -28,11 +28,12 @@ import (
 // kmipFixture is a server with a KMIP port and an enrolled client.
 type kmipFixture struct {
 	*fixture
-	app      *entity.Application
-	settings *tls.Config
-	port     string
-	standby  atomic.Bool
-	sealing  chan struct{}
+	app        *entity.Application
+	settings   *tls.Config
+	port       string
+	standby    atomic.Bool
+	auditStall atomic.Int64 // a time.Duration
+	sealing    chan struct{}
 }
 
 func newKMIPFixture(t *testing.T) *kmipFixture {
@@ -40,8 +41,9 @@ func newKMIPFixture(t *testing.T) *kmipFixture {
 	f.fixture = newFixture(t, func(c *server.Config) {
 		c.KMIP, c.Standby = &server.KMIPConfig{TLS: server.KMIPTLSConfig(c.TLS.GetCertificate)}, f.standby.Load
 		c.Sealing = f.sealing
+		c.AuditStalled = func() time.Duration { return time.Duration(f.auditStall.Load()) }
 		c.Ready = func() error {
-			if f.standby.Load() {
+			if f.standby.Load() || f.auditStall.Load() > 0 {
 				return fault.New(fault.Unavailable, "test", "standby")
 			}
 			return nil

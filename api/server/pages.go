@@ -50,5 +50,9 @@ func (s *Server) servePage(w http.ResponseWriter, q *http.Request) {
 		q = q.WithContext(q.Context()) // a shallow copy, because a handler must not modify its request
 		q.Host = host
 	}
+
+	if s.config.Ready() != nil { // see releasesClient
+		w.Header()["Connection"] = connectionClose
+	}
 	s.pages.ServeHTTP(w, q)
 }

@@ -71,7 +71,7 @@ type Limits struct {
 	ReadTimeout       time.Duration // from the first byte of a request to the last of its body; 30 s
 	WriteTimeout      time.Duration // from the end of the request headers to the end of the response; 60 s
 	IdleTimeout       time.Duration // between requests on a connection; 2 min
-	ChangeTimeout     time.Duration // time limit for operations that wait for the cluster; 10 s
+	ChangeTimeout     time.Duration // time limit for operations that wait for the cluster; 13 s, so that a lease more fits into clients' 30 s
 	KeyTimeout        time.Duration // time limit for creating a key, apart from its generation in the HSM; 25 s
 	Streams           int           // max concurrent streams, each using about 200 KiB; 256
 	StreamIdle        time.Duration // idle timeout that replaces ReadTimeout and WriteTimeout for streams; 60 s
@@ -95,7 +95,7 @@ func DefaultLimits() Limits {
 		ReadTimeout:       30 * time.Second,
 		WriteTimeout:      time.Minute,
 		IdleTimeout:       2 * time.Minute,
-		ChangeTimeout:     10 * time.Second,
+		ChangeTimeout:     13 * time.Second,
 		KeyTimeout:        25 * time.Second,
 		Streams:           int(quota.Streams().Capacity),
 		StreamIdle:        time.Minute,
@@ -132,6 +132,10 @@ type Config struct {
 	// Stopped returns an error if the node must not serve from its state. It is called before every audited request, so
 	// it must be fast. It may be nil.
 	Stopped func() error
+	// AuditStalled is audit.Log.Stalled. It is called before every audited request, and may be nil.
+	AuditStalled func() time.Duration
+	// DiskProblem describes a slow or stalled data disk for error responses, or returns "". It may be nil.
+	DiskProblem func() string
 	// Refuses is like Stopped for the action of an authenticated request. It may be nil.
 	Refuses func(rbac.Action) error
 	// AwaitSettings waits until the server has been given the current cluster settings. If it cannot confirm that, it

@@ -181,12 +181,16 @@ func withVault(next http.Handler, state wire.State) http.Handler {
 	closed := vault.Unavailable(state.State != wire.StateUnprovisioned, state.Reasons[0].Detail)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if vault.Owns(r.URL.Path) {
+			releaseClient(w)
 			closed.ServeHTTP(w, r)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
 }
+
+// releaseClient closes the connection after the response, so that a load balancer can move the client to another node.
+func releaseClient(w http.ResponseWriter) { w.Header().Set("Connection", "close") }
 
 // Handler returns the API without its listener, for tests.
 func (s *Server) Handler() http.Handler { return s.http.Handler }
@@ -288,7 +292,8 @@ func (s *Server) openAPIJSON(w http.ResponseWriter, _ *http.Request) error {
 
 // unavailable is the handler for routes that are not available while the node is unprovisioned or sealed. It always
 // returns an error.
-func (s *Server) unavailable(http.ResponseWriter, *http.Request) error {
+func (s *Server) unavailable(w http.ResponseWriter, _ *http.Request) error {
+	releaseClient(w)
 	return fault.New(fault.Unavailable, "api.closed", s.config.State.Reasons[0].Detail)
 }
 

@@ -24,7 +24,7 @@ const (
 	handshakeTimeout = 30 * time.Second
 	messageTimeout   = 30 * time.Second // from the first byte of a request to its last, and likewise for a response
 	idleTimeout      = 24 * time.Hour   // many clients never reconnect; TCP keepalives detect those that are gone
-	electionWait     = 3 * time.Second  // how long a new connection waits for a node that has lost its lease
+	electionWait     = 6 * time.Second  // how long a new connection waits for a node that has lost its lease
 	readyInterval    = 50 * time.Millisecond
 	// closeGrace is how long a closing connection keeps reading. At shutdown, that admits a request in transit. After an
 	// error, it keeps unread data from causing a TCP reset, which would discard the error response.
