@@ -68,7 +68,7 @@ func (n *node) syncClock(ctx context.Context) {
 
 // recordExpired has the clock guard record which stored credentials had expired, if the clock was set back.
 func (n *node) recordExpired(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second) // a node without a quorum retries at the next check
+	ctx, cancel := context.WithTimeout(ctx, clockInterval) // a node without a quorum retries at the next check
 	defer cancel()
 
 	catchUp := func() bool { return n.cluster.Barrier(ctx) == nil }

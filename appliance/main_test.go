@@ -7,4 +7,7 @@ import (
 	"cryptoserve/softhsm/softhsmtest"
 )
 
-func TestMain(m *testing.M) { os.Exit(softhsmtest.RunWithRSAKeys(m)) }
+func TestMain(m *testing.M) {
+	testTiming = "1"
+	os.Exit(softhsmtest.RunWithRSAKeys(m))
+}

@@ -87,6 +87,7 @@ type node struct {
 	closers        []io.Closer
 
 	// These signals stop or interrupt the serve method.
+	sealing       stopSignal // stops requests while the seal is being stored
 	seal          stopSignal
 	shutdown      stopSignal
 	upgrades      upgradeState

@@ -150,3 +150,27 @@ func (n *node) verifyHSMKeys(ctx context.Context) {
 		}
 	}
 }
+
+// maintainLocalState runs every second. It drops the cached keys once an HSM outage has outlasted the grace period, and
+// saves what the next start needs.
+func (n *node) maintainLocalState(ctx context.Context) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+
+		n.engine.Periodic.MaintainCaches()
+		n.peers.SaveMembers()
+		if err := n.peers.SaveCredentialHash(); n.isNewFailure("credential hash", err) {
+			n.log.Warn("failed to cache the hash of the force-new credential; retrying", "error", err)
+		}
+		if err := n.recordRole(); n.isNewFailure("standby", err) {
+			n.log.Warn("failed to record standby role in data directory; retrying", "error", err)
+		}
+	}
+}

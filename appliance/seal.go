@@ -42,6 +42,8 @@ func (n *node) handleSeal(_ context.Context, from string, request peers.StopRequ
 // sealSelf persists the sealed state in the data directory and stops this node. The node stops even if the state cannot
 // be written.
 func (n *node) sealSelf(by string) error {
+	n.sealing.fire() // the disk may be stalled
+
 	err := n.cfg.Dir().WriteSeal(datadir.Seal{By: by, At: time.Now().UTC().Format(time.RFC3339)})
 	if err != nil {
 		n.log.Error("failed to persist sealed state", "error", err)

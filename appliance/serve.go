@@ -59,6 +59,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.pki.Server().Run(background, certificateCheckInterval) })
 	loops.Go(func() { n.pki.KMIP().Run(background) })
 	loops.Go(func() { n.watchState(background) })
+	loops.Go(func() { n.maintainLocalState(background) })
 	loops.Go(func() { n.watchClock(background) })
 	loops.Go(func() { n.watchResources(background) })
 	loops.Go(func() { n.watchFiles(background) })
@@ -244,7 +245,7 @@ func (n *node) newAPIServer() (*server.Server, error) {
 	cfg := server.Config{
 		Proxies: proxies, Now: host.Now, Engine: n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.publicState,
 		Health: n.health, HealthReport: n.healthReport, Ready: n.ready, Standby: n.cluster.Standby,
-		Sealing: n.seal.done(), FillHint: n.fillHint,
+		Sealing: n.sealing.done(), FillHint: n.fillHint, AuditStalled: n.audit.Stalled, DiskProblem: n.cluster.DiskProblem,
 		Stopped: n.stopped, Refuses: n.refusal, AwaitSettings: n.awaitSettings, Log: n.log.With("part", "api"),
 		TLS: tlsConfig, ProxyProtocol: proxyProtocol,
 		SignIn: signIn.SignIn, Rules: signIn.Rules, BaseURL: signIn.BaseURL, Passkeys: signIn.Passkeys,

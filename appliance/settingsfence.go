@@ -80,27 +80,9 @@ func (n *node) lacksFIPS() bool {
 	return a.belowFIPS && (len(a.report.Pending) == 0 || a.rejected["fips"] != nil || !n.settings.metFIPS.Load())
 }
 
-// stoppedBySettings reports whether the node rejects applications because it cannot apply the settings.
-func (n *node) stoppedBySettings() bool {
-	a := n.appliedSettings()
-	return n.lacksFIPS() || !sameSettings(a.inEffect, a.record)
-}
-
 // refusal implements server.Config.Refuses. Operators keep their access, so that they can correct the setting.
 func (n *node) refusal(action rbac.Action) error {
 	if n.lacksFIPS() && !rbac.UserMay([]entity.Role{entity.Operator}, action) {
-		return errLacksFIPS
-	}
-	return nil
-}
-
-// settingsReadiness returns the reason why the settings keep a node with a lease from receiving traffic, or nil.
-func (n *node) settingsReadiness() error {
-	a := n.appliedSettings()
-	switch {
-	case !sameSettings(a.inEffect, a.record), !n.settings.synced.Load() && n.replicatedSettings() != nil:
-		return fault.New(fault.Unavailable, "appliance.ready", "The node has not applied the cluster settings.")
-	case n.lacksFIPS():
 		return errLacksFIPS
 	}
 	return nil

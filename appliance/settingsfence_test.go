@@ -80,7 +80,8 @@ func TestNodeWithoutTheClustersFIPSModeServesOnlyOperators(t *testing.T) {
 	l.expect(l.address, "/health/ready", "", http.StatusServiceUnavailable, "FIPS")
 	l.expect(l.address, "/api/v1/cluster/settings", l.session, http.StatusOK, "fips.mode")
 	l.expect(l.address, "/health/state", "", http.StatusOK, "settings-unavailable")
-	if l.notReadyReason() == "" {
+	l.expect(l.address, "/health/state", "", http.StatusOK, `"state":"failed"`)
+	if l.unfitReason() == "" {
 		t.Error("the node offers to take over the traffic of others")
 	}
 	l.changeSettings(`"fips.mode":"disabled"`)

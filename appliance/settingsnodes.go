@@ -103,7 +103,7 @@ func (n *node) settingsFindings() []finding.Finding {
 		differences = *list
 	}
 	list := finding.CheckSettings(slices.Sorted(maps.Keys(a.rejected)), a.report.Pending, differences)
-	if n.stoppedBySettings() {
+	if n.settingsObstacle() != nil {
 		list = append(list, finding.StoppedBySettings())
 	}
 	return list

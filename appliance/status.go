@@ -38,6 +38,9 @@ func (n *node) canFail() *int {
 func (n *node) state() wire.State {
 	report := health.Evaluate(n.hsm.Status(), n.cfg.HSM.GracePeriod(), n.audit.Status(), n.cluster.Status(),
 		n.conditions(), time.Now())
+	if n.engine.Admission.HasLease() && n.obstacle() != nil {
+		report.State = wire.StateFailed
+	}
 
 	return wire.State{
 		State: report.State, Reasons: n.fillPublicHints(report.Reasons), Version: Version, Node: n.identity.NodeID,
@@ -53,32 +56,6 @@ func (n *node) publicState() wire.State {
 		return finding.KindOf(r.Code).Event && finding.IsAccepted(n.acceptedFindings(), r.Code, r.Detail)
 	})
 	return state
-}
-
-// notReadyReason returns why this node cannot take over traffic from another node, or "" if it can. It checks only
-// local components, not whether the node's replicated state is current.
-func (n *node) notReadyReason() string {
-	if n.upgrades.leaving.Load() {
-		return membership.ReasonRestarting
-	}
-	if token := n.hsm.Status(); token.Down {
-		return "its HSM is unavailable"
-	}
-	if !health.AuditWritable(n.audit.Status()) {
-		return "its audit log cannot be written"
-	}
-	if n.pki.CheckPeer() != nil {
-		return "its certificate cannot be renewed"
-	}
-	if n.pki.Server() != nil { // if so, n.engine is already set
-		if n.engine.MasterKeys.AwaitsMasterKey() {
-			return "its HSM is missing a master key; see 'cryptoserve cluster master-key'"
-		}
-	}
-	if n.stoppedBySettings() {
-		return "it cannot apply the cluster settings"
-	}
-	return ""
 }
 
 // unusableKeys returns the number of resident and adopted key versions that failed their latest test on this node.
@@ -232,29 +209,6 @@ func (n *node) logNotices(logged map[string]bool) map[string]bool {
 	return now
 }
 
-// ready implements the readiness probe. It returns nil if the node should receive traffic.
-func (n *node) ready() error {
-	if err := n.stopped(); err != nil {
-		return err
-	}
-	if n.cluster.Standby() {
-		return fault.New(fault.Unavailable, "appliance.ready", health.Standby)
-	}
-	if !n.engine.Admission.HasLease() {
-		return fault.New(fault.StaleReplica, "appliance.ready", health.NoQuorum)
-	}
-	if err := n.settingsReadiness(); err != nil {
-		return err
-	}
-	if s := n.state(); s.State == wire.StateFailed {
-		return fault.New(fault.Unavailable, "appliance.ready", s.Reasons[0].Detail)
-	}
-	if missing := n.engine.MasterKeys.MissingMasterKey(); missing != nil && n.engine.MasterKeys.AwaitsMasterKey() {
-		return fault.New(fault.Unavailable, "appliance.ready", missing.Detail)
-	}
-	return nil
-}
-
 // findings returns the conditions that require operator action and have not been accepted, most urgent first.
 func (n *node) findings(state *wire.State) []finding.Finding {
 	accepted := n.acceptedFindings()
@@ -368,9 +322,8 @@ func (n *node) describeHealthy() string {
 	return text
 }
 
-// watchState runs every second. It drops the cached keys once an HSM outage has outlasted the grace period, and it
-// saves the member list. It also reports each change of the node's state to systemd and to the log, including the
-// causes that /health/state does not show.
+// watchState reports each change of the node's state to systemd and to the log, including the causes that /health/state
+// does not show. It never waits for the disk, whose stall it must report.
 func (n *node) watchState(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -380,14 +333,6 @@ func (n *node) watchState(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			n.engine.Periodic.MaintainCaches()
-			n.peers.SaveMembers()
-			if err := n.peers.SaveCredentialHash(); n.isNewFailure("credential hash", err) {
-				n.log.Warn("failed to cache the hash of the force-new credential; retrying", "error", err)
-			}
-			if err := n.recordRole(); n.isNewFailure("standby", err) {
-				n.log.Warn("failed to record standby role in data directory; retrying", "error", err)
-			}
 			logged = n.logNotices(logged)
 			if now := n.unitStatus(); now != unit {
 				unit = now

@@ -30,8 +30,17 @@ func describeOutage(state *wire.State) *alert {
 			a.Buttons = append(a.Buttons, help)
 		}
 	}
-	lacksQuorum := func(r wire.Reason) bool { return r.Code == "stale-replica" || r.Code == "no-majority" }
-	if slices.ContainsFunc(state.Reasons, lacksQuorum) {
+
+	reports := func(code string) bool {
+		return slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool { return r.Code == code })
+	}
+	if reports("audit-unavailable") {
+		a.Lines = append(a.Lines, "Its audit disk is stalled, full or faulty.")
+	}
+	if reports("slow-disk") {
+		a.Lines = append(a.Lines, "A data disk in the cluster is slow or stalled.")
+	}
+	if reports("stale-replica") || reports("no-majority") {
 		a.Lines = append(a.Lines, "It cannot reach a quorum.")
 		a.Buttons = append(a.Buttons, link{Text: "Runbook: quorum loss", URL: manual.URL("runbooks/quorum-loss.md")})
 		next = "start or unseal the other nodes, and check the network between them. If most of them are lost " +

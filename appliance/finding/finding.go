@@ -51,10 +51,10 @@ func Sort(list []Finding) {
 // Thresholds for the cluster and disk findings.
 const (
 	maxSkew            = time.Second
-	slowWriteThreshold = 50 * time.Millisecond // a quarter of the election timeout
+	slowWriteThreshold = 50 * time.Millisecond // each request waits for a sync, and each write for several
 	minFreeBytes       = 2 << 30
 
-	// Development nodes share a disk with each other and with builds, so only a delay that causes a leader change counts.
+	// Development nodes share a disk with each other and with builds, so only a delay that risks a leader change counts.
 	developmentSlowWriteThreshold = time.Second
 )
 
@@ -89,7 +89,7 @@ func CheckCluster(s *membership.ClusterStatus, development bool) (list []Finding
 	if len(slow) > 0 {
 		list = append(list, Finding{
 			"slow-disk", "Raft log writes are slow: " + strings.Join(slow, ", ") + ".",
-			"Check the data disk and other workloads that use it. A one-second write delay causes a leader change.",
+			"Check the data disk and other workloads that use it. Writes that take 750 ms or more can cause leader changes.",
 		})
 	}
 	return slices.Concat(list, checkStandbys(s), checkFIPSModes(s))

@@ -90,14 +90,15 @@ func Evaluate(
 	case !c.Current && raft.Voteless != "":
 		r.add(wire.StateFailed, fault.StaleReplica, "The node is not serving yet: "+raft.Voteless+".",
 			nonVoterNextStep(raft, c.Socket))
+	case !c.Current && raft.DiskProblem != "":
+		r.add(wire.StateFailed, fault.StaleReplica, NoLease(raft.DiskProblem), checkDataDisk)
+		c.Dialed = nil // the addresses are not at fault
 	case !c.Current:
 		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum,
 			"Start the stopped nodes, and check the network and this node's disk and clock. The node resumes automatically when "+
 				"it reaches a quorum. If a majority of the nodes is permanently lost, follow runbooks/quorum-loss.md.")
 	case !raft.Healthy:
-		r.add(wire.StateDegraded, fault.LedgerUnavailable, "Writes cannot be committed. Encryption and decryption "+
-			"are still available.",
-			"Check the free space, health and latency of the data disk. See the node's log for the cause.")
+		r.addUncommitted(raft.DiskProblem)
 	}
 	isolated := !c.Current && (!raft.Standby || !raft.Healthy) // a standby never has a lease
 	if isolated && !diverged && c.RejectedBy == 0 && (raft.Voteless == "" || raft.Waits) && len(c.Dialed) > 0 {
@@ -194,6 +195,10 @@ func (r *Report) addAudit(records audit.Status) {
 		r.add(wire.StateFailed, fault.AuditUnavailable, "Audit records cannot be written. See the node's log for the cause.",
 			"Repair the audit disk, run 'cryptoserved audit verify DIR' on the audit directory, then restart the "+
 				"node.")
+	case records.Stalled > 0:
+		r.add(wire.StateFailed, fault.AuditUnavailable,
+			fmt.Sprintf("The audit disk has not completed a write for %v.", records.Stalled.Round(time.Second)),
+			"Check the audit disk and other workloads that use it. The node resumes automatically.")
 	case auditFull(records):
 		r.add(wire.StateFailed, fault.AuditUnavailable, "The audit disk has no space for another record.",
 			"Free up space on the audit disk. The node then resumes automatically.")
@@ -234,8 +239,5 @@ func nonVoterNextStep(status cluster.Status, socket string) string {
 		return "Wait for the node to catch up. If this persists, run 'cryptoserve status' on the other nodes."
 	}
 }
-
-// AuditWritable reports whether the audit log can take another record.
-func AuditWritable(s audit.Status) bool { return !s.Latched && !auditFull(s) }
 
 func auditFull(s audit.Status) bool { return s.SpareMissing && s.BytesLeft < minAuditFreeBytes }

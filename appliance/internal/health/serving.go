@@ -1,0 +1,55 @@
+package health
+
+import (
+	"time"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/hsm"
+)
+
+const checkDataDisk = "Check the data disk and other workloads that use it. The node resumes automatically."
+
+// HSMFailure returns the detail with which Evaluate reports a node as failed because of its HSM, or "".
+func HSMFailure(token hsm.Status, grace time.Duration, now time.Time) string {
+	var r Report
+	r.addHSM(token, grace, now)
+	return r.failure()
+}
+
+// AuditFailure is like HSMFailure for the audit log.
+func AuditFailure(records audit.Status) string {
+	var r Report
+	r.addAudit(records)
+	return r.failure()
+}
+
+// failure returns the detail of a report about one component, if that has failed.
+func (r *Report) failure() string {
+	if r.State != wire.StateFailed {
+		return ""
+	}
+	return r.Reasons[0].Detail
+}
+
+// NoLease describes a node without a lease, given cluster.Status.DiskProblem.
+func NoLease(diskProblem string) string {
+	if diskProblem == "" {
+		return NoQuorum
+	}
+	return "On this node, " + diskProblem + ", so it cannot keep up with the cluster and has stopped serving."
+}
+
+// addUncommitted describes a node that still holds a lease, but cannot commit.
+func (r *Report) addUncommitted(diskProblem string) {
+	detail := "Writes cannot be committed. Encryption and decryption are still available."
+	next := "Check that the other nodes are running and reachable, and the free space, health and latency of the " +
+		"data disks. See the node's log for the cause."
+
+	if diskProblem != "" {
+		detail = "On this node, " + diskProblem + ". " + detail
+		next = checkDataDisk
+	}
+	r.add(wire.StateDegraded, fault.LedgerUnavailable, detail, next)
+}

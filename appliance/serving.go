@@ -1,0 +1,121 @@
+package appliance
+
+import (
+	"cmp"
+	"time"
+
+	"cryptoserve/appliance/internal/health"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/service/membership"
+)
+
+// This file defines when a node is serving: it has a role that serves, it holds a lease, and no component is an
+// obstacle. The readiness probe, systemd's status line, Vault's sys/health, the KMIP port and the closing of connections
+// use ready, and an obstacle makes the state "failed".
+// The failure tolerance, rolling restarts and the choice of a leader use unfitReason, to which package cluster
+// adds the lease. Nothing here may wait for a disk.
+
+const (
+	briefHSMUnavailable = "its HSM is unavailable"
+	briefSettings       = "it cannot apply the cluster settings"
+	briefMasterKey      = "its HSM is missing a master key; see 'cryptoserve cluster master-key'"
+	settingsNotApplied  = "The node has not applied the cluster settings."
+)
+
+// obstacle is a component's reason why the node cannot serve.
+type obstacle struct {
+	detail string // for this node's clients
+	brief  string // for the list of members
+	// replicated marks an obstacle that is derived from the replicated state, which may be outdated without a lease.
+	replicated bool
+}
+
+// obstacle returns the first component that keeps the node from serving, or nil. Peers may ask before the engine is open.
+func (n *node) obstacle() *obstacle {
+	if n.sealing.hasFired() {
+		return &obstacle{detail: "The node is being sealed.", brief: "it is being sealed"}
+	}
+
+	if detail := health.HSMFailure(n.hsm.Status(), n.cfg.HSM.GracePeriod(), time.Now()); detail != "" {
+		return &obstacle{detail: detail, brief: briefHSMUnavailable}
+	}
+
+	records := n.audit.Status()
+	if detail := health.AuditFailure(records); detail != "" {
+		if records.Stalled > 0 {
+			return &obstacle{detail: detail, brief: "its audit disk has stalled"}
+		}
+		return &obstacle{detail: detail, brief: "its audit log cannot be written"}
+	}
+
+	return cmp.Or(n.settingsObstacle(), n.masterKeyObstacle())
+}
+
+func (n *node) settingsObstacle() *obstacle {
+	if applied := n.appliedSettings(); !sameSettings(applied.inEffect, applied.record) {
+		return &obstacle{detail: settingsNotApplied, brief: briefSettings, replicated: true}
+	}
+	if n.lacksFIPS() {
+		return &obstacle{detail: errLacksFIPS.Detail, brief: briefSettings, replicated: true}
+	}
+	return nil
+}
+
+func (n *node) masterKeyObstacle() *obstacle {
+	engineOpen := n.pki.Server() != nil
+	if !engineOpen || !n.engine.MasterKeys.AwaitsMasterKey() {
+		return nil
+	}
+
+	missing := n.engine.MasterKeys.MissingMasterKey()
+	if missing == nil { // the key has just arrived
+		return nil
+	}
+	return &obstacle{detail: missing.Detail, brief: briefMasterKey, replicated: true}
+}
+
+// ready returns nil if the node is serving, and otherwise the reason. A cause precedes the loss of the lease, which is
+// often only its symptom.
+func (n *node) ready() error {
+	const op = "appliance.ready"
+
+	if err := n.stopped(); err != nil {
+		return err
+	}
+	if n.cluster.Standby() {
+		return fault.New(fault.Unavailable, op, health.Standby)
+	}
+
+	leased := n.engine.Admission.HasLease()
+	found := n.obstacle()
+	starting := !n.settings.synced.Load() && n.replicatedSettings() != nil
+
+	switch {
+	case found != nil && (leased || !found.replicated):
+		return fault.New(fault.Unavailable, op, found.detail)
+	case !leased:
+		return fault.New(fault.StaleReplica, op, health.NoLease(n.cluster.DiskProblem()))
+	case starting:
+		return fault.New(fault.Unavailable, op, settingsNotApplied)
+	default:
+		return nil
+	}
+}
+
+// unfitReason returns why the other nodes must not rely on this one, or "". That is an obstacle, or one that is about to
+// arise.
+func (n *node) unfitReason() string {
+	if n.upgrades.leaving.Load() {
+		return membership.ReasonRestarting
+	}
+	if n.hsm.Status().Down { // even during the grace period
+		return briefHSMUnavailable
+	}
+	if found := n.obstacle(); found != nil {
+		return found.brief
+	}
+	if n.pki.CheckPeer() != nil {
+		return "its certificate cannot be renewed"
+	}
+	return ""
+}
