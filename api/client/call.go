@@ -13,6 +13,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -257,14 +258,19 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 		return nil, err
 	}
 	on, node := c.pickNode(ctx)
-	if node != nil && op.blocksCalls && !last && c.nodes.several() && c.nodes.shouldLeave(ctx, c, node) {
-		return node, &ConnectError{Server: node.server, Err: errUnresponsive}
+	if node != nil && op.blocksCalls && !last && c.nodes.several() {
+		if reason := c.nodes.reasonToLeave(ctx, c, node); reason != nil {
+			return node, &ConnectError{Server: node.server, Err: reason}
+		}
 	}
+
 	watch := &nodeWatch{client: c, node: node, last: last, abandonSent: op.repeatable || op.blocksCalls}
+	watch.patient = !op.repeatable || strings.HasPrefix(op.path, "/health/") // a health route describes this node
+
 	err = on.send(watch.start(ctx, cancel), op, token, body, out, &watch.sent)
 	if watch.stop(ctx, err) {
 		if connect, ok := errors.AsType[*ConnectError](err); ok {
-			connect.Err = errUnresponsive
+			connect.Err = watch.reason
 		}
 	}
 	return node, err

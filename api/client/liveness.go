@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"net/http"
 	"net/http/httptrace"
 	"sync/atomic"
 	"time"
@@ -20,15 +21,18 @@ const (
 // errUnresponsive is the error of an attempt on a node that failed a liveness probe.
 var errUnresponsive = errors.New("the node did not respond to a liveness probe")
 
-// livenessProbe is one request for /health/live, whose result is shared by all slow calls on a node.
+// errNotServing is the error of an attempt on a node that responded to a liveness probe, but is not ready.
+var errNotServing = errors.New("the node has stopped serving")
+
+// livenessProbe is one request for /health/ready, whose result is shared by all slow calls on a node.
 type livenessProbe struct {
 	done  chan struct{}
-	alive bool      // valid once done is closed
+	err   error     // nil, errUnresponsive or errNotServing; valid once done is closed
 	ended time.Time // zero while in flight; guarded by nodePool.mu
 }
 
-// probeLiveness returns the node's liveness probe that is in flight or has just ended, or else starts one. Any HTTP
-// response counts as alive. Without a response, the node is marked as down.
+// probeLiveness returns the node's liveness probe that is in flight or has just ended, or else starts one. A node
+// that does not respond, or that reports that it is not serving, is marked as down.
 func (p *nodePool) probeLiveness(c *Client, node *clusterNode) *livenessProbe {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,10 +44,17 @@ func (p *nodePool) probeLiveness(c *Client, node *clusterNode) *livenessProbe {
 	timeout := max(p.livenessTimeout, min(livenessRoundTrips*node.latency, readinessTimeout))
 	go func() {
 		defer close(probe.done)
-		_, err := c.probe(node.server+"/health/live", timeout)
-		if probe.alive = err == nil; !probe.alive {
+
+		status, err := c.probe(node.server+"/health/ready", timeout)
+		switch {
+		case err != nil:
+			probe.err = errUnresponsive
 			p.markDown(node, err)
+		case status == http.StatusServiceUnavailable:
+			probe.err = errNotServing
+			p.markDown(node, errNotServing)
 		}
+
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		probe.ended = time.Now()
@@ -51,19 +62,23 @@ func (p *nodePool) probeLiveness(c *Client, node *clusterNode) *livenessProbe {
 	return probe
 }
 
-// shouldLeave waits for a liveness probe and reports whether the node failed it while another node is up.
-func (p *nodePool) shouldLeave(ctx context.Context, c *Client, node *clusterNode) bool {
+// reasonToLeave waits for a liveness probe. It returns the probe's error if another node is up, and nil otherwise.
+func (p *nodePool) reasonToLeave(ctx context.Context, c *Client, node *clusterNode) error {
 	probe := p.probeLiveness(c, node)
 	select {
 	case <-probe.done:
-		p.startDueProbes(c) // if all nodes are down, this call may be the only one that can notice a recovery
-		return !probe.alive && p.hasAlternative(node)
 	case <-ctx.Done():
-		return false
+		return nil
 	}
+
+	p.startDueProbes(c) // if all nodes are down, this call may be the only one that can notice a recovery
+	if !p.hasAlternative(node) {
+		return nil
+	}
+	return probe.err
 }
 
-// nodeWatch probes a node for as long as an attempt on it is slow. It cancels the attempt if the node is unresponsive,
+// nodeWatch probes a node for as long as an attempt on it is slow. It cancels the attempt if the node fails a probe,
 // another node is up, and the attempt may be abandoned. An attempt that ends within slowAfter costs only a timer.
 type nodeWatch struct {
 	client *Client
@@ -71,10 +86,13 @@ type nodeWatch struct {
 	// last is set for the last attempt of a call, which is never abandoned. Other attempts may be abandoned until the
 	// request is sent, or at any time if abandonSent is set.
 	last, abandonSent bool
+	// patient attempts are abandoned only on an unresponsive node. One that is not serving may still complete the request.
+	patient bool
 
 	sent    atomic.Bool // the attempt has a connection, so part of the request may have been sent
 	timer   *time.Timer
 	stopped atomic.Bool // by stop, or by abandoning the attempt
+	reason  error       // why the attempt was abandoned; written before stopped
 }
 
 // start begins to watch the attempt that runs under ctx, and returns the context for its request. The caller must call
@@ -91,8 +109,8 @@ func (w *nodeWatch) start(ctx context.Context, cancel func()) context.Context {
 func (w *nodeWatch) run(ctx context.Context, cancel func()) {
 	p := w.client.nodes
 	for !w.stopped.Load() {
-		leave := p.shouldLeave(ctx, w.client, w.node)
-		if leave && !w.last && (w.abandonSent || !w.sent.Load()) && w.stopped.CompareAndSwap(false, true) {
+		w.reason = p.reasonToLeave(ctx, w.client, w.node)
+		if w.reason != nil && w.mayAbandon(w.reason) && w.stopped.CompareAndSwap(false, true) {
 			cancel()
 			return
 		}
@@ -101,6 +119,17 @@ func (w *nodeWatch) run(ctx context.Context, cancel func()) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+func (w *nodeWatch) mayAbandon(reason error) bool {
+	switch {
+	case w.last:
+		return false
+	case w.patient && errors.Is(reason, errNotServing):
+		return false
+	default:
+		return w.abandonSent || !w.sent.Load()
 	}
 }
 

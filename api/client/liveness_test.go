@@ -64,7 +64,7 @@ func (f *fakeCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 		f.set(r.URL.Host, func(n *fakeNode) {
 			if isCall {
 				n.calls++
-			} else if r.URL.Path == "/health/live" {
+			} else if end, _ := ctx.Deadline(); time.Until(end) < readinessTimeout {
 				n.probes++
 			}
 		})
@@ -160,6 +160,64 @@ func TestSlowCallOnLiveNodeIsNotRepeated(t *testing.T) {
 		}
 		time.AfterFunc(3*time.Second, func() { f.setMode("frozen", "a") })
 		succeedsWithin(t, 3700*time.Millisecond, func() error { return encrypt(t.Context(), c) })
+	})
+}
+
+func TestOnlyRepeatableCallsLeaveAStalledNode(t *testing.T) {
+	stall := func(f *fakeCluster) {
+		f.set("a", func(n *fakeNode) { n.work = 20 * time.Second })
+		time.AfterFunc(3500*time.Millisecond, func() { f.setMode("not serving", "a") })
+	}
+
+	withCluster(t, func(t *testing.T, c *Client, f *fakeCluster) {
+		stall(f)
+		succeedsWithin(t, 4*time.Second, func() error { return encrypt(t.Context(), c) })
+	})
+
+	withCluster(t, func(t *testing.T, c *Client, f *fakeCluster) {
+		stall(f)
+		if err := rotate(t.Context(), c); err != nil || f.node("b").calls != 0 {
+			t.Errorf("got %v and %d calls on b, want the write to complete on a", err, f.node("b").calls)
+		}
+	})
+
+	withCluster(t, func(t *testing.T, c *Client, f *fakeCluster) {
+		source, err := NewTokenFile(c, savedTokens(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		stall(f)
+		if _, err := source.Token(t.Context()); err != nil || f.node("b").calls != 0 {
+			t.Errorf("got %v and %d calls on b, want the refresh to complete on a", err, f.node("b").calls)
+		}
+	})
+}
+
+func TestValidTokenIsUsedDuringASlowRefresh(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *Client, f *fakeCluster) {
+		file, fileErr := NewTokenFile(c, savedTokens(t))
+		refresher, refresherErr := NewRefresher(RefresherConfig{Client: c, RefreshToken: "refresh-1"})
+		if err := errors.Join(fileErr, refresherErr); err != nil {
+			t.Fatal(err)
+		}
+
+		for _, source := range []TokenSource{file, refresher} {
+			token := func() error {
+				_, err := source.Token(t.Context())
+				return err
+			}
+
+			f.set("a", func(n *fakeNode) { n.work = 0 })
+			succeedsWithin(t, time.Second, token)
+			time.Sleep(time.Hour - refreshMargin/2)
+
+			f.set("a", func(n *fakeNode) { n.work = 20 * time.Second })
+			go succeedsWithin(t, time.Minute, token)
+			time.Sleep(time.Second)
+			succeedsWithin(t, refreshPatience, token)
+			time.Sleep(time.Minute)
+		}
 	})
 }
 

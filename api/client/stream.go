@@ -218,7 +218,7 @@ func (c *Client) attemptStream(
 		if err == nil {
 			_ = resp.Body.Close() // the response began just as the attempt was canceled
 		}
-		err = &ConnectError{Server: c.server, Sent: watch.sent.Load(), Err: errUnresponsive}
+		err = &ConnectError{Server: c.server, Sent: watch.sent.Load(), Err: watch.reason}
 	}
 	if err != nil {
 		return nil, node, err

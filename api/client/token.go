@@ -24,6 +24,9 @@ const refreshMargin = 5 * time.Minute
 // refreshBackoff is the minimum time between two refresh attempts while the current access token is still valid.
 const refreshBackoff = 10 * time.Second
 
+// refreshPatience is how long a call waits for a refresh while the current access token is still valid.
+const refreshPatience = time.Second
+
 // TokenSource supplies the access token for each authenticated attempt. Token must be safe for concurrent use.
 type TokenSource interface {
 	Token(ctx context.Context) (string, error)
@@ -134,9 +137,16 @@ func (r *Refresher) Token(ctx context.Context) (string, error) {
 		go r.renew(context.WithoutCancel(ctx), r.refresh, r.inFlight)
 	}
 	done := r.inFlight
+
+	var useCurrent <-chan time.Time
+	if r.expiry.Sub(now) > refreshBackoff {
+		useCurrent = time.After(refreshPatience)
+	}
+
 	r.mu.Unlock()
 	select {
 	case <-done:
+	case <-useCurrent:
 	case <-ctx.Done():
 	}
 	r.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cryptoserve/api/credentials"
@@ -37,6 +38,9 @@ type TokenFile struct {
 	path   string
 	now    func() time.Time
 
+	// duringRefresh is the previous access token while a call holds mu to refresh it, so that other calls need not wait.
+	duringRefresh atomic.Pointer[expiringToken]
+
 	mu       sync.Mutex
 	scrubbed bool
 	app      *credentials.App // the last valid content; nil before the first read
@@ -47,6 +51,11 @@ type TokenFile struct {
 	clockOffset time.Duration // the server's clock minus the local clock
 	nextRefresh time.Time     // earliest next refresh while the access token is valid
 	rejected    string        // an unexpired access token that the server rejected
+}
+
+type expiringToken struct {
+	token  string
+	expiry time.Time
 }
 
 // NewTokenFile returns a TokenFile for path without reading it. c sends the refresh requests; its TokenSource is not
@@ -69,6 +78,10 @@ func (f *TokenFile) Preload(app *credentials.App) {
 
 // Token returns a valid access token, signing or refreshing it if necessary.
 func (f *TokenFile) Token(ctx context.Context) (string, error) {
+	if previous := f.duringRefresh.Load(); previous != nil && f.now().Before(previous.expiry) {
+		return previous.token, nil
+	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.now()
@@ -84,7 +97,10 @@ func (f *TokenFile) Token(ctx context.Context) (string, error) {
 		}
 	}
 	if f.mustRefresh(now) && (!now.Before(f.expiry) || !now.Before(f.nextRefresh)) {
+		f.duringRefresh.Store(&expiringToken{f.access, f.expiry})
 		err := f.renew(ctx)
+		f.duringRefresh.Store(nil)
+
 		f.nextRefresh = f.now().Add(refreshBackoff)
 		if err != nil && !f.now().Before(f.expiry) {
 			return "", err

@@ -151,8 +151,8 @@ func (c *config) openKey(ctx context.Context) (*remoteKey, error) {
 	}
 	app, err := sdk.Open(ctx, sdk.Config{TokenFile: settings.TokenFile, Client: client.Config{
 		Server: settings.Server, CA: settings.CA, CASource: settings.CASource, UserAgent: "cryptoserve-kms/" + version,
-		// The delays add up to about 2 s, which covers a leader election.
-		Timeout: c.NodeTimeout, Retry: client.Retry{Attempts: 6, MaxWait: time.Second},
+		// The delays add up to about 5 s, which covers a leader election.
+		Timeout: c.NodeTimeout, Retry: client.Retry{Attempts: 10, MaxWait: time.Second},
 	}})
 	if err != nil {
 		return nil, err

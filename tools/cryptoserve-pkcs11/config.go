@@ -187,7 +187,7 @@ func (s *settings) clientConfig() client.Config {
 	return client.Config{
 		Server: strings.Join(s.Servers, ","), Discover: true, CA: s.Roots, CASource: s.CA,
 		UserAgent: "cryptoserve-pkcs11/" + version, Timeout: s.attemptTimeout(), KeygenTimeout: s.KeygenTimeout,
-		// The delays add up to at least 4 s, which covers a leader election.
+		// The delays add up to at least 4 s. A node that awaits an election asks for 1 s each time.
 		Retry: client.Retry{Attempts: 12, MaxWait: time.Second},
 	}
 }

@@ -100,6 +100,26 @@ def test_slow_node_is_not_abandoned(crypto: CryptoServe, monkeypatch: pytest.Mon
     assert sent == [A]
 
 
+def test_stalled_node_is_abandoned(crypto: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A pending request leaves a node that still responds to probes, but has stopped serving."""
+    monkeypatch.setattr(nodes, "SLOW", 0.001)
+    both = saved(crypto, [A, B])
+    moved = threading.Event()
+
+    def send(todo: Exchange) -> Answer:
+        if todo.node == B:
+            moved.set()
+        assert moved.wait(60)
+        return Answer(200, {}, b'{"ciphertext": ""}')
+
+    both._protocol.nodes.probed = True
+    both._protocol.nodes._get = lambda node, path, timeout: 503 if node + path == A + nodes.READY else 200
+    monkeypatch.setattr(both._runner, "_send", send)
+
+    both.encrypt(b"hello", "user-pii")
+    assert both._protocol.nodes.pick() == B
+
+
 def test_return_needs_readiness(monkeypatch: pytest.MonkeyPatch) -> None:
     """A node that failed is used again only after its readiness probe succeeds."""
     monkeypatch.setattr(nodes, "PROBE_INTERVAL", 0)

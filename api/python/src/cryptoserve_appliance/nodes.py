@@ -12,8 +12,8 @@ from typing import Callable, Dict, List, Optional, Tuple, TypeVar
 
 A = TypeVar("A")
 
-LIVE = "/health/live"
 READY = "/health/ready"
+LIVE = "live"  # the kind of a liveness probe, which requests READY with a short timeout
 SLOW = 0.2  # seconds after which a pending call starts a liveness probe
 LIVE_TIMEOUT = 0.4  # minimum, in seconds; a distant node gets twice the duration of its last readiness probe
 READY_TIMEOUT = 2.0
@@ -66,7 +66,7 @@ class Nodes:
         self._down: Dict[str, Tuple[bool, float]] = {}  # whether the node is unresponsive, and when it last failed
         self._next_probe: Dict[str, float] = {}
         self._latency: Dict[str, float] = {}
-        self._probes: Dict[Tuple[int, str, str], Future[bool]] = {}  # by process ID, node and path
+        self._probes: Dict[Tuple[int, str, str], Future[bool]] = {}  # by process ID, node and kind
 
     def first_probes(self) -> Dict[Future[bool], str]:
         """On the first call, starts a readiness probe of every node and returns the probes with their nodes."""
@@ -143,21 +143,22 @@ class Nodes:
         return any(other != node and other not in self._down for other in self.usable())
 
     def probe_liveness(self, node: str) -> Future[bool]:
-        """Probes whether a node responds at all, and marks it as down if it does not."""
+        """Probes whether a node still responds and serves, and marks it as down if it does not."""
         return self._probe(node, LIVE, self._check_live)
 
-    def _probe(self, node: str, path: str, check: Callable[[str], bool]) -> Future[bool]:
+    def _probe(self, node: str, kind: str, check: Callable[[str], bool]) -> Future[bool]:
         """Starts a probe, or returns the identical one that is still running in this process."""
-        key = (os.getpid(), node, path)
+        key = (os.getpid(), node, kind)
         probe = self._probes.get(key)
         if probe is None or probe.done():
             probe = self._probes[key] = background(lambda: check(node))
         return probe
 
     def _check_live(self, node: str) -> bool:
-        alive = self._get(node, LIVE, max(LIVE_TIMEOUT, 2 * self._latency.get(node, 0.0))) is not None
+        status = self._get(node, READY, max(LIVE_TIMEOUT, 2 * self._latency.get(node, 0.0)))
+        alive = status not in (None, 503)
         if not alive:
-            self.failed(node, unresponsive=True)
+            self.failed(node, unresponsive=status is None)
             self.search()
         return alive
 

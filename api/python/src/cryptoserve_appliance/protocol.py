@@ -175,7 +175,8 @@ class Protocol:
         own_token = request.authenticated and not token
         # A stream may wait for another call that produces its input, so it cannot hold a turn or be sent twice at once.
         queued = own_token and not stream
-        watched = request.repeatable and not stream and (path.startswith(DATA_PATH) or path == READY)
+        reads = request.method == "GET" and request.authenticated
+        watched = request.repeatable and not stream and (reads or path.startswith(DATA_PATH) or path == READY)
         refused, avoid = False, ""
         for tries in itertools.count(1):
             if queued:

@@ -386,7 +386,7 @@ async def _first(sending: asyncio.Future[Any], probe: asyncio.Future[Any]) -> No
 
 
 def _unresponsive(node: str) -> ConnectionFailed:
-    text = f"{node} responded neither to a request nor to a liveness probe"
+    text = f"{node} did not respond to a request, and failed a liveness probe"
     return ConnectionFailed(text, sent=True, hint=advice.TIMEOUT, timed_out=True)
 
 
