@@ -42,7 +42,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The cluster has no leader"
-          description: "Writes fail, and nodes stop serving two seconds after losing the leader."
+          description: "Writes fail, and nodes stop serving 15 seconds after losing the leader."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenoleader
       - alert: CryptoServeTokenSlow
         expr: >-
@@ -180,7 +180,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The cluster has lost quorum"
-          description: "Nodes stop serving two seconds after losing quorum."
+          description: "Nodes stop serving 15 seconds after losing quorum."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenomajority
       - alert: CryptoServeOneMoreFailureStopsWrites
         expr: cryptoserve_finding{code="no-spare-node"} == 1
@@ -506,7 +506,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Raft log writes are slow"
-          description: "A one-second write delay causes a leader change, which delays other writes."
+          description: "Writes that take 750 ms or more can cause leader changes, which delay other writes."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveslowdisk
       - alert: CryptoServeClockUntrusted
         expr: cryptoserve_finding{code="clock-untrusted"} == 1
