@@ -27,8 +27,6 @@ var uncalled = map[string]string{
 	"softhsm.Install":                           "The Makefile runs it through softhsm-install",
 	"tools/cryptoserve.versionsFlag.Repeatable": "It marks the type for a type assertion",
 
-	"engine/record/entity.Cluster.Since8": "The first feature of the open protocol version will call it",
-
 	// Other packages' tests compare these declarations with what they cover.
 	"appliance/console.Paths":        "Every console page is visited",
 	"appliance/metrics.Metric.Names": "Every series is exported, and alerts use only those",
