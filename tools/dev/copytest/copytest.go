@@ -69,6 +69,7 @@ func RequireCopied(tb testing.TB, file string, original, got any, except ...stri
 	tb.Helper()
 
 	for field, value := range reflect.ValueOf(got).Fields() {
+		tb.Helper() // the body of this loop is a function of its own
 		if !field.IsExported() {
 			continue
 		}
