@@ -204,7 +204,10 @@ func TestValidTokenIsUsedDuringASlowRefresh(t *testing.T) {
 
 		for _, source := range []TokenSource{file, refresher} {
 			token := func() error {
-				_, err := source.Token(t.Context())
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+				defer cancel()
+
+				_, err := source.Token(ctx)
 				return err
 			}
 
@@ -213,7 +216,7 @@ func TestValidTokenIsUsedDuringASlowRefresh(t *testing.T) {
 			time.Sleep(time.Hour - refreshMargin/2)
 
 			f.set("a", func(n *fakeNode) { n.work = 20 * time.Second })
-			go succeedsWithin(t, time.Minute, token)
+			go succeedsWithin(t, 5*time.Second, token)
 			time.Sleep(time.Second)
 			succeedsWithin(t, refreshPatience, token)
 			time.Sleep(time.Minute)

@@ -25,7 +25,7 @@ const refreshMargin = 5 * time.Minute
 const refreshBackoff = 10 * time.Second
 
 // refreshPatience is how long a call waits for a refresh while the current access token is still valid.
-const refreshPatience = time.Second
+const refreshPatience = 2 * time.Second
 
 // TokenSource supplies the access token for each authenticated attempt. Token must be safe for concurrent use.
 type TokenSource interface {

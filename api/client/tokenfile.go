@@ -97,10 +97,7 @@ func (f *TokenFile) Token(ctx context.Context) (string, error) {
 		}
 	}
 	if f.mustRefresh(now) && (!now.Before(f.expiry) || !now.Before(f.nextRefresh)) {
-		f.duringRefresh.Store(&expiringToken{f.access, f.expiry})
-		err := f.renew(ctx)
-		f.duringRefresh.Store(nil)
-
+		err := f.renewWhileInUse(ctx)
 		f.nextRefresh = f.now().Add(refreshBackoff)
 		if err != nil && !f.now().Before(f.expiry) {
 			return "", err
@@ -145,6 +142,23 @@ func (f *TokenFile) invalidate(rejection *Error) bool {
 	}
 	f.access, f.expiry = "", time.Time{}
 	return true
+}
+
+// renewWhileInUse calls renew. As long as the previous access token is valid, other calls use it meanwhile, and this call
+// keeps half of its time for its own request.
+func (f *TokenFile) renewWhileInUse(ctx context.Context) error {
+	f.duringRefresh.Store(&expiringToken{f.access, f.expiry})
+	defer f.duringRefresh.Store(nil)
+
+	deadline, limited := ctx.Deadline()
+	half := time.Until(deadline) / 2
+	if !limited || f.expiry.Sub(f.now()) <= half {
+		return f.renew(ctx)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, half)
+	defer cancel()
+	return f.renew(ctx)
 }
 
 // renew rereads the file. If the stored access token is about to expire, and no other process has refreshed it in the
