@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// drainRounds is the number of empty AppendEntries requests after which a failed transfer has left nothing behind.
+// drainRounds is the number of replication rounds after which a failed transfer has left nothing behind.
 //
 // Raft queues a transfer with the successor's replication goroutine, in a channel with room for one, and leaves it there
 // if the transfer times out. A second transfer would block on that channel while Raft rejects all writes, and permanently
-// if leadership changes. Before each empty request, the goroutine had at least an even chance to drain the channel.
+// if leadership changes. Before each round, the goroutine had at least an even chance to drain the channel.
 const drainRounds = 20
 
 // followerProgress tracks which followers can be the target of a leadership transfer.
@@ -23,13 +23,14 @@ func newFollowerProgress() *followerProgress {
 	return &followerProgress{acceptedAt: map[string]time.Time{}, draining: map[string]int{}}
 }
 
-// accepted records that a follower accepted an AppendEntries request other than a heartbeat.
-func (p *followerProgress) accepted(follower string, entries int) {
+// accepted records that a follower accepted an AppendEntries request other than a heartbeat. A round ends with a
+// request that is not full.
+func (p *followerProgress) accepted(follower string, endsRound bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	p.acceptedAt[follower] = time.Now()
-	if entries == 0 && p.draining[follower] > 0 {
+	if endsRound && p.draining[follower] > 0 {
 		p.draining[follower]--
 	}
 }

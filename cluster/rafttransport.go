@@ -82,6 +82,7 @@ func (t raftTransport) AppendEntries(
 		return send()
 	}
 
+	offered := len(q.Entries)
 	if t.extend != nil {
 		t.extend(id, q)
 	}
@@ -96,7 +97,8 @@ func (t raftTransport) AppendEntries(
 	}
 
 	if a.Success {
-		t.progress.accepted(string(id), len(q.Entries))
+		endsRound := offered < raftBatch && len(q.Entries) == offered
+		t.progress.accepted(string(id), endsRound)
 	}
 	return nil
 }
