@@ -127,7 +127,8 @@ func (n *node) restartSelf(
 	if err := n.checkInstalled(ctx, to); err != nil {
 		return "", "", err
 	}
-	serves, votes := n.unfitReason() == "", n.cluster.Status().Healthy && !n.cluster.Standby()
+	serves := n.unfitReason() == ""
+	votes := n.cluster.Status().Healthy && !n.cluster.Standby()
 	u.leaving.Store(true)
 	switch {
 	case interrupt || !votes:

@@ -231,13 +231,13 @@ func (s *Service) newMessageKey(
 }
 
 // messageKey returns a new message key and the header that starts every ciphertext encrypted with it.
-func (m *Encrypter) messageKey() (head, key []byte, err error) {
-	params := m.params
+func (e *Encrypter) messageKey() (head, key []byte, err error) {
+	params := e.params
 	var secret []byte
-	if m.DEK != nil {
-		secret = m.DEK.Key.Reveal()
+	if e.DEK != nil {
+		secret = e.DEK.Key.Reveal()
 	} else {
-		if params.Encapsulated, secret, err = kem.Encapsulate(m.Row.Name, m.Version.Public); err != nil {
+		if params.Encapsulated, secret, err = kem.Encapsulate(e.Row.Name, e.Version.Public); err != nil {
 			return nil, nil, fault.Wrap(fault.Internal, "engine.messagekey", "", err)
 		}
 		defer clear(secret)

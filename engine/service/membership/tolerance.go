@@ -13,7 +13,9 @@ import (
 // describeFaultTolerance describes how many more nodes can fail and what to do about the unhealthy voters.
 // finding.CheckCluster splits the result at the first "; " into a problem and a next step.
 func describeFaultTolerance(q Quorum, unhealthy []string) string {
-	spare, names := q.Spare(), strings.Join(unhealthy, ", ")
+	spare := q.Spare()
+	names := strings.Join(unhealthy, ", ")
+
 	switch {
 	case q.Voters == 0:
 		return "cluster membership is unknown; retry shortly or query another node"
