@@ -66,7 +66,7 @@ func openReleased(t *testing.T, version, archive string) {
 		if version == "v4" && strings.HasSuffix(q.Path, "/restore") {
 			finalizeWithoutStandby(t, m, client, stop.url, q)
 		}
-		if err := m.Check(t.Context(), client, stop.url, q); err != nil {
+		if err := checkStored(t, m, client, stop.url, q); err != nil {
 			for difference := range strings.SplitSeq(err.Error(), "; .") { // so that a declared one hides no other
 				differences = append(differences, "stored "+q.Kind+" "+q.Name+": "+strings.TrimPrefix(difference, "."))
 			}
@@ -82,6 +82,21 @@ func openReleased(t *testing.T, version, archive string) {
 	verifyAudit(t, dir)
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		compat.Report(t, archive+" of "+version, kind, counts[kind])
+	}
+}
+
+// checkStored compares the response to a stored request. It repeats a read of usage counts that differs, because a node
+// omits the counts that it is committing, which it does once a minute.
+func checkStored(t *testing.T, m *compat.Manifest, client *http.Client, url string, q *compat.Request) error {
+	readsUsage := q.Method == http.MethodGet && strings.Contains(string(q.Answer), `"processed"`)
+	deadline := time.Now().Add(5 * time.Second)
+
+	for {
+		err := m.Check(t.Context(), client, url, q)
+		if err == nil || !readsUsage || time.Now().After(deadline) {
+			return err
+		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 
