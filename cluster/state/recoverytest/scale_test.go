@@ -68,7 +68,11 @@ func sampleCommands(tb testing.TB) map[reflect.Type][]sample {
 			g.require(len(g.site.view().Tenants()) == 0)
 			return createTenant(g)
 		})
-		if failure := w.report(w.run); failure != "" {
+
+		// The list has a fixed length, so that opening a protocol version does not change the runs. The number of runs
+		// that it takes to sample the rarest command varies widely.
+		version := oneOf(w, 4, 5, 6, newestVersion)
+		if failure := w.report(func() { w.runFrom(version) }); failure != "" {
 			tb.Fatal(failure)
 		}
 	}

@@ -117,9 +117,11 @@ func (w *world) report(play func()) (failure string) {
 	return ""
 }
 
-// run takes random steps.
-func (w *world) run() {
-	first := w.newSite(oldestVersion + w.Uint32N(newestVersion-oldestVersion+1))
+// run takes random steps, starting at a random protocol version.
+func (w *world) run() { w.runFrom(oldestVersion + w.Uint32N(newestVersion-oldestVersion+1)) }
+
+func (w *world) runFrom(version uint32) {
+	first := w.newSite(version)
 	w.populate(first)
 	w.sites = []*site{first}
 	w.backUp(first)
