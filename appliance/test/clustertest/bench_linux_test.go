@@ -25,7 +25,7 @@ func report(b *testing.B, name string, times []time.Duration) {
 }
 
 // createGrants creates grants to revoke.
-func createGrants(b *testing.B, c *realCluster, n int) []string {
+func createGrants(b testing.TB, c *realCluster, n int) []string {
 	b.Helper()
 	var names []string
 	for i := range n {
@@ -41,7 +41,7 @@ func createGrants(b *testing.B, c *realCluster, n int) []string {
 // BenchmarkFailover repeatedly kills the leader. On the surviving nodes, it measures the time until a write succeeds
 // (write), the longest gap between successful encryptions (pause), and the number of failed encryptions (failed).
 func BenchmarkFailover(b *testing.B) {
-	c := startCluster(b, 3)
+	c := startInstalledCluster(b)
 	ctx := context.Background()
 	right := createGrants(b, c, 3)[0] // by application
 	key, err := c.NewKey(ctx, c.nodes[0])
@@ -114,7 +114,7 @@ func BenchmarkFailover(b *testing.B) {
 
 // BenchmarkRevoke measures revocation in a healthy cluster and with one node paused.
 func BenchmarkRevoke(b *testing.B) {
-	c := startCluster(b, 3)
+	c := startInstalledCluster(b)
 	ctx := context.Background()
 	var healthy, paused []time.Duration
 	take := func(name string, times *[]time.Duration) {
@@ -127,7 +127,7 @@ func BenchmarkRevoke(b *testing.B) {
 	for _, name := range createGrants(b, c, 30) {
 		take(name, &healthy)
 	}
-	names := createGrants(b, c, 5)
+	names := createGrants(b, c, 3)
 	var follower *Node
 	leader, err := c.Leader(ctx)
 	if err != nil {
@@ -146,6 +146,7 @@ func BenchmarkRevoke(b *testing.B) {
 		if err := follower.Process.Resume(); err != nil {
 			b.Fatal(err)
 		}
+		noError(b, c.Settle(ctx))
 		time.Sleep(time.Second)
 	}
 	report(b, "healthy", healthy)
@@ -155,7 +156,7 @@ func BenchmarkRevoke(b *testing.B) {
 // BenchmarkWrites measures write throughput with many clients across three nodes, each rotating its own key.
 func BenchmarkWrites(b *testing.B) {
 	const clients, lasts = 96, 20 * time.Second
-	c := startCluster(b, 3)
+	c := startInstalledCluster(b)
 	keys := make([]string, clients)
 	for i := range keys {
 		var err error
@@ -186,7 +187,7 @@ func BenchmarkWrites(b *testing.B) {
 
 // BenchmarkFollowerCost encrypts on a follower and compares the CPU time of the leader and the follower.
 func BenchmarkFollowerCost(b *testing.B) {
-	c := startCluster(b, 3)
+	c := startInstalledCluster(b)
 	ctx := context.Background()
 	right := createGrants(b, c, 1)[0]
 	leader, err := c.Leader(ctx)

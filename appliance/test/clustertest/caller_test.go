@@ -138,3 +138,11 @@ func Read[T any](r Response) (out T, err error) {
 	}
 	return out, json.Unmarshal(r.Body, &out)
 }
+
+// failure returns nil for a successful response, and otherwise an error that describes it.
+func (r Response) failure() error {
+	if r.Result().Outcome == OK {
+		return nil
+	}
+	return fmt.Errorf("%s %s", r.detail(), bytes.TrimSpace(r.Body))
+}

@@ -18,6 +18,8 @@ type Node struct {
 	Host     *Host
 	Disk     *Disk      // intercepts the node's fsync calls
 	Small    *SmallDisk // the file system that holds the node's files
+	Data     *Volume    // instead of Small: holds all files except the audit log
+	Audit    *Volume    // holds the audit log
 	TokenDir string     // the SoftHSM2 token directory
 	DataDir  string     // the data directory
 }

@@ -24,6 +24,7 @@ type Disk struct {
 	fail    syscall.Errno
 	changed chan struct{} // closed by the next set
 	syncs   uint64
+	delayed uint64
 }
 
 // Slow delays each sync until the next call to Slow, Hang, Fail or Heal.
@@ -45,10 +46,18 @@ func (d *Disk) Syncs() uint64 {
 	return d.syncs
 }
 
+// Delayed returns the number of syncs that the current fault has delayed.
+func (d *Disk) Delayed() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.delayed
+}
+
 func (d *Disk) set(delay time.Duration, fail syscall.Errno) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.delay, d.fail = delay, fail
+	d.delayed = 0
 	if d.changed != nil {
 		close(d.changed)
 		d.changed = nil
@@ -61,6 +70,10 @@ func (d *Disk) wait() syscall.Errno {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.syncs++
+	if d.delay > 0 {
+		d.delayed++
+	}
+
 	for {
 		left := d.delay - time.Since(from)
 		if left <= 0 {

@@ -16,6 +16,10 @@
 //
 // A seed reproduces the faults, their durations and their targets, but not elections or timing.
 //
+// The build tag availability adds the long runs with an installed node's timings: TestChaos (`make test-chaos`) and
+// BenchmarkAvailability (`make bench-cluster`). Their nodes keep their files on Volumes, which can be frozen and need
+// loop devices. CHAOS_LOGS names a directory in which to keep the nodes' logs.
+//
 // # Requirements
 //
 // The tests need Linux, root with CAP_SYS_ADMIN and CAP_NET_ADMIN, ip and iptables (`make netdeps`). Without them they

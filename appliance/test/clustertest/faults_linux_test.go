@@ -36,7 +36,7 @@ const (
 	shortestFlapping       = 200 * time.Millisecond
 )
 
-// AllFaults lists every fault in report order.
+// AllFaults lists the default faults in report order. It leaves out those that only Outages lists.
 var AllFaults = []Fault{
 	KillLeader, KillFollower, KillAll, StopLeader, PauseLeader, PauseFollower, IsolateLeader, IsolateFollower, CutOneWay, CutPair, Flapping,
 	SlowDisk, HungDisk, FullDisk, LostToken, PutBack,
@@ -70,9 +70,11 @@ func (f Fault) Possible(nodes []*Node) error {
 		return nil
 	case KillFollower, PauseFollower:
 		return several()
-	case IsolateLeader, IsolateFollower, CutOneWay, CutPair, Flapping:
+	case IsolateLeader, IsolateFollower, CutOneWay, CutPair, Flapping, PeersDown, PacketLoss, CutLeaderLink:
 		return errors.Join(several(), each("Network", func(n *Node) bool { return n.Network != nil && n.Host != nil }))
-	case SlowDisk, HungDisk:
+	case PausedDisks, StalledLeader, StalledData, StalledAudit:
+		return each("Volume", func(n *Node) bool { return n.Data != nil && n.Audit != nil })
+	case SlowDisk, HungDisk, SlowDisks:
 		return each("Disk", func(n *Node) bool { return n.Disk != nil })
 	case FullDisk:
 		return each("Small disk", func(n *Node) bool { return n.Small != nil })
@@ -147,6 +149,22 @@ func (f Fault) place(rng *rand.Rand, nodes []*Node, leader *Node) injection {
 		}}
 	case PutBack:
 		return rollBack(follower, leader)
+	case SlowDisks:
+		return slowSyncs(nodes, time.Duration((1+amount)*float64(slowSync)))
+	case PausedDisks:
+		return freeze(bothDisks, nodes...)
+	case StalledLeader:
+		return freeze(dataDisk, leader)
+	case StalledData:
+		return freeze(dataDisk, follower)
+	case StalledAudit:
+		return freeze(auditDisk, one)
+	case PeersDown:
+		return dropPackets(1, nodes...)
+	case PacketLoss:
+		return dropPackets(lossRate, nodes...)
+	case CutLeaderLink:
+		return dropPackets(1, leader, follower)
 	default:
 		return injection{inject: func() error { return fmt.Errorf("clustertest: %q is no fault", string(f)) }}
 	}

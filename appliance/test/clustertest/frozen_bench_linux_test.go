@@ -50,11 +50,11 @@ func (s *callStats) measure(b *testing.B, call func() error) bool {
 	return err == nil
 }
 
-// BenchmarkFrozenNode stops one of three nodes with SIGSTOP for 5 s, which outlasts a read lease, while Go clients
+// BenchmarkFrozenNode stops one of three nodes with SIGSTOP for 5 s, which outlasts an election, while Go clients
 // encrypt and decrypt. It reports the slowest call and the number of failed calls, separately for the client that was
 // using the frozen node and for the clients on the other two. The target is no failure and no call slower than 1 s.
 func BenchmarkFrozenNode(b *testing.B) {
-	c := startCluster(b, 3)
+	c := startInstalledCluster(b)
 	right := createGrants(b, c, 1)[0]
 	for _, role := range []string{"follower", "leader"} {
 		var onFrozen, onOthers callStats

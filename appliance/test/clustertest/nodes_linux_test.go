@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,67 +24,110 @@ import (
 // normal operator procedure.
 type realCluster struct {
 	*REST
-	nodes  []*Node
-	dirs   []string
-	binary string
+	nodes   []*Node
+	dirs    []string
+	binary  string
+	timeout time.Duration // of each request
 	// adapters makes the nodes serve the Vault-compatible API and KMIP.
 	adapters bool
 }
 
+// clientTimeout is how long released clients wait. A revocation may take a whole lease.
+const clientTimeout = 30 * time.Second
+
+// startCluster starts daemons with a short lease and short elections.
 func startCluster(t testing.TB, size int) *realCluster {
 	t.Helper()
 	c := prepareCluster(t, size)
+	c.start(t)
+	return c
+}
+
+// startInstalledCluster starts three daemons with the timings of an installed node.
+func startInstalledCluster(t testing.TB) *realCluster {
+	t.Helper()
+	c := prepareInstalledCluster(t, mountSmallDisk)
+	c.start(t)
+	return c
+}
+
+// start creates the cluster on the first node and joins the others.
+func (c *realCluster) start(t testing.TB) {
+	t.Helper()
 	c.bootstrap(t)
-	for i := 1; i < size; i++ {
+	for i := 1; i < len(c.nodes); i++ {
 		c.join(t, i)
 	}
-	if err := c.awaitHealthy(context.Background(), size); err != nil {
-		t.Fatal(err)
-	}
-	return c
+	noError(t, c.awaitHealthy(t.Context(), len(c.nodes)))
 }
 
 // prepareCluster sets up the hosts without starting any daemon. env is added to each daemon's environment.
 func prepareCluster(t testing.TB, size int, env ...string) *realCluster {
 	t.Helper()
 	requireNetwork(t)
-	c := &realCluster{binary: buildDaemon(t)}
-	var names []string
-	for i := range size {
-		names = append(names, fmt.Sprintf("n%d", i+1))
-	}
-	network := NewNetwork(t, names...)
-	logs := t.TempDir()
-	if kept := os.Getenv("CHAOS_LOGS"); kept != "" {
-		logs = kept
-	}
-	for _, name := range names {
-		dir := filepath.Join(t.TempDir(), name)
-		small, err := NewSmallDisk(dir, 256<<20)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := small.Remove(); err != nil {
-				t.Error(err)
-			}
-		})
-		h := network.Host(name)
-		n := &Node{Name: name, Network: network, Host: h, Disk: &Disk{}, Small: small, TokenDir: filepath.Join(dir, "token"), DataDir: dir}
-		n.Process = NewProcess(t, Spec{
-			Name: name, Path: c.binary, Args: c.args(dir, n, ""), Env: env, Host: h, Disk: n.Disk, Logs: logs, Restarts: 50,
-		})
-		c.nodes, c.dirs = append(c.nodes, n), append(c.dirs, dir)
-	}
+	c := &realCluster{binary: buildDaemon(t), timeout: 5 * time.Second}
+	c.addNodes(t, newNodes(t, "n", size, mountSmallDisk), env)
 	return c
 }
 
-func buildDaemon(t testing.TB) string {
+// prepareInstalledCluster is like prepareCluster, for three daemons with the timings of an installed node.
+func prepareInstalledCluster(t testing.TB, mount func(testing.TB, *Node)) *realCluster {
 	t.Helper()
-	path, err := programs.Build(t.TempDir(), programs.Daemon)
-	if err != nil {
-		t.Fatal(err)
+	requireNetwork(t)
+	c := &realCluster{binary: buildDaemon(t, programs.InstalledTiming), timeout: clientTimeout}
+	c.addNodes(t, newNodes(t, "n", 3, mount), nil)
+	return c
+}
+
+func (c *realCluster) addNodes(t testing.TB, nodes []*Node, env []string) {
+	t.Helper()
+	logs := logDir(t)
+	for _, n := range nodes {
+		n.TokenDir = filepath.Join(n.DataDir, "token")
+		n.Process = NewProcess(t, Spec{
+			Name: n.Name, Path: c.binary, Args: c.args(n.DataDir, n, ""), Env: env,
+			Host: n.Host, Disk: n.Disk, Logs: logs, Restarts: 50,
+		})
+
+		c.nodes = append(c.nodes, n)
+		c.dirs = append(c.dirs, n.DataDir)
 	}
+}
+
+// newNodes returns nodes on a new network, with their disks mounted but without a process.
+func newNodes(t testing.TB, prefix string, size int, mount func(testing.TB, *Node)) []*Node {
+	t.Helper()
+	var names []string
+	for i := range size {
+		names = append(names, fmt.Sprint(prefix, i+1))
+	}
+	network := NewNetwork(t, names...)
+
+	var nodes []*Node
+	for _, h := range network.Hosts() {
+		n := &Node{Name: h.Name, Network: network, Host: h, Disk: &Disk{}, DataDir: filepath.Join(t.TempDir(), h.Name)}
+		mount(t, n)
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
+func mountSmallDisk(t testing.TB, n *Node) {
+	t.Helper()
+	small, err := NewSmallDisk(n.DataDir, 256<<20)
+	noError(t, err)
+
+	n.Small = small
+	t.Cleanup(func() { noError(t, small.Remove()) })
+}
+
+// logDir returns the directory for the logs of processes. They outlast the test only if CHAOS_LOGS names it.
+func logDir(t testing.TB) string { return cmp.Or(os.Getenv("CHAOS_LOGS"), t.TempDir()) }
+
+func buildDaemon(t testing.TB, flags ...string) string {
+	t.Helper()
+	path, err := programs.Build(t.TempDir(), programs.Daemon, flags...)
+	noError(t, err)
 	return path
 }
 
@@ -111,7 +155,7 @@ func (c *realCluster) bootstrap(t testing.TB, more ...string) {
 		t.Fatal(err)
 	}
 	one := &daemonCluster{dir: c.dirs[0]}
-	c.REST = &REST{Caller: NewCaller(one.roots(t), 5*time.Second), Admin: one.read(t, "owner.token")}
+	c.REST = &REST{Caller: NewCaller(one.roots(t), c.timeout), Admin: one.read(t, "owner.token")}
 	t.Cleanup(c.Caller.Close)
 }
 

@@ -30,6 +30,10 @@ type Options struct {
 	// use at a time, each with a client that revokes and restores it (default 4). Keys is the number of keys, each with
 	// a client that rotates it (default 2).
 	Users, Rights, Keys int
+	// ProbeRevocations makes a client try each revoked grant on every node as soon as the revocation has returned.
+	ProbeRevocations bool
+	// Steps are operator actions, such as those of an upgrade. They run between faults, spread evenly over Duration.
+	Steps []func()
 	// Artifacts is where the history is saved if a check fails. If it is empty, the history is not saved.
 	Artifacts string
 	// Log, if not nil, logs each fault. It is called from a single goroutine.
@@ -138,13 +142,26 @@ func injectAll(ctx context.Context, c Cluster, o Options, h *History) ([]Injecte
 	var injected []Injected
 	var deck []Fault
 	leader := c.Nodes()[0]
+	steps := o.Steps
+	stepInterval := o.Duration / time.Duration(len(steps)+1)
+	nextStep := h.Now() + stepInterval
+
 	for end := h.Now() + o.Duration; len(o.Faults) > 0; {
 		if err := sleep(ctx, o.Quiet/5+time.Duration(rng.Float64()*float64(o.Quiet)*4/5)); err != nil {
 			return injected, err
 		}
-		if h.Now() >= end && len(injected) >= o.LeastFaults {
+
+		complete := len(injected) >= o.LeastFaults && len(steps) == 0
+		if complete && h.Now() >= end {
 			break
 		}
+
+		if len(steps) > 0 && h.Now() >= nextStep {
+			steps[0]()
+			steps = steps[1:]
+			nextStep += stepInterval
+		}
+
 		if len(deck) == 0 {
 			deck = slices.Clone(o.Faults)
 			rng.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })

@@ -29,7 +29,8 @@ const standbyRoundTrip = 50 * time.Millisecond
 // cpu-cost-% compares only the primary's CPU time per write.
 func BenchmarkStandby(b *testing.B) {
 	const clients, lasts = 24, 4 * time.Second
-	c, ctx := startCluster(b, 3), b.Context()
+	c := startInstalledCluster(b)
+	ctx := b.Context()
 	standby, config := joinStandby(b, c)
 	grant := createGrants(b, c, 1)[0]
 	keys := make([]string, clients)
@@ -97,20 +98,6 @@ func BenchmarkStandby(b *testing.B) {
 		}
 	}
 	b.ReportMetric(time.Since(began).Seconds(), "promotion-s")
-}
-
-func noError(b *testing.B, err error) {
-	b.Helper()
-	if err != nil {
-		b.Fatal(err)
-	}
-}
-
-func mustRun(b *testing.B, program string, args ...string) {
-	b.Helper()
-	if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
-		b.Fatalf("%s %v: %v\n%s", program, args, err, out)
-	}
 }
 
 func clusterCPU(b *testing.B, c *realCluster) (total int64) {

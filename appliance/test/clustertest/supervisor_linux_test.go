@@ -105,6 +105,13 @@ func (p *Process) SetArgs(args ...string) {
 	p.spec.Args = args
 }
 
+// SetEnv sets the additional environment variables for subsequent starts.
+func (p *Process) SetEnv(env ...string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.spec.Env = env
+}
+
 // SetPath sets the executable for subsequent starts.
 func (p *Process) SetPath(path string) {
 	p.mu.Lock()

@@ -33,7 +33,6 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "behind:", runLeakCheckChild(os.Args[2]))
 		os.Exit(1)
 	}
-	testenv.SelectFlag("chaos", TestChaosOnARealCluster)
 	code, err := withQuickPairs(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -214,7 +214,14 @@ func (c *client) revokeAndGrant(ctx context.Context, s *slot) {
 				return
 			}
 			// Retry until the revocation is confirmed.
-			if c.change(ctx, Revoke, s.right, Refused, Unknown) != OK || !c.pause(ctx, 20*time.Millisecond, 200*time.Millisecond) {
+			if c.change(ctx, Revoke, s.right, Refused, Unknown) != OK {
+				break
+			}
+			if c.options.ProbeRevocations {
+				c.useOnAllNodes(ctx, s.right)
+			}
+
+			if !c.pause(ctx, 20*time.Millisecond, 200*time.Millisecond) {
 				break
 			}
 			if c.change(ctx, Grant, s.right, Refused) != OK {
@@ -234,6 +241,24 @@ func (c *client) revokeAndGrant(ctx context.Context, s *slot) {
 			}
 		}
 	}
+}
+
+// useOnAllNodes records one use of a grant on each node. The regular users may miss a stale lease, because on a
+// partitioned node they mostly wait for denials, which need a quorum.
+func (c *client) useOnAllNodes(ctx context.Context, right string) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+
+	var uses sync.WaitGroup
+	for _, n := range c.cluster.Nodes() {
+		uses.Go(func() {
+			c.history.Do(c.id, n.Name, Encrypt, right, func() Result {
+				_, result := c.cluster.Encrypt(ctx, n, right)
+				return result
+			})
+		})
+	}
+	uses.Wait()
 }
 
 // These constants limit retries of a change. The checker can explore all orderings of only a few unknown outcomes.
