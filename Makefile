@@ -171,8 +171,10 @@ verify-openapi: deps build ## Lint the OpenAPI documents, and call a node throug
 SEED    ?= 0
 MINUTES ?= 10
 
-test-chaos: deps netdeps ## Inject faults into a cluster for MINUTES (10) and check its invariants; needs root
-	$(TEST) -count=1 -timeout 0 -v ./appliance/test/clustertest -args -chaos -seed $(SEED) -minutes $(MINUTES)
+test-chaos: deps netdeps ## Inject faults into a cluster and check its invariants, for MINUTES (10) per SCENARIO: crashes, outages, upgrade, freeze; needs root and loop devices
+	@tools/package/deps.sh mkfs.ext4:e2fsprogs mount
+	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags availability ./appliance/test/clustertest \
+		-args -chaos -scenario '$(SCENARIO)' -seed $(SEED) -minutes $(MINUTES)
 
 # The default of MINUTES is for test-chaos: test-lifecycle explores only if the caller sets it.
 EXPLORE = $(if $(filter file,$(origin MINUTES)),0,$(MINUTES))
@@ -376,8 +378,12 @@ bench-pkcs11: deps build ## Compare the signing rate of the PKCS#11 module with 
 bench-scale: bin/bench ## Measure large states, beside the Vault binary VAULT if set; SCALE selects rows, as in keys=50000,misses
 	bin/bench --dir .cache --only scale --scale '$(SCALE)' --vault '$(VAULT)' --slice 1s $(BENCHFLAGS)
 
-bench-cluster: deps netdeps ## Measure failover time, revocation latency, and follower and standby overhead; needs root
-	tools/dev/benchmarks.sh cluster
+bench-cluster: deps netdeps ## Measure failover, revocation, standby overhead, and availability beside Vault; FAULTS selects rows, as in power-loss; needs root, loop devices and micromamba
+	@tools/package/deps.sh mkfs.ext4:e2fsprogs mount openssl /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx}
+	@tools/dev/unpack.sh '$(SERVERS)' haproxy
+	micromamba create --quiet --yes --prefix '$(CURDIR)/.cache/vault' --override-channels --channel conda-forge vault=2.0.1
+	$(if $(FAULTS),,tools/dev/benchmarks.sh cluster)
+	export PATH="$(CURDIR)/.cache/vault/bin:$$PATH"; $(INMEMORY) $(WITHSERVERS) tools/dev/benchmarks.sh availability '$(FAULTS)'
 
 ROWS ?= 100000
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the Go benchmarks that start real daemons: tools/dev/benchmarks.sh node|cluster|hsm
+# Runs the Go benchmarks that start real daemons: tools/dev/benchmarks.sh node|cluster|hsm|availability [FAULTS]
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -23,9 +23,13 @@ node)
 	;;
 cluster)
 	bench clustertest 'Revoke|FollowerCost' 1 10m
-	bench clustertest Failover 20 10m
+	bench clustertest Failover 10 10m
 	bench clustertest FrozenNode 5 10m
 	bench clustertest Standby 4 10m
+	;;
+availability)
+	tools/dev/gotest.sh -v -tags availability -run '^$' -bench "Availability/(${2:-.})" -benchtime 1x -timeout 30m \
+		./appliance/test/clustertest
 	;;
 hsm)
 	tools/dev/gotest.sh -count=1 -v -run '^TestCallCounts$' ./hsm/hsmtest
@@ -34,7 +38,7 @@ hsm)
 	bench_mldsa
 	;;
 *)
-	echo "usage: tools/dev/benchmarks.sh node|cluster|hsm" >&2
+	echo "usage: tools/dev/benchmarks.sh node|cluster|hsm|availability [FAULTS]" >&2
 	exit 2
 	;;
 esac
