@@ -40,19 +40,13 @@ type availabilityRow struct {
 	onFollower bool
 	// failover repeats the fault five times, and holds it until writes have resumed.
 	failover bool
+	// intercepts marks the rows that need a Disk. They come last, because the nodes keep it.
+	intercepts bool
 }
 
 func availabilityRows() []availabilityRow {
 	rows := []availabilityRow{
 		{name: "no-fault", lasts: 5 * time.Second, fault: func(targets) injection { return onEach(nil, nil, nil) }},
-		{
-			name: "syncs-300ms", lasts: outageTime, verify: delayedSyncs,
-			fault: func(t targets) injection { return slowSyncs(t.all, slowSync) },
-		},
-		{
-			name: "syncs-600ms", lasts: outageTime, verify: delayedSyncs,
-			fault: func(t targets) injection { return slowSyncs(t.all, 2*slowSync) },
-		},
 		{
 			name: "disks-paused", lasts: 3 * time.Second,
 			fault: func(t targets) injection { return freeze(bothDisks, t.all...) },
@@ -87,10 +81,20 @@ func availabilityRows() []availabilityRow {
 		}
 	}
 
-	return append(rows, availabilityRow{
-		name: "power-loss", lasts: 10 * time.Second, verify: poweredOff, failover: true,
-		fault: func(t targets) injection { return cutPower(t.leader) },
-	})
+	return append(rows, []availabilityRow{
+		{
+			name: "power-loss", lasts: 10 * time.Second, verify: poweredOff, failover: true,
+			fault: func(t targets) injection { return cutPower(t.leader) },
+		},
+		{
+			name: "syncs-300ms", lasts: outageTime, verify: delayedSyncs, intercepts: true,
+			fault: func(t targets) injection { return slowSyncs(t.all, slowSync) },
+		},
+		{
+			name: "syncs-600ms", lasts: outageTime, verify: delayedSyncs, intercepts: true,
+			fault: func(t targets) injection { return slowSyncs(t.all, 2*slowSync) },
+		},
+	}...)
 }
 
 func delayedSyncs(n *Node) error {
@@ -166,6 +170,10 @@ type trial struct {
 func runTrials(b *testing.B, row availabilityRow, sites []*site) []*trial {
 	var trials []*trial
 	for _, s := range sites {
+		if row.intercepts {
+			s.interceptSyncs(b)
+		}
+
 		leader, err := s.cluster.Leader(b.Context())
 		noError(b, err)
 

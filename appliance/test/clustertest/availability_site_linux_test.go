@@ -50,7 +50,7 @@ func apiURL(n *Node) string     { return "https://" + apiAddress(n) }
 
 func startApplianceSite(b *testing.B) *site {
 	ctx := b.Context()
-	c := prepareInstalledCluster(b, mountVolumes)
+	c := prepareInstalledCluster(b, mountPlainVolumes)
 	c.adapters = true
 	c.start(b)
 
@@ -76,6 +76,31 @@ func startApplianceSite(b *testing.B) *site {
 		return append(s.httpClients(b, first), c.goClient(b, first, ciphertext), c.pythonClient(b, first, ciphertext))
 	}
 	return s
+}
+
+// mountPlainVolumes leaves a node's syncs alone. A Disk makes each one wait for this process, so a burst of work in the
+// clients would slow the disks of healthy nodes.
+func mountPlainVolumes(tb testing.TB, n *Node) {
+	mountVolumes(tb, n)
+	n.Disk = nil
+}
+
+// interceptSyncs restarts each node with a Disk, unless it has one.
+func (s *site) interceptSyncs(b *testing.B) {
+	ctx, cancel := context.WithTimeout(b.Context(), 3*settleTimeout)
+	defer cancel()
+
+	for _, n := range s.cluster.Nodes() {
+		if n.Disk != nil {
+			continue
+		}
+		n.Disk = &Disk{}
+		n.Process.SetDisk(n.Disk)
+
+		noError(b, n.Process.Stop(ctx))
+		noError(b, n.Process.Launch())
+		noError(b, s.cluster.Settle(ctx))
+	}
 }
 
 // createAppRole returns the body of a login request.

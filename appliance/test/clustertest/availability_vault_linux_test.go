@@ -24,7 +24,7 @@ type vaultCluster struct {
 // startVaultSite starts Vault on the same kind of hosts and disks as the appliance. Only the active node passes the
 // load balancer's health check, so all clients use the leader.
 func startVaultSite(b *testing.B) *site {
-	v := &vaultCluster{nodes: newNodes(b, "vault", 3, mountVolumes)}
+	v := &vaultCluster{nodes: newNodes(b, "vault", 3, mountPlainVolumes)}
 	tlsDir := v.createCertificate(b)
 	roots := (&daemonCluster{dir: tlsDir}).roots(b)
 	v.caller = NewCaller(roots, clientTimeout)
@@ -75,7 +75,7 @@ func (v *vaultCluster) launch(b *testing.B, n *Node, tlsDir string) {
 	// All nodes share the audit device's path, so it is relative to the working directory. The empty environment
 	// keeps the user's own Vault settings out.
 	n.Process = NewProcess(b, Spec{
-		Name: n.Name, Path: "env", Host: n.Host, Disk: n.Disk, Logs: logDir(b),
+		Name: n.Name, Path: "env", Host: n.Host, Logs: logDir(b),
 		Args: []string{
 			"--ignore-environment", "--chdir", n.DataDir,
 			"PATH=" + os.Getenv("PATH"), "HOME=" + n.DataDir, "DBUS_SESSION_BUS_ADDRESS=disabled:",

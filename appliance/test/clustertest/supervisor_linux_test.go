@@ -105,6 +105,13 @@ func (p *Process) SetArgs(args ...string) {
 	p.spec.Args = args
 }
 
+// SetDisk sets the Disk for subsequent starts.
+func (p *Process) SetDisk(disk *Disk) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.spec.Disk = disk
+}
+
 // SetEnv sets the additional environment variables for subsequent starts.
 func (p *Process) SetEnv(env ...string) {
 	p.mu.Lock()
