@@ -8,6 +8,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testTiming = "1"
+	shortTiming = "1"
 	os.Exit(softhsmtest.RunWithRSAKeys(m))
 }

@@ -196,8 +196,8 @@ func (n *node) openAuthority() error {
 // standaloneElectionTimeout is the Raft election timeout of a standalone node, which has no other leader to wait for.
 const standaloneElectionTimeout = 50 * time.Millisecond
 
-// testTiming enables cluster.Config.TestTiming if it is not empty. Only the linker flags of tests set it.
-var testTiming string
+// shortTiming enables cluster.Config.ShortTiming if it is not empty. Only the linker flags of tests set it.
+var shortTiming string
 
 func (n *node) openCluster(ctx context.Context) error {
 	if n.identity.LogMade {
@@ -222,7 +222,7 @@ func (n *node) openCluster(ctx context.Context) error {
 	cfg := cluster.Config{
 		Dir: n.cfg.Dir().RaftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key,
 		Covers: maps.Clone(n.storageKeys), Log: n.peerLog().With("part", "cluster"), Program: Version,
-		Outside: string(n.cfg.Dir()), TestTiming: testTiming != "",
+		Outside: string(n.cfg.Dir()), ShortTiming: shortTiming != "",
 		Unfit: n.unfitReason, UnusableKeys: n.unusableKeys, Resuming: n.resumedBy, MemoryFull: memoryFull,
 	}
 	if n.peers.Standalone() {

@@ -20,7 +20,7 @@ import (
 
 // The tests in this file use the installed timings on the simulated clock of testing/synctest.
 
-func installedTiming(c *Config) { c.TestTiming = false }
+func installedTiming(c *Config) { c.ShortTiming = false }
 
 // faults are the faults of one node.
 type faults struct {

@@ -42,8 +42,8 @@ type Config struct {
 	// ElectionTimeout is the time without a leader before an election starts; the default is 1.5 s. Use lower values
 	// only for tests and standalone nodes.
 	ElectionTimeout time.Duration
-	// TestTiming shortens the lease and the elections, which speeds up tests. It must be the same on all nodes.
-	TestTiming bool
+	// ShortTiming shortens the lease and the elections, which speeds up tests. It must be the same on all nodes.
+	ShortTiming bool
 
 	// Network connects the node to its peers. If it is nil, the node is a permanent single-node cluster.
 	Network Network

@@ -32,8 +32,8 @@ func testConfig(t testing.TB, dir string) Config {
 	t.Helper()
 	return Config{
 		Dir: dir, NodeID: "node-1", ClusterID: "cls_0123456789abcdef", StorageKey: sensitive.New(bytes.Repeat([]byte{7}, 32)),
-		TestTiming: true, // simulated time costs CPU time too
-		Clock: testClock, Log: slog.New(slog.NewTextHandler(testWriter{t}, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		ShortTiming: true, // simulated time costs CPU time too
+		Clock:       testClock, Log: slog.New(slog.NewTextHandler(testWriter{t}, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 }
 

@@ -55,7 +55,7 @@ type timing struct {
 
 func (c Config) timing() timing {
 	t := timing{lease: fence.Lease, election: electionTimeout, stall: stallTimeout}
-	if c.TestTiming {
+	if c.ShortTiming {
 		t = timing{lease: fence.ShortLease, election: testElectionTimeout, stall: time.Second}
 	}
 

@@ -13,7 +13,7 @@ import (
 
 // buildDaemon builds cryptoserved with package seam enabled, and with an adjustable clock.
 func buildDaemon(dir string) (string, error) {
-	return programs.Build(dir, programs.Daemon, "-tags", "testseam", "-ldflags", "-checklinkname=0 "+programs.TestTiming)
+	return programs.Build(dir, programs.Daemon, "-tags", "testseam", "-ldflags", "-checklinkname=0 "+programs.ShortTiming)
 }
 
 func TestOnlyTheTestDaemonHasTheSeam(t *testing.T) {

@@ -20,20 +20,20 @@ const (
 	KMS    = "cryptoserve/tools/cryptoserve-kms"
 )
 
-// TestTiming is the linker flag that shortens the daemon's lease and elections; see cluster.Config.TestTiming.
-const TestTiming = "-X=cryptoserve/appliance.testTiming=1"
+// ShortTiming is the linker flag that shortens the daemon's lease and elections; see cluster.Config.ShortTiming.
+const ShortTiming = "-X=cryptoserve/appliance.shortTiming=1"
 
-// InstalledTiming is a flag for Build that leaves TestTiming out.
+// InstalledTiming is a flag for Build that leaves ShortTiming out.
 const InstalledTiming = "-ldflags="
 
 // built maps a package and its build flags to the binary that this process has built.
 var built sync.Map
 
-// Build builds a program into dir and returns its path. Flags are those of go build. The daemon gets TestTiming, unless
+// Build builds a program into dir and returns its path. Flags are those of go build. The daemon gets ShortTiming, unless
 // they include other linker flags.
 func Build(dir, program string, flags ...string) (string, error) {
 	if program == Daemon {
-		flags = append([]string{"-ldflags=" + TestTiming}, flags...)
+		flags = append([]string{"-ldflags=" + ShortTiming}, flags...)
 	}
 
 	path, key := filepath.Join(dir, filepath.Base(program)), fmt.Sprint(program, flags)
