@@ -95,7 +95,7 @@ func (m *host) loginThroughLoadBalancer() {
 		m.block(tlsPage, "cryptoserved certificate install"))
 
 	config := m.block(loadBalancers, "send-proxy-v2", "node-1.example.com", m.address)
-	config = regexp.MustCompile(`(?m)^ *server node-[23] .*\n`).ReplaceAllString(config, "")
+	config = regexp.MustCompile(`(?m)^ *server \w+-[23] .*\n`).ReplaceAllString(config, "")
 	m.write("root", "/etc/haproxy/haproxy.cfg", config)
 	// HAProxy's first health check must already see the certificate, or it marks the node as down for several seconds.
 	m.await("curl -fsS --max-time 10 --cacert /root/corp/company-ca.pem --resolve keys.example.com:8443:" + m.address +
