@@ -266,6 +266,7 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 
 	watch := &nodeWatch{client: c, node: node, last: last, abandonSent: op.repeatable || op.blocksCalls}
 	watch.patient = !op.repeatable || strings.HasPrefix(op.path, "/health/") // a health route describes this node
+	watch.brief = !watch.patient && !op.longRunning && !op.generatesKey
 
 	err = on.send(watch.start(ctx, cancel), op, token, body, out, &watch.sent)
 	if watch.stop(ctx, err) {

@@ -165,6 +165,13 @@ func proxyRejection(_ context.Context, proxy *url.URL, _ *http.Request, response
 		proxy.Host, response.StatusCode)
 }
 
+// WithTimeout returns a copy of c with a different Config.Timeout for ordinary calls. The copy shares c's connections.
+func (c *Client) WithTimeout(timeout time.Duration) *Client {
+	other := *c
+	other.timeout = orDefault(timeout, defaultTimeout)
+	return &other
+}
+
 // WithToken returns a copy of c that uses a different TokenSource. The copy shares c's connections.
 func (c *Client) WithToken(source TokenSource) *Client {
 	other := *c

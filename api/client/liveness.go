@@ -12,6 +12,9 @@ import (
 const (
 	// slowAfter is how long an attempt runs before the client probes its node, and the interval between further probes.
 	slowAfter = 200 * time.Millisecond
+	// overdueFactor times slowAfter is how long an attempt runs before new calls prefer another node. Otherwise they would
+	// pile up until the node reports its stall, and all need a new connection at that moment.
+	overdueFactor = 4
 	// livenessTimeout bounds a liveness probe. The probe may need a TCP and a TLS handshake, so a distant node gets
 	// livenessRoundTrips times its measured latency if that is longer.
 	livenessTimeout    = 400 * time.Millisecond
@@ -88,6 +91,8 @@ type nodeWatch struct {
 	last, abandonSent bool
 	// patient attempts are abandoned only on an unresponsive node. One that is not serving may still complete the request.
 	patient bool
+	// brief attempts are expected to return immediately, so they can be overdue.
+	brief bool
 
 	sent    atomic.Bool // the attempt has a connection, so part of the request may have been sent
 	timer   *time.Timer
@@ -108,6 +113,10 @@ func (w *nodeWatch) start(ctx context.Context, cancel func()) context.Context {
 
 func (w *nodeWatch) run(ctx context.Context, cancel func()) {
 	p := w.client.nodes
+	if w.brief {
+		go p.avoidWhileOverdue(ctx, w.node)
+	}
+
 	for !w.stopped.Load() {
 		w.reason = p.reasonToLeave(ctx, w.client, w.node)
 		if w.reason != nil && w.mayAbandon(w.reason) && w.stopped.CompareAndSwap(false, true) {
@@ -120,6 +129,27 @@ func (w *nodeWatch) run(ctx context.Context, cancel func()) {
 			return
 		}
 	}
+}
+
+// avoidWhileOverdue counts a slow attempt against its node, from when it is overdue until it ends and ctx is canceled.
+func (p *nodePool) avoidWhileOverdue(ctx context.Context, node *clusterNode) {
+	count := func(attempts int) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+
+		node.overdue += attempts
+		p.update()
+	}
+
+	select {
+	case <-time.After((overdueFactor - 1) * p.slowAfter):
+	case <-ctx.Done():
+		return
+	}
+
+	count(1)
+	<-ctx.Done()
+	count(-1)
 }
 
 func (w *nodeWatch) mayAbandon(reason error) bool {

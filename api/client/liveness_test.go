@@ -304,3 +304,23 @@ func TestStreamLeavesUnresponsiveNode(t *testing.T) {
 		})
 	})
 }
+
+func TestNewCallsAvoidANodeWithOverdueCalls(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *Client, f *fakeCluster) {
+		call := func() error { return encrypt(t.Context(), c) }
+		f.set("a", func(n *fakeNode) { n.work = 3 * time.Second })
+
+		var slow sync.WaitGroup
+		slow.Go(func() { succeedsWithin(t, 4*time.Second, call) })
+		time.Sleep(time.Second)
+		succeedsWithin(t, 10*time.Millisecond, call)
+
+		slow.Wait()
+		synctest.Wait()
+		succeedsWithin(t, 4*time.Second, call)
+
+		if a, b := f.node("a").calls, f.node("b").calls; a != 2 || b != 1 {
+			t.Errorf("got %d calls on a and %d on b, want only the second call on b", a, b)
+		}
+	})
+}

@@ -53,6 +53,7 @@ type clusterNode struct {
 	latency  time.Duration // of the last successful readiness probe; 0 if unknown
 	failures int           // tells a readiness probe whether the node failed while the probe was in flight
 	failedAt time.Time     // when a call last failed
+	overdue  int           // attempts in flight that are overdue
 
 	probing   bool // a readiness probe is in flight
 	nextProbe time.Time
@@ -146,14 +147,16 @@ func (p *nodePool) watched() []*clusterNode {
 	return p.all
 }
 
-// betterThan orders nodes that are up by latency, and the others by their last failed call, so that retries rotate
-// through them.
+// betterThan orders nodes that are up by whether they have overdue attempts, and then by latency. It orders the others
+// by their last failed call, so that retries rotate through them.
 func (n *clusterNode) betterThan(o *clusterNode) bool {
 	switch {
 	case n.state != o.state:
 		return n.state < o.state
 	case n.state != nodeUp:
 		return n.failedAt.Before(o.failedAt)
+	case (n.overdue > 0) != (o.overdue > 0):
+		return n.overdue == 0
 	default:
 		return n.latency != 0 && (o.latency == 0 || n.latency < o.latency)
 	}

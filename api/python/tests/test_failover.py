@@ -6,6 +6,7 @@ import multiprocessing
 import pickle
 import socket
 import threading
+import types
 from concurrent.futures import wait
 from typing import Any, Dict, Iterator, List, Optional, Type
 
@@ -118,6 +119,21 @@ def test_stalled_node_is_abandoned(crypto: CryptoServe, monkeypatch: pytest.Monk
 
     both.encrypt(b"hello", "user-pii")
     assert both._protocol.nodes.pick() == B
+
+
+def test_new_calls_avoid_a_node_with_overdue_calls(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = types.SimpleNamespace(monotonic=lambda: 100.0)
+    monkeypatch.setattr(nodes, "time", clock)
+    pool = nodes.Nodes(["a", "b"], lambda *_: 200)
+
+    pool.still_pending("a", sent=99.5)
+    assert pool.pick() == "a"
+
+    pool.still_pending("a", sent=99.0)
+    assert pool.pick() == "b"
+
+    clock.monotonic = lambda: 101.0
+    assert pool.pick() == "a"
 
 
 def test_return_needs_readiness(monkeypatch: pytest.MonkeyPatch) -> None:

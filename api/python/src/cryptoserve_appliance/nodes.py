@@ -15,6 +15,7 @@ A = TypeVar("A")
 READY = "/health/ready"
 LIVE = "live"  # the kind of a liveness probe, which requests READY with a short timeout
 SLOW = 0.2  # seconds after which a pending call starts a liveness probe
+OVERDUE = 0.8  # seconds after which a pending call makes new calls prefer another node
 LIVE_TIMEOUT = 0.4  # minimum, in seconds; a distant node gets twice the duration of its last readiness probe
 READY_TIMEOUT = 2.0
 PROBE_INTERVAL = 1.0  # minimum seconds between readiness probes of a node that is down
@@ -65,6 +66,7 @@ class Nodes:
         self.probed = len(addresses) < 2
         self._down: Dict[str, Tuple[bool, float]] = {}  # whether the node is unresponsive, and when it last failed
         self._next_probe: Dict[str, float] = {}
+        self._avoided_until: Dict[str, float] = {}
         self._latency: Dict[str, float] = {}
         self._probes: Dict[Tuple[int, str, str], Future[bool]] = {}  # by process ID, node and kind
 
@@ -119,17 +121,33 @@ class Nodes:
         """Returns the first node that is up, and starts the readiness probes that are due.
 
         If all nodes are down, it prefers those that fail fast to unresponsive ones, and then the oldest failure.
-        It returns ``avoid`` only if no other node is up.
+        It returns ``avoid`` only if no other node is up, and prefers a configured node without overdue calls.
         """
         down = self._down.copy()
-        if not (down or avoid) or len(self.addresses) + len(self.learned) < 2:
-            return self.addresses[0]
         now = time.monotonic()
+        overdue = {node for node, until in self._avoided_until.copy().items() if now < until}
+        if not (down or avoid or overdue) or len(self.addresses) + len(self.learned) < 2:
+            return self.addresses[0]
+
         for node in down:
             if node in self.addresses and now >= self._next_probe.get(node, 0.0):
                 self._next_probe[node] = now + PROBE_INTERVAL
                 self._probe(node, READY, self._check_ready)
-        return min(self.usable(), key=lambda node: (down.get(node, (False, float("-inf"))), node == avoid))
+
+        def rank(node: str) -> Tuple[Tuple[bool, float], bool, bool, bool]:
+            return down.get(node, (False, float("-inf"))), node == avoid, node not in self.addresses, node in overdue
+
+        return min(self.usable(), key=rank)
+
+    def still_pending(self, node: str, sent: float) -> None:
+        """Notes that a call, which was sent at the given monotonic time, has no response yet.
+
+        New calls avoid a node with overdue calls. Otherwise they would pile up until the node reports its stall, and
+        all need a new connection at that moment.
+        """
+        now = time.monotonic()
+        if now - sent >= OVERDUE:
+            self._avoided_until[node] = now + OVERDUE
 
     def failed(self, node: str, unresponsive: bool = False) -> bool:
         """Marks a node as down until a readiness probe succeeds. Returns whether another node is up."""

@@ -216,7 +216,9 @@ class Blocking(_Runner):
     def _watch(self, todo: Exchange) -> Answer:
         """Sends a request in another thread, because a blocking socket call cannot be canceled."""
         sending: futures.Future[Any] = nodes.background(lambda: self._send(todo))
+        sent = time.monotonic()
         while not futures.wait([sending], nodes.SLOW).done:
+            self.nodes.still_pending(todo.node, sent)
             probe = self.nodes.probe_liveness(todo.node)
             futures.wait([sending, probe], return_when=futures.FIRST_COMPLETED)
             if not sending.done() and not probe.result() and self.nodes.has_alternative(todo.node):
@@ -315,8 +317,10 @@ class Awaiting(_Runner):
 
     async def _watch(self, todo: Exchange) -> Answer:
         sending: asyncio.Future[Any] = asyncio.ensure_future(self._send(todo))
+        sent = time.monotonic()
         try:
             while not (await asyncio.wait([sending], timeout=nodes.SLOW))[0]:
+                self.nodes.still_pending(todo.node, sent)
                 probe = self.nodes.probe_liveness(todo.node)
                 await _first(sending, asyncio.wrap_future(probe))
                 if not sending.done() and not probe.result() and self.nodes.has_alternative(todo.node):
