@@ -203,8 +203,11 @@ func (h *helper) handle(d *decoder, warning *atomic.Pointer[string]) ([]byte, er
 		return nil, errMalformed
 	}
 	timeout := h.settings.Timeout
-	if op == opGenerate {
+	switch op {
+	case opGenerate:
 		timeout += h.settings.KeygenTimeout
+	case opDestroy:
+		timeout += revocationWait
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

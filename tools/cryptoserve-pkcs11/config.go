@@ -180,6 +180,9 @@ func (s *settings) readRoots(ctx context.Context) error {
 	return nil
 }
 
+// revocationWait is the additional time for a deletion, which waits until an unreachable node's lease has expired.
+const revocationWait = 20 * time.Second
+
 // attemptTimeout leaves time to try other connections and nodes.
 func (s *settings) attemptTimeout() time.Duration { return s.Timeout / 3 }
 

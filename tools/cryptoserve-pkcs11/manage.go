@@ -136,8 +136,12 @@ func (r *request) destroy(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	// The client does not retry a deletion whose outcome is unknown, so find a working connection first.
-	if err := r.probe(ctx); err != nil {
+	probing, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	if err := r.probe(probing); err != nil {
 		return nil, statusCodes{}.of(err)
 	}
-	return nil, changeCodes.of(r.api.DeleteSigningObject(ctx, objectID))
+
+	api := r.api.WithTimeout(r.attemptTimeout() + revocationWait)
+	return nil, changeCodes.of(api.DeleteSigningObject(ctx, objectID))
 }

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/miekg/pkcs11"
 
@@ -329,6 +330,20 @@ func TestLoginReplacesRejectedPIN(t *testing.T) {
 	wantState(pkcs11.CKS_RW_USER_FUNCTIONS)
 	wantCode(t, k.Login(k.session, pkcs11.CKU_USER, "new"), pkcs11.CKR_USER_ALREADY_LOGGED_IN)
 	noError(t, k.signECDSA(key))
+}
+
+func TestDeletionOutlastsAnAttempt(t *testing.T) {
+	s := newSite(t, releaseLibrary, "timeout: 6s")
+	k := s.login()
+	_, key := k.ecKey()
+
+	s.intercept(func(r *http.Request) int {
+		if r.Method == http.MethodDelete {
+			time.Sleep(2500 * time.Millisecond) // as while a revocation waits for an unreachable node
+		}
+		return 0
+	})
+	noError(t, k.DestroyObject(k.session, key))
 }
 
 func TestDroppedConnections(t *testing.T) {

@@ -14,6 +14,7 @@ enum {
 	MAX_DEATHS = 8,
 	MAX_RESPONSE = 256 << 20,
 	CONFIGURE_TIMEOUT = 15000, // milliseconds
+	REVOCATION_WAIT = 20000,   // the helper's revocationWait
 	GRACE = 2000,              // lets the helper report its own timeout, which names the cause
 	PING_TIMEOUT = GRACE / 2,
 	OP_PING = 0, // the helper rejects it, which shows that it is running
@@ -230,6 +231,8 @@ void call_begin(struct call *call, enum operation operation, CK_SLOT_ID slot, st
 static int64_t timeout(enum operation operation) {
 	if (operation == OP_CONFIGURE)
 		return CONFIGURE_TIMEOUT;
+	if (operation == OP_DESTROY)
+		return (int64_t)library.config.timeout + REVOCATION_WAIT + GRACE;
 	return (int64_t)(library.config.timeout + (operation == OP_GENERATE ? library.config.keygen_timeout : 0)) + GRACE;
 }
 
