@@ -17,6 +17,10 @@ import (
 // reportTimeout limits each further request of a diagnosis, so that a slow report or peer cannot hold up the result.
 const reportTimeout = 10 * time.Second
 
+// uncommittedTimeout replaces reportTimeout on a node that cannot commit. Such a node holds the request while it waits for
+// a quorum, and its state would be out of date by the time it is printed.
+const uncommittedTimeout = 2 * time.Second
+
 // diagnosis is the output of 'status' and 'doctor'.
 type diagnosis struct {
 	*wire.State // of the selected node; nil if it did not answer
@@ -107,10 +111,19 @@ func (a *app) printPeerReport(ctx context.Context, d *diagnosis, peers connectio
 // addReport fetches the health report from a node with the given state. A failure leaves the report out, because the
 // exit code of 'status' depends only on the state.
 func (a *app) addReport(ctx context.Context, d *diagnosis, user connection, state *wire.State) {
-	standby := slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool { return r.Code == "standby" })
-	if !d.loggedIn || !serves(state) || standby { // such a node cannot authenticate the caller
+	reports := func(code string) bool {
+		return slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool { return r.Code == code })
+	}
+	if !d.loggedIn || !serves(state) || reports("standby") { // such a node cannot authenticate the caller
 		return
 	}
+
+	if reports("ledger-unavailable") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, uncommittedTimeout)
+		defer cancel()
+	}
+
 	overview, err := callBriefly(ctx, a, user, (*client.Client).Overview)
 	d.loggedIn = exitCode(err) != exitDenied
 	d.Health = overview.Health

@@ -43,7 +43,7 @@ func NoLease(diskProblem string) string {
 
 // addUncommitted describes a node that still holds a lease, but cannot commit.
 func (r *Report) addUncommitted(diskProblem string) {
-	detail := "Writes cannot be committed. Encryption and decryption are still available."
+	detail := "Writes cannot be committed. In a cluster, encryption and decryption stop 15 seconds after the last commit."
 	next := "Check that the other nodes are running and reachable, and the free space, health and latency of the " +
 		"data disks. See the node's log for the cause."
 
