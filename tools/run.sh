@@ -17,7 +17,7 @@ work=$(mktemp -d)
 cleanup() {
 	status=$?
 	trap - EXIT
-	trap '' INT TERM # the node also received the signal; wait for it to exit
+	trap '' INT TERM # wait for the node to exit
 	if [ -n "$pid" ]; then
 		kill -TERM "$pid" 2>/dev/null || true
 		wait "$pid" || status=$?
@@ -73,8 +73,11 @@ must() {
 }
 
 mkfifo "$work/out"
-bin/cryptoserved dev --dir "$dir" --listen "$address" --vault >"$work/out" &
+# In its own process group, the node gets only cleanup's signal. A second one would end it without a clean stop.
+set -m
+bin/cryptoserved dev --dir "$dir" --listen "$address" --vault </dev/null >"$work/out" &
 pid=$!
+set +m
 exec 3<"$work/out"
 
 ready=
