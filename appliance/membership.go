@@ -75,7 +75,7 @@ func (n *node) newPeers() *peers.Service {
 	return peers.New(peers.Config{
 		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID, Dir: n.cfg.Dir(), PKI: n.pki,
 		Cluster: n.openedCluster.Load, Halt: n.haltSuperseded, AddressMap: n.cfg.Cluster.AddressMap, Log: n.log,
-		Substitute: n.resolver().Substitute,
+		Substitute: n.resolver().Substitute, AuditStalled: func() time.Duration { return n.audit.Stalled() },
 	})
 }
 

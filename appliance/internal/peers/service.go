@@ -34,7 +34,9 @@ type Config struct {
 	// Halt is called once, when the member with ID from has shown that another member was promoted. It must take this
 	// node out of its cluster.
 	Halt func(from string, promoted Member)
-	Log  *slog.Logger
+	// AuditStalled, if not nil, is audit.Log.Stalled.
+	AuditStalled func() time.Duration
+	Log          *slog.Logger
 }
 
 // Service is a node's connection to the other members. Until Listen succeeds, the service is standalone, which means
@@ -68,6 +70,7 @@ func New(c Config) *Service {
 		clusterID: c.ClusterID, nodeID: c.NodeID, dir: c.Dir, pki: c.PKI, cluster: c.Cluster, log: c.Log,
 		handlers: map[string]handler{}, addressMap: c.AddressMap, substitute: c.Substitute, halt: c.Halt,
 	}
+	s.joins.auditStalled = c.AuditStalled
 	s.supersession.record.Store(&datadir.Supersession{})
 	s.supersession.stopped = make(chan struct{})
 	s.members = newMemberList(c.Dir, s.view)
@@ -269,15 +272,21 @@ func (s *Service) SaveMembers() {
 }
 
 // joinGate serves join requests once the engine is open.
-type joinGate struct{ handler atomic.Pointer[http.Handler] }
+type joinGate struct {
+	handler      atomic.Pointer[http.Handler]
+	auditStalled func() time.Duration // may be nil
+}
 
 func (d *joinGate) open(h http.Handler) { d.handler.Store(&h) }
 
-// ServeHTTP forwards the request, or responds with 503 while the node is starting.
+// ServeHTTP forwards the request, or responds with 503 while the node is starting or cannot record it.
 func (d *joinGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if h := d.handler.Load(); h != nil {
+	switch h := d.handler.Load(); {
+	case h == nil:
+		http.Error(w, "this node is starting; try again", http.StatusServiceUnavailable)
+	case d.auditStalled != nil && d.auditStalled() > 0:
+		http.Error(w, "this node's audit disk has stalled; try again", http.StatusServiceUnavailable)
+	default:
 		(*h).ServeHTTP(w, r)
-		return
 	}
-	http.Error(w, "this node is starting; try again", http.StatusServiceUnavailable)
 }
