@@ -51,7 +51,15 @@ func rollbackScenario(t *testing.T, forgetful bool) (g *testCluster, remembers, 
 	}
 	truncateLog(t, remembers) // its restart then loads a snapshot from before the write
 	gone := away.lastPosition().Index
-	g.crash(away)
+	g.kill(away)
+	if forgetful {
+		// The rollback also undoes an election. If the next leader reused that term, Raft might see no conflict.
+		if err := away.storage.Stable().SetUint64([]byte("CurrentTerm"), 100); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mustClose(t, away)
+
 	eventually(t, "the others have gone on for a while", func() bool {
 		ticks, _ := forgot.countTicksAfter(t.Context(), gone, "")
 		return ticks == maxCountedTicks
