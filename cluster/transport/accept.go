@@ -76,6 +76,7 @@ func (t *Transport) handleIncoming(raw net.Conn, p *pendingConn) {
 			_ = c.Close()
 		}
 	case protoNode:
+		t.endorsed.renewAfter(c.node, 0) // a peer that has restarted has a new grace key
 		t.serveCalls(c)
 	default: // unreachable: forClient rejects other protocols
 		_ = c.Close()
@@ -141,7 +142,7 @@ func (t *Transport) connect(ctx context.Context, peer Peer, proto string) (*memb
 		return c, nil
 	case t.ctx.Err() != nil:
 		return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, ErrClosed)
-	case rejectedByPeer(err):
+	case rejectedByPeer(err) && t.graceCertificate() == nil: // a restarted peer merely lacks the endorsement
 		t.rejectedBy.Store(peer.ID, struct{}{})
 		t.warnings.warn(msgRejectedByPeer, slog.String("by", peer.String()))
 		return nil, fmt.Errorf("node %s: %w: this node is %w by that peer: %w", peer, ErrUnreachable, ErrRefused, err)

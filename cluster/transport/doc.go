@@ -15,6 +15,14 @@
 // also verifies that it reached the expected node. Session resumption is disabled, so every connection is verified in
 // full, and Recheck verifies open connections again.
 //
+// # Grace keys
+//
+// The node key is in the HSM. So that members can reconnect during an outage, each also has a grace key in memory. A
+// peer accepts that key in place of the registered one while it holds an endorsement: the node key's signature over the
+// grace key, a lifetime and the peer's own random challenge. The peer counts the lifetime from when it sent the
+// challenge, so an endorsement cannot be replayed, prepared in advance or renewed without the HSM. All other checks
+// still apply, so a removal ends it.
+//
 // # Connections
 //
 // Raft streams and RPC connections start with an 8-byte welcome from the server: its wall clock in Unix nanoseconds,

@@ -97,7 +97,7 @@ func (s *serverConn) startRequest(f frame) error {
 		return err
 	}
 	began := time.Now()
-	h := s.t.handler.Load()
+	h := s.t.handlerFor(method)
 	if h == nil {
 		s.sendError(f.id, began, &RemoteError{Code: CodeNotReady, Detail: "the node is starting or sealed"})
 		return nil
@@ -126,7 +126,7 @@ func (s *serverConn) startRequest(f frame) error {
 			cancel()
 			<-s.slots
 		}()
-		s.respond(ctx, *h, f.id, began, method, payload)
+		s.respond(ctx, h, f.id, began, method, payload)
 	})
 	if !started {
 		cancel()

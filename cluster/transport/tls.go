@@ -34,11 +34,12 @@ func (t *Transport) newServerTLS() serverTLS {
 	base := func(proto string) *tls.Config {
 		return &tls.Config{
 			MinVersion: tls.VersionTLS13, MaxVersion: tls.VersionTLS13, NextProtos: []string{proto}, SessionTicketsDisabled: true,
-			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.certificate() },
+			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.nodeCertificate() },
 		}
 	}
 	members := func(proto string) *tls.Config {
 		c := base(proto)
+		c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.certificate() }
 		// Require only that a certificate is present; VerifyConnection checks its chain and the peer's membership.
 		c.ClientAuth = tls.RequireAnyClientCert
 		c.VerifyConnection = t.verifyPeer(x509.ExtKeyUsageClientAuth, "")
@@ -83,8 +84,16 @@ func (t *Transport) clientTLS(proto, node string) *tls.Config {
 	}
 }
 
-// certificate returns this node's certificate. Its private key is wrapped so that signing failures are logged.
+// certificate returns the certificate for a handshake with a member.
 func (t *Transport) certificate() (*tls.Certificate, error) {
+	if endorsed := t.graceCertificate(); endorsed != nil {
+		return endorsed, nil
+	}
+	return t.nodeCertificate()
+}
+
+// nodeCertificate returns the certificate of the node key, with a nodeSigner.
+func (t *Transport) nodeCertificate() (*tls.Certificate, error) {
 	c, err := t.cfg.Certificate()
 	if err == nil && (c == nil || len(c.Certificate) == 0) {
 		err = errors.New("the node certificate has not been issued yet")
@@ -100,21 +109,47 @@ func (t *Transport) certificate() (*tls.Certificate, error) {
 		return nil, err
 	}
 	watched := *c
-	watched.PrivateKey = loggingSigner{key, t.warnings}
+	watched.PrivateKey = nodeSigner{key, t}
 	return &watched, nil
 }
 
-// loggingSigner is a crypto.Signer that logs signing failures.
-type loggingSigner struct {
+// nodeSigner signs with the node key, and logs failures. It gives up on an HSM that hangs, so that the next handshake can
+// use the grace key before the node has declared an outage.
+type nodeSigner struct {
 	crypto.Signer
-	warnings *throttledLog
+	transport *Transport
 }
 
+var errSignatureHung = errors.New("the HSM did not sign with the node key in time")
+
 // Sign signs a digest.
-func (k loggingSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
-	s, err := k.Signer.Sign(random, digest, opts)
-	if err != nil {
-		k.warnings.warn(msgOwnCertificateUnusable, slog.Any("error", err))
+func (k nodeSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+	var signature []byte
+	result := make(chan error, 1)
+	go func() {
+		var err error
+		signature, err = k.Signer.Sign(random, digest, opts)
+		result <- err
+	}()
+
+	if err := k.await(result); err != nil {
+		k.transport.warnings.warn(msgOwnCertificateUnusable, slog.Any("error", err))
+		return nil, err
 	}
-	return s, err
+	return signature, nil
+}
+
+func (k nodeSigner) await(result <-chan error) error {
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(handshakeTimeout):
+	}
+
+	k.transport.hungSignatures.Add(1)
+	go func() {
+		<-result
+		k.transport.hungSignatures.Add(-1)
+	}()
+	return errSignatureHung
 }

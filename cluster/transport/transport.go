@@ -36,6 +36,8 @@ type Config struct {
 	// key. The key may be stored in an HSM, which can be unavailable. If this function or signing returns an error, the
 	// handshake fails and the error is logged.
 	Certificate func() (*tls.Certificate, error)
+	// Grace, if not nil, supplies the keys that stand in for Certificate during an HSM outage.
+	Grace Grace
 	// Authority returns the cluster CA certificate. If it returns nil, every peer is rejected.
 	Authority func() *x509.Certificate
 	// Member returns the SHA-256 of a current member's SubjectPublicKeyInfo. ok is false for unknown and removed nodes.
@@ -119,6 +121,10 @@ type Transport struct {
 	rejectedBy sync.Map // IDs of peers that rejected this node's last dial
 	slots      sync.Map // node ID -> semaphore that limits calls from that node
 
+	endorsed       endorsedKeys
+	graceKeys      atomic.Pointer[graceKeys] // nil before the first endorsement, and after a withdrawal
+	hungSignatures atomic.Int32              // see nodeSigner
+
 	linksMu sync.Mutex
 	links   map[string]*peerLink // by node ID
 
@@ -178,6 +184,21 @@ func (t *Transport) Handle(h Handler) {
 		return
 	}
 	t.handler.Store(&h)
+}
+
+// handlerFor returns nil if nothing serves the method yet.
+func (t *Transport) handlerFor(method string) Handler {
+	switch method {
+	case methodEndorse:
+		return t.serveEndorse
+	case methodWithdraw:
+		return t.serveWithdraw
+	}
+
+	if h := t.handler.Load(); h != nil {
+		return *h
+	}
+	return nil
 }
 
 // Drop closes all inbound and outbound connections with a node and cancels its calls. It does not prevent reconnection;
@@ -268,6 +289,8 @@ func (t *Transport) spawn(f func()) bool {
 
 // Close closes the port and all connections, and waits up to five seconds for running goroutines.
 func (t *Transport) Close() error {
+	t.WithdrawEndorsement(t.ctx)
+
 	t.mu.Lock()
 	if t.closed {
 		t.mu.Unlock()

@@ -87,8 +87,8 @@ func (t *Transport) verifyMember(leaf *x509.Certificate, usage x509.ExtKeyUsage)
 		t.reportUnknownNode(nodeID)
 		return "", rejectCertificate(nodeID, "node %s is not a member", nodeID)
 	}
-	if KeyHash(leaf) != key {
-		return "", rejectCertificate(nodeID, "the certificate of node %s does not match its registered key", nodeID)
+	if !t.identifies(KeyHash(leaf), nodeID, key) {
+		return "", rejectCertificate(nodeID, "the certificate of node %s does not match its registered key or a current endorsement", nodeID)
 	}
 	return nodeID, nil
 }
@@ -122,8 +122,8 @@ func (t *Transport) verifyStillMember(c *memberConn) error {
 	switch {
 	case !ok:
 		return rejectCertificate(c.node, "node %s is no longer a member", c.node)
-	case key != c.key:
-		return rejectCertificate(c.node, "the certificate of node %s does not match its registered key", c.node)
+	case !t.identifies(c.key, c.node, key):
+		return rejectCertificate(c.node, "the certificate of node %s does not match its registered key or a current endorsement", c.node)
 	case !validAt(c.leaf, now):
 		t.conns.closeIf(func(other *memberConn) bool { return !validAt(other.leaf, now) })
 		return rejectValidity(c.node, c.leaf, now)

@@ -29,6 +29,7 @@ type Config struct {
 	ClusterID, NodeID string
 	Dir               datadir.Dir
 	PKI               *pki.Manager
+	Grace             Grace
 	// Cluster returns the replicated state, or nil until it is open.
 	Cluster func() *cluster.Node
 	// Halt is called once, when the member with ID from has shown that another member was promoted. It must take this
@@ -45,6 +46,7 @@ type Service struct {
 	clusterID, nodeID string
 	dir               datadir.Dir
 	pki               *pki.Manager
+	grace             Grace
 	cluster           func() *cluster.Node
 	halt              func(from string, promoted Member)
 	log               *slog.Logger
@@ -67,7 +69,7 @@ type Service struct {
 // New returns a standalone Service with an empty member list.
 func New(c Config) *Service {
 	s := &Service{
-		clusterID: c.ClusterID, nodeID: c.NodeID, dir: c.Dir, pki: c.PKI, cluster: c.Cluster, log: c.Log,
+		clusterID: c.ClusterID, nodeID: c.NodeID, dir: c.Dir, pki: c.PKI, grace: c.Grace, cluster: c.Cluster, log: c.Log,
 		handlers: map[string]handler{}, addressMap: c.AddressMap, substitute: c.Substitute, halt: c.Halt,
 	}
 	s.joins.auditStalled = c.AuditStalled
@@ -103,7 +105,7 @@ func (s *Service) Listen(address, advertise string) (err error) {
 	log := s.log.With("part", "network")
 	s.port, err = transport.Listen(transport.Config{
 		ClusterID: s.clusterID, NodeID: s.nodeID, Listen: address, Advertise: advertise, AddressMap: s.addressMap,
-		Certificate: s.pki.OpenPeer(log).Get, Authority: s.pki.CACertificate,
+		Certificate: s.pki.OpenPeer(log).Get, Grace: portGrace{s.grace, s.pki}, Authority: s.pki.CACertificate,
 		Member: s.members.Key, Unknown: s.discover, Join: &s.joins, Substitute: s.substitute, Log: log,
 	})
 	if err != nil {

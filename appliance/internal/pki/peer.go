@@ -2,6 +2,10 @@ package pki
 
 import (
 	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -18,7 +22,7 @@ import (
 type PeerCertificate struct {
 	manager *Manager
 	log     *slog.Logger
-	// Peers pin the node key, so handshakes cannot fall back to an in-memory key. They share a quarter of the sessions.
+	// Handshakes with the node key share a quarter of the HSM's sessions.
 	handshakes handshakeSlots
 
 	renewing sync.Mutex
@@ -37,7 +41,7 @@ func (c *PeerCertificate) Get() (*tls.Certificate, error) {
 	if before != nil && !renewalDue(before.Leaf, at) {
 		return before, nil
 	}
-	cert, err := c.manager.issuePeer(at)
+	cert, err := c.manager.issuePeer(c.manager.hsm.NodeSigner(), at)
 	if err == nil {
 		if c.handshakes == nil {
 			c.handshakes = newHandshakeSlots(c.manager.hsm.Sessions() / 4)
@@ -54,8 +58,8 @@ func (c *PeerCertificate) Get() (*tls.Certificate, error) {
 	return nil, fmt.Errorf("peer certificate: %w", err)
 }
 
-func (m *Manager) issuePeer(now time.Time) (*tls.Certificate, error) {
-	key, ca := m.hsm.NodeSigner(), m.clusterCA.Load()
+func (m *Manager) issuePeer(key crypto.Signer, now time.Time) (*tls.Certificate, error) {
+	ca := m.clusterCA.Load()
 	der, err := transport.NodeCertificate(ca.certificate, ca.signer, m.identity.ClusterID, m.identity.NodeID,
 		key.Public(), now)
 	if err != nil {
@@ -77,6 +81,15 @@ func renewalDue(leaf *x509.Certificate, now time.Time) bool {
 // NewPeerCertificate returns a certificate for temporary outgoing connections. It is issued on first use.
 func (m *Manager) NewPeerCertificate(log *slog.Logger) *PeerCertificate {
 	return &PeerCertificate{manager: m, log: log}
+}
+
+// NewGraceKey returns a new key in memory with a certificate for the cluster port; see transport.Grace.
+func (m *Manager) NewGraceKey() (*tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	return m.issuePeer(key, host.Now())
 }
 
 // OpenPeer returns the certificate of the cluster port. The Manager includes this certificate in its status reports and

@@ -83,6 +83,9 @@ type keyCache[K destroyer] struct {
 	capacity                int
 	hits, misses, evictions atomic.Uint64 // see KeyCacheStats
 
+	idle    time.Duration
+	touched atomic.Pointer[time.Time] // when followOutage last renewed the keys; nil outside an outage
+
 	sweepMu sync.Mutex
 	unswept []string // IDs that the current pass of sweep has yet to check
 }
@@ -94,7 +97,7 @@ func newKeyCache[K destroyer](hsm HSM, now func() time.Time, c Config) (*keyCach
 	if c.CacheIdle == 0 {
 		c.CacheIdle = defaultCacheIdle
 	}
-	k := &keyCache[K]{hsm: hsm, grace: c.Grace, now: now, capacity: c.CachedKeys}
+	k := &keyCache[K]{hsm: hsm, grace: c.Grace, now: now, capacity: c.CachedKeys, idle: c.CacheIdle}
 	var err error
 	k.cache, err = otter.New(&otter.Options[string, any]{
 		MaximumSize:      c.CachedKeys,
@@ -189,6 +192,23 @@ func (c *keyCache[K]) usable() bool {
 	return false
 }
 
+// followOutage evicts all keys after the grace period. Until then, it keeps idle keys from expiring, because they could
+// not be loaded again.
+func (c *keyCache[K]) followOutage() {
+	if _, down := c.hsm.DownSince(); !down || !c.usable() {
+		c.touched.Store(nil)
+		return
+	}
+	if last := c.touched.Load(); last != nil && time.Since(*last) < c.idle/2 {
+		return
+	}
+
+	c.touched.Store(new(time.Now()))
+	for id := range c.cache.Keys() {
+		c.cache.GetIfPresent(id)
+	}
+}
+
 func (c *keyCache[K]) evictAll() { c.cache.InvalidateAll() }
 
 func (c *keyCache[K]) evict(id string) { c.cache.Invalidate(id) }
@@ -221,9 +241,9 @@ func (c *keyCache[K]) sweep(begin bool, ended func(keyOwner) bool) {
 
 // EvictUnusable evicts the keys whose version is no longer usable, and all keys once the HSM's grace period is over.
 func (s *Service) EvictUnusable() {
-	s.deks.usable()
-	s.signingKeys.usable()
-	s.decryptionKeys.usable()
+	s.deks.followOutage()
+	s.signingKeys.followOutage()
+	s.decryptionKeys.followOutage()
 	s.SweepKeyCaches()
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/maypok86/otter/v2"
+
 	"cryptoserve/engine/sensitive"
 )
 
@@ -69,5 +71,31 @@ func TestKeyCacheSweepsInBatches(t *testing.T) {
 	}
 	if left := len(slices.Collect(c.cache.Keys())); left != 0 {
 		t.Errorf("%d unusable keys are still cached", left)
+	}
+}
+
+type lostHSM struct{ HSM }
+
+func (lostHSM) DownSince() (time.Time, bool) { return time.Now(), true }
+
+func TestIdleKeysOutlastAnOutage(t *testing.T) {
+	c := emptyKeyCache(t, 10)
+	c.grace = time.Hour
+	useNumberedKeys(t, c, 1)
+
+	renewed := func() bool {
+		c.cache.(*otter.Cache[string, any]).SetExpiresAfter("0", c.idle/2)
+		before, _ := c.cache.GetEntryQuietly("0")
+		c.followOutage()
+		after, _ := c.cache.GetEntryQuietly("0")
+		return after.ExpiresAtNano > before.ExpiresAtNano
+	}
+	if renewed() {
+		t.Error("an idle key is kept although the HSM is available")
+	}
+
+	c.hsm = lostHSM{}
+	if !renewed() {
+		t.Error("an idle key expires during an outage")
 	}
 }
