@@ -3,6 +3,8 @@ package cluster
 import (
 	"fmt"
 	"time"
+
+	"cryptoserve/cluster/storage"
 )
 
 // Status describes a node's Raft state and health.
@@ -24,7 +26,7 @@ type Status struct {
 	Blocked *Blockage
 	// LogWrite is the duration of the slowest recent write to the Raft log.
 	LogWrite time.Duration
-	// DiskProblem says that this node's data disk is stalled, or so slow that leadership is unstable. It is empty otherwise.
+	// DiskProblem says that this node's data disk is full, stalled, or so slow that leadership is unstable. It is empty otherwise.
 	DiskProblem string
 	Digests     DigestStatus
 }
@@ -50,12 +52,20 @@ func (n *Node) Status() Status {
 	return s
 }
 
+// DiskFull is the Status.DiskProblem of a node that has no space for its Raft log.
+const DiskFull = "the data disk is full"
+
+// DiskHeadroom returns the free space that a node with the given Config.Dir needs for its Raft log and snapshots.
+func DiskHeadroom(dir string) int64 { return storage.Headroom(dir) }
+
 // DiskProblem returns Status.DiskProblem. It is cheaper than Status.
 func (n *Node) DiskProblem() string {
 	latency := n.storage.Latency()
 	sustained := min(latency.Sustained, latency.Slowest) // a node without a leader stops writing, and Slowest expires
 
 	switch {
+	case n.storage.Full():
+		return DiskFull
 	case n.diskStalled():
 		return fmt.Sprintf("the data disk has not completed a write for %v", latency.Pending.Round(time.Second))
 	case sustained >= electionTimeout/2:

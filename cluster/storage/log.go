@@ -23,6 +23,7 @@ type logStore struct {
 	// markErr is the last error from updating the high-water mark, or nil. It is not returned to Raft, because the log
 	// entries themselves are durable.
 	markErr atomic.Pointer[error]
+	full    atomic.Bool // see Store.Full
 	// lastIndex is the index of the last entry, or 0 if unknown.
 	lastIndex atomic.Uint64
 	writes    *writeTimer
@@ -153,7 +154,10 @@ func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 		}
 		authenticated[i] = &c
 	}
-	if err := s.store.StoreLogs(authenticated); err != nil {
+
+	err = s.store.StoreLogs(authenticated)
+	s.full.Store(lacksSpace(err))
+	if err != nil {
 		return fmt.Errorf("store log entries: %w", err) // omit the index so that repeated errors are deduplicated
 	}
 	end := logs[len(logs)-1].Index
