@@ -13650,15 +13650,16 @@ components:
     PolicyReplayRequest:
       type: object
       additionalProperties: false
-      required: [expression, from]
+      required: [expression]
       properties:
         name: { type: string, maxLength: 64, description: The name of the saved policy that the draft would replace. }
         expression: { type: string, maxLength: 4096, description: The draft's CEL expression. }
         contexts: { type: array, items: { type: string, maxLength: 128 }, description: The contexts that the draft applies to. The default is all contexts. }
         operations: { type: array, items: { type: string, maxLength: 64 }, description: The operations that the draft policy applies to. The default is all operations. }
-        from: { type: string, maxLength: 64, format: date-time, description: "The start of the time range, inclusive." }
+        from: { type: string, maxLength: 64, format: date-time, description: "The start of the time range, inclusive. Required unless `before_saving` is set." }
         to: { type: string, maxLength: 64, format: date-time, description: "The end of the time range, exclusive." }
         after: { type: string, maxLength: 4096, description: "Pagination cursor, from `next` in the previous response." }
+        before_saving: { type: boolean, description: "Runs the replay that saving the draft as an enforced policy would run: for at most one second, and by default over the last day. The saved policy of the same name counts toward `refused_already`." }
     PolicyReplayResponse:
       type: object
       additionalProperties: false
@@ -13707,6 +13708,7 @@ components:
               node: { type: string }
               reason: { type: string }
         next: { type: string, description: The cursor to pass as after to continue. }
+        warning: { type: string, description: "With `before_saving`, the warning that saving the draft would return. Absent if the replay found no denials." }
     PolicyTestRequest:
       type: object
       additionalProperties: false

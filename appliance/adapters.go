@@ -171,7 +171,7 @@ func (n *node) setPassword(ctx context.Context, set command.SetPassword) error {
 	}
 	record := localRecord()
 	record.Action, record.Tenant, record.Resource = string(rbac.ResetPassword), set.Tenant, set.User
-	record.Result, record.Administrative = audit.Success, true
+	record.Result, record.Reserve = audit.Success, audit.ReserveRecovery
 	_, err := n.audit.Append(&record)
 	return err
 }

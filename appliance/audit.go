@@ -22,7 +22,7 @@ func (n *node) openAudit() error {
 	}
 	n.audit, err = audit.Open(audit.Config{
 		Dir: n.cfg.AuditDir(), Node: n.identity.NodeID, SegmentBytes: n.cfg.Audit.SegmentBytes,
-		Tallies:    true,
+		Tallies: true, Floor: func() int64 { return auditing.Floor(&n.cfg) },
 		Durability: durability, StatementCopy: n.cfg.Dir().Path("audit-statement"), Log: n.log.With("part", "audit"),
 	})
 	if err != nil {
@@ -39,7 +39,7 @@ func (n *node) recordOperation(action rbac.Action, record audit.Record, outcome 
 	record.Action = string(action)
 	record.Resource = n.identity.NodeID
 	record.Result = audit.Success
-	record.Administrative = true
+	record.Reserve = audit.ReserveRecovery
 	if outcome != nil {
 		record.Result, record.Code = audit.Denied, fault.Of(outcome).Code()
 	}

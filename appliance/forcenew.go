@@ -155,7 +155,7 @@ func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered,
 	record := func(result audit.Result, code string) error {
 		_, err := n.audit.Append(&audit.Record{
 			Action: string(rbac.ForceNewCluster), Resource: n.identity.NodeID, Kind: rbac.KindAppliance.String(),
-			Source: "local", Result: result, Code: code, Latency: time.Since(start), Administrative: true,
+			Source: "local", Result: result, Code: code, Latency: time.Since(start), Reserve: audit.ReserveRecovery,
 		})
 		if err != nil {
 			return fmt.Errorf("operation rejected because its audit record cannot be written: %w", err)

@@ -76,6 +76,7 @@ func (n *node) newPeers() *peers.Service {
 		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID, Dir: n.cfg.Dir(), PKI: n.pki,
 		Cluster: n.openedCluster.Load, Halt: n.haltSuperseded, AddressMap: n.cfg.Cluster.AddressMap, Log: n.log,
 		Substitute: n.resolver().Substitute, AuditStalled: func() time.Duration { return n.audit.Stalled() },
+		Grace: peers.Grace{Period: n.cfg.HSM.GracePeriod(), DownSince: n.hsm.DownSince, Sealing: n.sealing.hasFired},
 	})
 }
 

@@ -88,6 +88,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.peers.RelaySupersession(background) })
 	loops.Go(func() { n.signer.Watch(background, n.auditLogs, n.engine.Admission.HasLease) })
 	loops.Go(func() { n.peers.ShareBudgets(background) })
+	loops.Go(func() { n.peers.MaintainEndorsements(background) })
 	served := make(chan error, len(listeners))
 	var serving sync.WaitGroup
 	for _, l := range listeners {

@@ -45,6 +45,9 @@ func (n *node) obstacle() *obstacle {
 		if records.Stalled > 0 {
 			return &obstacle{detail: detail, brief: "its audit disk has stalled"}
 		}
+		if !records.Latched {
+			return &obstacle{detail: detail, brief: "its audit disk is full"}
+		}
 		return &obstacle{detail: detail, brief: "its audit log cannot be written"}
 	}
 

@@ -43,6 +43,7 @@ func (n localSettings) Check(proposed clustersettings.Values) (check clustersett
 	}
 	check.Restart, check.HSMDown = n.cfg.Pending(next), n.hsm.Status().Down
 	check.Before, check.After = cmp.Or(a.wanted, a.file).Referenced(), next.Referenced()
+	check.Disabled = n.disabledProtocols(next)
 	check.Overridden = slices.DeleteFunc(next.Overridden(), func(key string) bool {
 		return proposed[key] == nil && !slices.Contains(changed, key)
 	})

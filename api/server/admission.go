@@ -20,6 +20,8 @@ type applicant interface {
 	preauthorize(ctx context.Context) error
 	// reserveRequest charges the request to the subject's memory quota.
 	reserveRequest() error
+	// countProtocols adds an authenticated request to Server.ProtocolUse.
+	countProtocols()
 }
 
 // admit is the admission pipeline of every authenticated request, on every protocol. The request's input is decoded only
@@ -40,6 +42,8 @@ func (s *Server) admit(ctx context.Context, call *usecase.Call, action rbac.Acti
 	if call.Subject, err = s.authenticate(ctx, call, request); err != nil {
 		return err
 	}
+	request.countProtocols()
+
 	if err := s.config.Engine.Admission.Admit(call, action); err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func (x *exchange) verifyCredential() (*rbac.Subject, error) {
 		return x.server.config.Auth.Authenticate("")
 	}
 
-	if len(x.r.Header[backgroundHeader]) > 0 {
+	if x.call.Background {
 		return x.server.config.Auth.AuthenticateIdle(values[0])
 	}
 	return x.server.config.Auth.Authenticate(values[0])

@@ -232,6 +232,7 @@ var unshared = map[string]string{
 	"VersionSearches": "only the REST API accepts data without its key version",
 	"PasswordWork":    "only the REST API hashes passwords",
 	"SignIns":         "only the REST API has password logins",
+	"TokenWaits":      "only the Vault-compatible API issues tokens at a login",
 	"HSMWork":         "the engine applies it to its HSM interface, which no protocol can bypass",
 }
 

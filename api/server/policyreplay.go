@@ -8,10 +8,13 @@ import (
 func (s *Server) replayPolicy(x *exchange, in *wire.PolicyReplayRequest) error {
 	replay := &policies.PolicyReplay{
 		Name: in.Name, Expression: in.Expression, Contexts: in.Contexts, Operations: in.Operations, After: in.After,
+		BeforeSaving: in.BeforeSaving,
 	}
 	var err error
-	if replay.From, err = parseTime("from", in.From); err != nil {
-		return err
+	if in.From != "" || !in.BeforeSaving {
+		if replay.From, err = parseTime("from", in.From); err != nil {
+			return err
+		}
 	}
 	if in.To != "" {
 		if replay.To, err = parseTime("to", in.To); err != nil {
@@ -39,6 +42,9 @@ func (s *Server) replayPolicy(x *exchange, in *wire.PolicyReplayRequest) error {
 	}
 	if !found.Reached.IsZero() {
 		resp.SearchedTo = formatTime(found.Reached)
+	}
+	if in.BeforeSaving {
+		resp.Warning = found.Warning()
 	}
 	return x.respond(resp)
 }

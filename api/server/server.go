@@ -200,6 +200,7 @@ type Server struct {
 	router      *httprouter.Router
 	exactRoutes map[string][]*route // routes that bypass the router, by path
 	unmatched   *routeStats         // requests that match no route
+	protocolUse [protocolCount]useCounter
 	http        *http.Server
 	exchanges   sync.Pool
 	requestIDs  conn.RequestIDs

@@ -3643,12 +3643,15 @@ type PolicyReplayRequest struct {
 	Contexts []string `json:"contexts,omitempty"`
 	// The operations that the draft policy applies to. The default is all operations.
 	Operations []string `json:"operations,omitempty"`
-	// The start of the time range, inclusive. An RFC 3339 time.
-	From string `json:"from"`
+	// The start of the time range, inclusive. Required unless before_saving is set. An RFC 3339 time.
+	From string `json:"from,omitempty"`
 	// The end of the time range, exclusive. An RFC 3339 time.
 	To string `json:"to,omitempty"`
 	// Pagination cursor, from next in the previous response.
 	After string `json:"after,omitempty"`
+	// Runs the replay that saving the draft as an enforced policy would run: for at most one second, and by default
+	// over the last day. The saved policy of the same name counts toward refused_already.
+	BeforeSaving bool `json:"before_saving,omitempty"`
 }
 
 // PolicyReplayResponse is the response of POST /api/v1/policies/replay.
@@ -3668,6 +3671,8 @@ type PolicyReplayResponse struct {
 	// Nodes whose logs were not read.
 	Missing []AuditMissing `json:"missing"`
 	More
+	// With before_saving, the warning that saving the draft would return. Absent if the replay found no denials.
+	Warning string `json:"warning,omitempty"`
 }
 
 // UnmetCalls is used in PolicyReplayResponse.Unmet.

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/sys/userfile"
@@ -78,6 +79,9 @@ func settingNames(place string, tree map[string]any) []string {
 	return list
 }
 
+// InitialGrace is the hsm.grace of a new node. It outlasts the restart of a network HSM.
+const InitialGrace = 15 * time.Minute
+
 // setupDefaults returns the defaults that initial setup adds for settings that are unset.
 func (c *Config) setupDefaults() map[string]any {
 	more := map[string]any{}
@@ -85,6 +89,9 @@ func (c *Config) setupDefaults() map[string]any {
 		file := filepath.Join(c.DataDir, "token.pin")
 		more["hsm.pin_file"] = file
 		more["hsm.so_pin_file"] = DefaultSOPINFile(file)
+	}
+	if c.HSM.Grace == nil {
+		more["hsm.grace"] = formatDuration(InitialGrace)
 	}
 	if len(c.Backup.Targets) == 0 {
 		more["backup.targets"] = []any{map[string]any{"name": "local", "directory": filepath.Join(c.DataDir, "backups")}}

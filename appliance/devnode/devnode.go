@@ -134,6 +134,7 @@ func (o Options) initialConfig() (config.Config, error) {
 		c.Keys.DestroyMinimum = cmp.Or(c.Keys.DestroyMinimum, new(time.Duration)) // no waiting period
 	}
 	c.Cluster.Listen, c.Cluster.Name = cmp.Or(o.Cluster, c.Cluster.Listen), cmp.Or(o.Name, c.Cluster.Name)
+	c.HSM.Grace = cmp.Or(c.HSM.Grace, new(config.InitialGrace))
 	c.KMIP.Listen = cmp.Or(o.KMIP, c.KMIP.Listen)
 	if len(c.Backup.Targets) == 0 {
 		local := config.BackupTargetConfig{Name: "local", Directory: filepath.Join(dir, "backups")}

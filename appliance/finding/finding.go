@@ -101,7 +101,7 @@ func CheckDisk(free uint64) []Finding {
 		return nil
 	}
 	return []Finding{{
-		"data-disk-full", fmt.Sprintf("The data disk has %d MiB free. Writes are rejected once it is full.", free>>20),
+		"data-disk-full", fmt.Sprintf("The data disk has %d MiB free. The node stops serving once it is full.", free>>20),
 		"Free up space or enlarge the disk.",
 	}}
 }

@@ -80,7 +80,7 @@
 // After a write or sync error, the log rejects all records until it is reopened, because a second sync of the same file
 // can succeed even though the data was lost.
 //
-// The end of the active segment is a reserve for administrative records. If the next segment cannot be preallocated, as
+// The end of the active segment is kept for records with a Reserve. If the next segment cannot be preallocated, as
 // on a full disk, other records are rejected once they would extend into the reserve. Preallocation is retried, and
 // service resumes automatically when it succeeds. A line never spans segments: a line that does not fit starts the next
 // segment. The minimum segment size has room for the longest line in addition to the largest reserve.

@@ -47,9 +47,9 @@ func TestDiskErrorLatches(t *testing.T) {
 				// The error stays latched even after the disk recovers.
 				tt.cause(d, nil)
 				writes, syncs := d.writes.Load(), d.syncs.Load()
-				for _, admin := range []bool{false, true} {
+				for _, reserve := range []Reserve{ReserveNone, ReserveRecovery} {
 					r := sample()
-					r.Administrative = admin
+					r.Reserve = reserve
 					if _, err := l.Append(r); fault.Of(err) != fault.AuditUnavailable {
 						t.Fatalf("Append after the failure: %v", err)
 					}
@@ -88,7 +88,7 @@ func TestNewSegmentThatCannotBeNamedLatches(t *testing.T) {
 	cfg.storage = d
 	l := mustOpen(t, cfg)
 	d.renameErr.Store(&broken)
-	n, err := appendUntilRefused(l, false)
+	n, err := appendUntilRefused(l, ReserveNone)
 	if !errors.Is(err, syscall.EROFS) || !l.Status().Latched {
 		t.Fatalf("after %d records: %v", n, err)
 	}
@@ -96,10 +96,10 @@ func TestNewSegmentThatCannotBeNamedLatches(t *testing.T) {
 	mustVerify(t, cfg.Dir, n, n)
 }
 
-func appendUntilRefused(l *Log, administrative bool) (n uint64, err error) {
+func appendUntilRefused(l *Log, reserve Reserve) (n uint64, err error) {
 	for ; ; n++ {
 		r := sample()
-		r.Administrative = administrative
+		r.Reserve = reserve
 		if _, err := l.Append(r); err != nil {
 			return n, err
 		}
@@ -148,7 +148,7 @@ func fullDisk(t *testing.T, cfg Config, occupy, release func()) {
 	defer func() { _ = l.Close() }()
 	awaitSpare(l)
 	occupy()
-	ordinary, err := appendUntilRefused(l, false)
+	ordinary, err := appendUntilRefused(l, ReserveNone)
 	if fault.Of(err) != fault.AuditUnavailable || !errors.As(err, new(*fault.Error)) {
 		t.Fatalf("an ordinary record: %v", err)
 	}
@@ -159,7 +159,7 @@ func fullDisk(t *testing.T, cfg Config, occupy, release func()) {
 	if !s.SpareMissing || s.Latched || s.BytesLeft > 1<<10 || !strings.Contains(s.Reason, "free up space in "+cfg.Dir) {
 		t.Errorf("status %+v", s)
 	}
-	admin, err := appendUntilRefused(l, true)
+	admin, err := appendUntilRefused(l, ReserveRecovery)
 	if fault.Of(err) != fault.AuditUnavailable || admin < 5 {
 		t.Fatalf("%d administrative records went into the reserve, then: %v", admin, err)
 	}
@@ -185,7 +185,7 @@ func TestSpareIsTriedWithBackOff(t *testing.T) {
 		defer mustClose(t, l)
 		awaitSpare(l)
 		d.full.Store(true)
-		if _, err := appendUntilRefused(l, false); fault.Of(err) != fault.AuditUnavailable {
+		if _, err := appendUntilRefused(l, ReserveNone); fault.Of(err) != fault.AuditUnavailable {
 			t.Fatalf("got %v, want AuditUnavailable", err)
 		}
 		start := time.Now()

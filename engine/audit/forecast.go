@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"errors"
 	"sort"
 	"time"
@@ -17,6 +18,12 @@ const (
 	oneDay           = 24 * time.Hour
 	// minGrowthPeriod keeps a load test or an import on a new node from counting as a lasting rate.
 	minGrowthPeriod = oneDay
+	// The rate of the last surgePeriod counts only if it would fill the disk within surgeDays, so that a nightly job
+	// raises no alert.
+	surgePeriod = 45 * time.Minute
+	surgeDays   = 2
+	// usualLineBytes is the size of a decryption's record.
+	usualLineBytes = 634
 )
 
 // warnAtDaysLeft lists the thresholds, in days until the disk is full, at which a warning is logged.
@@ -75,7 +82,17 @@ func (k *RetentionWorker) forecast(refs []segmentRef) error {
 		keep = 0
 	}
 	days := o.daysLeft(keep)
+
+	recent := o
+	recent.daily = k.Log.recentGrowth.daily(k.Now(), k.Log.appendedBytes())
+	recentDays := recent.daysLeft(keep)
+	surging := o.daily > 0 && recentDays <= surgeDays && recentDays < days
+	if surging {
+		o, days = recent, recentDays
+	}
 	k.Log.daysLeft.Store(int64(days))
+	k.Log.surging.Store(surging)
+
 	level := 0
 	for _, at := range warnAtDaysLeft {
 		if days <= at {
@@ -88,6 +105,47 @@ func (k *RetentionWorker) forecast(refs []segmentRef) error {
 	}
 	k.warningLevel = level
 	return nil
+}
+
+// growthWindow measures a log's growth over the last surgePeriod.
+type growthWindow struct {
+	samples []growthSample // oldest first, at least a minute apart
+}
+
+type growthSample struct {
+	at       time.Time
+	appended int64
+}
+
+// daily adds a sample, and returns the growth in bytes per day. That is 0 until the samples span surgePeriod.
+func (w *growthWindow) daily(now time.Time, appended int64) int64 {
+	switch last := len(w.samples) - 1; {
+	case last < 0 || now.Before(w.samples[last].at): // the clock may have been set back
+		w.samples = []growthSample{{now, appended}}
+	case now.Sub(w.samples[last].at) >= time.Minute:
+		w.samples = append(w.samples, growthSample{now, appended})
+	}
+
+	for len(w.samples) > 1 && now.Sub(w.samples[1].at) >= surgePeriod {
+		w.samples = w.samples[1:]
+	}
+
+	oldest := w.samples[0]
+	period := now.Sub(oldest.at)
+	if period < surgePeriod {
+		return 0
+	}
+	return int64(float64(appended-oldest.appended) * float64(oneDay) / float64(period))
+}
+
+// Capacity estimates how many requests a new log can record in the given free space, with the forecast's assumptions.
+// floor and segmentBytes are as in Config.
+func Capacity(free, floor, segmentBytes int64) int64 {
+	segmentBytes = cmp.Or(segmentBytes, defaultSegmentBytes)
+	uncompressed := (protectedSegments + 1) * segmentBytes // including the spare
+
+	room := max(0, aboveFloor(free, floor, segmentBytes)-uncompressed)
+	return room * compressionRatio / usualLineBytes
 }
 
 // compressionLags reports whether compression as a whole is overdue. It ignores the segments that compression has moved
@@ -180,8 +238,7 @@ func (l *Log) lineLength(refs []segmentRef) (last uint64, length float64) {
 	}
 
 	if records == 0 {
-		const usual = 600
-		return last, usual
+		return last, usualLineBytes
 	}
 	return last, float64(size) / float64(records)
 }

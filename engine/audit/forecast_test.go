@@ -146,3 +146,39 @@ func TestForecastAfterRestart(t *testing.T) {
 	check(t, err)
 	wantDailyGrowth(t, l, 3*day)
 }
+
+func TestForecastNoticesARiseWithinAnHour(t *testing.T) {
+	// Ten records per minute take about 1.4 MB per day after compression.
+	for free, wantSurge := range map[int64]bool{2 << 20: true, 8 << 20: false} {
+		l := mustOpen(t, smallConfig(t))
+		appendHours(t, l, 48)
+
+		now := testStart.Add(2 * day)
+		k := workerAt(t, l, newKey(t), 2, func(c *RetentionConfig) {
+			c.CompressAfter, c.Retention = 0, 400*day
+			c.Now = func() time.Time { return now }
+			c.space = func(string) (int64, int64, error) { return free, free, nil }
+		})
+		hourWith := func(perMinute int) Status {
+			for range 60 {
+				now = now.Add(time.Minute)
+				for range perMinute {
+					r := sample()
+					r.Time = now
+					_, err := l.Append(r)
+					check(t, err)
+				}
+				check(t, k.forecast(l.segments.snapshot()))
+			}
+			return l.Status()
+		}
+
+		hourWith(0)
+		if s := hourWith(10); s.Surging != wantSurge || (s.DaysLeft <= surgeDays) != wantSurge {
+			t.Errorf("%d bytes free: got %+v, want a surge: %v", free, s, wantSurge)
+		}
+		if s := hourWith(0); s.Surging {
+			t.Errorf("%d bytes free: the surge outlasts the traffic", free)
+		}
+	}
+}

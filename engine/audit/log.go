@@ -27,14 +27,10 @@ const (
 
 const (
 	defaultSegmentBytes = 64 << 20
-	defaultReserveBytes = 1 << 20
+	defaultReserveBytes = 8 << 20
 	// minSegmentBytes is large enough for a header, the longest line and the largest allowed Config.ReserveBytes,
 	// rounded up to a multiple of 64 KiB. Any line therefore fits in a new segment.
 	minSegmentBytes = int64(2*(maxHeader+maxLine)+64<<10-1) >> 16 << 16
-
-	// retentionReserveDivisor sets the fraction (1/32) of Config.ReserveBytes that is kept for audit records of segment
-	// removals, so that the retention worker can still free space on a full disk.
-	retentionReserveDivisor = 32
 
 	// maxQueued is the maximum number of bytes waiting to be written. Append blocks while the queue is at this limit.
 	maxQueued = 4 << 20
@@ -53,11 +49,13 @@ type Config struct {
 	Node string
 	// SegmentBytes is the size of a segment, at least 640 KiB. Zero means 64 MiB. Existing segments keep their size.
 	SegmentBytes int64
-	// ReserveBytes is the space at the end of the last segment that is reserved for administrative records when no new
-	// segment can be allocated. It must not exceed half a segment. Zero means 1 MiB or a quarter of a segment,
+	// ReserveBytes is the space at the end of the last segment that is kept for records with a Reserve when no new
+	// segment can be allocated. It must not exceed half a segment. Zero means 8 MiB or a quarter of a segment,
 	// whichever is less.
 	ReserveBytes int64
-	Durability   Durability
+	// Floor returns the free bytes that the log must leave to other users of its file system. Nil means 0.
+	Floor      func() int64
+	Durability Durability
 	// Tallies enables Log.Tally, and reserves the tally mark for tallies.
 	Tallies bool
 	// StatementCopy is an optional path outside Dir for a second copy of the node's signed retention Statement. The
@@ -66,10 +64,11 @@ type Config struct {
 	// Log receives operational messages. If nil, nothing is logged.
 	Log *slog.Logger
 
-	storage    storage       // nil means the disk
-	retry      time.Duration // initial retry delay for preallocating a segment; zero means 1 s
-	minSegment int64         // zero means minSegmentBytes; for tests without long lines
-	blockBytes int64         // index block size; zero means defaultBlockBytes
+	storage    storage                                         // nil means the disk
+	space      func(dir string) (free, total int64, err error) // nil means Space
+	retry      time.Duration                                   // initial retry delay for preallocating a segment; zero means 1 s
+	minSegment int64                                           // zero means minSegmentBytes; for tests without long lines
+	blockBytes int64                                           // index block size; zero means defaultBlockBytes
 }
 
 // validate checks the configuration and fills in defaults.
@@ -106,6 +105,9 @@ func (c *Config) validate() error {
 	if c.storage == nil {
 		c.storage = &disk{}
 	}
+	if c.space == nil {
+		c.space = Space
+	}
 	if c.retry == 0 {
 		c.retry = time.Second
 	}
@@ -138,6 +140,7 @@ type Log struct {
 
 	spare        *segment
 	spareMissing bool // the last attempt to preallocate the next segment failed
+	reserveUse   reserveUse
 	spareReason  string
 
 	queue   []*batch // batches waiting for the writer, in order
@@ -148,6 +151,8 @@ type Log struct {
 	seqAtOpen     uint64       // last sequence number when the log was opened
 	bytesAppended int64        // bytes appended since the log was opened
 	daysLeft      atomic.Int64 // disk forecast from the retention worker; 0 if unknown
+	surging       atomic.Bool  // the forecast follows from recentGrowth
+	recentGrowth  growthWindow // used only by the retention worker, but outlives it
 
 	searches chan struct{} // semaphore with one slot per search
 	indexes  indexCache
@@ -350,18 +355,14 @@ func (l *Log) admit(n int, r *Record) error {
 			return fault.New(fault.AuditUnavailable, "audit.Append", "the node is shutting down")
 		case l.queued < maxQueued:
 			left := l.seg.size - l.off
-			switch {
-			case l.spare != nil || r.retention:
-			case r.Administrative:
-				left -= l.cfg.ReserveBytes / retentionReserveDivisor
-			default:
-				left -= l.cfg.ReserveBytes
-			}
-			if int64(n) <= left {
+			if l.spare != nil {
+				if int64(n) > left {
+					l.roll()
+				}
 				return nil
 			}
-			if l.spare != nil {
-				l.roll()
+
+			if l.reserveUse.take(r.Reserve, int64(n), left, l.cfg.ReserveBytes) {
 				return nil
 			}
 			if l.spareMissing {
@@ -378,6 +379,7 @@ func (l *Log) admit(n int, r *Record) error {
 // caller must hold l.mu.
 func (l *Log) roll() {
 	l.seg, l.spare, l.off = l.spare, nil, 0
+	l.reserveUse = reserveUse{}
 	l.seg.first = l.seq + 1
 	idle := len(l.queue) == 0
 	b := l.tailBatch()
@@ -427,7 +429,7 @@ type Status struct {
 	// SpareMissing reports that the next segment cannot be allocated, for example because the disk is full. The log
 	// keeps retrying.
 	SpareMissing bool
-	// BytesLeft is the preallocated space available to non-administrative records. While SpareMissing is set, a record
+	// BytesLeft is the preallocated space available to records without a Reserve. While SpareMissing is set, a record
 	// that does not fit in this space is rejected. Batch records can be much larger than other records.
 	BytesLeft int64
 	// BytesQueued is the number of bytes waiting to be written.
@@ -435,6 +437,8 @@ type Status struct {
 	// DaysLeft is the estimated number of days until the disk is full at the current growth rate, from 1 to
 	// MaxDaysLeft, or 0 if unknown.
 	DaysLeft int
+	// Surging reports that DaysLeft is due to a rise in traffic within the last hour.
+	Surging bool
 }
 
 // Status returns the state of the log. It performs no disk I/O.
@@ -443,7 +447,7 @@ func (l *Log) Status() Status {
 	defer l.mu.Unlock()
 	s := Status{
 		Sequence: l.seq, Durable: l.durable, SpareMissing: l.spareMissing, Reason: l.spareReason, BytesQueued: l.queued,
-		BytesLeft: l.seg.size - l.off, DaysLeft: int(l.daysLeft.Load()), Stalled: l.Stalled(),
+		BytesLeft: l.seg.size - l.off, DaysLeft: int(l.daysLeft.Load()), Surging: l.surging.Load(), Stalled: l.Stalled(),
 	}
 	if l.spare != nil {
 		s.BytesLeft += l.spare.size

@@ -304,7 +304,7 @@ func TestConfigIsChecked(t *testing.T) {
 		}
 	}
 	c := Config{Dir: "d", Node: "n"}
-	if err := c.validate(); err != nil || c.SegmentBytes != 64<<20 || c.ReserveBytes != 1<<20 || c.Durability != Strict {
+	if err := c.validate(); err != nil || c.SegmentBytes != 64<<20 || c.ReserveBytes != 8<<20 || c.Durability != Strict {
 		t.Errorf("defaults: %+v, %v", c, err)
 	}
 }

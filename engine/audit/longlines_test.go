@@ -359,7 +359,7 @@ func TestReserveIsKeptFromLongLines(t *testing.T) {
 		t.Errorf("status %+v", s)
 	}
 	r := longest()
-	r.Administrative = true
+	r.Reserve = ReserveRecovery
 	if _, err := l.Append(r); err != nil {
 		t.Fatalf("the longest administrative record: %v", err)
 	}

@@ -45,14 +45,10 @@ type Record struct {
 	// CommitIndex is the Raft log index of the operation's last write. It orders the changes of all nodes, and shows that
 	// the values were recorded even if there are none. It requires cluster protocol version 4.
 	CommitIndex uint64
-	// Administrative allows the record to use the reserved space that remains available when the disk is full. A batch
-	// record is charged its full line length, like any other record.
-	Administrative bool
+	// Reserve lets the record use the space that remains when the disk is full. It is not stored.
+	Reserve Reserve
 
-	// retention marks a record written by the retention worker. Part of Config.ReserveBytes is set aside for these
-	// records, so that the worker can still free space on a full disk.
-	retention bool
-	tally     bool // see tally.go
+	tally bool // see tally.go
 }
 
 // Item is one operation within a batch record.

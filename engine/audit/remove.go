@@ -229,8 +229,8 @@ func (k *RetentionWorker) recordRemoval(ref segmentRef, removal *Removal, result
 	}
 	receipt, err := k.Log.Append(&Record{
 		Time: k.Now(), Action: string(rbac.RemoveAudit), Kind: rbac.KindAppliance.String(), Source: "local", Result: result, Cause: removal.Rule,
-		Resource:       fmt.Sprintf("%s, records up to %d, last hash %x", ref.name(), removal.Sequence, removal.Hash),
-		Administrative: true, retention: true,
+		Resource: fmt.Sprintf("%s, records up to %d, last hash %x", ref.name(), removal.Sequence, removal.Hash),
+		Reserve:  reserveRetention,
 	})
 	if err != nil {
 		return err

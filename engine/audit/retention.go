@@ -90,7 +90,7 @@ func (c *RetentionConfig) validate() error {
 		c.beforeStep = func(string) error { return nil }
 	}
 	if c.space == nil {
-		c.space = Space
+		c.space = c.Log.room
 	}
 	if c.throttleFactor == 0 {
 		c.throttleFactor = throttleFactor

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 )
 
@@ -31,6 +32,9 @@ func (l *Log) maintainSpare(ctx context.Context) {
 			}
 			if err == nil {
 				break
+			}
+			if errors.Is(err, errNoRoom) { // the check is cheap, and requests may be failing
+				delay = l.cfg.retry
 			}
 			select {
 			case <-ctx.Done():
@@ -75,11 +79,45 @@ func (l *Log) createSpare(ctx context.Context) (*segment, error) {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	}
+
+	if err := l.checkRoom(); err != nil {
+		return nil, err
+	}
 	file, err := l.cfg.storage.create(ctx, path, l.cfg.SegmentBytes)
 	if err != nil {
 		return nil, err
 	}
 	return &segment{file: file, size: l.cfg.SegmentBytes}, nil
+}
+
+var errNoRoom = fmt.Errorf("%w for the audit log", syscall.ENOSPC)
+
+// checkRoom returns errNoRoom if another segment would not fit above the floor.
+func (l *Log) checkRoom() error {
+	room, total, err := l.room(l.cfg.Dir)
+	measured := err == nil && total > 0 // otherwise the allocation decides
+	if measured && room < l.cfg.SegmentBytes {
+		return errNoRoom
+	}
+	return nil
+}
+
+// room is like Space, but does not count the floor as free. Allocation, retention and the forecast all use it.
+func (l *Log) room(dir string) (free, total int64, err error) {
+	free, total, err = l.cfg.space(dir)
+	if err != nil || l.cfg.Floor == nil {
+		return free, total, err
+	}
+	return aboveFloor(free, l.cfg.Floor(), l.cfg.SegmentBytes), total, nil
+}
+
+// aboveFloor returns the part of the free space that segments may take. Compression allocates its scratch file
+// regardless of the floor, so that needs room too.
+func aboveFloor(free, floor, segmentBytes int64) int64 {
+	if floor == 0 {
+		return free
+	}
+	return max(0, free-floor-segmentBytes/scratchDivisor)
 }
 
 // reuseSpare opens the preallocated segment file that a previous run left behind. If the file has the wrong size or is

@@ -45,6 +45,7 @@ func (b *Base) Record(call *Call, record *audit.Record) error {
 	if call.UserAgent != "" && b.Since3() { // older releases cannot open an audit log with this field
 		record.UserAgent = b.userAgents.redact(call.UserAgent)
 	}
+	record.Reserve = b.reserveFor(call, record)
 	record.Time = b.Now()
 	if !call.Start.IsZero() {
 		record.Latency = record.Time.Sub(call.Start)
@@ -117,7 +118,6 @@ func (b *Base) AuditOnPeers(c *Call, r *audit.Record, action rbac.Action, work f
 	if err := b.RecheckUser(c, action); err != nil {
 		return b.Finish(c, r, err)
 	}
-	r.Administrative = true
 	return b.AuditBeforeAndAfter(c, r, func() error {
 		if err := b.ConfirmLease(c); err != nil {
 			return err

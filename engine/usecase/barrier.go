@@ -136,8 +136,7 @@ func (b *Base) RequireUpToDate(ctx context.Context, c *Call, limited error) erro
 	if err := b.BarrierOnce(ctx, c); err != nil {
 		return err
 	}
-	c.lease = 0
-	return b.RequireLease(c)
+	return b.RequireNewLease(c)
 }
 
 // allowBarrier reports whether an unauthenticated caller may trigger another Raft log barrier. The rate limit is per

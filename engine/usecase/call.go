@@ -18,6 +18,8 @@ type Call struct {
 	UserAgent string // the User-Agent header, not yet redacted
 	Start     time.Time
 	Receipt   audit.Receipt
+	// Background marks a request that the console makes without a user's action.
+	Background bool
 	// AuditCoalesced is set if the call was rate limited and has no audit record of its own. The next audit record for
 	// the same action and address includes the number of such calls.
 	AuditCoalesced bool

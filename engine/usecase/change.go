@@ -73,9 +73,6 @@ func (b *Base) change(
 	if err != nil {
 		return b.Finish(c, r, err)
 	}
-	// Administrative records may use the space reserved on the audit disk, so that an administrator can still act when
-	// the disk is full. The flag is set only after authorization, and never for periodic tasks.
-	r.Administrative = !c.periodic
 	if err := b.RecordStart(c, r); err != nil {
 		return err
 	}
@@ -151,7 +148,6 @@ func (b *Base) CommitAs(ctx context.Context, c *Call, r *audit.Record, user *ent
 		return b.Finish(c, r, err)
 	}
 
-	r.Administrative = true
 	if err := b.RecordStart(c, r); err != nil {
 		return err
 	}
@@ -187,7 +183,7 @@ func (b *Base) ChangeAll(
 			return b.Finish(c, r, err)
 		}
 	}
-	r.Administrative, r.Result = true, audit.Started
+	r.Result = audit.Started
 	if err := b.Record(c, r); err != nil {
 		return err
 	}

@@ -45,6 +45,12 @@ func (b *Base) RequireReadable() error {
 	return nil
 }
 
+// RequireNewLease is like RequireLease for a call that has waited. The call must then read its records again.
+func (b *Base) RequireNewLease(c *Call) error {
+	c.lease = 0
+	return b.RequireLease(c)
+}
+
 // CheckLease checks that an authorization was based on current state. The "lease" argument is the read lease that the
 // caller loaded before reading the records, and err is the result of the authorization.
 //

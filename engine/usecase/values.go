@@ -179,7 +179,10 @@ func (w *changeWriter) write(tenant string, changes []audit.Change) {
 		more := audit.Record{
 			Time: r.Time, RequestID: r.RequestID, Tenant: tenant, Subject: r.Subject, Kind: r.Kind, Source: r.Source,
 			Action: string(rbac.ChangeValues), Result: audit.Success, Cause: r.Action, CommitIndex: w.index,
-			Changes: part, Administrative: r.Administrative && !begun, // a restore must not use up the reserve
+			Changes: part,
+		}
+		if !begun { // a restore must not use up the reserve
+			more.Reserve = r.Reserve
 		}
 		if r.Tenant != "" && tenant != "" && tenant != r.Tenant && r.Kind != rbac.KindAppliance.String() {
 			more.Kind = audit.ExternalUserKind

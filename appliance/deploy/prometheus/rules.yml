@@ -120,7 +120,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The HSM is unavailable"
-          description: "Cached keys remain usable for hsm.grace (one minute by default). After that the node rejects requests."
+          description: "Cached keys remain usable for hsm.grace. After that the node rejects requests."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservetokendown
       - alert: CryptoServeAuditBlocked
         expr: cryptoserve_finding{code="audit-unavailable"} == 1

@@ -91,7 +91,7 @@ func Evaluate(
 		r.add(wire.StateFailed, fault.StaleReplica, "The node is not serving yet: "+raft.Voteless+".",
 			nonVoterNextStep(raft, c.Socket))
 	case !c.Current && raft.DiskProblem != "":
-		r.add(wire.StateFailed, fault.StaleReplica, NoLease(raft.DiskProblem), checkDataDisk)
+		r.add(wire.StateFailed, fault.StaleReplica, NoLease(raft.DiskProblem), diskAdvice(raft.DiskProblem))
 		c.Dialed = nil // the addresses are not at fault
 	case !c.Current:
 		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum,
@@ -200,17 +200,30 @@ func (r *Report) addAudit(records audit.Status) {
 			fmt.Sprintf("The audit disk has not completed a write for %v.", records.Stalled.Round(time.Second)),
 			"Check the audit disk and other workloads that use it. The node resumes automatically.")
 	case auditFull(records):
-		r.add(wire.StateFailed, fault.AuditUnavailable, "The audit disk has no space for another record.",
-			"Free up space on the audit disk. The node then resumes automatically.")
+		r.add(wire.StateFailed, fault.AuditUnavailable, "The audit disk is full, so the node rejects applications.",
+			freeAuditDisk+" Operators can still log in at this node's own address. The node then resumes automatically.")
 	case records.SpareMissing:
 		r.add(wire.StateDegraded, fault.AuditUnavailable, "The audit disk has no space for the next segment.",
-			"Free up space on the audit disk. Operations are rejected once the current segment is full.")
+			freeAuditDisk+" Operations are rejected once the current segment is full.")
 	case records.DaysLeft > 0 && records.DaysLeft <= diskWarningDays:
-		r.addCode(wire.StateDegraded, "audit-disk-filling",
-			fmt.Sprintf("At the current growth rate, the audit disk will be full in about %d days. Operations are "+
-				"then rejected.", records.DaysLeft),
-			"Enlarge the audit disk, or shorten the retention period (audit.keep) in the cluster settings.")
+		r.addCode(wire.StateDegraded, "audit-disk-filling", describeForecast(records),
+			freeAuditDisk+" To see who sends the requests, run 'cryptoserve audit usage'.")
 	}
+}
+
+const freeAuditDisk = "Enlarge the audit disk, or shorten the retention period (audit.keep) in the cluster settings."
+
+func describeForecast(records audit.Status) string {
+	rate := "At the current growth rate"
+	if records.Surging {
+		rate = "Traffic has risen. At the last hour's rate"
+	}
+
+	left := fmt.Sprintf("about %d days", records.DaysLeft)
+	if records.DaysLeft == 1 {
+		left = "less than two days"
+	}
+	return rate + ", the audit disk will be full in " + left + ". Operations are then rejected."
 }
 
 // shellSafe matches a word that needs no quoting.

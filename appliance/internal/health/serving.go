@@ -4,12 +4,19 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm"
 )
 
-const checkDataDisk = "Check the data disk and other workloads that use it. The node resumes automatically."
+// diskAdvice returns the next step for a cluster.Status.DiskProblem.
+func diskAdvice(diskProblem string) string {
+	if diskProblem == cluster.DiskFull {
+		return "Enlarge the data disk or delete other files on it; see runbooks/disk-full.md. The node resumes automatically."
+	}
+	return "Check the data disk and other workloads that use it. The node resumes automatically."
+}
 
 // HSMFailure returns the detail with which Evaluate reports a node as failed because of its HSM, or "".
 func HSMFailure(token hsm.Status, grace time.Duration, now time.Time) string {
@@ -49,7 +56,7 @@ func (r *Report) addUncommitted(diskProblem string) {
 
 	if diskProblem != "" {
 		detail = "On this node, " + diskProblem + ". " + detail
-		next = checkDataDisk
+		next = diskAdvice(diskProblem)
 	}
 	r.add(wire.StateDegraded, fault.LedgerUnavailable, detail, next)
 }

@@ -92,6 +92,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 		found.ignored(&c, given)
 	}
 	v.checkSettings(ctx, found, &c, node.input)
+	found.auditDisk(&c)
 	if in.Host != nil && !slices.Contains(c.CertificateNames(), in.Host.Name) {
 		found.warn("host.name", "The API certificate ignores host.name, because 'names' is set. Add the name there.")
 	}

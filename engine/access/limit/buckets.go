@@ -61,13 +61,30 @@ func (b *Buckets[K]) Allow(key K, r Rate, n int, now time.Time) (retry time.Dura
 	return adjustWait(wait, behind), false
 }
 
-// Return refunds n tokens taken by Allow, up to the bucket's capacity.
+// Reserve takes one token from the bucket for key, even if it has yet to arrive, and returns the time until it does. If
+// that would exceed longest, it takes none and ok is false. The rate must be valid.
+func (b *Buckets[K]) Reserve(key K, r Rate, longest time.Duration, now time.Time) (wait time.Duration, ok bool) {
+	s := b.table.lock(key)
+	defer s.mu.Unlock()
+
+	t, _ := s.clock.at(now)
+	found := s.findOrInsert(key, t)
+	wait, available := found.take(r, 1, t)
+	if available || wait > longest {
+		return wait, available
+	}
+
+	found.limiter.ReserveN(instant(t), 1)
+	return wait, true
+}
+
+// Return refunds n tokens taken by Allow or Reserve, up to the bucket's capacity.
 func (b *Buckets[K]) Return(key K, n int, now time.Time) {
 	s := b.table.lock(key)
 	defer s.mu.Unlock()
 	t, _ := s.clock.at(now)
 	if r := s.findOrInsert(key, t); r.limiter != nil {
-		r.limiter.AllowN(instant(t), -n) // any excess over the burst is dropped on the next use
+		r.limiter.ReserveN(instant(t), -n) // any excess over the burst is dropped on the next use
 	}
 }
 

@@ -7,6 +7,7 @@ import "time"
 // RateLimiter is implemented by *Buckets.
 type RateLimiter[K comparable] interface {
 	Allow(key K, r Rate, n int, now time.Time) (retry time.Duration, ok bool)
+	Reserve(key K, r Rate, longest time.Duration, now time.Time) (wait time.Duration, ok bool)
 	Return(key K, n int, now time.Time)
 }
 

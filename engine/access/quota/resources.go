@@ -50,6 +50,12 @@ func SignIns() Resource {
 	return Resource{Name: "login queue slots", Capacity: 256, Shares: fairShares}
 }
 
+// TokenWaits limits the verified logins and child tokens of applications that wait for their turn. One application gets
+// about 500 slots.
+func TokenWaits() Resource {
+	return Resource{Name: "token queue slots", Capacity: 1600, Shares: fairShares}
+}
+
 // HSMWork limits queued and running HSM calls on behalf of clients.
 func HSMWork() Resource {
 	return Resource{Name: "HSM queue slots", Capacity: 1024, Shares: fairShares}

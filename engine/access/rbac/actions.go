@@ -45,21 +45,21 @@ var (
 
 // Actions on the user's own account, and on information that every user may read.
 var (
-	WhoAmI         = define("session.read", allUsers, repairsSettings|beforePasskey, NoConfirm, EventRead)
+	WhoAmI         = define("session.read", allUsers, repairsSettings|beforePasskey|freesDisk, NoConfirm, EventRead)
 	ListSessions   = define("session.list", allUsers, 0, NoConfirm, EventRead)
 	EndSession     = define("session.end", allUsers, 0, NoConfirm, EventLogoff)
 	ChangePassword = define("user.password", allUsers, mutating, NoConfirm, EventUpdate)
-	DecideDevice   = define("device.decide", allUsers, 0, NoConfirm, EventPreauth)
+	DecideDevice   = define("device.decide", allUsers, freesDisk, NoConfirm, EventPreauth)
 	Logout         = define("session.logout", allUsers, repairsSettings|beforePasskey, NoConfirm, EventLogoff)
-	ListPasskeys   = define("passkey.list", allUsers, beforePasskey, NoConfirm, EventRead)
-	AddPasskey     = define("passkey.add", allUsers, mutating|beforePasskey, NoConfirm, EventCreate)
+	ListPasskeys   = define("passkey.list", allUsers, beforePasskey|freesDisk, NoConfirm, EventRead)
+	AddPasskey     = define("passkey.add", allUsers, mutating|beforePasskey|freesDisk, NoConfirm, EventCreate)
 	RemovePasskey  = define("passkey.remove", allUsers, mutating, ConfirmPlan, EventDelete)
 	ListRoles      = define("role.list", allUsers, 0, NoConfirm, EventRead)
 	ListAlgorithms = define("algorithm.list", allUsers|anyApp, 0, NoConfirm, EventRead)
 	ReadFIPS       = define("system.fips", allUsers|anyApp, 0, NoConfirm, EventRead)
-	ReadOverview   = define("system.overview", allUsers|anyApp, 0, NoConfirm, EventRead)
+	ReadOverview   = define("system.overview", allUsers|anyApp, freesDisk, NoConfirm, EventRead)
 	// PlanAction previews the effects of another action. The caller also needs permission for the previewed action.
-	PlanAction = define("act.plan", allUsers, 0, NoConfirm, EventRead)
+	PlanAction = define("act.plan", allUsers, freesDisk, NoConfirm, EventRead)
 	// ProveAudit returns the inclusion proof of an audit record whose hash the caller knows.
 	ProveAudit = define("audit.prove", allUsers|anyApp, 0, NoConfirm, EventRead)
 )
@@ -214,7 +214,7 @@ var (
 	ListUsers        = define("user.list", admins|auditor, 0, NoConfirm, EventRead)
 	ReadUser         = define("user.read", admins|auditor, 0, NoConfirm, EventRead)
 	CreateUser       = define("user.create", admins|appliance, mutating, NoConfirm, EventCreate)
-	ChangeRoles      = define("user.roles", admins, mutating, NoConfirm, EventUpdate)
+	ChangeRoles      = define("user.roles", admins, mutating|freesDisk, NoConfirm, EventUpdate)
 	DisableUser      = define("user.disable", admins, mutating, ConfirmPlan, EventDisable)
 	EnableUser       = define("user.enable", admins, mutating, NoConfirm, EventEnable)
 	DeleteUser       = define("user.delete", admins, mutating, ConfirmName, EventDelete)
@@ -237,7 +237,7 @@ var (
 	DecideApproval = define("approval.decide", admins, mutating|repairsSettings, ConfirmPlan, EventUpdate)
 	CancelApproval = define("approval.cancel", admins|operator, mutating|repairsSettings, NoConfirm, EventUpdate)
 	// ListClusterRequests returns only the requests whose subject the caller may also read.
-	ListClusterRequests  = define("approval.cluster-list", readers|operator, repairsSettings, NoConfirm, EventRead)
+	ListClusterRequests  = define("approval.cluster-list", readers|operator, repairsSettings|freesDisk, NoConfirm, EventRead)
 	RejectClusterRequest = define("approval.cluster-reject", operator, mutating, NoConfirm, EventUpdate)
 )
 
@@ -257,18 +257,18 @@ var (
 	ContainRecovered  = define("incident.recovery", operator, mutating, ConfirmName, EventUpdate)
 	ShutdownCluster   = define("cluster.shutdown", operator, mutating, ConfirmName, EventUpdate)
 	SwitchOver        = define("cluster.switchover", operator, mutating, ConfirmPlan, EventUpdate)
-	ConfirmClock      = define("cluster.confirm-clock", operator, mutating, ConfirmPlan, EventUpdate)
+	ConfirmClock      = define("cluster.confirm-clock", operator, mutating|freesDisk, ConfirmPlan, EventUpdate)
 	AcceptFinding     = define("cluster.accept-finding", operator, mutating, NoConfirm, EventUpdate)
 	ChangeDualControl = define("cluster.dual-control", operator|appliance, mutating, NoConfirm, EventUpdate)
 )
 
 // Cluster settings. Some of them also require the owner role; see package settings.
 var (
-	ReadClusterSettings    = define("cluster.settings", operator|auditor, 0, NoConfirm, EventRead)
-	ChangeClusterSettings  = define("cluster.settings-change", operator, mutating, NoConfirm, EventUpdate)
+	ReadClusterSettings    = define("cluster.settings", operator|auditor, freesDisk, NoConfirm, EventRead)
+	ChangeClusterSettings  = define("cluster.settings-change", operator, mutating|freesDisk, NoConfirm, EventUpdate)
 	AdoptClusterSettings   = define("cluster.settings-adopt", operator, mutating, NoConfirm, EventUpdate)
-	ApproveClusterSettings = define("cluster.settings-approve", operator, mutating, NoConfirm, EventUpdate)
-	RejectClusterSettings  = define("cluster.settings-reject", operator, mutating, NoConfirm, EventUpdate)
+	ApproveClusterSettings = define("cluster.settings-approve", operator, mutating|freesDisk, NoConfirm, EventUpdate)
+	RejectClusterSettings  = define("cluster.settings-reject", operator, mutating|freesDisk, NoConfirm, EventUpdate)
 )
 
 // Master keys and the cluster CA.
@@ -333,9 +333,9 @@ var (
 // Legal holds, which preserve audit records beyond the retention period. Operators may list holds but not set or
 // release them, because an investigation may concern an operator.
 var (
-	ListAuditHolds   = define("audit.hold-list", owner|operator|auditor, 0, NoConfirm, EventRead)
+	ListAuditHolds   = define("audit.hold-list", owner|operator|auditor, freesDisk, NoConfirm, EventRead)
 	SetAuditHold     = define("audit.hold-set", owner|auditor, mutating, NoConfirm, EventUpdate)
-	ReleaseAuditHold = define("audit.hold-release", owner|auditor, mutating, ConfirmPlan, EventUpdate)
+	ReleaseAuditHold = define("audit.hold-release", owner|auditor, mutating|freesDisk, ConfirmPlan, EventUpdate)
 )
 
 // ChangeSettings changes a tenant's settings.
@@ -357,12 +357,12 @@ var (
 // Login actions, for callers without a session.
 var (
 	Login              = define("session.login", noRole, signIn, NoConfirm, EventLogon)
-	BeginSignIn        = define("session.begin-sign-in", noRole, 0, NoConfirm, EventPreauth)
+	BeginSignIn        = define("session.begin-sign-in", noRole, beforeSignIn, NoConfirm, EventPreauth)
 	FinishSignIn       = define("session.finish-sign-in", noRole, signIn, NoConfirm, EventLogon)
-	ListProviders      = define("session.providers", noRole, 0, NoConfirm, EventRead)
-	CreateDevice       = define("device.create", noRole, 0, NoConfirm, EventPreauth)
+	ListProviders      = define("session.providers", noRole, beforeSignIn, NoConfirm, EventRead)
+	CreateDevice       = define("device.create", noRole, beforeSignIn, NoConfirm, EventPreauth)
 	RedeemDevice       = define("device.redeem", noRole, signIn, NoConfirm, EventLogon)
-	BeginPasskeyLogin  = define("session.begin-passkey", noRole, 0, NoConfirm, EventPreauth)
+	BeginPasskeyLogin  = define("session.begin-passkey", noRole, beforeSignIn, NoConfirm, EventPreauth)
 	FinishPasskeyLogin = define("session.finish-passkey", noRole, signIn, NoConfirm, EventLogon)
 	AcceptInvitation   = define("invitation.accept", noRole, mutating|signIn, NoConfirm, EventLogon)
 )

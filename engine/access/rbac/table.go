@@ -77,6 +77,10 @@ const (
 	repairsSettings
 	// beforePasskey marks the actions that a user may perform after logging in but before presenting a required passkey.
 	beforePasskey
+	// beforeSignIn marks the steps that lead to a signIn action.
+	beforeSignIn
+	// freesDisk marks the actions that an operator needs to shorten the audit log's retention, in the console or the CLI.
+	freesDisk
 )
 
 // Confirmation is the level of confirmation that a user must give for an action. Its numeric value is sent by the API
@@ -148,6 +152,12 @@ func (a Action) Event() Event { return rows[a].event }
 
 // Mutating reports whether an audit search treats the action as a change.
 func (a Action) Mutating() bool { return rows[a].traits&mutating != 0 }
+
+// LogsIn reports whether the action is a step of a user's login.
+func (a Action) LogsIn() bool { return rows[a].traits&(signIn|beforeSignIn) != 0 }
+
+// FreesDisk reports whether an operator needs the action to recover from a full audit disk.
+func (a Action) FreesDisk() bool { return rows[a].traits&freesDisk != 0 }
 
 // Creates reports whether the action can create the object that it names.
 func (a Action) Creates() bool {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Report describes the settings in effect on one node. It contains no secret.
@@ -35,6 +36,15 @@ type Check struct {
 	HSMDown bool
 	// Before and After hold the node's effective values of the Referenced keys. Older versions omit them.
 	Before, After Values
+	// Disabled lists the protocols that the node would stop serving. Older versions omit it.
+	Disabled []ProtocolUse
+}
+
+// ProtocolUse counts a protocol's authenticated requests since a node started.
+type ProtocolUse struct {
+	Name     string // a noun phrase, such as "the KMIP port"
+	Requests uint64
+	Last     time.Time // meaningless without requests
 }
 
 // Referenced lists the keys that the effects of a change depend on, even if only a node's own configuration sets them.

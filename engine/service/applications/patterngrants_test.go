@@ -178,7 +178,7 @@ func TestKeyQuota(t *testing.T) {
 	w.must(w.createKey(first, "pay-1")) // the context payment-data does not count
 	w.Audit.OnAppend = nil
 	if len(records) != 2 || records[0].Result != audit.Started || records[1].Result != audit.Success ||
-		records[0].Administrative || records[1].Administrative {
+		records[0].Reserve != audit.ReserveNone || records[1].Reserve != audit.ReserveNone {
 		t.Errorf("audit records: %+v", records)
 	}
 

@@ -142,7 +142,7 @@ func (s *Service) registerExisting(
 	if err != nil {
 		return Registration{}, err
 	}
-	r.Administrative, r.Result = true, audit.Started
+	r.Result = audit.Started
 	if err := s.base.Record(c, r); err != nil {
 		return Registration{}, err
 	}
@@ -164,7 +164,7 @@ func (s *Service) registerNew(
 	if err != nil {
 		return Registration{}, s.base.Finish(c, r, err)
 	}
-	r.Resource, r.Administrative, r.Result = app.ID, true, audit.Started
+	r.Resource, r.Result = app.ID, audit.Started
 	if err := s.base.Record(c, r); err != nil {
 		return Registration{}, err
 	}

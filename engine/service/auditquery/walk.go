@@ -7,12 +7,13 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
 
 // WalkAudit calls fn for each audit record in the caller's tenant that matches q, newest first. It writes no audit
-// record, so the calling use case must write its own. It stops when fn returns false or after about searchTimeout. The
-// result contains no records, only a Next cursor that resumes the walk.
+// record, so the calling use case must write its own. It stops when fn returns false, after about searchTimeout, or at
+// the deadline of ctx. The result contains no records, only a Next cursor that resumes the walk.
 //
 // An unreachable node is skipped for the rest of the walk, so that it does not delay every page.
 func (s *Service) WalkAudit(
@@ -34,11 +35,15 @@ func (s *Service) WalkAudit(
 	}
 	defer done()
 	q.Tenant, q.Limit = c.Subject.Tenant, MaxLimit
-	end := time.Now().Add(s.limiter.timeout / 2) // leave half of the time for the last page
+	deadline, _ := ctx.Deadline()
+	end := time.Now().Add(time.Until(deadline) / 2) // leave half of the time for the last page
 	walked := &SearchResult{next: from}
 	for first := true; ; first = false {
-		parts := s.config.Search(ctx, &q, "", walked.next)
-		if slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem == ProblemBusy }) {
+		parts, inTime := s.searchPage(ctx, q, walked.next)
+		if first && !inTime {
+			return nil, fault.New(fault.Unavailable, "engine.audit", "the audit log could not be read in time; retry later")
+		}
+		if !inTime || slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem == ProblemBusy }) {
 			if first {
 				return nil, errTooManySearches
 			}
@@ -48,7 +53,7 @@ func (s *Service) WalkAudit(
 		for _, p := range page.Missing {
 			page.next[p.Node] = endOfLog
 		}
-		more := page.visit(fn, end)
+		more := page.visit(fn, deadline) && time.Now().Before(end)
 		walked.next, walked.Reached, walked.Missing = page.next, page.Reached, append(walked.Missing, page.Missing...)
 		if walked.Next = walked.next.String(); walked.Next == "" {
 			walked.Reached = time.Time{}
@@ -62,6 +67,34 @@ func (s *Service) WalkAudit(
 		return nil, err
 	}
 	return walked, nil
+}
+
+// searchPage searches all nodes. It gives them three quarters of the time until the deadline of ctx, so that a silent node
+// leaves time to process the others' records. It returns at the deadline even if the local disk is slow.
+func (s *Service) searchPage(ctx context.Context, q audit.Query, from cursor) (parts []NodeResult, inTime bool) {
+	deadline, _ := ctx.Deadline()
+	searching, cancel := context.WithTimeout(ctx, time.Until(deadline)*3/4)
+	defer cancel()
+
+	found := make(chan []NodeResult, 1)
+	panicked := make(chan any, 1)
+	go func() {
+		defer func() {
+			if cause := recover(); cause != nil {
+				panicked <- cause
+			}
+		}()
+		found <- s.config.Search(searching, &q, "", from)
+	}()
+
+	select {
+	case parts = <-found:
+		return parts, true
+	case cause := <-panicked:
+		panic(cause) // in the request's goroutine, so that it fails the request and not the process
+	case <-ctx.Done():
+		return nil, false
+	}
 }
 
 // visit passes the records of a page to fn until fn returns false or the deadline passes. It then updates the page's

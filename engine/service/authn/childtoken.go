@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -84,9 +83,15 @@ func (s *Service) CreateChildToken(ctx context.Context, c *usecase.Call, spec Ch
 	if err != nil {
 		return OwnToken{}, s.base.Finish(c, &r, err)
 	}
-	if err := s.limitTokenWrites(c, "new child tokens"); err != nil {
+
+	waited, err := s.awaitTokenWrite(ctx, c, c.Subject, "new child tokens")
+	if err == nil && waited {
+		parent, err = s.verifyParent(ctx, c)
+	}
+	if err != nil {
 		return OwnToken{}, s.base.FinishCoalesced(c, &r, err)
 	}
+
 	now := s.now()
 	t := spec.token(parent, now.UnixMilli())
 	r.Resource = tokenResource(t)
@@ -96,10 +101,11 @@ func (s *Service) CreateChildToken(ctx context.Context, c *usecase.Call, spec Ch
 	return ownToken(parent.tenant, parent.Application, t, now), nil
 }
 
-// limitTokenWrites applies the rate of logins to another kind of write, without using up the allowance for logins.
-func (s *Service) limitTokenWrites(c *usecase.Call, what string) error {
-	if retry, ok := s.tokenLogins.Allow(what+" "+quota.NetworkOf(c.Source)+" "+c.Subject.ID, tokenLoginRate, 1, s.now()); !ok {
-		return usecase.RateLimitError(what, retry)
+// verifyParent returns the caller's opaque token, unless it has been revoked or has expired since its authentication.
+func (s *Service) verifyParent(ctx context.Context, c *usecase.Call) (OwnToken, error) {
+	parent, err := s.findOwnToken(ctx, c, rbac.CreateChildToken, TokenRef{})
+	if err == nil && !s.unexpired(s.store.View(), parent.Token) {
+		return OwnToken{}, usecase.ErrNotAuthenticated
 	}
-	return nil
+	return parent, err
 }

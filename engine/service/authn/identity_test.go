@@ -131,8 +131,8 @@ func TestReserveIsForAdministrators(t *testing.T) {
 			var results []audit.Result
 			w.Audit.OnAppend = func(r *audit.Record) {
 				results = append(results, r.Result)
-				if r.Administrative != tt.administrative {
-					t.Errorf("the record of %s, %s, is administrative: %v", r.Action, r.Result, r.Administrative)
+				if (r.Reserve != audit.ReserveNone) != tt.administrative {
+					t.Errorf("the record of %s, %s, has the reserve level %d", r.Action, r.Result, r.Reserve)
 				}
 			}
 			defer func() { w.Audit.OnAppend = nil }()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/limit"
+	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
@@ -43,6 +44,7 @@ type Service struct {
 	refreshKeys  derive.Source
 
 	tokenLogins limit.RateLimiter[string]
+	tokenWaits  *quota.Pool
 	tokens      tokenCache
 }
 
@@ -51,6 +53,7 @@ func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, applications: d.Applications, users: d.Users,
 		keyring: d.Keyring, refreshKeys: d.RefreshKeys,
-		tokenLogins: limit.NewBuckets[string](maxLoginCallers), tokens: newTokenCache(),
+		tokenLogins: limit.NewBuckets[string](maxLoginCallers), tokenWaits: quota.NewPool(quota.TokenWaits()),
+		tokens: newTokenCache(),
 	}
 }

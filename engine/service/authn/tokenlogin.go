@@ -18,11 +18,8 @@ import (
 // may outlive a workload's JWT, which is often valid for only a few minutes, so the binding sets its lifetime.
 const loginTokenLifetime = 30 * 24 * time.Hour
 
-// Rate limits of logins, per client network. The credentials cannot be guessed, so failures never block a valid login.
-var (
-	failedLoginRate = limit.Rate{PerSecond: 1, Burst: 30}
-	tokenLoginRate  = limit.Rate{PerSecond: 20, Burst: 500} // per application; each login is a write
-)
+// failedLoginRate applies per client network. The credentials cannot be guessed, so failures never block a valid login.
+var failedLoginRate = limit.Rate{PerSecond: 1, Burst: 30}
 
 const causeWrongRole fault.Cause = "wrong-role"
 
@@ -30,7 +27,7 @@ const causeWrongRole fault.Cause = "wrong-role"
 type TokenLogin struct {
 	Kind entity.TokenKind
 	// Verify authenticates the credential: a secret ID, a client certificate or a workload's JWT, according to Kind. It
-	// is called once this node's state is current.
+	// is called once this node's state is current, and again if the login had to wait.
 	Verify func() (*rbac.Subject, error)
 	// Role, if not empty, must be the name or ID of the credential's application, or the ID of its workload binding.
 	Role string
@@ -57,9 +54,16 @@ func (s *Service) LoginForToken(ctx context.Context, c *usecase.Call, in TokenLo
 		return OwnToken{}, usecase.NewAdmission(s.base).Reject(ctx, c, rbac.TokenLogin, r.Resource, err)
 	}
 	r.Tenant, r.Subject, r.Kind = subject.Tenant, subject.ID, subject.Kind.String()
-	if retry, ok := s.tokenLogins.Allow(network+" "+app.ID, tokenLoginRate, 1, s.now()); !ok {
-		return OwnToken{}, s.base.FinishCoalesced(c, &r, usecase.RateLimitError("attempts", retry))
+
+	waited, err := s.awaitTokenWrite(ctx, c, subject, "logins")
+	if err == nil && waited {
+		subject, app, err = s.verifyLogin(in)
 	}
+	if err != nil {
+		return OwnToken{}, s.base.FinishCoalesced(c, &r, err)
+	}
+	r.Tenant, r.Subject = subject.Tenant, subject.ID // a workload's binding may have changed during the wait
+
 	if !s.store.View().Cluster().Since4() {
 		return OwnToken{}, s.base.Finish(c, &r, errTokensNeedVersion4)
 	}

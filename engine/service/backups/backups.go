@@ -93,7 +93,6 @@ func (s *Service) CreateBackup(ctx context.Context, c *usecase.Call, target stri
 	if err != nil {
 		return nil, s.base.Finish(c, &r, err)
 	}
-	r.Administrative = true
 	var run *entity.BackupRun
 	err = s.base.AuditBeforeAndAfter(c, &r, func() error {
 		return s.exclusively(func() (err error) {

@@ -37,7 +37,6 @@ func (s *Service) RehearseBackup(ctx context.Context, c *usecase.Call, id string
 	if err != nil {
 		return nil, s.base.Finish(c, &r, err)
 	}
-	r.Administrative = true
 	var found *Rehearsal
 	err = s.base.AuditBeforeAndAfter(c, &r, func() error {
 		return s.exclusively(func() (err error) {

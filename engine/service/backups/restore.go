@@ -69,7 +69,6 @@ func (s *Service) RestoreBackup(ctx context.Context, c *usecase.Call, id string,
 	if err != nil {
 		return nil, s.base.Finish(c, &r, err)
 	}
-	r.Administrative = true
 	if in.Force {
 		r.Cause = "forced"
 	}

@@ -68,7 +68,7 @@ func (s *Service) RestoreSite(ctx context.Context, c *usecase.Call, site *SiteBa
 		return err
 	}
 	r := c.Begin(rbac.RestoreBackup)
-	r.Resource, r.Administrative = site.Manifest.ID, true
+	r.Resource = site.Manifest.ID
 	return s.base.AuditBeforeAndAfter(c, &r, func() error {
 		c.AffectAll()
 		run := s.newRun(&BackupTarget{Name: site.Target})

@@ -165,7 +165,6 @@ func (s *Service) DismissBackup(ctx context.Context, c *usecase.Call, id, reason
 	if err != nil {
 		return s.base.Finish(c, &r, err)
 	}
-	r.Administrative = true
 	return s.base.AuditBeforeAndAfter(c, &r, func() error {
 		if err := s.base.RecheckUser(c, rbac.DismissBackup); err != nil {
 			return err

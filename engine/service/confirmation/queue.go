@@ -111,7 +111,7 @@ func (s *Service) RejectClusterRequest(ctx context.Context, c *usecase.Call, id 
 		return s.base.Finish(c, &r, fault.New(fault.NotFound, opQueue, "no request of the cluster with this ID is "+
 			"pending; see 'cryptoserve approval list'"))
 	}
-	r.Resource, r.Cause, r.Administrative = list[i].Resource, list[i].Act, true
+	r.Resource, r.Cause = list[i].Resource, list[i].Act
 	return s.base.AuditBeforeAndAfter(c, &r, func() error {
 		if err := s.base.RecheckUser(c, rbac.RejectClusterRequest); err != nil {
 			return err

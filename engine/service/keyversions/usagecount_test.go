@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
@@ -77,7 +78,7 @@ func TestUsageCounts(t *testing.T) {
 			t.Errorf("last %s %v ago", name, age)
 		}
 	}
-	if r := w.Audit.Last.Load(); r.Action != string(rbac.MergeUsage) || r.Kind != "appliance" || r.Administrative {
+	if r := w.Audit.Last.Load(); r.Action != string(rbac.MergeUsage) || r.Kind != "appliance" || r.Reserve != audit.ReserveNone {
 		t.Errorf("recorded %+v", r)
 	}
 	// For a named key, usage is counted on the version that signs and the version that verifies.

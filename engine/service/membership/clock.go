@@ -60,7 +60,7 @@ func (s *Service) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 		return s.base.Finish(c, &r, err)
 	}
 	now := s.base.Clock()
-	r.Administrative, r.Cause = true, "gap "+now.Gap().Round(time.Second).String()
+	r.Cause = "gap " + now.Gap().Round(time.Second).String()
 	return s.base.AuditBeforeAndAfter(c, &r, func() error {
 		switch {
 		case len(disagree) > 0:

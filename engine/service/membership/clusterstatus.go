@@ -182,12 +182,15 @@ func (s *Service) statusOf(ctx context.Context, view usecase.View) (*ClusterStat
 		status.Quorum.Voters++
 	}
 	status.Quorum.Majority = status.Quorum.Voters/2 + 1
-	if reachable := status.Quorum.Voters - len(unreachable); reachable < status.Quorum.Majority {
+	majorityRuns := status.Quorum.Voters-len(unreachable) >= status.Quorum.Majority
+	if !majorityRuns {
 		unhealthy = unreachable // the survivors cannot be healthy until these return
 	}
 	status.FaultTolerance = describeFaultTolerance(status.Quorum, unhealthy)
 	if slow := slowVoters(view, now); len(slow) > 0 {
 		status.FaultTolerance = blameDisks(status.FaultTolerance, slow, unreachable)
+	} else if majorityRuns && status.Quorum.Spare() < 0 {
+		status.FaultTolerance = describeSharedFault(status.Quorum, unhealthy)
 	}
 	status.Upgrade, status.Backups = s.Upgrade(), s.backups.BackupSummary()
 	if status.Upgrade != nil {

@@ -55,7 +55,7 @@ func (s *Service) SwitchOver(ctx context.Context, c *usecase.Call, to []string, 
 		}
 		return s.base.Commit(ctx, c, cmd)
 	}
-	r.Resource, r.Administrative = to[0], true
+	r.Resource = to[0]
 	if ignoreSettings {
 		r.Cause = "ignore-settings"
 	}

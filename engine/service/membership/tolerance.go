@@ -40,6 +40,13 @@ func describeFaultTolerance(q Quorum, unhealthy []string) string {
 	}
 }
 
+// describeSharedFault replaces describeFaultTolerance if most voters run but cannot serve, as when their disks are full
+// or their HSM is down. Forcing a new cluster would only do harm then.
+func describeSharedFault(q Quorum, unhealthy []string) string {
+	return fmt.Sprintf("%d of %d nodes are healthy, although a majority is running; fix the problem that "+
+		"'cryptoserve status' reports on %s", q.Healthy, q.Voters, strings.Join(unhealthy, ", "))
+}
+
 // disruptiveWrite is the duration of a Raft log write that can cost a node its place in the quorum.
 const disruptiveWrite = 750 * time.Millisecond
 

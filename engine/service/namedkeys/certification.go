@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -26,7 +25,6 @@ func (s *Service) certifyBeforeVersion7(ctx context.Context, c *usecase.Call, r 
 			"resume or withdraw the version first")
 	}
 
-	r.Administrative = c.Subject.Kind != rbac.KindAppliance
 	if err := s.base.RecordStart(c, &r); err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func TestRotationByAge(t *testing.T) {
 		}
 	}
 	r := w.Audit.Last.Load()
-	if r.Action != string(rbac.RotateKey) || r.Kind != "appliance" || r.Administrative || r.Result != audit.Success || r.Tenant != w.Tenant {
+	if r.Action != string(rbac.RotateKey) || r.Kind != "appliance" || r.Reserve != audit.ReserveNone || r.Result != audit.Success || r.Tenant != w.Tenant {
 		t.Errorf("recorded %+v", r)
 	}
 }

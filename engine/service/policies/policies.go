@@ -94,7 +94,7 @@ func (s *Service) CreatePolicy(ctx context.Context, c *usecase.Call, spec Policy
 		if err != nil {
 			return nil, err
 		}
-		info = PolicyInfo{Record: p, Warnings: rules.Warnings(p.Expression)}
+		info = PolicyInfo{Record: p, Warnings: slices.Concat(rules.Warnings(p.Expression), s.trafficWarnings(ctx, c, p))}
 		return command.PutPolicy{Policy: *p, Create: true}, nil
 	})
 	if err != nil {
@@ -116,7 +116,8 @@ func (s *Service) ChangePolicy(ctx context.Context, c *usecase.Call, spec Policy
 			return nil, err
 		}
 		p.CreatedAt = before.CreatedAt
-		info = PolicyInfo{Record: p, Warnings: append(relaxationWarnings(before, p), rules.Warnings(p.Expression)...)}
+		warnings := slices.Concat(relaxationWarnings(before, p), rules.Warnings(p.Expression), s.trafficWarnings(ctx, c, p))
+		info = PolicyInfo{Record: p, Warnings: warnings}
 		return command.PutPolicy{Policy: *p}, nil
 	})
 	if err != nil {

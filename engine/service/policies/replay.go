@@ -27,6 +27,8 @@ type PolicyReplay struct {
 	Operations []string
 	From, To   time.Time
 	After      string // Next from the previous response
+	// BeforeSaving selects the short replay that precedes saving the policy. From then defaults to replayedPeriod ago.
+	BeforeSaving bool
 }
 
 // UnmetCalls is a group of past successful calls that would violate the proposed policy. All calls in a group have the
@@ -75,6 +77,15 @@ func (s *Service) ReplayPolicy(ctx context.Context, c *usecase.Call, in *PolicyR
 }
 
 func (s *Service) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyReplay) (*ReplayedPolicy, error) {
+	from := in.From
+	if in.BeforeSaving {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.base.Timeout(replayTimeout))
+		defer cancel()
+
+		from = cmp.Or(from, s.now().Add(-replayedPeriod))
+	}
+
 	id, epoch := c.Subject.Tenant, s.store.Epoch()
 	tenant := s.store.View().Tenant(id)
 	p, err := s.newPolicy(ctx, id, &PolicySpec{
@@ -91,11 +102,12 @@ func (s *Service) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyR
 	replay := &policyReplayer{policy: p, rule: rule, decoder: newUseDecoder(tenant), unmet: map[[3]string]*UnmetCalls{},
 		missing: map[string]int{}}
 	for _, policy := range s.policyCache.ForTenant(id, tenant, epoch) {
-		if policyeval.Strictness(policy.Enforcement) > policyeval.Strictness(entity.EnforceWarn) && policy.Name != in.Name {
+		// Saving a policy changes nothing for the requests that its previous version already denies.
+		if denies(policy.Enforcement) && (in.BeforeSaving || policy.Name != in.Name) {
 			replay.saved = append(replay.saved, policy)
 		}
 	}
-	q := audit.Query{From: in.From, To: in.To, Actions: PolicyOperations(), Result: audit.Success.String()}
+	q := audit.Query{From: from, To: in.To, Actions: PolicyOperations(), Result: audit.Success.String()}
 	if len(in.Contexts) == 1 { // the audit log is indexed by context
 		q.Context = in.Contexts[0]
 	}

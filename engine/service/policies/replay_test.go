@@ -238,7 +238,7 @@ func TestReplayWithoutANode(t *testing.T) {
 // TestReplayTimeLimit checks the deadline of a replay's search, on a node and in tests.
 func TestReplayTimeLimit(t *testing.T) {
 	t.Parallel()
-	for minimum, want := range map[time.Duration]time.Duration{0: 4 * time.Second, time.Hour: time.Hour} {
+	for minimum, want := range map[time.Duration]time.Duration{0: 3 * time.Second, time.Hour: 45 * time.Minute} {
 		var deadline time.Time
 		w := testbed.New(t, func(c *engine.Config) {
 			c.MinTimeout = minimum

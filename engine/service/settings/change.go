@@ -249,6 +249,7 @@ func (s *Service) prepareSettings(
 	p.warnOfUnknownTenants(s.store.View())
 	p.warnOfFullQuotas(s.store.View())
 	p.warnOfHSMOutages()
+	p.warnOfProtocolUse()
 	p.warnOfOldMetricsAccess()
 	s.warnOfFIPS(ctx, p)
 	return nil
@@ -285,7 +286,7 @@ func (s *Service) commitSettings(
 	if err != nil {
 		return s.base.Finish(c, r, err)
 	}
-	if r.Administrative = true; p.NeedsApproval {
+	if p.NeedsApproval {
 		p.Outcome, r.Cause = SettingsPending, usecase.CauseApprovalAsked
 	} else {
 		p.Outcome, p.Revision = SettingsApplied, p.Revision+1

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -255,6 +257,33 @@ func (p *settingsProposal) warnOfFullQuotas(view usecase.View) {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("A limit of %d for %s leaves no room for new records, because "+
 				"the highest usage is %d.", limit, u.Setting(), u.Used))
 		}
+	}
+}
+
+// warnOfProtocolUse says how much each protocol that the proposal disables has been used.
+func (p *settingsProposal) warnOfProtocolUse() {
+	totals := map[string]clustersettings.ProtocolUse{}
+	for _, n := range p.Nodes {
+		for _, use := range n.Disabled {
+			total := totals[use.Name]
+			total.Requests += use.Requests
+			if use.Last.After(total.Last) {
+				total.Last = use.Last
+			}
+			totals[use.Name] = total
+		}
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(totals)) {
+		total := totals[name]
+		if total.Requests == 0 {
+			p.Effects = append(p.Effects, "Clients can no longer use "+name+". No node reports a use since its last "+
+				"start, but earlier use is unknown.")
+			continue
+		}
+
+		p.advisories = append(p.advisories, fmt.Sprintf("Clients can no longer use %s. The last such request was at %s "+
+			"(%d in total since the nodes started).", name, total.Last.UTC().Format(time.RFC3339), total.Requests))
 	}
 }
 

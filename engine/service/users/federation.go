@@ -112,7 +112,6 @@ func (s *Service) signIn(
 	if user == nil && err != nil {
 		return deny(err)
 	}
-	r.Administrative = user != nil
 	var info SessionInfo
 	err = s.base.AuditBeforeAndAfter(c, r, func() (err error) {
 		if user == nil {

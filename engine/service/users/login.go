@@ -107,9 +107,8 @@ func (s *Service) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) 
 		return SessionInfo{}, s.base.Finish(c, &r, err)
 	}
 	s.base.AttemptSucceeded(principal)
-	// Now that the user is authenticated, the login's audit records may use the space reserved on the audit disk. This
-	// lets an administrator log in to fix a full disk.
-	r.Tenant, r.Subject, r.Kind, r.Administrative = user.Tenant, user.ID, rbac.KindUser.String(), true
+
+	r.Tenant, r.Subject, r.Kind = user.Tenant, user.ID, rbac.KindUser.String()
 	var info SessionInfo
 	err = s.base.AuditBeforeAndAfter(c, &r, func() (err error) {
 		info, err = s.startSession(ctx, c, &r, user, providerPassword, in.Session)

@@ -257,7 +257,7 @@ func (s *Service) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *P
 	if err != nil {
 		return SessionInfo{}, s.base.Finish(c, &r, err)
 	}
-	r.Subject, r.Kind, r.Resource, r.Administrative = u.ID, rbac.KindUser.String(), k.ID, true
+	r.Subject, r.Kind, r.Resource = u.ID, rbac.KindUser.String(), k.ID
 	var info SessionInfo
 	err = s.base.AuditBeforeAndAfter(c, &r, func() error {
 		if err := s.evictSessions(ctx, c, u); err != nil {

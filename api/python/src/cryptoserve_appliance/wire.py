@@ -2301,9 +2301,10 @@ PolicyReplayRequest = TypedDict(
         "expression": "str",
         "contexts": "NotRequired[list[str]]",
         "operations": "NotRequired[list[str]]",
-        "from": "str",
+        "from": "NotRequired[str]",
         "to": "NotRequired[str]",
         "after": "NotRequired[str]",
+        "before_saving": "NotRequired[bool]",
     },
 )
 
@@ -2338,6 +2339,7 @@ class PolicyReplayResponse(TypedDict):
     searched_to: NotRequired[str]
     missing: list[PolicyReplayResponseMissing]
     next: NotRequired[str]
+    warning: NotRequired[str]
 
 
 class PolicyTestRequest(TypedDict):

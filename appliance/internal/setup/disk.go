@@ -1,0 +1,57 @@
+package setup
+
+import (
+	"fmt"
+	"math"
+	"path/filepath"
+	"time"
+
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/auditing"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/sys/userfile"
+)
+
+// exampleRate is the number of requests per second for which setup says when the disk is full.
+const exampleRate = 100
+
+// auditDisk notes how much traffic the audit disk can record.
+func (k *checks) auditDisk(c *config.Config) {
+	free, _, err := audit.Space(c.AuditDir())
+	if err != nil { // the node has yet to create the directory
+		free, _, err = audit.Space(filepath.Dir(c.AuditDir()))
+	}
+	if err != nil {
+		return
+	}
+
+	requests := audit.Capacity(free, auditing.Floor(c), c.Audit.SegmentBytes)
+	k.note("config.audit.keep", "The audit disk has %.1f GiB free. %s A node with a full audit disk rejects "+
+		"applications, so for more traffic, enlarge the disk or shorten audit.keep.",
+		float64(free)/(1<<30), describeCapacity(requests, c.Audit.Keep))
+}
+
+// describeCapacity says what rate a disk for the given number of requests sustains. A zero keep deletes nothing.
+func describeCapacity(requests int64, keep time.Duration) string {
+	days := float64(requests) / exampleRate / (24 * time.Hour).Seconds()
+	example := fmt.Sprintf("At %d requests/s, it is full after about %s days.", exampleRate, roundDown(days))
+	if keep == 0 {
+		return "Records are kept indefinitely. " + example
+	}
+
+	rate := float64(requests) / keep.Seconds()
+	text := fmt.Sprintf("With records kept for %s, that sustains an average of %s requests/s on this node.",
+		userfile.DurationText(keep), roundDown(rate))
+	if rate >= exampleRate {
+		return text
+	}
+	return text + " " + example
+}
+
+// roundDown keeps one decimal of a small number, and none of a large one.
+func roundDown(value float64) string {
+	if value < 10 {
+		return fmt.Sprintf("%.1f", math.Floor(value*10)/10)
+	}
+	return fmt.Sprintf("%.0f", math.Floor(value))
+}
