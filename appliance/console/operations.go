@@ -20,6 +20,9 @@ import (
 
 const operationPath = basePath + "/do/"
 
+// overrideField is the hidden form field for alert.Override.
+const overrideField = "override"
+
 // operation is an action that a user can perform in the console. Its page displays a form and handles the submission.
 type operation struct {
 	name       string      // URL path segment
@@ -167,6 +170,11 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 		}
 	}
 	f.Hidden = []field{{Name: "plan", Value: digest(f.Fields) + "." + planDigest}}
+	if why != nil && why.Override != "" {
+		f.Hidden = append(f.Hidden, field{Name: overrideField, Value: why.Override})
+		f.Button += " anyway"
+		f.Danger = true
+	}
 	if a.needsConfirmation(name) {
 		f.Fields = append(f.Fields, field{
 			Name: "confirm", Label: "To confirm, type “" + name + "”", Kind: textField, Required: true,

@@ -20,6 +20,8 @@ func (v *request) outageDetails() *alert {
 	return describeOutage(&state)
 }
 
+var retentionLink = link{Text: "Audit retention", URL: pageURL("cluster-settings", "audit")}
+
 func describeOutage(state *wire.State) *alert {
 	a := &alert{Level: "bad", Lines: []string{"The node's state is “" + state.State + "”."}}
 	next := "run 'cryptoserve status' on the node's host for the details."
@@ -35,12 +37,17 @@ func describeOutage(state *wire.State) *alert {
 		return slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool { return r.Code == code })
 	}
 	if reports("audit-unavailable") {
-		a.Lines = append(a.Lines, "Its audit disk is stalled, full or faulty.")
+		a.Lines = append(a.Lines, "Its audit disk is stalled, full or faulty. If it is full, an operator can still sign "+
+			"in and shorten the retention period.")
+		a.Buttons = append(a.Buttons, retentionLink)
 	}
 	if reports("slow-disk") {
 		a.Lines = append(a.Lines, "A data disk in the cluster is slow or stalled.")
 	}
-	if reports("stale-replica") || reports("no-majority") {
+	if reports("data-disk-full") {
+		a.Lines = append(a.Lines, "Its data disk is full or nearly full.")
+	}
+	if reports("stale-replica") {
 		a.Lines = append(a.Lines, "It cannot reach a quorum.")
 		a.Buttons = append(a.Buttons, link{Text: "Runbook: quorum loss", URL: manual.URL("runbooks/quorum-loss.md")})
 		next = "start or unseal the other nodes, and check the network between them. If most of them are lost " +

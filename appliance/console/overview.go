@@ -28,11 +28,11 @@ func severityCell(urgency string) cell {
 // remedies returns links for a finding (a problem that the node has detected). They lead to the operation that fixes
 // the problem or to the page with its details. It returns no links for problems that must be fixed on a node's host.
 func (v *request) remedies(code string) []link {
-	page := func(name, path string) []link {
+	page := func(name string, path ...string) []link {
 		if !v.can(rbac.ReadCluster) {
 			return nil
 		}
-		return []link{{Text: name, URL: pageURL(path)}}
+		return []link{{Text: name, URL: pageURL(path...)}}
 	}
 	switch code {
 	case "backup-late", "backup-failed", "backup-missing", "keys-not-backed-up":
@@ -62,6 +62,10 @@ func (v *request) remedies(code string) []link {
 		return page("Keys in HSMs", "hsm-keys")
 	case "clock-untrusted":
 		return v.buttons("", "confirm-clock")
+	case "audit-unavailable":
+		return page(retentionLink.Text, "cluster-settings", "audit")
+	case "audit-disk-filling":
+		return append(page("Usage", "usage"), page(retentionLink.Text, "cluster-settings", "audit")...)
 	case "hsm-unavailable":
 		return page("HSMs", "tokens")
 	case "no-majority", "no-spare-node", "slow-disk", "clock-skew", "records-put-back",
@@ -133,8 +137,12 @@ func overviewPage(v *request) (*page, error) {
 		p.Tiles = append(p.Tiles, backupTile(backups, now))
 	}
 	findings := allFindings(&o)
-	// Critical findings come first.
-	if !slices.ContainsFunc(findings, func(r wire.Reason) bool { return r.Urgency == "page" }) {
+	if v.can(rbac.SearchAudit) {
+		p.Sections = denialSections(v, now)
+	}
+	// Critical findings and denials come first.
+	critical := slices.ContainsFunc(findings, func(r wire.Reason) bool { return r.Urgency == "page" })
+	if !critical && len(p.Sections) == 0 {
 		p.Checklist = v.checklist(backups, cluster)
 	}
 	if v.can(rbac.ReadCluster) {

@@ -40,6 +40,8 @@ type alert struct {
 	Next    string // recommended next step
 	Buttons []link
 	Invalid []string // names of the form fields to mark
+	// Override, if set, lets the user submit the form despite the alert. The form returns it in overrideField.
+	Override string
 }
 
 // section is a panel on a page. Its non-empty fields are rendered in the order of declaration.

@@ -65,6 +65,25 @@ func savedPolicy(p *wire.Policy) outcome {
 	return out
 }
 
+// unconfirmedDenials returns a warning if the submitted policy would have denied recent requests, unless the user has
+// already seen it for the same rule and scope.
+func unconfirmedDenials(v *request, name string, f formValues) *alert {
+	spec := policySpec(f)
+	draft := digest([]any{spec.Expression, spec.Contexts, spec.Operations})
+	if f.Get(overrideField) == draft {
+		return nil
+	}
+
+	warning := v.api.PolicyWarning(v.ctx, name, spec)
+	if warning == "" {
+		return nil
+	}
+	return &alert{
+		Level: "warn", Lines: []string{sentence(warning), "The policy has not been saved."}, Override: draft,
+		Next: "Correct the expression, choose “" + formatEnforcement("warn") + "” to try it first, or save it anyway.",
+	}
+}
+
 func policyFields(v *request, p *wire.Policy) []field {
 	return []field{
 		{Name: "description", Label: "Description", Kind: textField, Value: p.Description},
@@ -104,6 +123,9 @@ var policyOperations = []*operation{
 			return append([]field{{Name: "name", Label: "Name", Kind: textField, Required: true, Value: begin.Name}}, policyFields(v, begin)...), err
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
+			if why := unconfirmedDenials(v, f.text("name"), f); why != nil {
+				return outcome{preview: why}, nil
+			}
 			p, err := v.api.CreatePolicy(v.ctx, wire.CreatePolicyRequest{Name: f.text("name"), PolicySpec: policySpec(f)})
 			return savedPolicy(&p), err
 		},
@@ -116,6 +138,9 @@ var policyOperations = []*operation{
 			return policyFields(v, &p), err
 		},
 		run: func(v *request, name string, f formValues) (outcome, error) {
+			if why := unconfirmedDenials(v, name, f); why != nil {
+				return outcome{preview: why}, nil
+			}
 			p, err := v.api.ChangePolicy(v.ctx, name, policySpec(f))
 			return savedPolicy(&p), err
 		},

@@ -60,7 +60,7 @@ func allOr(list []string) string { return cmp.Or(strings.Join(list, ","), "all")
 type policyOptions struct {
 	wire.PolicySpec
 
-	disabled bool
+	disabled, yes bool
 }
 
 func (o *policyOptions) register(cmd *cobra.Command) {
@@ -75,6 +75,27 @@ func (o *policyOptions) register(cmd *cobra.Command) {
 		"crypto.encrypt; \"protect\" covers encrypting and signing, and \"process\" covers decrypting and verifying "+
 		"(repeatable; default: all)")
 	flags.BoolVar(&o.disabled, "disabled", false, "save the policy as disabled")
+	flags.BoolVar(&o.yes, "yes", false, "skip the confirmation prompt")
+}
+
+// confirmPolicy asks a user at a terminal before a policy is saved that would have denied recent requests. A script gets
+// only the warning in the node's response.
+func (a *app) confirmPolicy(ctx context.Context, name string, o *policyOptions) error {
+	if o.yes || a.output == outputJSON || !isTerminal(a.stdin) {
+		return nil
+	}
+
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	warning := c.PolicyWarning(ctx, name, o.PolicySpec)
+	if warning == "" {
+		return nil
+	}
+
+	a.warn([]string{warning})
+	return a.promptForWord(ctx, "yes")
 }
 
 // cleanExpression handles an --expression value that a shell has read from a file. A UTF-16 file cannot be decoded,
@@ -112,7 +133,8 @@ func (a *app) policyCreateCommand() *cobra.Command {
 		Long: `Create a policy, which takes effect immediately. Its rule is a CEL expression
 (https://cel.dev), which is validated before it is saved. The expression can refer to the
 algorithm, context, application, operation, data size ("data.size") and current time
-("now").
+("now"). If the policy would have denied recent requests, the command warns of that, and
+on a terminal it asks for confirmation first.
 
 To start from a template, pass its name with --default. 'cryptoserve policy defaults'
 lists the templates. Other flags override the template's settings.`,
@@ -126,15 +148,22 @@ lists the templates. Other flags override the template's settings.`,
 			if from == "" && o.Expression == "" {
 				return commandUsageError(cmd, "--expression CEL is required")
 			}
-			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Policy, error) {
-				base := wire.Policy{Enforcement: "enforce", Enabled: true}
-				if from != "" {
-					var err error
-					if base, err = defaultPolicy(ctx, c, from); err != nil {
-						return base, err
-					}
+
+			base := wire.Policy{Enforcement: "enforce", Enabled: true}
+			if from != "" {
+				var err error
+				if base, err = call(cmd.Context(), a, withArg(defaultPolicy, from)); err != nil {
+					return err
 				}
-				created, err := c.CreatePolicy(ctx, wire.CreatePolicyRequest{Name: args[0], PolicySpec: o.applyTo(cmd, &base)})
+			}
+
+			spec := o.applyTo(cmd, &base)
+			if err := a.confirmPolicy(cmd.Context(), args[0], &o); err != nil {
+				return err
+			}
+
+			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Policy, error) {
+				created, err := c.CreatePolicy(ctx, wire.CreatePolicyRequest{Name: args[0], PolicySpec: spec})
 				a.warn(created.Warnings)
 				return created, err
 			}, policyView)
@@ -145,7 +174,7 @@ lists the templates. Other flags override the template's settings.`,
 	return cmd
 }
 
-func defaultPolicy(ctx context.Context, c *client.Client, name string) (wire.Policy, error) {
+func defaultPolicy(c *client.Client, ctx context.Context, name string) (wire.Policy, error) {
 	list, err := c.PolicyDefaults(ctx)
 	if err != nil {
 		return wire.Policy{}, err
@@ -170,12 +199,19 @@ enable a disabled policy.`,
 			if err := cleanExpression(&o.Expression); err != nil {
 				return err
 			}
+
+			saved, err := call(cmd.Context(), a, withArg((*client.Client).Policy, args[0]))
+			if err != nil {
+				return err
+			}
+
+			spec := o.applyTo(cmd, &saved)
+			if err := a.confirmPolicy(cmd.Context(), args[0], &o); err != nil {
+				return err
+			}
+
 			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Policy, error) {
-				now, err := c.Policy(ctx, args[0])
-				if err != nil {
-					return now, err
-				}
-				changed, err := c.ChangePolicy(ctx, args[0], o.applyTo(cmd, &now))
+				changed, err := c.ChangePolicy(ctx, args[0], spec)
 				a.warn(changed.Warnings)
 				return changed, err
 			}, policyView)

@@ -58,6 +58,8 @@ node, before you restart the next one.`,
 			case days >= 3650 && !verbose:
 			case days >= 3650:
 				view = append(view, []any{"audit disk", "10 years or more of free space"})
+			case days == 1:
+				view = append(view, []any{"audit disk", "less than two days of free space"})
 			case days > 0:
 				view = append(view, []any{"audit disk", fmt.Sprintf("full in about %d days", days)})
 			}

@@ -284,6 +284,20 @@ function watchNode(mode) {
     }
   };
 
+  // With a full audit disk, the node rejects background requests to save its reserve. The page then loads once for each
+  // change of the node's state, so that an operator can work with it.
+  let auditOutage;
+  const worksOnReserve = async (readiness) => {
+    if (!readiness.includes("audit-unavailable")) {
+      outdated ||= health && auditOutage !== undefined;
+      auditOutage = undefined;
+    } else if (auditOutage?.readiness !== readiness) {
+      auditOutage = { readiness };
+      auditOutage.loaded = await loadPage(true);
+    }
+    return auditOutage?.loaded;
+  };
+
   const confirmContact = async () => {
     const response = await fetch("/health/ready", { signal: AbortSignal.timeout(lossAfter) });
     const readiness = await response.text();
@@ -291,6 +305,7 @@ function watchNode(mode) {
       followOutage(response.ok, readiness);
       return true;
     }
+    if (await worksOnReserve(readiness)) return true;
     return (response.ok && !outdated) || loadPage();
   };
 
@@ -323,7 +338,7 @@ function watchNode(mode) {
 
   // A refresh can be slow while another node is unreachable, so only its failure casts doubt on this node.
   const refresh = async () => {
-    if (!health || outdated || document.hidden) return;
+    if (!health || outdated || auditOutage || document.hidden) return;
 
     // A dashboard with no control in focus may be a wall display, which stays signed in.
     const wallDisplay = location.pathname === "/console/" && !main.contains(document.activeElement);
