@@ -28,7 +28,7 @@ cluster)
 	bench clustertest Standby 4 10m
 	;;
 availability)
-	tools/dev/gotest.sh -v -tags availability -run '^$' -bench "Availability/(${2:-.})" -benchtime 1x -timeout 30m \
+	tools/dev/gotest.sh -v -tags availability -run '^$' -bench "Availability/(${2:-.})" -benchtime 1x -timeout 1h \
 		./appliance/test/clustertest
 	;;
 hsm)

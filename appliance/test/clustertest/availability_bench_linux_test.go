@@ -154,6 +154,8 @@ func BenchmarkAvailability(b *testing.B) {
 			}
 		})
 	}
+
+	b.Run("hsm-outage", func(b *testing.B) { benchmarkHSMOutage(b, sites[0]) }) // this edition of Vault uses no HSM
 }
 
 // trial is one injection of a fault into one site.

@@ -84,7 +84,7 @@ func TestDevKeepsTheConfig(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "D")
 	dev(t, dir).stop()
 	path := filepath.Join(dir, "config.yaml")
-	edit(t, path, "grace: 1m0s", "grace: 0s # no key without its token")
+	edit(t, path, "grace: 15m0s", "grace: 0s # no key without its token")
 	written, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -46,7 +46,7 @@ func TestHSMUnavailable(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "D")
 			dev(t, dir).stop()
-			edit(t, filepath.Join(dir, "config.yaml"), "grace: 1m0s", "grace: 0s")
+			edit(t, filepath.Join(dir, "config.yaml"), "grace: 15m0s", "grace: 0s")
 			d := startUnprivileged(t, dir)
 			app := d.as("app.token")
 			frame := app.encrypt("default", "before")
@@ -515,6 +515,11 @@ func TestAuditDiskFull(t *testing.T) {
 	if status, _, _ := d.as("").do(http.MethodGet, "/health/ready", nil); status != http.StatusServiceUnavailable {
 		t.Errorf("ready answers %d while the disk is full", status)
 	}
+
+	login := wire.LoginRequest{Username: "owner", Password: d.file("owner.password")}
+	session, _ := requestOK[map[string]any](d.with(""), http.MethodPost, "/api/v1/auth/login", login)["token"].(string)
+	requestOK[wire.ClusterSettings](d.with(session), http.MethodGet, "/api/v1/cluster/settings", nil)
+
 	free()
 	waitFor(t, "the node to serve again", func() bool {
 		_, err := encryptOnce(client, d.url, token, "x", nil)
