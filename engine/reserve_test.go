@@ -31,7 +31,7 @@ func TestReserveLevels(t *testing.T) {
 		"an operator polls the cluster":  {testbed.CallOf(operator), rbac.ReadCluster, audit.ReserveOperators},
 		"a page refreshes itself":        {&usecase.Call{Subject: operator, Background: true}, rbac.WhoAmI, audit.ReserveNone},
 		"a tenant's owner reads":         {testbed.CallOf(owner), rbac.ListSessions, audit.ReserveNone},
-		"an owner lists the legal holds": {testbed.CallOf(owner), rbac.ListAuditHolds, audit.ReserveWrites},
+		"an owner lists the legal holds": {testbed.CallOf(owner), rbac.ListAuditHolds, audit.ReserveOperators},
 		"an application logs in":         {testbed.CallOf(nil), rbac.TokenLogin, audit.ReserveNone},
 	} {
 		if got := levelOf(c.call, c.action); got != c.want {

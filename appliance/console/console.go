@@ -61,9 +61,10 @@ type Console struct {
 	userSlots, anonymousSlots chan struct{}
 	// manualSearchSlot limits anonymous searches to one core. It is separate, so that they cannot keep users from signing in.
 	manualSearchSlot chan struct{}
-	document         atomic.Pointer[openapi.Document] // loaded on first use
-	pagesByUser      sync.Map                         // user ID -> *atomic.Int32 of requests in flight
-	manualFiles      sync.Map                         // file name and theme -> function that returns the body
+	document         atomic.Pointer[openapi.Document]       // loaded on first use
+	signInWays       atomic.Pointer[wire.ProvidersResponse] // the last ones that were listed
+	pagesByUser      sync.Map                               // user ID -> *atomic.Int32 of requests in flight
+	manualFiles      sync.Map                               // file name and theme -> function that returns the body
 }
 
 // newConsole returns a Console without routes. timeout limits each API call; 0 selects the client's default.

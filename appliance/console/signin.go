@@ -37,10 +37,16 @@ func signInForm(v *request, next string, submitted *formValues, why *alert) (*pa
 	p := &page{Title: "Sign in", Alert: why, Sections: []section{{Form: &formSpec{
 		URL: signInPath, Hidden: []field{{Name: "next", Value: next}}, Fields: fields, Button: "Sign in",
 	}}}}
-	ways, err := v.api.SignInWays(v.ctx)
-	if err != nil { // still offer password sign-in
-		return p, nil //nolint:nilerr // password sign-in does not depend on this call
+
+	// On a full audit disk, this call can fail while the logins still work.
+	if current, err := v.api.SignInWays(v.ctx); err == nil {
+		v.console.signInWays.Store(&current)
 	}
+	ways := v.console.signInWays.Load()
+	if ways == nil {
+		return p, nil
+	}
+
 	p.Sections = append(p.Sections, passkeySignIn(v, ways.PasskeyAddress, next)...)
 	for _, provider := range ways.Providers {
 		p.Sections = append(p.Sections, section{Buttons: []link{{

@@ -100,7 +100,8 @@ func (e *endorsement) digest(cluster, endorser, verifier string, challenge []byt
 
 // serveEndorse has the node key endorse the grace key for one peer.
 func (t *Transport) serveEndorse(_ context.Context, from, _ string, challenge []byte) ([]byte, error) {
-	if t.cfg.Grace == nil || t.cfg.Grace.Over() || len(challenge) != challengeBytes {
+	ended := t.cfg.Grace == nil || t.cfg.Grace.Over() || t.closing.Load()
+	if ended || len(challenge) != challengeBytes {
 		return nil, errNoGraceKey
 	}
 	if t.cfg.Grace.HSMDown() {

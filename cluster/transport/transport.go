@@ -123,6 +123,7 @@ type Transport struct {
 
 	endorsed       endorsedKeys
 	graceKeys      atomic.Pointer[graceKeys] // nil before the first endorsement, and after a withdrawal
+	closing        atomic.Bool               // the node endorses no more keys
 	hungSignatures atomic.Int32              // see nodeSigner
 
 	linksMu sync.Mutex
@@ -289,6 +290,7 @@ func (t *Transport) spawn(f func()) bool {
 
 // Close closes the port and all connections, and waits up to five seconds for running goroutines.
 func (t *Transport) Close() error {
+	t.closing.Store(true)
 	t.WithdrawEndorsement(t.ctx)
 
 	t.mu.Lock()

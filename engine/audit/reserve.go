@@ -1,7 +1,7 @@
 package audit
 
 // Reserve names the share of Config.ReserveBytes that a record may use when no next segment can be allocated. The shares
-// are separate, so that no amount of other activity can keep an operator from freeing the disk.
+// are separate, so that other activity does not keep an operator from freeing the disk.
 type Reserve uint8
 
 // The shares, in ascending order of importance.

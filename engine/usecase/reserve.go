@@ -24,7 +24,7 @@ func (b *Base) reserveFor(call *Call, record *audit.Record) audit.Reserve {
 		return b.userReserve(call, record)
 	case !action.LogsIn():
 		return audit.ReserveNone
-	case record.Result == audit.Denied:
+	case record.Result == audit.Denied, action == rbac.ListProviders: // a monitor may poll the sign-in page
 		return audit.ReserveFailedLogins
 	default:
 		return audit.ReserveLogins
@@ -50,9 +50,9 @@ func (b *Base) userReserve(call *Call, record *audit.Record) audit.Reserve {
 		return audit.ReserveRecovery
 	case operator && recovers:
 		return audit.ReserveRecoveryReads
-	case operator:
+	case operator, releasesHolds && recovers:
 		return audit.ReserveOperators
-	case writes, releasesHolds && recovers:
+	case writes:
 		return audit.ReserveWrites
 	default:
 		return audit.ReserveNone

@@ -284,18 +284,27 @@ function watchNode(mode) {
     }
   };
 
-  // With a full audit disk, the node rejects background requests to save its reserve. The page then loads once for each
-  // change of the node's state, so that an operator can work with it.
-  let auditOutage;
+  // With a full audit disk, the node rejects background requests to save its reserve. The page then loads once more and
+  // stops refreshing, so that an operator can work with it.
+  let fullDisk;
   const worksOnReserve = async (readiness) => {
-    if (!readiness.includes("audit-unavailable")) {
-      outdated ||= health && auditOutage !== undefined;
-      auditOutage = undefined;
-    } else if (auditOutage?.readiness !== readiness) {
-      auditOutage = { readiness };
-      auditOutage.loaded = await loadPage(true);
+    if (!readiness.includes("audit disk is full")) {
+      outdated ||= health && fullDisk !== undefined;
+      fullDisk = undefined;
+      return false;
     }
-    return auditOutage?.loaded;
+
+    fullDisk ??= { attemptsLeft: 5, loaded: false };
+    if (fullDisk.loaded || fullDisk.attemptsLeft === 0) return fullDisk.loaded;
+
+    fullDisk.attemptsLeft--;
+    fullDisk.loaded = await loadPage(true);
+    if (fullDisk.loaded && health) {
+      const time = new Date().toLocaleString(undefined, timeOptions);
+      const text = `This is the status of ${time}. While the audit disk is full, reload the page to update it.`;
+      main.querySelector(".title").after(element("div", { className: "alert warn" }, element("p", {}, text)));
+    }
+    return fullDisk.loaded;
   };
 
   const confirmContact = async () => {
@@ -338,7 +347,7 @@ function watchNode(mode) {
 
   // A refresh can be slow while another node is unreachable, so only its failure casts doubt on this node.
   const refresh = async () => {
-    if (!health || outdated || auditOutage || document.hidden) return;
+    if (!health || outdated || fullDisk || document.hidden) return;
 
     // A dashboard with no control in focus may be a wall display, which stays signed in.
     const wallDisplay = location.pathname === "/console/" && !main.contains(document.activeElement);

@@ -175,6 +175,10 @@ func shortenRetention(t *testing.T, n *daemon, password string) {
 		t.Fatalf("the login failed: %s", text)
 	}
 
+	if _, text = b.open("/health/ready", nil); !strings.Contains(text, "audit disk is full") {
+		t.Errorf("console.js would not recognize the full disk: %s", text)
+	}
+
 	const path = "/console/cluster-settings/audit"
 	if response, text = b.open("/console/", nil); response.StatusCode != http.StatusOK || !strings.Contains(text, path) {
 		t.Fatalf("the dashboard does not lead to the retention period: %s", text)
