@@ -242,12 +242,11 @@ const (
 // Default returns the initial configuration, which the values in a configuration file override. Some settings stay zero
 // here and get their default where they are used.
 func Default() Config {
-	grace := defaultGrace
 	return Config{
 		Version: Version,
 		DataDir: "/var/lib/cryptoserve",
 		Listen:  "127.0.0.1:8443",
-		HSM:     HSMConfig{TokenLabel: defaultTokenLabel, Grace: &grace},
+		HSM:     HSMConfig{TokenLabel: defaultTokenLabel},
 		Audit:   AuditConfig{Durability: "strict"},
 		Log:     LogConfig{Level: "info"},
 

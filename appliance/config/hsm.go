@@ -58,7 +58,7 @@ type HSMConfig struct {
 	// ProbeInterval is the interval between HSM health checks. Default: `1s`.
 	ProbeInterval time.Duration `yaml:"probe_interval"`
 	// Grace is how long cached keys remain usable during an HSM outage. 0 rejects requests immediately.
-	// Setup gives a new node `15m`.
+	// Setup gives a new node `15m`. Default: `1m`.
 	Grace *time.Duration `yaml:"grace"`
 	// Stores lists the HSM partitions whose existing key pairs can be adopted. See docs/operate/hsm-keys.md.
 	Stores []StoreConfig `yaml:"stores,omitempty"`
