@@ -100,8 +100,8 @@ func blamePolicies(v *request, rise *alert, records []wire.AuditRecord) {
 			continue
 		}
 
-		rise.Lines = append(rise.Lines, "The policy "+name+" denied "+plural(violations[name], "request")+
-			". It was last changed at "+timeCell(policy.UpdatedAt).Text+".")
+		rise.Lines = append(rise.Lines, "The policy "+name+" denied "+countCell(violations[name]).Text+
+			" of these. It was last changed at "+timeCell(policy.UpdatedAt).Text+".")
 		rise.Buttons = append(rise.Buttons, link{Text: "Policy " + name, URL: policyURL(name)})
 	}
 }

@@ -59,8 +59,8 @@ func policyPage(v *request) (*page, error) {
 // savedPolicy shows the server's warnings about a policy, if any, before it returns to the policy's page.
 func savedPolicy(p *wire.Policy) outcome {
 	out := outcome{returnURL: policyURL(p.Name)}
-	if len(p.Warnings) > 0 {
-		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: p.Warnings}}}}
+	for _, warning := range p.Warnings {
+		out.sections = append(out.sections, section{Alerts: []alert{{Level: "warn", Lines: []string{sentence(warning)}}}})
 	}
 	return out
 }

@@ -45,14 +45,20 @@ func healthTile(o *wire.Overview, c *wire.Cluster) tile {
 		return t.unknown(noClusterStatus)
 	}
 	members, healthy := slices.DeleteFunc(activeMembers(c), func(m *wire.ClusterMember) bool { return m.Standby }), 0
+	runningVoters := 0
 	for _, m := range members {
 		if m.Now.Healthy {
 			healthy++
+		}
+		if m.Now.Reachable && m.Now.Voter {
+			runningVoters++
 		}
 	}
 	total := len(members)
 	detail := fmt.Sprintf("%d of %s healthy", healthy, plural(total, "node"))
 	switch {
+	case c.Healthy < c.Majority && runningVoters >= c.Majority:
+		return t.with("bad", "Failing", detail)
 	case c.Healthy < c.Majority:
 		return t.with("bad", "No quorum", detail)
 	case healthy < total:

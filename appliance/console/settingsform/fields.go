@@ -106,7 +106,7 @@ var Groups = []*Group{
 	{"logins", "LDAP and single sign-on", "operate/sso.md", "sign_in"},
 	{"workloads", "Workload identity", "develop/workload-identity.md#keys", "workload_identity"},
 	{"backups", "Backups and S3", "operate/backups.md#s3-buckets", "backup"},
-	{"audit", "Audit sinks and archive", "operate/audit-forwarding.md", "audit"},
+	{"audit", "Audit sinks and retention", "operate/audit-forwarding.md", "audit"},
 	{"metrics", "Prometheus metrics", "operate/monitoring.md#prometheus", "metrics"},
 	{"vault", "Vault-compatible API", "develop/vault.md", "vault"},
 	{"kmip", "KMIP", "operate/kmip.md#enable-the-port", "kmip"},

@@ -58,7 +58,7 @@ func (a *administration) addAuditSink() {
 	b.search("sink")
 	b.requireText("audit.sinks[].url")
 	a.inspect(b, "search")
-	b.choose("Audit sinks and archive")
+	b.choose("Audit sinks and retention")
 	b.fillIn("kind", "https")
 	b.choose("Add sink")
 	b.fillIn("name", "siem")

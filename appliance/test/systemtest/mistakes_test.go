@@ -60,7 +60,7 @@ func TestChangesThatRejectTrafficSaySo(t *testing.T) {
 
 	waitFor(t, "the dashboard to name the policy", func() bool {
 		_, text := b.open("/console/", nil)
-		return strings.Contains(text, "The policy production denied 10 requests")
+		return strings.Contains(text, "The policy production denied 10 of these")
 	})
 	d.stop()
 }

@@ -102,8 +102,9 @@ func (s *Service) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyR
 	replay := &policyReplayer{policy: p, rule: rule, decoder: newUseDecoder(tenant), unmet: map[[3]string]*UnmetCalls{},
 		missing: map[string]int{}}
 	for _, policy := range s.policyCache.ForTenant(id, tenant, epoch) {
-		// Saving a policy changes nothing for the requests that its previous version already denies.
-		if denies(policy.Enforcement) && (in.BeforeSaving || policy.Name != in.Name) {
+		// Saving the same rule again needs no warning, but a correction that still denies the requests does.
+		keepsRule := in.BeforeSaving && policy.Expression == in.Expression
+		if denies(policy.Enforcement) && (keepsRule || policy.Name != in.Name) {
 			replay.saved = append(replay.saved, policy)
 		}
 	}
