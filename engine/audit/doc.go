@@ -128,7 +128,7 @@
 //
 // Each closed segment has an index, audit-<first sequence>.index, about 1% of its size. The index records which 256 KiB
 // blocks may contain a given request ID, subject, context, key, action, result or code, the time range and sequence
-// numbers of each block, and usage totals by month, tenant, subject and action. The index of the active segment is kept
+// numbers of each block, and the usage totals (see usagepages.go). The index of the active segment is kept
 // in memory. The RetentionWorker builds indexes in the background from segments that pass verification, and searches
 // and usage reports use them to skip irrelevant blocks.
 //

@@ -23,13 +23,15 @@ import (
 //	magic, root length (4 bytes), root, signature length (2 bytes), signature, pages, usage totals
 //
 // Fixed-length integers are big-endian; all others are varints. The pages hold the lookup table. The root describes the
-// blocks, contains the SHA-256 of each page and of the usage totals, and is signed with the node's key in the HSM. An
-// attacker with write access to the files therefore cannot hide a record from searches without modifying the record
+// blocks, contains the SHA-256 of each page and of the usage totals' directory, and is signed with the node's key.
+// An attacker with write access to the files therefore cannot hide a record from searches without modifying the record
 // itself, which Verify detects.
 
 const (
 	indexSuffix = ".index"
-	indexMagic  = "cryptoserve audit index 1\n"
+	indexMagic  = "cryptoserve audit index 2\n"
+	// outdatedMagic starts an index of 1.5.0 or earlier, which differs only in its usage totals.
+	outdatedMagic = "cryptoserve audit index 1\n"
 	// indexReadAhead is the size in bytes of the first read from an index file. For a 64 MiB segment, that one read
 	// includes the whole signed root of the index.
 	indexReadAhead = 16 << 10
@@ -352,6 +354,8 @@ type indexFile struct {
 
 	file  *os.File
 	after int64 // file offset of the first section after the signed root
+	// outdated means that the index serves searches and monthly reports until it is replaced.
+	outdated bool
 }
 
 // indexPath returns the path of a segment's index, which is the same whether or not the segment is compressed.
@@ -381,7 +385,8 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 		return nil, Hash{}, err
 	}
 	head := len(indexMagic) + 4
-	if n < head || string(start[:len(indexMagic)]) != indexMagic {
+	magic := string(start[:len(indexMagic)])
+	if n < head || magic != indexMagic && magic != outdatedMagic {
 		return nil, Hash{}, errors.New("unrecognized index header or version")
 	}
 	length := int(binary.BigEndian.Uint32(start[len(indexMagic):]))
@@ -407,7 +412,7 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 		return nil, root, errors.New("the index is not signed by this node: the index was modified or copied from elsewhere")
 	}
 	x, err := decodeIndex(start[head : signed-2])
-	return &indexFile{x, f, int64(signed + signature)}, root, err
+	return &indexFile{x, f, int64(signed + signature), magic == outdatedMagic}, root, err
 }
 
 // maxSignature is an upper bound on the length of a DER-encoded ECDSA P-256 signature.
@@ -444,20 +449,6 @@ func (x *indexFile) find(term uint64, to bitmap) error {
 		return err
 	}
 	return damaged(findTerm(b, term, to, len(x.blocks)))
-}
-
-// totals returns the segment's usage totals.
-func (x *indexFile) totals() (usageTotals, error) {
-	offset := int64(0)
-	for _, s := range x.pages {
-		offset += s.length
-	}
-	b, err := x.section(offset, x.usage)
-	if err != nil {
-		return nil, err
-	}
-	all, err := decodeUsageTotals(b)
-	return all, damaged(err)
 }
 
 // checkSegment verifies that the index belongs to the segment on disk. It does not read the whole segment.

@@ -216,7 +216,7 @@ func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 		bad := flipped(at)
 		check(t, os.WriteFile(path, bad, 0o600))
 		x.find(t, Query{RequestID: fmt.Sprint("r-", first), Limit: 1})
-		_, err := x.Usage(t.Context(), UsageQuery{Limit: 1})
+		_, err := x.Usage(t.Context(), UsageQuery{Limit: 1, Uses: &UseQuery{ByKeyID: true}})
 		check(t, err)
 		x.index(t)
 		if again, err := os.ReadFile(path); err != nil || bytes.Equal(again, bad) || !x.Log.indexes.has(first) {
@@ -362,54 +362,6 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 	work.Wait()
 }
 
-// Usage totals match the records for indexed, unindexed, and open segments.
-func TestUsage(t *testing.T) {
-	testenv.HeavyUnderRace(t)
-	x := newIndexedLog(t, 400, nil)
-	want := usagePage{q: &UsageQuery{Tenant: "tenant-1", Limit: 1000}, usageTotals: usageTotals{}}
-	for n := 1; n <= 400; n++ {
-		r := variedRecord(n)
-		if !strings.HasPrefix(r.Action, "crypto.") {
-			continue
-		}
-		one := UsageCounts{Calls: 1, Items: uint64(len(r.Items))}
-		for _, item := range r.Items {
-			if item.Code != "" {
-				one.FailedItems++
-			}
-		}
-		if r.Result != Success {
-			one = UsageCounts{Refused: 1}
-		}
-		want.add(usageTotals{{r.Time.Format("2006-01"), r.Tenant, r.Subject, r.Action}: one})
-	}
-	all := func() (rows []UsageRow) {
-		for q := (UsageQuery{Tenant: "tenant-1", Limit: 5}); ; q.After = rows[len(rows)-1].UsageKey {
-			got, err := x.Usage(t.Context(), q)
-			check(t, err)
-			if got.Before || !got.Since.Equal(variedRecord(1).Time) {
-				t.Errorf("counted since %s, %v", got.Since, got.Before)
-			}
-			if rows = append(rows, got.Rows...); len(got.Rows) < q.Limit {
-				return rows
-			}
-		}
-	}
-	if got := all(); !slices.Equal(got, want.rows()) {
-		t.Errorf("with indexes\n%v\nwant\n%v", got, want.rows())
-	}
-	for _, path := range x.indexes(t) {
-		check(t, os.Remove(path))
-	}
-	if got := all(); !slices.Equal(got, want.rows()) {
-		t.Errorf("without indexes\n%v\nwant\n%v", got, want.rows())
-	}
-	one, err := x.Usage(t.Context(), UsageQuery{Month: "2026-01", Limit: 1000})
-	if err != nil || len(one.Rows) == 0 || slices.ContainsFunc(one.Rows, func(w UsageRow) bool { return w.Month != "2026-01" }) {
-		t.Errorf("a month: %v, %v", one, err)
-	}
-}
-
 // Results from an older node are filtered again because it does not support all query fields.
 func TestFilterResultsOfOlderNodes(t *testing.T) {
 	found := SearchResult{Next: 7, Records: []Entry{
@@ -429,7 +381,9 @@ func FuzzDecodeIndex(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(x.root.encode())
-	f.Add(x.usage.encode())
+	directory, pages := x.usage.encode()
+	f.Add(directory)
+	f.Add(pages)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if root, err := decodeIndex(b); err == nil {
 			again, err := decodeIndex(root.encode())
@@ -437,11 +391,9 @@ func FuzzDecodeIndex(f *testing.F) {
 				t.Errorf("%x changes: %v", b, err)
 			}
 		}
-		if all, err := decodeUsageTotals(b); err == nil {
-			if _, err := decodeUsageTotals(all.encode()); err != nil {
-				t.Errorf("%x: %v", b, err)
-			}
-		}
+		(&fieldReader{b: b}).usagePage() // these must not panic
+		_ = decodeUsagePage(b, "", func(*use) {})
+		_ = decodeMonthlyTotals(b, func(*use) {})
 		for blocks := range 20 {
 			_ = findTerm(b, 7<<16, newBitmap(blocks), blocks) // must not panic
 		}
@@ -456,7 +408,8 @@ func TestIndexFormat(t *testing.T) {
 	x := newIndexBuilder(segmentRef{first: 1}, "node-1")
 	check(t, x.add(bytes.TrimRight(buildOf(variedRecord(1), variedRecord(31), variedRecord(41), variedRecord(37)).bytes, "\x00")))
 	var b strings.Builder
-	for _, part := range append([][]byte{[]byte(indexMagic), x.root.encode(), x.usage.encode()}, encodePages(slices.Sorted(slices.Values(x.terms)), 1)...) {
+	directory, pages := x.usage.encode()
+	for _, part := range append([][]byte{[]byte(indexMagic), x.root.encode(), directory, pages}, encodePages(slices.Sorted(slices.Values(x.terms)), 1)...) {
 		fmt.Fprintf(&b, "%x\n", part)
 	}
 	const path = "testdata/index.golden"

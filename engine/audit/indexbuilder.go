@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -19,8 +18,7 @@ import (
 )
 
 // indexBuilder builds a segment's index in memory, one block of lines at a time. The index can be searched while it is
-// being built. Its memory use is at most 8*maxBlockTerms bytes per block, plus one usage entry per application and
-// operation.
+// being built. Its memory use is at most 8*maxBlockTerms bytes per block, plus the usage totals.
 type indexBuilder struct {
 	ref  segmentRef
 	node string
@@ -39,7 +37,7 @@ type indexBuilder struct {
 var errSegmentCorrupt = errors.New("the segment failed verification")
 
 func newIndexBuilder(ref segmentRef, node string) *indexBuilder {
-	return &indexBuilder{ref: ref, node: node, root: index{node: node, first: ref.first}, usage: usageTotals{}, sum: xxhash.New()}
+	return &indexBuilder{ref: ref, node: node, root: index{node: node, first: ref.first}, sum: xxhash.New()}
 }
 
 // extend adds the segment's newly written lines to the index, in complete blocks of about blockBytes bytes. If the
@@ -129,7 +127,7 @@ func (x *indexBuilder) add(lines []byte) (err error) {
 	from := len(x.terms)
 	var p parser
 	var previous line
-	var usage usageRun
+	uses := useReader{emit: x.usage.add}
 	for rest := lines; len(rest) > 0; {
 		n := bytes.IndexByte(rest, '\n') + 1
 		l, v := p.parse(rest[:n])
@@ -140,11 +138,10 @@ func (x *indexBuilder) add(lines []byte) (err error) {
 		if !l.header {
 			x.addTime(l, &previous, &k)
 			x.addRecord(l, &previous, number)
-			usage.add(l, x.usage)
+			uses.read(l)
 			previous = *l
 		}
 	}
-	usage.flush(x.usage)
 
 	fresh := x.terms[from:]
 	slices.Sort(fresh)
@@ -248,7 +245,8 @@ func (x *indexBuilder) marshal(key crypto.Signer) ([]byte, error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	terms := slices.Sorted(slices.Values(x.terms))
-	root, parts := x.root, append(encodePages(terms, len(x.root.blocks)), x.usage.encode())
+	directory, usagePages := x.usage.encode()
+	root, parts := x.root, append(encodePages(terms, len(x.root.blocks)), directory)
 	root.sum, root.pages = x.sum.Sum64(), nil
 	for _, part := range parts {
 		root.pages = append(root.pages, section{int64(len(part)), sha256.Sum256(part)})
@@ -267,16 +265,18 @@ func (x *indexBuilder) marshal(key crypto.Signer) ([]byte, error) {
 		return nil, fmt.Errorf("failed to sign the index with the node's key: %w", err)
 	}
 	b = binary.BigEndian.AppendUint16(b, uint16(len(signature))) // #nosec G115 -- about 70 bytes
-	return append(append(b, signature...), bytes.Join(parts, nil)...), nil
+	return slices.Concat(b, signature, bytes.Join(parts, nil), usagePages), nil
 }
 
-// totals returns the usage totals of the records indexed so far, the time of the first record, and the offset at which
-// the indexed data ends. The totals are nil if the index is empty or broken.
-func (x *indexBuilder) totals() (all usageTotals, began time.Time, end int64) {
+// readTotals adds the records that are indexed so far to a sum. It returns the time of the first one, and the offset at
+// which they end, which is 0 if the index is empty or broken.
+func (x *indexBuilder) readTotals(sum *usageSum) (began time.Time, end int64) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	if x.broken || x.root.size == 0 {
-		return nil, began, 0
+	if x.broken {
+		return began, 0
 	}
-	return maps.Clone(x.usage), x.root.began, x.root.size
+
+	x.usage.forEach(sum.query.Tenant, sum.add)
+	return x.root.began, x.root.size
 }

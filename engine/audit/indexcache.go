@@ -27,12 +27,13 @@ type indexCache struct {
 
 // cachedIndex is the cached result of verifying an index.
 type cachedIndex struct {
-	root    Hash
-	last    Hash        // hash of the segment's last line
-	segment fs.FileInfo // segment metadata at verification time
-	from    int64       // earliest and latest timestamp, in Unix seconds
-	to      int64
-	began   time.Time
+	root     Hash
+	last     Hash        // hash of the segment's last line
+	segment  fs.FileInfo // segment metadata at verification time
+	from     int64       // earliest and latest timestamp, in Unix seconds
+	to       int64
+	began    time.Time
+	outdated bool // see indexFile
 	// damage is set if a search found part of the index corrupt. The other fields are then invalid until the index is
 	// rebuilt.
 	damage error
@@ -53,10 +54,10 @@ func (x *indexCache) verified(first uint64) (cachedIndex, bool) {
 	return k, k.segment != nil
 }
 
-// has reports whether a segment has a verified index.
+// has reports whether a segment has a verified index of the current version.
 func (x *indexCache) has(first uint64) bool {
-	_, ok := x.verified(first)
-	return ok
+	cached, ok := x.verified(first)
+	return ok && !cached.outdated
 }
 
 // invalidate discards the cached verification result for a segment's index, so that the index is verified again on its
@@ -121,7 +122,9 @@ func (x *indexCache) openFile(ref segmentRef) (*indexFile, error) {
 		return nil, err
 	}
 	from, to := timeRange(file.blocks)
-	x.store(ref.first, cachedIndex{root: root, last: file.last, segment: segment, from: from, to: to, began: file.began})
+	x.store(ref.first, cachedIndex{
+		root: root, last: file.last, segment: segment, from: from, to: to, began: file.began, outdated: file.outdated,
+	})
 	return file, nil
 }
 
@@ -136,6 +139,23 @@ func (x *indexCache) excludes(ref segmentRef, from, to time.Time) (time.Time, bo
 	}
 	segment, err := os.Stat(ref.path)
 	return k.began, err == nil && sameFile(k.segment, segment)
+}
+
+// precedesGap reports whether records since the given time may be missing between an indexed segment and the next one.
+// Retention leaves such a gap after a legal hold.
+func (x *indexCache) precedesGap(ref, next segmentRef, since time.Time) bool {
+	if ref.times.known() && ref.times.next == next.first {
+		return false
+	}
+
+	following, _ := x.verified(next.first)
+	cached, indexed := x.verified(ref.first)
+	if !indexed || !following.began.IsZero() && following.began.Before(since) {
+		return false
+	}
+
+	header, err := readHeader(next)
+	return err == nil && header != nil && header.prev != cached.last
 }
 
 func sameFile(a, b fs.FileInfo) bool {

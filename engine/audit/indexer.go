@@ -36,8 +36,9 @@ type indexer struct {
 
 // pendingIndex describes a closed segment without a valid index.
 type pendingIndex struct {
-	since   time.Time
-	corrupt bool // the segment cannot be indexed, so it is no backlog
+	since    time.Time
+	corrupt  bool // the segment cannot be indexed, so it is no backlog
+	outdated bool // its index still serves searches, so it is none either
 }
 
 // run builds indexes until ctx is canceled.
@@ -142,10 +143,13 @@ func (x *indexer) survey(ctx context.Context, closed []segmentRef) error {
 			return err
 		}
 
-		if file, err := log.indexes.openFile(ref); err == nil {
-			_ = file.file.Close() // opened read-only
-		} else {
+		if file, err := log.indexes.openFile(ref); err != nil {
 			x.pending[ref.first] = pendingIndex{since: x.worker.Now()}
+		} else {
+			_ = file.file.Close() // opened read-only
+			if file.outdated {
+				x.pending[ref.first] = pendingIndex{outdated: true}
+			}
 		}
 		log.segments.setTimes(ref.first, x.finalTimes(ref.first))
 		log.indexSteps.Add(1) // the first survey of a long log takes minutes
@@ -228,7 +232,7 @@ func (x *indexer) measureBacklog() {
 	for first, p := range x.pending {
 		i, listed := position(refs, first)
 		closed := listed && i+1 < len(refs)
-		if closed && !p.corrupt {
+		if closed && !p.corrupt && !p.outdated {
 			all.add(refs[i:], p.since)
 		}
 	}
@@ -275,9 +279,10 @@ func (x *indexer) extend(ctx context.Context, builder *indexBuilder, ref segment
 func (x *indexer) indexClosed(ctx context.Context, ref segmentRef) error {
 	known := &x.worker.Log.indexes
 	switch file, err := known.openFile(ref); {
-	case err == nil:
+	case err == nil && !file.outdated:
 		return file.file.Close()
-	case errors.Is(err, errOutdatedTotals): // not corrupt, so rebuild it without a warning
+	case err == nil:
+		_ = file.file.Close() // opened read-only
 	case errors.As(err, new(damagedError)):
 		x.worker.log.Warn("rebuilding corrupt audit index", "file", ref.indexPath(), "error", err)
 	case !errors.Is(err, fs.ErrNotExist):

@@ -137,6 +137,12 @@ func lastTexts(batch []byte, f func([]byte)) {
 // item parses one item in the canonical form written by appendItems and returns its error code and its last string.
 // keyID is the key ID of the enclosing record.
 func (c *cursor) item(keyID []byte) (code, text []byte) {
+	code, text, _ = c.itemWithKey(keyID)
+	return code, text
+}
+
+// itemWithKey is like item, and also returns the item's own key ID, or nil.
+func (c *cursor) itemWithKey(keyID []byte) (code, text, own []byte) {
 	c.literal(`[`)
 	c.size()
 	c.literal(`,`)
@@ -153,9 +159,11 @@ func (c *cursor) item(keyID []byte) (code, text []byte) {
 		c.fail()
 	case n == len(itemText) && bytes.Equal(text, keyID):
 		c.fail()
+	case n == len(itemText):
+		own = text
 	}
 	c.literal(`]`)
-	return code, text
+	return code, text, own
 }
 
 // comma consumes a comma and reports whether there was one.

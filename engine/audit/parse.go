@@ -25,6 +25,7 @@ type line struct {
 	node   []byte // like all byte slices here, shares memory with the input
 	time   []byte // without quotes
 	keyID  []byte // still escaped, without quotes; nil if absent
+	cause  []byte
 	items  int
 	failed int    // items that have an error code
 	batch  []byte // the items, without the enclosing brackets
@@ -72,7 +73,7 @@ var bodyFields = []field{
 	{`,"items":`, false, (*cursor).items},
 	{`,"result":`, true, (*cursor).result},
 	{`,"code":`, false, func(c *cursor, l *line) { l.code = c.value() }},
-	{`,"cause":`, false, readString},
+	{`,"cause":`, false, func(c *cursor, l *line) { l.cause = c.value() }},
 	{`,"policies":`, false, func(c *cursor, _ *line) { c.valueUpTo(maxPolicies) }},
 	{`,"commit_index":`, false, (*cursor).commitIndex},
 	{`,"changes":`, false, (*cursor).changes},

@@ -2,11 +2,12 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
-	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -20,13 +21,70 @@ type UsageQuery struct {
 	Limit int      `json:"limit"`
 	// Subjects, if not empty, selects subjects by ID. Nodes of earlier versions ignore it and Budget.
 	Subjects []string `json:"subjects,omitempty"`
-	// Budget, if not 0, is the time after which no older segment is read.
-	Budget time.Duration `json:"budget,omitempty"`
+	// Budget, if not 0, is the time after which no older segment is read, once the result reaches back to AtLeastSince.
+	Budget       time.Duration `json:"budget,omitempty"`
+	AtLeastSince time.Time     `json:"at_least_since,omitzero"`
+	// Uses, if not nil, asks for the uses of keys and secrets instead of each month's cryptographic requests. Nodes up to
+	// 1.5.0 ignore it; see Usage.CountsUses.
+	Uses *UseQuery `json:"uses,omitempty"`
+}
+
+// UseQuery selects and groups uses. An empty field selects all.
+type UseQuery struct {
+	FromDay string    `json:"from_day,omitempty"` // such as 2026-12-24
+	Actions []string  `json:"actions,omitempty"`
+	Object  *Identity `json:"object,omitempty"`
+	KeyIDs  []string  `json:"key_ids,omitempty"`
+	// KeyContexts are the contexts of KeyIDs. A use of an Unknown version in one of them may have been a selected one.
+	KeyContexts []string `json:"key_contexts,omitempty"`
+
+	// There is a row for each subject and action, which these divide further.
+	ByDay      bool `json:"by_day,omitempty"`
+	ByResource bool `json:"by_resource,omitempty"` // and context
+	ByKeyID    bool `json:"by_key_id,omitempty"`
 }
 
 // Selects reports whether the query covers a subject.
 func (q *UsageQuery) Selects(subject string) bool {
 	return len(q.Subjects) == 0 || slices.Contains(q.Subjects, subject)
+}
+
+// Period returns the time range [from, to) of the query. A zero time means no bound.
+func (q *UsageQuery) Period() (from, to time.Time, err error) {
+	switch {
+	case q.Month != "":
+		from, err = time.Parse(monthLayout, q.Month)
+		to = from.AddDate(0, 1, 0)
+	case q.Uses != nil && q.Uses.FromDay != "":
+		from, err = time.Parse(time.DateOnly, q.Uses.FromDay)
+	}
+	return from, to, err
+}
+
+// UsageKey identifies a row of a usage report. Its texts are escaped as in a JSON string. Dates are in UTC.
+type UsageKey struct {
+	Month    string `json:"month"`
+	Day      string `json:"day,omitempty"`
+	Tenant   string `json:"tenant"`
+	Subject  string `json:"subject"`
+	Action   string `json:"action"`
+	Context  string `json:"context,omitempty"`
+	Resource string `json:"resource,omitempty"`
+	KeyID    string `json:"key_id,omitempty"`
+}
+
+func (k UsageKey) columns() []string {
+	return []string{k.Month, k.Day, k.Tenant, k.Subject, k.Action, k.Context, k.Resource, k.KeyID}
+}
+
+// Compare orders keys by their fields.
+func (k UsageKey) Compare(o UsageKey) int { return slices.Compare(k.columns(), o.columns()) }
+
+func (k UsageKey) rowKey() string { return strings.Join(k.columns(), "\x00") + "\x00" }
+
+func parseUsageKey(rowKey string) UsageKey {
+	c := strings.Split(rowKey, "\x00")
+	return UsageKey{c[0], c[1], c[2], c[3], c[4], c[5], c[6], c[7]}
 }
 
 // UsageRow is one row of a usage report.
@@ -39,9 +97,20 @@ type UsageRow struct {
 type Usage struct {
 	Rows []UsageRow `json:"rows"`
 	// Since is the time of the oldest counted record. The Before field is true if there were older records that were
-	// not counted.
-	Since  time.Time `json:"since,omitzero"`
-	Before bool      `json:"before,omitempty"`
+	// not counted: they have expired, or OutOfTime is true.
+	Since     time.Time `json:"since,omitzero"`
+	Before    bool      `json:"before,omitempty"`
+	OutOfTime bool      `json:"out_of_time,omitempty"`
+
+	// CountsUses confirms that the node applied UsageQuery.Uses. The remaining fields belong to such a query.
+	CountsUses bool              `json:"counts_uses,omitempty"`
+	Days       map[string]uint64 `json:"days,omitempty"` // the uses on all pages, by day
+	// Unindexed is the number of segments that were left out because their totals have yet to be built.
+	Unindexed int `json:"unindexed,omitempty"`
+	// Unattributed reports uses of an Unknown object, which may have been the selected one.
+	Unattributed bool `json:"unattributed,omitempty"`
+	// Gaps reports that records are invalid, or that segments are missing between others.
+	Gaps bool `json:"gaps,omitempty"`
 }
 
 // Usage returns the log's usage totals. It reads the totals of closed segments from their indexes. A call counts toward
@@ -53,140 +122,120 @@ func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 		return Usage{}, err
 	}
 	defer done()
-	if q.Budget > 0 && q.Budget < time.Until(end) {
-		end = time.Now().Add(q.Budget)
-	}
+
 	refs, err := l.segments.current()
 	if err != nil {
 		return Usage{}, err
 	}
-	from, to, err := monthSpan(q.Month)
-	if err != nil {
+
+	r := usageReading{indexes: &l.indexes, sum: newUsageSum(&q), began: time.Now(), end: end}
+	if err := r.readAll(refs); err != nil {
 		return Usage{}, err
 	}
-	out, all := Usage{Before: len(refs) > 0 && refs[0].first > 1}, usagePage{q: &q, usageTotals: usageTotals{}}
+
+	r.sum.report(&r.out)
+	return r.out, nil
+}
+
+// usageReading is the state of one call of Usage.
+type usageReading struct {
+	indexes    *indexCache
+	sum        *usageSum
+	began, end time.Time
+	out        Usage
+}
+
+func (r *usageReading) readAll(refs []segmentRef) error {
+	from, to, err := r.sum.query.Period()
+	if err != nil {
+		return err
+	}
+
+	r.out.Before = len(refs) > 0 && refs[0].first > 1
 	for i, ref := range slices.Backward(refs) {
 		if i > 0 && ref.times.outside(from, to) { // the oldest segment supplies Since
 			continue
 		}
-		if i < len(refs)-1 && !time.Now().Before(end) {
-			out.Before = true
+		if i < len(refs)-1 && r.outOfTime() {
+			r.out.Before, r.out.OutOfTime = true, true
 			break
 		}
-		if began, ok := l.indexes.excludes(ref, from, to); ok {
-			out.Since = began
-			continue
+
+		began, excluded := r.indexes.excludes(ref, from, to)
+		if !excluded {
+			began, err = r.read(ref)
+			if errors.Is(err, fs.ErrNotExist) { // removed since it was listed; older segments may remain
+				r.out.Before = true
+				r.out.Gaps = r.out.Gaps || i > 0
+			} else if err != nil {
+				return err
+			}
 		}
-		part, began, err := l.indexes.totals(ref)
-		if errors.Is(err, fs.ErrNotExist) { // removed since it was listed; older segments may remain
-			out.Before = true
-			continue
-		}
-		if err != nil {
-			return Usage{}, err
-		}
-		if !began.IsZero() {
-			out.Since = began
-		}
-		all.add(part)
+		r.out.Since = cmp.Or(began, r.out.Since)
 	}
-	out.Rows = all.rows()
-	return out, nil
+
+	for i := 1; i < len(refs) && !r.out.Gaps; i++ {
+		r.out.Gaps = r.indexes.precedesGap(refs[i-1], refs[i], from)
+	}
+	return nil
 }
 
-// monthSpan returns the start of the given month and the start of the next.
-func monthSpan(month string) (from, to time.Time, err error) {
-	if month == "" {
-		return from, to, nil
-	}
-	from, err = time.Parse("2006-01", month)
-	return from, from.AddDate(0, 1, 0), err
+func (r *usageReading) outOfTime() bool {
+	q := r.sum.query
+	farEnough := q.AtLeastSince.IsZero() || !r.out.Since.IsZero() && r.out.Since.Before(q.AtLeastSince)
+	budgetSpent := q.Budget > 0 && time.Since(r.began) >= q.Budget
+	return budgetSpent && farEnough || !time.Now().Before(r.end)
 }
 
-// usagePage accumulates the first q.Limit totals that match a query, using memory proportional to that limit.
-type usagePage struct {
-	usageTotals
-
-	q *UsageQuery
-}
-
-func (w *usagePage) add(part usageTotals) {
-	for work, n := range part {
-		if !w.q.Selects(work.Subject) {
-			continue
-		}
-		if w.q.Whole {
-			work.Subject = ""
-		}
-		if (w.q.Tenant == "" || work.Tenant == w.q.Tenant) && (w.q.Month == "" || work.Month == w.q.Month) && work.Compare(w.q.After) > 0 {
-			w.usageTotals[work] = w.usageTotals[work].Plus(n)
+// read adds a segment to the sum, and returns the time of its first record.
+func (r *usageReading) read(ref segmentRef) (time.Time, error) {
+	if open := r.indexes.active.Load(); open != nil && open.ref.first == ref.first {
+		if began, indexed := open.readTotals(r.sum); indexed > 0 {
+			_, err := r.scan(ref, indexed)
+			return began, err
 		}
 	}
-	if len(w.usageTotals) > 4*w.q.Limit {
-		// Drop the rows that sort after the first Limit rows. Adding more rows can never bring them back onto the page.
-		for _, work := range w.order()[w.q.Limit:] {
-			delete(w.usageTotals, work)
+
+	if file, err := r.indexes.openFile(ref); err == nil {
+		err := file.readTotals(r.sum)
+		_ = file.file.Close() // opened read-only
+		if err == nil {
+			return file.began, nil
+		}
+		if !errors.Is(err, errOutdatedTotals) {
+			r.indexes.invalidate(ref.first, err)
 		}
 	}
-}
 
-func (w *usagePage) order() []UsageKey {
-	return slices.SortedFunc(maps.Keys(w.usageTotals), UsageKey.Compare)
-}
-
-func (w *usagePage) rows() []UsageRow {
-	rows := []UsageRow{}
-	for _, work := range w.order() {
-		if len(rows) < w.q.Limit {
-			rows = append(rows, UsageRow{work, w.usageTotals[work]})
-		}
+	// Scans must leave time for the older segments that have their totals.
+	if r.sum.query.Uses != nil && time.Since(r.began) > time.Until(r.end) {
+		r.out.Unindexed++
+		return time.Time{}, nil
 	}
-	return rows
+	return r.scan(ref, 0)
 }
 
-// totals returns a segment's usage totals and the time of its first record. Without a valid index, it scans the segment.
-func (x *indexCache) totals(ref segmentRef) (usageTotals, time.Time, error) {
-	if open := x.active.Load(); open != nil && open.ref.first == ref.first {
-		if all, began, end := open.totals(); all != nil {
-			_, err := tallySegment(ref, end, all)
-			return all, began, err
-		}
-	}
-	if file, err := x.openFile(ref); err == nil {
-		all, err := file.totals()
-		if err = errors.Join(err, file.file.Close()); err == nil {
-			return all, file.began, nil
-		}
-		x.invalidate(ref.first, err)
-	}
-	all := usageTotals{}
-	began, err := tallySegment(ref, 0, all)
-	return all, began, err
-}
-
-// tallySegment adds a segment's records to the given totals, starting at the given offset. It returns the time of the
-// first record added.
-func tallySegment(ref segmentRef, from int64, all usageTotals) (began time.Time, err error) {
+// scan adds a segment's records from an offset on. If that is 0, it returns the time of the first one.
+func (r *usageReading) scan(ref segmentRef, from int64) (began time.Time, err error) {
 	file, size, err := ref.openCurrent()
 	if err != nil {
 		return began, err
 	}
 
 	var p parser
-	var usage usageRun
-	first := true
+	uses := useReader{emit: r.sum.add}
 	err = forEachChunk(file, byteRange{from, size}, func(lines []byte) {
-		if first {
-			began, first = firstTime(lines), false
+		if began.IsZero() {
+			began = firstTime(lines)
 		}
-		for len(lines) > 0 {
-			n := bytes.IndexByte(lines, '\n') + 1
-			if l, v := p.parse(lines[:n]); v == lineValid && !l.header {
-				usage.add(l, all)
+
+		for text := range bytes.Lines(lines) {
+			if l, status := p.parse(text); status == lineValid {
+				uses.read(l)
+			} else {
+				r.out.Gaps = true
 			}
-			lines = lines[n:]
 		}
 	})
-	usage.flush(all)
 	return began, errors.Join(err, file.Close())
 }

@@ -2,140 +2,158 @@ package audit
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
-	"errors"
-	"maps"
-	"slices"
 )
 
-// UsageKey identifies one subject's use of one operation in one month.
-type UsageKey struct {
-	Month   string `json:"month"` // such as 2026-12, in UTC
-	Tenant  string `json:"tenant"`
-	Subject string `json:"subject"`
-	Action  string `json:"action"`
-}
+// Limits on the rows of one tenant in one segment. Further uses still count for their caller, with an Unknown object.
+const (
+	maxObjectRows = 200_000
+	// maxUnprovenRows applies to rejected requests without a key version, whose names the caller may have made up.
+	maxUnprovenRows = 1000
+)
 
-// Compare orders keys by month, tenant, subject and action.
-func (w UsageKey) Compare(o UsageKey) int {
-	return cmp.Or(cmp.Compare(w.Month, o.Month), cmp.Compare(w.Tenant, o.Tenant), cmp.Compare(w.Subject, o.Subject), cmp.Compare(w.Action, o.Action))
-}
-
-// UsageCounts holds the request counts for a UsageKey.
+// UsageCounts holds the counts for a UsageKey.
 type UsageCounts struct {
 	Calls   uint64 `json:"calls"`           // successful requests; a batch counts once
 	Items   uint64 `json:"items,omitempty"` // items in successful batches, including items that failed
 	Refused uint64 `json:"refused,omitempty"`
 	// FailedItems is the number of Items that failed.
 	FailedItems uint64 `json:"failed_items,omitempty"`
+
+	// Successes and Rejections count uses instead of requests: each batch item, and both key versions of a rewrap.
+	Successes     uint64 `json:"successes,omitempty"`
+	Rejections    uint64 `json:"rejections,omitempty"`
+	LastSuccess   int64  `json:"last_success,omitempty"` // Unix milliseconds
+	LastRejection int64  `json:"last_rejection,omitempty"`
 }
 
 // Plus returns the sum of a and o.
 func (a UsageCounts) Plus(o UsageCounts) UsageCounts {
-	return UsageCounts{a.Calls + o.Calls, a.Items + o.Items, a.Refused + o.Refused, a.FailedItems + o.FailedItems}
-}
-
-// usageTotals are the operation counts of a set of records.
-type usageTotals map[UsageKey]UsageCounts
-
-// dataActionPrefix selects the actions that count as usage: the data operations.
-const dataActionPrefix = "crypto."
-
-// usageRun counts consecutive records with the same UsageKey, which saves building and hashing the key for each.
-type usageRun struct {
-	key    UsageKey
-	counts UsageCounts
-}
-
-// flush moves the counts to the totals.
-func (r *usageRun) flush(to usageTotals) {
-	if r.counts != (UsageCounts{}) {
-		to[r.key] = to[r.key].Plus(r.counts)
-		r.counts = UsageCounts{}
+	return UsageCounts{
+		Calls: a.Calls + o.Calls, Items: a.Items + o.Items, Refused: a.Refused + o.Refused,
+		FailedItems: a.FailedItems + o.FailedItems,
+		Successes:   a.Successes + o.Successes, LastSuccess: max(a.LastSuccess, o.LastSuccess),
+		Rejections: a.Rejections + o.Rejections, LastRejection: max(a.LastRejection, o.LastRejection),
 	}
 }
 
-// add counts a record. The totals are complete only after flush.
-func (r *usageRun) add(l *line, to usageTotals) {
-	if len(l.subject) == 0 || len(l.time) < len("2026-12") || !bytes.HasPrefix(l.action, []byte(dataActionPrefix)) {
+func appendUsageCounts(b []byte, n *UsageCounts) []byte {
+	for _, count := range [...]uint64{n.Calls, n.Items, n.Refused, n.FailedItems, n.Successes, n.Rejections} {
+		b = binary.AppendUvarint(b, count)
+	}
+	return appendCount(appendCount(b, n.LastSuccess), n.LastRejection)
+}
+
+func (r *fieldReader) usageCounts() UsageCounts {
+	return UsageCounts{r.number(), r.number(), r.number(), r.number(), r.number(), r.number(), r.size(), r.size()}
+}
+
+// rowSums holds counts by row key; see appendRowKey.
+type rowSums map[string]*UsageCounts
+
+// add allocates only for a new row.
+func (s rowSums) add(key []byte, counts UsageCounts) {
+	sum := s[string(key)]
+	if sum == nil {
+		sum = new(UsageCounts)
+		s[string(key)] = sum
+	}
+	*sum = sum.Plus(counts)
+}
+
+// appendRowKey ends each column with a zero byte, so that row keys sort as their columns do.
+func appendRowKey(b []byte, columns ...[]byte) []byte {
+	for _, text := range columns {
+		b = append(append(b, text...), 0)
+	}
+	return b
+}
+
+func splitRowKey(key []byte, columns [][]byte) {
+	for i := range columns {
+		columns[i], key, _ = bytes.Cut(key, []byte{0})
+	}
+}
+
+// usageTotals is the table of one segment while its index is being built. The zero value is empty.
+type usageTotals struct {
+	tenants map[string]*tenantTotals
+	key     []byte // reused by add
+}
+
+type tenantTotals struct {
+	rows     rowSums
+	unproven int
+}
+
+func (t *usageTotals) add(u *use) {
+	if t.tenants == nil {
+		t.tenants = map[string]*tenantTotals{}
+	}
+	tenant := t.tenants[string(u.tenant)]
+	if tenant == nil {
+		tenant = &tenantTotals{rows: rowSums{}}
+		t.tenants[string(u.tenant)] = tenant
+	}
+
+	t.key = appendRowKey(t.key[:0], u.columns[:]...)
+	if sum := tenant.rows[string(t.key)]; sum != nil {
+		*sum = sum.Plus(u.counts)
 		return
 	}
-	var one UsageCounts
-	switch string(l.result) {
-	case Success.String():
-		one = UsageCounts{Calls: 1, Items: uint64(l.items), FailedItems: uint64(l.failed)} // #nosec G115 -- non-negative counters
-	case Started.String():
-		return // the matching outcome record is counted instead
-	default:
-		one.Refused = 1
-	}
 
-	month := l.time[:len("2026-12")]
-	sameCaller := r.key.Subject == string(l.subject) && r.key.Tenant == string(l.tenant)
-	sameKey := sameCaller && r.key.Action == string(l.action) && r.key.Month == string(month)
-	if !sameKey {
-		r.flush(to)
-		r.key = UsageKey{string(month), string(l.tenant), string(l.subject), string(l.action)}
+	if !tenant.admitRow(u) {
+		unknown := []byte(Unknown)
+		var version []byte
+		if len(u.columns[colKeyID]) > 0 {
+			version = unknown
+		}
+
+		t.key = appendRowKey(t.key[:0], unknown, unknown, version)
+		t.key = appendRowKey(t.key, u.columns[objectColumns:]...)
 	}
-	r.counts = r.counts.Plus(one)
+	tenant.rows.add(t.key, u.counts)
 }
 
-// encode serializes the totals, sorted by UsageKey. Each string is stored as the length of the prefix that it shares
-// with the same field of the previous row, followed by the rest of the string. The rows are followed by FailedItems for
-// each row that has batch items.
-func (s usageTotals) encode() []byte {
-	b := appendCount(nil, len(s))
-	var failed []byte
-	var last [4]string
-	for _, w := range slices.SortedFunc(maps.Keys(s), UsageKey.Compare) {
-		for i, text := range [...]string{w.Month, w.Tenant, w.Subject, w.Action} {
-			same := 0
-			for same < min(len(text), len(last[i])) && text[same] == last[i][same] {
-				same++
-			}
-			b = appendText(appendCount(b, same), text[same:])
-			last[i] = text
-		}
-		n := s[w]
-		for _, count := range [...]uint64{n.Calls, n.Items, n.Refused} {
-			b = binary.AppendUvarint(b, count)
-		}
-		if n.Items > 0 {
-			failed = binary.AppendUvarint(failed, n.FailedItems)
-		}
+// admitRow reports whether a use may have a new row of its own.
+func (t *tenantTotals) admitRow(u *use) bool {
+	proven := u.counts.Successes > 0 || len(u.columns[colKeyID]) > 0
+	if proven {
+		return len(t.rows) < maxObjectRows
 	}
-	return append(b, failed...)
+
+	t.unproven++
+	return t.unproven <= maxUnprovenRows
 }
 
-// errOutdatedTotals means that an index has to be rebuilt because an earlier release wrote it.
-var errOutdatedTotals = errors.New("the usage totals do not count failed batch items")
+// forEach passes the rows of a tenant, or of all tenants for "", to a function.
+func (t *usageTotals) forEach(only string, emit func(*use)) {
+	for name, tenant := range t.tenants {
+		if only == "" || only == name {
+			tenant.rows.forEach(name, emit)
+		}
+	}
+}
 
-// decodeUsageTotals is the inverse of usageTotals.encode.
-func decodeUsageTotals(b []byte) (usageTotals, error) {
-	r := fieldReader{b: b}
-	n := r.count(len(b))
-	all := make(usageTotals, min(n, 1<<16))
-	var last [4]string
-	var batches []UsageKey
-	for ; n > 0 && !r.bad; n-- {
-		for i := range last {
-			same := r.count(len(last[i]))
-			last[i] = last[i][:same] + string(r.take(r.count(maxString)))
-		}
-		key := UsageKey{last[0], last[1], last[2], last[3]}
-		if all[key] = (UsageCounts{Calls: r.number(), Items: r.number(), Refused: r.number()}); all[key].Items > 0 {
-			batches = append(batches, key)
-		}
+func (s rowSums) forEach(tenant string, emit func(*use)) {
+	u := use{tenant: []byte(tenant)}
+	var buffer []byte
+	for key, counts := range s {
+		buffer = append(buffer[:0], key...)
+		splitRowKey(buffer, u.columns[:])
+		u.counts = *counts
+		emit(&u)
 	}
-	if len(batches) > 0 && len(r.b) == 0 && !r.bad {
-		return nil, errOutdatedTotals
-	}
-	for _, key := range batches {
-		all[key] = all[key].Plus(UsageCounts{FailedItems: r.number()})
-	}
-	if len(r.b) > 0 {
-		r.bad = true
-	}
-	return all, r.err()
+}
+
+// byCaller returns the sums over all objects.
+func (s rowSums) byCaller() rowSums {
+	sums := rowSums{}
+	var key []byte
+	s.forEach("", func(u *use) {
+		clear(u.columns[:objectColumns])
+		key = appendRowKey(key[:0], u.columns[:]...)
+		sums.add(key, u.counts)
+	})
+	return sums
 }
