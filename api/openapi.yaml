@@ -1761,10 +1761,12 @@ paths:
   /api/v1/audit/usage:
     get:
       operationId: auditUsage
-      summary: Returns monthly usage
+      summary: Returns monthly usage, or who used a key or secret
       description: >-
         Counts data operations in the caller's tenant by month, subject and operation, from the audit logs of all nodes.
-        Operators can request per-tenant totals. Unreachable nodes are listed in the response.
+        Operators can request per-tenant totals. Unreachable nodes are listed in the response. With `days`, `object`,
+        `key_id` or `group_by`, the rows instead count the uses of keys and secrets by subject and operation. Each batch
+        item is then one call, and a rewrap is a call with each of its two key versions.
       tags: [system]
       x-roles: [admin, owner, operator, auditor]
       x-states: [operational, degraded]
@@ -1772,7 +1774,11 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - { name: month, in: query, description: "A month, such as 2026-12. The default is all months.", schema: { type: string } }
         - { name: subjects, in: query, description: "Up to 100 application or user IDs, separated by commas. The default is all.", schema: { type: string } }
-        - { name: recent, in: query, description: "Each node stops reading older audit segments after 50 ms. `since` reports the period covered.", schema: { type: boolean } }
+        - { name: recent, in: query, description: "Each node stops reading older audit segments after 50 ms, but counts uses for at least 30 days. `since` reports the period covered.", schema: { type: boolean } }
+        - { name: days, in: query, description: "Counts the uses of today and of this many days before it, in UTC.", schema: { type: integer, minimum: 1, maximum: 36500 } }
+        - { name: object, in: query, description: "Counts the uses of `context:NAME`, `key:NAME`, `secret:STORE/PATH` or `kmip:ID`.", schema: { type: string } }
+        - { name: key_id, in: query, description: "Counts the uses of a key version, of a version of the selected secret, such as `v2`, or with `awaiting-destruction`, of all key versions whose destruction is scheduled.", schema: { type: string } }
+        - { name: group_by, in: query, description: "Divides the uses by any of `day`, `resource` and `key_id`, separated by commas. `subject` is implied.", schema: { type: string } }
         - { name: tenants, in: query, description: Returns per-tenant totals instead of per-subject rows. For operators only., schema: { type: boolean } }
         - { name: limit, in: query, description: The maximum number of rows. The default is 1000., schema: { type: integer, minimum: 1, maximum: 1000 } }
         - { name: after, in: query, description: "Pagination cursor, from `next` in the previous response.", schema: { type: string } }
@@ -10101,6 +10107,7 @@ components:
         key_id: { $ref: "#/components/schemas/KeyID" }
         version: { type: integer, minimum: 2 }
         previous_key_id: { $ref: "#/components/schemas/KeyID", description: The ID of the previously active key version. }
+        message_keys_expire_at: { type: string, format: date-time, description: "Until this time, applications may write under the previous version with message keys. Absent if they hold none." }
     BatchEncryptRequest:
       type: object
       description: A batch of at most 1,000 items and 16 MiB.
@@ -11493,14 +11500,30 @@ components:
             properties:
               node: { type: string }
               reason: { type: string }
+        warnings:
+          type: array
+          description: Other reasons why the counts may be incomplete.
+          items: { type: string }
+        days:
+          type: array
+          description: The number of uses on each day that has any, oldest first. It covers all pages.
+          items: { $ref: "#/components/schemas/AuditDay" }
         next: { type: string, description: The cursor to pass as after to continue. }
+    AuditDay:
+      type: object
+      description: The successful and rejected uses on one day.
+      additionalProperties: false
+      required: [day, count]
+      properties:
+        day: { type: string, description: "The day in UTC, such as 2026-12-24." }
+        count: { type: integer }
     AuditUsage:
       type: object
-      description: The monthly usage of one operation by one application or user.
+      description: The usage of one operation by one application or user.
       additionalProperties: false
       required: [month, tenant, subject, action, calls, items, refused]
       properties:
-        month: { type: string, description: "The month in UTC, such as 2026-12." }
+        month: { type: string, description: "The month in UTC, such as 2026-12. Empty for uses that are not grouped by day." }
         tenant: { type: string }
         tenant_name: { type: string, description: The tenant's current name. Absent if the tenant was deleted. }
         subject: { type: string, description: The application or user ID. Empty for a tenant total. }
@@ -11510,6 +11533,12 @@ components:
         items: { type: integer, description: The number of items in successful batches. }
         refused: { type: integer, description: The number of failed requests. }
         failed_items: { type: integer, description: The number of batch items that failed. Absent if zero. }
+        day: { type: string, description: "The day in UTC, such as 2026-12-24." }
+        context: { type: string, description: "The context. This and the next two members are `?` if they are unknown." }
+        resource: { type: string, description: "The named key, secret or KMIP object." }
+        key_id: { type: string, description: The version of the key or secret. }
+        last_used_at: { type: string, format: date-time, description: The time of the last successful use. }
+        last_refused_at: { type: string, format: date-time, description: The time of the last rejected use. }
     AuditAttestation:
       type: object
       additionalProperties: false
@@ -13772,6 +13801,7 @@ components:
             How the key is stored. A sealed key is encrypted in software and a wrapped key by the HSM; backups
             contain both. A resident key was generated in an HSM that cannot wrap keys, and an adopted key by
             another application; both exist only in the HSM. Absent for a derived or destroyed key.
+        warning: { type: string, description: Present after a suspension or compromise if applications may still write under the version with message keys. }
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
@@ -13805,6 +13835,7 @@ components:
             How the key is stored. A sealed key is encrypted in software and a wrapped key by the HSM; backups
             contain both. A resident key was generated in an HSM that cannot wrap keys, and an adopted key by
             another application; both exist only in the HSM. Absent for a derived or destroyed key.
+        warning: { type: string, description: Present after a suspension or compromise if applications may still write under the version with message keys. }
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
@@ -13854,7 +13885,7 @@ components:
         warning:
           type: string
           maxLength: 32768
-          description: Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies.
+          description: Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies, or if applications may hold message keys of a blocked version.
     KeyRotation:
       type: object
       additionalProperties: false
@@ -13882,6 +13913,7 @@ components:
         expires_at: { type: string, format: date-time }
         decided_at: { type: string, format: date-time }
         impact: { $ref: "#/components/schemas/ApprovalImpact" }
+        warning: { type: string, description: Only in the response that creates the request. What the operation itself would have warned of. }
     ApprovalImpact:
       type: object
       description: >-

@@ -92,6 +92,7 @@ func (n *node) readMetrics(server *server.Server) *metrics.Snapshot {
 	r.ActingAlone = len(n.engine.Membership.DualControlStatus(func(string) bool { return false }).ActingAlone)
 	r.AuditBacklog = auditing.Backlogs(n.audit, &n.archive, &n.sinks, n.signer)
 	r.KeyCaches = n.engine.KeyCaches()
+	r.AttemptsBeforeDestruction = n.engine.Admission.AttemptsBeforeDestruction()
 	r.Stores, r.StoresUnavailable = n.countStores()
 	mode, err := n.cfg.FIPS.EffectiveMode()
 	r.FIPS = err == nil && mode == algs.Enabled

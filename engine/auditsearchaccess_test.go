@@ -30,6 +30,10 @@ func (s *fakeAuditLogs) use(c *engine.Config) {
 	c.Audit.Search = func(ctx context.Context, q *audit.Query, _ string, _ map[string]uint64) []auditquery.NodeResult {
 		return s.search(ctx, q)
 	}
+	c.Audit.Usage = func(ctx context.Context, _ *audit.UsageQuery) []auditquery.NodeUsage {
+		s.search(ctx, &audit.Query{})
+		return nil
+	}
 }
 
 // A search that outlasts the read lease is authorized against the permissions in effect when it finishes.

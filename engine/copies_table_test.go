@@ -10,7 +10,7 @@ var settingsTypes = map[string]settingsType{
 	// Contexts.
 	"entity.Context": {
 		other: "Tenant Name Derivation ActiveKey Versions CreatedAt MinimumVersion MinimumFloor Revision Transit " +
-			"FormerName Reserved Stamps",
+			"FormerName EarlierKeysExpire Reserved Stamps",
 		omits: map[string]string{
 			"contexts.Service.applyContextSpec":                                                                              "Status",                        // it has its own operation
 			"entity.Context.InheritSettings entity.Context.SetAlgorithmPolicy":                                               "Algorithm Format RotationDays", // the new key has its own

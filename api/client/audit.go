@@ -42,7 +42,7 @@ func (c *Client) SearchAudit(ctx context.Context, q wire.AuditQuery) (wire.Audit
 	return get[wire.AuditResponse](ctx, c, from)
 }
 
-// AuditUsage returns monthly request counts per caller from the audit logs of all nodes. It fetches pages until it has
+// AuditUsage returns the requests or uses of each caller from the audit logs of all nodes. It fetches pages until it has
 // q.Limit rows, and sets the response's Next cursor if more rows remain.
 func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.AuditUsageResponse, error) {
 	whole := wire.AuditUsageResponse{Usage: []wire.AuditUsage{}, Missing: []wire.AuditMissing{}, More: wire.More{Next: q.After}}
@@ -54,11 +54,15 @@ func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.A
 		p := Page{After: whole.Next}
 		from := apiPath("audit/usage")
 		from.path += p.query(size)
-		if q.Month != "" {
-			from.path += "&month=" + url.QueryEscape(q.Month)
+		for _, filter := range [][2]string{
+			{"month", q.Month}, {"subjects", q.Subjects}, {"object", q.Object}, {"key_id", q.KeyID}, {"group_by", q.GroupBy},
+		} {
+			if name, value := filter[0], filter[1]; value != "" {
+				from.path += "&" + name + "=" + url.QueryEscape(value)
+			}
 		}
-		if q.Subjects != "" {
-			from.path += "&subjects=" + url.QueryEscape(q.Subjects)
+		if q.Days != 0 {
+			from.path += "&days=" + strconv.Itoa(q.Days)
 		}
 		if q.Recent {
 			from.path += "&recent=true"
@@ -77,6 +81,13 @@ func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.A
 				whole.Missing = append(whole.Missing, m)
 			}
 		}
+		for _, warning := range answer.Warnings {
+			if !slices.Contains(whole.Warnings, warning) {
+				whole.Warnings = append(whole.Warnings, warning)
+			}
+		}
+		whole.Days = answer.Days
+
 		if whole.Next == "" || q.Limit > 0 && len(whole.Usage) >= q.Limit {
 			return whole, nil
 		}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
 	"cryptoserve/api/server/internal/problem"
@@ -39,10 +40,13 @@ func (x *exchange) respondApproval(a *entity.Approval, err error) error {
 }
 
 // respondPendingApproval responds with 202 Accepted for an operation that awaits approval.
-func (x *exchange) respondPendingApproval(a *entity.Approval) error {
+func (x *exchange) respondPendingApproval(a *entity.Approval, warnings ...string) error {
 	x.setCreated(approvalsPath + "/" + a.ID)
 	x.status = http.StatusAccepted
-	return x.respond(wireApproval(a, x.server.config.Now()))
+
+	pending := wireApproval(a, x.server.config.Now())
+	pending.Warning = strings.Join(warnings, "; ")
+	return x.respond(pending)
 }
 
 func (s *Server) listApprovals(x *exchange) error {

@@ -3,7 +3,6 @@ package server
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"cryptoserve/api/wire"
@@ -76,40 +75,6 @@ func wireMissingLogs(parts []auditquery.NodeResult) []wire.AuditMissing {
 		missing = append(missing, wire.AuditMissing{Node: parts[i].Node, Reason: parts[i].Problem})
 	}
 	return missing
-}
-
-func (s *Server) getAuditUsage(x *exchange) error {
-	query, subjects := new(auditquery.UsageRequest), ""
-	err := parseQuery(x.r.URL.RawQuery, &queryParams{
-		limit: &query.Limit,
-		texts: map[string]*string{"month": &query.Month, "after": &query.After, "subjects": &subjects},
-		flags: map[string]*bool{"tenants": &query.Tenants, "recent": &query.Recent},
-	})
-	if err != nil {
-		return err
-	}
-	if subjects != "" {
-		query.Subjects = strings.Split(subjects, ",")
-	}
-	found, err := s.config.Engine.Audit.AuditUsage(x.r.Context(), &x.call, query)
-	if err != nil {
-		return err
-	}
-	resp := wire.AuditUsageResponse{
-		Usage: make([]wire.AuditUsage, 0, len(found.Rows)), Missing: wireMissingLogs(found.Missing),
-		More: wire.More{Next: found.Next},
-	}
-	for i := range found.Rows {
-		row := &found.Rows[i]
-		resp.Usage = append(resp.Usage, wire.AuditUsage{
-			Month: row.Month, Tenant: row.Tenant, TenantName: row.TenantName, Subject: row.Subject, Name: row.Name,
-			Action: row.Action, Calls: row.Calls, Items: row.Items, Refused: row.Refused, FailedItems: row.FailedItems,
-		})
-	}
-	if !found.Since.IsZero() {
-		resp.Since = formatUnixMilli(found.Since.UnixMilli())
-	}
-	return x.respond(resp)
 }
 
 func (s *Server) listAuditLogs(x *exchange) error {

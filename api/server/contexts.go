@@ -114,6 +114,7 @@ func (s *Server) rotateContext(x *exchange) error {
 	}
 	return x.respond(wire.RotateResponse{
 		Context: res.Context, KeyID: res.Version.ID, Version: res.Version.Number, Previous: res.Previous,
+		MessageKeysExpireAt: formatOptionalTime(res.MessageKeysExpire),
 	})
 }
 

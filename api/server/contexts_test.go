@@ -64,7 +64,7 @@ func TestRotateContextNeedsNoBody(t *testing.T) {
 		got := decodeResponse[wire.RotateResponse](t, f.do(t, "POST", piiPath+"/rotate", body), http.StatusOK)
 		want := wire.RotateResponse{
 			Context: "user-pii", KeyID: f.tenant().Context("user-pii").ActiveKey, Version: uint32(i + 2),
-			Previous: previous,
+			Previous: previous, MessageKeysExpireAt: "2026-01-01T00:01:15Z",
 		}
 		if got != want {
 			t.Errorf("body %q: got %+v, want %+v", body, got, want)

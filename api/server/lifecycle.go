@@ -96,7 +96,7 @@ func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
 	case err != nil:
 		return err
 	case out.Approval != nil:
-		return x.respondPendingApproval(out.Approval)
+		return x.respondPendingApproval(out.Approval, out.Warnings...)
 	}
 	resp := wire.DestroyResponse{Version: wireVersion(out.Version), Warnings: out.Warnings}
 	if resp.Warnings == nil {
@@ -132,6 +132,6 @@ func wireVersion(info keyversions.VersionInfo) wire.Version {
 		DestroyedAt: formatOptionalTime(v.DestroyedAt), Reason: v.Reason, Protected: u.Protected,
 		Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
 		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable, Storage: info.Record.Storage(),
-		Certified: info.Certified,
+		Certified: info.Certified, Warning: info.Warning,
 	}
 }

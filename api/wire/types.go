@@ -84,6 +84,12 @@ type AuditUsageQuery struct {
 
 	Subjects string // up to 100 application or user IDs, separated by commas; empty means all
 	Recent   bool   // respond quickly, and cover only the newest part of a long log
+
+	// With any of these, the rows count the uses of keys and secrets instead of each month's requests.
+	Days    int    // today and this many days before it
+	Object  string // context:NAME, key:NAME, secret:STORE/PATH or kmip:ID
+	KeyID   string // a key version, a version of the selected secret, or awaiting-destruction
+	GroupBy string // any of subject, day, resource and key_id, separated by commas
 }
 
 // AuditLinesQuery selects lines from one node's audit log.

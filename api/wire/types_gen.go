@@ -262,6 +262,9 @@ type RotateResponse struct {
 	Version uint32 `json:"version"`
 	// The ID of the previously active key version.
 	Previous string `json:"previous_key_id"`
+	// Until this time, applications may write under the previous version with message keys. Absent if they hold none.
+	// An RFC 3339 time.
+	MessageKeysExpireAt string `json:"message_keys_expire_at,omitempty"`
 }
 
 // BatchEncryptRequest is the request body of POST /api/v1/crypto/batch/encrypt.
@@ -1677,13 +1680,17 @@ type AuditUsageResponse struct {
 	// Nodes whose logs were not counted.
 	Missing []AuditMissing `json:"missing"`
 	More
+	// Other reasons why the counts may be incomplete.
+	Warnings []string `json:"warnings,omitempty"`
+	// The number of uses on each day that has any, oldest first. It covers all pages.
+	Days []AuditDay `json:"days,omitempty"`
 }
 
 // AuditUsage is used in AuditUsageResponse.Usage.
 //
-// The monthly usage of one operation by one application or user.
+// The usage of one operation by one application or user.
 type AuditUsage struct {
-	// The month in UTC, such as 2026-12.
+	// The month in UTC, such as 2026-12. Empty for uses that are not grouped by day.
 	Month  string `json:"month"`
 	Tenant string `json:"tenant"`
 	// The tenant's current name. Absent if the tenant was deleted.
@@ -1701,6 +1708,27 @@ type AuditUsage struct {
 	Refused uint64 `json:"refused"`
 	// The number of batch items that failed. Absent if zero.
 	FailedItems uint64 `json:"failed_items,omitzero"`
+	// The day in UTC, such as 2026-12-24.
+	Day string `json:"day,omitempty"`
+	// The context. This and the next two members are ? if they are unknown.
+	Context string `json:"context,omitempty"`
+	// The named key, secret or KMIP object.
+	Resource string `json:"resource,omitempty"`
+	// The version of the key or secret.
+	KeyID string `json:"key_id,omitempty"`
+	// The time of the last successful use. An RFC 3339 time.
+	LastUsedAt string `json:"last_used_at,omitempty"`
+	// The time of the last rejected use. An RFC 3339 time.
+	LastRefusedAt string `json:"last_refused_at,omitempty"`
+}
+
+// AuditDay is used in AuditUsageResponse.Days.
+//
+// The successful and rejected uses on one day.
+type AuditDay struct {
+	// The day in UTC, such as 2026-12-24.
+	Day   string `json:"day"`
+	Count int    `json:"count"`
 }
 
 // AuditAttestation is the response of GET /api/v1/audit/attestation.
@@ -2868,6 +2896,8 @@ type Approval struct {
 	// An RFC 3339 time.
 	DecidedAt string          `json:"decided_at,omitempty"`
 	Impact    *ApprovalImpact `json:"impact,omitempty"`
+	// Only in the response that creates the request. What the operation itself would have warned of.
+	Warning string `json:"warning,omitempty"`
 }
 
 // ApprovalDecision is used in Approval.Decisions.
@@ -3774,6 +3804,8 @@ type Version struct {
 	// A resident key was generated in an HSM that cannot wrap keys, and an adopted key by another application; both
 	// exist only in the HSM. Absent for a derived or destroyed key. One of: sealed, wrapped, resident, adopted.
 	Storage string `json:"storage,omitempty"`
+	// Present after a suspension or compromise if applications may still write under the version with message keys.
+	Warning string `json:"warning,omitempty"`
 	// Whether destruction makes the key unrecoverable, even with the master key.
 	Shreddable bool `json:"shreddable"`
 	// Whether the version signs after a rotation: it got a certificate while it was active or is an application's own
@@ -3821,7 +3853,8 @@ type DestroyRequest struct {
 type MinimumVersion struct {
 	// The minimum version number. 0 allows all versions.
 	Version uint32 `json:"version"`
-	// Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies.
+	// Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies, or if
+	// applications may hold message keys of a blocked version.
 	Warning string `json:"warning,omitempty"`
 }
 

@@ -98,8 +98,8 @@ func applicationProfile(v *request, a *wire.Application, mine bool) *profile {
 					{"Enabled contexts granted", countCell(r.Enabled)}, {"Secret grants", countCell(len(a.SecretGrants))},
 				}, use.lastSuccess()...),
 			}
-			if clients := use.groupBy(clientOf); len(clients) > 0 {
-				s.Table = v.groupsTable(clients, "clients_from", "Clients in the requests above",
+			if clients := v.latestClients(use); len(clients) > 0 {
+				s.Table = v.groupsTable(clients, "clients_from", "Clients in its latest requests",
 					func(g *useGroup) cell { return mono(g.key) })
 			}
 			return s

@@ -55,8 +55,6 @@ type Console struct {
 	origins   *http.CrossOriginProtection
 	sessions  memcache.Cache[[32]byte, *wire.WhoAmIResponse] // keyed by session token hash
 	names     memcache.Cache[string, map[string]string]      // tenant ID -> subject ID -> name
-	// useSearches is keyed by user ID.
-	useSearches memcache.Cache[string, *useSearch]
 	// Semaphores that limit concurrent page requests.
 	userSlots, anonymousSlots chan struct{}
 	// manualSearchSlot limits anonymous searches to one core. It is separate, so that they cannot keep users from signing in.
@@ -110,10 +108,6 @@ func New(api http.Handler, site Site, scratch string, log *slog.Logger) (*Consol
 	c.names, err = otter.New(&otter.Options[string, map[string]string]{
 		MaximumSize: nameCacheSize, ExpiryCalculator: otter.ExpiryWriting[string, map[string]string](cacheTTL),
 	})
-	if err != nil {
-		return nil, err
-	}
-	c.useSearches, err = newUseSearches()
 	if err != nil {
 		return nil, err
 	}

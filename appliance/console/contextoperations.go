@@ -58,8 +58,12 @@ var contextOperations = []*operation{
 		command: "cryptoserve context rotate {}", notice: "The key was rotated. New data is encrypted with the " +
 			"new version; older versions can still decrypt.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
-			_, err := v.api.Rotate(v.ctx, name)
-			return outcome{}, err
+			rotated, err := v.api.Rotate(v.ctx, name)
+			if rotated.MessageKeysExpireAt == "" {
+				return outcome{}, err
+			}
+			return doneWithWarning("Applications may write under the previous version until its last message key expires at " +
+				preciseTimeCell(rotated.MessageKeysExpireAt).Text + ". Rewrap their data after that time."), nil
 		},
 	},
 	{
@@ -120,15 +124,15 @@ var contextOperations = []*operation{
 			}
 
 			minimum, err := v.api.SetContextMinimum(v.ctx, name, uint32(version))
-			return savedMinimum(minimum), err
+			return doneWithWarning(minimum.Warning), err
 		},
 	},
 }
 
-// savedMinimum shows the warning about a namesake, if there is one.
-func savedMinimum(m wire.MinimumVersion) (out outcome) {
-	if m.Warning != "" {
-		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: []string{m.Warning}}}}}
+// doneWithWarning shows the warning of a successful operation, if there is one.
+func doneWithWarning(warning string) (out outcome) {
+	if warning != "" {
+		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: []string{warning}}}}}
 	}
 	return out
 }

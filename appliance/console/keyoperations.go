@@ -89,7 +89,7 @@ var keyOperations = []*operation{
 			}
 
 			minimum, err := v.api.SetKeyMinimum(v.ctx, name, uint32(version))
-			return savedMinimum(minimum), err
+			return doneWithWarning(minimum.Warning), err
 		},
 	},
 }

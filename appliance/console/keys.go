@@ -9,7 +9,6 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/keys"
 )
@@ -42,7 +41,7 @@ func keyPage(v *request) (*page, error) {
 		operations = []string{"key-minimum", change} // an adopted key is rotated by adopting another key pair
 	}
 	p := &page{
-		Title: k.Name, Parent: &link{Text: "Named keys", URL: pageURL("keys")}, Lead: k.Description, Buttons: v.buttons(k.Name, operations...),
+		Title: k.Name, Parent: &link{Text: "Keys", URL: pageURL("keys")}, Lead: k.Description, Buttons: v.buttons(k.Name, operations...),
 		Sections: []section{{Facts: []fact{
 			{"Status", keyStatusCell(&k)}, {"Context", linkCell(k.Context, "contexts", k.Context)}, {"Purpose", text(k.Purpose)}, {"Algorithm", text(k.Algorithm)},
 			{"Protection", text(formatProtection(k.Protection))}, {"FIPS-approved algorithm", text(k.FIPS.ApprovedAlgorithm)}, {"Created", timeCell(k.CreatedAt)},
@@ -99,9 +98,6 @@ func versionPage(v *request) (*page, error) {
 	if ver.Storage != "" {
 		p.Sections[0].Facts = append(p.Sections[0].Facts, fact{"Key storage", text(ver.Storage)})
 	}
-	if v.can(rbac.SearchAudit) {
-		p.Sections[0].Buttons = []link{{Text: "Find who used it", URL: recordsOf("key_id", ver.KeyID).url("category", "use")}}
-	}
 	p.Parent = &link{Text: ver.Context, URL: pageURL("contexts", ver.Context)}
 	if ver.Key != "" {
 		p.Parent = &link{Text: ver.Key, URL: pageURL("keys", ver.Key)}
@@ -120,7 +116,11 @@ func versionPage(v *request) (*page, error) {
 	default: // deactivated, or not activated yet
 		p.Buttons = v.buttons(ver.KeyID, "compromise-version", "destroy-version")
 	}
-	return p, addCertification(v, p, &ver)
+
+	if err := addCertification(v, p, &ver); err != nil {
+		return nil, err
+	}
+	return p, addVersionUse(v, p, ver.KeyID)
 }
 
 // addCertification adds the certificates of a signing key's version to its page.

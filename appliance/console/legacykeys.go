@@ -11,7 +11,11 @@ import (
 // legacyKeysPage lists superseded key versions that applications still use, so that an operator can see the impact of
 // destroying them.
 func legacyKeysPage(v *request) (*page, error) {
-	used := &table{Columns: []string{"Key version", "Context", "State", "Decrypt/verify operations", "Last decrypt/verify"}, Empty: "No application uses a superseded key version."}
+	used := &table{
+		Columns: []string{"Key version", "Context", "State", "Decrypt/verify operations", "Last decrypt/verify"},
+		Empty: "No superseded key version has decrypted or verified data since its rotation. Stored data and database " +
+			"backups may still need any of them.",
+	}
 	err := fillTable(v, used, v.api.AllKeyUsage, func(ver *wire.Version) []cell {
 		return []cell{
 			linkCell(ver.KeyID, "versions", ver.KeyID), linkCell(ver.Context, "contexts", ver.Context), stateCell(ver.State), countCell(ver.Processed), timeCell(ver.LastProcessedAt),

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"strconv"
@@ -43,7 +44,39 @@ func keysPage(v *request) (*page, error) {
 		}
 	})
 	f := v.nameFilter("keys", v.textFilter("context", "Context"), v.statusFilter())
-	return &page{Title: "Named keys", Buttons: v.buttons("", "create-key"), Sections: []section{{Filter: f, Table: t}}}, err
+	p := &page{Title: "Keys", Buttons: v.buttons("", "create-key"), Sections: []section{{Title: "Named keys", Filter: f, Table: t}}}
+	if err != nil || v.query("after") != "" || !v.can(rbac.ListContexts) {
+		return p, err
+	}
+
+	contextKeys, err := contextKeysSection(v)
+	p.Sections = append(p.Sections, contextKeys)
+	return p, err
+}
+
+// contextKeysSection lists the keys of the first contexts whose names match the page's filter.
+func contextKeysSection(v *request) (section, error) {
+	const maxRows = 25
+	t := &table{Columns: []string{"Context", "Active key version", "Version", "Algorithm", "Status"}, Empty: "No contexts found."}
+	s := section{Title: "Context keys", Text: []string{"Each context has its own key, which encrypts its data."}, Table: t}
+
+	first := &client.Page{Limit: maxRows, Contains: cmp.Or(v.query("context"), v.query("find"))}
+	first.Filter = listingOf(new(wire.Context)).page(v).Filter
+	for c, err := range v.api.AllContexts(v.ctx, first) {
+		if err != nil {
+			return s, err
+		}
+		t.Rows = append(t.Rows, []cell{
+			linkCell(c.Name, "contexts", c.Name), linkCell(c.KeyID, "versions", c.KeyID), countCell(c.Version),
+			text(c.Algorithm), stateCell(c.Status),
+		})
+	}
+
+	if first.After != "" {
+		t.Note = "Showing the first " + plural(maxRows, "context") + "."
+		s.Buttons = []link{{Text: "All contexts", URL: pageURL("contexts")}}
+	}
+	return s, nil
 }
 
 func applicationsPage(v *request) (*page, error) {

@@ -138,7 +138,7 @@ func overviewPage(v *request) (*page, error) {
 	}
 	findings := allFindings(&o)
 	if v.can(rbac.SearchAudit) {
-		p.Sections = denialSections(v, now)
+		p.Sections = append(neededVersionSections(v), denialSections(v, now)...)
 	}
 	// Critical findings and denials come first.
 	critical := slices.ContainsFunc(findings, func(r wire.Reason) bool { return r.Urgency == "page" })

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"encoding/json"
 	"io"
 	"log/slog"
 	"net/http"
@@ -28,7 +29,7 @@ func TestEveryObjectPageHasAProfile(t *testing.T) {
 	}
 	c, err := New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		if r.URL.Path == "/api/v1/audit" {
+		if strings.HasPrefix(r.URL.Path, "/api/v1/audit") {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 		_, _ = io.WriteString(w, `{"id":"a","name":"a","context":"a","store":"a","path":"a"}`)
@@ -70,25 +71,54 @@ func TestEveryObjectPageHasAProfile(t *testing.T) {
 	}
 }
 
+func consoleOver(t *testing.T, api http.HandlerFunc) *Console {
+	t.Helper()
+	c, err := New(api, Site{}, t.TempDir(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.scratch = t.TempDir() // New has removed the first
+	return c
+}
+
+func auditorRequest(t *testing.T, c *Console, user, target string) *request {
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, nil)
+	r.AddCookie(&http.Cookie{Name: sessionCookie, Value: user})
+	v := c.newRequest(httptest.NewRecorder(), r)
+	v.user = &wire.WhoAmIResponse{User: wire.User{ID: user}, Actions: []string{string(rbac.SearchAudit)}}
+	return v
+}
+
 func TestRecentUseStatesWhatItCovers(t *testing.T) {
-	u := &recentUse{useSummary: useSummary{now: testNow}}
-	v := &request{r: httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/console/keys/a?use_from=10", nil)}
+	day := func(age int) string { return time.Now().UTC().AddDate(0, 0, -age).Format(time.DateOnly) }
+	found := wire.AuditUsageResponse{Days: []wire.AuditDay{{Day: day(19), Count: 1}, {Day: day(0), Count: 49}}}
 	for i := range 25 {
-		u.Groups = append(u.Groups, wire.AuditGroup{Count: 2, Last: wire.AuditRecord{Subject: strconv.Itoa(i)}})
+		found.Usage = append(found.Usage, wire.AuditUsage{Subject: strconv.Itoa(i), Calls: 2})
 	}
-	u.Hours = []wire.AuditHour{{Start: stamp(-19 * 24 * time.Hour), Count: 1}, {Start: stamp(0), Count: 49}}
-	if c := u.chart(); c.Period != "20 days" || len(c.Bars) != 2 || len(v.useAlerts(u)) > 0 ||
-		!strings.Contains(u.coverage(), "50 requests in the last 30 days") {
-		t.Errorf("complete: %q, %+v", u.coverage(), c)
+
+	c := consoleOver(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(found)
+	})
+	show := func() section {
+		v, p := auditorRequest(t, c, "ann", "/console/keys/a?use_from=10"), &profile{records: recordsOf("object", "key:a")}
+		s, err := v.recentUseSection(p, v.loadRecentUse(p))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
 	}
-	callers := u.groupBy(func(r *wire.AuditRecord) string { return r.Subject })
-	page := v.groupsTable(callers, "use_from", "Caller", func(g *useGroup) cell { return text(g.key) })
-	if page.Rows[0][0].Text != "10" || page.NextURL != "/console/keys/a?use_from=20" {
-		t.Errorf("the second page of callers is %+v", page)
+
+	s := show()
+	if s.Text[0] != "50 uses in the last 30 days, according to the audit logs of all nodes." || len(s.Charts[0].Bars) != 2 {
+		t.Errorf("complete: %+v", s)
 	}
-	u.Next, u.Missing = "more", []wire.AuditMissing{{Node: "node-2"}}
-	if a := v.useAlerts(u); len(a) != 2 || len(a[0].Buttons) != 1 || a[1].Buttons[0].URL != "/console/keys/a?use_after=more" ||
-		strings.Contains(u.coverage(), "in the last") || strings.Contains(u.coverage(), "all nodes") {
-		t.Errorf("incomplete: %q, %+v", u.coverage(), a)
+	if s.Table.Rows[0][0].Text != "10" || s.Table.NextURL != "/console/keys/a?use_from=20" {
+		t.Errorf("the second page of callers is %+v", s.Table)
+	}
+
+	found.Missing, found.Warnings = []wire.AuditMissing{{Node: "node-2"}}, []string{"a gap"}
+	if s := show(); len(s.Alerts) != 2 || strings.Contains(s.Text[0], "all nodes") {
+		t.Errorf("incomplete: %+v", s)
 	}
 }

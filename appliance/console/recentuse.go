@@ -5,61 +5,141 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
 
-// Limits of the audit search on an object's page.
+// Limits of the usage on an object's page.
 const (
-	recentUsePeriod  = 30 * 24 * time.Hour
-	recentUseGroups  = 1000
-	recentUseTimeout = 2 * time.Second // an unreachable node would otherwise delay the page for the whole search timeout
+	recentUseDays    = 30
+	recentUseRows    = 1000
+	recentUseTimeout = 4 * time.Second
+	// latestRequests is the number of audit records in which an application's page looks for its clients.
+	latestRequests = 200
 )
 
 // recentUse holds the summary of an object's use, or of a user's changes.
 type recentUse struct {
-	useSummary
-	filter    auditFilter
-	searched  bool // false if the user may not search, or the search failed
-	restarted bool // the earlier parts of a continued search were no longer cached
+	filter auditFilter
+	noun   string // of what is counted
+	known  bool   // false if the user may not read the audit logs, or that failed
+	now    time.Time
+
+	groups []wire.AuditGroup // newest first; the totals have no records, so Last may have no receipt
+	days   []wire.AuditDay
+	gaps   wire.AuditResponse // only Missing and Warnings
 }
 
 // loadRecentUse never fails, because operators need an object's page even if the audit logs are busy.
 func (v *request) loadRecentUse(p *profile) *recentUse {
-	u := &recentUse{filter: p.records.with("category", "use")}
-	if p.query.CreatedBy != "" { // users cannot use keys
-		u.filter = p.records.with("category", changesCategory)
-	}
+	u := &recentUse{filter: p.records.with("category", "use"), noun: "use", now: time.Now().UTC()}
 	if !v.can(rbac.SearchAudit) {
 		return u
 	}
-	cursor := v.query("use_after")
-	before := v.summaryBefore(cursor)
-	u.restarted = before.Next != cursor
-	q := u.filter.query(before.now)
-	q.From, q.Limit, q.After = before.now.Add(-recentUsePeriod).Format(time.RFC3339), recentUseGroups, before.Next
-	if q.GroupBy = "subject"; p.isSubject() {
-		q.GroupBy = "resource"
-	}
+
 	ctx, cancel := context.WithTimeout(v.ctx, recentUseTimeout)
 	defer cancel()
-	if found, err := v.api.SearchAudit(ctx, q); err == nil {
-		u.useSummary, u.searched = before.plus(found, q.GroupBy), true
-		v.keepSummaries(before, u.useSummary)
+
+	if p.query.CreatedBy != "" { // users cannot use keys
+		u.filter, u.noun = p.records.with("category", changesCategory), "change"
+		u.loadChanges(ctx, v)
+		return u
+	}
+
+	q := wire.AuditUsageQuery{
+		Days: recentUseDays, Object: p.records.Get("object"), KeyID: p.records.Get("key_id"), Limit: recentUseRows,
+	}
+	if p.isSubject() {
+		q.Subjects, q.GroupBy = p.records.Get("subject"), "resource"
+	}
+	if found, err := v.api.AuditUsage(ctx, q); err == nil {
+		u.setTotals(&found)
 	}
 	return u
 }
 
-// lastSuccess returns a fact if the summary includes the newest successful request.
+func (u *recentUse) setTotals(found *wire.AuditUsageResponse) {
+	u.known = true
+	u.days = found.Days
+	u.gaps = wire.AuditResponse{Missing: found.Missing, Warnings: found.Warnings}
+	if found.Next != "" {
+		u.gaps.Warnings = append(u.gaps.Warnings, "the table omits some rows; 'cryptoserve audit usage --days 30' lists all")
+	}
+
+	add := func(row *wire.AuditUsage, count uint64, at, result string) {
+		if count == 0 {
+			return
+		}
+
+		last := wire.AuditRecord{
+			Time: at, Tenant: row.Tenant, Subject: row.Subject, Action: row.Action, Context: row.Context,
+			Resource: row.Resource, Result: result,
+		}
+		u.groups = append(u.groups, wire.AuditGroup{Count: int(count), Succeeded: result == "success", Last: last}) // #nosec G115 -- a count
+	}
+	for i := range found.Usage {
+		row := &found.Usage[i]
+		add(row, row.Calls, row.LastUsedAt, "success")
+		add(row, row.Refused, row.LastRefusedAt, "denied")
+	}
+	slices.SortStableFunc(u.groups, func(a, b wire.AuditGroup) int { return cmp.Compare(b.Last.Time, a.Last.Time) })
+}
+
+// loadChanges searches the audit logs, because the usage totals count no changes.
+func (u *recentUse) loadChanges(ctx context.Context, v *request) {
+	q := u.filter.query(u.now)
+	q.From = u.now.AddDate(0, 0, -recentUseDays).Format(time.RFC3339)
+	q.Limit, q.GroupBy = recentUseRows, "resource"
+
+	found, err := v.api.SearchAudit(ctx, q)
+	if err != nil {
+		return
+	}
+
+	u.known = true
+	u.groups = found.Groups
+	u.gaps = wire.AuditResponse{Missing: found.Missing, Warnings: found.Warnings}
+	if found.Next != "" {
+		u.gaps.Warnings = append(u.gaps.Warnings, "only the newest changes are counted; open the audit records for the others")
+	}
+
+	for _, hour := range found.Hours {
+		day, _, _ := strings.Cut(hour.Start, "T")
+		u.days = append(u.days, wire.AuditDay{Day: day, Count: hour.Count})
+	}
+}
+
+// latestClients groups an application's latest requests by host or workload, which the usage totals do not record.
+func (v *request) latestClients(u *recentUse) []*useGroup {
+	if len(u.groups) == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(v.ctx, optionalCallTimeout)
+	defer cancel()
+
+	q := u.filter.query(u.now)
+	q.Limit = latestRequests
+	found, _ := v.api.SearchAudit(ctx, q) // the page works without the table
+
+	var latest recentUse
+	for i := range found.Records {
+		r := &found.Records[i]
+		latest.groups = append(latest.groups, wire.AuditGroup{Count: 1, Succeeded: r.Result == "success", Last: *r})
+	}
+	return latest.groupBy(clientOf)
+}
+
+// lastSuccess returns a fact if the summary includes a successful request.
 func (u *recentUse) lastSuccess() []fact {
-	for i := range u.Groups {
-		if g := &u.Groups[i]; g.Succeeded {
-			return []fact{{"Last successful use found", recordTimeCell(&g.Last)}}
+	for i := range u.groups {
+		if g := &u.groups[i]; g.Succeeded {
+			return []fact{{"Last successful use found", preciseTimeCell(g.Last.Time)}}
 		}
 	}
 	return nil
@@ -68,44 +148,15 @@ func (u *recentUse) lastSuccess() []fact {
 // coverage states which period and nodes the summary covers.
 func (u *recentUse) coverage() string {
 	logs := "the audit logs of all nodes"
-	if len(u.Missing)+len(u.Warnings) > 0 {
-		logs = "the audit logs that could be searched"
+	if len(u.gaps.Missing)+len(u.gaps.Warnings) > 0 {
+		logs = "the audit records that could be counted"
 	}
-	noun, total := "request", 0
-	if u.filter.Get("category") == changesCategory {
-		noun = "change"
-	}
-	for i := range u.Groups {
-		total += u.Groups[i].Count
-	}
-	period := "the last " + formatDuration(recentUsePeriod)
-	if u.Next != "" {
-		period = "the newest part of " + period
-	}
-	return plural(total, noun) + " in " + period + ", according to " + logs + "."
-}
 
-// useAlerts reports what the summary lacks, and offers to continue.
-func (v *request) useAlerts(u *recentUse) []alert {
-	alerts := incompleteAlerts(v, &u.AuditResponse)
-	for i := range u.Missing {
-		alerts[i].Buttons = append(alerts[i].Buttons, link{Text: "Search again", URL: v.r.URL.RequestURI()})
+	total := 0
+	for _, day := range u.days {
+		total += day.Count
 	}
-	if u.Next != "" {
-		reached := "."
-		if u.SearchedTo != "" {
-			reached = ", at " + timeCell(u.SearchedTo).Text + "."
-		}
-		if u.restarted {
-			reached += " It started again from the newest records, because your earlier results have expired."
-		}
-		next := v.r.URL.EscapedPath() + "?use_after=" + url.QueryEscape(u.Next)
-		alerts = append(alerts, alert{
-			Level: "warn", Lines: []string{"The search stopped before it covered the whole period" + reached},
-			Buttons: []link{{Text: "Continue with earlier records", URL: next}},
-		})
-	}
-	return alerts
+	return plural(total, u.noun) + " in the last " + plural(recentUseDays, "day") + ", according to " + logs + "."
 }
 
 // useGroup sums up the requests that have a value in common.
@@ -119,8 +170,8 @@ type useGroup struct {
 // groupBy combines the groups of the summary, most recently used first.
 func (u *recentUse) groupBy(key func(*wire.AuditRecord) string) (groups []*useGroup) {
 	byKey := map[string]*useGroup{}
-	for i := range u.Groups {
-		part, r := &u.Groups[i], &u.Groups[i].Last
+	for i := range u.groups {
+		part, r := &u.groups[i], &u.groups[i].Last
 		g := byKey[key(r)]
 		if g == nil {
 			g = &useGroup{key: key(r), newest: r, actions: map[string]bool{}}
@@ -151,7 +202,7 @@ func (v *request) groupsTable(groups []*useGroup, parameter, column string, name
 	for _, g := range groups[from:to] {
 		t.Rows = append(t.Rows, []cell{
 			name(g), listCell(slices.Sorted(maps.Keys(g.actions)), ""), countCell(g.succeeded), countCell(g.failed),
-			recordTimeCell(g.newest),
+			preciseTimeCell(g.newest.Time),
 		})
 	}
 	return t
@@ -162,21 +213,31 @@ func (v *request) recentUseSection(p *profile, u *recentUse) (section, error) {
 		return section{Text: []string{"This requires access to the audit log. Ask an administrator or an auditor."}}, nil
 	}
 	s := section{Buttons: auditLinks(p, u)}
-	if !u.searched {
+	if !u.known {
 		s.Alerts = []alert{{
 			Level: "warn", Lines: []string{"The audit logs could not be searched, so recent use is unknown."},
 			Next: "Reload the page, or open the audit records.",
 		}}
 		return s, nil
 	}
-	if s.Text, s.Alerts = []string{u.coverage()}, v.useAlerts(u); len(u.Groups) == 0 {
+
+	s.Text = []string{u.coverage()}
+	s.Alerts = incompleteAlerts(v, &u.gaps)
+	if !p.isSubject() {
+		s.Text = append(s.Text, "Stored data, database backups and jobs that run rarely may need it even without recent use.")
+	}
+	if slices.ContainsFunc(u.groups, issuesMessageKeys) {
+		s.Text = append(s.Text, "A message key counts once, when it is issued. The appliance cannot see its use.")
+	}
+	if len(u.groups) == 0 {
 		return s, nil
 	}
+
 	names, err := v.subjectNames()
 	if err != nil {
 		return s, err
 	}
-	if len(u.Hours) > 0 {
+	if len(u.days) > 0 {
 		s.Charts = []chart{u.chart()}
 	}
 	if p.isSubject() {
@@ -187,6 +248,11 @@ func (v *request) recentUseSection(p *profile, u *recentUse) (section, error) {
 			func(g *useGroup) cell { return subjectCell(v, names, cmp.Or(g.key, "not authenticated")) })
 	}
 	return s, nil
+}
+
+func issuesMessageKeys(g wire.AuditGroup) bool {
+	action := rbac.Action(g.Last.Action)
+	return action == rbac.MessageKey || action == rbac.OpenMessageKey
 }
 
 func auditLinks(p *profile, u *recentUse) []link {
@@ -206,34 +272,25 @@ func auditLinks(p *profile, u *recentUse) []link {
 	return append(links, link{Text: "Changes to this " + p.noun, URL: changed.url("category", changesCategory)})
 }
 
-// chart plots the requests since the oldest one, in steps of whole hours.
+// chart plots the counts of each day, in every other slot.
 func (u *recentUse) chart() chart {
-	end := u.now.Truncate(time.Hour).Add(time.Hour)
-	oldest, _ := time.Parse(time.RFC3339, u.Hours[0].Start) // the API sends only valid times
-	covered := min(max(end.Sub(oldest), time.Hour), recentUsePeriod)
-	step := ((covered-1)/(chartMinutes*time.Hour) + 1) * time.Hour
-	span := step * chartMinutes
-	first := end.Add(-span)
+	const slotsPerDay = chartMinutes / recentUseDays
 	var values [chartMinutes]float64
-	for _, h := range u.Hours {
-		at, _ := time.Parse(time.RFC3339, h.Start)
-		values[min(max(at.Sub(first)/step, 0), chartMinutes-1)] += float64(h.Count) // the clocks of the nodes differ
+	var titles [chartMinutes]string
+	for _, d := range u.days {
+		at, _ := time.Parse(time.DateOnly, d.Day) // the API sends only valid dates
+		age := int(u.now.Sub(at).Hours() / 24)
+		slot := min(max(chartMinutes-1-age*slotsPerDay, 0), chartMinutes-1) // the clocks of the nodes differ
+
+		values[slot] += float64(d.Count)
+		titles[slot] = d.Day + ": " + plural(int(values[slot]), u.noun)
 	}
+
 	peak := slices.Max(values[:])
 	top := 2 * axisLimit(max(peak/2, 1)) // both ticks are whole numbers
 	return chart{
-		Title: "Requests", Unit: "per " + formatSpan(step), Peak: formatMeasurement(peak), Ticks: axisTicks(top),
-		Period: formatSpan(span), HalfPeriod: formatSpan(span / 2),
-		Bars: bars(values[:], top, func(slot int) string {
-			return first.Add(time.Duration(slot)*step).Format(time.DateTime) + " UTC: " + plural(int(values[slot]), "request")
-		}),
+		Title: "Activity", Unit: u.noun + "s per day", Peak: formatMeasurement(peak), Ticks: axisTicks(top),
+		Period: plural(recentUseDays, "day"), HalfPeriod: plural(recentUseDays/2, "day"),
+		Bars: bars(values[:], top, func(slot int) string { return titles[slot] }),
 	}
-}
-
-// formatSpan formats a duration of at least an hour with three significant digits.
-func formatSpan(d time.Duration) string {
-	if d <= 60*time.Hour {
-		return formatMeasurement(d.Hours()) + " h"
-	}
-	return formatMeasurement(d.Hours()/24) + " days"
 }

@@ -71,7 +71,7 @@ func usagePage(v *request) (*page, error) {
 		Buttons: []link{{Text: "Download CSV", URL: toFile, Primary: true}},
 		Sections: []section{
 			{Form: &formSpec{Get: true, Button: "Apply", Fields: fields}},
-			{Table: t, Alerts: missingLogAlerts(v, found.Missing)},
+			{Table: t, Alerts: incompleteAlerts(v, &wire.AuditResponse{Missing: found.Missing, Warnings: found.Warnings})},
 		},
 	}
 	if since, err := time.Parse(time.RFC3339, found.Since); err == nil && month <= since.UTC().Format("2006-01") {
@@ -110,7 +110,7 @@ func usageFile(v *request) (*page, error) {
 		}, Sections: []section{{Code: &code{Label: "Command", Text: command}}}}, nil
 	}
 	name := "usage-" + month
-	if len(found.Missing) > 0 {
+	if len(found.Missing)+len(found.Warnings) > 0 {
 		name += "-incomplete"
 	}
 	body := bytes.NewBufferString("\ufeff") // Excel needs the BOM to detect UTF-8

@@ -33,7 +33,7 @@ func views() []view {
 		{path: "{$}", group: "Dashboard", name: "Dashboard", permission: rbac.ReadOverview, show: overviewPage},
 		{path: "approvals", group: "Approvals", name: "Approvals", permission: rbac.ListClusterRequests, show: approvalsPage},
 		{path: "contexts", group: "Contexts", name: "Contexts", permission: rbac.ListContexts, show: contextsPage},
-		{path: "keys", group: "Keys", name: "Named keys", permission: rbac.ListKeys, show: keysPage},
+		{path: "keys", group: "Keys", name: "Keys", permission: rbac.ListKeys, show: keysPage},
 		{path: "kmip-objects", group: "Keys", name: "KMIP objects", permission: rbac.ListKMIPObjects, show: kmipObjectsPage, features: kmip},
 		{path: "key-stores", group: "Keys", name: "Key stores", permission: rbac.ListStores, show: keyStoresPage, features: keyStores},
 		{path: "old-keys", group: "Keys", name: "Old keys in use", permission: rbac.KeyUsage, show: legacyKeysPage},

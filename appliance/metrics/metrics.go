@@ -52,11 +52,13 @@ type Snapshot struct {
 	Certificates []Certificate
 	Expiring     expiry.Counts
 	KeyCaches    []keyring.KeyCacheStats
-	Disks        []Disk
-	Backups      Backups
-	JoinsWaiting int
-	ActingAlone  int // operators who need no second approver
-	Records      Records
+	// AttemptsBeforeDestruction counts the rejected uses of key versions that await destruction.
+	AttemptsBeforeDestruction uint64
+	Disks                     []Disk
+	Backups                   Backups
+	JoinsWaiting              int
+	ActingAlone               int // operators who need no second approver
+	Records                   Records
 }
 
 // Cluster is this node's view of the cluster.

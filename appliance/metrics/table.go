@@ -260,6 +260,10 @@ var table = []Metric{
 		eachKeyCache(func(c keyring.KeyCacheStats) float64 { return float64(c.Misses) }),
 	},
 	{
+		"key_attempts_before_destruction_total", counter, nil, "Rejected uses of key versions that await destruction.",
+		func(r *Snapshot, s emitter) { s.value(float64(r.AttemptsBeforeDestruction)) },
+	},
+	{
 		"key_cache_evictions_total", counter, []string{"cache"}, "Keys evicted from a full cache. If this keeps rising, raise `keys.cached`.",
 		eachKeyCache(func(c keyring.KeyCacheStats) float64 { return float64(c.Evictions) }),
 	},

@@ -44,7 +44,7 @@ var otherNumbers = []string{
 	"OperatorEnded", "PrunedThrough", "SeenAt", "Since", "Until",
 	// Validity periods.
 	"ActivationAt", "DeactivationAt", "ExpiresAt", "From", "NotAfter", "NotBefore", "PreviousExpiresAt",
-	"ProcessStartAt", "ProtectStopAt", "SessionEnds", "To",
+	"EarlierKeysExpire", "ProcessStartAt", "ProtectStopAt", "SessionEnds", "To",
 	// Durations and amounts.
 	"Bytes", "DeleteAfter", "DestroyWait", "Fenced", "MaxTTL", "Size", "TTL", "Took",
 }

@@ -297,6 +297,10 @@ func (p *planner) restrictContext(next, backup *entity.Context, o order) {
 		next.ClientKeySeconds = min(next.ClientKeySeconds, backup.ClientKeySeconds)
 	}
 
+	if next.ClientKeySeconds < before.ClientKeySeconds && p.result.Cluster().Since8() {
+		next.RememberMessageKeys(&before, p.At)
+	}
+
 	if !next.AllowsOwnAlgorithm() || next.Validate() != nil {
 		next.SetAlgorithmPolicy(&before)
 		p.note(&p.plan.Skipped, tablesByName[tableContexts], next,

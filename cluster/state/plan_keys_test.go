@@ -150,5 +150,5 @@ func TestRollbackOfAContextLosesNoSetting(t *testing.T) {
 	copytest.RequireCopied(t, "cluster/state/plan_keys.go", backup, next,
 		"Layers", "RotationDays", "RotateAfter", // restrictContext gives the reasons
 		"Tenant", "Name", "Algorithm", "Format", "Derivation", "ActiveKey", "Versions", "CreatedAt", "MinimumVersion",
-		"Revision", "Transit", "MinimumFloor", "FormerName", "Reserved", "Stamps")
+		"Revision", "Transit", "MinimumFloor", "EarlierKeysExpire", "FormerName", "Reserved", "Stamps")
 }

@@ -120,7 +120,24 @@ type Error struct {
 	Fields []Field
 	// RetryAfter is how long to wait before retrying, or 0 if unknown. It applies only to retryable kinds.
 	RetryAfter time.Duration
-	Err        error
+	// KeyID is the key version whose state caused the error. It is for the audit record, and never shown to the caller.
+	KeyID string
+	Err   error
+}
+
+// ForKey returns a copy of e with a KeyID.
+func (e *Error) ForKey(keyID string) *Error {
+	named := *e
+	named.KeyID = keyID
+	return &named
+}
+
+// KeyOf returns the KeyID of the Error in err's chain, or "".
+func KeyOf(err error) string {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.KeyID
+	}
+	return ""
 }
 
 // New returns an Error without a cause.

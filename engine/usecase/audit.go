@@ -1,6 +1,7 @@
 package usecase
 
 import (
+	"cmp"
 	"sync"
 
 	"cryptoserve/engine/access/rbac"
@@ -22,6 +23,10 @@ func (b *Base) Finish(call *Call, record *audit.Record, err error) error {
 	if err != nil && record.Cause == "" {
 		record.Cause = string(fault.CauseOf(err))
 	}
+	if err != nil {
+		record.KeyID = cmp.Or(fault.KeyOf(err), record.KeyID)
+	}
+	b.countAttemptsBeforeDestruction(record)
 
 	if auditErr := b.Record(call, record); auditErr != nil {
 		return auditErr

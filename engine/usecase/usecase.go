@@ -39,6 +39,8 @@ type Base struct {
 	userAgents userAgentCache
 	since3     atomic.Bool // cached result of Since3
 
+	attemptsBeforeDestruction atomic.Uint64
+
 	relyingParty atomic.Pointer[string]
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 )
 
@@ -157,57 +156,4 @@ func (a *app) warnMissingNodes(missing []wire.AuditMissing) {
 	for _, m := range missing {
 		a.note("the audit log of %s was not searched: %s", stripControlChars(m.Node), stripControlChars(m.Reason))
 	}
-}
-
-func (a *app) auditUsageCommand() *cobra.Command {
-	var q wire.AuditUsageQuery
-	var asCSV bool
-	cmd := &cobra.Command{
-		Use: "usage", Short: "Show monthly usage",
-		Long: `Show how many cryptographic operations each application or user in your tenant performed
-per month. The counts come from the audit logs of all nodes. Operators can use --tenants
-to see only the total for each tenant.`,
-		Example: `  cryptoserve audit usage --month 2026-12
-  cryptoserve audit usage --tenants --csv > usage.csv`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if asCSV && a.output == outputJSON {
-				return commandUsageError(cmd, "--csv and --output json cannot be used together")
-			}
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			found, err := c.AuditUsage(cmd.Context(), q)
-			if err != nil {
-				return err
-			}
-			view := table{{"MONTH", "NAME", "ID", "OPERATION", "CALLS", "BATCH ITEMS", "REJECTED", "FAILED ITEMS"}}
-			for i := range found.Usage {
-				u := &found.Usage[i]
-				who, id := u.Name, u.Subject
-				if q.Tenants {
-					who, id = u.TenantName, u.Tenant
-				}
-				view = append(view, []any{u.Month, who, id, u.Action, u.Calls, u.Items, u.Refused, u.FailedItems})
-			}
-			write := view.write
-			if asCSV {
-				write = func(w io.Writer) error { return client.WriteAuditUsage(w, found.Usage) }
-			}
-			if err := a.show(&streamSink{out: a.stdout}, found, write); err != nil {
-				return err
-			}
-			a.warnMissingNodes(found.Missing)
-			if found.Since != "" {
-				a.note("counts start at %s", stripControlChars(found.Since))
-			}
-			return nil
-		},
-	}
-	f := cmd.Flags()
-	f.StringVar(&q.Month, "month", "", "show only this month, such as 2026-12")
-	f.BoolVar(&q.Tenants, "tenants", false, "show totals per tenant")
-	f.BoolVar(&asCSV, "csv", false, "write CSV")
-	return cmd
 }

@@ -30,7 +30,8 @@ func (a *app) contextCommand() *cobra.Command {
 decrypted; 'cryptoserve rewrap' re-encrypts them under the new version.`,
 			Example: "  cryptoserve context rotate user-pii",
 			RunE: printResultOfArg(a, (*client.Client).Rotate, func(r wire.RotateResponse) table {
-				return table{{"context", r.Context}, {"version", r.Version}, {"key id", r.KeyID}, {"previous key id", r.Previous}}
+				return table{{"context", r.Context}, {"version", r.Version}, {"key id", r.KeyID}, {"previous key id", r.Previous}}.
+					addIfSet("its message keys expire", r.MessageKeysExpireAt)
 			}),
 		},
 		{

@@ -17,6 +17,11 @@ func (a *app) keyCommand() *cobra.Command {
 		a.keyCreateCommand(),
 		configureList(a, &cobra.Command{
 			Use: "list", Short: "List named keys", Long: `List the named keys that you have access to, sorted by name.`, Example: "  cryptoserve key list --output json",
+			PostRun: func(*cobra.Command, []string) {
+				if a.output == outputTable {
+					a.note("each context also has its own key, which 'cryptoserve context list' shows")
+				}
+			},
 		}, true, (*client.Client).AllKeys, []any{"NAME", "CONTEXT", "PURPOSE", "ALGORITHM", "PROTECTION", "STATUS", "VERSIONS", "DESCRIPTION"}, keyRow),
 		&cobra.Command{
 			Use: "show NAME", Short: "Show a key and its versions", Long: `Show a named key and its versions, newest first.`, Example: "  cryptoserve key show invoices",

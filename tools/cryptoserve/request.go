@@ -137,6 +137,9 @@ func callWithApproval[T any](
 	}
 	if waiting := answer.Approval; waiting != nil {
 		_, _ = fmt.Fprintf(a.stderr, "approval required from %d other user(s); nothing has changed yet\n", waiting.Required)
+		if waiting.Warning != "" {
+			a.warn([]string{waiting.Warning})
+		}
 		return a.print(waiting, approvalView(*waiting, userNames{waiting.Requester: "you"}))
 	}
 	return a.print(answer.Result, view(answer.Result))

@@ -103,7 +103,27 @@ func (a *app) showVersion(cmd *cobra.Command, args []string) error {
 			view = append(view, certificateRows(k.Versions[i].Certificates)...)
 		}
 	}
+	if v.DestroyAt != "" && v.DestroyedAt == "" {
+		a.warnOfAttempts(cmd.Context(), v.KeyID)
+	}
 	return a.print(v, view)
+}
+
+// warnOfAttempts names the callers that still need a version, if the user may see them.
+func (a *app) warnOfAttempts(ctx context.Context, keyID string) {
+	found, err := call(ctx, a, withArg((*client.Client).AuditUsage, wire.AuditUsageQuery{KeyID: keyID, Days: 30}))
+	if err != nil {
+		a.note("could not check who tried to use this version: %s", stripControlChars(err.Error()))
+	}
+	a.warnMissingNodes(found.Missing)
+	a.warn(found.Warnings)
+
+	for i := range found.Usage {
+		if u := &found.Usage[i]; u.Refused > 0 && u.LastRefusedAt >= u.LastUsedAt {
+			a.warn([]string{cmp.Or(u.Name, u.Subject) + " tried to use this version at " + u.LastRefusedAt +
+				"; to keep it, run 'cryptoserve key cancel-destroy " + keyID + "'"})
+		}
+	}
 }
 
 func (a *app) keyVersionsCommand() *cobra.Command {
@@ -149,7 +169,8 @@ func (a *app) keyUsageCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := callAndPrint(cmd.Context(), a, withArg((*client.Client).KeyUsage, contextName), versionsView)
 			if err == nil && a.output == outputTable {
-				a.note("in a cluster, usage on other nodes can take a minute to appear")
+				a.note("in a cluster, usage on other nodes can take a minute to appear; stored data may need versions that " +
+					"are not listed, and 'cryptoserve audit usage --days 30' shows the callers and rejected attempts")
 			}
 			return err
 		},
@@ -202,6 +223,9 @@ func (a *app) changeVersionCommand(
 			if name == "withdraw" && v.Active {
 				a.note("warning: this is the active version, which keeps signing until you rotate the key")
 			}
+			if v.Warning != "" {
+				a.warn([]string{v.Warning})
+			}
 			if v.Key != "" {
 				a.warnOfKey(cmd.Context(), v.Key)
 			}
@@ -243,8 +267,11 @@ unrecoverable. The version stops working immediately, so any application that st
 it starts to fail. Until the waiting period ends, you can restore the version with
 'cryptoserve key cancel-destroy'.
 
+A version protects all data that was written while it was active, including the copies in
+database backups, so do not destroy it to erase one person's data.
+
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
-		Example: "  cryptoserve key destroy key_user-pii_0123456789abcdef --reason 'customer left' --wait-days 30",
+		Example: "  cryptoserve key destroy key_user-pii_0123456789abcdef --reason retired --wait-days 30",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("wait-days") {
 				req.WaitDays = &days
@@ -269,8 +296,8 @@ func (a *app) minVersionCommand(
 	return a.requireConfirmation(of+".minimum-version", false, targetFromArg, &cobra.Command{
 		Use: "minimum-version NAME VERSION", Short: "Set a " + of + "'s minimum usable version",
 		Long: `Block decryption and verification with versions below VERSION until the minimum is lowered
-again. Set VERSION to 0 to allow all versions. Check 'cryptoserve key usage' first to see
-which old versions are still in use.`,
+again. Set VERSION to 0 to allow all versions. Rewrap their data first, because stored
+data may need a version that shows no recent use.`,
 		Example: "  cryptoserve " + of + " minimum-version invoices 3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			version, err := strconv.ParseUint(args[1], 10, 32)

@@ -114,6 +114,14 @@ groups:
           summary: "An operation is waiting for approval"
           description: "The request expires unless an approver acts. Have an administrator or operator run 'cryptoserve approval list'."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveapprovalspending
+      - alert: CryptoServeKeyNeededBeforeDestruction
+        expr: sum by (job) (increase(cryptoserve_key_attempts_before_destruction_total[1d])) > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "An application tried to use a key version that awaits destruction"
+          description: "Its data becomes unrecoverable unless the destruction is canceled. The tenant's dashboard names the version and the caller."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekeyneededbeforedestruction
       - alert: CryptoServeTokenDown
         expr: cryptoserve_finding{code="hsm-unavailable"} == 1
         for: 30s

@@ -322,6 +322,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="CryptoServeApprovalsPending"}', value: 1}
       - {expr: 'ALERTS{alertname="CryptoServeApprovalsPending"}', eval_time: 35m, exp_samples: []}
+  - name: one attempt to use a version that awaits destruction raises an alert for a day
+    interval: 1m
+    input_series:
+      - {series: 'cryptoserve_key_attempts_before_destruction_total{job="cryptoserve", instance="a"}', values: '0x10 1x1500'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="CryptoServeKeyNeededBeforeDestruction"}', eval_time: 5m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="CryptoServeKeyNeededBeforeDestruction"})
+        eval_time: 23h
+        exp_samples:
+          - {labels: '{alertname="CryptoServeKeyNeededBeforeDestruction"}', value: 1}
+      - {expr: 'ALERTS{alertname="CryptoServeKeyNeededBeforeDestruction"}', eval_time: 25h, exp_samples: []}
   - name: HSM latency rises
     interval: 1m
     input_series:

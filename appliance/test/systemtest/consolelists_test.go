@@ -60,7 +60,7 @@ func TestConsoleListsAndSearch(t *testing.T) {
 	if _, err := encryptOnce(b.client, d.url, d.file("app.token"), "text", nil); err != nil {
 		t.Fatal(err)
 	}
-	click("Clear filters", `"Last use">(<bdi>)?\w{3} \d{4}`, "on all nodes since")
+	click("Clear filters", `"Last use">(<bdi>)?<time`, "on all nodes since")
 	if other := requestOK[wire.AuditUsageResponse](owner, http.MethodGet, "/api/v1/audit/usage?subjects=app_other", nil); len(other.Usage) > 0 {
 		t.Errorf("the usage of another subject is %v", other.Usage)
 	}

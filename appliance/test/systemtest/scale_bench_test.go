@@ -128,7 +128,7 @@ func BenchmarkScrape(b *testing.B) {
 }
 
 // cpuTime returns the CPU time of a process and its children.
-func cpuTime(b *testing.B, pid int) time.Duration {
+func cpuTime(b testing.TB, pid int) time.Duration {
 	b.Helper()
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	must(b, err)
@@ -287,7 +287,7 @@ func proposeAll(ctx context.Context, b *testing.B, node *cluster.Node, n int, ma
 	all.Wait()
 }
 
-func must(b *testing.B, err error) {
+func must(b testing.TB, err error) {
 	b.Helper()
 	if err != nil {
 		b.Fatal(err)

@@ -1,48 +1,98 @@
 package impact
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/keys"
 )
 
-// Use selects the audit records that show a use of stored material. An empty field selects all.
+// Use selects the uses of stored material. An empty field selects all.
 type Use struct {
-	Target       string // the ID of a key version or a KMIP object, or the name of a secret
-	Store        string // a KMIP store
-	Actions      []rbac.Action
-	Applications []string // IDs
+	Object  string // such as context:NAME, key:NAME, secret:STORE/PATH or kmip:ID
+	KeyID   string
+	Store   string // a KMIP store
+	Actions []rbac.Action
 }
 
-// Caller is an application that used stored material.
+// Caller is an application or a user that used stored material, or tried to.
 type Caller struct {
-	Name   string
-	Calls  int
-	More   bool // Calls is a lower bound
-	Last   time.Time
-	KeyIDs []string // as audited; for a secret, its versions
+	Name                string
+	Calls, Rejections   uint64
+	Last, LastRejection time.Time
+	KeyIDs              []string // of the successful calls, as audited; for a secret, its versions
 }
+
+// A plan describes the most recent callers, and names many more.
+const maxNamedCallers = 200
 
 // callerEffects lists the recent callers, for each of which did returns a phrase such as "used this version". No effect
-// is part of the digest, because the result of the search varies.
+// is part of the digest, because the counts keep changing.
 func (f *Facts) callerEffects(use Use, did func(Caller) string) (list []Effect) {
 	if f.Callers == nil {
 		return nil
 	}
-	callers, complete := f.Callers(use)
-	for _, c := range callers[:min(len(callers), maxListedNames)] {
-		calls := plural(c.Calls, "call", "calls")
-		if c.More {
-			calls += " or more"
+	callers, gaps := f.Callers(use)
+
+	described := min(len(callers), maxListedNames)
+	for _, c := range callers[:described] {
+		if c.Calls > 0 {
+			list = append(list, volatileEffect("", "%s %s in the last 30 days: %s, most recently %s.",
+				c.Name, did(c), plural(c.Calls, "call", "calls"), f.ago(c.Last)))
 		}
-		list = append(list, volatileEffect("", "%s %s in the last 30 days: %s, most recently %s.", c.Name, did(c), calls, f.ago(c.Last)))
+		if c.Rejections > 0 {
+			list = append(list, volatileEffect("", "%s had %s rejected in the last 30 days, most recently %s.",
+				c.Name, plural(c.Rejections, "attempt", "attempts"), f.ago(c.LastRejection)))
+		}
 	}
-	if left := len(callers) - maxListedNames; left > 0 {
-		list = append(list, volatileEffect("", "So did %s.", plural(left, "more application", "more applications")))
+
+	if others := callers[described:]; len(others) > 0 {
+		list = append(list, volatileEffect("", "Other callers in the last 30 days: %s.", callerNames(others)))
 	}
-	if !complete {
-		list = append(list, volatileEffect("", "The list of recent callers may be incomplete, because not all audit records "+
-			"could be searched. Check with 'cryptoserve audit search'."))
+	if len(callers) == 0 {
+		list = append(list, volatileEffect("", "No use was found in the last 30 days. Stored data, database backups and "+
+			"jobs that run rarely may still need it."))
+	}
+	for _, gap := range gaps {
+		list = append(list, volatileEffect("", "The list of recent callers may be incomplete: %s.", gap))
 	}
 	return list
+}
+
+func callerNames(callers []Caller) string {
+	var names []string
+	for _, c := range callers[:min(len(callers), maxNamedCallers)] {
+		names = append(names, c.Name)
+	}
+
+	if left := len(callers) - len(names); left > 0 {
+		names = append(names, "and "+groupDigits(left)+" more, which 'cryptoserve audit usage' lists")
+	}
+	return strings.Join(names, ", ")
+}
+
+// keyCallerEffects lists the recent callers of a context or a named key, with the versions that they used.
+func (f *Facts) keyCallerEffects(object string) []Effect {
+	return f.callerEffects(Use{Object: object}, func(c Caller) string {
+		var versions []*keys.Version
+		for _, id := range c.KeyIDs {
+			if v := f.Tenant.Version(id); v != nil {
+				versions = append(versions, v)
+			}
+		}
+		if len(versions) == 0 {
+			return "used it"
+		}
+
+		slices.SortFunc(versions, func(a, b *keys.Version) int { return cmp.Compare(a.Number, b.Number) })
+		var labels []string
+		for _, v := range versions {
+			labels = append(labels, strings.TrimSpace(fmt.Sprintf("%s v%d", v.KeyName, v.Number)))
+		}
+		return "used it (" + firstNames(labels) + ")"
+	})
 }

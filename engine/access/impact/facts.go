@@ -24,9 +24,9 @@ type Facts struct {
 	FindTenant func(ref string) Tenant
 	// Unflushed returns the usage counts that this node has collected for a key version but not yet committed.
 	Unflushed func(keyID string) keys.Usage
-	// Callers returns the applications for which the audit logs show a use in the last 30 days, most recent first, and
-	// whether the search was complete. If Callers is nil, plans do not list recent callers.
-	Callers func(Use) (list []Caller, complete bool)
+	// Callers returns the callers for which the audit logs show a use in the last 30 days, most recent first, and the
+	// reasons why some may be missing. If Callers is nil, plans do not list recent callers.
+	Callers func(Use) (list []Caller, gaps []string)
 	// Nodes returns the status of the cluster's nodes, or nothing if it is unknown. Node is the ID of the node that
 	// serves the request.
 	Nodes func() []entity.NodeStatus
@@ -137,11 +137,18 @@ func anyGrant(entity.Grant) bool { return true }
 // messageKeyEffects warns that message keys already issued for client-side encryption stay usable after a revocation.
 // It returns nil if none of the contexts allows message keys.
 func (f *Facts) messageKeyEffects(contexts ...string) []Effect {
-	seconds := uint16(0)
+	var seconds uint16
+	var earlierKeysExpire int64
 	for _, name := range contexts {
 		if c := f.Tenant.Context(name); c != nil {
 			seconds = max(seconds, c.ClientKeySeconds)
+			earlierKeysExpire = max(earlierKeysExpire, c.EarlierKeysExpire)
 		}
+	}
+
+	if until := time.UnixMilli(earlierKeysExpire); until.Sub(f.Now) > time.Duration(seconds)*time.Second {
+		return []Effect{volatileEffect("", "Message keys already issued to applications remain usable until %s.",
+			until.UTC().Format(time.RFC3339))}
 	}
 	if seconds == 0 {
 		return nil

@@ -20,11 +20,14 @@ var keyOperations = []Operation{
 	{Action: rbac.DisableContext, plan: onContext(func(f *Facts, c *entity.Context, use string) []Effect {
 		return slices.Concat([]Effect{effect("All requests in the context are denied until it is enabled again. "+
 			"No data is lost. The context is granted to %s.", use)},
-			f.messageKeyEffects(c.Name), f.lastUseEffects(f.Tenant.ContextVersions(c.Name)))
+			f.messageKeyEffects(c.Name), f.lastUseEffects(f.Tenant.ContextVersions(c.Name)), f.keyCallerEffects("context:"+c.Name))
 	})},
 	{Action: rbac.DeleteContext, plan: onContext(deleteContextEffects)},
 	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onContext(func(f *Facts, c *entity.Context, _ string) []Effect {
-		return append(f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name)), f.namesakeEffects(c.Name, nil)...)
+		versions := f.Tenant.ContextVersions(c.Name)
+		replaced := slices.DeleteFunc(slices.Clone(versions), func(v *keys.Version) bool { return v.ID == c.ActiveKey })
+		return slices.Concat(f.minimumVersionEffects(versions), f.lateWriteEffects(replaced...),
+			f.keyCallerEffects("context:"+c.Name), f.namesakeEffects(c.Name, nil))
 	})},
 	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		if k.Adopted {
@@ -36,12 +39,14 @@ var keyOperations = []Operation{
 			f.signingEffects(k)...)
 	})},
 	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
-		return append([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
+		return slices.Concat([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
 			"The key is available to %s.",
-			countAndList(f.grantedApplications(k.Context, anyGrant), "application", "applications"))}, f.lastUseEffects(f.Tenant.NamedKeyVersions(k.Name))...)
+			countAndList(f.grantedApplications(k.Context, anyGrant), "application", "applications"))},
+			f.lastUseEffects(f.Tenant.NamedKeyVersions(k.Name)), f.keyCallerEffects("key:"+k.Name))
 	})},
 	{Action: rbac.SetMinimumVersion, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
-		return append(f.minimumVersionEffects(f.Tenant.NamedKeyVersions(k.Name)), f.namesakeEffects(k.Context, k)...)
+		return slices.Concat(f.minimumVersionEffects(f.Tenant.NamedKeyVersions(k.Name)), f.keyCallerEffects("key:"+k.Name),
+			f.namesakeEffects(k.Context, k))
 	})},
 	{Action: rbac.SuspendVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return slices.Concat([]Effect{effect("The version cannot be used until it is resumed. No data is lost.")},
@@ -67,7 +72,8 @@ var keyOperations = []Operation{
 		if v.Adopted() { // no data is lost, because the key pair can be adopted again
 			return append([]Effect{f.blockedUntilDestroyed()}, hsmOnlyEffects(v)...)
 		}
-		return append([]Effect{f.blockedUntilDestroyed(), dataLossEffect(f.usage(f.Tenant, v.ID).Protected)}, hsmOnlyEffects(v)...)
+		return slices.Concat([]Effect{f.blockedUntilDestroyed(), dataLossEffect(f.usage(f.Tenant, v.ID).Protected)},
+			f.lateWriteEffects(v), hsmOnlyEffects(v))
 	})},
 	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: planDestroyLegacy},
 	{Action: rbac.AdoptKey, plan: planAdoption},
@@ -143,16 +149,21 @@ func (f *Facts) certifiedEffects(text string, versions ...*keys.Version) (list [
 	return list
 }
 
+const countsLag = "Counts lag by a minute, and omit any use before an import."
+
 // usageEffects describes how often a key version was used, by which applications, and how recently.
 func (f *Facts) usageEffects(v *keys.Version) []Effect {
+	callers := f.callerEffects(Use{KeyID: v.ID}, func(Caller) string { return "used this version" })
+
 	u := f.usage(f.Tenant, v.ID)
 	if u.Protected+u.Processed == 0 {
-		return []Effect{effect("This version has never been used.")}
+		return append([]Effect{effect("No use of this version has been counted. %s", countsLag)}, callers...)
 	}
+
 	text := fmt.Sprintf("This version has been used to protect %s and to decrypt or verify %s.",
 		plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
 	list := []Effect{volatileEffect("used "+f.recency(u.LastProcess), "%s%s", text, f.lastDecryptText(u.LastProcess))}
-	return append(list, f.callerEffects(Use{Target: v.ID}, func(Caller) string { return "used this version" })...)
+	return append(list, callers...)
 }
 
 // lastDecryptText describes the last decryption or verification, given its time in Unix milliseconds.
@@ -188,7 +199,7 @@ func (f *Facts) lastUseEffects(versions []*keys.Version) []Effect {
 		last = max(last, u.LastProtect, u.LastProcess)
 	}
 	if last == 0 {
-		return []Effect{effect("The key has never been used.")}
+		return []Effect{effect("No use of the key has been counted. %s", countsLag)}
 	}
 	return []Effect{volatileEffect("used "+f.recency(last), "The key was last used %s.", f.ago(time.UnixMilli(last)))}
 }
@@ -225,7 +236,17 @@ func (f *Facts) versionMessageKeyEffects(v *keys.Version) []Effect {
 	if v.KeyName != "" {
 		return nil
 	}
-	return f.messageKeyEffects(v.Context)
+	return append(f.messageKeyEffects(v.Context), f.lateWriteEffects(v)...)
+}
+
+// lateWriteEffects warns of the versions under which applications may still write with message keys.
+func (f *Facts) lateWriteEffects(versions ...*keys.Version) (list []Effect) {
+	for _, v := range versions {
+		if warning := entity.MessageKeyWarning(f.Tenant, v, f.Now); warning != "" {
+			list = append(list, volatileEffect("", "%s", warning))
+		}
+	}
+	return list
 }
 
 // activeVersionEffects warns that new data cannot be protected if v is the active version.
@@ -247,7 +268,8 @@ func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 
 // dataLossEffect describes the data loss from destroying key versions.
 func dataLossEffect(protected uint64) Effect {
-	return volatileEffect("lost", "After destruction, data that has not been rewrapped is unrecoverable: up to %s.", plural(protected, "message", "messages"))
+	return volatileEffect("lost", "After destruction, data that has not been rewrapped is unrecoverable: up to %s, "+
+		"and any from before an import. That includes the copies in database backups.", plural(protected, "message", "messages"))
 }
 
 // blockedUntilDestroyed describes the waiting period before a key version is destroyed.
@@ -274,7 +296,8 @@ func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 		effect("The keys imported with this master key stop decrypting immediately. They are destroyed after %s; "+
 			"you can cancel until then.",
 			f.waitingPeriod()),
-		effect("After destruction, data that has not been rewrapped is unrecoverable in %s.", countAndList(contexts, "context", "contexts")),
+		effect("After destruction, data that has not been rewrapped is unrecoverable in %s. That includes the copies "+
+			"in database backups.", countAndList(contexts, "context", "contexts")),
 		volatileEffect("used "+f.recency(use.LastProcess), "The imported keys have decrypted %s since the import.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
 	), nil
 }
@@ -289,11 +312,11 @@ func deleteTransitKeyEffects(f *Facts, c *entity.Context, use string) []Effect {
 	for _, v := range versions {
 		protected += f.usage(f.Tenant, v.ID).Protected
 	}
-	return append([]Effect{
+	return slices.Concat([]Effect{
 		effect("The transit key becomes unusable immediately. All its versions are destroyed after %s; you can cancel "+
 			"until then. The key is granted to %s.", f.waitingPeriod(), use),
 		dataLossEffect(protected),
-	}, f.lastUseEffects(versions)...)
+	}, f.messageKeyEffects(c.Name), f.lastUseEffects(versions), f.keyCallerEffects("context:"+c.Name))
 }
 
 func deleteContextEffects(f *Facts, c *entity.Context, use string) []Effect {

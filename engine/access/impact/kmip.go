@@ -54,13 +54,7 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 	p := newPlan(store, f.kmipErasureEffect("the objects in the store"),
 		volatileEffect("objects", "This destroys %s (%s active). "+kmipCacheWarning, plural(live, "object", "objects"), groupDigits(active)),
 		f.kmipReadersEffect(store))
-	use := Use{Store: store}
-	for _, a := range f.Tenant.StoreGrantees(store) { // audit records do not name the store
-		if readsStore(a, store) {
-			use.Applications = append(use.Applications, a.ID)
-		}
-	}
-	p.Effects = append(p.Effects, f.kmipCallerEffects(use, "objects of this store")...)
+	p.Effects = append(p.Effects, f.kmipCallerEffects(Use{Store: store}, "objects of this store")...)
 	if spared > 0 {
 		p.Effects = append(p.Effects, volatileEffect("", "This keeps %s: a request covers at most %s objects, and none "+
 			"that is newer than the request.", plural(spared, "object", "objects"), groupDigits(command.MaxDestroyedObjects)))
@@ -81,7 +75,7 @@ func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {
 	p := newPlan(id, f.kmipErasureEffect("the object"),
 		effect("The object has the type %s, the state %s and %s.", record.KMIP.Type, state, countAndList(names, "name", "names")),
 		f.kmipReadersEffect(record.Store))
-	p.Effects = append(p.Effects, f.kmipCallerEffects(Use{Target: id}, "this object")...)
+	p.Effects = append(p.Effects, f.kmipCallerEffects(Use{Object: "kmip:" + id}, "this object")...)
 	if state == entity.ObjectActive {
 		p.Effects = append(p.Effects, effect("No client has revoked the object, so it may still be in use. "+kmipCacheWarning))
 	}

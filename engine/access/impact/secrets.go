@@ -66,7 +66,7 @@ func onSecret(describe func(f *Facts, versions string) Effect) func(*Facts, stri
 			return rbac.ApplicationMaySecret(&rbac.Subject{Kind: rbac.KindApplication}, a, rbac.ReadSecret, store, path)
 		})
 		p.Effects = append(p.Effects, effect("The secret can be read by %s.", readers))
-		p.Effects = append(p.Effects, f.callerEffects(Use{Target: name, Actions: []rbac.Action{rbac.ReadSecret}}, func(c Caller) string {
+		p.Effects = append(p.Effects, f.callerEffects(Use{Object: "secret:" + name, Actions: []rbac.Action{rbac.ReadSecret}}, func(c Caller) string {
 			return "read this secret (" + firstNames(slices.Sorted(slices.Values(c.KeyIDs))) + ")"
 		})...)
 		return p, nil

@@ -35,7 +35,7 @@ func Application(state credential.State, tenant Tenant, a *entity.Application, d
 	}
 	var messageKeyContexts, read []string
 	for _, name := range a.GrantedContexts(tenant.ContextsGrantedTo(a, entity.Span{})) {
-		if c := tenant.Context(name); c != nil && c.ClientKeySeconds > 0 {
+		if c := tenant.Context(name); c != nil && c.MessageKeysExpire(now) > 0 {
 			messageKeyContexts = append(messageKeyContexts, name)
 		}
 		if g, _ := a.EffectiveGrant(name); g.Decrypt {

@@ -46,4 +46,11 @@ func SearchOwnLog(c *engine.Config) {
 		}
 		return []auditquery.NodeResult{{Node: "node_1", SearchResult: found}}
 	}
+	c.Audit.Usage = func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage {
+		usage, err := c.AuditLog.(*SpyAuditLog).Usage(ctx, *q)
+		if err != nil {
+			return []auditquery.NodeUsage{{Node: "node_1", Problem: err.Error()}}
+		}
+		return []auditquery.NodeUsage{{Node: "node_1", Usage: usage}}
+	}
 }

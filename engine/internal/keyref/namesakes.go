@@ -3,6 +3,7 @@ package keyref
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -35,13 +36,26 @@ func (k TransitKey) Namesakes(tenant usecase.TenantView) (found []TransitKey) {
 	return found
 }
 
-// MinimumWarning returns the NamesakeWarning for a request that sets the key's minimum version, unless that minimum
-// blocks no version.
-func (k TransitKey) MinimumWarning(tenant usecase.TenantView, minimum uint32) string {
+// MinimumWarning warns a request that sets the key's minimum version of namesakes, and of the message keys of the newest
+// version that it blocks.
+func (k TransitKey) MinimumWarning(tenant usecase.TenantView, minimum uint32, now time.Time) string {
 	if minimum <= 1 {
 		return ""
 	}
-	return k.NamesakeWarning(tenant)
+
+	warnings := append(k.MessageKeyWarnings(tenant, minimum, now), k.NamesakeWarning(tenant))
+	return strings.TrimSpace(strings.Join(warnings, " "))
+}
+
+// MessageKeyWarnings warns if applications may still write under the newest version below a number.
+func (k TransitKey) MessageKeyWarnings(tenant usecase.TenantView, below uint32, now time.Time) (warnings []string) {
+	for newest := range tenant.VersionsBelow(k.Context.Name, k.KeyName(), below) {
+		if warning := entity.MessageKeyWarning(tenant, newest, now); warning != "" {
+			warnings = []string{warning}
+		}
+		break
+	}
+	return warnings
 }
 
 // NamesakeWarning names the namesakes that decrypt or verify whatever the key's minimum version is. It returns "" if

@@ -135,7 +135,8 @@ func (s *Service) compilePlan(subject *rbac.Subject, action rbac.Action, name st
 		return nil, DeniedInContext(subject, action, name)
 	}
 	if context.Status != entity.Enabled {
-		return nil, fault.New(fault.Forbidden, "engine.authorize", "the context is disabled; ask an administrator to enable it")
+		return nil, fault.New(fault.Forbidden, "engine.authorize", "the context is disabled; ask an administrator to enable it").
+			ForKey(ifAwaitingDestruction(tenant, context.ActiveKey))
 	}
 
 	active := tenant.Version(context.ActiveKey)
@@ -211,9 +212,11 @@ func (s *Service) compileKeyPlan(subject *rbac.Subject, action rbac.Action, name
 	context := tenant.Context(key.Context)
 	switch {
 	case context == nil || context.Status != entity.Enabled:
-		return nil, fault.New(fault.Forbidden, "engine.authorize", "the key's context is disabled; ask an administrator to enable it")
+		return nil, fault.New(fault.Forbidden, "engine.authorize", "the key's context is disabled; ask an administrator to enable it").
+			ForKey(ifAwaitingDestruction(tenant, key.ActiveKey))
 	case key.Disabled:
-		return nil, fault.New(fault.KeyState, "engine.authorize", "the key is disabled; ask an administrator to enable it")
+		return nil, fault.New(fault.KeyState, "engine.authorize", "the key is disabled; ask an administrator to enable it").
+			ForKey(ifAwaitingDestruction(tenant, key.ActiveKey))
 	}
 	active := tenant.Version(key.ActiveKey)
 	if active == nil {

@@ -51,11 +51,13 @@ func (s *Service) ProtectWith(
 					return err
 				}
 			}
+
+			r.Context = p.Context.Name
 			v, err := choice.Version(p)
 			if err != nil {
 				return err
 			}
-			r.Context, r.KeyID, r.Algorithm = p.Context.Name, v.ID, row.Label()
+			r.KeyID, r.Algorithm = v.ID, row.Label()
 			policyWarnings, err := s.CheckPolicies(p, keys.Protect, row, r.In, r)
 			if err != nil {
 				return err
@@ -195,6 +197,13 @@ func (p *Plan) candidates(choice VersionChoice) (recent, older []*keys.Version, 
 	others := p.OtherVersions(choice.Number)
 	others = slices.DeleteFunc(others, func(v *keys.Version) bool { return choice.KeyID != "" && v.ID != choice.KeyID })
 
+	var blocked string // the version that the request needs, if that is certain
+	if len(own) == 1 {
+		blocked = own[0].ID
+	} else if len(own) == 0 && len(others) > 0 {
+		blocked = others[0].ID
+	}
+
 	recent, older = p.processable(own)
 	otherRecent, otherOlder := p.processable(others)
 	if len(recent)+len(otherRecent) > 0 {
@@ -205,7 +214,7 @@ func (p *Plan) candidates(choice VersionChoice) (recent, older []*keys.Version, 
 		return nil, nil, err
 	}
 	return nil, nil, fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the "+
-		"version's state and the key's minimum version")
+		"version's state and the key's minimum version").ForKey(blocked)
 }
 
 // selected returns the versions of p's own key that a request selects, apart from OtherVersions.

@@ -60,7 +60,9 @@ func (s *versionSearch) run(ctx context.Context, p *Plan, r *audit.Record, match
 }
 
 func (s *versionSearch) find(ctx context.Context, p *Plan, r *audit.Record, matches attempt) (*keys.Version, error) {
-	if v := p.hintedVersion(s.choice); v != nil {
+	if v := p.hintedVersion(s.choice); v != nil && !p.MayProcess(v) {
+		r.KeyID = v.ID // unless another version matches
+	} else if v != nil {
 		s.hinted = v.ID
 		if found, err := s.try(v, matches); found != nil || err != nil {
 			return found, err
@@ -90,7 +92,7 @@ func (s *versionSearch) find(ctx context.Context, p *Plan, r *audit.Record, matc
 	return s.findOlder(ctx, older, len(recent)+len(older), matches)
 }
 
-// hintedVersion returns the version that the choice's hint names, if it is a candidate. It does not evaluate the hint
+// hintedVersion returns the version that the choice's hint names, if it is one of p's. It does not evaluate the hint
 // if there is nothing to search.
 func (p *Plan) hintedVersion(choice VersionChoice) *keys.Version {
 	if choice.Hint == nil || choice.selects() {
@@ -101,7 +103,7 @@ func (p *Plan) hintedVersion(choice VersionChoice) *keys.Version {
 	}
 
 	v := p.Version(choice.Hint())
-	if v == nil || !p.MayProcess(v) {
+	if !p.Covers(v) {
 		return nil
 	}
 	return v

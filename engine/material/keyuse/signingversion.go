@@ -23,9 +23,9 @@ func (n SigningVersion) Version(p *Plan) (*keys.Version, error) {
 	case err != nil:
 		return nil, err
 	case v.Withdrawn:
-		return nil, fault.New(fault.KeyState, "engine.sign", fmt.Sprintf("version %d was withdrawn; use a newer one", n))
+		return nil, fault.New(fault.KeyState, "engine.sign", fmt.Sprintf("version %d was withdrawn; use a newer one", n)).ForKey(v.ID)
 	case !p.NamedKey.HasObjects(v):
-		return nil, fault.New(fault.KeyState, "engine.sign", fmt.Sprintf("version %d was replaced; omit the version", n))
+		return nil, fault.New(fault.KeyState, "engine.sign", fmt.Sprintf("version %d was replaced; omit the version", n)).ForKey(v.ID)
 	case !p.Active.StopsOlderVersions():
 		return v, nil
 	}

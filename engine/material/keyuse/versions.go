@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/usecase"
 )
 
 // VersionSelector chooses the key version that protects new data.
@@ -75,7 +76,8 @@ func RequireActive(v *keys.Version) error {
 	if v.Allows(keys.Protect, false) {
 		return nil
 	}
-	return fault.New(fault.KeyState, "engine.encrypt", "the key version cannot protect new data because its state is "+v.State.String())
+	return fault.New(fault.KeyState, "engine.encrypt", "the key version cannot protect new data because its state is "+v.State.String()).
+		ForKey(v.ID)
 }
 
 // DEKFor returns a version's data key, which the caller must release. The plan remembers the active version's key, so
@@ -117,7 +119,7 @@ func (p *Plan) LookupVersion(number uint32) (*keys.Version, error) {
 	if !v.Allows(keys.Process, false) || v.Number < p.TransitKey().Minimum() ||
 		v.Number < p.TransitKey().MinEncryption() {
 		return nil, fault.New(fault.KeyState, "engine.key", fmt.Sprintf("version %d of key %q is not usable; check "+
-			"the version's state and the key's minimum version", number, p.TransitKey().Name()))
+			"the version's state and the key's minimum version", number, p.TransitKey().Name())).ForKey(v.ID)
 	}
 	return v, nil
 }
@@ -170,4 +172,13 @@ func (p *Plan) TransitFormat(v *keys.Version) transitcipher.Params {
 	key, _ := p.KeyOf(v)
 	t := key.Properties()
 	return transitcipher.Params{Algorithm: v.Algorithm, Derived: t.Derived, Convergent: t.Convergent}
+}
+
+// ifAwaitingDestruction returns the ID of a disabled key's active version if that awaits destruction, and otherwise "".
+// Requests are then rejected before their data is read, so that version stands for the one that they need.
+func ifAwaitingDestruction(tenant usecase.TenantView, active string) string {
+	if v := tenant.Version(active); v != nil && v.DestroyAt != 0 {
+		return active
+	}
+	return ""
 }

@@ -44,7 +44,7 @@ var fields = []struct {
 	{entity.Policy{}, "", "Tenant Name CreatedAt UpdatedAt"},
 	{entity.Approval{}, "Command", "ID Tenant Act Revision CreatedAt DecidedAt Decisions.At Decisions.Reason"},
 	{entity.AuditHold{}, "Reason", "ID Tenant Name At"},
-	{entity.Context{}, "", "Transit.CreatedBy Transit.Origin.MinEncryption Tenant Name Versions CreatedAt Revision"},
+	{entity.Context{}, "", "Transit.CreatedBy Transit.Origin.MinEncryption Tenant Name Versions CreatedAt Revision EarlierKeysExpire"},
 	{keys.NamedKey{}, "", "Tenant Name Versions CreatedAt"},
 	{keys.Version{}, "Salt Sealed Wrapped", "ID Tenant Context KeyName Number Bits CreatedAt DeactivatedAt Leased Hash " +
 		"Generation Origin WithHMACKey"},

@@ -79,6 +79,8 @@ type Context struct {
 	MinimumFloor uint32 `cbor:"26,keyasint,omitempty" since:"5"`
 	// FormerName is set if the context has left that name to another key; see AsideName and NamesakeName.
 	FormerName string `cbor:"27,keyasint,omitempty" since:"5"`
+	// EarlierKeysExpire is when the last message key expires that was issued before ClientKeySeconds was lowered.
+	EarlierKeysExpire int64 `cbor:"28,keyasint,omitempty" since:"8"`
 	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
 

@@ -256,23 +256,3 @@ func (s *Service) lastSession(ctx context.Context, c *usecase.Call, q *audit.Que
 	}
 	return began
 }
-
-// RecentRecords returns the most recent records that match q on all reachable nodes, newest first. It is subject to the
-// same concurrency limits as other searches and returns nil if no slot becomes available in time.
-// The result is not complete if further records may match: a log was not searched to its end, or the limit was reached.
-func (s *Service) RecentRecords(ctx context.Context, subject string, q *audit.Query) (all []audit.Entry, complete bool) {
-	if s.config.Search == nil {
-		return nil, false
-	}
-	ctx, done, err := s.limiter.begin(ctx, subject)
-	if err != nil {
-		return nil, false
-	}
-	defer done()
-	complete = len(unsearched(s.base.Store.View(), q, nil)) == 0
-	for _, p := range s.config.Search(ctx, q, "", nil) {
-		all, complete = append(all, p.Records...), complete && p.Problem == "" && p.Next == 0
-	}
-	slices.SortStableFunc(all, func(a, b audit.Entry) int { return cmp.Compare(b.Time, a.Time) })
-	return all[:min(len(all), q.Limit)], complete && len(all) <= q.Limit
-}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
@@ -16,8 +17,10 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// UsageRequest selects a monthly usage report of data operations.
+// UsageRequest selects a report of each month's cryptographic requests or, if its filter is set, of uses.
 type UsageRequest struct {
+	UseFilter
+
 	Month string // such as 2026-12; empty means all months
 	// Tenants requests one total per tenant, for operators who host several tenants.
 	Tenants bool
@@ -25,7 +28,8 @@ type UsageRequest struct {
 	After   string // the Next cursor of a previous result
 	// Subjects, if not empty, selects applications and users by ID.
 	Subjects []string
-	// Recent covers only as much of each log as its node reads in recentUsageBudget, newest records first.
+	// Recent covers only as much of each log as its node reads in recentUsageBudget, newest records first. A
+	// report of uses covers at least RecentDays.
 	Recent bool
 }
 
@@ -36,7 +40,7 @@ const (
 
 var errBadSubjects = fault.BadField("subjects", "must list at most 100 IDs, and cannot be combined with tenants")
 
-// UsageRow is one subject's usage of one operation in one month.
+// UsageRow is a row of a usage report, with unescaped texts.
 type UsageRow struct {
 	audit.UsageRow
 
@@ -51,6 +55,11 @@ type UsageResult struct {
 	// Since is the start of the period that the counts cover completely.
 	Since   time.Time
 	Missing []NodeResult // nodes that could not be queried
+	// Warnings are other reasons why the counts may be incomplete.
+	Warnings []string
+	Days     map[string]uint64 // see audit.Usage
+
+	last audit.UsageKey // decoded form of Next
 }
 
 // NodeUsage is the usage recorded in one node's log.
@@ -79,6 +88,12 @@ func (s *Service) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	if req.Month != "" {
 		r.Resource += " month=" + req.Month
 	}
+	if req.Object != "" {
+		r.Resource += " object=" + req.Object
+	}
+	if req.KeyID != "" {
+		r.Resource += " key_id=" + req.KeyID
+	}
 	if req.Tenants {
 		r.Resource += " of all tenants"
 	}
@@ -92,9 +107,6 @@ func (s *Service) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 func (s *Service) auditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
 	if err := s.authorizeUsage(c, req, s.base.AuthorizeUser); err != nil {
 		return nil, err
-	}
-	if s.config.Usage == nil {
-		return nil, errSearchUnavailable
 	}
 	limit := cmp.Or(req.Limit, MaxLimit)
 	if limit < 1 || limit > MaxLimit {
@@ -121,20 +133,66 @@ func (s *Service) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 			return nil, errBadCursor
 		}
 	}
-	ctx, done, err := s.limiter.begin(ctx, c.Subject.ID)
+
+	if req.isSet() {
+		if err := s.selectUses(&q, &req.UseFilter); err != nil {
+			return nil, err
+		}
+		c.KeepName("object=" + req.Object)
+	}
+
+	result, err := s.queryUsage(ctx, c.Subject.ID, &q)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
-	parts := s.config.Usage(ctx, &q)
-	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeUsage) bool { return p.Problem != ProblemBusy }) {
-		return nil, errTooManySearches
-	}
+
 	// Authorize again, because the caller's permissions may have changed during the query.
 	if err := s.authorizeUsage(c, req, s.base.ReauthorizeUser); err != nil {
 		return nil, err
 	}
-	result := mergeUsage(parts, limit)
+
+	tenant := s.base.Store.View().Tenant(c.Subject.Tenant)
+	if req.KeyID == AwaitingDestruction {
+		result.Warnings = append(result.Warnings, importedKeyWarnings(tenant)...)
+	}
+	if len(result.Rows) == 0 && req.After == "" {
+		return result, req.checkKeyID(tenant)
+	}
+	return result, nil
+}
+
+// queryUsage sums the totals of all nodes. q.Limit must exceed the size of the page by one.
+func (s *Service) queryUsage(ctx context.Context, caller string, q *audit.UsageQuery) (*UsageResult, error) {
+	switch {
+	case s.config.Usage == nil:
+		return nil, errSearchUnavailable
+	case selectsNothing(q):
+		return &UsageResult{}, nil
+	}
+
+	if deadline, ok := ctx.Deadline(); ok { // a silent node must leave time to report the others
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*3/4)
+		defer cancel()
+	}
+	ctx, done, err := s.limiter.begin(ctx, caller)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+
+	parts := s.config.Usage(ctx, q)
+	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeUsage) bool { return p.Problem != ProblemBusy }) {
+		return nil, errTooManySearches
+	}
+	for i := range parts {
+		if p := &parts[i]; q.Uses != nil && !p.CountsUses {
+			p.Problem = cmp.Or(p.Problem, problemOlderRelease)
+		}
+	}
+
+	result := mergeUsage(parts, q.Limit-1)
+	result.Warnings = usageWarnings(s.base.Store.View(), q, parts)
 	// A node of an earlier version returns all subjects.
 	result.Rows = slices.DeleteFunc(result.Rows, func(r UsageRow) bool { return !q.Selects(r.Subject) })
 	s.resolveNames(result.Rows)
@@ -160,7 +218,7 @@ func (s *Service) authorizeUsage(
 // same order and returns at least that many if it has them. Each returned sum therefore includes the counts of all
 // nodes that responded.
 func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
-	result, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.UsageKey]audit.UsageCounts{}
+	result, sums := &UsageResult{Rows: []UsageRow{}, Days: map[string]uint64{}}, map[audit.UsageKey]audit.UsageCounts{}
 	whole := true
 	for i := range parts {
 		p := &parts[i]
@@ -171,6 +229,10 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 		for _, row := range p.Rows {
 			sums[row.UsageKey] = sums[row.UsageKey].Plus(row.UsageCounts)
 		}
+		for day, uses := range p.Days {
+			result.Days[day] += uses
+		}
+
 		// If some logs have older records that were not counted, the counts are complete only from the latest start
 		// time among those logs. Otherwise they are complete from the start of the oldest log.
 		switch {
@@ -182,7 +244,8 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 	}
 	for _, work := range slices.SortedFunc(maps.Keys(sums), audit.UsageKey.Compare) {
 		if len(result.Rows) == limit {
-			text, _ := json.Marshal(result.Rows[limit-1].UsageKey) // cannot fail for a struct of strings
+			result.last = result.Rows[limit-1].UsageKey
+			text, _ := json.Marshal(result.last) // cannot fail for a struct of strings
 			result.Next = base64.RawURLEncoding.EncodeToString(text)
 			break
 		}
@@ -191,11 +254,17 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 	return result
 }
 
-// resolveNames fills in the current tenant and subject names.
+// resolveNames fills in the current tenant and subject names, and unescapes the others.
 func (s *Service) resolveNames(rows []UsageRow) {
 	view := s.base.Store.View()
 	for i := range rows {
 		row := &rows[i]
+		for _, text := range []*string{&row.Context, &row.Resource, &row.KeyID} {
+			if strings.Contains(*text, `\`) {
+				_ = json.Unmarshal([]byte(`"`+*text+`"`), text) // the log writes valid strings
+			}
+		}
+
 		tenant := view.Tenant(row.Tenant)
 		if t := tenant.Record(); t != nil {
 			row.TenantName = t.Name

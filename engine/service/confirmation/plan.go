@@ -3,20 +3,16 @@ package confirmation
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
-	"time"
 
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/applications"
-	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/usecase"
 )
@@ -114,8 +110,8 @@ func (s *Service) authorizePlan(
 }
 
 // computePlan authorizes the caller and computes the effects that an operation would have on target. If callers is
-// true, the result also lists the applications that recently used the affected key or secret. That requires an audit
-// search, so set callers only if the plan will be displayed.
+// true, the result also lists the applications that recently used the affected key or secret. That asks every
+// node, so set callers only if the plan will be displayed.
 func (s *Service) computePlan(
 	ctx context.Context, c *usecase.Call, action rbac.Action, act *impact.Operation, target string, callers bool,
 ) (*impact.Plan, error) {
@@ -148,7 +144,7 @@ func (s *Service) computePlan(
 		},
 	}
 	if callers {
-		f.Callers = func(u impact.Use) ([]impact.Caller, bool) { return s.recentCallers(ctx, user, tenant, u) }
+		f.Callers = func(u impact.Use) ([]impact.Caller, []string) { return s.recentCallers(ctx, user, tenant, u) }
 	}
 	p, err := act.Plan(f, target)
 	if err == nil && callers {
@@ -185,46 +181,4 @@ func (s *Service) guardEffects(ctx context.Context, action rbac.Action, target s
 		detail = e.Detail
 	}
 	return []impact.Effect{{Text: "Check failed: " + detail + "."}}
-}
-
-const (
-	// callerSearchTimeout limits the time spent searching the audit logs for applications that used a key. It is short
-	// because a user is waiting for the result.
-	callerSearchTimeout = time.Second
-	// callerSearchLimit is the maximum number of audit records examined, newest first.
-	callerSearchLimit  = auditquery.MaxLimit
-	callerSearchWindow = 30 * 24 * time.Hour
-)
-
-// recentCallers implements impact.Facts.Callers.
-func (s *Service) recentCallers(
-	ctx context.Context, user *entity.User, tenant usecase.TenantView, use impact.Use,
-) (list []impact.Caller, complete bool) {
-	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(callerSearchTimeout))
-	defer cancel()
-	q := audit.Query{
-		Tenant: user.Tenant, KeyID: use.Target, Subjects: use.Applications, Result: audit.Success.String(),
-		From: s.now().Add(-callerSearchWindow), Limit: callerSearchLimit,
-	}
-	for _, action := range use.Actions {
-		q.Actions = append(q.Actions, string(action))
-	}
-	records, complete := s.audit.RecentRecords(ctx, user.ID, &q)
-	for i := range records {
-		r := &records[i]
-		app := tenant.Application(r.Subject)
-		if app == nil || use.Store != "" && tenant.Secret(use.Store, r.Resource) == nil {
-			continue
-		}
-		at := slices.IndexFunc(list, func(c impact.Caller) bool { return c.Name == app.Name })
-		if at < 0 {
-			last, _ := time.Parse(time.RFC3339Nano, r.Time) // the audit log writes valid timestamps
-			at, list = len(list), append(list,
-				impact.Caller{Name: app.Name, Last: last, More: len(records) == callerSearchLimit})
-		}
-		if list[at].Calls++; !slices.Contains(list[at].KeyIDs, r.KeyID) {
-			list[at].KeyIDs = append(list[at].KeyIDs, r.KeyID)
-		}
-	}
-	return list, complete
 }

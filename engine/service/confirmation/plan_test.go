@@ -27,13 +27,7 @@ import (
 func TestActionPlans(t *testing.T) {
 	w := testbed.New(t, func(c *engine.Config) {
 		testbed.WithCluster(t, c)
-		c.Audit.Search = func(_ context.Context, q *audit.Query, _ string, _ map[string]uint64) []auditquery.NodeResult {
-			found, err := c.AuditLog.(*testbed.SpyAuditLog).Search(t.Context(), *q)
-			if err != nil {
-				t.Error(err)
-			}
-			return []auditquery.NodeResult{{SearchResult: found}}
-		}
+		testbed.SearchOwnLog(c)
 	})
 	ctx := t.Context()
 	owner := w.UserNamed("ann", entity.Owner, entity.Operator)
@@ -194,19 +188,24 @@ func TestPlansOfOwnApplications(t *testing.T) {
 
 func TestPlanReportsAnIncompleteListOfCallers(t *testing.T) {
 	t.Parallel()
-	var found auditquery.NodeResult
+	var found auditquery.NodeUsage
+	complete := auditquery.NodeUsage{Usage: audit.Usage{CountsUses: true}}
 	w := testbed.New(t, func(c *engine.Config) {
-		c.Audit.Search = func(context.Context, *audit.Query, string, map[string]uint64) []auditquery.NodeResult {
-			return []auditquery.NodeResult{{}, found}
+		c.Audit.Usage = func(context.Context, *audit.UsageQuery) []auditquery.NodeUsage {
+			return []auditquery.NodeUsage{complete, found}
 		}
 	})
 	owner := w.UserNamed("ann", entity.Owner)
 	w.MustEncrypt("user-pii", "secret", "")
 	version := w.Store.View().Tenant(owner.Subject.Tenant).Context("user-pii").ActiveKey
 	digests := map[string]bool{}
-	for name, result := range map[string]auditquery.NodeResult{
-		"complete": {}, "unreachable": {Problem: "unreachable"}, "busy": {Problem: auditquery.ProblemBusy},
-		"timed out": {SearchResult: audit.SearchResult{Next: 7, Reached: time.Unix(1<<33, 0)}},
+	for name, result := range map[string]auditquery.NodeUsage{
+		"complete": complete, "1.5.0": {}, "unreachable": {Problem: "unreachable"}, "busy": {Problem: auditquery.ProblemBusy},
+		"timed out":    {Usage: audit.Usage{CountsUses: true, OutOfTime: true}},
+		"expired":      {Usage: audit.Usage{CountsUses: true, Before: true, Since: w.Now()}},
+		"rebuilding":   {Usage: audit.Usage{CountsUses: true, Unindexed: 1}},
+		"gaps":         {Usage: audit.Usage{CountsUses: true, Gaps: true}},
+		"unattributed": {Usage: audit.Usage{CountsUses: true, Unattributed: true}},
 	} {
 		found = result
 		p, err := w.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(owner.Subject), "key.suspend", version)

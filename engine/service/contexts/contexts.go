@@ -91,6 +91,8 @@ type RotateResult struct {
 	Context  string
 	Version  *keys.Version
 	Previous string
+	// MessageKeysExpire is when applications stop writing under the previous version, or 0 if they hold no message keys.
+	MessageKeysExpire int64
 }
 
 // RotateContext creates a new active key version for a context. Existing ciphertexts stay readable. Of two concurrent
@@ -123,7 +125,7 @@ func (s *Service) RotateFrom(ctx context.Context, c *usecase.Call, name, from st
 			return nil, err
 		}
 		r.KeyID, r.Algorithm = v.ID, string(v.Algorithm)
-		out = RotateResult{Context: name, Version: v, Previous: record.ActiveKey}
+		out = RotateResult{Context: name, Version: v, Previous: record.ActiveKey, MessageKeysExpire: record.MessageKeysExpire(v.CreatedAt)}
 		return command.RotateContext{Version: *v}, nil
 	})
 	if err != nil {

@@ -2,6 +2,7 @@ package contexts
 
 import (
 	"context"
+	"fmt"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
@@ -133,12 +134,24 @@ func (s *Service) ChangeContext(ctx context.Context, c *usecase.Call, name strin
 			warnings = []string{"algorithm policy enforcement was relaxed to " + next.Enforcement.String() + " from " +
 				before.Enforcement.String()}
 		}
+		if s.store.View().Cluster().Since8() {
+			next.RememberMessageKeys(before, s.base.Now().UnixMilli())
+		} else if next.ClientKeySeconds < before.ClientKeySeconds {
+			warnings = append(warnings, fmt.Sprintf("message keys that were already issued stay valid for up to %d "+
+				"seconds, which rotations cannot report until the upgrade is finalized", before.ClientKeySeconds))
+		}
+
 		cmd := command.ChangeContext{Context: next}
 		if next.Algorithm != before.Algorithm || next.Format != before.Format {
 			if cmd.Version, err = s.NewVersion(ctx, &next, before.NextVersion()); err != nil {
 				return nil, err
 			}
 			r.KeyID = cmd.Version.ID
+
+			tenant := s.store.View().Tenant(before.Tenant)
+			if warning := entity.MessageKeyWarning(tenant, tenant.Version(before.ActiveKey), s.base.Now()); warning != "" {
+				warnings = usecase.MergeWarnings(warnings, []string{warning})
+			}
 		}
 		return cmd, nil
 	})

@@ -1,6 +1,7 @@
 package encryption
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -42,6 +43,8 @@ type BatchItemResult struct {
 	Format    int
 	Rewrap    bool // decryption only
 	Err       error
+
+	previousKeyID string // the version that decrypted a rewrapped item
 }
 
 // BatchResult holds one result per item, in request order.
@@ -215,6 +218,7 @@ func recordItems(r *audit.Record, in *BatchRequest, out *BatchResult) {
 		o := &out.Items[i]
 		r.Items[i] = audit.Item{KeyID: o.KeyID, In: len(in.Items[i].Data), Out: len(o.Data)}
 		if o.Err != nil {
+			r.Items[i].KeyID = cmp.Or(fault.KeyOf(o.Err), o.KeyID)
 			r.Items[i].Code, r.Items[i].Cause = fault.Of(o.Err).Code(), string(fault.CauseOf(o.Err))
 		}
 		r.Out += len(o.Data)
@@ -222,6 +226,11 @@ func recordItems(r *audit.Record, in *BatchRequest, out *BatchResult) {
 	if algorithm, ok := out.algorithm(); ok {
 		r.Algorithm = algorithm
 	}
+	if rbac.Action(r.Action) == rbac.RewrapBatch {
+		recordPreviousVersions(r, out)
+		return
+	}
+
 	// When the audit log is read, an item without a key ID inherits the batch's key ID. To avoid attributing a key to
 	// such an item, set the batch's key ID only if every item has its own.
 	if r.KeyID = out.Items[0].KeyID; slices.ContainsFunc(out.Items, func(o BatchItemResult) bool { return o.KeyID == "" }) {

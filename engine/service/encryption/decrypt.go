@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -52,6 +53,13 @@ const (
 // DecryptFailed returns the one error for every failed decryption. Only the audit record shows the cause.
 func DecryptFailed(cause fault.Cause) error {
 	return fault.Wrap(fault.DecryptFailed, "engine.decrypt", "decryption failed", cause)
+}
+
+// VersionBlocked is DecryptFailed for a version of the caller's context that may not be used. The audit record names it.
+func VersionBlocked(keyID string) error {
+	err := fault.Wrap(fault.DecryptFailed, "engine.decrypt", "decryption failed", CauseKeyState)
+	err.KeyID = keyID
+	return err
 }
 
 // ErrInvalidFrame is the error for a ciphertext that cannot be parsed. It is preallocated because every item of a batch
@@ -324,6 +332,10 @@ func (s *Service) decoyDecrypt(f *envelope.Frame, in *DecryptRequest, cause faul
 		}
 	}
 	f.OpenDecoy(in.AssociatedData)
+
+	if cause == CauseKeyState { // only then is the header known to name a version of this context
+		return VersionBlocked(strings.Clone(f.KeyID))
+	}
 	return DecryptFailed(cause)
 }
 

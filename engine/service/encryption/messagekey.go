@@ -89,7 +89,7 @@ func (s *Service) issueMessageKey(
 		return err
 	})
 	if err != nil && in.IfAvailable && s.onlyMessageKeyDenied(c, action, in.Context, err) {
-		r.Resource, err = "no message key available", nil
+		r.Resource, err = audit.NoMessageKey, nil
 	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		clear(out.Key)

@@ -1,11 +1,14 @@
 package encryption
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/usecase"
 )
@@ -101,11 +104,29 @@ func (s *Service) rewrapBatch(ctx context.Context, c *usecase.Call, schemes Sche
 		}
 		*item = BatchItemResult{
 			Data: res.Ciphertext, Algorithm: res.Algorithm, KeyID: res.KeyID, Version: res.Version, Format: res.Format,
-			Err: item.Err,
+			Err: item.Err, previousKeyID: w.decrypted.KeyID,
 		}
 		out.Warnings = usecase.MergeWarnings(out.Warnings, res.Warnings)
 	}
 	return out, nil
+}
+
+// recordPreviousVersions has the items of a rewrap batch name the versions that decrypted them. The record names the
+// version that encrypted them, or the oldest one if there are several.
+func recordPreviousVersions(r *audit.Record, out *BatchResult) {
+	r.Cause = audit.CausePreviousVersions
+	r.KeyID = ""
+
+	oldest := uint32(math.MaxUint32)
+	for i := range out.Items {
+		item := &out.Items[i]
+		r.Items[i].KeyID = cmp.Or(fault.KeyOf(item.Err), item.previousKeyID, audit.Unknown)
+
+		if item.Err == nil && item.Version < oldest {
+			oldest = item.Version
+			r.KeyID = item.KeyID
+		}
+	}
 }
 
 func (in *BatchRequest) request(i int) *RewrapRequest {

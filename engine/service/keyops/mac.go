@@ -140,11 +140,13 @@ func (s *Service) MACItems(
 				return MACBatchResult{}, err
 			}
 		}
+
+		r.Context = p.Context.Name
 		v, err := p.LookupVersion(key.Version)
 		if err != nil {
 			return MACBatchResult{}, err
 		}
-		r.Context, r.KeyID, r.Algorithm = p.Context.Name, v.ID, string(row.Name)
+		r.KeyID, r.Algorithm = v.ID, string(row.Name)
 		out := MACBatchResult{KeyID: v.ID, Version: v.Number, Algorithm: string(row.Name)}
 		out.Items, out.Warnings = make([]encryption.BatchItemResult, len(items)), s.fips.Warnings(row)
 		for i := range items {

@@ -123,7 +123,7 @@ func (c signingChoice) Version(p *keyuse.Plan) (*keys.Version, error) {
 	}
 	v, err := keyuse.SigningVersion(named.Number).Version(p)
 	if err == nil && v.ID != named.ID { // after a recovery, two versions can share a number
-		return nil, fault.New(fault.KeyState, "engine.sign", "the version was replaced; omit key_id")
+		return nil, fault.New(fault.KeyState, "engine.sign", "the version was replaced; omit key_id").ForKey(named.ID)
 	}
 	return v, err
 }

@@ -26,6 +26,8 @@ type VersionInfo struct {
 	// Usage holds the cluster-wide counts from the replicated state, plus the counts that this node has not committed
 	// yet.
 	Usage keys.Usage
+	// Warning is set after a change that blocks a version whose message keys may still be in use.
+	Warning string
 }
 
 var errNoVersion = fault.New(fault.NotFound, "engine.lifecycle", "key version not found")
@@ -70,7 +72,16 @@ func (s *Service) changeVersion(
 	if err != nil {
 		return VersionInfo{}, err
 	}
-	return s.reloadVersion(c.Subject.Tenant, keyID)
+
+	info, err := s.reloadVersion(c.Subject.Tenant, keyID)
+	if err == nil && !info.Record.Allows(keys.Process, false) {
+		info.Warning = s.messageKeyWarning(info.Record)
+	}
+	return info, err
+}
+
+func (s *Service) messageKeyWarning(v *keys.Version) string {
+	return entity.MessageKeyWarning(s.store.View().Tenant(v.Tenant), v, s.base.Now())
 }
 
 // reloadVersion returns a key version after an update. If the new state does not allow caching, it also evicts the key
@@ -220,6 +231,10 @@ func (s *Service) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, re
 	} else if !out.Version.Shreddable {
 		out.Warnings = []string{warnNotShreddable}
 	}
+	if warning := s.messageKeyWarning(out.Version.Record); warning != "" {
+		out.Warnings = append(out.Warnings, warning)
+	}
+
 	if out.Approval == nil {
 		out.Version, err = s.reloadVersion(c.Subject.Tenant, keyID)
 	}

@@ -97,7 +97,7 @@ func (p *useDecoder) usesOfItems(r *audit.Entry, action rbac.Action) (all [][]lo
 		case !ok:
 		case action == rbac.RewrapBatch && namedKey: // all versions have the same algorithm
 			all = append(all, p.usesOfRewrap(r, action, keyID, size))
-		case action == rbac.RewrapBatch: // the record lists only the new key versions
+		case action == rbac.RewrapBatch: // up to 1.5.0, the record listed only the new key versions
 			all = append(all, p.usesOfRewrap(r, action, "", size))
 		case r.Algorithm == "":
 			all = append(all, []loggedUse{p.use(r, action, rbac.ClassOf(action), p.candidateAlgorithms(keyID), size)})

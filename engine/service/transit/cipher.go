@@ -130,8 +130,14 @@ func (s *Service) openTransit(
 		return o, err
 	}
 	for _, v := range p.OtherVersions(in.source) {
-		if o, err := s.openTransitVersion(ctx, c, action, p, v, row, in, r); !errors.Is(err, fault.DecryptFailed) {
-			return o, err
+		other, otherErr := s.openTransitVersion(ctx, c, action, p, v, row, in, r)
+		if !errors.Is(otherErr, fault.DecryptFailed) {
+			return other, otherErr
+		}
+
+		onlyOtherBlocked := fault.KeyOf(otherErr) != "" && fault.KeyOf(err) == ""
+		if onlyOtherBlocked && errors.Is(err, fault.DecryptFailed) {
+			err = otherErr
 		}
 	}
 	return o, err
@@ -165,7 +171,7 @@ func (s *Service) openTransitVersion(
 	o.Row = row
 	switch {
 	case !p.MayProcess(v):
-		return o, encryption.DecryptFailed(encryption.CauseKeyState)
+		return o, encryption.VersionBlocked(v.ID)
 	case keyref.IsFramed(v):
 		if f, err := envelope.Parse(in.Ciphertext); err != nil || f.KeyID != v.ID || !p.Context.KnownAs(f.Context) || f.OriginalHybrid {
 			return o, encryption.ErrInvalidFrame

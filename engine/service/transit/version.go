@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/service/encryption"
 )
 
-func unselectable(number uint32, reason string) error {
+func unselectable(number uint32, reason string) *fault.Error {
 	return fault.New(fault.KeyState, "engine.transit", fmt.Sprintf("version %d cannot protect new data, because %s; "+
 		"omit key_version", number, reason))
 }
@@ -44,9 +44,10 @@ func olderVersion(p *keyuse.Plan, number uint32) (*keys.Version, error) {
 	case number > p.Active.Number:
 		return nil, unselectable(number, fmt.Sprintf("the latest key version is %d", p.Active.Number))
 	case err != nil:
-		return nil, unselectable(number, "it is not usable, or is below min_encryption_version or min_decryption_version")
+		return nil, unselectable(number, "it is not usable, or is below min_encryption_version or min_decryption_version").
+			ForKey(fault.KeyOf(err))
 	case v.Withdrawn:
-		return nil, unselectable(number, "an administrator withdrew it")
+		return nil, unselectable(number, "an administrator withdrew it").ForKey(v.ID)
 	case v.Certified:
 		return keyuse.SigningVersion(number).Version(p)
 	case key.Properties().Convergent: // a lookup computes a stored ciphertext again

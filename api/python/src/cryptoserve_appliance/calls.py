@@ -269,15 +269,19 @@ def audit_usage(
     month: Optional[str] = None,
     subjects: Optional[str] = None,
     recent: Optional[bool] = None,
+    days: Optional[int] = None,
+    object: Optional[str] = None,
+    key_id: Optional[str] = None,
+    group_by: Optional[str] = None,
     tenants: Optional[bool] = None,
     limit: Optional[int] = None,
     after: Optional[str] = None,
 ) -> Request[wire.AuditUsageResponse]:
-    """Returns monthly usage."""
+    """Returns monthly usage, or who used a key or secret."""
     return Request(
         "GET",
         "/api/v1/audit/usage",
-        query={"month": month, "subjects": subjects, "recent": recent, "tenants": tenants, "limit": limit, "after": after},
+        query={"month": month, "subjects": subjects, "recent": recent, "days": days, "object": object, "key_id": key_id, "group_by": group_by, "tenants": tenants, "limit": limit, "after": after},
         repeatable=True,
     )
 

@@ -118,6 +118,7 @@ class RotateResponse(TypedDict):
     key_id: str
     version: int
     previous_key_id: str
+    message_keys_expire_at: NotRequired[str]
 
 
 class BatchEncryptRequestItems(TypedDict):
@@ -969,7 +970,14 @@ class AuditUsageResponse(TypedDict):
     usage: list[AuditUsage]
     since: NotRequired[str]
     missing: list[AuditUsageResponseMissing]
+    warnings: NotRequired[list[str]]
+    days: NotRequired[list[AuditDay]]
     next: NotRequired[str]
+
+
+class AuditDay(TypedDict):
+    day: str
+    count: int
 
 
 class AuditUsage(TypedDict):
@@ -983,6 +991,12 @@ class AuditUsage(TypedDict):
     items: int
     refused: int
     failed_items: NotRequired[int]
+    day: NotRequired[str]
+    context: NotRequired[str]
+    resource: NotRequired[str]
+    key_id: NotRequired[str]
+    last_used_at: NotRequired[str]
+    last_refused_at: NotRequired[str]
 
 
 class AuditAttestation(TypedDict):
@@ -2386,6 +2400,7 @@ class VersionRecord(TypedDict):
     last_protected_at: NotRequired[str]
     last_processed_at: NotRequired[str]
     storage: NotRequired[str]
+    warning: NotRequired[str]
     shreddable: bool
     certified: NotRequired[bool]
 
@@ -2409,6 +2424,7 @@ class DestroyResponse(TypedDict):
     last_protected_at: NotRequired[str]
     last_processed_at: NotRequired[str]
     storage: NotRequired[str]
+    warning: NotRequired[str]
     shreddable: bool
     certified: NotRequired[bool]
     warnings: list[str]
@@ -2456,6 +2472,7 @@ class Approval(TypedDict):
     expires_at: str
     decided_at: NotRequired[str]
     impact: NotRequired[ApprovalImpact]
+    warning: NotRequired[str]
 
 
 class ApprovalImpact(TypedDict):
