@@ -391,7 +391,7 @@ bench-cluster: deps netdeps ## Measure failover, revocation, standby overhead, a
 ROWS ?= 100000
 
 bench-columns: deps build bin/columnreader ## Benchmark encrypted columns on PostgreSQL with ROWS (100000) rows
-	@tools/dev/python.sh .cache/python -s --rows $(ROWS) tests/test_column_migration.py::test_acceptance tests/bench_columns.py
+	@tools/dev/python.sh .cache/python -s --rows $(ROWS) tests/test_column_migration.py::test_acceptance tests/bench_columns.py tests/bench_rewrites.py
 
 bench-hsm: deps ## Measure startup, TLS handshakes and signing with an HSM that takes 20 ms per call
 	tools/dev/benchmarks.sh hsm

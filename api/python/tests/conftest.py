@@ -30,7 +30,7 @@ SHARING = {
     "test_sql_guard",
 }
 
-pytest_plugins = ["tests.postgres"]
+pytest_plugins = ["tests.postgres", "tests.databases"]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

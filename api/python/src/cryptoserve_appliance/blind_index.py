@@ -125,6 +125,27 @@ class _Indexed(elements.Grouping):  # type: ignore[misc]
         self.type, self.index_job = sqlalchemy.String(), column.type.digest.job
 
 
+class _Plaintext(elements.Grouping):  # type: ignore[misc]
+    """A converting column in a search, while it holds only plaintext."""
+
+    inherit_cache = True
+    searches_index = True  # see _Indexed
+
+    def __init__(self, column: Any) -> None:
+        super().__init__(column)
+        self.type = sqlalchemy.String()
+
+
+class Uncast(sqlalchemy.types.UserDefinedType):  # type: ignore[misc]
+    """The type of a text parameter that is sent without a cast, so that a column's own type decides what is equal."""
+
+    cache_ok = True
+
+    def literal_processor(self, dialect: Any) -> Any:
+        """Renders the text in offline SQL."""
+        return sqlalchemy.String().literal_processor(dialect)
+
+
 def _is_index_of(index: Any, column: Any, job: column_batches.Job) -> bool:
     """Whether two columns of a table, alias or subquery come from an index and its column in the same row.
 
@@ -157,18 +178,19 @@ def _render_index(element: Any, compiler: Any, **options: Any) -> Any:
     )
 
 
-def search(column: Any, op: Any, operand: Any) -> Any:
+def search(column: Any, op: Any, operand: Any, in_plaintext: bool) -> Any:
     """Returns the comparison of an indexed column with plaintext, or None if the operand is something else."""
-    digest, many = column.type.digest, op in (operators.in_op, operators.not_in_op)
+    target, kind = (_Plaintext(column), Uncast()) if in_plaintext else (_Indexed(column), column.type.digest)
+    many = op in (operators.in_op, operators.not_in_op)
     if isinstance(operand, elements.BindParameter):
-        return op(_Indexed(column), sqlalchemy.type_coerce(operand, digest).typed_expression)
+        return op(target, sqlalchemy.type_coerce(operand, kind).typed_expression)
     if many and isinstance(operand, (list, tuple, set, frozenset)):
         operand = list(operand)
         if not all(value is None or isinstance(value, str) for value in operand):
             return None
     elif many or not isinstance(operand, str):
         return None
-    return op(_Indexed(column), sqlalchemy.bindparam(None, operand, type_=digest, expanding=many))
+    return op(target, sqlalchemy.bindparam(None, operand, type_=kind, expanding=many))
 
 
 def _reject_write(source: Any, index: Any) -> NoReturn:

@@ -23,7 +23,7 @@ from . import fields
 from .errors import CryptoServeError
 from .sql_guard import Encrypted, EncryptedColumnError
 
-Job = Tuple[Any, ...]  # fields.encrypt_all or fields.index_all, followed by its arguments other than the values
+Job = Tuple[Any, ...]  # a function such as fields.encrypt_all, followed by its arguments other than the values
 Prepared = Dict[Tuple[Job, str], List[fields.Result]]  # unused results by job and plaintext
 
 READ_AHEAD = 1000  # rows that are decrypted together when a result is read row by row

@@ -23,11 +23,14 @@ from . import (
     row_objects,
     sql_guard,
     unmapped_tables,
+    width_guard,
 )
 from .blind_index import BlindIndex
 from .errors import DecryptionError
 from .row_binding import RowBinding
 from .sql_guard import Encrypted, EncryptedColumnError, encrypted_type
+
+SEARCH_PLAINTEXT, SEARCH_INDEX = "search-plaintext", "search-index"  # the values of ``converting``
 
 
 class EncryptedString(Encrypted):
@@ -38,10 +41,14 @@ class EncryptedString(Encrypted):
     bytes of your choice. With ``migrating``, the column reads both bound and unbound values. ``column_name`` replaces
     "TABLE.COLUMN" in the binding and the blind index, for example after a rename.
 
+    While a plaintext column is ``converting``, it reads both forms, and writes plaintext and the blind index. The value
+    says what a search compares: first "search-plaintext", and once the index is filled, "search-index".
+
     Comparisons, ordering and unique constraints raise EncryptedColumnError; a BlindIndex column enables ==, != and in_.
     """
 
     cache_ok = True
+    converting: Optional[str] = None
     digest: Optional[blind_index.Digest] = None  # set if the column has a blind index
 
     class Comparator(Encrypted.Comparator):
@@ -49,7 +56,7 @@ class EncryptedString(Encrypted):
 
         def operate(self, op: Any, *other: Any, **kwargs: Any) -> Any:
             if op in blind_index.SEARCH_OPERATORS and getattr(self.expr.type, "digest", None) is not None:
-                search = blind_index.search(self.expr, op, other[0])
+                search = blind_index.search(self.expr, op, other[0], self.expr.type.converting == SEARCH_PLAINTEXT)
                 if search is not None:
                     return search
             return super().operate(op, *other, **kwargs)
@@ -65,18 +72,21 @@ class EncryptedString(Encrypted):
         bound: bool = False,  # not keyword-only, because SQLAlchemy omits such parameters from its cache keys
         migrating: bool = False,
         column_name: Optional[str] = None,
+        converting: Optional[str] = None,
     ) -> None:
+        if converting not in (None, SEARCH_PLAINTEXT, SEARCH_INDEX) or converting and strict:
+            raise ValueError(f"converting must be {SEARCH_PLAINTEXT!r} or {SEARCH_INDEX!r}, and excludes strict")
         if associated_data and (bound or migrating):
             raise ValueError("associated_data cannot be combined with bound or migrating")
         self.context, self.length, self.strict, self.associated_data = context, length, strict, associated_data
         self.bound, self.migrating, self.column_name = bound, migrating, column_name
-        self._given_name = column_name
+        self._given_name, self.converting = column_name, converting
         _install()
         super().__init__(length)
 
     def __repr__(self) -> str:
         options = {name: getattr(self, name) for name in ("length", "strict", "associated_data", "bound", "migrating")}
-        options["column_name"] = self._given_name
+        options |= {"column_name": self._given_name, "converting": self.converting}
         given = "".join(f", {name}={value!r}" for name, value in options.items() if value)
         return f"{type(self).__name__}({self.context!r}{given})"
 
@@ -108,11 +118,15 @@ class EncryptedString(Encrypted):
         """Returns the context and the associated data of new values."""
         return self.context, self._binding(self.bound)
 
+    def value_job(self) -> column_batches.Job:
+        """Returns the batch job that gives a written value its stored form."""
+        return (fields.keep_plaintext_all,) if self.converting else (fields.encrypt_all, *self.encoding())
+
     def write_jobs(self) -> List[column_batches.Job]:
         """Returns the batch jobs that each written value needs."""
         if not self.batches:
             return []
-        return [(fields.encrypt_all, *self.encoding()), *([self.digest.job] if self.digest is not None else [])]
+        return [self.value_job(), *([self.digest.job] if self.digest is not None else [])]
 
     def read(self, stored: Sequence[Optional[str]]) -> List[Any]:
         """Returns the plaintext, None or the error for each stored value."""
@@ -143,7 +157,7 @@ class EncryptedString(Encrypted):
 
     def process_bind_param(self, value: Optional[str], dialect: object) -> Optional[str]:
         """Encrypts one value before it is written."""
-        return column_batches.convert((fields.encrypt_all, *self.encoding()), value)
+        return column_batches.convert(self.value_job(), value)
 
     def process_result_value(self, value: Optional[str], dialect: object) -> Optional[str]:
         """Decrypts one value after it is read."""
@@ -155,7 +169,7 @@ class EncryptedString(Encrypted):
     def _cached_bind_processor(self, dialect: Any) -> Any:
         kind = self.dialect_impl(dialect)
         if isinstance(kind, EncryptedString) and kind.batches and column_batches.can_defer(dialect):
-            return column_batches.deferring((fields.encrypt_all, *kind.encoding()))
+            return column_batches.deferring(kind.value_job())
         return super()._cached_bind_processor(dialect)
 
     def _cached_result_processor(self, dialect: Any, coltype: Any) -> Any:
@@ -270,6 +284,7 @@ def _install_alembic() -> None:
 def _install_events() -> None:
     sql_guard.install()  # first, so that a statement is checked before its values are sent to the node
     column_batches.install()
+    width_guard.install()
     blind_index.install()
     row_guard.install()
     bulk_guard.install()

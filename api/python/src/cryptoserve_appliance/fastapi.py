@@ -97,6 +97,7 @@ else:
     from .column_rewrap import Progress as Progress
     from .column_rewrap import RewrapError as RewrapError
     from .column_rewrap import backfill as backfill
+    from .column_rewrap import count_versions as count_versions
     from .column_rewrap import rewrap as rewrap
     from .columns import Ciphertext as Ciphertext
     from .columns import EncryptedString as EncryptedString

@@ -9,11 +9,12 @@ from __future__ import annotations
 import asyncio
 import base64
 import functools
+import json
 import re
 import sys
 from binascii import a2b_base64, b2a_base64
 from concurrent.futures import Future
-from typing import Any, Callable, Dict, List, Optional, Sequence, Tuple, Union
+from typing import Any, Callable, Dict, List, NamedTuple, Optional, Sequence, Tuple, Union
 
 from . import batches, calls, nodes
 from .errors import CryptoServeError, DecryptionError, KeyStateError, MalformedRequestError
@@ -30,6 +31,9 @@ PARALLEL = 3
 # Values with more characters than this go in requests of their own, which can be streams.
 LARGE = 1 << 20
 _BASE64 = re.compile(r"[A-Za-z0-9+/]+={0,2}")
+_VAULT_PREFIX = re.compile(r"vault:v[0-9]+:")
+# Vault's shortest ciphertext is a nonce and a tag, or 28 bytes.
+_VAULT_CIPHERTEXT = re.compile(r"vault:v[0-9]+:(?:[A-Za-z0-9+/]{4}){9,}[A-Za-z0-9+/]{2}[A-Za-z0-9+/=]{2}")
 _clients: List[Union[CryptoServe, AsyncCryptoServe]] = []
 
 
@@ -169,11 +173,19 @@ def encrypt_all(context: str, associated_data: Optional[bytes], values: Sequence
     return _each(work, values)
 
 
+def keep_plaintext_all(values: Sequence[str]) -> List[Result]:
+    """Returns strings for storing unencrypted. It rejects those that a later read would take for a ciphertext."""
+    rejection = CryptoServeError(
+        "the value looks like a ciphertext, and the column still stores plaintext", hint="reject this input"
+    )
+    return [rejection if looks_encrypted(value) else value for value in values]
+
+
 def decrypt_all(context: str, associated_data: Optional[bytes], values: Sequence[str]) -> List[Result]:
     """Decrypts values in the stored format."""
 
     def work(operations: Operations, part: Sequence[str]) -> Steps[List[Result]]:
-        texts = [value[len(MARK) :] for value in part]
+        texts = [_base64_of(value) for value in part]
         if len(part) == 1:  # the single operation can use a message key or a stream
             try:
                 return [(yield from operations.decrypt_string(texts[0], context, associated_data))]
@@ -200,7 +212,7 @@ def decrypt_with_each(context: str, value: str, associated_data: Sequence[bytes]
         return decrypt_all(context, associated_data[0], [value])
 
     def work(operations: Operations, part: Sequence[bytes]) -> Steps[List[Result]]:
-        results = yield from operations.decrypt_batch([value] * len(part), context, part)
+        results = yield from operations.decrypt_batch([_base64_of(value)] * len(part), context, part)
         return [result if isinstance(result, CryptoServeError) else _text(result.plaintext) for result in results]
 
     return _each(work, associated_data)
@@ -210,7 +222,8 @@ def rewrap_all(context: str, values: Sequence[Tuple[str, Optional[bytes]]]) -> L
     """Re-encrypts pairs of a stored value and its associated data under the context's active key version."""
 
     def work(operations: Operations, part: Sequence[Tuple[str, Optional[bytes]]]) -> Steps[List[Result]]:
-        return operations.rewrap_batch([value for value, _ in part], context, [extra for _, extra in part])
+        stored = [MARK + _base64_of(value) for value, _ in part]
+        return operations.rewrap_batch(stored, context, [extra for _, extra in part])
 
     return _each(work, values)
 
@@ -239,10 +252,39 @@ def only(results: List[Result]) -> str:
     return result
 
 
+def _base64_of(stored: str) -> str:
+    """Removes the prefix of a stored ciphertext: MARK, or that of the Vault-compatible API."""
+    prefix = None if stored.startswith(MARK) else _VAULT_PREFIX.match(stored)
+    return stored[prefix.end() if prefix else len(MARK) :]
+
+
+class Protection(NamedTuple):
+    """What a ciphertext's header says about its encryption."""
+
+    key_id: str = ""
+    algorithm: str = ""
+    format: str = ""
+
+
+def protection(stored: str) -> Protection:
+    """Reads the header of a stored ciphertext. The result is empty if it has none."""
+    try:
+        frame = a2b_base64(_base64_of(stored))
+        header = json.loads(frame[2 : 2 + int.from_bytes(frame[:2], "big")])
+        return Protection(str(header["kid"]), str(header.get("alg")), str(header.get("v")))
+    except (ValueError, KeyError, TypeError, RecursionError):
+        return Protection()
+
+
+def looks_encrypted(value: str) -> bool:
+    """Whether a value is sealed, or is a well-formed ciphertext of Vault."""
+    return is_sealed(value) or _VAULT_CIPHERTEXT.fullmatch(value) is not None
+
+
 def is_sealed(value: str) -> bool:
     """Whether a value starts like a ciphertext, as opposed to plaintext that happens to start with the MARK prefix."""
     if not value.startswith("ENC:A"):
-        return False
+        return _VAULT_PREFIX.match(value) is not None and is_sealed(MARK + _base64_of(value))
     try:  # the first test is a shortcut for the second, with the header at its usual offset
         return value.startswith("7InYiO", 7) or b'{"v":' in base64.b64decode(value[len(MARK) :][:12])
     except ValueError:
@@ -250,7 +292,7 @@ def is_sealed(value: str) -> bool:
 
 
 def is_ciphertext(value: object) -> bool:
-    """Like is_sealed, but also requires the whole value to be base64."""
+    """Like is_sealed, but also requires MARK followed by nothing but base64."""
     return isinstance(value, str) and is_sealed(value) and _BASE64.fullmatch(value, len(MARK)) is not None
 
 

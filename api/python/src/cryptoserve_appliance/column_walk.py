@@ -1,0 +1,227 @@
+"""One pass over an encrypted column, while the application keeps running.
+
+Rows are read in primary key order, and each chunk is committed separately. No lock is held while the node is called.
+"""
+
+from __future__ import annotations
+
+import itertools
+from dataclasses import dataclass, replace
+from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Tuple, Union
+
+import sqlalchemy
+from sqlalchemy import exc
+
+from . import blind_index, fields
+from .column_writer import Key, Write, Writer
+from .errors import CryptoServeError
+from .sql_guard import EncryptedColumnError
+
+Change = Union[Dict[str, str], CryptoServeError, None]  # a row's new values by column name, its error, or no change
+Convert = Callable[[Sequence[Any]], List[Change]]
+
+CURRENT: Change = {}  # no change, but the row counts as rewrapped
+_TEXT_WIDTH = 65_535  # MySQL's TEXT; a narrower column is worth a scan for its longest value
+
+
+@dataclass(frozen=True)
+class Progress:
+    """The committed work of one call of ``rewrap`` or ``backfill``. Rows whose value is NULL are not counted."""
+
+    total: int = 0  # rows to read, as counted at the start
+    read: int = 0
+    updated: int = 0  # includes current
+    conflicts: int = 0  # rows left alone because they changed after they were read
+    failed: Tuple[Key, ...] = ()  # primary keys of the rows that could not be converted
+    last_key: Optional[Key] = None  # pass it as ``after`` to resume; it never passes a locked row
+    current: int = 0  # rows that a rewrap did not write, because they already use the active key version
+    locked: Tuple[Key, ...] = ()  # primary keys of the rows that the application kept locked
+
+
+class RewrapError(EncryptedColumnError):
+    """A rewrap or backfill was interrupted, or could not convert some rows. ``orig`` is the cause."""
+
+    progress = Progress()
+
+
+def _error(message: str, hint: str, progress: Progress, cause: Optional[Exception]) -> RewrapError:
+    error = RewrapError(message, hint=hint)
+    error.progress, error.orig, error.retryable = progress, cause, getattr(cause, "retryable", False)
+    return error
+
+
+class Rows:
+    """Reads the rows that have a value. Each has that stored value, the extra columns, and then its key."""
+
+    def __init__(self, engine: Any, source: Any, extra: Sequence[Any] = ()) -> None:
+        keys = list(source.table.primary_key.columns)
+        if not keys:
+            raise EncryptedColumnError(f"the table {source.table.name} has no primary key", hint="declare one")
+        if not isinstance(engine, sqlalchemy.engine.Engine):
+            raise TypeError(f"a rewrap or backfill needs an Engine to commit on, not {type(engine).__name__}")
+
+        # An untyped view of the table exposes the stored text, and applies no onupdate values.
+        written = [source, *(column for column in extra if isinstance(column.type, blind_index.BlindIndex))]
+        types = {c.name: c.type for c in (*keys, *extra)} | {c.name: sqlalchemy.Text() for c in written}
+        columns = [sqlalchemy.Column(name, kind) for name, kind in types.items()]
+        table = sqlalchemy.Table(source.table.name, sqlalchemy.MetaData(), *columns, schema=source.table.schema)
+
+        self.engine, self.source = engine, table.c[source.name]
+        self.written = [table.c[column.name] for column in written]
+        self.keys = [table.c[column.name] for column in keys]
+        # SQLite can store a key in another spelling than the one that its type returns, such as an uppercase UUID.
+        raw = engine.dialect.name == "sqlite"
+        self.stored_keys = [sqlalchemy.column(key.name) if raw else key for key in self.keys]
+
+        others = [*(table.c[column.name] for column in extra), *self.stored_keys]
+        self._select = sqlalchemy.select(self.source, *(column.label(None) for column in others), *self.keys)
+
+    def key(self, row: Any) -> Key:
+        """Returns a row's primary key."""
+        return tuple(row[-len(self.keys) :])
+
+    def stored_key(self, row: Any) -> Key:
+        """Returns a row's primary key in the spelling that selects it."""
+        return tuple(row[-2 * len(self.keys) : -len(self.keys)])
+
+    def count(self, after: Optional[Key]) -> int:
+        """Counts the rows after a key."""
+        count = sqlalchemy.select(sqlalchemy.func.count(self.source))
+        return int(self._fetch(count.where(self._after(self.keys, after)))[0][0])
+
+    def chunks(self, after: Optional[Key], size: int) -> Iterator[Sequence[Any]]:
+        """Yields the rows after a key, in order."""
+        select = self._select.order_by(*self.keys).limit(size)
+        remaining = self._after(self.keys, after)
+        while rows := self._fetch(select.where(remaining)):
+            yield rows
+            remaining = self._after(self.stored_keys, self.stored_key(rows[-1]))
+
+    def longest(self, after: Optional[Key]) -> List[Any]:
+        """Returns the rows with the longest ciphertext and the longest other value."""
+        select = self._select.where(self._after(self.keys, after))
+        select = select.order_by(sqlalchemy.func.octet_length(self.source).desc()).limit(1)
+        encrypted = self.source.startswith(fields.MARK)
+        return [*self._fetch(select.where(encrypted)), *self._fetch(select.where(~encrypted))]
+
+    def matches(self, row: Any, text: str) -> bool:
+        """Whether the database regards a row's value as equal to a text."""
+        same_row = [column == value for column, value in zip(self.stored_keys, self.stored_key(row))]
+        return bool(
+            self._fetch(self._select.where(*same_row, self.source == sqlalchemy.literal(text, blind_index.Uncast())))
+        )
+
+    def _fetch(self, select: Any) -> Any:
+        with self.engine.connect() as connection:
+            return connection.execute(select).all()
+
+    def _after(self, keys: List[Any], after: Optional[Key]) -> Any:
+        present = self.source.isnot(None)
+        if after is None:
+            return present
+        if len(keys) == 1:
+            return present & (keys[0] > after[0])
+        values = [sqlalchemy.literal(value, key.type) for key, value in zip(keys, after)]
+        return present & (sqlalchemy.tuple_(*keys) > sqlalchemy.tuple_(*values))
+
+
+class Walk:
+    """Applies a conversion to rows."""
+
+    def __init__(self, rows: Rows, convert: Convert) -> None:
+        self._rows, self._convert = rows, convert
+        self._name = f"{rows.source.table.name}.{rows.source.name}"
+        self._done = Progress()
+        self._first_error: Optional[Exception] = None
+
+    def run(self, after: Optional[Key], size: int, report: Optional[Callable[[Progress], object]]) -> Progress:
+        """Converts all rows after the given primary key."""
+        if size < 1 or after is not None and len(after) != len(self._rows.keys):
+            raise ValueError("chunk_size must be positive, and after must have one value per primary key column")
+        self._done = Progress(last_key=after)
+
+        steps = self._steps(after, size)
+        while self._advance(steps):
+            if report:
+                report(self._done)
+
+        self._require_complete()
+        return self._done
+
+    def _steps(self, after: Optional[Key], size: int) -> Iterator[bool]:
+        """Checks the column, and then yields after each chunk."""
+        rows = self._rows
+        self._done = replace(self._done, total=rows.count(after))
+        writer = Writer(rows.engine, rows.written, rows.stored_keys)
+
+        if (writer.widths[rows.source.name] or _TEXT_WIDTH) < _TEXT_WIDTH:
+            writer.check_widths([new for new in self._convert(rows.longest(after)) if isinstance(new, dict)])
+
+        for chunk in rows.chunks(after, size):
+            self._rewrite(writer, chunk)
+            yield True
+
+    def _advance(self, steps: Iterator[bool]) -> bool:
+        """Takes the next step, if there is one. A failure becomes a RewrapError."""
+        cause: Exception
+        try:
+            return next(steps, False)
+        except CryptoServeError as failure:
+            cause = failure
+        except exc.SQLAlchemyError as failure:
+            # The parameters and the driver's message may quote values that were not encrypted yet.
+            cause = EncryptedColumnError(f"the database raised {type(getattr(failure, 'orig', failure)).__name__}")
+
+        message = f"rewriting {self._name} was interrupted after {self._done.read} rows: {cause}"
+        raise _error(message, "resume with after=error.progress.last_key", self._done, cause) from cause
+
+    def _rewrite(self, writer: Writer, chunk: Sequence[Any]) -> None:
+        rows, done = self._rows, self._done
+        names = [column.name for column in rows.written]
+        keys = {rows.stored_key(row): rows.key(row) for row in chunk}
+
+        writes = []
+        errors: Dict[Key, Exception] = {}
+        current = 0
+        for row, change in zip(chunk, self._convert(chunk)):
+            if isinstance(change, CryptoServeError):
+                errors[rows.stored_key(row)] = change
+            elif change is CURRENT:
+                current += 1
+            elif change:
+                writes.append(Write(rows.stored_key(row), dict(zip(names, row)), change))
+
+        outcome = writer.write(writes)
+        for write in outcome.rejected:
+            errors[write.key] = EncryptedColumnError("the row violates a constraint of the table")
+        self._first_error = self._first_error or next(iter(errors.values()), None)
+
+        locked = {write.key for write in outcome.locked}
+        passed = [] if done.locked else list(itertools.takewhile(lambda key: key not in locked, keys))
+        self._done = replace(
+            done,
+            read=done.read + len(chunk),
+            updated=done.updated + outcome.updated + current,
+            current=done.current + current,
+            conflicts=done.conflicts + len(writes) - outcome.updated - len(outcome.rejected) - len(locked),
+            failed=done.failed + tuple(keys[key] for key in errors),
+            locked=done.locked + tuple(keys[write.key] for write in outcome.locked),
+            last_key=keys[passed[-1]] if passed else done.last_key,
+        )
+
+    def _require_complete(self) -> None:
+        done, problems, hints = self._done, [], []
+        if done.failed:
+            problems.append(
+                f"{len(done.failed)} of {done.read} rows of {self._name} could not be converted: {self._first_error}"
+            )
+            hints.append("error.progress.failed has the keys")
+        if done.locked:
+            problems.append(f"{len(done.locked)} of {done.read} rows of {self._name} stayed locked")
+            hints.append("retry the locked rows with after=error.progress.last_key")
+        if not problems:
+            return
+
+        error = _error("; ".join(problems), "; ".join(["all other rows are done", *hints]), done, self._first_error)
+        error.retryable = error.retryable or not done.failed
+        raise error

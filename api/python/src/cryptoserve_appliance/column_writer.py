@@ -1,0 +1,231 @@
+"""Replaces stored values without losing one, and without deadlocking with the application.
+
+A transaction locks the rows that are free, writes those that still hold the bytes that were read, and reads them back.
+It does not wait for a row that the application has locked.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from dataclasses import dataclass, field
+from typing import Any, Dict, Iterator, List, NamedTuple, Sequence, Tuple
+
+import sqlalchemy
+from sqlalchemy import exc
+
+from . import column_catalog
+from .sql_guard import EncryptedColumnError
+
+Key = Tuple[Any, ...]
+Values = Dict[str, Any]  # by column name
+
+RETRY_DELAYS = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6)  # seconds before each further attempt on locked rows
+_KEY_PARAMETERS = 900  # per statement; older versions of SQLite allow 999
+_POSTGRESQL_LOCK_ERRORS = ("55P03", "40P01", "40001")
+_MYSQL_LOCK_ERRORS = (1020, 1205, 1213)
+
+
+class Write(NamedTuple):
+    """The new values of one row."""
+
+    key: Key  # as stored
+    old: Values
+    new: Values
+
+
+@dataclass
+class Outcome:
+    """What became of some writes. The others found that their row had changed."""
+
+    updated: int = 0
+    locked: List[Write] = field(default_factory=list)
+    rejected: List[Write] = field(default_factory=list)  # by a constraint
+
+
+def _is_lock_error(error: Any) -> bool:
+    cause = error.orig
+    state = getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None)
+    code = getattr(cause, "errno", None) or next(iter(cause.args), None)
+    return state in _POSTGRESQL_LOCK_ERRORS or code in _MYSQL_LOCK_ERRORS or code == "database is locked"
+
+
+def _skips_locked(dialect: Any) -> bool:
+    if not column_catalog.is_mysql(dialect):
+        return True
+    return bool(dialect.server_version_info >= ((10, 6) if dialect.is_mariadb else (8, 0, 1)))
+
+
+@contextlib.contextmanager
+def _transaction(engine: Any) -> Iterator[Any]:
+    """Opens a real transaction, even under AUTOCOMMIT."""
+    with engine.begin() as connection:
+        run, driver, name = connection.exec_driver_sql, connection.connection, connection.dialect.name
+        mysql = column_catalog.is_mysql(connection.dialect)
+
+        if name == "sqlite":
+            explicit = not driver.in_transaction
+        else:
+            explicit = mysql or getattr(driver, "autocommit", None) is True
+        if explicit:
+            run("BEGIN IMMEDIATE" if name == "sqlite" else "BEGIN")
+
+        try:
+            yield connection
+            if explicit:
+                run("COMMIT")
+        except BaseException:
+            with contextlib.suppress(exc.SQLAlchemyError):  # the first error is the cause
+                if explicit:
+                    run("ROLLBACK")
+            raise
+
+
+@contextlib.contextmanager
+def _without_waiting(connection: Any) -> Iterator[None]:
+    """Makes an update give up before the database would see a deadlock, if an index or a trigger needs another lock."""
+    run = connection.exec_driver_sql
+    with contextlib.ExitStack() as cleanup:
+        if connection.dialect.name == "postgresql":
+            run("SET LOCAL lock_timeout = '50ms'")
+        elif column_catalog.is_mysql(connection.dialect):
+            usual = int(run("SELECT @@innodb_lock_wait_timeout").scalar())
+            cleanup.callback(run, f"SET innodb_lock_wait_timeout = {usual}")
+            run(f"SET innodb_lock_wait_timeout = {0 if connection.dialect.is_mariadb else 1}")
+        yield
+
+
+class Writer:
+    """Writes the given columns of a table, the first of which is the encrypted one. ``keys`` select a row."""
+
+    def __init__(self, engine: Any, columns: Sequence[Any], keys: Sequence[Any]) -> None:
+        self._engine, self._keys = engine, keys
+        self._source, self._table = columns[0], columns[0].table
+        self._columns = {column.name: column for column in columns}
+
+        with engine.connect() as connection:
+            self.widths = {column.name: column_catalog.width(connection, column) for column in columns}
+            self._rolls_back = column_catalog.rolls_back(connection, self._source)
+            trigger = None if self._rolls_back else column_catalog.update_trigger(connection, self._source)
+
+        if trigger:  # it would also change the value that is restored
+            raise EncryptedColumnError(
+                f"the trigger {trigger} may change {self._source}, and the table cannot roll back",
+                hint="drop the trigger, or convert the table to InnoDB",
+            )
+
+    def check_widths(self, rows: Sequence[Values]) -> None:
+        """Rejects values that their column cannot hold."""
+        for name, width in self.widths.items():
+            needed = max((len(row.get(name, "")) for row in rows), default=0)
+            if width is not None and needed > width:
+                raise column_catalog.too_narrow(self._columns[name], width, needed)
+
+    def write(self, writes: List[Write]) -> Outcome:
+        """Commits the writes, and retries those whose row is locked."""
+        self.check_widths([write.new for write in writes])
+
+        outcome = Outcome(locked=writes)
+        for delay in (0, *RETRY_DELAYS):
+            if not outcome.locked:
+                break
+            time.sleep(delay)
+            pending, outcome.locked = outcome.locked, []
+            self._attempt(pending, outcome)
+        return outcome
+
+    def _attempt(self, writes: List[Write], outcome: Outcome) -> None:
+        if not self._rolls_back:
+            self._write_without_rollback(writes, outcome)
+            return
+
+        try:
+            with _transaction(self._engine) as connection:
+                updated, locked = self._write_free_rows(connection, writes)
+        except exc.IntegrityError:  # such as a duplicate in a unique index; find its row
+            if len(writes) == 1:
+                outcome.rejected += writes
+            else:
+                self._attempt(writes[: len(writes) // 2], outcome)
+                self._attempt(writes[len(writes) // 2 :], outcome)
+        except exc.DBAPIError as error:
+            if not _is_lock_error(error):
+                raise
+            outcome.locked += writes
+        else:
+            outcome.updated += updated
+            outcome.locked += locked
+
+    def _write_free_rows(self, connection: Any, writes: List[Write]) -> Tuple[int, List[Write]]:
+        free = self._read(connection, writes, lock=True)
+        ready = [write for write in writes if self._is_unchanged(write, free)]
+        skipped = [write for write in writes if write.key not in free]
+
+        with _without_waiting(connection):
+            self._update(connection, ready)
+            if connection.dialect.name == "postgresql":  # runs the triggers that would follow the reading back
+                connection.exec_driver_sql("SET CONSTRAINTS ALL IMMEDIATE")
+
+        stored = self._read(connection, ready + skipped)
+        for write in ready:
+            self._verify(write, stored)
+        return len(ready), [write for write in skipped if self._is_unchanged(write, stored)]
+
+    def _write_without_rollback(self, writes: List[Write], outcome: Outcome) -> None:
+        """Verifies each row and restores it if needed. Such tables have no row locks, so this locks the table."""
+        with self._engine.begin() as connection:
+            parts = filter(None, (column_catalog.schema_of(connection, self._table), self._table.name))
+            table = ".".join(map(connection.dialect.identifier_preparer.quote, parts))
+
+            for write in writes:
+                connection.exec_driver_sql(f"LOCK TABLES {table} WRITE")
+                try:
+                    outcome.updated += self._write_free_rows(connection, [write])[0]
+                except exc.IntegrityError:
+                    outcome.rejected.append(write)
+                except EncryptedColumnError:
+                    self._update(connection, [Write(write.key, self._read(connection, [write])[write.key], write.old)])
+                    raise
+                finally:
+                    connection.exec_driver_sql("UNLOCK TABLES")
+
+    def _is_unchanged(self, write: Write, rows: Dict[Key, Values]) -> bool:
+        name = self._source.name
+        return write.key in rows and rows[write.key][name] == write.old[name]
+
+    def _read(self, connection: Any, writes: List[Write], lock: bool = False) -> Dict[Key, Values]:
+        composite = len(self._keys) > 1
+        key = sqlalchemy.tuple_(*self._keys) if composite else self._keys[0]
+        select = sqlalchemy.select(*self._columns.values(), *(column.label(None) for column in self._keys))
+        if lock:
+            select = select.with_for_update(skip_locked=self._rolls_back and _skips_locked(connection.dialect))
+
+        rows = {}
+        step = _KEY_PARAMETERS // len(self._keys)
+        for start in range(0, len(writes), step):
+            wanted = [write.key if composite else write.key[0] for write in writes[start : start + step]]
+            for row in connection.execute(select.where(key.in_(wanted))).all():
+                rows[row[len(self._columns) :]] = dict(zip(self._columns, row))
+        return rows
+
+    def _update(self, connection: Any, writes: List[Write]) -> None:
+        # The condition on the old value protects concurrent writes in a database that ignores FOR UPDATE.
+        conditions = {f"old_{n}_": column for n, column in enumerate([self._source, *self._keys])}
+        update = self._table.update().where(*(c == sqlalchemy.bindparam(name) for name, c in conditions.items()))
+
+        groups: Dict[Tuple[str, ...], List[Values]] = {}
+        for write in writes:
+            old = zip(conditions, (write.old[self._source.name], *write.key))
+            groups.setdefault(tuple(write.new), []).append(dict(old, **write.new))
+        for rows in groups.values():
+            connection.execute(update, rows)
+
+    def _verify(self, write: Write, stored: Dict[Key, Values]) -> None:
+        expected = {self._source.name: write.old[self._source.name], **write.new}
+        for name, value in expected.items():
+            if stored.get(write.key, {}).get(name) != value:
+                raise EncryptedColumnError(
+                    f"the column {self._columns[name]} did not keep a value as it was written, so the write was undone",
+                    hint=f"make it a TEXT column, or one for at least {len(value)} characters, and remove any trigger "
+                    "that changes it",
+                )

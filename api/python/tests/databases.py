@@ -1,0 +1,92 @@
+"""The databases in which columns are rewritten. TEST_SERVERS, where MariaDB is unpacked, adds the servers to SQLite."""
+
+import os
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+from typing import Any, Iterator, List
+
+import pytest
+import sqlalchemy as sa
+
+from .conftest import PROGRAMS, Node
+
+SERVERS = os.environ.get("TEST_SERVERS")
+MARIADB = ["mariadb-strict", "mariadb-lax"] if SERVERS else []
+TRANSACTIONAL = ["sqlite", *(["postgresql"] if SERVERS else []), *MARIADB]
+ALL = TRANSACTIONAL + (["mariadb-myisam"] if SERVERS else [])
+
+
+@pytest.fixture(scope="session")
+def mariadb() -> Iterator[str]:
+    """The socket of a server that listens nowhere else."""
+    base = Path(str(SERVERS), "usr")
+    environment = {"LD_LIBRARY_PATH": os.pathsep.join(map(str, base.glob("lib/*-linux-gnu")))}
+
+    with tempfile.TemporaryDirectory(prefix="mariadb") as directory:
+        socket = f"{directory}/socket"
+        command = [str(base / "sbin/mariadbd"), "--no-defaults", f"--basedir={base}", f"--datadir={directory}"]
+        command += [f"--socket={socket}", "--user=root", "--skip-networking", "--skip-grant-tables", "--log-error"]
+        command += ["--innodb-log-file-size=8M", "--character-set-server=utf8mb4"]
+
+        with subprocess.Popen(command, env=environment) as process:
+            try:
+                while not os.path.exists(socket):
+                    assert process.poll() is None
+                    time.sleep(0.1)
+                yield socket
+            finally:
+                process.kill()
+
+
+def mariadb_engine(socket: str, kind: str) -> Any:
+    server = sa.create_engine(f"mysql+pymysql://root@/?unix_socket={socket}")
+    execute(server, "drop database if exists test", "create database test")
+    execute(server, f"set global sql_mode = '{'STRICT_TRANS_TABLES' if kind == 'mariadb-strict' else ''}'")
+    execute(server, f"set global default_storage_engine = {'MyISAM' if kind == 'mariadb-myisam' else 'InnoDB'}")
+    server.dispose()
+    return sa.create_engine(server.url.set(database="test"), future=True)
+
+
+@pytest.fixture
+def db(request: Any, application: Any, tmp_path: Path) -> Iterator[Any]:
+    """An engine for an empty database of the kind that ``on`` selects."""
+    if request.param == "sqlite":
+        made = sa.create_engine(f"sqlite:///{tmp_path}/test.db?timeout=300", future=True)
+    elif request.param == "postgresql":
+        made = request.getfixturevalue("engine")
+    else:
+        made = mariadb_engine(request.getfixturevalue("mariadb"), request.param)
+
+    made.kind = request.param
+    yield made
+    made.dispose()
+
+
+def on(kinds: List[str]) -> pytest.MarkDecorator:
+    """Runs a test with each kind of ``db``."""
+    return pytest.mark.parametrize("db", kinds, indirect=True)
+
+
+def execute(engine: Any, *statements: str) -> None:
+    with engine.begin() as connection:
+        for statement in statements:
+            connection.exec_driver_sql(statement)
+
+
+@pytest.fixture
+def go_column(db: Any, node: Node, signed_in: Path) -> Any:
+    """Runs columnreader on people.v."""
+    (credential,) = (signed_in / "apps").glob("*.json")
+    settings = {"SERVER": node.url, "CA": str(node.folder / "ca.pem"), "TOKEN_FILE": str(credential)}
+    environment = {**os.environ, **{f"CRYPTOSERVE_{name}": value for name, value in settings.items()}}
+
+    driver, dsn = {
+        "sqlite": ("sqlite3", db.url.database),
+        "postgresql": ("postgres", f"host={db.url.query.get('host')} user=test dbname=postgres"),
+        "mysql": ("mysql", f"root@unix({db.url.query.get('unix_socket')})/test"),
+    }[db.dialect.name]
+    command = [str(PROGRAMS / "columnreader"), "-driver", driver, "-dsn", dsn]
+    command += ["-table", "people", "-column", "v", "-context", "user-pii"]
+    return lambda *arguments: subprocess.run([*command, *arguments], env=environment, capture_output=True, text=True)
