@@ -205,8 +205,6 @@ func TestColumnNullsAndErrors(t *testing.T) {
 // memoryTable is a database/sql driver that understands only the statements of sqlcolumn.Column.Rewrap. A row's key is
 // its position. The tests of the Python SDK run the same code against PostgreSQL.
 type memoryTable struct {
-	driver.Conn // transactions are not implemented
-
 	values       []driver.Value
 	beforeUpdate func(key int64) error
 }
@@ -214,6 +212,9 @@ type memoryTable struct {
 func (m *memoryTable) Connect(context.Context) (driver.Conn, error) { return m, nil }
 func (m *memoryTable) Driver() driver.Driver                        { return nil }
 func (m *memoryTable) Close() error                                 { return nil }
+func (m *memoryTable) Begin() (driver.Tx, error)                    { return m, nil }
+func (m *memoryTable) Commit() error                                { return nil }
+func (m *memoryTable) Rollback() error                              { return nil } // undoes nothing
 
 func (m *memoryTable) Prepare(query string) (driver.Stmt, error) {
 	const read = `SELECT "users"."id", "users"."email" FROM "users" WHERE "users"."email" IS NOT NULL`
@@ -221,6 +222,8 @@ func (m *memoryTable) Prepare(query string) (driver.Stmt, error) {
 	case read + ` ORDER BY "users"."id" LIMIT 2`, read + ` AND "users"."id" > $1 ORDER BY "users"."id" LIMIT 2`,
 		`UPDATE "users" SET "email" = $1 WHERE "users"."id" = $2 AND "users"."email" = $3`:
 		return memoryStatement{m}, nil
+	case `SELECT "users"."email" FROM "users" WHERE "users"."id" = $1`:
+		return valueStatement{memoryStatement{m}}, nil
 	}
 	return nil, fmt.Errorf("unexpected statement %s", query)
 }
@@ -247,6 +250,16 @@ func (s memoryStatement) Query(args []driver.Value) (driver.Rows, error) {
 	}
 	return &rows, nil
 }
+
+type valueStatement struct{ memoryStatement }
+
+func (s valueStatement) Query(args []driver.Value) (driver.Rows, error) {
+	return oneColumn{&memoryRows{{s.values[args[0].(int64)]}}}, nil
+}
+
+type oneColumn struct{ *memoryRows }
+
+func (oneColumn) Columns() []string { return []string{"email"} }
 
 type memoryRows [][]driver.Value
 

@@ -157,8 +157,9 @@ func TestColumnRejectsUncheckedWrites(t *testing.T) {
 type datedTable struct {
 	transactionalTable
 
-	value driver.Value
-	raw   bool // the latest statement selects such an expression
+	value     driver.Value
+	raw       bool // the latest statement selects such an expression
+	onlyValue bool // or only the value
 }
 
 const storedDate = "2024-02-03"
@@ -166,6 +167,7 @@ const storedDate = "2024-02-03"
 func (m *datedTable) Connect(context.Context) (driver.Conn, error) { return m, nil }
 
 func (m *datedTable) Prepare(query string) (driver.Stmt, error) {
+	m.onlyValue = strings.HasPrefix(query, `SELECT "users"."email"`)
 	m.raw = strings.Contains(query, "COALESCE")
 	return m, nil
 }
@@ -174,12 +176,15 @@ func (m *datedTable) Exec(args []driver.Value) (driver.Result, error) {
 	if args[1] != storedDate {
 		return driver.RowsAffected(0), nil
 	}
+	m.value = args[0]
 	return driver.RowsAffected(1), nil
 }
 
 func (m *datedTable) Query(after []driver.Value) (driver.Rows, error) {
 	rows := &memoryRows{{time.Date(2024, 2, 3, 0, 0, 0, 0, time.UTC), m.value, storedDate}}
 	switch {
+	case m.onlyValue:
+		return oneColumn{&memoryRows{{m.value}}}, nil
 	case len(after) > 0:
 		return new(memoryRows), nil
 	case m.raw:

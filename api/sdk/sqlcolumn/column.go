@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,9 @@ import (
 // prefix starts every stored value.
 const prefix = "ENC:"
 
+// vaultPrefix takes its place in a value that was encrypted through the Vault-compatible API.
+var vaultPrefix = regexp.MustCompile(`^vault:v[0-9]+:`)
+
 // The errors of single values, for errors.Is. Errors from the appliance have the kinds of package sdk.
 var (
 	// ErrNotEncrypted means that a stored value is not a ciphertext.
@@ -28,6 +32,8 @@ var (
 	ErrNotText = errors.New("the plaintext is not valid UTF-8; encode binary data as text first")
 	// ErrUnreadable means that Transact did not find a value in a row from which it can be decrypted.
 	ErrUnreadable = errors.New("the value cannot be read back, so the transaction was rolled back")
+	// ErrLocked means that Rewrap skipped a row that another transaction kept locked.
+	ErrLocked = errors.New("the row stayed locked; resume after Progress.Last")
 )
 
 // Error reports a value that could not be processed.
@@ -179,6 +185,11 @@ func encode(ciphertext []byte) string { return prefix + base64.StdEncoding.Encod
 // to begin with the prefix is not mistaken for a damaged ciphertext.
 func decode(stored string) ([]byte, error) {
 	text, found := strings.CutPrefix(stored, prefix)
+	if !found {
+		text = stored[len(vaultPrefix.FindString(stored)):]
+		found = len(text) < len(stored)
+	}
+
 	ciphertext, err := base64.StdEncoding.DecodeString(text)
 	if !found || err != nil || !bytes.Contains(ciphertext[:min(len(ciphertext), 9)], []byte(`{"v":`)) {
 		return nil, ErrNotEncrypted

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -19,7 +20,7 @@ const (
 	maxReportedRows = 100
 )
 
-// DB is the part of *sql.DB and *sql.Conn that Rewrap uses.
+// DB is the part of *sql.DB and *sql.Conn that Rewrap needs. Rewrap also uses their BeginTx method if it is there.
 type DB interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 	PrepareContext(ctx context.Context, query string) (*sql.Stmt, error)
@@ -49,71 +50,117 @@ type Progress struct {
 	Changed   int // updated or deleted by someone else after Rewrap read them, and left alone
 	Failed    int // could not be rewrapped, and left alone
 	// Last is the key of the last processed row, as the driver returned it. A date in SQLite is its stored text.
+	// It never passes a locked row.
 	Last any
+	// Locked counts the rows that were skipped because another transaction kept them locked.
+	Locked int
 }
 
 // storedRow is a row that Rewrap has read.
 type storedRow struct {
-	key    any // as a reader sees it
-	handle any // the key in the form that selects the row
-	stored string
-	old    []byte // the ciphertext in stored
-	result sdk.Result
+	key     any // as a reader sees it
+	handle  any // the key in the form that selects the row
+	stored  string
+	old     []byte // the ciphertext in stored
+	result  sdk.Result
+	outcome outcome
 }
 
 // Rewrap re-encrypts the column's values under the context's active key version, in key order, while the table is in
 // use. The plaintexts do not leave the node, and the blind index does not change.
 //
-// Each row is updated in its own statement, and only if it still holds the value that was read. Rewrap therefore cannot
+// Each row is updated in its own transaction, and only if it still holds the value that was read. Rewrap therefore cannot
 // overwrite a concurrent update, and it can be interrupted at any time. To resume, set RewrapOptions.After, or run it
-// again from the start. Before destroying the old key version, repeat Rewrap until it reports only current rows.
+// again from the start. Before destroying the old key version, check the result with CountVersions.
 //
-// A bad value does not stop the run. The returned error then joins an *Error for each of the first 100 such rows. A
-// failed request or database statement stops the run.
+// A bad value or a row that stays locked does not stop the run. The returned error then joins an *Error for each of the
+// first 100 such rows. A failed request or database statement stops the run. So does a column that does not keep a value
+// as it was written; that write is undone.
 func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progress, error) {
 	progress := Progress{Last: opts.After}
-	if opts.PageRows < 0 {
-		return progress, c.wrap(errors.New("RewrapOptions.PageRows must not be negative"))
-	}
-	statements := c.statements(opts)
-	update, err := db.PrepareContext(ctx, statements.update)
+	writer, err := c.newRowWriter(ctx, db, opts)
 	if err != nil {
-		return progress, c.wrap(fmt.Errorf("prepare the update: %w", err))
+		return progress, c.wrap(err)
 	}
-	defer func() { _ = update.Close() }() // every update has already been committed
 
 	var failures []error
-	stop := func(err error) (Progress, error) {
-		return progress, errors.Join(append([]error{c.wrap(err)}, failures...)...)
-	}
-	for {
-		page, err := statements.readPage(ctx, db, progress.Last)
-		if err != nil {
-			return stop(fmt.Errorf("read rows: %w", err))
-		}
-		if len(page) == 0 {
-			return stop(nil)
-		}
+	err = c.forEachPage(ctx, db, opts, func(page []*storedRow) error {
 		if err := c.rewrapPage(ctx, page); err != nil {
-			return stop(err)
+			return err
 		}
+
+		err := writer.writePage(ctx, page)
 		for _, row := range page {
-			if err := progress.store(ctx, update, row); err != nil {
-				return stop(fmt.Errorf("update row %s: %w", keyText(row.key), err))
+			if row.outcome == unprocessed {
+				break
 			}
-			if row.result.Err != nil && len(failures) < maxReportedRows {
-				failures = append(failures, &Error{Column: c.name, Index: -1, Key: row.key, Err: row.result.Err})
+			if cause := progress.count(row); cause != nil && len(failures) < maxReportedRows {
+				failures = append(failures, &Error{Column: c.name, Index: -1, Key: row.key, Err: cause})
 			}
 		}
-		if opts.Progress != nil {
+
+		if err == nil && opts.Progress != nil {
 			opts.Progress(progress)
 		}
+		return err
+	})
+	return progress, errors.Join(append([]error{c.wrap(err)}, failures...)...)
+}
+
+// CountVersions counts the column's rows by the ID of their key version. It writes nothing, and sends no request.
+// Unencrypted values count as "plaintext", and ciphertexts that name no version as "unknown". NULL is not counted, and
+// opts.Progress is not called.
+func (c *Column) CountVersions(ctx context.Context, db DB, opts RewrapOptions) (map[string]int, error) {
+	counts := map[string]int{}
+	err := c.forEachPage(ctx, db, opts, func(page []*storedRow) error {
+		for _, row := range page {
+			counts[versionOf(row.stored)]++
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, c.wrap(err)
+	}
+	return counts, nil
+}
+
+// otherCiphertext matches a damaged value, or a ciphertext of Vault, which has at least 28 bytes.
+var otherCiphertext = regexp.MustCompile(`^ENC:A..7InYiO|^vault:v[0-9]+:[A-Za-z0-9+/]{38,}={0,2}$`)
+
+func versionOf(stored string) string {
+	ciphertext, err := decode(stored)
+	if err != nil && !otherCiphertext.MatchString(stored) {
+		return "plaintext"
+	}
+	return cmp.Or(protectionOf(ciphertext).KeyID, "unknown")
+}
+
+func (c *Column) forEachPage(ctx context.Context, db DB, opts RewrapOptions, visit func([]*storedRow) error) error {
+	if opts.PageRows < 0 {
+		return errors.New("RewrapOptions.PageRows must not be negative")
+	}
+
+	statements := c.statements(opts)
+	for after := opts.After; ; {
+		page, err := statements.readPage(ctx, db, after)
+		if err != nil {
+			return fmt.Errorf("read rows: %w", err)
+		}
+		if len(page) == 0 {
+			return nil
+		}
+
+		if err := visit(page); err != nil {
+			return err
+		}
+		after = page[len(page)-1].handle
 	}
 }
 
 // rewrapStatements holds the SQL of one run.
 type rewrapStatements struct {
 	columns, firstPage, nextPage, update string
+	noRow, oneRow                        string // these select only the value
 	// rawKey selects the key without its declared type. SQLite drivers parse the text in a date column, and send the
 	// time back in another format, which selects no row.
 	rawKey string
@@ -129,6 +176,8 @@ func (c *Column) statements(opts RewrapOptions) rewrapStatements {
 		rawKey:    fmt.Sprintf(", COALESCE(%s, %[1]s)", key),
 		firstPage: read + order,
 		nextPage:  read + " AND " + key + " > " + d.parameter(1) + order,
+		noRow:     fmt.Sprintf("SELECT %s FROM %s WHERE 1 = 0", value, table),
+		oneRow:    fmt.Sprintf("SELECT %s FROM %s WHERE %s = %s", value, table, key, d.parameter(1)),
 		update: fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s = %s AND %s = %s",
 			table, d.quote(c.cfg.Name), d.parameter(1), key, d.parameter(2), value, d.parameter(3)),
 	}
@@ -196,40 +245,39 @@ func (c *Column) rewrapPage(ctx context.Context, page []*storedRow) error {
 	return err
 }
 
-// store writes a row's new value, if it needs one, and counts the row.
-func (p *Progress) store(ctx context.Context, update *sql.Stmt, row *storedRow) error {
-	switch {
-	case row.result.Err != nil:
-		p.Failed++
-	case sameProtection(row.old, row.result.Data):
+// count adds a processed row, and returns the reason if it still needs a rewrap.
+func (p *Progress) count(row *storedRow) (cause error) {
+	switch row.outcome {
+	case rewrapped:
+		p.Rewrapped++
+	case current:
 		p.Current++
+	case changed:
+		p.Changed++
+	case locked:
+		p.Locked++
+		cause = ErrLocked
 	default:
-		result, err := update.ExecContext(ctx, encode(row.result.Data), row.handle, row.stored)
-		if err != nil {
-			return err
-		}
-		updated, err := result.RowsAffected()
-		if err != nil {
-			return err
-		}
-		if updated == 0 {
-			p.Changed++
-		} else {
-			p.Rewrapped++
-		}
+		p.Failed++
+		cause = row.result.Err
 	}
-	p.Last = row.handle
-	return nil
+
+	if p.Locked == 0 {
+		p.Last = row.handle
+	}
+	return cause
 }
 
-// sameProtection reports whether two ciphertexts have the same format, key version and algorithm.
-func sameProtection(a, b []byte) bool {
-	var x, y struct {
-		Format    int    `json:"v"`
-		KeyID     string `json:"kid"`
-		Algorithm string `json:"alg"`
-	}
-	return json.Unmarshal(header(a), &x) == nil && json.Unmarshal(header(b), &y) == nil && x == y
+// protection is what a ciphertext's header says about its encryption.
+type protection struct {
+	Format    int    `json:"v"`
+	KeyID     string `json:"kid"`
+	Algorithm string `json:"alg"`
+}
+
+func protectionOf(ciphertext []byte) (p protection) {
+	_ = json.Unmarshal(header(ciphertext), &p) // a damaged header names nothing
+	return p
 }
 
 // keyText formats a key that a driver has returned. Some drivers return text and UUIDs as bytes.

@@ -18,6 +18,7 @@ import (
 	"os/signal"
 	"strconv"
 
+	_ "github.com/go-sql-driver/mysql"
 	"github.com/lib/pq"
 	_ "github.com/mattn/go-sqlite3"
 
@@ -32,11 +33,13 @@ type options struct {
 	row, boundTo   string
 	find, set      *string
 	insert, rewrap bool
+	count          bool
+	handle         string
 }
 
 func main() {
 	var o options
-	flag.StringVar(&o.driver, "driver", "postgres", "postgres or sqlite3")
+	flag.StringVar(&o.driver, "driver", "postgres", "postgres or sqlite3, or for -rewrap and -count also mysql")
 	flag.StringVar(&o.dsn, "dsn", "", "connection string")
 	flag.StringVar(&o.column.Table, "table", "", "table name")
 	flag.StringVar(&o.column.Name, "column", "", "name of the encrypted column")
@@ -62,7 +65,13 @@ func main() {
 	flag.StringVar(&o.boundTo, "bound-to", "", "row key for ForRows, if it differs from -row")
 	flag.BoolVar(&o.insert, "insert", false, "make -set insert the row")
 	flag.BoolVar(&o.rewrap, "rewrap", false, "rewrap the column and print the totals")
+	flag.BoolVar(&o.count, "count", false, "print the number of rows by key version")
+	flag.StringVar(&o.handle, "handle", "db", "what -rewrap works on: db, tx, or minimal for a handle without transactions")
 	flag.Parse()
+
+	if o.driver == "mysql" {
+		o.column.Dialect = sqlcolumn.MySQL
+	}
 	if err := run(&o); err != nil {
 		fmt.Fprintln(os.Stderr, "columnreader:", err)
 		os.Exit(1)
@@ -87,11 +96,10 @@ func run(o *options) error {
 	defer func() { _ = db.Close() }() // no statement is in progress
 	switch {
 	case o.rewrap:
-		totals, err := column.Rewrap(ctx, db, sqlcolumn.RewrapOptions{})
-		return errors.Join(err, json.NewEncoder(os.Stdout).Encode(map[string]int{
-			"rewrapped": totals.Rewrapped, "current": totals.Current,
-			"changed": totals.Changed, "failed": totals.Failed,
-		}))
+		return rewrap(ctx, db, column, o.handle)
+	case o.count:
+		counts, err := column.CountVersions(ctx, db, sqlcolumn.RewrapOptions{})
+		return errors.Join(err, json.NewEncoder(os.Stdout).Encode(counts))
 	case o.set != nil:
 		return sqlcolumn.Transact(ctx, db, nil, func(ctx context.Context, tx *sql.Tx) error {
 			return write(ctx, tx, column, o)
@@ -166,4 +174,28 @@ func read(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *options)
 		}
 	}
 	return out.Flush()
+}
+
+func rewrap(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, kind string) error {
+	var handle sqlcolumn.DB = db
+	switch kind {
+	case "minimal":
+		handle = struct{ sqlcolumn.DB }{db}
+	case "tx":
+		tx, err := db.BeginTx(ctx, nil)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = tx.Commit() }() // even after an error, which must have left nothing behind
+		handle = tx
+	}
+
+	totals, err := column.Rewrap(ctx, handle, sqlcolumn.RewrapOptions{})
+	printed := map[string]any{
+		"rewrapped": totals.Rewrapped, "current": totals.Current, "changed": totals.Changed, "failed": totals.Failed,
+	}
+	if totals.Locked > 0 {
+		printed["locked"], printed["last"] = totals.Locked, totals.Last
+	}
+	return errors.Join(err, json.NewEncoder(os.Stdout).Encode(printed))
 }
