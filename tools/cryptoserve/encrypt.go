@@ -205,6 +205,9 @@ func (a *app) encryptStream(cmd *cobra.Command, j *cryptoJob, o *cryptoOptions, 
 	}
 	defer func() { _ = s.Close() }() // copyStream reports any error
 	a.warn(s.Warnings)
+	if !asked {
+		a.note("the input is over 8 MiB, so the output is a binary stream instead of a single message")
+	}
 	return a.copyStream(j, s, "encrypting", o.quiet)
 }
 

@@ -65,6 +65,8 @@ type rewrapJob struct {
 	out    sink
 	count  batchCounts
 	failed []string // messages for the first failures
+	// reformatted means that an input was JSON, or base64 in another layout or alphabet than the output.
+	reformatted bool
 }
 
 // maxReportedFailures limits how many failed lines are reported individually.
@@ -92,6 +94,7 @@ func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) err
 	}
 	if one, ok := parseMultiline(input.head); ok && input.whole {
 		src, r.keep = bytes.NewReader(one.text()), false // a failure must not replace the original lines
+		r.reformatted = true
 	}
 	err = scanBatches(ctx, src, inputName(argument(args, 0)), a.newProgressBar(o.quiet, "rewrapping", -1),
 		func(first int, group [][]byte) error { return r.group(ctx, first, group) })
@@ -112,6 +115,9 @@ func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) err
 	}
 	if err := r.out.Commit(); err != nil {
 		return err
+	}
+	if r.reformatted {
+		a.note("unlike the input, the output has one ciphertext per line, in standard base64 without JSON or quotes")
 	}
 	if r.count.failed > 0 {
 		return fmt.Errorf("%d of %d lines failed and were copied unchanged", r.count.failed, r.count.failed+r.count.succeeded)
@@ -153,6 +159,7 @@ func (r *rewrapJob) group(ctx context.Context, first int, group [][]byte) error 
 			continue
 		}
 		forms[i] = frame.form
+		r.reformatted = r.reformatted || !bytes.Equal(text, frame.text())
 		req.Items = append(req.Items, wire.BatchDecryptItem{Ciphertext: frame.data, AssociatedData: r.aad})
 	}
 	answer, err := callWithTimeout(ctx, r.app, r.client, func(c *client.Client, ctx context.Context) (wire.BatchEncryptResponse, error) {

@@ -243,7 +243,9 @@ func (r *resolver) algorithm() {
 	case r.out.QuantumResistant:
 		r.out.Algorithm = algs.X25519MLKEM768AES256GCM
 		r.addFactor(field, input+" with quantum resistance", "%s, which encrypts each message under its own key "+
-			"and stays secure unless both X25519 and ML-KEM-768 are broken", r.out.Algorithm)
+			"and stays secure unless both X25519 and ML-KEM-768 are broken; AES-256-GCM is quantum-safe too, and the better "+
+			"choice for short values such as database columns, because the hybrid only adds encryption with a public key, "+
+			"at about 1.2 KB per message", r.out.Algorithm)
 	case usage == InUse:
 		r.out.Algorithm = algs.AES256GCMSIV
 		r.addFactor(field, input, "%s, with which nonce reuse reveals only whether two messages are equal", r.out.Algorithm)
