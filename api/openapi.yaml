@@ -13801,7 +13801,7 @@ components:
             How the key is stored. A sealed key is encrypted in software and a wrapped key by the HSM; backups
             contain both. A resident key was generated in an HSM that cannot wrap keys, and an adopted key by
             another application; both exist only in the HSM. Absent for a derived or destroyed key.
-        warning: { type: string, description: Present after a suspension or compromise if applications may still write under the version with message keys. }
+        warning: { type: string, description: "Present if applications may still write under a replaced or blocked version with message keys, or if the minimum version still blocks it after a change." }
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
@@ -13835,7 +13835,7 @@ components:
             How the key is stored. A sealed key is encrypted in software and a wrapped key by the HSM; backups
             contain both. A resident key was generated in an HSM that cannot wrap keys, and an adopted key by
             another application; both exist only in the HSM. Absent for a derived or destroyed key.
-        warning: { type: string, description: Present after a suspension or compromise if applications may still write under the version with message keys. }
+        warning: { type: string, description: "Present if applications may still write under a replaced or blocked version with message keys, or if the minimum version still blocks it after a change." }
         shreddable:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.

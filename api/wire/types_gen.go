@@ -3804,7 +3804,8 @@ type Version struct {
 	// A resident key was generated in an HSM that cannot wrap keys, and an adopted key by another application; both
 	// exist only in the HSM. Absent for a derived or destroyed key. One of: sealed, wrapped, resident, adopted.
 	Storage string `json:"storage,omitempty"`
-	// Present after a suspension or compromise if applications may still write under the version with message keys.
+	// Present if applications may still write under a replaced or blocked version with message keys, or if the minimum
+	// version still blocks it after a change.
 	Warning string `json:"warning,omitempty"`
 	// Whether destruction makes the key unrecoverable, even with the master key.
 	Shreddable bool `json:"shreddable"`

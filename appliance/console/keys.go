@@ -95,6 +95,9 @@ func versionPage(v *request) (*page, error) {
 		{"Created", timeCell(ver.CreatedAt)}, {"Encrypt/sign operations", countCell(ver.Protected)}, {"Decrypt/verify operations", countCell(ver.Processed)}, {"Last decrypt/verify", timeCell(ver.LastProcessedAt)},
 		{"Reason for state", text(ver.Reason)}, {"Scheduled destruction", timeCell(ver.DestroyAt)},
 	}}}}
+	if ver.Warning != "" {
+		p.Sections[0].Alerts = []alert{{Level: "warn", Lines: []string{ver.Warning}}}
+	}
 	if ver.Storage != "" {
 		p.Sections[0].Facts = append(p.Sections[0].Facts, fact{"Key storage", text(ver.Storage)})
 	}

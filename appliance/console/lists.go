@@ -57,7 +57,7 @@ func keysPage(v *request) (*page, error) {
 // contextKeysSection lists the keys of the first contexts whose names match the page's filter.
 func contextKeysSection(v *request) (section, error) {
 	const maxRows = 25
-	t := &table{Columns: []string{"Context", "Active key version", "Version", "Algorithm", "Status"}, Empty: "No contexts found."}
+	t := &table{Columns: []string{"Context", "Latest key version", "Version", "Algorithm", "Context status"}, Empty: "No contexts found."}
 	s := section{Title: "Context keys", Text: []string{"Each context has its own key, which encrypts its data."}, Table: t}
 
 	first := &client.Page{Limit: maxRows, Contains: cmp.Or(v.query("context"), v.query("find"))}

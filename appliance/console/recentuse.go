@@ -223,11 +223,14 @@ func (v *request) recentUseSection(p *profile, u *recentUse) (section, error) {
 
 	s.Text = []string{u.coverage()}
 	s.Alerts = incompleteAlerts(v, &u.gaps)
+	if slices.ContainsFunc(u.groups, func(g wire.AuditGroup) bool { return !g.Succeeded }) {
+		s.Text[0] += " That includes the rejected ones."
+	}
 	if !p.isSubject() {
 		s.Text = append(s.Text, "Stored data, database backups and jobs that run rarely may need it even without recent use.")
 	}
 	if slices.ContainsFunc(u.groups, issuesMessageKeys) {
-		s.Text = append(s.Text, "A message key counts once, when it is issued. The appliance cannot see its use.")
+		s.Text = append(s.Text, "Here, a message key counts once, when it is issued. The appliance cannot see its use.")
 	}
 	if len(u.groups) == 0 {
 		return s, nil

@@ -56,7 +56,7 @@ func neededVersionSections(v *request) []section {
 	if len(t.Rows) > 0 {
 		s.Table = t
 		s.Alerts = append(s.Alerts, alert{Level: "bad", Lines: []string{"Any data that still needs these versions " +
-			"becomes unrecoverable unless an administrator cancels their destruction."}})
+			"becomes unrecoverable unless an administrator cancels their destruction. A minimum version may block them too."}})
 	}
 	if len(s.Alerts) == 0 {
 		return nil

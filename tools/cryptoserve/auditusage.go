@@ -23,7 +23,8 @@ to see only the total for each tenant.
 
 With --resource, --key-id or --days, show instead who used each version of a key or secret,
 or tried to, and when they last did. Each batch item counts as one use, as does each
-message key that was issued. A warning names any records that are not counted.`,
+message key that was issued. A warning names any records that are not counted, and "?" stands
+for an unknown name or version.`,
 		Example: `  cryptoserve audit usage --month 2026-12
   cryptoserve audit usage --tenants --csv > usage.csv
   cryptoserve audit usage --resource context:user-pii --days 30`,
@@ -37,6 +38,9 @@ message key that was issued. A warning names any records that are not counted.`,
 			}
 
 			found, err := call(cmd.Context(), a, withArg((*client.Client).AuditUsage, q))
+			if q.Object != "" && problemCode(err) == "malformed-request" {
+				return &hintError{err, "check the name in --resource; an encryption key of the Vault-compatible API is a context"}
+			}
 			if err != nil {
 				return err
 			}

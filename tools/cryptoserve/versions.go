@@ -93,7 +93,7 @@ func (a *app) showVersion(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	view := versionView(v)
+	view := versionView(v).addIfSet("warning", v.Warning)
 	if v.Key != "" && a.output != outputJSON {
 		k, err := call(cmd.Context(), a, withArg((*client.Client).Key, v.Key))
 		if err != nil && !isMissing(err) { // a version can outlive its key

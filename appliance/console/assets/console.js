@@ -301,7 +301,7 @@ function watchNode(mode) {
     fullDisk.loaded = await loadPage(true);
     if (fullDisk.loaded && health) {
       const time = new Date().toLocaleString(undefined, timeOptions);
-      const text = `This is the status of ${time}. While the audit disk is full, reload the page to update it.`;
+      const text = `This is the status as of ${time}. While the audit disk is full, reload the page to update it.`;
       main.querySelector(".title").after(element("div", { className: "alert warn" }, element("p", {}, text)));
     }
     return fullDisk.loaded;

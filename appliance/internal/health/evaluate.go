@@ -201,7 +201,7 @@ func (r *Report) addAudit(records audit.Status) {
 			"Check the audit disk and other workloads that use it. The node resumes automatically.")
 	case auditFull(records):
 		r.add(wire.StateFailed, fault.AuditUnavailable, "The audit disk is full, so the node rejects applications.",
-			freeAuditDisk+" Operators can still log in at this node's own address. The node then resumes automatically.")
+			freeAuditDisk+" Operators can still log in at this node's own address. It resumes once there is space.")
 	case records.SpareMissing:
 		r.add(wire.StateDegraded, fault.AuditUnavailable, "The audit disk has no space for the next segment.",
 			freeAuditDisk+" Operations are rejected once the current segment is full.")

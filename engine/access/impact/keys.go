@@ -162,6 +162,10 @@ func (f *Facts) usageEffects(v *keys.Version) []Effect {
 
 	text := fmt.Sprintf("This version has been used to protect %s and to decrypt or verify %s.",
 		plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
+	if v.KeyName == "" && f.messageKeyEffects(v.Context) != nil {
+		text += " A message key counts as all the messages that it may protect."
+	}
+
 	list := []Effect{volatileEffect("used "+f.recency(u.LastProcess), "%s%s", text, f.lastDecryptText(u.LastProcess))}
 	return append(list, callers...)
 }

@@ -45,8 +45,8 @@ var (
 	ErrBadDays   = fault.BadField("days", "must be between 1 and 36500, and cannot be combined with month")
 	errBadGroups = fault.BadField("group_by", "must list subject, day, resource or key_id, separated by commas")
 	errUsesOfAll = fault.BadField("tenants", "cannot be combined with days, object, key_id or group_by")
-	errNoSuchKey = fault.BadField("key_id", "must be the ID of a version of the selected key, or a version of the "+
-		"selected secret, such as v2")
+	errNoSuchKey = fault.BadField("key_id", "must be the ID of a key version, which starts with key_, or a secret's "+
+		"version, such as v2, and must belong to any selected resource")
 )
 
 // selectUses applies a filter to a query.
@@ -218,8 +218,8 @@ func (p *NodeUsage) warnings(from time.Time) (list []string) {
 		list = append(list, p.Node+" lacks some records, which have expired or are damaged")
 	}
 	if p.Unattributed {
-		list = append(list, p.Node+" counted some uses without their key, because an earlier release rewrapped them in a "+
-			"batch or the tenant's requests named too many objects")
+		list = append(list, p.Node+" counted some uses without their key version, because an earlier release rewrapped "+
+			"them in a batch or the tenant's requests named too many objects")
 	}
 	return list
 }

@@ -6,6 +6,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -26,7 +27,7 @@ type VersionInfo struct {
 	// Usage holds the cluster-wide counts from the replicated state, plus the counts that this node has not committed
 	// yet.
 	Usage keys.Usage
-	// Warning is set after a change that blocks a version whose message keys may still be in use.
+	// Warning reports the message keys of a replaced or blocked version, or that the minimum version still blocks it.
 	Warning string
 }
 
@@ -44,6 +45,9 @@ func (s *Service) versionInfo(tenant usecase.TenantView, v *keys.Version) Versio
 		// A restore can add a deterministic version to a salted context.
 		unsalted := v.Derived() && len(v.Salt) == 0 && v.State != keys.Destroyed
 		info.Active, info.Shreddable = c.ActiveKey == v.ID, c.Derivation != entity.Deterministic && !unsalted
+		if !info.Active {
+			info.Warning = entity.MessageKeyWarning(tenant, v, s.base.Now())
+		}
 	}
 	return info
 }
@@ -74,10 +78,20 @@ func (s *Service) changeVersion(
 	}
 
 	info, err := s.reloadVersion(c.Subject.Tenant, keyID)
-	if err == nil && !info.Record.Allows(keys.Process, false) {
+	switch {
+	case err != nil:
+	case !info.Record.Allows(keys.Process, false):
 		info.Warning = s.messageKeyWarning(info.Record)
+	case s.belowMinimum(info.Record):
+		info.Warning = "The version stays blocked until you lower the key's minimum version."
 	}
 	return info, err
+}
+
+func (s *Service) belowMinimum(v *keys.Version) bool {
+	tenant := s.store.View().Tenant(v.Tenant)
+	key := keyref.TransitKey{Context: tenant.Context(v.Context), NamedKey: tenant.NamedKey(v.KeyName)}
+	return key.Context != nil && v.Number < key.Minimum()
 }
 
 func (s *Service) messageKeyWarning(v *keys.Version) string {
