@@ -223,6 +223,7 @@ func takeContext(p *planner, current, next, backup *entity.Context) bool {
 
 	p.withholdSelfService(current, next)
 	p.followNamesake(current, next)
+	p.rememberMessageKeys(next, current)
 
 	if p.differs(current, next) {
 		next.Revision++
@@ -275,6 +276,14 @@ func mergeContext(p *planner, current, backup *entity.Context, o order) {
 	p.mergedKey(tableContexts, current, &numbered, &next, backup, o, rotation)
 }
 
+// rememberMessageKeys keeps a restore from forgetting the message keys that this cluster has issued.
+func (p *planner) rememberMessageKeys(next, current *entity.Context) {
+	next.EarlierKeysExpire = max(next.EarlierKeysExpire, current.EarlierKeysExpire)
+	if next.ClientKeySeconds < current.ClientKeySeconds && p.result.Cluster().Since8() {
+		next.RememberMessageKeys(current, p.At)
+	}
+}
+
 // restrictContext applies a backup's settings to a context. It leaves the rotation settings alone, because a shorter
 // period could cause a rotation.
 func (p *planner) restrictContext(next, backup *entity.Context, o order) {
@@ -297,9 +306,7 @@ func (p *planner) restrictContext(next, backup *entity.Context, o order) {
 		next.ClientKeySeconds = min(next.ClientKeySeconds, backup.ClientKeySeconds)
 	}
 
-	if next.ClientKeySeconds < before.ClientKeySeconds && p.result.Cluster().Since8() {
-		next.RememberMessageKeys(&before, p.At)
-	}
+	p.rememberMessageKeys(next, &before)
 
 	if !next.AllowsOwnAlgorithm() || next.Validate() != nil {
 		next.SetAlgorithmPolicy(&before)

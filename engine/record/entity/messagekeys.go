@@ -21,7 +21,7 @@ func lastKeyExpiry(written int64, seconds uint16) int64 {
 // RememberMessageKeys keeps track of the issued message keys if a change at the given time lowers their lifetime.
 func (c *Context) RememberMessageKeys(before *Context, now int64) {
 	if c.ClientKeySeconds < before.ClientKeySeconds {
-		c.EarlierKeysExpire = max(before.EarlierKeysExpire, lastKeyExpiry(now, before.ClientKeySeconds))
+		c.EarlierKeysExpire = max(c.EarlierKeysExpire, lastKeyExpiry(now, before.ClientKeySeconds))
 	}
 }
 
