@@ -38,7 +38,7 @@ def test_rewrites(engine: Any, node: Node, request: pytest.FixtureRequest) -> No
         assert function(engine, TABLE.c.v).updated == rows
         rates[function].append(rows / (time.perf_counter() - start))
 
-    before, now = map(statistics.mean, rates.values())
+    before, now = (statistics.fmean(rounds) for rounds in rates.values())
     print(f"\nbackfill of {rows} rows: {now:.0f} rows/s, {now / before:.2f} of 1.5.0's rate")
 
     rotate(node)

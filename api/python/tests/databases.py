@@ -32,8 +32,9 @@ def mariadb() -> Iterator[str]:
 
         with subprocess.Popen(command, env=environment) as process:
             try:
-                while not os.path.exists(socket):
-                    assert process.poll() is None
+                deadline = time.monotonic() + 300
+                while not any("ready for connections" in log.read_text() for log in Path(directory).glob("*.err")):
+                    assert process.poll() is None and time.monotonic() < deadline
                     time.sleep(0.1)
                 yield socket
             finally:

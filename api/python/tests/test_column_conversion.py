@@ -81,10 +81,10 @@ class Shop:
                 self.request(user)
 
     def request(self, user: Any) -> None:
-        """Changes the other replica's last row and an old one, in descending order, and tries two registrations."""
+        """Changes the other replica's last row and two old ones against key order, and tries two registrations."""
         old = self.random.randint(1, ROWS // 2)
         with orm.Session(self.db) as session:
-            for n in self.last, old:
+            for n in self.last, old + 1, old:
                 found = session.query(user).filter(user.email == self.emails[n]).one()
                 assert (found.id, found.email) == (n, self.emails[n])
                 found.email = self.emails[n] = f"user{next(self.numbers)}@example.com"

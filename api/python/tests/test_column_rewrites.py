@@ -87,7 +87,8 @@ def test_trigger_stops_a_rewrite(db: Any, node: Node, go_column: Any) -> None:
     add_trigger(db, "lower(NEW.v)")
     rotate(node)
 
-    for rewrite in backfill, rewrap:
+    rewrites: Any = backfill, rewrap
+    for rewrite in rewrites:
         for engine in db, db.execution_options(isolation_level="AUTOCOMMIT"):
             with pytest.raises(RewrapError, match="people.v.*trigger"):
                 rewrite(engine, PEOPLE.c.v)
@@ -199,3 +200,45 @@ def test_stolen_ciphertext_is_never_stored_as_it_is(db: Any, step: str) -> None:
     with pytest.raises(RewrapError, match="stays encrypted"):
         backfill(db, table.c.v, decrypt=True)
     assert read(db) == [stolen, "ann"] and raw(db)[1] == "ann"
+
+
+@on(ALL)
+def test_backfill_clears_the_index_of_a_removed_value(db: Any) -> None:
+    create(db)
+    table = people(converting="search-plaintext")
+    backfill(db, table.c.v)
+    execute(db, "update people set v = null where id = 0")  # as a replica with the original model would
+
+    assert backfill(db, table.c.v).updated == 1
+    assert [index is None for index in stored(db, "i", "people")] == [True, False, False]
+    with db.connect() as connection:
+        assert connection.scalar(sa.select(table.c.id).where(table.c.v == fields.seal("bob", "user-pii"))) == 1
+
+
+@on(["sqlite"])
+@pytest.mark.parametrize("collation, values", [("nocase", ["al", "BOB"]), ("rtrim", ["bob "])])
+def test_conversion_needs_normalized_values(db: Any, collation: str, values: List[str]) -> None:
+    create(db, f"text collate {collation}", values)
+    with pytest.raises(RewrapError, match="not normalized"):
+        backfill(db, people(converting="search-plaintext").c.v)
+
+    execute(db, "update people set v = lower(rtrim(v))")
+    assert backfill(db, people(converting="search-plaintext").c.v).updated == len(values)
+
+
+@on(["postgresql"])
+@pytest.mark.parametrize("kind", ["varchar(255)", "char(400)"])
+def test_conversion_checks_the_width_before_anything_is_encrypted(db: Any, kind: str) -> None:
+    create(db, kind)
+    with pytest.raises(RewrapError, match="but needs"):
+        backfill(db, people(converting="search-plaintext").c.v)
+
+
+@on(["sqlite"])
+def test_locked_database_is_reported(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(column_writer, "RETRY_DELAYS", (0,))
+    create(db)
+    with db.begin() as application, pytest.raises(RewrapError) as raised:
+        application.exec_driver_sql("update people set v = v")
+        backfill(sa.create_engine(db.url.set(query={"timeout": "0"})), PEOPLE.c.v)
+    assert (len(raised.value.progress.locked), raised.value.progress.last_key) == (3, None)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -205,9 +206,11 @@ func (w *rowWriter) restore(ctx context.Context, row *storedRow) error {
 	}
 
 	if err == nil && stored != row.stored {
-		other := &storedRow{key: row.key, stored: stored}
-		if err = w.column.rewrapPage(ctx, []*storedRow{other}); err == nil && other.result.Err == nil {
-			return nil
+		if truncated := strings.HasPrefix(encode(row.result.Data), stored); !truncated {
+			other := &storedRow{key: row.key, stored: stored}
+			if err = w.column.rewrapPage(ctx, []*storedRow{other}); err == nil && other.result.Err == nil {
+				return nil
+			}
 		}
 		if err == nil {
 			_, err = w.update(ctx, w.db, row, stored, row.stored)
@@ -215,7 +218,7 @@ func (w *rowWriter) restore(ctx context.Context, row *storedRow) error {
 		}
 	}
 
-	advice := fmt.Sprintf("make it a TEXT column, or one for at least %d characters, and remove any trigger that changes it",
+	advice := fmt.Sprintf("it must hold %d characters without padding, as TEXT does, and have no trigger that changes them",
 		len(encode(row.result.Data)))
 	if stored != row.stored {
 		return errors.Join(fmt.Errorf("%w; %s; then restore the row's former ciphertext: %s", errAltered, advice, row.stored), err)

@@ -10,7 +10,7 @@ from sqlalchemy.engine import Connection
 _OPEN = "_statement_transaction"  # Connection attribute
 
 
-def _in_transaction(conn: Any) -> Optional[bool]:
+def in_transaction(conn: Any) -> Optional[bool]:
     """Whether the database has an open transaction, or None if the driver does not report it."""
     driver: Any = getattr(conn.connection, "driver_connection", None)
     if hasattr(driver, "is_in_transaction"):  # asyncpg
@@ -30,7 +30,7 @@ def begin(conn: Any, statement: Any) -> None:
         automatic = (automatic or conn.connection.isolation_level is None) and not unread
     if automatic and not conn.in_transaction() and conn.dispatch.begin:
         conn.exec_driver_sql("SELECT 1").close()  # fires the begin event, whose handler may open a transaction
-    if automatic and _in_transaction(conn) is False:
+    if automatic and in_transaction(conn) is False:
         # SQLite does not wait for a write lock in a transaction that has already read.
         conn.exec_driver_sql("BEGIN IMMEDIATE" if conn.dialect.name == "sqlite" else "BEGIN")
         setattr(conn, _OPEN, True)
@@ -51,11 +51,11 @@ def install() -> None:
             return original(conn, *args, **kwargs)
         try:
             result = original(conn, *args, **kwargs)
-            if is_open(conn) and _in_transaction(conn):
+            if is_open(conn) and in_transaction(conn):
                 conn.exec_driver_sql("COMMIT")
             return result
         finally:
-            if vars(conn).pop(_OPEN, False) and not conn.invalidated and _in_transaction(conn):
+            if vars(conn).pop(_OPEN, False) and not conn.invalidated and in_transaction(conn):
                 conn.exec_driver_sql("ROLLBACK")
 
     Connection._execute_clauseelement = execute

@@ -141,6 +141,10 @@ class Uncast(sqlalchemy.types.UserDefinedType):  # type: ignore[misc]
 
     cache_ok = True
 
+    def bind_processor(self, dialect: Any) -> Any:
+        """Replaces the ciphertext of a Pydantic field by its plaintext, as a search of the index does."""
+        return lambda value: column_batches.convert((list,), value)
+
     def literal_processor(self, dialect: Any) -> Any:
         """Renders the text in offline SQL."""
         return sqlalchemy.String().literal_processor(dialect)

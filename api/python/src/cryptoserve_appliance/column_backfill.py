@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, List, Sequence
+from typing import Any, List, Optional, Sequence, Set
 
 from . import fields
 from .column_batches import Job
@@ -18,20 +18,31 @@ class Backfill:
 
     def __init__(self, rows: Rows, kind: EncryptedString, decrypt: bool) -> None:
         self._rows, self._kind, self._decrypt = rows, kind, decrypt
-        self._may_ignore_case = kind.converting == SEARCH_PLAINTEXT and kind.digest is not None
+        self._exact: Set[str] = set()  # the differences that the database is known not to ignore
+        self._has_upper = self._has_lower = False  # in any row so far
+
+    def widest(self, chunk: Sequence[Any]) -> List[Change]:
+        """Like convert, but looks ahead to the encryption of a converting column, which needs the most room."""
+        if not self._kind.converting or self._decrypt:
+            return self.convert(chunk)
+
+        plaintexts = [row[_VALUE] for row in chunk if not fields.looks_encrypted(row[_VALUE])]
+        encrypted = fields.encrypt_all(*self._kind.encoding(), plaintexts)
+        return [{self._rows.source.name: value} for value in encrypted if isinstance(value, str)]
 
     def convert(self, chunk: Sequence[Any]) -> List[Change]:
         """Returns the change for each row."""
         kind = self._kind
-        if self._may_ignore_case:
-            self._require_normalized_case(chunk)
+        if kind.converting == SEARCH_PLAINTEXT and kind.digest is not None:
+            for row in chunk:
+                self._require_normalized(row)
 
         plaintexts, outdated = kind.inspect([row[_VALUE] for row in chunk])
         changes = [self._first_change(row[_VALUE], plaintext) for row, plaintext in zip(chunk, plaintexts)]
 
         def apply(job: Job, positions: Sequence[int], column: int) -> None:
             function, *arguments = job
-            positions = [p for p in positions if isinstance(changes[p], dict)]
+            positions = [p for p in positions if isinstance(changes[p], dict) and plaintexts[p] is not None]
             for position, result in zip(positions, function(*arguments, [plaintexts[p] for p in positions])):
                 if not isinstance(result, str):
                     changes[position] = result
@@ -44,8 +55,10 @@ class Backfill:
             apply(kind.digest.job, range(len(chunk)), _INDEX)
         return [change or None for change in changes]
 
-    def _first_change(self, stored: str, plaintext: Any) -> Any:
+    def _first_change(self, stored: Optional[str], plaintext: Any) -> Any:
         """Returns a row's error, or the change that precedes its encryption and indexing."""
+        if stored is None:  # a replica without the index has removed the value
+            return {self._rows.written[_INDEX].name: None}
         if not fields.is_sealed(stored) and fields.looks_encrypted(stored):
             return EncryptedColumnError(
                 "the value is a Vault ciphertext", hint="decrypt it with its transit key and assign it again"
@@ -67,17 +80,25 @@ class Backfill:
             )
         return {}
 
-    def _require_normalized_case(self, chunk: Sequence[Any]) -> None:
-        """Rejects values in mixed case if the database ignores case, because the blind index does not."""
-        for row in chunk:
-            text = row[_VALUE].encode()  # the methods of bytes change only ASCII letters, as every collation does
-            if text in (text.lower(), text.upper()) or fields.looks_encrypted(row[_VALUE]):
-                continue
-
-            if self._rows.matches(row, text.swapcase().decode()):
-                raise EncryptedColumnError(
-                    f"the column {self._rows.source} has values in mixed case and, unlike its index, ignores case",
-                    hint="normalize the case in the application and in the table, or make the column case-sensitive",
-                )
-            self._may_ignore_case = False
+    def _require_normalized(self, row: Any) -> None:
+        """Rejects a spelling that the database's comparisons ignore, because those of the blind index do not."""
+        value = row[_VALUE]
+        if value is None or fields.looks_encrypted(value):
             return
+
+        if value.endswith(" "):
+            self._require_exact(row, "trailing spaces", value.rstrip(" "))
+
+        text = value.encode()  # the methods of bytes change only ASCII letters, as every collation does
+        self._has_upper |= text != text.lower()
+        self._has_lower |= text != text.upper()
+        if self._has_upper and self._has_lower:
+            self._require_exact(row, "case", text.swapcase().decode())
+
+    def _require_exact(self, row: Any, difference: str, respelled: str) -> None:
+        if difference not in self._exact and self._rows.matches(row, respelled):
+            raise EncryptedColumnError(
+                f"the column {self._rows.source} ignores {difference}, unlike its index, and is not normalized",
+                hint="normalize the values in the application and in the table, or make the column compare exactly",
+            )
+        self._exact.add(difference)

@@ -134,7 +134,8 @@ def backfill(
     kind = _encrypted_string(source)
     indexes = [index for indexed, index in blind_index.pairs_of(source.table) if indexed.key == source.key]
     rows = Rows(engine, source, indexes)
-    return Walk(rows, Backfill(rows, kind, decrypt).convert).run(after, chunk_size, progress)
+    conversion = Backfill(rows, kind, decrypt)
+    return Walk(rows, conversion.convert, conversion.widest).run(after, chunk_size, progress)
 
 
 def count_versions(engine: Any, column: Any) -> Dict[str, int]:

@@ -17,7 +17,7 @@ from .column_writer import Key, Write, Writer
 from .errors import CryptoServeError
 from .sql_guard import EncryptedColumnError
 
-Change = Union[Dict[str, str], CryptoServeError, None]  # a row's new values by column name, its error, or no change
+Change = Union[Dict[str, Any], CryptoServeError, None]  # a row's new values by column name, its error, or no change
 Convert = Callable[[Sequence[Any]], List[Change]]
 
 CURRENT: Change = {}  # no change, but the row counts as rewrapped
@@ -51,7 +51,7 @@ def _error(message: str, hint: str, progress: Progress, cause: Optional[Exceptio
 
 
 class Rows:
-    """Reads the rows that have a value. Each has that stored value, the extra columns, and then its key."""
+    """Reads the rows that have a value or an index. Each has the stored value, the extra columns, and then its key."""
 
     def __init__(self, engine: Any, source: Any, extra: Sequence[Any] = ()) -> None:
         keys = list(source.table.primary_key.columns)
@@ -86,7 +86,7 @@ class Rows:
 
     def count(self, after: Optional[Key]) -> int:
         """Counts the rows after a key."""
-        count = sqlalchemy.select(sqlalchemy.func.count(self.source))
+        count = sqlalchemy.select(sqlalchemy.func.count()).select_from(self.source.table)
         return int(self._fetch(count.where(self._after(self.keys, after)))[0][0])
 
     def chunks(self, after: Optional[Key], size: int) -> Iterator[Sequence[Any]]:
@@ -116,7 +116,7 @@ class Rows:
             return connection.execute(select).all()
 
     def _after(self, keys: List[Any], after: Optional[Key]) -> Any:
-        present = self.source.isnot(None)
+        present = sqlalchemy.or_(*(column.isnot(None) for column in self.written))
         if after is None:
             return present
         if len(keys) == 1:
@@ -126,10 +126,10 @@ class Rows:
 
 
 class Walk:
-    """Applies a conversion to rows."""
+    """Applies a conversion to rows. ``widest`` takes its place in the first check of the column's width."""
 
-    def __init__(self, rows: Rows, convert: Convert) -> None:
-        self._rows, self._convert = rows, convert
+    def __init__(self, rows: Rows, convert: Convert, widest: Optional[Convert] = None) -> None:
+        self._rows, self._convert, self._widest = rows, convert, widest or convert
         self._name = f"{rows.source.table.name}.{rows.source.name}"
         self._done = Progress()
         self._first_error: Optional[Exception] = None
@@ -155,7 +155,7 @@ class Walk:
         writer = Writer(rows.engine, rows.written, rows.stored_keys)
 
         if (writer.widths[rows.source.name] or _TEXT_WIDTH) < _TEXT_WIDTH:
-            writer.check_widths([new for new in self._convert(rows.longest(after)) if isinstance(new, dict)])
+            writer.check_widths([new for new in self._widest(rows.longest(after)) if isinstance(new, dict)])
 
         for chunk in rows.chunks(after, size):
             self._rewrite(writer, chunk)

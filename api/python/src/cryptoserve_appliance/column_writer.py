@@ -6,6 +6,7 @@ It does not wait for a row that the application has locked.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import time
 from dataclasses import dataclass, field
@@ -14,7 +15,7 @@ from typing import Any, Dict, Iterator, List, NamedTuple, Sequence, Tuple
 import sqlalchemy
 from sqlalchemy import exc
 
-from . import column_catalog
+from . import autocommit, column_catalog
 from .sql_guard import EncryptedColumnError
 
 Key = Tuple[Any, ...]
@@ -56,6 +57,11 @@ def _skips_locked(dialect: Any) -> bool:
     return bool(dialect.server_version_info >= ((10, 6) if dialect.is_mariadb else (8, 0, 1)))
 
 
+def _must_wait(dialect: Any) -> bool:
+    """Whether a transaction cannot avoid waiting for locks, so that it must not hold those of other rows."""
+    return column_catalog.is_mysql(dialect) and not (dialect.is_mariadb and _skips_locked(dialect))
+
+
 @contextlib.contextmanager
 def _transaction(engine: Any) -> Iterator[Any]:
     """Opens a real transaction, even under AUTOCOMMIT."""
@@ -64,7 +70,7 @@ def _transaction(engine: Any) -> Iterator[Any]:
         mysql = column_catalog.is_mysql(connection.dialect)
 
         if name == "sqlite":
-            explicit = not driver.in_transaction
+            explicit = not autocommit.in_transaction(connection)
         else:
             explicit = mysql or getattr(driver, "autocommit", None) is True
         if explicit:
@@ -117,7 +123,7 @@ class Writer:
     def check_widths(self, rows: Sequence[Values]) -> None:
         """Rejects values that their column cannot hold."""
         for name, width in self.widths.items():
-            needed = max((len(row.get(name, "")) for row in rows), default=0)
+            needed = max((len(row.get(name) or "") for row in rows), default=0)
             if width is not None and needed > width:
                 raise column_catalog.too_narrow(self._columns[name], width, needed)
 
@@ -129,10 +135,18 @@ class Writer:
         for delay in (0, *RETRY_DELAYS):
             if not outcome.locked:
                 break
-            time.sleep(delay)
+            self._pause(delay)
+
             pending, outcome.locked = outcome.locked, []
-            self._attempt(pending, outcome)
+            for part in [[write] for write in pending] if _must_wait(self._engine.dialect) else [pending]:
+                self._attempt(part, outcome)
         return outcome
+
+    def _pause(self, seconds: float) -> None:
+        if self._engine.dialect.is_async:  # the lock's holder may run on the same event loop
+            sqlalchemy.util.await_only(asyncio.sleep(seconds))
+        else:
+            time.sleep(seconds)
 
     def _attempt(self, writes: List[Write], outcome: Outcome) -> None:
         if not self._rolls_back:
@@ -174,7 +188,7 @@ class Writer:
     def _write_without_rollback(self, writes: List[Write], outcome: Outcome) -> None:
         """Verifies each row and restores it if needed. Such tables have no row locks, so this locks the table."""
         with self._engine.begin() as connection:
-            parts = filter(None, (column_catalog.schema_of(connection, self._table), self._table.name))
+            parts = [part for part in (column_catalog.schema_of(connection, self._table), self._table.name) if part]
             table = ".".join(map(connection.dialect.identifier_preparer.quote, parts))
 
             for write in writes:
@@ -209,16 +223,21 @@ class Writer:
         return rows
 
     def _update(self, connection: Any, writes: List[Write]) -> None:
-        # The condition on the old value protects concurrent writes in a database that ignores FOR UPDATE.
-        conditions = {f"old_{n}_": column for n, column in enumerate([self._source, *self._keys])}
-        update = self._table.update().where(*(c == sqlalchemy.bindparam(name) for name, c in conditions.items()))
+        names = [f"old_{n}_" for n in range(len(self._keys))]
+        update = self._table.update().where(*(key == sqlalchemy.bindparam(n) for key, n in zip(self._keys, names)))
 
-        groups: Dict[Tuple[str, ...], List[Values]] = {}
+        groups: Dict[Tuple[Any, ...], List[Values]] = {}
         for write in writes:
-            old = zip(conditions, (write.old[self._source.name], *write.key))
-            groups.setdefault(tuple(write.new), []).append(dict(old, **write.new))
-        for rows in groups.values():
-            connection.execute(update, rows)
+            row = dict(zip(names, write.key), **write.new)
+            old = write.old[self._source.name]
+            if old is not None:
+                row["old_value_"] = old
+            groups.setdefault(tuple(row), []).append(row)
+
+        for parameters, rows in groups.items():
+            # This condition protects concurrent writes in a database that ignores FOR UPDATE.
+            old = sqlalchemy.bindparam("old_value_") if "old_value_" in parameters else None
+            connection.execute(update.where(self._source == old), rows)
 
     def _verify(self, write: Write, stored: Dict[Key, Values]) -> None:
         expected = {self._source.name: write.old[self._source.name], **write.new}
@@ -226,6 +245,6 @@ class Writer:
             if stored.get(write.key, {}).get(name) != value:
                 raise EncryptedColumnError(
                     f"the column {self._columns[name]} did not keep a value as it was written, so the write was undone",
-                    hint=f"make it a TEXT column, or one for at least {len(value)} characters, and remove any trigger "
-                    "that changes it",
+                    hint=f"it must hold {len(value or '')} Unicode characters without padding, as TEXT does, and have "
+                    "no trigger that changes them",
                 )
