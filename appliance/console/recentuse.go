@@ -46,7 +46,8 @@ func (v *request) loadRecentUse(p *profile) *recentUse {
 	defer cancel()
 
 	if p.query.CreatedBy != "" { // users cannot use keys
-		u.filter, u.noun = p.records.with("category", changesCategory), "change"
+		u.filter = p.records.with("category", changesCategory)
+		u.noun = "change"
 		u.loadChanges(ctx, v)
 		return u
 	}
@@ -55,7 +56,8 @@ func (v *request) loadRecentUse(p *profile) *recentUse {
 		Days: recentUseDays, Object: p.records.Get("object"), KeyID: p.records.Get("key_id"), Limit: recentUseRows,
 	}
 	if p.isSubject() {
-		q.Subjects, q.GroupBy = p.records.Get("subject"), "resource"
+		q.Subjects = p.records.Get("subject")
+		q.GroupBy = "resource"
 	}
 	if found, err := v.api.AuditUsage(ctx, q); err == nil {
 		u.setTotals(&found)
@@ -94,7 +96,8 @@ func (u *recentUse) setTotals(found *wire.AuditUsageResponse) {
 func (u *recentUse) loadChanges(ctx context.Context, v *request) {
 	q := u.filter.query(u.now)
 	q.From = u.now.AddDate(0, 0, -recentUseDays).Format(time.RFC3339)
-	q.Limit, q.GroupBy = recentUseRows, "resource"
+	q.Limit = recentUseRows
+	q.GroupBy = "resource"
 
 	found, err := v.api.SearchAudit(ctx, q)
 	if err != nil {

@@ -148,7 +148,7 @@ func (k nodeSigner) await(result <-chan error) error {
 
 	k.transport.hungSignatures.Add(1)
 	go func() {
-		<-result
+		<-result //nolint:errcheck // the handshake has already failed
 		k.transport.hungSignatures.Add(-1)
 	}()
 	return errSignatureHung

@@ -386,7 +386,8 @@ func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash
 	}
 	head := len(indexMagic) + 4
 	magic := string(start[:len(indexMagic)])
-	if n < head || magic != indexMagic && magic != outdatedMagic {
+	knownVersion := magic == indexMagic || magic == outdatedMagic
+	if n < head || !knownVersion {
 		return nil, Hash{}, errors.New("unrecognized index header or version")
 	}
 	length := int(binary.BigEndian.Uint32(start[len(indexMagic):]))

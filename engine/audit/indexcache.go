@@ -150,7 +150,8 @@ func (x *indexCache) precedesGap(ref, next segmentRef, since time.Time) bool {
 
 	following, _ := x.verified(next.first)
 	cached, indexed := x.verified(ref.first)
-	if !indexed || !following.began.IsZero() && following.began.Before(since) {
+	beforePeriod := !following.began.IsZero() && following.began.Before(since)
+	if !indexed || beforePeriod {
 		return false
 	}
 

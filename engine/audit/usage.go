@@ -157,7 +157,8 @@ func (r *usageReading) readAll(refs []segmentRef) error {
 			continue
 		}
 		if i < len(refs)-1 && r.outOfTime() {
-			r.out.Before, r.out.OutOfTime = true, true
+			r.out.Before = true
+			r.out.OutOfTime = true
 			break
 		}
 
@@ -181,10 +182,15 @@ func (r *usageReading) readAll(refs []segmentRef) error {
 }
 
 func (r *usageReading) outOfTime() bool {
+	if !time.Now().Before(r.end) {
+		return true
+	}
+
 	q := r.sum.query
-	farEnough := q.AtLeastSince.IsZero() || !r.out.Since.IsZero() && r.out.Since.Before(q.AtLeastSince)
+	reached := !r.out.Since.IsZero() && r.out.Since.Before(q.AtLeastSince)
+	farEnough := reached || q.AtLeastSince.IsZero()
 	budgetSpent := q.Budget > 0 && time.Since(r.began) >= q.Budget
-	return budgetSpent && farEnough || !time.Now().Before(r.end)
+	return budgetSpent && farEnough
 }
 
 // read adds a segment to the sum, and returns the time of its first record.

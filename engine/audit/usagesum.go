@@ -125,7 +125,8 @@ func (s *usageSum) matches(u *use) bool {
 }
 
 func (s *usageSum) addUses(u *use) {
-	q, c := s.query.Uses, u.columns
+	q := s.query.Uses
+	c := u.columns
 	counts := UsageCounts{
 		Successes: u.counts.Successes, LastSuccess: u.counts.LastSuccess,
 		Rejections: u.counts.Rejections, LastRejection: u.counts.LastRejection,
@@ -134,10 +135,12 @@ func (s *usageSum) addUses(u *use) {
 
 	month := c[colDay][:len(monthLayout)]
 	if !q.ByDay {
-		month, c[colDay] = nil, nil
+		month = nil
+		c[colDay] = nil
 	}
 	if !q.ByResource {
-		c[colContext], c[colResource] = nil, nil
+		c[colContext] = nil
+		c[colResource] = nil
 	}
 	if !q.ByKeyID {
 		c[colKeyID] = nil

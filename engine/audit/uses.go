@@ -130,7 +130,8 @@ func (r *useReader) readItems(l *line) {
 			r.count(runKey, runPassed, runLength)
 			runLength = 0
 		}
-		runKey, runPassed = keyID, passed
+		runKey = keyID
+		runPassed = passed
 		runLength++
 	}
 	r.count(runKey, runPassed, runLength)
@@ -151,9 +152,11 @@ func (r *useReader) count(keyID []byte, succeeded bool, n uint64) {
 	switch {
 	case n == 0:
 	case succeeded:
-		counts.Successes, counts.LastSuccess = n, r.at
+		counts.Successes = n
+		counts.LastSuccess = r.at
 	default:
-		counts.Rejections, counts.LastRejection = n, r.at
+		counts.Rejections = n
+		counts.LastRejection = r.at
 	}
 
 	r.current.columns[colKeyID] = keyID

@@ -23,8 +23,8 @@ to see only the total for each tenant.
 
 With --resource, --key-id or --days, show instead who used each version of a key or secret,
 or tried to, and when they last did. Each batch item counts as one use, as does each
-message key that was issued. A warning names any records that are not counted, and "?" stands
-for an unknown name or version.`,
+message key that was issued. A warning names any records that are not counted, and "?"
+stands for an unknown name or version.`,
 		Example: `  cryptoserve audit usage --month 2026-12
   cryptoserve audit usage --tenants --csv > usage.csv
   cryptoserve audit usage --resource context:user-pii --days 30`,

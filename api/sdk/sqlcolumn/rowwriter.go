@@ -176,7 +176,8 @@ func (w *rowWriter) replace(ctx context.Context, db DB, row *storedRow) (outcome
 	}
 
 	stored, err := queryText(context.WithoutCancel(ctx), db, w.statements.oneRow, row.handle)
-	if errors.Is(err, sql.ErrNoRows) || err == nil && stored != value {
+	differs := err == nil && stored != value
+	if differs || errors.Is(err, sql.ErrNoRows) {
 		return unprocessed, errAltered
 	}
 	return rewrapped, err
@@ -191,7 +192,8 @@ func (w *rowWriter) lock(ctx context.Context, db DB, row *storedRow) (outcome, e
 		stored, err = queryText(ctx, db, w.statements.oneRow, row.handle)
 	}
 
-	if errors.Is(err, sql.ErrNoRows) || err == nil && stored != row.stored {
+	differs := err == nil && stored != row.stored
+	if differs || errors.Is(err, sql.ErrNoRows) {
 		return changed, nil
 	}
 	return result, err

@@ -57,8 +57,11 @@ func (f *Facts) callerEffects(use Use, did func(Caller) string) (list []Effect) 
 		list = append(list, volatileEffect("", "No use was found in the last 30 days. Stored data, database backups and "+
 			"jobs that run rarely may still need it."))
 	}
-	for _, gap := range gaps {
-		list = append(list, volatileEffect("", "The list of recent callers may be incomplete: %s.", gap))
+	if len(gaps) > 0 {
+		list = append(list,
+			volatileEffect("", "The list of recent callers may be incomplete, because not all audit records could be "+
+				"searched. Check with 'cryptoserve audit search'."),
+			volatileEffect("", "What is missing: %s.", strings.Join(gaps, ". Also, ")))
 	}
 	return list
 }

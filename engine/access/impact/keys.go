@@ -72,7 +72,7 @@ var keyOperations = []Operation{
 		if v.Adopted() { // no data is lost, because the key pair can be adopted again
 			return append([]Effect{f.blockedUntilDestroyed()}, hsmOnlyEffects(v)...)
 		}
-		return slices.Concat([]Effect{f.blockedUntilDestroyed(), dataLossEffect(f.usage(f.Tenant, v.ID).Protected)},
+		return slices.Concat([]Effect{f.blockedUntilDestroyed(), dataLossEffect(f.usage(f.Tenant, v.ID).Protected), lostCopiesEffect},
 			f.lateWriteEffects(v), hsmOnlyEffects(v))
 	})},
 	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: planDestroyLegacy},
@@ -272,9 +272,10 @@ func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 
 // dataLossEffect describes the data loss from destroying key versions.
 func dataLossEffect(protected uint64) Effect {
-	return volatileEffect("lost", "After destruction, data that has not been rewrapped is unrecoverable: up to %s, "+
-		"and any from before an import. That includes the copies in database backups.", plural(protected, "message", "messages"))
+	return volatileEffect("lost", "After destruction, data that has not been rewrapped is unrecoverable: up to %s.", plural(protected, "message", "messages"))
 }
+
+var lostCopiesEffect = volatileEffect("", "So are its copies in database backups, and any data from before the key's import.")
 
 // blockedUntilDestroyed describes the waiting period before a key version is destroyed.
 func (f *Facts) blockedUntilDestroyed() Effect {
@@ -319,7 +320,7 @@ func deleteTransitKeyEffects(f *Facts, c *entity.Context, use string) []Effect {
 	return slices.Concat([]Effect{
 		effect("The transit key becomes unusable immediately. All its versions are destroyed after %s; you can cancel "+
 			"until then. The key is granted to %s.", f.waitingPeriod(), use),
-		dataLossEffect(protected),
+		dataLossEffect(protected), lostCopiesEffect,
 	}, f.messageKeyEffects(c.Name), f.lastUseEffects(versions), f.keyCallerEffects("context:"+c.Name))
 }
 

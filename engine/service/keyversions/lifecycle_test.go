@@ -331,7 +331,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "fixed", Derivation: entity.Deterministic})
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "hybrid", QuantumSafe: true})
 	now := 0
-	ids := map[string]string{"user-pii": "", "fixed": "", "hybrid": ""}
+	ids := map[string]string{"default": "", "fixed": "", "hybrid": ""}
 	for name := range ids {
 		ids[name] = w.ActiveKey(name)
 		w.Rotate(name)
