@@ -330,8 +330,9 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 	w := testbed.New(t, testbed.NoWait)
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "fixed", Derivation: entity.Deterministic})
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "hybrid", QuantumSafe: true})
+	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "salted"})
 	now := 0
-	ids := map[string]string{"default": "", "fixed": "", "hybrid": ""}
+	ids := map[string]string{"salted": "", "fixed": "", "hybrid": ""}
 	for name := range ids {
 		ids[name] = w.ActiveKey(name)
 		w.Rotate(name)
