@@ -13685,10 +13685,10 @@ components:
         expression: { type: string, maxLength: 4096, description: The draft's CEL expression. }
         contexts: { type: array, items: { type: string, maxLength: 128 }, description: The contexts that the draft applies to. The default is all contexts. }
         operations: { type: array, items: { type: string, maxLength: 64 }, description: The operations that the draft policy applies to. The default is all operations. }
-        from: { type: string, maxLength: 64, format: date-time, description: "The start of the time range, inclusive. Required unless `before_saving` is set." }
+        from: { type: string, maxLength: 64, format: date-time, description: "The start of the time range, inclusive. The default is one day ago." }
         to: { type: string, maxLength: 64, format: date-time, description: "The end of the time range, exclusive." }
         after: { type: string, maxLength: 4096, description: "Pagination cursor, from `next` in the previous response." }
-        before_saving: { type: boolean, description: "Runs the replay that saving the draft as an enforced policy would run: for at most one second, and by default over the last day. The saved policy of the same name counts toward `refused_already`." }
+        before_saving: { type: boolean, description: "Runs the replay that saving the draft as an enforced policy would run: for at most one second. The saved policy of the same name counts toward `refused_already` if its expression is the same." }
     PolicyReplayResponse:
       type: object
       additionalProperties: false

@@ -11,10 +11,12 @@ func (s *Server) replayPolicy(x *exchange, in *wire.PolicyReplayRequest) error {
 		BeforeSaving: in.BeforeSaving,
 	}
 	var err error
-	if in.From != "" || !in.BeforeSaving {
+	if in.From != "" {
 		if replay.From, err = parseTime("from", in.From); err != nil {
 			return err
 		}
+	} else {
+		replay.From = s.config.Now().Add(-policies.ReplayedPeriod)
 	}
 	if in.To != "" {
 		if replay.To, err = parseTime("to", in.To); err != nil {

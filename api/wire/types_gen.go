@@ -3673,14 +3673,14 @@ type PolicyReplayRequest struct {
 	Contexts []string `json:"contexts,omitempty"`
 	// The operations that the draft policy applies to. The default is all operations.
 	Operations []string `json:"operations,omitempty"`
-	// The start of the time range, inclusive. Required unless before_saving is set. An RFC 3339 time.
+	// The start of the time range, inclusive. The default is one day ago. An RFC 3339 time.
 	From string `json:"from,omitempty"`
 	// The end of the time range, exclusive. An RFC 3339 time.
 	To string `json:"to,omitempty"`
 	// Pagination cursor, from next in the previous response.
 	After string `json:"after,omitempty"`
-	// Runs the replay that saving the draft as an enforced policy would run: for at most one second, and by default
-	// over the last day. The saved policy of the same name counts toward refused_already.
+	// Runs the replay that saving the draft as an enforced policy would run: for at most one second. The saved policy
+	// of the same name counts toward refused_already if its expression is the same.
 	BeforeSaving bool `json:"before_saving,omitempty"`
 }
 

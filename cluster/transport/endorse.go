@@ -93,7 +93,7 @@ type endorsement struct {
 
 // digest returns what the node key signs. Its prefix sets it apart from that key's other signatures.
 func (e *endorsement) digest(cluster, endorser, verifier string, challenge []byte) []byte {
-	sum := sha256.Sum256(fmt.Appendf(nil, "cryptoserve grace key endorsement 1\n%s\n%s\n%s\n%x\n%x\n%x\n%d\n",
+	sum := sha256.Sum256(fmt.Appendf(nil, "cryptoserve/grace-key-endorsement/1\n%s\n%s\n%s\n%x\n%x\n%x\n%d\n",
 		cluster, endorser, verifier, challenge, e.GraceKeys[0], e.GraceKeys[1], e.Lifetime))
 	return sum[:]
 }

@@ -121,7 +121,7 @@ func (a *app) warnOfAttempts(ctx context.Context, keyID string) {
 	for i := range found.Usage {
 		if u := &found.Usage[i]; u.Refused > 0 && u.LastRefusedAt >= u.LastUsedAt {
 			a.warn([]string{cmp.Or(u.Name, u.Subject) + " tried to use this version at " + u.LastRefusedAt +
-				"; to keep it, run 'cryptoserve key cancel-destroy " + keyID + "'"})
+				"; to keep it, ask an administrator to run 'cryptoserve key cancel-destroy " + keyID + "'"})
 		}
 	}
 }

@@ -28,7 +28,6 @@ func TestErasingOnePerson(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	d := dev(t, filepath.Join(t.TempDir(), "D"))
-	app := d.as("app.token")
 
 	var keyID string
 	follow := func(lines ...string) (last string) {
@@ -45,7 +44,10 @@ func TestErasingOnePerson(t *testing.T) {
 
 	recipe := codeBlocks(t, "operate/key-rotation.md", "Erase one person's data")
 	follow(recipe[0]...)
-	follow("cryptoserve context create person-1")
+	follow("cryptoserve context create person-1",
+		"cryptoserve app token create shop --name granted -o "+filepath.Join(d.dir, "granted.token"))
+
+	app := d.as("granted.token") // an access token from before the grant does not cover it
 	erased, kept := app.encrypt("person-4711", "erased"), app.encrypt("person-1", "kept")
 	keyID = erased.KeyID
 	follow(recipe[1]...)

@@ -26,7 +26,15 @@ func TestChangesThatRejectTrafficSaySo(t *testing.T) {
 		return string(text)
 	}
 	setVault(true, false)
-	requestOK[map[string]any](d.retrying(app.token), http.MethodGet, "/v1/auth/token/lookup-self", nil)
+
+	vault := d.with(app.token)
+	vault.http.Transport = d.transport() // the native API's document does not describe this API
+	waitFor(t, "the Vault-compatible API", func() bool {
+		status, _, _ := vault.do(http.MethodGet, "/v1/auth/token/lookup-self", nil)
+		return status == http.StatusOK
+	})
+	vault.http.CloseIdleConnections()
+
 	if preview := setVault(false, true); !strings.Contains(preview, "the Vault-compatible API. The last such request") {
 		t.Errorf("the preview omits the recent use: %s", preview)
 	}

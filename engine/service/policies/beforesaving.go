@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Before a policy is saved, the requests of the last replayedPeriod are replayed, newest first, for at most replayTimeout.
+// Before a policy is saved, the requests of the last ReplayedPeriod are replayed, newest first, for at most replayTimeout.
 const (
-	replayedPeriod = 24 * time.Hour
+	ReplayedPeriod = 24 * time.Hour
 	replayTimeout  = time.Second
 )
 

@@ -27,7 +27,7 @@ type PolicyReplay struct {
 	Operations []string
 	From, To   time.Time
 	After      string // Next from the previous response
-	// BeforeSaving selects the short replay that precedes saving the policy. From then defaults to replayedPeriod ago.
+	// BeforeSaving selects the short replay that precedes saving the policy. From then defaults to ReplayedPeriod ago.
 	BeforeSaving bool
 }
 
@@ -83,7 +83,7 @@ func (s *Service) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyR
 		ctx, cancel = context.WithTimeout(ctx, s.base.Timeout(replayTimeout))
 		defer cancel()
 
-		from = cmp.Or(from, s.now().Add(-replayedPeriod))
+		from = cmp.Or(from, s.now().Add(-ReplayedPeriod))
 	}
 
 	id, epoch := c.Subject.Tenant, s.store.Epoch()
