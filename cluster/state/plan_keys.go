@@ -223,7 +223,7 @@ func takeContext(p *planner, current, next, backup *entity.Context) bool {
 
 	p.withholdSelfService(current, next)
 	p.followNamesake(current, next)
-	p.rememberMessageKeys(next, current)
+	p.rememberMessageKeys(next, current, backup)
 
 	if p.differs(current, next) {
 		next.Revision++
@@ -269,6 +269,7 @@ func mergeContext(p *planner, current, backup *entity.Context, o order) {
 	if o.lostChanges() {
 		p.followNamesake(current, &next)
 	}
+	p.rememberMessageKeys(&next, current, backup)
 
 	if p.differs(&numbered, &next) {
 		next.Revision++
@@ -276,12 +277,14 @@ func mergeContext(p *planner, current, backup *entity.Context, o order) {
 	p.mergedKey(tableContexts, current, &numbered, &next, backup, o, rotation)
 }
 
-// rememberMessageKeys keeps a restore from forgetting the message keys that this cluster has issued.
-func (p *planner) rememberMessageKeys(next, current *entity.Context) {
-	next.EarlierKeysExpire = max(next.EarlierKeysExpire, current.EarlierKeysExpire)
-	if next.ClientKeySeconds < current.ClientKeySeconds && p.result.Cluster().Since8() {
-		next.RememberMessageKeys(current, p.At)
+// rememberMessageKeys keeps a restore from forgetting the message keys that either site has issued.
+func (p *planner) rememberMessageKeys(next, current, backup *entity.Context) {
+	if !p.result.Cluster().Since8() {
+		return
 	}
+
+	next.EarlierKeysExpire = max(current.EarlierKeysExpire, backup.EarlierKeysExpire)
+	next.RememberMessageKeys(current, p.At)
 }
 
 // restrictContext applies a backup's settings to a context. It leaves the rotation settings alone, because a shorter
@@ -305,8 +308,6 @@ func (p *planner) restrictContext(next, backup *entity.Context, o order) {
 		next.Consistency = max(next.Consistency, backup.Consistency)
 		next.ClientKeySeconds = min(next.ClientKeySeconds, backup.ClientKeySeconds)
 	}
-
-	p.rememberMessageKeys(next, &before)
 
 	if !next.AllowsOwnAlgorithm() || next.Validate() != nil {
 		next.SetAlgorithmPolicy(&before)

@@ -325,6 +325,7 @@ func (p *planner) inheriting(c, other *entity.Context) write {
 	restrictions := *other
 	restrictions.Transit = nil
 	p.restrictContext(&next, &restrictions, diverged)
+	p.rememberMessageKeys(&next, c, c) // the other key's message keys are not this one's
 	if !p.differs(c, &next) {
 		return write{table: tablesByName[tableContexts], old: c}
 	}

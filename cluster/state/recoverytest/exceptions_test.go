@@ -35,6 +35,9 @@ var exceptions = []struct {
 	{reason: "an earlier restore has combined two records", onlyIf: func(d difference) bool { return d.backup.restored > 0 },
 		fields: "Version.Shadowed Secret.UpdatedAt SecretStore.ID SecretStore.CreatedAt SecretStore.CreatedBy"},
 	{reason: "it selects records in one cluster's audit logs", fields: "Secret.ReturnedAt Secret.RestoredAside"},
+	{reason: "a fork issues message keys until the restore", fields: "Context.EarlierKeysExpire", onlyIf: func(d difference) bool {
+		return d.got.(*entity.Context).EarlierKeysExpire > d.want.(*entity.Context).EarlierKeysExpire
+	}},
 	{reason: "a fork reserves numbers and charges an allowance", fields: "*.Reserved Version.Leased"},
 	{reason: "it is a statistic or replay counter of each site", fields: "Usage Session.SeenAt Secret.KMIP.Fresh " +
 		"User.Passkeys.Counter User.Passkeys.UsedAt User.Passkeys.Answers"},
