@@ -25,14 +25,15 @@ type steadyRow struct {
 	deferred  time.Duration // CPU time of the background work that was left after the last turn
 }
 
-// steady compares encryption with Vault's while the node also indexes, compresses and deletes its audit records.
+// steady compares encryption with Vault's or the --beside daemon's, while the node also indexes, compresses and deletes
+// its audit records.
 //
 // Each of the node's rows has its own process, which pays for the background work of exactly its measured requests: it
 // is suspended outside its turns, its measurement begins and ends at a segment change, and it is charged for the work
 // that is left at the end. Rates are means, because a median would drop the rounds with a retention pass.
 func (s *bench) steady(b *testing.B) {
-	if s.vault == "" {
-		b.Fatal("the steady group needs --vault")
+	if s.vault == "" && s.options.beside == "" {
+		b.Fatal("the steady group needs --vault or --beside")
 	}
 
 	rows := s.steadyRows(b)
@@ -54,9 +55,12 @@ func (s *bench) steady(b *testing.B) {
 
 	for _, r := range rows {
 		m := r.results()
-		for _, vault := range rows {
-			if vault.node == nil && vault.items == r.items {
-				m["of-vault"] = m["op/s"] / vault.results()["op/s"]
+		for _, other := range rows {
+			switch {
+			case other.node == nil && other.items == r.items:
+				m["of-vault"] = m["op/s"] / other.results()["op/s"]
+			case other.name == r.name+"-beside":
+				m["of-beside"] = m["op/s"] / other.results()["op/s"]
 			}
 		}
 		show(b, r.name, m)
@@ -85,8 +89,11 @@ func (s *bench) steadyRows(b *testing.B) (rows []*steadyRow) {
 		r.suspend(b)
 	}
 
-	vault := s.startVault(b)
-	b.Cleanup(func() { _ = vault.Cmd.Process.Signal(syscall.SIGCONT) })
+	var vault *server
+	if s.vault != "" {
+		vault = s.startVault(b)
+		b.Cleanup(func() { _ = vault.Cmd.Process.Signal(syscall.SIGCONT) })
+	}
 
 	settings := object{"keep": steadyKeep.String()}
 	for _, items := range []int{0, batchItems} {
@@ -96,10 +103,17 @@ func (s *bench) steadyRows(b *testing.B) (rows []*steadyRow) {
 		}
 		n := s.upkeepNode(b, settings)
 		add("native", items, n, nativeLoad(b, n.asDemo(b), goalSize))
-		add("vault", items, nil, transitLoad(b, vault, goalSize, items))
 
-		n = s.upkeepNode(b, settings)
-		add("transit", items, n, transitLoad(b, n.server, goalSize, items))
+		if s.options.beside != "" {
+			n = s.besideBuild().upkeepNode(b, settings)
+			add("native-beside", items, n, nativeLoad(b, n.asDemo(b), goalSize))
+		}
+
+		if vault != nil {
+			add("vault", items, nil, transitLoad(b, vault, goalSize, items))
+			n = s.upkeepNode(b, settings)
+			add("transit", items, n, transitLoad(b, n.server, goalSize, items))
+		}
 	}
 	return rows
 }
