@@ -15,7 +15,7 @@ func ReplacedWithMasterKey(masters []*entity.MasterKey, current uint32, active *
 		return false
 	}
 
-	under := createdUnder(masters, active, now)
+	under := CreatedUnder(masters, active, now)
 	replaces := func(m *entity.MasterKey) bool {
 		return m.ActiveAt != 0 && m.RotateKeys && m.Generation > under && inScope(masters, m.Tenant, active, under)
 	}
@@ -39,10 +39,10 @@ func inScope(masters []*entity.MasterKey, tenant string, v *keys.Version, under 
 	return !slices.ContainsFunc(masters, func(m *entity.MasterKey) bool { return m.Generation == under && m.Tenant != "" })
 }
 
-// createdUnder returns the generation of the master key under which a key version was created. Re-encrypting the stored
+// CreatedUnder returns the generation of the master key under which a key version was created. Re-encrypting the stored
 // key under a newer master key does not change the result, because an attacker who had the earlier master key may
 // already have decrypted the stored key.
-func createdUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint32 {
+func CreatedUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint32 {
 	if len(v.Sealed) == 0 {
 		return v.MasterKey()
 	}
@@ -90,7 +90,7 @@ func (b *Base) StoppingVersions(c *Call, tenant string) []string {
 			}
 
 			v := records.Version(k.ActiveKey)
-			rotates := followsMasterKey(v) && inScope(masters, tenant, v, createdUnder(masters, v, now))
+			rotates := followsMasterKey(v) && inScope(masters, tenant, v, CreatedUnder(masters, v, now))
 			if rotates && !v.CertifiedIn(records) {
 				stopping = append(stopping, v)
 			}

@@ -124,13 +124,28 @@ func (m *MasterKey) AwaitedStandbys(members []*Member) (awaited []*Member) {
 	if m == nil || !m.Live() {
 		return nil
 	}
-	for _, member := range members {
-		if member.Status == MemberActive && member.Standby && !m.Held(member.ID) &&
-			!slices.Contains(m.WaivedStandbys, member.ID) {
+
+	for _, member := range m.Lacking(members) {
+		if member.Standby && !slices.Contains(m.WaivedStandbys, member.ID) {
 			awaited = append(awaited, member)
 		}
 	}
 	return awaited
+}
+
+// Lacking returns the active members that lack this master key generation, including waived standbys. A nil receiver
+// stands for generation 1, which every node holds.
+func (m *MasterKey) Lacking(members []*Member) (lacking []*Member) {
+	if m == nil {
+		return nil
+	}
+
+	for _, member := range members {
+		if member.Status == MemberActive && !m.Held(member.ID) {
+			lacking = append(lacking, member)
+		}
+	}
+	return lacking
 }
 
 // Without returns a copy of the record without the entry for a node.

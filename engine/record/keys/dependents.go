@@ -12,6 +12,8 @@ const (
 	NeedSealedKey = "sealed-key"
 	// NeedSecret is a version of a stored secret, or a KMIP object. It is re-encrypted after a master key rotation.
 	NeedSecret = "secret"
+	// NeedSettings is the encrypted part of the cluster settings, or of a change to them that awaits approval.
+	NeedSettings = "settings"
 	// NeedImport is the key pair of a pending import.
 	NeedImport = "import"
 	// NeedAuthority is the key of the CA for API certificates, and NeedNodeAuthority the key of the CA for node
@@ -44,6 +46,8 @@ func (n Need) Remedy() string {
 		return "automatically within minutes, when the key is re-encrypted under the newest master key"
 	case NeedSecret:
 		return "automatically within minutes, when the secret or KMIP object is re-encrypted under the newest master key"
+	case NeedSettings:
+		return "automatically within minutes, once every node and standby has the newest master key"
 	case NeedDisk:
 		return "automatically within minutes, when the node re-encrypts its disk under the newest master key"
 	case NeedImport:
