@@ -9136,7 +9136,9 @@ paths:
       description: >-
         The request is rejected for the first and the active generation, while any record depends on the generation, and
         while any backup requires it. If there are at least two operators, the first request is only recorded, and a
-        second operator must send the same request within one day.
+        second operator must send the same request within one day. With reseal, the request instead moves the
+        generation's data keys. That needs a rehearsed backup, and the active generations on every node, standby and
+        custodian copy.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -11642,7 +11644,7 @@ components:
       additionalProperties: false
       required: [kind, id, what, due, next_step]
       properties:
-        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, dismissal, approvers, certificate] }
+        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, reseal, dismissal, approvers, certificate] }
         id: { type: string }
         what: { type: string }
         due: { type: string, format: date-time, description: The deadline for the decision. }
@@ -11780,6 +11782,7 @@ components:
         - cluster.finalise
         - cluster.master-key-rotate
         - cluster.master-key-retire
+        - cluster.master-key-reseal
         - cluster.master-key-waive
         - cluster.orphan-delete
         - cluster.ca-rotate
@@ -14158,7 +14161,7 @@ components:
       required: [id, kind, act, resource, details, requester, created_at, expires_at]
       properties:
         id: { type: string }
-        kind: { type: string, x-extensible-enum: [settings, join, restore, retirement, dismissal, approvers] }
+        kind: { type: string, x-extensible-enum: [settings, join, restore, retirement, reseal, dismissal, approvers] }
         act: { type: string, description: The audit action of the operation. }
         resource: { type: string, description: "The settings revision, node name, backup ID, master key generation, or the action and users of changeDualControl." }
         details: { type: array, items: { type: string }, description: A description of the requested operation. }
@@ -15073,6 +15076,12 @@ components:
           description: >-
             Retires the master key generation without deleting it from any HSM. If no node has the key, this is allowed
             even while records still depend on it.
+        reseal:
+          type: boolean
+          description: >-
+            Retires nothing, and seals the generation's data keys under their tenants' active generations in the
+            background. The generation may be 1. Sending this confirms that the off-site copy holds those generations.
+            Cannot be combined with the other options.
     MasterKeys:
       type: object
       additionalProperties: false
@@ -15159,7 +15168,8 @@ components:
       properties:
         what:
           type: string
-          x-extensible-enum: [data-key, token-key, sealed-key, import, ca-key, node-ca-key, refresh-token, log, disk, secret]
+          x-extensible-enum:
+            [data-key, token-key, sealed-key, import, ca-key, node-ca-key, refresh-token, log, disk, secret, settings, deterministic-key]
           description: The kind of record.
         state:
           type: string

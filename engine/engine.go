@@ -201,7 +201,7 @@ func (e *Engine) addAdministration(base *usecase.Base, c *Config, fips *fipsgate
 	}, c.Membership)
 	e.Confirmation = confirmation.New(base, confirmation.Deps{
 		Audit: e.Audit, Keyring: e.keyring, NamedKeys: e.NamedKeys, Nodes: e.Nodes,
-		Backups: e.Backups, Membership: e.Membership, Settings: e.Settings,
+		Backups: e.Backups, MasterKeys: e.MasterKeys, Membership: e.Membership, Settings: e.Settings,
 	})
 	e.Periodic = periodic.New(base, periodic.Deps{
 		Authn: e.Authn, Backups: e.Backups, Contexts: e.Contexts, HSMKeys: e.HSMKeys, Imports: e.Imports,

@@ -3145,7 +3145,9 @@ func (c *Client) WaiveStandbys(ctx context.Context, req wire.WaiveStandbysReques
 //
 // The request is rejected for the first and the active generation, while any record depends on the generation, and
 // while any backup requires it. If there are at least two operators, the first request is only recorded, and a
-// second operator must send the same request within one day.
+// second operator must send the same request within one day. With reseal, the request instead moves the
+// generation's data keys. That needs a rehearsed backup, and the active generations on every node, standby and
+// custodian copy.
 //
 // It calls DELETE /api/v1/cluster/master-keys/{generation}. It is not retried if the outcome of an attempt is
 // unknown. It has no timeout unless Config.Timeout is set.

@@ -10,6 +10,7 @@ import (
 var masterKeyNeedLabels = map[string]string{ // #nosec G101 -- labels, not credentials
 	"data-key": "data keys", "token-key": "HSM-protected keys", "sealed-key": "stored keys", "import": "imports", "ca-key": "API CA",
 	"node-ca-key": "node CA", "refresh-token": "refresh tokens", "log": "node logs", "disk": "node disks", "secret": "secrets",
+	"settings": "cluster settings", "deterministic-key": "deterministic keys",
 }
 
 // Words returns a display label for the objects that depend on the master key.

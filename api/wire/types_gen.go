@@ -1496,7 +1496,7 @@ type Overview struct {
 //
 // A request that is waiting for the caller's decision.
 type Waiting struct {
-	// One of: approval, join, settings, restore, retirement, dismissal, approvers, certificate.
+	// One of: approval, join, settings, restore, retirement, reseal, dismissal, approvers, certificate.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	What string `json:"what"`
@@ -1837,8 +1837,8 @@ type ActPlan struct {
 	// secret.delete, secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove,
 	// node.seal, cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
 	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
-	// cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
-	// backup.dismiss, settings.change, approval.decide.
+	// cluster.master-key-reseal, cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate,
+	// audit.hold-release, backup.restore, backup.dismiss, settings.change, approval.decide.
 	Act    string `json:"act"`
 	Target string `json:"target,omitempty"`
 	// The target's display name.
@@ -1868,8 +1868,8 @@ type ActRequest struct {
 	// secret.delete, secret.destroy, secret-store.delete, kmip-object.destroy, kmip-object.destroy-all, cluster.remove,
 	// node.seal, cluster.seal, cluster.shutdown, node.upgrade, node.restart, cluster.transfer, cluster.switchover,
 	// cluster.confirm-clock, cluster.finalise, cluster.master-key-rotate, cluster.master-key-retire,
-	// cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate, audit.hold-release, backup.restore,
-	// backup.dismiss, settings.change, approval.decide.
+	// cluster.master-key-reseal, cluster.master-key-waive, cluster.orphan-delete, cluster.ca-rotate,
+	// audit.hold-release, backup.restore, backup.dismiss, settings.change, approval.decide.
 	Act string `json:"act"`
 	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT,
 	// APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use
@@ -4248,7 +4248,7 @@ type ClusterRequests struct {
 // An operation on the cluster that awaits a second operator.
 type ClusterRequest struct {
 	ID string `json:"id"`
-	// One of: settings, join, restore, retirement, dismissal, approvers.
+	// One of: settings, join, restore, retirement, reseal, dismissal, approvers.
 	Kind string `json:"kind"`
 	// The audit action of the operation.
 	Act string `json:"act"`
@@ -5029,6 +5029,10 @@ type RetireMasterKeyRequest struct {
 	// Retires the master key generation without deleting it from any HSM. If no node has the key, this is allowed even
 	// while records still depend on it.
 	Abandon bool `json:"abandon,omitempty"`
+	// Retires nothing, and seals the generation's data keys under their tenants' active generations in the background.
+	// The generation may be 1. Sending this confirms that the off-site copy holds those generations. Cannot be combined
+	// with the other options.
+	Reseal bool `json:"reseal,omitempty"`
 }
 
 // MasterKeys is the response of GET /api/v1/cluster/master-keys, and is used by other operations.
@@ -5088,7 +5092,7 @@ type MasterKey struct {
 // The number of records of one kind that need a master key.
 type MasterKeyNeed struct {
 	// The kind of record. One of: data-key, token-key, sealed-key, import, ca-key, node-ca-key, refresh-token, log,
-	// disk, secret.
+	// disk, secret, settings, deterministic-key.
 	What string `json:"what"`
 	// The key version state. Absent for other kinds of record. One of: pre-activation, active, suspended, deactivated,
 	// compromised.

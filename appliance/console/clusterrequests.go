@@ -25,7 +25,7 @@ func clusterRequestSections(v *request) ([]section, error) {
 	approve := map[string]string{
 		"settings": "approve-cluster-settings", "join": "approve-join", "restore": "approve-restore",
 		"retirement": "approve-retirement", "dismissal": "approve-dismissal", "approvers": "approve-approvers",
-		"certificate": "approve-certificate",
+		"certificate": "approve-certificate", "reseal": "approve-reseal",
 	}
 	for _, r := range list.Requests {
 		buttons := v.buttons(r.ID, "reject-request")
@@ -99,6 +99,7 @@ var clusterRequestOperations = []*operation{
 		{Name: "lose", Label: "Retire the key even if backups may depend on it", Kind: checkboxField},
 		{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
 	}, approveRetirement),
+	approveOperation("reseal", rbac.RetireMasterKey, nil, approveReseal),
 	{
 		name: "approve-approvers", permission: rbac.ChangeDualControl, label: "Approve",
 		title: "Approve the change of dual control", plan: clusterRequestLines, returnURL: approvalsURL,
@@ -135,6 +136,11 @@ func approveRestore(v *request, r *wire.ClusterRequest, f formValues) (outcome, 
 
 func approveDismissal(v *request, r *wire.ClusterRequest, f formValues) (outcome, error) {
 	_, err := v.api.DismissBackup(v.ctx, r.Resource, wire.DismissBackupRequest{Reason: f.text("reason")})
+	return outcome{}, err
+}
+
+func approveReseal(v *request, r *wire.ClusterRequest, _ formValues) (outcome, error) {
+	_, err := v.api.RetireMasterKey(v.ctx, r.Resource, wire.RetireMasterKeyRequest{Reseal: true})
 	return outcome{}, err
 }
 

@@ -185,7 +185,7 @@ func versionMaterial() *keyMaterial[keys.Version] {
 				}
 			}
 		},
-		// Derived and HSM-protected versions stay under their master key.
+		// HSM-protected versions stay under their master key, and rule_resealdatakeys.go moves the derived ones.
 		reseal: &resealing[keys.Version]{
 			in:    command.InVersion,
 			id:    func(r *keys.Version) string { return r.ID },
@@ -197,7 +197,7 @@ func versionMaterial() *keyMaterial[keys.Version] {
 				return nil
 			},
 			candidates: func(t *TenantView, _ func(uint32) bool) iter.Seq[*keys.Version] {
-				return slices.Values(t.Versions())
+				return slices.Values(slices.DeleteFunc(t.Versions(), (*keys.Version).FromDerivation))
 			},
 			prepare: func(txn *memdb.Txn, next *keys.Version) {
 				if next.Origin == 0 && since4(txn) {
@@ -211,8 +211,11 @@ func versionMaterial() *keyMaterial[keys.Version] {
 func countVersionNeeds(r *keys.Version, count needCounter) {
 	switch {
 	case r.DestroyedAt != 0, r.HSMOnly():
-	case r.Derived():
+	case r.Derived(), r.Resealed:
 		count(r.MasterKey(), keys.Need{What: keys.NeedDataKey, State: r.State}, 1)
+		if r.TiedToOrigin() {
+			count.one(r.Origin, keys.NeedDeterministicKey)
+		}
 	default:
 		count.sealed(r.Sealed, keys.NeedSealedKey, r.State)
 		count.wrapped(r.Wrapped, keys.NeedHSMKey, r.State)

@@ -68,8 +68,10 @@ func (k *recordKind[R]) generationsOf(record any) (generations []uint32) {
 		return nil
 	}
 
-	k.material.needs(record.(*R), func(generation uint32, _ keys.Need, _ int) {
-		generations = append(generations, generation)
+	k.material.needs(record.(*R), func(generation uint32, need keys.Need, _ int) {
+		if need.LostWithMasterKey() {
+			generations = append(generations, generation)
+		}
 	})
 
 	slices.Sort(generations)

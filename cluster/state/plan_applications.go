@@ -28,6 +28,11 @@ func applicationPlan() restorePlan[entity.Application] {
 					p.changing(tableApplications, r, disabledApplication(r), stamp.Set{}, backupOlder))
 			}
 		},
+		takeMaterial: func(next, backup *entity.Application) {
+			if next.KeyID == backup.KeyID {
+				next.SealedKey = backup.SealedKey
+			}
+		},
 		rename: func(r *entity.Application, n int) { r.Name = fmt.Sprintf("%.240s-%d", r.Name, n) },
 		copied: func(r *entity.Application, at int64) bool {
 			r.OnlyRestored = !r.WasRevoked()

@@ -11,6 +11,8 @@ func masterKeyPlan() restorePlan[entity.MasterKey] {
 		copied: func(r *entity.MasterKey, _ int64) bool {
 			r.Holders = nil // they are members of the backup's cluster
 			r.RotateKeys = false
+			r.ResealsFrom = nil // the off-site copies were confirmed for that cluster
+			r.ResealRequests = nil
 			return r.ActiveAt != 0
 		},
 	}

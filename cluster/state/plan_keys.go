@@ -90,6 +90,7 @@ func versionPlan() restorePlan[keys.Version] {
 			p.scheduleVersion(&next)
 			p.revoke(tableVersions, r, &next, "is scheduled for destruction")
 		},
+		takeMaterial: (*keys.Version).TakeForm,
 	}
 }
 

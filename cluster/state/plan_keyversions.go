@@ -124,7 +124,7 @@ func (p *planner) restrictedVersion(current, backup *keys.Version) *keys.Version
 
 	lostDeactivation := lost && backup.State == keys.Deactivated
 	lostSuspension := lost && backup.State == keys.Suspended
-	servesTransit := current.TransitFormat || current.WithHMACKey
+	servesTransit := current.TransitFormat || current.WithHMACKey && !current.Resealed
 	switch {
 	case lostDeactivation && servesTransit &&
 		current.Superseded(p.cluster.Tenant(current.Tenant)) && !backup.Superseded(p.backup.Tenant(backup.Tenant)):
@@ -184,8 +184,7 @@ func keepOfVersion(next, current *keys.Version) {
 	next.Context = current.Context
 	next.FormerContext = current.FormerContext
 	next.KeyName = current.KeyName
-	next.Sealed = current.Sealed
-	next.Origin = current.Origin
+	next.TakeForm(current)
 	next.Leased = current.Leased
 	next.Shadowed = current.Shadowed
 	next.Withdrawn = next.Withdrawn || current.Withdrawn

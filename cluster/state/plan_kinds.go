@@ -65,6 +65,9 @@ type restorePlan[R any] struct {
 	// that each state does for itself. whole, if set, adjusts and writes the result, or returns false to decline.
 	keep  func(next, current *R)
 	whole func(p *planner, current, next, backup *R) bool
+	// takeMaterial, if set, copies the backup's form of the key material into a record, unless their keys differ. See
+	// recoverMaterial.
+	takeMaterial func(next, backup *R)
 	// erased, if set, reports whether a record is what remains of destroyed key material.
 	erased func(*R) bool
 	// both handles any other record that differs between the cluster and the backup.

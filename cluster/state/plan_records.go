@@ -56,6 +56,7 @@ func (r *restorePlan[R]) counterpart(txn *memdb.Txn, t *table, record *R) *R {
 
 func (r *restorePlan[R]) planFromBackup(p *planner, t *table, backup *R) {
 	if current := r.counterpart(p.txn, t, backup); current != nil {
+		current = r.recoverMaterial(p, t, current, backup)
 		if !bytes.Equal(encodedRecord(current), encodedRecord(backup)) {
 			r.planBoth(p, t, current, backup)
 		}

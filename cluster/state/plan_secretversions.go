@@ -19,6 +19,8 @@ func secretVersionPlan() restorePlan[entity.SecretVersion] {
 		whole:   takeSecretVersion,
 		both:    mergeSecretVersion,
 		revoked: revokeSecretVersion,
+
+		takeMaterial: func(next, backup *entity.SecretVersion) { next.Sealed = backup.Sealed },
 	}
 }
 

@@ -50,6 +50,7 @@ func dropEarlierRequests(txn *memdb.Txn, added []string) {
 		}
 	}
 
+	dropResealRequests(txn, func(r entity.ResealRequest) bool { return stale(r.By) })
 	dropDismissalRequests(txn, func(r entity.DismissalRequest) bool { return stale(r.By) })
 }
 

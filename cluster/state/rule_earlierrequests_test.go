@@ -18,7 +18,9 @@ func TestEarlierRequestsOfANewApproverAreDropped(t *testing.T) {
 			put(txn, tableJoinCodes, &invitation)
 			put(txn, tableJoins, &join)
 			put(txn, tableBackupRuns, &entity.BackupRun{ID: "run-9", At: 100, Restore: true, AskedBy: by})
-			put(txn, tableMasterKeys, &entity.MasterKey{Generation: 9, RetireBy: by, RetireAskedAt: 100})
+			put(txn, tableMasterKeys, &entity.MasterKey{
+				Generation: 9, RetireBy: by, RetireAskedAt: 100, ResealRequests: []entity.ResealRequest{{By: by, At: 100}},
+			})
 			replace(txn, tableCluster, clusterRecord(txn), func(n *entity.Cluster) {
 				n.Consents = []entity.Consent{{Request: "request", By: by, At: 100}}
 				n.BackupReview = &entity.BackupReview{Requests: []entity.DismissalRequest{{ID: "b", By: by, At: 100}}}
@@ -31,6 +33,7 @@ func TestEarlierRequestsOfANewApproverAreDropped(t *testing.T) {
 			"join":       first[entity.Join](txn, tableJoins, indexID, join.ID).InvitedBy != "",
 			"restore":    first[entity.BackupRun](txn, tableBackupRuns, indexID, "run-9").RejectedBy == "",
 			"retirement": masterKeyOf(txn, 9).RetireBy != "",
+			"reseal":     len(masterKeyOf(txn, 9).ResealRequests) > 0,
 			"consent":    len(clusterRecord(txn).Consents) > 0,
 			"dismissal":  len(clusterRecord(txn).BackupReview.Requests) > 0,
 		} {

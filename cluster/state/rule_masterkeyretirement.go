@@ -17,6 +17,10 @@ import (
 // abandoned as lost, it also deletes the copy that is wrapped under the custodians' recovery key. Backups created under
 // that generation still contain their own copy.
 func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome {
+	if len(c.ResealUnder) > 0 {
+		return decideReseal(txn, c)
+	}
+
 	m := masterKeyOf(txn, c.Generation)
 	by := first[entity.User](txn, tableUsers, indexID, c.By)
 	switch {

@@ -21,6 +21,21 @@ func replaceSealedKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	var change []func()
 	left := map[uint32]bool{}
 	for _, k := range c.Keys {
+		if v := dataKeyOf(txn, &k); v != nil {
+			if sha256.Sum256(v.Sealed) != k.Was {
+				continue
+			}
+			if !mayResealDataKey(txn, v, k.Sealed) {
+				return resealNotAllowed
+			}
+
+			change = append(change, func() {
+				amend(txn, tableVersions, v, func(n *keys.Version) { n.TakeForm(v.WithResealedKey(k.Sealed)) })
+			})
+			left[v.MasterKey()] = true
+			continue
+		}
+
 		now, set := sealedKeyField(txn, &k)
 		if set == nil || sha256.Sum256(now) != k.Was {
 			continue

@@ -45,6 +45,11 @@ func since7(txn *memdb.Txn) bool {
 	return first[entity.Cluster](txn, tableCluster, indexID, "").Since7()
 }
 
+// since8 reports whether the rules and fields of cluster protocol version 8 apply.
+func since8(txn *memdb.Txn) bool {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since8()
+}
+
 func finalizeVersion(txn *memdb.Txn, c command.FinalizeVersion) command.Outcome {
 	members := activeMembers(txn)
 	switch {

@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"slices"
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -40,4 +41,16 @@ func (v *View) SealedKeys(tenant string, due func(generation uint32) bool) iter.
 		}
 		tablesByName[tableLegacy].sealedKeys(of, due, yield) // last, so that millions of imported keys delay no others
 	}
+}
+
+// DataKeysToReseal returns the tenant's versions whose data keys may move to its active generation now.
+func (v *View) DataKeysToReseal(tenant string) []*keys.Version {
+	sources := resealSources(v.txn, tenant)
+	if len(sources) == 0 {
+		return nil
+	}
+
+	return slices.DeleteFunc(v.Tenant(tenant).Versions(), func(version *keys.Version) bool {
+		return !version.FromDerivation() || !slices.Contains(sources, version.MasterKey())
+	})
 }

@@ -187,7 +187,7 @@ func origin(v *keys.Version) string {
 		return Adopted
 	case v.Imported:
 		return Imported
-	case v.Derived():
+	case v.FromDerivation():
 		return Derived
 	default:
 		return Generated

@@ -48,7 +48,7 @@ func CreatedUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint3
 	}
 
 	origin := cmp.Or(v.Origin, v.MasterKey())
-	if !v.Stamps.Born.IsZero() { // created in cluster protocol version 5 or later, so no dates are needed
+	if v.Resealed || !v.Stamps.Born.IsZero() { // in cluster protocol version 5 or later, so no dates are needed
 		return origin
 	}
 

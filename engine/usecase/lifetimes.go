@@ -65,6 +65,9 @@ var (
 	RetireValidity = declareLifetime(View.MasterKeys, func(r *entity.MasterKey) clock.Lifetime {
 		return clock.Lifetime{ID: r.RetireBy, Start: r.RetireAskedAt, End: r.RetireAskedAt + entity.RetireRequestLifetime}
 	})
+	ResealValidity = declareLifetime(resealRequests, func(r entity.ResealRequest) clock.Lifetime {
+		return clock.Lifetime{ID: r.By, Start: r.At, End: r.Expiry()}
+	})
 )
 
 // lifetimeScans has one entry for each declared kind. An entry returns false as soon as yield does.
@@ -150,4 +153,8 @@ func settingsRequests(view View) []*entity.SettingsRequest {
 		return []*entity.SettingsRequest{r}
 	}
 	return nil
+}
+
+func resealRequests(view View) []entity.ResealRequest {
+	return entity.ResealRequests(view.MasterKeys())
 }

@@ -1,6 +1,7 @@
 package usecase
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -58,6 +59,11 @@ func (b *Base) CertifiedVersions(c *Call, tenant string) []string {
 	return b.versionNames(c, view, tenant, view.CertifiedVersions())
 }
 
+// VersionNames describes key versions of any tenant, with only the names that the caller may see.
+func (b *Base) VersionNames(c *Call, view View, versions []*keys.Version) []string {
+	return b.versionNames(c, view, "", versions)
+}
+
 func (b *Base) versionNames(c *Call, view View, tenant string, versions []*keys.Version) (names []string) {
 	visible := b.NameFilter(c)
 	only := FindTenant(view, tenant)
@@ -65,7 +71,7 @@ func (b *Base) versionNames(c *Call, view View, tenant string, versions []*keys.
 		switch {
 		case tenant != "" && (only == nil || only.ID != v.Tenant):
 		case visible(v.Tenant):
-			name := fmt.Sprintf("%s v%d (%s)", v.KeyName, v.Number, v.ID)
+			name := fmt.Sprintf("%s v%d (%s)", cmp.Or(v.KeyName, v.Context), v.Number, v.ID)
 			if v.Objects != nil && v.Objects.Private.Label != "" {
 				name += fmt.Sprintf(" labeled %q", v.Objects.Private.Label)
 			}

@@ -90,6 +90,8 @@ type View interface {
 	// SealedKeys iterates over a tenant's keys that can be re-encrypted and are sealed under a generation for which due
 	// returns true. It yields a pointer to each record, with its identifier and its current sealed key.
 	SealedKeys(tenant string, due func(generation uint32) bool) iter.Seq2[any, command.ResealedKey]
+	// DataKeysToReseal returns the tenant's versions whose data keys may move to its active generation now.
+	DataKeysToReseal(tenant string) []*keys.Version
 	// DueBy returns pointers to a tenant's records, including the tenant record, that are scheduled for destruction at
 	// or before the given time in Unix milliseconds. Of the secret versions it returns only the earliest.
 	DueBy(tenant string, at int64) []any

@@ -21,7 +21,7 @@ type approveFunc func(a *app, cmd *cobra.Command, r *wire.ClusterRequest) error
 // approvers maps each kind of request, with which its ID starts, to its approval.
 var approvers = map[string]approveFunc{
 	"settings": (*app).approveSettings, "join": (*app).approveJoin, "restore": (*app).approveRestore,
-	"retirement": (*app).approveRetirement, "dismissal": (*app).approveDismissal,
+	"retirement": (*app).approveRetirement, "reseal": (*app).approveReseal, "dismissal": (*app).approveDismissal,
 	"approvers": (*app).approveApprovers, "certificate": (*app).approveCertificate,
 }
 
@@ -157,6 +157,15 @@ func (a *app) approveRetirement(cmd *cobra.Command, r *wire.ClusterRequest) erro
 		return &hintError{err: err, hint: "if the error names a flag, add it to 'cryptoserve cluster retire-master-key " +
 			r.Resource + " --yes'"}
 	}
+	if err != nil {
+		return err
+	}
+	return a.print(list, masterKeysView(list))
+}
+
+func (a *app) approveReseal(cmd *cobra.Command, r *wire.ClusterRequest) error {
+	reseal := withArgs((*client.Client).RetireMasterKey, r.Resource, wire.RetireMasterKeyRequest{Reseal: true})
+	list, err := callLongRunning(cmd, a, "checking the backups", reseal)
 	if err != nil {
 		return err
 	}

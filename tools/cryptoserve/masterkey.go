@@ -132,6 +132,12 @@ The request is rejected while any object or backup depends on the key. It is als
 if a node, backup target or backup cannot be checked. 'cryptoserve cluster master-key'
 lists the dependent objects and explains how to remove each dependency.
 
+--reseal deletes nothing, and also accepts generation 1. It frees a replaced master key of
+its data keys, which the leader seals under their tenant's active master key in the
+background. Ciphertexts, HMACs and convergent values stay the same. It needs a rehearsed
+backup from after the rotation, and the new master key on every node, standby and
+custodian copy. By confirming it, you state that your off-site copy has the new master key.
+
 A cluster restored from a backup inherits master keys from the original cluster. To delete
 an inherited key, add --delete-inherited.
 
@@ -141,8 +147,16 @@ stays unreadable, but 'cryptoserve status' stops reporting the key as missing.
 
 If the cluster has more than one operator, a second operator must run the same command
 within one day.`,
-		Example: "  cryptoserve cluster retire-master-key 2 --yes",
+		Example: "  cryptoserve cluster retire-master-key 2 --reseal\n  cryptoserve cluster retire-master-key 2 --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			act := "cluster.master-key-retire"
+			if req.Reseal {
+				act = "cluster.master-key-reseal"
+			}
+			if err := a.confirmOperation(cmd, act, true, targetFromArg, args); err != nil {
+				return err
+			}
+
 			retire := func(c *client.Client, ctx context.Context, generation string) (wire.MasterKeys, error) {
 				return c.RetireMasterKey(ctx, generation, req)
 			}
@@ -158,7 +172,10 @@ within one day.`,
 	cmd.Flags().BoolVar(&req.DeleteInherited, "delete-inherited", false, "delete the master key even if another cluster created it")
 	cmd.Flags().BoolVar(&req.Abandon, "abandon", false, "retire the master key without deleting it from any HSM, "+
 		"even if it is lost")
-	return a.requireConfirmation("cluster.master-key-retire", true, targetFromArg, cmd)
+	cmd.Flags().BoolVar(&req.Reseal, "reseal", false, "delete nothing, and move the data keys to the active master keys")
+	cmd.Flags().Bool("yes", false, "skip the confirmation prompt")
+	cmd.Annotations = map[string]string{operationAnnotation: "cluster.master-key-retire cluster.master-key-reseal"}
+	return cmd
 }
 
 func (a *app) rotateCACommand() *cobra.Command {

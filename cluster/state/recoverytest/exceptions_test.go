@@ -58,11 +58,15 @@ var exceptions = []struct {
 			sealed := func(record any) string { return payload(firstField(record, "Sealed", "SealedKey").([]byte)) }
 			return sealed(d.want) == sealed(d.got)
 		}},
+	{reason: "each site reseals its data keys for itself; see checkKeyForms", onlyIf: func(d difference) bool {
+		return d.want.(*keys.Version).Resealed || d.got.(*keys.Version).Resealed
+	}, fields: "Version.Salt Version.Generation Version.Sealed Version.WithHMACKey Version.Origin Version.Resealed"},
 	{reason: "each site rehashes for itself", fields: "User.Password", onlyIf: func(d difference) bool {
 		return slices.Equal(describe(d.want).permits, describe(d.got).permits)
 	}},
 	{reason: "the steps of a master key rotation involve each site's HSMs", fields: "MasterKey.RotateKeys " +
-		"MasterKey.RetireBy MasterKey.RetireAskedAt MasterKey.LeftAt MasterKey.Abandon MasterKey.Check Custodians.Keys"},
+		"MasterKey.RetireBy MasterKey.RetireAskedAt MasterKey.LeftAt MasterKey.Abandon MasterKey.Check Custodians.Keys " +
+		"MasterKey.ResealsFrom MasterKey.ResealRequests"},
 	{reason: "the rotation was not activated", fields: "MasterKey", onlyIf: func(d difference) bool {
 		return d.want == nil || d.want.(*entity.MasterKey).ActiveAt == 0
 	}},

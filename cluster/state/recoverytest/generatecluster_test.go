@@ -127,6 +127,7 @@ func changeClusterSettings(g *gen) command.Command {
 var clusterCommands = []generator{
 	changeClusterSettings,
 	join, join, join, rotateMasterKey, rotateMasterKey, rotateMasterKey, rotateMasterKey, reseal, handOverMasterKey,
+	resealDataKeys, resealDataKeys,
 	func(g *gen) command.Command {
 		m := g.masterKey(func(m *entity.MasterKey) bool { return m.Live() && !g.site.view().Protects(m) })
 		return command.RetireMasterKey{Generation: m.Generation, By: g.user().ID, At: g.waitUntil(m.ActiveAt + day)}

@@ -31,6 +31,7 @@ func (r *restoration) check(before, after *facts, complete bool) {
 	r.checkRevocations(before, after, knew, event)
 	r.checkDeadlines(before, after, knew)
 	r.checkKeys(before, after, r.backup)
+	r.checkKeyForms(before, after, complete)
 	r.checkPolicies(before, after, knew)
 	r.checkNames(before, after)
 	r.checkStores(after)

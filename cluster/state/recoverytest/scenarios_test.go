@@ -17,6 +17,8 @@ import (
 func TestRareHistories(t *testing.T) {
 	for name, play := range map[string]func(*scenario){
 		"a secret that a restore skipped is not erased":                (*scenario).skippedSecret,
+		"a resealed key survives the loss of its new master key":       (*scenario).lostResealTarget,
+		"a restore does not undo a reseal":                             (*scenario).restoreAfterReseal,
 		"a secret stays erased after its tombstone is evicted":         (*scenario).evictedSecret,
 		"a lost increase of a version limit returns":                   (*scenario).raisedVersionLimit,
 		"a re-created secret takes its path":                           (*scenario).recreatedInBackup,

@@ -71,6 +71,7 @@ var clusterOperations = []Operation{
 
 	{Action: rbac.RotateMasterKey, NonDestructive: true, plan: planRotateMasterKey},
 	{Action: rbac.RetireMasterKey, plan: planRetireMasterKey},
+	{Name: "cluster.master-key-reseal", Action: rbac.RetireMasterKey, plan: planReseal},
 	{Action: rbac.WaiveStandbys, plan: func(*Facts, string) (*Plan, error) {
 		return newPlan("the standbys", effect("Existing keys and secrets move to the new master key although a standby "+
 			"lacks it. If that standby is promoted before it receives the master key, they are unusable.")), nil

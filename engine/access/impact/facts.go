@@ -47,6 +47,8 @@ type Facts struct {
 	CertifiedVersions func(tenant string) []string
 	// StoppingVersions names the versions that stop signing if their keys are rotated with a master key. It may be nil.
 	StoppingVersions func(tenant string) []string
+	// Reseal describes the reseal of a master key generation's data keys.
+	Reseal func(generation uint32) *Reseal
 	// AwaitsKeyChoice reports whether a backup is held only for an open key choice. It may be nil.
 	AwaitsKeyChoice func(backup string) bool
 

@@ -3,6 +3,7 @@ package derive
 import (
 	"bytes"
 	"context"
+	"crypto/subtle"
 	"encoding/binary"
 	"slices"
 
@@ -66,6 +67,56 @@ func SealMaterial(ctx context.Context, t HSM, v *keys.Version, key, hmacKey []by
 	}
 	v.Sealed, v.WithHMACKey = sealed, hmacKey != nil
 	return nil
+}
+
+// SealDerived returns the HMAC key and the data key of a derived version, sealed under the tenant's active master key.
+// The result replaces the derivation permanently, so it is compared with a second derivation in case the HSM has
+// miscalculated the first.
+func SealDerived(ctx context.Context, t HSM, v *keys.Version) ([]byte, error) {
+	both, err := deriveBoth(ctx, t, v)
+	if err != nil {
+		return nil, err
+	}
+	defer both.Destroy()
+
+	sealed, err := Seal(ctx, t, OwnerOf(v), both.Reveal())
+	if err != nil {
+		return nil, err
+	}
+
+	stored, err := Unseal(ctx, t, OwnerOf(v), sealed)
+	if err != nil {
+		return nil, err
+	}
+	defer stored.Destroy()
+
+	again, err := deriveBoth(ctx, t, v)
+	if err != nil {
+		return nil, err
+	}
+	defer again.Destroy()
+
+	if subtle.ConstantTimeCompare(stored.Reveal(), again.Reveal()) != 1 {
+		return nil, fault.New(fault.Internal, "engine.seal", "the HSM derived two different values for one key; check the HSM")
+	}
+	return sealed, nil
+}
+
+// deriveBoth returns a derived version's HMAC key followed by its data key.
+func deriveBoth(ctx context.Context, t HSM, v *keys.Version) (sensitive.Bytes, error) {
+	hmacKey, err := HMACKey(ctx, t, v)
+	if err != nil {
+		return sensitive.Bytes{}, err
+	}
+	defer hmacKey.Destroy()
+
+	key, err := DEK(ctx, t, v)
+	if err != nil {
+		return sensitive.Bytes{}, err
+	}
+	defer key.Destroy()
+
+	return sensitive.New(slices.Concat(hmacKey.Reveal(), key.Reveal())), nil
 }
 
 func unsealPart(ctx context.Context, t HSM, v *keys.Version, part func(both []byte) []byte) (sensitive.Bytes, error) {

@@ -41,8 +41,11 @@ func (s *Service) SealMaterial(ctx context.Context, v *keys.Version, key, hmacKe
 	return derive.SealMaterial(ctx, s.hsm, v, key, hmacKey)
 }
 
-// Reseal re-encrypts a record's private key or secret under the tenant's active master key.
+// Reseal encrypts a record's private key, secret or derived keys under the tenant's active master key.
 func (s *Service) Reseal(ctx context.Context, record any, sealed []byte) ([]byte, error) {
+	if v, ok := record.(*keys.Version); ok && v.Derived() {
+		return derive.SealDerived(ctx, s.hsm, v)
+	}
 	return derive.Reseal(ctx, s.hsmFor(record), derive.RecordOwner(record), sealed)
 }
 

@@ -49,7 +49,8 @@ type ActivateMasterKey struct {
 }
 
 // ResealKeys replaces stored keys with copies that are encrypted under a newer master key. Keys that were changed or
-// destroyed in the meantime are skipped.
+// destroyed in the meantime are skipped. From protocol version 8 on, it also stores the derived keys of a generation
+// that operators have asked to reseal; see RetireMasterKey.ResealUnder.
 type ResealKeys struct {
 	Keys []ResealedKey `cbor:"1,keyasint"`
 	At   int64         `cbor:"2,keyasint,omitempty"`
@@ -61,7 +62,7 @@ type ResealedKey struct {
 	Of     SealedIn `cbor:"1,keyasint"`
 	Tenant string   `cbor:"2,keyasint"`
 	ID     string   `cbor:"3,keyasint"`
-	Was    [32]byte `cbor:"4,keyasint"` // SHA-256 of the encrypted key that Sealed replaces
+	Was    [32]byte `cbor:"4,keyasint"` // SHA-256 of the encrypted key that Sealed replaces, which may be empty
 	Sealed []byte   `cbor:"5,keyasint"`
 }
 
@@ -88,6 +89,9 @@ type RetireMasterKey struct {
 	Abandon bool `cbor:"4,keyasint,omitempty"`
 	// Rejects, if not 0, retires nothing, and drops the request that was made at this time.
 	Rejects int64 `cbor:"5,keyasint,omitempty" since:"6"`
+	// ResealUnder, if not empty, retires nothing, and lets the generation's data keys move to these active generations,
+	// which are sorted. Generation may then be 1, and Rejects refers to an entity.ResealRequest.
+	ResealUnder []uint32 `cbor:"6,keyasint,omitempty" since:"8"`
 }
 
 // CancelRotation cancels the rotation to a master key generation that is not active yet.

@@ -2,6 +2,7 @@ package diff
 
 import (
 	"encoding/hex"
+	"fmt"
 	"strconv"
 
 	"cryptoserve/engine/record/entity"
@@ -100,6 +101,17 @@ func masterKey(m *entity.MasterKey) *object {
 	o.time("retirement_requested_at", m.RetireAskedAt)
 	o.time("retired_at", m.RetiredAt)
 	o.mark("abandon", m.Abandon)
+
+	if len(m.ResealsFrom) > 0 {
+		set(o, "reseals_from", fmt.Sprint(m.ResealsFrom))
+	}
+	var requests []string
+	for _, r := range m.ResealRequests {
+		requests = append(requests, fmt.Sprintf("%d to %v by %s", r.Generation, r.Targets, r.By))
+	}
+	if len(requests) > 0 {
+		list(o, "reseal_requests", requests)
+	}
 	return o
 }
 

@@ -47,7 +47,7 @@ var fields = []struct {
 	{entity.Context{}, "", "Transit.CreatedBy Transit.Origin.MinEncryption Tenant Name Versions CreatedAt Revision EarlierKeysExpire"},
 	{keys.NamedKey{}, "", "Tenant Name Versions CreatedAt"},
 	{keys.Version{}, "Salt Sealed Wrapped", "ID Tenant Context KeyName Number Bits CreatedAt DeactivatedAt Leased Hash " +
-		"Generation Origin WithHMACKey"},
+		"Generation Origin WithHMACKey Resealed Unsalted"},
 	{keys.Certificate{}, "", "ID Tenant CreatedAt KeySum SubjectSum"},
 	{keys.Import{}, "Sealed Wrapped", "ID Tenant Public Hash CreatedAt CreatedBy"},
 	{keys.LegacyMaster{}, "KCV Wrapped", "Number Tenant CreatedAt"},
@@ -63,7 +63,8 @@ var fields = []struct {
 	{entity.JoinInvitation{}, "Hash", "ID CreatedBy CreatedAt"},
 	{entity.Join{}, "Hash Check Transfer", "ID Invitation Name API JoinKey OAEP CommandVersion Program CreatedAt " +
 		"ExpiresAt DecidedAt"},
-	{entity.MasterKey{}, "Check Holders.Transfer", "Generation BeganAt LeftAt Holders.HeldAt Holders.Request Holders.Covers"},
+	{entity.MasterKey{}, "Check Holders.Transfer", "Generation BeganAt LeftAt Holders.HeldAt Holders.Request Holders.Covers " +
+		"ResealRequests.At"},
 	{entity.Custodians{}, "PrivateKey Commitments Keys.Transfer Keys.Proof", "MadeAt PublicKey"},
 }
 

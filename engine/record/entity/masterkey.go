@@ -40,6 +40,11 @@ type MasterKey struct {
 	Abandon bool `cbor:"13,keyasint,omitempty"`
 	// WaivedStandbys lists the IDs of the standbys that an operator chose not to wait for, sorted. See AwaitedStandbys.
 	WaivedStandbys []string `cbor:"45,keyasint,omitempty" since:"5"`
+	// ResealsFrom lists the generations whose data keys move to this one while it is active, sorted. The consent is
+	// stored here, not with those generations, so that it does not extend to a later rotation.
+	ResealsFrom []uint32 `cbor:"46,keyasint,omitempty" since:"8"`
+	// ResealRequests holds the requests that await a second approver and whose last target is this generation.
+	ResealRequests []ResealRequest `cbor:"47,keyasint,omitempty" since:"8"`
 }
 
 // Pending reports whether the rotation to this master key generation is in progress.

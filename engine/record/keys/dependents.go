@@ -2,9 +2,11 @@ package keys
 
 // Kinds of records that depend on a master key generation. The values appear in the API.
 const (
-	// NeedDataKey is a key version derived from the master key. Data encrypted with it cannot be decrypted without that
-	// master key generation.
+	// NeedDataKey is a key version that is derived from the master key, or was resealed under it.
 	NeedDataKey = "data-key"
+	// NeedDeterministicKey is a resealed version that still protects new data, although this master key alone
+	// reproduces it. It remains usable without the master key.
+	NeedDeterministicKey = "deterministic-key"
 	// NeedHSMKey is a non-exportable, HSM-protected key wrapped under the generation's wrapping keys.
 	NeedHSMKey = "token-key"
 	// NeedSealedKey is a stored key that nodes decrypt in memory for use. It is re-encrypted after a master key
@@ -34,12 +36,17 @@ type Need struct {
 	State State // set only for key versions
 }
 
+// LostWithMasterKey reports whether records of this kind become unusable without their master key generation.
+func (n Need) LostWithMasterKey() bool { return n.What != NeedDeterministicKey }
+
 // Remedy returns a message that tells the operator when records of this kind will no longer need their master key
 // generation, and what action is required, if any.
 func (n Need) Remedy() string {
 	switch n.What {
 	case NeedDataKey:
-		return "when the key version is destroyed; rewrap its data first"
+		return "when the key is resealed; run 'cryptoserve cluster retire-master-key GENERATION --reseal'"
+	case NeedDeterministicKey:
+		return "when its context is rotated, because a copy of this master key alone reproduces the key"
 	case NeedHSMKey:
 		return "when the key version is destroyed, because the HSM cannot export the key"
 	case NeedSealedKey:

@@ -93,6 +93,10 @@ type Version struct {
 	Deleted bool `cbor:"28,keyasint,omitempty" since:"6"`
 	// Objects is set if an application created the key.
 	Objects *VersionObjects `cbor:"29,keyasint,omitempty" since:"6"`
+	// Resealed means that the key was derived from generation Origin, and that Sealed now holds it and its HMAC key.
+	// Unsalted means that this derivation was deterministic.
+	Resealed bool `cbor:"30,keyasint,omitempty" since:"8"`
+	Unsalted bool `cbor:"31,keyasint,omitempty" since:"8"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
@@ -205,7 +209,9 @@ func (v *Version) validateContext(row algs.Row) error {
 	switch row.Class {
 	case algs.ClassAEAD:
 		imported := v.TransitFormat && v.Imported && v.WithHMACKey && len(v.Wrapped) == 0 && len(v.Salt) == 0
-		if !v.Derived() && !imported || len(v.Public) != 0 {
+		resealed := v.Resealed && v.WithHMACKey && len(v.Wrapped) == 0 && len(v.Salt) == 0
+		validForm := v.Derived() || imported || resealed
+		if !validForm || len(v.Public) != 0 {
 			return fmt.Errorf("key version %s is derived and must not have stored key material", v.ID)
 		}
 	case algs.ClassHybrid:

@@ -23,6 +23,7 @@ const (
 	KindJoin        = "join"
 	KindRestore     = "restore"
 	KindRetirement  = "retirement"
+	KindReseal      = "reseal"
 	KindDismissal   = "dismissal"
 	KindApprovers   = "approvers"
 	KindCertificate = "certificate"
@@ -48,6 +49,7 @@ var kinds = []kind{
 	{KindJoin, rbac.ListJoins, rbac.DecideJoin, (*Service).openJoins, (*Service).denyJoin},
 	{KindRestore, rbac.ListBackups, rbac.RestoreBackup, (*Service).openRestores, nil},
 	{KindRetirement, rbac.ReadMasterKeys, rbac.RetireMasterKey, (*Service).openRetirements, nil},
+	{KindReseal, rbac.ReadMasterKeys, rbac.RetireMasterKey, (*Service).openReseals, nil},
 	{KindDismissal, rbac.ListBackups, rbac.DismissBackup, (*Service).openDismissals, nil},
 	{KindApprovers, rbac.ReadCluster, rbac.ChangeDualControl, (*Service).openApproverChanges, nil},
 	{KindCertificate, rbac.ReadCluster, rbac.InstallNodeCertificate, (*Service).openCertificateChanges, nil},
@@ -206,6 +208,46 @@ func (s *Service) openRetirements(view usecase.View, _ *entity.User, now int64) 
 		})
 	}
 	return list
+}
+
+// openReseals omits the requests that a later rotation has outdated.
+func (s *Service) openReseals(view usecase.View, _ *entity.User, now int64) (list []Request) {
+	for _, r := range entity.ResealRequests(view.MasterKeys()) {
+		details, current := resealDetails(view, r)
+		if !current || r.Expiry() <= now || !isActive(view, r.By) {
+			continue
+		}
+
+		list = append(list, Request{
+			ID: fmt.Sprintf("%s_%d_%x", KindReseal, r.Generation, r.At), Act: string(rbac.RetireMasterKey),
+			Resource: fmt.Sprint(r.Generation), Details: details, CreatedAt: r.At, ExpiresAt: r.Expiry(), by: r.By,
+			drop: func(ctx context.Context, by *entity.User) error {
+				_, err := s.store.Propose(ctx, command.RetireMasterKey{
+					Generation: r.Generation, By: by.ID, At: now, Rejects: r.At, ResealUnder: r.Targets,
+				})
+				return err
+			},
+		})
+	}
+	return list
+}
+
+// resealDetails describes a request, and reports whether all its targets are still active.
+func resealDetails(view usecase.View, r entity.ResealRequest) (details []string, current bool) {
+	details = []string{fmt.Sprintf("reseals the data keys of master key generation %d, and deletes nothing (--reseal)",
+		r.Generation)}
+
+	for _, m := range view.MasterKeys() {
+		if !slices.Contains(r.Targets, m.Generation) {
+			continue
+		}
+		if !view.Protects(m) {
+			return nil, false
+		}
+		details = append(details, fmt.Sprintf("needs an off-site copy of generation %d (check value %s)", m.Generation,
+			nodes.FormatKCV(m.Check.Master)))
+	}
+	return details, true
 }
 
 func (s *Service) openDismissals(view usecase.View, _ *entity.User, now int64) (list []Request) {

@@ -136,6 +136,9 @@ func (s *Service) computePlan(
 		AwaitsKeyChoice:   s.backups.AwaitsKeyChoice,
 		CertifiedVersions: func(tenant string) []string { return s.base.CertifiedVersions(c, tenant) },
 		StoppingVersions:  func(tenant string) []string { return s.base.StoppingVersions(c, tenant) },
+		Reseal: func(generation uint32) *impact.Reseal {
+			return s.masterKeys.PreviewReseal(ctx, generation, callers)
+		},
 		NamesakeWarning: func(in *entity.Context, k *keys.NamedKey) string {
 			return keyref.TransitKey{Context: in, NamedKey: k}.NamesakeWarning(tenant)
 		},

@@ -90,6 +90,7 @@ func TestActionPlans(t *testing.T) {
 		"backup.dismiss":            {"backup_1", "permanently"},
 		"cluster.orphan-delete":     {"", "permanently"},
 		"cluster.master-key-waive":  {"", "unusable"},
+		"cluster.master-key-reseal": {"1", "rotate it first"},
 		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "permanently deletes"}, "backup.restore": {"backup_1", "Lost records come back"}, "settings.change": {"", "application"},
 	}
 	outlived := []string{

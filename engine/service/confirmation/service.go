@@ -8,6 +8,7 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/masterkeys"
 	"cryptoserve/engine/service/membership"
 	"cryptoserve/engine/service/namedkeys"
 	"cryptoserve/engine/service/nodes"
@@ -29,6 +30,7 @@ type Deps struct {
 
 	// These hold requests that await a second operator.
 	Backups    *backups.Service
+	MasterKeys *masterkeys.Service
 	Membership *membership.Service
 	Settings   *settings.Service
 }
@@ -44,6 +46,7 @@ type Service struct {
 	nodes     *nodes.Service
 
 	backups    *backups.Service
+	masterKeys *masterkeys.Service
 	membership *membership.Service
 	settings   *settings.Service
 }
@@ -52,6 +55,6 @@ type Service struct {
 func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
 		base: base, store: base.Store, now: base.Now, audit: d.Audit, keyring: d.Keyring, namedKeys: d.NamedKeys,
-		nodes: d.Nodes, backups: d.Backups, membership: d.Membership, settings: d.Settings,
+		nodes: d.Nodes, backups: d.Backups, masterKeys: d.MasterKeys, membership: d.Membership, settings: d.Settings,
 	}
 }

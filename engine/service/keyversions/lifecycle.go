@@ -43,8 +43,8 @@ func (s *Service) versionInfo(tenant usecase.TenantView, v *keys.Version) Versio
 	}
 	if c := tenant.Context(v.Context); c != nil {
 		// A restore can add a deterministic version to a salted context.
-		unsalted := v.Derived() && len(v.Salt) == 0 && v.State != keys.Destroyed
-		info.Active, info.Shreddable = c.ActiveKey == v.ID, c.Derivation != entity.Deterministic && !unsalted
+		info.Shreddable = c.Derivation != entity.Deterministic && !v.Deterministic()
+		info.Active = c.ActiveKey == v.ID
 		if !info.Active {
 			info.Warning = entity.MessageKeyWarning(tenant, v, s.base.Now())
 		}

@@ -132,11 +132,21 @@ func (s *Service) masterKeys(ctx context.Context) *MasterKeys {
 	}
 	out.NextStep = out.nextStep()
 	for i := range out.List {
-		if wait := out.List[i].standbyWait(); wait != "" { // NextStep already reports the missing key
-			out.NextStep = strings.TrimSuffix(out.NextStep, ".") + ". " + wait
-		}
+		out.addStep(out.List[i].standbyWait()) // NextStep already reports the missing key
+		out.addStep(s.resealProgress(view, out.List[i].Generation))
 	}
 	return out
+}
+
+// addStep appends a sentence, which may be empty, to NextStep.
+func (k *MasterKeys) addStep(sentence string) {
+	switch {
+	case sentence == "":
+	case k.NextStep == "":
+		k.NextStep = sentence
+	default:
+		k.NextStep = strings.TrimSuffix(k.NextStep, ".") + ". " + sentence
+	}
 }
 
 // nextStep returns advice for the operator about the most urgent master key problem, or "" if there is none. It checks

@@ -28,6 +28,8 @@ type RetirementSpec struct {
 	// Abandon retires the generation without deleting its keys from the HSMs. If no node holds the generation anymore,
 	// it can be abandoned even while records depend on it.
 	Abandon bool
+	// Reseal retires nothing. It moves the generation's data keys to their tenants' active generations.
+	Reseal bool
 }
 
 // RetireMasterKey makes every node delete a master key generation from its HSM. It fails while anything depends on the
@@ -35,6 +37,10 @@ type RetirementSpec struct {
 func (s *Service) RetireMasterKey(
 	ctx context.Context, c *usecase.Call, generation uint32, in RetirementSpec,
 ) (*MasterKeys, error) {
+	if in.Reseal {
+		return s.resealDataKeys(ctx, c, generation, in)
+	}
+
 	r := c.Begin(rbac.RetireMasterKey)
 	r.Resource = fmt.Sprint(generation)
 	var waiting error
@@ -45,7 +51,7 @@ func (s *Service) RetireMasterKey(
 				return nil, err
 			}
 		}
-		m, err := s.checkRetirement(generation, in)
+		m, err := s.checkRetirement(c, generation, in)
 		if err == nil && !in.Abandon && !in.DeleteInherited {
 			err = s.rejectInherited(ctx, m)
 		}
@@ -109,10 +115,10 @@ func (s *Service) isLost(generation uint32) bool {
 
 // checkRetirement returns an error if a master key generation cannot be retired. If records still depend on the
 // generation, the error lists them.
-func (s *Service) checkRetirement(generation uint32, in RetirementSpec) (*entity.MasterKey, error) {
+func (s *Service) checkRetirement(c *usecase.Call, generation uint32, in RetirementSpec) (*entity.MasterKey, error) {
 	view := s.store.View()
 	conflict := func(format string, args ...any) (*entity.MasterKey, error) {
-		return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
+		return nil, conflictf(format, args...)
 	}
 	if s.hsm == nil {
 		return nil, nodes.ErrClusterUnavailable
@@ -158,14 +164,45 @@ func (s *Service) checkRetirement(generation uint32, in RetirementSpec) (*entity
 				"catch up, or give it up with 'cryptoserve cluster remove NODE'. The generation is needed by %s",
 				strings.Join(nodes.StandbysOnOldDisk(view, m), ", "), generation, strings.Join(names, ", "))
 		case len(names) > 0:
-			return conflict("master key generation %d is still needed by %s; run 'cryptoserve cluster master-key' "+
-				"to see how to release it", generation,
-				strings.Join(names, ", "))
+			return conflict("master key generation %d is still needed by %s%s; run 'cryptoserve cluster master-key' "+
+				"to see how to release it", generation, strings.Join(names, ", "), s.unmovableKeys(c, view, generation))
 		default:
 			return m, nil
 		}
 	}
-	return nil, fault.New(fault.NotFound, opMaster, fmt.Sprintf("master key generation %d not found", generation))
+	return nil, generationNotFound(generation)
+}
+
+func conflictf(format string, args ...any) error {
+	return fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
+}
+
+func generationNotFound(generation uint32) error {
+	return fault.New(fault.NotFound, opMaster, fmt.Sprintf("master key generation %d not found", generation))
+}
+
+// unmovableKeys returns a clause that names the key versions from which no reseal frees a generation, or "".
+func (s *Service) unmovableKeys(c *usecase.Call, view usecase.View, generation uint32) string {
+	var versions []*keys.Version
+	for _, t := range view.Tenants() {
+		for _, v := range view.Tenant(t.ID).Versions() {
+			wrapped := len(v.Wrapped) > 0 && v.MasterKey() == generation
+			deterministic := v.TiedToOrigin() && v.Origin == generation
+			if wrapped || deterministic {
+				versions = append(versions, v)
+			}
+		}
+	}
+	if len(versions) == 0 {
+		return ""
+	}
+
+	const most = 20
+	names := s.base.VersionNames(c, view, versions)
+	if len(names) > most {
+		names = append(names[:most], fmt.Sprintf("and %d more", len(names)-most))
+	}
+	return ". Resealing does not release these HSM-protected or deterministic keys: " + strings.Join(names, ", ")
 }
 
 // rejectInherited fails if retiring m would delete keys that this cluster cannot prove it created. If this cluster was
@@ -247,9 +284,9 @@ func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) 
 		// the other cluster's backups need, so check their contents.
 		unknown := at > left && (readLater || !own) || readAll && !mayHave
 		if !opens && sameKeys && unknown && (own || inherited(view, m)) {
-			// Derived and HSM-protected keys depend on a master key generation until they are destroyed, so the backup
-			// must be read to see whether it contains any. After the first backup without such keys, later backups
-			// cannot contain any and are not read.
+			// Derived and HSM-protected keys depend on a master key generation until they are destroyed or resealed,
+			// so the backup must be read to see whether it contains any. After the first backup without such keys,
+			// later backups cannot contain any and are not read.
 			var err error
 			if mayHave, err = s.backupNeeds(ctx, b.ID, m.Generation); err != nil {
 				return conflict("cannot read backup %s to check whether it needs this master key: %s; delete the backup", b.ID, nodes.ErrorDetail(err))
@@ -295,7 +332,8 @@ func (s *Service) backupNeeds(ctx context.Context, id string, generation uint32)
 		return false, backups.StorageFault(err)
 	}
 	for need := range state.MasterNeeds(manifest.CreatedAt.UnixMilli())[generation] {
-		if need.What != keys.NeedDisk && need.What != keys.NeedImport { // these dependencies do not survive a restore
+		survivesRestore := need.What != keys.NeedDisk && need.What != keys.NeedImport
+		if survivesRestore && need.LostWithMasterKey() {
 			return true, nil
 		}
 	}

@@ -62,7 +62,7 @@ type tenantScan struct {
 //   - rotates keys that are due by age or usage;
 //   - destroys key versions and deletes tenants whose waiting period is over;
 //   - deletes expired opaque tokens;
-//   - re-encrypts stored keys under a new master key.
+//   - re-encrypts stored keys under a new master key, and reseals data keys on request.
 //
 // Every node then runs the backup schedule and erases destroyed keys from its own disk and HSM.
 //

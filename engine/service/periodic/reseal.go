@@ -16,9 +16,9 @@ import (
 // resealBatchBytes is the amount of re-encrypted key data per Raft log entry.
 const resealBatchBytes = 64 << 10
 
-// resealDue queues the re-encryption of a tenant's stored keys that are still encrypted under an older master key. Each
-// batch of keys is committed independently, so the work can be interrupted safely and the keys stay usable throughout.
-// The caller must close the job, unless it is nil.
+// resealDue queues the re-encryption of a tenant's stored keys that are still encrypted under an older master key, and
+// of the data keys that operators have asked to reseal. Each batch of keys is committed independently, so the work can
+// be interrupted safely and the keys stay usable throughout. The caller must close the job, unless it is nil.
 //
 // The job waits for the tenant's destructions, or it could write a destroyed key back to the Raft log. Nothing is queued
 // while a standby lacks the active master key; see entity.MasterKey.AwaitedStandbys.
@@ -29,12 +29,24 @@ func (r *taskRound) resealDue(
 	if active <= 1 || active == scan.resealed || !generationsOnStandbys(view)[active] {
 		return nil
 	}
-	pending := countKeysToReseal(view, tenant, active)
-	if pending == 0 {
+
+	stored := countKeysToReseal(view, tenant, active)
+	dataKeys := len(view.DataKeysToReseal(tenant))
+	if stored+dataKeys == 0 {
 		scan.resealed = active
 		return nil
 	}
-	job := &resealJob{round: r, tenant: tenant, active: active, scan: scan}
+
+	// Lost writes may have replaced or retired the active generation.
+	if dataKeys > 0 && r.service.backups.CheckNoUnseenWrites() != nil {
+		dataKeys = 0
+	}
+	pending := stored + dataKeys
+	if pending == 0 {
+		return nil
+	}
+
+	job := &resealJob{round: r, tenant: tenant, active: active, scan: scan, withDataKeys: dataKeys > 0}
 	batch := task{"re-encrypt stored keys in " + tenant, func() (int, any, error) { return job.runBatch(ctx) }}
 	r.add(&taskQueue{
 		kind: resealTasks, tenant: tenant, records: []any{job}, pending: pending, after: destructions,
@@ -52,6 +64,28 @@ type resealJob struct {
 	next   func() (any, command.ResealedKey, bool) // nil before the first batch
 	stop   func()
 	errs   []error
+
+	withDataKeys bool
+}
+
+// keys iterates over the keys to re-encrypt. Data keys come last, so that a long reseal does not delay a rotation.
+func (j *resealJob) keys(view usecase.View) iter.Seq2[any, command.ResealedKey] {
+	return func(yield func(any, command.ResealedKey) bool) {
+		for record, k := range view.SealedKeys(j.tenant, needsReseal(view, j.active)) {
+			if !yield(record, k) {
+				return
+			}
+		}
+
+		if !j.withDataKeys {
+			return
+		}
+		for _, v := range view.DataKeysToReseal(j.tenant) {
+			if !yield(v, command.ResealedKey{Of: command.InVersion, Tenant: v.Tenant, ID: v.ID, Sealed: v.Sealed}) {
+				return
+			}
+		}
+	}
 }
 
 func (j *resealJob) close() {
@@ -64,8 +98,7 @@ func (j *resealJob) close() {
 func (j *resealJob) runBatch(ctx context.Context) (done int, next any, err error) {
 	e := j.round.service
 	if j.next == nil {
-		view := e.store.View()
-		j.next, j.stop = iter.Pull2(startingAfter(j.scan.lastResealFailure, view.SealedKeys(j.tenant, needsReseal(view, j.active))))
+		j.next, j.stop = iter.Pull2(startingAfter(j.scan.lastResealFailure, j.keys(e.store.View())))
 	}
 	batch, more := j.encryptBatch(ctx)
 	if len(batch) > 0 {

@@ -3198,6 +3198,7 @@ class RetireMasterKeyRequest(TypedDict):
     lose_backups: NotRequired[bool]
     delete_inherited: NotRequired[bool]
     abandon: NotRequired[bool]
+    reseal: NotRequired[bool]
 
 
 class MasterKeys(TypedDict):

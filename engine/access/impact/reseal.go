@@ -1,0 +1,50 @@
+package impact
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Reseal describes the move of a master key generation's data keys.
+type Reseal struct {
+	Keys          int
+	Deterministic int      // how many of the keys have no salt
+	Targets       []string // the receiving generations, with their check values
+	Obstacle      string   // why the request would be rejected, or ""
+}
+
+// DeterministicKeysWarning says what a number of deterministic key versions lose when they are resealed.
+func DeterministicKeysWarning(count int) string {
+	return fmt.Sprintf("The reseal includes %s. Once the old master key is retired, only a backup can recover such "+
+		"a key.", plural(count, "deterministic key version", "deterministic key versions"))
+}
+
+func planReseal(f *Facts, target string) (*Plan, error) {
+	generation, err := strconv.ParseUint(target, 10, 32)
+	if err != nil {
+		return nil, notFound("master key")
+	}
+
+	r := f.Reseal(uint32(generation))
+	p := newPlan("master key " + target)
+	if len(r.Targets) > 0 {
+		targets := strings.Join(r.Targets, ", ")
+		p.Effects = append(p.Effects,
+			volatileEffect(targets, "The leader seals %s under %s. Ciphertexts, HMACs and convergent values stay the "+
+				"same, and no master key is deleted.", plural(r.Keys, "data key", "data keys"), targets),
+			effect("The data then depends on the newer master key. Confirm only if your off-site copy of the HSM, or "+
+				"an off-site backup with the custodians' shares, includes %s.", targets),
+			effect("The old master key and an earlier backup still yield these keys. If it may be exposed, rotate "+
+				"the keys too."))
+	}
+	if r.Deterministic > 0 {
+		p.Effects = append(p.Effects, volatileEffect("deterministic", "%s", DeterministicKeysWarning(r.Deterministic)))
+	}
+
+	p = f.requireSecondOperator(p)
+	if r.Obstacle != "" {
+		p.Effects = append(p.Effects, Effect{Text: "The request will be rejected: " + r.Obstacle + "."})
+	}
+	return p, nil
+}
