@@ -65,6 +65,8 @@ var goals = []goal{
 	{"  encryption: CPU time", "scale/keys=1000000/encrypt", "cpu-of-empty", 1.5, 4, true},
 	{"slowest request at a segment change", "scale/segment-change=65536/daemon", "added-ms", 25, 100, true},
 	{"rotating 100,000 keys", "scale/rotation=100000/rotate", "total-s", 600, 1200, true},
+	{"resealing 100,000 keys: time per key", "scale/reseal=100000/large", "time-per-key-of-small", 1.25, 2, true},
+	{"  encryption: throughput", "scale/reseal=100000/large", "of-without", 0.7, 0.5, false},
 	{"cache misses, 5 ms per HSM call", "scale/misses=5000/encrypt", "misses/s", 700, 550, false},
 }
 

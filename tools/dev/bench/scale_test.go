@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/api/wire"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm"
 )
@@ -34,6 +33,7 @@ var scaleRows = []scaleRow{
 	{"segment-change", installedSegmentKiB, (*bench).scaleSegmentChange},
 	{"audit-start", 30_000, (*bench).scaleAuditStart},
 	{"rotation", 100_000, (*bench).scaleRotation},
+	{"reseal", 100_000, (*bench).scaleReseal},
 	{"restore", 1_000_000, (*bench).scaleRestore},
 	{"memory", 1_000_000, (*bench).scaleMemory},
 	{"misses", 5000, (*bench).scaleMisses},
@@ -41,7 +41,7 @@ var scaleRows = []scaleRow{
 }
 
 const (
-	defaultScaleRows = "writes,bulk,keys,secrets,keys=1000000,cluster-keys,cluster-secrets,audit-start,rotation,restore,memory,misses,packages"
+	defaultScaleRows = "writes,bulk,keys,secrets,keys=1000000,cluster-keys,cluster-secrets,audit-start,rotation,reseal,restore,memory,misses,packages"
 	// minRecords exceeds the number of contexts of a new development node.
 	minRecords = 100
 	// baseRecords is the size of the state with which the cost of writes is compared.
@@ -141,23 +141,20 @@ func (s *bench) scaleStartup(b *testing.B, p population) {
 
 // scaleRotation rotates the master key and all keys, while one client encrypts without retries.
 func (s *bench) scaleRotation(b *testing.B, records int) {
-	const path = "/api/v1/cluster/master-keys"
 	n := s.seededNode(b, population{keys: records}).start(b)
 	n.verifySeed(b, population{keys: records})
 	traffic := encryptLoad(b, n.server, goalSize)
 	var rounds []slice
 	began := time.Now()
-	fatalIf(b, n.call(n.owner, path, object{"rotate_keys": true}, nil))
+	fatalIf(b, n.call(n.owner, masterKeysPath, object{"rotate_keys": true}, nil))
 	for left := records; left > 0; {
 		if time.Since(began) > rotationTimeout {
 			b.Fatalf("%d of %d keys were not rotated within %v", left, records, rotationTimeout)
 		}
 		round, err := traffic.run(b.Context(), 1, 5*time.Second)
 		fatalIf(b, err)
-		var status wire.MasterKeys
-		fatalIf(b, n.call(n.owner, path, nil, &status))
 		rounds, left = append(rounds, round), 0
-		for _, need := range status.Generations[0].NeededBy {
+		for _, need := range n.masterKeys(b).Generations[0].NeededBy {
 			if need.State == "active" && need.What == "data-key" {
 				left += need.Count
 			}

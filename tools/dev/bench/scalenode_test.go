@@ -109,9 +109,16 @@ func (n *scaleNode) kill() {
 
 // call sends a request that is not measured: a POST, or a GET if body is nil. response may be nil.
 func (s *server) call(token, path string, body object, response any) error {
-	method, encoded := http.MethodGet, &bytes.Buffer{}
+	if body == nil {
+		return s.send(http.MethodGet, token, path, nil, response)
+	}
+	return s.send(http.MethodPost, token, path, body, response)
+}
+
+// send is like call for any method.
+func (s *server) send(method, token, path string, body object, response any) error {
+	encoded := &bytes.Buffer{}
 	if body != nil {
-		method = http.MethodPost
 		if err := json.NewEncoder(encoded).Encode(body); err != nil {
 			return err
 		}
