@@ -298,6 +298,7 @@ func (n *node) openEngine() error {
 		Compliance: compliance.Config{Nodes: fipsNodes{n.peers, n}},
 		Settings: settings.Config{
 			Nodes: n.settingsNodes, InEffect: func(key string) string { return n.config().InEffect(key) },
+			Decrypted: n.decryptedSettings,
 		},
 		Membership: membership.Config{
 			Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode, Restart: n.restartNode,

@@ -51,15 +51,15 @@ func (n *node) obstacle() *obstacle {
 		return &obstacle{detail: detail, brief: "its audit log cannot be written"}
 	}
 
-	return cmp.Or(n.settingsObstacle(), n.masterKeyObstacle())
+	return cmp.Or(n.masterKeyObstacle(), n.settingsObstacle()) // the settings may need that master key
 }
 
 func (n *node) settingsObstacle() *obstacle {
 	if applied := n.appliedSettings(); !sameSettings(applied.inEffect, applied.record) {
 		return &obstacle{detail: settingsNotApplied, brief: briefSettings, replicated: true}
 	}
-	if n.lacksFIPS() {
-		return &obstacle{detail: errLacksFIPS.Detail, brief: briefSettings, replicated: true}
+	if cause := n.onlyOperators(); cause != nil {
+		return &obstacle{detail: cause.Detail, brief: briefSettings, replicated: true}
 	}
 	return nil
 }

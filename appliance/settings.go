@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,9 @@ type appliedSettings struct {
 	inEffect  *entity.ClusterSettings // record, or an earlier one if the node could apply nothing of it
 	belowFIPS bool                    // the process runs with fewer FIPS restrictions than record requires
 	values    clustersettings.Values  // the latest that the node could decrypt
+	decrypted *entity.ClusterSettings // the record of those values; nil if they lack secrets
+	partial   bool                    // inEffect was applied without the secrets that the node cannot decrypt
+	lacksKey  bool                    // the HSM did not have the master key of record
 	rejected  map[string]error        // by section
 	report    clustersettings.Report
 	at        time.Time
@@ -64,8 +68,29 @@ func (n *node) appliedSettings() *appliedSettings {
 	return &appliedSettings{file: n.cfg.Own()}
 }
 
-func sameSettings(a, b *entity.ClusterSettings) bool {
+// sameCiphertext reports whether two records, which may be nil, are the same revision in the same encrypted form.
+func sameCiphertext(a, b *entity.ClusterSettings) bool {
 	return a == b || a != nil && b != nil && a.Revision == b.Revision && bytes.Equal(a.Secrets, b.Secrets)
+}
+
+// sameSettings is like sameCiphertext, but ignores a move to another master key, which must not interrupt requests. The
+// time distinguishes revisions that have the same number after a recovery.
+func sameSettings(a, b *entity.ClusterSettings) bool {
+	if sameCiphertext(a, b) {
+		return true
+	}
+	if a == nil || b == nil {
+		return false
+	}
+	return a.Revision == b.Revision && a.ChangedAt == b.ChangedAt && bytes.Equal(a.Values, b.Values)
+}
+
+// decryptedSettings implements settings.Config.Decrypted.
+func (n *node) decryptedSettings(record *entity.ClusterSettings) clustersettings.Values {
+	if a := n.appliedSettings(); record != nil && sameSettings(a.decrypted, record) {
+		return a.values
+	}
+	return nil
 }
 
 // usesCurrent reports whether a section of the current cluster settings is in effect. A task that destroys something on
@@ -91,7 +116,7 @@ func (n *node) startSettings(ctx context.Context) {
 	n.settings.saved = &entity.ClusterSettings{
 		Revision: saved.Revision, Values: []byte(saved.Values), Secrets: saved.Secrets,
 	}
-	n.applyRecord(ctx, n.settings.saved)
+	n.applyRecord(ctx, n.settings.saved, false)
 }
 
 // watchSettings applies the replicated settings until ctx is canceled.
@@ -106,6 +131,7 @@ func (n *node) watchSettings(ctx context.Context) {
 		case <-n.settings.wake:
 		}
 		n.syncSettings(ctx)
+		n.syncLoginKey(ctx)
 	}
 }
 
@@ -119,11 +145,15 @@ func (n *node) syncSettings(ctx context.Context) {
 	if known { // otherwise, the replica may be older than the node's copy
 		record = n.cluster.View().ClusterSettings()
 	}
-	if !sameSettings(record, a.record) || len(a.rejected) > 0 && time.Since(a.at) >= settingsRetry {
-		n.applyRecord(ctx, record)
+	if !sameSettings(record, a.record) || n.retriesSettings(a) {
+		n.applyRecord(ctx, record, known)
 	} else if a.inEffect != record && sameSettings(a.inEffect, record) { // lets each request compare only pointers
 		next := *a
+		next.record = record
 		next.inEffect = record
+		if sameSettings(a.decrypted, record) {
+			next.decrypted = record
+		}
 		s.applied.Store(&next)
 	}
 	if !known || !s.synced.Load() && n.appliedSettings().rejected[allSections] != nil && !sameSettings(record, s.saved) {
@@ -143,12 +173,27 @@ func (n *node) syncSettings(ctx context.Context) {
 	}
 }
 
+// retriesSettings reports whether it is time to apply rejected settings again. A node that has just joined does so as
+// soon as it has their master key.
+func (n *node) retriesSettings(a *appliedSettings) bool {
+	if len(a.rejected) == 0 {
+		return false
+	}
+
+	keyArrived := a.lacksKey && n.holdsKeyOf(a.record)
+	return keyArrived || time.Since(a.at) >= settingsRetry
+}
+
+func (n *node) holdsKeyOf(record *entity.ClusterSettings) bool {
+	return slices.Contains(n.hsm.Held(), settings.GenerationOf(record))
+}
+
 // canRestart reports whether a new process image would read the same configuration.
 func (n *node) canRestart() bool { return !n.dev && n.cfg.File() != "" && !isPipe(n.cfg.File()) }
 
 // saveSettings updates the node's copy of the cluster settings, and reports whether it has written a new one.
 func (n *node) saveSettings(record *entity.ClusterSettings) bool {
-	if sameSettings(record, n.settings.saved) {
+	if sameCiphertext(record, n.settings.saved) {
 		return false
 	}
 	var saved *datadir.ClusterSettings
@@ -165,21 +210,59 @@ func (n *node) saveSettings(record *entity.ClusterSettings) bool {
 	return err == nil
 }
 
-// applyRecord applies one revision of the cluster settings as far as it can. The caller holds n.settings.mu.
-func (n *node) applyRecord(ctx context.Context, record *entity.ClusterSettings) {
+// applyRecord applies one revision of the cluster settings as far as it can. The record is either replicated or the
+// node's copy. The caller holds n.settings.mu.
+func (n *node) applyRecord(ctx context.Context, record *entity.ClusterSettings, replicated bool) {
 	ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
 	defer cancel()
+
 	next := *n.appliedSettings()
 	next.record, next.rejected = record, nil
-	values, err := settings.OpenSettings(ctx, derive.For(n.hsm, derive.Settings), record)
+	next.lacksKey = !n.holdsKeyOf(record)
+
+	values, err := n.readSettings(ctx, record, replicated)
 	if err == nil {
+		lost := values.LostSecrets()
 		next.values = values
-		err = n.applySettings(next, func(*config.Config, map[string]error) error { return nil })
+		next.decrypted = record
+		if len(lost) > 0 {
+			next.values = values.Without(lost)
+			next.decrypted = nil
+		}
+		err = n.applyValues(next, lost)
 	}
 	if err != nil {
 		next.rejected = map[string]error{allSections: err}
 		n.publishSettings(next, n.config())
 	}
+}
+
+// readSettings returns the values of a record. Only decryption authenticates those in the node's copy.
+func (n *node) readSettings(
+	ctx context.Context, record *entity.ClusterSettings, replicated bool,
+) (clustersettings.Values, error) {
+	if values := n.decryptedSettings(record); values != nil {
+		return values, nil
+	}
+
+	source := derive.For(n.hsm, derive.Settings)
+	if replicated {
+		return settings.ReadSettings(ctx, source, record)
+	}
+	return settings.OpenSettings(ctx, source, record)
+}
+
+// applyValues puts next.values into effect. It does so even if they lack lost secrets, so that operators can log in and
+// replace those.
+func (n *node) applyValues(next appliedSettings, lost []string) error {
+	next.partial = len(lost) > 0
+	if next.partial {
+		next.inEffect = next.record
+		next.rejected = map[string]error{allSections: errors.New("this node cannot decrypt " + strings.Join(lost, ", ") +
+			"; if no node has the master key, set them again or restore a backup")}
+	}
+
+	return n.applySettings(next, func(*config.Config, map[string]error) error { return nil })
 }
 
 // applySettings puts next.file into effect with the usable part of next.values, unless the function accept rejects
@@ -229,6 +312,8 @@ func (n *node) publishSettings(next appliedSettings, wanted *config.Config) {
 	n.settings.applied.Store(&next)
 	switch now := &next.report; {
 	case now.Revision == before.Revision && slices.Equal(now.Rejected, before.Rejected):
+	case len(now.Rejected) > 0 && next.lacksKey: // normal after a join
+		n.log.Warn("cluster settings are waiting for their master key", "revision", now.Revision, "errors", now.Rejected)
 	case len(now.Rejected) > 0:
 		n.log.Error("failed to apply cluster settings; retrying", "revision", now.Revision, "errors", now.Rejected)
 	default:

@@ -26,6 +26,8 @@ var (
 	}
 	errLacksFIPS = fault.New(fault.Unavailable, "appliance.settings", "this node does not run in the cluster's FIPS mode "+
 		"and serves only operators; use another node, and run 'cryptoserve cluster settings show' for the cause")
+	errLacksSecrets = fault.New(fault.Unavailable, "appliance.settings", "this node cannot decrypt the cluster settings "+
+		"and serves only operators; use another node, and run 'cryptoserve cluster settings show' for the cause")
 )
 
 // settingsAt holds the replica's settings, which stay the same until its epoch changes.
@@ -82,8 +84,20 @@ func (n *node) lacksFIPS() bool {
 
 // refusal implements server.Config.Refuses. Operators keep their access, so that they can correct the setting.
 func (n *node) refusal(action rbac.Action) error {
-	if n.lacksFIPS() && !rbac.UserMay([]entity.Role{entity.Operator}, action) {
-		return errLacksFIPS
+	if cause := n.onlyOperators(); cause != nil && !rbac.UserMay([]entity.Role{entity.Operator}, action) {
+		return cause
 	}
 	return nil
+}
+
+// onlyOperators returns why the node serves only operators, or nil.
+func (n *node) onlyOperators() *fault.Error {
+	switch {
+	case n.appliedSettings().partial:
+		return errLacksSecrets
+	case n.lacksFIPS():
+		return errLacksFIPS
+	default:
+		return nil
+	}
 }

@@ -34,9 +34,9 @@ func TestRequestsUseTheCurrentSettings(t *testing.T) {
 	}
 
 	good := *l.cluster.View().ClusterSettings()
-	store := func(secrets []byte) {
+	store := func(values []byte) {
 		next := good
-		next.Revision, next.Secrets = l.cluster.View().ClusterSettings().Revision+1, secrets
+		next.Revision, next.Values = l.cluster.View().ClusterSettings().Revision+1, values
 		_, err := l.cluster.Propose(t.Context(), command.SetClusterSettings{Settings: next})
 		l.must(err)
 	}
@@ -44,7 +44,7 @@ func TestRequestsUseTheCurrentSettings(t *testing.T) {
 	l.expect(l.address, "/api/v1/contexts", l.session, http.StatusServiceUnavailable, "cluster settings")
 	l.expect(l.address, "/health/ready", "", http.StatusServiceUnavailable, "cluster settings")
 	l.expect(l.address, "/health/state", "", http.StatusOK, "settings-rejected")
-	store(good.Secrets)
+	store(good.Values)
 	l.expect(l.address, "/api/v1/contexts", l.session, http.StatusOK, "user-pii")
 
 	// A request that a node without a lease has routed with older settings writes nothing once the node catches up.

@@ -10,8 +10,6 @@ import (
 	"cryptoserve/api/server/passkey"
 	"cryptoserve/api/server/signin"
 	"cryptoserve/appliance/config"
-	"cryptoserve/engine/material/derive"
-	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/users"
 )
 
@@ -20,9 +18,7 @@ const signInKeyTimeout = 5 * time.Second
 
 // signInState holds what the node has built from the sign_in section. It is guarded by node.live.mu.
 type signInState struct {
-	// key encrypts the login state that is stored in the browser. It is derived when it is first needed, and is the same
-	// on every node.
-	key       sensitive.Bytes
+	key       loginKey
 	settings  server.SignInConfig
 	providers *signin.SignIn // the latest that were in effect, which know the used states; may be nil
 	changed   chan struct{}  // tells watchDirectories to reread the list; does not change once the node is open
@@ -34,7 +30,7 @@ func (n *node) openSignIn(ctx context.Context) error {
 	n.live.mu.Lock()
 	defer n.live.mu.Unlock()
 	n.signIn = signInState{changed: make(chan struct{}, 1)}
-	n.onClose(closerFunc(func() error { n.signIn.key.Destroy(); return nil }))
+	n.onClose(closerFunc(func() error { n.signIn.key.destroy(); return nil }))
 	commit, err := n.prepareProviders(ctx, &n.config().SignIn)
 	if err != nil {
 		return err
@@ -72,20 +68,20 @@ func (n *node) prepareSignIn(next *config.Config) (commit, abort func(), err err
 // prepareProviders prepares single sign-on and passkeys.
 func (n *node) prepareProviders(ctx context.Context, c *config.SignInConfig) (commit func(), err error) {
 	state := &n.signIn
-	if c.BaseURL != "" && state.key.Len() == 0 {
-		if state.key, err = derive.Key(ctx, n.hsm, 1, derive.Session, n.identity.ClusterID); err != nil {
+	if c.BaseURL != "" && state.key.current.Len() == 0 {
+		if err := n.deriveLoginKey(ctx); err != nil {
 			return nil, fmt.Errorf("sign_in.base_url: %w", err)
 		}
 	}
 	settings, providers := server.SignInConfig{Rules: c.Rules(), BaseURL: c.BaseURL}, state.providers
 	var active *signin.SignIn
 	if c.RelyingPartyID() != "" {
-		if settings.Passkeys, err = passkey.New(c.BaseURL, state.key, nil); err != nil {
+		if settings.Passkeys, err = passkey.New(c.BaseURL, state.key.current, nil); err != nil {
 			return nil, fmt.Errorf("sign_in.base_url: %w", err)
 		}
 	}
 	if c.BaseURL != "" && len(c.Providers) > 0 {
-		if providers, err = c.Open(state.key); err != nil {
+		if providers, err = c.Open(state.key.current); err != nil {
 			return nil, err
 		}
 		if state.providers != nil {

@@ -15,6 +15,7 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/material/derive"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/settings"
@@ -76,12 +77,19 @@ func (n *node) previewTargets(ctx context.Context, view *cluster.View, warn func
 
 // targetsOf opens the backup targets in the configuration file and in a state's cluster settings.
 func (n *node) targetsOf(ctx context.Context, view *cluster.View) ([]backups.BackupTarget, error) {
-	values, err := settings.OpenSettings(ctx, derive.For(n.hsm, derive.Settings), view.ClusterSettings())
+	values, err := settings.ReadSettings(ctx, derive.For(n.hsm, derive.Settings), view.ClusterSettings())
 	if err != nil {
 		return nil, err
 	}
-	cfg, rejected := n.cfg.Own().WithUsable(values, func(*config.Config) error { return nil })
+
+	lost := values.LostSecrets()
+	cfg, rejected := n.cfg.Own().WithUsable(values.Without(lost), func(*config.Config) error { return nil })
 	targets, err := cfg.Backup.Open(cfg.DataDir, slog.New(slog.DiscardHandler))
+	for _, field := range lost {
+		if clustersettings.Section(field) == "backup" {
+			err = errors.Join(err, errors.New("this node cannot decrypt "+field))
+		}
+	}
 	return targets, errors.Join(err, rejected["backup"])
 }
 

@@ -206,6 +206,7 @@ func (e *Engine) addAdministration(base *usecase.Base, c *Config, fips *fipsgate
 	e.Periodic = periodic.New(base, periodic.Deps{
 		Authn: e.Authn, Backups: e.Backups, Contexts: e.Contexts, HSMKeys: e.HSMKeys, Imports: e.Imports,
 		Keyring: e.keyring, KeyUse: e.keyUse, NamedKeys: e.NamedKeys, Tenants: e.Tenants, Incidents: e.Incidents,
+		Settings: e.Settings,
 	})
 }
 

@@ -70,9 +70,12 @@ func clusterSettingsKind() recordKind[entity.ClusterSettings] {
 			return "cluster settings revision", fmt.Sprint(r.Revision)
 		},
 		material: &keyMaterial[entity.ClusterSettings]{
-			// The key is derived from the first master key generation, which is never retired.
-			underOtherKeys: []string{"Secrets"},
-			none:           noNeeds | noInventory | noKeysUnder | noReseal,
+			fields: []string{"Secrets"},
+			needs: func(r *entity.ClusterSettings, count needCounter) {
+				count.sealed(r.Secrets, keys.NeedSettings, keys.StateUnknown)
+			},
+			// The settings belong to no tenant. Command ResealSettings covers them.
+			none: noInventory | noKeysUnder | noReseal,
 		},
 		none: noOwner | noQuota | noCheck | noDeadline,
 	}
@@ -86,8 +89,11 @@ func settingsRequestKind() recordKind[entity.SettingsRequest] {
 		id:       func(*entity.SettingsRequest) []string { return []string{""} },
 		display:  func(r *entity.SettingsRequest) (string, string) { return "settings request", r.ID },
 		material: &keyMaterial[entity.SettingsRequest]{
-			underOtherKeys: []string{"Settings.Secrets"},
-			none:           noNeeds | noInventory | noKeysUnder | noReseal,
+			fields: []string{"Settings.Secrets"},
+			needs: func(r *entity.SettingsRequest, count needCounter) {
+				count.sealed(r.Settings.Secrets, keys.NeedSettings, keys.StateUnknown)
+			},
+			none: noInventory | noKeysUnder | noReseal,
 		},
 		none: noOwner | noQuota | noCheck | noDeadline,
 	}

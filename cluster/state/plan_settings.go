@@ -70,9 +70,36 @@ func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
 		p.applyLostSettings(lost, stamps)
 	case current == nil:
 		p.add(tableClusterSettings, backup)
+	case p.restoreSettingsSecrets(lost):
 	case !bytes.Equal(current.Values, backup.Values):
 		p.note(&p.plan.Kept, t, current, "differs from the backup and is kept")
 	}
+}
+
+// restoreSettingsSecrets takes the backup's copy of the secrets that the cluster can no longer decrypt, and reports
+// whether there are any.
+func (p *planner) restoreSettingsSecrets(lost entity.LostSettings) bool {
+	sameForm := bytes.Equal(lost.Current.Secrets, lost.Backup.Secrets)
+	if sameForm || p.MergeSettings == nil || !since8(p.txn) {
+		return false
+	}
+
+	merged, err := p.MergeSettings(lost)
+	if err != nil {
+		p.err = err
+		return false
+	}
+	if len(merged.Applied) == 0 {
+		return false
+	}
+
+	next := withPartStamps(merged.Settings, partStamps(lost.Current))
+	return p.change(listOfParts(merged.Applied), write{tablesByName[tableClusterSettings], lost.Current, next})
+}
+
+// listOfParts returns a text for the plan, which treats it as a format.
+func listOfParts(parts []string) string {
+	return strings.ReplaceAll(strings.Join(parts, ", "), "%", "%%")
 }
 
 func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]stamp.Stamp) {
@@ -84,14 +111,13 @@ func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]
 
 	t := tablesByName[tableClusterSettings]
 	next := withPartStamps(merged.Settings, stamps)
-	list := func(parts []string) string { return strings.ReplaceAll(strings.Join(parts, ", "), "%", "%%") }
 	switch {
 	case lost.Current == nil:
-		p.addAs(list(merged.Applied), p.adding(tableClusterSettings, next))
+		p.addAs(listOfParts(merged.Applied), p.adding(tableClusterSettings, next))
 	case len(merged.Applied) == 0:
 		p.amend(tableClusterSettings, lost.Current, next)
 	default:
-		p.change(list(merged.Applied), write{t, lost.Current, next})
+		p.change(listOfParts(merged.Applied), write{t, lost.Current, next})
 	}
 
 	if merged.LocksOut {
@@ -100,9 +126,9 @@ func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]
 	}
 	if len(merged.NeedConsent) > 0 {
 		p.warn(&p.plan.Skipped, t, next, "has login providers that differ from the backup's, and admit only owners "+
-			"until their restored tenant consents (see operate/sso.md): "+list(merged.NeedConsent))
+			"until their restored tenant consents (see operate/sso.md): "+listOfParts(merged.NeedConsent))
 	}
 	if len(merged.Omitted) > 0 {
-		p.note(&p.plan.Skipped, t, next, "differs from lost changes; review and repeat them: "+list(merged.Omitted))
+		p.note(&p.plan.Skipped, t, next, "differs from lost changes; review and repeat them: "+listOfParts(merged.Omitted))
 	}
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"crypto/sha256"
 	"maps"
 	"slices"
 
@@ -8,10 +9,15 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
 
-var settingsNeedApprover = rejection(fault.Forbidden, "the cluster settings need a second approver")
+var (
+	settingsNeedApprover  = rejection(fault.Forbidden, "the cluster settings need a second approver")
+	settingsUnderWrongKey = rejection(fault.Conflict, "the cluster settings are encrypted under a master key that is "+
+		"not available on every node; repeat the change")
+)
 
 func clusterSettingsOf(txn *memdb.Txn) *entity.ClusterSettings {
 	return first[entity.ClusterSettings](txn, tableClusterSettings, indexID, "")
@@ -23,6 +29,7 @@ func settingsRequestOf(txn *memdb.Txn) *entity.SettingsRequest {
 
 // checkNextSettings rejects settings that cannot be the next revision.
 func checkNextSettings(txn *memdb.Txn, s *entity.ClusterSettings) command.Outcome {
+	generation, _ := keys.SealedUnder(s.Secrets)
 	incomplete := len(s.Values) == 0 || len(s.Secrets) == 0 || s.ChangedAt <= 0
 	lacksAuthor := s.ChangedBy == "" && s.Revision != 1
 
@@ -31,8 +38,39 @@ func checkNextSettings(txn *memdb.Txn, s *entity.ClusterSettings) command.Outcom
 		return rejection(fault.Malformed, "the cluster settings are not valid")
 	case s.Revision != clusterSettingsOf(txn).CurrentRevision()+1:
 		return rejection(fault.Conflict, "the cluster settings were changed concurrently")
+	case since8(txn) && !mayProtect(txn, "", generation):
+		return settingsUnderWrongKey
 	}
 	return accepted
+}
+
+// resealSettings finds the record by its encrypted form, because a request may have been approved meanwhile.
+func resealSettings(txn *memdb.Txn, c command.ResealSettings) command.Outcome {
+	if s := clusterSettingsOf(txn); s != nil && sha256.Sum256(s.Secrets) == c.Was {
+		if !mayResealSettings(txn, s.Secrets, c.Secrets) {
+			return settingsUnderWrongKey
+		}
+		return amend(txn, tableClusterSettings, s, func(n *entity.ClusterSettings) { n.Secrets = c.Secrets })
+	}
+
+	if r := settingsRequestOf(txn); r != nil && sha256.Sum256(r.Settings.Secrets) == c.Was {
+		if !mayResealSettings(txn, r.Settings.Secrets, c.Secrets) {
+			return settingsUnderWrongKey
+		}
+		return amend(txn, tableSettingsRequests, r, func(n *entity.SettingsRequest) { n.Settings.Secrets = c.Secrets })
+	}
+	return accepted
+}
+
+// mayResealSettings requires a cluster generation that every member holds, including waived standbys. Settings return to
+// an earlier generation only from one that is out of service.
+func mayResealSettings(txn *memdb.Txn, old, next []byte) bool {
+	before, _ := keys.SealedUnder(old)
+	after, sealed := keys.SealedUnder(next)
+
+	advances := after > before || !mayProtect(txn, "", before)
+	heldByAll := len(masterKeyOf(txn, after).Lacking(activeMembers(txn))) == 0
+	return len(sealed) > 0 && advances && mayProtect(txn, "", after) && heldByAll
 }
 
 func setClusterSettings(txn *memdb.Txn, c command.SetClusterSettings) command.Outcome {

@@ -131,6 +131,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(setClusterSettings, changesAndRevokes),
 		ruleFor(requestClusterSettings, noEffects),
 		ruleFor(decideClusterSettings, changesAndRevokes),
+		ruleFor(resealSettings, changesPermissions|removesKeys), // nodes cache the record until the epoch changes
 		ruleFor(recordBackup, noEffects),
 		ruleFor(setBackupReview, noEffects),
 		ruleFor(setAcceptedFinding, noEffects),

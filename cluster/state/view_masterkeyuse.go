@@ -6,6 +6,10 @@ import "cryptoserve/engine/record/keys"
 // all keys in the backup.
 func (b *Backup) KeysUnder(generation uint32) (names []string) {
 	v := b.view
+	if s := v.ClusterSettings(); s != nil && len(s.SecretRevisions) > 0 && isSealedUnder(s.Secrets, generation) {
+		names = append(names, "the secrets in the cluster settings")
+	}
+
 	for _, tenant := range v.Tenants() {
 		owner := " of tenant " + tenant.Name
 		if m := masterKeyOf(v.txn, generation); m != nil && m.Tenant == tenant.ID {

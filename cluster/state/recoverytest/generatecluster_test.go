@@ -124,8 +124,23 @@ func changeClusterSettings(g *gen) command.Command {
 	return c
 }
 
+// resealSettings moves the cluster settings or the pending request to the cluster's master key.
+func resealSettings(g *gen) command.Command {
+	view := g.site.view()
+	settings := view.ClusterSettings()
+	if r := view.SettingsRequest(); r != nil && g.coin() {
+		settings = &r.Settings
+	}
+	g.require(settings != nil)
+
+	active := view.Generation("")
+	generation, sealed := keys.SealedUnder(settings.Secrets)
+	g.require(generation < active)
+	return command.ResealSettings{Was: sha256.Sum256(settings.Secrets), Secrets: slices.Concat(keys.Mark(active), sealed)}
+}
+
 var clusterCommands = []generator{
-	changeClusterSettings,
+	changeClusterSettings, resealSettings,
 	join, join, join, rotateMasterKey, rotateMasterKey, rotateMasterKey, rotateMasterKey, reseal, handOverMasterKey,
 	resealDataKeys, resealDataKeys,
 	func(g *gen) command.Command {

@@ -31,3 +31,10 @@ type DecideClusterSettings struct {
 
 // Author implements Authored.
 func (c DecideClusterSettings) Author() string { return c.By }
+
+// ResealSettings replaces the encrypted form of the cluster settings, or of the pending request, with one under another
+// master key generation. The revision and any approvals stay as they are. It does nothing if that form has changed.
+type ResealSettings struct {
+	Was     [32]byte `cbor:"1,keyasint"` // SHA-256 of the entity.ClusterSettings.Secrets to replace
+	Secrets []byte   `cbor:"2,keyasint"`
+}

@@ -405,6 +405,7 @@ var examples = [len(kinds)]Command{
 		ID: "settings_0123456789abcdef", Settings: fullClusterSettings, UserRevision: 3, ExpiresAt: 1760000000147,
 	}},
 	143: DecideClusterSettings{ID: "settings_0123456789abcdef", Approve: true, By: userID, At: 1760000000148},
+	157: ResealSettings{Was: [32]byte(fill(32, 45)), Secrets: fill(70, 46)},
 	144: RekeyKMIPObject{
 		Replaced:    UpdateKMIPObject{Secret: secretRef, Object: fullKMIPObject, At: 1760000000120, UndoUntil: 1760000000131},
 		Replacement: NewKMIPObject{Version: fullSecretVersion, Object: fullKMIPObject},

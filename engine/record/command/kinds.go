@@ -169,6 +169,7 @@ var kinds = [...]kind{
 	154: kindOf[WithdrawVersion](6),
 	155: kindOf[RenewHistory](7),
 	156: kindOf[ForkAfterLoss](7),
+	157: kindOf[ResealSettings](8),
 }
 
 // kind describes one command type.

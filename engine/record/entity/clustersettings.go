@@ -12,7 +12,8 @@ type ClusterSettings struct {
 	Revision uint64 `cbor:"1,keyasint"`
 	// Values is the JSON form of the settings without their secrets.
 	Values []byte `cbor:"2,keyasint"`
-	// Secrets is the JSON form of the complete settings, encrypted with Values as associated data.
+	// Secrets is the JSON form of the complete settings, encrypted with Values as associated data. From protocol
+	// version 8, it can start with the keys.Mark of a later master key generation than the first.
 	Secrets []byte `cbor:"3,keyasint"`
 	// SecretRevisions lets the audit log show which secrets a revision changes.
 	SecretRevisions []SecretRevision `cbor:"4,keyasint,omitempty"`

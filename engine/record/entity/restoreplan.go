@@ -25,7 +25,8 @@ type RestoreOptions struct {
 // LostSettings describes the changes of the cluster settings that only a backup has seen.
 type LostSettings struct {
 	Current, Backup *ClusterSettings // Current is nil if the cluster has none
-	// Parts has the name of each changed SettingsPart. Its value is true if the cluster has changed that part too.
+	// Parts has the name of each changed SettingsPart. Its value is true if the cluster has changed that part too. If it
+	// is empty, the backup can only supply the secrets that the cluster cannot decrypt.
 	Parts map[string]bool
 	// Distrusted means that the cluster has since revoked the access of the user who last changed the backup's settings,
 	// or of an author of a lost part. DistrustedParts lists all parts with such an author, lost or not.

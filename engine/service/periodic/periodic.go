@@ -62,7 +62,7 @@ type tenantScan struct {
 //   - rotates keys that are due by age or usage;
 //   - destroys key versions and deletes tenants whose waiting period is over;
 //   - deletes expired opaque tokens;
-//   - re-encrypts stored keys under a new master key, and reseals data keys on request.
+//   - re-encrypts the cluster settings and stored keys under a new master key, and reseals data keys on request.
 //
 // Every node then runs the backup schedule and erases destroyed keys from its own disk and HSM.
 //
@@ -75,6 +75,7 @@ func (s *Service) RunTasks(ctx context.Context) error {
 	var errs []error
 	if s.store.Leads() {
 		errs = append(errs, s.incidents.EndOverlaps(ctx)) // first, because rotations may outlast ctx
+		errs = append(errs, s.settings.Reseal(ctx))
 		errs = append(errs, s.runTasks(ctx, s.now())...)
 		errs = append(errs, s.tenants.PurgeTenants(ctx), s.authn.PurgeOpaqueTokens(ctx))
 		s.keyring.SweepKeyCaches()

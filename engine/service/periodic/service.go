@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/service/incidents"
 	"cryptoserve/engine/service/keyimport"
 	"cryptoserve/engine/service/namedkeys"
+	"cryptoserve/engine/service/settings"
 	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/usecase"
 )
@@ -47,6 +48,7 @@ type Deps struct {
 	Keyring   Keyring
 	KeyUse    KeyUse
 	NamedKeys *namedkeys.Service
+	Settings  *settings.Service
 	Tenants   *tenants.Service
 }
 
@@ -65,6 +67,7 @@ type Service struct {
 	keyring   Keyring
 	keyUse    KeyUse
 	namedKeys *namedkeys.Service
+	settings  *settings.Service
 	tenants   *tenants.Service
 
 	tasks taskState
@@ -76,7 +79,7 @@ func New(base *usecase.Base, d Deps) *Service {
 		base: base, store: base.Store, log: base.Log, now: base.Now, authn: d.Authn,
 		backups: d.Backups, contexts: d.Contexts, hsmKeys: d.HSMKeys, imports: d.Imports, keyring: d.Keyring,
 		keyUse: d.KeyUse, namedKeys: d.NamedKeys, tenants: d.Tenants,
-		incidents: d.Incidents,
-		tasks:     taskState{retryAt: map[string]time.Time{}},
+		incidents: d.Incidents, settings: d.Settings,
+		tasks: taskState{retryAt: map[string]time.Time{}},
 	}
 }

@@ -130,7 +130,7 @@ func (s *Service) ApproveClusterSettings(
 			return nodes.SecondApproverError(rule, p.requester, "a change of the cluster settings",
 				"an operator who is independent of "+p.requester.Name+" must approve it.")
 		}
-		p.next, err = OpenSettings(ctx, s.keys, &p.request.Settings)
+		p.next, err = s.read(ctx, &p.request.Settings)
 		return err
 	})
 }
@@ -213,10 +213,13 @@ func (s *Service) prepareSettings(
 		return fault.New(fault.Conflict, opSettings, fmt.Sprintf("the cluster settings are at revision %d, not %d; "+
 			"review them and retry", p.Revision, *expected))
 	}
-	if p.before, err = OpenSettings(ctx, s.keys, p.current); err != nil {
+	if p.before, err = s.read(ctx, p.current); err != nil {
 		return err
 	}
 	if err := propose(p); err != nil {
+		return err
+	}
+	if err := p.checkSecrets(); err != nil {
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.next)) {
@@ -253,6 +256,21 @@ func (s *Service) prepareSettings(
 	p.warnOfOldMetricsAccess()
 	s.warnOfFIPS(ctx, p)
 	return nil
+}
+
+// checkSecrets rejects a proposal that neither replaces nor removes every lost secret.
+func (p *settingsProposal) checkSecrets() error {
+	lost := p.next.LostSecrets()
+	if len(lost) == 0 {
+		return nil
+	}
+
+	fix := "give them again or remove their settings in the same change"
+	if p.request != nil {
+		fix = "reject the request and make the change again"
+	}
+	return fault.New(fault.Conflict, opSettings, "nothing was changed, because this node cannot decrypt these secrets: "+
+		strings.Join(lost, ", ")+". If 'cryptoserve cluster master-key' shows that no node has their master key, "+fix)
 }
 
 // chooseApproval decides whether the change needs a second approver. As with other operations under dual control, an

@@ -23,7 +23,7 @@ func (s *Service) meetRequest(
 		p.advisories = append(p.advisories, "This change closes the pending "+pending+".")
 		return nil
 	}
-	requested, err := OpenSettings(ctx, s.keys, &r.Settings)
+	requested, err := s.read(ctx, &r.Settings)
 	if err != nil {
 		return err
 	}

@@ -16,16 +16,20 @@ import (
 func (s *Service) MergeSettings(
 	ctx context.Context, by *entity.User, in entity.LostSettings,
 ) (out entity.MergedSettings, err error) {
-	current, err := OpenSettings(ctx, s.keys, in.Current)
+	current, backup, recovered, err := s.readBoth(ctx, in)
 	if err != nil {
 		return out, err
 	}
-	backup, err := OpenSettings(ctx, s.keys, in.Backup)
-	if err != nil {
-		return out, err
+	for _, field := range recovered {
+		out.Applied = append(out.Applied, "recovers the secret "+field)
 	}
-	next := current.Recover(backup, in.Parts)
-	restricted := current.Restrict(backup, in.Parts)
+
+	if len(in.Parts) == 0 {
+		return s.onlyRecovered(ctx, in.Current, current, out.Applied)
+	}
+
+	next := withoutNewLosses(current, current.Recover(backup, in.Parts))
+	restricted := withoutNewLosses(current, current.Restrict(backup, in.Parts))
 	s.omitUnauthorized(by, in, restricted, next)
 	if in.Distrusted || s.rejects(ctx, next) {
 		next = restricted
@@ -40,9 +44,12 @@ func (s *Service) MergeSettings(
 	out.LocksOut = s.locksOutOperators(ctx, next, in)
 	remaining := next.ChangedParts(nil)
 	for _, part := range withoutLists(current.ChangedParts(next)) {
-		if slices.Contains(remaining, part) {
+		switch {
+		case slices.Contains(backup.LostSecrets(), part):
+			out.Applied = append(out.Applied, "revokes "+part)
+		case slices.Contains(remaining, part):
 			out.Applied = append(out.Applied, "takes the backup's "+part)
-		} else {
+		default:
 			out.Applied = append(out.Applied, "removes "+part)
 		}
 	}
@@ -141,7 +148,7 @@ func (s *Service) rejects(ctx context.Context, next clustersettings.Values) bool
 	if s.config.Nodes == nil {
 		return false
 	}
-	_, err := s.config.Nodes.CheckSettings(ctx, s.nodes.ID, next)
+	_, err := s.config.Nodes.CheckSettings(ctx, s.nodes.ID, next.Without(next.LostSecrets()))
 	return err != nil
 }
 
@@ -152,7 +159,7 @@ func (s *Service) locksOutOperators(ctx context.Context, next clustersettings.Va
 	if providers == nil || s.config.Nodes == nil {
 		return false
 	}
-	check, err := s.config.Nodes.CheckSettings(ctx, s.nodes.ID, next)
+	check, err := s.config.Nodes.CheckSettings(ctx, s.nodes.ID, next.Without(next.LostSecrets()))
 	if e, ok := errors.AsType[*fault.Error](err); ok && len(e.Fields) > 0 && strings.HasPrefix(e.Fields[0].Name, "sign_in.") {
 		providers = nil // a node drops an invalid list whole
 	}

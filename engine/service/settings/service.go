@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/material/derive"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
@@ -20,6 +21,9 @@ type Config struct {
 	// InEffect describes the value that this node uses for a key, or returns "". If it is nil, approvers see only the
 	// values in the cluster settings.
 	InEffect func(key string) string
+	// Decrypted returns the values of a record if the node has them in memory with all their secrets, and otherwise nil.
+	// If it is nil, the secrets are lost as soon as their master key is.
+	Decrypted func(*entity.ClusterSettings) clustersettings.Values
 }
 
 // Deps holds the parts of the engine that the service uses. All are required.
