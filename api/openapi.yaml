@@ -10110,6 +10110,7 @@ components:
         version: { type: integer, minimum: 2 }
         previous_key_id: { $ref: "#/components/schemas/KeyID", description: The ID of the previously active key version. }
         message_keys_expire_at: { type: string, format: date-time, description: "Until this time, applications may write under the previous version with message keys. Absent if they hold none." }
+        warning: { type: string, description: Set if the replaced version may serve lookups. }
     BatchEncryptRequest:
       type: object
       description: A batch of at most 1,000 items and 16 MiB.
@@ -11342,6 +11343,7 @@ components:
         approvers: { type: array, items: { type: string }, description: "The recorded approvers, by name or, in another tenant, by ID." }
         can_act_alone: { type: array, items: { type: string }, description: "The operators who need no second approver, by name or ID." }
         emergency_routes: { type: array, items: { type: string }, description: How one person can come to act alone. }
+        not_covered: { type: array, items: { type: string }, description: The key operations that never need a second approver. }
     AcceptFindingRequest:
       type: object
       additionalProperties: false
@@ -13951,7 +13953,8 @@ components:
         id: { type: string }
         created_at: { type: string, format: date-time }
         command_version: { type: integer, minimum: 1, maximum: 4294967295, description: The finalized cluster protocol version. }
-        master_kcv: { type: string, pattern: "^[0-9a-f]*$", description: Key check value of the master key. }
+        master_kcv: { type: string, pattern: "^[0-9a-f]*$", description: Key check value of the first master key. A rotation does not change it. }
+        active_master_key: { $ref: "#/components/schemas/ActiveMasterKey" }
         ca_fingerprint: { $ref: "#/components/schemas/HexDigest", description: "The SHA-256 fingerprint of the cluster CA certificate, in hexadecimal." }
         node: { type: string, description: The ID of the responding node. }
         process: { $ref: "#/components/schemas/NodeProcess", description: The process of the responding node. }
@@ -14116,7 +14119,11 @@ components:
         term: { type: integer, minimum: 0 }
         records: { type: integer, minimum: 0 }
         state_digest: { $ref: "#/components/schemas/HexDigest" }
-        master_kcv: { type: string, pattern: "^[0-9a-f]{16}$" }
+        master_kcv: { type: string, pattern: "^[0-9a-f]{16}$", description: Key check value of the cluster's first master key. }
+        later_master_kcv:
+          type: string
+          pattern: "^[0-9a-f]{16}$"
+          description: Key check value of the master key that encrypts the backup. Absent if that is the first one.
         program_version: { type: string }
         command_version: { type: integer, minimum: 0, maximum: 4294967295 }
     BackupRun:
@@ -15082,6 +15089,15 @@ components:
             Retires nothing, and seals the generation's data keys under their tenants' active generations in the
             background. The generation may be 1. Sending this confirms that the off-site copy holds those generations.
             Cannot be combined with the other options.
+    ActiveMasterKey:
+      type: object
+      description: The master key generation that protects the cluster's new keys and backups.
+      additionalProperties: false
+      required: [generation, kcv, active_at]
+      properties:
+        generation: { type: integer, minimum: 1, maximum: 4294967295 }
+        kcv: { type: string, description: The key check value. }
+        active_at: { type: string, format: date-time }
     MasterKeys:
       type: object
       additionalProperties: false
@@ -15109,6 +15125,12 @@ components:
           description: Names the first 1,000 key versions that will stop signing, in the response to a rotation with rotate_keys.
           items: { type: string }
         stopping_count: { type: integer, minimum: 0, description: The number of all versions that will stop signing. }
+        warnings:
+          type: array
+          description: >-
+            Names the keys that serve lookups in the response to a rotation with rotate_keys, and the backups that still
+            hold a deleted tenant's keys in the response to a retirement.
+          items: { type: string }
     MasterKey:
       type: object
       description: One generation of the master key and the wrapping keys.
@@ -15145,6 +15167,12 @@ components:
           type: integer
           minimum: 0
           description: The number of key versions that depend on this generation.
+        created_active_versions:
+          type: integer
+          minimum: 0
+          description: >-
+            The number of active key versions that were created under this generation. It and an earlier backup yield
+            them, even if they no longer depend on it.
         needed_by:
           type: array
           items: { $ref: "#/components/schemas/MasterKeyNeed" }

@@ -134,6 +134,10 @@ func (b backupState) KeyInventory() keys.Inventory { return b.state.View().KeyIn
 
 func (b backupState) HSMOnlyVersions() []keys.TenantVersion { return b.state.View().HSMOnlyVersions() }
 
+func (b backupState) HoldsKeysOf(tenant string, generation uint32) bool {
+	return b.state.HoldsKeysOf(tenant, generation)
+}
+
 func (b backupState) Dependents(m *entity.MasterKey) (tenant string, names []string) {
 	tenant = m.Tenant
 	if t := b.state.View().Tenant(m.Tenant).Record(); t != nil {

@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/sys/deadline"
+	"cryptoserve/engine/usecase"
 	"cryptoserve/hsm"
 )
 
@@ -116,22 +117,23 @@ func SetCustodians(ctx context.Context, cfg config.Config, file string, out io.W
 	if n.awaitQuorum(ctx); ctx.Err() != nil {
 		return errors.New("the cluster has no quorum; start the other nodes and retry")
 	}
-	if c, err = n.setCustodians(ctx, c); err != nil {
+	if c, err = n.engine.MasterKeys.SetCustodians(ctx, n.custodiansCall(), c); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "wrapped the keys of %s for ceremony %s; recovery requires %d of %d shares\nrecovery "+
 		"key %s: verify that it matches the shares\nmaster key %s: write it on every share\nonly new backups "+
-		"include the wrapped keys: start the node and create a backup\n",
-		n.identity.ClusterID, c.ID, c.Needed, c.Shares, ceremony.RecoveryFingerprint(c), ceremony.MasterCheckValue(c))
+		"include the wrapped keys: start the node and create a backup\n%s"+
+		"earlier shares still recover the current master keys; if they are exposed, continue with runbooks/removed-node.md\n",
+		n.identity.ClusterID, c.ID, c.Needed, c.Shares, ceremony.RecoveryFingerprint(c), ceremony.MasterCheckValue(c),
+		ceremony.LaterGenerations(c))
 	return err
 }
 
-// setCustodians commits the result of a key ceremony to the replicated state. SetCustodians and initial setup both use
-// it.
-func (n *node) setCustodians(ctx context.Context, c *entity.Custodians) (*entity.Custodians, error) {
+// custodiansCall returns the call with which SetCustodians and initial setup commit the result of a key ceremony.
+func (n *node) custodiansCall() *usecase.Call {
 	call := n.engine.Admission.ApplianceCall("custodians", "")
 	call.Source = "local"
-	return n.engine.MasterKeys.SetCustodians(ctx, call, c)
+	return call
 }
 
 // recoverTimeout limits how long RecoverAccess waits for the other nodes.

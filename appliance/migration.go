@@ -56,8 +56,8 @@ func (n *node) reportMigration(ctx context.Context, out io.Writer, source *entit
 	}
 	if !source.Migrated {
 		text.WriteString("note: the master keys and the migrated keys passed through this host's memory and may " +
-			"still exist in the old HSM\n  After starting the node, run 'cryptoserve cluster rotate-master-key'; " +
-			"see runbooks/migrate-hsm.md in the manual.\n")
+			"still exist in the old HSM\n  After starting the nodes, replace the shares and then every master key; " +
+			"see runbooks/removed-node.md in the manual.\n")
 	}
 	_, err = io.WriteString(out, text.String())
 	return err

@@ -179,7 +179,7 @@ func (n *node) provisionFirstNode(
 		if record.Owners, first, err = n.createOwners(ctx, in); err != nil || custodians == nil {
 			return err
 		}
-		custodians, err = n.setCustodians(ctx, custodians)
+		custodians, err = n.engine.MasterKeys.SetInitialCustodians(ctx, n.custodiansCall(), custodians)
 		return err
 	})
 	if err != nil {

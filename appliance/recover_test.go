@@ -44,7 +44,7 @@ func TestCustodianRecovery(t *testing.T) {
 	t.Parallel()
 	held, secrets := enginetest.Ceremony(t)
 	old := newDevNode(t)
-	if _, err := old.setCustodians(t.Context(), held); err != nil {
+	if _, err := old.engine.MasterKeys.SetCustodians(t.Context(), old.custodiansCall(), held); err != nil {
 		t.Fatal(err)
 	}
 	shares := ceremony.ShareSheets(held, secrets)

@@ -41,6 +41,7 @@ func (p *packer) writeDualControl(ctx context.Context) error {
 		rows("approver", d.Approvers...)
 		rows("can_act_alone", d.CanActAlone...)
 		rows("emergency_route", d.EmergencyRoutes...)
+		rows("not_covered", d.NotCovered...)
 		return err
 	})
 }

@@ -107,7 +107,7 @@ func wireManifest(m *backupfile.Manifest) wire.BackupManifest {
 	return wire.BackupManifest{
 		ClusterID: m.Cluster, NodeID: m.Node, CreatedAt: formatUnixMilli(m.CreatedAt.UnixMilli()), Index: m.Index,
 		Term: m.Term, Records: m.Records, StateDigest: m.StateDigest.String(), MasterKCV: m.MasterKCV.String(),
-		ProgramVersion: m.Program, CommandVersion: m.Commands,
+		ProgramVersion: m.Program, CommandVersion: m.Commands, LaterMasterKCV: m.LaterKCV.String(),
 	}
 }
 

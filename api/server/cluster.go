@@ -107,6 +107,10 @@ func (s *Server) getCluster(x *exchange) error {
 		Members: make([]wire.ClusterMember, 0, len(status.Members)), Process: wireProcess(status.Process),
 		Drill: s.config.State().Drill, Health: s.healthReport(), DualControl: new(wireDualControl(status.DualControl)),
 	}
+	resp.ActiveMasterKey = &wire.ActiveMasterKey{
+		Generation: int(status.MasterKey.Generation), KCV: hex.EncodeToString(status.MasterKey.Check.Master),
+		ActiveAt: formatUnixMilli(status.MasterKey.ActiveAt),
+	}
 	if u := status.Upgrade; u != nil {
 		resp.Upgrade, resp.UpgradeWarning = u.Detail+" "+u.NextStep, u.Warning
 	}
@@ -382,6 +386,7 @@ func wireMasterKeys(k *masterkeys.MasterKeys) wire.MasterKeys {
 	out.CertifiedVersions, out.CertifiedCount = k.Certified[:min(len(k.Certified), 1000)], len(k.Certified)
 	out.StoppingVersions = k.Stopping[:min(len(k.Stopping), 1000)]
 	out.StoppingCount = len(k.Stopping)
+	out.Warnings = k.Warnings
 
 	for _, m := range k.List {
 		one := wire.MasterKey{
@@ -389,7 +394,7 @@ func wireMasterKeys(k *masterkeys.MasterKeys) wire.MasterKeys {
 			ActiveAt: formatOptionalTime(m.ActiveAt), RetiredAt: formatOptionalTime(m.RetiredAt), Tenant: m.TenantName,
 			TenantID: m.Tenant, Protects: m.Protects, KeyVersions: m.Versions,
 			Nodes: make([]wire.MasterKeyNode, 0, len(m.Nodes)), Removed: m.Removed, Abandoned: m.Abandoned,
-			AwaitedStandbys: m.AwaitedStandbys,
+			AwaitedStandbys: m.AwaitedStandbys, CreatedActiveVersions: m.CreatedActive,
 		}
 		for _, n := range m.Needs {
 			need := wire.MasterKeyNeed{What: n.What, Count: n.Count, Ends: n.Remedy()}

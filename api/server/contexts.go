@@ -2,6 +2,7 @@ package server
 
 import (
 	"math"
+	"strings"
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
@@ -114,7 +115,7 @@ func (s *Server) rotateContext(x *exchange) error {
 	}
 	return x.respond(wire.RotateResponse{
 		Context: res.Context, KeyID: res.Version.ID, Version: res.Version.Number, Previous: res.Previous,
-		MessageKeysExpireAt: formatOptionalTime(res.MessageKeysExpire),
+		MessageKeysExpireAt: formatOptionalTime(res.MessageKeysExpire), Warning: strings.Join(res.Warnings, "; "),
 	})
 }
 

@@ -13,6 +13,6 @@ func (s *Server) changeDualControl(x *exchange, in *wire.DualControlChange) erro
 func wireDualControl(d *membership.DualControlStatus) wire.DualControl {
 	return wire.DualControl{
 		Mode: d.Mode, Summary: d.Summary, Approvers: d.Approvers, CanActAlone: d.ActingAlone,
-		EmergencyRoutes: d.EmergencyRoutes,
+		EmergencyRoutes: d.EmergencyRoutes, NotCovered: d.NotCovered,
 	}
 }

@@ -16,6 +16,34 @@ var masterKeyNeedLabels = map[string]string{ // #nosec G101 -- labels, not crede
 // Words returns a display label for the objects that depend on the master key.
 func (n *MasterKeyNeed) Words() string { return cmp.Or(masterKeyNeedLabels[n.What], n.What) }
 
+// State returns a display label for the stage of the generation's life.
+func (m *MasterKey) State() string {
+	switch {
+	case m.Protects:
+		return "active"
+	case m.Abandoned:
+		return "abandoned"
+	case m.ActiveAt == "" && m.RetiredAt != "":
+		return "canceled"
+	case m.ActiveAt == "":
+		return "pending"
+	case m.RetiredAt != "":
+		return "retired"
+	default:
+		return "superseded"
+	}
+}
+
+// Exposure describes the active keys that a replaced generation still yields, or returns "" if there are none.
+func (m *MasterKey) Exposure() string {
+	if m.Protects || m.CreatedActiveVersions == 0 {
+		return ""
+	}
+	return strconv.Itoa(m.CreatedActiveVersions) + " active key version(s) were created under generation " +
+		strconv.FormatUint(uint64(m.Generation), 10) + ". That master key and an earlier backup yield them, even after a " +
+		"reseal or a retirement. If it is exposed, follow runbooks/removed-node.md."
+}
+
 // Receipt returns the record's identifier in the format of the Audit-Receipt header.
 func (r *AuditRecord) Receipt() string {
 	return r.Node + "/" + strconv.FormatUint(r.Sequence, 10) + "/" + r.Hash

@@ -265,6 +265,8 @@ type RotateResponse struct {
 	// Until this time, applications may write under the previous version with message keys. Absent if they hold none.
 	// An RFC 3339 time.
 	MessageKeysExpireAt string `json:"message_keys_expire_at,omitempty"`
+	// Set if the replaced version may serve lookups.
+	Warning string `json:"warning,omitempty"`
 }
 
 // BatchEncryptRequest is the request body of POST /api/v1/crypto/batch/encrypt.
@@ -1464,6 +1466,8 @@ type DualControl struct {
 	CanActAlone []string `json:"can_act_alone"`
 	// How one person can come to act alone.
 	EmergencyRoutes []string `json:"emergency_routes"`
+	// The key operations that never need a second approver.
+	NotCovered []string `json:"not_covered,omitempty"`
 }
 
 // AcceptFindingRequest is the request body of POST /api/v1/cluster/accept-finding.
@@ -3873,8 +3877,9 @@ type Cluster struct {
 	CreatedAt string `json:"created_at"`
 	// The finalized cluster protocol version.
 	CommandVersion uint32 `json:"command_version"`
-	// Key check value of the master key.
-	MasterKCV string `json:"master_kcv"`
+	// Key check value of the first master key. A rotation does not change it.
+	MasterKCV       string           `json:"master_kcv"`
+	ActiveMasterKey *ActiveMasterKey `json:"active_master_key,omitempty"`
 	// The SHA-256 fingerprint of the cluster CA certificate, in hexadecimal.
 	CAFingerprint string `json:"ca_fingerprint"`
 	// The ID of the responding node.
@@ -3919,6 +3924,17 @@ type Cluster struct {
 	Backlog []Backlog `json:"backlog,omitempty"`
 	// Set if the node runs a recovery drill, and is not production.
 	Drill bool `json:"drill,omitempty"`
+}
+
+// ActiveMasterKey is used in Cluster.ActiveMasterKey.
+//
+// The master key generation that protects the cluster's new keys and backups.
+type ActiveMasterKey struct {
+	Generation int `json:"generation"`
+	// The key check value.
+	KCV string `json:"kcv"`
+	// An RFC 3339 time.
+	ActiveAt string `json:"active_at"`
 }
 
 // NodeProcess is used in Cluster.Process.
@@ -4161,8 +4177,11 @@ type BackupManifest struct {
 	Term      uint64 `json:"term"`
 	Records   uint64 `json:"records"`
 	// A SHA-256 digest in hexadecimal.
-	StateDigest    string `json:"state_digest"`
-	MasterKCV      string `json:"master_kcv"`
+	StateDigest string `json:"state_digest"`
+	// Key check value of the cluster's first master key.
+	MasterKCV string `json:"master_kcv"`
+	// Key check value of the master key that encrypts the backup. Absent if that is the first one.
+	LaterMasterKCV string `json:"later_master_kcv,omitempty"`
 	ProgramVersion string `json:"program_version"`
 	CommandVersion uint32 `json:"command_version"`
 }
@@ -5051,6 +5070,9 @@ type MasterKeys struct {
 	StoppingVersions []string `json:"stopping_versions,omitempty"`
 	// The number of all versions that will stop signing.
 	StoppingCount int `json:"stopping_count,omitzero"`
+	// Names the keys that serve lookups in the response to a rotation with rotate_keys, and the backups that still hold
+	// a deleted tenant's keys in the response to a retirement.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // MasterKey is used in MasterKeys.Generations.
@@ -5078,6 +5100,9 @@ type MasterKey struct {
 	Abandoned bool `json:"abandoned,omitempty"`
 	// The number of key versions that depend on this generation.
 	KeyVersions int `json:"key_versions"`
+	// The number of active key versions that were created under this generation. It and an earlier backup yield them,
+	// even if they no longer depend on it.
+	CreatedActiveVersions int `json:"created_active_versions,omitempty"`
 	// The dependent records, including key versions, counted by kind. Absent if there are none.
 	NeededBy []MasterKeyNeed `json:"needed_by,omitempty"`
 	Nodes    []MasterKeyNode `json:"nodes"`

@@ -157,6 +157,9 @@ func dualControlSection(d *wire.DualControl) section {
 		{"Status", text(d.Summary)}, {"Mode", text(d.Mode)}, {"Approvers", listCell(d.Approvers, "none recorded")},
 		{"Can act alone", listCell(d.CanActAlone, "nobody")},
 	}
+	if len(d.NotCovered) > 0 {
+		facts = append(facts, fact{"Does not cover", text(strings.Join(d.NotCovered, "; "))})
+	}
 	return section{Title: "Dual control", Facts: facts, Fold: &fold{Summary: "Emergency routes", Lines: d.EmergencyRoutes}}
 }
 
@@ -356,6 +359,44 @@ func certificatesPage(v *request) (*page, error) {
 // (generation 1), an active master key or one that is already retired.
 func canRetire(g *wire.MasterKey) bool { return g.Generation > 1 && !g.Protects && g.RetiredAt == "" }
 
+// replacedMasterKeySections lists what still needs each superseded master key, and what each replaced one still yields.
+func replacedMasterKeySections(v *request, keys *wire.MasterKeys) []section {
+	s := section{Title: "Previous master keys"}
+	t := &table{Columns: []string{"Generation", "Needed by", "State", "Count", "Released"}}
+	for i := range keys.Generations {
+		g := &keys.Generations[i]
+		if exposure := g.Exposure(); exposure != "" {
+			s.Text = append(s.Text, exposure)
+		}
+		if g.State() != "superseded" {
+			continue
+		}
+
+		number := strconv.FormatUint(uint64(g.Generation), 10)
+		if slices.ContainsFunc(g.NeededBy, func(n wire.MasterKeyNeed) bool { return n.What == "data-key" }) {
+			for _, button := range v.buttons(number, "reseal-master-key") {
+				button.Text += " of generation " + number
+				s.Buttons = append(s.Buttons, button)
+			}
+		}
+
+		if len(g.NeededBy) == 0 {
+			s.Text = append(s.Text, neededBy(g))
+		}
+		for _, n := range g.NeededBy {
+			t.Rows = append(t.Rows, []cell{text(number), text(n.Words()), text(n.State), countCell(n.Count), text(n.Ends)})
+		}
+	}
+
+	if len(t.Rows) > 0 {
+		s.Table = t
+	}
+	if s.Table == nil && len(s.Text) == 0 {
+		return nil
+	}
+	return []section{s}
+}
+
 func masterKeysPage(v *request) (*page, error) {
 	keys, err := v.api.MasterKeys(v.ctx)
 	if err != nil {
@@ -370,16 +411,8 @@ func masterKeysPage(v *request) (*page, error) {
 				holders = append(holders, n.Name)
 			}
 		}
-		name := strconv.Itoa(int(g.Generation))
-		switch {
-		case g.Protects:
-			name += " (active)"
-		case g.Abandoned:
-			name += " (abandoned)"
-		case g.ActiveAt == "" && g.RetiredAt != "":
-			name += " (canceled)"
-		case g.ActiveAt == "":
-			name += " (pending)"
+		name := strconv.Itoa(int(g.Generation)) + " (" + g.State() + ")"
+		if g.State() == "pending" {
 			acts = append(acts, "cancel-rotation")
 		}
 		t.Rows = append(t.Rows, []cell{
@@ -398,6 +431,7 @@ func masterKeysPage(v *request) (*page, error) {
 			"by a master key.",
 		Buttons: v.buttons("", acts...), Sections: []section{{Table: t}},
 	}
+	p.Sections = append(p.Sections, replacedMasterKeySections(v, &keys)...)
 	if keys.CertifiedCount > 0 {
 		p.Sections = append(p.Sections, certifiedVersionsSection(&keys))
 	}

@@ -316,7 +316,7 @@ var clusterOperations = []*operation{
 				Tenant: f.text("tenant"), RotateKeys: f.checked("keys"),
 				Generation: uint32(generation), // #nosec G115 -- number checks the range
 			})
-			return outcome{sections: rotatedVersionSections(&started)}, err
+			return outcome{sections: append(warningSections(started.Warnings), rotatedVersionSections(&started)...)}, err
 		},
 	},
 	{
@@ -381,10 +381,20 @@ var clusterOperations = []*operation{
 			if err != nil {
 				return outcome{}, err
 			}
-			_, err = v.api.RetireMasterKey(v.ctx, strconv.Itoa(generation), wire.RetireMasterKeyRequest{
+			retired, err := v.api.RetireMasterKey(v.ctx, strconv.Itoa(generation), wire.RetireMasterKeyRequest{
 				LoseBackups: f.checked("lose"), DeleteInherited: f.checked("inherited"), Abandon: f.checked("abandon"),
 			})
-			return outcome{}, err
+			return outcome{sections: warningSections(retired.Warnings)}, err
+		},
+	},
+	{
+		name: "reseal-master-key", permission: rbac.RetireMasterKey, label: "Reseal data keys",
+		title: "Reseal the data keys of master key {}", planName: "cluster.master-key-reseal",
+		command: "cryptoserve cluster retire-master-key {} --reseal", notice: "The leader is resealing the data keys.",
+		returnURL: func(string) string { return pageURL("master-keys") },
+		run: func(v *request, generation string, _ formValues) (outcome, error) {
+			resealed, err := v.api.RetireMasterKey(v.ctx, generation, wire.RetireMasterKeyRequest{Reseal: true})
+			return outcome{sections: warningSections(resealed.Warnings)}, err
 		},
 	},
 	{
@@ -411,6 +421,19 @@ func formatProgramVersion(m *wire.ClusterMember) string {
 	default:
 		return "The node runs " + m.Program + "; " + m.Installed + " is installed."
 	}
+}
+
+// warningSections shows a response's warnings, if it has any.
+func warningSections(warnings []string) []section {
+	if len(warnings) == 0 {
+		return nil
+	}
+
+	lines := make([]string, len(warnings))
+	for i, warning := range warnings {
+		lines[i] = sentence(warning)
+	}
+	return []section{{Alerts: []alert{{Level: "warn", Lines: lines}}}}
 }
 
 // neededBy describes the objects that still depend on a master key.

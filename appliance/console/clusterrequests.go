@@ -145,8 +145,8 @@ func approveReseal(v *request, r *wire.ClusterRequest, _ formValues) (outcome, e
 }
 
 func approveRetirement(v *request, r *wire.ClusterRequest, f formValues) (outcome, error) {
-	_, err := v.api.RetireMasterKey(v.ctx, r.Resource, wire.RetireMasterKeyRequest{
+	retired, err := v.api.RetireMasterKey(v.ctx, r.Resource, wire.RetireMasterKeyRequest{
 		LoseBackups: f.checked("lose"), DeleteInherited: f.checked("inherited"), Abandon: r.Abandon,
 	})
-	return outcome{}, err
+	return outcome{sections: warningSections(retired.Warnings)}, err
 }

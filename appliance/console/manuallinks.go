@@ -36,6 +36,8 @@ var noticeGuides = map[string]string{
 	"one-operator":              "operate/access.md#dual-control",
 	"approval-rule-unmet":       "operate/access.md#unmet-approval-rules",
 	"dual-control-off":          "operate/access.md#dual-control",
+	"custodians-changed":        "operate/ceremony.md#issue-new-shares",
+	"keys-rotated":              "operate/key-rotation.md#the-master-key",
 	"issuer-keys-revoked":       "develop/workload-identity.md#keys",
 	"address-unreachable":       "operate/addresses.md#unreachable-addresses",
 	"unit-depends-on-share":     "operate/dependencies.md#shares-and-systemd",

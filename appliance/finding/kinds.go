@@ -150,6 +150,8 @@ var Kinds = []Kind{
 	cluster("one-owner", Notice, "A tenant has fewer than two owners"),
 	cluster("one-operator", Notice, "The cluster has fewer than two operators"),
 	// Other notices.
+	cluster(membership.CodeCustodiansChanged, Notice, "The custodians were changed in the last seven days"),
+	cluster(membership.CodeKeysRotated, Notice, "A master key was rotated together with its keys in the last seven days"),
 	cluster("expiry-due", Notice, "Credentials or certificates expire soon and have not been replaced"),
 	cluster("approval-rule-unmet", Notice, "A tenant has too few independent admins to meet an approval rule"),
 	acceptable(cluster(membership.CodeDualControlOff, Notice, "One of several operators can act alone")),

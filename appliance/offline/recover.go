@@ -68,8 +68,8 @@ func Recover(
 				"another host", cfg.DataDir))
 	}
 	_, err = fmt.Fprintf(out, "%s of %s\nceremony %s, master key %s\nrecovery key %s\nverify that the ceremony, "+
-		"master key and recovery key match the shares before you enter any share\n",
-		m.ID, m.Cluster, c.ID, ceremony.MasterCheckValue(c), ceremony.RecoveryFingerprint(c))
+		"master key and recovery key match the shares before you enter any share\n%s",
+		m.ID, m.Cluster, c.ID, ceremony.MasterCheckValue(c), ceremony.RecoveryFingerprint(c), ceremony.LaterGenerations(c))
 	if err != nil {
 		return err
 	}

@@ -184,6 +184,10 @@ func (b *loadedBackup) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
 	return b.view.MasterNeeds(at)
 }
 
+func (b *loadedBackup) HoldsKeysOf(tenant string, generation uint32) bool {
+	return b.backup.HoldsKeysOf(tenant, generation)
+}
+
 func (b *loadedBackup) Dependents(m *entity.MasterKey) (tenant string, names []string) {
 	return m.Tenant, b.backup.KeysUnder(m.Generation)
 }

@@ -16,9 +16,15 @@ var keyWrap = algs.Row{
 }
 
 // Appliance lists the appliance's own long-lived keys, starting after the given cursor. Its cursors follow those of
-// Tenant.Keys, and self is the ID of this node. Nodes do not record the use of these keys. See
-// appliance/docs/reference/keys.md.
-func Appliance(view usecase.View, self string, hsmWraps bool, after string) usecase.List[Key] {
+// Tenant.Keys, self is the ID of this node, and now is in Unix milliseconds. Nodes do not record the use of these keys.
+// See appliance/docs/reference/keys.md.
+func Appliance(view usecase.View, self string, hsmWraps bool, now int64, after string) usecase.List[Key] {
+	return func(yield func(string, Key) bool) { // lazy, because it may visit every key version
+		applianceKeys(view, self, hsmWraps, now, after)(yield)
+	}
+}
+
+func applianceKeys(view usecase.View, self string, hsmWraps bool, now int64, after string) usecase.List[Key] {
 	found := map[string]Key{}
 	add := func(id, name string, row algs.Row, in keys.Protection, origin string, state keys.State, createdAt int64) {
 		if cursor := "5/" + id; cursor > after {
@@ -32,17 +38,18 @@ func Appliance(view usecase.View, self string, hsmWraps bool, after string) usec
 	if cluster == nil {
 		return sorted(found)
 	}
-	first := &entity.MasterKey{Generation: 1, BeganAt: cluster.CreatedAt, ActiveAt: 1}
-	for _, m := range append([]*entity.MasterKey{first}, view.MasterKeys()...) {
-		state := keys.Deactivated
-		switch {
-		case m.RetiredAt != 0 || m != first && !m.Generated():
+
+	var needs map[uint32]map[keys.Need]int
+	if len(view.MasterKeys()) > 0 {
+		needs = view.MasterNeeds(now)
+	}
+	for _, m := range usecase.AllMasterKeys(view) {
+		exists := m.Generation == 1 || m.Generated()
+		if !exists || m.RetiredAt != 0 {
 			continue
-		case m.Pending():
-			state = keys.PreActivation
-		case m.Generation == view.Generation(m.Tenant):
-			state = keys.Active
 		}
+
+		state := masterKeyState(view, m, needs[m.Generation])
 		add(fmt.Sprint("cs-master-", m.Generation), "master key", masterDerivation(), keys.HSM, Generated, state, m.BeganAt)
 		if hsmWraps {
 			for _, kind := range []string{"private", "secret"} {
@@ -85,6 +92,25 @@ func Appliance(view usecase.View, self string, hsmWraps bool, after string) usec
 		}
 	}
 	return sorted(found)
+}
+
+// masterKeyState returns the state of an unretired master key generation. A superseded generation stays active while a
+// key that depends on it protects new data. The first always does, because it encrypts the Raft log's inner layer.
+func masterKeyState(view usecase.View, m *entity.MasterKey, needs map[keys.Need]int) keys.State {
+	if m.Generation == 1 || view.Protects(m) {
+		return keys.Active
+	}
+	if m.Pending() {
+		return keys.PreActivation
+	}
+
+	for need := range needs {
+		inUse := slices.Contains([]string{keys.NeedAuthority, keys.NeedDisk, keys.NeedDeterministicKey}, need.What)
+		if inUse || need.State == keys.Active {
+			return keys.Active
+		}
+	}
+	return keys.Deactivated
 }
 
 // recoveryKey returns the algorithm of the custodians' key, which is split and reassembled outside the module.

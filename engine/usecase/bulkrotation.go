@@ -74,6 +74,21 @@ func CreatedUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint3
 // StoppingVersions names the key versions that stop signing if a master key is rotated together with its keys. The
 // tenant is an ID or a name, or empty for the cluster's master key.
 func (b *Base) StoppingVersions(c *Call, tenant string) []string {
+	return b.rotatingVersions(c, tenant, func(records TenantView, v *keys.Version) bool {
+		k := records.NamedKey(v.KeyName)
+		return k != nil && k.Purpose == keys.PurposeSign && !v.CertifiedIn(records)
+	})
+}
+
+// LookupVersions is like StoppingVersions for the versions that serve lookups; see entity.ServesLookups.
+func (b *Base) LookupVersions(c *Call, tenant string, unflushed func(keyID string) keys.Usage) []string {
+	return b.rotatingVersions(c, tenant, func(records TenantView, v *keys.Version) bool {
+		return entity.ServesLookups(records, v, unflushed)
+	})
+}
+
+// rotatingVersions names the selected versions among those that a rotation of a master key with its keys replaces.
+func (b *Base) rotatingVersions(c *Call, tenant string, selected func(TenantView, *keys.Version) bool) []string {
 	view := b.Store.View()
 	if found := FindTenant(view, tenant); tenant != "" && found != nil {
 		tenant = found.ID
@@ -81,21 +96,16 @@ func (b *Base) StoppingVersions(c *Call, tenant string) []string {
 
 	masters := view.MasterKeys()
 	now := b.Now().UnixMilli()
-	var stopping []*keys.Version
+	var list []*keys.Version
 	for _, t := range view.Tenants() {
 		records := view.Tenant(t.ID)
-		for k := range records.NamedKeysIn(entity.Span{}) {
-			if k.Purpose != keys.PurposeSign {
-				continue
-			}
-
-			v := records.Version(k.ActiveKey)
+		for v := range activeVersions(records) {
 			rotates := followsMasterKey(v) && inScope(masters, tenant, v, CreatedUnder(masters, v, now))
-			if rotates && !v.CertifiedIn(records) {
-				stopping = append(stopping, v)
+			if rotates && selected(records, v) {
+				list = append(list, v)
 			}
 		}
 	}
 
-	return b.versionNames(c, view, tenant, stopping)
+	return b.versionNames(c, view, tenant, list)
 }

@@ -181,11 +181,19 @@ func withBackupIDHint(err error) error {
 		"backup target as ID.csbackup"}
 }
 
+// backupMasterKey names the master keys that an HSM needs to open a backup.
+func backupMasterKey(m *wire.BackupManifest) string {
+	if m.LaterMasterKCV == "" {
+		return "check value " + m.MasterKCV
+	}
+	return "check value " + m.LaterMasterKCV + "; generation 1 has " + m.MasterKCV
+}
+
 func backupReportView(r wire.BackupReport) table {
 	m := r.Manifest
 	view := table{
 		{"backup", r.Backup}, {"cluster", m.ClusterID}, {"created", m.CreatedAt + " by " + m.NodeID}, {"log index", m.Index},
-		{"state", "SHA-256 " + m.StateDigest}, {"master key", "check value " + m.MasterKCV},
+		{"state", "SHA-256 " + m.StateDigest}, {"master key", backupMasterKey(&m)},
 		{"version", fmt.Sprintf("%s, cluster protocol version %d", m.ProgramVersion, m.CommandVersion)}, {"records", r.Records},
 	}
 	for _, t := range r.Tables {

@@ -77,12 +77,17 @@ func clusterStatusView(s wire.Cluster, verbose bool) table {
 }
 
 func clusterDetailsView(s wire.Cluster) table {
+	masterKey := "generation 1 has check value " + s.MasterKCV // an older node reports no other
+	if m := s.ActiveMasterKey; m != nil {
+		masterKey = fmt.Sprintf("check value %s, generation %d, active since %s", m.KCV, m.Generation, m.ActiveAt)
+	}
+
 	return table{
 		{"cluster", s.ID},
 		{"leader", cmp.Or(s.Leader, "none")},
 		{"queried node", s.Node},
 		{"cluster protocol", fmt.Sprintf("version %d", s.CommandVersion)},
-		{"master key", "check value " + s.MasterKCV},
+		{"master key", masterKey},
 		{"cluster CA", "SHA-256 " + s.CAFingerprint},
 	}.addIfSet("HSM redundancy", s.Tokens)
 }

@@ -29,10 +29,18 @@ func (a *app) contextCommand() *cobra.Command {
 			Long: `Create a new active key version for a context. Existing ciphertexts can still be
 decrypted; 'cryptoserve rewrap' re-encrypts them under the new version.`,
 			Example: "  cryptoserve context rotate user-pii",
-			RunE: printResultOfArg(a, (*client.Client).Rotate, func(r wire.RotateResponse) table {
-				return table{{"context", r.Context}, {"version", r.Version}, {"key id", r.KeyID}, {"previous key id", r.Previous}}.
-					addIfSet("its message keys expire", r.MessageKeysExpireAt)
-			}),
+			RunE: func(cmd *cobra.Command, args []string) error {
+				r, err := call(cmd.Context(), a, withArg((*client.Client).Rotate, args[0]))
+				if err != nil {
+					return err
+				}
+				if r.Warning != "" {
+					a.warn([]string{r.Warning})
+				}
+
+				view := table{{"context", r.Context}, {"version", r.Version}, {"key id", r.KeyID}, {"previous key id", r.Previous}}
+				return a.print(r, view.addIfSet("its message keys expire", r.MessageKeysExpireAt))
+			},
 		},
 		{
 			Use: "show NAME", Short: "Show a context",

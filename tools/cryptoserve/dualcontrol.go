@@ -124,7 +124,11 @@ func (t table) addDualControl(d *wire.DualControl, verbose bool) table {
 	if len(d.Approvers) > 0 {
 		line += " (approvers: " + strings.Join(d.Approvers, ", ") + ")"
 	}
-	return append(t, nil, []any{"dual control", line})
+	t = append(t, nil, []any{"dual control", line})
+	if d.Mode == "off" {
+		return t
+	}
+	return t.addIfSet("does not cover", strings.Join(d.NotCovered, "; "))
 }
 
 // dualControlView shows a summary, and then who can act alone.
@@ -132,5 +136,6 @@ func dualControlView(d *wire.DualControl) table {
 	view := table{{"dual control", d.Summary}, {"dual control mode", d.Mode}}
 	view = view.addIfSet("approvers", strings.Join(d.Approvers, ", "))
 	view = view.addIfSet("can act alone", cmp.Or(strings.Join(d.CanActAlone, ", "), "nobody"))
+	view = view.addIfSet("does not cover", strings.Join(d.NotCovered, "; "))
 	return view.addAll("emergency route", d.EmergencyRoutes)
 }

@@ -237,12 +237,15 @@ func (a *app) incidentNodeCommand() *cobra.Command {
 		Use: "node NODE", Short: "Remove a compromised node",
 		Long: `Permanently remove a node that may be compromised. This also revokes all open user
 invitations, all join invitations and requests, and every session except yours. Use
---server to send the request to a node other than the one being removed. NODE is an ID
-from 'cryptoserve cluster members'.` + planHelp,
-		Example: "  cryptoserve incident node node_0123456789abcdef --dry-run",
+--server to send the request to a node other than the one being removed. NODE is a name
+or ID from 'cryptoserve cluster members'.` + planHelp,
+		Example: "  cryptoserve incident node node-3 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {
-				req.Node, req.Plan = args[0], plan
+			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (_ wire.IncidentPlan, err error) {
+				if req.Node, err = memberID(c, ctx, args[0]); err != nil {
+					return wire.IncidentPlan{}, err
+				}
+				req.Plan = plan
 				return c.ContainNode(ctx, req)
 			})
 		},

@@ -34,7 +34,9 @@ With --rotate-keys, every context and named key is rotated afterward, so that th
 master key cannot decrypt new data. That also changes HMACs, convergent ciphertexts and the
 public keys of signing keys. Certified key versions, including those that applications
 generated, keep signing until they are withdrawn. The command lists them, and the versions
-that stop signing.
+that stop signing, and warns of keys that serve lookups. Dual control does not cover
+--rotate-keys, so the status reports it to all operators for seven days. If the custodians'
+shares are exposed, replace them first.
 
 --tenant creates or rotates a dedicated master key, which protects only that tenant's new
 keys. Each master key is rotated separately: after losing a node, run the command for the
@@ -56,6 +58,7 @@ might belong to the original cluster, so it is used only if you pass its number 
 				return err
 			}
 			started := keys
+			a.warn(started.Warnings)
 			if req.RotateKeys && keys.CertifiedCount > 0 {
 				a.note("%d certified key version(s) will keep signing until they are withdrawn: %s", keys.CertifiedCount,
 					cellText(keys.CertifiedVersions))
@@ -74,6 +77,7 @@ might belong to the original cluster, so it is used only if you pass its number 
 			}
 			keys.StoppingVersions = started.StoppingVersions
 			keys.StoppingCount = started.StoppingCount
+			keys.Warnings = started.Warnings
 
 			return a.print(keys, masterKeysView(keys))
 		},
@@ -138,6 +142,9 @@ background. Ciphertexts, HMACs and convergent values stay the same. It needs a r
 backup from after the rotation, and the new master key on every node, standby and
 custodian copy. By confirming it, you state that your off-site copy has the new master key.
 
+Retiring a deleted tenant's master key names the retained backups that still hold the
+tenant's keys or secrets, and those that could not be read. It proceeds regardless.
+
 A cluster restored from a backup inherits master keys from the original cluster. To delete
 an inherited key, add --delete-inherited.
 
@@ -164,6 +171,7 @@ within one day.`,
 			if err != nil {
 				return err
 			}
+			a.warn(list.Warnings)
 			return a.print(list, masterKeysView(list))
 		},
 	}
@@ -249,19 +257,6 @@ func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait tim
 func masterKeysView(keys wire.MasterKeys) table {
 	view := table{{"GENERATION", "STATE", "TENANT", "CHECK VALUE", "SINCE", "KEY VERSIONS", "NODES", "REMOVED NODES"}}
 	for _, m := range keys.Generations {
-		state := "superseded"
-		switch {
-		case m.Protects:
-			state = "active"
-		case m.Abandoned:
-			state = "abandoned"
-		case m.ActiveAt == "" && m.RetiredAt != "":
-			state = "canceled"
-		case m.ActiveAt == "":
-			state = "pending"
-		case m.RetiredAt != "":
-			state = "retired"
-		}
 		holds := 0
 		for _, n := range m.Nodes {
 			if n.Holds {
@@ -269,12 +264,17 @@ func masterKeysView(keys wire.MasterKeys) table {
 			}
 		}
 		view = append(view, []any{
-			m.Generation, state, cmp.Or(m.Tenant, m.TenantID), m.KCV, cmp.Or(m.ActiveAt, m.BeganAt), m.KeyVersions,
+			m.Generation, m.State(), cmp.Or(m.Tenant, m.TenantID), m.KCV, cmp.Or(m.ActiveAt, m.BeganAt), m.KeyVersions,
 			fmt.Sprintf("%d of %d", holds, len(m.Nodes)), strings.Join(m.Removed, ", "),
 		})
 	}
 	if len(keys.Generations) > 1 {
 		view = append(view, masterKeyDependentsView(keys)...)
+	}
+	for i := range keys.Generations {
+		if exposure := keys.Generations[i].Exposure(); exposure != "" {
+			view = append(view, nil, []any{exposure})
+		}
 	}
 	view = append(view, certifiedVersionsView(keys)...)
 	if keys.NextStep != "" {

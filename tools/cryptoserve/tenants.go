@@ -87,7 +87,9 @@ func (a *app) tenantDeleteCommand() *cobra.Command {
 		Long: `Disable a tenant, given by name or ID, and delete it with all of its keys after a waiting
 period. Its encrypted data is then unrecoverable. Until then, 'cryptoserve tenant restore'
 cancels the deletion. If the tenant's settings require approval, the command prints the
-approval request, and nothing changes until it is approved.`,
+approval request, and nothing changes until it is approved.
+
+Earlier backups keep the tenant's keys and secrets; see security/keys.md in the manual.`,
 		Example: "  cryptoserve tenant delete acme --yes --reason 'the contract has ended'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("wait-days") {

@@ -48,6 +48,17 @@ func MasterCheckValue(c *entity.Custodians) string {
 	return "unknown"
 }
 
+// LaterGenerations returns a line for each wrapped master key after the first, which the share sheets do not show.
+func LaterGenerations(c *entity.Custodians) (lines string) {
+	for i := range c.Keys {
+		if k := &c.Keys[i]; k.Generation > 1 {
+			lines += fmt.Sprintf("also covers generation %d, check value %x; the shares show only generation 1\n",
+				k.Generation, k.Transfer.Check.Master)
+		}
+	}
+	return lines
+}
+
 // RecoveryFingerprint returns the fingerprint of the recovery key, for operators to compare by hand. The comparison
 // matters because an attacker who replaced the key in a ceremony file could read the backups.
 func RecoveryFingerprint(c *entity.Custodians) string {

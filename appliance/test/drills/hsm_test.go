@@ -31,6 +31,7 @@ func removedNode(s *site) *outcome {
 	kept := s.hosts[2]
 	s.placeholders["NODE"] = kept.name
 	before := s.backup()
+	s.mustRun("cryptoserve incident node NODE --dry-run") // by its name
 	s.mustRun("cryptoserve cluster remove NODE --yes --reason 'it was sold'")
 	s.kill(kept)
 	o := &outcome{began: time.Now(), served: true}

@@ -120,6 +120,7 @@ func TestConsoleLifeActs(t *testing.T) {
 		{"/console/nodes/" + id, "upgrade-node/" + id, url.Values{}, "was not restarted"},
 		{"/console/master-keys", "restart-node/" + id, url.Values{}, "No other node can take over"},
 		{"/console/master-keys", "retire-master-key/", url.Values{"generation": {"1"}}, "generation 1 cannot be retired"},
+		{"/console/master-keys", "reseal-master-key/1", url.Values{"confirm": {"1"}}, `alert bad`},
 		{"/console/nodes", "contain-recovery/", url.Values{"who": {"nobody-we-know"}}, `alert bad`},
 	} {
 		act := "/console/do/" + c.act

@@ -223,7 +223,13 @@ func planRotateMasterKey(f *Facts, tenant string) (*Plan, error) {
 	stopped := versionListEffects(f.StoppingVersions, tenant,
 		"If their keys are rotated too, versions that are not certified stop signing for PKCS#11 and native API clients.")
 
-	return newPlan("the master key", slices.Concat(effects, kept, stopped)...), nil
+	lookups := versionListEffects(f.LookupVersions, tenant,
+		"If their keys are rotated too, HMACs and convergent ciphertexts change, so lookups that select no version miss.")
+	for i := range lookups {
+		lookups[i].Fact = "" // see lookupEffects
+	}
+
+	return newPlan("the master key", slices.Concat(effects, kept, stopped, lookups)...), nil
 }
 
 // versionListEffects applies a sentence to the key versions that a function, which may be nil, names in a tenant.

@@ -41,13 +41,14 @@ func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) 
 		textItem("first, revoke the node's HSM access and change the HSM PIN; until then, the compromised node "+
 			"can impersonate any node that shares its HSM", ""),
 		listItem("verify that every remaining node is yours, because the attacker could have added nodes", others, "cryptoserve incident node NODE-ID"),
-		textItem("if you have custodians, compare the recovery key's fingerprint with their shares before you rotate, "+
-			"because that key receives the new master key; see runbooks/removed-node.md", ""),
-		textItem("rotate the master key, which the node's HSM holds, along with all contexts and named keys",
+		textItem("if the custodians' shares may be exposed, or the recovery key's fingerprint differs from theirs, replace "+
+			"the shares before you rotate, because they receive the new master keys; see runbooks/removed-node.md", ""),
+		textItem("rotate the master key, which the node's HSM holds, along with all contexts and named keys; "+
+			"first prepare the clients that look up rows by HMACs or convergent ciphertexts, because those change",
 			"cryptoserve cluster rotate-master-key --rotate-keys"),
 		listItem("also rotate the master keys of these tenants", owners, "cryptoserve cluster rotate-master-key --tenant TENANT --rotate-keys"),
-		textItem("wait until the new master keys are active, because the node's HSM can decrypt any key or secret "+
-			"that is stored before then", "cryptoserve cluster master-key"),
+		textItem("wait until the new master keys are active and the keys are rotated, because the node's HSM can decrypt "+
+			"any data, key or secret that is stored before then", "cryptoserve cluster master-key"),
 		textItem("have every user who logged in through the node change their password, and log in again yourself", "cryptoserve passwd"),
 		textItem("have every user who logged in through the node replace their passkeys, because a recorded login can "+
 			"be replayed", "cryptoserve user remove-passkeys USER"),

@@ -112,6 +112,10 @@ func (b *backupState) MasterKeys() []*entity.MasterKey {
 	}
 	return list
 }
+func (b *backupState) HoldsKeysOf(tenant string, generation uint32) bool {
+	return b.state.HoldsKeysOf(tenant, generation)
+}
+
 func (b *backupState) Dependents(m *entity.MasterKey) (string, []string) {
 	return m.Tenant, b.state.KeysUnder(m.Generation)
 }

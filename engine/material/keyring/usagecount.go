@@ -54,10 +54,15 @@ func (u *usageCounters) forLegacy(k *keys.LegacyKey) *UsageCounter {
 
 // unflushed returns the counts of a version that this node has not committed yet.
 func (u *usageCounters) unflushed(keyID string) keys.Usage {
-	if found, ok := u.byKey.Load(keyID); ok {
-		return found.(*UsageCounter).read((*atomic.Uint64).Load)
+	found, ok := u.byKey.Load(keyID)
+	if !ok {
+		return keys.Usage{}
 	}
-	return keys.Usage{}
+
+	counter := found.(*UsageCounter)
+	usage := counter.read((*atomic.Uint64).Load)
+	usage.MACs = counter.macs.Load()
+	return usage
 }
 
 func (u *UsageCounter) addProtect(n uint64, at int64) {

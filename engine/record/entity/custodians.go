@@ -24,6 +24,8 @@ type Custodians struct {
 	Commitments [][]byte `cbor:"7,keyasint"`
 	// Keys holds each master key generation, wrapped under PublicKey.
 	Keys []CustodianKeys `cbor:"8,keyasint,omitempty"`
+	// ChangedAt is when an operator installed the ceremony in an existing cluster, or 0. A ceremony file cannot set it.
+	ChangedAt int64 `cbor:"9,keyasint,omitempty" since:"8"`
 }
 
 // CustodianKeys is one generation of the master key and wrapping keys, identified by its key check values.

@@ -54,6 +54,8 @@ type LoadedState interface {
 	// Dependents returns the name of the tenant that owns master key generation m, if any, and the names of the keys
 	// that depend on m.
 	Dependents(m *entity.MasterKey) (tenant string, names []string)
+	// HoldsKeysOf reports whether the backup holds a key or secret of a tenant under a master key generation.
+	HoldsKeysOf(tenant string, generation uint32) bool
 	// MasterNeeds counts, by kind, the records that depend on each master key generation at the given time (Unix
 	// milliseconds).
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int

@@ -295,7 +295,10 @@ func (s *Service) recoveryBlobs() ([]backupfile.Blob, error) {
 	if c == nil {
 		return nil, nil
 	}
-	data, err := command.Marshal(c)
+
+	portable := *c
+	portable.ChangedAt = 0 // the custodians' offline host may run an earlier release
+	data, err := command.Marshal(&portable)
 	return []backupfile.Blob{{Name: RecoveryBlob, Data: data}}, err
 }
 

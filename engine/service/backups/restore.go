@@ -210,7 +210,7 @@ func (s *Service) checkRestore(m backupfile.Manifest, report StateReport, in Res
 	cluster := view.Cluster()
 	switch {
 	case nodes.FormatKCV(m.MasterKCV) != nodes.FormatKCV(cluster.MasterKCV):
-		return conflict("the backup requires the master key with check value %s, but this cluster's master key "+
+		return conflict("the backup requires the master key with check value %s, but this cluster's first master key "+
 			"has check value %s; use an HSM that holds the backup's master key",
 			nodes.FormatKCV(m.MasterKCV), nodes.FormatKCV(cluster.MasterKCV))
 	case m.Commands > max(cluster.ProtocolVersion(), restoreVersion):

@@ -42,7 +42,7 @@ func (s *Service) inventoryFor(user *entity.User, after string) (lists []usecase
 		lists = append(lists, s.tenantInventory(view, user.Tenant).Keys(after))
 	}
 	if rbac.UserMay(user.Roles, rbac.ReadMasterKeys) {
-		lists = append(lists, inventory.Appliance(view, s.nodes.ID, !s.hsmKeys.CreatesResidentKeys(), after))
+		lists = append(lists, inventory.Appliance(view, s.nodes.ID, !s.hsmKeys.CreatesResidentKeys(), s.now().UnixMilli(), after))
 	}
 	return lists
 }

@@ -93,6 +93,7 @@ type RotateResult struct {
 	Previous string
 	// MessageKeysExpire is when applications stop writing under the previous version, or 0 if they hold no message keys.
 	MessageKeysExpire int64
+	Warnings          []string
 }
 
 // RotateContext creates a new active key version for a context. Existing ciphertexts stay readable. Of two concurrent
@@ -126,6 +127,9 @@ func (s *Service) RotateFrom(ctx context.Context, c *usecase.Call, name, from st
 		}
 		r.KeyID, r.Algorithm = v.ID, string(v.Algorithm)
 		out = RotateResult{Context: name, Version: v, Previous: record.ActiveKey, MessageKeysExpire: record.MessageKeysExpire(v.CreatedAt)}
+
+		tenant := s.store.View().Tenant(c.Subject.Tenant)
+		out.Warnings = entity.LookupWarnings(tenant, tenant.Version(record.ActiveKey), s.keyring.UnflushedUsage)
 		return command.RotateContext{Version: *v}, nil
 	})
 	if err != nil {

@@ -19,6 +19,7 @@ type Keyring interface {
 		ctx context.Context, v *keys.Version, generate func(algs.Name) (public, private []byte, err error),
 	) error
 	Generation(tenant string) uint32
+	UnflushedUsage(keyID string) keys.Usage
 }
 
 // HSM is the part of keyring.HSM that the service uses.

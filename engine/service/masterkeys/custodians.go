@@ -17,8 +17,19 @@ const opCustodians = "engine.custodians"
 
 // SetCustodians replaces the key custodians, who hold shares of the recovery key from a key ceremony. The HSM wraps the
 // cluster's keys under that recovery key, and every later backup includes the wrapped keys. Only the appliance itself
-// calls SetCustodians, during initial setup or on behalf of an operator on a node's host.
+// calls SetCustodians, on behalf of an operator on a node's host. The status reports the change.
 func (s *Service) SetCustodians(ctx context.Context, c *usecase.Call, in *entity.Custodians) (*entity.Custodians, error) {
+	return s.setCustodians(ctx, c, in, s.now().UnixMilli())
+}
+
+// SetInitialCustodians is like SetCustodians for initial setup, which is not reported as a change.
+func (s *Service) SetInitialCustodians(ctx context.Context, c *usecase.Call, in *entity.Custodians) (*entity.Custodians, error) {
+	return s.setCustodians(ctx, c, in, 0)
+}
+
+func (s *Service) setCustodians(
+	ctx context.Context, c *usecase.Call, in *entity.Custodians, changedAt int64,
+) (*entity.Custodians, error) {
 	next := *in
 	r := c.Begin(rbac.SetCustodians)
 	r.Resource = in.ID
@@ -34,6 +45,12 @@ func (s *Service) SetCustodians(ctx context.Context, c *usecase.Call, in *entity
 		if now := view.Custodians(); now != nil {
 			before = now.ID
 		}
+
+		next.ChangedAt = 0
+		if view.Cluster().Since8() {
+			next.ChangedAt = changedAt
+		}
+
 		var err error
 		next.Keys, err = s.wrapForCustodians(ctx, in)
 		return command.SetCustodians{Custodians: next, Replaces: before}, err

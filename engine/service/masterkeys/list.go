@@ -25,6 +25,8 @@ type MasterKeys struct {
 	Certified []string
 	// Stopping names those that stop signing. Only a rotation with RotateKeys sets it.
 	Stopping []string
+	// Warnings describes side effects of a rotation or a retirement.
+	Warnings []string
 }
 
 // MasterKeyInfo describes one master key generation.
@@ -42,6 +44,8 @@ type MasterKeyInfo struct {
 	// records by kind.
 	Versions int
 	Needs    []MasterNeed
+	// CreatedActive is the number of active key versions that were created under this generation.
+	CreatedActive int
 	// Removed lists the removed nodes whose HSMs may still hold this master key generation.
 	Removed []string
 	// AwaitedStandbys names the standbys that must receive this generation before existing keys move to it.
@@ -97,11 +101,13 @@ func (s *Service) masterKeys(ctx context.Context) *MasterKeys {
 	if s.nodes.Info != nil {
 		facts = s.nodes.Info(ctx)
 	}
-	first := &entity.MasterKey{Generation: 1, BeganAt: view.Cluster().CreatedAt, ActiveAt: view.Cluster().CreatedAt}
-	first.Check.Master = view.Cluster().MasterKCV
-	for _, m := range append([]*entity.MasterKey{first}, view.MasterKeys()...) {
+	created := usecase.ActiveVersionsByOrigin(view, s.now().UnixMilli())
+	all := usecase.AllMasterKeys(view)
+	first := all[0]
+	for _, m := range all {
 		info := MasterKeyInfo{Generation: m.Generation, Check: m.Check.Master, BeganAt: m.BeganAt, ActiveAt: m.ActiveAt, RetiredAt: m.RetiredAt}
 		info.Needs, info.Versions = needsOf(needs[m.Generation])
+		info.CreatedActive = created[m.Generation]
 		info.Protects, info.Abandoned = view.Protects(m), m.Abandoned()
 		info.AwaitedStandbys = AwaitedStandbys(view, m.Generation)
 		if info.Tenant = m.Tenant; m.Tenant != "" {

@@ -102,7 +102,10 @@ func (s *Service) RetireMasterKey(
 	if err != nil {
 		return nil, err
 	}
-	return s.masterKeys(ctx), nil
+
+	out := s.masterKeys(ctx)
+	out.Warnings = s.shreddingWarnings(ctx, generation)
+	return out, nil
 }
 
 // isLost reports whether a master key generation exists, but no node has it.
@@ -245,7 +248,7 @@ func (n MasterNeed) String() string {
 func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) error {
 	view := s.store.View()
 	if m.Tenant != "" && view.Tenant(m.Tenant).Record() == nil {
-		return nil // a deleted tenant's key decrypts no backup, and its data is meant to be lost
+		return nil // a deleted tenant's key decrypts no backup, and its data is meant to be lost; see shreddingWarnings
 	}
 	conflict := func(format string, args ...any) error {
 		return fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...)+", or add --lose-backups to accept losing those backups")

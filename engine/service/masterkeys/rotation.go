@@ -3,6 +3,7 @@ package masterkeys
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
@@ -35,7 +36,7 @@ const maxSkipped = 1000
 // returns an error without starting it.
 func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
 	r := c.Begin(rbac.RotateMasterKey)
-	var stopping []string
+	var stopping, lookups []string
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*entity.User) (command.Command, error) {
 		view := s.store.View()
 		switch {
@@ -64,6 +65,7 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 
 		if in.RotateKeys {
 			stopping = s.base.StoppingVersions(c, begin.Tenant)
+			lookups = s.base.LookupVersions(c, begin.Tenant, s.keyring.UnflushedUsage)
 		}
 		return begin, s.nodes.RegisterStandalone(ctx)
 	})
@@ -73,7 +75,24 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 	out := s.masterKeys(ctx)
 	out.Certified = s.base.CertifiedVersions(c, in.Tenant)
 	out.Stopping = stopping
+	out.Warnings = lookupWarnings(lookups)
 	return out, nil
+}
+
+// maxNamedLookups limits how many key versions lookupWarnings names.
+const maxNamedLookups = 100
+
+// lookupWarnings returns the warning for a rotation of the named key versions, which serve lookups, or nil.
+func lookupWarnings(names []string) []string {
+	if len(names) == 0 {
+		return nil
+	}
+
+	listed := strings.Join(names[:min(len(names), maxNamedLookups)], ", ")
+	if more := len(names) - maxNamedLookups; more > 0 {
+		listed += fmt.Sprintf(" and %d more", more)
+	}
+	return []string{listed + " may serve lookups: " + entity.LookupWarning}
 }
 
 // planRotation returns the number of the new master key generation, or an error if this node cannot complete the

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
@@ -15,6 +16,7 @@ import (
 // Keyring is the part of keyring.Service that the service uses.
 type Keyring interface {
 	CustodianProof(ctx context.Context, generation uint32, wrapped ...[]byte) ([]byte, error)
+	UnflushedUsage(keyID string) keys.Usage
 }
 
 // Deps holds the parts of the engine that the service uses. All are required.

@@ -52,6 +52,8 @@ type ClusterStatus struct {
 	HSMRedundancy string // summary of which HSMs can decrypt the backups
 	HSMWarning    string // HSMRedundancy, if a production cluster depends on one HSM
 	DualControl   *DualControlStatus
+	// MasterKey is the cluster's active master key generation.
+	MasterKey *entity.MasterKey
 	// Activity holds the per-minute request statistics of the reachable nodes for the last hour, oldest first.
 	Activity []nodes.MinuteActivity
 	// Backlog is the leader's pending background work.
@@ -88,6 +90,7 @@ func (s *Service) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterS
 			return slices.Contains(status.Record.Accepted, entity.AcceptedFinding{Code: n.Code, Detail: n.Detail})
 		})
 		status.Notices = append(status.Notices, notices...)
+		status.MasterKey = usecase.ActiveMasterKey(s.store.View())
 		status.DualControl = s.DualControlStatus(s.base.NameFilter(c))
 		if s.nodes.Info == nil {
 			return status, nil

@@ -24,6 +24,8 @@ type DualControlStatus struct {
 	ActingAlone []string
 	// EmergencyRoutes describes how one person can come to act alone.
 	EmergencyRoutes []string
+	// NotCovered lists the key operations that one person can always complete.
+	NotCovered []string
 }
 
 const hostRoute = "Anyone with a node's host, HSM and PIN can change its configuration, create an operator with " +
@@ -35,6 +37,7 @@ func (s *Service) DualControlStatus(visible func(tenant string) bool) *DualContr
 	p := nodes.DualControl(s.store.View(), s.now().UnixMilli())
 	status := &DualControlStatus{
 		Mode: "off", Approvers: userNames(p.Approvers(), visible), ActingAlone: userNames(p.ActingAlone(), visible),
+		NotCovered: []string{"rotating a master key, even with --rotate-keys", "changing the custodians on a node's host"},
 	}
 	switch {
 	case p.Recorded():

@@ -119,6 +119,7 @@ func collectNotices(view usecase.View, now int64, visible func(tenant string) bo
 		})
 	}
 	list = append(list, dualControlNotices(view, now, visible)...)
+	list = append(list, keyNotices(view, now)...)
 	list = append(list, messageLimitNotices(view, visible)...)
 	list = append(list, unmetRuleNotices(view, now)...)
 	if operators < 2 {

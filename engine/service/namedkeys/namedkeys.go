@@ -149,7 +149,17 @@ func (s *Service) NewNamedKeyVersion(o *keys.NamedKey, number uint32) *keys.Vers
 
 // RotateKey creates a new active version of a named key. Older versions can still process existing data.
 func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (KeyInfo, error) {
-	return s.RotateFrom(ctx, c, name, "", nil)
+	var warnings []string
+	tenant := s.store.View().Tenant(c.Tenant())
+	if k := tenant.NamedKey(name); k != nil {
+		warnings = entity.LookupWarnings(tenant, tenant.Version(k.ActiveKey), s.keyring.UnflushedUsage)
+	}
+
+	info, err := s.RotateFrom(ctx, c, name, "", nil)
+	if err == nil {
+		info.Warnings = append(info.Warnings, warnings...)
+	}
+	return info, err
 }
 
 var errNoLongerDue = fault.New(fault.Conflict, "engine.rotate", "the key is no longer due for rotation")

@@ -141,8 +141,11 @@ func errSuspendedVersion(v *keys.Version) error {
 
 // RotateKey creates a new active version of a key on behalf of an application.
 func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (KeyInfo, error) {
+	var lookups []string
 	info, err := s.changeTransitKey(ctx, c, rbac.RotateTransitKey, name, func(w *transitWrite) (command.Command, error) {
 		k := w.key
+		lookups = entity.LookupWarnings(w.tenant, w.tenant.Version(k.ActiveKey()), s.keyring.UnflushedUsage)
+
 		switch {
 		case k.Latest() >= k.Reserved()+keyref.MaxApplicationRotations:
 			return nil, fault.New(fault.Conflict, opTransitKey, "the key has "+strconv.Itoa(keyref.MaxApplicationRotations)+
@@ -170,6 +173,7 @@ func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (
 	}
 
 	info.Warnings = append(info.Warnings, info.RotationCapWarnings()...)
+	info.Warnings = append(info.Warnings, lookups...)
 	s.warnOfMessageKeys(&info, info.Latest())
 	return info, nil
 }

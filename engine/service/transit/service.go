@@ -31,6 +31,7 @@ type Keyring interface {
 	SealMaterial(ctx context.Context, v *keys.Version, key, hmacKey []byte) error
 	HasMaterial(ctx context.Context, v *keys.Version, key, hmacKey []byte) (bool, error)
 	EvictKey(keyID string)
+	UnflushedUsage(keyID string) keys.Usage
 }
 
 // HSM is the part of keyring.HSM that the service uses.

@@ -119,6 +119,7 @@ class RotateResponse(TypedDict):
     version: int
     previous_key_id: str
     message_keys_expire_at: NotRequired[str]
+    warning: NotRequired[str]
 
 
 class BatchEncryptRequestItems(TypedDict):
@@ -872,6 +873,7 @@ class DualControl(TypedDict):
     approvers: list[str]
     can_act_alone: list[str]
     emergency_routes: list[str]
+    not_covered: NotRequired[list[str]]
 
 
 class AcceptFindingRequest(TypedDict):
@@ -2511,6 +2513,7 @@ class Cluster(TypedDict):
     created_at: str
     command_version: int
     master_kcv: str
+    active_master_key: NotRequired[ActiveMasterKey]
     ca_fingerprint: str
     node: str
     process: NotRequired[NodeProcess]
@@ -2612,6 +2615,7 @@ class BackupManifest(TypedDict):
     records: int
     state_digest: str
     master_kcv: str
+    later_master_kcv: NotRequired[str]
     program_version: str
     command_version: int
 
@@ -3201,6 +3205,12 @@ class RetireMasterKeyRequest(TypedDict):
     reseal: NotRequired[bool]
 
 
+class ActiveMasterKey(TypedDict):
+    generation: int
+    kcv: str
+    active_at: str
+
+
 class MasterKeys(TypedDict):
     active: int
     generations: list[MasterKey]
@@ -3209,6 +3219,7 @@ class MasterKeys(TypedDict):
     certified_count: NotRequired[int]
     stopping_versions: NotRequired[list[str]]
     stopping_count: NotRequired[int]
+    warnings: NotRequired[list[str]]
 
 
 class MasterKey(TypedDict):
@@ -3222,6 +3233,7 @@ class MasterKey(TypedDict):
     retired_at: NotRequired[str]
     abandoned: NotRequired[bool]
     key_versions: int
+    created_active_versions: NotRequired[int]
     needed_by: NotRequired[list[MasterKeyNeed]]
     nodes: list[MasterKeyNode]
     removed: NotRequired[list[str]]

@@ -1,0 +1,66 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+// Codes of the notices about key operations that dual control does not cover. They cannot be accepted, so that the
+// operator who caused one cannot hide it from the others.
+const (
+	CodeKeysRotated       = "keys-rotated"
+	CodeCustodiansChanged = "custodians-changed"
+)
+
+// keyNoticePeriod is how long those notices last.
+const keyNoticePeriod = 7 * 24 * time.Hour
+
+// keyNotices reports recent bulk rotations and changes of the custodians.
+func keyNotices(view usecase.View, now int64) (list []nodes.Notice) {
+	recent := func(at int64) bool { return at != 0 && max(now-at, at-now) < keyNoticePeriod.Milliseconds() }
+
+	var latest *entity.MasterKey
+	var tenants []string
+	clusterWide := false
+	for _, m := range view.MasterKeys() {
+		if !m.RotateKeys || m.Canceled() || !recent(max(m.BeganAt, m.ActiveAt)) {
+			continue
+		}
+
+		latest = m
+		if t := view.Tenant(m.Tenant).Record(); t != nil && !slices.Contains(tenants, t.Name) {
+			tenants = append(tenants, t.Name)
+		}
+		clusterWide = clusterWide || m.Tenant == ""
+	}
+	if clusterWide {
+		tenants = nil // naming some would understate the effect
+	}
+
+	if latest != nil {
+		list = append(list, nodes.Notice{
+			Code: CodeKeysRotated, Names: tenants,
+			Detail: fmt.Sprintf("An operator requested master key generation %d with --rotate-keys at %s. This changes "+
+				"HMACs, convergent ciphertexts and public keys.", latest.Generation, formatMillis(latest.BeganAt)),
+			NextStep: "Verify that this was intended; the audit action cluster.master-key-rotate names the operator. " +
+				"This notice ends after seven days.",
+		})
+	}
+	if c := view.Custodians(); c != nil && recent(c.ChangedAt) {
+		list = append(list, nodes.Notice{
+			Code: CodeCustodiansChanged,
+			Detail: fmt.Sprintf("The custodians were changed on a node's host at %s. The shares of ceremony %s can "+
+				"recover the master keys.", formatMillis(c.ChangedAt), c.ID),
+			NextStep: "Verify that your custodians hold this ceremony's shares. If they do not, or earlier shares are " +
+				"exposed, follow runbooks/removed-node.md. This notice ends after seven days.",
+		})
+	}
+	return list
+}
+
+func formatMillis(at int64) string { return time.UnixMilli(at).UTC().Format(time.RFC3339) }
