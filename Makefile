@@ -149,7 +149,7 @@ test-race-all: deps netdeps opensc ## Run all tests with the race detector, incl
 	$(INMEMORY) $(TEST) -race -timeout 1h ./...
 
 # With TEST_DEFERRED, as in CI, test-deferred runs the replay test.
-verify-compat: deps netdeps ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root
+verify-compat: deps netdeps $(if $(TEST_QUICK),,opensc) ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,sqlalchemy:python3-sqlalchemy}
 	@$(GOVARS) $(GO) run -trimpath ./tools/dev/compat/cmd/compat
 	$(if $(TEST_DEFERRED),,$(TEST) ./cluster/state/replaytest)

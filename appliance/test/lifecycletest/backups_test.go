@@ -126,18 +126,23 @@ func recoverWithCustodians(w *world) {
 	if !w.custodians {
 		setCustodians(w)
 	}
+	b, n := w.pickBackup(func(b *backup) bool { return b.shares }), w.newNode()
+	w.recoverMasterKeys(n, b)
+	p := w.launch(n, "", "restore", "--config", n.config, b.file)
+	w.succeed(p)
+	w.replaceSite(n, b, p.Output.String(), nil)
+}
+
+// recoverMasterKeys loads the master keys of a backup into the empty HSM of a node.
+func (w *world) recoverMasterKeys(n *node, b *backup) {
 	dir, err := ceremony()
 	w.must(err)
-	b, n := w.pickBackup(func(b *backup) bool { return b.shares }), w.newNode()
 	w.note("recover %s on %s", b.id, n.name)
 	shares, first := "", w.choose(5)
 	for i := range 3 {
 		shares += w.read(dir, fmt.Sprintf("share-%d.txt", (first+i)%5+1))
 	}
 	w.succeed(w.launch(n, shares, "recover", "--config", n.config, b.file))
-	p := w.launch(n, "", "restore", "--config", n.config, b.file)
-	w.succeed(p)
-	w.replaceSite(n, b, p.Output.String(), nil)
 }
 
 // setCustodians wraps the master keys for the custodians.

@@ -49,6 +49,10 @@ func (n *node) now() time.Time { return time.Now().Add(time.Duration(n.clockOffs
 // newNode prepares a host without data or HSM.
 func (w *world) newNode() *node {
 	n := &node{name: fmt.Sprint("node-", len(w.hosts)+1), api: programs.FreeAddress(w.t), kmip: programs.FreeAddress(w.t)}
+	if w.withoutKMIP {
+		n.kmip = ""
+	}
+
 	host := filepath.Join(w.dir, n.name)
 	n.dir, n.faultDir = filepath.Join(host, "data"), filepath.Join(host, "faults")
 	n.config, n.clockFile = filepath.Join(host, "config.yaml"), filepath.Join(host, "clock")

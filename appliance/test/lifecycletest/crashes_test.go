@@ -18,7 +18,11 @@ func killServingNodeInRestore(w *world) {
 
 // killLeaderInRestore kills the leader while a follower serves a restore.
 func killLeaderInRestore(w *world) {
-	var leader *node
+	leader := w.leader()
+	w.interruptRestore(pick(w, filter(w.members, func(n *node) bool { return n != leader })), leader)
+}
+
+func (w *world) leader() (leader *node) {
 	w.operator("find the leader", func(c *client.Client) error {
 		status, err := c.Cluster(w.ctx)
 		leader = find(w.members, func(n *node) bool { return memberOf(status, n).ID == status.Leader })
@@ -27,7 +31,7 @@ func killLeaderInRestore(w *world) {
 		}
 		return err
 	})
-	w.interruptRestore(pick(w, filter(w.members, func(n *node) bool { return n != leader })), leader)
+	return leader
 }
 
 // interruptRestore kills a node around one of the log commands of a restore. The restore may then have done nothing, a

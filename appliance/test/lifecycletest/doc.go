@@ -14,4 +14,7 @@
 // record in the model also needs a check in checkInvariants and a rule in world.restore.
 //
 // The tag aging adds a test that takes three nodes through twenty years; see aging_test.go and "make test-aging".
+//
+// The tag compat adds the tests that upgrade a released cluster and reseal its data keys; see reseal_test.go and
+// "make verify-compat".
 package lifecycletest

@@ -36,6 +36,8 @@ type scenario struct {
 	deriveOnly  bool
 	// reliableHSM saves the CPU time of injecting and detecting HSM faults.
 	reliableHSM bool
+	// withoutKMIP saves the generation of each node's RSA key, which can delay a shutdown on a busy host.
+	withoutKMIP bool
 	// initialCustodians chooses custodians during setup. A derive-only HSM cannot add them later.
 	initialCustodians bool
 	seed              int // the fixed seed

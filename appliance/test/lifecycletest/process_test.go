@@ -24,7 +24,7 @@ type process struct {
 
 // launch starts the daemon on the host of a node. The process is killed when the run ends.
 func (w *world) launch(n *node, stdin string, args ...string) *process {
-	cmd := exec.Command(daemon, args...)
+	cmd := exec.Command(w.program, args...)
 	cmd.Env = append(os.Environ(), "LIFECYCLE_CLOCK="+n.clockFile)
 	cmd.Stdin = strings.NewReader(stdin)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // an interrupted test runs no cleanup

@@ -35,6 +35,8 @@ type world struct {
 	ctx context.Context
 	dir string
 
+	program string // the daemon that the next process runs
+
 	members []*node // of the current cluster, running or not
 	hosts   []*node // every node of the run
 	entry   int     // selects the running node that receives the next administrative request
@@ -66,7 +68,7 @@ type world struct {
 
 func newWorld(t *testing.T, s scenario) *world {
 	return &world{
-		scenario: s, t: t, ctx: t.Context(), dir: t.TempDir(), roots: x509.NewCertPool(), choices: []int{0},
+		scenario: s, t: t, ctx: t.Context(), dir: t.TempDir(), program: daemon, roots: x509.NewCertPool(), choices: []int{0},
 		sessions: map[string]string{}, appTokens: map[string]string{}, samples: map[string][]sample{},
 		seenKeys: masterKeys{}, executed: map[string]int{}, seenVersions: map[string]bool{}, claims: map[string]string{},
 	}

@@ -38,6 +38,7 @@
 //
 // A quick run (TEST_QUICK=1) compiles only the newest release. For the others, it omits the rolling upgrade, the rollback,
 // the released clients and the comparison of the OpenAPI file and the Go SDK. It checks the stored data of all releases.
+// It also omits the reseal tests in appliance/test/lifecycletest.
 //
 // breaks.txt lists the deliberate incompatibilities with their reasons; `make verify-compat` prints it.
 //

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"cryptoserve/tools/dev/compat"
+	"cryptoserve/tools/dev/testenv"
 )
 
 // packages lists the packages that contain compatibility tests, which are named TestCompat*.
@@ -18,13 +19,21 @@ var packages = []string{
 	"./tools/dev/compat", "./appliance", "./appliance/cmd/cryptoserved", "./appliance/test/clustertest", "./tools/cryptoserve",
 }
 
+// resealPackage contains the compatibility tests that reseal a release's data keys. A quick run leaves them out.
+const resealPackage = "./appliance/test/lifecycletest"
+
 // event is a line of `go test -json`.
 type event struct{ Action, Package, Test, Output string }
 
 // tests runs the compatibility tests and returns their reports and failures.
 func tests(ctx context.Context) (lines []compat.Line, failures []string, err error) {
-	args := []string{"-tags", "compat", "-count=1", "-timeout=1h", "-json", "-run", "^TestCompat"}
-	c := exec.CommandContext(ctx, "tools/dev/gotest.sh", append(args, packages...)...) // #nosec G204 -- constant arguments
+	args := []string{"-tags", "compat,lifecycle", "-count=1", "-timeout=1h", "-json", "-run", "^TestCompat"}
+	args = append(args, packages...)
+	if !testenv.Quick() {
+		args = append(args, resealPackage)
+	}
+
+	c := exec.CommandContext(ctx, "tools/dev/gotest.sh", args...) // #nosec G204 -- constant arguments
 	c.Stderr = os.Stderr
 	out, err := c.StdoutPipe()
 	if err != nil {
