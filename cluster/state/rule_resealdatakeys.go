@@ -121,8 +121,8 @@ func resealSources(txn *memdb.Txn, tenant string) []uint32 {
 		return nil
 	}
 
-	retired := func(generation uint32) bool { return !superseded(txn, generation) }
-	return slices.DeleteFunc(slices.Clone(target.ResealsFrom), retired)
+	ineligible := func(generation uint32) bool { return !superseded(txn, generation) }
+	return slices.DeleteFunc(slices.Clone(target.ResealsFrom), ineligible)
 }
 
 // dataKeyOf returns the version that k identifies if its key comes from a derivation, and otherwise nil.

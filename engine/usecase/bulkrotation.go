@@ -43,12 +43,15 @@ func inScope(masters []*entity.MasterKey, tenant string, v *keys.Version, under 
 // key under a newer master key does not change the result, because an attacker who had the earlier master key may
 // already have decrypted the stored key.
 func CreatedUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint32 {
+	if v.Resealed {
+		return v.Origin
+	}
 	if len(v.Sealed) == 0 {
 		return v.MasterKey()
 	}
 
 	origin := cmp.Or(v.Origin, v.MasterKey())
-	if v.Resealed || !v.Stamps.Born.IsZero() { // in cluster protocol version 5 or later, so no dates are needed
+	if !v.Stamps.Born.IsZero() { // created in cluster protocol version 5 or later, so no dates are needed
 		return origin
 	}
 

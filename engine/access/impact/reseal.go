@@ -35,6 +35,8 @@ func planReseal(f *Facts, target string) (*Plan, error) {
 				"same, and no master key is deleted.", plural(r.Keys, "data key", "data keys"), targets),
 			effect("The data then depends on the newer master key. Confirm only if your off-site copy of the HSM, or "+
 				"an off-site backup with the custodians' shares, includes %s.", targets),
+			effect("If the newer master key is lost, only the old one and a backup from before the rotation can "+
+				"recover the keys. Keep such a backup until you retire the old master key."),
 			effect("The old master key and an earlier backup still yield these keys. If it may be exposed, rotate "+
 				"the keys too."))
 	}

@@ -146,7 +146,8 @@ func CanDecrypt(v *keys.Version, f *envelope.Frame) bool {
 	default:
 		// In format 4, the algorithm is an input to the derivation of each message key, so one data key can safely
 		// serve all AEAD algorithms.
-		return f.Format == 4 && row.Class == algs.ClassAEAD && v.FromDerivation() && v.Bits == keys.DEKBits
+		isDataKey := v.Derived() || v.Resealed // also when destroyed, for a policy replay
+		return f.Format == 4 && row.Class == algs.ClassAEAD && isDataKey && v.Bits == keys.DEKBits
 	}
 }
 

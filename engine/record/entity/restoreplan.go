@@ -18,6 +18,8 @@ type RestoreOptions struct {
 	// LocalUsage returns the LastProtect and MACs of a key version since this node started, whether or not it has
 	// recorded them. If it is nil, every version may have been used.
 	LocalUsage func(keyID string) keys.Usage
+	// InHSM reports whether this node's HSM holds a master key generation. If it is nil, only the recorded holders count.
+	InHSM func(*MasterKey) bool
 	// MergeSettings applies lost changes to the cluster settings, which the planner cannot decrypt.
 	MergeSettings func(LostSettings) (MergedSettings, error)
 }
@@ -63,6 +65,8 @@ type RestorePlan struct {
 	Totals [PlanEffects]PlanTotal
 	// SkipsKeys means that Skipped includes key material, of which the backup may have the only copy.
 	SkipsKeys bool
+	// RepairsKeys means that Changed includes keys whose master key is lost, and which the backup makes readable again.
+	RepairsKeys bool
 	// Resumes means that a restore of the same backup was interrupted.
 	Resumes bool
 }

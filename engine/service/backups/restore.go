@@ -157,6 +157,7 @@ func (s *Service) restoreOptions(ctx context.Context, in RestoreSpec, rollBack b
 	return entity.RestoreOptions{
 		At: s.now().UnixMilli(), WaitFrom: s.base.Clock().Latest().UnixMilli(), RollBack: rollBack,
 		UseBackupKeys: in.UseBackupKeys, Detail: in.Detail, LocalUsage: s.localUsage, ApprovedBy: in.approvedBy,
+		InHSM: func(m *entity.MasterKey) bool { return s.masterKeyProblem(m) == "" },
 		MergeSettings: func(lost entity.LostSettings) (entity.MergedSettings, error) {
 			return s.settings.MergeSettings(ctx, in.by, lost)
 		},

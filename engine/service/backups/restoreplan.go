@@ -50,6 +50,16 @@ func (s *Service) planRestore(
 	if report.RollsBack {
 		report.forced = &plan
 	}
+
+	// Repairing one tenant's keys must not require the withdrawal of everyone's newer access.
+	if plan.RepairsKeys && report.Relation == stamp.Ancestor && !report.Recovers {
+		report.Recovers = true
+		report.RollsBack = in.rollsBack()
+		if report.Plan, err = s.plan(ctx, state, in, report.RollsBack); err != nil {
+			return err
+		}
+	}
+
 	report.Rejection = cmp.Or(s.checkRestoreVersion(*report), s.checkRestore(m, *report, in),
 		s.checkMasterKeysMatch(state), s.checkChoices(m.ID, plan.Choices, in))
 	if report.Rejection == nil && report.RollsBack && !in.rollsBack() {

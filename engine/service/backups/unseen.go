@@ -71,10 +71,16 @@ func (s *Service) CheckNoUnseenWrites() error {
 	s.awaitSurvey(0)
 	// A survey saves its findings first, so read them last.
 	undecided := s.surveyor.suspect.Load() || s.surveys() && !s.surveyor.result.Load().ended()
-	if err := endangers(s.findingsThrough(entity.HoldPartial)); err != nil || !undecided {
+	if err := s.CheckNoKnownUnseenWrites(); err != nil || !undecided {
 		return err
 	}
 	return errSurveying
+}
+
+// CheckNoKnownUnseenWrites is CheckNoUnseenWrites for work that has already begun. It contacts no target, and relies on
+// the periodic survey.
+func (s *Service) CheckNoKnownUnseenWrites() error {
+	return endangers(s.findingsThrough(entity.HoldPartial))
 }
 
 var errSurveying = &fault.Error{

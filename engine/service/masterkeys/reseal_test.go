@@ -113,10 +113,13 @@ func TestResealKeepsEveryOutput(t *testing.T) {
 	r.Rotate("user-pii")
 	checkTransitKeys := r.UseTransitKeys()
 
-	stream := r.EncryptStream("user-pii", []byte("hello"), "")
+	// Streams and per-request algorithms use the key with an algorithm other than its own.
+	r.NewContext(r.Tenant, contexts.ContextSpec{Name: "orders", Algorithm: algs.AES128GCM, Enforcement: entity.EnforceNone})
+	r.App = r.NewApplication(r.Tenant, "orders", "orders")
+	stream := r.EncryptStream("orders", []byte("hello"), "")
 	var ciphertexts [][]byte
 	for _, algorithm := range []algs.Name{"", algs.ChaCha20Poly1305} {
-		in := &encryption.EncryptRequest{Context: "user-pii", Plaintext: []byte("hello"), Algorithm: string(algorithm)}
+		in := &encryption.EncryptRequest{Context: "orders", Plaintext: []byte("hello"), Algorithm: string(algorithm)}
 		out, err := r.Engine.Encryption.Encrypt(t.Context(), r.Call(), in)
 		r.Check(err)
 		ciphertexts = append(ciphertexts, out.Ciphertext)
@@ -142,11 +145,11 @@ func TestResealKeepsEveryOutput(t *testing.T) {
 	checkTransitKeys()
 	r.Restart()
 	for _, ciphertext := range ciphertexts {
-		if out, err := r.Decrypt("user-pii", ciphertext, ""); err != nil || string(out.Plaintext) != "hello" {
+		if out, err := r.Decrypt("orders", ciphertext, ""); err != nil || string(out.Plaintext) != "hello" {
 			t.Errorf("got %q, %v, want hello", out.Plaintext, err)
 		}
 	}
-	if out, _, err := r.DecryptStream(&encryption.StreamRequest{Context: "user-pii"}, stream); err != nil || string(out) != "hello" {
+	if out, _, err := r.DecryptStream(&encryption.StreamRequest{Context: "orders"}, stream); err != nil || string(out) != "hello" {
 		t.Errorf("the stream gave %q, %v, want hello", out, err)
 	}
 }
@@ -262,7 +265,8 @@ func TestKeysThatNoResealReleasesAreNamed(t *testing.T) {
 	r.rotate(masterkeys.RotationSpec{})
 	r.NewContext(r.Tenant, contexts.ContextSpec{Name: "archive", Derivation: entity.Deterministic})
 	deterministic := r.active(r.Tenant, "archive").ID
-	wrapped := r.Store.View().Tenant(r.Tenant).NamedKeyVersions(r.NewKey(algs.ECDSAP256, keys.HSM))[0].ID
+	name := r.NewKey(algs.ECDSAP256, keys.HSM)
+	wrapped := r.Store.View().Tenant(r.Tenant).NamedKey(name).ActiveKey
 	r.rotate(masterkeys.RotationSpec{})
 
 	r.rehearse(r.backUp())
@@ -316,4 +320,40 @@ func TestMiscalculatedKeyIsNotResealed(t *testing.T) {
 
 	_, err := derive.SealDerived(t.Context(), r.HSM, r.active(r.Tenant, "user-pii"))
 	testbed.WantError(t, err, fault.Internal, "two different values")
+}
+
+// The restore needs no --force, which would disable the newer application.
+func TestRestoreRepairsKeysUnderALostMasterKey(t *testing.T) {
+	r := newResealFixture(t)
+	ciphertext := r.MustEncrypt("user-pii", "hello", "").Ciphertext
+	checkTransitKeys := r.UseTransitKeys()
+	secretReader := r.WriteSecret("password")
+	earlier := r.backUp()
+
+	r.rotate(masterkeys.RotationSpec{})
+	r.reseal(1)
+	newer := r.NewApplication(r.Tenant, "newer", "user-pii")
+
+	r.Check(testbed.SharedHSM.DropGeneration(t.Context(), 2))
+	r.Propose(command.LoseMasterKey{Generation: 2, Node: testbed.Member(1)})
+	r.rotate(masterkeys.RotationSpec{})
+	r.Check(testbed.Second(r.Engine.Backups.RestoreBackup(t.Context(), r.Operator, earlier, backups.RestoreSpec{})))
+	r.wantUnder(1)
+
+	view := r.Store.View()
+	if status := view.Tenant(r.Tenant).Application(newer.ID).Status; status != entity.Enabled {
+		t.Errorf("the newer application has status %v, want it enabled", status)
+	}
+	if generation, _ := keys.SealedUnder(view.Tenant(r.Tenant).Application(r.App.ID).SealedKey); generation != 1 {
+		t.Errorf("the application's key is under generation %d, want 1", generation)
+	}
+
+	checkTransitKeys()
+	r.Restart()
+	if out, err := r.Decrypt("user-pii", ciphertext, ""); err != nil || string(out.Plaintext) != "hello" {
+		t.Errorf("got %q, %v, want hello", out.Plaintext, err)
+	}
+	if out, err := r.Engine.Secrets.ReadSecret(t.Context(), secretReader(), testbed.StoredSecret, 0); err != nil {
+		t.Errorf("got %v, %v, want the secret", out, err)
+	}
 }

@@ -30,6 +30,9 @@ func (s *Service) checkReseal(ctx context.Context, generation uint32) (*reseal, 
 	if err := s.checkResealCanProceed(view, r); err != nil {
 		return nil, err
 	}
+	if err := s.backups.CheckNoUnseenWrites(); err != nil {
+		return nil, err
+	}
 	return r, s.requireRehearsedBackup(ctx, view, r)
 }
 
@@ -44,7 +47,7 @@ func (s *Service) checkResealCanProceed(view usecase.View, r *reseal) error {
 			return err
 		}
 	}
-	return s.backups.CheckNoUnseenWrites()
+	return s.backups.CheckNoKnownUnseenWrites()
 }
 
 func (s *Service) requireHeldEverywhere(view usecase.View, m *entity.MasterKey) error {
@@ -82,7 +85,6 @@ func (s *Service) requireRehearsedBackup(ctx context.Context, view usecase.View,
 		return conflictf("cannot read the rehearsed backup %s: %s; %s", id, nodes.ErrorDetail(err), advice)
 	}
 
-	held := state.KeyInventory()
 	for _, m := range r.targets {
 		sameKey := func(other *entity.MasterKey) bool {
 			return other.Generation == m.Generation && other.Live() && slices.Equal(other.Check.Master, m.Check.Master)
@@ -92,6 +94,7 @@ func (s *Service) requireRehearsedBackup(ctx context.Context, view usecase.View,
 		}
 	}
 
+	held := state.KeyInventory()
 	if slices.ContainsFunc(r.versions, func(v *keys.Version) bool { return held[v.ID].Count == 0 }) {
 		return conflictf("the rehearsed backup %s lacks some keys of generation %d; %s", id, r.source, advice)
 	}

@@ -38,7 +38,7 @@ func (r *taskRound) resealDue(
 	}
 
 	// Lost writes may have replaced or retired the active generation.
-	if dataKeys > 0 && r.service.backups.CheckNoUnseenWrites() != nil {
+	if dataKeys > 0 && r.service.backups.CheckNoKnownUnseenWrites() != nil {
 		dataKeys = 0
 	}
 	pending := stored + dataKeys
