@@ -52,10 +52,15 @@ func (k *loginKey) destroy() {
 func (n *node) loginGeneration() uint32 {
 	held := n.hsm.Held()
 	generation := settings.LoginGeneration(viewAdapter{n.cluster.View()}, held)
-	if generation != n.signIn.key.generation && !slices.Contains(held, generation) {
+
+	switch current := n.signIn.key.generation; {
+	case generation <= current: // losing a master key must not bring back an earlier one
+		return current
+	case !slices.Contains(held, generation):
 		return 0
+	default:
+		return generation
 	}
-	return generation
 }
 
 // deriveLoginKey replaces the login key with the one that is due. The caller holds n.live.mu.

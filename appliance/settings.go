@@ -53,7 +53,7 @@ type appliedSettings struct {
 	belowFIPS bool                    // the process runs with fewer FIPS restrictions than record requires
 	values    clustersettings.Values  // the latest that the node could decrypt
 	decrypted *entity.ClusterSettings // the record of those values; nil if they lack secrets
-	partial   bool                    // inEffect was applied without the secrets that the node cannot decrypt
+	lacksSink bool                    // inEffect was applied without an audit sink whose secret is lost
 	lacksKey  bool                    // the HSM did not have the master key of record
 	rejected  map[string]error        // by section
 	report    clustersettings.Report
@@ -252,11 +252,11 @@ func (n *node) readSettings(
 	return settings.OpenSettings(ctx, source, record)
 }
 
-// applyValues puts next.values into effect. It does so even if they lack lost secrets, so that operators can log in and
-// replace those.
+// applyValues puts next.values into effect. It does so even if they lack lost secrets, so that applications keep working and
+// operators can replace those.
 func (n *node) applyValues(next appliedSettings, lost []string) error {
-	next.partial = len(lost) > 0
-	if next.partial {
+	next.lacksSink = slices.ContainsFunc(lost, func(field string) bool { return clustersettings.Section(field) == "audit" })
+	if len(lost) > 0 {
 		next.inEffect = next.record
 		next.rejected = map[string]error{allSections: errors.New("this node cannot decrypt " + strings.Join(lost, ", ") +
 			"; if no node has the master key, set them again or restore a backup")}

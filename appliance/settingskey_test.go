@@ -84,7 +84,8 @@ func TestSettingsAndLoginStateFollowTheMasterKey(t *testing.T) {
 	}
 }
 
-func TestNodeWithLostSecretsServesOnlyOperators(t *testing.T) {
+// A node keeps serving without a lost secret, unless its audit records would then not be forwarded.
+func TestNodeWithLostSecrets(t *testing.T) {
 	testenv.Slow(t)
 	l := serveLive(t, newDevNode(t))
 	app := strings.TrimSpace(l.read(l.cfg.Dir().Path("app.token")))
@@ -98,18 +99,27 @@ func TestNodeWithLostSecretsServesOnlyOperators(t *testing.T) {
 	metrics := l.metricsPort.listeners[0].Addr().String()
 	l.live.mu.Unlock()
 
-	unreadable := *l.cluster.View().ClusterSettings()
-	unreadable.Revision++
-	unreadable.Secrets = []byte("unreadable")
-	_, err := l.cluster.Propose(t.Context(), command.SetClusterSettings{Settings: unreadable})
-	l.must(err)
+	loseSecrets := func(public string) {
+		unreadable := *l.cluster.View().ClusterSettings()
+		unreadable.Revision++
+		unreadable.Values = []byte(public)
+		unreadable.Secrets = []byte("unreadable")
+		_, err := l.cluster.Propose(t.Context(), command.SetClusterSettings{Settings: unreadable})
+		l.must(err)
+	}
 
-	encrypt(http.StatusServiceUnavailable, "cannot decrypt the cluster settings")
-	l.expect(l.address, "/health/ready", "", http.StatusServiceUnavailable, "cannot decrypt the cluster settings")
+	loseSecrets(string(l.cluster.View().ClusterSettings().Values))
+	encrypt(http.StatusOK, "ciphertext")
 	l.expect(l.address, "/api/v1/cluster/settings", l.session, http.StatusOK, "cannot decrypt metrics.token")
 	l.expect(metrics, "/metrics", "REDACTED", http.StatusUnauthorized, "")
 
 	l.changeSettings(`"metrics.token":"` + metricsSecret + `"`)
-	encrypt(http.StatusOK, "ciphertext")
 	l.expect(metrics, "/metrics", metricsSecret, http.StatusOK, "")
+
+	loseSecrets(`{"audit.sinks":[{"kind":"https","name":"siem","token":"REDACTED","url":"https://127.0.0.1:1"}]}`)
+	encrypt(http.StatusServiceUnavailable, "cannot decrypt the cluster settings")
+	l.expect(l.address, "/health/ready", "", http.StatusServiceUnavailable, "cannot decrypt the cluster settings")
+
+	l.changeSettings(`"audit.sinks":[]`)
+	encrypt(http.StatusOK, "ciphertext")
 }

@@ -93,6 +93,7 @@ func (p *planner) restoreSettingsSecrets(lost entity.LostSettings) bool {
 		return false
 	}
 
+	p.plan.RepairsKeys = true
 	next := withPartStamps(merged.Settings, partStamps(lost.Current))
 	return p.change(listOfParts(merged.Applied), write{tablesByName[tableClusterSettings], lost.Current, next})
 }

@@ -180,7 +180,7 @@ func (p *planner) recoveryID() string {
 // revives reports whether the restore brings back a user, application or policy that the cluster has deleted. A
 // recovery of lost writes does so only in doubt.
 func (p *planner) revives(t *table, record any) bool {
-	recovers := p.unseen || markedDeleted(p.cluster.txn, "", p.recoveryID())
+	recovers := p.Recovers || p.unseen || markedDeleted(p.cluster.txn, "", p.recoveryID())
 	return p.RollBack || !recovers || !p.certainlyDeletedHere(t, record)
 }
 

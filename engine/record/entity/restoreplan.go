@@ -9,6 +9,9 @@ type RestoreOptions struct {
 	At, WaitFrom int64
 	// RollBack also withdraws the access that was granted after the backup.
 	RollBack bool
+	// Recovers means that the restore only recovers what was lost, even if the cluster has seen all of the backup's
+	// writes. Deleted users, applications and policies then stay deleted.
+	Recovers bool
 	// ApprovedBy holds the IDs of the users who approved the restore. A rollback spares them, so that they can undo it.
 	ApprovedBy []string
 	// UseBackupKeys holds the KeyChoice.Key of each choice that the operator decided for the backup, or AllKeys.
@@ -65,7 +68,8 @@ type RestorePlan struct {
 	Totals [PlanEffects]PlanTotal
 	// SkipsKeys means that Skipped includes key material, of which the backup may have the only copy.
 	SkipsKeys bool
-	// RepairsKeys means that Changed includes keys whose master key is lost, and which the backup makes readable again.
+	// RepairsKeys means that Changed includes keys or secrets whose master key is lost, and which the backup makes
+	// readable again.
 	RepairsKeys bool
 	// Resumes means that a restore of the same backup was interrupted.
 	Resumes bool

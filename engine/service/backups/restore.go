@@ -34,6 +34,7 @@ type RestoreSpec struct {
 
 	by         *entity.User // the caller; nil for the appliance
 	approvedBy []string     // see entity.RestoreOptions
+	recovers   bool         // see Preview.Recovers
 }
 
 // Restored is the result of a restore.
@@ -109,6 +110,7 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 	if report.Rejection != nil {
 		return nil, report.Rejection
 	}
+	in.recovers = report.Recovers
 	run.ID += in.runSuffix(report.Recovers)
 	user, err := s.base.AuthorizeUser(c, rbac.RestoreBackup)
 	if err == nil {
@@ -157,7 +159,7 @@ func (s *Service) restoreOptions(ctx context.Context, in RestoreSpec, rollBack b
 	return entity.RestoreOptions{
 		At: s.now().UnixMilli(), WaitFrom: s.base.Clock().Latest().UnixMilli(), RollBack: rollBack,
 		UseBackupKeys: in.UseBackupKeys, Detail: in.Detail, LocalUsage: s.localUsage, ApprovedBy: in.approvedBy,
-		InHSM: func(m *entity.MasterKey) bool { return s.masterKeyProblem(m) == "" },
+		Recovers: in.recovers, InHSM: func(m *entity.MasterKey) bool { return s.masterKeyProblem(m) == "" },
 		MergeSettings: func(lost entity.LostSettings) (entity.MergedSettings, error) {
 			return s.settings.MergeSettings(ctx, in.by, lost)
 		},

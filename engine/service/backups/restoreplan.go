@@ -40,6 +40,7 @@ func (s *Service) planRestore(
 		report.Finalizes = restoreVersion
 	}
 	report.Recovers = s.recovers(m.ID, report.Relation, in)
+	in.recovers = report.Recovers
 	// Any other backup is restored without a flag only if a rollback would change nothing.
 	report.RollsBack = in.rollsBack() || !report.Recovers
 	plan, err := s.plan(ctx, state, in, report.RollsBack)
@@ -52,10 +53,12 @@ func (s *Service) planRestore(
 	}
 
 	// Repairing one tenant's keys must not require the withdrawal of everyone's newer access.
-	if plan.RepairsKeys && report.Relation == stamp.Ancestor && !report.Recovers {
+	wouldRollBack := report.RollsBack && !in.rollsBack()
+	if plan.RepairsKeys && wouldRollBack && report.Relation == stamp.Ancestor {
+		in.recovers = true
 		report.Recovers = true
-		report.RollsBack = in.rollsBack()
-		if report.Plan, err = s.plan(ctx, state, in, report.RollsBack); err != nil {
+		report.RollsBack = false
+		if report.Plan, err = s.plan(ctx, state, in, false); err != nil {
 			return err
 		}
 	}

@@ -328,19 +328,26 @@ func TestRestoreRepairsKeysUnderALostMasterKey(t *testing.T) {
 	ciphertext := r.MustEncrypt("user-pii", "hello", "").Ciphertext
 	checkTransitKeys := r.UseTransitKeys()
 	secretReader := r.WriteSecret("password")
+	deleted := r.NewApplication(r.Tenant, "deleted")
 	earlier := r.backUp()
 
 	r.rotate(masterkeys.RotationSpec{})
 	r.reseal(1)
+	r.Propose(command.DeleteApplication{Tenant: r.Tenant, Application: deleted.ID})
 	newer := r.NewApplication(r.Tenant, "newer", "user-pii")
 
 	r.Check(testbed.SharedHSM.DropGeneration(t.Context(), 2))
 	r.Propose(command.LoseMasterKey{Generation: 2, Node: testbed.Member(1)})
 	r.rotate(masterkeys.RotationSpec{})
-	r.Check(testbed.Second(r.Engine.Backups.RestoreBackup(t.Context(), r.Operator, earlier, backups.RestoreSpec{})))
-	r.wantUnder(1)
+	for range 2 { // repeating a restore is harmless
+		r.Check(testbed.Second(r.Engine.Backups.RestoreBackup(t.Context(), r.Operator, earlier, backups.RestoreSpec{})))
+		r.wantUnder(1)
+	}
 
 	view := r.Store.View()
+	if view.Tenant(r.Tenant).Application(deleted.ID) != nil {
+		t.Error("the deleted application has returned")
+	}
 	if status := view.Tenant(r.Tenant).Application(newer.ID).Status; status != entity.Enabled {
 		t.Errorf("the newer application has status %v, want it enabled", status)
 	}

@@ -233,7 +233,7 @@ func TestRestoreRecoversOnlyUnchangedSecretsOfSettings(t *testing.T) {
 	f.rotate()
 
 	for _, changes := range []int{1, 0} { // the second restore finds nothing left
-		done, err := k.Restore(backup, backups.RestoreSpec{Force: true})
+		done, err := k.Restore(backup, backups.RestoreSpec{})
 		f.Check(err)
 		plan := fmt.Sprint(done.Report.Plan.Changed)
 		if strings.Count(plan, "recovers the secret audit.sinks[siem].token") != changes {

@@ -3,6 +3,7 @@ package settings
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
@@ -24,9 +25,16 @@ func (s *Service) readBoth(
 	}
 
 	unchanged := func(field string) bool {
-		return slices.ContainsFunc(in.Current.SecretRevisions, func(r entity.SecretRevision) bool {
+		sameRevision := slices.ContainsFunc(in.Current.SecretRevisions, func(r entity.SecretRevision) bool {
 			return r.Field == field && slices.Contains(in.Backup.SecretRevisions, r)
 		})
+
+		// A recovery can use a revision number again, but not a stamp.
+		otherStamp := slices.ContainsFunc(in.Current.Parts, func(part entity.SettingsPart) bool {
+			holdsField := field == part.Name || strings.HasPrefix(field, part.Name+".")
+			return holdsField && !slices.Contains(in.Backup.Parts, part)
+		})
+		return sameRevision && !otherStamp
 	}
 
 	lost := current.LostSecrets()
@@ -46,6 +54,10 @@ func (s *Service) onlyRecovered(
 	next, err := s.sealSettings(ctx, record, values, values)
 	if err != nil {
 		return entity.MergedSettings{}, err
+	}
+
+	for _, field := range values.LostSecrets() {
+		applied = append(applied, "leaves the secret "+field+" only in the backup taken before this restore")
 	}
 
 	next.Origins = record.Origins
