@@ -97,9 +97,6 @@ func resealFirstGeneration(t *testing.T, owner *caller) {
 	backup := postCreated[wire.BackupRun](owner, "/api/v1/backups", struct{}{}).Backup
 	requestOK[wire.BackupReport](owner, "POST", "/api/v1/backups/"+backup+"/rehearse", struct{}{})
 	requestOK[wire.MasterKeys](owner, "DELETE", masterKeysPath+"/1", wire.RetireMasterKeyRequest{Reseal: true})
-
-	// A rotation starts the periodic tasks, which would otherwise take a minute. It leaves the tenant's master key active.
-	rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{})
 	poll(t, "the data keys to be resealed", resealed)
 }
 

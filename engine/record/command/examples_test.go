@@ -745,7 +745,9 @@ var extendedExamples = map[string]Command{
 	"RetireMasterKey-rejected": RetireMasterKey{
 		Generation: 2, By: userID, At: 1760000000048, Abandon: true, Rejects: 1760000000047,
 	},
-	"RetireMasterKey-reseal": RetireMasterKey{Generation: 1, By: userID, At: 1760000000049, ResealUnder: []uint32{2, 4}},
+	"RetireMasterKey-reseal": RetireMasterKey{
+		Generation: 1, By: userID, At: 1760000000049, Abandon: true, Rejects: 1760000000047, ResealUnder: []uint32{2, 4},
+	},
 	"RecordBackup-rejected": func() Command {
 		c := example[RecordBackup]()
 		c.Run.AskedBy, c.Run.Forced, c.Run.Triggered, c.Run.Mounted = userID, true, true, true

@@ -47,6 +47,7 @@ type taskState struct {
 	// These fields are read without the lock.
 	latest     atomic.Pointer[taskRound] // nil on a follower
 	unfinished atomic.Bool
+	reseals    atomic.Int64 // the result of countReseals in the last round
 }
 
 // tenantScan is what a round learned about a tenant.
@@ -88,8 +89,12 @@ func (s *Service) RunTasks(ctx context.Context) error {
 	return errors.Join(append(errs, s.purgeDisk(ctx), s.imports.DropLegacyObjects(ctx), s.hsmKeys.DeleteHSMKeys(ctx))...)
 }
 
-// TasksRemain reports whether the last call of RunTasks ran out of time, so that the next should follow promptly.
-func (s *Service) TasksRemain() bool { return s.tasks.unfinished.Load() }
+// TasksRemain reports whether the next call of RunTasks should follow promptly, because the last one ran out of time or
+// operators have approved a reseal since.
+func (s *Service) TasksRemain() bool {
+	newReseal := s.store.Leads() && countReseals(s.store.View()) != s.tasks.reseals.Load()
+	return newReseal || s.tasks.unfinished.Load()
+}
 
 // Backlog returns the progress of the work that the latest round found and has not completed. It reads no records, and
 // is empty on a follower.
@@ -103,6 +108,8 @@ func (s *Service) Backlog() []nodes.Backlog {
 // runTasks finds the leader's tasks and runs them within the time budget.
 func (s *Service) runTasks(ctx context.Context, now time.Time) []error {
 	state, view := &s.tasks, s.store.View()
+	state.reseals.Store(countReseals(view))
+
 	r := &taskRound{service: s, now: now, clock: s.base.Clock(), spent: state.spent, retryAt: map[string]time.Time{}}
 	r.held = map[string]bool{}
 	revision, scans := usecase.KeyRevision(view), map[string]*tenantScan{}

@@ -212,3 +212,11 @@ func countKeysToReseal(view usecase.View, tenant string, active uint32) (n int) 
 	}
 	return n
 }
+
+// countReseals returns a number that grows whenever operators approve a reseal of data keys.
+func countReseals(view usecase.View) (n int64) {
+	for _, m := range view.MasterKeys() {
+		n += int64(len(m.ResealsFrom))
+	}
+	return n
+}
