@@ -184,7 +184,7 @@ func wireProcess(p *nodes.Process) *wire.NodeProcess {
 // removedNodeWarning is shown to the operator who removes a node.
 const removedNodeWarning = "the node's HSM still holds the cluster keys, so anyone with that HSM and its PIN can " +
 	"decrypt all tenants' data and the backups. Erase or destroy the HSM and the disk, or replace the keys with " +
-	"'cryptoserve cluster rotate-master-key --rotate-keys'"
+	"'cryptoserve cluster rotate-master-key --rotate-keys' and the other steps in runbooks/removed-node.md"
 
 func wireMember(m *entity.Member) wire.ClusterMember {
 	out := wire.ClusterMember{

@@ -45,8 +45,9 @@ func RenewCustodians(ctx context.Context, needed, shares int, dir, backup string
 	}
 	return holdCeremony(needed, shares, dir, out, func(next *entity.Custodians) error {
 		_, err := fmt.Fprintf(out, "%s of %s\nceremony %s, master key %s\nrecovery key %s\nverify that the ceremony, "+
-			"master key and recovery key match the current shares before you enter any share\n", m.ID, m.Cluster,
-			previous.ID, ceremony.MasterCheckValue(previous), ceremony.RecoveryFingerprint(previous))
+			"master key and recovery key match the current shares before you enter any share\n%s", m.ID, m.Cluster,
+			previous.ID, ceremony.MasterCheckValue(previous), ceremony.RecoveryFingerprint(previous),
+			ceremony.LaterGenerations(previous))
 		if err != nil {
 			return err
 		}

@@ -28,11 +28,16 @@ func ActiveMasterKey(view View) *entity.MasterKey {
 }
 
 // ActiveVersionsByOrigin counts the active key versions by the generation that they were created under. That master key
-// and an earlier backup yield them, even if they no longer depend on it.
+// and an earlier backup yield them, even if they no longer depend on it. It omits tenants that await deletion, whose keys
+// are neither used nor rotated.
 func ActiveVersionsByOrigin(view View, now int64) map[uint32]int {
 	masters := view.MasterKeys()
 	counts := map[uint32]int{}
 	for _, t := range view.Tenants() {
+		if t.DeleteAt != 0 {
+			continue
+		}
+
 		for v := range activeVersions(view.Tenant(t.ID)) {
 			if v.State == keys.Active && !v.HSMOnly() {
 				counts[CreatedUnder(masters, v, now)]++

@@ -160,6 +160,8 @@ func (a *app) approveRetirement(cmd *cobra.Command, r *wire.ClusterRequest) erro
 	if err != nil {
 		return err
 	}
+
+	a.warn(list.Warnings)
 	return a.print(list, masterKeysView(list))
 }
 

@@ -196,7 +196,7 @@ to every client. Second, run this command again with --use to switch the nodes t
 CA. Clients that do not trust the new CA can no longer connect.
 
 If a removed node's HSM is outside your control, it can still issue certificates from the
-old CA. In that case, run 'cryptoserve cluster rotate-master-key' and then rotate the CA.`,
+old CA. In that case, follow runbooks/removed-node.md, which rotates the master key first.`,
 		Example: "  cryptoserve cluster rotate-ca\n  cryptoserve cluster ca > ca.pem\n  cryptoserve cluster rotate-ca --use",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return callAndPrint(cmd.Context(), a, withArg((*client.Client).RotateCA, req), func(done wire.RotateCAResponse) table {

@@ -111,8 +111,8 @@ func (d Dir) readIdentity(name string) (*Identity, error) {
 // CheckMasterKey verifies that kcv is the check value of the master key that this node was provisioned with.
 func (id *Identity) CheckMasterKey(kcv []byte) error {
 	if got := hex.EncodeToString(kcv); got != id.MasterKCV {
-		return fmt.Errorf("the HSM holds a different master key (check value %s, expected %s); connect the "+
-			"correct HSM", got, id.MasterKCV)
+		return fmt.Errorf("the HSM holds a different master key (check value %s, expected %s for generation 1); "+
+			"connect the correct HSM", got, id.MasterKCV)
 	}
 	return nil
 }

@@ -92,6 +92,8 @@ var accessOperations = []Operation{
 			volatileEffect("lost", "After the waiting period (%s), all of the tenant's keys are "+
 				"destroyed and the data they protect (%s) becomes unrecoverable. You can cancel the deletion "+
 				"until then.", wait, plural(protected, "message", "messages")),
+			{Text: "Earlier backups keep the tenant's keys and secrets until they are deleted. See security/keys.md for " +
+				"crypto-shredding."},
 		}, storedEffects(t, "This also erases %s. Data that clients encrypted with them becomes unrecoverable."),
 			hsmOnlyEffects(versions...))
 	})},

@@ -23,7 +23,8 @@ func ServesLookups(tenant LookupRecords, v *keys.Version, unflushed func(keyID s
 	}
 
 	usage := tenant.Usage(v.ID)
-	return usage != nil && usage.MACs || unflushed(v.ID).MACs
+	recorded := usage != nil && usage.MACs
+	return recorded || unflushed(v.ID).MACs
 }
 
 // LookupWarnings returns the warning for the rotation of a version that serves lookups, and otherwise nil.

@@ -173,7 +173,8 @@ func (k *MasterKeys) nextStep() string {
 	for i := range k.List { // report only the first match
 		if m := &k.List[i]; m.Protects && len(m.Removed) > 0 {
 			return "The HSM of removed node " + strings.Join(m.Removed, ", ") + " may still hold master key generation " +
-				fmt.Sprint(m.Generation) + ". Run '" + rotateCommand(m.TenantName) + " --rotate-keys'."
+				fmt.Sprint(m.Generation) + ". Run '" + rotateCommand(m.TenantName) + " --rotate-keys' and the other " +
+				"steps in runbooks/removed-node.md."
 		}
 	}
 	return ""

@@ -208,7 +208,7 @@ func TestShreddingNamesTheRemainingBackups(t *testing.T) {
 
 	for id, want := range map[string]string{
 		underCluster: "still in the HSMs", withCustodians: "custodians' shares", damaged: "could not check",
-		beforeTenant: "", underTenant: "", afterDeletion: "",
+		underTenant: "any remaining copy", beforeTenant: "", afterDeletion: "",
 	} {
 		i := slices.IndexFunc(retired.Warnings, func(w string) bool { return strings.Contains(w, id) })
 		if named := i >= 0; named != (want != "") || named && !strings.Contains(retired.Warnings[i], want) {

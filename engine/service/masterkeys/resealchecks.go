@@ -8,7 +8,6 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 )
@@ -80,7 +79,7 @@ func (s *Service) requireRehearsedBackup(ctx context.Context, view usecase.View,
 		return conflictf("resealing needs a rehearsed backup; %s", advice)
 	}
 
-	state, err := s.readBackup(ctx, id)
+	_, state, err := s.readBackup(ctx, id)
 	if err != nil {
 		return conflictf("cannot read the rehearsed backup %s: %s; %s", id, nodes.ErrorDetail(err), advice)
 	}
@@ -115,18 +114,4 @@ func lastRehearsedBackup(runs []*entity.BackupRun) string {
 		}
 	}
 	return ""
-}
-
-// readBackup verifies a backup and returns its contents.
-func (s *Service) readBackup(ctx context.Context, id string) (backups.LoadedState, error) {
-	target, err := s.backups.Locate(ctx, id, "")
-	if err != nil {
-		return nil, err
-	}
-
-	_, state, _, err := s.backups.OpenBackup(ctx, target, id, backups.NoNames)
-	if err != nil {
-		return nil, backups.StorageFault(err)
-	}
-	return state, nil
 }

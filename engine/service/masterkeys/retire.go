@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -273,7 +274,10 @@ func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) 
 	}
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""
-	readLater, readAll := true, !s.timestampsInOrder(m, list)
+	keysMayHaveReturned := slices.ContainsFunc(view.MasterKeys(), func(other *entity.MasterKey) bool {
+		return other.Generation > m.Generation && (other.Abandoned() || other.Live() && s.isLost(other.Generation))
+	})
+	readLater, readAll := true, keysMayHaveReturned || !s.timestampsInOrder(m, list)
 	for _, b := range slices.Backward(list.Backups) { // oldest first
 		if b.Manifest == nil {
 			return conflict("cannot read backup %s to check whether it needs this master key: %s; delete the backup", b.ID, b.Problem)
@@ -326,14 +330,11 @@ func (s *Service) timestampsInOrder(m *entity.MasterKey, list backups.BackupList
 
 // backupNeeds reports whether a backup contains keys that depend on a master key generation.
 func (s *Service) backupNeeds(ctx context.Context, id string, generation uint32) (bool, error) {
-	dest, err := s.backups.Locate(ctx, id, "")
+	manifest, state, err := s.readBackup(ctx, id)
 	if err != nil {
 		return false, err
 	}
-	manifest, state, _, err := s.backups.OpenBackup(ctx, dest, id, backups.NoNames)
-	if err != nil {
-		return false, backups.StorageFault(err)
-	}
+
 	for need := range state.MasterNeeds(manifest.CreatedAt.UnixMilli())[generation] {
 		survivesRestore := need.What != keys.NeedDisk && need.What != keys.NeedImport
 		if survivesRestore && need.LostWithMasterKey() {
@@ -341,6 +342,20 @@ func (s *Service) backupNeeds(ctx context.Context, id string, generation uint32)
 		}
 	}
 	return false, nil
+}
+
+// readBackup verifies a backup and returns its contents.
+func (s *Service) readBackup(ctx context.Context, id string) (backupfile.Manifest, backups.LoadedState, error) {
+	target, err := s.backups.Locate(ctx, id, "")
+	if err != nil {
+		return backupfile.Manifest{}, nil, err
+	}
+
+	manifest, state, _, err := s.backups.OpenBackup(ctx, target, id, backups.NoNames)
+	if err != nil {
+		return manifest, nil, backups.StorageFault(err)
+	}
+	return manifest, state, nil
 }
 
 // replacedAt returns when the given master key generation was replaced, which is the activation time of the next

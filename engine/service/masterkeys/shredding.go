@@ -23,15 +23,17 @@ func (s *Service) shreddingWarnings(ctx context.Context, generation uint32) []st
 	}
 
 	list, unread := s.retainedBackups(ctx)
-	var withHSM, withShares []string
+	var withHSM, withShares, withCopy []string
 	for _, id := range list {
 		switch found, err := s.remainsIn(ctx, view, id, m.Tenant); {
 		case err != nil:
-			unread = append(unread, fmt.Sprintf("%s (%s)", id, nodes.ErrorDetail(backups.StorageFault(err))))
+			unread = append(unread, fmt.Sprintf("%s (%s)", id, nodes.ErrorDetail(err)))
 		case found.withHSM:
 			withHSM = append(withHSM, id)
 		case found.withShares:
 			withShares = append(withShares, id)
+		case found.withCopy:
+			withCopy = append(withCopy, id)
 		}
 	}
 
@@ -45,6 +47,8 @@ func (s *Service) shreddingWarnings(ctx context.Context, generation uint32) []st
 		"still in the HSMs", withHSM)
 	warn("until these backups are deleted, they yield keys or secrets of the deleted tenant with the custodians' shares",
 		withShares)
+	warn("until these backups are deleted, they yield keys or secrets of the deleted tenant with any remaining copy of "+
+		"its master key", withCopy)
 	warn("could not check these backups for keys and secrets of the deleted tenant", unread)
 	return warnings
 }
@@ -81,14 +85,10 @@ func (s *Service) retainedBackups(ctx context.Context) (ids, unread []string) {
 }
 
 // remains says what, together with a backup, yields keys or secrets of a tenant.
-type remains struct{ withHSM, withShares bool }
+type remains struct{ withHSM, withShares, withCopy bool }
 
 func (s *Service) remainsIn(ctx context.Context, view usecase.View, id, tenant string) (found remains, err error) {
-	dest, err := s.backups.Locate(ctx, id, "")
-	if err != nil {
-		return found, err
-	}
-	manifest, state, _, err := s.backups.OpenBackup(ctx, dest, id, backups.NoNames)
+	manifest, state, err := s.readBackup(ctx, id)
 	if err != nil {
 		return found, err
 	}
@@ -106,6 +106,7 @@ func (s *Service) remainsIn(ctx context.Context, view usecase.View, id, tenant s
 		deleted := now != nil && now.RetiredAt != 0 && !now.Abandoned()
 		found.withHSM = found.withHSM || !deleted
 		found.withShares = len(manifest.Recovery) > 0
+		found.withCopy = true
 	}
 	return found, nil
 }

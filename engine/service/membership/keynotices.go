@@ -2,10 +2,9 @@ package membership
 
 import (
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 )
@@ -24,29 +23,24 @@ const keyNoticePeriod = 7 * 24 * time.Hour
 func keyNotices(view usecase.View, now int64) (list []nodes.Notice) {
 	recent := func(at int64) bool { return at != 0 && max(now-at, at-now) < keyNoticePeriod.Milliseconds() }
 
-	var latest *entity.MasterKey
-	var tenants []string
-	clusterWide := false
+	var rotations []string
 	for _, m := range view.MasterKeys() {
 		if !m.RotateKeys || m.Canceled() || !recent(max(m.BeganAt, m.ActiveAt)) {
 			continue
 		}
 
-		latest = m
-		if t := view.Tenant(m.Tenant).Record(); t != nil && !slices.Contains(tenants, t.Name) {
-			tenants = append(tenants, t.Name)
+		scope := "the cluster"
+		if m.Tenant != "" {
+			scope = "a tenant"
 		}
-		clusterWide = clusterWide || m.Tenant == ""
-	}
-	if clusterWide {
-		tenants = nil // naming some would understate the effect
+		rotations = append(rotations, fmt.Sprintf("%d for %s at %s", m.Generation, scope, nodes.FormatMillis(m.BeganAt)))
 	}
 
-	if latest != nil {
+	if len(rotations) > 0 {
 		list = append(list, nodes.Notice{
-			Code: CodeKeysRotated, Names: tenants,
-			Detail: fmt.Sprintf("An operator requested master key generation %d with --rotate-keys at %s. This changes "+
-				"HMACs, convergent ciphertexts and public keys.", latest.Generation, formatMillis(latest.BeganAt)),
+			Code: CodeKeysRotated,
+			Detail: "An operator used --rotate-keys, which changes HMACs, convergent ciphertexts and public keys. Master " +
+				"key generations: " + strings.Join(rotations, "; ") + ".",
 			NextStep: "Verify that this was intended; the audit action cluster.master-key-rotate names the operator. " +
 				"This notice ends after seven days.",
 		})
@@ -55,12 +49,10 @@ func keyNotices(view usecase.View, now int64) (list []nodes.Notice) {
 		list = append(list, nodes.Notice{
 			Code: CodeCustodiansChanged,
 			Detail: fmt.Sprintf("The custodians were changed on a node's host at %s. The shares of ceremony %s can "+
-				"recover the master keys.", formatMillis(c.ChangedAt), c.ID),
+				"recover the master keys.", nodes.FormatMillis(c.ChangedAt), c.ID),
 			NextStep: "Verify that your custodians hold this ceremony's shares. If they do not, or earlier shares are " +
 				"exposed, follow runbooks/removed-node.md. This notice ends after seven days.",
 		})
 	}
 	return list
 }
-
-func formatMillis(at int64) string { return time.UnixMilli(at).UTC().Format(time.RFC3339) }
