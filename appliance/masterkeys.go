@@ -83,6 +83,7 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 
 // rekeyStorage re-encrypts the node's stored state under a master key generation and reports completion to the cluster.
 // That report allows earlier generations to be retired, so every file that depends on one must be re-encrypted here.
+// The copy of the cluster settings is exempt, because the replicated state replaces it.
 func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 	ctx, cancel := deadline.WithTimeout(ctx, rotationStepTimeout)
 	defer cancel()

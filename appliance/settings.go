@@ -53,7 +53,7 @@ type appliedSettings struct {
 	belowFIPS bool                    // the process runs with fewer FIPS restrictions than record requires
 	values    clustersettings.Values  // the latest that the node could decrypt
 	decrypted *entity.ClusterSettings // the record of those values; nil if they lack secrets
-	lacksSink bool                    // inEffect was applied without an audit sink whose secret is lost
+	lost      []string                // the fields that values omits, because their secrets cannot be decrypted
 	lacksKey  bool                    // the HSM did not have the master key of record
 	rejected  map[string]error        // by section
 	report    clustersettings.Report
@@ -145,6 +145,8 @@ func (n *node) syncSettings(ctx context.Context) {
 	if known { // otherwise, the replica may be older than the node's copy
 		record = n.cluster.View().ClusterSettings()
 	}
+
+	awaitsKey := !s.synced.Load() && known && n.engine.MasterKeys.AwaitsMasterKey() // first, because it may arrive meanwhile
 	if !sameSettings(record, a.record) || n.retriesSettings(a) {
 		n.applyRecord(ctx, record, known)
 	} else if a.inEffect != record && sameSettings(a.inEffect, record) { // lets each request compare only pointers
@@ -156,8 +158,13 @@ func (n *node) syncSettings(ctx context.Context) {
 		}
 		s.applied.Store(&next)
 	}
-	if !known || !s.synced.Load() && n.appliedSettings().rejected[allSections] != nil && !sameSettings(record, s.saved) {
-		return // the node has never used these settings, and stays unready until it can read them
+
+	a = n.appliedSettings()
+	awaitsSecrets := awaitsKey && len(a.lost) > 0
+	unread := a.rejected[allSections] != nil || awaitsSecrets
+	neverRead := unread && !s.synced.Load() && !sameSettings(record, s.saved)
+	if !known || neverRead {
+		return // the node stays unready until it can read them
 	}
 	if !n.appliedSettings().belowFIPS {
 		s.metFIPS.Store(true)
@@ -222,14 +229,14 @@ func (n *node) applyRecord(ctx context.Context, record *entity.ClusterSettings, 
 
 	values, err := n.readSettings(ctx, record, replicated)
 	if err == nil {
-		lost := values.LostSecrets()
+		next.lost = values.LostSecrets()
 		next.values = values
 		next.decrypted = record
-		if len(lost) > 0 {
-			next.values = values.Without(lost)
+		if len(next.lost) > 0 { // applications keep working, and operators can replace the secrets
+			next.values = values.Without(next.lost)
 			next.decrypted = nil
 		}
-		err = n.applyValues(next, lost)
+		err = n.applySettings(next, func(*config.Config, map[string]error) error { return nil })
 	}
 	if err != nil {
 		next.rejected = map[string]error{allSections: err}
@@ -252,19 +259,6 @@ func (n *node) readSettings(
 	return settings.OpenSettings(ctx, source, record)
 }
 
-// applyValues puts next.values into effect. It does so even if they lack lost secrets, so that applications keep working and
-// operators can replace those.
-func (n *node) applyValues(next appliedSettings, lost []string) error {
-	next.lacksSink = slices.ContainsFunc(lost, func(field string) bool { return clustersettings.Section(field) == "audit" })
-	if len(lost) > 0 {
-		next.inEffect = next.record
-		next.rejected = map[string]error{allSections: errors.New("this node cannot decrypt " + strings.Join(lost, ", ") +
-			"; if no node has the master key, set them again or restore a backup")}
-	}
-
-	return n.applySettings(next, func(*config.Config, map[string]error) error { return nil })
-}
-
 // applySettings puts next.file into effect with the usable part of next.values, unless the function accept rejects
 // the result. If it fails, nothing has changed. The caller holds n.settings.mu.
 func (n *node) applySettings(
@@ -280,13 +274,35 @@ func (n *node) applySettings(
 		return err
 	}
 	commit()
-	if next.rejected = rejected; unread != nil { // until the retry
+	if next.rejected = withLostSecrets(rejected, next.lost); unread != nil { // until the retry
 		next.rejected = map[string]error{allSections: unread}
 	} else {
 		next.inEffect = next.record
 	}
 	n.publishSettings(next, wanted)
 	return nil
+}
+
+// withLostSecrets adds the sections that lack a secret to the rejected ones.
+func withLostSecrets(rejected map[string]error, lost []string) map[string]error {
+	bySection := map[string][]string{}
+	for _, field := range lost {
+		section := clustersettings.Section(field)
+		bySection[section] = append(bySection[section], field)
+	}
+
+	all := map[string]error{}
+	for section, fields := range bySection {
+		all[section] = errors.New("this node cannot decrypt " + strings.Join(fields, ", ") +
+			"; if no node has the master key, set it again or restore a backup")
+	}
+	maps.Copy(all, rejected)
+	return all
+}
+
+// lacksSink reports whether an audit sink is omitted, because its secret cannot be decrypted.
+func (a *appliedSettings) lacksSink() bool {
+	return slices.ContainsFunc(a.lost, func(field string) bool { return clustersettings.Section(field) == "audit" })
 }
 
 // tryConfig reports why the node could not apply a configuration.

@@ -93,7 +93,7 @@ func (n *node) refusal(action rbac.Action) error {
 // onlyOperators returns why the node serves only operators, or nil.
 func (n *node) onlyOperators() *fault.Error {
 	switch {
-	case n.appliedSettings().lacksSink:
+	case n.appliedSettings().lacksSink():
 		return errLacksSecrets
 	case n.lacksFIPS():
 		return errLacksFIPS

@@ -111,6 +111,9 @@ func TestNodeWithLostSecrets(t *testing.T) {
 	loseSecrets(string(l.cluster.View().ClusterSettings().Values))
 	encrypt(http.StatusOK, "ciphertext")
 	l.expect(l.address, "/api/v1/cluster/settings", l.session, http.StatusOK, "cannot decrypt metrics.token")
+	if !l.usesCurrent("backup") {
+		t.Error("a lost metrics token stops the checks of the backup targets")
+	}
 	l.expect(metrics, "/metrics", "REDACTED", http.StatusUnauthorized, "")
 
 	l.changeSettings(`"metrics.token":"` + metricsSecret + `"`)

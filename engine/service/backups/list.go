@@ -73,8 +73,14 @@ func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList
 	return list, nil
 }
 
-// ListTargets fills in the backups of every target, without authorization.
+// ListTargets fills in the backups of every target, without authorization. The targets that this node has not opened
+// appear as one with a problem.
 func (s *Service) ListTargets(ctx context.Context, list *BackupList) error {
+	if s.targetsPending() {
+		list.Targets = append(list.Targets, TargetInfo{
+			Name: "from the cluster settings", Problem: "this node has not applied them; see 'cryptoserve cluster settings show'",
+		})
+	}
 	return s.listTargets(ctx, list, s.BackupTargets(), s.remoteTargets(ctx), s.listTarget)
 }
 

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -401,10 +402,12 @@ func TestRetirementChecksBackups(t *testing.T) {
 	targets, path := testbed.NewTargets(t)
 	a := &testbed.Archive{}
 	var elsewhere []backups.BackupTarget
+	var unopened atomic.Bool
 	c := testbed.NewClusterFixture(t, func(cfg *engine.Config) {
 		a.Store = cfg.Store.(*testbed.SpyStore)
 		cfg.Nodes.MasterKeys, cfg.Backups.Archive, cfg.Backups.Targets, cfg.Backups.Version = &testbed.HSMMasterKeys{}, a, targets[:1], "1.0.0"
 		cfg.Backups.RemoteTargets = func(context.Context) []backups.BackupTarget { return elsewhere }
+		cfg.Backups.TargetsPending = unopened.Load
 	})
 	c.RotatesMasterKeys()
 	acme := c.NewTenant("acme")
@@ -466,6 +469,9 @@ func TestRetirementChecksBackups(t *testing.T) {
 	elsewhere = []backups.BackupTarget{{Node: "node_2", Problem: "it does not answer"}}
 	refused("node node_2: it does not answer")
 	elsewhere = nil
+	unopened.Store(true)
+	refused("from the cluster settings")
+	unopened.Store(false)
 	if _, err := c.Engine.Backups.CreateBackup(t.Context(), c.Operator, "local"); err != nil { // this backup does not need the previous key
 		t.Fatal(err)
 	}
