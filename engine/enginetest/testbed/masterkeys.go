@@ -83,6 +83,14 @@ func (w *Fixture) RotatesMasterKeys() {
 	})
 }
 
+// RemoveFromHSM deletes a master key generation, even the active one, without the cluster's knowledge.
+func (w *Fixture) RemoveFromHSM(generation uint32) {
+	w.T.Helper()
+	masterKeyFixture.Store(nil) // the HSM protects the active generation
+	defer masterKeyFixture.Store(w)
+	w.Check(SharedHSM.DropGeneration(w.T.Context(), generation))
+}
+
 // DestroyedObject registers and destroys a KMIP object. It also returns a source of calls by the object's client.
 func (w *Fixture) DestroyedObject(material string) (entity.SecretRef, func() *usecase.Call) {
 	w.T.Helper()

@@ -280,7 +280,14 @@ func TestKeysThatNoResealReleasesAreNamed(t *testing.T) {
 	testbed.WantError(t, r.retire(2), fault.Conflict, deterministic)
 	testbed.WantError(t, r.retire(2), fault.Conflict, wrapped)
 
+	plan, err = r.Engine.Confirmation.PlanAction(t.Context(), r.Operator, "cluster.master-key-retire", "2")
+	r.Check(err)
+	if text := testbed.Effects(plan); !strings.Contains(text, wrapped) {
+		t.Errorf("the plan is %q, want it to predict the rejection", text)
+	}
+
 	r.Rotate("archive")
+	r.Check(testbed.Second(r.Engine.NamedKeys.RotateKey(t.Context(), r.Owner(), name)))
 	r.Propose(command.ScheduleDestruction{Tenant: r.Tenant, Key: wrapped, At: 1})
 	r.Propose(command.DestroyVersion{Tenant: r.Tenant, Key: wrapped, At: 1})
 	r.Check(r.retire(2))
@@ -336,7 +343,7 @@ func TestRestoreRepairsKeysUnderALostMasterKey(t *testing.T) {
 	r.Propose(command.DeleteApplication{Tenant: r.Tenant, Application: deleted.ID})
 	newer := r.NewApplication(r.Tenant, "newer", "user-pii")
 
-	r.Check(testbed.SharedHSM.DropGeneration(t.Context(), 2))
+	r.RemoveFromHSM(2)
 	r.Propose(command.LoseMasterKey{Generation: 2, Node: testbed.Member(1)})
 	r.rotate(masterkeys.RotationSpec{})
 	for range 2 { // repeating a restore is harmless

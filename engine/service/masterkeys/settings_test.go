@@ -57,12 +57,9 @@ func (f settingsFixture) rotate() {
 	f.reconcile()
 }
 
-// lose deletes a generation from the HSM as another cluster would, for which it is not active.
 func (f settingsFixture) lose(generation uint32) {
 	f.T.Helper()
-	testbed.New(f.T).RotatesMasterKeys()
-	f.Check(testbed.SharedHSM.DropGeneration(f.T.Context(), generation))
-	f.RotatesMasterKeys()
+	f.RemoveFromHSM(generation)
 	f.reconcile()
 }
 
@@ -235,7 +232,7 @@ func TestRestoreRecoversOnlyUnchangedSecretsOfSettings(t *testing.T) {
 	for _, changes := range []int{1, 0} { // the second restore finds nothing left
 		done, err := k.Restore(backup, backups.RestoreSpec{})
 		f.Check(err)
-		plan := fmt.Sprint(done.Report.Plan.Changed)
+		plan := fmt.Sprint(done.Report.Plan.Changed.Lines)
 		if strings.Count(plan, "recovers the secret audit.sinks[siem].token") != changes {
 			t.Errorf("the plan is %s, want %d recovered secrets", plan, changes)
 		}
