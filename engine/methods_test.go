@@ -17,8 +17,8 @@ var steps = strings.Fields(`
 	Contexts.RotateFrom Encryption.Batch Encryption.DataKeyWith Encryption.DecryptBatchWith Encryption.DecryptWith
 	Encryption.EncryptBatchWith Encryption.EncryptWith Encryption.OpenFrame Encryption.RewrapBatchWith
 	Encryption.RewrapWith HSMKeys.BeginCreation HSMKeys.StoreTenant KeyOps.MACItems KeyOps.MACMessage
-	KeyOps.VerifyMACWith KeyOps.VerifyWith NamedKeys.AddKey NamedKeys.AddKeyVersion NamedKeys.FindAdoption
-	NamedKeys.RotateFrom
+	KeyOps.VerifyMACWith KeyOps.VerifyWith MasterKeys.RetirementObstacle NamedKeys.AddKey
+	NamedKeys.AddKeyVersion NamedKeys.FindAdoption NamedKeys.RotateFrom
 `)
 
 func isUseCase(service string, m reflect.Method) bool {

@@ -41,7 +41,7 @@ func (m *MasterKey) Exposure() string {
 	}
 	return strconv.Itoa(m.CreatedActiveVersions) + " active key version(s) were created under generation " +
 		strconv.FormatUint(uint64(m.Generation), 10) + ". That master key and an earlier backup yield them, even after a " +
-		"reseal or a retirement. If it is exposed, follow runbooks/removed-node.md."
+		"reseal or a retirement. This needs action only if it is exposed: follow runbooks/removed-node.md."
 }
 
 // Receipt returns the record's identifier in the format of the Audit-Receipt header.

@@ -444,7 +444,11 @@ func neededBy(g *wire.MasterKey) string {
 	}
 	var what []string
 	for _, n := range g.NeededBy {
-		what = append(what, strconv.Itoa(n.Count)+" "+n.Words())
+		need := strconv.Itoa(n.Count) + " " + n.Words()
+		if n.State != "" {
+			need += " (" + n.State + ")"
+		}
+		what = append(what, need)
 	}
 	return name + " is required by " + strings.Join(what, ", ") + "."
 }

@@ -130,7 +130,7 @@ func (a *app) retireMasterKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "retire-master-key GENERATION --yes", Short: "Delete an unused master key from all HSMs",
 		Long: `Permanently delete a master key and its wrapping keys from the HSMs of all nodes. The
-first master key cannot be retired.
+first master key cannot be retired, nor can one that was replaced in the last ten minutes.
 
 The request is rejected while any object or backup depends on the key. It is also rejected
 if a node, backup target or backup cannot be checked. 'cryptoserve cluster master-key'

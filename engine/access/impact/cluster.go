@@ -144,19 +144,15 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 	if err != nil {
 		return nil, notFound("master key")
 	}
-	needed := 0
-	for _, count := range f.Cluster.MasterNeeds(f.Now.UnixMilli())[uint32(n)] {
-		needed += count
-	}
 	p := newPlan("master key "+target, effect("Every node permanently deletes the master key from its HSM. "+
 		"Backups that need it can no longer be restored."),
 		effect("Resident and adopted keys do not depend on a master key and remain usable. To destroy them, destroy "+
 			"their versions or delete their tenant."),
 		effect("If you abandon the master key instead, it is retired but not deleted, and the nodes stop "+
 			"waiting for it."))
-	if needed > 0 {
-		p.Effects = append(p.Effects, effect("The request will be rejected because %s. If the master key is lost, "+
-			"abandon it instead.", plural(needed, "record still depends on this master key", "records still depend on this master key")))
+
+	if obstacle := f.RetirementObstacle(uint32(n)); obstacle != "" {
+		p.Effects = append(p.Effects, Effect{Text: "The request will be rejected: " + obstacle + "."})
 	}
 	return f.requireSecondOperator(p), nil
 }
@@ -224,7 +220,7 @@ func planRotateMasterKey(f *Facts, tenant string) (*Plan, error) {
 		"If their keys are rotated too, versions that are not certified stop signing for PKCS#11 and native API clients.")
 
 	lookups := versionListEffects(f.LookupVersions, tenant,
-		"If their keys are rotated too, HMACs and convergent ciphertexts change, so lookups that select no version miss.")
+		"Only if you also rotate the keys, HMACs and convergent ciphertexts change, so lookups that select no version miss.")
 	for i := range lookups {
 		lookups[i].Fact = "" // see lookupEffects
 	}

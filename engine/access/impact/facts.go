@@ -47,6 +47,8 @@ type Facts struct {
 	CertifiedVersions func(tenant string) []string
 	// StoppingVersions names the versions that stop signing if their keys are rotated with a master key. It may be nil.
 	StoppingVersions func(tenant string) []string
+	// RetirementObstacle returns why a master key generation can be neither retired nor abandoned, or "".
+	RetirementObstacle func(generation uint32) string
 	// Reseal describes the reseal of a master key generation's data keys.
 	Reseal func(generation uint32) *Reseal
 	// LookupVersions names the versions that serve lookups and would be rotated with a master key. It may be nil.
@@ -105,7 +107,6 @@ type Cluster interface {
 	Cluster() *entity.Cluster
 	Member(id string) *entity.Member
 	BackupRuns() []*entity.BackupRun
-	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	TryApproved(a *entity.Approval, at int64) command.Outcome
 }
 

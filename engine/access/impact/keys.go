@@ -275,7 +275,8 @@ func dataLossEffect(protected uint64) Effect {
 	return volatileEffect("lost", "After destruction, data that has not been rewrapped is unrecoverable: up to %s.", plural(protected, "message", "messages"))
 }
 
-var lostCopiesEffect = volatileEffect("", "So are its copies in database backups, and any data from before the key's import.")
+var lostCopiesEffect = volatileEffect("", "Copies of that data in database backups become unrecoverable too. For an "+
+	"imported key, so does the data from before its import.")
 
 // blockedUntilDestroyed describes the waiting period before a key version is destroyed.
 func (f *Facts) blockedUntilDestroyed() Effect {

@@ -133,9 +133,10 @@ func (s *Service) computePlan(
 			return nil
 		},
 		Nodes: func() []entity.NodeStatus { return s.nodes.NodeStates(ctx) }, Unflushed: s.keyring.UnflushedUsage,
-		AwaitsKeyChoice:   s.backups.AwaitsKeyChoice,
-		CertifiedVersions: func(tenant string) []string { return s.base.CertifiedVersions(c, tenant) },
-		StoppingVersions:  func(tenant string) []string { return s.base.StoppingVersions(c, tenant) },
+		AwaitsKeyChoice:    s.backups.AwaitsKeyChoice,
+		CertifiedVersions:  func(tenant string) []string { return s.base.CertifiedVersions(c, tenant) },
+		StoppingVersions:   func(tenant string) []string { return s.base.StoppingVersions(c, tenant) },
+		RetirementObstacle: func(generation uint32) string { return s.masterKeys.RetirementObstacle(c, generation) },
 		Reseal: func(generation uint32) *impact.Reseal {
 			return s.masterKeys.PreviewReseal(ctx, generation, callers)
 		},

@@ -138,6 +138,9 @@ func (s *Service) resealDataKeys(ctx context.Context, c *usecase.Call, generatio
 	}
 
 	out := s.masterKeys(ctx)
+	if len(r.versions) == 0 {
+		out.addStep(fmt.Sprintf("No data key needs generation %d, so there is nothing to reseal.", generation))
+	}
 	if n := r.countDeterministic(); n > 0 {
 		out.addStep(impact.DeterministicKeysWarning(n))
 	}

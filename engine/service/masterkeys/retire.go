@@ -109,6 +109,14 @@ func (s *Service) RetireMasterKey(
 	return out, nil
 }
 
+// RetirementObstacle runs the checks that no option of a retirement overrides, and returns why they fail, or "".
+func (s *Service) RetirementObstacle(c *usecase.Call, generation uint32) string {
+	if _, err := s.checkRetirement(c, generation, RetirementSpec{Abandon: s.isLost(generation)}); err != nil {
+		return nodes.ErrorDetail(err)
+	}
+	return ""
+}
+
 // isLost reports whether a master key generation exists, but no node has it.
 func (s *Service) isLost(generation uint32) bool {
 	view := s.store.View()
@@ -151,7 +159,12 @@ func (s *Service) checkRetirement(c *usecase.Call, generation uint32, in Retirem
 		case m.RetiredAt != 0:
 			return conflict("master key generation %d is already retired", generation)
 		case view.Protects(m):
-			if t := view.Tenant(m.Tenant).Record(); t != nil {
+			t := view.Tenant(m.Tenant).Record()
+			if t != nil && t.DeleteAt != 0 {
+				return conflict("master key generation %d is in use until tenant %s is deleted, within a minute of %s",
+					generation, t.Name, nodes.FormatMillis(t.DeleteAt))
+			}
+			if t != nil {
 				return conflict("master key generation %d is in use by tenant %s; rotate it first with '%s', or "+
 					"delete the tenant", generation,
 					t.Name, rotateCommand(t.Name))
@@ -275,9 +288,12 @@ func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) 
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""
 	keysMayHaveReturned := slices.ContainsFunc(view.MasterKeys(), func(other *entity.MasterKey) bool {
-		return other.Generation > m.Generation && (other.Abandoned() || other.Live() && s.isLost(other.Generation))
+		lost := other.Live() && s.isLost(other.Generation)
+		unusable := lost || other.Abandoned()
+		return other.Generation > m.Generation && unusable
 	})
-	readLater, readAll := true, keysMayHaveReturned || !s.timestampsInOrder(m, list)
+	readLater := true
+	readAll := keysMayHaveReturned || !s.timestampsInOrder(m, list)
 	for _, b := range slices.Backward(list.Backups) { // oldest first
 		if b.Manifest == nil {
 			return conflict("cannot read backup %s to check whether it needs this master key: %s; delete the backup", b.ID, b.Problem)
