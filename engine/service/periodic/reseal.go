@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/command"
@@ -66,6 +67,7 @@ type resealJob struct {
 	errs   []error
 
 	withDataKeys bool
+	atDataKeys   bool // the stored keys are done
 }
 
 // keys iterates over the keys to re-encrypt. Data keys come last, so that a long reseal does not delay a rotation.
@@ -80,6 +82,8 @@ func (j *resealJob) keys(view usecase.View) iter.Seq2[any, command.ResealedKey] 
 		if !j.withDataKeys {
 			return
 		}
+
+		j.atDataKeys = true
 		for _, v := range view.DataKeysToReseal(j.tenant) {
 			if !yield(v, command.ResealedKey{Of: command.InVersion, Tenant: v.Tenant, ID: v.ID, Sealed: v.Sealed}) {
 				return
@@ -100,6 +104,8 @@ func (j *resealJob) runBatch(ctx context.Context) (done int, next any, err error
 	if j.next == nil {
 		j.next, j.stop = iter.Pull2(startingAfter(j.scan.lastResealFailure, j.keys(e.store.View())))
 	}
+
+	began := time.Now() // monotonic, unlike e.now
 	batch, more := j.encryptBatch(ctx)
 	if len(batch) > 0 {
 		c := e.base.PeriodicCall("")
@@ -114,9 +120,23 @@ func (j *resealJob) runBatch(ctx context.Context) (done int, next any, err error
 		e.log.Info("re-encrypted stored keys under the active master key", "keys", len(batch), "generation", j.active)
 	}
 	if more {
+		j.rest(ctx, time.Since(began))
 		return len(batch), j, nil
 	}
 	return len(batch), nil, errors.Join(j.errs...)
+}
+
+// rest leaves a third of the time to requests while data keys move. Each takes six derivations, and unlike the stored
+// keys after a rotation, none is urgent.
+func (j *resealJob) rest(ctx context.Context, worked time.Duration) {
+	if !j.atDataKeys {
+		return
+	}
+
+	select {
+	case <-ctx.Done():
+	case <-time.After(worked / 2):
+	}
 }
 
 // encryptBatch re-encrypts keys until the batch is full or the round ends, and reports whether the job should continue.
