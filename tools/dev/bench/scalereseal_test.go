@@ -91,7 +91,12 @@ func (s *bench) newResealRun(b *testing.B, records int, turnLength time.Duration
 
 	var run wire.BackupRun
 	fatalIf(b, n.call(n.owner, "/api/v1/backups", object{}, &run))
-	fatalIf(b, n.call(n.owner, "/api/v1/backups/"+run.Backup+"/rehearse", object{}, nil))
+
+	var report wire.BackupReport
+	fatalIf(b, n.call(n.owner, "/api/v1/backups/"+run.Backup+"/rehearse", object{}, &report))
+	if len(report.Problems) > 0 {
+		b.Fatalf("the synthetic state is inconsistent: %q", report.Problems)
+	}
 
 	traffic := keepConnected(b, encryptLoad(b, n.server, goalSize), s.connections)
 	return &resealRun{scaleNode: n, keys: n.firstDataKeys(b), traffic: traffic, turnLength: turnLength}

@@ -82,7 +82,7 @@ func (s *seeder) tenant(i int) seededTenant {
 	for _, app := range originals[entity.Application](s.items) {
 		t.ids[app.ID] = randomID("app_" + app.Name + "_")
 		app.ID, app.Tenant, app.CreatedBy = t.ids[app.ID], t.id, ""
-		app.Grants, app.ClientKeys, app.SealedKey = nil, nil, nil // these are bound to the first tenant
+		app.Grants, app.SigningGrants, app.ClientKeys, app.SealedKey = nil, nil, nil, nil // these are bound to the first tenant
 		s.items.add(&app)
 	}
 	for _, token := range originals[entity.OpaqueToken](s.items) {
