@@ -217,6 +217,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"ApproveJoin", "DenyJoin", "DropJoinInvitation", "FinalizeVersion", "InviteMember", "RemoveMember", "TransferLeadership",
 		"DismissBackup", "AcceptFinding", "ChangeDualControl", "RejectClusterRequest",
 		"RequestJoin", "CompleteJoin", "AnnounceMember", "CreateBackup", "RehearseBackup", "RestoreBackup", "SetBackupSchedule", "SetCustodians",
+		"SetInitialCustodians",
 		"RotateMasterKey", "CancelRotation", "WaiveStandbys", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",
 		"SetTenantStatus", "SetUserDisabled", "FinishPasskeyLogin", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
 		"Preauthorize", "PreauthorizeTarget", "TransitPreauthorize", // the operation authorizes again after reading the body
