@@ -126,7 +126,7 @@ func (j *resealJob) runBatch(ctx context.Context) (done int, next any, err error
 	return len(batch), nil, errors.Join(j.errs...)
 }
 
-// rest leaves a third of the time to requests while data keys move. Each takes six derivations, and unlike the stored
+// rest leaves half of the time to requests while data keys move. Each takes six derivations, and unlike the stored
 // keys after a rotation, none is urgent.
 func (j *resealJob) rest(ctx context.Context, worked time.Duration) {
 	if !j.atDataKeys {
@@ -135,7 +135,7 @@ func (j *resealJob) rest(ctx context.Context, worked time.Duration) {
 
 	select {
 	case <-ctx.Done():
-	case <-time.After(worked / 2):
+	case <-time.After(worked):
 	}
 }
 
