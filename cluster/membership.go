@@ -73,7 +73,8 @@ type reconcileState struct {
 
 // gracePeriodOver reports whether removalGracePeriod has passed for a removed node.
 func (r *reconcileState) gracePeriodOver(id string) bool {
-	return time.Since(r.removed[id]) >= removalGracePeriod
+	since, seen := r.removed[id]
+	return seen && time.Since(since) >= removalGracePeriod
 }
 
 // updateConnections closes the existing connections of removed members. Node.Member already rejects their new
@@ -134,13 +135,16 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 		in[string(s.ID)] = s.Suffrage
 	}
 	for id := range in {
-		if m := v.Member(id); id != n.cfg.NodeID && m != nil && m.Status == entity.MemberRemoved {
-			// A voter exits when it learns of its removal, and the leader could lose quorum during the grace period. Raft
-			// sends it the last entries anyway.
-			if needed := in[id] == raft.Voter && removalLowersQuorum(servers); !needed && !r.gracePeriodOver(id) {
-				continue
-			}
+		if m := v.Member(id); id == n.cfg.NodeID || m == nil || m.Status != entity.MemberRemoved {
+			continue
+		}
+		if r.gracePeriodOver(id) {
 			return n.awaitConfigChange(ctx, "remove node "+id, n.raft.RemoveServer(raft.ServerID(id), index, configChangeTimeout))
+		}
+		// A voter exits when it learns of its removal, and the leader could lose quorum during the grace period. As a
+		// non-voter, it still receives entries.
+		if in[id] == raft.Voter && removalLowersQuorum(servers) {
+			return n.awaitConfigChange(ctx, "demote removed node "+id, n.raft.DemoteVoter(raft.ServerID(id), index, configChangeTimeout))
 		}
 	}
 	// The others reject this removed node, and may lack the votes for an election.
@@ -159,7 +163,7 @@ func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
 		}
 	}
 	for _, s := range servers {
-		if m := v.Member(string(s.ID)); m != nil && m.Standby {
+		if m := v.Member(string(s.ID)); m != nil && (m.Standby || m.Status == entity.MemberRemoved) {
 			delete(r.caughtUpSince, m.ID)
 		} else if s.Suffrage == raft.Nonvoter && n.caughtUp(ctx, string(s.ID), r.caughtUpSince) {
 			delete(r.caughtUpSince, string(s.ID))

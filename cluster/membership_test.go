@@ -44,7 +44,7 @@ func (g *testCluster) awaitFailure(n *Node, want error) {
 			g.t.Fatalf("it stopped with %v", err)
 		}
 	case <-testContext(g.t).Done():
-		g.t.Fatal("it goes on")
+		g.t.Fatalf("%s is still running, want it to stop with %v", n.cfg.NodeID, want)
 	}
 }
 
@@ -165,6 +165,25 @@ func TestRemoveVoterThatTheQuorumNeeds(t *testing.T) {
 				})
 				mustPropose(t, leader, statetest.LeaseOne)
 			})
+		})
+	}
+}
+
+// TestRemoveSlowFollower removes a follower that is still storing the entry when the others commit it. Raft sends nothing
+// after a request that was in flight when the follower left the configuration.
+func TestRemoveSlowFollower(t *testing.T) {
+	for _, voters := range []int{3, 4} {
+		synctest.Test(t, func(t *testing.T) {
+			var slow atomic.Pointer[string]
+			g := newTestClusterWith(t, voters, func(c *Config) { c.wrapStores = withHangingLog(c.NodeID, &slow, nil) })
+			leader, gone := g.leader(), g.follower()
+
+			slow.Store(&gone.cfg.NodeID)
+			time.AfterFunc(removalGracePeriod/5, func() { slow.Store(nil) })
+			mustPropose(t, leader, command.RemoveMember{ID: gone.cfg.NodeID, At: 5})
+
+			g.awaitFailure(gone, ErrRemoved)
+			eventually(t, "it is taken out of Raft", func() bool { return len(leader.servers()) == voters-1 })
 		})
 	}
 }
