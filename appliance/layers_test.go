@@ -35,7 +35,7 @@ const (
 // clientRule also applies to indirect imports; see TestClientsLinkNoServerCode.
 var clientRule = importRule{
 	"clients, including the console, have only the privileges of an API caller",
-	clients + " appliance/console/... tools/cryptoserve tools/cryptoserve-kms tools/cryptoserve-pkcs11 tools/manifest",
+	clients + " appliance/console/... tools/cryptoserve tools/cryptoserve-kms tools/cryptoserve-pkcs11",
 	"api/server/... hsm/... cluster/... appliance appliance/internal/... engine/... " + except(foundations),
 }
 
@@ -56,7 +56,6 @@ var importRules = []importRule{
 		"* !api/... !engine/... engine/record/command engine/material/... !engine/material/keyuse",
 	},
 	clientRule,
-	{"the manifest reader needs no part of the appliance", "tools/manifest", "appliance/..."},
 	{
 		"the Go SDK adds no dependencies to an application", sdkPackages, "libraries * " + except(sdkPackages),
 	},
@@ -86,7 +85,7 @@ var owners = map[string][]string{
 	"github.com/julienschmidt/httprouter":            {"api/server"},
 	"github.com/pires/go-proxyproto":                 {"api/server/internal/conn"},
 	"github.com/golang-jwt/jwt/v5":                   {"api/server/auth"},
-	"github.com/go-jose/go-jose/v4":                  {"engine/format/jwks", "tools/manifest"},
+	"github.com/go-jose/go-jose/v4":                  {"engine/format/jwks", "api/manifest"},
 	"github.com/coreos/go-oidc/v3/oidc":              {"api/server/signin"},
 	"github.com/go-ldap/ldap/v3":                     {"api/server/signin/ldap"},
 	"golang.org/x/oauth2":                            {"api/server/signin"},
@@ -302,8 +301,8 @@ func TestLayerRules(t *testing.T) {
 		{"appliance", "github.com/hashicorp/raft", true},
 		{"tools/cryptoserve", "cryptoserve/engine/service/contexts", true},
 		{"tools/cryptoserve", "cryptoserve/engine/material/derive", true},
-		{"tools/manifest", "cryptoserve/engine/usecase", true},
-		{"tools/manifest", "cryptoserve/api/server/auth", true},
+		{"api/manifest", "cryptoserve/engine/usecase", true},
+		{"api/manifest", "cryptoserve/api/server/auth", true},
 		{"appliance", "cryptoserve/softhsm/softhsmtest", true},
 		{"appliance/test/systemtest", "cryptoserve/softhsm/softhsmtest", false},
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
-	"cryptoserve/tools/manifest"
+	"cryptoserve/api/manifest"
 )
 
 // manifestBytes limits the files of one run together.

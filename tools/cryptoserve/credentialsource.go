@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
-	"cryptoserve/tools/manifest"
+	"cryptoserve/api/manifest"
 )
 
 // credentialSource describes where the selected credential comes from. The token file has been read by then, so its

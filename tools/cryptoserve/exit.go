@@ -14,9 +14,9 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
+	"cryptoserve/api/manifest"
 	"cryptoserve/appliance/cmd/cmdutil"
 	"cryptoserve/engine/sys/userfile"
-	"cryptoserve/tools/manifest"
 )
 
 // Exit codes. Scripts depend on these values, so never change them.

@@ -29,7 +29,7 @@ var hintAudiences = []struct{ roles, files string }{
 	{"operator", `^engine/service/confirmation/(kinds|queue)`},
 	{"operator", `^tools/cryptoserve/(audit|backup|cluster|doctor|init|join|local|master|readiness|restart|seal|setup|shutdown)`},
 	{"developer admin operator", `^api/server/overview|^engine/(access/impact|inventory)/`},
-	{"developer admin", `^engine/service/(keyimport|users|kmipobjects/admin|secrets/stores|applications/kmip)|^tools/manifest/`},
+	{"developer admin", `^engine/service/(keyimport|users|kmipobjects/admin|secrets/stores|applications/kmip)|^api/manifest/`},
 	{"app developer admin", `^tools/cryptoserve/(approvals|contexthint|fips|keyadopt|keyfile|kmip|legacy|polic|users|workloads)`},
 	{"app developer", ``},
 }
