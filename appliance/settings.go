@@ -274,7 +274,7 @@ func (n *node) applySettings(
 		return err
 	}
 	commit()
-	if next.rejected = withLostSecrets(rejected, next.lost); unread != nil { // until the retry
+	if next.rejected = withLostSecrets(rejected, next.neededSecrets()); unread != nil { // until the retry
 		next.rejected = map[string]error{allSections: unread}
 	} else {
 		next.inEffect = next.record
@@ -300,9 +300,14 @@ func withLostSecrets(rejected map[string]error, lost []string) map[string]error 
 	return all
 }
 
+// neededSecrets returns the lost secrets for which the node's own file has no substitute.
+func (a *appliedSettings) neededSecrets() []string {
+	return slices.DeleteFunc(slices.Clone(a.lost), a.file.Hides)
+}
+
 // lacksSink reports whether an audit sink is omitted, because its secret cannot be decrypted.
 func (a *appliedSettings) lacksSink() bool {
-	return slices.ContainsFunc(a.lost, func(field string) bool { return clustersettings.Section(field) == "audit" })
+	return slices.ContainsFunc(a.neededSecrets(), func(field string) bool { return clustersettings.Section(field) == "audit" })
 }
 
 // tryConfig reports why the node could not apply a configuration.

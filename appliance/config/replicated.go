@@ -111,6 +111,29 @@ func (c *Config) Overridden() (keys []string) {
 	return keys
 }
 
+// Hides reports whether the node's file or environment wins over a field of the cluster settings, such as metrics.token
+// or audit.sinks[siem].token.
+func (c *Config) Hides(field string) bool {
+	own := c.Own()
+	key, _, _ := strings.Cut(field, "[")
+	if own.overrides(key) {
+		return true
+	}
+	if !own.inFile(key) {
+		return false
+	}
+
+	isEntry := func(name string) bool { return strings.HasPrefix(field, clustersettings.Part(key, name)) }
+	switch key {
+	case keySinks:
+		return slices.ContainsFunc(own.Audit.Sinks, func(s SinkConfig) bool { return isEntry(s.Name) })
+	case keyTargets:
+		return slices.ContainsFunc(own.Backup.Targets, func(t BackupTargetConfig) bool { return isEntry(t.Name) })
+	default:
+		return false
+	}
+}
+
 // Replaced returns the node's own keys, and list entries such as audit.sinks[1], that the cluster settings replace.
 func (c *Config) Replaced() (keys []string) {
 	own := c.Own()

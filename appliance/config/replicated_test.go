@@ -359,3 +359,15 @@ func TestQuotasAreOnlyClusterSettings(t *testing.T) {
 		t.Errorf("a quota in the file: %v", err)
 	}
 }
+
+func TestHides(t *testing.T) {
+	c := nodeWith(t, "metrics: {token_file: /token}\nbackup: {targets: [{name: offsite, directory: /backups}]}", "{}")
+	for field, want := range map[string]bool{
+		"metrics.token": true, "backup.targets[offsite].secret_key": true,
+		"backup.targets[offsite-2].secret_key": false, "audit.sinks[offsite].token": false,
+	} {
+		if got := c.Hides(field); got != want {
+			t.Errorf("Hides(%q) = %v, want %v", field, got, want)
+		}
+	}
+}

@@ -60,7 +60,8 @@ type BackupList struct {
 func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList, error) {
 	r := c.Begin(rbac.ListBackups)
 	_, err := s.base.AuthorizeUser(c, rbac.ListBackups)
-	if err == nil && (s.config.Archive == nil || len(s.BackupTargets()) == 0) {
+	hasTargets := len(s.BackupTargets()) > 0 || s.targetsPending()
+	if err == nil && (s.config.Archive == nil || !hasTargets) {
 		err = errNoBackupTarget
 	}
 	list := &BackupList{}
@@ -73,17 +74,12 @@ func (s *Service) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList
 	return list, nil
 }
 
-// ListTargets fills in the backups of every target, without authorization. The targets that this node has not opened
-// appear as one with a problem.
+// ListTargets fills in the backups of every target, without authorization.
 func (s *Service) ListTargets(ctx context.Context, list *BackupList) error {
-	if s.targetsPending() {
-		list.Targets = append(list.Targets, TargetInfo{
-			Name: "from the cluster settings", Problem: "this node has not applied them; see 'cryptoserve cluster settings show'",
-		})
-	}
 	return s.listTargets(ctx, list, s.BackupTargets(), s.remoteTargets(ctx), s.listTarget)
 }
 
+// listTargets reports the targets that this node has not opened as one with a problem.
 func (s *Service) listTargets(
 	ctx context.Context, list *BackupList, targets, remote []BackupTarget,
 	read func(context.Context, *BackupTarget, []sensitive.Bytes) ([]BackupInfo, error),
@@ -95,6 +91,12 @@ func (s *Service) listTargets(
 	defer destroyAll(keys)
 	list.Schedule, list.Runs, list.Problem = s.nodes.BackupSchedule(), s.store.View().BackupRuns(), s.firstProblem()
 	list.Unchecked = s.unchecked(s.review())
+	if s.targetsPending() {
+		list.Targets = append(list.Targets, TargetInfo{
+			Name:    "from the cluster settings",
+			Problem: "this node has not applied them; retry, and see 'cryptoserve cluster settings show' if this persists",
+		})
+	}
 	for i := range targets {
 		t := &targets[i]
 		info := TargetInfo{Name: t.Name, Place: t.Storage.String()}

@@ -249,11 +249,12 @@ func (s *Service) SetBackupSchedule(
 	r := c.Begin(rbac.SetBackupSchedule)
 	r.Resource = schedule.Target
 	err := s.base.ChangeAs(ctx, c, &r, rbac.SetBackupSchedule, func(*entity.User) (command.Command, error) {
-		if targets := s.BackupTargets(); schedule.Target == "" && len(targets) == 1 {
-			schedule.Target = targets[0].Name
-		}
-		if _, err := s.target(schedule.Target); err != nil {
+		target, err := s.target(schedule.Target)
+		if err != nil {
 			return nil, err
+		}
+		if len(s.BackupTargets()) == 1 {
+			schedule.Target = target.Name
 		}
 		if err := schedule.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, opBackup, err.Error())

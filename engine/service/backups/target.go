@@ -58,10 +58,12 @@ func (s *Service) target(name string) (*BackupTarget, error) {
 		return nil, errNoBackupTarget
 	}
 	if name == "" {
-		if len(targets) == 1 {
+		schedule := s.nodes.BackupSchedule()
+		mayPreferUnopened := schedule != nil && s.targetsPending()
+		if len(targets) == 1 && !mayPreferUnopened {
 			return &targets[0], nil
 		}
-		if schedule := s.nodes.BackupSchedule(); schedule != nil {
+		if schedule != nil {
 			name = schedule.Target
 		}
 	}

@@ -471,6 +471,13 @@ func TestRetirementChecksBackups(t *testing.T) {
 	elsewhere = nil
 	unopened.Store(true)
 	refused("from the cluster settings")
+	if list, err := c.Engine.Backups.ListBackups(t.Context(), c.Operator); err != nil || list.Targets[0].Problem == "" {
+		t.Errorf("got %+v, %v, want a list that names the unopened targets", list, err)
+	}
+	elsewhereDaily := entity.BackupSchedule{Target: "offsite", EveryMinutes: 1440, Keep: 1, Revision: 1}
+	c.Propose(command.SetBackupSchedule{Schedule: elsewhereDaily})
+	_, err = c.Engine.Backups.CreateBackup(t.Context(), c.Operator, "")
+	testbed.WantError(t, err, fault.Malformed, "must be one of the targets")
 	unopened.Store(false)
 	if _, err := c.Engine.Backups.CreateBackup(t.Context(), c.Operator, "local"); err != nil { // this backup does not need the previous key
 		t.Fatal(err)
