@@ -1,13 +1,13 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+
+	"cryptoserve/api/manifest"
 )
 
 // filesFlag is a repeatable flag that names YAML or JSON files, directories of them, or - for standard input.
@@ -30,7 +30,7 @@ func (a *app) expandFiles(given filesFlag) (names []string, err error) {
 	var seen []fs.FileInfo
 	for _, name := range given {
 		found := []string{name}
-		if name != "-" && isDirectory(name) {
+		if name != "-" && manifest.IsDirectory(name) {
 			if found, err = a.documentsIn(name); err != nil {
 				return nil, fmt.Errorf("read directory %s: %w", name, err)
 			}
@@ -45,30 +45,11 @@ func (a *app) expandFiles(given filesFlag) (names []string, err error) {
 	return names, nil
 }
 
-// documentsIn returns the YAML and JSON files of a directory. It does not descend, because subdirectories often hold
-// the variants for different environments.
-func (a *app) documentsIn(dir string) (names []string, err error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
+// documentsIn returns the YAML and JSON files of a directory, and warns of its other entries.
+func (a *app) documentsIn(dir string) ([]string, error) {
+	names, skipped, err := manifest.FilesIn(dir)
+	for _, name := range skipped {
+		a.note("warning: skipped %s; to include it, name it with another -f", stripControlChars(name))
 	}
-	for _, entry := range entries {
-		name, hidden := filepath.Join(dir, entry.Name()), strings.HasPrefix(entry.Name(), ".")
-		isDocument := slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name)))
-		switch {
-		case isDocument && !hidden && !isDirectory(name):
-			names = append(names, name)
-		case isDocument || !hidden:
-			a.note("warning: skipped %s; to include it, name it with another -f", stripControlChars(name))
-		}
-	}
-	if len(names) == 0 {
-		return nil, errors.New("it has no .yaml, .yml or .json file; check the path")
-	}
-	return names, nil
-}
-
-func isDirectory(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.IsDir()
+	return names, err
 }
