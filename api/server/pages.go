@@ -24,6 +24,10 @@ func (s *Server) serveHTTP(w http.ResponseWriter, q *http.Request) {
 		s.serveLogFile(w, q)
 		return
 	}
+	if s.config.Development != nil && q.URL.Path == developmentCAPath {
+		s.serveDevelopmentCA(w)
+		return
+	}
 	if !s.dispatchVault(w, q) {
 		s.dispatch(w, q)
 	}

@@ -170,6 +170,8 @@ type Config struct {
 	// LogFiles reads the signed audit log files that are served without authentication under LogFilesPath. If nil, they
 	// are not served.
 	LogFiles func(ctx context.Context, node, path string) ([]byte, error)
+	// Development is nil, except on a development node.
+	Development *DevelopmentConfig
 	// Vault enables the Vault-compatible API under /v1/. It may be nil.
 	Vault *VaultConfig
 	// KMIPAddress returns the host and port of this node's KMIP listener, or "" if it is disabled. It may be nil.

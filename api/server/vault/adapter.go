@@ -28,6 +28,8 @@ type Config struct {
 	Now           func() time.Time
 	// KeyTimeout limits the creation of a key by an encrypt request, whose route has no timeout.
 	KeyTimeout time.Duration
+	// Development accepts requests to enable a mount that exists, with which test suites begin.
+	Development bool
 }
 
 // Adapter holds the route table. It is safe for concurrent use.
@@ -43,7 +45,7 @@ func New(c Config) *Adapter {
 		transitRoutes(),
 		statusRoutes(),
 		authRoutes(),
-		mountRoutes(),
+		mountRoutes(c.Development),
 		kvRoutes(),
 		unversionedRoutes(),
 		capabilityRoutes(),

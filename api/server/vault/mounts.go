@@ -1,6 +1,7 @@
 package vault
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -16,16 +17,22 @@ import (
 )
 
 // mountRoutes returns the routes with which clients find out the type of a mount.
-func mountRoutes() []Route {
+func mountRoutes(development bool) []Route {
 	get := func(path string, handle func(*Adapter, *Request) error) Route {
 		return Route{Method: http.MethodGet, Path: path, Action: rbac.ListSecretStores, Handle: handle}
 	}
-	return []Route{
+	routes := []Route{
 		get("sys/mounts", (*Adapter).listMounts),
 		get("sys/mounts/{path...}", (*Adapter).readMount),
 		get("sys/internal/ui/mounts", (*Adapter).listVisibleMounts),
 		get("sys/internal/ui/mounts/{path...}", (*Adapter).findMount),
 	}
+	if development {
+		routes = append(routes, Route{
+			Method: http.MethodPost, Path: "sys/mounts/{path...}", Action: rbac.ListSecretStores, Handle: (*Adapter).enableMount,
+		})
+	}
+	return routes
 }
 
 // Types of mounts.
@@ -186,6 +193,33 @@ func (a *Adapter) readMount(r *Request) error {
 		tuning["options"] = m.options()
 	}
 	return r.dataAndTopLevel(tuning)
+}
+
+// enableMount succeeds if the requested mount exists, and changes nothing.
+func (a *Adapter) enableMount(r *Request) error {
+	kind, options := r.Body.Text("type"), r.Body.Object("options")
+	version := options.Text("version")
+	if err := cmp.Or(r.Body.Err(), options.Err()); err != nil {
+		return err
+	}
+	if base, suffix, found := strings.Cut(kind, "-v"); found && base == mountKV {
+		kind, version = mountKV, suffix
+	}
+
+	m, err := a.lookUpMount(r)
+	switch {
+	case errors.Is(err, fault.NotFound), err == nil && m.name != strings.TrimSuffix(r.Path, "/"):
+		return fault.New(fault.Malformed, "vault.mount", "a development node accepts only a request to enable a mount "+
+			"that exists; declare KV mounts as secret_stores in its manifest, and transit mounts in its configuration")
+	case err != nil:
+		return err
+	case kind != m.kind:
+		return fault.BadField("type", "must be "+m.kind+", the type of the existing mount")
+	case m.kind == mountKV && version != "" && version != m.version:
+		return fault.BadField("options.version", "must be "+m.version+", the version of the existing mount")
+	default:
+		return r.NoContent(nil)
+	}
 }
 
 // dataAndTopLevel responds like Data, but also puts the fields at the top level, where MariaDB looks for them.
