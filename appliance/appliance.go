@@ -89,6 +89,9 @@ func RunUnattended(ctx context.Context, plan unattended.Plan, out io.Writer, log
 	n.identity, err = n.cfg.Dir().ReadIdentity()
 	provisioned := err == nil
 	if provisioned {
+		if err := plan.CheckDirectory(n.identity); err != nil {
+			return err
+		}
 		n.cfg, err = plan.Load()
 	}
 	if err != nil && !errors.Is(err, datadir.ErrUnprovisioned) {
@@ -117,17 +120,27 @@ func RunUnattended(ctx context.Context, plan unattended.Plan, out io.Writer, log
 	if err != nil {
 		return err
 	}
-	return n.serve(ctx, func(address string) error {
-		ready := n.unattendedNode(address)
-		if err := plan.Ready(ctx, ready); err != nil {
-			return err
-		}
-		if ready.KMIPAddress != "" {
-			address += "\nkmip " + ready.KMIPAddress // one write; scripts expect the ready line first
-		}
-		n.printReady(out, address)
-		return nil
-	})
+	n.seeding.Store(plan.Seeds)
+	return n.serve(ctx, func(address string) error { return n.finishUnattended(ctx, &plan, address, out) })
+}
+
+// finishUnattended runs the plan's last step, and reports that the node is ready.
+func (n *node) finishUnattended(ctx context.Context, plan *unattended.Plan, address string, out io.Writer) error {
+	ready := n.unattendedNode(address)
+	if err := plan.Ready(ctx, ready); err != nil {
+		return err
+	}
+	n.seeding.Store(false)
+
+	lines := address // one write; scripts expect the ready line first
+	if ready.KMIPAddress != "" {
+		lines += "\nkmip " + ready.KMIPAddress
+	}
+	if plan.Temporary {
+		lines += "\ndir " + n.cfg.DataDir
+	}
+	n.printReady(out, lines)
+	return nil
 }
 
 func (n *node) printReady(out io.Writer, address string) {

@@ -69,6 +69,9 @@ func except(patterns string) string { return "!" + strings.Join(strings.Fields(p
 
 // forDevelopment reports whether a package supports tests or development. It may import anything, and is never shipped.
 func forDevelopment(name string) bool {
+	if matches(name, sdkPackages) { // applications use sdktest
+		return false
+	}
 	return strings.HasSuffix(name, "test") || matches(name, "tools/dev/... appliance/test/... engine/enginetest/...")
 }
 

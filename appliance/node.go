@@ -45,6 +45,7 @@ type node struct {
 	log      *slog.Logger
 
 	dev         bool                            // development mode; see RunUnattended
+	seeding     atomic.Bool                     // see unattended.Plan.Seeds
 	adoptHSM    bool                            // initial setup uses the keys that the HSM already has
 	portOffset  int                             // see unattended.Plan
 	wrapPeerLog func(*slog.Logger) *slog.Logger // may be nil
@@ -73,6 +74,7 @@ type node struct {
 	cluster        *cluster.Node
 	openedCluster  atomic.Pointer[cluster.Node] // same as cluster, but safe to read before it is open
 	engine         *engine.Engine
+	authn          *aliasingAuthn
 	issuer         *auth.Issuer
 	verifier       *auth.Verifier
 	signIn         signInState

@@ -330,7 +330,8 @@ func (n *node) openEngine() error {
 		return err
 	}
 	n.engine.Users.SetDirectories(directories)
-	n.issuer, err = auth.NewIssuer(n.engine.Authn, host.Now)
+	n.authn = &aliasingAuthn{Service: n.engine.Authn}
+	n.issuer, err = auth.NewIssuer(n.authn, host.Now)
 	if err != nil {
 		return err
 	}
@@ -340,7 +341,7 @@ func (n *node) openEngine() error {
 	workloads := &auth.WorkloadConfig{Directory: n.engine.Authn, FIPS: mode, Log: n.log.With("part", "auth")}
 	workloads.Discovery = n.config().WorkloadIdentity.Open()
 	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{
-		Directory: n.engine.Authn, Now: host.Now, Revived: n.clock.Revived, Workloads: workloads, Drill: n.cfg.InDrill(),
+		Directory: n.authn, Now: host.Now, Revived: n.clock.Revived, Workloads: workloads, Drill: n.cfg.InDrill(),
 	})
 	if err != nil {
 		return err

@@ -345,6 +345,7 @@ func (n *node) provisionUnattended(ctx context.Context, plan *unattended.Plan) e
 			return err
 		}
 	}
+	id.Development = true
 	n.identity = id
 	if err := n.provision(ctx, func(ctx context.Context) error { return n.populate(ctx, plan) }); err != nil {
 		return err

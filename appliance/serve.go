@@ -256,6 +256,9 @@ func (n *node) newAPIServer() (*server.Server, error) {
 	if n.cfg.Audit.Public {
 		cfg.LogFiles = n.signer.File
 	}
+	if n.dev {
+		cfg.Development = &server.DevelopmentConfig{CA: n.pki.OwnCAsPEM}
+	}
 	cfg.Pages = func(api http.Handler) (http.Handler, error) {
 		site := console.Site{
 			Cluster:     func() string { return cmp.Or(n.config().ServiceName, n.identity.ClusterID) },

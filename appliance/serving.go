@@ -100,6 +100,8 @@ func (n *node) ready() error {
 		return fault.New(fault.StaleReplica, op, health.NoLease(n.cluster.DiskProblem()))
 	case starting:
 		return fault.New(fault.Unavailable, op, settingsNotApplied)
+	case n.seeding.Load():
+		return fault.New(fault.Unavailable, op, "the development node is still being seeded")
 	default:
 		return nil
 	}

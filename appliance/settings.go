@@ -196,7 +196,10 @@ func (n *node) holdsKeyOf(record *entity.ClusterSettings) bool {
 }
 
 // canRestart reports whether a new process image would read the same configuration.
-func (n *node) canRestart() bool { return !n.dev && n.cfg.File() != "" && !isPipe(n.cfg.File()) }
+func (n *node) canRestart() bool {
+	hasFile := n.cfg.File() != "" || n.dev // a development node has saved one in its directory
+	return hasFile && !isPipe(n.cfg.File())
+}
 
 // saveSettings updates the node's copy of the cluster settings, and reports whether it has written a new one.
 func (n *node) saveSettings(record *entity.ClusterSettings) bool {

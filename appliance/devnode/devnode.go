@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,6 +46,12 @@ type Options struct {
 	Vault bool
 	// KMIP is the host:port of the KMIP port. If it is empty, the configuration file's value applies.
 	KMIP string
+	// Manifest is applied at every start. It is a file, a directory or the text itself; see readManifest.
+	Manifest string
+	// Token is an opaque token that authenticates an application with every permission, for this run only.
+	Token string
+	// Temporary means that Dir is from TemporaryDir.
+	Temporary bool
 }
 
 // Defaults of a new development cluster.
@@ -52,6 +60,7 @@ const (
 	ownerName         = "owner"
 	sessionLifetime   = 7 * 24 * time.Hour
 	auditSegmentBytes = 16 << 20
+	maxKeys           = 100_000 // that an application with a wildcard grant may create
 )
 
 // Plan returns the plan of a development node. The first start provisions the node and writes config.yaml, which later
@@ -60,9 +69,12 @@ func (o Options) Plan() (unattended.Plan, error) {
 	cfg, err := o.initialConfig()
 	return unattended.Plan{
 		Config: cfg, Load: func() (config.Config, error) { return o.load(cfg) }, Join: o.Join, AdoptToken: o.AdoptToken,
-		Owner: ownerName, Populate: populate, Ready: o.writeFiles, PeerLog: peerLog, PortOffset: o.portOffset(),
+		Owner: ownerName, Populate: populate, Ready: o.prepare, PeerLog: peerLog, PortOffset: o.portOffset(),
+		Seeds: o.seeds(), Temporary: o.Temporary, CheckDirectory: o.checkDirectory,
 	}, err
 }
+
+func (o Options) seeds() bool { return o.Manifest != "" || o.Token != "" }
 
 // portOffset separates the nodes of tools/cluster.sh. They share a loopback address, so they cannot all bind the port
 // that a cluster setting names.
@@ -150,7 +162,28 @@ func (o Options) initialConfig() (config.Config, error) {
 	if o.Vault {
 		enableVault(&c.Vault)
 	}
+	addHostNames(&c)
 	return c, c.Validate()
+}
+
+// addHostNames makes the certificate of a node that listens on all addresses cover the host's own name and address,
+// which a container learns only when it starts.
+func addHostNames(c *config.Config) {
+	if c.TLS.CertificateFile != "" {
+		return
+	}
+
+	unnamed := *c
+	unnamed.Names = nil
+	unnamed.ChooseDefaultNames(config.Locate(netip.Addr{}))
+	for _, name := range unnamed.DefaultNames() {
+		if len(c.Names) == 0 {
+			c.Names = []string{"localhost"} // the first name is the one that clients are given
+		}
+		if !slices.Contains(c.Names, name) {
+			c.Names = append(c.Names, name)
+		}
+	}
 }
 
 // populate creates the demo application.
@@ -163,6 +196,29 @@ func populate(ctx context.Context, e *engine.Engine, call func() *usecase.Call) 
 		Name: demoApplication, Team: "default", Environment: "development", Grants: grants,
 	})
 	return err
+}
+
+// prepare writes the credential files, and then seeds the node.
+func (o Options) prepare(ctx context.Context, n *unattended.Node) error {
+	if err := o.writeFiles(ctx, n); err != nil || !o.seeds() {
+		return err
+	}
+
+	owner, err := ownerClient(n)
+	if err != nil {
+		return err
+	}
+	if o.Manifest != "" {
+		if err := applyManifest(ctx, owner, o.Manifest, n.Log); err != nil {
+			return fmt.Errorf("manifest: %w", err)
+		}
+	}
+	if o.Token != "" {
+		if err := acceptToken(ctx, n, owner, o.Token); err != nil {
+			return fmt.Errorf("chosen token: %w", err)
+		}
+	}
+	return nil
 }
 
 // writeFiles writes the credentials for each protocol that the node serves.

@@ -18,12 +18,11 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Names and limits that 'dev --vault' uses.
+// Names that 'dev --vault' uses.
 const (
 	vaultApplication = "vault"
 	vaultStore       = "secret"
 	vaultTokenFile   = "vault.token"
-	vaultKeys        = 100_000
 	signingContext   = "general"
 )
 
@@ -46,21 +45,16 @@ func writeVaultToken(ctx context.Context, n *unattended.Node) error {
 			return err
 		}
 	}
-	var app *entity.Application
-	for _, a := range records.Applications() {
-		if a.Name == vaultApplication {
-			app = a
-		}
-	}
+	app := applicationNamed(records, vaultApplication)
 	if app == nil {
 		var signing []entity.SigningGrant
 		if n.View().Cluster().Since6() && records.Context(signingContext) != nil {
-			signing = []entity.SigningGrant{{Context: signingContext, MaxKeys: vaultKeys}}
+			signing = []entity.SigningGrant{{Context: signingContext, MaxKeys: maxKeys}}
 		}
 		var err error
 		app, err = n.Engine.Applications.CreateApplication(ctx, call(), applications.ApplicationSpec{
 			Name: vaultApplication, Team: "default", Environment: "development", SigningGrants: signing,
-			PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: vaultKeys}},
+			PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: maxKeys}},
 			SecretGrants: []entity.SecretGrant{{Store: vaultStore, Path: "*", Read: true, Write: true}},
 		})
 		if err != nil {

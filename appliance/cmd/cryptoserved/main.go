@@ -87,6 +87,13 @@ func main() {
 	os.Exit(exitCode(err))
 }
 
+// reexecutes reports whether main replaces the process image after a command has returned err, unless a signal arrived.
+func reexecutes(err error) bool {
+	_, changesMode := errors.AsType[*appliance.RestartError](err)
+	upgrades := errors.Is(err, appliance.ErrUpgrade) && os.Getenv(restartVariable) == ""
+	return changesMode || upgrades || errors.Is(err, appliance.ErrSealed)
+}
+
 // printedResult reports whether a command that returned err may have printed something that its caller relies on. A node
 // has no result, and must stop even if the disk of its log does not respond.
 func printedResult(cmd *cobra.Command, err error) bool {

@@ -51,6 +51,8 @@ type Identity struct {
 	Made []string `json:"made,omitempty"`
 	// Joined is set if the node joined an existing cluster, in which case it never bootstraps its own.
 	Joined bool `json:"joined,omitempty"`
+	// Development is set if 'cryptoserved dev' created the node and its cluster.
+	Development bool `json:"development,omitempty"`
 	// Settings holds the settings from initial setup as JSON, with the same keys as the configuration file. Values in
 	// the configuration file take precedence.
 	Settings json.RawMessage `json:"settings,omitempty"`

@@ -5,6 +5,7 @@ package unattended
 import (
 	"context"
 	"log/slog"
+	"net/http"
 
 	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/config"
@@ -26,7 +27,11 @@ type Plan struct {
 	AdoptToken bool                          // a new cluster uses the keys of the existing PKCS#11 token
 	Owner      string                        // the first user of a new cluster, who gets no credential
 	PortOffset int                           // added to the ports in the cluster settings
+	Seeds      bool                          // the node fails readiness probes until Ready has returned
+	Temporary  bool                          // the data directory's name is random, so the node prints it
 
+	// CheckDirectory runs before a later start opens the HSM. An error stops the node.
+	CheckDirectory func(*datadir.Identity) error
 	// Populate adds records to a new cluster. The call function acts as the appliance in the initial tenant.
 	Populate func(ctx context.Context, e *engine.Engine, call func() *usecase.Call) error
 	// Ready runs at every start, once the node can serve and before it reports so. An error stops the node.
@@ -52,4 +57,8 @@ type Node struct {
 	Verifier    *auth.Verifier
 	SetPassword func(context.Context, command.SetPassword) error // commits and audits the change
 	Log         *slog.Logger
+
+	API http.Handler // serves requests in process
+	// AliasToken makes this process treat one opaque token as another. Both are given by their hashes.
+	AliasToken func(alias, stored [32]byte)
 }

@@ -64,7 +64,7 @@ func TestCommands(t *testing.T) {
 		{"serve without a config", []string{"serve"}, 2, []string{"--config"}},
 		{"serve with a config that is not there", []string{"serve", "--config", "/nowhere.yaml"}, 1, []string{"/nowhere.yaml"}},
 		{"recover access to an empty directory", []string{"recover-access", "--config", unprovisioned}, 1, []string{"does not contain a node", "cryptoserve init"}},
-		{"dev without a directory", []string{"dev"}, 2, []string{"--dir"}},
+		{"dev joins without a directory", []string{"dev", "--join", "code"}, 2, []string{"--dir"}},
 		{"dev with a bad address", []string{"dev", "--dir", empty, "--listen", "nowhere"}, 1, []string{"host:port"}},
 		{"check a good config", []string{"config", "check", config}, 0, []string{"ok"}},
 		{"check a bad config", []string{"config", "check", bad}, 1, []string{"pin_flie", "3"}},

@@ -1,0 +1,137 @@
+package devnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/server/auth"
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/unattended"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/authn"
+	"cryptoserve/engine/usecase"
+)
+
+// Names of the application that the chosen token authenticates, and of the stored token that it stands for.
+const (
+	tokenApplication = "dev-token"
+	storedTokenName  = "chosen token"
+)
+
+// CheckToken returns an error if the chosen token is malformed or could reach another cluster.
+func (o Options) CheckToken() error {
+	_, wellFormed := auth.HashOpaqueToken(o.Token)
+	switch {
+	case o.Token == "":
+		return nil
+	case o.Join != "":
+		return errors.New("a chosen token cannot be combined with --join, because it would give access to that cluster")
+	case !wellFormed || !strings.HasPrefix(o.Token, auth.OpaquePrefix):
+		return errors.New("the chosen token must be " + auth.OpaquePrefix + " followed by 32 bytes in unpadded base64url; " +
+			"use any 42 letters or digits, and then a 0")
+	default:
+		return nil
+	}
+}
+
+// checkDirectory keeps the chosen token away from a cluster that 'dev' did not create.
+func (o Options) checkDirectory(id *datadir.Identity) error {
+	if o.Token == "" || id.Development {
+		return nil
+	}
+	return fmt.Errorf("a chosen token requires a cluster that 'cryptoserved dev' created, and %s is not marked as one; "+
+		"use a new directory, or omit the token", o.Dir)
+}
+
+// acceptToken makes this process accept the chosen token, in place of a stored token whose secret is discarded.
+func acceptToken(ctx context.Context, n *unattended.Node, owner *client.Client, chosen string) error {
+	tenant := n.View().TenantNamed(n.TenantName) // WriteCredentials has found it
+	call := func() *usecase.Call { return n.Engine.Admission.ApplianceCall("dev-start", tenant.ID) }
+	records := n.View().Tenant(tenant.ID)
+	spec := tokenApplicationSpec(records)
+
+	var err error
+	app := applicationNamed(records, tokenApplication)
+	if app == nil {
+		app, err = n.Engine.Applications.CreateApplication(ctx, call(), spec)
+	} else {
+		err = resetTokenApplication(ctx, owner, records, app, &spec)
+	}
+	if err != nil {
+		return err
+	}
+
+	_, stored := auth.NewOpaqueToken()
+	_, err = n.Engine.Authn.IssueOpaqueToken(ctx, call(), app.ID, authn.OpaqueTokenSpec{Name: storedTokenName, Hash: stored})
+	if err != nil {
+		return err
+	}
+
+	alias, _ := auth.HashOpaqueToken(chosen) // CheckToken has accepted it
+	n.AliasToken(alias, stored)
+	return nil
+}
+
+// tokenApplicationSpec grants every context, including later ones. Secret and signing grants have no wildcard, so they
+// name the stores and contexts that exist, up to the limit of an application.
+func tokenApplicationSpec(records usecase.TenantView) applications.ApplicationSpec {
+	spec := applications.ApplicationSpec{
+		Name: tokenApplication, Team: "default", Environment: "development", Keyless: true,
+		PrefixGrants: []entity.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: maxKeys}},
+	}
+	for store := range records.SecretStoresIn(entity.Span{}) {
+		if !store.KMIP && len(spec.SecretGrants) < entity.MaxPatternGrants {
+			spec.SecretGrants = append(spec.SecretGrants, entity.SecretGrant{Store: store.Name, Path: "*", Read: true, Write: true})
+		}
+	}
+	for _, c := range records.Contexts() {
+		if entity.ValidContextName(c.Name) && len(spec.SigningGrants) < entity.MaxPatternGrants {
+			spec.SigningGrants = append(spec.SigningGrants, entity.SigningGrant{Context: c.Name, MaxKeys: maxKeys})
+		}
+	}
+	return spec
+}
+
+// resetTokenApplication revokes the token of an earlier start with its children, and grants what was created since.
+func resetTokenApplication(
+	ctx context.Context, owner *client.Client, records usecase.TenantView, app *entity.Application,
+	spec *applications.ApplicationSpec,
+) error {
+	for _, token := range slices.Collect(records.OpaqueTokensIn(app.ID, entity.Span{})) {
+		if token.Kind != entity.TokenIssued || token.Name != storedTokenName {
+			continue
+		}
+		if err := owner.RevokeOpaqueToken(ctx, app.ID, token.ID); err != nil {
+			return err
+		}
+	}
+
+	secrets, signing := []wire.SecretGrant{}, []wire.SigningGrant{}
+	for _, g := range spec.SecretGrants {
+		secrets = append(secrets, wire.SecretGrant(g))
+	}
+	for _, g := range spec.SigningGrants {
+		signing = append(signing, wire.SigningGrant(g))
+	}
+
+	_, err := owner.ChangeApplication(ctx, app.ID, wire.ChangeApplicationRequest{
+		Team: app.Team, Description: app.Description, Grants: []wire.Grant{}, SecretGrants: &secrets, SigningGrants: &signing,
+	})
+	return err
+}
+
+// applicationNamed returns nil if the tenant has no application of that name.
+func applicationNamed(records usecase.TenantView, name string) *entity.Application {
+	for _, app := range records.Applications() {
+		if app.Name == name {
+			return app
+		}
+	}
+	return nil
+}
