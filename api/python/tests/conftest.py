@@ -2,14 +2,13 @@
 
 import json
 import os
-import subprocess
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Iterator, List, Union
 
 import pytest
 
-from cryptoserve_appliance import AsyncCryptoServe, Client, CryptoServe, calls, files, nodes, wire
+from cryptoserve_appliance import AsyncCryptoServe, CryptoServe, calls, files, nodes, wire
+from cryptoserve_appliance.testing import Node as Node
 from cryptoserve_appliance.tokens import ApplicationTokens
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -38,43 +37,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rows", type=int, default=1200, help="rows in the PostgreSQL acceptance test")
 
 
-@dataclass
-class Node:
-    """A running development node."""
-
-    url: str
-    folder: Path
-
-    @property
-    def ca(self) -> str:
-        """The CA certificate, in PEM."""
-        return (self.folder / "ca.pem").read_text()
-
-    @property
-    def session(self) -> str:
-        """The owner's session token."""
-        return (self.folder / "owner.token").read_text().strip()
-
-    def owner(self) -> Client:
-        """Returns a client authenticated as the owner."""
-        return Client(self.url, self.session, ca=self.ca)
-
-
 def run_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    """Runs a development node."""
-    folder = tmp_path_factory.mktemp("node")
-    command = [str(PROGRAMS / "cryptoserved"), "dev", "--dir", str(folder), "--listen", "127.0.0.1:0"]
+    """Runs a development node that accepts client certificates."""
     config = tmp_path_factory.mktemp("config") / "config.yaml"
     config.write_text("tls:\n  client_certificates: request\n")
-    command += ["--config", str(config)]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
-        assert process.stdout
-        try:
-            line = process.stdout.readline()
-            assert line.startswith("ready https://"), line
-            yield Node(line.split()[1], folder)
-        finally:
-            process.terminate()
+    with Node(args=["--config", str(config)], binary=PROGRAMS / "cryptoserved") as node:
+        yield node
 
 
 @pytest.fixture(scope="session")

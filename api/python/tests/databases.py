@@ -80,7 +80,7 @@ def execute(engine: Any, *statements: str) -> None:
 def go_column(db: Any, node: Node, signed_in: Path) -> Any:
     """Runs columnreader on people.v."""
     (credential,) = (signed_in / "apps").glob("*.json")
-    settings = {"SERVER": node.url, "CA": str(node.folder / "ca.pem"), "TOKEN_FILE": str(credential)}
+    settings = {"SERVER": node.url, "CA": str(node.dir / "ca.pem"), "TOKEN_FILE": str(credential)}
     environment = {**os.environ, **{f"CRYPTOSERVE_{name}": value for name, value in settings.items()}}
 
     driver, dsn = {

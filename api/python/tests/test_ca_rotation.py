@@ -21,7 +21,7 @@ def test_new_files_hold_the_pending_ca(node: Node, signed_in: Path) -> None:
 
     assert CryptoServe("from-sdk", environment="test").app_id
     cli("app", "create", "from-cli", "--out-dir", str(signed_in / "apps"))
-    cli("login", "--user", "owner", "--password-stdin", stdin=(node.folder / "owner.password").read_text())
+    cli("login", "--user", "owner", "--password-stdin", stdin=(node.dir / "owner.password").read_text())
 
     files = [*signed_in.glob("apps/app_*.json"), signed_in / "credentials.json"]
     assert [json.loads(file.read_text())["ca"] for file in files] == [pending + node.ca] * 3

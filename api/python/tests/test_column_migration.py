@@ -73,7 +73,7 @@ def test_acceptance(engine: Any, postgres: str, node: Node, signed_in: Path, req
     assert old.isdisjoint(key_ids(stored(engine)))
 
     (credential,) = (signed_in / "apps").glob("*.json")
-    environment = {"SERVER": node.url, "CA": str(node.folder / "ca.pem"), "TOKEN_FILE": str(credential)}
+    environment = {"SERVER": node.url, "CA": str(node.dir / "ca.pem"), "TOKEN_FILE": str(credential)}
     command = [str(PROGRAMS / "columnreader"), "-dsn", f"host={postgres} user=test dbname=postgres", "-bound"]
     command += ["-table", "users", "-column", "mail", "-context", "user-pii"]
 

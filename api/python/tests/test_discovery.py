@@ -98,7 +98,7 @@ def test_saved_servers(login: Path) -> None:
 
 def test_application_asks_a_real_node(node: Node) -> None:
     """An application replaces the nodes that it has learned with those that the node reports."""
-    app = CryptoServe("demo", server_url=node.url, ca=node.ca, token_file=node.folder / "app.json")
+    app = CryptoServe("demo", server_url=node.url, ca=node.ca, token_file=node.dir / "app.json")
     app._protocol.nodes.learned = [B]
     app.encrypt(b"hello", "user-pii")
     assert not app._protocol.nodes.learned

@@ -26,7 +26,7 @@ Outputs = Dict[str, Any]  # by the name of the method or command
 @pytest.fixture
 def app(node: Node, home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[CryptoServe]:
     """The development node's application, whose credential the CLI and the Go SDK also find."""
-    monkeypatch.setenv("CRYPTOSERVE_TOKEN_FILE", str(node.folder / "app.json"))
+    monkeypatch.setenv("CRYPTOSERVE_TOKEN_FILE", str(node.dir / "app.json"))
     monkeypatch.chdir(tmp_path)
     with CryptoServe("demo") as crypto:
         monkeypatch.setattr(fields, "_clients", [crypto])

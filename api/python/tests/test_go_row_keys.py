@@ -20,7 +20,7 @@ ROLLED_BACK = "cannot be read back"
 def go(engine: Any, node: Any, signed_in: Any, postgres: Any) -> Any:
     """Runs columnreader on accounts.secret."""
     (credential,) = (signed_in / "apps").glob("*.json")
-    settings = {"SERVER": node.url, "CA": str(node.folder / "ca.pem"), "TOKEN_FILE": str(credential)}
+    settings = {"SERVER": node.url, "CA": str(node.dir / "ca.pem"), "TOKEN_FILE": str(credential)}
     environment = {**os.environ, **{f"CRYPTOSERVE_{setting}": value for setting, value in settings.items()}}
     command = [str(PROGRAMS / "columnreader"), "-dsn", f"host={postgres} user=test dbname=postgres", "-row-bound"]
     command += ["-table", "accounts", "-column", "secret", "-context", "user-pii", "-associated-data", "iban"]

@@ -26,7 +26,7 @@ def cli(node: Node, token: str, command: str) -> str:
     """Runs a command with a user's token and returns its output."""
     settings = {
         "CRYPTOSERVE_SERVER": node.url,
-        "CRYPTOSERVE_CA": str(node.folder / "ca.pem"),
+        "CRYPTOSERVE_CA": str(node.dir / "ca.pem"),
         "CRYPTOSERVE_TOKEN": token,
     }
     args = [str(PROGRAMS / "cryptoserve"), *shlex.split(command)]

@@ -220,9 +220,9 @@ def test_folder_that_cannot_be(signed_in: Path, monkeypatch: pytest.MonkeyPatch)
 
 def test_token_alone(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     """The token file may contain only an access token, like the one from 'make run'."""
-    monkeypatch.setenv("CRYPTOSERVE_TOKEN_FILE", str(node.folder / "app.token"))
+    monkeypatch.setenv("CRYPTOSERVE_TOKEN_FILE", str(node.dir / "app.token"))
     monkeypatch.setenv("CRYPTOSERVE_SERVER", node.url)
-    monkeypatch.setenv("CRYPTOSERVE_CA", str(node.folder / "ca.pem"))
+    monkeypatch.setenv("CRYPTOSERVE_CA", str(node.dir / "ca.pem"))
     works(CryptoServe("demo"))
 
 

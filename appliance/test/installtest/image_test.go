@@ -13,7 +13,7 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// TestImage unpacks the OCI image, runs the job of the manual's pipeline in it, and then what the image runs by itself.
+// TestImage unpacks the OCI image, and runs the job of the manual's pipeline against what the image runs by itself.
 func TestImage(t *testing.T) {
 	requirePackages(t)
 	archive := filepath.Join(*packages, "cryptoserve-image.tar")
@@ -67,6 +67,11 @@ func TestImage(t *testing.T) {
 	inside := func(user, script string) string {
 		t.Helper()
 		return command("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-ec", `ip link set lo up
+ip link add eth0 type veth peer name peer0
+ip address add 192.0.2.7/24 dev eth0
+ip link set eth0 up
+ip link set peer0 up
+echo 192.0.2.7 cryptoserve >>"$0/etc/hosts"
 mount -t proc proc "$0/proc"
 mount --rbind /dev "$0/dev"
 exec chroot --userspec="$1" "$0" env -i HOME=/tmp PATH=/usr/sbin:/usr/bin:/sbin:/bin bash -ec "$2"`, tree, user, script)
@@ -80,17 +85,17 @@ exec chroot --userspec="$1" "$0" env -i HOME=/tmp PATH=/usr/sbin:/usr/bin:/sbin:
 	if err := yaml.Unmarshal([]byte(codeBlocks(t, "develop/ci.md", "Container image")[0]), &pipeline); err != nil {
 		t.Fatal(err)
 	}
-	job := strings.Join(pipeline.Test.Script, "\n")
+	var script []string
 	for name, value := range pipeline.Test.Variables {
-		job = "export " + name + "=" + value + "\n" + job
+		script = append(script, "export "+name+"='"+value+"'")
 	}
-	if out := inside("root", job); !strings.Contains(out, "hello from CI") {
+	script = append(script, strings.Join(image.Config.Cmd, " ")+" >/dev/null &")
+	script = append(script, pipeline.Test.Script...)
+	script = append(script, `curl -fsS --cacert /tmp/ca.pem -H "X-Vault-Token: $CRYPTOSERVE_TOKEN" -d '{"plaintext":"aGk="}' \
+https://192.0.2.7:8443/v1/transit/encrypt/new`)
+
+	out := inside(image.Config.User, strings.Join(script, "\n"))
+	if !strings.Contains(out, "hello from CI") || !strings.Contains(out, "vault:v1:") {
 		t.Errorf("the job printed %s", out)
-	}
-	out := inside(image.Config.User, strings.Join(image.Config.Cmd, " ")+` >/tmp/out &
-until grep ^ready /tmp/out; do kill -0 $!; sleep 0.1; done
-curl --fail --cacert /var/lib/cryptoserve/ca.pem --resolve cryptoserve:8443:127.0.0.1 https://cryptoserve:8443/health/ready`)
-	if !strings.Contains(out, "ready") {
-		t.Errorf("the image runs %s", out)
 	}
 }

@@ -62,7 +62,7 @@ func write(version, tree, dir string) error {
 		User:         "cryptoserve",
 		WorkingDir:   data,
 		Env:          []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"},
-		Cmd:          []string{"cryptoserved", "dev", "--dir", data, "--config", "/etc/cryptoserve/ci.yaml"},
+		Cmd:          []string{"cryptoserved", "dev", "--vault", "--dir", data, "--config", "/etc/cryptoserve/ci.yaml"},
 		ExposedPorts: map[string]struct{}{"8443/tcp": {}},
 		Volumes:      map[string]struct{}{data: {}},
 		Labels:       map[string]string{"org.opencontainers.image.version": version, "org.opencontainers.image.licenses": "Apache-2.0"},
