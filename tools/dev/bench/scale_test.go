@@ -47,7 +47,7 @@ const (
 	// baseRecords is the size of the state with which the cost of writes is compared.
 	baseRecords     = 1000
 	writesPerRound  = 300
-	rotationTimeout = 20 * time.Minute
+	rotationTimeout = 40 * time.Minute
 )
 
 // parseScaleRows parses a comma-separated list of NAME or NAME=RECORDS.
