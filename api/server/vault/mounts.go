@@ -207,10 +207,13 @@ func (a *Adapter) enableMount(r *Request) error {
 	}
 
 	m, err := a.lookUpMount(r)
+	invisible := errors.Is(err, fault.NotFound) || errors.Is(err, fault.Forbidden)
+	insideMount := err == nil && m.name != strings.TrimSuffix(r.Path, "/")
 	switch {
-	case errors.Is(err, fault.NotFound), err == nil && m.name != strings.TrimSuffix(r.Path, "/"):
+	case invisible, insideMount:
 		return fault.New(fault.Malformed, "vault.mount", "a development node accepts only a request to enable a mount "+
-			"that exists; declare KV mounts as secret_stores in its manifest, and transit mounts in its configuration")
+			"that exists and that the token may use; declare KV mounts as secret_stores in its manifest, "+
+			"and transit mounts in its configuration")
 	case err != nil:
 		return err
 	case kind != m.kind:
