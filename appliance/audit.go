@@ -69,7 +69,7 @@ func (n *node) startSinks() error {
 	if n.live.sinks {
 		return nil
 	}
-	commit, err := n.sinks.Prepare(n.config(), n.audit, n.identity.NodeID, n.log)
+	commit, err := n.sinks.Prepare(n.config(), n.fipsMode(), n.audit, n.identity.NodeID, n.log)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (n *node) prepareSinks(next *config.Config) (commit, abort func(), err erro
 	if !n.live.sinks {
 		return nil, nil, nil
 	}
-	commit, err = n.sinks.Prepare(next, n.audit, n.identity.NodeID, n.log)
+	commit, err = n.sinks.Prepare(next, n.fipsMode(), n.audit, n.identity.NodeID, n.log)
 	return commit, nil, err
 }
 

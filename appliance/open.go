@@ -342,6 +342,7 @@ func (n *node) openEngine() error {
 	workloads.Discovery = n.config().WorkloadIdentity.Open()
 	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{
 		Directory: n.authn, Now: host.Now, Revived: n.clock.Revived, Workloads: workloads, Drill: n.cfg.InDrill(),
+		FIPS: mode,
 	})
 	if err != nil {
 		return err

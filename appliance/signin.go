@@ -76,12 +76,12 @@ func (n *node) prepareProviders(ctx context.Context, c *config.SignInConfig) (co
 	settings, providers := server.SignInConfig{Rules: c.Rules(), BaseURL: c.BaseURL}, state.providers
 	var active *signin.SignIn
 	if c.RelyingPartyID() != "" {
-		if settings.Passkeys, err = passkey.New(c.BaseURL, state.key.current, nil); err != nil {
+		if settings.Passkeys, err = passkey.New(c.BaseURL, state.key.current, n.fipsMode(), nil); err != nil {
 			return nil, fmt.Errorf("sign_in.base_url: %w", err)
 		}
 	}
 	if c.BaseURL != "" && len(c.Providers) > 0 {
-		if providers, err = c.Open(state.key.current); err != nil {
+		if providers, err = c.Open(state.key.current, n.fipsMode()); err != nil {
 			return nil, err
 		}
 		if state.providers != nil {

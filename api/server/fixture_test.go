@@ -30,6 +30,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/users"
@@ -115,7 +116,7 @@ func newUnstartedFixture(tb testing.TB, options ...func(*engine.Config)) *fixtur
 	f.Check(err)
 	f.issuer, err = auth.NewIssuer(f.Engine.Authn, f.Clock.Now)
 	f.Check(err)
-	passkeys, err := passkey.New(passkeyOrigin, sensitive.New(make([]byte, 32)), f.Clock.Now)
+	passkeys, err := passkey.New(passkeyOrigin, sensitive.New(make([]byte, 32)), algs.Disabled, f.Clock.Now)
 	f.Check(err)
 	f.config = server.Config{
 		Engine: f.Engine, Auth: verifier, Tokens: f.issuer, Now: f.Clock.Now,

@@ -166,6 +166,12 @@ type FIPSConfig struct {
 // fipsVariable is the environment variable that sets the FIPS mode, as in upstream CryptoServe.
 const fipsVariable = "FIPS_MODE"
 
+// CheckedMode is like EffectiveMode for a configuration that has been validated.
+func (c *FIPSConfig) CheckedMode() algs.Mode {
+	mode, _ := c.EffectiveMode() // the strictest mode after an error
+	return mode
+}
+
 // EffectiveMode returns the FIPS mode from fips.mode or the environment. It fails if the two conflict.
 func (c *FIPSConfig) EffectiveMode() (algs.Mode, error) {
 	file, err := algs.ParseMode(c.Mode)

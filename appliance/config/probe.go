@@ -16,6 +16,7 @@ import (
 	"cryptoserve/api/server/signin/ldap"
 	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/clustersettings"
 	redaction "cryptoserve/engine/redact"
 	"cryptoserve/engine/sensitive"
@@ -64,7 +65,7 @@ func (c *Config) probes() (list []probe) {
 		add("workload_identity.discovery", i, d.Issuer, d.probe)
 	}
 	for i, s := range c.Audit.Sinks {
-		add(keySinks, i, s.Name, func(ctx context.Context) error { return verdict(sink.Probe(ctx, s.Target())) })
+		add(keySinks, i, s.Name, func(ctx context.Context) error { return verdict(sink.Probe(ctx, s.Target(c.FIPS.CheckedMode()))) })
 	}
 	for i, w := range c.Audit.Witnesses {
 		add("audit.witnesses", i, w.URL, w.probe)
@@ -148,7 +149,7 @@ func (p *ProviderConfig) probeDirectory(ctx context.Context, url string) error {
 
 // probe tests the first provider.
 func (c *SignInConfig) probe(ctx context.Context) error {
-	providers, err := c.Open(sensitive.New(make([]byte, signin.KeyBytes))) // the key protects no login
+	providers, err := c.Open(sensitive.New(make([]byte, signin.KeyBytes)), algs.Disabled) // the probe logs no user in
 	if err != nil {
 		return err
 	}

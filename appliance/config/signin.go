@@ -11,6 +11,7 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/passkey"
 	"cryptoserve/api/server/signin"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/users"
@@ -131,7 +132,7 @@ func (c *SignInConfig) problems() []error {
 	}
 	stand := sensitive.New([]byte("stands for the login state's key")) // placeholder of key length, 32 bytes
 	defer stand.Destroy()
-	if _, err := c.build(stand, func(*ProviderConfig) *credentials { return new(credentials) }); err != nil {
+	if _, err := c.build(stand, algs.Disabled, func(*ProviderConfig) *credentials { return new(credentials) }); err != nil {
 		for _, problem := range yamlfile.Errors(err) {
 			bad("%w", detailError{problem, strings.TrimPrefix(problem.Error(), "signin: ")})
 		}
@@ -187,9 +188,11 @@ func (p *ProviderConfig) readFiles() (sensitive.Bytes, *x509.CertPool, error) {
 }
 
 // build constructs the identity providers with the credentials that the function open returns.
-func (c *SignInConfig) build(key sensitive.Bytes, open func(*ProviderConfig) *credentials) (*signin.SignIn, error) {
+func (c *SignInConfig) build(
+	key sensitive.Bytes, mode algs.Mode, open func(*ProviderConfig) *credentials,
+) (*signin.SignIn, error) {
 	cfg := signin.Config{
-		Key: key, Callback: func(provider string) string { return c.BaseURL + server.CallbackPath + provider },
+		Key: key, FIPS: mode, Callback: func(provider string) string { return c.BaseURL + server.CallbackPath + provider },
 	}
 	for i := range c.Providers {
 		p := &c.Providers[i]
@@ -230,8 +233,8 @@ func (c *SignInConfig) RelyingPartyID() string {
 
 // Open returns the identity providers. One whose files are unusable fails its logins until they are repaired. key
 // encrypts the login state that is stored in the browser.
-func (c *SignInConfig) Open(key sensitive.Bytes) (*signin.SignIn, error) {
-	return c.build(key, func(p *ProviderConfig) *credentials {
+func (c *SignInConfig) Open(key sensitive.Bytes, mode algs.Mode) (*signin.SignIn, error) {
+	return c.build(key, mode, func(p *ProviderConfig) *credentials {
 		return openCredentials(p.ClientSecretFile, "client secret", p.CA+p.CAFile != "", p.readFiles)
 	})
 }

@@ -16,6 +16,8 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/sensitive"
 )
 
@@ -231,6 +233,20 @@ func (c *SinkConfig) readToken() (sensitive.Bytes, error) {
 	return readSecret(c.Token, c.TokenFile, "collector token")
 }
 
+// HMACKeyWeakness returns why FIPS mode would reject the sink's HMAC key, or "" if it would not or there is none.
+func (c *SinkConfig) HMACKeyWeakness() (string, error) {
+	if c.HMACKeyFile+c.HMACKey == "" {
+		return "", nil
+	}
+
+	key, err := c.readHMACKey()
+	if err != nil {
+		return "", err
+	}
+	defer key.Destroy()
+	return strength.Secret(key.Len()), nil
+}
+
 func (c *SinkConfig) readHMACKey() (sensitive.Bytes, error) {
 	return readSecret(c.HMACKey, c.HMACKeyFile, "HMAC key")
 }
@@ -264,7 +280,7 @@ func (c *SinkConfig) clientFiles() pki.Files {
 
 // Target returns the sink's transport. Its files are reread for each connection, so they can be replaced while the node
 // runs.
-func (c *SinkConfig) Target() sink.Target {
+func (c *SinkConfig) Target(mode algs.Mode) sink.Target {
 	stream := sink.Stream{Address: c.Address, TLS: c.tlsConfig}
 	if c.Unencrypted {
 		stream.TLS = nil
@@ -283,7 +299,7 @@ func (c *SinkConfig) Target() sink.Target {
 		to.Token = c.readToken
 	}
 	if c.HMACKeyFile+c.HMACKey != "" {
-		to.Key = c.readHMACKey
+		to.Key, to.FIPS = c.readHMACKey, mode
 	}
 	return to
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -67,7 +68,7 @@ func TestSinkExamples(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", example, err)
 		}
-		if to, ok := c.Audit.Sinks[0].Target().(*sink.HTTPS); ok && to.OrgID != "" {
+		if to, ok := c.Audit.Sinks[0].Target(algs.Disabled).(*sink.HTTPS); ok && to.OrgID != "" {
 			tenants++
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
@@ -19,6 +20,7 @@ import (
 func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, error) {
 	now := v.now()
 	app := v.directory.ApplicationByCertificate(sha256.Sum256(certificate.RawSubjectPublicKeyInfo))
+	weakness := strength.RejectedKey(v.fips, certificate.PublicKey)
 	switch {
 	case now.Before(certificate.NotBefore):
 		return nil, invalidCertificate(app, errNotYetValid, "is not valid yet; check the clocks")
@@ -26,6 +28,8 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, er
 		return nil, invalidCertificate(app, errExpired, "has expired; renew it")
 	case !certfile.AllowsUsage(certificate, x509.ExtKeyUsageClientAuth):
 		return nil, invalidCertificate(app, errCertificateUsage, "has the wrong extended key usage; add clientAuth")
+	case weakness != "":
+		return nil, invalidCertificate(app, errWeakKey, "has "+weakness+", which FIPS mode forbids; use "+strength.GoodKey)
 	case app == nil:
 		return nil, unauthenticated(errUnknownApplication)
 	case app.Status != entity.Enabled:

@@ -10,13 +10,16 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"errors"
 	"math/big"
 	"net"
 	"testing"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/tools/dev/testkeys"
 )
 
 func newKey(t testing.TB) *ecdsa.PrivateKey {
@@ -203,5 +206,21 @@ func TestStolenCertificate(t *testing.T) {
 				t.Error("the server sees no certificate")
 			}
 		})
+	}
+}
+
+func TestFIPSModeRejectsWeakClientKeys(t *testing.T) {
+	f := newFixture(t)
+	certificate := newCertificate(t, testkeys.RSAExponent3(), nil)
+	f.pin(shop, certificate)
+
+	for mode, want := range map[algs.Mode]error{algs.Preferred: nil, algs.Enabled: errWeakKey} {
+		verifier, err := NewVerifier(VerifierConfig{Directory: f.fakeDirectory, Now: f.clock.now, FIPS: mode})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := verifier.Certificate(certificate); !errors.Is(err, want) {
+			t.Errorf("mode %s: got %v, want %v", mode, err, want)
+		}
 	}
 }

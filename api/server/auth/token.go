@@ -176,6 +176,7 @@ const (
 	errNoSession          fault.Cause = "session"      // the session is unknown or revoked
 	errBadHeader          fault.Cause = "token-header" // duplicate member or critical extension
 	errCertificateUsage   fault.Cause = "certificate-usage"
+	errWeakKey            fault.Cause = "weak-key"
 )
 
 // Detail is the only message that a caller receives for a rejected credential, unless that is a workload's token or its

@@ -12,6 +12,7 @@ import (
 	"github.com/maypok86/otter/v2"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/memcache"
 )
@@ -48,6 +49,8 @@ type VerifierConfig struct {
 	Workloads *WorkloadConfig
 	// Drill also accepts the access tokens of a recovery drill.
 	Drill bool
+	// FIPS decides whether client certificates with weak keys are rejected.
+	FIPS algs.Mode
 }
 
 // Verifier authenticates requests. It is safe for concurrent use.
@@ -56,6 +59,7 @@ type Verifier struct {
 	now       func() time.Time
 	revived   func(issuedAt, expiresAt int64) bool
 	access    profile
+	fips      algs.Mode
 	workloads *workloadVerifier // nil if disabled
 	// verified caches subjects by the SHA-256 of their access token. Only valid tokens are added, so forged ones cannot
 	// fill the cache. Hits are lock-free.
@@ -93,6 +97,7 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 		directory: c.Directory,
 		now:       c.Now,
 		revived:   c.Revived,
+		fips:      c.FIPS,
 		access:    newAccessProfile(c.Now, c.Drill),
 		verified:  verified,
 		certified: certified,

@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
@@ -329,6 +330,10 @@ func (w *workloadVerifier) findSigner(
 		if !ok {
 			continue
 		}
+		if strength.RejectedKey(w.fips, public) != "" {
+			continue // like a key of an unsupported size
+		}
+
 		valid, tried := t.signedBy[string(keys[i].PublicKey)]
 		t.exhausted = t.exhausted || !tried && len(t.signedBy) == maxKeyAttempts
 		if t.exhausted || !w.fips.Allows(row, algs.Process) {

@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/x509"
 	"encoding/base64"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/dev/testenv"
@@ -65,6 +67,26 @@ func TestWorkloadAlgorithms(t *testing.T) {
 			if _, reason := verifier.checkSignature(issuer, parseWorkloadToken(signed)); reason != "" {
 				t.Errorf("%s: got %s, want a valid signature", alg, reason)
 			}
+		}
+	}
+}
+
+func TestFIPSModeIgnoresWeakIssuerKeys(t *testing.T) {
+	key := testkeys.RSAExponent3()
+	spki, err := x509.MarshalPKIXPublicKey(key.Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	signed, err := jwt.NewWithClaims(jwt.SigningMethodRS256, jwt.MapClaims{"iss": "https://example.org"}).SignedString(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	issuer := &entity.WorkloadIssuer{Keys: []entity.IssuerKey{{PublicKey: spki}}}
+	for mode, want := range map[algs.Mode]fault.Cause{algs.Preferred: "", algs.Enabled: errUnknownKey} {
+		verifier := newWorkloadVerifier(&WorkloadConfig{FIPS: mode}, time.Now)
+		if _, reason := verifier.checkSignature(issuer, parseWorkloadToken(signed)); reason != want {
+			t.Errorf("mode %s: got %q, want %q", mode, reason, want)
 		}
 	}
 }

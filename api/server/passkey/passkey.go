@@ -1,8 +1,10 @@
 package passkey
 
 import (
+	"crypto/rsa"
 	"crypto/sha256"
 	"encoding/json"
+	"math/big"
 	"slices"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 
 	"cryptoserve/api/server/ticket"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
@@ -41,12 +44,13 @@ const (
 type RelyingParty struct {
 	origin, id string
 	key        sensitive.Bytes
+	fips       algs.Mode
 	now        func() time.Time
 }
 
 // New returns the relying party for an origin. The key encrypts ceremony state and must be the same on all nodes. If
 // now is nil, time.Now is used.
-func New(origin string, key sensitive.Bytes, now func() time.Time) (*RelyingParty, error) {
+func New(origin string, key sensitive.Bytes, fips algs.Mode, now func() time.Time) (*RelyingParty, error) {
 	origin, id, err := parseOrigin(origin)
 	if err != nil {
 		return nil, err
@@ -54,7 +58,7 @@ func New(origin string, key sensitive.Bytes, now func() time.Time) (*RelyingPart
 	if now == nil {
 		now = time.Now
 	}
-	return &RelyingParty{origin: origin, id: id, key: key, now: now}, nil
+	return &RelyingParty{origin: origin, id: id, key: key, fips: fips, now: now}, nil
 }
 
 // Origin returns the only origin at which the passkeys can be used.
@@ -185,6 +189,10 @@ func (p *RelyingParty) FinishRegistration(state string, response []byte, user st
 	if err != nil {
 		return entity.Passkey{}, err
 	}
+	if err := p.checkStrength(data.AttData.CredentialPublicKey); err != nil {
+		return entity.Passkey{}, err
+	}
+
 	return entity.Passkey{
 		Credential: data.AttData.CredentialID, PublicKey: data.AttData.CredentialPublicKey, Algorithm: algorithm,
 		Synced: data.Flags.HasBackupEligible(), Counter: data.Counter,
@@ -215,6 +223,23 @@ func algorithmOf(key []byte) (algs.Name, error) {
 		}
 	}
 	return "", denied(CauseAlgorithm)
+}
+
+// checkStrength rejects a COSE_Key that is too weak for the FIPS mode. The length of an RSA modulus does not show that,
+// because it can have leading zeros.
+func (p *RelyingParty) checkStrength(key []byte) error {
+	parsed, _ := webauthncose.ParsePublicKey(key) // an invalid key verifies nothing
+	k, isRSA := parsed.(webauthncose.RSAPublicKeyData)
+	if !isRSA {
+		return nil
+	}
+
+	exponent, _ := webauthncose.ParseRSAPublicKeyDataExponent(&k) // 0 after an error
+	public := &rsa.PublicKey{N: new(big.Int).SetBytes(k.Modulus), E: exponent}
+	if strength.RejectedKey(p.fips, public) != "" {
+		return denied(CauseAlgorithm)
+	}
+	return nil
 }
 
 // BeginAuthentication starts a passkey sign-in for u, or for any user if u is nil.
@@ -264,6 +289,10 @@ func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*use
 }
 
 func (p *RelyingParty) verify(ceremony *ceremonyState, parsed *protocol.ParsedCredentialAssertionData, k *entity.Passkey) (uint32, error) {
+	if err := p.checkStrength(k.PublicKey); err != nil {
+		return 0, err
+	}
+
 	err := parsed.Verify(ceremony.Challenge, p.id, "", []string{p.origin}, nil, nil, protocol.TopOriginExplicitVerificationMode, false, true, true, k.PublicKey,
 		protocol.SignaturePolicy{})
 	data := parsed.Response.AuthenticatorData

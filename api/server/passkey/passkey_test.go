@@ -36,7 +36,7 @@ func newSite(t *testing.T, key byte) *site {
 	t.Helper()
 	s := &site{}
 	var err error
-	s.RelyingParty, err = passkey.New(origin, sensitive.New([]byte(strings.Repeat(string(key), 32))), func() time.Time { return time.Now().Add(s.later) })
+	s.RelyingParty, err = passkey.New(origin, sensitive.New([]byte(strings.Repeat(string(key), 32))), algs.Enabled, func() time.Time { return time.Now().Add(s.later) })
 	if err != nil {
 		t.Fatal(err)
 	}

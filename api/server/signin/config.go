@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/sensitive"
 )
 
@@ -108,6 +109,8 @@ type Config struct {
 	// Loopback relaxes validation for loopback addresses, for tests. It allows plain HTTP and lets the google and azure
 	// presets use a custom issuer.
 	Loopback bool
+	// FIPS decides whether ID tokens that are signed with weak keys are rejected.
+	FIPS algs.Mode
 	// Now is the clock. Nil means time.Now.
 	Now func() time.Time
 	// Timeout limits provider requests. Zero means DefaultTimeout.

@@ -35,6 +35,7 @@ const (
 	CauseCode         fault.Cause = "code"         // missing or rejected authorization code
 	CauseClient       fault.Cause = "client"       // the provider rejected the client ID or secret
 	CauseSignature    fault.Cause = "signature"    // missing or malformed ID token, or wrong algorithm or signature
+	CauseWeakKey      fault.Cause = "weak-key"     // the ID token is signed with a key that FIPS mode rejects
 	CauseAudience     fault.Cause = "audience"     // the ID token is for another client
 	CauseNonce        fault.Cause = "nonce"        // the ID token belongs to another sign-in
 	CauseClaims       fault.Cause = "claims"       // another invalid claim in the ID token or profile

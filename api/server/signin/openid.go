@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 )
 
@@ -36,6 +37,7 @@ type openID struct {
 	client   *http.Client
 	now      func() time.Time
 	loopback bool
+	fips     algs.Mode
 
 	discoveryLock chan struct{} // held while fetching the discovery document
 	cached        atomic.Pointer[cachedMetadata]
@@ -51,10 +53,12 @@ type cachedMetadata struct {
 type verifiers struct {
 	provider              *oidc.Provider // for the UserInfo endpoint
 	strict, signatureOnly *oidc.IDTokenVerifier
+	keysURL               string
+	filter                *keyFilter // nil unless the FIPS mode is enabled
 }
 
 func newOpenID(p *ProviderConfig, client *http.Client, c *Config) *openID {
-	return &openID{config: p, client: client, now: c.Now, loopback: c.Loopback, discoveryLock: make(chan struct{}, 1)}
+	return &openID{config: p, client: client, now: c.Now, loopback: c.Loopback, fips: c.FIPS, discoveryLock: make(chan struct{}, 1)}
 }
 
 func (o *openID) httpClient() *http.Client { return o.client }
@@ -122,11 +126,18 @@ func (o *openID) discover(ctx context.Context) (*metadata, error) {
 	if info := p.UserInfoEndpoint(); info != "" && checkEndpoint(info, o.loopback) != nil {
 		return nil, unavailable(CauseDiscovery, nil)
 	}
-	keys := remoteKeys{oidc.NewRemoteKeySet(oidc.ClientContext(context.Background(), o.client), document.KeysURL)}
+
+	keysClient := o.client
+	var filter *keyFilter
+	if o.fips == algs.Enabled {
+		keysClient, filter = filterKeys(o.client)
+	}
+
+	keys := remoteKeys{oidc.NewRemoteKeySet(oidc.ClientContext(context.Background(), keysClient), document.KeysURL)}
 	return &metadata{
 		endpoint: endpoint, issuers: []string{o.config.Issuer}, issuerRequired: document.SendIssuer,
 		openid: &verifiers{
-			provider: p,
+			provider: p, keysURL: document.KeysURL, filter: filter,
 			strict: oidc.NewVerifier(o.config.Issuer, keys, &oidc.Config{
 				ClientID: o.config.ClientID, SupportedSigningAlgs: signingAlgorithms, Now: o.now,
 			}),
@@ -223,6 +234,8 @@ func (v *verifiers) verify(ctx context.Context, raw string, p *ProviderConfig) (
 	switch {
 	case fetch != nil:
 		return nil, unavailable(CauseKeys, fetch)
+	case badSignature != nil && v.filter.signedWithRemovedKey(ctx, raw):
+		return nil, denied(CauseWeakKey)
 	case badSignature != nil:
 		return nil, denied(CauseSignature)
 	case signed.Issuer != p.Issuer:

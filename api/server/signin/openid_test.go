@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"reflect"
 	"slices"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"cryptoserve/api/server/signin"
 	"cryptoserve/api/server/signin/signintest"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/tools/dev/testenv"
 	"cryptoserve/tools/dev/testkeys"
@@ -54,6 +56,37 @@ func TestSignInAfterKeyRotation(t *testing.T) {
 	}
 	if got := p.Requests("/.well-known/openid-configuration"); got != 1 {
 		t.Errorf("the discovery document was read %d times, want once", got)
+	}
+}
+
+// WeakKeys predicts in every mode what a login does in FIPS mode.
+func TestFIPSModeRejectsWeakProviderKeys(t *testing.T) {
+	p, c := newOIDCProvider(t)
+	n := newNode(t, c)
+	p.AllowRedirect(n.callback(c.Name))
+
+	for _, mode := range []algs.Mode{algs.Preferred, algs.Enabled} {
+		config := n.config(c)
+		config.FIPS = mode
+		var err error
+		if n.SignIn, err = signin.New(config); err != nil {
+			t.Fatal(err)
+		}
+
+		for key, weakKeys := range map[*rsa.PrivateKey]int{testkeys.RSA(1024, 0): 1, testkeys.RSAExponent3(): 1, testkeys.RSA(2048, 0): 0} {
+			p.SetRSAKey(key)
+			if found, err := n.WeakKeys(t.Context(), c.Name); err != nil || len(found) != weakKeys {
+				t.Errorf("mode %s, %d bits, exponent %d: got %v, %v, want %d weak keys", mode, key.N.BitLen(), key.E, found, err, weakKeys)
+			}
+
+			want := ""
+			if mode == algs.Enabled && weakKeys > 0 {
+				want = string(signin.CauseWeakKey)
+			}
+			if _, cause := n.signIn(t, "/login/corp", "ann"); cause != want {
+				t.Errorf("mode %s, %d bits, exponent %d: got the cause %q, want %q", mode, key.N.BitLen(), key.E, cause, want)
+			}
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/sys/atomicfile"
 )
 
@@ -38,7 +39,7 @@ type runningSink struct {
 // Prepare returns a function that starts the sinks in cfg and stops all others. A sink whose settings are unchanged
 // keeps running. An unreachable collector is not an error.
 func (s *Sinks) Prepare(
-	cfg *config.Config, records *audit.Log, nodeID string, log *slog.Logger,
+	cfg *config.Config, mode algs.Mode, records *audit.Log, nodeID string, log *slog.Logger,
 ) (commit func(), err error) {
 	dir, settings := cfg.Dir().Path("audit-sinks"), cfg.Audit.Sinks
 	configs := make([]sink.Config, len(settings))
@@ -49,7 +50,7 @@ func (s *Sinks) Prepare(
 			return nil, fmt.Errorf("audit.sinks[%d].format: %w", i, err)
 		}
 		configs[i] = sink.Config{
-			Name: c.Name, Log: records, Node: nodeID, Target: c.Target(), Format: format,
+			Name: c.Name, Log: records, Node: nodeID, Target: c.Target(mode), Format: format,
 			Cursor: filepath.Join(dir, c.Name), Store: storeCursor, Logger: log.With("part", "audit-sink"),
 		}
 	}

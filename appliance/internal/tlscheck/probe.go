@@ -20,6 +20,8 @@ import (
 	"slices"
 
 	ber "github.com/go-asn1-ber/asn1-ber"
+
+	"cryptoserve/engine/crypto/strength"
 )
 
 var (
@@ -93,7 +95,7 @@ func Probe(ctx context.Context, e *Endpoint) (Problem, error) {
 func weakKey(c *x509.Certificate) bool {
 	switch key := c.PublicKey.(type) {
 	case *rsa.PublicKey:
-		return key.N.BitLen() < 2048
+		return key.N.BitLen() < strength.MinRSABits
 	case *ecdsa.PublicKey:
 		return key.Params().BitSize < 256
 	default:

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/redact"
 	"cryptoserve/engine/sensitive"
 )
@@ -35,12 +37,11 @@ type HTTPS struct {
 	// Key returns the key for an HMAC-SHA-256 of the body, which is sent as sha256=HEX in the Audit-Signature header.
 	// If nil, the header is omitted.
 	Key func() (sensitive.Bytes, error)
+	// FIPS decides whether a weak Key is rejected.
+	FIPS algs.Mode
 	// OrgID is the Loki tenant, which is sent in the X-Scope-OrgID header. If empty, the header is omitted.
 	OrgID string
 }
-
-// minFIPSKey is the minimum length of an HMAC key in bytes (112 bits, NIST SP 800-131A Rev. 2 section 10).
-const minFIPSKey = 14
 
 // maxHTTPResponse limits the size of a collector's response. A bulk API returns a result for every record.
 const maxHTTPResponse = 4 << 20
@@ -68,8 +69,8 @@ func (t *HTTPS) open(_ context.Context, o options) (collector, error) {
 	}
 	if t.Key != nil && err == nil {
 		c.key, err = t.Key()
-		if err == nil && fips140.Enforced() && c.key.Len() < minFIPSKey { // hmac.New would panic
-			err = fmt.Errorf("the HMAC key is too short for GODEBUG=fips140=only; use at least %d bytes", minFIPSKey)
+		if err == nil {
+			err = t.checkKey(c.key)
 		}
 	}
 	if err != nil {
@@ -78,6 +79,19 @@ func (t *HTTPS) open(_ context.Context, o options) (collector, error) {
 	}
 	c.client = &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return c, nil
+}
+
+func (t *HTTPS) checkKey(key sensitive.Bytes) error {
+	switch {
+	case strength.Secret(key.Len()) == "":
+		return nil
+	case fips140.Enforced(): // hmac.New would panic
+		return fmt.Errorf("the HMAC key is too short for GODEBUG=fips140=only; use at least %d bytes", strength.MinSecretBytes)
+	case t.FIPS == algs.Enabled:
+		return fmt.Errorf("the HMAC key is too short for FIPS mode; use at least %d bytes", strength.MinSecretBytes)
+	default:
+		return nil
+	}
 }
 
 func (*HTTPS) ackDelay() time.Duration { return 0 }

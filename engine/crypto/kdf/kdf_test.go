@@ -207,7 +207,7 @@ func TestGreatestAreAccepted(t *testing.T) {
 	}
 }
 
-func TestApproved(t *testing.T) {
+func TestWeakness(t *testing.T) {
 	salted := func(n int) *Params {
 		return &Params{Secret: []byte("password"), Salt: make([]byte, n), Cost: Cost{Iterations: MinIterations}, OutputBytes: 32}
 	}
@@ -222,12 +222,11 @@ func TestApproved(t *testing.T) {
 		{algs.HKDFSHA256, &Params{Secret: make([]byte, 13), OutputBytes: 32}, false},
 		{algs.PBKDF2SHA256, salted(16), true},
 		{algs.PBKDF2SHA256, salted(15), false},
-		{algs.Argon2id, cheap(algs.Argon2id), false},
-		{algs.Scrypt, cheap(algs.Scrypt), false},
-		{algs.SHA256, salted(16), false},
+		{algs.PBKDF2SHA256, &Params{Secret: []byte("p"), Salt: make([]byte, 16), Cost: Cost{Iterations: MinIterations}, OutputBytes: 14}, true},
+		{algs.HKDFSHA256, &Params{Secret: make([]byte, 16), OutputBytes: 32}, true}, // without a salt
 	} {
-		if got := Approved(tt.name, tt.p); got != tt.want {
-			t.Errorf("%s: Approved = %v, want %v", tt.name, got, tt.want)
+		if got := Weakness(tt.name, tt.p); (got == "") != tt.want {
+			t.Errorf("%s: got the weakness %q, want approved = %v", tt.name, got, tt.want)
 		}
 	}
 }

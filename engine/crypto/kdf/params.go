@@ -6,6 +6,7 @@ import (
 	"math/bits"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
 )
 
@@ -20,7 +21,7 @@ const (
 	MaxInfoBytes     = 1024 // applies to info, label and context
 	MaxOutputBytes   = 1024 // HKDF allows more; see MaxOutput
 
-	MinIterations     = 1_000
+	MinIterations     = strength.MinIterations
 	MaxIterations     = 10_000_000
 	maxWorkSHA256     = 10_000_000 // limit on PBKDF2 iterations x output blocks
 	maxWorkSHA512     = 4_000_000
@@ -103,17 +104,18 @@ func MaxOutput(name algs.Name) int {
 	}
 }
 
-// Approved reports whether both the algorithm and its parameters are FIPS-approved. SP 800-131Ar2 requires secrets and
-// outputs of at least 112 bits, and SP 800-132 section 5.1 requires salts of at least 128 bits.
-func Approved(name algs.Name, p *Params) bool {
+// Weakness returns why the parameters of a FIPS-approved algorithm are not approved; see package strength. It returns
+// "" for any other algorithm.
+func Weakness(name algs.Name, p *Params) string {
 	row, ok := algs.Of(name, algs.ClassKDF, algs.ClassPassword)
-	if !ok || row.Approval != algs.Approved || p.OutputBytes < 14 {
-		return false
+	switch {
+	case !ok || row.Approval != algs.Approved:
+		return ""
+	case row.Class == algs.ClassPassword:
+		return strength.PBKDF2(len(p.Salt), p.Cost.Iterations, p.OutputBytes)
+	default:
+		return strength.Secret(min(len(p.Secret), p.OutputBytes))
 	}
-	if row.Class == algs.ClassPassword {
-		return len(p.Salt) >= 16 && p.Cost.Iterations >= MinIterations
-	}
-	return len(p.Secret) >= 14
 }
 
 // Check returns fault.Malformed, with the field name, if Derive would reject the parameters.

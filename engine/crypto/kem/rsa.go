@@ -8,13 +8,12 @@ import (
 	"crypto/subtle"
 	"crypto/x509"
 
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
 )
 
 // oaep is RSAES-OAEP with SHA-256, MGF1 with SHA-256 and aad as the label, for keys of one size.
 type oaep struct{ bits int }
-
-const minExponent = 65537 // SP 800-56B section 6.2
 
 func (s oaep) size() Size {
 	n := s.bits / 8
@@ -34,7 +33,7 @@ func (s oaep) check(key *rsa.PublicKey) error {
 	if key.N.BitLen() != s.bits {
 		return reason("the modulus size does not match the algorithm")
 	}
-	if key.E < minExponent || key.E%2 == 0 {
+	if key.E < strength.MinRSAExponent || key.E%2 == 0 {
 		return reason("the public exponent must be odd and at least 65537")
 	}
 	return nil

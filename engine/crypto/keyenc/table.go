@@ -11,6 +11,7 @@ import (
 	"github.com/cloudflare/circl/kem/mlkem/mlkem512"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
 )
 
@@ -155,7 +156,7 @@ func (k kind) checkRSA(public []byte) error {
 		return errors.New("is not an RSA public key in PKCS#1 DER")
 	case key.N.BitLen() != k.size || key.N.Bit(0) == 0:
 		return errors.New("must have an odd modulus of the algorithm's size")
-	case key.E < 65537 || key.E&1 == 0:
+	case key.E < strength.MinRSAExponent || key.E&1 == 0:
 		return errors.New("has a public exponent that is even or below 65537")
 	default:
 		return nil

@@ -12,6 +12,7 @@ import (
 	kwp "github.com/tink-crypto/tink-go/v2/kwp/subtle"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
 )
 
@@ -24,7 +25,7 @@ const (
 	MaxKey = kwp.MaxWrapSize
 
 	transportBytes = 32
-	minBits        = 2048
+	minBits        = strength.MinRSABits
 	maxBits        = 16384
 )
 

@@ -74,6 +74,15 @@ func Identify(hash string) (algs.Name, error) {
 	return e.algorithm, nil
 }
 
+// Weakness is like kdf.Weakness for the parameters of a password hash. It returns "" if the hash is invalid.
+func Weakness(hash string) string {
+	e, err := parse(hash)
+	if err != nil {
+		return ""
+	}
+	return kdf.Weakness(e.algorithm, &kdf.Params{Salt: e.salt, Cost: e.cost, OutputBytes: len(e.hash)})
+}
+
 // Row returns the algorithm table entry for a name returned by Identify. Algorithms that are not in the table, such as
 // bcrypt and Argon2i, are reported as not FIPS-approved.
 func Row(name algs.Name) algs.Row {

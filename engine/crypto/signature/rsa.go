@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 )
 
 // rsaScheme is RSASSA-PSS or RSASSA-PKCS1-v1_5 with a modulus of one size.
@@ -84,7 +85,7 @@ func (c rsaScheme) check(key *rsa.PublicKey) error {
 		return errors.New("has the wrong modulus size for this algorithm")
 	case key.N.Bit(0) == 0:
 		return errors.New("has an even modulus")
-	case key.E < 65537 || key.E&1 == 0:
+	case key.E < strength.MinRSAExponent || key.E&1 == 0:
 		return errors.New("has a public exponent that is even or below 65537")
 	}
 	return nil

@@ -5,10 +5,9 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
-)
 
-// minRSAExponent is the smallest public exponent that FIPS 186-5 section 5.4 allows.
-const minRSAExponent = 65537
+	"cryptoserve/engine/crypto/strength"
+)
 
 // Description is what transit/keys/NAME shows of a key, whether or not the key can be exported.
 type Description struct {
@@ -41,7 +40,7 @@ func (d *Description) Check() error {
 
 	for _, version := range d.Versions {
 		if hasSmallExponent(version) {
-			return failf(hintReencrypt, "RSA exponents below %d are not supported", minRSAExponent)
+			return failf(hintReencrypt, "RSA exponents below %d are not supported", strength.MinRSAExponent)
 		}
 	}
 
@@ -73,5 +72,5 @@ func hasSmallExponent(version json.RawMessage) bool {
 
 	public, _ := x509.ParsePKIXPublicKey(block.Bytes) // nil on error
 	key, isRSA := public.(*rsa.PublicKey)
-	return isRSA && key.E < minRSAExponent
+	return isRSA && key.E < strength.MinRSAExponent
 }

@@ -74,3 +74,12 @@ func (g *Gate) Warnings(row algs.Row) []string {
 	}
 	return nil
 }
+
+// WeaknessWarnings returns the warning about an input in which package strength has found a weakness, if any. Mode
+// disabled does not warn.
+func (g *Gate) WeaknessWarnings(input, weakness string) []string {
+	if weakness == "" || g.Policy.Mode == algs.Disabled {
+		return nil
+	}
+	return []string{input + " has " + weakness + ", which is not FIPS-approved"}
+}

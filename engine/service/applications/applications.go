@@ -133,6 +133,12 @@ func (s *Service) newApplication(tenant string, user *entity.User, spec *Applica
 // SetKey sets an application's credentials. If the "own" argument contains a public key or certificate, the application
 // uses it. Otherwise SetKey generates an Ed25519 key, which the appliance stores encrypted.
 func (s *Service) SetKey(ctx context.Context, app *entity.Application, own ApplicationKey) error {
+	if own.Leaf != nil {
+		if err := s.checkKeyStrength("client_certificate", own.Leaf.PublicKey); err != nil {
+			return err
+		}
+	}
+
 	app.KeyID, app.PublicKey, app.SealedKey, app.Certificate = "appkey_"+usecase.RandomID(), own.PublicKey, nil, own.Certificate
 	if own.SelfManaged() {
 		return nil

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/certfile"
@@ -37,8 +38,8 @@ const (
 	clientBackdate = time.Hour
 	// maxSubjectBytes limits the encoded subject of an issued certificate.
 	maxSubjectBytes = 2048
-	// RSA key sizes in bits. crypto/tls rejects larger client keys.
-	minClientRSA, maxClientRSA = 2048, 8192
+	// maxClientRSA is the size in bits of the largest RSA client key that crypto/tls accepts.
+	maxClientRSA = 8192
 	// maxRequestRSA bounds the CPU time for verifying a signing request.
 	maxRequestRSA = 16384
 )
@@ -48,7 +49,7 @@ const (
 func ClientKeyProblem(public crypto.PublicKey) string {
 	switch key := public.(type) {
 	case *rsa.PublicKey:
-		if key.N.BitLen() < minClientRSA {
+		if key.N.BitLen() < strength.MinRSABits {
 			return "has an RSA key shorter than 2048 bits"
 		}
 	case *ecdsa.PublicKey, ed25519.PublicKey:
@@ -91,8 +92,21 @@ func ProofOf(request *x509.CertificateRequest) KeyProof {
 	return proof
 }
 
-// checkClientKey is ClientKeyProblem with the additional rules for KMIP clients: those of crypto/tls, and those of FIPS
-// mode (FIPS 186-5 sections 5.1 and 5.4). The application routes cannot have them, for compatibility.
+// checkKeyStrength rejects a public key with which no caller could authenticate in this node's FIPS mode.
+func (s *Service) checkKeyStrength(field string, public crypto.PublicKey) error {
+	mode := s.fips
+	if fips140.Enforced() { // Go verifies no signature of such a key
+		mode = algs.Enabled
+	}
+
+	if weakness := strength.RejectedKey(mode, public); weakness != "" {
+		return fault.BadField(field, "has "+weakness+", which FIPS mode forbids; use "+strength.GoodKey)
+	}
+	return nil
+}
+
+// checkClientKey is ClientKeyProblem and checkKeyStrength with the additional rules of crypto/tls, for KMIP clients.
+// The application routes cannot have those, for compatibility.
 func (s *Service) checkClientKey(field string, public crypto.PublicKey) error {
 	if problem := ClientKeyProblem(public); problem != "" {
 		return fault.BadField(field, problem)
@@ -106,12 +120,8 @@ func (s *Service) checkClientKey(field string, public crypto.PublicKey) error {
 		if key.N.BitLen() > maxClientRSA {
 			return fault.BadField(field, "has an RSA key longer than 8192 bits")
 		}
-		if (s.fips == algs.Enabled || fips140.Enforced()) && (key.E <= 1<<16 || key.N.BitLen()%2 != 0) {
-			return fault.BadField(field, "has an RSA key that FIPS mode forbids; use 2048, 3072 or 4096 bits and the "+
-				"public exponent 65537")
-		}
 	}
-	return nil
+	return s.checkKeyStrength(field, public)
 }
 
 // parseRequest parses and verifies a signing request.

@@ -3,6 +3,7 @@ package applications
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 
 	"cryptoserve/engine/access/rbac"
@@ -29,6 +30,16 @@ func (k *KeySource) check(issuer string) error {
 	case k.Discovery && !k.Discoverable(issuer):
 		return fault.BadField("discovery", "is not allowed for this issuer; supply a static JWKS, or ask an operator "+
 			"to add the issuer to workload_identity.discovery in the cluster settings")
+	}
+	return nil
+}
+
+func (s *Service) checkIssuerKeys(keys []entity.IssuerKey) error {
+	for _, key := range keys {
+		public, _ := x509.ParsePKIXPublicKey(key.PublicKey) // validated by jwks.Parse
+		if err := s.checkKeyStrength("jwks", public); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -70,7 +81,7 @@ func (s *Service) CreateIssuer(
 	r.Resource = spec.Name
 	var issuer entity.WorkloadIssuer
 	err := s.base.Change(ctx, c, &r, rbac.CreateIssuer, func() (command.Command, error) {
-		if err := spec.check(); err != nil {
+		if err := cmp.Or(spec.check(), s.checkIssuerKeys(spec.Keys.Static)); err != nil {
 			return nil, err
 		}
 		view := s.store.View()
@@ -104,7 +115,7 @@ func (s *Service) SetIssuerKeys(
 		if issuer == nil {
 			return nil, errNoIssuer
 		}
-		if err := keys.check(issuer.Issuer); err != nil {
+		if err := cmp.Or(keys.check(issuer.Issuer), s.checkIssuerKeys(keys.Static)); err != nil {
 			return nil, err
 		}
 		next = *issuer

@@ -153,9 +153,10 @@ func (s *Service) askNodesForFIPS(ctx context.Context, q FIPSQuery, to *FIPSRepo
 			time.UnixMilli(observedSince).UTC().Format(time.RFC3339)),
 		"ciphertexts and password hashes that applications store: data whose request chose a non-approved algorithm " +
 			"or usage in_use, and data from upstream CryptoServe, is found only when it is read outside a batch",
-		"key derivation requests with a secret or output below 14 bytes, or a salt below 16 bytes",
+		"key derivation requests with an output below 14 bytes, or a PBKDF2 salt below 16 bytes",
+		"the RSA keys of passkeys, and of client certificates other than those of KMIP clients",
 		"KMIP requests, such as those for new 3DES keys or for AES-GCM with the client's IV; stored objects stay readable",
-		"transit requests with SHA-1, the hash none, or a PSS salt longer than the digest",
+		"transit requests with SHA-1 or the hash none, or that sign with a PSS salt longer than the digest",
 		"policies whose decision about an algorithm depends on the caller, the message size or the time",
 		"disabled tenants, users, contexts and keys, versions that are suspended or below the minimum, and backups",
 	}
@@ -164,7 +165,7 @@ func (s *Service) askNodesForFIPS(ctx context.Context, q FIPSQuery, to *FIPSRepo
 			"custodian ceremonies; both are rejected")
 	}
 	if q.Host {
-		to.NotChecked = append(to.NotChecked, "hosts of an identity provider other than its issuer, clients behind a "+
+		to.NotChecked = append(to.NotChecked, "TLS to an identity provider's hosts other than its issuer, clients behind a "+
 			"proxy that terminates TLS, and the FIPS status of the HSM")
 	} else {
 		to.NotChecked = append(to.NotChecked, "other tenants, nodes and TLS connections; an operator can check them")
@@ -187,7 +188,7 @@ func (s *Service) checkTenantsForFIPS(
 				return s.objectingPolicies(s.policyCache.ForTenant(t.ID, view.Tenant(t.ID), epoch), c, other)
 			},
 		}
-		issues := append(checker.Stored(), checker.Choices(requests)...)
+		issues := slices.Concat(checker.Stored(), checker.WeakCredentials(), checker.Choices(requests))
 		if own && rbac.UserMay(user.Roles, rbac.ListUsers) {
 			to.Issues = append(to.Issues, issues...)
 		} else if len(issues) > 0 {

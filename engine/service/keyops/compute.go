@@ -44,14 +44,17 @@ func (s *Service) Hash(ctx context.Context, c *usecase.Call, algorithm string, d
 func (s *Service) DeriveKey(ctx context.Context, c *usecase.Call, algorithm string, params *kdf.Params) (ComputeResult, error) {
 	r := c.Begin(rbac.DeriveKey)
 	r.In = len(params.Secret)
+	var weakness string
 	out, err := s.compute(ctx, c, &r, rbac.DeriveKey, algorithm, func(row algs.Row) ([]byte, error) {
 		params.Cost = cmp.Or(params.Cost, kdf.DefaultCost(row.Name))
-		if (s.fips.Policy.Mode == algs.Enabled || s.fips.Policy.Enforced && row.Approval == algs.Approved) && !kdf.Approved(row.Name, params) {
+		weakness = kdf.Weakness(row.Name, params)
+		restricted := s.fips.Policy.Mode == algs.Enabled || s.fips.Policy.Enforced
+		if restricted && weakness != "" {
 			if err := kdf.Check(row.Name, params); err != nil {
 				return nil, err
 			}
 			return nil, fault.New(fault.AlgorithmNotApproved, "engine.kdf",
-				"the KDF parameters are not approved in FIPS mode; use a secret and an output of at least 14 "+
+				"the KDF parameters are not approved in FIPS mode; use an output of at least 14 "+
 					"bytes (SP 800-131A) and, for passwords, a salt of at least 16 bytes (SP 800-132)")
 		}
 		return kdf.Derive(quota.WithCaller(ctx, c.Caller()), row.Name, params)
@@ -60,7 +63,7 @@ func (s *Service) DeriveKey(ctx context.Context, c *usecase.Call, algorithm stri
 		return ComputeResult{}, err
 	}
 
-	out.Warnings = append(slices.Clip(out.Warnings), certfile.RawKeyWarnings(params.Secret)...)
+	out.Warnings = slices.Concat(out.Warnings, s.fips.WeaknessWarnings("the derivation", weakness), certfile.RawKeyWarnings(params.Secret))
 	return out, nil
 }
 
@@ -152,7 +155,7 @@ func (s *Service) VerifyPassword(ctx context.Context, c *usecase.Call, encoded s
 		}
 		return PasswordCheck{
 			Valid: got.Valid, NeedsRehash: got.Valid && (got.NeedsRehash || s.fips.Policy.Choose(name) != name), Algorithm: string(name),
-			Warnings: s.fips.Warnings(row),
+			Warnings: slices.Concat(s.fips.Warnings(row), s.fips.WeaknessWarnings("the password hash", password.Weakness(encoded))),
 		}, nil
 	}()
 	if err := s.base.Finish(c, &r, err); err != nil {

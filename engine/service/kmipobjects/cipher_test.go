@@ -210,7 +210,7 @@ func checkFIPSGating(f *fixture) {
 func TestFIPSModeVerifiesRegisteredKeys(t *testing.T) {
 	lenient := newFixture(t)
 	strict := lenient.otherNode(func(c *engine.Config) { c.FIPS = algs.Enabled })
-	pair := testkeys.RSA(2048, 0)
+	pair, weak := testkeys.RSA(2048, 0), testkeys.RSAExponent3()
 	curve, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), bytes.Repeat([]byte{1}, 32))
 	strict.Check(err)
 	point, err := curve.PublicKey.Bytes()
@@ -222,6 +222,8 @@ func TestFIPSModeVerifiesRegisteredKeys(t *testing.T) {
 		want     error
 	}{
 		"RSA":                 {draft(private, entity.ObjectRSA, 2048), x509.MarshalPKCS1PrivateKey(pair), nil},
+		"exponent 3":          {draft(private, entity.ObjectRSA, 2048), x509.MarshalPKCS1PrivateKey(weak), fault.AlgorithmNotApproved},
+		"public, exponent 3":  {draft(public, entity.ObjectRSA, 2048), x509.MarshalPKCS1PublicKey(&weak.PublicKey), fault.AlgorithmNotApproved},
 		"scalar":              {draft(private, entity.ObjectEC, 256), bytes.Repeat([]byte{1}, 32), nil},
 		"point":               {draft(public, entity.ObjectECDSA, 256), point, nil},
 		"arbitrary private":   {draft(private, entity.ObjectRSA, 2048), make([]byte, 40), fault.AlgorithmNotApproved},
@@ -237,6 +239,10 @@ func TestFIPSModeVerifiesRegisteredKeys(t *testing.T) {
 			lenient.Check(errorOf(lenient.register(c.draft, bytes.Clone(c.material))))
 		}
 	}
+
+	pkcs1 := draft(private, entity.ObjectRSA, 2048)
+	pkcs1.Format = 3
+	strict.fails(errorOf(strict.register(pkcs1, x509.MarshalPKCS1PrivateKey(weak))), fault.AlgorithmNotApproved)
 }
 
 func TestFIPSMode(t *testing.T) {

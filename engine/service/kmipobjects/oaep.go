@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -30,7 +31,7 @@ func (s *Service) oaepOptions(key *rsa.PublicKey, p Cipher, u algs.Use) (*rsa.OA
 	if bits < 1024 || bits > maxRSABits {
 		return nil, detailed(ErrUnsupported, "RSA-OAEP requires a key of 1024 to 8192 bits")
 	}
-	return options, s.checkFIPS("RSA-OAEP with this modulus or exponent", bits >= minRSABits && bits%2 == 0 && key.E > 1<<16, u)
+	return options, s.checkFIPS("RSA-OAEP with this modulus or exponent", strength.Key(key) == "", u)
 }
 
 func (s *Service) encryptOAEP(o Object, material []byte, p Cipher, plaintext []byte) ([]byte, error) {

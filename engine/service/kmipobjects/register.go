@@ -9,6 +9,7 @@ import (
 	"fmt"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/secrets"
@@ -95,8 +96,14 @@ func (s *Service) checkRegisteredAsymmetric(o *newObject) error {
 	case (wantRSA || isEC(o.Algorithm)) && !matchesDeclaration(o):
 		return s.checkFIPS("material that is not a valid "+algorithmName(&o.ObjectMaterial)+" key", false, algs.Protect)
 	}
-	approved := wantRSA && o.Length >= minRSABits || isEC(o.Algorithm) && o.Length >= minECBits
-	return s.checkFIPS(algorithmName(&o.ObjectMaterial), approved, algs.Protect)
+
+	if !wantRSA && !isEC(o.Algorithm) {
+		return s.checkFIPS(algorithmName(&o.ObjectMaterial), false, algs.Protect)
+	}
+
+	// A bare scalar or point does not parse, but matchesDeclaration knows only approved curves.
+	weakness := strength.Key(ParseKey(o.Type, o.material.Reveal()))
+	return s.checkFIPS(cmp.Or(weakness, algorithmName(&o.ObjectMaterial)), weakness == "", algs.Protect)
 }
 
 // matchesDeclaration reports whether material in the Raw or Opaque format is an RSA or elliptic curve key of the declared
@@ -107,7 +114,7 @@ func matchesDeclaration(o *newObject) bool {
 		return length == int(o.Length) && isRSA == (o.Algorithm == entity.ObjectRSA)
 	}
 	curve := curves[o.Length]
-	if o.Length == minECBits {
+	if o.Length == strength.MinCurveBits {
 		curve = elliptic.P224()
 	}
 	if curve == nil || !isEC(o.Algorithm) {
@@ -129,9 +136,3 @@ func isForeignKey(der []byte) bool {
 	return err == nil && len(rest) == 0 && len(fields) > 1 &&
 		ParseKey(entity.ObjectPublicKey, der) == nil && ParseKey(entity.ObjectPrivateKey, der) == nil
 }
-
-// The shortest keys that SP 800-131A allows.
-const (
-	minRSABits = 2048
-	minECBits  = 224
-)

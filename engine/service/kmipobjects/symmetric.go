@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 )
@@ -39,7 +40,7 @@ var hmacBits = map[entity.ObjectAlgorithm]uint32{
 
 // The range of generated HMAC keys. SP 800-131A disallows shorter ones.
 const (
-	minHMACBits = 112
+	minHMACBits = 8 * strength.MinSecretBytes
 	maxHMACBits = 4096
 )
 
@@ -84,7 +85,7 @@ func (s *Service) checkSymmetric(o *newObject) error {
 		o.UsageMask = cmp.Or(o.UsageMask, usageMACGenerate|usageMACVerify)
 	}
 	o.UsageMask, o.Format = cmp.Or(o.UsageMask, usageEncrypt|usageDecrypt), cmp.Or(o.Format, formatRaw)
-	approved := o.Algorithm == entity.ObjectAES || isHMAC && o.Length >= minHMACBits
+	approved := o.Algorithm == entity.ObjectAES || isHMAC && strength.Secret(int(o.Length/8)) == ""
 	return s.checkFIPS(algorithmName(&o.ObjectMaterial), approved, algs.Protect)
 }
 

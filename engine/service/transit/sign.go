@@ -3,12 +3,14 @@ package transit
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/signature"
+	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/transitcipher"
 	"cryptoserve/engine/internal/keyref"
@@ -99,7 +101,7 @@ func (in *SignRequest) variant(p *keyuse.Plan) algs.Variant {
 		return algs.WithDerivedKey
 	}
 	o, _ := in.options(p.TransitKey(), &keys.Version{Algorithm: p.NamedKey.Algorithm})
-	if o.SaltBytes > signature.DigestBytes(o.Hash) {
+	if strength.PSSSalt(o.SaltBytes, signature.DigestBytes(o.Hash)) != "" {
 		return hashVariants[o.Hash] | algs.WithLongSalt
 	}
 	return hashVariants[o.Hash]
@@ -172,13 +174,15 @@ func (s *Service) Verify(ctx context.Context, c *usecase.Call, in *SignRequest, 
 	r := c.Begin(rbac.Verify)
 	r.Resource, r.In = in.Key, len(in.Input)
 	unsalted := *in
-	unsalted.SaltBytes = 0 // only signing restricts salt lengths
+	unsalted.SaltBytes = 0 // a long salt only draws a warning here
 	var found *keyuse.Plan
 	find, use, signed := parseTag(func() (_ *keyuse.Plan, row algs.Row, err error) {
 		found, row, err = s.transitSigningKey(c, rbac.Verify, &unsalted, algs.Process, &r)()
 		return found, row, err
 	}, in.encoding(), "signature", text)
-	return s.keyOps.VerifyWith(ctx, c, find, use, &r, func(v *keys.Version, public *signature.PublicKey) error {
+
+	var warnings []string
+	out, err := s.keyOps.VerifyWith(ctx, c, find, use, &r, func(v *keys.Version, public *signature.PublicKey) error {
 		o, err := unsalted.options(found.TransitKey(), v)
 		if key, _ := found.KeyOf(v); err == nil && key.Properties().Derived && len(in.Context) > 0 {
 			public, err = s.derivedPublicKey(found.WithCaller(ctx, c), v, in.Context)
@@ -190,6 +194,17 @@ func (s *Service) Verify(ctx context.Context, c *usecase.Call, in *SignRequest, 
 		if in.SaltBytes != SaltOfHash {
 			o.SaltBytes = in.SaltBytes
 		}
-		return public.Verify(in.Input, signed, o)
+		if err := public.Verify(in.Input, signed, o); err != nil {
+			return err
+		}
+
+		warnings = s.saltWarnings(v.Algorithm, public, in.Input, signed, o)
+		return nil
 	})
+	if err != nil {
+		return keyops.VerifyResult{}, err
+	}
+
+	out.Warnings = slices.Concat(out.Warnings, warnings)
+	return out, nil
 }

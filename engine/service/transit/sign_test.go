@@ -204,6 +204,18 @@ func TestTransitSignatureVariants(t *testing.T) {
 			t.Errorf("%+v in FIPS mode: %v", c.in, err)
 		}
 	}
+	for saltBytes, wantWarnings := range map[int]int{20: 0, 32: 0, 33: 1, 222: 1} {
+		in := transit.SignRequest{Key: "t-rsa", SaltBytes: saltBytes}
+		out, err := e.Transit.Sign(ctx, w.Call(), &in)
+		w.Check(err)
+
+		for _, in.SaltBytes = range []int{saltBytes, 0} {
+			got, err := strict.Transit.Verify(ctx, w.Call(), &in, out.Data)
+			if err != nil || !got.Valid || len(got.Warnings) != wantWarnings {
+				t.Errorf("%d-byte salt, given as %d: got %+v, %v, want valid with %d warnings", saltBytes, in.SaltBytes, got, err, wantWarnings)
+			}
+		}
+	}
 	testbed.WantError(t, testbed.Second(strict.Transit.HMAC(ctx, w.Call(), &transit.HMACRequest{Key: "t-rsa", Hash: algs.SHA1})),
 		fault.AlgorithmNotApproved, "HMAC-SHA1")
 	for _, in := range []transit.SignRequest{

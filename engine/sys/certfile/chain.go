@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"cryptoserve/engine/crypto/strength"
 )
 
 // Reasons why a peer would reject a chain. Test for them with errors.Is.
@@ -23,7 +25,7 @@ var (
 	ErrPath          = errors.New("peers would reject the chain")
 )
 
-const minRSABits = 2048
+const minRSABits = strength.MinRSABits
 
 // Chain is a certification path.
 type Chain struct {

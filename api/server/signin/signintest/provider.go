@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"encoding/json"
 	"maps"
@@ -129,6 +130,13 @@ func (p *Provider) SetKey(tb testing.TB, alg jose.SignatureAlgorithm) {
 	p.storage.mu.Lock()
 	defer p.storage.mu.Unlock()
 	p.storage.key = k
+}
+
+// SetRSAKey makes the provider sign with RS256 under the given key and a new key ID.
+func (p *Provider) SetRSAKey(private *rsa.PrivateKey) {
+	p.storage.mu.Lock()
+	defer p.storage.mu.Unlock()
+	p.storage.key = signingKey{id: random()[:8], algorithm: jose.RS256, private: private, public: &private.PublicKey}
 }
 
 // Edit sets a hook that modifies subsequent ID tokens. Nil removes the hook.
